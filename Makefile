@@ -1,12 +1,14 @@
 # What a user types: make demo, make test, make install, make package, make docs.
-# What a developer types besides: make format, lint, bench, asan, tsan, fuzz, soak, sim.
+# What a developer types besides: make check, format, lint, bench, asan, tsan, fuzz, soak, sim.
 
 JOBS  ?= $(shell nproc)
 BUILD ?= _build/release
 # Hex is never asked: the project has no dependency from there.
 export HEX_OFFLINE = 1
+# `make test-tools` puts promtool here.
+export PATH := $(PATH):$(CURDIR)/_build/tools
 
-.PHONY: all setup priv install erl demo demo-stop \
+.PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
   test tidy test-cpp test-erl test-elixir test-dependency test-packages interop \
   static package release docs format lint bench asan tsan fuzz soak sim clean
 
@@ -60,7 +62,33 @@ demo: setup erl
 demo-stop:
 	@test/demo/demo.sh stop
 
-test: setup erl test-cpp test-erl test-elixir test-dependency test-packages
+# The application, the program and the C++ tests.
+build: setup erl $(BUILD)/build.ninja
+	@cmake --build $(BUILD) -j $(JOBS)
+
+# A first answer, within three minutes after `make build`.
+CHECK_SUITES = added checkpoint child move one_member shim
+check: build lint-tools
+	@.ci/lint quick
+	@ctest --test-dir $(BUILD) -j $(JOBS) --output-on-failure -R '^(unit|story|ringsim_replays)$$'
+	@rebar3 ct --suite "$$(echo $(CHECK_SUITES:%=test/ct/%_SUITE) | tr ' ' ,)"
+	@echo "The quick checks passed. 'make test' runs all tests, and 'make lint-new' all checks."
+
+# Every test, and then a list of what was skipped and why.
+TESTS = test-cpp test-erl test-elixir test-dependency test-packages
+test: setup
+	@.ci/with-skip-report $(MAKE) --no-print-directory erl $(TESTS)
+
+# Chromium, Node.js and promtool, without which two cases of http_SUITE are skipped.
+test-tools:
+	@.ci/test-tools
+
+lint-tools:
+	@.ci/setup clang-format clang-tidy-16 shellcheck erlang-dialyzer
+
+# The checks of new files: all, or make lint-new CHECKS="xref dialyzer". .ci/lint names them.
+lint-new: lint-tools
+	@.ci/lint $(CHECKS)
 
 # clang-tidy with the checks of .clang-tidy: bugs and holes. Takes about three minutes on two
 # processors.
@@ -110,14 +138,15 @@ docs: erl
 	@doxygen docs/html/Doxyfile
 	@echo "file://$(CURDIR)/_build/docs/index.html"
 
-# C++ only; .clang-format has the rules. Erlang and Elixir keep to .editorconfig by hand.
+# All C++ files and the new Elixir files. Erlang keeps to .editorconfig by hand.
 format:
 	@.ci/setup clang-format
-	@git ls-files '*.h' '*.cpp' | xargs clang-format -i
+	@{ git ls-files '*.h' '*.cpp'; .ci/new-files '*.h' '*.cpp' '*.cc'; } | xargs clang-format -i
+	@.ci/new-files '*.ex' '*.exs' | xargs -r mix format
 
 # clang-tidy, cross references and Dialyzer. Takes minutes; the first run also makes Dialyzer's
 # table.
-lint: erl tidy
+lint: erl tidy lint-new
 	@rebar3 xref
 	@rebar3 dialyzer
 

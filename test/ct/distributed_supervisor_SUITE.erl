@@ -44,7 +44,11 @@ groups() ->
        listeners_hear_of_the_processes_of_their_node,
        the_others_hear_of_an_instance_that_stops]}].
 
-init_per_suite(Config) -> Config.
+init_per_suite(Config) ->
+    skip_report:note("This tests our DistributedSupervisor, and never runs the library "
+                     "distributed_supervisor."),
+    Config.
+
 end_per_suite(_Config) -> ok.
 
 %% What is started here ends with the suite.

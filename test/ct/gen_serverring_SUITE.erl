@@ -157,6 +157,7 @@ writer_reader_monitor_and_crasher(_Config) ->
     ?assert(lists:member(3, in(Reader, fun() -> told(payload) end))).
 
 a_ring_starts_from_the_originals_file(_Config) ->
+    skip_report:note("Our own code wrote the file, in the format of gen_serverring."),
     Member = member("n5"),
     in(Member, fun() ->
         {ok, Set} = ?CRDT:update(?CRDT:new(set), {node(), 1}, {add, node()}),
@@ -368,7 +369,7 @@ member(Name) ->
     Dir = ring_cluster:data_dir(Name),
     ok = filelib:ensure_path(Dir),
     Ebins = [Ebin || lists:member(Name, ["n2", "n4", "part2", "stop2"]),
-                     Ebin <- string:lexemes(os:getenv("LEGACY_EBINS", ""), ":")],
+                     Ebin <- legacy_ebins()],
     in(Member, fun() ->
         code:add_pathsa(Ebins),
         log_lines:start(),
@@ -376,6 +377,16 @@ member(Name) ->
         application:set_env(gen_serverring, data_dir, list_to_binary(Dir))
     end),
     Member.
+
+legacy_ebins() ->
+    case ring_cluster:legacy_has(?RING) of
+        true ->
+            string:lexemes(os:getenv("LEGACY_EBINS"), ":");
+        false ->
+            skip_report:note("Our GenServerring ran in place of gen_serverring, "
+                             "which is not in LEGACY_EBINS."),
+            []
+    end.
 
 data_dir() ->
     {ok, Dir} = application:get_env(gen_serverring, data_dir),

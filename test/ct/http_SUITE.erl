@@ -65,10 +65,18 @@ a_browser_shows_the_page(Config) ->
             Down = atom_to_list(ring_cluster:node_name("http8")) ++ " is down.",
             look(Config, Port, "down", Down, Axe),
             case Axe of
-                {error, Why} -> {comment, "the rules of axe were not checked: " ++ Why};
+                {error, Why} -> skip_report:note("The rules of axe were not checked: " ++ Why);
                 _ -> ok
             end;
-        Missing -> {skip, lists:append(lists:join(" and ", Missing)) ++ " not installed"}
+        [Missing | _] -> missing(Missing)
+    end.
+
+%% CI installs the tools, so there a missing one is a failure.
+missing(Tool) ->
+    Why = Tool ++ " is not on the PATH; `make test-tools` installs it for `make test`.",
+    case os:getenv("REQUIRE_TEST_TOOLS") of
+        false -> {skip, Why};
+        _ -> ct:fail(Why)
     end.
 
 %% What is wrong with the page is printed.
@@ -106,7 +114,7 @@ names(Text) ->
 
 prometheus_takes_metrics_and_alerts(Config) ->
     case os:find_executable("promtool") of
-        false -> {skip, "promtool, of Debian's package prometheus, is not installed"};
+        false -> missing("promtool");
         Promtool ->
             {200, Metrics} = metrics("http7"),
             File = filename:join(proplists:get_value(priv_dir, Config), "metrics"),

@@ -15,7 +15,7 @@
 -export([start_beam/1, start_beam/2, start_legacy/1, start_legacy/2, start_legacy/3, start_dropin/2,
          start_dropin/3,
          start_application/2, start_client/2, configure/1, stop_beam/1, in/2, in/3]).
--export([program_pid/0, is_ready/0, legacy_modules/1, outcome/1]).
+-export([program_pid/0, is_ready/0, legacy_has/1, legacy_modules/1, outcome/1]).
 -export([root/0, executable/0, node_name/1, cookie_file/0, data_dir/1,
          children_file/0]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
@@ -403,9 +403,21 @@ legacy_paths() ->
 %% modules.
 legacy_application() ->
     case os:getenv("LEGACY_EBINS", "") of
-        "" -> {legacy, []};
-        Ebins -> {supervisorring, string:lexemes(Ebins, ":")}
+        "" ->
+            skip_report:note("Our stand-in test/legacy ran in place of nano_ring and "
+                             "supervisorring: LEGACY_EBINS is not set."),
+            {legacy, []};
+        Ebins ->
+            [legacy_has(Module) orelse error({not_in_legacy_ebins, Module, Ebins})
+             || Module <- ['Elixir.NanoRing', 'Elixir.Supervisorring.App']],
+            {supervisorring, string:lexemes(Ebins, ":")}
     end.
+
+%% Returns whether a directory in LEGACY_EBINS has this module.
+-spec legacy_has(module()) -> boolean().
+legacy_has(Module) ->
+    lists:any(fun(Ebin) -> filelib:is_regular(filename:join(Ebin, Module) ++ ".beam") end,
+              string:lexemes(os:getenv("LEGACY_EBINS", ""), ":")).
 
 build_legacy(Project) ->
     Built = os:cmd("cd '" ++ Project ++ "' && MIX_ENV=prod mix compile 2>&1"),

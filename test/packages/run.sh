@@ -15,7 +15,11 @@ fresh="${SYSTEMS:-/var/cache/supervisorring}/fresh-$suite"
 # What apt will want from the network, which the test does not have.
 needs="erlang-base libsqlite3-dev libssl-dev"
 
+report() {
+  printf '%s\tSkipped: %s\n' "$1" "$2" >>"${SKIP_REPORT:-/dev/null}"
+}
 skip() {
+  report test/packages "$*"
   echo "packages: skipped, $*"
   exit 0
 }
@@ -44,7 +48,8 @@ install_debian() {
 
 # By this machine's systemd, if there is one. The program is not installed here.
 verify_unit() {
-  command -v systemd-analyze >/dev/null || return 0
+  command -v systemd-analyze >/dev/null ||
+    { report "test/packages: the unit file" "systemd-analyze is not installed"; return 0; }
   dpkg-deb -x "$release"/ringnode_*.deb "$dir/files"
   unit="$dir/files/usr/lib/systemd/system/ringnode.service"
   sed -i "s|^ExecStart=|&$dir/files|" "$unit"

@@ -9,7 +9,11 @@ import { tmpdir } from "node:os";
 
 const [address, headline, pictures, axe] = process.argv.slice(2);
 const profile = mkdtempSync(`${tmpdir()}/chromium-`);
-const chromium = spawn("chromium", ["--headless=new", "--no-sandbox", "--disable-gpu",
+const chromium = spawn("chromium", ["--headless=new", "--disable-gpu", "--no-first-run",
+  ...(process.getuid() === 0 ? ["--no-sandbox"] : []),
+  // The browser connects to nothing but the page.
+  "--disable-background-networking", "--disable-component-update", "--disable-sync",
+  "--disable-quic", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
   "--remote-debugging-pipe", `--user-data-dir=${profile}`],
   { stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"] });
 

@@ -1,0 +1,1 @@
+[inputs: ["{lib,test}/**/*.{ex,exs}"], line_length: 100]

@@ -1,0 +1,75 @@
+defmodule Chaos.Check.Members do
+  @moduledoc "Checks what the members reported: exits, restart intensity, stalls and dropped state."
+  import Chaos.History
+  alias Chaos.{Member, Round}
+
+  def check(history) do
+    stalls =
+      for stall <- all(history, :stall),
+          do: violation(stall.rule, "It took more than 15 s until #{stall.what}.", [stall])
+
+    restarts =
+      for line <- all(history, :intensity),
+          do: violation(3, "A supervisor reached its restart intensity.", [line])
+
+    stalls ++
+      restarts ++ Enum.flat_map(all(history, :halt), &judge_exit(history, &1)) ++ drops(history)
+  end
+
+  defp judge_exit(history, halt) do
+    cause =
+      history |> since_boot(:event, halt) |> Enum.find(&(&1.event in [:kill, :stop, :upgrade]))
+
+    hindered? = Enum.any?(rounds(history, halt.at, halt.at), &hinders_leave?/1)
+
+    cond do
+      cause == nil -> [violation(:progress, "A member exited by itself.", [halt])]
+      cause.event == :kill or halt.status == 0 -> []
+      hindered? and halt.status < 128 -> []
+      true -> [violation(6, "A graceful stop ended with an error status.", [halt])]
+    end
+  end
+
+  defp hinders_leave?(round), do: Round.has?(round, [:kill, :kill_port, :pause, :cut, :reset])
+
+  # The counter is that of one port program, so it starts anew when that is killed.
+  defp drops(history) do
+    for counter <- all(history, :counter),
+        not Enum.any?(since_boot(history, :event, counter), &(&1.event == :kill_port)),
+        warnings = since_boot(history, :dropped, counter),
+        violation <- uncounted(warnings, counter) ++ without_telemetry(history, warnings),
+        uniq: true,
+        do: violation
+  end
+
+  defp uncounted(warnings, counter) when length(warnings) <= counter.count, do: []
+
+  defp uncounted(warnings, counter),
+    do: [
+      violation(10, "states_dropped is below the number of warnings.", [
+        List.last(warnings),
+        counter
+      ])
+    ]
+
+  defp without_telemetry(history, warnings) do
+    for %{member: member} = warning <- warnings,
+        Member.beam?(member),
+        child = Enum.find(history.plan.children, &names?(warning.line, &1)),
+        not Enum.any?(all(history, :telemetry), &(&1.member == member and &1.id == child.id)),
+        do: violation(10, "State was dropped without a telemetry event.", [warning])
+  end
+
+  # Returns the records of a type about the same incarnation of a member, up to the given record.
+  defp since_boot(history, type, %{member: member, at: at}) do
+    booted =
+      Enum.max([
+        0 | for(%{member: ^member} = boot <- all(history, :boot), boot.at < at, do: boot.at)
+      ])
+
+    Enum.filter(
+      all(history, type),
+      &(&1.at > booted and &1.at < at and member in (&1[:members] || [&1.member]))
+    )
+  end
+end

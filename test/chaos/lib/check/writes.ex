@@ -1,0 +1,54 @@
+defmodule Chaos.Check.Writes do
+  @moduledoc "Checks how often a write ran, and whether the result of its checkpoint was true."
+  import Chaos.History
+  alias Chaos.Round
+
+  @cast_delay_us 2_000_000
+
+  def check(history),
+    do: repeated(history) ++ refused(history) ++ in_minority(history) ++ lost_casts(history)
+
+  defp repeated(history) do
+    for {_value, [_, _ | _] = runs} <- Enum.group_by(own(history, :apply), & &1.value) do
+      violation(5, "A request ran more than once.", runs)
+    end
+  end
+
+  defp refused(history) do
+    for %{result: {:error, reason}} = refusal <- own(history, :checkpoint),
+        reason in [:superseded, :no_quorum],
+        restored = Enum.find(own(history, :adopt), &(refusal.value in &1.values)) do
+      violation(3, "A checkpoint that was reported as not written was restored.", [
+        refusal,
+        restored
+      ])
+    end
+  end
+
+  defp in_minority(%{child: %{checkpoint: false}}), do: []
+
+  defp in_minority(history) do
+    acks = Enum.filter(own(history, :checkpoint), &(&1.result == :ok)) ++ history.replies
+
+    for round <- history.rounds,
+        %{instance: {member, _}} = write <- own(history, :apply),
+        write.at > round.injected and write.at < round.healing and Round.minority?(round, member),
+        ack =
+          Enum.find(
+            acks,
+            &(&1.value == write.value and &1.instance == write.instance and &1.at < round.healing)
+          ) do
+      violation(7, "A minority acknowledged a checkpoint.", [write, ack])
+    end
+  end
+
+  defp lost_casts(history) do
+    applied = MapSet.new(own(history, :apply), & &1.value)
+
+    for %{name: :cast, result: :ok} = cast <- own(history, :operation),
+        cast.value not in applied and all(history, :finished) != [],
+        Chaos.Check.Progress.must_succeed?(history, %{cast | at: cast.at + @cast_delay_us}) do
+      violation(:progress, "A cast was not delivered in a healthy ring.", [cast])
+    end
+  end
+end

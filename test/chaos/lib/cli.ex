@@ -1,0 +1,157 @@
+defmodule Chaos.CLI do
+  @moduledoc "Runs seeds in parallel and reports on them. README.md lists the options."
+  alias Chaos.{Checker, Child, Coverage, History, Journal, Operation, Report, Schedule, Upgrade}
+
+  def main(["chaos", checkout, workers]) do
+    build = %{checkout: checkout, workers: workers}
+    choices = Map.update!(choices(), :kinds, &supported(&1, checkout))
+    seeds = if option("SEED"), do: seeds(nil, 1), else: seeds(:rand.uniform(1_000_000), 10)
+    results = seeds |> Enum.map(&Schedule.plan(&1, choices)) |> run_all(build, build)
+    coverage = results |> Enum.map(& &1.coverage) |> Enum.reduce(&Coverage.merge/2)
+    path = Path.join(option("CHAOS_OUT"), "combinations.tsv")
+    File.write!(path, Coverage.table(coverage))
+    IO.write(["\n", Coverage.summary(coverage, choices.policies, choices.events)])
+    IO.puts("#{map_size(coverage)} combinations ran; #{path} lists them.")
+    finish(results)
+  end
+
+  def main(["upgrade", checkout, workers, earlier, earlier_workers]) do
+    choices = choices()
+
+    seeds(1, length(choices.policies))
+    |> Enum.map(&Upgrade.plan(&1, choices))
+    |> run_all(%{checkout: earlier, workers: earlier_workers}, %{
+      checkout: checkout,
+      workers: workers
+    })
+    |> finish()
+  end
+
+  def main(["show", directory]), do: finish([judge(directory)])
+
+  def main(["show", directory, id]),
+    do:
+      directory |> Journal.read() |> History.new() |> Report.child(String.to_atom(id)) |> IO.write()
+
+  defp run_all(plans, initial_build, build) do
+    plans
+    |> Enum.map(&Map.merge(&1, %{initial_build: initial_build, build: build}))
+    |> Task.async_stream(&run/1, max_concurrency: number("JOBS", 2), timeout: :infinity)
+    |> Enum.map(fn {:ok, result} -> result end)
+  end
+
+  defp run(plan) do
+    directory = Path.join(option("CHAOS_OUT"), "runs/#{plan.test}-#{plan.seed}-#{plan.policy}")
+    File.rm_rf!(directory)
+    for name <- ["journal", "data"], do: File.mkdir_p!(Path.join(directory, name))
+    File.write!(Path.join(directory, "plan"), :erlang.term_to_binary(plan))
+    ebin = Path.dirname(:code.which(__MODULE__))
+
+    case System.cmd(option("CHAOS_ISOLATE"), [ebin], cd: directory, stderr_to_stdout: true) do
+      {_output, 0} ->
+        result = judge(directory)
+        if result.headings == [] and !option("KEEP"), do: File.rm_rf!(directory)
+        result
+
+      {output, status} ->
+        IO.puts(
+          "FAILED #{Report.title(plan)}\n" <>
+            "The driver exited with #{status} in #{directory}.\n#{output}"
+        )
+
+        %{seed: plan.seed, headings: ["The driver failed."], coverage: %{}}
+    end
+  end
+
+  defp judge(directory) do
+    %{plan: plan} = history = directory |> Journal.read() |> History.new()
+    violations = Checker.check(history)
+    operations = length(History.all(history, :operation))
+    seconds = div(List.last(history.all).at - plan.began, 1_000_000)
+
+    title = "#{Report.title(plan)}; #{operations} operations, #{seconds} s\n"
+
+    if violations == [] do
+      IO.write(["ok ", title])
+    else
+      File.write!("#{directory}/report.txt", [title, Report.violations(history, violations, 100)])
+
+      IO.write([
+        "FAILED ",
+        title,
+        Report.violations(history, violations, 1),
+        "The logs and the full report are in #{directory}.\n\n"
+      ])
+    end
+
+    %{
+      seed: plan.seed,
+      headings: violations |> Enum.map(&Report.heading/1) |> Enum.uniq(),
+      coverage: Coverage.of(history)
+    }
+  end
+
+  defp finish(results) do
+    failures = for result <- results, heading <- result.headings, do: {heading, result.seed}
+
+    for {heading, seeds} <- failures |> Enum.group_by(&elem(&1, 0), &elem(&1, 1)) |> Enum.sort() do
+      IO.puts("#{heading} Seeds: #{Enum.join(seeds, " ")}")
+    end
+
+    IO.puts("#{Enum.count(results, &(&1.headings == []))} of #{length(results)} seeds passed.")
+    if failures != [], do: System.halt(1)
+  end
+
+  defp choices do
+    %{
+      policies: choose("POLICY", [:quorum, :keep_all]),
+      events: choose("EVENTS", Schedule.events()),
+      kinds: choose("KINDS", Enum.map(Child.kinds(), & &1.kind)),
+      operations: choose("OPERATIONS", [:lifecycle | Operation.all()])
+    }
+  end
+
+  defp choose(variable, known) do
+    for pattern <- String.split(option(variable) || "*", [",", " "], trim: true),
+        regex = ~r/^#{pattern |> Regex.escape() |> String.replace("\\*", ".*")}$/,
+        name <-
+          with(
+            [] <- Enum.filter(known, &("#{&1}" =~ regex)),
+            do: refuse("#{variable}: #{pattern} matches none of #{Enum.join(known, ", ")}.")
+          ),
+        uniq: true,
+        do: name
+  end
+
+  defp supported(kinds, checkout) do
+    Code.append_path("#{checkout}/_build/default/lib/supervisorring/ebin")
+
+    if function_exported?(Code.ensure_loaded!(Supervisorring), :handoff?, 0) do
+      kinds
+    else
+      IO.puts("The stop_first kinds are skipped: this build has no Supervisorring.handoff?/0.")
+
+      with [] <- Enum.reject(kinds, &(Child.kind(&1).supervisor == StopFirst)),
+           do: refuse("No kind is left.")
+    end
+  end
+
+  defp seeds(default_first, default_count) do
+    first = number("SEED", default_first)
+    first..(first + number("SEEDS", default_count) - 1)
+  end
+
+  defp number(variable, default) do
+    case Integer.parse(option(variable) || "#{default}") do
+      {number, ""} when number > 0 -> number
+      _ -> refuse("#{variable} must be a positive integer.")
+    end
+  end
+
+  defp option(variable), do: with("" <- System.get_env(variable), do: nil)
+
+  defp refuse(text) do
+    IO.puts(:stderr, text)
+    System.halt(2)
+  end
+end

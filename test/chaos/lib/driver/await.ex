@@ -1,0 +1,103 @@
+defmodule Chaos.Await do
+  @moduledoc """
+  Waits for the ring to make progress. A wait that takes more than 15 seconds is recorded as a
+  stall, and throws `:stalled` if the run cannot continue.
+  """
+  alias Chaos.{App, Cluster, Journal, Load, Member}
+
+  @limit_ms 15_000
+
+  @doc "Polls until `check` returns `:ok` or `{:ok, value}`. Any other result says what is amiss."
+  def until(what, check, rule \\ :progress), do: poll(what, check, rule, deadline())
+
+  def exited(members) do
+    until(
+      "the stopped members exit",
+      fn -> with [] <- Enum.filter(members, &Cluster.running?/1), do: :ok end,
+      6
+    )
+  end
+
+  @doc "Waits until every member sees all others up and, under `quorum`, as voters."
+  def membership(plan, members, mixed_releases?) do
+    nodes = members |> Enum.map(&Member.node_name/1) |> Enum.sort()
+    wanted = %{up: nodes, settled: true, minority: false, drained: []}
+
+    fenced =
+      if plan.policy == :quorum,
+        do: %{guarantees: :fenced, voters: nodes},
+        else: %{guarantees: :fenced}
+
+    wanted = if mixed_releases?, do: wanted, else: Map.merge(wanted, fenced)
+
+    until("the members agree on the ring", fn ->
+      Enum.find_value(members, :ok, &deviation(&1, wanted))
+    end)
+  end
+
+  @doc "Waits until each child has one instance, on its owner, and returns the holders by id."
+  def placement(plan, members) do
+    until("each child runs once, on its owner", fn ->
+      views =
+        for member <- members,
+            Member.beam?(member),
+            do: Cluster.call(member, App, :placement, [plan.children])
+
+      with [] <- Enum.reject(views, &is_list/1),
+           [] <- views |> Enum.concat() |> Enum.uniq() |> Enum.reject(&placed?/1),
+           [view] <- Enum.uniq(views) do
+        {:ok,
+         Map.new(view, fn {id, owner, [pid]} -> {id, %{member: Member.of(owner), pid: pid}} end)}
+      end
+    end)
+  end
+
+  @doc "Waits until each child has answered a `:call` or `:read` from the member."
+  def replies(member, children, operation) do
+    what = "the child replies to #{member}"
+
+    case Cluster.call(member, Load, :probe, [children, operation, deadline()], 2 * @limit_ms) do
+      {:error, reason} ->
+        Journal.record(:stall, rule: :progress, what: what, seen: reason)
+
+      ids ->
+        for id <- ids,
+            do: Journal.record(:stall, rule: :progress, what: what, seen: :no_reply, id: id)
+    end
+  end
+
+  defp placed?({_id, owner, pids}), do: match?([pid] when node(pid) == owner, pids)
+
+  # Keys that a release does not have are not compared.
+  defp deviation(member, wanted) do
+    case Cluster.status(member) do
+      %{} = status ->
+        Enum.find_value(Map.take(status, Map.keys(wanted)), fn {key, value} ->
+          if Enum.sort(List.wrap(value)) != List.wrap(wanted[key]), do: {member, key, value}
+        end)
+
+      error ->
+        {member, error}
+    end
+  end
+
+  defp deadline, do: Journal.now() + @limit_ms * 1000
+
+  defp poll(what, check, rule, deadline) do
+    case {check.(), Journal.now() > deadline} do
+      {:ok, _} ->
+        :ok
+
+      {{:ok, value}, _} ->
+        value
+
+      {_seen, false} ->
+        Process.sleep(100)
+        poll(what, check, rule, deadline)
+
+      {seen, true} ->
+        Journal.record(:stall, rule: rule, what: what, seen: seen)
+        throw(:stalled)
+    end
+  end
+end

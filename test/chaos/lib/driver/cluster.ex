@@ -1,0 +1,86 @@
+defmodule Chaos.Cluster do
+  @moduledoc "Starts and asks the members, and records their logs and exits."
+  alias Chaos.{Journal, Member, Report}
+
+  @doc "Starts the member from a build, which is a built checkout and its compiled C++ child."
+  def start(plan, member, build, join) do
+    join = Enum.map(join -- [member], &Member.node_name/1)
+
+    command =
+      if Member.beam?(member),
+        do: beam(plan, member, build, join),
+        else: c_node(plan, member, build, join)
+
+    Journal.record(:boot, member: member)
+    Process.register(spawn_link(fn -> run(plan, member, command) end), member)
+  end
+
+  def running?(member), do: Process.whereis(member) != nil
+
+  def call(member, module, function, arguments, timeout \\ 3000) do
+    :erpc.call(Member.node_name(member), module, function, arguments, timeout)
+  catch
+    _class, reason -> {:error, reason}
+  end
+
+  def status(member), do: call(member, :supervisorring, :status, [])
+
+  defp beam(plan, member, build, join) do
+    File.write!("data/#{member}.boot", :erlang.term_to_binary({plan, join}))
+
+    paths = [
+      "#{build.checkout}/_build/default/lib/supervisorring/ebin",
+      "#{:code.lib_dir(:elixir)}/ebin",
+      Path.dirname(:code.which(__MODULE__))
+    ]
+
+    # By default OTP's global answers a cut by also disconnecting the members of one side.
+    ~w(erl -noinput -name #{Member.node_name(member)} -start_epmd false +S 2 +SDio 2
+       -kernel prevent_overlapping_partitions false -s Elixir.Chaos.App boot -pz) ++ paths
+  end
+
+  defp c_node(plan, member, build, join) do
+    supervisors =
+      for child <- plan.children,
+          Chaos.Child.runs_on?(child, member),
+          uniq: true,
+          do: child.supervisor
+
+    policy = String.replace("#{plan.policy}", "_", "-")
+
+    ["env", "CHAOS_CALLER=#{Member.node_name(:a)}", "#{build.checkout}/priv/ringnode", "run"] ++
+      ~w(--name #{Member.node_name(member)} --data-dir data/#{member} --partitions #{policy}) ++
+      ["--workers", build.workers] ++
+      Enum.flat_map(join, &["--join", "#{&1}"]) ++
+      Enum.flat_map(supervisors, &["--supervisor", inspect(&1)])
+  end
+
+  defp run(plan, member, command) do
+    options = [
+      :binary,
+      :exit_status,
+      :stderr_to_stdout,
+      line: 8192,
+      args: ["netns", "exec", "#{member}" | command]
+    ]
+
+    port = Port.open({:spawn_executable, System.find_executable("ip")}, options)
+    follow(plan, member, port, File.open!("#{member}.log", [:append, :raw]))
+  end
+
+  defp follow(plan, member, port, log) do
+    receive do
+      {^port, {:data, {_, line}}} ->
+        :ok = :file.write(log, [Report.time(plan, Journal.now()), " ", line, "\n"])
+        if line =~ "state dropped", do: Journal.record(:dropped, member: member, line: line)
+
+        if line =~ "reached_max_restart_intensity",
+          do: Journal.record(:intensity, member: member, line: line)
+
+        follow(plan, member, port, log)
+
+      {^port, {:exit_status, status}} ->
+        Journal.record(:halt, member: member, status: status)
+    end
+  end
+end

@@ -1,0 +1,131 @@
+defmodule Chaos.Driver do
+  @moduledoc """
+  Executes one plan, as a hidden node in the run's directory and namespaces. It only records;
+  `Chaos.Checker` judges the history afterwards.
+  """
+  alias Chaos.{Await, Child, Cluster, Event, Journal, Load, Member, Network, Round}
+
+  def main do
+    plan = "plan" |> File.read!() |> :erlang.binary_to_term() |> Map.put(:began, Journal.now())
+    :rand.seed(:exsss, plan.seed)
+    Journal.record(:plan, plan: plan)
+    everyone = plan.members ++ Enum.flat_map(plan.rounds, &Round.targets(&1, [:join]))
+    Network.create(everyone)
+
+    try do
+      Enum.reduce(plan.rounds, boot(plan), &play(plan, %{&1 | holders: &2}))
+      load(everyone, false)
+      Process.sleep(300)
+      Await.replies(:a, plan.children, :read)
+      Journal.record(:finished, [])
+    catch
+      :stalled -> Enum.each(everyone, &save_status/1)
+    end
+
+    Journal.record(:end, [])
+  end
+
+  defp boot(%{members: [first | others] = members} = plan) do
+    Cluster.start(plan, first, plan.initial_build, [])
+    load([first], false)
+    for member <- others, do: Cluster.start(plan, member, plan.initial_build, [first])
+    load(others, false)
+    Await.membership(plan, members, false)
+
+    for {supervisor, children} <- Enum.group_by(plan.children, & &1.supervisor) do
+      Await.until("the children start", fn -> start_children(first, supervisor, children) end)
+    end
+
+    Await.placement(plan, members)
+    Await.replies(first, Enum.map(plan.children, &%{&1 | writers: :all}), :call)
+    settle(plan, members, false)
+  end
+
+  defp start_children(member, supervisor, children) do
+    arguments = [supervisor, Enum.map(children, &Child.spec/1)]
+
+    Cluster.call(member, Supervisorring, :start_children, arguments)
+    |> List.wrap()
+    |> Enum.find(:ok, &(not (match?({:ok, _}, &1) or match?({:error, {:already_started, _}}, &1))))
+  end
+
+  # The round is recorded at each phase, so that a run that stalls can still be checked.
+  defp play(plan, round) do
+    round = mark(round, :began)
+    round = round.events |> Enum.reduce(round, &Event.inject(plan, &2, &1)) |> mark(:injected)
+    hold(plan, round)
+    round = mark(round, :healing)
+    Event.undo(plan, round)
+    members = round.members ++ Round.targets(round, [:join])
+
+    holders =
+      settle(plan, members, Round.has?(round, [:upgrade]) and not last_upgrade?(plan, round))
+
+    mark(round, :ended)
+    # These reads belong to no round, so the next round cannot excuse what this one has lost.
+    Await.replies(:a, plan.children, :read)
+    holders
+  end
+
+  defp last_upgrade?(plan, round) do
+    round.events ==
+      List.last(for other <- plan.rounds, Round.has?(other, [:upgrade]), do: other.events)
+  end
+
+  defp mark(round, phase) do
+    round = Map.replace!(round, phase, Journal.now())
+    Journal.record(:round, round: round)
+    round
+  end
+
+  defp hold(plan, %{hold: :progress} = round) do
+    probes =
+      for side <- Round.sides(round),
+          caller = Enum.find(Round.running(round, side), &Member.beam?/1) do
+        children = Enum.filter(plan.children, &Round.must_serve?(round, side, &1))
+        Task.async(fn -> Await.replies(caller, children, :call) end)
+      end
+
+    # A silence lasts long enough to be noticed even if no side has to make progress.
+    if Round.split?(round), do: Process.sleep(3000)
+    Task.await_many(probes, :infinity)
+    Process.sleep(500)
+
+    if Round.types(round) == [:drain] do
+      Await.placement(plan, round.members)
+    end
+  end
+
+  defp hold(_plan, round), do: Process.sleep(round.hold)
+
+  defp settle(plan, members, mixed_releases?) do
+    Await.membership(plan, members, mixed_releases?)
+    load(members, true)
+    Await.placement(plan, members)
+    Await.replies(members |> Enum.filter(&Member.beam?/1) |> Enum.random(), plan.children, :call)
+    Process.sleep(300)
+    Await.membership(plan, members, mixed_releases?)
+    Enum.each(members, &record_counter/1)
+    Await.placement(plan, members)
+  end
+
+  defp load(members, enabled?) do
+    for member <- members, Member.beam?(member) do
+      Await.until("the application runs on #{member}", fn ->
+        Cluster.call(member, Load, :enable, [enabled?])
+      end)
+    end
+  end
+
+  defp record_counter(member) do
+    asked = Journal.now()
+
+    with %{} = status <- Cluster.status(member) do
+      Journal.record(:counter, at: asked, member: member, count: status[:states_dropped] || 0)
+    end
+  end
+
+  defp save_status(member) do
+    File.write!("#{member}.status", inspect(Cluster.status(member), pretty: true, limit: :infinity))
+  end
+end

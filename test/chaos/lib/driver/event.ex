@@ -1,0 +1,92 @@
+defmodule Chaos.Event do
+  @moduledoc "Injects the events of a round and undoes them."
+  alias Chaos.{Await, Cluster, Journal, Member, Network, Round}
+
+  @doc "Injects the event and returns the round, with the ids of any children that it crashed."
+  def inject(plan, round, event) do
+    Process.sleep(event.delay_ms)
+    Journal.record(:event, event: event.type, members: event.members)
+
+    if event.type == :crash do
+      %{round | crashed: crash(plan, round, event.members)}
+    else
+      apply_event(plan, round, event)
+      round
+    end
+  end
+
+  defp apply_event(plan, round, %{type: type, members: [member | _] = members}) do
+    case type do
+      :join ->
+        join(plan, round, member)
+
+      :drain ->
+        drain(member)
+
+      :kill ->
+        Network.signal(members, "KILL")
+
+      :kill_port ->
+        Network.signal(members, "KILL", ["ringnode"])
+
+      :cut ->
+        Network.cut(Round.sides(round))
+
+      :reset ->
+        round |> Round.sides() |> tap(&Network.cut/1) |> Network.reset()
+
+      _ when type in [:stop, :upgrade] ->
+        Network.signal(members, "TERM", [program(member)])
+
+      _ when type in [:pause, :pause_all] ->
+        Network.signal(members, "STOP")
+
+      _ when type in [:fail_init, :fail_migrate] ->
+        Enum.each(members, &File.touch!("#{type}.#{&1}"))
+    end
+  end
+
+  @doc "Ends the faults, and then brings back the members that were stopped, killed or drained."
+  def undo(plan, round) do
+    if Round.has?(round, [:cut, :reset]), do: Network.heal(Round.sides(round))
+    if Round.has?(round, [:pause, :pause_all]), do: Network.signal(round.members, "CONT")
+    Enum.each(Path.wildcard("fail_*"), &File.rm!/1)
+    gone = Round.targets(round, [:stop, :upgrade, :kill])
+    Await.exited(gone)
+    for member <- gone, do: Cluster.start(plan, member, plan.build, round.members)
+
+    for member <- Round.targets(round, [:drain]) -- gone do
+      Await.until("#{member} is undrained", fn ->
+        Cluster.call(member, :supervisorring, :undrain, [])
+      end)
+    end
+  end
+
+  # Waiting for the node to boot lets a second event hit the handoffs of the join.
+  defp join(plan, round, member) do
+    Cluster.start(plan, member, plan.build, round.members)
+    Await.until("#{member} boots", fn -> with %{} <- Cluster.status(member), do: :ok end)
+  end
+
+  defp drain(member) do
+    with {:error, _} = error <- Cluster.call(member, :supervisorring, :drain, [[]]) do
+      Journal.record(:drain_refused, member: member, result: error)
+    end
+  end
+
+  defp program(member), do: if(Member.beam?(member), do: "beam.smp", else: "ringnode")
+
+  # One child of each supervisor stays within the restart intensity. Slow children come first,
+  # since they are the most likely to be in a handoff.
+  defp crash(plan, round, members) do
+    plan.children
+    |> Enum.filter(&(round.holders[&1.id].member in members))
+    |> Enum.shuffle()
+    |> Enum.sort_by(&{&1.init_ms, &1.checkpoint}, :desc)
+    |> Enum.uniq_by(& &1.supervisor)
+    |> Enum.map(fn child ->
+      Process.exit(round.holders[child.id].pid, :kill)
+      child.id
+    end)
+  end
+end

@@ -1,0 +1,121 @@
+defmodule Chaos.Schedule do
+  @moduledoc "Draws the plan of a chaos run from a seed: policy, members, children and rounds."
+  alias Chaos.{Child, Member, Round}
+
+  @handoffs [:join, :drain, :stop]
+  @failures [:fail_init, :fail_migrate]
+  @silences [:pause, :cut, :reset, :pause_all]
+  @budget_seconds 9
+
+  def events, do: @handoffs ++ [:kill, :kill_port, :crash] ++ @silences ++ @failures
+
+  @doc "`choices` holds the policies, events, kinds and operations to draw from."
+  def plan(seed, choices) do
+    :rand.seed(:exsss, seed)
+    policy = Enum.at(choices.policies, rem(seed, length(choices.policies)))
+
+    members =
+      Enum.random([[:a, :b, :x], [:a, :b, :x, :y], [:a, :b, :c, :x, :y], [:a, :b, :c, :x, :y]])
+
+    # The rounds are drawn first, so that a seed keeps them when the kinds are restricted.
+    rounds = rounds(%Round{policy: policy, members: members}, choices.events, @budget_seconds)
+    if rounds == [], do: raise("fail_init and fail_migrate need join, drain or stop in EVENTS")
+    per_kind = max(3, div(24, length(choices.kinds)))
+
+    children =
+      for kind <- choices.kinds, number <- 1..per_kind, do: child(kind, "#{seed}_#{number}")
+
+    %{
+      test: :chaos,
+      seed: seed,
+      policy: policy,
+      members: members,
+      rounds: rounds,
+      children: children,
+      operations: choices.operations
+    }
+  end
+
+  defp child(kind, suffix) do
+    :rand.seed(:exsss, :erlang.phash2({kind, suffix}))
+    Child.draw(Child.kind(kind), suffix)
+  end
+
+  defp rounds(empty, types, budget) do
+    firsts = Enum.filter(types -- @failures, &(candidates(empty, &1) != []))
+
+    if budget > 0 and firsts != [] do
+      # Handoffs are drawn twice as often, since most races need one.
+      first = Enum.random(firsts ++ Enum.filter(firsts, &(&1 in @handoffs)))
+      round = empty |> add(first, 0) |> add_second(first, types) |> hold()
+      next = %{empty | members: Enum.sort(empty.members ++ Round.targets(round, [:join]))}
+      [round | rounds(next, types, budget - seconds(round))]
+    else
+      []
+    end
+  end
+
+  defp add_second(round, first, types) do
+    seconds = Enum.filter(types, &(combines?(first, &1) and candidates(round, &1) != []))
+
+    if seconds != [] and :rand.uniform(5) > 2,
+      do: add(round, Enum.random(seconds), Enum.random([0, 10, 40, 100, 600])),
+      else: round
+  end
+
+  defp combines?(first, second) when second in @failures, do: first in @handoffs
+  defp combines?(first, :pause_all), do: first in [:drain, :stop, :kill]
+  defp combines?(:pause_all, _second), do: false
+  defp combines?(:crash, :crash), do: false
+  defp combines?(first, second), do: not (first in [:cut, :reset] and second in [:cut, :reset])
+
+  # A failure is in place before its handoff begins, on the members that receive children.
+  defp add(%{events: [handoff]} = round, type, _delay_ms) when type in @failures do
+    members = if handoff.type == :join, do: handoff.members, else: round.members -- handoff.members
+    %{round | events: [%{type: type, members: members, delay_ms: 0}, handoff]}
+  end
+
+  defp add(round, type, delay_ms) do
+    %{
+      round
+      | events: round.events ++ [%{type: type, members: targets(round, type), delay_ms: delay_ms}]
+    }
+  end
+
+  defp targets(round, :pause_all), do: round.members
+
+  defp targets(round, type) when type in [:cut, :reset] do
+    round.members |> Enum.shuffle() |> Enum.take(:rand.uniform(div(length(round.members), 2)))
+  end
+
+  defp targets(round, type), do: [Enum.random(candidates(round, type))]
+
+  defp candidates(round, :join),
+    do: Member.all() -- (round.members ++ Round.targets(round, [:join]))
+
+  defp candidates(round, :kill_port), do: Enum.filter(candidates(round, :kill), &Member.beam?/1)
+
+  defp candidates(%{events: [%{type: type, members: sources}]}, :crash)
+       when type in [:drain, :stop],
+       do: sources
+
+  # The last member of its kind cannot be drained.
+  defp candidates(round, :drain) do
+    left = candidates(round, :kill) -- Round.targets(round, [:drain])
+    for {_, [_, _ | _] = alike} <- Enum.group_by(left, &Member.beam?/1), member <- alike, do: member
+  end
+
+  defp candidates(round, _type),
+    do: round.members -- Round.targets(round, [:stop, :kill, :kill_port, :pause])
+
+  defp hold(round) do
+    cond do
+      Round.has?(round, [:pause_all]) -> %{round | hold: Enum.random([4000, 6000])}
+      Round.has?(round, @failures) -> %{round | hold: Enum.random([1500, 4000])}
+      :rand.uniform(4) == 1 -> %{round | hold: Enum.random([50, 500, 2000])}
+      true -> round
+    end
+  end
+
+  defp seconds(round), do: if(Round.has?(round, @silences ++ @failures), do: 7, else: 2.5)
+end

@@ -1,0 +1,31 @@
+defmodule Chaos.Journal do
+  @moduledoc """
+  Records the history. Each OS process appends length-prefixed terms to its own file, unbuffered,
+  so that a killed member leaves its records behind. Times are microseconds of the system clock.
+  """
+
+  def now, do: :os.system_time(:microsecond)
+
+  def record(type, fields) do
+    bytes = :erlang.term_to_binary(Enum.into(fields, %{type: type, at: now()}))
+    :ok = :file.write(file(), [<<byte_size(bytes)::32>>, bytes])
+  end
+
+  @doc "Returns the records of a run, oldest first."
+  def read(directory) do
+    records =
+      for path <- Path.wildcard("#{directory}/journal/*"),
+          <<size::32, bytes::binary-size(size) <- File.read!(path)>>,
+          do: :erlang.binary_to_term(bytes)
+
+    Enum.sort_by(records, & &1.at)
+  end
+
+  defp file do
+    with nil <- Process.get(__MODULE__) do
+      file = File.open!("journal/#{System.pid()}", [:append, :raw])
+      Process.put(__MODULE__, file)
+      file
+    end
+  end
+end

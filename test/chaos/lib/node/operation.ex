@@ -1,0 +1,102 @@
+defmodule Chaos.Operation do
+  @moduledoc "The operations that callers perform on a child, and the results that they expect."
+  alias Chaos.{Child, Ledger}
+  @compile {:no_warn_undefined, Supervisorring}
+
+  @writes [:call, :cast, :via_call, :via_cast, :exec]
+  @queries [:read, :find, :explain, :start_child, :start_children, :restart_child, :delete_child]
+
+  def all, do: @writes ++ @queries
+  def write?(name), do: name in @writes
+  def applies?(name, child), do: name != :exec or child.runtime not in [:cpp, :mixed]
+
+  @doc "Returns the steps that take a short-lived child from its start to its deletion."
+  def lifecycle,
+    do: [:create, :call, :terminate, :revive, :read, :terminate, :remove, :call_removed]
+
+  @doc "Performs the operation. A write appends `value`."
+  def run(name, child, value, timeout) do
+    perform(name, child, {:append, value}, timeout)
+  catch
+    :exit, {reason, {_module, _function, _arguments}} -> {:exit, reason}
+    _class, reason -> {:exit, reason}
+  end
+
+  defp perform(name, %{supervisor: sup, id: id} = child, append, timeout) do
+    case name do
+      :call ->
+        Supervisorring.call(sup, id, Ledger.call_message(append), timeout)
+
+      :cast ->
+        Supervisorring.cast(sup, id, Ledger.cast_message(append))
+
+      :via_call ->
+        Ledger.call({:via, :supervisorring, {sup, id}}, append)
+
+      :via_cast ->
+        GenServer.cast({:via, :supervisorring, {sup, id}}, Ledger.cast_message(append))
+
+      :exec ->
+        Supervisorring.exec(sup, id, fn -> call_locally(sup, id, append) end, timeout, 1)
+
+      :find ->
+        Supervisorring.find(sup, id)
+
+      :explain ->
+        with %{owner: owner} <- Supervisorring.explain(sup, id), do: owner
+
+      :start_children ->
+        hd(Supervisorring.start_children(sup, [Child.spec(child)]))
+
+      :terminate ->
+        Supervisorring.terminate_child(sup, id)
+
+      _ when name in [:read, :call_removed] ->
+        Supervisorring.call(sup, id, Ledger.call_message(:read), timeout)
+
+      _ when name in [:start_child, :create] ->
+        Supervisorring.start_child(sup, Child.spec(child))
+
+      _ when name in [:restart_child, :revive] ->
+        Supervisorring.restart_child(sup, id)
+
+      _ when name in [:delete_child, :remove] ->
+        Supervisorring.delete_child(sup, id)
+    end
+  end
+
+  defp call_locally(supervisor, id, request) do
+    case List.keyfind(:supervisor.which_children(supervisor), id, 0) do
+      {_, pid, _, _} when is_pid(pid) -> Ledger.call(pid, request)
+      _ -> {:error, {:not_running_on, node()}}
+    end
+  catch
+    :exit, {reason, _call} -> {:exit, reason}
+  end
+
+  @doc "Tells whether the operation returned what it returns in a ring where nothing happens."
+  def expected?(name, result) do
+    cond do
+      name in [:call, :read, :via_call, :exec] ->
+        match?({:state, _, _}, result)
+
+      name in [:cast, :via_cast, :terminate, :remove] ->
+        result == :ok
+
+      name in [:find, :explain] ->
+        is_atom(result) and Atom.to_string(result) =~ "@"
+
+      name in [:start_child, :start_children] ->
+        match?({:error, {:already_started, pid}} when is_pid(pid), result)
+
+      name in [:restart_child, :delete_child] ->
+        result == {:error, :running}
+
+      name in [:create, :revive] ->
+        match?({:ok, pid} when is_pid(pid), result)
+
+      name == :call_removed ->
+        result == {:exit, :noproc}
+    end
+  end
+end

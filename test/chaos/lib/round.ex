@@ -1,0 +1,115 @@
+defmodule Chaos.Round do
+  @moduledoc """
+  One step of a schedule: one or two events hit a settled ring, are held and are undone, and the
+  ring settles again. This module derives what the events permit and demand, from the schedule
+  alone, so that the product's own verdicts excuse nothing.
+
+  The events are in effect from `injected` to `healing`. `members` and `holders` describe the ring
+  before the round. `hold` is a number of milliseconds, or `:progress` to wait until every
+  permitted side acknowledges.
+  """
+  alias Chaos.Child
+
+  defstruct [
+    :policy,
+    :members,
+    :began,
+    :injected,
+    :healing,
+    :ended,
+    events: [],
+    hold: :progress,
+    holders: %{},
+    crashed: []
+  ]
+
+  def types(round), do: Enum.map(round.events, & &1.type)
+  def has?(round, types), do: Enum.any?(round.events, &(&1.type in types))
+
+  def targets(round, types),
+    do:
+      for(
+        event <- round.events,
+        event.type in types,
+        member <- event.members,
+        uniq: true,
+        do: member
+      )
+
+  def overlaps?(round, from, to), do: from <= round.ended and to >= round.began
+
+  @doc "Tells whether a member that still runs may be declared down."
+  def split?(round), do: has?(round, [:cut, :reset, :pause])
+
+  @doc "Tells whether the round consists of handoffs that nothing hinders."
+  def healthy?(round, child) do
+    Enum.all?(types(round), &(&1 in [:join, :drain, :stop, :upgrade])) and
+      Enum.all?(sides(round), &must_serve?(round, &1, child))
+  end
+
+  @doc "Returns the groups of members that the network connects."
+  def sides(round) do
+    everyone = round.members ++ targets(round, [:join])
+
+    case targets(round, [:cut, :reset]) do
+      [] -> [everyone]
+      isolated -> [isolated, everyone -- isolated]
+    end
+  end
+
+  def side(round, member), do: Enum.find(sides(round), [], &(member in &1))
+
+  @doc "Returns the members of a side that run throughout the round."
+  def running(round, side), do: side -- targets(round, [:join, :stop, :upgrade, :kill, :pause])
+
+  @doc "Tells whether the side has the right to run the child, and a member to run it on."
+  def must_serve?(round, side, child) do
+    hosts = running(round, side) -- targets(round, [:drain])
+    keeps_authority?(round, side) and Enum.any?(hosts, &Child.runs_on?(child, &1))
+  end
+
+  @doc "Tells whether the member's instances may be fenced, or stopped for lack of a quorum."
+  def may_be_fenced?(round, member) do
+    member in targets(round, [:pause]) or not keeps_authority?(round, side(round, member))
+  end
+
+  @doc "Tells whether the member has no quorum, whichever voter change was under way."
+  def minority?(round, member) do
+    reachable = side(round, member) -- targets(round, [:kill, :pause])
+    round.policy == :quorum and not Enum.any?(voter_sets(round), &quorum?(reachable, &1))
+  end
+
+  @doc "Tells whether the member stops without a successor for the child."
+  def stranded?(round, member, child) do
+    member in targets(round, [:stop]) and not must_serve?(round, side(round, member), child)
+  end
+
+  @doc "Tells whether all replicas that acknowledged a write of the member may have been lost."
+  def replicas_lost?(%{policy: :quorum} = round, _member) do
+    quorum?(targets(round, [:kill, :kill_port]), round.members)
+  end
+
+  def replicas_lost?(round, member) do
+    member in round.members and has?(round, [:kill, :kill_port, :stop]) and
+      running(round, side(round, member)) -- targets(round, [:kill_port]) == []
+  end
+
+  defp keeps_authority?(%{policy: :keep_all}, _side), do: true
+
+  # A restarted port program does not count until it has caught up, which takes a quorum.
+  defp keeps_authority?(round, side) do
+    voting = side -- targets(round, [:stop, :upgrade, :kill, :pause, :kill_port])
+    Enum.all?(voter_sets(round), &quorum?(voting, &1))
+  end
+
+  defp voter_sets(round) do
+    Enum.reduce(targets(round, [:join]), [round.members], fn joiner, sets ->
+      sets ++ Enum.map(sets, &[joiner | &1])
+    end)
+  end
+
+  defp quorum?(members, voters) do
+    twice = 2 * Enum.count(voters, &(&1 in members))
+    twice > length(voters) or (twice == length(voters) and Enum.min(voters) in members)
+  end
+end

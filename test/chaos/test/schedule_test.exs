@@ -1,0 +1,40 @@
+defmodule Chaos.ScheduleTest do
+  use ExUnit.Case, async: true
+  alias Chaos.{Fixture, Round, Schedule}
+
+  @choices %{
+    policies: [:quorum, :keep_all],
+    events: Schedule.events(),
+    kinds: [:server_both, :cpp_migrate],
+    operations: [:call]
+  }
+
+  test "a seed keeps its rounds and children when the kinds are restricted" do
+    full = Schedule.plan(7, @choices)
+    restricted = Schedule.plan(7, %{@choices | kinds: [:server_both]})
+    assert restricted.rounds == full.rounds
+    assert hd(full.children) in restricted.children
+  end
+
+  test "200 seeds pair every event with another one under both policies" do
+    drawn =
+      for seed <- 1..200,
+          %{events: [_, _]} = round <- Schedule.plan(seed, @choices).rounds,
+          type <- Round.types(round),
+          uniq: true,
+          do: {round.policy, type}
+
+    assert length(drawn) == 2 * length(Schedule.events())
+  end
+
+  test "of two equal halves, the one with the first name has the quorum" do
+    round = Fixture.round(:quorum, [cut: [:a, :x]], [:a, :b, :x, :y])
+    assert Enum.filter(round.members, &Round.minority?(round, &1)) == [:b, :y]
+  end
+
+  test "a concurrent join leaves open which half has the quorum" do
+    round = Fixture.round(:quorum, [join: [:c], cut: [:a, :x]], [:a, :b, :x, :y])
+    refute Enum.any?(round.members, &Round.minority?(round, &1))
+    assert Enum.all?(round.members, &Round.may_be_fenced?(round, &1))
+  end
+end

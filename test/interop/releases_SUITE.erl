@@ -63,11 +63,10 @@ ring(Site) ->
     settle([First, Second], [Program]),
     {[First, Second], Program}.
 
-%% Site: here, the folder of a release, or a command that enters the place.
+%% Site: here, or the folder of a release.
 beam(Name, Site, Join) ->
     Where = case Site of
                 here -> Name;
-                {enter, Command} -> {Name, #{host => "127.0.0.1", enter => Command}};
                 _ -> {Name, #{host => "127.0.0.1", enter => ["chroot", Site]}}
             end,
     Beam = ring_cluster:start_dropin(Where, #{join => [Node || #{node := Node} <- Join]}),

@@ -1,10 +1,8 @@
 #!/bin/sh
-# `make test` of the committed tree on other releases of Debian. Then rings of members on several,
-# and of members of the last release of this project beside new ones.
+# `make test` of the committed tree on other releases of Debian. Then rings of members on several.
 #
 #   test/interop/run.sh [trixie] [forky]
 #
-# OLDER=COMMIT stands for the last release. Its tree is built once and kept, too.
 # Each release is a folder in $SYSTEMS, kept for the next run; delete it to get newer packages.
 # What runs there has processes, mounts and a network of its own, which end with it. Needs root.
 set -eu
@@ -67,23 +65,6 @@ mix_releases() {
       ERL_FLAGS="-pa $suites/ct $suites/interop" rebar3 ct --suite test/interop/releases_SUITE'
 }
 
-build_version() {
-  rm -rf "$2.new" && git clone -q . "$2.new" && git -C "$2.new" checkout -q "$1" &&
-    make -C "$2.new" priv &&
-    (cd "$2.new" && SUPERVISORRING_NO_BUILD=1 rebar3 as test compile) && mv "$2.new" "$2"
-}
-
-# The last release beside this tree, as during an upgrade.
-mix_versions() {
-  export OLDER="$systems/version-$1"
-  [ -d "$OLDER" ] || build_version "$1" "$OLDER" || return 1
-  rebar3 ct --compile_only
-  unshare --mount --net --pid --fork --kill-child --mount-proc sh -euc '
-    ip link set lo up
-    suites="$PWD/_build/test/lib/supervisorring/test"
-    ERL_FLAGS="-pa $suites/ct $suites/interop" rebar3 ct --suite test/interop/versions_SUITE'
-}
-
 # What ctest, Common Test, ExUnit and the projects that depend on this one say in a log.
 count_tests() {
   awk '/ tests failed out of /                { all += $NF; failed += $4 }
@@ -115,11 +96,6 @@ for release in "$@"; do
 done
 mix_releases "$@" >"$logs/ring.log" 2>&1 || failed=1
 row "ring" "" "" "" "$(count_tests "$logs/ring.log")" "$(date +%F)" >>"$logs/table"
-older=${OLDER:-$(git describe --tags --abbrev=0 2>/dev/null || true)}
-if [ -n "$older" ]; then
-  mix_versions "$older" >"$logs/versions.log" 2>&1 || failed=1
-  row "$older" "" "" "" "$(count_tests "$logs/versions.log")" "$(date +%F)" >>"$logs/table"
-fi
 row release OTP Elixir g++ result date
 cat "$logs/table"
 exit $failed

@@ -51,6 +51,8 @@ build_earlier() {
   if ! git -C "$root" cat-file -e "$earlier_commit^{commit}" 2>/dev/null; then
     echo "SKIPPED: the upgrade test needs commit $earlier_commit, which this checkout lacks."
     echo "Run 'git fetch --unshallow', or set EARLIER to a built checkout of that commit."
+    printf 'test-upgrade\tThis checkout lacks commit %s.\n' "$earlier_commit" \
+      >>"${SKIP_REPORT:-/dev/null}"
     exit 0
   fi
   echo "Building $earlier_commit in $1, which takes some minutes the first time."

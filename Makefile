@@ -67,7 +67,7 @@ build: setup erl $(BUILD)/build.ninja
 	@cmake --build $(BUILD) -j $(JOBS)
 
 # A first answer, within three minutes after `make build`.
-CHECK_SUITES = added checkpoint child move one_member shim
+CHECK_SUITES = checkpoint child one_member shim
 check: build lint-tools
 	@.ci/lint quick
 	@ctest --test-dir $(BUILD) -j $(JOBS) --output-on-failure -R '^(unit|story|ringsim_replays)$$'

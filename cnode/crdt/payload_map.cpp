@@ -3,6 +3,9 @@
 // A field holds a payload for each side that wrote it at the same time; they are merged when it is
 // read or written next. Its tombstone is an empty payload whose clock covers what was removed of it
 // elsewhere: merged with the others, it takes that away.
+//
+// Sides may have written the field with different types. Removal concerns the name, whatever its
+// type, so what a clock says was removed has to be carried over from one type to another.
 #include "crdt/payload_types.h"
 
 namespace supervisorring::crdt {
@@ -19,19 +22,42 @@ Term with_clock(const Term& payload, const Vclock& clock) {
   return edited.term();
 }
 
-// Two sides may have made the field with different types. Then the one that sorts last stays, which
-// is the same everywhere.
-Term merge_any(const Term& a, const Term& b) {
-  const int order = compare(a.at("__struct__"), b.at("__struct__"));
-  return order == 0 ? merge(a, b) : order > 0 ? a : b;
+// Of a payload of another type only the clock is kept.
+Term as_type(const PayloadType& type, const Term& payload) {
+  const PayloadType& own = type_of(payload);
+  if (&own == &type) return payload;
+  return &own == &kRegType ? type.fresh() : with_clock(type.fresh(), Vclock(payload.at("vclock")));
 }
 
+// The type that sorts last among #{Dot => Payload}, without registers, which have no clock. Only a
+// field of nothing but registers has a register as its tombstone.
+const PayloadType& tombstone_type(const Term& payloads) {
+  const PayloadType* last = &kRegType;
+  for (const auto& [dot, payload] : payloads.pairs()) {
+    const PayloadType& type = type_of(payload);
+    if (&type != &kRegType && (last == &kRegType || type.module > last->module)) last = &type;
+  }
+  return *last;
+}
+
+// One side's tombstone as a payload of this type. A side that has only registers in the field has
+// removed all other payloads that its map's clock covers.
+Term tombstone_as(const PayloadType& type, const Term& field, const Vclock& clock) {
+  return &tombstone_type(field[0]) == &kRegType ? with_clock(type.fresh(), clock)
+                                                : as_type(type, field[1]);
+}
+
+// Of several types the one that sorts last stays, which is the same everywhere. A payload of
+// another type has replaced all that its writer had seen, and so acts as a tombstone.
 Term payload_of(const Term& field) {
   const auto payloads = field[0].pairs();
-  Term merged = payloads[0].second;
-  for (const auto& [dot, payload] : payloads.subspan(1)) merged = merge_any(merged, payload);
-  const Term& tombstone = field[1];
-  return tombstone.at("__struct__") == merged.at("__struct__") ? merge(tombstone, merged) : merged;
+  const PayloadType* last = &type_of(payloads[0].second);
+  for (const auto& [dot, payload] : payloads.subspan(1))
+    if (const PayloadType& type = type_of(payload); type.module > last->module) last = &type;
+  Term merged = as_type(*last, payloads[0].second);
+  for (const auto& [dot, payload] : payloads.subspan(1))
+    merged = merge(merged, as_type(*last, payload));
+  return merge(as_type(*last, field[1]), merged);
 }
 
 // Without the payloads whose dots are covered; the tombstone takes away what `gone` covers.
@@ -41,8 +67,9 @@ std::optional<Term> without_seen(const Term& field, const Vclock& seen, const Vc
   for (const auto& [dot, payload] : field[0].pairs())
     if (!seen.covers(dot)) left.emplace_back(dot, payload);
   if (left.empty()) return std::nullopt;
-  return tuple(Term::map(std::move(left)),
-               merge(field[1], with_clock(type_of(field[1]).fresh(), gone)));
+  const Term payloads = Term::map(std::move(left));
+  const PayloadType& type = tombstone_type(payloads);
+  return tuple(payloads, merge(as_type(type, field[1]), with_clock(type.fresh(), gone)));
 }
 
 void remove_seen_field(Collection& map, const Term& name, const Vclock& seen) {
@@ -96,7 +123,9 @@ std::optional<Term> merge_fields(const Term& a, const Vclock& clock_a, const Ter
     if (stays) left.emplace_back(dot, of_a != nullptr ? *of_a : *of_b);
   });
   if (left.empty()) return std::nullopt;
-  return tuple(Term::map_as_received(std::move(left)), merge_any(a[1], b[1]));
+  const Term payloads = Term::map_as_received(std::move(left));
+  const PayloadType& type = tombstone_type(payloads);
+  return tuple(payloads, merge(tombstone_as(type, a, clock_a), tombstone_as(type, b, clock_b)));
 }
 
 Term merge_maps(const Term& a, const Term& b) {

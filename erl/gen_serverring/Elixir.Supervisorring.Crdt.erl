@@ -201,7 +201,7 @@ remove(#{vclock := Clock, entries := Entries0, deferred := Deferred0} = Crdt, Co
 unknown_to(Context, {Dots0, Tombstone}, Clock) ->
     case maps:filter(fun(Dot, _Crdt) -> not covers(Context, [Dot]) end, Dots0) of
         Dots when Dots =:= #{} -> none;
-        Dots -> {Dots, bury(Tombstone, meet(Context, Clock))}
+        Dots -> {Dots, bury(as_type(tombstone_type(Dots), Tombstone), meet(Context, Clock))}
     end;
 unknown_to(Context, Dots0, _Clock) ->
     case unseen(Dots0, Context) of
@@ -293,6 +293,9 @@ disable(#{vclock := Clock, dots := Dots, deferred := Deferred0} = Flag, Context)
 %%
 %% A field holds what each change made of its data, `#{Dot => Crdt}', until a later change joins
 %% them. Its tombstone is empty data whose clock knows what was removed while the field stayed.
+%%
+%% Concurrent changes may give a field several types. Removal concerns the name, whatever its type,
+%% so what a clock says was removed has to be carried over from one type to another.
 
 change(Map, Context, Dot, {update, Name, Operation}) ->
     change(Map, Context, Dot, {update, Name, Operation, nil});
@@ -317,32 +320,60 @@ change(#{vclock := Clock, entries := Entries} = Map, Context, Dot,
 change(Map, Context, _Dot, {remove, Name}) ->
     remove(Map, Context, Name).
 
-%% The field's data. Of two types under one name the greater counts.
-field({Dots, #{'__struct__' := Type} = Tombstone}) ->
-    [First | Rest] = maps:values(Dots),
-    case lists:foldl(fun merge/2, First, Rest) of
-        #{'__struct__' := Type} = Crdt -> merge(Tombstone, Crdt);
-        Crdt -> Crdt
-    end.
+%% The field's data. Of two types under one name the greater counts. A change of another type has
+%% replaced all that it knew of, and so acts as a tombstone.
+field({Dots, Tombstone}) ->
+    Type = lists:max(types(Dots)),
+    [First | Rest] = [as_type(Type, Crdt) || Crdt <- maps:values(Dots)],
+    merge(as_type(Type, Tombstone), lists:foldl(fun merge/2, First, Rest)).
 
-merge_field({Dots1, Tombstone1}, Clock1, {Dots2, Tombstone2}, Clock2) ->
+merge_field({Dots1, _} = Field1, Clock1, {Dots2, _} = Field2, Clock2) ->
     Left = maps:merge(left(Dots1, Dots2, Clock2), left(Dots2, Dots1, Clock1)),
     case map_size(Left) of
-        0 -> none;
-        _ -> {Left, merge(Tombstone2, Tombstone1)}
+        0 ->
+            none;
+        _ ->
+            Type = tombstone_type(Left),
+            {Left, merge(tombstone(Type, Field2, Clock2), tombstone(Type, Field1, Clock1))}
     end;
 merge_field(none, Clock1, Field2, Clock2) ->
     merge_field(Field2, Clock2, none, Clock1);
 merge_field({Dots, Tombstone}, _Clock1, none, Clock2) ->
     case left(Dots, #{}, Clock2) of
         Left when Left =:= #{} -> none;
-        Left -> {Left, bury(Tombstone, Clock2)}
+        Left -> {Left, bury(as_type(tombstone_type(Left), Tombstone), Clock2)}
     end.
 
 %% The dots that the other side has, too, or does not know.
 left(Dots, Others, Clock) ->
     maps:filter(fun(Dot, _Crdt) -> is_map_key(Dot, Others) orelse not covers(Clock, [Dot]) end,
                 Dots).
+
+types(Dots) -> [Type || #{'__struct__' := Type} <- maps:values(Dots)].
+
+%% A register has no clock, so a tombstone is one only in a field of nothing but registers.
+tombstone_type(Dots) ->
+    case [Type || Type <- types(Dots), Type =/= ?REG] of
+        [] -> ?REG;
+        Types -> lists:max(Types)
+    end.
+
+%% One side's tombstone as data of this type. A side that has only registers in the field has
+%% removed all other data that its map's clock knows.
+tombstone(Type, {Dots, Tombstone}, Clock) ->
+    case tombstone_type(Dots) of
+        ?REG -> with_clock(empty(Type), Clock);
+        _ -> as_type(Type, Tombstone)
+    end.
+
+%% Of data of another type only the clock is kept.
+as_type(Type, #{'__struct__' := Type} = Crdt) ->
+    Crdt;
+as_type(Type, #{'__struct__' := Other, vclock := Clock})
+  when Other =:= ?SET; Other =:= ?COUNTER; Other =:= ?FLAG; Other =:= ?MAP ->
+    with_clock(empty(Type), Clock);
+as_type(Type, _WithoutClock) ->
+    empty(Type).
 
 bury(#{'__struct__' := Type} = Tombstone, Clock) ->
     merge(Tombstone, with_clock(empty(Type), Clock)).

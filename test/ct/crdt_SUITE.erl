@@ -15,7 +15,8 @@
 
 all() ->
     [everything_is_as_crdtex_does_it, what_crashes_crdtex_is_defined,
-     the_order_and_number_of_merges_makes_no_difference, removing_waits_for_what_a_context_knew,
+     the_order_and_number_of_merges_makes_no_difference, a_name_of_many_types_converges,
+     what_was_removed_stays_removed_beside_another_type, removing_waits_for_what_a_context_knew,
      a_register_follows_its_own_clock, malformed_data_is_told, changes_turn_one_term_into_another].
 
 %% ---- beside Crdtex ------------------------------------------------------------------------------
@@ -65,9 +66,16 @@ with_funs(Operation) -> Operation.
 %% Three replicas live, and each state that any of them ever had is a message. Whoever gets all of
 %% them has the same in the end.
 the_order_and_number_of_merges_makes_no_difference(_Config) ->
-    [?assert(proper:quickcheck(?FORALL(Life, life(Type), converges(Type, Life)),
-                               [{numtests, 300}, {max_size, 25}, quiet]), Type)
-     || Type <- [set, counter, flag, reg, map]].
+    [always_converges(Type, operation(Type), 300) || Type <- [set, counter, flag, reg, map]].
+
+%% All changes concern one name, so that its types meet often.
+a_name_of_many_types_converges(_Config) ->
+    always_converges(map, contested(1), 3000).
+
+%% A failure shows the life that led to it.
+always_converges(Type, Operation, Lives) ->
+    ?assertEqual(true, proper:counterexample(?FORALL(Life, life(Operation), converges(Type, Life)),
+                                             [{numtests, Lives}, {max_size, 25}, quiet]), Type).
 
 converges(Type, Life) ->
     Start = maps:from_keys([a, b, c], ?CRDT:new(Type)),
@@ -109,9 +117,9 @@ live({update, At, From, Operation}, Replicas) ->
     catch error:function_clause -> Replicas % this replica has data of another type there
     end.
 
-life(Type) ->
+life(Operation) ->
     Replica = oneof([a, b, c]),
-    list(frequency([{2, {update, Replica, oneof([nobody, nobody, a, b, c]), operation(Type)}},
+    list(frequency([{2, {update, Replica, oneof([nobody, nobody, a, b, c]), Operation}},
                     {1, {merge, Replica, Replica}}])).
 
 operation(set) ->
@@ -134,7 +142,41 @@ field(Type) ->
     frequency([{3, {update, Name, operation(Type), exactly(?CRDT:new(Type))}},
                {1, {remove, Name}}]).
 
+%% Depth is how many maps there may be within this one.
+contested(Depth) ->
+    Write = oneof([{update, any, operation(Type), exactly(?CRDT:new(Type))}
+                   || Type <- [set, counter, flag, reg]]
+                  ++ [{update, any, contested(Depth - 1), exactly(?CRDT:new(map))} || Depth > 0]),
+    Remove = {remove, any},
+    {update, frequency([{6, [Write]}, {2, [Remove]}, {2, [Remove, Write]}, {1, [Write, Remove]}])}.
+
 %% ---- single rules -------------------------------------------------------------------------------
+
+%% While b changes a field, a removes it, makes it anew with another type, and removes that too.
+%% Only b's change is left, in whichever order a's states reach b.
+what_was_removed_stays_removed_beside_another_type(_Config) ->
+    Write = fun(Type, Operation) -> {update, x, Operation, fun() -> ?CRDT:new(Type) end} end,
+    Change = fun(Map, Actor, Change) ->
+                 {ok, Changed} = ?CRDT:update(Map, Actor, {update, [Change]}),
+                 Changed
+             end,
+    Count = Write(counter, increment),
+    [begin
+         Shared = Change(?CRDT:new(map), a, First),
+         AtB = Change(Shared, b, Second),
+         Removed = Change(Shared, a, {remove, x}),
+         Anew = Change(Removed, a, Other),
+         Gone = Change(Anew, a, {remove, x}),
+         [?assertEqual([{x, Left}], ?CRDT:value(merge_all([AtB | States])), {Other, States})
+          || States <- [[Gone], [Anew, Gone], [Gone, Anew], [Removed, Anew, Gone]]
+                       ++ [[Anew] || Stays] ++ [[Removed, Anew] || Stays]]
+     end || {First, Second, Left, Stays, Others} <-
+                [{Count, Count, 1, false,
+                  [Write(set, {add, 1}), Write(flag, enable), Write(reg, {assign, 1})]},
+                 %% A set also stays while the other type is there.
+                 {Write(set, {add, 1}), Write(set, {add, 2}), [2], true,
+                  [Count, Write(flag, enable), Write(reg, {assign, 1})]}],
+            Other <- Others].
 
 %% A replica is told to remove what it does not know yet, by somebody who has seen it elsewhere.
 removing_waits_for_what_a_context_knew(_Config) ->

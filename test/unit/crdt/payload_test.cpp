@@ -160,6 +160,39 @@ TEST(Payload, AMapHasTheSameValueInAnyOrder) {
   }
 }
 
+Term write_x(const Term& fresh, const Term& operation) {
+  return tuple(atom("update"), atom("x"), operation, fresh);
+}
+
+// All changes concern one name, so that its types meet often.
+TEST(Payload, ANameOfManyTypesHasTheSameValueInAnyOrder) {
+  const Term remove = T("{remove,x}");
+  const auto changes = [](std::vector<Term> all) {
+    return tuple(atom("update"), Term::list(std::move(all)));
+  };
+  std::vector<Term> operations(8, changes({remove}));
+  for (const Kind& kind : kKinds)
+    for (const char* text : kind.operations) {
+      const Term write = write_x(kind.fresh(), T(text));
+      operations.insert(operations.end(), {changes({write}), changes({remove, write}),
+                                           changes({write_x(map(), changes({write}))})});
+    }
+  for (std::uint32_t seed = 0; seed < 2000; ++seed) {
+    Replicas replicas(map(), seed);
+    std::vector<Term> states;
+    for (int step = 0; step < 20; ++step) {
+      replicas.live(operations, 1);
+      states.push_back(replicas.any());
+    }
+    const Term latest = replicas.merged();
+    states.insert(states.end(), replicas.copies().begin(), replicas.copies().end());
+    std::ranges::shuffle(states, std::mt19937(seed));
+    Term all = map();
+    for (const Term& state : states) all = merge(all, state);
+    ASSERT_EQ(value(all), value(latest)) << seed;
+  }
+}
+
 // ---- what Crdtex raises at ---------------------------------------------------------------------
 
 Term changed(const Term& payload, const char* actor, const char* operation) {
@@ -196,6 +229,30 @@ TEST(Payload, AFieldOfTwoTypesHasOneOfThemEverywhere) {
   const Term a = field("a", "increment", counter()), b = field("b", "{add,1}", set());
   EXPECT_EQ(value(merge(a, b)), T("[{x,[1]}]"));
   EXPECT_EQ(value(merge(b, a)), T("[{x,[1]}]"));
+}
+
+// While b changes a field, a removes it, makes it anew with another type, and removes that too.
+TEST(Payload, WhatWasRemovedStaysRemovedBesideAnotherType) {
+  const auto with = [](const Term& payload, const char* actor, const Term& change) {
+    return update(payload, tuple(atom("update"), list({change})), {atom(actor)}).value();
+  };
+  const Term remove = T("{remove,x}"), count = write_x(counter(), T("increment")),
+             add = write_x(set(), T("{add,1}")), enable = write_x(flag(), T("enable")),
+             assign = write_x(reg(), T("{assign,1}"));
+  for (const Term& other : {add, enable, assign}) {
+    const Term shared = with(map(), "a", count), at_b = with(shared, "b", count);
+    const Term anew = with(with(shared, "a", remove), "a", other), gone = with(anew, "a", remove);
+    EXPECT_EQ(value(merge(at_b, gone)), T("[{x,1}]")) << to_text(other);
+    EXPECT_EQ(value(merge(merge(at_b, anew), gone)), T("[{x,1}]")) << to_text(other);
+  }
+  // A set also stays while the other type is there.
+  for (const Term& other : {count, enable, assign}) {
+    const Term shared = with(map(), "a", add);
+    const Term at_b = with(shared, "b", write_x(set(), T("{add,2}")));
+    const Term removed = with(shared, "a", remove), anew = with(removed, "a", other);
+    EXPECT_EQ(value(merge(at_b, anew)), T("[{x,[2]}]")) << to_text(other);
+    EXPECT_EQ(value(merge(merge(at_b, removed), anew)), T("[{x,[2]}]")) << to_text(other);
+  }
 }
 
 TEST(Payload, ARegisterTakesTheNewValueWhenTheClockWentBack) {

@@ -75,7 +75,7 @@ check: build lint-tools
 	@echo "The quick checks passed. 'make test' runs all tests, and 'make lint-new' all checks."
 
 # Every test, and then a list of what was skipped and why.
-TESTS = test-cpp test-erl test-elixir test-dependency test-packages
+TESTS = test-cpp test-erl test-chaos test-upgrade test-elixir test-dependency test-packages
 test: setup
 	@.ci/with-skip-report $(MAKE) --no-print-directory erl $(TESTS)
 
@@ -174,6 +174,8 @@ sim: setup $(BUILD)/build.ninja
 	@cmake --build $(BUILD) -j $(JOBS) --target ringsim
 	@for lives in "--seed 1 $(NODES:%=--nodes %)" "--class killed $(NODES:%=--nodes %)" --serverring; \
 	do $(BUILD)/test/ringsim $$lives --seeds $(or $(SEEDS),1000) --fresh || exit 1; done
+
+include test/chaos/chaos.mk
 
 clean:
 	@rm -rf _build priv/ringnode priv/lib*.so test/elixir/_build test/legacy/_build

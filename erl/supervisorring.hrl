@@ -5,9 +5,9 @@
 -define(ORDER, '$supervisorring').
 
 %% A child of a supervisor, from the order to start it until the program has taken note of
-%% its end. One row for each {Sup, Id}, in the table of supervisorring_estate.
+%% its end. One row for each instance, in the table of supervisorring_estate.
 -record(child,
-        {key :: {Sup :: atom(), Id :: term()} | '_',
+        {key :: supervisorring_estate:row_key() | {term(), '_', '_'} | '_',
          kind = keeper :: keeper | proxy | '_',
          spec :: term(),
          token :: integer() | '_',

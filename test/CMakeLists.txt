@@ -27,10 +27,15 @@ add_test(NAME ringsim_replays COMMAND ringsim --seed 3 --seeds 2 --steps 15 --tw
 
 # Deliberately broken cores, each of which a checker has to see. The rooms that ask crdt/mutation.h
 # are compiled here once more, as a whole, and come before those in the libraries.
-file(GLOB mutant_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/cnode/crdt/*.cpp
-  ${PROJECT_SOURCE_DIR}/cnode/ring/*.cpp ${PROJECT_SOURCE_DIR}/cnode/rules/*.cpp)
-add_executable(ringsim_mutants sim/mutants_main.cpp ${mutant_sources})
+set(mutant_rooms crdt ring ownership store handoff rules api)
+add_executable(ringsim_mutants sim/mutants_main.cpp)
+foreach(room ${mutant_rooms})
+  file(GLOB room_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/cnode/${room}/*.cpp)
+  set_source_files_properties(${room_sources} PROPERTIES UNITY_GROUP ${room})
+  target_sources(ringsim_mutants PRIVATE ${room_sources})
+endforeach()
 sr_unity(ringsim_mutants)
+set_target_properties(ringsim_mutants PROPERTIES UNITY_BUILD_MODE GROUP)
 target_compile_definitions(ringsim_mutants PRIVATE SUPERVISORRING_MUTANTS)
 target_link_libraries(ringsim_mutants PRIVATE sr_sim)
 add_test(NAME ringsim_mutants COMMAND ringsim_mutants)

@@ -135,11 +135,19 @@ void ask_where(ProcessContext& context, const State& state, const Term& sup, con
   }
 }
 
+// `how`: whereis or locate, as the child manager takes them.
 void api_whereis(ProcessContext& context, const State& state, const Term& sup, const Term& id,
-                 ApiAnswer then) {
+                 const char* how, ApiAnswer then) {
   auto owner = owner_of(*state, sup, id);
   if (why_nobody(owner)) return then(context, atom("undefined"));
   if (auto* none = std::get_if<RpcError>(&owner)) return then(context, *none);
+  // Without a view others may name the new instance of a child that is still being handed off.
+  const SupervisorState& here = *state->find(sup);
+  if (here.manager_box.is_open() && (state->views.view() || here.manager->hands_off(id)))
+    return context.call(name_of_child_manager(sup), tuple(atom(how), id), CallOptions{kListTimeout},
+                        [then](ProcessContext& ctx, const CallResult& answer) {
+                          then(ctx, answer.value.is_pid() ? answer.value : atom("undefined"));
+                        });
   const Term node = std::get<Term>(owner);
   const auto everybody = [state, sup, id, then](ProcessContext& ctx) {
     ask_where(ctx, state, sup, id, then);
@@ -157,7 +165,7 @@ void api_whereis(ProcessContext& context, const State& state, const Term& sup, c
 // {unknown, Pid} or undefined.
 void api_place(ProcessContext& context, const State& state, const Term& sup, const Term& id,
                ApiAnswer then) {
-  api_whereis(context, state, sup, id,
+  api_whereis(context, state, sup, id, "locate",
               [state, then](ProcessContext& ctx, std::variant<Term, RpcError> found) {
                 const Term* const pid = std::get_if<Term>(&found);
                 if (!pid || !pid->is_pid()) return then(ctx, std::move(found));
@@ -196,6 +204,15 @@ ApiAnswer to_done(RpcDone done) {
   };
 }
 
+Store::Answer to_store_answer(RpcDone done) {
+  return [done = std::move(done)](ProcessContext&, const Term& result) { done(result); };
+}
+
+Role role_of(const Term& role) {
+  if (role.is_atom("holder")) return Role::holder;
+  return role.is_atom("candidate") ? Role::candidate : Role::retired;
+}
+
 void define_supervisorring(Node& node, const State& state) {
   const auto define = [&](const char* name, std::size_t arity, RpcFunction function) {
     node.define_function("supervisorring", name, arity, std::move(function));
@@ -204,7 +221,10 @@ void define_supervisorring(Node& node, const State& state) {
     api_find(ctx, *state, a[0], a[1], to_done(std::move(done)));
   });
   define("whereis", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
-    api_whereis(ctx, state, a[0], a[1], to_done(std::move(done)));
+    api_whereis(ctx, state, a[0], a[1], "whereis", to_done(std::move(done)));
+  });
+  define("locate", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+    api_whereis(ctx, state, a[0], a[1], "locate", to_done(std::move(done)));
   });
   define("place", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     api_place(ctx, state, a[0], a[1], to_done(std::move(done)));
@@ -247,18 +267,16 @@ void define_supervisorring(Node& node, const State& state) {
     if (!state->find(a[0])) return done(noproc(a[0], atom("copy_list")));
     api_copy_list(ctx, *state, *state->find(a[0]), to_done(std::move(done)));
   });
-  // For a child on the BEAM (supervisorring_checkpoint).
-  define("claim", 3, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
-    state->checkpoints.claim(ctx, Checkpoints::key_of(a[0], a[1], a[2]),
-                             [done](ProcessContext&, Term result) { done(result); });
+  // For a child on the BEAM (supervisorring_checkpoint): Sup, Id, Role, and what else each needs.
+  define("restore", 4, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+    state->store.restore(ctx, {a[0], a[1]}, role_of(a[2]), a[3], to_store_answer(std::move(done)));
   });
-  define("saved", 3, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
-    state->checkpoints.look(ctx, Checkpoints::key_of(a[0], a[1], a[2]),
-                            [done](ProcessContext&, Term result) { done(result); });
+  define("claim_epoch", 3, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+    state->store.claim_epoch(ctx, {a[0], a[1]}, role_of(a[2]), to_store_answer(std::move(done)));
   });
   define("save", 5, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
-    state->checkpoints.save(ctx, Checkpoints::key_of(a[0], a[1], a[2]), a[3].as_int64().value_or(0),
-                            a[4], [done](ProcessContext&, Term result) { done(result); });
+    state->store.save(ctx, {a[0], a[1]}, role_of(a[2]), a[3], a[4],
+                      to_store_answer(std::move(done)));
   });
   define("which_children", 1, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!a[0].is_atom()) return done(RpcError{atom("error"), atom("badarg")});

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "crdt/mutation.h"
+
 namespace supervisorring {
 
 namespace {
@@ -53,7 +55,7 @@ class ChildCall final : public Process {
           const Term& why = result.value;
           const bool has_moved = why.is_tagged("shutdown", 2) && why[1].is_tagged("moved", 2);
           if (result.ok) finish(own, result);
-          else if (why.is_atom("noproc") || has_moved) again(own);
+          else if (why.is_atom("noproc") || has_moved || mutated(Mutation::repeat_call)) again(own);
           else fail(own, why);
         });
   }

@@ -64,6 +64,10 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
   supervision.state()->weights.set_own(config.weight);
   supervision.state()->partitions = config.ring.partitions;
   supervision.state()->nano_ring = &nano_ring;
+  ViewRecord views = config.views.value_or(ViewRecord{});
+  // A member without a ring file is new to whichever ring it joins. Its epochs still grow.
+  if (!config.ring.ring_file) views.voters = {}, views.installed = ViewNumber::none;
+  supervision.state()->views.set_record(std::move(views));
   supervision.state()->lists.acknowledge(config.list_copies, config.list_sync);
   const auto list =
       supervision.state()->lists.start(config.children, config.children_disk, config.ring.seed + 1);
@@ -105,7 +109,12 @@ NanoRingHooks Composition::Impl::hooks() {
       serverrings.stop(later, then);
     });
   };
-  hooks.left = [this] { return gave_up; };
+  hooks.left = [this]() -> std::optional<NodeEnd> {
+    // A BEAM stops by itself, and takes any other status of its program for a fault.
+    if (gave_up || config.port || !supervision.state()->handoff_failed) return gave_up;
+    return NodeEnd{ExitStatus::handoff_failed,
+                   "left the ring with children that were not handed off"};
+  };
   hooks.all_ours = [this] { return supervision.state()->who_owns.all_are_ours(); };
   hooks.children_run = [this] { return supervision.any_child_runs(); };
   hooks.tell = [](ProcessContext& context, const Term& node, const Term& body) {

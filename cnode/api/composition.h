@@ -43,6 +43,8 @@ struct CompositionConfig {
   // So many members know an added child when start_child answers, on their disks if `list_sync`.
   std::size_t list_copies = kListCopies;
   bool list_sync = false;
+  // What the file `views` holds.
+  std::optional<ViewRecord> views;
   // Members of GenServerrings, as Serverrings has them.
   std::vector<Worker> serverrings;
   // The BEAM beside which the node runs; none: a C++ node.

@@ -12,11 +12,15 @@ constexpr Duration kLongestWait = std::chrono::milliseconds(800);
 
 class ChangeInProgress final : public Process {
  public:
-  ChangeInProgress(std::string name, Change change, std::vector<Term> arguments, RpcDone done)
+  using Answer = std::variant<Term, RpcError>;
+
+  ChangeInProgress(std::string name, Change change, std::vector<Term> arguments, RpcDone done,
+                   const Answer& first)
       : name_(std::move(name)),
         change_(std::move(change)),
         arguments_(std::move(arguments)),
-        done_(std::move(done)) {}
+        done_(std::move(done)),
+        may_be_made_(is_unknown(first)) {}
 
   void started(ProcessContext& context) override {
     context.send_after(wait_, context.self(), atom("again"));
@@ -26,20 +30,26 @@ class ChangeInProgress final : public Process {
     change_(context, arguments_, [this](ProcessContext& own, const Answer& answer) {
       const Term* const value = std::get_if<Term>(&answer);
       if (!value) return finish(own, answer);
-      if (!is_lost(answer) || wait_ == kLongestWait) return finish_again(own, *value);
+      if (!is_lost(answer) || wait_ == kLongestWait)
+        return may_be_made_ ? finish_again(own, *value) : finish(own, answer);
+      may_be_made_ = may_be_made_ || is_unknown(answer);
       wait_ = 2 * wait_;
       started(own);
     });
   }
 
-  using Answer = std::variant<Term, RpcError>;
   static bool is_lost(const Answer& answer) {
-    const Term* const value = std::get_if<Term>(&answer);
-    return value && (*value == error_answer(atom("noconnection")) ||
-                     *value == error_answer(tuple(atom("no_program"), atom("left"))));
+    return is_unknown(answer) || is_error(answer, tuple(atom("no_program"), atom("left")));
   }
 
  private:
+  static bool is_error(const Answer& answer, const Term& why) {
+    const Term* const value = std::get_if<Term>(&answer);
+    return value && *value == error_answer(why);
+  }
+  // A member that has left has refused the change. One that is gone may have made it.
+  static bool is_unknown(const Answer& answer) { return is_error(answer, atom("noconnection")); }
+
   // Another member may have made the change before.
   void finish_again(ProcessContext& context, const Term& answer) {
     const Term why = answer.is_tagged("error", 2) ? answer[1] : Term();
@@ -62,6 +72,7 @@ class ChangeInProgress final : public Process {
   const Change change_;
   const std::vector<Term> arguments_;
   const RpcDone done_;
+  bool may_be_made_;
   Duration wait_ = kShortestWait;
 };
 
@@ -72,7 +83,7 @@ RpcFunction make_change(std::string name, Change change) {
     change(context, arguments,
            [=](ProcessContext& own, const std::variant<Term, RpcError>& answer) {
              if (!ChangeInProgress::is_lost(answer)) return done(answer);
-             auto again = std::make_unique<ChangeInProgress>(name, change, arguments, done);
+             auto again = std::make_unique<ChangeInProgress>(name, change, arguments, done, answer);
              if (!own.spawn(std::move(again), {})) done(answer);
            });
   };

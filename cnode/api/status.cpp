@@ -126,6 +126,13 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
        {atom("partitions"), atom(name_of(state.partitions))},
        {atom("minority"), Term::boolean(state.ring.minority())},
        {atom("other_partitions"), other_partitions(state)},
+       {atom("guarantees"), atom(state.views.view()                ? "fenced"
+                                 : state.views.has_older_members() ? "older"
+                                                                   : "pending")},
+       {atom("view"), to_term(state.views.view() ? state.views.view()->number : ViewNumber::none)},
+       {atom("voters"), to_term(state.views.voters().changing() ? state.views.voters().previous
+                                                                : state.views.voters().current)},
+       {atom("states_dropped"), Term::unsigned_integer(state.dropped.count())},
        {atom("otp"), integer(otp_of_hash_format(state.ring.format()))},
        {atom("supervisors"), Term::list(std::move(supervisors))},
        {atom("saved"),

@@ -4,7 +4,6 @@
 
 #include "beam/beam_children.h"
 #include "beam/beam_join_guard.h"
-#include "cluster/native_gate.h"
 
 namespace supervisorring {
 
@@ -23,8 +22,11 @@ std::unique_ptr<JoinGuard> Beam::join_guard(std::shared_ptr<SupervisionState> al
   return std::make_unique<BeamJoinGuard>(*this, std::move(all), from, std::move(members));
 }
 
-void Beam::move_over(ProcessContext& context, const Term& supervisor, const Term& id) {
-  context.cast(tuple(kGateName, context.node_name()), tuple(atom("ended"), tuple(supervisor, id)));
+std::vector<Term::Pair> Beam::kept_for(const char* kind, const Term& supervisor) const {
+  std::vector<Term::Pair> found;
+  for (const auto& [key, value] : kept_)
+    if (key.is_tagged(kind, 3) && key[1] == supervisor) found.emplace_back(key[2], value);
+  return found;
 }
 
 StartToken Beam::next_token_base() {
@@ -60,11 +62,12 @@ std::vector<Beam::KeptChild> Beam::kept_children(const Term& supervisor) const {
 }
 
 void Beam::forget(const Term& supervisor) {
-  forget(supervisor, {"child", "history", "ending", "handler", "owners"});
+  forget(supervisor,
+         {"child", "history", "ending", "handler", "owners", "handoff", "offered", "lineage"});
 }
 
 void Beam::forget_children(const Term& supervisor) {
-  forget(supervisor, {"child", "history", "ending"});
+  forget(supervisor, {"child", "history", "ending", "handoff", "lineage"});
 }
 
 void Beam::forget(const Term& supervisor, std::initializer_list<const char*> kinds) {

@@ -14,6 +14,11 @@
 //   {gate, Node}          whether that member has a gate for calls; callers read it
 //   {owners, Sup}         the members by which callers look up owners, or all
 //   {sent, Tag}           the member that was asked for the change of the request Tag
+//   view                  the last view that was installed
+//   {handoff, Sup, Id}    stopping, or a commit that has no answer yet (handoff/source.h)
+//   {offered, Sup, Id}    the older member that may run a blank instance (cluster/older_members.h)
+//   {lineage, Sup, Id}    the checkpoints that the instance here has read or merged
+//   checkpoint_lives      the lives of the map in which this member has written, the newest first
 #pragma once
 
 #include <unordered_map>
@@ -42,6 +47,7 @@ class Beam : public Host {
   void keep(const Term& key, const Term& value) override;
   void unkeep(const Term& key) override;
   const Term* kept(const Term& key) const override;
+  std::vector<Term::Pair> kept_for(const char* kind, const Term& supervisor) const override;
   // All {child, Sup, Id} of the supervisor, in the order of their ids.
   struct KeptChild {
     Term id, spec, state;
@@ -63,7 +69,10 @@ class Beam : public Host {
     order(tuple(atom("owners"), supervisor, members));
   }
   void is_up(const Term& supervisor) override { order(tuple(atom("supervisor_up"), supervisor)); }
-  void move_over(ProcessContext&, const Term& supervisor, const Term& id) override;
+  void view_is(const Term& nodes) override { order(tuple(atom("view"), nodes)); }
+  void state_dropped(const Term& supervisor, const Term& id, const std::string& cause) override {
+    order(tuple(atom("state_dropped"), supervisor, id, binary(cause)));
+  }
 
   // Until when join guards wait for supervisors to start here. The first guard sets it.
   std::optional<Instant> supervisors_start_by;

@@ -145,14 +145,25 @@ void BeamChildren::changed(ProcessContext& context) {
 
 // ---- starting -------------------------------------------------------------------------------
 
-bool BeamChildren::start(ProcessContext& context, const SupStart& start) {
+bool BeamChildren::start(ProcessContext&, const SupStart& start, Role role) {
   if (all_->can_start(*start.spec)) return false;
-  if (start.hold.is_tuple(2))
-    return sup_->local->start_failed(start.token, atom("beam_child"), context.time().now), true;
+  if (role == Role::candidate) {
+    beam_.order(tuple(atom("start_candidate"), sup_->name, Term::unsigned_integer(start.token),
+                      start.spec->id, atom("keeper"), to_wire(*start.spec)));
+    return true;
+  }
   beam_.order(tuple(atom("start_child"), sup_->name, Term::unsigned_integer(start.token),
                     start.spec->id, to_wire(*start.spec), local_.tag_of(start.call),
                     Term::unsigned_integer(start.place)));
   return true;
+}
+
+void BeamChildren::instruct(const Term& id, const Term& ticket, const Term& verb) {
+  beam_.order(tuple(atom("handoff"), sup_->name, id, ticket, verb));
+}
+
+void BeamChildren::discard(const Term& id, StartToken token, const Term& pid) {
+  beam_.order(tuple(atom("discard"), sup_->name, id, Term::unsigned_integer(token), pid));
 }
 
 void BeamChildren::end_start(StartToken token) {
@@ -169,19 +180,25 @@ bool BeamChildren::exit_child(ProcessContext& context, const SupExitChild& exit)
 void BeamChildren::beam_started(ProcessContext& context, StartToken token, const Term& result) {
   const Instant now = context.time().now;
   const bool with_info = result.is_tagged("ok", 3);
+  const Term reason = result.is_tagged("error", 2) ? result[1] : result;
   if ((result.is_tagged("ok", 2) || with_info) && result[1].is_pid()) {
-    sup_->local->started(token, result[1], now,
-                         with_info ? std::optional<Term>(result[2]) : std::nullopt);
+    if (!local_.instances().started(context, token, result[1]))
+      sup_->local->started(token, result[1], now,
+                           with_info ? std::optional<Term>(result[2]) : std::nullopt);
     return local_.perform(context);
   }
-  if (result.is_atom("ignore")) sup_->local->started(token, atom("undefined"), now);
-  else sup_->local->start_failed(token, result.is_tagged("error", 2) ? result[1] : result, now);
+  if (local_.instances().started(context, token, Error{to_text(reason, 200)})) {
+  } else if (result.is_atom("ignore")) {
+    sup_->local->started(token, atom("undefined"), now);
+  } else {
+    sup_->local->start_failed(token, reason, now);
+  }
   local_.perform(context);
   beam_.order(tuple(atom("child_done"), sup_->name, Term::unsigned_integer(token)));
 }
 
 void BeamChildren::beam_exited(ProcessContext& context, const Term& pid, const Term& reason) {
-  sup_->local->exited(pid, reason, context.time().now);
+  local_.exited(context, pid, reason);
   local_.perform(context);
   beam_.order(tuple(atom("child_done"), sup_->name, pid));
 }
@@ -189,13 +206,17 @@ void BeamChildren::beam_exited(ProcessContext& context, const Term& pid, const T
 // ---- native children ------------------------------------------------------------------------
 
 // A name is free on the BEAM when its last proxy has ended there.
-void BeamChildren::start_native(ProcessContext& context, const SupStart& start,
-                                NativeStart native) {
+void BeamChildren::start_native(ProcessContext& context, const SupStart& start, NativeStart native,
+                                Role role) {
   const Term name = native.worker.name;
   awaiting_proxy_.emplace(start.token, std::move(native));
   const Term order =
-      tuple(atom("start_proxy"), sup_->name, Term::unsigned_integer(start.token), start.spec->id,
-            name, local_.tag_of(start.call), Term::unsigned_integer(start.place));
+      role == Role::candidate
+          ? tuple(atom("start_candidate"), sup_->name, Term::unsigned_integer(start.token),
+                  start.spec->id, atom("proxy"), name)
+          : tuple(atom("start_proxy"), sup_->name, Term::unsigned_integer(start.token),
+                  start.spec->id, name, local_.tag_of(start.call),
+                  Term::unsigned_integer(start.place));
   const auto last = name.is_atom() ? proxies_.find(name) : proxies_.end();
   if (last == proxies_.end() || context.is_alive(last->second)) return beam_.order(order);
   proxy_waits_.emplace(context.monitor(last->second), ProxyWait{name, order});

@@ -18,8 +18,10 @@ class BeamChildren : public ChildHost {
   ~BeamChildren() override;
 
   void started(ProcessContext&) override;
-  bool start(ProcessContext&, const SupStart&) override;
-  void start_native(ProcessContext&, const SupStart&, NativeStart) override;
+  bool start(ProcessContext&, const SupStart&, Role) override;
+  void start_native(ProcessContext&, const SupStart&, NativeStart, Role) override;
+  void instruct(const Term& id, const Term& ticket, const Term& verb) override;
+  void discard(const Term& id, StartToken, const Term& pid) override;
   void end_start(StartToken) override;
   bool exit_child(ProcessContext&, const SupExitChild&) override;
   bool handle_message(ProcessContext&, const Term&) override;

@@ -6,6 +6,7 @@
 #include "beam/beam_global_sup.h"
 #include "cluster/local_sup.h"
 #include "cluster/manager_process.h"
+#include "cluster/native_gate.h"
 
 namespace supervisorring {
 
@@ -203,6 +204,14 @@ void PortSupervision::handle_proxy_started(ProcessContext& context, const Term& 
   });
 }
 
+void PortSupervision::handle_handoff_done(ProcessContext& context, const Term& input) {
+  SupervisorState* sup = running(input[1]);
+  if (!sup) return;
+  sup->local_box.put(context, [sup, ticket = input[2], result = input[3]](ProcessContext& own) {
+    sup->local_process->instances().host_done(own, ticket, result);
+  });
+}
+
 void PortSupervision::handle_end_native(ProcessContext& context, const Term& input) {
   SupervisorState* sup = running(input[1]);
   if (!input[2].is_pid()) return;
@@ -230,8 +239,9 @@ void PortSupervision::handle_input(ProcessContext& context, const Term& input) {
   if (input.is_tagged("supervisor_restarted", 4)) return handle_restarted(context, input);
   if (input.is_tagged("supervisor_gone", 3)) return handle_gone(context, input);
   if (input.is_tagged("leave", 3)) return handle_leave(context, input);
-  if (input.is_tagged("stays", 2) && input[1].is_tuple(2))
-    return supervision_.state()->checkpoints.stays(context, input[1][0], input[1][1]);
+  if (input.is_tagged("handoff_done", 4)) return handle_handoff_done(context, input);
+  if (input.is_tagged("older", 2))
+    return void(pass_to_adapter(context, *supervision_.state(), input[1]));
   context.log(LogLevel::error, "the port: expected an input, got " + to_text(input, 300));
 }
 

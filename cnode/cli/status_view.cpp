@@ -54,6 +54,24 @@ std::string share_text(double share) {
   return "[" + std::string(filled, '#') + std::string(kBar - filled, '.') + "] " + percent.data();
 }
 
+// A node of an earlier release reports none of this.
+std::string guarantees(const Term& status) {
+  const std::string kind = text_of(status, "guarantees", "");
+  std::string text;
+  if (kind == "older") text = "holders are NOT RECORDED while older or legacy members are up\n";
+  if (kind == "pending") text = "NO VIEW yet: no child starts or moves\n";
+  if (kind == "fenced") {
+    text = "holders are recorded, in view " + text_of(status, "view");
+    const char* separator = ", with the voters ";
+    for (const Term& voter : list_of(status, "voters"))
+      text += std::exchange(separator, ", ") + shown(voter);
+    text += '\n';
+  }
+  if (number_of(status, "states_dropped") > 0)
+    text += "STATES DROPPED: " + text_of(status, "states_dropped") + ", see the log\n";
+  return text;
+}
+
 std::string head(const Term& status) {
   std::string text = text_of(status, "node") + ": ringnode " + text_of(status, "version") +
                      ", running for " + duration(number_of(status, "uptime"));
@@ -75,6 +93,7 @@ std::string head(const Term& status) {
   if (minority) text += ", IN A MINORITY: nothing runs here";
   else if (unsettled && cannot_run.empty()) text += ", NOT SETTLED: no child is started yet";
   text += "\n";
+  text += guarantees(status);
   const Term* drain = field(status, "drain");
   if (drain != nullptr && is_true(*drain, "self")) {
     const std::string rate = text_of(*drain, "rate", "none");

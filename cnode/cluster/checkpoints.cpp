@@ -2,42 +2,18 @@
 
 #include <algorithm>
 
+#include "cluster/shared_state.h"
 #include "term/answer.h"
 
 namespace supervisorring {
 
-namespace {
-
-// Of a value {Epoch, Number, State}. 0: it is none.
-std::int64_t epoch_of(const replica::Version& version) {
-  const auto epoch = version.value.is_tuple(3) ? version.value[0].as_int64() : std::nullopt;
-  return epoch && *epoch < INT32_MAX ? *epoch : 0;
+Term Checkpoints::key_of(const ChildKey& child, const Term& part) {
+  return part.is_nil() ? tuple(child.supervisor, child.id)
+                       : tuple(child.supervisor, child.id, part);
 }
 
-}  // namespace
-
-Checkpoints::Saved Checkpoints::newest(const Term& key) const {
-  Saved newest;
-  for (const replica::Version& version : map().find(key)) {
-    newest.epoch = std::max(newest.epoch, epoch_of(version));
-    const std::int64_t number = epoch_of(version) > 0 ? version.value[1].as_int64().value_or(0) : 0;
-    if (number > newest.number) newest.number = number, newest.state = version.value[2];
-  }
-  return newest;
-}
-
-void Checkpoints::changed(ProcessContext&, const Term& key) {
-  if (!key.is_tuple(3)) return;
-  const Term child = key_of(key[0], key[1]);
-  if (!map().find(key).empty()) return void(parts_[child].try_emplace(key));
-  const auto parts = parts_.find(child);
-  if (parts == parts_.end()) return;
-  parts->second.erase(key);
-  if (parts->second.empty()) parts_.erase(parts);
-}
-
-std::vector<Term> Checkpoints::keys_of(const Term& supervisor, const Term& id) const {
-  const Term whole = key_of(supervisor, id);
+std::vector<Term> Checkpoints::keys_of(const ChildKey& child) const {
+  const Term whole = key_of(child);
   std::vector<Term> keys;
   if (const auto parts = parts_.find(whole); parts != parts_.end())
     for (const auto& [key, nothing] : parts->second) keys.push_back(key);
@@ -45,81 +21,241 @@ std::vector<Term> Checkpoints::keys_of(const Term& supervisor, const Term& id) c
   return keys;
 }
 
-void Checkpoints::look(ProcessContext& context, const Term& key, Answer then) {
-  when_ready(context, [this, key, then = std::move(then)](ProcessContext& in) {
-    then(in, newest(key).state);
-  });
+bool Checkpoints::has(const ChildKey& child) const {
+  return states() > 0 && !keys_of(child).empty();
 }
 
-// Who knew of something newer has said so before it confirmed.
-void Checkpoints::write(ProcessContext& context, const Term& key, const Saved& saved, Answer then) {
-  change(context, key, tuple(integer(saved.epoch), integer(saved.number), saved.state),
-         [this, then = std::move(then)](ProcessContext& own, const Term& result) {
-           if (!result.is_atom("ok")) return then(own, result);
-           when_ready(own, [then](ProcessContext& in) { then(in, atom("ok")); });
-         });
+Consistency Checkpoints::consistency() const {
+  const View* const view = all_.views.view();
+  if (!view) return Consistency::older;
+  return view->voters.exist() ? Consistency::fenced : Consistency::branching;
 }
 
-// Two that claim at the same time can take the same epoch: both try again, a moment later.
-void Checkpoints::claim(ProcessContext& context, const Term& key, Answer then) {
-  when_ready(context, [this, key, then = std::move(then)](ProcessContext& in) {
-    Saved claimed = newest(key);
-    const std::int64_t epoch = ++claimed.epoch;
-    write(in, key, claimed, [=, this](ProcessContext& own, const Term& result) {
-      const auto rivals = std::ranges::count_if(
-          map().find(key), [&](const auto& version) { return epoch_of(version) >= epoch; });
-      if (result.is_atom("ok") && rivals == 1)
-        return then(own, tuple(atom("ok"), integer(epoch), newest(key).state));
-      again_.push_back([=, this](ProcessContext& later) { claim(later, key, then); });
-    });
-  });
+void Checkpoints::changed(ProcessContext&, const Term& key) {
+  if (!key.is_tuple(2) && !key.is_tuple(3)) return;
+  const ChildKey child{key[0], key[1]};
+  const replica::Versions versions = map().find(key);
+  highest_ = std::max(highest_, highest_epoch(versions));
+  if (key.is_tuple(3) && !versions.empty()) {
+    parts_[key_of(child)].try_emplace(key);
+  } else if (const auto parts = parts_.find(key_of(child));
+             key.is_tuple(3) && parts != parts_.end()) {
+    parts->second.erase(key);
+    if (parts->second.empty()) parts_.erase(parts);
+  }
+  if (versions.empty() && key == epoch_key(child)) of_removed_ = highest_;
+  if (versions.empty() || !runs_here(child)) return;
+  const Basis& basis = holder(child).basis(key);
+  if (versions.size() > 1 || std::ranges::count(basis, versions.front().dot) == 0)
+    contested_[child.supervisor].try_emplace(child.id);
+}
+
+// ---- who may ask, and when -------------------------------------------------------------------
+
+bool Checkpoints::is_available() const {
+  return all_.views.has_older_members() ? ready() : all_.views.is_active();
+}
+
+Term Checkpoints::refusal(const ChildKey& child, Role role) const {
+  if (all_.ring.minority()) return atom("no_quorum");
+  const SupervisorState* const sup = all_.find(child.supervisor);
+  const bool deposed =
+      role == Role::holder && sup && sup->manager && sup->manager->is_deposed(child.id);
+  return deposed || role == Role::retired ? atom("superseded") : Term();
+}
+
+Store::Answer Checkpoints::excusing(const ChildKey& child, Role role, Answer then) {
+  if (role != Role::holder) return then;
+  return [this, child, then = std::move(then)](ProcessContext& context, const Term& result) {
+    if (const SupervisorState* const sup = all_.find(child.supervisor); sup && sup->local)
+      sup->local->set_excused(child.id, result.is_tagged("error", 2) && result[1].is_atom());
+    then(context, result);
+  };
+}
+
+// Without `patience` it waits for as long as this member may get a view.
+void Checkpoints::when_available(ProcessContext& context, const ChildKey& child, Role role,
+                                 std::optional<Duration> patience, Answer then,
+                                 std::function<void(ProcessContext&, const Answer&)> run) {
+  if (const Term why = refusal(child, role); !why.is_nil()) return then(context, error_answer(why));
+  if (waiting_.empty() && is_available()) return inherit(), run(context, then);
+  const auto later = [this, child, role, then, run = std::move(run)](ProcessContext& in) {
+    const Term why = refusal(child, role);
+    if (why.is_nil()) run(in, then);
+    else then(in, error_answer(why));
+  };
+  // Beside older members, one that stays silent is waited for only so long.
+  if (all_.views.has_older_members()) return when_ready(context, later);
+  waiting_.push_back(
+      {patience ? std::optional(context.time().now + *patience) : std::nullopt, later, then});
+}
+
+void Checkpoints::settled(ProcessContext& context) {
+  if ((inherited_ && waiting_.empty()) || !is_available()) return;
+  inherit();
+  for (const Waiting& waiting : std::exchange(waiting_, {})) waiting.run(context);
+}
+
+void Checkpoints::fence(ProcessContext& context) {
+  SharedMap::fence(context);
+  for (const Waiting& waiting : std::exchange(waiting_, {}))
+    waiting.refuse(context, error_answer(atom("superseded")));
 }
 
 void Checkpoints::sweep(ProcessContext& context) {
   SharedMap::sweep(context);
-  for (const Then& claim : std::exchange(again_, {})) claim(context);
+  for (const ProcessWork& claim : std::exchange(again_, {})) claim(context);
+  for (Waiting& waiting : std::exchange(waiting_, {})) {
+    if (all_.ring.minority() || (waiting.until && *waiting.until <= context.time().now))
+      waiting.refuse(context, error_answer(atom("no_quorum")));
+    else waiting_.push_back(std::move(waiting));
+  }
 }
 
-std::int64_t Checkpoints::save(ProcessContext& context, const Term& key, std::int64_t epoch,
-                               Term state, Answer then) {
-  const Saved last = newest(key);
-  const auto outlived = outlived_.extract(key);
-  const bool goes_on = !outlived.empty() && outlived.mapped() == last.epoch && epoch < last.epoch;
-  const std::int64_t own = epoch > 0 && !goes_on ? epoch : last.epoch + 1;
-  const auto answer = [this, key, own, then = std::move(then)](ProcessContext& in,
-                                                               const Term& result) {
-    if (!result.is_atom("ok")) return then(in, result);
-    const bool superseded = newest(key).epoch > own;
-    then(in, superseded ? error_answer(atom("superseded")) : tuple(atom("ok"), integer(own)));
-  };
-  if (last.epoch > own) answer(context, atom("ok"));
-  else
-    write(context, key,
-          {own, std::max(last.number, own << kNumbersInEpoch) + 1, tuple(std::move(state))},
-          answer);
-  return own;
+// ---- claims ----------------------------------------------------------------------------------
+
+void Checkpoints::look(ProcessContext& context, const ChildKey& child, Role role, Answer then) {
+  when_available(context, child, role, std::nullopt, excusing(child, role, std::move(then)),
+                 [=, this](ProcessContext& in, const Answer& answer) {
+                   answer(in, ok_answer(Term::boolean(has(child))));
+                 });
 }
 
-void Checkpoints::stays(ProcessContext& context, const Term& supervisor, const Term& id) {
-  when_ready(context, [this, supervisor, id](ProcessContext&) {
-    for (const Term& key : keys_of(supervisor, id))
-      if (const std::int64_t epoch = newest(key).epoch; epoch > 0) outlived_[key] = epoch;
+void Checkpoints::restore(ProcessContext& context, const ChildKey& child, Role role,
+                          const Term& part, Answer then) {
+  when_available(context, child, role, std::nullopt, excusing(child, role, std::move(then)),
+                 [=, this](ProcessContext& in, const Answer& answer) {
+                   restore_now(in, child, role, part, answer);
+                 });
+}
+
+void Checkpoints::restore_now(ProcessContext& context, const ChildKey& child, Role role,
+                              const Term& part, const Answer& then) {
+  const Term key = key_of(child, part);
+  const replica::Versions versions = map().find(key);
+  Holding& own = holding(child, role);
+  const Basis preferred = holder(child).basis(key);
+  const replica::Version* version = own.shadow ? diverged_from(versions, preferred) : nullptr;
+  if (version) holding(child, Role::holder).merges(key, version);
+  if (!version) version = to_restore(versions, preferred, consistency());
+  const Saved saved = version ? read_saved(*version) : Saved{};
+  own.basis(key) = basis_of_new(versions, preferred, consistency());
+  if (role == Role::holder) keep_lineage(child);
+  // The claim copies the state, so that a late write of a fenced instance does not replace it.
+  if (role == Role::holder && consistency() != Consistency::branching)
+    return claim(
+        context, child, role, key, saved,
+        [then, saved](ProcessContext& in, Epoch) { then(in, ok_answer(saved.state)); },
+        [=, this](ProcessContext& in) {
+          // A claim for a start that was given up meanwhile would fence the holder elsewhere.
+          if (runs_here(child)) restore(in, child, role, part, then);
+          else then(in, error_answer(atom("superseded")));
+        });
+  SupervisorState* const sup = all_.find(child.supervisor);
+  if (role == Role::holder && sup && versions.size() > 1) sup->diverged.push_back(child.id);
+  then(context, ok_answer(saved.state));
+}
+
+void Checkpoints::claim_epoch(ProcessContext& context, const ChildKey& child, Role role,
+                              Answer then) {
+  // A shadow only lends its state to the holder, and must not outrank it.
+  const auto candidate =
+      role == Role::candidate ? candidates_.find(key_of(child)) : candidates_.end();
+  if (candidate != candidates_.end() && candidate->second.shadow &&
+      holder(child).epoch != Epoch::none)
+    return then(context, ok_answer(to_term(holder(child).epoch)));
+  when_available(
+      context, child, role, std::nullopt, excusing(child, role, std::move(then)),
+      [=, this](ProcessContext& in, const Answer& answer) {
+        claim(
+            in, child, role, epoch_key(child), {},
+            [answer](ProcessContext& own, Epoch epoch) { answer(own, ok_answer(to_term(epoch))); },
+            [=, this](ProcessContext& own) { claim_epoch(own, child, role, answer); });
+      });
+}
+
+void Checkpoints::claim(ProcessContext& context, const ChildKey& child, Role role, const Term& key,
+                        Saved saved, std::function<void(ProcessContext&, Epoch)> claimed,
+                        ProcessWork again) {
+  const replica::Versions versions = map().find(key);
+  const bool counts_epochs = key == epoch_key(child);
+  saved.epoch = next(versions.empty() && counts_epochs ? of_removed_ : highest_epoch(versions));
+  if (const View* const view = all_.views.view()) {
+    saved.epoch = std::max(saved.epoch, first_epoch(view->number));
+    if (view_of(saved.epoch) > view->number) {
+      highest_ = std::max(highest_, saved.epoch);
+      all_.views.renew(context);
+      return again_.push_back(std::move(again));
+    }
+  }
+  Holding& own = holding(child, role);
+  keep_life();
+  own.basis(key) = {map().next_dot()};
+  if (counts_epochs) own.epoch = saved.epoch;
+  // Two that claim at the same time can take the same epoch. Both try again, a moment later.
+  change(context, key, to_term(saved), [=, this](ProcessContext& in, const Term& result) {
+    const auto rivals = std::ranges::count_if(
+        map().find(key),
+        [&](const replica::Version& version) { return read_saved(version).epoch == saved.epoch; });
+    if (result.is_atom("ok") && rivals <= 1) claimed(in, saved.epoch);
+    else again_.push_back(again);
   });
 }
 
-void Checkpoints::forget(ProcessContext& context, const Term& supervisor, const Term& id,
-                         Then then) {
-  const std::vector<Term> keys = keys_of(supervisor, id);
+// ---- writes ----------------------------------------------------------------------------------
+
+void Checkpoints::save(ProcessContext& context, const ChildKey& child, Role role, const Term& part,
+                       Term state, Answer then) {
+  const Term key = key_of(child, part);
+  if (role == Role::candidate) {
+    auto& unwritten = holding(child, role).unwritten;
+    std::erase_if(unwritten, [&](const auto& each) { return each.first == key; });
+    unwritten.emplace_back(key, std::move(state));
+    return then(context, atom("ok"));
+  }
+  when_available(
+      context, child, role, kSharedChangeTimeout, excusing(child, role, std::move(then)),
+      [this, child, key, state = std::move(state)](ProcessContext& in, const Answer& answer) {
+        write(in, child, key, state, answer);
+      });
+}
+
+void Checkpoints::write(ProcessContext& context, const ChildKey& child, const Term& key, Term state,
+                        const Answer& then) {
+  const Consistency how = consistency();
+  const replica::Versions versions = map().find(key);
+  Holding& own = holding(child, Role::holder);
+  Basis& basis = own.basis(key);
+  if (how != Consistency::branching && standing_of(versions, basis, how) == Standing::stale)
+    return then(context, error_answer(atom("superseded")));
+
+  Epoch epoch = highest_epoch(versions);
+  if (how != Consistency::older) epoch = std::max(epoch, first_epoch(all_.views.view()->number));
+  else if (own.writes == 0 || epoch == Epoch::none) epoch = next(epoch);
+  ++own.writes;
+  keep_life();
+  const Basis replaced = std::exchange(basis, {map().next_dot()});
+  const auto written = [=, this](ProcessContext& in, const Term& result) {
+    if (result.is_tagged("error", 2) && result[1].is_binary())
+      holding(child, Role::holder).basis(key) = replaced;
+    // An older member tells of a newer epoch before it acknowledges the write.
+    const bool superseded =
+        how == Consistency::older && result.is_atom("ok") && highest_epoch(map().find(key)) > epoch;
+    then(in, superseded ? error_answer(atom("superseded")) : result);
+  };
+  change(context, key, to_term(Saved{epoch, next_number(versions, epoch), tuple(std::move(state))}),
+         written, how == Consistency::branching ? &replaced : nullptr);
+}
+
+void Checkpoints::remove(ProcessContext& context, const ChildKey& child, ProcessWork then) {
+  end(child, Role::holder);
+  const std::vector<Term> keys = keys_of(child);
   if (keys.empty()) return then(context);
-  const auto forgotten = [then = std::move(then),
-                          left = std::make_shared<std::size_t>(keys.size())](ProcessContext& in,
-                                                                             const Term&) {
+  const auto removed = [then = std::move(then), left = std::make_shared<std::size_t>(keys.size())](
+                           ProcessContext& in, const Term&) {
     if (--*left == 0) then(in);
   };
-  for (const Term& key : keys) {
-    outlived_.erase(key);
-    change(context, key, std::nullopt, forgotten);
-  }
+  for (const Term& key : keys) change(context, key, std::nullopt, removed);
 }
 
 }  // namespace supervisorring

@@ -1,90 +1,111 @@
-// Checkpoints: what children have saved of their state, so that a copy that starts after a crash
-// goes on from there. All our members keep it in their memories, by {Supervisor, Id}; what a child
-// saves in parts, by {Supervisor, Id, Part}.
+// Checkpoints: the Store in the memory of all members, on a replicated map (shared_map.h).
 //
-// A copy that wants what the last one saved begins with claim(). save() is answered ok when every
-// member that is up has the state. So whoever starts the child next has it, whichever members are
-// lost, as long as one is left.
-//
-// Each claim takes an epoch above all that are known. A copy with an older epoch, which does not
-// know yet that it has been replaced, gets {error, superseded} for what it saves: members
-// acknowledge on the connection by which they have told of the newer epoch before.
+// The keys are {Supervisor, Id} and {Supervisor, Id, Part}. Part 0 has no state, and counts the
+// epochs that instances ask for. A write is acknowledged when every member of the view has it, so
+// whoever holds the child next has it too. store/versions.h says which of concurrent versions
+// counts, and checkpoints_lineage.cpp tracks which of them each instance here is based on.
 #pragma once
 
-#include <cstdint>
-#include <optional>
+#include <deque>
 #include <unordered_map>
 #include <variant>
 
 #include "cluster/shared_map.h"
-#include "rules/ordered_table.h"
+#include "cluster/store.h"
+#include "store/versions.h"
+#include "term/ordered_table.h"
 
 namespace supervisorring {
 
-class Checkpoints : public SharedMap {
+class Checkpoints : public SharedMap, public Store {
  public:
+  using Answer = Store::Answer;
+
   explicit Checkpoints(SupervisionState& all)
       : SharedMap(all, "checkpoints", "what children have saved", kAllMembers) {}
 
   // Before the node starts. Nothing is on disk: what all members forget at once is lost.
   void start(std::uint64_t seed) { (void)SharedMap::start({}, nullptr, seed); }
 
-  // `part`: [] stands for the whole state.
-  static Term key_of(const Term& supervisor, const Term& id, const Term& part = Term()) {
-    return part.is_nil() ? tuple(supervisor, id) : tuple(supervisor, id, part);
-  }
-  // Of this part nothing is saved. Its epochs are the numbers of the child's copies: one that takes
-  // its number while it moves here does not replace the old one yet.
-  static Term number_key(const Term& supervisor, const Term& id) {
-    return key_of(supervisor, id, integer(0));
-  }
-  bool has(const Term& supervisor, const Term& id) const {
-    const Term whole = key_of(supervisor, id);
-    return parts_.contains(whole) || !map().find(whole).empty();
-  }
-  // The same, while this member does not know yet what others have.
-  bool may_have(const Term& supervisor, const Term& id) const {
-    return has(supervisor, id) || !ready();
-  }
   std::size_t states() const { return map().entries().size(); }
   std::size_t bytes() const { return map().map().bytes(); }
-  // {State}, or [] when nothing was saved: for a copy that gets its state from one that still runs.
-  void look(ProcessContext&, const Term& key, Answer then);
-  // {ok, Epoch, {State}}, or {ok, Epoch, []} when nothing was saved. It waits while a member that
-  // is up does not answer.
-  void claim(ProcessContext&, const Term& key, Answer then);
-  // {ok, Epoch} or {error, Why}. Epoch 0: of a copy that has none yet, and takes the next, which is
-  // what this returns.
-  std::int64_t save(ProcessContext&, const Term& key, std::int64_t epoch, Term state, Answer then);
-  // The copy here ran beside another one, whose state it has got, and which ends. So it goes on
-  // saving, though the other one may have the newer epoch.
-  void stays(ProcessContext&, const Term& supervisor, const Term& id);
-  // The child is deleted, or has ended for good. `then`: the members that are up know it.
-  void forget(
-      ProcessContext&, const Term& supervisor, const Term& id, Then then = [](ProcessContext&) {});
+  Epoch highest() const { return highest_; }
+
+  void look(ProcessContext&, const ChildKey&, Role, Answer) override;
+  void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) override;
+  void save(ProcessContext&, const ChildKey&, Role, const Term& part, Term state, Answer) override;
+  void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) override;
+
+  bool may_have(const ChildKey& child) const override { return has(child) || !is_available(); }
+  void begin(const ChildKey&, Role, bool shadow = false) override;
+  void end(const ChildKey&, Role) override;
+  void adopt(ProcessContext&, const ChildKey&, const Term& lineage) override;
+  void absorb(const ChildKey&, const Term& lineage) override;
+  std::optional<Term> diverged_state(const ChildKey&) override;
+  void remove(ProcessContext&, const ChildKey&, ProcessWork then) override;
+  std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
+
+  void fence(ProcessContext&) override;
   void sweep(ProcessContext&) override;
-  void forget_callers() override { SharedMap::forget_callers(), again_.clear(); }
+  void forget_callers() override { SharedMap::forget_callers(), waiting_.clear(), again_.clear(); }
 
  private:
+  class OfSupervisor;
   static constexpr std::size_t kAllMembers = SIZE_MAX;
-  static constexpr int kNumbersInEpoch = 32;  // bits
 
-  struct Saved {
-    std::int64_t epoch = 0;   // the highest that was claimed
-    std::int64_t number = 0;  // of the state: above those of all epochs before its own
-    Term state;               // {State} or []
+  // What the store knows of an instance on this member.
+  struct Holding {
+    std::vector<std::pair<Term, Basis>> bases;  // by key
+    Epoch epoch = Epoch::none;                  // the one that it has asked for
+    std::uint64_t writes = 0;
+    bool shadow = false;
+    std::vector<std::pair<Term, Term>> unwritten;  // a candidate's states, by key
+    // The diverged versions that are being merged into this instance, by key.
+    std::vector<std::pair<Term, replica::Dot>> merging;
+
+    Basis& basis(const Term& key);
+    const Basis& basis(const Term& key) const;
+    void merges(const Term& key, const replica::Version*);
   };
-  // Two values of a key are a claim and what the copy before has saved meanwhile, or come from two
-  // sides of a partition.
-  Saved newest(const Term& key) const;
-  void write(ProcessContext&, const Term& key, const Saved&, Answer then);
-  void changed(ProcessContext&, const Term& key) override;
-  std::vector<Term> keys_of(const Term& supervisor, const Term& id) const;  // that are there
+  // A request that waits until the store is available.
+  struct Waiting {
+    std::optional<Instant> until;
+    ProcessWork run;
+    Answer refuse;
+  };
 
-  // Their keys, by {Supervisor, Id}
-  std::unordered_map<Term, OrderedTable<Term, std::monostate>> parts_;
-  std::vector<Then> again_;                          // claims that did not succeed
-  std::unordered_map<Term, std::int64_t> outlived_;  // epochs of the others, until the next save
+  static Term key_of(const ChildKey&, const Term& part = Term());
+  static Term epoch_key(const ChildKey& child) { return key_of(child, integer(0)); }
+  std::vector<Term> keys_of(const ChildKey&) const;  // those that are in the map
+  bool has(const ChildKey&) const;
+  Consistency consistency() const;
+  bool is_available() const;
+  bool runs_here(const ChildKey&) const;
+  Holding& holding(const ChildKey&, Role);
+  const Holding& holder(const ChildKey&) const;
+
+  Term refusal(const ChildKey&, Role) const;  // []: the instance may ask
+  void when_available(ProcessContext&, const ChildKey&, Role, std::optional<Duration> patience,
+                      Answer, std::function<void(ProcessContext&, const Answer&)> run);
+  Answer excusing(const ChildKey&, Role, Answer);
+  void restore_now(ProcessContext&, const ChildKey&, Role, const Term& part, const Answer&);
+  void claim(ProcessContext&, const ChildKey&, Role, const Term& key, Saved,
+             std::function<void(ProcessContext&, Epoch)> claimed, ProcessWork again);
+  void write(ProcessContext&, const ChildKey&, const Term& key, Term state, const Answer&);
+  void inherit();
+  void keep_lineage(const ChildKey&);
+  void keep_life();
+  void changed(ProcessContext&, const Term& key) override;
+  void settled(ProcessContext&) override;
+
+  std::unordered_map<Term, OrderedTable<Term, std::monostate>> parts_;      // keys, by {Sup, Id}
+  std::unordered_map<Term, Holding> holders_, candidates_;                  // by {Sup, Id}
+  std::unordered_map<Term, OrderedTable<Term, std::monostate>> contested_;  // ids, by supervisor
+  std::deque<Waiting> waiting_;
+  std::vector<ProcessWork> again_;  // claims that did not succeed
+  Epoch highest_ = Epoch::none;     // of all that were seen
+  Epoch of_removed_ = Epoch::none;  // no child that was removed had a higher one
+  bool inherited_ = false;
 };
 
 }  // namespace supervisorring

@@ -5,7 +5,8 @@
 
 namespace supervisorring {
 
-void ChildHost::start_native(ProcessContext& context, const SupStart& start, NativeStart native) {
+void ChildHost::start_native(ProcessContext& context, const SupStart& start, NativeStart native,
+                             Role) {
   local_.start_here(context, start.token, std::move(native));
 }
 

@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 
+#include "cluster/store.h"
 #include "rules/owner_set.h"
 #include "rules/supervisor.h"
 #include "worker/native_process.h"
@@ -29,11 +30,15 @@ class ChildHost {
   virtual void started(ProcessContext&) {}
   // True: the child is no C++ object, and is started elsewhere. Answered by Supervisor::started()
   // or start_failed().
-  virtual bool start(ProcessContext&, const SupStart&) { return false; }
+  virtual bool start(ProcessContext&, const SupStart&, Role) { return false; }
   // A child that was not wanted any more is still being started: it has its shutdown time.
   virtual void end_start(StartToken) {}
   // The child is a C++ object: calls LocalSup::start_here(), at once or when its name is free.
-  virtual void start_native(ProcessContext&, const SupStart&, NativeStart);
+  virtual void start_native(ProcessContext&, const SupStart&, NativeStart, Role);
+  // Has the BEAM execute a verb of a handoff (docs/internals/port.md).
+  virtual void instruct(const Term& /*id*/, const Term& /*ticket*/, const Term& /*verb*/) {}
+  // Kills a candidate that runs elsewhere. `pid` is [] while it starts.
+  virtual void discard(const Term& /*id*/, StartToken, const Term& /*pid*/) {}
   // True: it runs elsewhere, and has been told. Answered by Supervisor::exited().
   virtual bool exit_child(ProcessContext&, const SupExitChild&) { return false; }
   // True: the message was for the host.
@@ -66,13 +71,20 @@ class Host {
   virtual void keep(const Term& /*key*/, const Term& /*value*/) {}
   virtual void unkeep(const Term& /*key*/) {}
   virtual const Term* kept(const Term& /*key*/) const { return nullptr; }  // nullptr: not kept
+  // Returns the ids and values of all keys {Kind, Supervisor, Id}.
+  virtual std::vector<Term::Pair> kept_for(const char* /*kind*/, const Term& /*supervisor*/) const {
+    return {};
+  }
 
   // ---- what others here are told of ---------------------------------------------------------
   // Who owns the supervisor's children: all, or these members.
   virtual void owners_are(const Term& /*supervisor*/, const Term& /*members*/) {}
   // Its first children run.
   virtual void is_up(const Term& /*supervisor*/) {}
-  virtual void move_over(ProcessContext&, const Term& /*supervisor*/, const Term& /*id*/) {}
+  // These are the members of the view now.
+  virtual void view_is(const Term& /*nodes*/) {}
+  virtual void state_dropped(const Term& /*supervisor*/, const Term& /*id*/,
+                             const std::string& /*cause*/) {}
 };
 
 // Of all C++ nodes in this program.

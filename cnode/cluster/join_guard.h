@@ -57,7 +57,7 @@ class JoinGuard : public Process {
   void skip(ProcessContext&, const Term& node, const std::string& what, const Term& why);
   void start_again(ProcessContext&);  // supervisors that are down here and run elsewhere
   void leave_to_beams(ProcessContext&);
-  void answered(ProcessContext&);     // one question less; the last one gives the answer
+  void answered(ProcessContext&);  // one question less; the last one gives the answer
 
   std::vector<RemoteSupervisor> found_;
   Instant until_{}, reading_until_{};

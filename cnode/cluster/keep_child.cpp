@@ -30,6 +30,8 @@ void keep_child(ProcessContext& context, std::shared_ptr<SupervisionState> state
   auto checked = check_child_spec(spec, std::nullopt);
   if (const Term* reason = std::get_if<Term>(&checked)) return then(context, error_answer(*reason));
   const SharedSpec child(std::get<ChildSpec>(std::move(checked)));
+  // A child that was on the list before stays, and so does its saved state.
+  const bool is_new = !state->find(sup)->list->keeps(child->id);
   const auto kept = [=](ProcessContext& in, const Term& result) {
     list_changed(in, *state, sup);
     SupervisorState& of = *state->find(sup);
@@ -37,7 +39,7 @@ void keep_child(ProcessContext& context, std::shared_ptr<SupervisionState> state
     // Who calls a pinned child next is to find it: the child manager hears of the pin first.
     if (is_kept && child->is_pinned() && of.manager_box.is_open())
       return of.manager_box.put(in, [=](ProcessContext& later) { then(later, result); });
-    if (is_kept || !of.list->spreads_itself()) return then(in, result);
+    if (is_kept || !is_new || !of.list->spreads_itself()) return then(in, result);
     stop_again(in, state, sup, child, [=](ProcessContext& end) { then(end, result); });
   };
   state->find(sup)->list->add(context, child->id, spec, kept);

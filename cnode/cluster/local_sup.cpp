@@ -20,13 +20,14 @@ void LocalSup::started(ProcessContext& context) {
   sup_->local_end = SupEndCause::stopped;
   sup_->local_box.open(context.self());
   host_ = all_->host->children_of(*this, all_, sup_);
+  instances_ = std::make_unique<Instances>(*this, *host_, *all_, *sup_);
   host_->started(context);
 }
 
-void LocalSup::ended(ProcessContext&, const Term&) {
+void LocalSup::ended(ProcessContext& context, const Term&) {
   sup_->local_box.close();
   sup_->local_process = nullptr;
-  if (sup_->manager) sup_->manager->attach(nullptr, Instant{});
+  if (sup_->manager) sup_->manager->attach(nullptr, context.time().now);
   sup_->local.reset();
 }
 
@@ -50,13 +51,25 @@ void LocalSup::handle_message(ProcessContext& context, const Term& message) {
 void LocalSup::handle_exit(ProcessContext& context, const Term& pid, const Term& reason) {
   const Instant now = context.time().now;
   if (pid == parent_) return sup_->local->stop(reason, now);
-  for (const auto& [token, held] : held_) {
-    if (held.pid != pid) continue;
-    const StartToken of = token;
-    held_.erase(of);
-    return sup_->local->start_failed(of, reason, now);
-  }
-  if (!stopping_.contains(pid)) sup_->local->exited(pid, reason, now);
+  if (!stopping_.contains(pid)) exited(context, pid, reason);
+}
+
+void LocalSup::exited(ProcessContext& context, const Term& pid, const Term& reason) {
+  if (!instances_->exited(context, pid, reason))
+    sup_->local->exited(pid, reason, context.time().now);
+}
+
+void LocalSup::execute(ProcessContext& context, const std::vector<handoff::Command>& commands) {
+  for (const handoff::Command& command : commands) instances_->execute(context, command);
+  perform(context);
+}
+
+std::optional<std::pair<Term, Role>> LocalSup::identify(const Term& pid) const {
+  if (auto id = sup_->local->id_of(pid)) return std::pair(*std::move(id), Role::holder);
+  if (auto id = instances_->candidate_of(pid)) return std::pair(*std::move(id), Role::candidate);
+  const auto starting = starting_ids_.find(pid);
+  if (starting == starting_ids_.end()) return std::nullopt;
+  return std::pair(starting->second, Role::holder);
 }
 
 void LocalSup::start_children(ProcessContext& context, const std::vector<MgrStart>& starts) {
@@ -99,7 +112,21 @@ void LocalSup::perform(ProcessContext& context) {
   }
   host_->changed(context);
   if (!starts_done_.empty()) tell_starts_done(context);
+  tell_of_table(context);
   set_timer(context);
+}
+
+void LocalSup::tell_of_table(ProcessContext& context) {
+  const std::uint64_t changes = sup_->local->recent_changes().count();
+  if (std::exchange(changes_told_, changes) == changes || !sup_->manager) return;
+  if (sup_->manager->watches_table() || sup_->router.has_waiting())
+    to_manager(context, [](ChildManager& manager, Instant now) { manager.table_changed(now); });
+  std::erase_if(sup_->diverged, [&](const Term& id) {
+    const auto view = sup_->local->find(id);
+    if (view && view->state == Supervisor::ChildState::running)
+      to_manager(context, [id](ChildManager& manager, Instant now) { manager.review(id, now); });
+    return !view || view->state == Supervisor::ChildState::running;
+  });
 }
 
 void LocalSup::set_timer(ProcessContext& context) {
@@ -111,7 +138,9 @@ void LocalSup::set_timer(ProcessContext& context) {
 }
 
 void LocalSup::start(ProcessContext& context, const SupStart& start) {
-  if (host_->start(context, start)) return;
+  const ChildKey child{sup_->name, start.spec->id};
+  all_->store.begin(child, Role::holder);
+  if (host_->start(context, start, Role::holder)) return;
   auto worker = all_->workers.resolve(start.spec->start);
   const Instant now = context.time().now;
   if (!worker) {
@@ -122,22 +151,17 @@ void LocalSup::start(ProcessContext& context, const SupStart& start) {
         tuple(atom("no_cpp_class"), start_target(*start.spec).module, context.node_name()), now);
   }
   NativeStart native{std::move(*worker), context.self()};
-  if (start.hold.is_tuple(2)) {
-    native.held = NativeHeld::yes;
-    held_[start.token] =
-        Held{MoveKey{start.hold[0], static_cast<std::uint64_t>(start.hold[1].to_int64())}, Term()};
-  } else if ((!callers_.contains(start.call) || start.replaces.is_pid()) &&
-             all_->checkpoints.may_have(sup_->name, start.spec->id)) {
-    // One that another member has started here is moving, and gets its state by migrate/3. One that
-    // has run here is started again by restart_child.
-    native.held = NativeHeld::yes;
-    restoring_.emplace(start.token, start.spec->id);
-  }
+  // One that a legacy member has started here gets its state by migrate/3. One that has run here
+  // is started again by restart_child.
+  const bool restores =
+      (!callers_.contains(start.call) || start.replaces.is_pid()) && all_->store.may_have(child);
+  if (restores) native.held = NativeHeld::yes;
+  native_starts_.emplace(start.token, NativeStarting{start.spec->id, restores});
   if (!all_->native.stuck(start.replaces))
-    return host_->start_native(context, start, std::move(native));
+    return host_->start_native(context, start, std::move(native), Role::holder);
   waiting_.insert(start.token);
   when_released(context, all_->native, start.replaces, [this, start, native](ProcessContext& own) {
-    if (waiting_.erase(start.token) > 0) host_->start_native(own, start, native);
+    if (waiting_.erase(start.token) > 0) host_->start_native(own, start, native, Role::holder);
   });
 }
 
@@ -147,102 +171,85 @@ void LocalSup::start_here(ProcessContext& context, StartToken token, NativeStart
                             start_answered(ctx, token, result);
                             perform(ctx);
                           });
-  if (pid.is_pid()) in_init_.emplace(token, std::move(pid));
+  if (!pid.is_pid()) return;
+  instances_->begun(token, pid);
+  const auto starting = native_starts_.find(token);
+  if (starting == native_starts_.end()) return;
+  starting_ids_.emplace(pid, starting->second.id);
+  in_init_.emplace(token, std::move(pid));
 }
 
 void LocalSup::start_answered(ProcessContext& context, StartToken token,
                               const NativeStartResult& result) {
-  const Instant now = context.time().now;
-  in_init_.erase(token);
-  const bool unwanted = abandoned_.erase(token) > 0;
-  const auto held = held_.find(token);
-  const auto restoring = restoring_.extract(token);
-  if (auto* failed = std::get_if<NativeStartFailed>(&result)) {
-    held_.erase(token);
-    return sup_->local->start_failed(token, failed->reason, now);
+  const auto* const started = std::get_if<NativeStarted>(&result);
+  const auto* const failed = std::get_if<NativeStartFailed>(&result);
+  const auto starting = native_starts_.extract(token);
+  if (starting.empty()) {
+    const Result<Term> pid = started ? Result<Term>(started->pid)
+                                     : Error{failed ? to_text(failed->reason, 200) : "ignore"};
+    if (!instances_->started(context, token, pid) && started)
+      stop_native(context, all_->native, started->pid, NativeKill{}, [](auto&, const auto&) {});
+    return;
   }
-  if (std::holds_alternative<NativeIgnored>(result)) {
-    if (held == held_.end()) return sup_->local->started(token, atom("undefined"), now);
-    held_.erase(held);
-    return sup_->local->start_failed(token, atom("ignore"), now);
-  }
-  const Term pid = std::get<NativeStarted>(result).pid;
-  if (!restoring.empty())
-    return claim_saved(context, restoring.mapped(),
-                       [this, token, pid](ProcessContext& own, NativeHandover saved) {
-                         give_state(own, token, pid, std::move(saved),
-                                    [](ProcessContext&, const Result<Term>&) {});
-                       });
-  if (held == held_.end()) return sup_->local->started(token, pid, now);
-  held->second.pid = pid;
-  if (unwanted) return abandon(context, token);
-  to_manager(context, [move = held->second.move, pid](ChildManager& manager, Instant at) {
-    manager.held(move, pid, at);
+  if (started && starting.mapped().restores)
+    return give_state(context, token, starting.mapped().id, started->pid);
+  if (failed) native_started(context, token, Term(), failed->reason);
+  else native_started(context, token, started ? started->pid : atom("undefined"), Term());
+}
+
+// `pid`: [] if the start has failed for that reason.
+void LocalSup::native_started(ProcessContext& context, StartToken token, const Term& pid,
+                              const Term& reason) {
+  if (const auto child = in_init_.extract(token); !child.empty())
+    starting_ids_.erase(child.mapped());
+  if (pid.is_nil()) sup_->local->start_failed(token, reason, context.time().now);
+  else sup_->local->started(token, pid, context.time().now);
+}
+
+void LocalSup::restore(ProcessContext& context, const Term& id, Role role, Restored then) {
+  if (!all_->store.may_have({sup_->name, id})) return then(context, std::optional<Term>());
+  const Store::Answer restored = [self = context.self(), then = std::move(then)](
+                                     ProcessContext& in, const Term& result) {
+    in.run_in(self, [then, result](ProcessContext& own) {
+      if (result.is_tagged("error", 2)) return then(own, Error{to_text(result[1], 200)});
+      then(own, result[1].is_tuple(1) ? std::optional(result[1][0]) : std::nullopt);
+    });
+  };
+  const ChildKey child{sup_->name, id};
+  all_->store.look(context, child, role, [=, all = all_](ProcessContext& in, const Term& found) {
+    if (found.is_tagged("ok", 2) && found[1].is_atom("true"))
+      all->store.restore(in, child, role, Term(), restored);
+    else restored(in, found);
   });
 }
 
-// What the child's last copy has saved. A member that is gone holds this up until the others know.
-void LocalSup::claim_saved(ProcessContext& context, const Term& id,
-                           std::function<void(ProcessContext&, NativeHandover)> then) {
-  const auto tell = [self = context.self(), then = std::move(then)](ProcessContext& in,
-                                                                    NativeHandover saved) {
-    in.run_in(self, [then, saved](ProcessContext& own) { then(own, saved); });
+void LocalSup::give_state(ProcessContext& context, StartToken token, const Term& id,
+                          const Term& pid) {
+  const auto released = [this, token, pid](ProcessContext& own, const Result<Term>& result) {
+    if (!result) stop_native(own, all_->native, pid, NativeKill{}, [](auto&, const auto&) {});
+    native_started(own, token, result ? pid : Term(), result ? Term() : binary(result.error()));
+    perform(own);
   };
-  const auto claim = [all = all_, sup = sup_->name, id, tell](ProcessContext& in) {
-    if (!all->checkpoints.has(sup, id)) return tell(in, {});
-    all->checkpoints.claim(
-        in, Checkpoints::key_of(sup, id), [tell](ProcessContext& own, const Term& claimed) {
-          const Term& saved = claimed[2];
-          tell(own,
-               {saved.is_tuple(1) ? std::optional(saved[0]) : std::nullopt, claimed[1].to_int64()});
-        });
-  };
-  all_->checkpoints.when_ready(context, claim);
-}
-
-void LocalSup::give_state(ProcessContext& context, StartToken token, const Term& pid,
-                          NativeHandover handover,
-                          std::function<void(ProcessContext&, Result<Term>)> told) {
-  releasing_.emplace(pid, token);
-  release_native(context, all_->native, pid, std::move(handover),
-                 [this, pid, told = std::move(told)](ProcessContext& ctx, Result<Term> released) {
-                   const auto of = releasing_.extract(pid);
-                   if (of.empty()) return;
-                   const Instant now = ctx.time().now;
-                   if (released) sup_->local->started(of.mapped(), pid, now);
-                   else sup_->local->start_failed(of.mapped(), Term::binary(released.error()), now);
-                   told(ctx, std::move(released));
-                   perform(ctx);
-                 });
+  restore(context, id, Role::holder,
+          [this, pid, released](ProcessContext& own, const Result<std::optional<Term>>& state) {
+            if (!state) return released(own, Error{state.error()});
+            release_native(own, all_->native, pid, *state, kForever, released);
+          });
 }
 
 // An init that has not returned by then is left behind, as a callback is that does not return.
 void LocalSup::end_start(ProcessContext& context, const SupAbandon& start) {
-  if (const auto child = in_init_.extract(start.token); !child.empty()) {
+  if (const auto child = in_init_.find(start.token); child != in_init_.end()) {
     const ChildSpec& spec = *start.spec;
     const NativeShutdown how = spec.shutdown == ShutdownKind::brutal_kill
                                    ? NativeShutdown(NativeKill{})
                                : spec.shutdown == ShutdownKind::infinity
                                    ? kForever
                                    : NativeShutdown(std::min(spec.shutdown_ms, kMostShutdownMs));
-    stop_native(context, all_->native, child.mapped(), how, [](ProcessContext&, Term) {});
+    stop_native(context, all_->native, child->second, how, [](ProcessContext&, Term) {});
   }
-  abandon(context, start.token);
-}
-
-void LocalSup::abandon(ProcessContext& context, StartToken token) {
-  if (waiting_.erase(token) > 0)
-    return start_answered(context, token, NativeStartFailed{atom("abandoned")});
-  const auto held = held_.find(token);
-  if (held == held_.end()) return host_->end_start(token);
-  if (!held->second.pid.is_pid()) {
-    abandoned_.insert(token);
-    return;
-  }
-  const Term pid = held->second.pid;
-  held_.erase(held);
-  stop_native(context, all_->native, pid, NativeKill{}, [](ProcessContext&, Term) {});
-  sup_->local->start_failed(token, atom("abandoned"), context.time().now);
+  if (waiting_.erase(start.token) == 0) return host_->end_start(start.token);
+  start_answered(context, start.token, NativeStartFailed{atom("abandoned")});
 }
 
 void LocalSup::exit_child(ProcessContext& context, const SupExitChild& exit) {
@@ -265,7 +272,7 @@ void LocalSup::exit_child(ProcessContext& context, const SupExitChild& exit) {
 // start again when the ring changes, as with the original. In a supervisor without a module all are
 // added: the list may not name yet what ended at once.
 void LocalSup::forget(ProcessContext& context, const Term& id) {
-  all_->checkpoints.forget(context, sup_->name, id);
+  all_->store.remove(context, {sup_->name, id}, [](ProcessContext&) {});
   // A temporary child is in no list, and in the table no more.
   if (!sup_->list->spreads_itself() || !sup_->local->find(id)) return;
   const auto is_it = [&](const SharedSpec& child) { return child->id == id; };
@@ -293,118 +300,11 @@ void LocalSup::answer(ProcessContext& context, CallId call, const Term& value) {
   }
 }
 
-// ---- moves ----------------------------------------------------------------------------------
-
 void LocalSup::to_manager(ProcessContext& context,
                           std::function<void(ChildManager&, Instant)> what) {
   sup_->manager_box.put(context, [sup = sup_, what = std::move(what)](ProcessContext& ctx) {
     what(*sup->manager, ctx.time().now);
   });
-}
-
-std::optional<StartToken> LocalSup::token_of(const MoveKey& move) const {
-  for (const auto& [token, held] : held_)
-    if (held.move == move) return token;
-  return std::nullopt;
-}
-
-void LocalSup::hold(ProcessContext& context, const MoveKey& move, const SharedSpec& spec) {
-  const CallId id = next_call_++;
-  // Only a failure is told here: start_answered() tells that the copy is held.
-  answers_[id] = [this, move](ProcessContext& ctx, const Term& result) {
-    if (result.is_tagged("ok", 2)) return;
-    const Term reason =
-        result.is_tagged("error", 2) && result[1].is_tuple(2) ? result[1][0] : result;
-    to_manager(ctx, [move, text = to_text(reason, 300)](ChildManager& manager, Instant at) {
-      manager.held(move, Error{text}, at);
-    });
-  };
-  sup_->local->start_held(id, spec, tuple(move.source, Term::unsigned_integer(move.number)),
-                          context.time().now);
-  perform(context);
-}
-
-// Without a state the old copy is lost, or has none.
-void LocalSup::release(ProcessContext& context, const MoveKey& move, const Term& id,
-                       std::optional<Term> state) {
-  if (!all_->checkpoints.may_have(sup_->name, id))
-    return release_copy(context, move, {std::move(state)});
-  claim_saved(context, id,
-              [this, move, state = std::move(state)](ProcessContext& own, NativeHandover saved) {
-                if (state) saved.state = state;
-                release_copy(own, move, std::move(saved));
-              });
-}
-
-void LocalSup::release_copy(ProcessContext& context, const MoveKey& move, NativeHandover handover) {
-  const auto token = token_of(move);
-  if (!token || !held_.at(*token).pid.is_pid())
-    return to_manager(context, [move](ChildManager& manager, Instant at) {
-      manager.released(move, Error{"the held copy has ended"}, at);
-    });
-  const Term pid = held_.at(*token).pid;
-  held_.erase(*token);
-  give_state(context, *token, pid, std::move(handover),
-             [this, move, pid](ProcessContext& ctx, const Result<Term>& released) {
-               const Result<Term> told = released ? Result<Term>(pid) : Error{released.error()};
-               to_manager(ctx, [move, told](ChildManager& manager, Instant at) {
-                 manager.released(move, told, at);
-               });
-             });
-}
-
-void LocalSup::conflict(ProcessContext& context, const MoveKey& move, const Term& id, Term state) {
-  const auto view = sup_->local->find(id);
-  if (!view || view->state != Supervisor::ChildState::running || !view->pid.is_pid())
-    return to_manager(context, [move](ChildManager& manager, Instant at) {
-      manager.conflict_told(move, Error{"it does not run any more"}, at);
-    });
-  all_->checkpoints.stays(context, sup_->name, id);
-  conflict_native(context, all_->native, view->pid, std::move(state),
-                  [this, move](ProcessContext& ctx, Result<Term> told) {
-                    to_manager(ctx, [move, told](ChildManager& manager, Instant at) {
-                      manager.conflict_told(move, told, at);
-                    });
-                  });
-}
-
-void LocalSup::drop(ProcessContext& context, const MoveKey& move) {
-  if (const auto token = token_of(move)) abandon(context, *token);
-  perform(context);
-}
-
-void LocalSup::freeze(ProcessContext& context, const Term& id, const Term& pid) {
-  const auto [known, first] = freezing_.try_emplace(pid, false);
-  if (!first) return void(known->second = true);
-  freeze_native(context, all_->native, pid, all_->migrate_timeout,
-                [this, id, pid](ProcessContext& ctx, Result<std::optional<Term>> state) {
-                  const bool asked_again = freezing_.extract(pid).mapped();
-                  // The time-out ran from the first question: ask again with the whole time.
-                  if (!state && asked_again) return freeze(ctx, id, pid);
-                  to_manager(ctx, [id, pid, state](ChildManager& manager, Instant at) {
-                    manager.frozen(id, pid, state, at);
-                  });
-                });
-}
-
-void LocalSup::unfreeze(ProcessContext& context, const Term& id, const Term& pid) {
-  const auto view = sup_->local->find(id);
-  if (view && view->pid == pid) unfreeze_native(context, all_->native, pid);
-}
-
-void LocalSup::forward(ProcessContext& context, const Term& id, const Term& pid,
-                       const Term& new_pid) {
-  const auto view = sup_->local->find(id);
-  const bool still_ours =
-      view && view->pid == pid && view->state == Supervisor::ChildState::running;
-  if (still_ours) {
-    ++passing_on_;
-    forward_native(context, all_->native, pid, new_pid,
-                   [this](ProcessContext&, Term) { --passing_on_; });
-    sup_->local->moved_away(id, context.time().now);
-  }
-  to_manager(context, [id](ChildManager& manager, Instant at) { manager.forwarded(id, at); });
-  perform(context);
 }
 
 }  // namespace supervisorring

@@ -2,9 +2,9 @@
 // the children on this member.
 //
 // GlobalSup starts it. An exit signal from there ends the children in order, then this process. It
-// answers OTP's supervisor calls, from here and from other members, and {add_child, Spec}; also
-// {drop_copy, Id}, when a child that was to move here stays where it was. The child manager calls
-// it through SupervisorState::local_box.
+// answers OTP's supervisor calls, from here and from other members, and {add_child, Spec}. Those
+// for a child that another member holds go there (router.h). The child manager calls it through
+// SupervisorState::local_box.
 #pragma once
 
 #include <memory>
@@ -12,6 +12,7 @@
 #include <unordered_set>
 #include <variant>
 
+#include "cluster/instances.h"
 #include "cluster/shared_state.h"
 #include "node/process.h"
 #include "worker/native_process.h"
@@ -36,6 +37,8 @@ class LocalSup : public Process {
   // For the ChildHost, in this process's context.
   void start_here(ProcessContext&, StartToken, NativeStart);
   void start_answered(ProcessContext&, StartToken, const NativeStartResult&);
+  void exited(ProcessContext&, const Term& pid, const Term& reason);
+  Instances& instances() { return *instances_; }
   void perform(ProcessContext&);
   Term tag_of(CallId) const;  // of the request that `call` carries out, or `none`
 
@@ -43,48 +46,43 @@ class LocalSup : public Process {
   void call(ProcessContext&, const Term& request, Answer then);
   // Each start is answered by ChildManager::start_done().
   void start_children(ProcessContext&, const std::vector<MgrStart>&);
-  void hold(ProcessContext&, const MoveKey&, const SharedSpec&);
-  void release(ProcessContext&, const MoveKey&, const Term& id, std::optional<Term> state);
-  void conflict(ProcessContext&, const MoveKey&, const Term& id, Term state);
-  void drop(ProcessContext&, const MoveKey&);
-  // May be called again before the child has answered: both calls get one answer.
-  void freeze(ProcessContext&, const Term& id, const Term& pid);
-  void unfreeze(ProcessContext&, const Term& id, const Term& pid);
-  void forward(ProcessContext&, const Term& id, const Term& pid, const Term& new_pid);
+  void execute(ProcessContext&, const std::vector<handoff::Command>&);
+  void forget_holding(const Term& id) { all_->store.end({sup_->name, id}, Role::holder); }
+
+  // For Instances, in this process's context.
+  void to_manager(ProcessContext&, std::function<void(ChildManager&, Instant)>);
+  // `then` gets what a C++ instance is to begin with.
+  using Restored = std::function<void(ProcessContext&, Result<std::optional<Term>>)>;
+  void restore(ProcessContext&, const Term& id, Role, Restored then);
+
+  // Returns the child to which that C++ instance belongs, unless it has been retired.
+  std::optional<std::pair<Term, Role>> identify(const Term& pid) const;
   // Old copies of moved children that still pass answers on.
-  std::size_t passing_on() const { return passing_on_; }
+  std::size_t passing_on() const { return instances_->passing_on(); }
 
  private:
-  struct Held {
-    MoveKey move;
-    Term pid;
-  };  // `pid` is [] while it starts
-
   void handle_exit(ProcessContext&, const Term& pid, const Term& reason);
   void handle_call(ProcessContext&, const Term& from, const Term& request);
-  bool pass_on(ProcessContext&, const Term& from, const Term& request);
+  using Here = std::function<void(ProcessContext&, const Term& request)>;
+  void route(ProcessContext&, const Term& request, Here here, Answer elsewhere);
+  void call_here(ProcessContext&, const Term& from, const Term& request);
+  void request_here(ProcessContext&, const Term& tag, const Term& request, Answer then);
   void add_child(ProcessContext&, const Term& from, const Term& spec);
   Answer after_forgetting(const Term& id, Answer then);
-  void drop_copy(ProcessContext&, const Term& from, const Term& id);
   bool add_on_beam(ProcessContext&, const Term& from, const Term& spec);
   Term to_keep(const Term& spec) const;
   void start(ProcessContext&, const SupStart&);
-  void release_copy(ProcessContext&, const MoveKey&, NativeHandover);
-  void claim_saved(ProcessContext&, const Term& id,
-                   std::function<void(ProcessContext&, NativeHandover)> then);
-  void give_state(ProcessContext&, StartToken, const Term& pid, NativeHandover,
-                  std::function<void(ProcessContext&, Result<Term>)> told);
-  void abandon(ProcessContext&, StartToken);
+  void give_state(ProcessContext&, StartToken, const Term& id, const Term& pid);
   void end_start(ProcessContext&, const SupAbandon&);
   void exit_child(ProcessContext&, const SupExitChild&);
   void forget(ProcessContext&, const Term& id);
   void answer(ProcessContext&, CallId, const Term& value);
   void tell_starts_done(ProcessContext&);
+  void tell_of_table(ProcessContext&);
+  void native_started(ProcessContext&, StartToken, const Term& pid, const Term& reason);
   void set_timer(ProcessContext&);
-  void to_manager(ProcessContext&, std::function<void(ChildManager&, Instant)>);
   void note_end_requested(ProcessContext&, const Term& request);
   std::optional<Term> answered_at_once(const Term& request) const;
-  std::optional<StartToken> token_of(const MoveKey&) const;
 
   std::shared_ptr<SupervisionState> all_;
   std::shared_ptr<SupervisorState> sup_;
@@ -97,19 +95,21 @@ class LocalSup : public Process {
   struct StartDone {
     Term id, result;
   };
-  std::vector<StartDone> starts_done_;  // since the child manager was told last
+  std::vector<StartDone> starts_done_;      // since the child manager was told last
   std::unordered_set<StartToken> waiting_;  // for the code of the C++ child's last copy to return
   std::unordered_map<StartToken, Term> in_init_;  // pids of C++ children
-  std::unordered_map<StartToken, Held> held_;
-  std::unordered_map<Term, StartToken> releasing_;  // pids of copies that are given their state
-  std::unordered_map<StartToken, Term> restoring_;  // ids of children that get what they have saved
-  std::unordered_set<Term> stopping_;               // pids
-  std::unordered_map<Term, bool> freezing_;         // pids; whether it was asked again
-  std::unordered_set<StartToken> abandoned_;
-  std::size_t passing_on_ = 0;
+  struct NativeStarting {
+    Term id;
+    bool restores;  // it is held until it has what its child has saved
+  };
+  std::unordered_map<StartToken, NativeStarting> native_starts_;
+  std::unordered_map<Term, Term> starting_ids_;  // of these, by pid
+  std::unordered_set<Term> stopping_;            // pids
+  std::uint64_t changes_told_ = 0;               // of the table, to the child manager
   std::optional<Instant> timer_at_;
 
   std::unique_ptr<ChildHost> host_;
+  std::unique_ptr<Instances> instances_;
 };
 
 }  // namespace supervisorring

@@ -2,6 +2,7 @@
 // the child manager.
 #include "cluster/keep_child.h"
 #include "cluster/local_sup.h"
+#include "cluster/older_members.h"
 #include "ring/partition.h"
 #include "rules/join_check.h"
 #include "rules/start_answer.h"
@@ -10,43 +11,65 @@ namespace supervisorring {
 
 namespace {
 
-constexpr Duration kMoveIsOver = std::chrono::milliseconds(10);  // then it is looked at again
+// Returns the child that the request is for, and what it needs of that child.
+std::optional<std::pair<Term, Need>> need_of(const Term& request) {
+  if (!request.is_tuple(2) || !request[0].is_atom()) return std::nullopt;
+  const std::string_view what = request[0].atom_name();
+  const Term& argument = request[1];
+  if (what == "terminate_child") return std::pair(argument, Need::end);
+  if (what == "restart_child" || what == "delete_child" || what == "get_childspec")
+    return std::pair(argument, Need::entry);
+  const Term* const id = id_in(argument);
+  if (!id) return std::nullopt;
+  if (what == "add_child_here") return std::pair(*id, Need::start_here);
+  if (what == "start_child") return std::pair(*id, Need::start_placed);
+  if (what != "add_child" && what != "start_new_child") return std::nullopt;
+  return std::pair(*id,
+                   argument.is_map() && argument.find("node") ? Need::start_placed : Need::start);
+}
 
 }  // namespace
 
-// Others ask this member for a child that has moved, and, while it leaves, for new ones. True: the
-// member that has the child answers, when the move is over. One copy's end would not keep the other
-// from going on.
-bool LocalSup::pass_on(ProcessContext& context, const Term& from, const Term& request) {
-  if (!sup_->manager || !request.is_tuple(2)) return false;
-  const ChildManager& manager = *sup_->manager;
-  const bool adds = request[0].is_atom("add_child") || request[0].is_atom("start_new_child");
-  const bool terminates = request[0].is_atom("terminate_child");
-  const bool ends = terminates || request[0].is_atom("delete_child");
-  const Term* const id = adds ? id_in(request[1]) : ends ? &request[1] : nullptr;
-  if (!id) return false;
-  if (ends && (manager.moves(*id) || (terminates && manager.asks_for(*id)))) {
-    context.send_after(kMoveIsOver, context.self(), tuple(atom("$gen_call"), from, request));
-    return true;
-  }
-  const bool went = ends && manager.went_to(*id, context.time().now).is_atom();
-  if (sup_->local->find(*id) || !(went || all_->ring.leaving())) return false;
-  const auto owner = manager.owner_of(*id);
-  if (!owner || !owner->is_atom() || *owner == context.node_name()) return false;
-  context.call(tuple(sup_->name, *owner), request, {kChangeTimeout},
-               [from](ProcessContext& own, const CallResult& answer) { own.answer(from, answer); });
-  return true;
+// `here` carries the request out if this member holds the child, or is to start it. Otherwise
+// `elsewhere` gets the holder's answer.
+void LocalSup::route(ProcessContext& context, const Term& request, Here here, Answer elsewhere) {
+  const Router::Routed routed = Router::unwrap(request);
+  const auto need = need_of(routed.request);
+  if (!need) return here(context, routed.request);
+  sup_->router.route(context, need->first, need->second,
+                     [this, routed, here = std::move(here), elsewhere = std::move(elsewhere)](
+                         ProcessContext& own, const Route& route) {
+                       if (route.kind == Route::Kind::here)
+                         return here(own, routed.request), perform(own);
+                       if (route.kind == Route::Kind::wait)
+                         return elsewhere(own, error_answer(atom("child_server_timeout")));
+                       sup_->router.forward(
+                           own, *all_, sup_->name, route.node, routed,
+                           [elsewhere](ProcessContext& last, const CallResult& answer) {
+                             elsewhere(last, answer_to_change(answer));
+                           });
+                     });
 }
 
 void LocalSup::handle_call(ProcessContext& context, const Term& from, const Term& request) {
-  if (from.is_tuple(2) && pass_on(context, from, request)) return;
-  if (request.is_tagged("add_child", 2) && from.is_tuple(2))
+  if (request.is_tagged("drop_copy", 2))
+    return sup_->manager_box.put(context, [sup = sup_, from, id = request[1]](ProcessContext& own) {
+      sup->older->handle_drop_copy(own, id);
+      own.reply(from, atom("ok"));
+    });
+  route(
+      context, request,
+      [this, from](ProcessContext& own, const Term& here) { call_here(own, from, here); },
+      [from](ProcessContext& own, const Term& answer) { own.reply(from, answer); });
+}
+
+void LocalSup::call_here(ProcessContext& context, const Term& from, const Term& request) {
+  if ((request.is_tagged("add_child", 2) || request.is_tagged("add_child_here", 2)) &&
+      from.is_tuple(2))
     return add_child(context, from, request[1]);
   if (request.is_tagged("delete_child", 2) && from.is_tuple(2))
-    return this->request(context, from[1], request,
-                         [from](ProcessContext& own, const Term& done) { own.reply(from, done); });
-  if (request.is_tagged("drop_copy", 2) && from.is_tuple(2) && from[0].is_pid())
-    return drop_copy(context, from, request[1]);
+    return request_here(context, from[1], request,
+                        [from](ProcessContext& own, const Term& done) { own.reply(from, done); });
   const CallId id = next_call_++;
   if (from.is_tuple(2)) {
     const auto begun = host_->begun_before(from[1], id);
@@ -59,16 +82,6 @@ void LocalSup::handle_call(ProcessContext& context, const Term& from, const Term
   sup_->local->call(id, request, context.time().now);
 }
 
-void LocalSup::drop_copy(ProcessContext& context, const Term& from, const Term& id) {
-  call(context, tuple(atom("terminate_child"), id), [](ProcessContext&, const Term&) {});
-  call(context, tuple(atom("delete_child"), id), [=, this](ProcessContext& own, const Term& done) {
-    own.reply(from, done);
-    to_manager(own, [id, source = from[0].node()](ChildManager& manager, Instant now) {
-      manager.copy_dropped(id, source, now);
-    });
-  });
-}
-
 // start_child, answered when the supervisor's list has the child, too. A new child is written down
 // while it starts.
 void LocalSup::add_child(ProcessContext& context, const Term& from, const Term& spec) {
@@ -76,8 +89,8 @@ void LocalSup::add_child(ProcessContext& context, const Term& from, const Term& 
   const Term* const id = id_in(spec);
   const bool is_new = id && !sup_->local->find(*id) && !sup_->list->keeps(*id);
   const auto added = std::make_shared<AddedChild>(all_, sup_, from, to_keep(spec));
-  request(context, from[1], tuple(atom("start_new_child"), spec),
-          [added](ProcessContext& own, const Term& answer) { added->started(own, answer); });
+  request_here(context, from[1], tuple(atom("start_new_child"), spec),
+               [added](ProcessContext& own, const Term& answer) { added->started(own, answer); });
   if (is_new && !added->is_started() && sup_->local->find(*id)) added->keep(context);
 }
 
@@ -94,9 +107,11 @@ bool LocalSup::add_on_beam(ProcessContext& context, const Term& from, const Term
   });
   if (beam == all_->peers.end()) return false;
   context.call(
-      tuple(sup_->name, beam->first), tuple(atom("add_child"), spec), {kChangeTimeout},
-      [this, from, lacks = without_class({*child}, [](const auto&) { return false; })](
-          ProcessContext& own, const CallResult& answer) {
+      tuple(sup_->name, beam->first),
+      tuple(atom(all_->views.knows_views(beam->first) ? "add_child_here" : "add_child"), spec),
+      {kChangeTimeout}, [this, from, lacks = without_class({*child}, [](const auto&) {
+                                       return false;
+                                     })](ProcessContext& own, const CallResult& answer) {
         if (answer.ok && read_start_answer(answer.value).kind == StartAnswer::Kind::started)
           all_->who_owns.leave_to_beams(own, *sup_, lacks);
         own.answer(from, answer);
@@ -117,15 +132,21 @@ Term LocalSup::to_keep(const Term& spec) const {
 }
 
 std::optional<Term> LocalSup::answered_at_once(const Term& request) const {
+  const bool minority = all_->ring.minority() || (sup_->manager && sup_->manager->stands_down());
+  const bool deletes = request.is_tagged("delete_child", 2);
   // It was deleted before, but the members' list did not hear of that: who asks again tells it.
-  if (request.is_tagged("delete_child", 2) && !sup_->local->find(request[1]) &&
-      sup_->list->spreads_itself() && sup_->list->keeps(request[1]))
+  if (deletes && !minority && !sup_->local->find(request[1]) && sup_->list->spreads_itself() &&
+      sup_->list->keeps(request[1])) {
+    // A member that leaves starts nothing, so the child may only be waiting for an owner.
+    if (all_->ring.leaving())
+      return error_answer(tuple(atom("no_member_up"), to_term(sup_->flags.members)));
     return atom("ok");
-  // In a minority nothing is started.
-  if (!all_->ring.minority() ||
-      !(request.is_tagged("start_child", 2) || request.is_tagged("start_new_child", 2) ||
-        request.is_tagged("restart_child", 2)))
-    return std::nullopt;
+  }
+  // A minority starts nothing, and deletes nothing that the majority may run.
+  const bool starts = request.is_tagged("start_child", 2) ||
+                      request.is_tagged("start_new_child", 2) ||
+                      request.is_tagged("restart_child", 2);
+  if (!minority || !(starts || deletes)) return std::nullopt;
   return tuple(atom("error"), minority_term(all_->ring.nodes(), all_->ring.up()));
 }
 
@@ -133,26 +154,35 @@ void LocalSup::note_end_requested(ProcessContext& context, const Term& request) 
   const bool terminate = request.is_tagged("terminate_child", 2);
   const bool forget = request.is_tagged("delete_child", 2);
   const auto view = terminate || forget ? sup_->local->find(request[1]) : std::nullopt;
-  if (!view) return;
-  const bool forgotten = forget && view->state == Supervisor::ChildState::down;
-  to_manager(context, [child = request[1], forgotten](ChildManager& manager, Instant now) {
-    manager.end_requested(child, now);
-    if (forgotten) manager.delete_requested(child, now);
-  });
+  if (!view || !sup_->manager) return;
+  // The manager reads the table, so it has to know why a child is gone before it sees that.
+  sup_->manager->end_requested(request[1], context.time().now);
+  if (forget && view->state == Supervisor::ChildState::down)
+    sup_->manager->delete_requested(request[1], context.time().now);
+  to_manager(context, [](ChildManager&, Instant) {});
 }
 
 // What a deleted child has saved goes before the answer: one that is added under its id is new.
 LocalSup::Answer LocalSup::after_forgetting(const Term& id, Answer then) {
   return [=, this](ProcessContext& context, const Term& answer) {
     if (!answer.is_atom("ok")) return then(context, answer);
-    all_->checkpoints.forget(context, sup_->name, id,
-                             [=, self = context.self()](ProcessContext& in) {
-                               in.run_in(self, [=](ProcessContext& own) { then(own, answer); });
-                             });
+    all_->store.remove(context, {sup_->name, id}, [=, self = context.self()](ProcessContext& in) {
+      in.run_in(self, [=](ProcessContext& own) { then(own, answer); });
+    });
   };
 }
 
 void LocalSup::request(ProcessContext& context, const Term& tag, const Term& request, Answer then) {
+  route(
+      context, request,
+      [this, tag, then](ProcessContext& own, const Term& here) {
+        request_here(own, tag, here, then);
+      },
+      then);
+}
+
+void LocalSup::request_here(ProcessContext& context, const Term& tag, const Term& request,
+                            Answer then) {
   if (request.is_tagged("delete_child", 2)) then = after_forgetting(request[1], std::move(then));
   const CallId id = next_call_++;
   const auto begun = host_->begun_before(tag, id);

@@ -3,26 +3,38 @@
 #include <algorithm>
 
 #include "cluster/local_sup.h"
-#include "cluster/move_by_migrate.h"
 #include "rules/join_check.h"
 
 namespace supervisorring {
 
 namespace {
 
+constexpr int kMaxOnnodeHops = 50;
+constexpr Duration kRouterSweep = std::chrono::milliseconds(100);
 const Term kManagerTimeout = atom("$manager_timeout");
 const Term kReadListAgain = atom("$read_list");
 
 }  // namespace
 
 void ManagerProcess::started(ProcessContext& context) {
-  if (!sup_->manager)
+  const bool first = !sup_->manager;
+  if (first) sup_->times_fenced = all_->views.times_fenced();
+  if (first)
     sup_->manager =
         std::make_unique<ChildManager>(sup_->name, context.node_name(), context.random() >> 2);
   sup_->manager->set_migrate_timeout(all_->migrate_timeout);
   sup_->manager->limit_starts(all_->max_starts);
   sup_->manager->set_move_rate(&all_->move_rate);
   sup_->manager->share_rings(all_->ring.rings());
+  if (first) sup_->saved = all_->store.states_of(sup_->name);
+  sup_->manager->set_saved_states(sup_->saved.get());
+  sup_->manager->set_older([all = all_.get()](const Term& node) {
+    return node != all->ring.self() && !all->views.knows_views(node);
+  });
+  sup_->older = &older_;
+  promised_before_ = all_->views.promised();
+  all_->views.renew(context);
+  sup_->manager->await_view(context.time().now);
   // A plain pointer, because the supervisor owns its manager.
   sup_->manager->set_list([sup = sup_.get()](const Term& id) { return sup->list->find(id); });
   sup_->manager_box.open(context.self());
@@ -32,6 +44,8 @@ void ManagerProcess::started(ProcessContext& context) {
   if (all_->host->kind() == MemberKind::beam)
     sup_->manager->set_native(
         [all = all_.get()](const ChildSpec& spec) { return all->can_start(spec); });
+  for (const auto& [id, record] : all_->host->kept_for("handoff", sup_->name))
+    sup_->manager->take_over_handoff(id, record, context.time().now);
   look_at_peers(context);
   sup_->manager->attach(sup_->local.get(), context.time().now);
   handle_ring(context);  // reads the list, too
@@ -48,14 +62,23 @@ void ManagerProcess::look_at_peers(ProcessContext& context) {
   }
 }
 
-void ManagerProcess::ended(ProcessContext&, const Term&) {
+void ManagerProcess::ended(ProcessContext& context, const Term&) {
   sup_->manager_box.close();
-  if (sup_->manager) sup_->manager->attach(nullptr, Instant{});
+  if (!sup_->manager) return;
+  sup_->manager->attach(nullptr, context.time().now);
+  // The other ends of its handoffs are told. Nobody is left to execute the rest.
+  sup_->manager->table_changed(context.time().now);
+  for (MgrEffect& effect : sup_->manager->take_effects())
+    if (std::holds_alternative<handoff::Send>(effect)) perform_one(context, effect);
+  flush(context);
+  sup_->router.retry(context);
 }
 
 void ManagerProcess::handle_message(ProcessContext& context, const Term& message) {
-  // What came with the new ring may wait in the box: no move may begin by the old ring.
+  // What came with the new ring may wait in the box: no move may begin by the old ring. What came
+  // with a new view has to find that view.
   if (ring_is_new()) sup_->manager->ring_will_change(true);
+  if (all_->views.view()) handle_ring(context);
   if (sup_->manager_box.handle(context, message)) {
   } else if (message.is_tagged("$gen_call", 3)) {
     handle_call(context, message[1], message[2]);
@@ -79,12 +102,30 @@ void ManagerProcess::handle_call(ProcessContext& context, const Term& from, cons
     const auto owner = all_->who_owns.owner_of(*sup_, request[1]);
     return context.reply(from, owner.node ? *owner.node : tuple(atom("error"), owner.why));
   }
-  if (request.is_tagged("whereis", 2)) {
-    const auto view = sup_->local ? sup_->local->find(request[1]) : std::nullopt;
-    const bool works = view && view->pid.is_pid() && !sup_->arriving.contains(request[1]);
-    return context.reply(from, works ? view->pid : atom("undefined"));
-  }
+  const Router::Routed routed = Router::unwrap(request);
+  if (routed.request.is_tagged("whereis", 2) || routed.request.is_tagged("locate", 2))
+    return handle_lookup(context, from, routed);
   context.reply(from, tuple(atom("error"), tuple(atom("unknown_call"), request)));
+}
+
+// `whereis` waits while the child is paused. `locate` is for callers that its gate holds.
+void ManagerProcess::handle_lookup(ProcessContext& context, const Term& from,
+                                   const Router::Routed& routed) {
+  const Term id = routed.request[1];
+  const Need need = routed.request[0].is_atom("whereis") ? Need::name : Need::process;
+  sup_->router.route(context, id, need, [=, this](ProcessContext& own, const Route& route) {
+    if (route.kind != Route::Kind::there) {
+      const auto view = sup_->local ? sup_->local->find(id) : std::nullopt;
+      return own.reply(from, view && view->pid.is_pid() ? view->pid : atom("undefined"));
+    }
+    const Router::Routed asked =
+        all_->views.knows_views(route.node) ? routed : Router::Routed{tuple(atom("whereis"), id)};
+    sup_->router.forward(own, *all_, name_of_child_manager(sup_->name), route.node, asked,
+                         [from](ProcessContext& last, const CallResult& answer) {
+                           last.reply(from,
+                                      answer.value.is_pid() ? answer.value : atom("undefined"));
+                         });
+  });
 }
 
 void ManagerProcess::handle_cast(ProcessContext& context, const Term& request) {
@@ -105,15 +146,33 @@ void ManagerProcess::handle_onnode(ProcessContext& context, const Term& request)
   if (all_->ring.minority()) return executed(minority_term(all_->ring.nodes(), all_->ring.up()));
   const auto owner = all_->who_owns.owner_of(*sup_, request[1]);
   if (!owner.node) return executed(owner.why);
-  if (*owner.node == context.node_name()) return closures_.run(context, request);
-  if (!recent_ref_set_.insert(from[1]).second)
-    return executed(tuple(atom("placement_disagreement"), Term::list(all_->ring.up())));
+  if (*owner.node != context.node_name() && !all_->views.view())
+    return send_onnode(context, request, *owner.node, true);
+  sup_->router.route(
+      context, request[1], Need::exec, [=, this](ProcessContext& own, const Route& route) {
+        if (route.kind == Route::Kind::here) closures_.run(own, request);
+        else if (route.kind == Route::Kind::there) send_onnode(own, request, route.node, false);
+        else
+          own.send(from[0],
+                   tuple(from[1], atom("executed"), error_answer(atom("child_server_timeout"))));
+      });
+}
+
+// A request may come back while a release is on its way, but not when both go by their rings.
+void ManagerProcess::send_onnode(ProcessContext& context, const Term& request, const Term& node,
+                                 bool is_guess) {
+  const Term& from = request[2];
+  if (++times_sent_[from[1]] > (is_guess ? 1 : kMaxOnnodeHops))
+    return context.send(
+        from[0],
+        tuple(from[1], atom("executed"),
+              error_answer(tuple(atom("placement_disagreement"), Term::list(all_->ring.up())))));
   recent_refs_.push_back(from[1]);
   if (recent_refs_.size() > kMaxRecentRefs) {
-    recent_ref_set_.erase(recent_refs_.front());
+    times_sent_.erase(recent_refs_.front());
     recent_refs_.pop_front();
   }
-  context.cast(tuple(name_of_child_manager(sup_->name), *owner.node), request);
+  context.cast(tuple(name_of_child_manager(sup_->name), node), request);
 }
 
 void ManagerProcess::handle_get_handler(ProcessContext& context, const Term& id, const Term& from) {
@@ -141,23 +200,62 @@ Term ManagerProcess::state_for_sys() const {
 
 // ---- ring and children ----------------------------------------------------------------------
 
+std::shared_ptr<const Ring> ManagerProcess::owners() const {
+  const auto agreed = all_->ring.minority() ? nullptr : all_->who_owns.agreed_ring(*sup_);
+  return agreed ? agreed : all_->who_owns.eligible_ring(*sup_);
+}
+
+void ManagerProcess::follow_views(ProcessContext& context) {
+  const Instant now = context.time().now;
+  const View* const view = all_->views.view();
+  const ViewNumber number = view ? view->number : ViewNumber::none;
+  const bool inferring = all_->views.has_older_members();
+  // A minority has no use for its view, whose directory it forgets.
+  const bool stands_down = all_->ring.minority() && !last_minority_;
+  if (number != followed_ || inferring != inferring_ || stands_down) {
+    followed_ = number, inferring_ = inferring;
+    if (inferring) sup_->manager->infer_ownership(now);
+    else sup_->manager->await_view(now);
+  }
+  if (std::exchange(sup_->times_fenced, all_->views.times_fenced()) != all_->views.times_fenced())
+    sup_->manager->fence(now);
+}
+
+void ManagerProcess::activate_view(ProcessContext& context) {
+  if (!all_->views.is_active() || activated_ == followed_ || followed_ <= promised_before_) return;
+  activated_ = followed_;
+  NodeSet runners = all_->views.view()->runners(sup_->name);
+  if (!runners.contains(context.node_name())) return;
+  // The view has brought the members' list up to date, and with it the pins.
+  if (sup_->list->spreads_itself()) read_list(context);
+  sup_->manager->view_activated(activated_, std::move(runners), context.time().now);
+}
+
 bool ManagerProcess::ring_is_new() const {
   const RingView& view = all_->ring;
-  return view.ring() != last_ring_ || all_->who_owns.ring_of(*sup_) != last_owners_ ||
-         view.format() != last_format_ || all_->who_owns.settled(*sup_) != last_settled_ ||
-         view.leaving() != last_leaving_ || view.minority() != last_minority_;
+  return view.ring() != last_ring_ || owners() != last_owners_ || view.format() != last_format_ ||
+         all_->who_owns.settled(*sup_) != last_settled_ || view.leaving() != last_leaving_ ||
+         view.minority() != last_minority_;
 }
 
 void ManagerProcess::handle_ring(ProcessContext& context) {
-  if (!ring_is_new()) return sup_->manager->ring_will_change(false);
+  const bool was_inferring = inferring_;
+  follow_views(context);
+  if (ring_is_new()) take_ring(context);
+  else sup_->manager->ring_will_change(false);
+  // The starts that have waited for a view begin now, by the ring as it is without one.
+  if (inferring_ && !was_inferring) sup_->manager->table_changed(context.time().now);
+  activate_view(context);
+}
+
+void ManagerProcess::take_ring(ProcessContext& context) {
   const RingView& view = all_->ring;
-  last_ring_ = view.ring(), last_owners_ = all_->who_owns.ring_of(*sup_),
-  last_format_ = view.format(), last_settled_ = all_->who_owns.settled(*sup_),
-  last_leaving_ = view.leaving();
+  last_ring_ = view.ring(), last_owners_ = owners(), last_format_ = view.format(),
+  last_settled_ = all_->who_owns.settled(*sup_), last_leaving_ = view.leaving();
   if (view.minority() != last_minority_)
     sup_->manager->stand_down(last_minority_ = view.minority(), context.time().now);
   recent_refs_.clear();
-  recent_ref_set_.clear();
+  times_sent_.clear();
   // What members have announced may still wait in the box, and decides who runs the children.
   sup_->manager->ring_will_change(true);
   look_at_peers(context);
@@ -200,6 +298,8 @@ void ManagerProcess::perform(ProcessContext& context) {
     }
     if (!starts.empty()) start(context, std::move(starts));
   }
+  flush(context);
+  if (sup_->router.has_waiting()) sup_->router.retry(context);
   if (const auto line = sup_->progress.look(sup_->manager->status().all(), context.time().now))
     context.log(LogLevel::notice, to_text(sup_->name, 200) + ": " + *line);
   if (sup_->up_until) tell_up(context);
@@ -207,7 +307,8 @@ void ManagerProcess::perform(ProcessContext& context) {
 }
 
 void ManagerProcess::set_timer(ProcessContext& context) {
-  const auto at = sup_->manager->next_timeout();
+  auto at = sup_->manager->next_timeout();
+  if (!at && sup_->router.has_waiting()) at = context.time().now + kRouterSweep;
   if (!at || timer_at_) return;
   timer_at_ = std::max(*at, context.time().now + std::chrono::milliseconds(10));
   context.send_after(*timer_at_ - context.time().now, context.self(), kManagerTimeout);
@@ -215,59 +316,65 @@ void ManagerProcess::set_timer(ProcessContext& context) {
 
 void ManagerProcess::tell_up(ProcessContext& context) {
   const ChildManager::Status status = sup_->manager->status();
-  const bool busy = sup_->list->reading() || !all_->who_owns.settled(*sup_) ||
-                    status.waiting_to_start > 0 || status.starting > 0 || status.asked_for > 0;
+  const bool busy = sup_->list->reading() || !sup_->manager->knows_holders() ||
+                    !all_->who_owns.settled(*sup_) || status.waiting_to_start > 0 ||
+                    status.starting > 0 || status.asked_for > 0;
   if (busy && all_->ring.settled() && context.time().now < *sup_->up_until) return;
   sup_->up_until.reset();
   all_->host->is_up(sup_->name);
 }
 
+void ManagerProcess::queue_step(ProcessContext& context, const handoff::Send& send) {
+  if (older_.takes(send)) return older_.send(context, send);
+  if (!all_->views.knows_views(send.node)) return;
+  // A state may fill a frame by itself.
+  const auto* const commit = std::get_if<handoff::Commit>(&send.message.step);
+  const bool alone = commit && !commit->state.is_nil();
+  if (alone) flush(context);
+  steps_[send.node].push_back(to_term(send.message));
+  if (alone) flush(context);
+}
+
+void ManagerProcess::flush(ProcessContext& context) {
+  for (auto& [node, steps] : steps_)
+    context.send_noconnect(tuple(kPeerName, node),
+                           peer_message(context.self(), tuple(atom("handoff"), sup_->name,
+                                                              Term::list(std::move(steps)))));
+  steps_.clear();
+  if (commands_.empty()) return;
+  sup_->local_box.put(context,
+                      [sup = sup_, commands = std::exchange(commands_, {})](ProcessContext& own) {
+                        sup->local_process->execute(own, commands);
+                      });
+}
+
 void ManagerProcess::in_local(ProcessContext& context,
                               std::function<void(LocalSup&, ProcessContext&)> what) {
+  if (!commands_.empty()) flush(context);
   sup_->local_box.put(context, [sup = sup_, what = std::move(what)](ProcessContext& ctx) {
     what(*sup->local_process, ctx);
   });
 }
 
-void ManagerProcess::perform_one(ProcessContext& context, const MgrEffect& effect) {
+void ManagerProcess::perform_one(ProcessContext& context, MgrEffect& effect) {
   if (auto* e = std::get_if<MgrStop>(&effect)) return stop(context, e->id);
-  if (auto* e = std::get_if<MgrHand>(&effect)) return hand(context, *e);
-  if (auto* e = std::get_if<MgrHandOver>(&effect))
-    return all_->host->move_over(context, sup_->name, e->id);
+  if (auto* e = std::get_if<handoff::Send>(&effect)) return queue_step(context, *e);
+  if (auto* e = std::get_if<handoff::Command>(&effect)) return commands_.push_back(std::move(*e));
+  if (auto* e = std::get_if<handoff::Dropped>(&effect))
+    return all_->dropped.report(context, *all_->host, {sup_->name, e->id}, e->cause);
+  if (auto* e = std::get_if<handoff::Record>(&effect)) {
+    const Term key = tuple(atom("handoff"), sup_->name, e->id);
+    return e->value ? all_->host->keep(key, *e->value) : all_->host->unkeep(key);
+  }
   if (auto* e = std::get_if<MgrPinned>(&effect)) return pinned(*e);
   if (auto* e = std::get_if<MgrDelete>(&effect))
     return in_local(context, [id = e->id](LocalSup& local, ProcessContext& ctx) {
       local.call(ctx, tuple(atom("delete_child"), id), [](ProcessContext&, const Term&) {});
     });
-  if (auto* e = std::get_if<MgrFreeze>(&effect))
-    return in_local(context, [f = *e](LocalSup& local, ProcessContext& ctx) {
-      local.freeze(ctx, f.id, f.pid);
-    });
-  if (auto* e = std::get_if<MgrUnfreeze>(&effect))
-    return in_local(context, [f = *e](LocalSup& local, ProcessContext& ctx) {
-      local.unfreeze(ctx, f.id, f.pid);
-    });
-  if (auto* e = std::get_if<MgrForward>(&effect))
-    return in_local(context, [f = *e](LocalSup& local, ProcessContext& ctx) {
-      local.forward(ctx, f.id, f.pid, f.new_pid);
-    });
-  if (auto* e = std::get_if<MgrHold>(&effect))
-    return in_local(context, [h = *e](LocalSup& local, ProcessContext& ctx) {
-      local.hold(ctx, h.move, h.spec);
-    });
-  if (auto* e = std::get_if<MgrConflict>(&effect))
-    return in_local(context, [c = *e](LocalSup& local, ProcessContext& ctx) {
-      local.conflict(ctx, c.move, c.id, c.state);
-    });
-  if (auto* e = std::get_if<MgrRelease>(&effect))
-    return in_local(context, [r = *e](LocalSup& local, ProcessContext& ctx) {
-      local.release(ctx, r.move, r.id, r.state);
-    });
-  if (auto* e = std::get_if<MgrDrop>(&effect))
-    return in_local(context,
-                    [d = *e](LocalSup& local, ProcessContext& ctx) { local.drop(ctx, d.move); });
-  if (auto* e = std::get_if<MgrSend>(&effect))
+  if (auto* e = std::get_if<MgrSend>(&effect)) {
+    flush(context);
     return context.send(tuple(kPeerName, e->node), encode_peer_message({context.self(), e->body}));
+  }
   if (auto* e = std::get_if<MgrReport>(&effect))
     return context.log(e->level == SupReport::Level::error ? LogLevel::error : LogLevel::notice,
                        e->text);
@@ -291,23 +398,11 @@ void ManagerProcess::stop(ProcessContext& context, const Term& id) {
   in_local(context, [sup = sup_, id](LocalSup& local, ProcessContext& ctx) {
     local.call(ctx, tuple(atom("terminate_child"), id), [](ProcessContext&, const Term&) {});
     local.call(ctx, tuple(atom("delete_child"), id), [sup, id](ProcessContext& in, const Term&) {
+      sup->local_process->forget_holding(id);
       sup->manager_box.put(
           in, [sup, id](ProcessContext& mine) { sup->manager->stopped(id, mine.time().now); });
     });
   });
-}
-
-void ManagerProcess::hand(ProcessContext& context, const MgrHand& hand) {
-  const PeerInfo* const peer = all_->peer(hand.node);
-  const bool beam = all_->host->kind() == MemberKind::beam;
-  const HandTo to{hand.node, peer && peer->hello.has_value(), all_->migrate_timeout,
-                  beam ? nullptr : &all_->native};
-  move_by_migrate(context, sup_, hand.spec, to,
-                  [this, id = hand.spec.id, move = hand.move](
-                      ProcessContext& ctx, const Result<Term>& started, const Term& waits) {
-                    sup_->manager->handed(id, move, started, ctx.time().now, waits);
-                    perform(ctx);
-                  });
 }
 
 }  // namespace supervisorring

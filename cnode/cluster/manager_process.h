@@ -2,7 +2,8 @@
 // which decides what runs on this member.
 //
 // GlobalSup starts it. It answers what the original's child manager answers: the call {get_node,
-// Id}, and the casts onnode, get_handler and sync_children. The call {whereis, Id} is new.
+// Id}, and the casts onnode, get_handler and sync_children. The calls {whereis, Id} and
+// {locate, Id} are new.
 #pragma once
 
 #include <deque>
@@ -11,6 +12,7 @@
 #include <unordered_set>
 
 #include "cluster/legacy_closures.h"
+#include "cluster/older_members.h"
 #include "cluster/shared_state.h"
 #include "node/process.h"
 
@@ -35,21 +37,28 @@ class ManagerProcess : public Process {
  private:
   void handle_call(ProcessContext&, const Term& from, const Term& request);
   void handle_cast(ProcessContext&, const Term& request);
+  void handle_lookup(ProcessContext&, const Term& from, const Router::Routed&);
   // Carries the request out if this member owns the child, else passes it on to the owner. If the
   // same request comes back under the same ring, members disagree about the owner.
   void handle_onnode(ProcessContext&, const Term& request);
+  void send_onnode(ProcessContext&, const Term& request, const Term& node, bool is_guess);
   void handle_get_handler(ProcessContext&, const Term& id, const Term& from);
   bool ring_is_new() const;
   void handle_ring(ProcessContext&);
+  void follow_views(ProcessContext&);
+  void take_ring(ProcessContext&);
+  void activate_view(ProcessContext&);
+  std::shared_ptr<const Ring> owners() const;
   void look_at_peers(ProcessContext&);
   void read_list(ProcessContext&);
   void take_up_list(Instant now);
   void perform(ProcessContext&);
-  void perform_one(ProcessContext&, const MgrEffect&);
+  void perform_one(ProcessContext&, MgrEffect&);
+  void queue_step(ProcessContext&, const handoff::Send&);
+  void flush(ProcessContext&);
   void pinned(const MgrPinned&);
   void start(ProcessContext&, std::vector<MgrStart>);
   void stop(ProcessContext&, const Term& id);
-  void hand(ProcessContext&, const MgrHand&);
   void in_local(ProcessContext&, std::function<void(LocalSup&, ProcessContext&)>);
   void set_timer(ProcessContext&);
   void tell_up(ProcessContext&);
@@ -61,12 +70,21 @@ class ManagerProcess : public Process {
   HashFormat last_format_ = HashFormat::minor_version_1;
   bool last_settled_ = false, last_leaving_ = false, last_minority_ = false;
   std::deque<Term> recent_refs_;
-  std::unordered_set<Term> recent_ref_set_;
+  std::unordered_map<Term, int> times_sent_;
   LegacyClosures closures_{
       sup_->name,
       [this](ProcessContext& context, const Term& request) { handle_onnode(context, request); },
       all_->host->kind() == MemberKind::beam};
   std::optional<Instant> timer_at_;
+
+  OlderMembers older_{*all_, *sup_};
+  // This manager's declarations begin with the first view that was promised after it started.
+  ViewNumber promised_before_ = ViewNumber::none;
+  ViewNumber followed_ = ViewNumber::none, activated_ = ViewNumber::none;
+  bool inferring_ = false;
+  // What is batched until flush().
+  OrderedTable<Term, std::vector<Term>> steps_;  // by member
+  std::vector<handoff::Command> commands_;
 };
 
 }  // namespace supervisorring

@@ -67,6 +67,7 @@ void NanoRingProcess::ended(ProcessContext&, const Term&) { shared_->box.close()
 
 void NanoRingProcess::leave(ProcessContext& context, Membership::Forget forget) {
   if (std::exchange(leaving_, true)) return;
+  shared_->forgets = forget == Membership::Forget::yes;
   input(context, [&](Membership& core, Time now) { core.begin_leave(forget, now); });
   auto finish = [this](ProcessContext& later) {
     input(later, [](Membership& core, Time now) { core.finish_leave(now); });
@@ -221,6 +222,8 @@ NanoRing::NanoRing(MembershipConfig config, RingView& view, NanoRingHooks hooks)
     : shared_(std::make_shared<Shared>(
           Shared{std::move(config), view, std::move(hooks), {}, nullptr, nullptr})) {}
 NanoRing::~NanoRing() = default;
+
+bool NanoRing::forgets() const { return shared_->forgets; }
 
 const Membership* NanoRing::membership() const { return shared_->core.get(); }
 

@@ -72,6 +72,8 @@ class NanoRing : public PeerTopic {
   // Members of ours exchange {news, ...} and {digest, ...}.
   Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
+  // This member leaves for good.
+  bool forgets() const;
   // Null before the node has started.
   const Membership* membership() const;
 

@@ -21,6 +21,7 @@ struct NanoRing::Shared {
   PostBox box;                         // work for the process, from others on the node
   std::unique_ptr<Membership> core;    // null before the process has started
   NanoRingProcess* process = nullptr;  // the same
+  bool forgets = false;
 };
 
 class NanoRingProcess : public Process {

@@ -4,6 +4,7 @@
 
 #include "cluster/join_guard.h"
 #include "cluster/nano_ring.h"
+#include "cluster/older_members.h"
 
 namespace supervisorring {
 
@@ -19,6 +20,8 @@ void PeerProcess::started(ProcessContext& context) {
   all_->who_owns.started(context);
   all_->draining.started(context);
   all_->weights.started();
+  all_->views.started(context);
+  all_->peer_box.put(context, [](ProcessContext&) {});
   if (all_->supervisors.empty() && all_->host->kind() == MemberKind::native)
     context.log(LogLevel::notice, "this node runs no children: it was given no --supervisor");
   context.monitor_nodes();
@@ -26,6 +29,7 @@ void PeerProcess::started(ProcessContext& context) {
 }
 
 void PeerProcess::handle_message(ProcessContext& context, const Term& message) {
+  if (all_->views.handle_tick(context, message)) return;
   if (all_->peer_box.handle(context, message)) {
     all_known_ = false;
   } else if (message.is_tagged("supervisorring_peer", 3)) {
@@ -46,6 +50,12 @@ void PeerProcess::handle_message(ProcessContext& context, const Term& message) {
     else context.reply(message[1], tuple(atom("error"), tuple(atom("unknown_call"), message[2])));
   }
   handle_ring(context);
+  // Most messages are about children or checkpoints, and change nothing that a view depends on.
+  const bool is_news = !message.is_tagged("supervisorring_peer", 3) ||
+                       message[2].is_tagged("hello", 3) || message[2].is_tagged("hello_back", 3) ||
+                       message[2].is_tagged("leaving", 2);
+  if (is_news) all_->views.look(context);
+  else all_->views.check_replicas(context);
 }
 
 // ---- nodes ----------------------------------------------------------------------------------
@@ -77,8 +87,9 @@ void PeerProcess::handle_nodedown(ProcessContext& context, const Term& node) {
 void PeerProcess::handle_down(ProcessContext& context, const Term& monitor, const Term& reason) {
   if (!reason.is_atom("noproc")) return;
   for (auto& [node, peer] : all_->peers) {
-    if (peer.monitor != monitor || peer.hello || peer.legacy) continue;
-    peer.legacy = peer.has_no_such_process = true;
+    if (peer.monitor != monitor || peer.hello) continue;
+    peer.has_no_such_process = true;
+    if (std::exchange(peer.legacy, true)) return;
     tell_gate(node);
     return became_legacy(context, node);
   }
@@ -265,9 +276,16 @@ void PeerProcess::handle_peer_message(ProcessContext& context, const Term& messa
   if (auto* ask = std::get_if<PeerAsk>(&body)) return handle_ask(context, node, *ask);
   if (auto* answer = std::get_if<PeerAnswer>(&body))
     return pass_on(context, node, answer->supervisor, body);
+  if (auto* holds = std::get_if<PeerHolds>(&body))
+    return pass_on(context, node, holds->supervisor, body);
+  if (auto* released = std::get_if<PeerReleased>(&body))
+    return pass_on(context, node, released->supervisor, body);
   const auto& move = std::get<PeerMove>(body);
   SupervisorState* sup = all_->find(move.supervisor);
-  if (sup && sup->manager_box.is_open()) return pass_on(context, node, move.supervisor, body);
+  if (sup && sup->manager_box.is_open())
+    return sup->manager_box.put(context, [sup, node, move](ProcessContext& own) {
+      sup->older->handle_move(own, node, move);
+    });
   const auto answer = [&](MoveStep step) {
     context.send(tuple(kPeerName, node),
                  encode_peer_message({context.self(), PeerMove{step, move.supervisor, move.move,
@@ -342,7 +360,23 @@ void PeerProcess::tell_managers(ProcessContext& context, const Term& node) {
   }
 }
 
+void PeerProcess::handle_handoffs(ProcessContext& context, const Term& node, const Term& supervisor,
+                                  const Term& steps) {
+  std::vector<handoff::Message> messages;
+  try {
+    for (const Term& step : steps.elements()) messages.push_back(handoff::read_message(step));
+  } catch (const BadTerm& error) {
+    return context.log(LogLevel::warning, "handoffs from " + to_text(node) + ": " + error.what());
+  }
+  SupervisorState* const sup = all_->find(supervisor);
+  if (!sup || !sup->manager_box.is_open()) return;
+  sup->manager_box.put(context, [sup, node, messages = std::move(messages)](ProcessContext& own) {
+    sup->manager->received(node, messages, own.time().now);
+  });
+}
+
 void PeerProcess::handle_other(ProcessContext& context, const Term& node, const Term& body) {
+  if (body.is_tagged("handoff", 3)) return handle_handoffs(context, node, body[1], body[2]);
   for (PeerTopic* topic : all_->topics)
     if (const auto handled = topic->handle(context, node, body)) {
       if (!*handled) context.log(LogLevel::warning, to_text(kPeerName) + ": " + handled->error());

@@ -40,6 +40,8 @@ class PeerProcess : public Process {
   void handle_hello(ProcessContext&, const Term& node, const PeerHello&);
   void handle_leaving(ProcessContext&, const Term& node, const PeerLeaving&);
   void handle_other(ProcessContext&, const Term& node, const Term& body);
+  void handle_handoffs(ProcessContext&, const Term& node, const Term& supervisor,
+                       const Term& steps);
   void handle_ring(ProcessContext&);
   void handle_announce(ProcessContext&);
   void handle_may_join(ProcessContext&, const Term& from, const Term& members);

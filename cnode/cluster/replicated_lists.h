@@ -11,7 +11,7 @@
 
 #include "cluster/child_list.h"
 #include "cluster/shared_map.h"
-#include "rules/ordered_table.h"
+#include "term/ordered_table.h"
 
 namespace supervisorring {
 

@@ -42,9 +42,8 @@ class Serverrings::Keeper final : public Process {
   void stop(ProcessContext& context, std::function<void(ProcessContext&)> then) {
     stopping_ = true;
     std::vector<Term> living;
-    std::ranges::copy_if(pids_, std::back_inserter(living), [&](const Term& pid) {
-      return pid.is_pid() && context.is_alive(pid);
-    });
+    std::ranges::copy_if(pids_, std::back_inserter(living),
+                         [&](const Term& pid) { return pid.is_pid() && context.is_alive(pid); });
     if (living.empty()) return then(context);
     const auto open = std::make_shared<std::size_t>(living.size());
     for (const Term& pid : living)

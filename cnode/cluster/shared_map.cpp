@@ -39,18 +39,49 @@ bool SharedMap::has_spoken(const Term& node) const {
 }
 
 bool SharedMap::ready() const {
+  if (all_.views.is_active()) return true;
   return std::ranges::all_of(all_.ring.up(), [&](const Term& node) { return has_spoken(node); }) &&
          map_.up_to_date();
 }
 
 // A member that is cut off stays connected for a minute. Nobody is to wait for it.
 void SharedMap::look_at_ring() {
+  if (const View* const view = all_.views.view()) {
+    // A member that has been removed from the ring still hands its children off.
+    std::vector<Term> members = view_members(), all;
+    std::ranges::set_union(all_.ring.nodes(), members, std::back_inserter(all), precedes);
+    map_.members(std::move(all));
+    // However the members of a view are chosen, so many of them are a quorum of the voters.
+    const std::size_t voters = std::max(view->voters.current.size(), view->voters.previous.size());
+    const std::size_t others = members.size() - std::min(members.size(), voters);
+    const std::size_t quorum = view->voters.exist() ? voters / 2 + 1 + others : 0;
+    return map_.set_copies(std::max(copies_, quorum), std::move(members));
+  }
   map_.members(all_.ring.nodes());
   std::vector<Term> up = all_.ring.up();
   std::erase_if(up, [&](const Term& node) {  // those without this map
     return node != all_.ring.self() && has_spoken(node) && !map_.is_connected(node);
   });
   map_.set_copies(copies_, std::move(up));
+}
+
+std::vector<Term> SharedMap::view_members() const {
+  std::vector<Term> nodes;
+  for (const View::Member& member : all_.views.view()->members) nodes.push_back(member.node);
+  return nodes;
+}
+
+void SharedMap::synchronize(ProcessContext& context) {
+  look_at_ring();
+  map_.synchronize(view_members());
+  perform(context);
+}
+
+bool SharedMap::has_caught_up() const { return map_.has_all_of(view_members()); }
+
+void SharedMap::fence(ProcessContext& context) {
+  answer(context, waiting_.empty() ? 0 : waiting_.back().change,
+         error_answer(atom("not_replicated")));
 }
 
 void SharedMap::when_ready(ProcessContext& context, Then then) {
@@ -60,9 +91,9 @@ void SharedMap::when_ready(ProcessContext& context, Then then) {
 }
 
 bool SharedMap::change(ProcessContext& context, const Term& key, const std::optional<Term>& value,
-                       Answer then) {
+                       Answer then, const std::vector<replica::Dot>* replaces) {
   look_at_ring();
-  const auto change = map_.write(key, value);
+  const auto change = map_.write(key, value, replaces);
   if (change && *change == 0) return false;
   if (change) {
     waiting_.push_back({*change, context.time().now + kSharedChangeTimeout, std::move(then)});
@@ -86,6 +117,9 @@ void SharedMap::answer(ProcessContext& context, std::int64_t up_to, const Term& 
 void SharedMap::perform(ProcessContext& context) {
   for (auto effects = map_.take_effects(); !effects.empty(); effects = map_.take_effects())
     for (replica::Effect& effect : effects) perform_one(context, effect);
+  if (all_.partitions != PartitionPolicy::quorum || all_.views.has_older_members() ||
+      all_.views.is_active())
+    answer(context, acknowledged_, atom("ok"));
   settled(context);
   if (not_ready_.empty() || !ready()) return;
   for (const auto& then : std::exchange(not_ready_, {})) then(context);
@@ -102,7 +136,7 @@ void SharedMap::perform_one(ProcessContext& context, replica::Effect& effect) {
   } else if (const auto* changes = std::get_if<replica::Changed>(&effect)) {
     for (const Term& key : changes->keys) changed(context, key);
   } else if (const auto* known = std::get_if<replica::Acknowledged>(&effect)) {
-    if (known->on_disk == on_disk_) answer(context, known->up_to, atom("ok"));
+    if (known->on_disk == on_disk_) acknowledged_ = known->up_to;
   } else {
     context.log(LogLevel::info, name_ + " is taken from the other members");
     answer(context, INT64_MAX, error_answer(atom("not_replicated")));

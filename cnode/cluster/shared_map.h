@@ -49,6 +49,12 @@ class SharedMap : public PeerTopic {
   bool ready() const;
   // Runs `then` when it does.
   void when_ready(ProcessContext&, Then then);
+  // For each new view: tells its members what is here.
+  void synchronize(ProcessContext&);
+  bool has_caught_up() const;  // with what all members of the view have told
+  // A view has passed without this member: no change that waits will be acknowledged.
+  virtual void fence(ProcessContext&);
+
   // The node has ended. Who waits may hold the object that this one belongs to.
   virtual void forget_callers() { waiting_.clear(), not_ready_.clear(); }
 
@@ -62,7 +68,8 @@ class SharedMap : public PeerTopic {
  protected:
   const Replica& map() const { return map_; }
   // False: there was nothing to remove, and `then` will not be called.
-  bool change(ProcessContext&, const Term& key, const std::optional<Term>& value, Answer then);
+  bool change(ProcessContext&, const Term& key, const std::optional<Term>& value, Answer then,
+              const std::vector<replica::Dot>* replaces = nullptr);
   virtual void changed(ProcessContext&, const Term& key) = 0;  // not for what the disk held
   virtual void settled(ProcessContext&) {}  // after what came in has been worked in
 
@@ -77,6 +84,7 @@ class SharedMap : public PeerTopic {
 
   bool has_spoken(const Term& node) const;
   void look_at_ring();
+  std::vector<Term> view_members() const;
   void perform(ProcessContext&);
   void perform_one(ProcessContext&, replica::Effect&);
   void answer(ProcessContext&, std::int64_t up_to, const Term& result);
@@ -88,7 +96,8 @@ class SharedMap : public PeerTopic {
   Disk* disk_ = nullptr;
   std::size_t copies_;
   bool on_disk_ = false;
-  std::deque<Waiting> waiting_;  // for acknowledgements, in the order of their changes
+  std::int64_t acknowledged_ = 0;  // under `quorum`, callers are told only in an active view
+  std::deque<Waiting> waiting_;    // for acknowledgements, in the order of their changes
   std::vector<Then> not_ready_;
   Instant waiting_since_{};  // the first of them
   std::optional<Instant> next_tick_;

@@ -14,20 +14,23 @@
 #include "cluster/checkpoints.h"
 #include "cluster/child_list.h"
 #include "cluster/draining.h"
+#include "cluster/dropped_states.h"
 #include "cluster/host.h"
 #include "cluster/replicated_lists.h"
+#include "cluster/router.h"
 #include "cluster/supervisor_definition.h"
+#include "cluster/view_driver.h"
 #include "cluster/weights.h"
 #include "cluster/who_owns.h"
 #include "node/post_box.h"
 #include "ring/partition.h"
 #include "ring/ring_view.h"
 #include "rules/child_manager.h"
-#include "rules/ordered_table.h"
 #include "rules/progress.h"
 #include "rules/supervisor.h"
 #include "supervisorring/worker.h"
 #include "term/answer.h"
+#include "term/ordered_table.h"
 #include "worker/native_process.h"
 
 namespace supervisorring {
@@ -57,6 +60,7 @@ inline constexpr Duration kListTimeout = std::chrono::seconds(5);
 
 class LocalSup;
 class NanoRing;
+class OlderMembers;
 class TopSup;
 
 enum class SupervisorPhase : std::uint8_t { reading, running, restarting, down };
@@ -83,9 +87,15 @@ struct SupervisorState {
   std::unique_ptr<Supervisor> local;  // null while the process does not run
   LocalSup* local_process = nullptr;  // the same
   PostBox local_box;
+  // Written by the store: children that have restored one of several diverged states.
+  std::vector<Term> diverged;
 
   // Written by the child manager. `manager` lives on while the local supervisor restarts.
+  std::unique_ptr<SavedStates> saved;
   std::unique_ptr<ChildManager> manager;
+  OlderMembers* older = nullptr;  // while `manager_box` is open
+  Router router{*this};
+  std::uint64_t times_fenced = 0;  // as far as the manager has been told
   PostBox manager_box;
   Progress progress;  // of its starts and moves
 
@@ -98,9 +108,6 @@ struct SupervisorState {
   bool gone = false;
   // Beside a BEAM: start_link waits there for the first children, at most until then.
   std::optional<Instant> up_until;
-
-  // Written by the gate of a C++ node: children whose copies here get their state from a BEAM.
-  std::unordered_set<Term> arriving;
 
   bool runs() const { return phase == SupervisorPhase::running; }
 };
@@ -154,7 +161,12 @@ struct SupervisionState {
   Weights weights{*this};
   ReplicatedLists lists{*this};
   Checkpoints checkpoints{*this};
-  std::vector<PeerTopic*> topics{&draining, &weights, &lists, &checkpoints};  // not owned
+  Store& store = checkpoints;
+  ViewDriver views{*this};
+  DroppedStates dropped;
+  bool handoff_failed = false;  // this member has left children that another one was to take
+  // They are not owned. A member has to hear of the views before it hears of the maps.
+  std::vector<PeerTopic*> topics{&views, &draining, &weights, &lists, &checkpoints};
   WhoOwns who_owns{*this};
 
   SupervisorState* find(const Term& name) const {
@@ -171,10 +183,11 @@ struct SupervisionState {
     const auto it = peers.find(node);
     return it == peers.end() ? nullptr : &it->second;
   }
-  // It runs this program, as this node does or as it has said.
+  // It runs this program, as this node does, as it has said, or as its place in the view shows.
   bool is_ours(const Term& node) const {
     const PeerInfo* const there = peer(node);
-    return node == ring.self() || (there && there->hello);
+    return node == ring.self() || (there && there->hello) ||
+ (views.view() && views.view()->find(node));
   }
   // What a user asks of a supervisor on `node`. `max_children` holds for what users start, not for
   // what members hand over: they send {start_child, Spec}, as legacy members do.

@@ -77,6 +77,38 @@ void SuperSup::handle_prepare_leave(ProcessContext& context, const Term& from) {
   check_leave(context);
 }
 
+// A member that is up and stays may still be starting the supervisor, and gets a moment for that.
+bool SuperSup::may_be_taken(SupervisorState& sup, Instant now) const {
+  if (all_->ring.minority() || !all_->views.has_quorum() || sup.manager->nobody_takes(now))
+    return false;
+  const auto eligible = all_->who_owns.eligible_ring(sup);
+  return !sup.manager->nobody_owns() ||
+         std::ranges::any_of(eligible->members(), [&](const Term& node) {
+           const PeerInfo* const peer = all_->peer(node);
+           return !peer || !peer->leaving;
+         });
+}
+
+// A child's checkpoints outlive it only while another member stays.
+void SuperSup::drop_left(ProcessContext& context, bool successor) const {
+  const bool replica_stays = std::ranges::any_of(all_->ring.up(), [&](const Term& node) {
+    const PeerInfo* const peer = all_->peer(node);
+    return peer && peer->hello && !peer->leaving;
+  });
+  const std::string cause = successor
+                                ? "this member leaves, and its handoff did not succeed in time"
+                                : "this member leaves, and no other one can take it";
+  for (const auto& [name, sup] : all_->supervisors) {
+    if (!sup->local || !sup->manager) continue;
+    sup->local->for_each([&, &sup = sup](const Supervisor::View& view) {
+      const Term& id = view.spec.id;
+      if (view.state == Supervisor::ChildState::running &&
+          !(replica_stays && sup->saved->has_state(id)))
+        all_->dropped.report(context, *all_->host, {sup->name, id}, cause);
+    });
+  }
+}
+
 void SuperSup::check_leave(ProcessContext& context) {
   if (leavers_.empty()) return;
   const Instant now = context.time().now;
@@ -84,15 +116,18 @@ void SuperSup::check_leave(ProcessContext& context) {
   bool hope = false;
   bool passing_on = false;
   for (const auto& [name, sup] : all_->supervisors) {
-    passing_on = passing_on || (sup->local_process && sup->local_process->passing_on() > 0);
+    passing_on = passing_on || sup->router.open() > 0 ||
+                 (sup->local_process && sup->local_process->passing_on() > 0);
     if (!sup->manager || !sup->local || sup->manager->drained()) continue;
     left += std::max<std::size_t>(1, sup->local->active());
-    hope = hope || !sup->manager->nobody_takes(now);
+    hope = hope || may_be_taken(*sup, now);
   }
-  if (hope || passing_on) handing_over_ = now;
+  if (hope || passing_on || all_->views.is_needed_as_voter()) handing_over_ = now;
   std::erase_if(leavers_, [&](const Leaver& leaver) {
     if (now < std::min(handing_over_ + kLastCalls, leaver.until)) return false;
-    if (left > 0) {
+    drop_left(context, hope);
+    all_->handoff_failed = hope;
+    if (left > 0 && !all_->ring.up().empty()) {
       context.log(LogLevel::error, "leaving without having handed over " + std::to_string(left) +
                                        " children" + (hope ? " in time" : ": no member took them"));
       report_left(context);

@@ -33,6 +33,8 @@ class SuperSup : public Process {
   void handle_prepare_leave(ProcessContext&, const Term& from);
   void check_leave(ProcessContext&);
   void report_left(ProcessContext&) const;
+  bool may_be_taken(SupervisorState&, Instant now) const;
+  void drop_left(ProcessContext&, bool successor) const;
   SupervisorState* by_global_name(const Term& global_sup) const;
 
   struct Leaver {

@@ -1,6 +1,8 @@
 #include "cluster/supervision.h"
 
+#include "cluster/local_sup.h"
 #include "cluster/native_gate.h"
+#include "cluster/older_members.h"
 #include "cluster/peer_process.h"
 #include "cluster/super_sup.h"
 #include "cluster/top_sup.h"
@@ -11,10 +13,9 @@ namespace supervisorring {
 Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& workers,
                          NativeRuntime& native, Top top)
     : state_(std::make_shared<SupervisionState>(view, workers, native)) {
-  native.set_checkpoint([this](ProcessContext& context, std::int64_t epoch,
-                               std::optional<Term> state,
+  native.set_checkpoint([this](ProcessContext& context, std::optional<Term> state,
                                std::function<void(ProcessContext&, const Term&)> then) {
-    return save(context, epoch, std::move(state), std::move(then));
+    save(context, std::move(state), std::move(then));
   });
   node.at_start([this, top = std::move(top)](ProcessContext& context) {
     const auto spawn = [&](std::unique_ptr<Process> process, const Term& name, TrapExit trap) {
@@ -33,6 +34,7 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
 Supervision::~Supervision() {
   state_->lists.forget_callers();
   state_->checkpoints.forget_callers();
+  for (const auto& [name, sup] : state_->supervisors) sup->router.forget_callers();
 }
 
 Result<bool> Supervision::define(SupervisorDefinition definition) {
@@ -55,25 +57,21 @@ Result<bool> Supervision::define(ProcessContext& context, SupervisorDefinition d
   return defined;
 }
 
-// For the child that calls it.
-std::int64_t Supervision::save(ProcessContext& context, std::int64_t epoch,
-                               std::optional<Term> state,
-                               std::function<void(ProcessContext&, const Term&)> then) {
+// For the C++ child that calls it.
+void Supervision::save(ProcessContext& context, std::optional<Term> state,
+                       std::function<void(ProcessContext&, const Term&)> then) {
   const Term child = context.self();
   for (const auto& [name, sup] : state_->supervisors) {
-    const auto id = sup->local ? sup->local->id_of(child) : std::nullopt;
-    if (!id) continue;
+    const auto instance = sup->local_process ? sup->local_process->identify(child) : std::nullopt;
+    if (!instance) continue;
     const auto tell = [child, then = std::move(then)](ProcessContext& in, const Term& result) {
       in.run_in(child, [then, result](ProcessContext& own) { then(own, result); });
     };
-    if (state)
-      return state_->checkpoints.save(context, Checkpoints::key_of(sup->name, *id), epoch,
-                                      std::move(*state), tell);
-    state_->checkpoints.claim(context, Checkpoints::number_key(sup->name, *id), tell);
-    return 0;
+    const ChildKey key{sup->name, instance->first};
+    if (!state) return state_->store.claim_epoch(context, key, instance->second, tell);
+    return state_->store.save(context, key, instance->second, Term(), std::move(*state), tell);
   }
   then(context, error_answer(atom("no_supervisor")));
-  return 0;
 }
 
 void Supervision::ring_changed(ProcessContext& context) {
@@ -105,7 +103,10 @@ void Supervision::prepare_leave(ProcessContext& context,
   ring_changed(context);
   context.call(kSuperSupName, atom("prepare_leave"),
                CallOptions{state_->leave_timeout + std::chrono::seconds(5)},
-               [then = std::move(then)](ProcessContext& later, CallResult) { then(later); });
+               [state = state_, then = std::move(then)](ProcessContext& later, CallResult) {
+                 state->views.say_goodbye(later);
+                 then(later);
+               });
 }
 
 bool Supervision::any_child_runs() const {

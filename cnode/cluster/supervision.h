@@ -42,8 +42,8 @@ class Supervision {
   const std::shared_ptr<SupervisionState>& state() const { return state_; }
 
  private:
-  std::int64_t save(ProcessContext&, std::int64_t epoch, std::optional<Term> state,
-                    std::function<void(ProcessContext&, const Term&)> then);
+  void save(ProcessContext&, std::optional<Term> state,
+            std::function<void(ProcessContext&, const Term&)> then);
 
   std::shared_ptr<SupervisionState> state_;
 };

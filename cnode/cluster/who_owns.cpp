@@ -149,6 +149,27 @@ void WhoOwns::refresh(SupervisorState& sup) {
 }
 
 std::shared_ptr<const Ring> WhoOwns::ring_of(SupervisorState& sup) {
+  refresh(sup);
+  const auto agreed = all_.ring.minority() ? nullptr : agreed_ring(sup);
+  return agreed && !agreed->empty() ? agreed : eligible_ring(sup);
+}
+
+std::shared_ptr<const Ring> WhoOwns::agreed_ring(SupervisorState& sup) {
+  const View* const view = all_.views.view();
+  if (!view) return nullptr;
+  // A member that stands aside with no children takes no part in views, so its last one is stale.
+  const bool holds_any = sup.local && sup.local->size() > 0;
+  if (!all_.ring.is_up(all_.ring.self()) && !all_.ring.leaving() && !holds_any) return nullptr;
+  Owners& owners = sup.owners;
+  if (std::exchange(owners.view, view->number) == view->number) return owners.agreed;
+  const std::vector<Term> seats = view->owners(sup.name);
+  if (!view->runners(sup.name).contains(all_.ring.self())) owners.agreed.reset();
+  else if (!owners.agreed || sorted_members(*owners.agreed) != seats)
+    owners.agreed = all_.ring.rings()->of(seats, all_.ring.ring());
+  return owners.agreed;
+}
+
+std::shared_ptr<const Ring> WhoOwns::eligible_ring(SupervisorState& sup) {
   static const auto kNone = Ring::make({});
   refresh(sup);
   return sup.owners.placed() ? sup.owners.ring : kNone;
@@ -297,7 +318,7 @@ void WhoOwns::forget_strangers(ProcessContext& context) {
 void WhoOwns::tell_of_absent(ProcessContext& context) {
   for (const auto& [name, sup] : all_.supervisors) {
     std::vector<Term> absent;
-    const auto owners = sup->runs() ? ring_of(*sup) : nullptr;
+    const auto owners = sup->runs() ? eligible_ring(*sup) : nullptr;
     for (const Term& node : all_.ring.up())
       if (const PeerInfo* const peer = all_.peer(node);
           peer && peer->hello && !peer->hello->runs(sup->name) && owners && owners->has(node))
@@ -307,9 +328,10 @@ void WhoOwns::tell_of_absent(ProcessContext& context) {
     if (now == known.absent && now != known.told_absent) {
       known.told_absent = now;
       if (!now.empty())
-        context.log(LogLevel::warning, "supervisor " + to_text(sup->name, 200) +
-                                           " does not run on " + now +
-                                           ": the children that belong there run nowhere");
+        context.log(LogLevel::warning,
+                    "supervisor " + to_text(sup->name, 200) + " does not run on " + now +
+                        (all_.views.view() ? ": its share of the children runs on the other members"
+                                           : ": the children that belong there run nowhere"));
     }
     known.absent = std::move(now);
   }
@@ -368,8 +390,16 @@ void WhoOwns::tell_host(SupervisorState& sup) {
   Owners& owners = sup.owners;
   if (owners.previous) return;  // the predecessor has told it
   const Term key = tuple(atom("owners"), sup.name);
-  const auto ring = ring_of(sup);
-  if (owners.who.set.is_all() && ring == all_.ring.ring()) {
+  // Requests find their way from any member, so callers may go by gossip until the view follows.
+  const View* const view = all_.views.view();
+  const bool lags = view && std::ranges::any_of(all_.ring.up(), [&](const Term& node) {
+                      return !view->find(node);
+                    });
+  if (lags && owners.told_kind == Owners::Told::listed && !all_.ring.minority()) return;
+  const bool is_gone = view && view->members.size() > all_.ring.up().size() && !all_.ring.leaving();
+  const auto ring = lags || is_gone ? eligible_ring(sup) : ring_of(sup);
+  if (owners.who.set.is_all() &&
+      (ring == all_.ring.ring() || sorted_members(*ring) == all_.ring.up())) {
     if (owners.told_kind != Owners::Told::all) all_.host->owners_are(sup.name, atom("all"));
     any_set(sup) ? all_.host->keep(key, atom("all")) : all_.host->unkeep(key);
     owners.told_kind = Owners::Told::all;

@@ -46,7 +46,9 @@ struct Owners {
   std::optional<Basis> basis;
   Eligible who;
   std::shared_ptr<const Ring> ring;  // of who.members
-  bool surveyed = false;             // each up member has once said what it is or runs
+  ViewNumber view = ViewNumber::none;
+  std::shared_ptr<const Ring> agreed;  // in that view; null if this member does not run it there
+  bool surveyed = false;               // each up member has once said what it is or runs
   // Beside a BEAM: what a predecessor of this program placed by. Counts until `surveyed`.
   std::optional<OwnerSet> previous;
   // Why the children run nowhere, or not where the definition says; empty: they do.
@@ -70,6 +72,10 @@ class WhoOwns {
   // Never null. Empty: nobody may own a child, or it is not known yet who may. The same object
   // while its members are the same.
   std::shared_ptr<const Ring> ring_of(SupervisorState&);
+  // The same by this member's own facts, from which it takes its seats in the next view.
+  std::shared_ptr<const Ring> eligible_ring(SupervisorState&);
+  // The same as the view records it. Null: there is none that has this member run the supervisor.
+  std::shared_ptr<const Ring> agreed_ring(SupervisorState&);
   // For a supervisor without `members`.
   std::shared_ptr<const Ring> ring_of_all() const;
   // As ring_of(), if the members of `up` were up.

@@ -15,6 +15,15 @@ enum class Mutation {
   no_compaction,        // a set keeps and tells every add and remove
   no_self_re_add,       // a member that was removed from up leaves it at that
   start_before_answer,  // a member that joins others does not wait until one has answered
+  start_unasked,        // an owner starts children before all members have declared theirs
+  no_probe,             // a member that leaves is taken for down
+  no_fencing,           // a member that was declared down goes on with its instances
+  early_read,           // a new instance keeps what it read before the old one was paused
+  stop_after_failure,   // a failed handoff terminates the old instance
+  no_quorum,            // a minority of the voters forms a view
+  no_merge,             // diverged states are not merged
+  repeat_call,          // a call by id is sent again when its connection is lost
+  blame_after_pause,    // a member that was paused judges others by what it missed
 };
 
 #ifdef SUPERVISORRING_MUTANTS

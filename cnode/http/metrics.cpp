@@ -95,6 +95,10 @@ std::string metrics_text(const Term& status) {
   add("supervisorring_drained", "1: the node owns no children until undrain", MetricType::Gauge)
       .metric.push_back(metric({}, MetricType::Gauge, drain ? number(*drain, "self") : 0));
 
+  add("supervisorring_states_dropped_total", "States of children that this node has dropped",
+      MetricType::Counter)
+      .metric.push_back(metric({}, MetricType::Counter, number(status, "states_dropped")));
+
   const Term* const all = status.find(atom("supervisors"));
   const auto supervisors = all ? all->elements() : std::span<const Term>();
   const auto name_of = [](const Term& sup) {

@@ -235,7 +235,8 @@ void CNode::define_supervisor(const Term& name, const SupervisorSpec& spec) {
                                 {atom("intensity"), integer(spec.intensity)},
                                 {atom("period"), integer(spec.period.count())},
                                 {atom("members"), spec.members},
-                                {atom("max_children"), spec.max_children}});
+                                {atom("max_children"), spec.max_children},
+                                {atom("handoff"), spec.handoff}});
   auto checked = check_init(name, tuple(atom("ok"), tuple(flags, Term::list(spec.children))));
   if (const Term* reason = std::get_if<Term>(&checked))
     throw std::invalid_argument("supervisor " + to_text(name, 200) + ": " + to_text(*reason, 1000));

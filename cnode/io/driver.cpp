@@ -18,6 +18,7 @@
 #include "io/listener.h"
 #include "io/port_stream.h"
 #include "io/tcp_connection.h"
+#include "ownership/view.h"
 
 namespace supervisorring {
 namespace {
@@ -280,7 +281,10 @@ void Driver::Impl::perform(PauseReading& effect) {
 }
 
 void Driver::Impl::perform(PersistFile& effect) {
-  if (files) files->write(effect.name, std::move(effect.content));
+  if (!files) return;
+  files->write(effect.name, std::move(effect.content));
+  // A promise or a change of the voters must not be sent before it is on disk.
+  if (effect.name == kViewFileName) files->wait();
 }
 
 void Driver::Impl::perform(RemoveFile& effect) {

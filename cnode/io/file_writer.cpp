@@ -23,6 +23,11 @@ void FileWriter::add(Job job) {
   wake_.notify_one();
 }
 
+void FileWriter::wait() {
+  std::unique_lock lock(mutex_);
+  idle_.wait(lock, [this] { return jobs_.empty() && !busy_; });
+}
+
 void FileWriter::run() {
   std::unique_lock lock(mutex_);
   for (;;) {
@@ -30,9 +35,12 @@ void FileWriter::run() {
     if (jobs_.empty()) return;
     const Job job = std::move(jobs_.front());
     jobs_.pop_front();
+    busy_ = true;
     lock.unlock();
     done_(carry_out(job));
     lock.lock();
+    busy_ = false;
+    idle_.notify_all();
   }
 }
 

@@ -29,6 +29,8 @@ class FileWriter {
 
   void write(const std::string& name, Bytes content) { add({name, std::move(content)}); }
   void remove(const std::string& name) { add({name, std::nullopt}); }
+  // Returns when all that was asked for so far has been carried out.
+  void wait();
 
  private:
   struct Job {
@@ -42,9 +44,10 @@ class FileWriter {
   DataDirectory& files_;
   const std::function<void(Done)> done_;
   std::mutex mutex_;
-  std::condition_variable wake_;
+  std::condition_variable wake_, idle_;
   std::list<Job> jobs_;  // guarded by mutex_; one for each file
   bool ends_ = false;    // the same
+  bool busy_ = false;    // the same
   std::thread thread_;
 };
 

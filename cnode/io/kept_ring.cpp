@@ -63,6 +63,9 @@ Result<KeptRing> read_ring_files(const DataDirectory& directory) {
   if (!facts) return Error{facts.error()};
   kept.ring = std::move(*ring);
   kept.facts = *facts;
+  auto views = read_one<ViewRecord>(directory, kViewFileName, read_view_file, kept.warnings);
+  if (!views) return Error{views.error()};
+  kept.views = std::move(*views);
   auto list = open_list(directory, kept);
   std::string why = list ? "" : list.error();
   if (list && !kept.ring && !kept.children.empty())
@@ -90,6 +93,7 @@ void forget_list(const DataDirectory& directory) {
   const auto ring = directory.read(kRingFileName);
   if (!ring || *ring) return;
   directory.remove(kListFileName);
+  directory.remove(kViewFileName);
   remove_list_logs(directory);
 }
 

@@ -11,6 +11,7 @@
 
 #include "io/data_directory.h"
 #include "io/list_file.h"
+#include "ownership/view.h"
 #include "ring/ring_file.h"
 #include "supervisorring/worker.h"
 
@@ -19,6 +20,7 @@ namespace supervisorring {
 struct KeptRing {
   std::optional<RingFile> ring;
   std::optional<RingFacts> facts;
+  std::optional<ViewRecord> views;
   std::unique_ptr<ListFile> list;  // of the children that were added
   std::vector<replica::Row> children;
   std::vector<std::string> warnings;

@@ -44,6 +44,7 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   if (options.partitions == "quorum") ring.partitions = PartitionPolicy::quorum;
   composition.children = std::move(kept.children);
   composition.children_disk = list_.get();
+  composition.views = std::move(kept.views);
   composition.migrate_timeout = options.migrate_timeout;
   composition.leave_timeout = options.leave_timeout;
   composition.weight = options.weight;

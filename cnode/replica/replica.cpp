@@ -158,6 +158,16 @@ void Replica::remind() {
   for (const Term& member : awaited()) send(member, SayClock{map_.standing(life_)});
 }
 
+void Replica::synchronize(const std::vector<Term>& members) {
+  for (auto& [member, peer] : peers_) {
+    const bool takes_part = std::ranges::binary_search(members, member, precedes);
+    if (takes_part) send(member, SayClock{map_.standing(life_)});
+    else if (peer.heard && map_.lacks(peer.said)) peer.heard = false;
+    if (!takes_part && filling_ && filling_->from == member) filling_.reset();
+  }
+  pull();
+}
+
 Result<bool> Replica::received(const Term& member, const Term& term) {
   const auto peer = peers_.find(member);
   if (peer == peers_.end()) return true;
@@ -222,7 +232,8 @@ void Replica::send(const Term& member, const Message& message) {
 
 // ---- changes -----------------------------------------------------------------------------------
 
-Result<std::int64_t> Replica::write(const Term& key, const std::optional<Term>& value) {
+Result<std::int64_t> Replica::write(const Term& key, const std::optional<Term>& value,
+                                    const std::vector<Dot>* replaces) {
   const Versions versions = map_.find(key);
   if (!value && versions.empty()) return std::int64_t{0};
   if (value) {
@@ -237,7 +248,8 @@ Result<std::int64_t> Replica::write(const Term& key, const std::optional<Term>& 
                    std::to_string(kMaxMapBytes) + " bytes"};
   }
   std::vector<Dot> kills;
-  for (const Version& version : versions) kills.push_back(version.dot);
+  for (const Version& version : versions)
+    if (!replaces || std::ranges::count(*replaces, version.dot) > 0) kills.push_back(version.dot);
   commit(key, std::move(kills), value);
   return before_ + map_.life(life_).number;
 }
@@ -380,6 +392,15 @@ std::vector<Term> Replica::awaited() const {
       members.push_back(member);
   }
   return members;
+}
+
+bool Replica::has_all_of(const std::vector<Term>& members) const {
+  return std::ranges::all_of(members, [this](const Term& member) {
+    const auto found = peers_.find(member);
+    if (found == peers_.end()) return member == self_;
+    const Peer& peer = found->second;
+    return peer.heard && (left_behind(peer) || (!is_behind(peer) && !map_.lacks(peer.said)));
+  });
 }
 
 bool Replica::up_to_date() const {

@@ -90,12 +90,16 @@ class Replica {
   Result<bool> received(const Term& member, const Term& message);
   // nullopt removes the key. Answers the number of the change, which is above all before it; 0:
   // there was nothing to remove. Error: too large, or the map is full.
-  Result<std::int64_t> write(const Term& key, const std::optional<Term>& value);
+  // `replaces`: only these versions of the key; null: all of them.
+  Result<std::int64_t> write(const Term& key, const std::optional<Term>& value,
+                             const std::vector<replica::Dot>* replaces = nullptr);
   void persisted(std::int64_t store);  // this Store, and all before it
   void tick();
   // Asks the members that are not known to have all that this one has written. For a write that is
   // waited for: members that have only just met may have missed it, or its confirmation.
   void remind();
+  // Tells these members what is here, and waits for no other member's changes any more.
+  void synchronize(const std::vector<Term>& members);
 
   // ---- outputs ----
   replica::Effects take_effects();
@@ -107,6 +111,9 @@ class Replica {
   auto entries() const { return map_.entries().all(); }
   // Everything is here that the connected members are known to have, and all have said what.
   bool up_to_date() const;
+  // The same for these members alone, each of which has to be connected.
+  bool has_all_of(const std::vector<Term>& members) const;
+  replica::Dot next_dot() const { return {life_, map_.life(life_).number + 1}; }
   // Members that are not known to have all that this one has written.
   std::vector<Term> awaited() const;
   const replica::DottedMap& map() const { return map_; }

@@ -25,11 +25,13 @@ void Candidates::begin(const std::vector<Term>& members, const std::vector<Term>
   if (const auto found = candidates_.find(lost); found != candidates_.end())
     found->second.ask_at = now + kFirstBackOff;
   until_.reset();
+  look_at_ = now + std::chrono::seconds(1);
   if (!waits_) until_ = now + join_timeout;
 }
 
 std::vector<Term> Candidates::due(Instant now) {
   std::vector<Term> due;
+  look_at_ = now + std::chrono::seconds(1);
   for (auto& [node, candidate] : candidates_) {
     if (candidate.answers_due > 0 || candidate.ask_at > now) continue;
     candidate.answers_due = 2;
@@ -77,9 +79,8 @@ bool Candidates::connected(const Term& node, Instant now) {
 }
 
 bool Candidates::all_wait() const {
-  return std::ranges::all_of(candidates_, [](const auto& each) {
-    return each.second.state == Candidate::State::waiting;
-  });
+  return std::ranges::all_of(
+      candidates_, [](const auto& each) { return each.second.state == Candidate::State::waiting; });
 }
 
 bool Candidates::nobody_answers(const Term& self, Instant now) const {
@@ -95,6 +96,7 @@ bool Candidates::nobody_answers(const Term& self, Instant now) const {
 
 std::optional<Instant> Candidates::next_timeout() const {
   std::optional<Instant> next = until_;
+  if (next) next = std::min(*next, look_at_);
   for (const auto& [node, candidate] : candidates_)
     if (candidate.answers_due == 0)
       next = std::min(next.value_or(candidate.ask_at), candidate.ask_at);

@@ -46,6 +46,10 @@ class Candidates {
   void disconnected(const Term& node);
   // True: `node` is to be asked now.
   bool connected(const Term& node, Instant now);
+  // This member was paused, so the candidates get the whole of `join_timeout` again.
+  void woke(Duration join_timeout, Instant now) {
+    if (until_) until_ = now + join_timeout;
+  }
   // All have answered, and none is up itself.
   bool all_wait() const;
   bool time_is_over(Instant now) const { return until_ && *until_ <= now; }
@@ -67,6 +71,7 @@ class Candidates {
   std::map<Term, Candidate, LwwSet::KeyOrder> candidates_;
   bool waits_ = false;
   std::optional<Instant> until_;
+  Instant look_at_{};  // a timer that does nothing, but is late after a pause
 };
 
 }  // namespace supervisorring

@@ -34,11 +34,9 @@ bool Evidence::disconnected(const Term& node) {
 // Connections also close when two that were opened at once resolve, so one is opened again.
 Evidence::Next Evidence::after_disconnect(const Term& node, bool was_connected, Instant now) {
   if (!was_connected && connect_at_.contains(node)) return Next::wait;
-  // An attempt that failed while this node was stopped says nothing.
-  const bool just_woke = woke_at_ && now - *woke_at_ < kGossipInterval;
   const auto trouble = troubles_.find(node);
   const bool tried = trouble != troubles_.end() && trouble->second.reconnected > now - kRetryPause;
-  if (tried || (!was_connected && !just_woke)) return Next::give_up;
+  if (tried || (!was_connected && !just_woke(now))) return Next::give_up;
   troubles_[node].reconnected = now;
   peers_[node].reconnecting = true;
   return Next::reconnect;

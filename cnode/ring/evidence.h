@@ -86,6 +86,8 @@ class Evidence {
   // This node was stopped, so answers may wait in its queue: everybody gets another round. False if
   // that is known already.
   bool woke(Instant now);
+  // An attempt to connect that fails now may have failed because this node was stopped.
+  bool just_woke(Instant now) const { return woke_at_ && now - *woke_at_ < kGossipInterval; }
 
   std::optional<Instant> next_timeout() const;
 

@@ -198,7 +198,7 @@ void Membership::node_down(const Term& node, Time time) {
   const bool was_connected = evidence_.disconnected(node);
   if (!me_.knows(node)) evidence_.forget(node);
   if (me_.phase == Phase::asking && candidates_.contains(node)) {
-    candidates_.disconnected(node);
+    if (!evidence_.just_woke(time.now)) candidates_.disconnected(node);
     return start_if_alone(time);
   }
   if ((me_.phase == Phase::guarding || me_.phase == Phase::entering) && node == contact_)
@@ -341,8 +341,9 @@ std::optional<Instant> Membership::next_timeout() const {
 // Answers may stand in the queue behind this input.
 void Membership::doubt_self_when_late(Time time) {
   const auto next = next_timeout();
-  if (!next || time.now - *next <= kLateTick) return;
+  if (!next || time.now - *next <= kLateTick || mutated(Mutation::blame_after_pause)) return;
   const Duration late = time.now - *next;
+  candidates_.woke(config_.join_timeout, time.now);
   if (evidence_.woke(time.now))
     me_.log(late < kGossipInterval ? Level::info : Level::notice,
             "this node was held up for " + std::to_string(late / std::chrono::milliseconds(1)) +

@@ -102,7 +102,8 @@ void Membership::set_unanswered(const Term& node, RingSet, Unanswered how, Time 
   if (me_.phase == Phase::entering && confirming_ && node == contact_)
     return confirmed(nullptr, time);
   if (me_.phase != Phase::asking || !candidates_.contains(node)) return;
-  if (!reachable) candidates_.disconnected(node);
+  doubt_self_when_late(time);
+  if (!reachable && !evidence_.just_woke(time.now)) candidates_.disconnected(node);
   candidate_question_over(node, time);
 }
 

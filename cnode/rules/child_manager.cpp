@@ -18,10 +18,13 @@ void ChildManager::attach(const Supervisor* local, Instant now) {
   local_ = local;
   children_.attach(local);
   names_.look_at_all();
+  followed_until_ = 0;
   if (local) return replan(now, true);
   out_.abandon_all("the supervisor is being restarted", now);
+  in_.abandon_all(atom("supervisor_restarting"));
+  out_.forget_all();
   starting_.clear();
-  in_.supervisor_ended();
+  ending_.clear();
 }
 
 void ChildManager::set_children(const SharedSpecs& children, Instant now) {
@@ -31,7 +34,7 @@ void ChildManager::set_children(const SharedSpecs& children, Instant now) {
     return look_at(changed, now);
   names_.take_all(children, now);
   children_.forget_if([this](const Term& id, const KnownChild& child) {
-    return !child.wanted && !children_.running(id) && !in_.contains(id);
+    return !child.wanted && !children_.running(id) && !moves(id);
   });
   replan(now, false);
 }
@@ -85,7 +88,11 @@ void ChildManager::ring_changed(std::shared_ptr<const Ring> up, std::shared_ptr<
   names_.ring_changed();
   ring_will_change_ = false;
   children_.set_format(format);
-  if (leaving && !leaving_) leaving_since_ = now, asks_.clear();
+  if (leaving && !leaving_) {
+    leaving_since_ = now;
+    forget_starts();
+    retries_.limit_pause(kLastRetryOfLeaver, now);
+  }
   settled_ = settled;
   leaving_ = leaving;
   if (!settled_ && !leaving_) children_.forget_owners();
@@ -94,34 +101,44 @@ void ChildManager::ring_changed(std::shared_ptr<const Ring> up, std::shared_ptr<
 }
 
 void ChildManager::stand_down(bool down, Instant now) {
-  if (down == stood_down_) return;
-  stood_down_ = down;
-  ending_.clear();
-  if (!down) return;
-  asks_.clear();
-  for (const Term& id : std::exchange(to_start_, {}))
-    if (KnownChild* const child = children_.find(id)) child->queued_to_start = false;
-  out_.drop_waiting();
-  out_.abandon_all("this side is a minority", now);
-  retries_.clear();
-  in_.stand_down();
-  end_all();
+  if (std::exchange(stood_down_, down) == down || !down) return;
+  forget_starts();
+  pump(now);
 }
 
-// What runs; what is only starting, or being restarted, is looked at again.
-void ChildManager::end_all() {
+void ChildManager::forget_starts() {
+  asks_.clear();
+  awaited_.clear();
+  for (const Term& id : std::exchange(to_start_, {}))
+    if (KnownChild* const child = children_.find(id)) child->queued_to_start = false;
+}
+
+void ChildManager::drop_all(const std::string& why, Instant now) {
+  to_move_.clear();
+  retries_.clear();
+  out_.abandon_all(why, now);
+  in_.abandon_all(atom("not_ready"));
   if (!local_) return;
-  local_->for_each([this](const Supervisor::View& view) {
-    if (view.state == Supervisor::ChildState::running && ending_.insert(view.spec.id).second)
-      effects_.add(MgrStop{view.spec.id});
+  std::vector<Term> ids;
+  local_->for_each([&](const Supervisor::View& view) {
+    const Term& id = view.spec.id;
+    const bool retires = out_.contains(id);
+    if (view.state == Supervisor::ChildState::down || retires || ending_.contains(id)) return;
+    if (view.state == Supervisor::ChildState::running && !saved_->has_state(id))
+      effects_.add(handoff::Dropped{id, why});
+    ids.push_back(id);
   });
+  for (const auto& [id, since] : starting_) ids.push_back(id);
+  for (const Term& id : ids)
+    if (ending_.insert(id).second) effects_.add(MgrStop{id});
 }
 
 void ChildManager::peer_is(const Term& node, PeerKind kind, Instant now) {
   const PeerKind before = members_.kind_of(node);
   if (before == kind) return;
-  if (members_.peer_is(node, kind)) out_.back(node), in_.back(node), asks_.back(node);
-  if (kind == PeerKind::legacy || kind == PeerKind::lacks_it) queue_starts(asks_.lost(node, now));
+  if (members_.peer_is(node, kind)) asks_.back(node);
+  if (kind == PeerKind::lacks_it && ownership_ == Ownership::inferred) peer_lost(node, now);
+  if (kind == PeerKind::legacy) queue_starts(asks_.lost(node, now));
   retries_.all_are_due(now);
   run_retries(now);
   // It said that it leaves in an earlier life, or before a fault: it says so again when it does.
@@ -138,13 +155,25 @@ void ChildManager::peer_is_leaving(const Term& node, Instant now) {
 // Connections close without either side having ended. Whoever took such a member for dead would
 // start its children afresh.
 void ChildManager::peer_gone(const Term& node, Instant now) {
+  out_.interrupted(node, now);
+  in_.interrupted(node);
   if (!members_.gone(node)) peer_lost(node, now);
   pump(now);
 }
 
+void ChildManager::peer_reconnected(const Term& node, Instant now) {
+  out_.interrupted(node, now);
+  in_.interrupted(node);
+  if (ownership_ == Ownership::inferred) out_.repeat_commits(node), in_.open_all(node);
+  pump(now);
+}
+
+// Where there are views, only they say that a member is lost.
 void ChildManager::peer_lost(const Term& node, Instant now) {
+  if (ownership_ != Ownership::inferred) return;
   out_.lost(node, now);
-  in_.lost(node);
+  in_.interrupted(node);
+  in_.open_all(node);
   queue_starts(asks_.lost(node, now));
 }
 
@@ -152,27 +181,24 @@ void ChildManager::received(const Term& node, const PeerBody& body, Instant now)
   if (const auto* ask = std::get_if<PeerAsk>(&body)) handle_ask(node, *ask, now);
   if (const auto* answer = std::get_if<PeerAnswer>(&body))
     queue_starts(asks_.answered(node, *answer, now));
-  if (const auto* move = std::get_if<PeerMove>(&body)) handle_move(node, *move, now);
+  if (const auto* holds = std::get_if<PeerHolds>(&body)) handle_holds(node, *holds, now);
+  if (const auto* released = std::get_if<PeerReleased>(&body))
+    handle_released(node, *released, now);
   pump(now);
 }
 
 void ChildManager::timeout(Instant now) {
   queue_starts(asks_.timeout(now));
   out_.timeout(now);
-  for (const MoveKey& move : in_.late(now)) {
-    in_.refuse(move, atom("no_state_in_time"));
-    not_arrived(in_.abort(move), now);
-  }
   run_retries(now);
   pump(now);
   next_sweep_ = now + kSweep;
 }
 
 std::optional<Instant> ChildManager::next_timeout() const {
-  const bool rate_waits = move_rate_ && move_rate_->limited() && out_.waiting() > 0;
   const bool ends = stood_down_ && local_ && local_->active() + local_->starting() > 0;
   const bool idle = asks_.size() + out_.size() + in_.size() == 0 && retries_.empty();
-  return idle && !rate_waits && !ends ? std::nullopt : std::optional(next_sweep_);
+  return idle && to_move_.empty() && !ends ? std::nullopt : std::optional(next_sweep_);
 }
 
 // ---- where a child belongs --------------------------------------------------------------------
@@ -188,7 +214,7 @@ void ChildManager::replan(Instant now, bool ring_change) {
 
 void ChildManager::look_at(const Term& id, KnownChild& child, Instant now, bool ring_change) {
   place(id, child, now, ring_change);
-  if (!child.wanted && !children_.is_busy(id) && !in_.contains(id)) children_.forget(id);
+  if (!child.wanted && !children_.is_busy(id) && !moves(id)) children_.forget(id);
 }
 
 std::optional<Term> ChildManager::owner_of(const KnownChild& child) const {
@@ -210,12 +236,10 @@ void ChildManager::place_here(const Term& id, KnownChild& child,
                               const std::optional<Term>& owner_before, Instant now,
                               bool ring_change) {
   const bool may_be_there = std::exchange(child.in_table, true);  // until it is looked for
-  if (out_.contains(id)) {
-    // What cannot be taken back comes back as a move of its own, by finish_move().
-    if (out_.is_past_return(id)) return;
-    out_.abandon(id, "it belongs here again", now);
-  }
-  if (!local_ || !child.wanted || in_.contains(id) || asks_.contains(id)) return;
+  // What cannot be taken back comes back by a handoff of its own.
+  if (out_.contains(id) && out_.target(id) != members_.self())
+    out_.cancel(id, "it belongs here again", now);
+  if (!local_ || !child.wanted || moves(id) || asks_.contains(id)) return;
   const auto view = may_be_there ? local_->find(id) : std::nullopt;
   child.in_table = view.has_value();
   if (view) {
@@ -235,19 +259,28 @@ void ChildManager::place_elsewhere(const Term& id, KnownChild& child, Instant no
   child.seen_here = false;
   child.queued_to_start = false;
   asks_.erase(id);
+  awaited_.erase(id);
   const bool over = is_over(id, child);
   if (out_.contains(id)) {
-    if ((out_.target(id) == *child.owner && !over) || out_.is_past_return(id)) return;
-    out_.abandon(id, over ? "it was deleted" : "its owner changed", now);
+    const Term& target = out_.target(id);
+    if (target != members_.self() && (target != *child.owner || over))
+      out_.cancel(id, over ? "it was deleted" : "its owner changed", now);
+    return;
   }
   const auto view = children_.view(id);
   child.in_table = view.has_value();
   if (!view) return;
   const bool runs = view->state == Supervisor::ChildState::running;
-  if (view->state == Supervisor::ChildState::down) effects_.add(MgrDelete{id});
-  else if (runs && moves(child) && !over) out_.wait(id);
-  else if (runs) effects_.add(MgrStop{id});
-  else if (!in_.contains(id))
+  const bool down = view->state == Supervisor::ChildState::down;
+  if (down && ownership_ != Ownership::inferred && went_to(id, now) == members_.self())
+    retries_.later({id, "it was terminated just now", Failure::Tell::late}, now);
+  else if (down) effects_.add(MgrDelete{id});
+  else if (runs && moves(child) && !over) to_move_.try_emplace(id);
+  else if (runs && !ending_.contains(id)) {
+    if (!over && !saved_->has_state(id))
+      effects_.add(handoff::Dropped{id, "the member that it is pinned to owns no children"});
+    effects_.add(MgrStop{id});
+  } else if (!in_.contains(id))
     retries_.later({id, "it is starting or stopping", Failure::Tell::late}, now);
 }
 
@@ -255,12 +288,12 @@ void ChildManager::place_elsewhere(const Term& id, KnownChild& child, Instant no
 
 void ChildManager::ask_or_start(const Term& id, const std::optional<Term>& owner_before,
                                 Instant now) {
-  if (!asks_.begin(id, owner_before, now)) queue_start(id);
+  if (ownership_ != Ownership::inferred || !asks_.begin(id, owner_before, now)) queue_start(id);
 }
 
 void ChildManager::queue_start(const Term& id) {
   KnownChild* const child = children_.find(id);
-  if (child && !starting_.contains(id) && !std::exchange(child->queued_to_start, true))
+  if (child && !leaving_ && !starting_.contains(id) && !std::exchange(child->queued_to_start, true))
     to_start_.push_back(id);
 }
 
@@ -279,35 +312,31 @@ void ChildManager::end_requested(const Term& id, Instant now) {
   if (child) child->seen_here = true;
 }
 
-// A BEAM hands a child over by starting it here itself: no offer says that it has arrived.
-void ChildManager::forget_needless_asks() {
-  if (!local_) return;
-  const RecentChanges& changes = local_->recent_changes();
-  const std::uint64_t looked_until = std::exchange(asks_looked_at_until_, changes.count());
-  if (asks_.size() == 0) return;
-  std::vector<Term> ids;
-  if (!changes.since(looked_until, ids)) ids.assign(asks_.ids().begin(), asks_.ids().end());
-  for (const Term& id : ids)
-    if (asks_.contains(id) && children_.running(id)) asks_.erase(id);
-}
-
 void ChildManager::pump(Instant now) {
-  if (stood_down_) return end_all();
+  if (stood_down_) drop_all("this side is a minority", now);
   children_.absorb_changes();
-  forget_needless_asks();
+  follow_table(now);
+  pump_directory(now);
+  pump_handoffs(now);
+  pump_directory(now);
   asks_.send();
   pump_starts(now);
-  pump_moves(now);
+  if (!handoff_effects_.empty()) pump_handoffs(now);
 }
 
 void ChildManager::pump_starts(Instant now) {
-  while (local_ && settled_ && !leaving_ && !to_start_.empty() && starting_.size() < max_starts_) {
+  while (local_ && settled_ && !leaving_ && knows_holders() && !to_start_.empty() &&
+         starting_.size() < max_starts_) {
     const Term id = std::move(to_start_.front());
     to_start_.pop_front();
     KnownChild* const child = children_.find(id);
     if (!child || !std::exchange(child->queued_to_start, false) || !child->wanted ||
-        !is_ours(child) || in_.contains(id))
+        !is_ours(child) || moves(id))
       continue;
+    if (directory_.holder(id) && !children_.is_busy(id)) {
+      awaited_.try_emplace(id);
+      continue;
+    }
     const SharedSpec spec = child->spec ? child->spec : list_(id);
     if (!spec) {  // deleted; if it is added again, it is new here
       child->seen_here = false;
@@ -339,6 +368,7 @@ void ChildManager::start_done(const Term& id, const Term& result, Instant now) {
   }
   KnownChild* const child = children_.find(id);
   if (child && child->owner && !is_ours(child)) place_elsewhere(id, *child, now);
+  release_if_gone(id, now);
   pump(now);
 }
 
@@ -347,9 +377,9 @@ void ChildManager::run_retries(Instant now) {
     KnownChild* const child = children_.find(id);
     const bool busy = children_.is_busy(id);
     if (is_ours(child) && child->wanted) {
-      if (!busy) queue_start(id);
+      if (!busy && !moves(id)) queue_start(id);
       else if (children_.running(id)) retries_.erase(id);
-    } else if (!child || !child->owner || is_ours(child) || !busy) {
+    } else if (!child || !child->owner || is_ours(child) || !children_.view(id)) {
       retries_.erase(id);
     } else if (!out_.contains(id)) {
       place_elsewhere(id, *child, now);

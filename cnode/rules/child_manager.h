@@ -3,8 +3,9 @@
 //
 // Inputs are calls with the time; after each, take_effects() says what is to be done. attach() it
 // to the local supervisor, tell it of peers and of the ring, and give it the list of children.
-// A child belongs to the owner of {Supervisor, Id} on the ring of the up members. What belongs
-// elsewhere moves there with its state; what belongs here is started, unless it is on its way.
+// A child belongs to the owner of {Supervisor, Id} on the supervisor's ring. One that belongs
+// elsewhere is handed off (handoff/source.h). One that belongs here is started, unless another
+// member holds it (ownership/directory.h).
 #pragma once
 
 #include <deque>
@@ -12,10 +13,12 @@
 #include <unordered_map>
 #include <unordered_set>
 
+#include "handoff/source.h"
+#include "handoff/target.h"
+#include "ownership/directory.h"
 #include "rules/move_rate.h"
-#include "rules/moves_in.h"
-#include "rules/moves_out.h"
 #include "rules/named_children.h"
+#include "rules/route.h"
 #include "rules/who_runs_it.h"
 #include "term/durations.h"
 
@@ -29,23 +32,36 @@ inline constexpr Duration kLastTries = std::chrono::seconds(3);
 // or was terminated: whoever did that probably deletes it next.
 inline constexpr Duration kWentJustNow = std::chrono::seconds(2);
 
+// Bounds the paused children, and their states in memory.
+inline constexpr std::size_t kMaxMovesInFlight = 64;
+// Callers wait while a child moves. Handoffs that compete for the processors are over sooner when
+// few are under way. Those that have lasted for kNewMove wait for something else, and do not count.
+inline constexpr std::size_t kMaxNewMoves = 32;
+inline constexpr Duration kNewMove = std::chrono::milliseconds(50);
+// A member that leaves tries a failed handoff again at least this often.
+inline constexpr Duration kLastRetryOfLeaver = std::chrono::seconds(1);
+
 class ChildManager {
  public:
   // `first_move`: the number of the first move; another one at every start of the program.
   ChildManager(Term supervisor, Term self, std::uint64_t first_move)
       : effects_(std::move(supervisor)),
         members_(std::move(self)),
-        out_(members_, children_, effects_, retries_, first_move) {}
+        out_(members_.self(), handoff::Number{static_cast<std::int64_t>(first_move)},
+             handoff_effects_) {}
 
   // ---- settings ---------------------------------------------------------------------------------
-  // Which children are native here, so that their state can be taken; the others go to every member
-  // by hand. Default: all.
+  // Tells which children are C++ objects here. By default all are.
   void set_native(std::function<bool(const ChildSpec&)> native) { native_ = std::move(native); }
   // Gives a child that is `in_list`; null: it is not there any more.
   void set_list(std::function<SharedSpec(const Term& id)> list) { list_ = std::move(list); }
   // How long the user's migrate may take.
-  void set_migrate_timeout(Duration timeout) {
-    in_.set_migrate_timeout(timeout), out_.set_migrate_timeout(timeout);
+  void set_migrate_timeout(Duration timeout) { out_.set_migrate_timeout(timeout); }
+  // It is not owned.
+  void set_saved_states(SavedStates* saved) { saved_ = saved, out_.set_saved_states(saved); }
+  // Tells which members run a release that knows no views.
+  void set_older(std::function<bool(const Term& node)> is_older) {
+    is_older_ = std::move(is_older);
   }
   // How many children may be starting at once. REQUIRES: > 0
   void limit_starts(std::size_t most) { max_starts_ = most; }
@@ -81,32 +97,43 @@ class ChildManager {
   void peer_is_leaving(const Term& node, Instant now);
   // Not connected any more. It is lost when it is not up either.
   void peer_gone(const Term& node, Instant now);
+  // It has connected, or its program has restarted.
+  void peer_reconnected(const Term& node, Instant now);
+
+  // ---- inputs: how holders are known (child_manager_holders.cpp) -------------------------------
+
+  // Nothing starts or moves until view_activated(). Call it before the view's ring_changed().
+  void await_view(Instant now);
+  // `runners`: the members of the view that run this supervisor, this one among them.
+  void view_activated(ViewNumber, NodeSet runners, Instant now);
+  // A view has passed without this member, so all its instances are terminated.
+  void fence(Instant now);
+  // There are no views while older members are up. A new manager is in this state.
+  void infer_ownership(Instant now);
+  // `record`: a handoff::Record of the previous port program.
+  void take_over_handoff(const Term& id, const Term& record, Instant now);
 
   // ---- inputs: answers to effects (child_effects.h) ---------------------------------------------
   // As supervisor:start_child/2 or restart_child/2
   void start_done(const Term& id, const Term& result, Instant now);
   void stopped(const Term& id, Instant now);
-  void frozen(const Term& id, const Term& pid, const Result<std::optional<Term>>& state,
-              Instant now);
-  void forwarded(const Term& id, Instant now) { finish_move(id, now); }
-  // What start_child returned there; the new copy has the state, where that could be carried.
-  // `waits`: the pid of the old copy, for which messages wait; [] for none.
-  void handed(const Term& id, std::uint64_t move, const Result<Term>& result, Instant now,
-              const Term& waits = Term());
-  void held(const MoveKey& move, const Result<Term>& pid, Instant now);
-  void released(const MoveKey& move, const Result<Term>& pid, Instant now);
-  void conflict_told(const MoveKey& move, const Result<Term>& pid, Instant now);
+  void command_done(const handoff::Ticket&, const handoff::Done&, Instant now);
 
   // ---- inputs: calls, messages and time ---------------------------------------------------------
   // Somebody asked for the end of a child that is here (terminate_child, delete_child): what was
   // about to start it does so no more.
   void end_requested(const Term& id, Instant now);
-  // The copy here that was to have the child's state is gone, and the old one goes on there.
-  void copy_dropped(const Term& id, const Term& node, Instant now);
   // Somebody asked for it to be forgotten (delete_child).
   void delete_requested(const Term& id, Instant now) { names_.deleted(id, now); }
-  // ask, answer, move of this supervisor
+  // The child has restarted from a checkpoint that has diverged from another one.
+  void review(const Term& id, Instant now) { to_review_.try_emplace(id), pump(now); }
+  // The local supervisor's table has changed.
+  void table_changed(Instant now) { pump(now); }
+  // Whether table_changed() may have something to do.
+  bool watches_table() const { return out_.size() + declared_to_.size() > 0; }
+  // Takes ask, answer, holds and released of this supervisor.
   void received(const Term& node, const PeerBody& body, Instant now);
+  void received(const Term& node, std::span<const handoff::Message>, Instant now);
   void timeout(Instant now);
 
   // ---- outputs ----------------------------------------------------------------------------------
@@ -122,8 +149,13 @@ class ChildManager {
   std::vector<Term> waiting() const { return children_.waiting(); }
   // It is on its way from here, or to here.
   bool moves(const Term& id) const { return out_.contains(id) || in_.contains(id); }
-  // It belongs here, and others are asked whether they run it.
-  bool asks_for(const Term& id) const { return asks_.contains(id); }
+  bool hands_off(const Term& id) const { return out_.contains(id) && out_.holds(id); }
+  Route route(const Term& id, Need, Instant now) const;
+  // False: it is not known yet which children other members hold.
+  bool knows_holders() const;
+  bool stands_down() const { return stood_down_; }
+  // Its instance here is being terminated because it is not the holder.
+  bool is_deposed(const Term& id) const { return ending_.contains(id); }
   // Where it has moved to just now; this member: it was terminated just now; []: neither.
   Term went_to(const Term& id, Instant now) const;
   // Where it lies on the ring.
@@ -132,8 +164,9 @@ class ChildManager {
   }
   // Leaving: nothing runs here any more that another member could have.
   bool drained() const;
-  // Leaving: what still runs here was refused for good by its owner, for kLastTries.
+  // Leaving: no member has been there to take what still runs here, for kLastTries.
   bool nobody_takes(Instant now) const;
+  bool nobody_owns() const { return members_.nobody(); }
   std::size_t known_children() const { return children_.size(); }
   struct Status {
     std::size_t waiting_to_start, starting, asked_for, waiting_to_move, moving, arriving;
@@ -194,25 +227,45 @@ class ChildManager {
 
   // Starts
   void ask_or_start(const Term& id, const std::optional<Term>& owner_before, Instant now);
-  void forget_needless_asks();
   void queue_start(const Term& id);
   void queue_starts(const std::vector<Term>& ids);
+  void forget_starts();
   void run_retries(Instant now);
   void pump(Instant now);
   void pump_starts(Instant now);
-  void end_all();
+  void drop_all(const std::string& why, Instant now);
   // It runs here, and has been deleted: nobody is to get it.
   bool is_over(const Term& id, const KnownChild& child) const;
 
-  // Moves
-  void pump_moves(Instant now);
-  void begin_move(const Term& id, const Term& target, Instant now);
-  void finish_move(const Term& id, Instant now);
+  // child_manager_handoffs.cpp
+  void deliver(const Term& node, const handoff::Message&, Instant now);
+  void pump_handoffs(Instant now);
+  bool has_room_for_handoff(Instant now) const;
+  void begin_handoffs(Instant now);
+  void hand_off(const Term& id, const Term& target, Instant now);
+  void begin_handoff(const Term& id, const Term& target, handoff::Purpose, Instant now);
+  void conclude(const handoff::Outcome&, Instant now);
+  void conclude_local(const handoff::Outcome&);
   void note_went(const Term& id, const Term& to, Instant now);
-  void handle_offer(const MoveKey&, const Term& offered);
-  void handle_move(const Term& node, const PeerMove&, Instant now);
+  void admit_offers();
+  void admit(const handoff::Target::Offered&);
+  Term objection_to_commit(const Term& source, const Term& id);
+  void conclude(const handoff::Target::Arrival&, Instant now);
+  void review_instances(Instant now);
+  void depose(const Term& id);
+
+  // child_manager_holders.cpp
+  bool holds(const Term& id, Instant now) const;
+  void pump_directory(Instant now);
+  void declare(Instant now);
+  void release_if_gone(const Term& id, Instant now);
+  void follow_table(Instant now);
+  void handle_holds(const Term& node, const PeerHolds&, Instant now);
+  void handle_released(const Term& node, const PeerReleased&, Instant now);
+  void deleted_elsewhere(const Term& id, Instant now);
   void handle_ask(const Term& node, const PeerAsk&, Instant now);
-  void not_arrived(const std::optional<MovesIn::NotArrived>&, Instant now);
+  Route route_by_guess(const Term& id, Need, Instant now) const;
+
   void peer_lost(const Term& node, Instant now);
   std::string doing(const Term& id) const;
 
@@ -222,10 +275,25 @@ class ChildManager {
   NamedChildren names_{children_};
   Retries retries_{effects_};
   WhoRunsIt asks_{members_, effects_};
-  std::uint64_t asks_looked_at_until_ = 0;  // of the local supervisor's recent changes
-  MovesIn in_{effects_};
-  MovesOut out_;
+  std::uint64_t followed_until_ = 0;  // of the local supervisor's recent changes
 
+  enum class Ownership : std::uint8_t { pending, recorded, inferred };
+  enum class Declaration : std::uint8_t { none, due, sent };  // of this member, in the view
+  Ownership ownership_ = Ownership::inferred;
+  Declaration declaration_ = Declaration::none;
+  Directory directory_;
+  bool directory_was_complete_ = false;
+  NodeSet others_;                        // that run the supervisor in the view
+  OrderedTable<Term, Term> declared_to_;  // the owners of the children that are held for others
+  OrderedTable<Term, std::monostate> awaited_;  // children that belong here and are held elsewhere
+
+  handoff::Effects handoff_effects_;
+  handoff::Target in_{handoff_effects_};
+  handoff::Source out_;
+  OrderedTable<Term, std::monostate> to_move_, to_review_;
+  std::unordered_set<Term> duplicated_;  // to review when the other instance has been merged
+  SavedStates* saved_ = &no_saved_states();
+  std::function<bool(const Term& node)> is_older_;
   const Supervisor* local_ = nullptr;
   std::function<bool(const ChildSpec&)> native_;
   std::function<SharedSpec(const Term& id)> list_;
@@ -233,7 +301,7 @@ class ChildManager {
   std::size_t max_starts_ = kMaxStartsInFlight;
   std::deque<Term> to_start_;                   // ids; those that are queued_to_start wait
   std::unordered_map<Term, Instant> starting_;  // since when
-  std::unordered_set<Term> ending_;             // since it stood down
+  std::unordered_set<Term> ending_;             // see is_deposed()
   struct Went {
     Instant at;
     Term to;

@@ -21,12 +21,13 @@ Term ChildManager::waits_for(const Term& id, const Ring& ring) const {
 
 bool ChildManager::drained() const {
   if (!leaving_) return false;
-  return !local_ || members_.nobody() || (out_.empty() && local_->active() == 0);
+  return !local_ || out_.size() + local_->active() + local_->starting() == 0;
 }
 
 bool ChildManager::nobody_takes(Instant now) const {
-  if (!leaving_ || !local_ || now - leaving_since_ < kLastTries || !out_.empty() || !in_.empty())
+  if (!leaving_ || !local_ || now - leaving_since_ < kLastTries || out_.size() + in_.size() > 0)
     return false;
+  if (members_.nobody()) return true;
   bool hopeless = true;
   local_->for_each([&](const Supervisor::View& view) {
     if (view.state == Supervisor::ChildState::down) return;
@@ -39,8 +40,8 @@ bool ChildManager::nobody_takes(Instant now) const {
 }
 
 ChildManager::Status ChildManager::status() const {
-  return {to_start_.size(), starting_.size(), asks_.size(),
-          out_.waiting(),   out_.size(),      in_.size()};
+  return {to_start_.size(), starting_.size(), asks_.size() + awaited_.size(),
+          to_move_.size(),  out_.size(),      in_.size()};
 }
 
 std::string ChildManager::doing(const Term& id) const {
@@ -48,9 +49,12 @@ std::string ChildManager::doing(const Term& id) const {
     if (!what.empty()) return what;
   if (starting_.contains(id)) return "starting";
   if (const Retries::Retry* const retry = retries_.find(id)) return retry->last.why;
+  if (const Term* const holder = directory_.holder(id)) return "held by " + to_text(*holder);
   const KnownChild* const child = children_.find(id);
   if (child && child->queued_to_start) return "waiting to start";
-  return out_.waits(id) ? "waiting to move" : "";
+  if (to_move_.contains(id)) return "waiting to move";
+  const bool in_doubt = settled_ && !knows_holders() && !children_.view(id);
+  return in_doubt ? "waiting for the members to agree on a view" : "";
 }
 
 std::vector<std::pair<Term, std::string>> ChildManager::pending(std::size_t limit) const {
@@ -65,6 +69,7 @@ std::vector<std::pair<Term, std::string>> ChildManager::pending(std::size_t limi
   add(retries_.ids());
   add(in_.ids());
   add(asks_.ids());
+  add(std::views::keys(awaited_));
   return out;
 }
 
@@ -75,7 +80,7 @@ std::vector<std::pair<Term, std::string>> ChildManager::left_here(std::size_t li
     const Term& id = view.spec.id;
     if (out.size() >= limit || view.state == Supervisor::ChildState::down) return;
     const KnownChild* const child = children_.find(id);
-    if (is_ours(child)) return;
+    if (is_ours(child) && !leaving_) return;
     out.emplace_back(id, child && !child->has_position ? "its id cannot be placed" : doing(id));
   });
   return out;
@@ -102,7 +107,7 @@ Result<ChildManager::Explained> ChildManager::explain(const Term& id, Instant no
 std::unordered_map<Term, std::size_t> ChildManager::moving_to(std::size_t limit) const {
   std::unordered_map<Term, std::size_t> counts;
   for (const Term& id : out_.ids()) ++counts[out_.target(id)];
-  for (const Term& id : out_.waiting_ids() | std::views::take(limit))
+  for (const Term& id : std::views::keys(to_move_) | std::views::take(limit))
     if (const KnownChild* const child = children_.find(id);
         child && child->owner && !is_ours(child) && moves(*child))
       ++counts[*child->owner];

@@ -13,6 +13,7 @@ constexpr const char* kChildTypes[] = {"worker", "supervisor"};
 constexpr const char* kNodeDowns[] = {"ring", "wait"};
 constexpr const char* kStrategies[] = {"one_for_one", "one_for_all", "rest_for_one"};
 constexpr const char* kRebalances[] = {"join", "drain"};
+constexpr const char* kHandoffOrders[] = {"start_first", "stop_first"};
 constexpr const char* kAutoShutdowns[] = {"never", "any_significant", "all_significant"};
 
 template <class Enum, std::size_t kCount>
@@ -211,7 +212,7 @@ Term to_child_record(const ChildSpec& spec, const Term& pid) {
 OrReason<SupervisorFlags> check_flags(const Term& flags) {
   Term strategy = atom("one_for_one"), intensity = integer(1), period = integer(5),
        auto_shutdown = atom("never"), members = atom("all"), max_children = atom("infinity"),
-       rebalance = atom("join");
+       rebalance = atom("join"), handoff = atom("start_first");
   if (flags.is_tuple(3)) {
     strategy = flags[0], intensity = flags[1], period = flags[2];
   } else if (flags.is_map()) {
@@ -220,7 +221,7 @@ OrReason<SupervisorFlags> check_flags(const Term& flags) {
     };
     take("strategy", strategy), take("intensity", intensity), take("period", period),
         take("auto_shutdown", auto_shutdown), take("members", members),
-        take("max_children", max_children), take("rebalance", rebalance);
+        take("max_children", max_children), take("rebalance", rebalance), take("handoff", handoff);
   } else {
     return fault("invalid_type", flags);
   }
@@ -242,6 +243,7 @@ OrReason<SupervisorFlags> check_flags(const Term& flags) {
   else if (!max_children.is_atom("infinity")) return fault("invalid_max_children", max_children);
   if (!read_name(rebalance, kRebalances, out.rebalance))
     return fault("invalid_rebalance", rebalance);
+  if (!read_name(handoff, kHandoffOrders, out.handoff)) return fault("invalid_handoff", handoff);
   return out;
 }
 
@@ -255,6 +257,8 @@ Term to_term(const SupervisorFlags& flags) {
     pairs.emplace_back(atom("max_children"), Term::unsigned_integer(*flags.max_children));
   if (flags.rebalance != Rebalance::join)
     pairs.emplace_back(atom("rebalance"), name_of(kRebalances, flags.rebalance));
+  if (flags.handoff != HandoffOrder::start_first)
+    pairs.emplace_back(atom("handoff"), name_of(kHandoffOrders, flags.handoff));
   return Term::map(std::move(pairs));
 }
 

@@ -89,6 +89,8 @@ using OrReason = std::variant<T, Term>;
 // When children that were added move: as soon as a member joins, or only while theirs is drained,
 // leaves or is down.
 enum class Rebalance : std::uint8_t { join, drain };
+// Whether the new instance of a child that moves starts before the old one stops, or after.
+enum class HandoffOrder : std::uint8_t { start_first, stop_first };
 enum class AutoShutdown : std::uint8_t { never, any_significant, all_significant };
 
 // One spec, a 6-tuple or a map. `auto_shutdown`: of its supervisor; nullopt: not known yet.
@@ -123,6 +125,7 @@ struct SupervisorFlags {
   OwnerSet members = {};
   std::optional<std::uint64_t> max_children = {};  // nullopt: any number
   Rebalance rebalance = Rebalance::join;
+  HandoffOrder handoff = HandoffOrder::start_first;
 };
 // The reason is OTP's, as {invalid_strategy, S}, or {invalid_members, M} and the like.
 // simple_one_for_one is an invalid strategy here: its children have no ids, so no owners.

@@ -8,7 +8,7 @@ namespace supervisorring {
 void MembersView::look(Instant now) {
   views_differ_ = now < views_differ_until_;
   views_differ_until_ = now + kViewsDiffer;
-  ring_ = owners_ && !leaving_.empty()
+  ring_ = owners_ && !leaving_.empty() && !follows_views_
               ? rings_->without(owners_, {leaving_.begin(), leaving_.end()})
               : owners_;
   owning_nothing_.clear();

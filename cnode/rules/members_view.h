@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "ring/ring_view.h"
-#include "rules/ordered_table.h"
 #include "supervisorring/time.h"
+#include "term/ordered_table.h"
 
 namespace supervisorring {
 
@@ -38,6 +38,8 @@ class MembersView {
   // had gone() and are not up any more.
   std::vector<Term> ring_changed(std::shared_ptr<const Ring> up, std::shared_ptr<const Ring> owners,
                                  Instant now);
+  // In a view, those who leave have no seats, so the ring of the owners counts as it is.
+  void follow_views(bool follows, Instant now) { follows_views_ = follows, look(now); }
   // True: it had gone(), and is back.
   bool peer_is(const Term& node, PeerKind kind);
   // True: that is news, and the ring is another.
@@ -78,6 +80,7 @@ class MembersView {
   std::vector<Term> owning_nothing_;
   Instant views_differ_until_{};
   bool views_differ_ = false;
+  bool follows_views_ = false;
 };
 
 }  // namespace supervisorring

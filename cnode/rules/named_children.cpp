@@ -86,6 +86,13 @@ void NamedChildren::deleted(const Term& id, Instant now) {
   in_doubt_ = true;
 }
 
+std::vector<Term> NamedChildren::deleted_since(Instant since, std::size_t limit) const {
+  std::vector<Term> ids;
+  for (const auto& [id, at] : deleted_)
+    if (at > since && ids.size() < limit) ids.push_back(id);
+  return ids;
+}
+
 bool NamedChildren::was_just_deleted(const Term& id, Instant now) {
   const auto at = deleted_.find(id);
   if (at == deleted_.end()) return false;

@@ -36,6 +36,8 @@ class NamedChildren {
   void take_all(const SharedSpecs&, Instant now);
   // Its handler is told after that, so lists that name it count for nothing for a moment.
   void deleted(const Term& id, Instant now);
+  bool is_deleted(const Term& id) const { return deleted_.contains(id); }
+  std::vector<Term> deleted_since(Instant, std::size_t limit) const;
 
   // The list is complete. The children in the supervisor's table that have to go, the newest first.
   // `no_other`: not only those that were unnamed when the ring changed.

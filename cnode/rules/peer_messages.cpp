@@ -44,6 +44,14 @@ struct BodyEncoder {
     return tuple(atom("answer"), answer.supervisor, from_ids(answer.here),
                  from_ids(answer.not_here));
   }
+  Term operator()(const PeerHolds& holds) const {
+    return tuple(atom("holds"), holds.supervisor, to_term(holds.view), from_ids(holds.ids),
+                 from_ids(holds.deleted), Term::boolean(holds.last));
+  }
+  Term operator()(const PeerReleased& released) const {
+    return tuple(atom("released"), released.supervisor, released.id,
+                 Term::boolean(released.deleted));
+  }
   Term operator()(const PeerMove& move) const {
     return tuple(atom("move"), atom(to_string(move.step)), move.supervisor,
                  Term::unsigned_integer(move.move), move.value);
@@ -142,7 +150,19 @@ Result<PeerBody> decode_move(const Term& body) {
   return expected("a step of a move", body[1]);
 }
 
+Result<PeerBody> decode_holds(const Term& body) {
+  const auto view = body[2].as_int64();
+  auto ids = to_ids(body[3]), deleted = to_ids(body[4]);
+  if (!body[1].is_atom() || !view || !ids || !deleted)
+    return expected("{holds, Sup, View, Ids, Deleted, Last}", body);
+  return PeerBody(PeerHolds{body[1], ViewNumber{*view}, *std::move(ids), *std::move(deleted),
+                            body[5].is_atom("true")});
+}
+
 Result<PeerBody> decode_body(const Term& body) {
+  if (body.is_tagged("holds", 6)) return decode_holds(body);
+  if (body.is_tagged("released", 4) && body[1].is_atom())
+    return PeerBody(PeerReleased{body[1], body[2], body[3].is_atom("true")});
   if (body.is_tagged("hello", 3) || body.is_tagged("hello_back", 3)) return decode_hello(body);
   if (body.is_tagged("leaving", 2) && body[1].is_reference()) return PeerBody(PeerLeaving{body[1]});
   if (body.is_tagged("move", 5)) return decode_move(body);

@@ -16,6 +16,7 @@
 #include <variant>
 #include <vector>
 
+#include "ownership/view.h"
 #include "rules/child_spec.h"
 #include "rules/owner_set.h"
 #include "supervisorring/result.h"
@@ -72,7 +73,21 @@ struct PeerAnswer {
   std::vector<Term> not_here;
 };
 
-// One move of one child, numbered by its source.
+// {holds, Sup, View, Ids, Deleted, Last}: the receiver's children that the sender holds in that
+// view, and the children that it has just deleted.
+struct PeerHolds {
+  Term supervisor;
+  ViewNumber view;
+  std::vector<Term> ids, deleted;
+  bool last;
+};
+// {released, Sup, Id, Deleted}
+struct PeerReleased {
+  Term supervisor, id;
+  bool deleted;
+};
+
+// One move of one child between C nodes, of which one is older. Its source numbers it.
 enum class MoveStep : std::uint8_t {
   offer,    // source: start a held copy        value: the child spec
   started,  // target: it is held               value: its pid
@@ -97,7 +112,8 @@ struct PeerOther {
   Term body;
 };
 
-using PeerBody = std::variant<PeerHello, PeerLeaving, PeerAsk, PeerAnswer, PeerMove, PeerOther>;
+using PeerBody = std::variant<PeerHello, PeerLeaving, PeerAsk, PeerAnswer, PeerHolds, PeerReleased,
+                              PeerMove, PeerOther>;
 struct PeerMessage {
   Term from;  // a pid
   PeerBody body;

@@ -7,7 +7,7 @@
 #include <ranges>
 
 #include "rules/child_effects.h"
-#include "rules/ordered_table.h"
+#include "term/ordered_table.h"
 
 namespace supervisorring {
 
@@ -40,7 +40,7 @@ class Retries {
     auto [it, fresh] = retries_.try_emplace(failure.id);
     Retry& retry = it->second;
     if (fresh || retry.last.hopeless != failure.hopeless) retry.since = now;
-    if (!fresh) retry.pause = std::min(retry.pause * 2, kLastRetry);
+    if (!fresh) retry.pause = std::min(retry.pause * 2, longest_pause_);
     retry.at = now + retry.pause;
     const bool worth_a_line = failure.tell == Failure::Tell::now
                                   ? retry.last.why != failure.why
@@ -56,6 +56,7 @@ class Retries {
       if (retry.at <= now) retry.at = now + retry.pause, ids.push_back(id);
     return ids;
   }
+  void limit_pause(Duration longest, Instant now) { longest_pause_ = longest, all_are_due(now); }
   void all_are_due(Instant now) {
     for (auto& [id, retry] : retries_) retry.at = std::min(retry.at, now);
   }
@@ -71,6 +72,7 @@ class Retries {
 
  private:
   ChildEffects& effects_;
+  Duration longest_pause_ = kLastRetry;
   OrderedTable<Term, Retry> retries_;
 };
 

@@ -18,17 +18,15 @@ bool is_quiet(const Term& reason) {
 
 // ---- starting -------------------------------------------------------------------------------
 
-void Supervisor::attempt(Seq seq, Child& child, StartKind kind, Term hold) {
+void Supervisor::attempt(Seq seq, Child& child, StartKind kind) {
   child.state = kind == StartKind::restart ? ChildState::restarting : ChildState::starting;
   Busy& busy = make_busy(child);
   busy.start_kind = kind;
   busy.token = next_token_++;
   busy.abandoned = false;
-  busy.held = !hold.is_nil();
   by_token_[busy.token] = seq;
   changed(child.spec->id);
-  effects_.push_back(SupStart{busy.token, child.spec, std::move(hold), child.pid,
-                              busy.answer ? busy.call : 0, seq});
+  effects_.push_back(SupStart{busy.token, child.spec, child.pid, busy.answer ? busy.call : 0, seq});
 }
 
 void Supervisor::started(StartToken token, const Term& pid, Instant now,
@@ -119,6 +117,7 @@ void Supervisor::give_pid(Seq seq, Child& child, const Term& pid) {
 }
 
 void Supervisor::forget_pid(Seq seq, Child& child) {
+  if (!handing_off_.empty()) handing_off_.erase(child.pid);
   changed(child.spec->id);
   by_pid_.remove(child.pid.hash(), children_.number_of(seq));
 }
@@ -131,10 +130,18 @@ void Supervisor::moved_away(const Term& id, Instant now) {
   forget(item->first, id, now);
 }
 
+void Supervisor::adopt(const SharedSpec& spec, const Term& pid, std::uint64_t place) {
+  Child& child = add_child(place, spec);
+  child.state = ChildState::running;
+  give_pid(place, child, pid);
+  changed(spec->id);
+}
+
 void Supervisor::exited(const Term& pid, const Term& reason, Instant now) {
   const auto item = find_by_pid(pid);
   if (!item) return;
   auto& [seq, child] = *item;
+  const bool handing_off = handing_off_.contains(pid);
   forget_pid(seq, child);
   if (child.state == ChildState::stopping) return stopped(seq, child, reason, now);
   child.state = ChildState::down;
@@ -143,7 +150,7 @@ void Supervisor::exited(const Term& pid, const Term& reason, Instant now) {
   const RestartType type = child.spec->restart;
   if (type == RestartType::permanent || (type == RestartType::transient && !is_quiet(reason))) {
     report_error("child_terminated", child, reason);
-    return restart(seq, child, now);
+    return handing_off ? forget(seq, Term(child.spec->id), now) : restart(seq, child, now);
   }
   if (!is_quiet(reason)) report_error("child_terminated", child, reason);
   child_ended_for_good(seq, child, now);
@@ -151,9 +158,9 @@ void Supervisor::exited(const Term& pid, const Term& reason, Instant now) {
 
 void Supervisor::restart(Seq seq, Child& child, Instant now) {
   changes_.restarts = tracks_;
-  if (!intensity_.add(now)) return give_up(child, now);
+  if (excused_.erase(child.spec->id) == 0 && !intensity_.add(now)) return give_up(child, now);
   if (flags_.strategy != Strategy::one_for_one) return restart_group(seq, now);
-  attempt(seq, child, StartKind::restart, Term());
+  attempt(seq, child, StartKind::restart);
 }
 
 void Supervisor::give_up(Child& child, Instant now) {
@@ -321,7 +328,7 @@ void Supervisor::taken_over(Instant now, SupEndCause ending) {
   if (flags_.strategy != Strategy::one_for_one) return go_on_with_group(now);
   for (const Seq seq : std::exchange(group_starts_, {}))
     if (Child& child = children_.at(seq); child.token() == 0)
-      attempt(seq, child, StartKind::restart, Term());
+      attempt(seq, child, StartKind::restart);
 }
 
 bool Supervisor::adopt_call(CallId call, const Term& id) {
@@ -371,6 +378,7 @@ Supervisor::Busy& Supervisor::make_busy(Child& child) {
 }
 
 void Supervisor::erase_child(Seq seq) {
+  if (!excused_.empty()) excused_.erase(children_.at(seq).spec->id);
   by_id_.remove(children_.at(seq).spec->id.hash(), children_.number_of(seq));
   children_.erase(seq);
 }

@@ -15,6 +15,7 @@
 #include <variant>
 #include <vector>
 
+#include <unordered_set>
 #include "rules/child_spec.h"
 #include "rules/intensity.h"
 #include "rules/recent_changes.h"
@@ -30,13 +31,12 @@ using CallId = std::uint64_t;      // chosen by the driver: whose call it was
 using StartToken = std::uint64_t;  // one attempt to start one child
 
 // Start the child; answered by started() or start_failed() with the same token, once, at any later
-// time. `hold`: [] or what start_held() was given. `replaces`: the pid of the child's last
+// time. `replaces`: the pid of the child's last
 // incarnation, or []. `call`: on whose behalf, 0 for none. `place`: in the supervisor's table; the
 // oldest child's is the smallest.
 struct SupStart {
   StartToken token;
   SharedSpec spec;
-  Term hold;
   Term replaces;
   CallId call = 0;
   std::uint64_t place = 0;
@@ -95,12 +95,7 @@ class Supervisor {
   // {start_new_child, Spec} is {start_child, Spec} within `max_children`.
   void call(CallId, const Term& request, Instant now);
   // As {start_child, Spec} with a spec that has been checked.
-  void start_child(CallId call, const SharedSpec& spec, Instant now) {
-    start_held(call, spec, Term(), now);
-  }
-  // The same; the start carries `hold`, by which the driver knows that the child waits for its
-  // state.
-  void start_held(CallId, const SharedSpec& spec, Term hold, Instant now);
+  void start_child(CallId, const SharedSpec& spec, Instant now);
   // `pid`: a pid, or `undefined` when the child's start function answered `ignore`.
   // `info`: of a start function that answered {ok, Pid, Info}.
   void started(StartToken, const Term& pid, Instant now,
@@ -110,6 +105,23 @@ class Supervisor {
   // The running child `id` has been moved to another member: it is forgotten, its pid is of no
   // interest from here on.
   void moved_away(const Term& id, Instant now);
+  // The running child has been started elsewhere than here, and takes that place in the table.
+  // REQUIRES: the id is not there yet.
+  void adopt(const SharedSpec&, const Term& pid, std::uint64_t place);
+  std::uint64_t reserve_place() { return next_seq_++; }
+  StartToken reserve_token() { return next_token_++; }
+  // While a child is being handed off, it is forgotten where it would be restarted.
+  void set_handing_off(const Term& pid, bool is) {
+    if (!is) handing_off_.erase(pid);
+    else if (find_by_pid(pid)) handing_off_.insert(pid);
+  }
+  bool is_handing_off(const Term& pid) const { return handing_off_.contains(pid); }
+  // The store has refused a request of the child. If it fails next, that is not counted against the
+  // restart intensity.
+  void set_excused(const Term& id, bool is) {
+    if (!is) excused_.erase(id);
+    else if (find_item(id)) excused_.insert(id);
+  }
   // The running child of that pid is to end and stay down, as by terminate_child. False: there is
   // none.
   bool end_child(const Term& pid, Instant now);
@@ -188,7 +200,6 @@ class Supervisor {
     CallId call;
     Term request;
     SharedSpec spec;
-    Term hold;
   };
   // What there is of a child only while it starts, restarts or stops.
   struct Busy {
@@ -199,7 +210,6 @@ class Supervisor {
     StartKind start_kind = StartKind::first;
     bool answer = false;
     bool abandoned = false;
-    bool held = false;  // the start under way is that of a held copy
   };
   struct Child {
     SharedSpec spec;
@@ -244,7 +254,7 @@ class Supervisor {
   std::vector<Waiting> take_waiting(Child&);
   void answer_terminated(Child&);
   static void answer_by(Child&, CallId);
-  void attempt(Seq, Child&, StartKind, Term hold);
+  void attempt(Seq, Child&, StartKind);
   void restart(Seq, Child&, Instant now);
   void give_up(Child&, Instant now);
   void end(const Term& reason, SupEndCause cause, Instant now);
@@ -281,6 +291,8 @@ class Supervisor {
   Seq next_seq_ = 1;
   StartToken next_token_ = 1;
   std::size_t waiting_ = 0;
+  std::unordered_set<Term> handing_off_;  // pids
+  std::unordered_set<Term> excused_;      // ids
   // A group restart: no member is in both. Empty when the supervisor stops.
   std::set<Seq> group_stops_;  // members that have not ended; the newest is next
   // Members that wait for their turn, or (the first) start; none starts before the others have

@@ -36,34 +36,33 @@ bool Supervisor::is_full() const {
   return flags_.max_children && active() + starting() >= *flags_.max_children;
 }
 
-void Supervisor::start_held(CallId call, const SharedSpec& spec, Term hold, Instant) {
+void Supervisor::start_child(CallId call, const SharedSpec& spec, Instant) {
   if (stop_reason_) return;
   Child* child = find_child(spec->id);
   if (!child) {
     const Seq seq = next_seq_++;
     Child& fresh = add_child(seq, spec);
     answer_by(fresh, call);
-    return attempt(seq, fresh, StartKind::first, std::move(hold));
+    return attempt(seq, fresh, StartKind::first);
   }
   if (child->state == ChildState::running)
     return reply(call, tuple(atom("error"), tuple(atom("already_started"), child->pid)));
   if (child->token() != 0 || child->state == ChildState::stopping)
-    return wait(*child, {call, atom("start_child"), spec, std::move(hold)});
+    return wait(*child, {call, atom("start_child"), spec});
   reply(call, error("already_present"));
 }
 
 bool Supervisor::wait_for_child(CallId call, const Term& id, const Term& request) {
   Child* child = find_child(id);
   if (!child || (child->token() == 0 && child->state != ChildState::stopping)) return false;
-  wait(*child, {call, request, SharedSpec(), Term()});
+  wait(*child, {call, request, SharedSpec()});
   return true;
 }
 
 void Supervisor::handle_terminate_child(CallId call, const Term& request, Instant now) {
   const Term& id = request[1];
   if (wait_for_child(call, id, request)) {
-    // A start that is held back (a copy that waits for its state) is given up instead of waited
-    // for.
+    // A start that is under way is given up instead of waited for.
     if (Child* child = find_child(id);
         child && child->token() != 0 && !std::exchange(child->busy->abandoned, true))
       effects_.push_back(SupAbandon{child->token(), child->spec});
@@ -102,7 +101,7 @@ void Supervisor::handle_restart_child(CallId call, const Term& request) {
   Children::Item* const item = find_down(call, request);
   if (!item) return;
   answer_by(item->second, call);
-  attempt(item->first, item->second, StartKind::on_call, Term());
+  attempt(item->first, item->second, StartKind::on_call);
 }
 
 void Supervisor::handle_delete_child(CallId call, const Term& request, Instant now) {
@@ -150,7 +149,7 @@ void Supervisor::run_all(std::vector<Waiting> waiting, Instant now) {
   for (Waiting& next : waiting) {
     --waiting_;
     if (stop_reason_) continue;
-    if (next.spec) start_held(next.call, next.spec, std::move(next.hold), now);
+    if (next.spec) start_child(next.call, next.spec, now);
     else call(next.call, next.request, now);
   }
 }

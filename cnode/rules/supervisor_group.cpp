@@ -4,7 +4,7 @@
 // end one by one, the newest first. Then all start one by one, the oldest first, also those that
 // were down before. Temporary children are forgotten. Until its turn a child reads `restarting`.
 // When one does not start, its group is restarted, which counts as a restart. Two kinds do not
-// take part: children that a call is stopping, and held copies.
+// take part: children that a call is stopping, and those that are being handed off.
 #include "rules/supervisor.h"
 
 namespace supervisorring {
@@ -16,7 +16,7 @@ void Supervisor::restart_group(Seq failed, Instant now) {
     auto& [seq, child] = *it;
     const bool runs = child.state == ChildState::running;
     const bool starts = child.token() != 0;
-    if (child.state == ChildState::stopping || (starts && child.busy->held) ||
+    if (child.state == ChildState::stopping || (runs && handing_off_.contains(child.pid)) ||
         group_stops_.contains(seq))
       continue;
     if (runs || starts) {
@@ -50,7 +50,7 @@ void Supervisor::go_on_with_group(Instant now) {
   if (group_starts_.empty()) return;
   const Seq seq = *group_starts_.begin();
   Child& child = children_.at(seq);
-  if (child.token() == 0) attempt(seq, child, StartKind::restart, Term());
+  if (child.token() == 0) attempt(seq, child, StartKind::restart);
 }
 
 // A member that ended before it was told to: no restart of its own.

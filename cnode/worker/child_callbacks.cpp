@@ -6,6 +6,7 @@
 #include <stdexcept>
 #include <typeinfo>
 
+#include <algorithm>
 #include "node/identity.h"
 #include "supervisorring/external_format.h"
 #include "worker/child_strand.h"
@@ -19,6 +20,14 @@ using Action = ChildAction::Kind;
 const Term kOk = atom("ok");
 
 Term cpp_exception(const char* what) { return tuple(atom("cpp_exception"), binary(what)); }
+
+constexpr int kMentionDepth = 3;
+bool mentions(const Term& term, const Term& part, int depth) {
+  return term == part || (depth > 0 && term.is_tuple() &&
+                          std::ranges::any_of(term.elements(), [&](const Term& element) {
+                            return mentions(element, part, depth - 1);
+                          }));
+}
 
 std::vector<std::uint32_t> words_of(const Term& reference) {
   const auto words = reference.reference_words();
@@ -53,7 +62,8 @@ void ChildStrand::dispatch(ChildEvent& event) {
     case Event::timer_fired: return handle_timer(event.number);
     case Event::answer_ok: return handle_answer(event.number, true, event.term);
     case Event::answer_error: return handle_answer(event.number, false, event.term);
-    case Event::stop: return handle_stop(event.term);
+    case Event::flush: save_checkpoint(); return act({Action::flushed, {}, {}, event.number});
+    case Event::stop: return handed_off_ = event.number == 1, handle_stop(event.term);
     case Event::freeze: return handle_freeze(event.number, !event.term.is_atom("no_state"));
     case Event::unfreeze: return handle_unfreeze();
     case Event::release: return handle_release(event.term);
@@ -136,16 +146,21 @@ void ChildStrand::handle_unfreeze() {
 }
 
 void ChildStrand::handle_release(const Term& state) {
-  if (state_ != State::held) return;
+  if (state_ != State::held && state_ != State::running) return;
   guarded([&] {
     if (state.is_tuple(1)) object_->load_state(state[0]);
     state_ = State::running;
-    act({Action::released, {}, {}});
+    act({Action::done, {}, Term::boolean(true)});
   });
 }
 
 void ChildStrand::handle_conflict(const Term& state) {
-  if (state_ == State::running) guarded([&] { object_->conflict(state[0]); });
+  if (state_ != State::running) return;
+  guarded([&] {
+    merged_ = true;
+    object_->conflict(state[0]);
+    act({Action::done, {}, Term::boolean(merged_)});
+  });
 }
 
 void ChildStrand::handle_message(const Term& message) {
@@ -162,17 +177,32 @@ void ChildStrand::handle_call(const Term& message) {
   guarded([&] {
     GenServer::From from{message[1]};
     ++work().calls;
+    const std::size_t first_action = work_->actions.size();
     GenServer::CallReaction reaction = object_->handle_call(message[2], from);
     if (auto* reply = std::get_if<GenServer::Reply>(&reaction)) {
       if (reply->waits) return checkpoint(tuple(std::move(from.term), std::move(reply->value)));
       return act({Action::reply, std::move(from.term), std::move(reply->value)});
     }
     auto* stop = std::get_if<GenServer::Stop>(&reaction);
-    if (!stop) return;
+    if (!stop) return note_deferred(from.term, first_action);
     std::optional<ChildAction> last_reply;
     if (stop->reply) last_reply = ChildAction{Action::reply, from.term, std::move(*stop->reply)};
     end(std::move(stop->reason), CallTerminate::yes, std::move(last_reply));
   });
+}
+
+// A call that the callback has passed on is answered by somebody else, unseen from here.
+void ChildStrand::note_deferred(const Term& from, std::size_t first_action) {
+  const auto actions = std::span(work_->actions).subspan(first_action);
+  const auto answers = [&](const ChildAction& action) {
+    return action.kind == Action::reply && action.to == from;
+  };
+  const auto passes_on = [&](const ChildAction& action) {
+    return (action.kind == Action::send || action.kind == Action::cast) && action.to != pid() &&
+           mentions(action.term, from, kMentionDepth);
+  };
+  if (std::ranges::any_of(actions, answers)) return;
+  act({Action::deferred, from, {}, std::ranges::any_of(actions, passes_on) ? 1U : 0U});
 }
 
 void ChildStrand::react(GenServer::Reaction reaction) {

@@ -42,8 +42,9 @@ struct ChildEvent {
     timer_fired,   // number
     answer_ok,     // number, term: the reply
     answer_error,  // number, term: the reason
+    flush,         // number: the request
     // urgent:
-    stop,    // term: the reason. The parent wants it
+    stop,    // term: the reason. The parent wants it. number: 1 in a handoff
     freeze,  // number: the request. Calls save_state(), unless term is `no_state`
     unfreeze,
     release,   // term: {State} or []
@@ -76,8 +77,10 @@ struct ChildAction {
     log,           // term: text as a binary, number: GenServer::Severity
     init_done,     // term: ok | ignore | {error, Reason}
     frozen,        // term: {State}, [] or why it cannot be sent; number: the request
-    released,
-    end,  // term: the exit reason
+    done,          // release or conflict. term: false if the child has no conflict()
+    deferred,      // to: From of a call without a reply. number: 1 if it has been passed on
+    flushed,       // number: the request
+    end,           // term: the exit reason
   };
   Kind kind;
   Term to;
@@ -161,6 +164,8 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   Term monitor(const Term& target);
   void demonitor(const Term& reference);
   void trap_exit(bool trap);
+  bool is_handed_off() const { return handed_off_; }
+  void note_no_conflict() { merged_ = false; }
 
  private:
   static thread_local const ChildStrand* running_;
@@ -205,6 +210,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void handle_conflict(const Term& state);
   void handle_message(const Term& message);
   void handle_call(const Term& message);
+  void note_deferred(const Term& from, std::size_t first_action);
   void handle_timer(std::uint64_t number);
   void handle_answer(std::uint64_t number, bool ok, const Term& value);
   template <class Callback>
@@ -221,6 +227,8 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   std::atomic<bool> released_{false};  // set by the strand
   std::atomic<bool> urgent_pending_{false};
   bool trapping_ = false;            // the strand only
+  bool handed_off_ : 1 = false;      // the strand only
+  bool merged_ : 1 = false;          // the strand only
   State state_ = State::fresh;       // the strand only
   bool scheduled_ = false;           // guarded by mutex_
   SmallMutex mutex_;                 // guards the next block

@@ -44,6 +44,12 @@ void GenServer::reply(const From& from, Term value) {
 
 void GenServer::checkpoint() { process().strand_.checkpoint(std::nullopt); }
 
+void GenServer::conflict(const Term&) {
+  if (strand_) strand_->note_no_conflict();
+}
+
+bool GenServer::is_handoff() const { return process().strand_.is_handed_off(); }
+
 const Term& GenServer::Process::self() const { return strand_.pid(); }
 const Term& GenServer::Process::node_name() const { return strand_.node(); }
 Term GenServer::Process::make_ref() { return strand_.make_ref(); }

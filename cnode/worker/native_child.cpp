@@ -36,7 +36,6 @@ void NativeChild::started(ProcessContext& context) {
 void NativeChild::ended(ProcessContext& context, const Term& reason) {
   if (starting_) answer_start(context, NativeStartFailed{reason});
   if (!strand_) return;
-  if (rare_ && rare_->handing) end_of_handing(context);
   --runtime_.running;
   if (strand_->is_released()) return;
   const Worker& worker = strand_->worker();
@@ -60,7 +59,8 @@ void NativeChild::take_message(ProcessContext& context, Term&& message) {
 
 void NativeChild::handle_message(ProcessContext& context, const Term& message) {
   if (message.is_tuple(2) && message[0] == runtime_.control) {
-    if (message[1].is_atom("unfreeze")) return handle_control_unfreeze(context);
+    if (message[1].is_atom("resume")) return resume(context);
+    if (message[1].is_atom("unseal")) return unseal();
     rare().forward_limit_reached = true;
     return finish_end(context);
   }
@@ -85,6 +85,10 @@ void NativeChild::handle_message(ProcessContext& context, const Term& message) {
 void NativeChild::deliver(ProcessContext& context, Term&& message) {
   if (phase_ == Phase::forwarding) return forward(context, message);
   if (rare_ && rare_->handing) return keep_waiting(context, std::move(message));
+  enqueue(context, std::move(message));
+}
+
+void NativeChild::enqueue(ProcessContext& context, Term&& message) {
   ChildEvent event{Event::message, 0, 0, std::move(message)};
   // push() takes it only where there is room. NOLINTNEXTLINE(bugprone-use-after-move)
   if (!strand_->push(std::move(event))) refuse(context, event.term);
@@ -139,62 +143,20 @@ void NativeChild::handle_system(ProcessContext& context, const Term& message) {
 void NativeChild::handle_control(ProcessContext& context, const Term& from, const Term& request) {
   const std::string_view what = request[1].atom_name();
   if (what == "stop") return strand_->push_urgent({Event::stop, 0, 0, atom("shutdown")});
-  if (what == "freeze") return handle_control_freeze(from);
-  if (what == "hand") return handle_control_hand(context, from, request[2]);
+  if (what == "pause") return handle_control_pause(context, from, request[2]);
+  if (what == "halt") return handle_control_halt(context, from);
   if (what == "forward") return handle_control_forward(context, from, request[2]);
-  if (what ==
-      "conflict") {  // answered at once: what the other copy forwards comes behind its state
-    if (phase_ != Phase::running) return context.fail_call(from, atom("busy"));
-    strand_->push_urgent({Event::conflict, 0, 0, request[2]});
-    return context.reply(from, context.self());
-  }
   if (what == "release") {
-    rare().release_from = from;
-    rare().epoch = request[2][1].to_int64();
-    strand_->push_urgent({Event::release, 0, 0, request[2][0]});
+    rare().asker = from;
+    return strand_->push_urgent({Event::release, 0, 0, request[2]});
   }
-}
-
-void NativeChild::handle_control_freeze(const Term& from) {
-  if (phase_ != Phase::running) return;
-  phase_ = Phase::freezing;
-  rare().freeze_from = from;
-  strand_->push_urgent({Event::freeze, 0, ++rare().freeze_request, {}});
-}
-
-void NativeChild::handle_control_unfreeze(ProcessContext& context) {
-  if (phase_ == Phase::handing) return resume_after_handing(context);
-  const bool goes = rare_ && rare_->new_pid.is_pid();
-  if (goes || (phase_ != Phase::freezing && phase_ != Phase::frozen)) return;
-  phase_ = Phase::running;
-  rare().freeze_from.reset();
-  strand_->push_urgent({Event::unfreeze});
-}
-
-void NativeChild::handle_control_forward(ProcessContext& context, const Term& from,
-                                         const Term& new_pid) {
-  if (phase_ == Phase::starting || phase_ == Phase::forwarding)
-    return context.fail_call(from, atom("not_running"));
-  // The new copy runs already, so this one must not go on.
-  if (phase_ != Phase::frozen) return forward_when_frozen(new_pid);
-  rare().new_pid = new_pid;
-  begin_forwarding(context);
-}
-
-// REQUIRES: frozen
-void NativeChild::begin_forwarding(ProcessContext& context) {
-  phase_ = Phase::forwarding;
-  const auto handing = std::move(rare().handing);
-  for (const ChildEvent& event : strand_->take_mailbox()) {
-    if (event.kind == Event::message) forward(context, event.term);
-  }
-  if (handing) {
-    for (const Term& message : handing->waiting) forward(context, message);
-    context.send(handing->way_in, tuple(runtime_.control, atom("over")));
-    if (handing->tell.is_tuple()) context.send(handing->tell[0], handing->tell[1]);
-  }
-  strand_->push_urgent({Event::stop, 0, 0, atom("shutdown")});
-  context.send_after(kForwardLimit, context.self(), tuple(runtime_.control, atom("forward_limit")));
+  if (what != "seal" && what != "conflict") return;
+  if (phase_ != Phase::paused && phase_ != Phase::frozen)
+    return context.fail_call(from, atom("busy"));
+  if (what == "seal") return freeze(from, request[2].is_atom("true"));
+  unseal();
+  rare().asker = from;
+  strand_->push_urgent({Event::conflict, 0, 0, request[2]});
 }
 
 // ---- what the strand wants done -------------------------------------------------------------
@@ -211,7 +173,12 @@ void NativeChild::worker_ready(ProcessContext& context) {
 void NativeChild::perform(ProcessContext& context, ChildAction& action) {
   switch (action.kind) {
     case Action::send: return context.send(action.to, action.term);
-    case Action::reply: return context.reply(action.to, action.term);
+    case Action::reply:
+      context.reply(action.to, action.term);
+      if (rare_ && rare_->deferred.erase(action.to) > 0) check_drained(context);
+      return;
+    case Action::deferred: return note_deferred(context, action);
+    case Action::flushed: return flushed(context, action.number);
     case Action::cast: return context.send(action.to, tuple(atom("$gen_cast"), action.term));
     case Action::call:
     case Action::erpc: return perform_request(context, action);
@@ -229,9 +196,7 @@ void NativeChild::perform(ProcessContext& context, ChildAction& action) {
     case Action::log: return perform_log(context, action);
     case Action::frozen: return perform_frozen(context, action);
     case Action::init_done: return finish_start(context, action.term);
-    case Action::released:
-      if (rare().release_from) context.reply(*rare_->release_from, atom("ok"));
-      return rare_->release_from.reset();
+    case Action::done: return answer_asker(context, action.term);
     case Action::end: rare().end_reason = action.term; return finish_end(context);
   }
 }
@@ -287,50 +252,37 @@ void NativeChild::perform_keep_file(ProcessContext& context, const ChildAction& 
 void NativeChild::perform_epoch(ProcessContext& context, const ChildAction& action) {
   const auto answer = [this, number = action.number](ProcessContext&, const Term& result) {
     if (phase_ == Phase::forwarding) return;
-    if (!result.is_tagged("ok", 3))
+    if (!result.is_tagged("ok", 2))
       return void(strand_->push({Event::answer_error, 0, number, result[1]}));
     rare().number = result[1].to_int64();
     strand_->push({Event::answer_ok, 0, number, result[1]});
   };
-  if (rare().number > 0) answer(context, tuple(atom("ok"), integer(rare().number), Term()));
-  else runtime_.checkpoint(context, 0, std::nullopt, answer);
+  if (rare().number > 0) answer(context, tuple(atom("ok"), integer(rare().number)));
+  else runtime_.checkpoint(context, std::nullopt, answer);
 }
 
-// A copy that has moved has given what is answered here to the new one, which has saved it since.
 void NativeChild::perform_checkpoint(ProcessContext& context, const ChildAction& action) {
   ++rare().open_forwards;
-  rare_->epoch = runtime_.checkpoint(
-      context, rare_->epoch, action.term[0],
-      [this, replies = action.term[1]](ProcessContext& own, const Term& result) {
-        const bool saved = result.is_tagged("ok", 2);
-        const bool by_new_copy = result[1].is_atom("superseded") &&
-                                 (phase_ == Phase::frozen || phase_ == Phase::forwarding);
-        for (const Term& waits : replies.elements()) {
-          if (saved || by_new_copy) own.reply(waits[0], waits[1]);
-          else own.fail_call(waits[0], tuple(atom("no_checkpoint"), result[1]));
-        }
-        if (!saved && !by_new_copy && replies.elements().empty())
-          own.log(LogLevel::warning,
-                  describe() + ": its state was not saved: " + to_text(result[1], 200));
-        --rare_->open_forwards;
-        finish_end(own);
-      });
+  runtime_.checkpoint(context, action.term[0],
+                      [this, replies = action.term[1]](ProcessContext& own, const Term& result) {
+                        const bool saved = result.is_atom("ok");
+                        for (const Term& waits : replies.elements()) {
+                          if (saved) own.reply(waits[0], waits[1]);
+                          else own.fail_call(waits[0], tuple(atom("no_checkpoint"), result[1]));
+                        }
+                        if (!saved && replies.elements().empty())
+                          own.log(LogLevel::warning, describe() + ": its state was not saved: " +
+                                                         to_text(result[1], 200));
+                        --rare_->open_forwards;
+                        check_drained(own);
+                        finish_end(own);
+                      });
 }
 
 void NativeChild::perform_log(ProcessContext& context, const ChildAction& action) {
   static_assert(static_cast<int>(GenServer::Severity::error) == static_cast<int>(LogLevel::error));
   context.log(static_cast<LogLevel>(action.number),
               describe() + ": " + std::string(action.term.bytes()));
-}
-
-void NativeChild::perform_frozen(ProcessContext& context, const ChildAction& action) {
-  const bool wanted = phase_ == Phase::freezing && action.number == rare().freeze_request;
-  if (!wanted) return;  // unfrozen meanwhile
-  phase_ = Phase::frozen;
-  if (rare_->new_pid.is_pid()) return begin_forwarding(context);
-  if (action.term.is_binary()) context.fail_call(*rare().freeze_from, action.term);
-  else context.reply(*rare().freeze_from, action.term);
-  rare().freeze_from.reset();
 }
 
 // `result` of init(): ok | ignore | {error, Reason}.
@@ -351,16 +303,14 @@ void NativeChild::answer_start(ProcessContext& context, NativeStartResult result
 
 void NativeChild::finish_end(ProcessContext& context) {
   if (!rare_ || !rare_->end_reason || phase_ == Phase::starting) return;
+  if (phase_ == Phase::halted) return answer_asker(context, atom("ok"));
   if (phase_ == Phase::forwarding && rare_->open_forwards > 0 && !rare_->forward_limit_reached)
     return;
   const Term& reason = *rare_->end_reason;
   if (began_ && !is_quiet(reason)) {
     context.log(LogLevel::error, describe() + " ended: " + to_text(reason, 500));
   }
-  // Then whoever called too late for this copy is told where the new one is.
-  const bool all_passed_on = phase_ == Phase::forwarding && rare_->open_forwards == 0;
-  context.exit(all_passed_on ? tuple(atom("shutdown"), tuple(atom("moved"), rare_->new_pid))
-                             : reason);
+  context.exit(phase_ == Phase::forwarding ? reason_after_forwarding(context) : reason);
 }
 
 std::string NativeChild::describe() const {

@@ -9,6 +9,7 @@
 #include <memory>
 #include <unordered_map>
 
+#include "term/ordered_table.h"
 #include "worker/child_strand.h"
 #include "worker/native_process.h"
 
@@ -27,6 +28,10 @@ struct NativeRuntime::Impl {
   std::unordered_map<Term, StuckChild> dying;  // by pid; see NativeRuntime::stuck()
   std::unordered_map<Term, std::vector<Term>> waiting;  // by pid: whom when_released() answers
 };
+
+// A handoff waits for the deferred reply to a call that is younger than this.
+inline constexpr Duration kDeferredCallIsOpen = std::chrono::seconds(60);
+inline constexpr std::size_t kMaxDeferredCalls = 10'000;
 
 class NativeChild : public Process {
  public:
@@ -47,20 +52,39 @@ class NativeChild : public Process {
   void ended(ProcessContext&, const Term& reason) override;
 
  private:
-  enum class Phase { starting, running, freezing, frozen, handing, forwarding };
+  // The phases after `running` are those of a handoff, in their order.
+  enum class Phase : std::uint8_t {
+    starting,
+    running,
+    flushing,
+    draining,
+    paused,
+    freezing,
+    frozen,
+    halted,
+    forwarding
+  };
 
   void handle_control(ProcessContext&, const Term& from, const Term& request);
-  void handle_control_freeze(const Term& from);
-  void handle_control_unfreeze(ProcessContext&);
-  void handle_control_forward(ProcessContext&, const Term& from, const Term& new_pid);
-  void begin_forwarding(ProcessContext&);
-  // native_child_handover.cpp: while it is given to a BEAM
-  void handle_control_hand(ProcessContext&, const Term& from, const Term& asked);
+  // native_child_handover.cpp
+  void note_deferred(ProcessContext&, const ChildAction&);
+  bool has_open_calls(Instant now) const;
+  void handle_control_pause(ProcessContext&, const Term& from, const Term& patience_ms);
+  void flushed(ProcessContext&, std::uint64_t request);
+  void check_drained(ProcessContext&);
+  void answer_asker(ProcessContext&, const Term& value);
   void handle_hand_message(ProcessContext&, const Term& message);
   void keep_waiting(ProcessContext&, Term message);
-  void resume_after_handing(ProcessContext&);
-  void forward_when_frozen(const Term& new_pid);
-  void end_of_handing(ProcessContext&);
+  void freeze(const Term& from, bool with_state);
+  void unseal();
+  void handle_control_halt(ProcessContext&, const Term& from);
+  void take_back_mailbox();
+  void resume(ProcessContext&);
+  void handle_control_forward(ProcessContext&, const Term& from, const Term& new_pid);
+  void begin_forwarding(ProcessContext&);
+  Term reason_after_forwarding(ProcessContext&);
+
+  void enqueue(ProcessContext&, Term&& message);
   void handle_system(ProcessContext&, const Term& message);
   void handle_down(ProcessContext&, const Term& message);
   void deliver(ProcessContext&, Term&& message);
@@ -88,9 +112,8 @@ class NativeChild : public Process {
     Term asker;
     NativeStartContinuation then;
   };
-  // While it is given to a BEAM, until it stays or messages are forwarded.
+  // From its pause until it stays or messages are forwarded.
   struct Handing {
-    Term tell;                 // {To, Forwarded, Stays} or []
     Term way_in;               // the pid by which migrate/3 gets at the child
     std::deque<Term> waiting;  // what came for it otherwise
     std::size_t bytes = 0;     // of that
@@ -98,15 +121,15 @@ class NativeChild : public Process {
   // What few children need.
   struct Rare {
     Term timer_token;  // {timer_token, Number} is a timer's message; [] before the first timer
-    std::optional<Term> release_from;
-    std::optional<Term> freeze_from;
-    std::uint64_t freeze_request = 0;
+    std::optional<Term> asker;       // who waits for the answer to the last control request
+    std::uint64_t request = 0;       // the number of the last flush or freeze
     std::optional<Term> end_reason;  // what the strand ended with
     Term new_pid;                    // where messages go, when forwarding
     std::size_t open_forwards = 0;   // and replies that wait for a checkpoint
-    std::int64_t epoch = 0;          // for checkpoints
     std::int64_t number = 0;         // what epoch() gives, once it was asked for
     bool forward_limit_reached = false;
+    OrderedTable<Term, Instant> deferred;  // calls without a reply, and until when each is open
+    bool lost_track = false;               // there have been more of them than are kept
     std::unordered_map<std::uint64_t, Term> timers;   // the node's references, by the child's
     std::unordered_map<Term, Term> monitors;          // the same
     std::unordered_map<Term, Term> monitors_by_node;  // the child's references, by the node's

@@ -52,10 +52,12 @@ CallContinuation when_ended(NativeStopContinuation then) {
   };
 }
 
-// The reply, or `what` and the reason why there is none.
-Result<Term> reply_of(CallResult result, const std::string& what) {
-  if (result.ok) return std::move(result.value);
-  return Error{what + ": " + to_text(result.value, 500)};
+// `then` gets the reply, or `what` and the reason why there is none.
+CallContinuation replying(NativeContinuation then, const char* what) {
+  return [then = std::move(then), what](ProcessContext& own, CallResult result) {
+    if (result.ok) then(own, std::move(result.value));
+    else then(own, Error{std::string(what) + ": " + to_text(result.value, 500)});
+  };
 }
 
 void kill_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
@@ -139,53 +141,53 @@ void when_released(ProcessContext& context, NativeRuntime& runtime, const Term& 
 }
 
 void release_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
-                    NativeHandover handover, NativeReleaseContinuation then) {
-  auto& [state, epoch] = handover;
-  const Term handed_over = tuple(state ? tuple(std::move(*state)) : Term(), integer(epoch));
-  context.call(pid, control(runtime, "release", handed_over), {kForever},
-               [then = std::move(then)](ProcessContext& own, CallResult result) {
-                 then(own, reply_of(std::move(result), "the new copy ended"));
-               });
+                    std::optional<Term> state, Duration timeout, NativeContinuation then) {
+  context.call(pid, control(runtime, "release", state ? tuple(std::move(*state)) : Term()),
+               {timeout}, replying(std::move(then), "the new instance ended"));
+}
+
+// The child minds the time itself.
+void pause_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                  Duration timeout, NativeContinuation then) {
+  const auto patience = std::chrono::duration_cast<std::chrono::milliseconds>(timeout);
+  context.call(pid, control(runtime, "pause", integer(patience.count())), {kForever},
+               replying(std::move(then), "it could not be paused"));
+}
+
+void resume_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid) {
+  context.send(pid, control(runtime, "resume"));
+}
+
+void seal_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid, NativeSeal how,
+                 Duration timeout, NativeContinuation then) {
+  context.call(pid, control(runtime, "seal", Term::boolean(how == NativeSeal::with_state)),
+               {timeout}, replying(std::move(then), "save_state()"));
+}
+
+void unseal_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid) {
+  context.send(pid, control(runtime, "unseal"));
 }
 
 void conflict_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid, Term state,
-                     NativeReleaseContinuation then) {
-  context.call(pid, control(runtime, "conflict", tuple(std::move(state))), {kForever},
-               [then = std::move(then)](ProcessContext& own, CallResult result) {
-                 then(own, reply_of(std::move(result), "the copy on the owner"));
-               });
+                     Duration timeout, NativeContinuation then) {
+  context.call(pid, control(runtime, "conflict", tuple(std::move(state))), {timeout},
+               replying(std::move(then), "conflict()"));
 }
 
-void freeze_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
-                   Duration timeout, NativeStateContinuation then) {
-  context.call(pid, control(runtime, "freeze"), {timeout},
-               [&runtime, pid, then = std::move(then)](ProcessContext& own, CallResult result) {
-                 if (!result.ok) unfreeze_native(own, runtime, pid);
-                 const auto state = reply_of(std::move(result), "no state from " + to_text(pid));
-                 if (!state) return then(own, Error{state.error()});
-                 then(own, state->is_tuple(1) ? std::optional((*state)[0]) : std::nullopt);
-               });
-}
-
-void unfreeze_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid) {
-  context.send(pid, control(runtime, "unfreeze"));
+void halt_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid, Duration timeout,
+                 ProcessWork then) {
+  context.call(pid, control(runtime, "halt"), {timeout},
+               [then = std::move(then)](ProcessContext& own, const CallResult&) { then(own); });
 }
 
 void forward_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
-                    const Term& new_pid, NativeStopContinuation then) {
+                    const Term& new_pid, ProcessWork forwarded, NativeStopContinuation ended) {
   context.unlink(pid);
-  context.call(pid, control(runtime, "forward", new_pid), {kForever}, when_ended(std::move(then)));
-}
-
-void hand_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid, Duration limit,
-                 std::optional<NativeHandTold> told, NativeReleaseContinuation then) {
-  const auto limit_ms = std::chrono::duration_cast<std::chrono::milliseconds>(limit).count();
-  const Term tell = told ? tuple(told->to, told->forwarded, told->stays) : Term();
-  context.call(
-      pid, control(runtime, "hand", tuple(integer(limit_ms), tell)), {limit},
-      [pid, then = std::move(then)](ProcessContext& own, CallResult result) {
-        then(own, reply_of(std::move(result), "child " + to_text(pid) + " cannot be given away"));
-      });
+  context.call(pid, control(runtime, "wait"), {kForever}, when_ended(std::move(ended)));
+  context.call(pid, control(runtime, "forward", new_pid), {kForever},
+               [forwarded = std::move(forwarded)](ProcessContext& own, const CallResult&) {
+                 forwarded(own);
+               });
 }
 
 }  // namespace supervisorring

@@ -1,7 +1,8 @@
 // What a supervisor does with a C++ child: start it, stop it, move it.
 //
-// Begin with start_native(). End with stop_native(), or with a move: the old copy is frozen, the
-// new one is started held and released with the state, and the old one forwards what still comes.
+// Begin with start_native(). End with stop_native(), or with a handoff: the old instance is paused
+// and sealed, the new one is started held and released with the state, and the old one forwards
+// what still comes.
 // Everything is asynchronous: a callback runs once, in the process that asked, unless that has
 // ended.
 //
@@ -40,12 +41,10 @@ struct StuckChild {
 // it.
 class NativeRuntime {
  public:
-  // Saves the state of the child that calls it; nullopt: the child wants the number of its copy.
-  // `then` runs in the child, and gets {ok, EpochOrNumber, ...} or {error, Why}. `epoch`: what this
-  // answered the last time, 0 for the first.
-  using Checkpoint =
-      std::function<std::int64_t(ProcessContext&, std::int64_t epoch, std::optional<Term> state,
-                                 std::function<void(ProcessContext&, const Term&)> then)>;
+  // Saves the state of the child that calls it; nullopt: the child wants its epoch. `then` runs in
+  // the child, and gets what the Store answers.
+  using Checkpoint = std::function<void(ProcessContext&, std::optional<Term> state,
+                                        std::function<void(ProcessContext&, const Term&)> then)>;
   void set_checkpoint(Checkpoint);  // before the first child starts
 
   explicit NativeRuntime(StrandPool& pool);
@@ -104,51 +103,42 @@ void stop_native(ProcessContext&, NativeRuntime&, const Term& pid, NativeShutdow
 void when_released(ProcessContext&, NativeRuntime&, const Term& pid,
                    std::function<void(ProcessContext&)> then);
 
-// ---- moving, on the new owner ---------------------------------------------------------------
-using NativeReleaseContinuation = std::function<void(ProcessContext&, Result<Term>)>;
+// ---- handoffs: each fails if the child has ended, or is not done within `timeout` ------------
 
-// A copy that was started held: load_state(state) is called if there is a state, then the child
-// handles its messages. `epoch`: for its checkpoints. Error: the child has ended, and of what.
-struct NativeHandover {
-  std::optional<Term> state;
-  std::int64_t epoch = 0;
-};
-void release_native(ProcessContext&, NativeRuntime&, const Term& pid, NativeHandover,
-                    NativeReleaseContinuation then);
+using NativeContinuation = std::function<void(ProcessContext&, Result<Term>)>;
 
-// A copy that runs and stays: conflict(state) is called with the state of another copy, before the
-// next message. Error: the child is moving itself, or gone.
-void conflict_native(ProcessContext&, NativeRuntime&, const Term& pid, Term state,
-                     NativeReleaseContinuation then);
+// Calls load_state() if there is a state, and lets a child run that was started held.
+void release_native(ProcessContext&, NativeRuntime&, const Term& pid, std::optional<Term> state,
+                    Duration timeout, NativeContinuation then);
 
-// ---- moving, on the old owner ---------------------------------------------------------------
-using NativeStateContinuation = std::function<void(ProcessContext&, Result<std::optional<Term>>)>;
+// Holds new messages, and waits for the replies that the child has deferred, at most for `timeout`.
+// `then` gets a private pid, by which migrate still reaches the child.
+void pause_native(ProcessContext&, NativeRuntime&, const Term& pid, Duration timeout,
+                  NativeContinuation then);
+// The child handles the messages that were held, in order.
+void resume_native(ProcessContext&, NativeRuntime&, const Term& pid);
 
-// Calls save_state() behind the current message; later messages are kept. Error: the child has
-// ended, or was not done within `timeout` and goes on as if nothing had been asked.
-void freeze_native(ProcessContext&, NativeRuntime&, const Term& pid, Duration timeout,
-                   NativeStateContinuation then);
+// REQUIRES of all that follow: the child is paused.
 
-// The move failed: the child handles the kept messages, in order.
-void unfreeze_native(ProcessContext&, NativeRuntime&, const Term& pid);
+// Stops the child between two messages. `then` gets {State} from save_state(), or [].
+enum class NativeSeal : bool { bare, with_state };
+void seal_native(ProcessContext&, NativeRuntime&, const Term& pid, NativeSeal, Duration timeout,
+                 NativeContinuation then);
+void unseal_native(ProcessContext&, NativeRuntime&, const Term& pid);
 
-// The move worked: kept and later messages go to `new_pid`, replies to calls back to their callers.
-// terminate(shutdown) is called. The old copy ends when no such call is open, at the latest after
-// kForwardLimit. As with stop_native(), no 'EXIT' arrives from it.
-inline constexpr Duration kForwardLimit = std::chrono::seconds(5);
+// Calls conflict(). `then` gets false if the child does not override that.
+void conflict_native(ProcessContext&, NativeRuntime&, const Term& pid, Term state, Duration timeout,
+                     NativeContinuation then);
+
+// Calls terminate() of a sealed child. Its process stays, and goes on holding messages.
+void halt_native(ProcessContext&, NativeRuntime&, const Term& pid, Duration timeout,
+                 ProcessWork then);
+
+// Held and later messages go to `new_pid`, and replies to calls back to their callers. `forwarded`
+// runs when the held ones have been sent. terminate(shutdown) is called, and the process ends when
+// no forwarded call is open, at the latest after kForwardLimit. No 'EXIT' arrives from it.
+inline constexpr Duration kForwardLimit = std::chrono::seconds(30);
 void forward_native(ProcessContext&, NativeRuntime&, const Term& pid, const Term& new_pid,
-                    NativeStopContinuation then);
-
-// Prepares a child for its move to a BEAM, in place of freeze_native(). There migrate/3 still calls
-// the old copy, so the child keeps running: `then` gets a private pid for migrate/3, and all other
-// messages are kept. After `limit` the child goes on as after unfreeze_native(). Error: it is
-// moving already, or gone.
-struct NativeHandTold {
-  Term to;
-  Term forwarded;  // sent to `to` behind the last message that was kept
-  Term stays;      // sent to `to` when the child goes on, or ends before it was forwarded
-};
-void hand_native(ProcessContext&, NativeRuntime&, const Term& pid, Duration limit,
-                 std::optional<NativeHandTold>, NativeReleaseContinuation then);
+                    ProcessWork forwarded, NativeStopContinuation ended);
 
 }  // namespace supervisorring

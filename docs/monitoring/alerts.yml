@@ -30,4 +30,9 @@ groups:
         for: 5m
         annotations:
           summary: "{{ $labels.instance }} cannot write its files."
-          action: Is the disk full? Children that are added now can be lost in a power cut.
+          action: Is the disk full? A restart now can lose new children, the voters and epochs.
+      - alert: StatesDropped
+        expr: increase(supervisorring_states_dropped_total[10m]) > 0
+        annotations:
+          summary: "{{ $labels.instance }} has dropped the state of a child."
+          action: Search its log for "state dropped", which names the child and the cause.

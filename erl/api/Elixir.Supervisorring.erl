@@ -3,22 +3,23 @@
 %%
 %% `use Supervisorring' makes a module both a supervisor's and its children's handler: it sets the
 %% behaviours `supervisorring' and `dyn_child_handler' with defaults that can be overridden
-%% (`migrate/3', `add/1' and `del/1' give `:ok', `match/1' `true', `get_all/0' `[]'), defines
+%% (`migrate/3' and `conflict/3' call the child's `migrate/2' and `conflict/2',
+%% `add/1' and `del/1' give `:ok', `match/1' `true', `get_all/0' `[]'), defines
 %% `dynamic/0', which is `{:dyn_child_handler, __MODULE__}' for the specs of `init/1', and
 %% `child_spec/1', so that the module's name is enough in a supervision tree. It imports
 %% `Supervisor.Spec' for old code, which the compiler warns of where it is used. `init/1' is the
 %% module's own.
 %%
 %% A supervisor needs no module: `{Supervisorring, name: MyApp.Rooms}' in a supervision tree, with
-%% `strategy', `max_restarts', `max_seconds', `members', `max_children', `rebalance' and
-%% `children' as further options.
+%% `strategy', `max_restarts', `max_seconds', `members', `max_children', `rebalance', `handoff'
+%% and `children' as further options.
 -module('Elixir.Supervisorring').
 
 -export([child_spec/1, start_link/1, start_link/3]).
 -export([find/2, exec/3, exec/4, exec/5]).
 -export([start_child/2, start_children/2, terminate_child/2, delete_child/2, restart_child/2]).
 -export([copy_list/1]).
--export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0]).
+-export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, 'handoff?'/0]).
 -export([which_children/1, count_children/1]).
 -export([call/3, call/4, cast/3, explain/2, plan/1]).
 -export([status/0, drain/0, drain/1, undrain/0, undrain/1, leave/0, leave/1]).
@@ -81,19 +82,23 @@ restored(Part, Default) -> supervisorring:restored(Part, Default).
 %% @doc In a child's process: saves its state on every node of the ring, and returns when it is
 %% there. What the child answers afterwards is not lost with its node. `{:error, :superseded}': the
 %% child has been replaced on another node, and does not know yet.
--spec checkpoint(State :: term()) -> ok | {error, superseded | not_replicated | binary()}.
+-spec checkpoint(State :: term()) -> ok | {error, supervisorring_checkpoint:error()}.
 checkpoint(State) -> supervisorring:checkpoint(State).
 
 %% @doc The same for a part of the state. Only that is sent, so a large state costs what has
 %% changed.
 -spec checkpoint(Part :: atom(), State :: term()) ->
-          ok | {error, superseded | not_replicated | binary()}.
+          ok | {error, supervisorring_checkpoint:error()}.
 checkpoint(Part, State) -> supervisorring:checkpoint(Part, State).
 
 %% @doc In a child's process: a number that is greater than that of each copy before it. A database
 %% that refuses writes with a smaller one than it has seen is safe from a copy that still runs.
 -spec epoch() -> pos_integer().
 epoch() -> supervisorring:epoch().
+
+%% @doc In a child's `terminate/2': whether the child is being handed off, and so goes on elsewhere.
+-spec 'handoff?'() -> boolean().
+'handoff?'() -> supervisorring:is_handoff().
 
 %% @doc Stops a child on its owner; a change of the ring starts it again.
 -spec terminate_child(supervisorring:sup(), supervisorring:id()) -> ok | {error, term()}.
@@ -192,7 +197,9 @@ used() ->
     <<"@behaviour :dyn_child_handler\n"
       "@behaviour :supervisorring\n"
       "import Supervisor.Spec, warn: false\n"
-      "def migrate(_, _, _), do: :ok\n"
+      "def migrate(child, old, new), do: :supervisorring_plain.default_migrate(child, old, new)\n"
+      "def conflict(child, other, kept),\n"
+      "  do: :supervisorring_plain.default_conflict(__MODULE__, child, other, kept)\n"
       "def match(_), do: true\n"
       "def get_all, do: []\n"
       "def add(_), do: :ok\n"
@@ -202,7 +209,8 @@ used() ->
       "  start = {Supervisorring, :start_link, [__MODULE__, arg, [name: __MODULE__]]}\n"
       "  %{id: __MODULE__, start: start, type: :supervisor}\n"
       "end\n"
-      "defoverridable migrate: 3, match: 1, get_all: 0, add: 1, del: 1, child_spec: 1\n">>.
+      "defoverridable migrate: 3, conflict: 3,\n"
+      "  match: 1, get_all: 0, add: 1, del: 1, child_spec: 1\n">>.
 
 %% As `quote' would give it: no lines of its own, so that the compiler puts in that of `use'.
 quoted({Name, _Meta, Arguments}) ->

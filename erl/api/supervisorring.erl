@@ -16,13 +16,13 @@
 -export([find/2, exec/3, exec/4, exec/5, call/3, call/4, cast/3]).
 -export([start_child/2, start_children/2, terminate_child/2, delete_child/2, restart_child/2]).
 -export([copy_list/1]).
--export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0]).
+-export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, is_handoff/0]).
 -export([which_children/1, count_children/1]).
 -export([status/0, explain/2, plan/1, leave/0, leave/1]).
 -export([drain/0, drain/1, undrain/0, undrain/1]).
 -export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
 %% Asked of members by clients and C++ nodes.
--export([whereis/2, place/2, definition/1]).
+-export([whereis/2, locate/2, place/2, definition/1]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
               explained/0, plan/0]).
@@ -40,11 +40,13 @@
 %% OTP's flag map, and `members'. `max_children': so many are started on one member when it is asked
 %% to; those that come over from other members run all the same. `rebalance': when added children
 %% move, as soon as a member joins (the default), or only when theirs is drained, leaves or dies.
+%% `handoff => stop_first': a child that moves is terminated before its new instance starts.
 -type flags() :: #{strategy => supervisor:strategy(), intensity => non_neg_integer(),
                    period => pos_integer(),
                    auto_shutdown => never | any_significant | all_significant,
                    members => members(), max_children => non_neg_integer() | infinity,
-                   rebalance => join | drain}.
+                   rebalance => join | drain,
+                   handoff => start_first | stop_first}.
 -type counts() :: #{specs := non_neg_integer(), active := non_neg_integer(),
                     supervisors := non_neg_integer(), workers := non_neg_integer()}.
 
@@ -228,15 +230,16 @@ restored(Part, Default) when is_atom(Part) ->
 
 %% @doc In a child's process: saves its state on every node of the ring, and returns when it is
 %% there. What the child answers afterwards is not lost with its node. `{error, superseded}': the
-%% child has been replaced on another node, and does not know yet.
--spec checkpoint(State :: term()) -> ok | {error, superseded | not_replicated | binary()}.
+%% child has been replaced on another node, and does not know yet. `{error, no_quorum}': this member
+%% is cut off. Neither has written anything. After `{error, not_replicated}' that is unknown.
+-spec checkpoint(State :: term()) -> ok | {error, supervisorring_checkpoint:error()}.
 checkpoint(State) ->
     supervisorring_checkpoint:save([], State).
 
 %% @doc The same for a part of the state. Only that is sent, so a large state costs what has
 %% changed.
 -spec checkpoint(Part :: atom(), State :: term()) ->
-          ok | {error, superseded | not_replicated | binary()}.
+          ok | {error, supervisorring_checkpoint:error()}.
 checkpoint(Part, State) when is_atom(Part) ->
     supervisorring_checkpoint:save(Part, State).
 
@@ -245,6 +248,10 @@ checkpoint(Part, State) when is_atom(Part) ->
 -spec epoch() -> supervisorring_checkpoint:epoch().
 epoch() ->
     supervisorring_checkpoint:epoch().
+
+%% @doc In a child's `terminate': whether the child is being handed off, and so goes on elsewhere.
+-spec is_handoff() -> boolean().
+is_handoff() -> supervisorring_checkpoint:is_handoff().
 
 %% @doc The children of all up members, and with `undefined' those that wait for their node.
 -spec which_children(sup()) ->
@@ -320,7 +327,9 @@ undrain(Options) ->
 %% @doc The pid of a running child, for `{via, supervisorring, {Sup, Id}}'.
 -spec whereis_name(child_name()) -> pid() | undefined.
 whereis_name({Sup, Id} = Name) ->
-    case supervisorring_places:pid(Name) of
+    %% The name is free for a new instance, although the old one still runs.
+    case supervisorring_keeper:starts(Name) orelse supervisorring_places:pid(Name) of
+        true -> undefined;
         undefined ->
             case supervisorring_member:is_here() of
                 true -> supervisorring_member:whereis_child(Sup, Id);
@@ -334,6 +343,10 @@ whereis_name({Sup, Id} = Name) ->
 -spec whereis(sup(), id()) -> pid() | undefined.
 whereis(Sup, Id) ->
     whereis_name({Sup, Id}).
+
+%% @private As whereis/2, but it does not wait while the child is paused.
+-spec locate(sup(), id()) -> pid() | undefined.
+locate(Sup, Id) -> ask(locate, [Sup, Id]).
 
 %% @private
 -spec place(sup(), id()) -> supervisorring_call:place().
@@ -357,14 +370,7 @@ unregister_name({_Sup, _Id}) ->
 
 %% @doc Sends a message to a running child; exits with badarg where there is none.
 -spec send(child_name(), Message) -> pid() | no_return() when Message :: term().
-send(Name, Message) ->
-    case whereis_name(Name) of
-        undefined ->
-            exit({badarg, {Name, Message}});
-        Pid ->
-            Pid ! Message,
-            Pid
-    end.
+send(Name, Message) -> supervisorring_call:send(Name, Message).
 
 ask(Function, Args) ->
     case supervisorring_member:is_here() of

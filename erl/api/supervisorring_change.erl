@@ -21,7 +21,9 @@ make(Function, Args, Pauses) ->
     case is_gone(Answer) andalso Pauses of
         [Pause | Later] ->
             timer:sleep(Pause),
-            again(Function, Args, make(Function, Args, Later));
+            Next = make(Function, Args, Later),
+            %% A member that has left has refused the change, and has not made it.
+            case Answer of {error, noconnection} -> again(Function, Args, Next); _ -> Next end;
         _ ->
             Answer
     end.

@@ -99,15 +99,17 @@ is_ours(Node) ->
     Node =:= node() orelse supervisorring_estate:get({kept, {gate, Node}}, none) =/= none.
 
 %% The owner starts the child, and answers when the members have it in their list. One that has just
-%% left the ring, or is lost, is the owner no more.
+%% left the ring, is lost, or has not started the supervisor yet is not the owner.
 add_child(Sup, Owner, Spec) ->
     Timeout = case Owner =:= node() of true -> infinity; false -> ?CHANGE_TIMEOUT_MS end,
     try gen_server:call({Sup, Owner}, {add_child, Spec}, Timeout) of
-        {error, {no_program, left}} -> add_at_next_owner(Sup, Spec);
+        {error, {no_program, left}} -> start_and_keep(Sup, Spec);
+        {error, noconnection} -> add_at_next_owner(Sup, Spec);
         Answer -> Answer
     catch
         exit:{timeout, _} -> {error, child_server_timeout};
         exit:{{nodedown, _Node}, _} -> add_at_next_owner(Sup, Spec);
+        exit:{noproc, _} when Owner =/= node() -> start_and_keep(Sup, Spec);
         exit:{Reason, _} -> {error, Reason}
     end.
 
@@ -185,8 +187,12 @@ child_of(Pid) ->
 
 %% Whether the child is just being started on this member.
 -spec is_starting(supervisorring:child_name()) -> boolean().
-is_starting(Name) ->
-    is_here() andalso supervisorring_estate:running(Name) =:= starting.
+is_starting({Sup, Id} = Name) ->
+    is_here() andalso
+        case supervisorring_keeper:own_child() of
+            {Sup, Id, {candidate, _}} -> true;
+            _ -> supervisorring_estate:running(Name) =:= starting
+        end.
 
 %% Of a child that is not known yet (supervisorring_places). While one starts here its name is free:
 %% the old copy may still run on a member that leaves, which is the owner until it is gone.
@@ -200,8 +206,11 @@ whereis_child(Sup, Id) ->
         ended -> request(whereis, [Sup, Id])
     end.
 
+%% A paused child is waited for, except by those whom its handoff itself is waiting for.
 found({Sup, Id} = Name, undefined) ->
-    Found = request(whereis, [Sup, Id]),
+    InHandoff = supervisorring_transfer:is_callback() orelse
+        supervisorring_keeper:own_child() =:= Name,
+    Found = request(case InHandoff of true -> locate; false -> whereis end, [Sup, Id]),
     is_pid(Found) andalso supervisorring_places:learn(Name, supervisorring_call:place_of(Found)),
     Found;
 found(_Name, Pid) ->

@@ -12,7 +12,7 @@
 %% not know the child, or the child has been terminated or has ended for good.
 -module(supervisorring_call).
 
--export([call/4, cast/3, place/2, place_of/1]).
+-export([call/4, cast/3, send/2, place/2, place_of/1]).
 
 -define(FIRST_PAUSE_MS, 10).
 -define(LAST_PAUSE_MS, 200).
@@ -60,6 +60,9 @@ call_known(Key, Message, Timeout) ->
         undefined -> unknown;
         Pid ->
             try call_process(Pid, Message, Timeout)
+            catch
+                %% Its member may hang, which a client does not hear of otherwise.
+                exit:{timeout, _} = Timedout -> supervisorring_places:forget(Key), exit(Timedout)
             after supervisorring_places:leave(Key)
             end
     end.
@@ -86,6 +89,32 @@ cast(Sup, Id, Request) ->
             cast_by_gate(Sup, Id, Request)
     end.
 
+%% Sends with a ticket, so that a handoff that begins later finds the message in the mailbox.
+-spec send(supervisorring:child_name(), Message :: term()) -> pid().
+send(Name, Message) ->
+    case supervisorring_places:enter(Name) of
+        undefined -> send_uncached(Name, Message);
+        Pid ->
+            Pid ! Message,
+            supervisorring_places:leave(Name),
+            Pid
+    end.
+
+send_uncached({Sup, Id} = Name, Message) ->
+    Found = case {Message, supervisorring_member:is_here()} of
+                {{'$gen_cast', _}, true} -> supervisorring:locate(Sup, Id);
+                _ -> supervisorring:whereis_name(Name)
+            end,
+    is_pid(Found) orelse exit({badarg, {Name, Message}}),
+    _ = case Message of
+            {'$gen_cast', Request} ->
+                supervisorring_member:is_here() andalso
+                    supervisorring_places:learn(Name, place_of(Found)),
+                cast_by_gate(Sup, Id, Request);
+            _ -> Found ! Message
+        end,
+    Found.
+
 cast_by_gate(Sup, Id, Request) ->
     Cast = #request{sup = Sup, id = Id, what = {cast, Request}, until = until(?CAST_IN_CALLER_MS)},
     try
@@ -108,7 +137,7 @@ place(Sup, Id) ->
     IsOwner = supervisorring:find(Sup, Id) =:= node(),
     case IsOwner andalso supervisorring_tickets:running({Sup, Id}) of
         Pid when is_pid(Pid) -> {gate, node()};
-        _ -> place_of(supervisorring_member:request(whereis, [Sup, Id]))
+        _ -> place_of(supervisorring_member:request(locate, [Sup, Id]))
     end.
 
 %% The same for a child's process.

@@ -1,66 +1,60 @@
-%% What a child saves of its state, and what the copy that starts after a crash finds.
+%% What a child saves of its state, and what the instance that starts after a crash finds.
 %%
-%% In the child's own process, which keeps the name and the epochs in its dictionary. The programs
-%% of all members have the state: cnode/cluster/checkpoints.h. A part is a state of its own, with an
-%% epoch of its own; the part [] is the whole.
+%% These functions run in the child's own process and ask the program's store
+%% (cnode/cluster/store.h). A part is a state of its own, and the part [] is the whole.
 -module(supervisorring_checkpoint).
 
--export([restored/2, save/2, epoch/0]).
-
-%% Its epochs are the numbers of the child's copies. A copy that takes its number while the child
-%% moves here does not replace the old one yet, which goes on saving.
--define(NUMBERS, 0).
+-export([restored/2, save/2, epoch/0, is_handoff/0]).
 
 %% Above those of all copies before, also when this one has been replaced without knowing.
 -type epoch() :: pos_integer().
--export_type([epoch/0]).
+%% Nothing was written, except after `not_replicated', when that is unknown.
+-type error() :: superseded | no_quorum | not_replicated | binary().
+-export_type([epoch/0, error/0]).
 
-%% What the last copy has saved, or Default. A copy that still runs, since the child is moving here,
-%% goes on saving.
+%% What the last instance has saved, or Default.
 -spec restored(Part :: term(), Default) -> Default | term().
 restored(Part, Default) ->
-    {Sup, Id} = Child = child(),
-    Saved = case supervisorring_gate:restores(Child) of
-                while_it_moves -> supervisorring_member:request(saved, [Sup, Id, Part]);
-                alone -> element(2, claim(Part))
-            end,
-    case Saved of
+    case granted(ask(restore, [Part])) of
         {State} -> State;
         [] -> Default
     end.
 
-%% Returns when every member that is up has the state.
--spec save(Part :: term(), State :: term()) ->
-          ok | {error, superseded | not_replicated | binary()}.
+%% Returns when every member of the view has the state.
+-spec save(Part :: term(), State :: term()) -> ok | {error, error()}.
 save(Part, State) ->
-    {Sup, Id} = child(),
-    case supervisorring_member:request(save, [Sup, Id, Part, known_epoch(Part), State]) of
-        {ok, Epoch} -> put({?MODULE, Part}, Epoch), ok;
-        {error, _} = Error -> Error
+    Generation = supervisorring_estate:get(generation, 0),
+    case {ask(save, [Part, State]), supervisorring_estate:get(generation, 0)} of
+        {Result, Generation} -> Result;
+        %% The program that has died may have written what the next one refuses.
+        {{error, Why}, _} when is_atom(Why) -> {error, not_replicated};
+        {Result, _} -> Result
     end.
 
 -spec epoch() -> epoch().
 epoch() ->
-    case known_epoch(?NUMBERS) of
-        0 -> element(1, claim(?NUMBERS));
+    case get({?MODULE, epoch}) of
+        undefined ->
+            Epoch = granted(ask(claim_epoch, [])),
+            put({?MODULE, epoch}, Epoch),
+            Epoch;
         Epoch -> Epoch
     end.
 
-known_epoch(Part) ->
-    case get({?MODULE, Part}) of
-        undefined -> 0;
-        Epoch -> Epoch
-    end.
-
-%% A member that is gone holds this up until the others know.
-claim(Part) ->
-    {Sup, Id} = child(),
-    {ok, Epoch, Saved} = supervisorring_member:request(claim, [Sup, Id, Part]),
-    put({?MODULE, Part}, Epoch),
-    {Epoch, Saved}.
-
-child() ->
+-spec is_handoff() -> boolean().
+is_handoff() ->
     case supervisorring_keeper:own_child() of
-        undefined -> error(not_a_child_of_supervisorring);
-        Child -> Child
+        {_Sup, _Id, {Role, _}} -> Role =:= retired;
+        {Sup, Id} -> supervisorring_estate:get({kept, {handoff, Sup, Id}}, none) =:= stopping;
+        undefined -> false
+    end.
+
+granted({ok, Value}) -> Value;
+granted({error, Why}) -> exit(Why).
+
+ask(Function, Args) ->
+    case supervisorring_keeper:own_child() of
+        {Sup, Id} -> supervisorring_member:request(Function, [Sup, Id, holder | Args]);
+        {Sup, Id, {Role, _}} -> supervisorring_member:request(Function, [Sup, Id, Role | Args]);
+        undefined -> error(not_a_child_of_supervisorring)
     end.

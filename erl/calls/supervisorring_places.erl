@@ -12,7 +12,8 @@
 -module(supervisorring_places).
 -behaviour(gen_server).
 
--export([start_link/0, find/2, learn/2, pid/1, enter/1, leave/1, callers/1, starts_here/1]).
+-export([start_link/0, find/2, learn/2, pid/1, enter/1, leave/1, callers/1, forget/1,
+         members_gone/1]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
 -type key() :: supervisorring_tickets:key().
@@ -116,15 +117,19 @@ leave(Key) ->
 callers(Key) ->
     ets:select(?TICKETS, [{{'$1', '$2'}, [{'=:=', '$2', {const, Key}}], ['$1']}]).
 
-%% A copy of the child starts on this node: nobody is to find the old one elsewhere any more.
--spec starts_here(key()) -> ok.
-starts_here(Key) ->
+%% The child may be elsewhere by now, so the next caller asks for it.
+-spec forget(supervisorring_estate:row_key()) -> ok.
+forget(Key) ->
     try ets:update_element(?PLACES, Key, {#place.pid, returning}) of
-        true -> gen_server:cast(?MODULE, {starts_here, Key});
+        true -> gen_server:cast(?MODULE, {forget, Key});
         false -> ok
     catch
         error:badarg -> ok
     end.
+
+%% These members have been declared down, and their children run elsewhere.
+-spec members_gone([node()]) -> ok.
+members_gone(Nodes) -> gen_server:cast(?MODULE, {members_gone, Nodes}).
 
 %% The process
 
@@ -155,11 +160,15 @@ handle_cast({give_back, Key, Ticket}, State) ->
         [#place{lender = {_, Ticket}} = Place] -> {noreply, asked_back(Place, State)};
         _ -> {noreply, State}
     end;
-handle_cast({starts_here, Key}, State) ->
+handle_cast({forget, Key}, State) ->
     case ets:lookup(?PLACES, Key) of
         [Place] -> {noreply, asked_back(Place, State)};
         [] -> {noreply, State}
     end;
+handle_cast({members_gone, Nodes}, State) ->
+    Gone = [Place || #place{pid = Pid} = Place <- ets:tab2list(?PLACES),
+                     is_pid(Pid), lists:member(node(Pid), Nodes)],
+    {noreply, lists:foldl(fun asked_back/2, State, Gone)};
 handle_cast({left, Key, Caller}, State) ->
     {noreply, left(Key, Caller, State)};
 handle_cast(_Unknown, State) ->
@@ -168,7 +177,7 @@ handle_cast(_Unknown, State) ->
 -spec handle_info(term(), #state{}) -> {noreply, #state{}}.
 handle_info({{ended, Key}, Monitor, process, _, _}, State) ->
     case ets:lookup(?PLACES, Key) of
-        [#place{monitor = Monitor, pid = Pid} = Place] when is_pid(Pid) -> forget(Place);
+        [#place{monitor = Monitor, pid = Pid} = Place] when is_pid(Pid) -> drop(Place);
         _ -> ok
     end,
     {noreply, State};
@@ -198,7 +207,7 @@ asked_back(#place{key = Key} = Place, #state{open = Open} = State) ->
     true = ets:insert(?PLACES, Place#place{pid = returning}),
     case callers(Key) of
         [] ->
-            forget(Place),
+            drop(Place),
             State;
         Callers ->
             Watch = fun(Caller) ->
@@ -213,7 +222,7 @@ left(Key, Caller, #state{open = Open} = State) ->
             erlang:demonitor(Monitor, [flush]),
             case maps:remove(Caller, Callers) of
                 None when map_size(None) =:= 0 ->
-                    [forget(Place) || Place <- ets:lookup(?PLACES, Key)],
+                    [drop(Place) || Place <- ets:lookup(?PLACES, Key)],
                     State#state{open = maps:remove(Key, Open)};
                 Rest ->
                     State#state{open = Open#{Key := Rest}}
@@ -222,7 +231,7 @@ left(Key, Caller, #state{open = Open} = State) ->
             State
     end.
 
-forget(#place{key = Key, monitor = Monitor, lender = Lender}) ->
+drop(#place{key = Key, monitor = Monitor, lender = Lender}) ->
     erlang:demonitor(Monitor, [flush]),
     true = ets:delete(?PLACES, Key),
     give_back(Key, Lender).

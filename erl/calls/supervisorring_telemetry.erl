@@ -3,10 +3,12 @@
 %%
 %%   [supervisorring, handoff, start | stop | exception]  a child of this BEAM moves away, with its
 %%       state: #{supervisor, id, from, to}, and as telemetry:span/3 has it
+%%   [supervisorring, child, state_dropped]  this member has dropped the state of an instance:
+%%       #{count => 1}, #{supervisor, id, cause}
 %%   [supervisorring, status]  what status/0 finds
 -module(supervisorring_telemetry).
 
--export([status/0, handoff/2, handoff_killed/2]).
+-export([status/0, handoff/2, handoff_killed/2, state_dropped/3]).
 
 %% Tells how many children and members there are. For telemetry_poller:
 %% `{supervisorring_telemetry, status, []}'.
@@ -21,12 +23,12 @@ status() ->
 
 %% Tells of a move that Carry() does.
 -spec handoff(Metadata :: map(), Carry :: fun(() -> Result)) -> Result
-              when Result :: ok | {error, term()}.
+              when Result :: {ok | error, term()}.
 handoff(Metadata, Carry) ->
     Start = erlang:monotonic_time(),
     event(start, #{monotonic_time => Start, system_time => erlang:system_time()}, Metadata),
     try Carry() of
-        ok -> ended(stop, Start, Metadata), ok;
+        {ok, _} = Done -> ended(stop, Start, Metadata), Done;
         {error, Why} = Error -> ended(exception, Start, failed(error, Why, [], Metadata)), Error
     catch
         Class:Why:Stack ->
@@ -40,6 +42,12 @@ handoff_killed(Metadata, Ms) ->
     Start = erlang:monotonic_time() - erlang:convert_time_unit(Ms, millisecond, native),
     _ = spawn(fun() -> ended(exception, Start, failed(error, timeout, [], Metadata)) end),
     ok.
+
+%% Tells that the state of an instance is lost.
+-spec state_dropped(supervisorring:sup(), supervisorring:id(), Cause :: binary()) -> ok.
+state_dropped(Sup, Id, Cause) ->
+    execute([supervisorring, child, state_dropped], #{count => 1},
+            #{supervisor => Sup, id => Id, cause => Cause}).
 
 failed(Class, Why, Stack, Metadata) ->
     Metadata#{kind => Class, reason => Why, stacktrace => Stack}.

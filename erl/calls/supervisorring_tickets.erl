@@ -9,7 +9,7 @@
 
 -export([new/0, shut/1, reopen/1, is_shut/1, running/1]).
 -export([add/3, remove/2, of_child/1]).
--export([nobody_watched/0, lend/3, is_lent/2, ask_back/2, recall/1, unwatch/2]).
+-export([nobody_watched/0, lend/3, is_lent/2, ask_back/2, revoke/1, unwatch/2]).
 -export([caller_gone/2, borrower_gone/2, sweep/1]).
 
 -type key() :: supervisorring_estate:key().
@@ -104,8 +104,17 @@ ask_back(Key, Watched) ->
     {[Ticket || {Ticket, _} <- Open],
      lists:foldl(fun({Ticket, Caller}, Acc) -> watch(Ticket, Caller, Key, Acc) end, Watched, Open)}.
 
-%% The same, without waiting for them.
--spec recall(key()) -> [{ticket(), Borrower :: pid()}].
+%% Has borrowers on these nodes give everything back. Returns the tickets of those nodes.
+-spec revoke([node()]) -> [{key(), ticket()}].
+revoke(Nodes) ->
+    Lent = [Row || {_, _, Borrower} = Row <- ets:tab2list(?LENT),
+                   lists:member(node(Borrower), Nodes)],
+    _ = [erlang:send(Borrower, {'$gen_cast', {give_back, Key, Ticket}}, [noconnect, nosuspend])
+         || {Key, Ticket, Borrower} <- Lent],
+    [{Key, Ticket} || {Key, Ticket, _} <- Lent] ++
+        [{Key, Ticket} || {Ticket, Caller, Key} <- ets:tab2list(?TICKETS),
+                          lists:member(node(Caller), Nodes)].
+
 recall(Key) ->
     [begin
          gen_server:cast(Borrower, {give_back, Key, Ticket}),

@@ -6,7 +6,7 @@
 -module(supervisorring_waiting).
 
 -export([new/0, children/1, is_empty/2, has_room/1, has_room/2]).
--export([enter/4, cast/3, cast_first/3, take/2, deliver/2]).
+-export([enter/4, cast/3, take/2, deliver/2]).
 -export([drop/3, drop_late/2, caller_gone/2]).
 
 -type key() :: supervisorring_tickets:key().
@@ -72,11 +72,6 @@ append(Item, Key, #waiting{next = Next} = Waiting) ->
 
 timed(Request) ->
     {cast, Request, now_ms() + ?CAST_TIMEOUT_MS}.
-
-%% Casts that come before what waits already.
--spec cast_first([Request :: term()], key(), waiting()) -> waiting().
-cast_first(Requests, Key, Waiting) ->
-    put_first([timed(Request) || Request <- Requests], Key, Waiting).
 
 put_first(Casts, Key, #waiting{first = First} = Waiting) ->
     Before = First - length(Casts),

@@ -23,6 +23,7 @@
 -export([add_child/1, started/2, failed/3, exited/2, child/1, running/1, some_after/2,
          child_of/1, children/0, children/1,
          update_child/2, remove_child/1, remove_failed/1]).
+-export([adopt/3, retire/1, instances/1]).
 -export([add_supervisor/3, supervisor/1, handlers/1, definition/1, supervisors/0,
          update_supervisor/2]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
@@ -30,8 +31,11 @@
 -type tag() :: term().
 -type seq() :: integer().
 -type key() :: {supervisorring:sup(), supervisorring:id()}.
+%% During a handoff a child has a second instance, which is not found by the child's name.
+-type row_key() :: key() | {supervisorring:sup(), supervisorring:id(),
+                            {candidate, Token :: integer()} | {retired, pid()}}.
 -type child() :: #child{}.
--export_type([tag/0, seq/0, key/0, child/0]).
+-export_type([tag/0, seq/0, key/0, row_key/0, child/0]).
 
 -define(VALUES, supervisorring_estate_values).
 -define(REQUESTS, supervisorring_estate_requests).
@@ -164,9 +168,10 @@ finish_run(Tag, Result) ->
 %% Forgets what was kept of a supervisor's children: they start anew.
 -spec forget_children(supervisorring:sup()) -> ok.
 forget_children(Sup) ->
-    [remove_child(Key) || #child{key = Key} <- children(Sup)],
+    [remove_child(Key) || #child{key = Key} <- instances(Sup)],
     true = ets:match_delete(?VALUES, {{kept, {child, Sup, '_'}}, '_'}),
     true = ets:match_delete(?VALUES, {{kept, {history, Sup}}, '_'}),
+    true = ets:match_delete(?VALUES, {{kept, {handoff, Sup, '_'}}, '_'}),
     true = ets:match_delete(?VALUES, {{kept, {ending, Sup}}, '_'}),
     supervisorring_gate:supervisor_gone(Sup).
 
@@ -178,7 +183,7 @@ add_child(Child) ->
     ets:insert_new(?CHILDREN, Child).
 
 %% The child runs; its keeper stands in the row.
--spec started(key(), pid()) -> ok.
+-spec started(row_key(), pid()) -> ok.
 started(Key, Pid) ->
     case ets:update_element(?CHILDREN, Key, [{#child.pid, Pid}, {#child.state, running}]) of
         true -> true = ets:insert(?PIDS, {Pid, Key}), supervisorring_gate:started(Key);
@@ -186,7 +191,7 @@ started(Key, Pid) ->
     end.
 
 %% The start of that token has failed; the row stays until the program has taken note of it.
--spec failed(key(), Token :: integer(), Reason :: term()) -> ok.
+-spec failed(row_key(), Token :: integer(), Reason :: term()) -> ok.
 failed(Key, Token, Reason) ->
     case ets:update_element(?CHILDREN, Key, {#child.state, {failed, Reason}}) of
         true -> true = ets:insert(?PIDS, {Token, Key}), ok;
@@ -194,13 +199,13 @@ failed(Key, Token, Reason) ->
     end.
 
 %% The child has ended; the row stays until the program has taken note of it.
--spec exited(key(), Reason :: term()) -> ok.
+-spec exited(row_key(), Reason :: term()) -> ok.
 exited(Key, Reason) ->
     _ = ets:update_element(?CHILDREN, Key, {#child.state, {exited, Reason}}),
     ok.
 
 %% The child of that name.
--spec child(key()) -> child() | undefined.
+-spec child(row_key()) -> child() | undefined.
 child(Key) ->
     case ets:lookup(?CHILDREN, Key) of
         [Child] -> Child;
@@ -220,7 +225,7 @@ running(Key) ->
     end.
 
 %% The names of some other children, at most so many; from one child to the next, of all.
--spec some_after(key(), Count :: non_neg_integer()) -> [key()].
+-spec some_after(key(), Count :: non_neg_integer()) -> [row_key()].
 some_after(_Key, 0) ->
     [];
 some_after(Key, Count) ->
@@ -235,7 +240,12 @@ some_after(Key, Count) ->
 -spec child_of(pid()) -> child() | undefined.
 child_of(Pid) ->
     case ets:lookup(?PIDS, Pid) of
-        [{_, Key}] -> child(Key);
+        [{_, Key}] = Found ->
+            case child(Key) of
+                #child{pid = Pid} = Child -> Child;
+                %% The row may have been renamed between the two lookups.
+                _ -> case ets:lookup(?PIDS, Pid) of Found -> undefined; _ -> child_of(Pid) end
+            end;
         [] -> undefined
     end.
 
@@ -249,14 +259,54 @@ children() ->
 children(Sup) ->
     lists:keysort(#child.seq, ets:match_object(?CHILDREN, #child{key = {Sup, '_'}, _ = '_'})).
 
+%% The same, followed by the supervisor's candidates and retired instances.
+-spec instances(supervisorring:sup()) -> [child()].
+instances(Sup) ->
+    children(Sup) ++ ets:match_object(?CHILDREN, #child{key = {Sup, '_', '_'}, _ = '_'}).
+
+%% Makes the candidate of that pid the child's instance, unless it has ended. Its keeper looks the
+%% row up only after that, so it finds the new one.
+-spec adopt(key(), pid(), Place :: pos_integer()) -> boolean().
+adopt(Key, Pid, Place) ->
+    case child_of(Pid) of
+        #child{key = {_, _, {candidate, _}}, state = running} = Child ->
+            _ = [retire(Old) || #child{pid = Old} <- [child(Key)], is_pid(Old)],
+            rename(Child#child{seq = Place}, Key),
+            keep_if_alive(Pid, Key);
+        _ -> false
+    end.
+
+%% The instance of that pid is not found by the child's name any more.
+-spec retire(pid()) -> ok.
+retire(Pid) ->
+    case child_of(Pid) of
+        #child{key = {Sup, Id}} = Child ->
+            Key = {Sup, Id, {retired, Pid}},
+            rename(Child, Key),
+            _ = keep_if_alive(Pid, Key),
+            ok;
+        _ -> ok
+    end.
+
+keep_if_alive(Pid, Key) ->
+    case is_process_alive(Pid) of
+        true -> true;
+        false -> remove_child(Key), false
+    end.
+
+rename(#child{key = Before, pid = Pid} = Child, Key) ->
+    true = ets:insert(?CHILDREN, Child#child{key = Key}),
+    true = ets:insert(?PIDS, {Pid, Key}),
+    true = ets:delete(?CHILDREN, Before).
+
 %% Sets fields of a child's row, which may be gone already.
--spec update_child(key(), [{Position :: pos_integer(), Value :: term()}]) -> ok.
+-spec update_child(row_key(), [{Position :: pos_integer(), Value :: term()}]) -> ok.
 update_child(Key, Fields) ->
     _ = ets:update_element(?CHILDREN, Key, Fields),
     ok.
 
 %% Forgets a child.
--spec remove_child(key()) -> ok.
+-spec remove_child(row_key()) -> ok.
 remove_child(Key) ->
     case ets:take(?CHILDREN, Key) of
         [#child{pid = Pid}] when is_pid(Pid) -> _ = ets:delete(?PIDS, Pid), ok;

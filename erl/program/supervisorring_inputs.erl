@@ -87,12 +87,13 @@ started(Generation, Token, Input) ->
     to_owner({started, Generation, Token, Input}).
 
 %% The same, for a child that runs under a keeper.
--spec child_started(supervisorring_estate:key(), pos_integer(), Token :: integer(), term()) -> ok.
-child_started({Sup, _Id}, Generation, Token, Result) ->
-    started(Generation, Token, {child_started, Sup, Token, Result}).
+-spec child_started(supervisorring_estate:row_key(), pos_integer(), Token :: integer(), term()) ->
+          ok.
+child_started(Key, Generation, Token, Result) ->
+    started(Generation, Token, {child_started, element(1, Key), Token, Result}).
 
 %% A child has ended; its row says how.
--spec child_exited(supervisorring_estate:key(), pid()) -> ok.
+-spec child_exited(supervisorring_estate:row_key(), pid()) -> ok.
 child_exited(Key, Pid) ->
     to_owner({exited, Key, Pid}).
 
@@ -129,7 +130,8 @@ none(Generation) ->
 %% A program of that generation has been started: it is told what there is.
 -spec open(port(), Generation :: pos_integer()) -> inputs().
 open(Port, Generation) ->
-    Children = [Child || #child{kind = keeper} = Child <- supervisorring_estate:children()],
+    Children = [Child || #child{kind = keeper, key = {_, _}} = Child
+                             <- supervisorring_estate:children()],
     [supervisorring_estate:update_child(Key, [{#child.told, Generation}])
      || #child{key = Key, state = {exited, _}} <- Children],
     add({attach, supervisorring_config:version(), attach(Generation, Children)},
@@ -165,8 +167,8 @@ take({started, _Older, Token, Input}, #inputs{inherited = Inherited} = Inputs) -
         true -> report(Input, Inputs#inputs{inherited = lists:delete(Token, Inherited)});
         false -> Inputs
     end;
-take({exited, Key, Pid}, #inputs{phase = attached} = Inputs) ->
-    case supervisorring_estate:child(Key) of
+take({exited, _Key, Pid}, #inputs{phase = attached} = Inputs) ->
+    case supervisorring_estate:child_of(Pid) of
         #child{pid = Pid, state = {exited, _}} = Child -> add_exit(Child, Inputs);
         _ -> Inputs
     end;
@@ -194,10 +196,10 @@ start_ordered(#inputs{starting = Starting} = Inputs) ->
 
 add_exit(#child{told = Generation}, #inputs{generation = Generation} = Inputs) ->
     Inputs;
-add_exit(#child{key = {Sup, _} = Key, pid = Pid, state = {exited, Reason}},
+add_exit(#child{key = Key, pid = Pid, state = {exited, Reason}},
          #inputs{generation = Generation} = Inputs) ->
     supervisorring_estate:update_child(Key, [{#child.told, Generation}]),
-    add({child_exited, Sup, Pid, Reason}, Inputs).
+    add({child_exited, element(1, Key), Pid, Reason}, Inputs).
 
 add_request(Seq, #inputs{generation = Generation} = Inputs) ->
     case supervisorring_estate:request(Seq) of

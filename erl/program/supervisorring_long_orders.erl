@@ -131,20 +131,25 @@ with_child({Sup, Id} = Key, Fun, Timeout, Until) ->
             Result = run_here(Fun, Timeout),
             gen_server:cast(supervisorring_gate, {leave, Key, Ticket}),
             Result;
-        none ->
-            run_here(Fun, Timeout);
-        _Moving ->
-            Late = now_ms() >= Until,
-            case supervisorring_ring:owner(Sup, Id) of
-                Other when Other =/= node(), Other =/= undecided ->
-                    outcome(fun() -> supervisorring:exec(Sup, Id, Fun, Timeout, 1) end);
-                _ when Late ->
-                    run_here(Fun, Timeout);
-                _ ->
+        Answer ->
+            case has_moved(Answer, Sup, Id) of
+                true -> outcome(fun() -> supervisorring:exec(Sup, Id, Fun, Timeout, 1) end);
+                false when Answer =:= none -> run_here(Fun, Timeout);
+                false ->
                     timer:sleep(?PAUSE_MS),
-                    with_child(Key, Fun, Timeout, Until)
+                    case now_ms() >= Until of
+                        true -> run_here(Fun, Timeout);
+                        false -> with_child(Key, Fun, Timeout, Until)
+                    end
             end
     end.
+
+has_moved({_, _NodeOrPid}, _Sup, _Id) -> true;
+has_moved(none, Sup, Id) ->
+    not lists:member(supervisorring_ring:owner(Sup, Id), [node(), undecided]) andalso
+        supervisorring_estate:running({Sup, Id}) =:= none andalso
+        is_pid(catch supervisorring_member:request(locate, [Sup, Id]));
+has_moved(_AgainOrFull, _Sup, _Id) -> false.
 
 %% Processes that Fun links itself to live on.
 run_here(Fun, Timeout) ->

@@ -12,7 +12,7 @@
 -record(orders, {generation :: non_neg_integer(),
                  monitors = #{} :: #{reference() => Ref :: term()},
                  refs = #{} :: #{Ref :: term() => reference()},
-                 calls = #{} :: #{Id :: term() => pid() | gate},
+                 calls = #{} :: #{Id :: term() => pid()},
                  lanes = #{} :: supervisorring_long_orders:lanes()}).
 -opaque orders() :: #orders{}.
 -export_type([orders/0]).
@@ -26,12 +26,14 @@ new(Generation) ->
 -spec next_life(Generation :: pos_integer(), orders()) -> orders().
 next_life(Generation, #orders{monitors = Monitors, calls = Calls, lanes = Lanes}) ->
     [erlang:demonitor(Monitor, [flush]) || Monitor <- maps:keys(Monitors)],
-    [supervisorring_long_orders:forget(Pid) || Pid <- maps:values(Calls), is_pid(Pid)],
+    [supervisorring_long_orders:forget(Pid) || Pid <- maps:values(Calls)],
     [begin
          is_pid(Proxy) andalso exit(Proxy, kill),
          supervisorring_estate:remove_child(Key)
      end || #child{kind = proxy, key = Key, keeper = Proxy} <- supervisorring_estate:children()],
     supervisorring_gate:program_gone(),
+    [discard(Child) || #child{key = {_, _, {candidate, _}}} = Child
+                           <- supervisorring_estate:children()],
     #orders{generation = Generation, lanes = Lanes}.
 
 %% Carries out one order.
@@ -63,9 +65,6 @@ carry_out({exit_signal, Self, To, Reason}, _) ->
 carry_out({call, Id, To, Request, Timeout}, Orders) ->
     Pid = supervisorring_long_orders:call(self(), call_id(Id, Orders), To, Request, Timeout),
     calling(Id, Pid, Orders);
-carry_out({erpc, Id, Node, supervisorring_gate, give, Args, _}, Orders) when Node =:= node() ->
-    ok = apply(supervisorring_gate, give, [{self(), call_id(Id, Orders)} | Args]),
-    calling(Id, gate, Orders);
 carry_out({erpc, Id, Node, Module, Function, Args, Timeout}, Orders) ->
     erpc(Id, Node, {Module, Function, Args}, Timeout, Orders);
 carry_out({run, Id, Fun, Timeout, Tag, Key}, Orders) ->
@@ -96,6 +95,17 @@ carry_out({start_child, Sup, Token, Id, Spec, Request, Place}, Orders) ->
 carry_out({start_proxy, Sup, Token, Id, Name, Request, Place}, Orders) ->
     start(#child{key = {Sup, Id}, kind = proxy, spec = Name, token = Token, request = Request,
                  seq = Place, generation = Orders#orders.generation});
+carry_out({start_candidate, Sup, Token, Id, Kind, Spec}, Orders) ->
+    start(#child{key = {Sup, Id, {candidate, Token}}, kind = Kind, spec = Spec, token = Token,
+                 generation = Orders#orders.generation});
+carry_out({discard, Sup, Id, Token, []}, _) ->
+    discard(supervisorring_estate:child({Sup, Id, {candidate, Token}}));
+carry_out({discard, _Sup, _Id, _Token, Pid}, _) -> discard(supervisorring_estate:child_of(Pid));
+carry_out({handoff, Sup, Id, Command, Verb}, _) ->
+    supervisorring_gate:execute({Sup, Id}, Command, Verb);
+carry_out({view, Nodes}, _) -> view(Nodes);
+carry_out({state_dropped, Sup, Id, Cause}, _) ->
+    in_turn(fun() -> supervisorring_telemetry:state_dropped(Sup, Id, Cause) end);
 carry_out({end_start, Sup, Token}, _) ->
     [supervisorring_keeper:end_start(Child)
      || #child{token = Of, state = starting} = Child <- supervisorring_estate:children(Sup),
@@ -194,7 +204,7 @@ erpc(Id, Node, Function, Timeout, Orders) ->
 cancel(Id, #orders{calls = Calls} = Orders) ->
     case maps:take(Id, Calls) of
         {Pid, Rest} ->
-            is_pid(Pid) andalso supervisorring_long_orders:forget(Pid),
+            supervisorring_long_orders:forget(Pid),
             Orders#orders{calls = Rest};
         error ->
             Orders
@@ -215,11 +225,23 @@ connect(Node) ->
 
 %% Children
 
-start(#child{key = {Sup, _} = Key} = Child) ->
+start(#child{key = Key} = Child) ->
     Added = supervisorring_estate:add_child(Child)
         orelse give_way(supervisorring_estate:child(Key), Child),
-    Added andalso supervisorring_places:starts_here(Key),
-    Added andalso (order(Sup, {start, Key}) =:= ok orelse cannot_start(Child)).
+    Added andalso supervisorring_places:forget(Key),
+    Added andalso (order(element(1, Key), {start, Key}) =:= ok orelse cannot_start(Child)).
+
+%% By the supervisor's process, which may not have started the keeper yet.
+discard(#child{key = Key, token = Token, pid = Pid}) ->
+    order(element(1, Key), {discard, Key, Token, Pid});
+discard(undefined) -> ok.
+
+%% What is cached of a member that was declared down counts no more, connected or not.
+view(Nodes) ->
+    Gone = supervisorring_estate:get(view, []) -- Nodes,
+    supervisorring_estate:set(view, Nodes),
+    Gone =/= [] andalso
+        [supervisorring_places:members_gone(Gone), supervisorring_gate:members_gone(Gone)].
 
 %% A row of an earlier child of that name, whose end the program knows, gives way.
 give_way(#child{state = running, pid = Pid}, Child) ->

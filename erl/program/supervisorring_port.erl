@@ -34,6 +34,7 @@
          halted = none :: none | {refused, Why :: term()}
                         | {halt, Status :: integer(), Why :: term()},
          sign_of_life :: integer(),            % of any generation
+                ticked_at :: integer(),
          lease = running :: running | ending | ended,
          why_none = starting :: term(),        % why there is no program
          leaving = [] :: [gen_server:from()]}). % who waits until this member has left
@@ -70,7 +71,8 @@ init([]) ->
     erlang:send_after(?TICK_MS, self(), tick),
     %% An owner before this one may have left a program that is stopped.
     supervisorring_program:kill(supervisorring_estate:get(os_pid, undefined)),
-    {ok, #state{generation = supervisorring_estate:get(generation, 0), sign_of_life = now_ms()},
+    {ok, #state{generation = supervisorring_estate:get(generation, 0), sign_of_life = now_ms(),
+                ticked_at = now_ms()},
      {continue, start}}.
 
 -spec handle_continue(start, #state{}) -> noreply().
@@ -136,7 +138,7 @@ handle({lane_idle, Lane, Sent}, #state{orders = Orders} = State) ->
     State#state{orders = supervisorring_orders:lane_idle(Lane, Sent, Orders)};
 handle(tick, State) ->
     erlang:send_after(?TICK_MS, self(), tick),
-    check_lease(check_life(State));
+    check_lease(check_life(skip_pause(State)));
 handle(write_again, #state{inputs = Inputs} = State) ->
     State#state{inputs = supervisorring_inputs:write_again(Inputs)};
 handle(start, State) ->
@@ -257,6 +259,12 @@ check_life(#state{silent = Silent, phase = Phase} = State) ->
 
 %% The lease
 
+%% The time for which this BEAM itself did not run says nothing about the program.
+skip_pause(#state{ticked_at = Before, sign_of_life = Last} = State) ->
+    Now = now_ms(),
+    State#state{ticked_at = Now,
+                sign_of_life = min(Now, Last + max(0, Now - Before - 2 * ?TICK_MS))}.
+
 check_lease(#state{lease = running, sign_of_life = Last} = State) ->
     case now_ms() - Last >= supervisorring_config:lease_ms() of
         true -> end_lease(State);
@@ -376,7 +384,8 @@ handle_program({halt, Status, Why}, State) ->
     supervisorring_estate:set(acks, false),
     State#state{halted = {halt, Status, Why}};
 handle_program(Order, #state{inputs = Inputs} = State)
-  when element(1, Order) =:= start_child; element(1, Order) =:= start_proxy ->
+  when element(1, Order) =:= start_child; element(1, Order) =:= start_proxy;
+       element(1, Order) =:= start_candidate ->
     perform(Order, State#state{inputs = supervisorring_inputs:start_ordered(Inputs)});
 handle_program(Order, State) ->
     perform(Order, State).

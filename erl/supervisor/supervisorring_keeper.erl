@@ -10,14 +10,15 @@
 
 -include("../supervisorring.hrl").
 
--export([start_link/2, go/1, end_start/1, exit_child/4, stop/1, own_child/0]).
+-export([start_link/2, go/1, end_start/1, discard/1, exit_child/4, stop/1, own_child/0]).
+-export([starts/1]).
 -export([init/3, loop/2]).
 
 %% Starts the keeper of a child whose row is in the estate; called by its supervisor.
 -spec start_link(supervisorring_estate:child(), pid()) -> pid().
-start_link(#child{key = {Sup, _} = Key, spec = Spec, token = Token, generation = Generation},
+start_link(#child{key = Key, spec = Spec, token = Token, generation = Generation},
            Parent) ->
-    Keeper = #{'$ancestors' => [Sup | get('$ancestors')], ?MODULE => Key},
+    Keeper = #{'$ancestors' => [element(1, Key) | get('$ancestors')], ?MODULE => Key},
     spawn_link(?MODULE, init, [Keeper, {Generation, Token, start_function(Spec)}, Parent]).
 
 %% Lets the keeper begin, once its pid stands in the child's row.
@@ -29,18 +30,33 @@ go(Keeper) ->
 %% Kills a child that still starts when its shutdown time is over. The keeper's supervisor reports
 %% that.
 -spec end_start(supervisorring_estate:child()) -> ok.
-end_start(#child{key = {Sup, _} = Key, token = Token, spec = Spec}) ->
+end_start(#child{key = Key, token = Token, spec = Spec}) ->
     _ = spawn(fun() ->
         timer:sleep(case shutdown(Spec) of brutal_kill -> 0; Time -> Time end),
         case supervisorring_estate:child(Key) of
-            #child{token = Token, state = starting, keeper = Keeper} when is_pid(Keeper) ->
-                [exit(Pid, kill) || {links, Links} <- [process_info(Keeper, links)],
-                                    Pid <- [Keeper | Links], is_pid(Pid), Pid =/= whereis(Sup)];
+            #child{token = Token, state = starting} = Child -> discard(Child);
             _Started ->
                 ok
         end
     end),
     ok.
+
+%% Kills the keeper and its child, whether that starts or runs.
+-spec discard(supervisorring_estate:child()) -> ok.
+discard(#child{key = Key, keeper = Keeper}) ->
+    _ = [exit(Pid, kill) || is_pid(Keeper), {links, Links} <- [process_info(Keeper, links)],
+                            Pid <- Links ++ [Keeper], is_pid(Pid),
+                            Pid =/= whereis(element(1, Key))],
+    ok.
+
+%% Whether the calling process is a keeper that runs the start function of that child.
+-spec starts(supervisorring_estate:key()) -> boolean().
+starts({Sup, Id}) ->
+    case get(?MODULE) of
+        {Sup, Id} -> true;
+        {Sup, Id, _Candidate} -> true;
+        _ -> false
+    end.
 
 %% Has the keeper send its child an exit signal, ordered by the program of that generation.
 -spec exit_child(Keeper :: pid(), Generation :: pos_integer(), Child :: pid(), Reason :: term()) ->
@@ -68,7 +84,7 @@ stop(#child{key = Key, keeper = Keeper, spec = Spec, kind = Kind, state = State}
 
 %% The child whose process or its ancestor this is, seen from that process. While it starts, its
 %% keeper has the name.
--spec own_child() -> supervisorring_estate:key() | undefined.
+-spec own_child() -> supervisorring_estate:row_key() | undefined.
 own_child() ->
     own_child([self() | get('$ancestors')]).
 
@@ -172,6 +188,7 @@ stop_child(Key, Pid, Spec) ->
                  exit(Pid, kill),
                  receive {'DOWN', Monitor, process, Pid, Ended} -> Ended end
              end,
+    tuple_size(Key) =:= 3 andalso supervisorring_estate:remove_child(Key),
     report(Key, Pid, Spec, Shutdown, Reason).
 
 timeout(brutal_kill) -> infinity;
@@ -183,7 +200,8 @@ report(_Key, _Pid, _Spec, _Shutdown, normal) -> ok;
 report(_Key, _Pid, _Spec, _Shutdown, shutdown) -> ok;
 report(_Key, _Pid, _Spec, _Shutdown, {shutdown, _}) -> ok;
 report(_Key, _Pid, _Spec, _Shutdown, noproc) -> ok;
-report({Sup, Id}, Pid, Spec, _Shutdown, Reason) ->
+report(Key, Pid, Spec, _Shutdown, Reason) ->
+    [Sup, Id | _] = tuple_to_list(Key),
     logger:error(#{label => {supervisor, shutdown_error},
                    report => [{supervisor, {local, Sup}}, {errorContext, shutdown_error},
                               {reason, Reason},

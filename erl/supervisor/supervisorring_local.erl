@@ -89,6 +89,13 @@ handle({?ORDER, {stop_children, Alias}}, #local{sup = Sup} = Local) ->
 handle({?ORDER, {start, Key}}, Local) ->
     start(Key),
     Local;
+handle({?ORDER, {discard, Key, Token, Pid}}, Local) ->
+    Row = case is_pid(Pid) of
+              true -> supervisorring_estate:child_of(Pid);
+              false -> supervisorring_estate:child(Key)
+          end,
+    [discard(Child) || #child{token = Of} = Child <- [Row], Of =:= Token],
+    Local;
 handle({?ORDER, _Late}, Local) ->
     Local;
 handle(Message, Local) ->
@@ -106,6 +113,12 @@ start(Key) ->
             ok
     end.
 
+%% The program wants to hear nothing more of it.
+discard(#child{key = Key, keeper = Keeper} = Child) ->
+    is_pid(Keeper) andalso unlink(Keeper),
+    supervisorring_estate:remove_child(Key),
+    supervisorring_keeper:discard(Child).
+
 begin_keeper(Key, Keeper) ->
     supervisorring_estate:update_child(Key, [{#child.keeper, Keeper}]),
     supervisorring_keeper:go(Keeper).
@@ -115,7 +128,7 @@ begin_keeper(Key, Keeper) ->
 ended(_Sup, _Keeper, normal) ->
     ok;
 ended(Sup, From, Reason) ->
-    case [Child || #child{keeper = Keeper} = Child <- supervisorring_estate:children(Sup),
+    case [Child || #child{keeper = Keeper} = Child <- supervisorring_estate:instances(Sup),
                    Keeper =:= From] of
         [#child{key = Key, kind = keeper, state = running, pid = Pid}] ->
             supervisorring_estate:exited(Key, Reason),
@@ -140,7 +153,7 @@ finish(Reason, #local{sup = Sup}) ->
 %% One after the other, the newest first, as OTP's supervisor.
 end_children(Sup) ->
     [supervisorring_keeper:stop(Child)
-     || #child{keeper = Keeper} = Child <- lists:reverse(supervisorring_estate:children(Sup)),
+     || #child{keeper = Keeper} = Child <- lists:reverse(supervisorring_estate:instances(Sup)),
         is_pid(Keeper)],
     supervisorring_estate:forget_children(Sup).
 

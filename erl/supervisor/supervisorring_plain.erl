@@ -7,6 +7,8 @@
 -behaviour(supervisorring).
 
 -export([child_spec/1, start_link/1, init/1, migrate/3, conflict/3]).
+%% The defaults of `use Supervisorring'.
+-export([default_migrate/3, default_conflict/4]).
 
 -type option() :: {name, supervisorring:sup()}
                 | {strategy, supervisor:strategy()}
@@ -15,6 +17,7 @@
                 | {members, supervisorring:members()}
                 | {max_children, non_neg_integer() | infinity}
                 | {rebalance, join | drain}
+                | {handoff, start_first | stop_first}
                 | {children, [term()]}.
 -export_type([option/0]).
 
@@ -43,14 +46,36 @@ migrate(Child, Old, New) ->
 conflict(Child, Other, Kept) ->
     ask_module(Child, conflict, [Other, Kept]).
 
+%% While this process has the key ?MODULE, migrate/3 stands in for conflict/3.
+-spec default_migrate(tuple(), pid(), pid()) -> term().
+default_migrate(Child, Old, New) ->
+    case erase(?MODULE) of
+        conflict -> conflict(Child, Old, New);
+        undefined -> migrate(Child, Old, New)
+    end.
+
+%% Uses the supervisor's own migrate/3 if it has one, and otherwise the child's conflict/2.
+-spec default_conflict(module(), tuple(), pid(), pid()) -> term().
+default_conflict(Module, Child, Other, Kept) ->
+    put(?MODULE, conflict),
+    Result = Module:migrate(Child, Other, Kept),
+    case erase(?MODULE) of
+        conflict -> ran(migrate);
+        undefined -> Result
+    end.
+
 ask_module({_Id, _Type, [Module]}, Function, Pids) ->
-    _ = code:ensure_loaded(Module),
+    Loaded = code:ensure_loaded(Module),
     case erlang:function_exported(Module, Function, 2) of
         true -> apply(Module, Function, Pids);
-        false -> tell_once(Module, Function)
+        %% A C++ child has save_state() instead of a module.
+        false when Loaded =/= {module, Module} -> ran(none);
+        false -> tell_once(Module, Function), ran(none)
     end;
-ask_module(_Child, _Function, _Pids) ->
-    ok.
+ask_module(_Child, _Function, _Pids) -> ran(none).
+
+%% Tells the handoff that another function of the user has run than the one that it called.
+ran(Function) -> {'$supervisorring_ran', Function}.
 
 %% Many children have no state to speak of. For those that have, this is the only hint.
 tell_once(Module, migrate) ->
@@ -69,7 +94,8 @@ tell_once(_Module, conflict) ->
 init(Options) ->
     Given = maps:remove(name, maps:from_list(Options)),
     Defaults = #{strategy => one_for_one, max_restarts => 3, max_seconds => 5, members => all,
-                 max_children => infinity, rebalance => join, children => []},
+                 max_children => infinity, rebalance => join, handoff => start_first,
+                 children => []},
     case maps:keys(maps:without(maps:keys(Defaults), Given)) of
         [] -> ok;
         Unknown -> error({supervisorring, {unknown_options, Unknown},

@@ -11,7 +11,7 @@
 -export([start_link/2, init/3]).
 -export([handle/2, finish/2, shown/1]).
 
--record(proxy, {key :: supervisorring_estate:key(), parent :: pid(),
+-record(proxy, {key :: supervisorring_estate:row_key(), parent :: pid(),
                 ending = none :: none | reference()}). % the program's owner is watched
 
 %% Starts the proxy of a child whose row is in the estate; called by its supervisor.
@@ -20,9 +20,10 @@ start_link(#child{key = Key, spec = Name, token = Token, generation = Generation
     proc_lib:spawn_link(?MODULE, init, [{Key, Generation, Token}, Parent, Name]).
 
 %% Runs in the proxy's process.
--spec init({supervisorring_estate:key(), pos_integer(), integer()}, pid(), atom() | []) ->
+-spec init({supervisorring_estate:row_key(), pos_integer(), integer()}, pid(), atom() | []) ->
           ok | no_return().
-init({{Sup, _} = Key, Generation, Token}, Parent, Name) ->
+init({Key, Generation, Token}, Parent, Name) ->
+    Sup = element(1, Key),
     receive {?ORDER, go} -> ok end,
     process_flag(trap_exit, true),
     case named(Name) of
@@ -66,19 +67,19 @@ handle(Message, Proxy) ->
 %% Its supervisor's tree stops: the program has the child end as its specification says, and then
 %% this process. Without a program there is no child; one that dies meanwhile takes this process
 %% along.
-stop(#proxy{key = {Sup, _}} = Proxy) ->
-    case supervisorring_inputs:end_native(Sup) of
+stop(#proxy{key = Key} = Proxy) ->
+    case supervisorring_inputs:end_native(element(1, Key)) of
         none -> finish(shutdown, Proxy);
         Monitor -> Proxy#proxy{ending = Monitor}
     end.
 
 %% Its supervisor takes any end but `normal' of a keeper for news.
 -spec finish(Reason :: term(), #proxy{}) -> no_return().
-finish(Reason, #proxy{key = Key, parent = Parent}) ->
-    supervisorring_estate:remove_child(Key),
+finish(Reason, #proxy{parent = Parent}) ->
+    [supervisorring_estate:remove_child(Key)
+     || #child{key = Key} <- [supervisorring_estate:child_of(self())]],
     unlink(Parent),
     exit(Reason).
 
 -spec shown(#proxy{}) -> term().
-shown(#proxy{key = {_Sup, Id}}) ->
-    {native_child, Id}.
+shown(#proxy{key = Key}) -> {native_child, element(2, Key)}.

@@ -24,7 +24,8 @@ all() ->
 
 %% One BEAM alone
 
-init_per_testcase(nothing_that_was_answered_is_lost, Config) ->
+init_per_testcase(Case, Config) when Case =:= nothing_that_was_answered_is_lost;
+                                     Case =:= a_replaced_copy_saves_nothing ->
     Config;
 init_per_testcase(_Case, Config) ->
     [One] = dropin_kit:members(["saved"]),
@@ -70,14 +71,30 @@ each_start_has_a_greater_epoch(Config) ->
     ?assert(After > Before),
     ?assertEqual(After, call(One, 1, epoch)).
 
-%% Another copy has claimed the state: what is left of this one hears of it by its next checkpoint.
-a_replaced_copy_saves_nothing(Config) ->
-    One = proplists:get_value(one, Config),
-    ?assertMatch({ok, _, {3}},
-                 in(One, fun() -> supervisorring_member:request(claim, [?SUP, 1, []]) end)),
-    ?assertEqual({error, superseded}, call(One, 1, {save, 7})),
-    ?assertMatch({ok, _, {3}},
-                 in(One, fun() -> supervisorring_member:request(claim, [?SUP, 1, []]) end)).
+%% Its member was paused, and tries to save as soon as it runs again.
+a_replaced_copy_saves_nothing(_Config) ->
+    [First | _] = Members = dropin_kit:members(["saved1", "saved2", "saved3"],
+                                               #{partitions => quorum}),
+    [run(Member) || Member <- Members],
+    {ok, Pid} = start_child(First, 1),
+    {[Holder], [Other, _]} =
+        lists:partition(fun(#{node := Node}) -> Node =:= node(Pid) end, Members),
+    ?assertEqual(1, call(Other, 1, increment)),
+    {OsPids, Late} = in(Holder, fun() ->
+        {os:getpid() ++ " " ++ ring_cluster:program_pid(),
+         move_kit:spawn_answering(fun() -> timer:sleep(1500), gen_server:call(Pid, {save, 7}) end)}
+    end),
+    "" = os:cmd("kill -STOP " ++ OsPids),
+    try
+        eventually(Other, fun() -> catch supervisorring:call(?SUP, 1, get, 500) end, 1, 20000),
+        ?assertEqual(2, call(Other, 1, increment))
+    after
+        os:cmd("kill -CONT " ++ OsPids)
+    end,
+    ?assertNotEqual(ok, move_kit:answer(Holder, Late)),
+    dropin_kit:await_up(Members),
+    eventually(Other, fun() -> node(supervisorring:whereis_name({?SUP, 1})) end, node(Pid), 20000),
+    ?assertEqual(2, call(Other, 1, get)).
 
 crash_child(Config) ->
     #{one := One, child := Pid} = maps:from_list(Config),

@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(eventually, [eventually/2, eventually/3]).
+-import(eventually, [eventually/2, eventually/3, eventually/4]).
 
 -define(SETTLE_MS, 20000).
 
@@ -123,7 +123,7 @@ prometheus_takes_metrics_and_alerts(Config) ->
                                        " 1>&2; echo $?")),
             ?assertNotEqual(nomatch, string:find(os:cmd(Promtool ++ " check rules " ++
                                                         monitoring("alerts.yml")),
-                                                 "SUCCESS: 5 rules found"))
+                                                 "SUCCESS: 6 rules found"))
     end.
 
 monitoring(File) -> filename:join([ring_cluster:root(), "docs", "monitoring", File]).
@@ -151,8 +151,11 @@ telemetry_hears_of_moves(_Config) ->
     end),
     [{ok, _} = in(M, fun() -> move_child:start(told_sup, move_child:ids(10)) end) || M <- Members],
     Here = fun() -> in(First, fun() -> length(ring_view:running(told_sup, [From])) end) end,
-    eventually(fun() -> length(in(First, fun() -> ring_view:running(told_sup, [From, To]) end)) end,
-               10, ?SETTLE_MS),
+    %% The first member runs all children until the second one has started the supervisor.
+    eventually(fun() -> Here() < 10 end, ?SETTLE_MS),
+    eventually(First, fun() -> ring_view:misplaced(told_sup, move_child:ids(10), [From, To]) end,
+               {[], []}, ?SETTLE_MS),
+    true = in(First, fun() -> ets:delete_all_objects(told) end),
     Moving = Here(),
     ?assert(Moving > 0),
     Told = fun(Event) ->

@@ -1,4 +1,5 @@
-// Peer messages, child specs, supervisor flags and what init/1 returned, from whoever sends them.
+// Peer messages, steps of handoffs, messages about views, child specs, supervisor flags and what
+// init/1 returned, from whoever sends them.
 //
 // An input is one external term; it goes to every reader. Beyond not crashing: an error is one
 // line, and what was understood is written so that it reads the same again.
@@ -7,6 +8,8 @@
 #include <vector>
 
 #include "driver.h"
+#include "handoff/protocol.h"
+#include "ownership/views.h"
 #include "rules/child_spec.h"
 #include "rules/join_check.h"
 #include "rules/peer_messages.h"
@@ -27,6 +30,35 @@ void try_peer_message(const Term& term) {
   const auto again = decode_peer_message(written);
   hold(again.ok() && encode_peer_message(*again) == written,
        "a message that was read is written the same");
+}
+
+void try_handoff_message(const Term& term) {
+  Term written;
+  try {
+    written = to_term(handoff::read_message(term));
+  } catch (const BadTerm&) { return; }
+  hold(to_term(handoff::read_message(written)) == written,
+       "a step that was read is written the same");
+}
+
+// The member leads b@h and follows a@h in turn.
+void try_views_message(const Term& term) {
+  for (const bool leads : {true, false}) {
+    const Term self = atom(leads ? "a@h" : "b@h"), other = atom(leads ? "b@h" : "a@h");
+    Views member(self, true, 1, {}, std::nullopt);
+    member.observe(
+        {.takes_part = true, .up = {self, other}, .nodes = {self, other}, .reachable = {other}});
+    const auto taken = member.received(other, term);
+    hold(taken || taken.error().find('\n') == std::string::npos, "an error is one line");
+  }
+}
+
+void try_views_file(const Bytes& content) {
+  const auto record = read_view_file(content);
+  if (!record) return;
+  const Bytes written = write_view_file(*record);
+  hold(write_view_file(read_view_file(written).value()) == written,
+       "a views file that was read is written the same");
 }
 
 void try_child_spec(const Term& term) {
@@ -80,6 +112,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto term = decode_whole(BytesView(reinterpret_cast<const char*>(data), size));
   if (!term) return 0;
   try_peer_message(*term);
+  try_handoff_message(*term);
+  try_views_message(*term);
+  try_views_file(external_form(*term));
   try_child_spec(*term);
   try_definition(*term);
   try_start(*term);
@@ -96,8 +131,10 @@ std::vector<std::string> fuzz_seeds() {
         "#{id => {a, 1}, start => {'Elixir.GenServer',start_link,['Elixir.Counter', [], [{name, "
         "c2}]]}, restart => transient, shutdown => brutal_kill, type => worker, modules => "
         "dynamic, significant => true}",
-        "{x,{m,f,[1,2,[{name,n}]]},temporary,infinity,supervisor,[m]}", "{one_for_one, 3, 5}",
-        "#{strategy => one_for_one, intensity => 0, period => 1}", "{rest_for_one, 0, 1}",
+        "{x,{m,f,[1,2,[{name,n}]]},temporary,infinity,supervisor,[m]}",
+        "{one_for_one, 3, 5}",
+        "#{strategy => one_for_one, intensity => 0, period => 1}",
+        "{rest_for_one, 0, 1}",
         "#{strategy => one_for_all, auto_shutdown => any_significant}",
         "#{auto_shutdown => all_significant, strategy => simple_one_for_one}",
         "{ok,{{one_for_one,1,5},[{a,{m,f,[]},permanent,brutal_kill,worker,[m]},{dyn_child_handler,"
@@ -106,7 +143,17 @@ std::vector<std::string> fuzz_seeds() {
         "#{'__struct__' => 'X', sup_ref => s, child_specs => "
         "[{a,{m,f,[]},permanent,1,worker,[m]},{dyn_child_handler,h}], ring => []}",
         "[{a,{m,f,[]},permanent,1,worker,[m]}, bad]",
-        "{gen_server,start_link,[{local,n},'Elixir.Counter',[],[]]}", "{m,f,[[{name,n},x]]}"}) {
+        "{gen_server,start_link,[{local,n},'Elixir.Counter',[],[]]}",
+        "{m,f,[[{name,n},x]]}",
+        "{c1, 7, {offer, {c1,{m,f,[]},permanent,1,worker,[m]}, ask, true}}",
+        "{c1, 7, {commit, [], {state}, []}}",
+        "{c1, 7, {taken, true}}",
+        "{prepare, 1, 0, ['a@h', 'b@h']}",
+        "{renew, 5}",
+        "{excluded, 9}",
+        "{promise, 1, {0, 0, none, {0, 0, [], []}, [{s, 1, true}], false}}",
+        "{install, {1, [{'a@h', 1, [{s, 1, true}]}, {'b@h', 1, []}], {3, 1, ['a@h'], []}}}",
+        "{supervisorring_views, 1, 17, 2, {3, 2, ['a@h', 'b@h'], ['a@h']}}"}) {
     const auto term = parse_term(text);
     fuzz::hold(term.ok(), text);
     add(*term);
@@ -122,7 +169,9 @@ std::vector<std::string> fuzz_seeds() {
   for (const PeerBody& body : std::vector<PeerBody>{
            PeerHello{true, 1, atom("cnode"), {name}, 26}, PeerLeaving{key},
            PeerAsk{name, {atom("a"), integer(1)}}, PeerAnswer{name, {atom("a")}, {integer(2)}},
-           PeerMove{MoveStep::offer, name, 7, spec}, PeerMove{MoveStep::started, name, 7, from},
+           PeerHolds{name, ViewNumber{3}, {atom("a")}, {integer(2)}, true},
+           PeerReleased{name, atom("a"), true}, PeerMove{MoveStep::offer, name, 7, spec},
+           PeerMove{MoveStep::started, name, 7, from},
            PeerMove{MoveStep::state, name, 7, tuple(atom("state"), integer(42))},
            PeerMove{MoveStep::refused, name, 7, atom("why")},
            PeerMove{MoveStep::taken, name, 7, from},

@@ -1,16 +1,23 @@
 #include "check_health.h"
 
+#include "counter_state.h"
 #include "describe.h"
+#include "supervisorring/exit_status.h"
 
 namespace supervisorring::sim {
 
 std::optional<std::string> check_logs(const SimNetwork& network, std::size_t& from, Faults faults) {
   for (; from < network.logs().size(); ++from) {
     const auto& line = network.logs()[from];
-    if (line.level != LogLevel::error) continue;
+    const auto has = [&](const char* part) { return line.text.find(part) != std::string::npos; };
+    if (faults == Faults::no && (has("state dropped: ") || has(" ran twice: ")))
+      return short_name(line.node) + " logged, although nothing has failed: " + line.text;
+    if (line.level != LogLevel::error || has(kStartRefused)) continue;
     if (faults == Faults::yes &&
         (line.text.starts_with("shutdown_error: ") || line.text.starts_with("child_terminated: ") ||
-         line.text.ends_with(" ended: crashed") ||
+         (line.text.starts_with("start_error: ") &&
+          (has("no_quorum") || has("superseded") || has(": killed") || has("ended: noproc"))) ||
+         line.text.ends_with(" ended: crashed") || line.text.ends_with(" ended: crash") ||
          line.text.starts_with("leaving without having handed over") ||
          line.text.starts_with("not handed over: ")))
       continue;
@@ -19,8 +26,10 @@ std::optional<std::string> check_logs(const SimNetwork& network, std::size_t& fr
   return std::nullopt;
 }
 
-std::optional<std::string> check_halt(const std::string& name, const HaltNode& halt, bool asked) {
-  if (asked && halt.status == 0) return std::nullopt;
+std::optional<std::string> check_halt(const std::string& name, const HaltNode& halt, bool asked,
+                                      Faults faults) {
+  const bool explained = faults == Faults::yes && halt.status == to_int(ExitStatus::handoff_failed);
+  if (asked && (halt.status == 0 || explained)) return std::nullopt;
   return short_name(name) + " halted with status " + std::to_string(halt.status) + ": " + halt.why +
          (asked ? "" : "; nobody had asked it to leave");
 }

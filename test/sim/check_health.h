@@ -15,12 +15,13 @@ inline constexpr std::uint64_t kMostWritesAtRest = 60;
 inline constexpr Duration kTickPause = std::chrono::seconds(15);
 
 // Faults explain some errors: children that crash or stop too slowly, and a member that leaves
-// while nobody can take its children.
+// while nobody can take its children. Without faults no state is dropped and no child runs twice.
 enum class Faults : bool { no, yes };
 // Checks the log from line `from` on, and moves `from` on.
 std::optional<std::string> check_logs(const SimNetwork& network, std::size_t& from, Faults faults);
 // `asked`: the member was asked to leave.
-std::optional<std::string> check_halt(const std::string& name, const HaltNode& halt, bool asked);
+std::optional<std::string> check_halt(const std::string& name, const HaltNode& halt, bool asked,
+                                      Faults faults);
 // `writes`: of all members together, within `time`.
 std::optional<std::string> check_rest(std::uint64_t writes, std::size_t members, Duration time);
 

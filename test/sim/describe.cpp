@@ -9,14 +9,28 @@ namespace {
 
 constexpr std::size_t kWidth = 110;  // of a printed message
 
+// Steps of handoffs travel in batches, so only the child and the name of each step are shown.
+std::string describe_peer(const Term& body) {
+  if (!body.is_tagged("handoff", 3)) return "peer " + to_text(body, kWidth);
+  std::string text = "handoff";
+  for (const Term& message : body[2].elements()) {
+    const Term& step = message[2];
+    const bool named_only = step.is_tuple() && !step.is_tagged("refused", 2);
+    text += " " + to_text(named_only ? step[0] : step, kWidth) + ":" + to_text(message[0]);
+  }
+  return text;
+}
+
 std::string describe(BytesView frame) {
   const auto message = decode_control(frame);
   if (!message) return "a frame that is none: " + message.error();
   std::string text = name_of(*message);
   if (const auto* send = std::get_if<Send>(&*message))
     return text + " " + to_text(send->message, kWidth);
-  if (const auto* send = std::get_if<RegSend>(&*message))
+  if (const auto* send = std::get_if<RegSend>(&*message)) {
+    if (send->message.is_tagged("supervisorring_peer", 3)) return describe_peer(send->message[2]);
     return text + " " + to_text(send->to_name) + " " + to_text(send->message, kWidth);
+  }
   if (const auto* send = std::get_if<AliasSend>(&*message))
     return text + " " + to_text(send->message, kWidth);
   if (const auto* exit = std::get_if<MonitorPExit>(&*message))

@@ -44,7 +44,7 @@ std::vector<std::string> Scenario::whom_to_join(const std::string& name) {
 }
 
 void Scenario::wild_step() {
-  const std::uint64_t what = random_.below(options_.legacy > 0 ? 100 : 112);
+  const std::uint64_t what = random_.below(options_.legacy > 0 ? 100 : 120);
   if (what < 12) return cut_pair(true);
   if (what < 20) return cut_pair(false);
   if (what < 30) return options_.split ? partition() : crash_one();
@@ -59,6 +59,8 @@ void Scenario::wild_step() {
   if (what < 90) return crash_children();
   if (what < 95) return change_delays();
   if (what < 100) return start_new();
+  if (what >= 116) return kill_program();
+  if (what >= 112) return stall_all();
   if (what >= 110) return cut_power();
   order_one();
 }
@@ -68,7 +70,29 @@ void Scenario::calm_step() {
   const std::uint64_t what = random_.below(100);
   if (what < 45) return leave_one(random_.percent(20));
   if (what < 70) return start_new();
-  if (what < 90) return order_one();
+  if (what < 88) return order_one();
+  if (what < 94) return fail_starts();
+  pause_everything();
+}
+
+// Without checkpoints, nothing is ended that has the only copy of a state.
+void Scenario::stateful_step() {
+  if (random_.percent(15)) random_.percent(30) ? stall_all() : stall_one();
+  const std::uint64_t what = random_.below(options_.saves ? 100 : 80);
+  if (what < 6) return cut_pair(true);
+  if (what < 10) return cut_pair(false);
+  if (what < 18) return partition();
+  if (what < 24) return close_pair();
+  if (what < 27) return refuse_pair();
+  if (what < 31) return slow_one();
+  if (what < 35) return change_delays();
+  if (what < 42) return start_new();
+  if (what < 50) return order_one();
+  if (what < 56) return kill_program();
+  if (what < 80) return;
+  if (what < 88) return crash_one();
+  if (what < 94) return leave_one(random_.percent(25));
+  crash_children();
 }
 
 // ---- the network ----------------------------------------------------------------------------
@@ -186,7 +210,10 @@ void Scenario::start(const std::string& name, Files files) {
        (files == Files::lost   ? ", its files lost"
         : files == Files::torn ? ", its ring file torn"
                                : ""));
-  cluster_.start(name, joins ? whom_to_join(name) : std::vector<std::string>());
+  const std::vector<std::string> join = joins ? whom_to_join(name) : std::vector<std::string>();
+  if (name.front() == 'b') cluster_.start_beam(name, join);
+  else cluster_.start(name, join);
+  burst_of_increments();
 }
 
 void Scenario::start_new() {
@@ -231,8 +258,9 @@ void Scenario::crash_one() {
   leaving_.erase(name);
   lose([&] { cluster_.crash(name); });
   ended_[name] = cluster_.network().time().now;
-  // Some never come back. Legacy members do: one may be all that two others know.
-  if (!first_ever && !is_legacy(name) && random_.percent(20))
+  memory_lost(name);
+  // Some never come back. Legacy members do: one may be all that two others know. So do voters.
+  if (!first_ever && !is_legacy(name) && !options_.quorum && random_.percent(20))
     return lose([&] { cluster_.lose_list(name); });
   const std::uint64_t kind = first_ever || is_legacy(name) ? 100 : random_.below(100);
   restart_later(name,
@@ -240,6 +268,31 @@ void Scenario::crash_one() {
                 : kind < 40 ? Files::torn
                             : Files::kept,
                 milliseconds(50), seconds(10));
+}
+
+void Scenario::kill_program() {
+  std::vector<std::string> beams = able();
+  std::erase_if(beams, [this](const std::string& name) {
+    return !cluster_.is_beam(name) || !cluster_.view(name).settled;
+  });
+  if (beams.empty()) return;
+  const std::string name = random_.one_of(beams);
+  const Duration down = random_.between(milliseconds(5), milliseconds(300));
+  note("kill the port program of " + short_name(name) + " for " + in_ms(down));
+  lose([&] { cluster_.kill_program(name, down); });
+  memory_lost(name);
+}
+
+void Scenario::fail_starts() {
+  const std::vector<std::string> running = able();
+  if (running.empty()) return;
+  const std::string name = random_.one_of(running);
+  const Duration time = random_.between(milliseconds(100), seconds(6));
+  note("starts fail on " + short_name(name) + " for " + in_ms(time));
+  cluster_.fail_starts(name, true);
+  at(time, [this, name] {
+    if (cluster_.runs(name)) cluster_.fail_starts(name, false);
+  });
 }
 
 // Of the whole cluster, at once.
@@ -260,11 +313,14 @@ void Scenario::leave_one(bool forget) {
   std::vector<std::string> running = able();
   std::erase_if(running, [this](const std::string& name) { return is_legacy(name); });
   if (running.size() < 3) return;
+  // In a calm life, those that stay are a quorum.
+  if (options_.calm && options_.quorum && 2 * (running.size() - 1) <= ever_.size()) return;
   const std::string name = random_.one_of(running);
   if (name == names_.front()) forget = false;
   note(short_name(name) + (forget ? " leaves for good" : " leaves"));
   leaving_.insert(name);
   cluster_.leave(name, forget);
+  burst_of_increments();
 }
 
 // A drain is refused if no other member could own children. That changes nothing.
@@ -288,6 +344,7 @@ void Scenario::tell(const std::string& name, const std::string& function,
                     std::vector<Term> arguments) {
   note(short_name(name) + " is told: " + function +
        (arguments.empty() || arguments[0].is_nil() ? "" : " " + to_text(arguments[0])));
+  burst_of_increments();
   cluster_.order(name, function, std::move(arguments),
                  [this, name, function](ProcessContext&, const Term& answer) {
                    heard(name, function, answer);
@@ -318,6 +375,31 @@ void Scenario::stall_one() {
   at(time, [this, name] { resume(name); });
 }
 
+// Other faults go on meanwhile, and the members do not wake at quite the same time.
+void Scenario::stall_all() {
+  const Duration time = random_.between(seconds(1), seconds(8));
+  note("stall all members for " + in_ms(time));
+  for (const std::string& name : able()) {
+    cluster_.network().stall(name);
+    at(time + random_.between(microseconds(1), milliseconds(200)), [this, name] { resume(name); });
+  }
+}
+
+// As when the machine under all members is suspended: nobody else acts meanwhile.
+void Scenario::pause_everything() {
+  // A member that is just joining has only its timeout to go by.
+  if (random_.percent(50)) start_new(), cluster_.advance(microseconds(400));
+  const Duration time = random_.between(seconds(1), seconds(8));
+  note("all members pause for " + in_ms(time));
+  std::vector<std::string> paused = cluster_.running();
+  std::erase_if(paused,
+                [this](const std::string& name) { return !cluster_.network().exists(name); });
+  for (const std::string& name : paused) cluster_.network().stall(name);
+  cluster_.advance(time);
+  for (const std::string& name : paused) resume(name);
+  next_kill_ += time;
+}
+
 void Scenario::resume(const std::string& name) {
   if (!cluster_.network().stalled(name)) return;
   note(short_name(name) + " goes on");
@@ -331,6 +413,7 @@ void Scenario::tell_impossible_time() {
   if (running.size() < 2) return;
   const std::string by = random_.one_of(running), to = random_.one_of(running),
                     about = random_.one_of(names_);
+  if (is_legacy(to)) return;  // the legacy library believes any time
   const bool adds = random_.percent(50);
   const Term at = parse_term(random_.one_of(std::vector<std::string>{
                                  "{9000000,0,0}", "{1267650600228229401496703205376,0,0}", "soon"}))
@@ -375,8 +458,10 @@ void Scenario::crash_children() {
   for (std::uint64_t i = 0; i < crashes; ++i) {
     const std::string id = random_.one_of(here);
     text += " " + id;
-    cluster_.network().run(
-        name, [id](ProcessContext& context) { context.cast(atom(id), atom("crash")); });
+    cluster_.network().run(name, [this, id](ProcessContext& context) {
+      if (options_.registered) context.cast(atom(id), atom("crash"));
+      else SimCluster::call_by_id(context, id, atom("crash"), [](auto&, const auto&) {});
+    });
   }
   note(text);
 }

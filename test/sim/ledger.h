@@ -3,8 +3,11 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
+
+#include "supervisorring/time.h"
 
 namespace supervisorring::sim {
 
@@ -17,6 +20,17 @@ struct CounterLedger {
   bool epoch_went_back = false;
 };
 
+// One numbered increment.
+struct Update {
+  enum class Answer { none, acknowledged, not_written };
+  std::string id;
+  Instant asked;
+  Answer answer = Answer::none;
+  bool may_be_lost = false;
+  // The members that are sure to have its checkpoint. nullopt: the one on which it ran.
+  std::optional<std::set<std::string>> replicas = {};
+};
+
 // A child that a user added. In calm lives the id of a deleted one is used again: after a partition
 // the list cannot know which deletion was meant.
 struct AddedChild {
@@ -25,10 +39,15 @@ struct AddedChild {
   State state = State::asked;
   // Every member that knew the answer's change has lost its disk, or crashed before it was written.
   bool lost = false;
+  std::string adding_by = {};  // the member that waits for the answer to start_child
+  // That member lost a connection meanwhile, and may have asked the next owner as well. The first
+  // owner can then add the child after its deletion.
+  bool sent_twice = false;
 };
 
 struct Ledger {
   std::map<std::string, CounterLedger> counters;  // by id
+  std::map<std::int64_t, Update> updates;         // by number
   std::map<std::string, AddedChild> added;
 };
 

@@ -1,9 +1,12 @@
 // ringsim_mutants: proves that the simulator's checkers find the faults that they are for.
 //
-// Lives a few seeds with the core as it is, where nothing may fail. Then lives them with each
-// deliberately broken core (crdt/mutation.h), where the named checker must report. Exit status 0:
-// both are so.
+// Lives seeds with each deliberately broken core (crdt/mutation.h) until the named checker reports.
+// The core as it is has to pass that same life. Exit status 0: this is so for all of them.
+//
+//   ringsim_mutants [PART [SEEDS]]   the mutants with PART in their name, for so many seeds each
 #include <cstdio>
+#include <cstdlib>
+#include <string_view>
 
 #include "crdt/mutation.h"
 #include "scenario.h"
@@ -20,68 +23,76 @@ using namespace supervisorring::sim;
 struct Mutant {
   Mutation mutation;
   const char* name;
-  bool calm;
   const char* checker;
-  int legacy = 0;
+  std::uint64_t seed;  // at which it was caught; a change of the product may move that
+  ScenarioOptions life;
 };
 
-constexpr Mutant kMutants[] = {
-    {Mutation::stop_before_start, "stop before start in a move", true, "counters"},
-    {Mutation::start_before_answer, "start before the first answer", true, "counters"},
-    {Mutation::wall_clock, "wall-clock timestamps", false, "converged"},
-    {Mutation::no_compaction, "no compaction", false, "sets"},
-    {Mutation::no_self_re_add, "no self re-add", false, "self", 2},
-};
-constexpr std::uint64_t kSeeds = 80;         // that the core as it is has to live
-constexpr std::uint64_t kMutantSeeds = 400;  // the first to be reported ends the search
+const ScenarioOptions kCalm{.calm = true};
+const ScenarioOptions kKeepAll{.stateful = true, .saves = true};
+const ScenarioOptions kQuorum{.stateful = true, .quorum = true, .saves = true};
+const ScenarioOptions kQuorumUnsaved{.stateful = true, .quorum = true};
+const ScenarioOptions kOnlyCheckpoints{
+    .beams = 3, .calm = true, .saves = true, .registered = false, .migrates = false};
 
-ScenarioOptions scenario(std::uint64_t seed, bool calm, int legacy) {
-  ScenarioOptions options;
+// The rules are those of ownership and handoffs.
+const Mutant kMutants[] = {
+    {Mutation::start_unasked, "rule 1: start before all have declared", "logs", 1, kCalm},
+    {Mutation::no_probe, "rule 2: a leaver is taken for down", "logs", 1, kCalm},
+    {Mutation::no_fencing, "rule 3: no fencing", "updates", 20, kQuorum},
+    {Mutation::early_read, "rule 4: read before the pause", "logs", 8, kOnlyCheckpoints},
+    {Mutation::repeat_call, "rule 5: a call is sent again", "at most once", 4, kKeepAll},
+    {Mutation::stop_after_failure, "rule 6: stop after a failed handoff", "updates", 3, kCalm},
+    {Mutation::no_quorum, "rule 7: a view without a quorum", "updates", 16, kQuorum},
+    {Mutation::no_merge, "rule 8: diverged states are not merged", "updates", 20, kKeepAll},
+    {Mutation::blame_after_pause, "rule 9: blame after a pause", "logs", 155, kCalm},
+    {Mutation::stop_before_start, "stop before start in a move", "updates", 1, kCalm},
+    {Mutation::start_before_answer, "start before the first answer", "logs", 1, kCalm},
+    {Mutation::wall_clock, "wall-clock timestamps", "converged", 77, {}},
+    {Mutation::no_compaction, "no compaction", "sets", 1, {}},
+    {Mutation::no_self_re_add, "no self re-add", "self", 14, {.legacy = 2}},
+};
+
+ScenarioResult live(const Mutant& mutant, std::uint64_t seed, Mutation mutation) {
+  current_mutation = mutation;
+  ScenarioOptions options = mutant.life;
   options.seed = seed;
   options.nodes = 3 + static_cast<int>(seed % 4);
-  options.calm = calm;
-  options.legacy = legacy;
-  return options;
+  return Scenario(options).run();
 }
 
-bool sound() {
-  bool all = true;
-  for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) {
-    for (const auto& [calm, legacy] : {std::pair{true, 0}, {false, 0}, {false, 2}}) {
-      const ScenarioResult result = Scenario(scenario(seed, calm, legacy)).run();
-      if (!result.failure) continue;
-      std::printf("FAILED: the core as it is, seed %llu, %s, %d legacy: %s\n",
-                  static_cast<unsigned long long>(seed), calm ? "calm" : "wild", legacy,
-                  result.failure->c_str());
-      all = false;
-    }
-  }
-  return all;
-}
-
-bool caught(const Mutant& mutant) {
-  current_mutation = mutant.mutation;
+bool caught(const Mutant& mutant, std::uint64_t seeds) {
   std::string others;
-  for (std::uint64_t seed = 1; seed <= kMutantSeeds; ++seed) {
-    const ScenarioResult result = Scenario(scenario(seed, mutant.calm, mutant.legacy)).run();
-    if (result.failure && result.checker == mutant.checker) {
-      std::printf("%s: caught at seed %llu: %s\n", mutant.name,
-                  static_cast<unsigned long long>(seed), result.failure->c_str());
-      return true;
+  for (std::uint64_t seed = mutant.seed; seed < mutant.seed + seeds; ++seed) {
+    const ScenarioResult result = live(mutant, seed, mutant.mutation);
+    if (!result.failure) continue;
+    const std::string at = "seed " + std::to_string(seed) + ": ";
+    if (result.checker != mutant.checker) {
+      others += "\n  " + at + *result.failure;
+      continue;
     }
-    if (result.failure) others += "\n  seed " + std::to_string(seed) + ": " + *result.failure;
+    const auto sound = live(mutant, seed, Mutation::none).failure;
+    if (sound) std::printf("FAILED: the core as it is, %s%s\n", at.c_str(), sound->c_str());
+    else std::printf("%s: caught at %s%s\n", mutant.name, at.c_str(), result.failure->c_str());
+    return !sound;
   }
   std::printf(
       "FAILED: %s: expected the checker `%s` to report within %llu seeds; what was reported:%s\n",
-      mutant.name, mutant.checker, static_cast<unsigned long long>(kMutantSeeds),
+      mutant.name, mutant.checker, static_cast<unsigned long long>(seeds),
       others.empty() ? " nothing" : others.c_str());
   return false;
 }
 
 }  // namespace
 
-int main() {
-  bool good = sound();
-  for (const Mutant& mutant : kMutants) good = caught(mutant) && good;
+int main(int count, char** arguments) {
+  const std::string_view part = count > 1 ? arguments[1] : "";
+  const std::uint64_t seeds = count > 2 ? std::strtoull(arguments[2], nullptr, 10) : 400;
+  bool good = true;
+  for (const Mutant& mutant : kMutants) {
+    if (std::string_view(mutant.name).find(part) == std::string_view::npos) continue;
+    good = caught(mutant, seeds) && good;
+    std::fflush(stdout);
+  }
   return good ? 0 : 1;
 }

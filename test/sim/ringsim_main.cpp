@@ -1,7 +1,8 @@
 // ringsim: lives of whole clusters from seeds (scenario.h).
 //
 //   ringsim [--seed N] [--seeds COUNT]   lives with these seeds; --fresh adds one of a new seed
-//     [--nodes M|M-N] [--legacy L] [--steps K] [--class calm|killed|wild|parted]
+//     [--nodes M|M-N] [--legacy L] [--beams B] [--steps K]
+//     [--class calm|killed|wild|stateful|parted]
 //                                        else these follow from the seed
 //     [--policy keep-all|quorum]         what members do in a partition
 //     [--split]                          great clusters are split in two as well
@@ -36,7 +37,7 @@ using namespace supervisorring::sim;
 struct Options {
   std::uint64_t seed = 1, seeds = 1;
   // From `nodes` to `most_nodes`, by the seed.
-  int nodes = 0, most_nodes = 0, steps = 40, legacy = -1;
+  int nodes = 0, most_nodes = 0, steps = 40, legacy = -1, beams = -1;
   std::string kind, policy, plot;
   std::vector<std::size_t> convergence;
   std::size_t jobs = 1;
@@ -65,8 +66,9 @@ std::string text(const char* format, Values... values) {
 
 [[noreturn]] void usage() {
   std::fputs(
-      "usage: ringsim [--seed N] [--seeds COUNT] [--nodes M|M-N] [--legacy L] [--steps K] [--class "
-      "calm|killed|wild|parted] [--policy keep-all|quorum] [--split] [--fresh] [--twice] "
+      "usage: ringsim [--seed N] [--seeds COUNT] [--nodes M|M-N] [--legacy L] [--beams B] [--steps "
+      "K] [--class "
+      "calm|killed|wild|stateful|parted] [--policy keep-all|quorum] [--split] [--fresh] [--twice] "
       "[--jobs J] [--trace] [--membership [--kills K] [--cut C] [--loss L]] [--serverring] "
       "[--convergence N,N,... [--plot FILE]]\n",
       stderr);
@@ -88,6 +90,7 @@ Options read(int count, char** arguments) {
                                ? options.nodes
                                : std::atoi(range.c_str() + range.find('-') + 1);
     } else if (word == "--legacy") options.legacy = static_cast<int>(number());
+    else if (word == "--beams") options.beams = static_cast<int>(number());
     else if (word == "--steps") options.steps = static_cast<int>(number());
     else if (word == "--class") options.kind = value();
     else if (word == "--policy") options.policy = value();
@@ -114,13 +117,35 @@ Options read(int count, char** arguments) {
   if (options.jobs == 0 || (options.jobs > 1 && options.trace)) usage();
   if (options.nodes < 0 || options.nodes == 1 || options.most_nodes < options.nodes ||
       (!options.kind.empty() && options.kind != "calm" && options.kind != "wild" &&
-       options.kind != "killed" && options.kind != "parted"))
+       options.kind != "killed" && options.kind != "stateful" && options.kind != "parted"))
     usage();
   return options;
 }
 
 const char* kind_of(const ScenarioOptions& scenario) {
+  if (scenario.stateful) return "stateful";
   return scenario.killed ? "killed" : scenario.calm ? "calm" : scenario.parted ? "parted" : "wild";
+}
+
+// Chooses the kinds of members and children, and the policy where `options` names none.
+void vary(ScenarioOptions& scenario, const Options& options) {
+  if (scenario.legacy > 0 || scenario.formed) return;
+  Random random(scenario.seed);
+  const auto some = 1 + static_cast<int>(random.below(static_cast<std::uint64_t>(scenario.nodes)));
+  const bool mixed = random.percent(50), quorum = random.percent(scenario.stateful ? 50 : 25);
+  scenario.beams = options.beams >= 0 ? std::min(options.beams, scenario.nodes) : mixed ? some : 0;
+  if (options.policy.empty() && (scenario.calm || scenario.stateful)) scenario.quorum = quorum;
+  scenario.saves = random.percent(scenario.stateful ? 75
+                                  : scenario.calm   ? 30
+                                                    : 0) ||
+                   scenario.killed;
+  scenario.registered = random.percent(50) && scenario.beams == 0;
+  // A BEAM child needs checkpoints to keep its state without migrate/3.
+  scenario.stop_first = random.percent(20) && (scenario.saves || scenario.beams == 0);
+  // A child that has not saved yet loses its state when it is stopped in C++ and started on a BEAM.
+  if (scenario.calm && scenario.beams > 0 && scenario.beams < scenario.nodes)
+    scenario.stop_first = false;
+  scenario.migrates = random.percent(50) || !scenario.saves;
 }
 
 ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {
@@ -133,10 +158,12 @@ ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {
   scenario.steps = options.steps;
   const std::string kind = !options.kind.empty() ? options.kind
                            : seed % 4 == 0       ? "calm"
+                           : seed % 4 == 2       ? "stateful"
                            : seed % 8 == 5       ? "parted"
                                                  : "wild";
   scenario.killed = kind == "killed";
   scenario.calm = kind == "calm" || scenario.killed;
+  scenario.stateful = kind == "stateful";
   scenario.parted = kind == "parted";
   if (kind == "wild")
     scenario.strategy = seed % 3 == 0   ? "one_for_one"
@@ -149,6 +176,7 @@ ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {
   scenario.legacy = options.legacy >= 0                 ? options.legacy
                     : kind != "wild" || scenario.formed ? 0
                                                         : static_cast<int>(seed / 4 % 3);
+  vary(scenario, options);
   if (options.trace) scenario.trace = [](const std::string& line) { std::puts(line.c_str()); };
   return scenario;
 }
@@ -169,10 +197,14 @@ Life life_of(std::uint64_t seed, const Options& options) {
   const ScenarioOptions scenario = scenario_of(seed, options);
   const char* const kind = kind_of(scenario);
   return {seed,
-          text("seed %llu: %d nodes, %d legacy, %s%s: ", number(seed), scenario.nodes,
-               scenario.legacy, kind, scenario.quorum ? ", quorum" : ""),
-          text("ringsim --seed %llu --nodes %d --legacy %d --steps %d --class %s --policy %s%s",
-               number(seed), scenario.nodes, scenario.legacy, scenario.steps, kind,
+          text("seed %llu: %d nodes, %d on a BEAM, %d legacy, %s%s%s%s%s%s: ", number(seed),
+               scenario.nodes, scenario.beams, scenario.legacy, kind,
+               scenario.quorum ? ", quorum" : "", scenario.saves ? ", checkpoints" : "",
+               scenario.registered ? "" : ", unnamed", scenario.stop_first ? ", stop_first" : "",
+               scenario.beams > 0 && !scenario.migrates ? ", no migrate" : ""),
+          text("ringsim --seed %llu --nodes %d --legacy %d --beams %d --steps %d --class %s "
+               "--policy %s%s",
+               number(seed), scenario.nodes, scenario.legacy, scenario.beams, scenario.steps, kind,
                scenario.quorum ? "quorum" : "keep-all",
                scenario.formed && scenario.split ? " --split" : ""),
           scenario};

@@ -12,6 +12,7 @@
 #include "check_owners.h"
 #include "check_parted.h"
 #include "check_sets.h"
+#include "check_updates.h"
 #include "describe.h"
 
 namespace supervisorring::sim {
@@ -23,19 +24,34 @@ namespace {
 
 constexpr std::uint64_t kFormingSeed = 1;  // of all formed lives, while they form
 
+SimClusterOptions cluster_options(const ScenarioOptions& life) {
+  SimClusterOptions options;
+  options.seed = kFormingSeed;
+  options.partitions = life.quorum ? PartitionPolicy::quorum : PartitionPolicy::keep_all;
+  options.strategy = life.strategy;
+  // A C node calls the module's migrate/3 only if it has read its definition from a BEAM.
+  if (life.beams > 0) options.definition_after = [] { return milliseconds(2); };
+  options.keeps_list = life.legacy == 0;
+  options.saves = life.saves;
+  options.journals = life.legacy == 0;
+  options.registered = life.registered;
+  options.stop_first = life.stop_first;
+  options.migrates = life.migrates;
+  options.trace = life.trace;
+  return options;
+}
+
 }  // namespace
 
 Scenario::Scenario(ScenarioOptions options)
-    : options_(std::move(options)),
-      random_(0),
-      cluster_({.seed = kFormingSeed,
-                .children = 12,
-                .partitions = options_.quorum ? PartitionPolicy::quorum : PartitionPolicy::keep_all,
-                .strategy = options_.strategy,
-                .keeps_list = options_.legacy == 0,
-                .saves = options_.killed}) {
+    : options_(std::move(options)), random_(0), cluster_(cluster_options(options_)) {
   for (int i = 1; i <= options_.nodes; ++i)
     names_.push_back("n" + std::to_string(i) + "@h" + std::to_string(i));
+  // Every other one is a BEAM member first, so that both kinds take part from the beginning.
+  for (int made = 0, i = static_cast<int>(options_.seed / 8 % 2); made < options_.beams; ++made) {
+    names_[static_cast<std::size_t>(i)].front() = 'b';
+    i = i + 2 < options_.nodes ? i + 2 : 1 - i % 2;
+  }
   for (int i = 1; i <= options_.legacy; ++i)
     names_.insert(names_.begin() + i, "l" + std::to_string(i) + "@g" + std::to_string(i));
   cluster_.network().on_effect(
@@ -54,8 +70,10 @@ ScenarioResult Scenario::live(std::uint64_t seed) {
   at(milliseconds(1), [this] { increments(); });
   if (options_.legacy > 0) at(milliseconds(1), [this] { invite_legacy(); });
   else at(milliseconds(1), [this] { additions(); });
+  if (options_.stateful) note_replicas();
   for (int step = 0; step < options_.steps && !result_.failure; ++step) {
     if (options_.calm) calm_step();
+    else if (options_.stateful) stateful_step();
     else wild_step();
     pass(
         random_.between(milliseconds(50), options_.calm ? milliseconds(2500) : milliseconds(2000)));
@@ -179,7 +197,8 @@ void Scenario::end_faults() {
   network.refuse_nobody();
   for (const auto& [pair, count] : std::exchange(cuts_, {}))
     network.heal_hosts(pair.first, pair.second);
-  for (const std::string& name : cluster_.running()) resume(name);
+  for (const std::string& name : cluster_.running())
+    resume(name), cluster_.fail_starts(name, false);
   for (const auto& [name, files] : std::exchange(down_, {})) start(name, files);
   if (options_.legacy > 0) invite_legacy();
 }
@@ -224,6 +243,9 @@ void Scenario::check_at_rest() {
   verdict("stayed converged", check_children());
   verdict("owners", check_owners(cluster_, orders_));
   verdict("sets", check_sets(cluster_, {names_.begin(), names_.end()}));
+  verdict("at most once", check_at_most_once(cluster_, *ledger_));
+  if ((options_.calm || options_.stateful) && !result_.failure)
+    verdict("updates", check_updates(cluster_, *ledger_));
   if (options_.calm && !result_.failure) verdict("counters", check_counters(cluster_, *ledger_));
   const std::uint64_t writes = result_.writes;
   watch();
@@ -266,19 +288,29 @@ void Scenario::observe(const std::string& node, const Effect& effect) {
   if (now != stamped_at_ || stamp_.empty()) stamped_at_ = now, stamp_ = stamp(now);
   hash(stamp_ + node + static_cast<char>('0' + effect.index()));
   if (const auto* send = std::get_if<SendBytes>(&effect)) ++result_.writes, hash(send->bytes);
-  if (const auto* line = std::get_if<LogLine>(&effect)) hash(line->text), heard_itself(node, *line);
+  if (const auto* line = std::get_if<LogLine>(&effect)) hear(node, *line);
   if (const auto* file = std::get_if<PersistFile>(&effect)) hash(file->content);
   if (const auto* halt = std::get_if<HaltNode>(&effect)) {
-    if (const auto wrong = check_halt(node, *halt, leaving_.contains(node))) fail("halt", *wrong);
+    if (const auto wrong = check_halt(node, *halt, leaving_.contains(node), faults()))
+      fail("halt", *wrong);
+    memory_lost(node);
   }
   if (!options_.trace) return;
   for (const std::string& line : describe(cluster_.network(), node, effect))
     options_.trace(stamp(now) + " " + short_name(node) + " " + line);
 }
 
+void Scenario::hear(const std::string& node, const LogLine& line) {
+  hash(line.text);
+  heard_itself(node, line);
+  heard_of_loss(line);
+  if (!line.text.starts_with("lost the connection")) return;
+  for (auto& [id, child] : ledger_->added)
+    if (child.adding_by == node) child.sent_twice = true;
+}
+
 void Scenario::watch() {
-  if (const auto wrong = check_logs(cluster_.network(), logs_checked_,
-                                    options_.calm && !options_.killed ? Faults::no : Faults::yes))
+  if (const auto wrong = check_logs(cluster_.network(), logs_checked_, faults()))
     fail("logs", *wrong);
   if (const auto wrong = check_self_(cluster_)) fail("self", *wrong);
   for (const std::string& name : std::set<std::string>(leaving_)) {
@@ -286,7 +318,10 @@ void Scenario::watch() {
     leaving_.erase(name);
     ended_[name] = cluster_.network().time().now;
     note(short_name(name) + " has left");
-    if (faults_ && (name == names_.front() || random_.percent(75)))
+    // A voter that stays away would cost the others their quorum.
+    const bool votes = options_.quorum && cluster_.network().files(name).contains(kRingFileName);
+    if (votes && !faults_) start(name, Files::kept);
+    else if (faults_ && (votes || name == names_.front() || random_.percent(75)))
       restart_later(name, Files::kept, milliseconds(0), seconds(8));
     else lose([&] { cluster_.lose_list(name); });
   }
@@ -305,44 +340,6 @@ void Scenario::invite_legacy() {
       break;
     }
   }
-}
-
-// Whoever asks later gets no smaller one.
-static void ask_epoch(ProcessContext& context, const std::shared_ptr<Ledger>& ledger,
-                      const std::string& id, const Term& owner) {
-  context.call(tuple(atom(id), owner), atom("epoch"), {},
-               [ledger, id, least = ledger->counters[id].epoch](ProcessContext&, CallResult now) {
-                 if (!now.ok) return;
-                 CounterLedger& counter = ledger->counters[id];
-                 counter.epoch = std::max(counter.epoch, now.value.to_int64());
-                 if (now.value.to_int64() < least) counter.epoch_went_back = true;
-               });
-}
-
-// A user on one member increments one counter, then the next.
-void Scenario::increments() {
-  at(random_.between(milliseconds(5), milliseconds(150)), [this] { increments(); });
-  const std::vector<std::string> from = able();
-  if (from.empty()) return;
-  const std::string id = random_.one_of(cluster_.ids());
-  const auto ledger = ledger_;
-  const bool epoch = options_.killed && random_.percent(20);
-  cluster_.network().run(random_.one_of(from), [ledger, id, epoch](ProcessContext& context) {
-    context.call(atom("counters.ChildManager"), tuple(atom("get_node"), atom(id)), {},
-                 [ledger, id, epoch](ProcessContext& then, CallResult owner) {
-                   if (!owner.ok || !owner.value.is_atom()) return;
-                   if (epoch) return ask_epoch(then, ledger, id, owner.value);
-                   ++ledger->counters[id].asked;
-                   then.call(tuple(atom(id), owner.value), atom("increment"), {},
-                             [ledger, id](ProcessContext&, CallResult count) {
-                               if (!count.ok) return;
-                               CounterLedger& counter = ledger->counters[id];
-                               ++counter.answered;
-                               if (!counter.counts.insert(count.value.to_int64()).second)
-                                 counter.twice.insert(count.value.to_int64());
-                             });
-                 });
-  });
 }
 
 // ---- added children -------------------------------------------------------------------------
@@ -364,11 +361,13 @@ void Scenario::add_child(const std::string& by) {
   std::string id = "a" + std::to_string(ledger_->added.size() + 1);
   for (const auto& [old, child] : ledger_->added)
     if (options_.calm && child.state == AddedChild::State::deleted && random_.percent(10)) id = old;
-  ledger_->added[id] = {};
+  ledger_->added[id] = {.adding_by = by};
   note(short_name(by) + " is asked to add " + id);
-  cluster_.order(by, "start_child", {atom("counters"), SimCluster::spec_of(id)},
+  cluster_.order(by, "start_child",
+                 {atom("counters"), SimCluster::spec_of(id, options_.registered)},
                  [this, id](ProcessContext&, const Term& answer) {
                    note("the answer to adding " + id + ": " + to_text(answer));
+                   ledger_->added[id].adding_by.clear();
                    if (answer.is_tagged("ok", 2))
                      ledger_->added[id].state = AddedChild::State::added;
                  });

@@ -1,13 +1,16 @@
 // Scenario: a cluster's life from one seed: faults, an end of all faults, and then the checks.
 //
-// run() lives it. There are four classes of lives:
+// run() lives it. There are five classes of lives:
 //
-//   calm     members join, leave and start again; no counter may lose an answered increment
-//   killed   the same, and members are killed, one at a time; counters answer after a checkpoint
-//   wild     networks, members, children, clocks and ring files fail as well
-//   parted   all members are up, and the network is split in two and healed, again and again
+//   calm      members join, leave and start again, starts fail, and all members pause at once; no
+//             counter may lose an answered increment
+//   killed    the same, and members are killed, one at a time; counters answer after a checkpoint
+//   wild      networks, members, children, clocks and ring files fail as well
+//   stateful  networks fail and members pause; with checkpoints, members and children crash too. An
+//             answered increment may be lost only where the rules of ownership allow it
+//   parted    all members are up, and the network is split in two and healed, again and again
 //
-// Counters are incremented in calm and wild lives. Without legacy members, some are drained too,
+// Counters are incremented in all but parted lives. Without legacy members, some are drained too,
 // and users add and delete children that the members keep a list of. The first member keeps its
 // ring file and always comes back, so there always is a ring.
 #pragma once
@@ -22,6 +25,7 @@
 #include <vector>
 
 #include "check_copies.h"
+#include "check_health.h"
 #include "check_self.h"
 #include "ledger.h"
 #include "orders.h"
@@ -40,6 +44,7 @@ struct ScenarioOptions {
   int nodes = 5;
   int steps = 40;
   int legacy = 0;  // legacy members besides those; for wild lives only
+  int beams = 0;   // so many of `nodes` are BEAM members; REQUIRES: no `legacy`, not `registered`
   // Most members are a ring when the life begins, as after months; for great clusters. How that
   // ring formed does not follow from the seed.
   bool formed = false;
@@ -47,10 +52,13 @@ struct ScenarioOptions {
   bool split = true;
   bool calm = false;
   bool killed = false;  // a calm one with kills
+  bool stateful = false;
   bool parted = false;
   bool quorum = false;  // what a partition does
+  // As in SimClusterOptions.
+  bool saves = false, registered = true, stop_first = false, migrates = true;
   std::string strategy = "one_for_one";
-  std::function<void(const std::string& line)> trace;  // empty: none
+  std::function<void(const std::string& line)> trace = {};  // empty: none
 };
 
 struct ScenarioResult {
@@ -88,11 +96,12 @@ class Scenario {
   void check_at_rest();
   void note(const std::string& text);
   void observe(const std::string& node, const Effect& effect);
+  void hear(const std::string& node, const LogLine& line);
   void hash(std::string_view bytes);
   void fail(const std::string& checker, const std::string& why);
   // Checks halts, errors, and whether members count themselves up.
   void watch();
-  void increments();
+  Faults faults() const { return options_.calm && !options_.killed ? Faults::no : Faults::yes; }
   void additions();
   void add_child(const std::string& by);
   void delete_child(const std::string& by, const std::string& id);
@@ -102,10 +111,22 @@ class Scenario {
   void lose(const std::function<void()>& what);
   std::optional<std::string> check_children();
 
+  // scenario_updates.cpp
+  void increments();
+  void burst_of_increments();
+  void increment(const std::string& by, const std::string& id);
+  void ask_epoch(const std::string& by, const std::string& id);
+  void heard_of_loss(const LogLine& line);
+  void memory_lost(const std::string& name);
+  void note_replicas();
+
   // faults.cpp
   void wild_step();
   void calm_step();
+  void stateful_step();
   void kill_one();
+  void kill_program();
+  void fail_starts();
   void cut_pair(bool both_ways);
   void partition();
   void cut(const std::string& from, const std::string& to, Duration time);
@@ -117,6 +138,8 @@ class Scenario {
   void cut_power();
   void leave_one(bool forget);
   void stall_one();
+  void stall_all();
+  void pause_everything();
   void resume(const std::string& name);
   void order_one();
   void tell(const std::string& name, const std::string& function, std::vector<Term> arguments);
@@ -160,6 +183,7 @@ class Scenario {
   std::size_t logs_checked_ = 0;
   bool faults_ = true;
   Instant next_kill_{};
+  std::optional<Instant> whole_since_;  // all members have been up and connected
 };
 
 }  // namespace supervisorring::sim

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "describe.h"
 #include "ring/ring_message.h"
+#include "sim_beam.h"
 #include "sim_legacy.h"
 
 namespace supervisorring::sim {
@@ -13,20 +15,20 @@ constexpr Duration kTurn = std::chrono::microseconds(200);
 constexpr const char* kSupervisor = "counters";
 constexpr const char* kSource = "dev@h";
 
-using Copies = std::shared_ptr<std::multiset<std::string>>;
-
 // A counter. Its argument is its id, by which it is among its member's copies from init to its end.
 class Counter : public GenServer {
  public:
-  Counter(Copies copies, bool saves) : copies_(std::move(copies)), saves_(saves) {}
+  explicit Counter(std::shared_ptr<const CounterHome> home) : home_(home), state_(home, Term()) {}
   ~Counter() override {
-    if (!id_.empty()) copies_->erase(copies_->find(id_));
+    if (!id_.empty()) home_->copies->erase(home_->copies->find(id_));
   }
 
  private:
   InitResult init(const Term& argument) override {
+    if (home_->starts_fail) throw Exit{atom(kStartRefused)};
     id_ = std::string(argument.atom_name());
-    copies_->insert(id_);
+    home_->copies->insert(id_);
+    state_ = CounterState(home_, argument);
     return ok();
   }
   CallReaction handle_call(const Term& request, const From& from) override {
@@ -37,29 +39,26 @@ class Counter : public GenServer {
       });
       return noreply();
     }
-    if (request.is_atom("increment")) {
-      ++count_;
-      if (saves_) return reply(integer(count_)).after_checkpoint();
-    }
-    if (request.is_tagged("set", 2)) count_ = request[1].to_int64();
-    return reply(integer(count_));
+    if (home_->saves && CounterState::is_increment(request))
+      return reply(state_.handle(request)).after_checkpoint();
+    return reply(state_.handle(request));
   }
   Reaction handle_cast(const Term& request) override {
     if (request.is_atom("crash")) throw Exit{atom("crashed")};
     return noreply();
   }
-  std::optional<Term> save_state() override { return integer(count_); }
-  void load_state(const Term& state) override { count_ = state.to_int64(); }
-  void conflict(const Term& other_state) override { load_state(other_state); }
-  Copies copies_;
-  const bool saves_;
+  std::optional<Term> save_state() override { return state_.save(); }
+  void load_state(const Term& state) override { state_.load(state); }
+  void conflict(const Term& other_state) override { state_.merge(other_state); }
+
+  const std::shared_ptr<const CounterHome> home_;
+  CounterState state_;
   std::string id_;
-  std::int64_t count_ = 0;
 };
 
-std::string spec_text(const std::string& id) {
-  return "{" + id + ", {gen_server, start_link, [{local, " + id + "}, counter, " + id +
-         ", []]}, permanent, 2000, worker, [counter]}";
+std::string spec_text(const std::string& id, bool registered = true) {
+  return "{" + id + ", {gen_server, start_link, [" + (registered ? "{local, " + id + "}, " : "") +
+         "counter, " + id + ", []]}, permanent, 2000, worker, [counter]}";
 }
 
 // The handler of all members.
@@ -115,8 +114,13 @@ std::vector<std::string> SimCluster::ids() const {
 // What the supervisor's Module:init(Arg) answers.
 Term SimCluster::specs() const {
   std::string specs;
-  for (const std::string& id : ids()) specs += (specs.empty() ? "" : ", ") + spec_text(id);
-  return parse_term("{ok, {{" + options_.strategy + ", 10, 5}, [" + specs + "]}}").value();
+  for (const std::string& id : ids())
+    specs += (specs.empty() ? "" : ", ") + spec_text(id, options_.registered);
+  const std::string flags = options_.stop_first
+                                ? "#{strategy => " + options_.strategy +
+                                      ", intensity => 10, period => 5, handoff => stop_first}"
+                                : "{" + options_.strategy + ", 10, 5}";
+  return parse_term("{ok, {" + flags + ", [" + specs + "]}}").value();
 }
 
 SupervisorDefinition SimCluster::definition() const {
@@ -131,7 +135,9 @@ SupervisorDefinition SimCluster::definition() const {
   return {atom(kSupervisor), std::move(local)};
 }
 
-Term SimCluster::spec_of(const std::string& id) { return parse_term(spec_text(id)).value(); }
+Term SimCluster::spec_of(const std::string& id, bool registered) {
+  return parse_term(spec_text(id, registered)).value();
+}
 
 void SimCluster::start_source() {
   NodeConfig config;
@@ -169,7 +175,7 @@ void SimCluster::start(const std::string& name, const std::string& join, const S
 }
 
 // As io/kept_ring.h does.
-void SimCluster::read_files(const std::string& name, MembershipConfig& config) {
+void SimCluster::read_files(const std::string& name, CompositionConfig& config) {
   auto& files = net_.files(name);
   const auto read = [&](const char* file, auto parse, auto& into) {
     const auto found = files.find(file);
@@ -181,10 +187,11 @@ void SimCluster::read_files(const std::string& name, MembershipConfig& config) {
   };
   read(
       kRingFileName, [](const Bytes& content) { return read_ring_file(content); },
-      config.ring_file);
+      config.ring.ring_file);
   read(
       kRingFactsFileName, [](const Bytes& content) { return read_ring_facts(content); },
-      config.facts);
+      config.ring.facts);
+  read(kViewFileName, read_view_file, config.views);
 }
 
 SimDisk* SimCluster::disk_of(const std::string& name) {
@@ -212,13 +219,13 @@ void SimCluster::write_disks() {
     if (!disk.next()) writing_.erase(name);
     net_.run(name,
              [composition = members_.at(name)->composition.get(), number](ProcessContext& context) {
-               composition->children_written(context, number);
+               if (composition) composition->children_written(context, number);
+               else beam_children_written(context, number);
              });
   }
 }
 
-void SimCluster::start(const std::string& name, const std::vector<std::string>& join,
-                       const Starting& how) {
+SimCluster::Member& SimCluster::add_member(const std::string& name) {
   if (options_.definition_after && !net_.exists(kSource)) start_source();
   auto& member = members_[name];
   const auto busy = [this, name] { busy_.insert(name); };
@@ -226,36 +233,69 @@ void SimCluster::start(const std::string& name, const std::vector<std::string>& 
     slot->results = true;
     busy();
   });
-  if (how.has_workers)
-    member->registry.add("counter", [copies = member->copies, saves = options_.saves] {
-      return std::make_unique<Counter>(copies, saves);
-    });
-  NodeConfig config;
-  config.name = name;
-  config.cookie = "secret";
-  config.epmd_host = host_of(name);
-  Node& node = net_.add_node(std::move(config), &member->pool);
+  *member->counters = {name, options_.saves, options_.journals, false, member->copies, executions_,
+                       {}};
+  if (options_.trace)
+    member->counters->trace = [this](const std::string& line) {
+      options_.trace(stamp(net_.time().now) + " " + line);
+    };
+  return *member;
+}
 
+CompositionConfig SimCluster::configure(const std::string& name,
+                                        const std::vector<std::string>& join) {
   CompositionConfig composition;
   composition.ring.self = atom(name);
   composition.ring.partitions = options_.partitions;
-  composition.force = how.force;
-  composition.ring.format = how.format;
-  composition.ring.resume = how.resume;
   composition.ring.seed = net_.random();
   composition.rings = rings_;
   for (const std::string& member_to_ask : join)
     composition.ring.join.push_back(atom(member_to_ask));
-  read_files(name, composition.ring);
+  read_files(name, composition);
   composition.children_disk = disk_of(name);
   if (composition.children_disk) composition.children = disks_.at(name).rows();
   composition.list_sync = options_.list_sync.has_value();
   composition.on_ring_change.push_back(
-      [view = &member->view](const RingChange& change) { *view = change; });
-  member->composition = std::make_unique<Composition>(node, member->registry, member->runtime,
-                                                      std::move(composition));
-  member->composition->define(definition()).value();
+      [view = &members_.at(name)->view](const RingChange& change) { *view = change; });
+  return composition;
+}
+
+void SimCluster::start(const std::string& name, const std::vector<std::string>& join,
+                       const Starting& how) {
+  Member& member = add_member(name);
+  if (how.has_workers)
+    member.registry.add("counter",
+                        [home = member.counters] { return std::make_unique<Counter>(home); });
+  NodeConfig config;
+  config.name = name;
+  config.cookie = "secret";
+  config.epmd_host = host_of(name);
+  Node& node = net_.add_node(std::move(config), &member.pool);
+
+  CompositionConfig composition = configure(name, join);
+  composition.force = how.force;
+  composition.ring.format = how.format;
+  composition.ring.resume = how.resume;
+  member.composition =
+      std::make_unique<Composition>(node, member.registry, member.runtime, std::move(composition));
+  member.composition->define(definition()).value();
   net_.start(name);
+}
+
+void SimCluster::start_beam(const std::string& name, const std::vector<std::string>& join) {
+  Member& member = add_member(name);
+  member.is_beam = true;
+  const Term init = specs()[1];
+  make_beam(net_.add_node(name),
+            {atom(kSupervisor), atom("my_sup"), init[0], init[1], options_.migrates,
+             member.counters, [this, name, join] { return configure(name, join); }});
+  net_.start(name);
+}
+
+void SimCluster::kill_program(const std::string& name, Duration down) {
+  net_.run(name, [down](ProcessContext& context) { beam_kill_program(context, down); });
+  members_.at(name)->view.settled = false;
+  if (writing_.erase(name) > 0) disks_.at(name).crash();
 }
 
 void SimCluster::start_legacy(const std::string& name) {
@@ -288,8 +328,11 @@ void SimCluster::crash(const std::string& name) {
 
 // A node that is not live yet keeps this for later.
 void SimCluster::leave(const std::string& name, bool forget) {
-  net_.run(name, [composition = members_.at(name)->composition.get(),
-                  forget](ProcessContext& context) { composition->leave(context, forget); });
+  net_.run(name,
+           [composition = members_.at(name)->composition.get(), forget](ProcessContext& context) {
+             if (composition) composition->leave(context, forget);
+             else beam_leave(context, forget);
+           });
 }
 
 void SimCluster::order(const std::string& name, const std::string& function,
@@ -365,15 +408,28 @@ bool SimCluster::run_until(const std::function<bool()>& condition, Duration at_m
   return true;
 }
 
-std::optional<Term> SimCluster::call(const std::string& from, const Term& to, const Term& request) {
+std::optional<Term> SimCluster::await(
+    const std::string& from, const std::function<void(ProcessContext&, CallContinuation)>& ask) {
   auto result = std::make_shared<std::optional<CallResult>>();
-  net_.run(from, [&](ProcessContext& context) {
-    context.call(to, request, {},
-                 [result](ProcessContext&, CallResult ended) { *result = std::move(ended); });
+  net_.run(from, [ask, result](ProcessContext& context) {
+    ask(context, [result](ProcessContext&, CallResult ended) { *result = std::move(ended); });
   });
   run_until([&] { return result->has_value() || !runs(from); }, std::chrono::seconds(6));
   if (!result->has_value() || !(*result)->ok) return std::nullopt;
   return (*result)->value;
+}
+
+std::optional<Term> SimCluster::call(const std::string& from, const Term& to, const Term& request) {
+  return await(from, [to, request](ProcessContext& context, CallContinuation then) {
+    context.call(to, request, {}, std::move(then));
+  });
+}
+
+void SimCluster::call_by_id(ProcessContext& context, const std::string& id, const Term& request,
+                            CallContinuation then) {
+  context.erpc(context.node_name(), atom("supervisorring"), atom("call"),
+               {atom(kSupervisor), atom(id), request, integer(5'000)}, std::chrono::seconds(6),
+               std::move(then));
 }
 
 std::vector<std::string> SimCluster::up(const std::string& name) {
@@ -394,16 +450,18 @@ std::optional<std::string> SimCluster::owner(const std::string& from, const std:
   return std::string(node->atom_name());
 }
 
-std::optional<std::int64_t> SimCluster::ask(const std::string& from, const std::string& id,
-                                            const char* request) {
+std::optional<Term> SimCluster::ask(const std::string& from, const std::string& id,
+                                    const Term& request) {
+  if (!options_.registered)
+    return await(from, [id, request](ProcessContext& context, CallContinuation then) {
+      call_by_id(context, id, request, std::move(then));
+    });
   const auto node = owner(from, id);
-  if (!node) return std::nullopt;
-  const auto reply = call(from, tuple(atom(id), atom(*node)), atom(request));
-  return reply ? reply->as_int64() : std::nullopt;
+  return node ? call(from, tuple(atom(id), atom(*node)), request) : std::nullopt;
 }
 
 void SimCluster::crash_child(const std::string& from, const std::string& id) {
-  ask(from, id, "crash");
+  ask(from, id, atom("crash"));
 }
 
 std::optional<Term> SimCluster::onnode(const std::string& from, const std::string& id) {
@@ -419,10 +477,10 @@ std::optional<Term> SimCluster::onnode(const std::string& from, const std::strin
 }
 
 std::optional<std::int64_t> SimCluster::count(const std::string& from, const std::string& id) {
-  return ask(from, id, "get");
+  return ask(from, id, atom("get")).value_or(Term()).as_int64();
 }
 std::optional<std::int64_t> SimCluster::increment(const std::string& from, const std::string& id) {
-  return ask(from, id, "increment");
+  return ask(from, id, atom("increment")).value_or(Term()).as_int64();
 }
 
 }  // namespace supervisorring::sim

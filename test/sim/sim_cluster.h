@@ -3,7 +3,7 @@
 // start() members, let time go on with advance(), look at them or ask them. Each member is all that
 // `ringnode run` is, but for its sockets, clock, files and threads. All run the supervisor
 // `counters`, whose children are C++ counters. Its handler names the counters of name() as well.
-// Legacy members run it with counters of their own kind.
+// Legacy members and BEAM members run it with counters of their own kind.
 #pragma once
 
 #include <functional>
@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "api/composition.h"
+#include "counter_state.h"
 #include "sim_disk.h"
 #include "sim_network.h"
 #include "supervisorring/worker.h"
@@ -37,6 +38,12 @@ struct SimClusterOptions {
   bool saves = false;  // counters answer an increment after a checkpoint
   // A child is added when it is on two disks, and each write takes so long.
   std::optional<Duration> list_sync;
+  bool journals = false;    // see counter_state.h
+  bool registered = true;   // false: counters have no names, and are called by their ids
+  bool stop_first = false;  // the order of handoffs
+  bool migrates = true;     // the supervisor's module has migrate/3 on BEAM members
+  std::function<void(const std::string& line)> trace =
+      {};  // of the counters' journals; empty: none
 };
 
 class SimCluster {
@@ -60,6 +67,11 @@ class SimCluster {
   void start(const std::string& name, const std::string& join, const Starting& how);
   void start(const std::string& name, const std::vector<std::string>& join,
              const Starting& how = {true, false});
+  // Starts a BEAM member (sim_beam.h). REQUIRES: `definition_after` and `keeps_list` are set, and
+  // `registered` is not.
+  void start_beam(const std::string& name, const std::vector<std::string>& join);
+  // Kills the port program of a BEAM member. The next one starts after that time.
+  void kill_program(const std::string& name, Duration down);
   // Starts a legacy member (sim_legacy.h), new or with its ring file. As an operator would,
   // add_to_ring() then adds it to the ring.
   void start_legacy(const std::string& name);
@@ -70,7 +82,10 @@ class SimCluster {
   void leave(const std::string& name, bool forget = false);  // as by SIGTERM
   bool runs(const std::string& name) const { return members_.contains(name); }
   std::vector<std::string> running() const;
-  bool is_legacy(const std::string& name) const { return !members_.at(name)->composition; }
+  bool is_legacy(const std::string& name) const {
+    return !members_.at(name)->composition && !is_beam(name);
+  }
+  bool is_beam(const std::string& name) const { return members_.at(name)->is_beam; }
   // Calls supervisorring:`function` on a member. `then` gets the answer in the process that asked.
   // If the member ends before, `then` is never called.
   using Answered = std::function<void(ProcessContext&, const Term& answer)>;
@@ -80,6 +95,13 @@ class SimCluster {
   void slow_children(const std::string& name, Instant until) {
     members_.at(name)->slow_until = until;
   }
+  // While it is set, the init of every counter fails on the member.
+  void fail_starts(const std::string& name, bool fail) {
+    members_.at(name)->counters->starts_fail = fail;
+  }
+  // Calls supervisorring:call/4 from that process.
+  static void call_by_id(ProcessContext&, const std::string& id, const Term& request,
+                         CallContinuation then);
 
   // ---- looking, without a message -----------------------------------------------------------
   // What the member's RingView said last; empty before the first time.
@@ -89,6 +111,7 @@ class SimCluster {
   const std::multiset<std::string>& copies(const std::string& name) const {
     return *members_.at(name)->copies;
   }
+  const Executions& executions() const { return *executions_; }
 
   // Of a member that has ever been started.
   const SimDisk& disk(const std::string& name) const { return disks_.at(name); }
@@ -106,6 +129,7 @@ class SimCluster {
   std::vector<std::string> up(const std::string& name);
   // The owner of a counter as `from` sees it. The functions below it call the counter there.
   std::optional<std::string> owner(const std::string& from, const std::string& id);
+  std::optional<Term> ask(const std::string& from, const std::string& id, const Term& request);
   std::optional<std::int64_t> count(const std::string& from, const std::string& id);
   std::optional<std::int64_t> increment(const std::string& from, const std::string& id);
   void crash_child(const std::string& from, const std::string& id);
@@ -113,7 +137,7 @@ class SimCluster {
   std::optional<Term> onnode(const std::string& from, const std::string& id);
   std::vector<std::string> ids() const;
   // For start_child.
-  static Term spec_of(const std::string& id);
+  static Term spec_of(const std::string& id, bool registered = true);
 
   // From its next question on, the handler names this counter, or no longer does.
   void name(const std::string& id) { named_->insert(id); }
@@ -144,7 +168,9 @@ class SimCluster {
     RingChange view;
     std::shared_ptr<std::multiset<std::string>> copies =
         std::make_shared<std::multiset<std::string>>();
-    std::unique_ptr<Composition> composition;
+    std::shared_ptr<CounterHome> counters = std::make_shared<CounterHome>();
+    bool is_beam = false;
+    std::unique_ptr<Composition> composition;  // of a C node
   };
 
   struct Unanswered {
@@ -156,19 +182,22 @@ class SimCluster {
   SupervisorDefinition definition() const;
   void start_source();
   void answer_definitions();
-  void read_files(const std::string& name, MembershipConfig& config);
+  Member& add_member(const std::string& name);
+  CompositionConfig configure(const std::string& name, const std::vector<std::string>& join);
+  void read_files(const std::string& name, CompositionConfig& config);
   SimDisk* disk_of(const std::string& name);
   void write_disks();
   void run_workers();
   bool may_work(const std::string& name, const Member& member) const;
   Duration until_next_turn(Instant end) const;
   void bury_halted();
-  std::optional<std::int64_t> ask(const std::string& from, const std::string& id,
-                                  const char* request);
+  std::optional<Term> await(const std::string& from,
+                            const std::function<void(ProcessContext&, CallContinuation)>& ask);
 
   SimClusterOptions options_;
   std::shared_ptr<std::set<std::string>> named_ = std::make_shared<std::set<std::string>>();
   const std::shared_ptr<RingStore> rings_ = std::make_shared<RingStore>();
+  const std::shared_ptr<Executions> executions_ = std::make_shared<Executions>();
   SimNetwork net_;
   std::map<std::string, SimDisk> disks_;
   std::set<std::string> writing_;  // members whose disks have writes under way

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <iterator>
 
+#include "ownership/view.h"
 #include "term/hash_seed.h"
 
 namespace supervisorring::sim {
@@ -94,6 +95,7 @@ void SimNetwork::set_file(const std::string& node, const std::string& file,
 
 void SimNetwork::write_file(const std::string& node, const std::string& file,
                             std::optional<Bytes> content) {
+  if (file == kViewFileName) return set_file(node, file, std::move(content));
   const auto known = files_[node].find(file);
   auto before = known == files_[node].end() ? std::nullopt : std::optional(known->second);
   const auto [unwritten, first] = unwritten_[node].try_emplace(file);

@@ -38,7 +38,7 @@ class SimNetwork {
   Node& node(const std::string& name);
   bool exists(const std::string& name) const { return nodes_.contains(name); }
   // Ends a node as SIGKILL does: peers see their connections close. Its files stay, but for what it
-  // wrote in the last moment: a thread of its own writes them.
+  // wrote in the last moment: a thread of its own writes them. Only the file `views` is synced.
   void crash(const std::string& name);
   // Ends a node as a pulled plug does: nobody sees a connection close.
   void vanish(const std::string& name);

@@ -22,7 +22,8 @@ const Names kThreads = {"thread", "mutex", "condition_variable", "future"};
 // Headers of the API that stand above all cores but for the workers'.
 const Names kAboveCores = {"supervisorring/cnode.h", "supervisorring/worker.h",
                            "supervisorring/gen_server.h", "supervisorring/gen_serverring.h"};
-const Names kPure = {"term", "dist", "crdt", "replica", "serverring", "ring", "rules"};
+const Names kPure = {"term", "dist",      "crdt",  "replica", "serverring",
+                     "ring", "ownership", "store", "handoff", "rules"};
 
 std::vector<std::string> lines_with(const fs::path& path, const std::regex& pattern) {
   std::vector<std::string> found;

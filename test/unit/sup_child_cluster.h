@@ -4,6 +4,7 @@
 
 #include <deque>
 #include <map>
+#include <set>
 
 #include "rules/child_manager.h"
 #include "term_test_kit.h"
@@ -16,32 +17,41 @@ using test::T;
 // Their children are a pid and a number, which is the state.
 class ChildManagerCluster : public testing::Test {
  protected:
+  struct Candidate {
+    handoff::Ticket ticket;
+    SharedSpec spec;
+    Term pid;
+  };
   struct Member {
     Term name;
     std::unique_ptr<Supervisor> sup;
     std::unique_ptr<ChildManager> manager;
-    // The states of children that run or are frozen here, by id as text.
+    // The states of children that run or are paused here, by id as text.
     std::map<std::string, int> state;
-    std::map<std::string, StartToken> holding;  // the starts of held copies, by id
-    std::map<std::string, MoveKey> holding_for;
+    std::map<std::string, Candidate> candidates;  // by id
+    std::set<std::string> paused;                 // ids
+    std::vector<std::string> dropped;             // ids of the children whose state was dropped
     std::map<CallId, std::function<void(const Term&)>> calls;
     std::vector<std::string> reports;
-    int fresh_starts = 0, frozen = 0;
-    bool fail_starts = false, fail_migrate = false, no_freeze = false, slow_holds = false;
+    int fresh_starts = 0;
+    bool fail_starts = false, fail_migrate = false, no_pause = false, slow_candidates = false;
     bool alive = true;
+    std::optional<handoff::Verb> withheld;  // commands of this kind wait for run_withheld()
+    std::vector<handoff::Command> commands;
   };
   struct Message {
     Term from, to;
-    PeerBody body;
+    std::variant<PeerBody, handoff::Message> body;
   };
 
   Member& add(std::string_view name) {
     Member& m = members[std::string(name)];
     m.name = atom(name);
     m.alive = true;
-    m.sup = std::make_unique<Supervisor>(atom("Elixir.S"), SupervisorFlags{100, 5});
+    m.sup = std::make_unique<Supervisor>(atom("Elixir.S"), flags);
     m.manager =
         std::make_unique<ChildManager>(atom("Elixir.S"), m.name, 1000 * (1 + members.size()));
+    if (with_views) m.manager->await_view(now);
     m.manager->attach(m.sup.get(), now);
     m.manager->set_children(specs, now);
     return m;
@@ -63,9 +73,18 @@ class ChildManagerCluster : public testing::Test {
         if (other != n)
           m.manager->peer_is(atom(other), kinds.contains(other) ? kinds[other] : PeerKind::runs_it,
                              now);
+      if (with_views) m.manager->await_view(now);
       sees(n, up, false, settled);
     }
+    if (with_views) activate(up);
     drive();
+  }
+  // Activates the next view on all of its members.
+  void activate(const std::vector<std::string>& runners) {
+    NodeSet nodes;
+    for (const auto& n : runners) nodes.insert(atom(n));
+    last_view = last_view + 1;
+    for (const auto& n : runners) at(n).manager->view_activated(last_view, nodes, now);
   }
   void with_children(int count) {
     specs.clear();
@@ -93,22 +112,45 @@ class ChildManagerCluster : public testing::Test {
         for (auto& e : m.sup->take_effects()) {
           idle = false;
           std::visit([&](auto& x) { perform(m, x); }, e);
+          if (m.manager->watches_table()) m.manager->table_changed(now);
         }
       }
-      if (!messages.empty()) {
+      if (!messages.empty() && messages_left != 0) {
+        --messages_left;
         idle = false;
         Message message = std::move(messages.front());
         messages.pop_front();
-        Member& to = at(message.to.atom_name());
-        // Every message is encoded and decoded, as on the wire.
-        const Term wire = encode_peer_message({Term::pid(message.from, 1, 0, 1), message.body});
-        auto decoded = decode_peer_message(wire);
-        ASSERT_TRUE(decoded) << decoded.error();
-        if (to.alive && !lost(message)) to.manager->received(message.from, decoded->body, now);
+        if (kinds.contains(to_text(message.to)) && kinds[to_text(message.to)] == PeerKind::legacy)
+          answer_as_legacy(message);
+        else if (at(message.to.atom_name()).alive && !lost(message)) deliver(message);
       }
       if (idle) return;
     }
     FAIL() << "never idle";
+  }
+  // Every message is encoded and decoded, as on the wire.
+  void deliver(const Message& message) {
+    ChildManager& to = *at(message.to.atom_name()).manager;
+    if (const auto* const step = std::get_if<handoff::Message>(&message.body)) {
+      const handoff::Message decoded = handoff::read_message(to_term(*step));
+      return to.received(message.from, {&decoded, 1}, now);
+    }
+    const auto decoded = decode_peer_message(
+        encode_peer_message({Term::pid(message.from, 1, 0, 1), std::get<PeerBody>(message.body)}));
+    ASSERT_TRUE(decoded) << decoded.error();
+    to.received(message.from, decoded->body, now);
+  }
+  // Stands for the adapter in cluster/older_members.h.
+  void answer_as_legacy(const Message& message) {
+    const auto* const asked = std::get_if<handoff::Message>(&message.body);
+    const auto answer = [&](handoff::Step step) {
+      messages.push_back(
+          {message.to, message.from, handoff::Message{asked->id, asked->number, std::move(step)}});
+    };
+    if (is_step<handoff::Commit>(message)) answer(handoff::Taken{});
+    if (!is_step<handoff::Offer>(message)) return;
+    handed.push_back(to_text(asked->id));
+    if (legacy_answer) answer(*legacy_answer);
   }
   void wait(Duration time) {
     const Instant end = now + time;
@@ -122,9 +164,10 @@ class ChildManagerCluster : public testing::Test {
       drive();
     }
   }
-  static bool is_step(const Message& message, MoveStep step) {
-    const auto* const move = std::get_if<PeerMove>(&message.body);
-    return move && move->step == step;
+  template <class Step>
+  static bool is_step(const Message& message) {
+    const auto* const step = std::get_if<handoff::Message>(&message.body);
+    return step && std::holds_alternative<Step>(step->step);
   }
   static bool nothing(const Message&) { return false; }
   std::function<bool(const Message&)> lost = nothing;
@@ -155,81 +198,91 @@ class ChildManagerCluster : public testing::Test {
     call(m, tuple(atom("delete_child"), id),
          [this, &m, id](const Term&) { m.manager->stopped(id, now); });
   }
-  void perform(Member& m, MgrFreeze& e) {
-    if (m.no_freeze) return m.manager->frozen(e.id, e.pid, Error{"busy"}, now);
-    ++m.frozen;
-    m.manager->frozen(e.id, e.pid, std::optional<Term>(integer(m.state[to_text(e.id)])), now);
-  }
-  void perform(Member& m, MgrUnfreeze&) { --m.frozen; }
-  void perform(Member& m, MgrForward& e) {
-    --m.frozen;
-    m.state.erase(to_text(e.id));
-    m.sup->moved_away(e.id, now);
-    m.manager->forwarded(e.id, now);
-  }
-  void perform(Member& m, MgrHold& e) {
-    m.holding_for.insert_or_assign(to_text(e.spec->id), e.move);
-    const MoveKey move = e.move;
-    m.calls[++last_call] = [this, &m, move](const Term& result) {
-      if (result.is_tagged("error", 2)) m.manager->held(move, Error{to_text(result)}, now);
-    };
-    m.sup->start_held(last_call, e.spec, atom("held"), now);
-  }
-  void perform(Member& m, MgrRelease& e) {
-    const std::string id = to_text(e.id);
-    const StartToken token = m.holding.at(id);
-    m.holding.erase(id);
-    if (m.fail_migrate) {
-      m.sup->start_failed(token, atom("migrate_raised"), now);
-      return m.manager->released(e.move, Error{"migrate raised"}, now);
-    }
-    m.state[id] = e.state ? static_cast<int>(e.state->to_int64()) : 0;
-    const Term pid = new_pid(m);
-    m.sup->started(token, pid, now);
-    m.manager->released(e.move, pid, now);
-  }
-  void perform(Member& m, MgrConflict& e) {
-    const auto view = m.sup->find(e.id);
-    if (!view || !view->pid.is_pid()) return m.manager->conflict_told(e.move, Error{"gone"}, now);
-    m.state[to_text(e.id)] = static_cast<int>(e.state.to_int64());
-    m.manager->conflict_told(e.move, view->pid, now);
-  }
-  void perform(Member& m, MgrDrop& e) {
-    const std::string id = to_text(e.id);
-    if (!m.holding.contains(id)) return;
-    const StartToken token = m.holding.at(id);
-    m.holding.erase(id);
-    m.sup->start_failed(token, atom("dropped"), now);
-  }
-  void perform(Member& m, MgrHand& e) {
-    handed.push_back(to_text(e.spec.id));
-    if (!no_hand) m.manager->handed(e.spec.id, e.move, hand_result, now);
-  }
   void perform(Member&, MgrPinned&) {}
-  void perform(Member&, MgrHandOver&) {}
+  void perform(Member&, handoff::Record&) {}
+  void perform(Member& m, handoff::Dropped& e) { m.dropped.push_back(to_text(e.id)); }
+  void perform(Member& m, handoff::Send& e) {
+    messages.push_back({m.name, e.node, std::move(e.message)});
+  }
+  void perform(Member& m, handoff::Command& e) {
+    if (m.withheld && m.withheld->index() == e.verb.index()) return m.commands.push_back(e);
+    const auto done = std::visit([&](const auto& verb) { return run(m, e.ticket, verb); }, e.verb);
+    if (done) m.manager->command_done(e.ticket, *done, now);
+    else m.manager->table_changed(now);
+  }
+  void run_withheld(Member& m) {
+    m.withheld.reset();
+    for (handoff::Command& command : std::exchange(m.commands, {})) perform(m, command);
+    drive();
+  }
   void perform(Member& m, MgrSend& e) { messages.push_back({m.name, e.node, std::move(e.body)}); }
   void perform(Member& m, MgrReport& e) { m.reports.push_back(e.text); }
+
+  // ---- commands of handoffs, as cluster/instances.h executes them for C++ children
+  using Ticket = handoff::Ticket;
+  using Done = handoff::Done;
+  std::optional<Done> run(Member& m, const Ticket& ticket, const handoff::Pause& pause) {
+    if (m.no_pause || m.sup->id_of(pause.pid) != ticket.id) return Done{.error = "busy"};
+    m.sup->set_handing_off(pause.pid, true);
+    m.paused.insert(to_text(ticket.id));
+    return Done{.instance = {pause.pid, pause.pid, true}};
+  }
+  std::optional<Done> run(Member& m, const Ticket& ticket, const handoff::Transfer& transfer) {
+    if (!m.sup->id_of(transfer.from.pid)) return Done{.error = "gone"};
+    if (!transfer.to.native) return Done{.callback = transfer.callback};
+    return Done{.state = tuple(integer(m.state.at(to_text(ticket.id))))};
+  }
+  std::optional<Done> run(Member& m, const Ticket& ticket, const handoff::Stop&) {
+    m.sup->moved_away(ticket.id, now);
+    return Done{.state = tuple(integer(m.state.extract(to_text(ticket.id)).mapped()))};
+  }
+  std::optional<Done> run(Member& m, const Ticket& ticket, const handoff::Resume& resume) {
+    m.sup->set_handing_off(resume.pid, false);
+    m.paused.erase(to_text(ticket.id));
+    return std::nullopt;
+  }
+  std::optional<Done> run(Member& m, const Ticket& ticket, const handoff::Retire& retire) {
+    m.paused.erase(to_text(ticket.id));
+    if (m.sup->id_of(retire.instance.pid)) m.sup->moved_away(ticket.id, now);
+    if (!m.sup->find(ticket.id)) m.state.erase(to_text(ticket.id));
+    return Done{};
+  }
+  std::optional<Done> run(Member& m, const Ticket& ticket, const handoff::Start& start) {
+    if (m.fail_starts) return Done{.error = "broken"};
+    const Term pid = new_pid(m);
+    const SharedSpec spec = std::get<ChildSpec>(check_child_spec(start.offer.spec, std::nullopt));
+    m.candidates.insert_or_assign(to_text(ticket.id), Candidate{ticket, spec, pid});
+    if (m.slow_candidates) return std::nullopt;
+    return Done{.instance = {pid, pid, true}};
+  }
+  std::optional<Done> run(Member& m, const Ticket& ticket, const handoff::Adopt& adopt) {
+    if (m.fail_migrate) return Done{.error = "migrate raised"};
+    if (m.sup->find(ticket.id)) return Done{.error = "another instance has been started here"};
+    const Candidate next = m.candidates.extract(to_text(ticket.id)).mapped();
+    m.state[to_text(ticket.id)] =
+        adopt.state.is_nil() ? 0 : static_cast<int>(adopt.state[0].to_int64());
+    m.sup->adopt(next.spec, next.pid, m.sup->reserve_place());
+    return Done{};
+  }
+  std::optional<Done> run(Member& m, const Ticket& ticket, const handoff::Absorb& absorb) {
+    if (m.sup->id_of(absorb.pid) != ticket.id) return Done{.error = "gone"};
+    m.state[to_text(ticket.id)] = static_cast<int>(absorb.state[0].to_int64());
+    return Done{.callback = handoff::Callback::conflict};
+  }
+  std::optional<Done> run(Member& m, const Ticket& ticket, const handoff::Discard&) {
+    m.candidates.erase(to_text(ticket.id));
+    return std::nullopt;
+  }
 
   // ---- effects of the supervisor
   void perform(Member& m, SupStart& e) {
     const std::string id = to_text(e.spec->id);
     if (m.fail_starts) return m.sup->start_failed(e.token, atom("broken"), now);
-    if (e.hold.is_atom("held")) {
-      m.holding[id] = e.token;
-      if (m.slow_holds) return;
-      return m.manager->held(m.holding_for.at(id), new_pid(m), now);
-    }
     ++m.fresh_starts;
     m.state[id] = 0;
     m.sup->started(e.token, new_pid(m), now);
   }
-  void perform(Member& m, SupAbandon& e) {
-    for (auto& [id, token] : m.holding)
-      if (token == e.token) {
-        m.holding.erase(id);
-        return m.sup->start_failed(e.token, atom("dropped"), now);
-      }
-  }
+  void perform(Member&, SupAbandon&) {}
   void perform(Member& m, SupExitChild& e) {
     if (auto id = m.sup->id_of(e.pid)) m.state.erase(to_text(*id));
     m.sup->exited(e.pid, e.reason, now);
@@ -280,10 +333,13 @@ class ChildManagerCluster : public testing::Test {
   std::map<std::string, Member> members;
   std::map<std::string, PeerKind> kinds;
   std::vector<ChildSpec> specs;
+  SupervisorFlags flags{100, 5};  // of members that are added from now on
   std::deque<Message> messages;
-  std::vector<std::string> handed;
-  bool no_hand = false;  // the other member does not answer
-  Result<Term> hand_result = Term();
+  int messages_left = -1;                      // so many more are delivered; negative: all
+  std::vector<std::string> handed;             // ids that were offered to a legacy member
+  std::optional<handoff::Step> legacy_answer;  // to an offer
+  bool with_views = false;                     // false: ownership is inferred
+  ViewNumber last_view = ViewNumber::none;
   Instant now{std::chrono::seconds(100)};
   CallId last_call = 0;
   std::uint32_t last_pid = 0;

@@ -95,7 +95,9 @@ class SupCluster : public testing::Test {
         Supervision::Top{top_intensity, [this, name](ProcessContext&, const std::string&) {
                            gave_up.push_back(name);
                          }});
-    (void)m.supervision->state()->checkpoints.start(members.size() + retired.size());
+    const std::uint64_t seed = 2 * (members.size() + retired.size());
+    m.supervision->state()->checkpoints.start(seed);
+    EXPECT_TRUE(m.supervision->state()->lists.start({}, nullptr, seed + 1));
     define_api(node, m.supervision->state());
     if (define) define(m);
     net.start(name);

@@ -122,7 +122,8 @@ class GenServer {
   virtual void load_state(const Term& state) { (void)state; }
   // The worker ran twice: after a partition, or when this member had been taken for gone. This
   // copy stays, and may take over what it needs of the other one's state.
-  virtual void conflict(const Term& other_state) { (void)other_state; }
+  // Default: the other state is dropped, with a warning.
+  virtual void conflict(const Term& other_state);
 
  protected:
   // ---- results of callbacks -----------------------------------------------------------------
@@ -136,6 +137,8 @@ class GenServer {
   void reply(const From& from, Term value);
   // As reply(...).after_checkpoint(), without anybody who waits.
   void checkpoint();
+  // In terminate(): true if the worker ends because it is being handed off, and goes on elsewhere.
+  bool is_handoff() const;
 
   // What a worker can do as an Erlang process: process().send(pid, message). From callbacks only,
   // init included: in a constructor and on other threads process() throws std::logic_error.

@@ -39,6 +39,8 @@ struct SupervisorSpec {
   Term members = atom("all");
   // So many children are started on one node when it is asked to; a number, or `infinity`
   Term max_children = atom("infinity");
+  // `stop_first`: a child that moves is terminated before its new instance starts
+  Term handoff = atom("start_first");
 };
 
 }  // namespace supervisorring

@@ -61,7 +61,11 @@ TEST_F(PortRingTest, AloneItIsARingOfOneAtOnce) {
   EXPECT_TRUE(ordered("{notify, nano_ring, {new_up_set, [], [b@h]}}"));
   EXPECT_TRUE(ordered("{notify, supervisorring, new_ring}"));
   EXPECT_TRUE(ordered("{ready}"));
-  EXPECT_EQ(order("keep")[1], T("{nano_ring, sets}"));
+  const auto kept = orders("keep");
+  ASSERT_EQ(kept.size(), 2u) << text();
+  EXPECT_EQ(kept[0][1], T("{nano_ring, sets}"));
+  EXPECT_EQ(kept[1], T("{keep, view, {1, [{b@h, 1, []}], {0, 0, [], []}}}"));
+  EXPECT_TRUE(ordered("{view, [b@h]}"));
 }
 
 TEST_F(PortRingTest, TheRingIsToldBeforeTheEventsThatTellOfIt) {
@@ -163,7 +167,7 @@ TEST_F(PortRingTest, ItSaysHelloAsABeam) {
   for (const char* part :
        {"{send,{supervisorring_peer,p@h},{supervisorring_peer,<b@h.3.0>,{hello,1,#{"
         "format => 25,key => #Ref<",
-        ">,kind => beam,supervisors => []}}}}"})
+        ">,kind => beam,supervisors => [],views => "})
     EXPECT_NE(text().find(part), std::string::npos) << text();
 }
 

@@ -120,7 +120,7 @@ TEST_F(PortSupervisionTest, OneThatEndsTheMomentItIsRestartedIsStartedAgain) {
   clear();
   inputs({T("{supervisor_restarted, s, '$1', '$2'}", pid(21), pid(22)),
           T("{supervisor_gone, s, shutdown}"), supervisor(list({spec("a")}))});
-  EXPECT_EQ(orders("start_child").size(), 2u) << "at the restart, and at the start: " << text();
+  EXPECT_EQ(orders("start_child").size(), 1u) << "the restart has had no view: " << text();
   EXPECT_TRUE(orders("supervisor_refused").empty());
 }
 
@@ -281,6 +281,10 @@ TEST_F(PortSupervisionTest, AnEndAfterTheLocalSupervisorGaveUpIsTold) {
   set.put(atom("o@h"), std::chrono::microseconds(5));
   attach_map["kept"] = T("[{{nano_ring, sets}, {'$1', '$1'}}]", set.to_term({}));
   start();
+  input("{nodeup, o@h}");  // a legacy member
+  for (const Term& monitor : orders("monitor"))
+    if (monitor[2] == T("{supervisorring_peer, o@h}"))
+      input("{down, '$1', '$2', noproc}", monitor[1], monitor[2]);
   std::string mine;  // an id that is placed here
   for (int i = 0; mine.empty(); ++i) {
     clear();

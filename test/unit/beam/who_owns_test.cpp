@@ -127,6 +127,7 @@ TEST_F(PortWhoOwns, BesideALegacyMemberThatRunsItStartLinkIsRefused) {
   clear();
   advance(std::chrono::milliseconds(1600));  // it says no hello
   answer_whereis("s.ChildManager", atom("undefined"));
+  advance(kBootingIsNotLegacy);
   EXPECT_TRUE(ordered("{supervisor_up, s}")) << "it does not run it: " << text();
 }
 

@@ -15,7 +15,12 @@ using std::chrono::seconds;
 
 class SavedCounters : public sim::ThreeMembers {
  protected:
-  SavedCounters() : ThreeMembers({.children = 12, .keeps_list = true, .saves = true}) {}
+  explicit SavedCounters(PartitionPolicy policy = PartitionPolicy::keep_all)
+      : ThreeMembers([&] {
+          sim::SimClusterOptions options{.children = 12, .keeps_list = true, .saves = true};
+          options.partitions = policy;
+          return options;
+        }()) {}
 
   void SetUp() override {
     ThreeMembers::SetUp();
@@ -71,9 +76,13 @@ TEST_F(SavedCounters, HaveEpochsThatGrowWithEachCopy) {
   EXPECT_GT(epoch(*cluster.owner(kN1, id)), second);
 }
 
+struct SavedCountersUnderQuorum : SavedCounters {
+  SavedCountersUnderQuorum() : SavedCounters(PartitionPolicy::quorum) {}
+};
+
 // A member that hung has not heard yet that its counter goes on elsewhere: what it would count now
 // is not in the state that the others have.
-TEST_F(SavedCounters, DoNotAnswerWhenTheyHaveBeenReplaced) {
+TEST_F(SavedCountersUnderQuorum, DoNotAnswerWhenTheyHaveBeenReplaced) {
   ASSERT_EQ(cluster.increment(kN1, id), 1);
   cluster.network().stall(kN2);
   ASSERT_TRUE(cluster.run_until(

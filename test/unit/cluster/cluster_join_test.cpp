@@ -1,4 +1,5 @@
 // What a node asks the other members before it joins their ring.
+#include "cluster/local_sup.h"
 #include "sup_cluster.h"
 
 namespace supervisorring {
@@ -8,8 +9,30 @@ using sup_test::kB;
 
 class JoinGuardOverErpc : public SupCluster {
  protected:
+  // It executes the verbs of a handoff by saying that they are done.
   struct Beam : Host {
-    MemberKind kind() const override { return MemberKind::beam; }
+    struct Children : ChildHost {
+      Children(LocalSup& local, Beam& of, std::shared_ptr<SupervisorState> state)
+          : ChildHost(local), beam(of), sup(std::move(state)) {}
+      void instruct(const Term&, const Term& ticket, const Term& verb) override {
+        if (!verb.is_tuple()) return;
+        const Term result = atom(verb[0].is_atom("adopt") ? "adopted" : "retired");
+        beam.answers.push_back([sup = sup, ticket, result](ProcessContext& context) {
+          sup->local_box.put(context, [=](ProcessContext& own) {
+            sup->local_process->instances().host_done(own, ticket, result);
+          });
+        });
+      }
+      Beam& beam;
+      const std::shared_ptr<SupervisorState> sup;
+    };
+    MemberKind kind() const override { return says; }
+    std::unique_ptr<ChildHost> children_of(LocalSup& local, std::shared_ptr<SupervisionState>,
+                                           std::shared_ptr<SupervisorState> sup) override {
+      return std::make_unique<Children>(local, *this, std::move(sup));
+    }
+    MemberKind says = MemberKind::beam;
+    std::vector<ProcessWork> answers;
   } beam;
   class Silent : public Process {
     void handle_message(ProcessContext&, const Term&) override {}
@@ -136,10 +159,13 @@ TEST_F(JoinGuardOverErpc, LeavesASupervisorToBeamsWhoseChildHasNoClassHere) {
       EXPECT_TRUE(
           m.supervision->define({atom(name), LocalDefinition{SupervisorFlags{3, 5}, specs, {}}}));
   };
-  add("b@h", define).supervision->state()->host = &beam;
+  beam.says = MemberKind::native;  // so that it starts its supervisors by itself
+  add("b@h", [&](Member& m) { m.supervision->state()->host = &beam, define(m); });
+  beam.says = MemberKind::beam;
   add("a@h", define);
   ring(kTwo);
   const auto run_here = [&](const char* name) {
+    for (const ProcessWork& answer : std::exchange(beam.answers, {})) net.run("b@h", answer);
     return members.at("a@h")->supervision->state()->find(atom(name))->local->active();
   };
   ASSERT_TRUE(eventually([&] { return run_here("Elixir.S") > 0 && run_here("Elixir.R") > 0; }));
@@ -151,11 +177,21 @@ TEST_F(JoinGuardOverErpc, LeavesASupervisorToBeamsWhoseChildHasNoClassHere) {
                          "no C++ class here (--workers) for nobody_here for the child d"));
 }
 
-// Its children that belonged to the BEAM ran nowhere, and no line said so.
-TEST_F(JoinGuardOverErpc, SaysThatAMemberDoesNotRunASupervisorWhoseChildrenItOwns) {
+TEST_F(JoinGuardOverErpc, SaysThatOthersRunTheShareOfAMemberThatDoesNotRunASupervisor) {
   add("b@h").supervision->state()->host = &beam;
   add_with("a@h", counters(20));
   ring(kTwo);
+  wait(std::chrono::seconds(30));
+  EXPECT_EQ(running({"a@h"}), 20u);
+  EXPECT_TRUE(
+      net.logged("a@h", "does not run on b@h: its share of the children runs on the other"));
+}
+
+// Its children that belonged to the BEAM ran nowhere, and no line said so.
+TEST_F(JoinGuardOverErpc, SaysThatAnOlderMemberDoesNotRunASupervisorWhoseChildrenItOwns) {
+  add_beam_without_supervisors("b@h");
+  add_with("a@h", counters(20));
+  set_ring("a@h", kTwo);
   wait(std::chrono::seconds(30));
   EXPECT_TRUE(
       net.logged("a@h",

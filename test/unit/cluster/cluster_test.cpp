@@ -125,6 +125,7 @@ TEST_F(SupCluster, AfterAPartitionTheOwnersCopyHasWhatTheOtherCounted) {
   std::map<std::string, std::string> owners;
   for (int i = 0; i < 12; ++i)
     owners["c" + std::to_string(i)] = owner("a@h", T("c" + std::to_string(i)));
+  net.cut("a@h", "b@h");
   set_ring("a@h", {"a@h"});
   set_ring("b@h", {"b@h"});
   EXPECT_TRUE(eventually([&] { return running(kTwo) == 24; }, std::chrono::seconds(10)));
@@ -133,6 +134,7 @@ TEST_F(SupCluster, AfterAPartitionTheOwnersCopyHasWhatTheOtherCounted) {
     for (int i = 0; i < 3; ++i)
       EXPECT_TRUE(call(other, tuple(atom(id), atom(other)), atom("increment")).ok);
   }
+  net.heal("a@h", "b@h");
   ring(kTwo);
   EXPECT_TRUE(eventually([&] { return running(kTwo) == 12; }, std::chrono::seconds(10)));
   for (const auto& [id, of] : owners) {
@@ -238,11 +240,11 @@ TEST_F(SupCluster, AMemberThatStandsAsideGivesItsChildrenToTheOthersWithTheirSta
 // A busy child whose owner changed twice was asked for its state three times and answered once;
 // when the other questions timed out it was thawed, while its move was under way.
 TEST_F(SupCluster, AChildThatIsAskedForItsStateAgainBeforeItAnswersStaysFrozen) {
-  for (const auto& n : kThree) add_with(n, counters(1));
-  ring(kThree);
-  ASSERT_TRUE(eventually([&] { return running(kThree) == 1; }));
+  for (const auto& n : kTwo) add_with(n, counters(1));
+  ring(kTwo);
+  ASSERT_TRUE(eventually([&] { return running(kTwo) == 1; }));
   const std::string source = owner("a@h", T("c0"));
-  std::vector<std::string> others = kThree;
+  std::vector<std::string> others = kTwo;
   std::erase(others, source);
   const auto all_but_the_child_go_on = [&](Duration time) {
     for (Duration passed{}; passed < time; passed += std::chrono::milliseconds(5)) {
@@ -251,11 +253,14 @@ TEST_F(SupCluster, AChildThatIsAskedForItsStateAgainBeforeItAnswersStaysFrozen) 
         if (members.at(name)->pool.run()) net.workers_ready(name);
     }
   };
-  for (const std::string& target : {others[0], others[1], others[0]}) {
-    for (const auto& n : kThree) set_ring(n, {target});
+  for (const std::string& target : {others[0], source, others[0]}) {
+    for (const auto& n : {source, others[0]}) set_ring(n, {target});
     all_but_the_child_go_on(std::chrono::milliseconds(300));
   }
-  net.cut(source, others[0]);  // what it has sent there is not answered
+  all_but_the_child_go_on(std::chrono::seconds(2));
+  const auto& manager = *members.at(source)->supervision->state()->find(T("'Elixir.S'"))->manager;
+  ASSERT_EQ(manager.pending(1).at(0).second, "being paused for " + others[0]);
+  net.stall(others[0]);  // what it has sent there is not answered
   wait(kMigrateTimeout + std::chrono::milliseconds(500));
   std::string answer;
   const auto ask = [&] {
@@ -267,8 +272,20 @@ TEST_F(SupCluster, AChildThatIsAskedForItsStateAgainBeforeItAnswersStaysFrozen) 
   };
   ask();
   EXPECT_EQ(answer, "timeout");
-  net.heal(source, others[0]);
+  net.resume(others[0]);
   EXPECT_TRUE(eventually([&] { return running({source}) == 0 && running({others[0]}) == 1; }));
+}
+
+// The others have dropped it from their view, and gossip does not count it as up.
+TEST_F(SupCluster, AMemberThatStandsAsideAndWasCutOffKeepsNoDuplicates) {
+  for (const auto& n : kTwo) add_with(n, counters(12));
+  ring(kTwo);
+  ASSERT_TRUE(eventually([&] { return running(kTwo) == 12; }));
+  net.cut("a@h", "b@h");
+  for (const auto& n : kTwo) set_ring(n, {"a@h"});
+  ASSERT_TRUE(eventually([&] { return running({"a@h"}) == 12; }));
+  net.heal("a@h", "b@h");
+  EXPECT_TRUE(eventually([&] { return running(kTwo) == 12; }, std::chrono::seconds(40)));
 }
 
 TEST_F(SupCluster, AThousandChildrenOfAKilledNeighbourRunWithinTensOfMilliseconds) {

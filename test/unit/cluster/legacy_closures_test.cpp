@@ -211,14 +211,20 @@ TEST_F(LegacyChanges, WhatWaitsForItsSenderGoesToTheOwnerThatARingChangeMade) {
   set_ring("a@h", {"a@h"});
   set_ring("b@h", {"b@h"});
   drive();
+  RingView joined(atom("a@h"));
+  RingState both;
+  both.up = both.nodes = {atom("a@h"), atom("b@h")};
+  joined.update(both);
+  const std::string next(joined.owner_of(atom(kSup), T("{k, 10}"))->atom_name());
+  const std::string first = next == "a@h" ? "b@h" : "a@h";
   hold = true;
-  send(onnode(golden_fun("start_child")));
-  set_ring("a@h", {"b@h"});
+  send(onnode(golden_fun("start_child")), first);
+  ring(kTwo);
   ASSERT_EQ(held.size(), 1u);
   hold = false;
   net.run("l@h", [&](ProcessContext&) { held[0](); });
-  EXPECT_TRUE(eventually([&] { return child_on("b@h").has_value(); }));
-  EXPECT_FALSE(child_on("a@h"));
+  EXPECT_TRUE(eventually([&] { return child_on(next).has_value(); }));
+  EXPECT_FALSE(child_on(first));
   ASSERT_EQ(mail.size(), 1u);
   EXPECT_TRUE(mail[0][2].is_tagged("ok", 2));
 }

@@ -2,7 +2,6 @@
 // supervisor's callback module.
 #include <algorithm>
 
-#include "cluster/move_by_migrate.h"
 #include "sup_cluster.h"
 
 namespace supervisorring {
@@ -138,9 +137,7 @@ TEST_F(MoveByMigrate, OneThatRunsThereAlreadyIsMigratedToAsWell) {
 TEST_F(MoveByMigrate, AMigrateThatFailsIsSaidAndTheChildMovesAllTheSame) {
   migrate_fails = true;
   ASSERT_TRUE(gives_it_away());
-  EXPECT_TRUE(std::ranges::any_of(net.logs(), [](const auto& line) {
-    return line.text.find("without its state") != std::string::npos;
-  }));
+  EXPECT_TRUE(net.logged("a@h", "state dropped: child c0 of 'Elixir.S': 'Elixir.S':migrate/3"));
 }
 
 // The old copy was ended although the new one had gone with its node: the state was lost.

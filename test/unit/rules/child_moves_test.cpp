@@ -4,7 +4,6 @@
 namespace supervisorring {
 namespace {
 
-using sup_test::T;
 using Cluster = sup_test::ChildManagerCluster;
 
 TEST_F(Cluster, WhatMovesToAJoiningMemberKeepsItsState) {
@@ -15,7 +14,7 @@ TEST_F(Cluster, WhatMovesToAJoiningMemberKeepsItsState) {
   expect_each_once_where_it_belongs({"a", "b", "c"});
   EXPECT_EQ(states_of_7(), 300);
   EXPECT_EQ(fresh_starts(), 300);
-  for (auto& [name, m] : members) EXPECT_EQ(m.frozen, 0);
+  for (auto& [name, m] : members) EXPECT_TRUE(m.paused.empty());
 }
 
 TEST_F(Cluster, AJoiningMemberThatHearsOfTheRingFirstWaitsForTheChildrenThatOthersRun) {
@@ -155,61 +154,62 @@ TEST_F(Cluster, AMigrateThatRaisesOnTheTargetLosesNothing) {
   add("b").fail_migrate = true;
   ring({"a", "b"});
   EXPECT_EQ(states_of_7(), 20);
-  EXPECT_EQ(at("a").frozen, 0);
+  EXPECT_TRUE(at("a").paused.empty());
   at("b").fail_migrate = false;
   wait(std::chrono::seconds(60));
   expect_each_once_where_it_belongs({"a", "b"});
   EXPECT_EQ(states_of_7(), 20);
 }
 
-TEST_F(Cluster, AnOldCopyThatCannotBeFrozenGoesOn) {
+TEST_F(Cluster, AnOldCopyThatCannotBePausedGoesOn) {
   with_children(20);
-  add("a").no_freeze = true;
+  add("a").no_pause = true;
   ring({"a"});
   set_states();
   add("b");
   ring({"a", "b"});
   EXPECT_EQ(at("a").sup->active(), 20u);
-  EXPECT_TRUE(at("b").holding.empty());
-  at("a").no_freeze = false;
+  EXPECT_TRUE(at("b").candidates.empty());
+  at("a").no_pause = false;
   wait(std::chrono::seconds(60));
   expect_each_once_where_it_belongs({"a", "b"});
   EXPECT_EQ(states_of_7(), 20);
 }
 
 TEST_F(Cluster, ASourceThatDiesAtAnyStepLeavesTheChildRunningOnItsTarget) {
-  for (const MoveStep step : {MoveStep::offer, MoveStep::state}) {
+  for (const auto step :
+       {&is_step<handoff::Offer>, &is_step<handoff::Commit>, &is_step<handoff::Open>}) {
     members.clear(), messages.clear();
     with_children(20);
     add("a");
     ring({"a"});
     add("b");
-    lost = [step](const Message& m) { return is_step(m, step); };
+    lost = step;
     ring({"a", "b"});
     kill("a");
     lost = nothing;
     down("a", {"b"});
     expect_each_once_where_it_belongs({"b"});
-    EXPECT_TRUE(at("b").holding.empty());
+    EXPECT_TRUE(at("b").candidates.empty());
   }
 }
 
 TEST_F(Cluster, ATargetThatDiesAtAnyStepLeavesTheChildRunningOnItsSourceWithItsState) {
-  for (const MoveStep step : {MoveStep::started, MoveStep::taken}) {
+  for (const auto step : {&is_step<handoff::Started>, &is_step<handoff::Taken>}) {
     members.clear(), messages.clear();
     with_children(20);
     add("a");
     ring({"a"});
     set_states();
     add("b");
-    lost = [step](const Message& m) { return is_step(m, step); };
+    lost = step;
     ring({"a", "b"});
     kill("b");
     lost = nothing;
     down("b", {"a"});
     expect_each_once_where_it_belongs({"a"});
-    EXPECT_EQ(states_of_7(), 20) << to_string(step);
-    EXPECT_EQ(at("a").frozen, 0);
+    EXPECT_EQ(states_of_7(), 20);
+    EXPECT_TRUE(at("a").paused.empty());
   }
 }
 
@@ -218,7 +218,7 @@ TEST_F(Cluster, AMoveWhoseAnswerIsLostIsGivenUpAndTriedAgain) {
   set_states();
   add("b");
   int dropped = 0;
-  lost = [&](const Message& m) { return is_step(m, MoveStep::started) && dropped++ < 5; };
+  lost = [&](const Message& m) { return is_step<handoff::Started>(m) && dropped++ < 5; };
   ring({"a", "b"});
   wait(std::chrono::seconds(100));
   expect_each_once_where_it_belongs({"a", "b"});
@@ -249,20 +249,20 @@ TEST_F(Cluster, TheOwnersCopyIsGivenTheStateOfTheOneThatEnds) {
   for (auto& [name, m] : members)
     for (auto& [id, state] : m.state) state = owners.at(id) == name ? 1 : 7;
   int dropped = 0;  // the source does not hear that its state has come
-  lost = [&](const Message& m) { return is_step(m, MoveStep::taken) && dropped++ < 3; };
+  lost = [&](const Message& m) { return is_step<handoff::Taken>(m) && dropped++ < 3; };
   ring({"a", "b"});
+  at("a").manager->peer_reconnected(atom("b"), now);
+  at("b").manager->peer_reconnected(atom("a"), now);
   wait(std::chrono::seconds(100));
   expect_each_once_where_it_belongs({"a", "b"});
   for (auto& [name, m] : members) {
-    EXPECT_EQ(m.frozen, 0) << name;
+    EXPECT_TRUE(m.paused.empty()) << name;
     for (auto& [id, state] : m.state)
       EXPECT_EQ(state, owners.at(id) == name ? 7 : 0) << id << " at " << name;
   }
 }
 
-// An older member does not expect a state for what runs there: its copy stays as it is, and ours
-// ends.
-TEST_F(Cluster, ACopyThatNobodyWantsTheStateOfEnds) {
+TEST_F(Cluster, ADuplicateWhoseStateIsRefusedStaysUntilAMergeSucceeds) {
   with_children(20);
   for (const char* n : {"a", "b"}) add(n);
   at("a").manager->peer_gone(atom("b"), now);
@@ -270,15 +270,17 @@ TEST_F(Cluster, ACopyThatNobodyWantsTheStateOfEnds) {
   ring({"a"});
   ring({"b"});
   lost = [&](const Message& m) {
-    auto* move = std::get_if<PeerMove>(&m.body);
-    if (!move || move->step != MoveStep::state) return false;
-    messages.push_back(
-        {m.to, m.from,
-         PeerMove{MoveStep::refused, move->supervisor, move->move, atom("no_such_move")}});
+    if (!is_step<handoff::Commit>(m)) return false;
+    handoff::Message refusal = std::get<handoff::Message>(m.body);
+    refusal.step = handoff::Refused{atom("no_such_move")};
+    messages.push_back({m.to, m.from, refusal});
     return true;
   };
   ring({"a", "b"});
   wait(std::chrono::seconds(10));
+  EXPECT_EQ(at("a").sup->active() + at("b").sup->active(), 40u);
+  lost = nothing;
+  wait(std::chrono::seconds(30));
   expect_each_once_where_it_belongs({"a", "b"});
 }
 
@@ -286,7 +288,7 @@ TEST_F(Cluster, ARingThatChangesHalfWayTakesTheChildToItsLastOwner) {
   start(60, {"a"});
   set_states();
   add("b"), add("c");
-  lost = [](const Message& m) { return is_step(m, MoveStep::started); };
+  lost = [](const Message& m) { return is_step<handoff::Started>(m); };
   ring({"a", "b"});
   lost = nothing;
   ring({"a", "b", "c"});
@@ -308,12 +310,13 @@ struct BesideALegacyMember : Cluster {
 
 TEST_F(BesideALegacyMember, ALegacyOwnerIsHandedTheSpecAndThenOursIsStopped) {
   run_at_a(30);
-  hand_result = T("{error, undef}");
+  legacy_answer = handoff::Refused{binary("undef")};
   sees("a", {"a", "legacy"});
   drive();
   EXPECT_EQ(at("a").sup->active(), 30u);
   EXPECT_GT(handed.size(), 0u);
-  hand_result = tuple(atom("ok"), Term::pid(atom("legacy"), 9, 0, 1));
+  const Term pid = Term::pid(atom("legacy"), 9, 0, 1);
+  legacy_answer = handoff::Started{{pid, pid}};
   wait(std::chrono::seconds(2));
   for (const auto& spec : specs)
     EXPECT_EQ(at("a").sup->find(spec.id).has_value(),
@@ -321,36 +324,33 @@ TEST_F(BesideALegacyMember, ALegacyOwnerIsHandedTheSpecAndThenOursIsStopped) {
 }
 
 TEST_F(BesideALegacyMember, MovesThatTakeLongMakeRoomForOthers) {
-  run_at_a(100);
-  no_hand = true;
+  run_at_a(300);
   sees("a", {"a", "legacy"});
   drive();
   EXPECT_EQ(handed.size(), kMaxNewMoves);
   wait(std::chrono::milliseconds(400));
-  EXPECT_GT(handed.size(), 3 * kMaxNewMoves);
+  EXPECT_EQ(handed.size(), kMaxMovesInFlight);
 }
 
 TEST_F(BesideALegacyMember, AMemberThatLeavesGivesAwayAsManyAtOnceAsMayMove) {
   run_at_a(100);
-  no_hand = true;
   sees("a", {"legacy"}, true);
   drive();
   EXPECT_EQ(handed.size(), kMaxMovesInFlight);
 }
 
-TEST_F(BesideALegacyMember, AHandedChildIsWaitedForAsLongAsItsMigrateMayTake) {
+TEST_F(BesideALegacyMember, AnOfferIsWaitedForAsLongAsAStepAndThePauseThereMayTake) {
   run_at_a(15);
-  no_hand = true;
   at("a").manager->set_migrate_timeout(std::chrono::seconds(40));
   sees("a", {"a", "legacy"});
   drive();
   const std::size_t moving = handed.size();
   ASSERT_GT(moving, 0u);
-  wait(std::chrono::seconds(159));
+  wait(std::chrono::seconds(59));
   EXPECT_EQ(handed.size(), moving);
   wait(std::chrono::seconds(2));
-  EXPECT_EQ(handed.size(), 2 * moving) << "tried again after 4 times 20 s for the steps there, and "
-                                          "40 each for open calls and the migrate";
+  EXPECT_EQ(handed.size(), 2 * moving)
+      << "tried again after 20 s for the step and 40 s for open calls";
 }
 
 // They counted as `here` until the member had gone, and ran nowhere for so long.

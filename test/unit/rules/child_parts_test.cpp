@@ -3,9 +3,8 @@
 #include <random>
 #include <unordered_set>
 
-#include "rules/moves_in.h"
-#include "rules/moves_out.h"
 #include "rules/named_children.h"
+#include "rules/retries.h"
 #include "rules/start_answer.h"
 #include "rules/who_runs_it.h"
 #include "term_test_kit.h"
@@ -43,7 +42,7 @@ class ChildParts : public testing::Test {
     local.take_effects();
     return pid;
   }
-  // The effects since the last time, in short: steps of moves with their numbers, ids of children.
+  // The effects since the last time, in short: questions with their ids, and lines of the log.
   std::string done() {
     std::string text;
     for (const MgrEffect& effect : effects.take())
@@ -52,20 +51,10 @@ class ChildParts : public testing::Test {
     return text;
   }
   static std::string shown(const MgrSend& send) {
-    if (const auto* ask = std::get_if<PeerAsk>(&send.body))
-      return "ask " + to_text(send.node) + " " + to_text(Term::list(ask->ids));
-    const auto& move = std::get<PeerMove>(send.body);
-    return std::string(to_string(move.step)) + " " + std::to_string(move.move);
+    return "ask " + to_text(send.node) + " " +
+           to_text(Term::list(std::get<PeerAsk>(send.body).ids));
   }
   static std::string shown(const MgrReport&) { return "line"; }
-  static std::string shown(const MgrFreeze&) { return "freeze"; }
-  static std::string shown(const MgrUnfreeze&) { return "unfreeze"; }
-  static std::string shown(const MgrForward&) { return "forward"; }
-  static std::string shown(const MgrHold&) { return "hold"; }
-  static std::string shown(const MgrDrop&) { return "drop"; }
-  static std::string shown(const MgrRelease& release) {
-    return "release with " + (release.state ? to_text(*release.state) : "nothing");
-  }
   static std::string shown(const auto&) { return "another"; }
 
   Instant now{std::chrono::seconds(100)};
@@ -123,66 +112,6 @@ TEST_F(ChildParts, AMemberThatSaysNothingIsAskedAgainAndThenGivenUp) {
     EXPECT_EQ(done(), "ask b [child]");
   }
   EXPECT_EQ(asks.timeout(now + kWhoRunsItTimeout), std::vector<Term>{kChild});
-}
-
-TEST_F(ChildParts, AChildThatMovesAwayIsFrozenUntilItsNewCopyHasTheState) {
-  children.attach(&local);
-  MovesOut moves(members, children, effects, retries, 7);
-  const Term pid = run(kChild), new_pid = Term::pid(kB, 1, 0, 1);
-  moves.begin(kChild, kB, false, now);
-  moves.received(kC, {MoveStep::started, atom("s"), 7, new_pid}, now);
-  EXPECT_EQ(done(), "offer 7, abort 7") << "another member knows of no such move";
-  moves.received(kB, {MoveStep::started, atom("s"), 7, new_pid}, now);
-  EXPECT_TRUE(moves.frozen(kChild, pid, std::optional<Term>(integer(3)), now));
-  EXPECT_TRUE(moves.is_past_return(kChild));
-  moves.received(kB, {MoveStep::taken, atom("s"), 7, new_pid}, now);
-  EXPECT_EQ(done(), "freeze, state 7, forward");
-  EXPECT_EQ(moves.finish(kChild), kB);
-  EXPECT_TRUE(moves.empty());
-}
-
-TEST_F(ChildParts, AMoveThatFailsLetsTheOldCopyGoOnAndIsTriedAgain) {
-  children.attach(&local);
-  MovesOut moves(members, children, effects, retries, 7);
-  const Term pid = run(kChild);
-  moves.begin(kChild, kB, false, now);
-  moves.received(kB, {MoveStep::started, atom("s"), 7, Term::pid(kB, 1, 0, 1)}, now);
-  moves.frozen(kChild, pid, std::optional<Term>(integer(3)), now);
-  done();
-  moves.received(kB, {MoveStep::refused, atom("s"), 7, atom("not_ready")}, now);
-  EXPECT_EQ(done(), "unfreeze");
-  EXPECT_FALSE(moves.contains(kChild));
-  EXPECT_TRUE(retries.find(kChild)->last.when_asked);
-}
-
-TEST_F(ChildParts, AChildThatComesIsHeldUntilItsStateIsThere) {
-  MovesIn moves(effects);
-  const MoveKey move{kB, 7};
-  EXPECT_TRUE(moves.takes(move, kChild));
-  moves.hold(move, spec_of(kChild));
-  EXPECT_FALSE(moves.takes({kC, 1}, kChild)) << "it comes already";
-  const Term pid = Term::pid(kA, 1, 0, 1);
-  EXPECT_FALSE(moves.held(move, pid, now));
-  EXPECT_FALSE(moves.takes(move, kChild)) << "the same again";
-  moves.state(move, T("{state,3}"));
-  EXPECT_EQ(done(), "hold, refused 1, started 7, started 7, release with 3");
-  EXPECT_FALSE(moves.released(move, pid));
-  moves.state(move, T("{state,3}"));
-  EXPECT_EQ(done(), "taken 7, taken 7") << "its source had not heard of it";
-}
-
-TEST_F(ChildParts, AHeldCopyWhoseSourceIsGoneRunsWithoutState) {
-  MovesIn moves(effects);
-  const MoveKey move{kB, 7}, late{kB, 8};
-  moves.hold(move, spec_of(kChild));
-  moves.hold(late, spec_of(atom("other")));
-  moves.held(move, Term::pid(kA, 1, 0, 1), now);
-  done();
-  moves.lost(kB);
-  EXPECT_EQ(done(), "release with nothing");
-  const auto lost = moves.held(late, Error{"init failed"}, now);
-  ASSERT_TRUE(lost);
-  EXPECT_TRUE(lost->is_gone) << "nobody else has that child";
 }
 
 // Two tables get the same rings. One looks at what each change concerns, the other at all children.

@@ -40,17 +40,17 @@ TEST_F(ChildrenAndViews, AMemberThatComesBackIsNoLongerTakenForOneThatLeaves) {
 TEST_F(ChildrenAndViews, AStartThatMeetsAnEndingCopyIsTriedAgain) {
   start(20, {"a"});
   Member& b = add("b");
-  b.slow_holds = true;
+  b.slow_candidates = true;
   ring({"a", "b"});
-  ASSERT_FALSE(b.holding.empty());
-  const auto moves = b.holding_for;
-  for (const auto& [id, move] : moves)
-    b.manager->received(atom("a"),
-                        PeerMove{MoveStep::abort, atom("Elixir.S"), move.number, Term::nil()}, now);
+  ASSERT_FALSE(b.candidates.empty());
+  const auto candidates = b.candidates;
+  for (const auto& [id, each] : candidates)
+    deliver({atom("a"), atom("b"),
+             handoff::Message{each.ticket.id, each.ticket.number, handoff::Abort{}}});
   kill("a");
   down("a", {"b"});
-  b.slow_holds = false;
-  for (const auto& [id, move] : moves) b.manager->held(move, new_pid(b), now);
+  for (const auto& [id, each] : candidates)
+    b.manager->command_done(each.ticket, {.instance = {each.pid, each.pid, true}}, now);
   drive();
   wait(std::chrono::seconds(2));
   expect_each_once_where_it_belongs({"b"});
@@ -129,8 +129,7 @@ TEST_F(ChildrenAndViews, AMoveWhoseStateWasSentIsNotTakenBackWhenTheTargetLeaves
   add("b");
   std::vector<Message> taken;
   lost = [&](const Message& message) {
-    const auto* move = std::get_if<PeerMove>(&message.body);
-    if (!move || move->step != MoveStep::taken) return false;
+    if (!is_step<handoff::Taken>(message)) return false;
     taken.push_back(message);
     return true;
   };
@@ -141,7 +140,7 @@ TEST_F(ChildrenAndViews, AMoveWhoseStateWasSentIsNotTakenBackWhenTheTargetLeaves
   at("a").manager->peer_is_leaving(atom("b"), now);
   drive();
   view("b", {"a"}, true);
-  for (const Message& message : taken) at("a").manager->received(message.from, message.body, now);
+  for (const Message& message : taken) deliver(message);
   drive();
   wait(std::chrono::seconds(2));
   EXPECT_EQ(at("b").sup->active(), 0u);

@@ -1,5 +1,5 @@
-#include "rules/ordered_table.h"
 #include "sup_child_cluster.h"
+#include "term/ordered_table.h"
 
 namespace supervisorring {
 namespace {
@@ -12,12 +12,10 @@ class OrderOfChildren : public sup_test::ChildManagerCluster {
   // every message passes.
   void note_what_is_sent() {
     lost = [this](const Message& message) {
-      if (const auto* ask = std::get_if<PeerAsk>(&message.body))
+      if (const auto* ask = std::get_if<PeerAsk>(std::get_if<PeerBody>(&message.body)))
         asked.insert(asked.end(), ask->ids.begin(), ask->ids.end());
-      if (const auto* move = std::get_if<PeerMove>(&message.body);
-          move && move->step == MoveStep::offer)
-        offered.push_back(
-            std::get<ChildSpec>(check_child_spec(move->value, AutoShutdown::never)).id);
+      if (is_step<handoff::Offer>(message))
+        offered.push_back(std::get<handoff::Message>(message.body).id);
       return false;
     };
   }

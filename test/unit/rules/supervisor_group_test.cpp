@@ -190,21 +190,18 @@ TEST_F(GroupRestart, AFirstStartThatFailsMeanwhileIsAnsweredAndForgotten) {
   EXPECT_EQ(table(), "a ");
 }
 
-TEST_F(GroupRestart, AHeldCopyHasNotBegunToWorkAndIsNoMember) {
+TEST_F(GroupRestart, AChildThatIsBeingHandedOffIsNoMember) {
   make("{one_for_all, 3, 5}");
   start("a");
-  hold_starts = true;
-  sup->start_held(next_call++,
-                  std::get<ChildSpec>(check_child_spec(T("{h,{m,f,[]},permanent,5000,worker,[m]}"),
-                                                       AutoShutdown::never)),
-                  T("{n, 1}"), now);
-  drive();
-  hold_starts = false;
+  const Term pid = start("h")[1];
+  sup->set_handing_off(pid, true);
   happened();
   exits("a", "boom");
   EXPECT_EQ(happened(), "+a");
-  EXPECT_EQ(state_of("h"), "starting");
-  EXPECT_TRUE(abandoned.empty());
+  EXPECT_EQ(pid_of("h"), pid);
+  sup->set_handing_off(pid, false);
+  exits("a", "boom");
+  EXPECT_EQ(happened(), "-h +a +h");
 }
 
 TEST_F(GroupRestart, AChildThatACallIsStoppingStaysDown) {

@@ -263,6 +263,38 @@ TEST_F(LocalSupervisor, AChildThatWasMovedAwayIsForgottenAndItsEndIsOfNoInterest
   EXPECT_EQ(call("which_children"), T("[]"));
 }
 
+TEST_F(LocalSupervisor, AChildThatCrashesDuringItsHandoffIsForgottenAndCountsAsNoRestart) {
+  make("{one_for_one, 0, 5}");
+  sup->set_handing_off(start("a")[1], true);
+  exits("a", "boom");
+  EXPECT_EQ(state_of("a"), "unknown");
+  EXPECT_EQ(starts, 1);
+  EXPECT_FALSE(end);
+}
+
+TEST_F(LocalSupervisor, AnExcusedChildRestartsOnceOutsideTheIntensity) {
+  make("{one_for_one, 0, 5}");
+  start("a");
+  sup->set_excused(atom("a"), true);
+  exits("a", "no_quorum");
+  EXPECT_EQ(state_of("a"), "running");
+  EXPECT_FALSE(end);
+  exits("a", "boom");
+  EXPECT_TRUE(end);
+}
+
+TEST_F(LocalSupervisor, AnAdoptedChildTakesItsReservedPlaceAndIsRestartedLikeAnyOther) {
+  const std::uint64_t place = sup->reserve_place();
+  start("later");
+  sup->adopt(std::get<ChildSpec>(
+                 check_child_spec(T("{a,{m,f,[]},permanent,5000,worker,[m]}"), std::nullopt)),
+             new_pid(), place);
+  EXPECT_EQ(table(), "a later ");
+  happened();
+  exits("a", "boom");
+  EXPECT_EQ(happened(), "+a");
+}
+
 TEST_F(LocalSupervisor, AReplacementIsToldWhomItReplaces) {
   const Term pid = start("a")[1];
   hold_starts = true;

@@ -8,8 +8,8 @@
 #include <unordered_map>
 
 #include "node/small_table.h"
-#include "rules/ordered_table.h"
 #include "rules/seq_table.h"
+#include "term/ordered_table.h"
 #include "term/term_table.h"
 #include "term_test_kit.h"
 

@@ -259,204 +259,257 @@ TEST_F(NativeChild, AFullMailboxRefusesCallsAndDropsTheRestWithOneWarning) {
 
 // ---- moving ---------------------------------------------------------------------------------
 
-TEST_F(NativeChild, AHeldChildHandlesMessagesOnlyAfterItsState) {
+class NativeHandoff : public NativeChild {
+ protected:
+  using Step = std::function<void(ProcessContext&, NativeRuntime&)>;
+  static constexpr Duration kLimit = std::chrono::seconds(30);
+
+  void as_parent(const std::string& node, const Step& step) {
+    as(node, parent_of(node), [&](ProcessContext& context) { step(context, runtimes.at(node)); });
+  }
+  NativeContinuation noting() {
+    outcome = "no answer";
+    return [this](ProcessContext&, Result<Term> given) {
+      outcome = given ? to_text(*given) : given.error();
+    };
+  }
+  void begin_pause(const Term& pid, Duration limit) {
+    way_in = Term(), error.clear();
+    as_parent(kA, [&](auto& context, auto& runtime) {
+      pause_native(context, runtime, pid, limit, [this](ProcessContext&, Result<Term> given) {
+        way_in = given ? *given : Term(), error = given ? "" : given.error();
+      });
+    });
+  }
+  void pause(const Term& pid, Duration limit = kLimit) { begin_pause(pid, limit), settle(); }
+  std::string seal(const Term& pid) {
+    as_parent(kA, [&](auto& context, auto& runtime) {
+      seal_native(context, runtime, pid, NativeSeal::with_state, kLimit, noting());
+    });
+    return settle(), outcome;
+  }
+  std::string release(const std::string& node, const Term& pid, std::int64_t state) {
+    as_parent(node, [&](auto& context, auto& runtime) {
+      release_native(context, runtime, pid, integer(state), kLimit, noting());
+    });
+    return settle(), outcome;
+  }
+  void resume(const Term& pid) {
+    as_parent(kA, [&](auto& context, auto& runtime) { resume_native(context, runtime, pid); });
+    settle();
+  }
+  void begin_forward(const Term& pid, const Term& new_pid) {
+    as_parent(kA, [&](auto& context, auto& runtime) {
+      forward_native(
+          context, runtime, pid, new_pid, [](ProcessContext&) {},
+          [this](ProcessContext&, Term reason) { ended = to_text(reason); });
+    });
+  }
+  void forward(const Term& pid, const Term& new_pid) { begin_forward(pid, new_pid), settle(); }
+  void call_later(const Term& pid, const char* request, std::string& answer) {
+    net.run(kB, [&](ProcessContext& context) {
+      context.call(pid, atom(request), {std::chrono::seconds(20)}, into(answer));
+    });
+    settle();
+  }
+
+  Term way_in;
+  std::string error, outcome, ended;
+};
+
+TEST_F(NativeHandoff, AHeldChildHandlesMessagesOnlyAfterItsState) {
   const Term pid = start<Obedient>(kA, "held", {}, NativeHeld::yes);
   EXPECT_EQ(start_result, "ok");
   std::string result;
-  net.run(kA, [&](ProcessContext& context) { context.call(pid, atom("count"), {}, into(result)); });
-  settle();
+  call_later(pid, "count", result);
   EXPECT_EQ(result, "");
-  std::string released;
-  as(kA, "sup_a", [&](ProcessContext& context) {
-    release_native(
-        context, runtimes.at(kA), pid, {integer(41)},
-        [&](ProcessContext&, Result<Term> done) { released = done ? "ok" : done.error(); });
-  });
-  settle();
-  EXPECT_EQ(released, "ok");
+  EXPECT_EQ(release(kA, pid, 41), "true");
   EXPECT_EQ(result, "ok: 42");
 }
 
-TEST_F(NativeChild, AMoveCarriesTheStateAndTheMessagesThatCameMeanwhile) {
+TEST_F(NativeHandoff, AMoveCarriesTheStateAndTheMessagesThatCameMeanwhile) {
   const Term old_pid = start<Obedient>(kA, "counter");
   ask(kA, old_pid, "count");
-  std::string state;
-  as(kA, "sup_a", [&](ProcessContext& context) {
-    freeze_native(context, runtimes.at(kA), old_pid, std::chrono::seconds(5),
-                  [&](ProcessContext&, Result<std::optional<Term>> taken) {
-                    state = taken ? to_text(**taken) : taken.error();
-                  });
-  });
-  settle();
-  EXPECT_EQ(state, "1");
+  pause(old_pid);
+  EXPECT_EQ(seal(old_pid), "{1}");
 
   std::string answer;
-  net.run(kB, [&](ProcessContext& context) {
-    context.cast(old_pid, atom("count"));
-    context.call(old_pid, atom("count"), {}, into(answer));
-  });
-  settle();
+  net.run(kB, [&](ProcessContext& context) { context.cast(old_pid, atom("count")); });
+  call_later(old_pid, "count", answer);
   EXPECT_EQ(answer, "");
   const Term new_pid = start<Obedient>(kB, "counter", {}, NativeHeld::yes);
-  as(kB, "sup_b", [&](ProcessContext& context) {
-    release_native(context, runtimes.at(kB), new_pid, {integer(1)},
-                   [](ProcessContext&, Result<Term>) {});
-  });
-  std::string ended;
-  as(kA, "sup_a", [&](ProcessContext& context) {
-    forward_native(context, runtimes.at(kA), old_pid, new_pid,
-                   [&](ProcessContext&, Term reason) { ended = to_text(reason); });
-  });
-  settle();
+  release(kB, new_pid, 1);
+  forward(old_pid, new_pid);
   EXPECT_EQ(answer, "ok: 3");
   EXPECT_EQ(ended, "{shutdown,{moved," + to_text(new_pid) + "}}");
   EXPECT_EQ(ask(kA, new_pid, "count"), "ok: 4");
 }
 
-// One that was thawed meanwhile went on beside its new copy, in no supervisor's table.
-TEST_F(NativeChild, AnOldCopyThatIsNotFrozenGoesAllTheSame) {
+// One that was resumed meanwhile went on beside its new copy, in no supervisor's table.
+TEST_F(NativeHandoff, AnOldCopyThatIsNotSealedGoesAllTheSame) {
   const Term old_pid = start<Obedient>(kA, "counter");
   const Term new_pid = start<Obedient>(kB, "counter");
-  std::string ended;
-  as(kA, "sup_a", [&](ProcessContext& context) {
-    forward_native(context, runtimes.at(kA), old_pid, new_pid,
-                   [&](ProcessContext&, Term reason) { ended = to_text(reason); });
-    unfreeze_native(context, runtimes.at(kA), old_pid);  // late, of an earlier move
-  });
-  settle();
+  pause(old_pid);
+  begin_forward(old_pid, new_pid);
+  resume(old_pid);  // late, of an earlier handoff
   EXPECT_EQ(ended, "{shutdown,{moved," + to_text(new_pid) + "}}");
   EXPECT_EQ(ask(kA, new_pid, "count"), "ok: 1");
 }
 
-TEST_F(NativeChild, AMoveThatFailedLeavesTheChildAsItWas) {
+TEST_F(NativeHandoff, AMoveThatFailedLeavesTheChildAsItWas) {
   const Term pid = start<Obedient>(kA);
-  as(kA, "sup_a", [&](ProcessContext& context) {
-    freeze_native(context, runtimes.at(kA), pid, std::chrono::seconds(5),
-                  [](ProcessContext&, Result<std::optional<Term>>) {});
-  });
-  settle();
+  pause(pid);
+  seal(pid);
   std::string first, second;
-  net.run(kA, [&](ProcessContext& context) {
-    context.call(pid, atom("count"), {}, into(first));
-    context.call(pid, atom("count"), {}, into(second));
-  });
-  settle();
+  call_later(pid, "count", first);
+  call_later(pid, "count", second);
   EXPECT_EQ(first, "");
-  as(kA, "sup_a", [&](ProcessContext& context) { unfreeze_native(context, runtimes.at(kA), pid); });
-  settle();
+  resume(pid);
   EXPECT_EQ(first + second, "ok: 1ok: 2");
 }
 
 // The connection of a node that gets such a message closes.
-TEST_F(NativeChild, AStateLargerThanAMessageDoesNotMove) {
+TEST_F(NativeHandoff, AStateLargerThanAMessageDoesNotMove) {
   struct Large : Obedient {
     std::optional<Term> save_state() override { return binary(std::string(64 << 20, 'x')); }
   };
   const Term pid = start<Large>(kA);
-  std::string why, count;
-  as(kA, "sup_a", [&](ProcessContext& context) {
-    freeze_native(context, runtimes.at(kA), pid, std::chrono::seconds(5),
-                  [&](ProcessContext&, Result<std::optional<Term>> state) { why = state.error(); });
-  });
-  settle();
-  EXPECT_NE(why.find("save_state() gives 67108"), why.npos) << why;
-  net.run(kA, [&](ProcessContext& context) { context.call(pid, atom("count"), {}, into(count)); });
-  settle();
-  EXPECT_EQ(count, "ok: 1");
+  pause(pid);
+  EXPECT_NE(seal(pid).find("save_state() gives 67108"), std::string::npos) << outcome;
+  resume(pid);
+  EXPECT_EQ(ask(kA, pid, "count"), "ok: 1");
 }
 
-class NativeHand : public NativeChild {
- protected:
-  void hand(const Term& pid, Duration limit = std::chrono::seconds(30)) {
-    as(kA, "sup_a", [&](ProcessContext& context) {
-      hand_native(context, runtimes.at(kA), pid, limit, std::nullopt,
-                  [&](ProcessContext&, Result<Term> given) {
-                    way_in = given ? *given : Term(), error = given ? "" : given.error();
-                  });
-    });
-    settle();
-  }
-  Term way_in;
-  std::string error;
-};
-
-TEST_F(NativeHand, ItAnswersByTheWayInOnlyAndWhatWaitsGoesToTheNewCopyInOrder) {
+TEST_F(NativeHandoff, ItAnswersByTheWayInOnlyAndWhatWaitsGoesToTheNewCopyInOrder) {
   const Term old_pid = start<Obedient>(kA);
   ask(kA, old_pid, "count");
-  hand(old_pid);
+  pause(old_pid);
   ASSERT_TRUE(way_in.is_pid());
   std::string waits;
-  net.run(kB, [&](ProcessContext& context) {
-    context.cast(old_pid, atom("count"));
-    context.call(old_pid, atom("count"), {}, into(waits));
-  });
-  settle();
+  net.run(kB, [&](ProcessContext& context) { context.cast(old_pid, atom("count")); });
+  call_later(old_pid, "count", waits);
   EXPECT_EQ(waits, "");
   EXPECT_EQ(ask(kB, way_in, "count"), "ok: 2");
   const Term new_pid = start<Obedient>(kB, "counter");
-  as(kA, "sup_a", [&](ProcessContext& context) {
-    forward_native(context, runtimes.at(kA), old_pid, new_pid, [](ProcessContext&, Term) {});
-  });
-  settle();
+  forward(old_pid, new_pid);
   EXPECT_EQ(waits, "ok: 2");
   EXPECT_EQ(ask(kB, old_pid, "count"), "no: noproc");
   EXPECT_EQ(ask(kB, way_in, "count"), "no: noproc");
   EXPECT_EQ(ask(kB, new_pid, "count"), "ok: 3");
 }
 
-TEST_F(NativeHand, OneThatStaysHandlesInOrderWhatHasWaited) {
+TEST_F(NativeHandoff, OneThatStaysHandlesInOrderWhatHasWaited) {
   const Term pid = start<Obedient>(kA);
-  hand(pid);
+  pause(pid);
   std::string first, second;
-  net.run(kB, [&](ProcessContext& context) {
-    context.call(pid, atom("count"), {}, into(first));
-    context.call(pid, atom("count"), {}, into(second));
-  });
-  settle();
+  call_later(pid, "count", first);
+  call_later(pid, "count", second);
   EXPECT_EQ(first + second, "");
-  as(kA, "sup_a", [&](ProcessContext& context) { unfreeze_native(context, runtimes.at(kA), pid); });
-  settle();
+  resume(pid);
   EXPECT_EQ(first + second, "ok: 1ok: 2");
   EXPECT_EQ(ask(kB, way_in, "count"), "no: noproc");
 }
 
-TEST_F(NativeHand, WhoGivesAndIsNotHeardOfAgainIsNotWaitedForForever) {
+// Another member may hold the child by then.
+TEST_F(NativeHandoff, APausedChildDoesNotResumeByItself) {
   const Term pid = start<Obedient>(kA);
-  hand(pid, std::chrono::seconds(2));
+  pause(pid, std::chrono::seconds(2));
   std::string answer;
-  net.run(kB, [&](ProcessContext& context) {
-    context.call(pid, atom("count"), {std::chrono::seconds(20)}, into(answer));
-  });
+  call_later(pid, "count", answer);
+  net.advance(std::chrono::seconds(10));
   settle();
   EXPECT_EQ(answer, "");
-  net.advance(std::chrono::seconds(3));
-  settle();
+  resume(pid);
   EXPECT_EQ(answer, "ok: 1");
 }
 
-TEST_F(NativeHand, OneThatIsGivenAlreadyIsNotGivenTwiceAndItsEndEndsTheWayIn) {
+TEST_F(NativeHandoff, OneThatIsPausedAlreadyIsNotPausedTwiceAndItsEndEndsTheWayIn) {
   const Term pid = start<Obedient>(kA);
-  hand(pid);
+  pause(pid);
   const Term first = way_in;
-  hand(pid);
+  pause(pid);
   EXPECT_NE(error.find("busy"), std::string::npos) << error;
   EXPECT_EQ(stop(kA, pid, std::chrono::seconds(1)), "shutdown");
   EXPECT_EQ(ask(kB, first, "count"), "no: noproc");
 }
 
-TEST_F(NativeChild, AFreezeThatTakesTooLongIsTakenBack) {
+TEST_F(NativeHandoff, APauseThatTakesTooLongFailsAndIsTakenBack) {
   const Term pid = start<Obedient>(kA);
-  std::string state;
-  as(kA, "sup_a", [&](ProcessContext& context) {
-    freeze_native(context, runtimes.at(kA), pid, std::chrono::milliseconds(10),
-                  [&](ProcessContext&, Result<std::optional<Term>> taken) {
-                    state = taken ? "state" : taken.error();
-                  });
+  begin_pause(pid, std::chrono::milliseconds(10));
+  net.advance(std::chrono::milliseconds(50));
+  EXPECT_NE(error.find("timeout"), std::string::npos) << error;
+  resume(pid);
+  EXPECT_EQ(ask(kA, pid, "count"), "ok: 1");
+}
+
+TEST_F(NativeHandoff, ASealThatTakesTooLongFailsAndIsTakenBack) {
+  const Term pid = start<Obedient>(kA);
+  pause(pid);
+  as_parent(kA, [&](auto& context, auto& runtime) {
+    seal_native(context, runtime, pid, NativeSeal::with_state, std::chrono::milliseconds(10),
+                noting());
   });
   net.advance(std::chrono::milliseconds(50));
-  EXPECT_NE(state.find("timeout"), std::string::npos);
-  settle();
+  EXPECT_NE(outcome.find("timeout"), std::string::npos) << outcome;
+  resume(pid);
   EXPECT_EQ(ask(kA, pid, "count"), "ok: 1");
+}
+
+TEST_F(NativeHandoff, APauseWaitsForADeferredReply) {
+  const Term pid = start<Obedient>(kA);
+  spawn(kB, "silent");
+  std::string answer;
+  net.run(kB, [&](ProcessContext& context) {
+    context.call(pid, parse_term("{ask, {silent, 'b@h2'}, nothing}").value(), {}, into(answer));
+  });
+  settle();
+  pause(pid);
+  EXPECT_FALSE(way_in.is_pid());
+  net.advance(std::chrono::milliseconds(1100));
+  settle();
+  EXPECT_EQ(answer, "ok: {false,timeout}");
+  EXPECT_TRUE(way_in.is_pid());
+}
+
+// A caller repeats a call that ends with {shutdown, {moved, _}}, and this one has been delivered.
+TEST_F(NativeHandoff, ACallThatIsNeverAnsweredFailsWithAReasonThatIsNotRepeated) {
+  const Term pid = start<Obedient>(kA);
+  std::string answer;
+  call_later(pid, "later", answer);
+  pause(pid, std::chrono::seconds(1));
+  net.advance(std::chrono::seconds(2));
+  settle();
+  ASSERT_TRUE(way_in.is_pid());
+  forward(pid, start<Obedient>(kB, "counter"));
+  EXPECT_EQ(answer, "no: shutdown");
+}
+
+TEST_F(NativeHandoff, AHaltedChildHasTerminatedAndStillPassesOnItsMessages) {
+  const Term pid = start<Obedient>(kA);
+  pause(pid);
+  seal(pid);
+  bool halted = false;
+  as_parent(kA, [&](auto& context, auto& runtime) {
+    halt_native(context, runtime, pid, kLimit, [&](ProcessContext&) { halted = true; });
+  });
+  settle();
+  EXPECT_TRUE(halted);
+  EXPECT_EQ(journal, (Mail{"terminate shutdown", "gone"}));
+  std::string answer;
+  call_later(pid, "count", answer);
+  EXPECT_EQ(answer, "");
+  forward(pid, start<Obedient>(kB, "counter"));
+  EXPECT_EQ(answer, "ok: 1");
+}
+
+TEST_F(NativeHandoff, AChildWithoutAConflictFunctionSaysThatItHasMergedNothing) {
+  const Term pid = start<Obedient>(kA);
+  pause(pid);
+  as_parent(kA, [&](auto& context, auto& runtime) {
+    conflict_native(context, runtime, pid, integer(5), kLimit, noting());
+  });
+  settle();
+  EXPECT_EQ(outcome, "false");
 }
 
 }  // namespace

@@ -202,10 +202,9 @@ class Saver : public GenServer {
 
 // With nobody who waits for it, nobody heard of it.
 TEST_F(NativeNodes, AStateThatCannotBeSavedIsWorthALine) {
-  runtimes.at(kA).set_checkpoint([](ProcessContext& context, std::int64_t, std::optional<Term>,
+  runtimes.at(kA).set_checkpoint([](ProcessContext& context, std::optional<Term>,
                                     const std::function<void(ProcessContext&, const Term&)>& then) {
     then(context, parse_term("{error, <<\"too large\">>}").value());
-    return std::int64_t{1};
   });
   tell(kA, start<Saver>(kA, "saver"), "save");
   EXPECT_TRUE(net.logged(kA, "its state was not saved: <<\"too large\">>"));

@@ -1,0 +1,71 @@
+// Store: where the children's checkpoints and epochs are kept, whatever the backend.
+//
+// An instance claims a part of its child's state by restore(), or by its first save(). A save is
+// conditional: it is refused once another instance has replaced this one. Errors tell "not written"
+// from "unknown":
+//
+//   superseded       not written, since this instance is not the holder
+//   no_quorum        not written, since this member is in no active view
+//   a binary         not written, for the reason that it gives
+//   not_replicated   unknown
+//
+// It is used on the node's thread only. An answer comes in any process, at once or later.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "node/process.h"
+#include "store/saved_states.h"
+
+namespace supervisorring {
+
+// What an instance is to its child.
+enum class Role : std::uint8_t {
+  holder,
+  candidate,  // its saves are written when it becomes the holder
+  retired,    // it has been handed off
+};
+
+struct ChildKey {
+  Term supervisor, id;
+};
+
+class Store {
+ public:
+  using Answer = std::function<void(ProcessContext&, const Term&)>;
+  virtual ~Store() = default;
+
+  // ---- for a child's instance. `part` is an atom, or [] for the whole state --------------------
+  // Waits until may_have() can be sure, and answers {ok, Boolean}. It claims nothing.
+  virtual void look(ProcessContext&, const ChildKey&, Role, Answer) = 0;
+  // Answers {ok, {State}}, {ok, []} if nothing was saved, or {error, Why}.
+  virtual void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) = 0;
+  // Answers ok or {error, Why}.
+  virtual void save(ProcessContext&, const ChildKey&, Role, const Term& part, Term state,
+                    Answer) = 0;
+  // Answers {ok, Epoch} with an epoch above all of the child's, or {error, Why}.
+  virtual void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) = 0;
+
+  // ---- for the supervisor --------------------------------------------------------------------
+  // Tells whether a new instance has to wait for restore(), since something may have been saved.
+  virtual bool may_have(const ChildKey&) const = 0;
+  // A new instance starts. A shadow is a candidate that restores a state that has diverged.
+  virtual void begin(const ChildKey&, Role, bool shadow = false) = 0;
+  virtual void end(const ChildKey&, Role) = 0;
+  // The candidate becomes the holder. `lineage`: as SavedStates gives it, or [] if the candidate
+  // has only what it has restored.
+  virtual void adopt(ProcessContext&, const ChildKey&, const Term& lineage) = 0;
+  // The holder has merged the states that `lineage` names.
+  virtual void absorb(const ChildKey&, const Term& lineage) = 0;
+  // Returns the whole state that a shadow would restore.
+  virtual std::optional<Term> diverged_state(const ChildKey&) = 0;
+  // The child is deleted, or has ended for good. `then` runs when the members know that.
+  virtual void remove(ProcessContext&, const ChildKey&, ProcessWork then) = 0;
+
+  // Returns the store as the child manager of that supervisor sees it.
+  virtual std::unique_ptr<SavedStates> states_of(const Term& supervisor) = 0;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,216 @@
+#include "cluster/view_driver.h"
+
+#include <algorithm>
+
+#include "cluster/nano_ring.h"
+#include "cluster/node_names.h"
+#include "cluster/shared_state.h"
+
+namespace supervisorring {
+
+namespace {
+
+const Term kViewsTopic = atom("views");
+const Term kKeptView = atom("view");
+const Term kViewTick = atom("$view_tick");
+constexpr std::size_t kMaxRemembered = 10'000;
+
+std::optional<View> kept_view(const Host& host) {
+  const Term* const kept = host.kept(kKeptView);
+  try {
+    return kept ? std::optional(read_view(*kept)) : std::nullopt;
+  } catch (const BadTerm&) { return std::nullopt; }
+}
+
+}  // namespace
+
+void ViewDriver::started(ProcessContext& context) {
+  const auto random = [&] { return static_cast<std::int64_t>(context.random() >> 6) | 1; };
+  incarnation_ = integer(random());
+  core_.emplace(context.node_name(), all_.partitions == PartitionPolicy::quorum, random(), record_,
+                kept_view(*all_.host));
+}
+
+bool ViewDriver::is_needed_as_voter() const {
+  if (!view() || !voters().exist() || !all_.nano_ring || !all_.nano_ring->forgets()) return false;
+  if (view()->members.size() == 1 || !has_quorum() || all_.ring.minority()) return false;
+  return voters().current.contains(all_.ring.self()) || voters().changing();
+}
+
+// ---- what this member knows ------------------------------------------------------------------
+
+// An older member ends the guarantees, so it takes proof. A stalled connection is none: silence
+// counts only while gossip sees the member up, and only if it has never shown that it knows views.
+bool ViewDriver::is_older(const Term& node, Instant now) const {
+  if (node == all_.ring.self() || knows_views(node)) return false;
+  const PeerInfo* const peer = all_.peer(node);
+  if (!peer || !(peer->hello || peer->legacy)) return older_up_.contains(node);
+  const bool is_ours = knew_views_.contains(node) || voters().current.contains(node) ||
+                       (view() && view()->find(node));
+  if (peer->hello || peer->has_no_such_process)
+    return peer->hello || !is_ours || now - peer->since >= kBootingIsNotLegacy;
+  return older_up_.contains(node) ||
+         (!is_ours && now - std::max(peer->since, unheard_since_.at(node)) >= kBootingIsNotLegacy);
+}
+
+// A supervisor that has shut itself down keeps its seats: its children are not to run elsewhere.
+std::optional<Seats> ViewDriver::seats_of(SupervisorState& sup) const {
+  const bool runs = sup.runs() || sup.phase == SupervisorPhase::restarting;
+  if (!runs && sup.local_end != SupEndCause::auto_shutdown) return std::nullopt;
+  const std::vector<Term> eligible = sorted_members(*all_.who_owns.eligible_ring(sup));
+  if (runs && !sup.owners.placed() && !(sup.local && sup.local->size() > 0)) return std::nullopt;
+  const auto count = all_.ring.settled() ? std::ranges::count(eligible, all_.ring.self()) : 0;
+  return Seats{sup.name, static_cast<unsigned>(count), runs};
+}
+
+views::Surroundings ViewDriver::surroundings() {
+  const RingView& ring = all_.ring;
+  views::Surroundings around;
+  around.up.insert(ring.up().begin(), ring.up().end());
+  around.nodes.insert(ring.nodes().begin(), ring.nodes().end());
+  for (const auto& [node, incarnation] : incarnations_) around.reachable.insert(node);
+  around.departing = ring.leaving();
+  for (const auto& [name, sup] : all_.supervisors) {
+    if (const auto seats = seats_of(*sup)) around.seats.push_back(*seats);
+    around.departing = around.departing || (sup->local && sup->local->active() > 0);
+  }
+  const bool hands_off = view() && around.departing && !ring.is_up(ring.self());
+  around.takes_part = !ring.minority() && (ring.is_up(ring.self()) ? ring.settled() : hands_off);
+  around.older_members = has_older_members();
+  around.retires = all_.nano_ring && all_.nano_ring->forgets();
+  around.highest_epoch = all_.checkpoints.highest();
+  return around;
+}
+
+void ViewDriver::look(ProcessContext& context) {
+  std::erase_if(unheard_since_, [this](const auto& each) {
+    return !all_.ring.is_up(each.first) || knows_views(each.first);
+  });
+  NodeSet older;
+  for (const Term& node : all_.ring.up()) {
+    if (!knows_views(node)) unheard_since_.try_emplace(node, context.time().now);
+    if (is_older(node, context.time().now)) older.insert(node);
+  }
+  const bool switches = older.empty() != older_up_.empty();
+  older_up_ = std::move(older);
+  if (switches && has_older_members()) {
+    context.log(LogLevel::notice, "ownership is not recorded while older members are up: " +
+                                      names({older_up_.begin(), older_up_.end()}));
+    all_.host->unkeep(kKeptView);
+  } else if (switches) {
+    context.log(LogLevel::notice, "no older member is up: ownership is recorded from here on");
+  }
+  core_->observe(surroundings());
+  if (switches) tell_everybody(context);
+  perform(context);
+}
+
+// ---- inputs ----------------------------------------------------------------------------------
+
+void ViewDriver::renew(ProcessContext& context) {
+  all_.peer_box.put(context, [this](ProcessContext& own) {
+    core_->observe(surroundings());
+    core_->renew();
+    perform(own);
+  });
+}
+
+void ViewDriver::say_goodbye(ProcessContext& context) {
+  if (!core_) return;
+  core_->say_goodbye();
+  perform(context);
+}
+
+std::optional<Term::Pair> ViewDriver::entry() const {
+  return Term::Pair{kViewsTopic, incarnation_};
+}
+
+Result<bool> ViewDriver::heard(ProcessContext& context, const Term& node, const Term& entries) {
+  const Term* const incarnation = entries.find("views");
+  if (!incarnation) return incarnations_.erase(node), true;
+  if (knew_views_.size() < kMaxRemembered) knew_views_.insert(node);
+  const auto [known, first] = incarnations_.try_emplace(node, *incarnation);
+  if (!first && std::exchange(known->second, *incarnation) == *incarnation) return true;
+  for (const auto& [name, sup] : all_.supervisors)
+    sup->manager_box.put(context, [sup = sup, node](ProcessContext& own) {
+      sup->manager->peer_reconnected(node, own.time().now);
+    });
+  core_->reconnected(node);
+  perform(context);
+  return true;
+}
+
+std::optional<Result<bool>> ViewDriver::handle(ProcessContext& context, const Term& node,
+                                               const Term& body) {
+  if (!body.is_tuple(2) || body[0] != kViewsTopic) return std::nullopt;
+  if (!knows_views(node)) return Result<bool>(true);
+  // A promise has to be above every epoch that has been seen.
+  if (body[1].is_tagged("prepare", 4)) core_->observe(surroundings());
+  Result<bool> taken = core_->received(node, body[1]);
+  perform(context);
+  return taken;
+}
+
+bool ViewDriver::handle_tick(ProcessContext& context, const Term& message) {
+  if (message != kViewTick) return false;
+  tick_is_due_ = false;
+  core_->tick();
+  perform(context);
+  return true;
+}
+
+void ViewDriver::check_replicas(ProcessContext& context) {
+  if (core_->phase() != Views::Phase::catching_up || !all_.lists.has_caught_up() ||
+      !all_.checkpoints.has_caught_up())
+    return;
+  core_->caught_up();
+  all_.lists.ring_changed(context);
+  all_.checkpoints.ring_changed(context);
+  for (const auto& [name, sup] : all_.supervisors)
+    sup->manager_box.put(context, [](ProcessContext&) {});
+  perform(context);
+}
+
+// ---- effects ---------------------------------------------------------------------------------
+
+void ViewDriver::perform(ProcessContext& context) {
+  for (const views::Effect& effect : core_->take_effects()) {
+    if (const auto* send = std::get_if<views::Send>(&effect))
+      context.send_noconnect(tuple(kPeerName, send->node),
+                             peer_message(context.self(), tuple(kViewsTopic, send->message)));
+    else if (const auto* persist = std::get_if<views::Persist>(&effect))
+      context.persist(kViewFileName, write_view_file(persist->record));
+    else if (const auto* news = std::get_if<views::Installed>(&effect))
+      installed(context, news->fenced);
+    else context.log(LogLevel::warning, std::get<views::Warn>(effect).text);
+  }
+  if (core_->needs_tick() && !std::exchange(tick_is_due_, true))
+    context.send_after(views::kTick, kPeerName, kViewTick);
+  check_replicas(context);
+}
+
+void ViewDriver::installed(ProcessContext& context, bool fenced) {
+  if (!view()) return;
+  all_.host->keep(kKeptView, to_term(*view()));
+  all_.host->view_is(to_term(view()->nodes()));
+  if (fenced) {
+    ++times_fenced_;
+    all_.lists.fence(context);
+    all_.checkpoints.fence(context);
+  }
+  all_.lists.synchronize(context);
+  all_.checkpoints.synchronize(context);
+  tell_everybody(context);
+}
+
+// A child manager looks at the view after every message.
+void ViewDriver::tell_everybody(ProcessContext& context) {
+  all_.who_owns.look(context);
+  for (const auto& [name, sup] : all_.supervisors)
+    sup->manager_box.put(context, [](ProcessContext&) {});
+  if (!has_older_members()) return;
+  all_.lists.ring_changed(context);
+  all_.checkpoints.ring_changed(context);
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,78 @@
+// ViewDriver: connects Views (ownership/views.h) to the other members, the disk and the replicas.
+//
+// There is one for each node. It runs in the peer process, which calls look() when the ring, a peer
+// or a supervisor has changed, and check_replicas() after each message.
+#pragma once
+
+#include <optional>
+#include <unordered_map>
+
+#include "cluster/peer_topic.h"
+#include "ownership/views.h"
+
+namespace supervisorring {
+
+struct SupervisionState;
+struct SupervisorState;
+
+// A member that knows views may seem to be a legacy member for this long while its BEAM boots.
+inline constexpr Duration kBootingIsNotLegacy = std::chrono::seconds(5);
+
+class ViewDriver : public PeerTopic {
+ public:
+  explicit ViewDriver(SupervisionState& all) : all_(all) {}
+
+  // Before the node starts: what its file holds.
+  void set_record(ViewRecord record) { record_ = std::move(record); }
+
+  // ---- asking --------------------------------------------------------------------------------
+  // Returns null before the first view, and while older members are up.
+  const View* view() const { return core_ ? core_->view() : nullptr; }
+  bool is_active() const { return core_ && core_->phase() == Views::Phase::active; }
+  ViewNumber promised() const { return core_ ? core_->promised() : ViewNumber::none; }
+  const Voters& voters() const { return core_ ? core_->voters() : record_.voters; }
+  bool has_quorum() const { return !core_ || core_->has_quorum(); }
+  // This member leaves for good, and the voters still need it to agree on that.
+  bool is_needed_as_voter() const;
+  // Counts the times at which a view has passed without this member.
+  std::uint64_t times_fenced() const { return times_fenced_; }
+  // A legacy member is up, or one of a release that knows no views.
+  bool has_older_members() const { return !older_up_.empty(); }
+  bool knows_views(const Term& node) const { return incarnations_.contains(node); }
+
+  // ---- from any process of the node ----------------------------------------------------------
+  void renew(ProcessContext&);
+  void say_goodbye(ProcessContext&);
+
+  // ---- from the peer process -----------------------------------------------------------------
+  void started(ProcessContext&);
+  void look(ProcessContext&);
+  void check_replicas(ProcessContext&);
+  bool handle_tick(ProcessContext&, const Term& message);  // false: it is another message
+
+  std::optional<Term::Pair> entry() const override;
+  Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
+  std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
+  void gone(ProcessContext&, const Term& node) override { incarnations_.erase(node); }
+
+ private:
+  views::Surroundings surroundings();
+  std::optional<Seats> seats_of(SupervisorState&) const;
+  bool is_older(const Term& node, Instant now) const;
+  void perform(ProcessContext&);
+  void installed(ProcessContext&, bool fenced);
+  void tell_everybody(ProcessContext&);
+
+  SupervisionState& all_;
+  ViewRecord record_;
+  std::optional<Views> core_;  // from started() on
+  Term incarnation_;
+  NodeSet knew_views_;                               // the nodes that have ever said so
+  std::unordered_map<Term, Instant> unheard_since_;  // up members that have not said so
+  std::unordered_map<Term, Term> incarnations_;      // of the connected members that know views
+  NodeSet older_up_;
+  std::uint64_t times_fenced_ = 0;
+  bool tick_is_due_ = false;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,399 @@
+#include "handoff/source.h"
+
+#include <algorithm>
+
+#include "crdt/mutation.h"
+#include "supervisorring/external_format.h"
+
+namespace supervisorring::handoff {
+
+namespace {
+
+std::size_t state_bytes(const Term& state) {
+  if (state.is_nil()) return 0;
+  return state[0].is_binary() ? state[0].bytes().size() : external_form(state).size();
+}
+
+}  // namespace
+
+template <class Predicate>
+std::vector<Term> Source::ids_where(Predicate holds) const {
+  std::vector<Term> ids;
+  for (const auto& [id, handoff] : handoffs_)
+    if (holds(handoff)) ids.push_back(id);
+  return ids;
+}
+
+// ---- the way forward -------------------------------------------------------------------------
+
+void Source::begin(Plan plan, Instant now) {
+  const Term id = plan.id;
+  Handoff& handoff = handoffs_.try_emplace(id, Handoff{std::move(plan), now}).first->second;
+  handoff.number = new_number();
+  // A C++ child merges the saved state itself. A shadow could not have its registered name.
+  if (handoff.plan.purpose == Purpose::replay && handoff.plan.instance.native)
+    handoff.there = handoff.plan.instance;
+  const bool asks = handoff.plan.order == Order::stop_first && handoff.plan.target != self_ &&
+                    handoff.plan.peer == Peer::current;
+  if (asks) offer(handoff, Intent::ask, now);
+  else advance(handoff, now);
+}
+
+// Takes the next step that the order of the handoff calls for.
+void Source::advance(Handoff& handoff, Instant now) {
+  const Plan& plan = handoff.plan;
+  const Intent intent = plan.purpose == Purpose::replay ? Intent::shadow : Intent::start;
+  if (!handoff.there && plan.order == Order::start_first) return offer(handoff, intent, now);
+  if (!std::exchange(handoff.paused, true)) {
+    const bool suspend = plan.order != Order::start_first || plan.purpose == Purpose::merge;
+    return command(handoff, Phase::pausing, Pause{plan.instance.pid, suspend});
+  }
+  if (!handoff.there && plan.order == Order::stop_first && !handoff.stopped) {
+    handoff.stopped = true;
+    effects_.emplace_back(Record{plan.id, atom("stopping")});
+    return command(handoff, Phase::stopping, Stop{plan.instance});
+  }
+  if (!handoff.there) return offer(handoff, intent, now);
+  if (handoff.stopped) return await_commit(handoff);
+  transfer(handoff, now);
+}
+
+void Source::offer(Handoff& handoff, Intent intent, Instant now) {
+  handoff.phase = intent == Intent::ask ? Phase::asking : Phase::offered;
+  handoff.deadline = now + kMoveStepTimeout + migrate_timeout_;
+  handoff.revision = saved_->revision(handoff.plan.id);
+  const Plan& plan = handoff.plan;
+  send(handoff, Offer{plan.spec, intent, plan.instance.native && !plan.beside_beam});
+}
+
+void Source::transfer(Handoff& handoff, Instant now) {
+  const Plan& plan = handoff.plan;
+  ++handoff.transfers;
+  // The first transfer has shown that there is no migrate, so the instance can stay suspended.
+  if (handoff.transfers > 1 && handoff.callback == Callback::none && !plan.instance.native &&
+      plan.purpose == Purpose::move)
+    return transferred(handoff, {}, now);
+  if (plan.purpose == Purpose::replay)
+    return command(handoff, Phase::transferring,
+                   Transfer{plan.spec, *handoff.there, plan.instance, Callback::conflict, true});
+  const Standing standing = saved_->standing(plan.id);
+  // An instance that has merged several saved states, and not saved since, has more than the
+  // target.
+  const bool is_included = standing == Standing::latest && !saved_->has_branches(plan.id);
+  handoff.yields = plan.purpose == Purpose::merge && (is_included || standing == Standing::stale);
+  if (handoff.yields) return await_commit(handoff);
+  const Callback callback = plan.purpose == Purpose::merge ? Callback::conflict : Callback::migrate;
+  command(handoff, Phase::transferring,
+          Transfer{plan.spec, plan.instance, *handoff.there, callback});
+}
+
+void Source::transferred(Handoff& handoff, const Done& done, Instant now) {
+  const Plan& plan = handoff.plan;
+  handoff.callback = done.callback;
+  handoff.state = done.state;
+  if (plan.purpose == Purpose::replay) {
+    send(handoff, Abort{});
+    resume(handoff);
+    if (done.callback != Callback::conflict)
+      effects_.emplace_back(Dropped{plan.id, "its checkpoints diverged, and it has no conflict"});
+    return finish(handoff, now);
+  }
+  const bool saved_since = done.state.is_nil() && saved_->revision(plan.id) != handoff.revision;
+  const bool outdated = (done.disturbed || saved_since) && !mutated(Mutation::early_read);
+  if (outdated && plan.purpose == Purpose::move && plan.peer == Peer::current &&
+      handoff.transfers < kMaxTransfers) {
+    send(handoff, Abort{});
+    handoff.number = new_number();
+    handoff.there.reset();
+    return offer(handoff, Intent::start, now);
+  }
+  const bool lacks_checkpoint =
+      saved_since && done.callback == Callback::none && plan.purpose == Purpose::move;
+  if (done.disturbed || lacks_checkpoint)
+    effects_.emplace_back(Dropped{plan.id, "it was called by its pid while its state was read"});
+  await_commit(handoff);
+}
+
+void Source::await_commit(Handoff& handoff) {
+  handoff.phase = Phase::ready;
+  handoff.deadline.reset();
+  handoff.bytes = state_bytes(handoff.state);
+  ready_.push_back(handoff.plan.id);
+  commit_ready();
+}
+
+void Source::commit_ready() {
+  std::erase_if(ready_, [this](const Term& id) {
+    const auto found = handoffs_.find(id);
+    if (found == handoffs_.end() || found->second.phase != Phase::ready) return true;
+    Handoff& handoff = found->second;
+    const Plan& plan = handoff.plan;
+    std::size_t& in_flight = bytes_in_flight_[plan.target];
+    if (in_flight >= kMaxBytesInFlight) return false;
+    in_flight += handoff.bytes;
+    handoff.phase = Phase::committing;
+    if (plan.target != self_ && plan.peer == Peer::current && !plan.instance.native) {
+      const Term record = tuple(integer(static_cast<std::int64_t>(handoff.number)), plan.target,
+                                plan.spec, plan.instance.pid, handoff.there->pid,
+                                Term::boolean(plan.purpose == Purpose::merge));
+      effects_.emplace_back(Record{id, record});
+    }
+    send_commit(handoff);
+    return true;
+  });
+}
+
+void Source::send_commit(const Handoff& handoff) {
+  const Plan& plan = handoff.plan;
+  const bool merges = plan.purpose == Purpose::merge;
+  const bool carried = handoff.callback != Callback::none || !handoff.state.is_nil();
+  send(handoff, Commit{merges ? Term() : handoff.there->pid, handoff.state,
+                       merges || carried ? saved_->lineage(plan.id) : Term()});
+}
+
+void Source::leave_commit(Handoff& handoff) {
+  const auto in_flight = bytes_in_flight_.find(handoff.plan.target);
+  if (in_flight != bytes_in_flight_.end() && (in_flight->second -= handoff.bytes) == 0)
+    bytes_in_flight_.erase(in_flight);
+  effects_.emplace_back(Record{handoff.plan.id, std::nullopt});
+}
+
+void Source::finish(Handoff& handoff, Instant now) {
+  const Plan& plan = handoff.plan;
+  outcomes_.push_back(handoff.failed.value_or(
+      Outcome{plan.id, plan.target, plan.purpose, now - handoff.began, std::nullopt}));
+  handoffs_.erase(outcomes_.back().id);
+}
+
+// ---- answers ---------------------------------------------------------------------------------
+
+void Source::received(const Term& node, const Message& message, Instant now) {
+  const auto found = handoffs_.find(message.id);
+  const Step& step = message.step;
+  if (found == handoffs_.end() || found->second.number != message.number ||
+      found->second.plan.target != node) {
+    if (std::holds_alternative<Started>(step) || std::holds_alternative<Running>(step))
+      effects_.emplace_back(Send{node, {message.id, message.number, Abort{}}});
+    return;
+  }
+  Handoff& handoff = found->second;
+  const bool waits = handoff.phase == Phase::asking || handoff.phase == Phase::offered;
+  if (const auto* refused = std::get_if<Refused>(&step)) {
+    handle_refused(handoff, refused->why, now);
+  } else if (const auto* taken = std::get_if<Taken>(&step)) {
+    handle_taken(handoff, *taken);
+  } else if (const auto* running = std::get_if<Running>(&step); running && waits) {
+    handle_running(handoff, running->instance, now);
+  } else if (const auto* started = std::get_if<Started>(&step); started && waits) {
+    handoff.there = started->candidate;
+    advance(handoff, now);
+  } else if (std::holds_alternative<Vacant>(step) && handoff.phase == Phase::asking) {
+    advance(handoff, now);
+  }
+  if (!ready_.empty()) commit_ready();
+}
+
+void Source::handle_running(Handoff& handoff, const Instance& instance, Instant now) {
+  handoff.plan.purpose = Purpose::merge;
+  handoff.there = instance;
+  advance(handoff, now);
+}
+
+void Source::handle_refused(Handoff& handoff, const Term& why, Instant now) {
+  if (handoff.phase == Phase::retiring) return;
+  const std::string text = why.is_binary() ? std::string(why.bytes()) : to_text(why, 200);
+  fail(handoff, "refused: " + text, why.is_atom(), now);
+}
+
+void Source::handle_taken(Handoff& handoff, const Taken& taken) {
+  if (handoff.phase != Phase::committing) return;
+  const Plan& plan = handoff.plan;
+  // A C++ child without a state has nothing to merge.
+  const bool by_state =
+      plan.instance.native && handoff.there->native && handoff.callback == Callback::none;
+  const bool merged = by_state ? taken.merged : handoff.callback == Callback::conflict;
+  if (plan.purpose == Purpose::merge && !handoff.yields && !merged)
+    effects_.emplace_back(Dropped{plan.id, "it also ran on " + to_text(plan.target, 100) +
+                                               ", and no conflict function merged both states"});
+  leave_commit(handoff);
+  command(handoff, Phase::retiring,
+          Retire{plan.instance, handoff.there->pid, plan.peer == Peer::legacy});
+}
+
+void Source::done(const Ticket& ticket, const Done& done, Instant now) {
+  const auto found = handoffs_.find(ticket.id);
+  if (found == handoffs_.end() || found->second.number != ticket.number) return;
+  Handoff& handoff = found->second;
+  if (handoff.phase == Phase::retiring) {
+    send(handoff, Open{});
+    return finish(handoff, now);
+  }
+  // A legacy member cannot be told to discard its instance, so that one runs on without the state.
+  const bool goes_on = handoff.plan.peer == Peer::legacy && handoff.phase == Phase::transferring;
+  if (done.error && goes_on) effects_.emplace_back(Dropped{ticket.id, *done.error});
+  if (done.error && !goes_on) {
+    if (handoff.phase == Phase::stopping) handoff.stopped = false;
+    return fail(handoff, *done.error, false, now);
+  }
+  if (handoff.phase == Phase::transferring) return transferred(handoff, done, now);
+  if (handoff.phase == Phase::pausing) handoff.plan.instance = done.instance;
+  else if (handoff.phase == Phase::stopping) handoff.state = done.state;
+  else return;
+  if (handoff.stopped) effects_.emplace_back(Record{ticket.id, std::nullopt});
+  if (std::exchange(handoff.interrupted, false))
+    return fail(handoff, "the connection went", true, now);
+  advance(handoff, now);
+}
+
+// ---- failures --------------------------------------------------------------------------------
+
+void Source::fail(Handoff& handoff, std::string why, bool transient, Instant now) {
+  Plan& plan = handoff.plan;
+  if (handoff.phase == Phase::committing) leave_commit(handoff);
+  if (handoff.phase == Phase::stopping) effects_.emplace_back(Record{plan.id, std::nullopt});
+  send(handoff, Abort{});
+  const bool restarts_here = handoff.stopped && plan.target != self_;
+  if (!handoff.failed)
+    handoff.failed =
+        Outcome{plan.id, plan.target, plan.purpose, now - handoff.began, std::move(why), transient};
+  if (restarts_here) {
+    plan.target = self_, plan.purpose = Purpose::move, plan.peer = Peer::current;
+    handoff.number = new_number();
+    handoff.there.reset();
+    return offer(handoff, Intent::start, now);
+  }
+  if (handoff.stopped && !handoff.state.is_nil())
+    effects_.emplace_back(Dropped{plan.id, "it was stopped for a handoff, and did not start"});
+  resume(handoff);
+  finish(handoff, now);
+}
+
+void Source::resume(const Handoff& handoff) {
+  const Plan& plan = handoff.plan;
+  // A stale instance is terminated, and must not serve the requests that are held.
+  if (!handoff.paused || (!handoff.stopped && saved_->standing(plan.id) == Standing::stale)) return;
+  effects_.emplace_back(
+      Command{{Side::source, plan.id, handoff.number}, Resume{plan.instance.pid}});
+}
+
+bool Source::is_past_return(const Term& id) const {
+  const Handoff& handoff = handoffs_.at(id);
+  // A conflict function that has begun must not run again, and a legacy member keeps its instance.
+  const bool irrevocable =
+      handoff.there && (handoff.plan.purpose != Purpose::move || handoff.plan.peer == Peer::legacy);
+  return handoff.stopped || irrevocable || handoff.phase >= Phase::committing;
+}
+
+void Source::cancel(const Term& id, const std::string& why, Instant now) {
+  if (!is_past_return(id)) fail(handoffs_.at(id), why, true, now);
+}
+
+// An instance may stop itself in migrate, so the result of a transfer counts more than its exit.
+void Source::instance_is(const Term& id, const Term& pid, Instant now) {
+  Handoff& handoff = handoffs_.at(id);
+  if (handoff.plan.instance.pid != pid && !handoff.stopped && handoff.phase < Phase::transferring)
+    fail(handoff, "it does not run any more", true, now);
+}
+
+void Source::interrupted(const Term& node, Instant now) {
+  for (auto& [id, handoff] : handoffs_)
+    if (handoff.plan.target == node && handoff.phase == Phase::stopping) handoff.interrupted = true;
+  const auto is_open = [&](const Handoff& handoff) {
+    return handoff.plan.target == node && handoff.phase < Phase::committing &&
+           handoff.phase != Phase::stopping;
+  };
+  for (const Term& id : ids_where(is_open))
+    fail(handoffs_.at(id), "the connection went", true, now);
+}
+
+void Source::repeat_commits(const Term& node) {
+  for (const auto& [id, handoff] : handoffs_)
+    if (handoff.plan.target == node && handoff.phase == Phase::committing) send_commit(handoff);
+}
+
+void Source::lost(const Term& node, Instant now) {
+  interrupted(node, now);
+  const auto is_undecided = [&](const Handoff& handoff) {
+    return handoff.plan.target == node && handoff.phase == Phase::committing;
+  };
+  for (const Term& id : ids_where(is_undecided))
+    fail(handoffs_.at(id), "the connection went", true, now);
+}
+
+void Source::abandon_all(const std::string& why, Instant now) {
+  for (const Term& id :
+       ids_where([](const Handoff& each) { return each.phase != Phase::retiring; })) {
+    Handoff& handoff = handoffs_.at(id);
+    if (std::exchange(handoff.stopped, false)) effects_.emplace_back(Dropped{id, why});
+    fail(handoff, why, true, now);
+  }
+}
+
+void Source::timeout(Instant now) {
+  const auto is_late = [now](const Handoff& each) {
+    return each.deadline && *each.deadline <= now;
+  };
+  for (const Term& id : ids_where(is_late)) fail(handoffs_.at(id), "no answer in time", false, now);
+}
+
+void Source::take_over(const Term& id, const Term& record, Instant now) {
+  if (!record.is_tuple(6) || !record[0].is_int64() || !record[1].is_atom() || !record[4].is_pid())
+    return void(effects_.emplace_back(Record{id, std::nullopt}));
+  const bool merges = record[5].is_atom("true");
+  Handoff handoff{{id, record[2], {record[3], record[3]}, record[1]}, now};
+  handoff.plan.purpose = merges ? Purpose::merge : Purpose::move;
+  handoff.number = Number{record[0].to_int64()};
+  handoff.phase = Phase::committing;
+  handoff.paused = true;
+  handoff.there = Instance{record[4], record[4]};
+  handoffs_.try_emplace(id, std::move(handoff));
+}
+
+// ---- helpers ---------------------------------------------------------------------------------
+
+void Source::command(Handoff& handoff, Phase phase, Verb verb) {
+  handoff.phase = phase;
+  handoff.deadline.reset();  // whoever executes a command limits its time
+  effects_.emplace_back(Command{{Side::source, handoff.plan.id, handoff.number}, std::move(verb)});
+}
+
+void Source::send(const Handoff& handoff, Step step) {
+  effects_.emplace_back(
+      Send{handoff.plan.target, {handoff.plan.id, handoff.number, std::move(step)}});
+}
+
+Number Source::new_number() {
+  return std::exchange(next_, Number{static_cast<std::int64_t>(next_) + 1});
+}
+
+std::vector<Term> Source::undecided() const {
+  std::vector<Term> targets;
+  for (const auto& [id, handoff] : handoffs_)
+    if (handoff.phase == Phase::committing && std::ranges::count(targets, handoff.plan.target) == 0)
+      targets.push_back(handoff.plan.target);
+  return targets;
+}
+
+std::size_t Source::begun_since(Instant since, std::size_t limit) const {
+  std::size_t count = 0;
+  for (auto it = handoffs_.end(); it != handoffs_.begin() && count < limit; ++count)
+    if ((--it)->second.began <= since) break;
+  return count;
+}
+
+std::string Source::doing(const Term& id) const {
+  static constexpr const char* kPhases[] = {"offered to ",
+                                            "offered to ",
+                                            "being paused for ",
+                                            "being stopped for ",
+                                            "being handed to ",
+                                            "waiting to send its state to ",
+                                            "its state is on the way to ",
+                                            "forwarding to "};
+  const auto found = handoffs_.find(id);
+  if (found == handoffs_.end()) return "";
+  return kPhases[static_cast<std::size_t>(found->second.phase)] +
+         to_text(found->second.plan.target);
+}
+
+}  // namespace supervisorring::handoff

@@ -1,0 +1,177 @@
+// Source: the half of a handoff that the child's holder runs, for the children of one supervisor.
+//
+// A handoff passes through these phases, in one of three orders:
+//
+//   start_first   offered, pausing, transferring, ready, committing, retiring
+//   pause_first   pausing, offered, transferring, ready, committing, retiring
+//   stop_first    asking, pausing, stopping, offered, ready, committing, retiring
+//
+// pause_first is for a child with checkpoints, which its new instance reads when it starts. If the
+// target runs the child already, the handoff becomes a merge. The target may be this member, which
+// replaces an instance by a fresh one.
+//
+// Invariants:
+//   - The state is read after the last request that the old instance serves. If a caller with its
+//     pid gets in during the transfer, the candidate is discarded and another one is started.
+//   - This member is the holder until it sends `commit`, and a failure resumes its instance.
+//   - While it is `committing`, nobody here knows the holder. No timeout ends that phase, only the
+//     target's answer or its removal from the view.
+//
+// This is a sans-IO state machine. It appends to the effects that it is given.
+#pragma once
+
+#include <deque>
+#include <ranges>
+#include <string>
+#include <unordered_map>
+
+#include "handoff/protocol.h"
+#include "store/saved_states.h"
+#include "term/ordered_table.h"
+
+namespace supervisorring::handoff {
+
+// No further state is sent to a member while this many bytes wait for its answer. It is below the
+// backlog at which a connection stops reading.
+inline constexpr std::size_t kMaxBytesInFlight = 4u << 20;
+// A child that is called by its pid without a break is handed off at this attempt all the same.
+inline constexpr int kMaxTransfers = 4;
+
+enum class Order : std::uint8_t { start_first, pause_first, stop_first };
+enum class Purpose : std::uint8_t {
+  move,
+  merge,   // the target's instance stays
+  replay,  // this instance stays, and merges a saved state that no instance has any more
+};
+// Only a current member can discard a candidate and start another. A legacy one keeps it.
+enum class Peer : std::uint8_t { current, older, legacy };
+
+struct Plan {
+  Term id, spec;
+  Instance instance;
+  Term target;
+  Order order = Order::start_first;
+  Purpose purpose = Purpose::move;
+  Peer peer = Peer::current;
+  bool beside_beam = false;  // this member is a BEAM, where even a C++ child has migrate/3
+};
+
+struct Outcome {
+  Term id, target;
+  Purpose purpose;
+  Duration took;
+  std::optional<std::string> failure;
+  bool transient = false;  // the target was only not ready, or things have changed
+};
+
+class Source {
+ public:
+  Source(Term self, Number first, Effects& effects)
+      : self_(std::move(self)), next_(first), effects_(effects) {}
+
+  void set_migrate_timeout(Duration timeout) { migrate_timeout_ = timeout; }
+  void set_saved_states(const SavedStates* saved) { saved_ = saved; }
+
+  // ---- inputs --------------------------------------------------------------------------------
+  // REQUIRES: the child has no handoff here.
+  void begin(Plan, Instant now);
+  // Takes up what the previous port program has recorded.
+  void take_over(const Term& id, const Term& record, Instant now);
+  void received(const Term& node, const Message&, Instant now);
+  void done(const Ticket&, const Done&, Instant now);
+  // Does nothing once the handoff is_past_return().
+  void cancel(const Term& id, const std::string& why, Instant now);
+  // The instance in the supervisor's table is this one now, or none.
+  void instance_is(const Term& id, const Term& pid, Instant now);
+  // Messages to or from the node may have been lost.
+  void interrupted(const Term& node, Instant now);
+  void repeat_commits(const Term& node);
+  // The node holds nothing any more.
+  void lost(const Term& node, Instant now);
+  // This member holds nothing any more.
+  void abandon_all(const std::string& why, Instant now);
+  // Nobody is left to answer the commands.
+  void forget_all() { handoffs_.clear(), ready_.clear(), bytes_in_flight_.clear(); }
+  void timeout(Instant now);
+
+  // ---- outputs -------------------------------------------------------------------------------
+  std::vector<Outcome> take_outcomes() { return std::exchange(outcomes_, {}); }
+
+  std::size_t size() const { return handoffs_.size(); }
+  auto ids() const { return std::views::keys(handoffs_); }
+  bool contains(const Term& id) const { return handoffs_.contains(id); }
+  // Returns the targets of the handoffs that are committing.
+  std::vector<Term> undecided() const;
+  // Counts the handoffs that began after that time, up to `limit`.
+  std::size_t begun_since(Instant, std::size_t limit) const;
+  std::string doing(const Term& id) const;  // for people; empty if there is no handoff
+
+  // REQUIRES of these: contains(id).
+  const Term& target(const Term& id) const { return handoffs_.at(id).plan.target; }
+  bool holds(const Term& id) const { return handoffs_.at(id).phase != Phase::retiring; }
+  bool is_paused(const Term& id) const { return handoffs_.at(id).paused; }
+  bool is_past_return(const Term& id) const;
+
+ private:
+  enum class Phase : std::uint8_t {
+    asking,
+    offered,
+    pausing,
+    stopping,
+    transferring,
+    ready,
+    committing,
+    retiring,
+  };
+  struct Handoff {
+    Plan plan;
+    Instant began;
+    Number number = {};
+    Phase phase = Phase::offered;
+    std::optional<Instant> deadline = {};
+    bool paused = false, stopped = false;
+    bool interrupted = false;  // while it was stopping
+    std::optional<Instance> there = {};
+    Revision revision = {};  // of the saved state, when the candidate was asked for
+    int transfers = 0;
+    Callback callback = Callback::none;
+    bool yields = false;  // in a merge: the target's saved state includes this one's
+    Term state = {};
+    std::size_t bytes = 0;
+    std::optional<Outcome> failed = {};  // set while the child is restarted here, under stop_first
+  };
+
+  void handle_running(Handoff&, const Instance&, Instant now);
+  void handle_refused(Handoff&, const Term& why, Instant now);
+  void handle_taken(Handoff&, const Taken&);
+  void transferred(Handoff&, const Done&, Instant now);
+
+  void advance(Handoff&, Instant now);
+  void offer(Handoff&, Intent, Instant now);
+  void transfer(Handoff&, Instant now);
+  void await_commit(Handoff&);
+  void commit_ready();
+  void send_commit(const Handoff&);
+  void leave_commit(Handoff&);
+  void fail(Handoff&, std::string why, bool transient, Instant now);
+  void finish(Handoff&, Instant now);
+  void resume(const Handoff&);
+
+  void command(Handoff&, Phase, Verb);
+  void send(const Handoff&, Step);
+  Number new_number();
+  template <class Predicate>
+  std::vector<Term> ids_where(Predicate) const;
+
+  const Term self_;
+  Number next_;
+  Effects& effects_;
+  const SavedStates* saved_ = &no_saved_states();
+  Duration migrate_timeout_ = kMigrateTimeout;
+  OrderedTable<Term, Handoff> handoffs_;                   // by child id, the oldest first
+  std::deque<Term> ready_;                                 // ids that wait for room to commit
+  std::unordered_map<Term, std::size_t> bytes_in_flight_;  // by target
+  std::vector<Outcome> outcomes_;
+};
+
+}  // namespace supervisorring::handoff

@@ -1,0 +1,234 @@
+%% The guard of one paused instance: it runs migrate/3 or conflict/3, and keeps out the callers that
+%% hold the instance's pid and so do not pass the gate.
+%%
+%% An OTP process is suspended except while the callback runs. During that time a debug function
+%% (sys:install/2) sees who calls it, and the program is told if anybody else did. What is in the
+%% mailbox when the instance is retired goes to its successor.
+-module(supervisorring_transfer).
+
+-include("../supervisorring.hrl").
+
+-export([start/2, suspend/3, transfer/4, resume/1, retire/3, is_callback/0]).
+-export([runner/2]).
+
+-type call() :: {module(), migrate | conflict, [Child :: tuple() | pid()]}.
+-export_type([call/0]).
+
+-record(guard, {key :: supervisorring_estate:key(),
+                pid :: pid(),
+                monitor :: reference(),
+                is_otp :: boolean(),
+                suspended = false :: boolean(),
+                runner = none :: none | pid()}).
+
+%% For the calls that were left in the mailbox, whose own timeouts are not known here.
+-define(FORWARD_MS, 5000).
+
+%% Starts the guard of that instance. It ends after resume/1 or retire/3.
+-spec start(supervisorring_estate:key(), pid()) -> pid().
+start(Key, Pid) ->
+    spawn(fun() ->
+        loop(#guard{key = Key, pid = Pid, monitor = monitor(process, Pid), is_otp = is_otp(Pid)})
+    end).
+
+%% Lets the instance handle what is in its mailbox, and then nothing more.
+-spec suspend(Guard :: pid(), Command :: term(), Ms :: pos_integer()) -> ok.
+suspend(Guard, Command, Ms) -> tell(Guard, {suspend, Command, Ms}).
+
+%% Runs the callback, for at most that time, and then suspends the instance.
+-spec transfer(Guard :: pid(), Command :: term(), call(), Ms :: pos_integer()) -> ok.
+transfer(Guard, Command, Call, Ms) -> tell(Guard, {transfer, Command, Call, Ms}).
+
+%% Ends the callback, if it runs, and lets the instance go on.
+-spec resume(Guard :: pid()) -> ok.
+resume(Guard) -> tell(Guard, resume).
+
+%% Passes on what is in the instance's mailbox, and terminates it.
+-spec retire(Guard :: pid(), Old :: pid(), Successor :: pid()) -> ok.
+retire(Guard, Old, Successor) -> tell(Guard, {retire, Old, Successor}).
+
+%% Whether the calling process runs migrate/3 or conflict/3.
+-spec is_callback() -> boolean().
+is_callback() -> get(?MODULE) =:= runner.
+
+tell(Guard, Message) ->
+    Guard ! {?ORDER, Message},
+    ok.
+
+loop(#guard{key = {Sup, _}, pid = Pid} = Guard) ->
+    Report = fun(Command, Result) ->
+                 supervisorring_inputs:report({handoff_done, Sup, Command, Result})
+             end,
+    receive
+        {?ORDER, {suspend, Command, Ms}} ->
+            Suspended = Guard#guard{suspended = true},
+            Report(Command, case system(suspend, Suspended, Ms) of
+                                timeout -> {raised, suspend, timeout};
+                                _ -> {paused, Pid}
+                            end),
+            loop(Suspended);
+        {?ORDER, {transfer, Command, Call, Ms}} ->
+            Report(Command, run(Call, Ms, Guard)),
+            loop(Guard#guard{suspended = true});
+        {?ORDER, resume} -> release(Guard);
+        {?ORDER, {retire, Old, Successor}} ->
+            Old =:= Pid andalso forward_mailbox(Successor, Guard),
+            stop_if_retired(Old)
+    end.
+
+-spec release(#guard{}) -> no_return().
+release(#guard{pid = Pid, runner = Runner, suspended = Suspended} = Guard) ->
+    is_pid(Runner) andalso exit(Runner, kill),
+    (Suspended orelse is_pid(Runner)) andalso
+        [send_system(Request, Guard) || Request <- [{debug, {remove, ?MODULE}}, resume]],
+    stop_if_retired(Pid),
+    exit(normal).
+
+stop_if_retired(Pid) ->
+    case supervisorring_estate:child_of(Pid) of
+        #child{key = {_, _, {retired, _}}, kind = keeper} = Child ->
+            supervisorring_keeper:stop(Child);
+        _ -> ok
+    end.
+
+%% The callback
+
+run({_Module, Function, [_Child | Pids]} = Call, Ms, #guard{key = {Sup, Id}} = Before) ->
+    Event = #{supervisor => Sup, id => Id, from => node(), to => node(lists:last(Pids))},
+    {Runner, Monitor} = spawn_monitor(?MODULE, runner, [Call, Event]),
+    Guard = Before#guard{runner = Runner},
+    Guard#guard.suspended andalso send_system(resume, Guard),
+    send_system({debug, {remove, ?MODULE}}, Guard),
+    Watch = {debug, {install, {?MODULE, fun watch/3, {self(), Runner, Pids}}}},
+    Outcome = case system(Watch, Guard, Ms) of
+                  timeout -> exit(Runner, kill), {error, timeout};
+                  _ -> Runner ! go, await(Monitor, Event, Ms, Guard)
+              end,
+    case Outcome =/= {error, timeout} andalso system(suspend, Guard, Ms) =/= timeout of
+        true -> result(Function, Outcome, was_disturbed(false));
+        false -> {raised, Function, timeout}
+    end.
+
+result(_Function, {ok, none}, _Disturbed) -> {transferred, none, false};
+result(_Function, {ok, Ran}, Disturbed) -> {transferred, Ran, Disturbed};
+result(Function, {error, Reason}, _Disturbed) -> {raised, Function, Reason}.
+
+await(Monitor, Event, Ms, #guard{runner = Runner} = Guard) ->
+    receive
+        {'DOWN', Monitor, process, _, {?MODULE, Outcome}} -> Outcome;
+        {'DOWN', Monitor, process, _, Reason} -> {error, Reason};
+        {?ORDER, resume} -> release(Guard)
+    after Ms ->
+        exit(Runner, kill),
+        supervisorring_telemetry:handoff_killed(Event, Ms),
+        {error, timeout}
+    end.
+
+%% Runs in a process of its own, whose exit reason has the outcome.
+-spec runner(call(), Event :: map()) -> no_return().
+runner({Module, Function, Args}, Event) ->
+    put(?MODULE, runner),
+    receive go -> ok end,
+    Apply = fun() -> apply_callback(Module, Function, Args) end,
+    exit({?MODULE, case Function of
+                       migrate -> supervisorring_telemetry:handoff(Event, Apply);
+                       conflict -> Apply()
+                   end}).
+
+%% Returns which function of the user has run. A module need not have either.
+apply_callback(Module, Function, Args) ->
+    try apply(Module, Function, Args) of
+        {'$supervisorring_ran', Ran} -> {ok, Ran};
+        _ -> {ok, Function}
+    catch
+        error:undef:Stack ->
+            case Stack of
+                [{Module, conflict, Args, _} | _] -> apply_callback(Module, migrate, Args);
+                [{Module, migrate, Args, _} | _] -> {ok, none};
+                _ -> {error, {undef, Stack}}
+            end;
+        error:Reason:Stack -> {error, {Reason, Stack}};
+        exit:Reason -> {error, Reason};
+        throw:Thrown -> {error, {nocatch, Thrown}}
+    end.
+
+%% Other callers
+
+%% Runs in the instance, for each of its events.
+watch({Guard, Runner, Pids} = Watching, Event, _State) ->
+    case caller(Event) of
+        none -> ok;
+        Caller ->
+            IsOurs = Caller =:= Runner orelse lists:member(Caller, Pids) orelse
+                (node(Caller) =:= node() andalso process_info(Caller, parent) =:= {parent, Runner}),
+            _ = IsOurs orelse (Guard ! disturbed),
+            ok
+    end,
+    Watching.
+
+caller({in, {'$gen_call', {Pid, _}, _}}) when is_pid(Pid) -> Pid;
+caller({in, {{call, {Pid, _}}, _}, _State}) when is_pid(Pid) -> Pid;
+caller(_Event) -> none.
+
+was_disturbed(Seen) -> receive disturbed -> was_disturbed(true) after 0 -> Seen end.
+
+forward_mailbox(Successor, #guard{pid = Pid, suspended = Suspended} = Guard) ->
+    case Suspended andalso process_info(Pid, message_queue_len) of
+        {message_queue_len, Length} when Length > 0 ->
+            Self = self(),
+            Take = fun(State) -> Self ! {taken, take_requests()}, State end,
+            _ = system({replace_state, Take}, Guard, ?FORWARD_MS),
+            Requests = receive {taken, Taken} -> Taken after 0 -> [] end,
+            [forward(Request, Successor) || Request <- Requests],
+            Requests =/= [] andalso forward_mailbox(Successor, Guard);
+        _ -> false
+    end.
+
+take_requests() ->
+    receive
+        {'$gen_call', _, _} = Call -> [Call | take_requests()];
+        {'$gen_cast', _} = Cast -> [Cast | take_requests()]
+    after 0 -> []
+    end.
+
+%% The caller monitors the old instance, which therefore lives until the reply is there.
+forward({'$gen_call', From, Request}, Successor) ->
+    try gen_server:reply(From, gen_server:call(Successor, Request, ?FORWARD_MS))
+    catch exit:_TheCallerSeesTheOldOneEnd -> ok
+    end;
+forward({'$gen_cast', Request}, Successor) -> gen_server:cast(Successor, Request).
+
+%% System messages
+
+%% Any other process would take a system message for one of its own.
+is_otp(Pid) ->
+    case process_info(Pid, [current_stacktrace, dictionary]) of
+        [{_, Stack}, {_, Dictionary}] ->
+            lists:any(fun(Frame) -> is_behaviour(element(1, Frame)) end, Stack) orelse
+                has_behaviour(proplists:get_value('$initial_call', Dictionary));
+        undefined -> false
+    end.
+
+has_behaviour({Module, init, 1}) ->
+    erlang:module_loaded(Module) andalso
+        lists:any(fun is_behaviour/1,
+                  [Name || {Key, Names} <- Module:module_info(attributes),
+                           Key =:= behaviour orelse Key =:= behavior, Name <- Names]);
+has_behaviour(_) -> false.
+
+is_behaviour(Module) -> lists:member(Module, [gen_server, gen_statem, 'Elixir.GenServer']).
+
+send_system(Request, #guard{pid = Pid, is_otp = IsOtp}) ->
+    Tag = make_ref(),
+    _ = IsOtp andalso (Pid ! {system, {self(), Tag}, Request}),
+    Tag.
+
+system(_Request, #guard{is_otp = false}, _Ms) -> ok;
+system(Request, #guard{monitor = Monitor} = Guard, Ms) ->
+    Tag = send_system(Request, Guard),
+    receive
+        {Tag, _Reply} -> ok;
+        {'DOWN', Monitor, process, _, _} = Down -> self() ! Down, gone;
+        {?ORDER, resume} -> release(Guard)
+    after Ms -> timeout
+    end.

@@ -1,0 +1,64 @@
+#include "counter_state.h"
+
+#include <algorithm>
+#include <span>
+#include <unordered_set>
+
+#include "describe.h"
+
+namespace supervisorring::sim {
+
+bool CounterState::is_increment(const Term& request) {
+  return request.is_atom("increment") || request.is_tagged("increment", 2);
+}
+
+bool CounterState::is_transfer(const Term& request) {
+  return request.is_atom("get_state") || request.is_tagged("set", 2) ||
+         request.is_tagged("merge", 2);
+}
+
+Term CounterState::handle(const Term& request) {
+  if (request.is_atom("get_state")) return save();
+  if (request.is_tagged("set", 2)) load(request[1]);
+  if (request.is_tagged("merge", 2)) merge(request[1]);
+  if (is_increment(request)) ++count_;
+  if (request.is_tagged("increment", 2)) {
+    journal_.push_back(request[1]);
+    (*home_->executions)[request[1].to_int64()].push_back(home_->member);
+    trace("counts");
+  }
+  return integer(count_);
+}
+
+void CounterState::undo_increment() {
+  --count_;
+  if (home_->journals) journal_.pop_back();
+}
+
+Term CounterState::save() const { return home_->journals ? Term::list(journal_) : integer(count_); }
+
+void CounterState::load(const Term& state) {
+  if (!home_->journals) return void(count_ = state.to_int64());
+  journal_.assign(state.elements().begin(), state.elements().end());
+  count_ = std::ssize(journal_);
+  trace("loads");
+}
+
+void CounterState::merge(const Term& state) {
+  if (!home_->journals) return load(state);
+  const std::unordered_set<Term> known(journal_.begin(), journal_.end());
+  for (const Term& number : state.elements())
+    if (!known.contains(number)) journal_.push_back(number);
+  count_ = std::ssize(journal_);
+  trace("merges");
+}
+
+void CounterState::trace(const char* what) const {
+  if (!home_->trace) return;
+  const auto last = std::span(journal_).last(std::min<std::size_t>(journal_.size(), 8));
+  home_->trace(short_name(home_->member) + " " + to_text(id_) + " " + what + ": " +
+               std::to_string(count_) + ", the last are " +
+               to_text(Term::list(std::vector<Term>(last.begin(), last.end()))));
+}
+
+}  // namespace supervisorring::sim

@@ -1,0 +1,65 @@
+// CounterState: the state of a simulated counter, which is the same for C++ and on a BEAM.
+//
+// A counter with a journal keeps the number of each {increment, Number} that it has applied, and
+// merges two states by their union. Its count is the length of that journal.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "supervisorring/term.h"
+
+namespace supervisorring::sim {
+
+// The members on which each numbered increment has run, once for each time.
+using Executions = std::map<std::int64_t, std::vector<std::string>>;
+
+// What the counters of one member share with the simulator.
+struct CounterHome {
+  std::string member;
+  bool saves = false;  // an increment is answered after a checkpoint
+  bool journals = false;
+  bool starts_fail = false;
+  std::shared_ptr<std::multiset<std::string>> copies;
+  std::shared_ptr<Executions> executions;
+  std::function<void(const std::string& line)> trace;  // empty: none
+};
+
+// The reason with which init fails while CounterHome::starts_fail is set.
+inline constexpr const char* kStartRefused = "refuses_to_start";
+
+class CounterState {
+ public:
+  CounterState(std::shared_ptr<const CounterHome> home, Term id)
+      : home_(std::move(home)), id_(std::move(id)) {}
+
+  static bool is_increment(const Term& request);
+  // Tells whether it is one of the requests by which migrate and conflict carry a state.
+  static bool is_transfer(const Term& request);
+
+  // Carries out an increment, `get_state`, {set, State} or {merge, State}, and returns the reply.
+  // Any other request gets the count.
+  Term handle(const Term& request);
+  // REQUIRES: the last request was an increment.
+  void undo_increment();
+
+  Term save() const;
+  void load(const Term& state);
+  void merge(const Term& state);
+
+ private:
+  void trace(const char* what) const;
+
+  std::shared_ptr<const CounterHome> home_;
+  Term id_;
+  std::int64_t count_ = 0;
+  std::vector<Term> journal_;
+};
+
+}  // namespace supervisorring::sim

@@ -1,0 +1,132 @@
+// The increments of a Scenario, and which of them the rules of ownership allow to be lost.
+#include <algorithm>
+
+#include "check_converged.h"
+#include "describe.h"
+#include "scenario.h"
+
+namespace supervisorring::sim {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+namespace {
+
+// After so long without a fault, every member has all checkpoints.
+constexpr Duration kAllHaveCaughtUp = seconds(5);
+
+// Finds the counter as a user can who does not call it by its id, and calls it there.
+void call_directly(ProcessContext& context, const Term& id, bool registered, const Term& request,
+                   const CallContinuation& then) {
+  const auto found = [=](ProcessContext& own, const CallResult& where) {
+    if (!where.ok) return;
+    if (where.value.is_pid()) own.call(where.value, request, {}, then);
+    else if (registered && where.value.is_atom())
+      own.call(tuple(id, where.value), request, {}, then);
+  };
+  if (registered)
+    return context.call(atom("counters.ChildManager"), tuple(atom("get_node"), id), {}, found);
+  context.erpc(context.node_name(), atom("supervisorring"), atom("whereis"), {atom("counters"), id},
+               seconds(5), found);
+}
+
+}  // namespace
+
+// A user on one member increments one counter, then the next.
+void Scenario::increments() {
+  at(random_.between(milliseconds(5), milliseconds(150)), [this] { increments(); });
+  const std::vector<std::string> from = able();
+  if (from.empty()) return;
+  const std::string id = random_.one_of(cluster_.ids());
+  if (options_.killed && random_.percent(20)) ask_epoch(random_.one_of(from), id);
+  else increment(random_.one_of(from), id);
+}
+
+// A burst makes it likely that requests meet each phase of the handoffs that are about to begin.
+void Scenario::burst_of_increments() {
+  if (options_.legacy > 0 || options_.formed) return;
+  for (int i = 0; i < 24; ++i)
+    at(random_.between(milliseconds(0), milliseconds(80)), [this] {
+      if (const auto from = able(); !from.empty())
+        increment(random_.one_of(from), random_.one_of(cluster_.ids()));
+    });
+}
+
+void Scenario::increment(const std::string& by, const std::string& id) {
+  const std::int64_t number = std::ssize(ledger_->updates) + 1;
+  ledger_->updates[number] = {id, cluster_.network().time().now};
+  ++ledger_->counters[id].asked;
+  const Term request =
+      options_.legacy > 0 ? atom("increment") : tuple(atom("increment"), integer(number));
+  const auto answered = [this, id, number](ProcessContext&, const CallResult& result) {
+    Update& update = ledger_->updates.at(number);
+    if (result.ok && result.value.is_atom("not_written"))
+      update.answer = Update::Answer::not_written;
+    if (!result.ok || !result.value.is_int64()) return;
+    update.answer = Update::Answer::acknowledged;
+    CounterLedger& counter = ledger_->counters[id];
+    ++counter.answered;
+    if (!counter.counts.insert(result.value.to_int64()).second)
+      counter.twice.insert(result.value.to_int64());
+  };
+  // A merge on a BEAM cannot keep out the callers that hold a pid.
+  const bool may_be_direct = options_.beams == 0 || !options_.stateful;
+  const bool direct = options_.legacy > 0 || (may_be_direct && random_.percent(50));
+  cluster_.network().run(by, [=, this](ProcessContext& context) {
+    if (direct) call_directly(context, atom(id), options_.registered, request, answered);
+    else SimCluster::call_by_id(context, id, request, answered);
+  });
+}
+
+// Whoever asks later gets no smaller one.
+void Scenario::ask_epoch(const std::string& by, const std::string& id) {
+  const auto answered = [this, id, least = ledger_->counters[id].epoch](ProcessContext&,
+                                                                        const CallResult& now) {
+    if (!now.ok) return;
+    CounterLedger& counter = ledger_->counters[id];
+    counter.epoch = std::max(counter.epoch, now.value.to_int64());
+    if (now.value.to_int64() < least) counter.epoch_went_back = true;
+  };
+  cluster_.network().run(by, [=](ProcessContext& context) {
+    SimCluster::call_by_id(context, id, atom("epoch"), answered);
+  });
+}
+
+// ---- losses that the rules allow ------------------------------------------------------------
+
+// Under `quorum` these are the ones that a member has warned of.
+void Scenario::heard_of_loss(const LogLine& line) {
+  if (!options_.stateful || !options_.quorum || line.level != LogLevel::warning) return;
+  const bool suspended = line.text.starts_with("a quorum of the voters has restarted") ||
+                         line.text.find(" come from another ring") != std::string::npos;
+  for (auto& [number, update] : ledger_->updates)
+    if (suspended ||
+        (!options_.saves && line.text.starts_with("state dropped: child " + update.id + " ")))
+      update.may_be_lost = true;
+}
+
+// Under `keep_all` an increment is lost with the last member that is sure to have its checkpoint.
+void Scenario::memory_lost(const std::string& name) {
+  whole_since_.reset();
+  if (!options_.stateful || options_.quorum || !options_.saves) return;
+  for (const auto& [number, members] : cluster_.executions()) {
+    Update& update = ledger_->updates.at(number);
+    if (!update.replicas) update.replicas = {members.front()};
+    update.replicas->erase(name);
+    update.may_be_lost = update.may_be_lost || update.replicas->empty();
+  }
+}
+
+void Scenario::note_replicas() {
+  at(milliseconds(250), [this] { note_replicas(); });
+  const Instant now = cluster_.network().time().now;
+  const std::vector<std::string> running = cluster_.running();
+  if (!cuts_.empty() || able() != running || check_converged(cluster_)) return whole_since_.reset();
+  if (!whole_since_) whole_since_ = now;
+  for (auto& [number, update] : ledger_->updates)
+    if (update.answer == Update::Answer::acknowledged &&
+        now - std::max(update.asked, *whole_since_) > kAllHaveCaughtUp)
+      update.replicas.emplace(running.begin(), running.end());
+}
+
+}  // namespace supervisorring::sim

@@ -1,0 +1,34 @@
+// A BEAM member: the real port program (cnode/beam), and a model of the Erlang shim around it.
+//
+// A plain simulated node stands for the BEAM. One of its processes owns the program, and exchanges
+// orders and inputs with it as docs/internals/port.md says. Others are the relays, the gate and the
+// counters. A stall of the node therefore stops both. The model has no location cache, no casts by
+// id, no C++ children beside the BEAM, and no restart of a supervisor.
+#pragma once
+
+#include <functional>
+
+#include "api/composition.h"
+#include "counter_state.h"
+
+namespace supervisorring::sim {
+
+struct BeamConfig {
+  Term supervisor, module;
+  Term flags, specs;     // as init/1 returns them
+  bool migrates = true;  // the module has migrate/3. It always has conflict/3
+  std::shared_ptr<const CounterHome> counters;
+  // Reads the member's files, at each start of its program.
+  std::function<CompositionConfig()> configure;
+};
+
+// REQUIRES: the node has not been started.
+void make_beam(Node& node, BeamConfig config);
+
+// These run in any process of the member's node.
+void beam_leave(ProcessContext&, bool forget);
+void beam_children_written(ProcessContext&, std::int64_t number);
+// Ends the program as SIGKILL does. Its successor starts after that time.
+void beam_kill_program(ProcessContext&, Duration down);
+
+}  // namespace supervisorring::sim

@@ -1,0 +1,118 @@
+%% Handoffs between C nodes, as their operator and a BEAM member see them.
+-module(handoff_cpp_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2, node_name/1]).
+-import(eventually, [eventually/2, eventually/3, eventually/4]).
+
+-define(SUP, workers).
+-define(IDS, lists:seq(1, 64)).
+
+suite() -> [{timetrap, {seconds, 90}}].
+
+all() ->
+    [a_deferred_reply_is_awaited, large_states_survive_a_leave, terminate_knows_of_the_handoff,
+     a_failed_handoff_shows_in_the_exit_status, the_last_member_exits_with_zero].
+
+init_per_suite(Config) ->
+    [{workers, ring_cluster:compile_workers("test/ct/handoff_worker.cpp", [])} | Config].
+
+end_per_suite(_Config) -> ok.
+
+a_deferred_reply_is_awaited(Config) ->
+    {Beam, Source, [Id | _]} = ring(Config, "target"),
+    Witness = witness(Beam),
+    Job = in(Beam, fun() ->
+        move_kit:spawn_answering(fun() -> supervisorring:call(?SUP, Id, {job, Witness, 2500}) end)
+    end),
+    eventually(fun() -> seen(Beam, Witness) end, [began], 5000),
+    ?assertEqual(0, stop(Source)),
+    ?assertEqual(1, move_kit:answer(Beam, Job)),
+    ?assertEqual([1], call(Beam, [Id], get)),
+    ?assertEqual([began], seen(Beam, Witness)).
+
+%% Together they are more than a connection queues.
+large_states_survive_a_leave(Config) ->
+    {Beam, Source, Held} = ring(Config, "target"),
+    Bytes = 400_000_000 div length(Held),
+    _ = call(Beam, Held, {ballast, Bytes}),
+    ?assertEqual(0, stop(Source)),
+    ?assertEqual([Bytes || _ <- Held], call(Beam, Held, ballast)).
+
+terminate_knows_of_the_handoff(Config) ->
+    {Beam, Source, [Moved, Ended | _]} = ring(Config, "target"),
+    Witness = witness(Beam),
+    _ = call(Beam, [Moved, Ended], {tell_end, Witness}),
+    ok = in(Beam, fun() -> supervisorring:terminate_child(?SUP, Ended) end),
+    ?assertEqual(0, stop(Source)),
+    eventually(fun() -> seen(Beam, Witness) end, [{handoff, false}, {handoff, true}], 5000).
+
+a_failed_handoff_shows_in_the_exit_status(Config) ->
+    {_Beam, Source, Held} = ring(Config, "broken", ["--leave-timeout", "2s"]),
+    ?assertEqual(14, stop(Source)),
+    ?assertEqual(length(Held), dropped(Source)).
+
+the_last_member_exits_with_zero(Config) ->
+    Beam = beam(),
+    Source = start(Config, "source", []),
+    await_owners(Beam, ["source"]),
+    _ = add_children(Beam),
+    ?assertEqual(0, stop(Source)),
+    ?assertEqual(length(?IDS), dropped(Source)).
+
+%% Helpers
+
+ring(Config, Other) -> ring(Config, Other, []).
+
+%% Returns the BEAM, one of two C nodes, and the children that this node holds.
+ring(Config, Other, Args) ->
+    Beam = beam(),
+    _ = start(Config, Other, []),
+    #{node := Node} = Source = start(Config, "source", Args),
+    await_owners(Beam, [Other, "source"]),
+    {Beam, Source, [Id || {Id, Pid} <- add_children(Beam), node(Pid) =:= Node]}.
+
+%% A member that defines the supervisor and owns none of its children.
+beam() ->
+    [Beam] = dropin_kit:members(["beam"]),
+    in(Beam, fun() ->
+        {ok, Pid} = 'Elixir.Supervisorring':start_link([{name, ?SUP}, {members, native}]),
+        unlink(Pid)
+    end),
+    Beam.
+
+start(Config, Name, Args) ->
+    ring_cluster:start_ringnode(Name, ["--join", atom_to_list(node_name("beam")),
+                                       "--workers", proplists:get_value(workers, Config),
+                                       "--supervisor", atom_to_list(?SUP) | Args]).
+
+await_owners(Beam, Names) ->
+    eventually(Beam, fun() -> lists:usort([catch supervisorring:find(?SUP, Id) || Id <- ?IDS]) end,
+               lists:sort(lists:map(fun ring_cluster:node_name/1, Names)), 15000),
+    [eventually(fun() -> element(1, ring_cluster:command(node_name(Name), ["ready"])) end, 0, 15000)
+     || Name <- Names].
+
+add_children(Beam) ->
+    in(Beam, fun() ->
+        [begin
+             Spec = #{id => Id, start => {handoff_worker, start_link, [Id]}},
+             {ok, Pid} = supervisorring:start_child(?SUP, Spec),
+             {Id, Pid}
+         end || Id <- ?IDS]
+    end).
+
+call(Beam, Ids, Request) ->
+    in(Beam, fun() -> [supervisorring:call(?SUP, Id, Request, 15000) || Id <- Ids] end).
+
+stop(Program) ->
+    ring_cluster:signal(Program, "TERM"),
+    ring_cluster:await_exit(Program, 40000).
+
+dropped(Program) -> length(binary:matches(ring_cluster:log(Program), <<"state dropped: child">>)).
+
+%% A process that only collects messages.
+witness(Beam) -> in(Beam, fun() -> spawn(fun() -> timer:sleep(infinity) end) end).
+
+seen(Beam, Witness) -> in(Beam, fun() -> element(2, process_info(Witness, messages)) end).

@@ -8,7 +8,8 @@ namespace supervisorring {
 bool pass_to_adapter(ProcessContext& context, const SupervisionState& all, const Term& message) {
   const bool is_call = message.is_tagged("$gen_call", 3);
   if (!is_call && !message.is_tagged("$gen_cast", 2)) return false;
-  const Term from = is_call ? message[1] : Term(), request = message[is_call ? 2 : 1];
+  const Term from = is_call ? message[1] : Term();
+  const Term& request = message[is_call ? 2 : 1];
   if (!request.is_tagged("arriving", 5) && !request.is_tagged("arrived", 4) &&
       !request.is_tagged("arriving_not", 3))
     return false;

@@ -46,7 +46,7 @@ class BeamGuard : public Process {
 
   void transfer(ProcessContext& context, const Term& command, const Term& call, Duration limit) {
     if (std::exchange(suspended_, true)) tell(context, "resume");
-    const Term function = call[1];
+    const Term& function = call[1];
     const bool defined = function.is_atom("conflict") || shim_->config.migrates;
     const auto ran = [=, this](ProcessContext& own, const CallResult& outcome) {
       own.call(pid_, system("suspend"), {limit}, [=, this](ProcessContext& in, CallResult seen) {

@@ -45,6 +45,8 @@ class ChildList {
   virtual SharedSpec find(const Term& /*id*/) const { return {}; }
   // Somebody has written that child down in the members' list.
   virtual bool keeps(const Term& /*id*/) const { return false; }
+  // False: this member has written it down, and too few others are known to have that.
+  virtual bool is_confirmed(const Term& /*id*/) const { return true; }
   // True: members hear of a change by themselves, and what is not written down may not run.
   virtual bool spreads_itself() const { return false; }
   // What has changed since this was asked last. nullopt: that is not known; see children().
@@ -57,6 +59,15 @@ class ChildList {
   // `then` gets the keeper's answer, or {error, Why}.
   virtual void add(ProcessContext&, const Term& id, const Term& spec, Answer then) = 0;
   virtual void remove(ProcessContext&, const Term& id, Answer then) = 0;
+  // Takes back this member's add(), and leaves what another member has written for the id.
+  virtual void retract(ProcessContext& context, const Term& id, Answer then) {
+    remove(context, id, std::move(then));
+  }
+  // Answers as add() would for a child that keeps() names, without adding it again. A second add()
+  // would undo a deletion that this member has not heard of.
+  virtual void confirm(ProcessContext& context, const Term& /*id*/, Answer then) {
+    then(context, Term::atom("ok"));
+  }
 
  protected:
   bool changed_ = true;

@@ -143,7 +143,9 @@ void JoinGuard::ask_beam(ProcessContext& context, const Term& node) {
                [this, node](ProcessContext& ctx, CallResult answer) {
                  if (!answer.ok || !answer.value.is_list())
                    skip(ctx, node, "what is registered there", answer.value);
-                 else
+                 // One of ours, whose hello is late, is no reason for a member to stand aside.
+                 else if (!all_->ring.is_up(all_->ring.self()) ||
+                          std::ranges::count(answer.value.elements(), kPeerName) == 0)
                    for (const Term& name : answer.value.elements())
                      if (name.is_atom() && name.atom_name().ends_with(kManager))
                        ask_manager(ctx, node, name);

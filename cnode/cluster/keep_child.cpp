@@ -10,16 +10,20 @@ namespace {
 void stop_again(ProcessContext& context, const std::shared_ptr<SupervisionState>& state,
                 const Term& sup, const SharedSpec& child, ChildList::Then then) {
   const auto owner = state->who_owns.owner_of(*state->find(sup), *child);
-  const auto forget = [=](ProcessContext& in) {
-    state->find(sup)->list->remove(in, child->id, [](ProcessContext&, const Term&) {});
-    then(in);
+  const auto retract = [=](ProcessContext& in) {
+    state->find(sup)->list->retract(in, child->id, [](ProcessContext&, const Term&) {});
   };
-  if (!owner.node) return forget(context);
+  // A pinned child has its owner only while it is on the list.
+  if (!child->is_pinned() || !owner.node) retract(context);
+  if (!owner.node) return then(context);
   const Term at = tuple(sup, *owner.node);
   context.call(at, tuple(atom("terminate_child"), child->id), CallOptions{kChangeTimeout},
                [=](ProcessContext& later, const CallResult&) {
                  later.call(at, tuple(atom("delete_child"), child->id), CallOptions{kChangeTimeout},
-                            [=](ProcessContext& last, const CallResult&) { forget(last); });
+                            [=](ProcessContext& last, const CallResult&) {
+                              if (child->is_pinned()) retract(last);
+                              then(last);
+                            });
                });
 }
 
@@ -32,6 +36,7 @@ void keep_child(ProcessContext& context, std::shared_ptr<SupervisionState> state
   const SharedSpec child(std::get<ChildSpec>(std::move(checked)));
   // A child that was on the list before stays, and so does its saved state.
   const bool is_new = !state->find(sup)->list->keeps(child->id);
+  const ViewNumber promised = state->views.promised();
   const auto kept = [=](ProcessContext& in, const Term& result) {
     list_changed(in, *state, sup);
     SupervisorState& of = *state->find(sup);
@@ -40,6 +45,10 @@ void keep_child(ProcessContext& context, std::shared_ptr<SupervisionState> state
     if (is_kept && child->is_pinned() && of.manager_box.is_open())
       return of.manager_box.put(in, [=](ProcessContext& later) { then(later, result); });
     if (is_kept || !is_new || !of.list->spreads_itself()) return then(in, result);
+    // In another view, a repeat of the request may have been acknowledged by another member.
+    const bool in_doubt = state->views.promised() != promised || state->ring.minority() ||
+                          (state->views.view() && !state->views.is_active());
+    if (in_doubt && !result[1].is_binary()) return then(in, result);
     stop_again(in, state, sup, child, [=](ProcessContext& end) { then(end, result); });
   };
   state->find(sup)->list->add(context, child->id, spec, kept);
@@ -47,29 +56,43 @@ void keep_child(ProcessContext& context, std::shared_ptr<SupervisionState> state
 
 void AddedChild::keep(ProcessContext& context) {
   keeps_ = true;
-  keep_child(context, all_, sup_->name, spec_,
-             [self = shared_from_this()](ProcessContext& in, const Term& result) {
-               self->kept_ = result;
-               if (self->started_) self->answer(in);
-             });
+  keep_child(context, all_, sup_->name, spec_, when_kept());
+}
+
+ChildList::Answer AddedChild::when_kept() {
+  return [self = shared_from_this()](ProcessContext& in, const Term& result) {
+    self->kept_ = result;
+    if (self->started_) self->answer(in);
+  };
 }
 
 void AddedChild::started(ProcessContext& context, const Term& answer) {
   started_ = answer;
-  if (!keeps_ && read_start_answer(answer).kind == StartAnswer::Kind::started) return keep(context);
-  if (!keeps_ || kept_) this->answer(context);
+  if (keeps_) return kept_ ? this->answer(context) : void();
+  const StartAnswer::Kind kind = read_start_answer(answer).kind;
+  const Term* const id = id_in(spec_);
+  const bool is_listed = id && sup_->list->keeps(*id);
+  // A port program repeats the request that its predecessor has begun.
+  const bool is_repeat = kind == StartAnswer::Kind::started && was_there_ && is_listed;
+  // Whoever repeats a start_child takes `already_started` for success.
+  const bool is_early =
+      kind == StartAnswer::Kind::ran_already && is_listed && !sup_->list->is_confirmed(*id);
+  if (is_repeat || is_early) sup_->list->confirm(context, *id, when_kept());
+  else if (kind == StartAnswer::Kind::started) keep(context);
+  else context.reply(from_, answer);
 }
 
 void AddedChild::answer(ProcessContext& context) {
   const bool runs = read_start_answer(*started_).kind == StartAnswer::Kind::started;
-  const bool is_kept = kept_ && !kept_->is_tagged("error", 2);
+  const bool is_kept = !kept_->is_tagged("error", 2);
+  if (!keeps_) return context.reply(from_, is_kept ? *started_ : *kept_);
   const Term result = runs && !is_kept ? *kept_ : *started_;
   if (runs || !is_kept) return context.reply(from_, result);
   const Term id = *id_in(spec_);
   // Somebody else has added it since, and written it down.
   const auto there = sup_->local ? sup_->local->find(id) : std::nullopt;
   if (there && there->state == Supervisor::ChildState::running) return context.reply(from_, result);
-  sup_->list->remove(
+  sup_->list->retract(
       context, id, [=, from = from_](ProcessContext& in, const Term&) { in.reply(from, result); });
 }
 

@@ -87,8 +87,9 @@ void LocalSup::call_here(ProcessContext& context, const Term& from, const Term& 
 void LocalSup::add_child(ProcessContext& context, const Term& from, const Term& spec) {
   if (add_on_beam(context, from, spec)) return;
   const Term* const id = id_in(spec);
-  const bool is_new = id && !sup_->local->find(*id) && !sup_->list->keeps(*id);
-  const auto added = std::make_shared<AddedChild>(all_, sup_, from, to_keep(spec));
+  const bool was_there = id && sup_->local->find(*id);
+  const bool is_new = id && !was_there && !sup_->list->keeps(*id);
+  const auto added = std::make_shared<AddedChild>(all_, sup_, from, to_keep(spec), was_there);
   request_here(context, from[1], tuple(atom("start_new_child"), spec),
                [added](ProcessContext& own, const Term& answer) { added->started(own, answer); });
   if (is_new && !added->is_started() && sup_->local->find(*id)) added->keep(context);

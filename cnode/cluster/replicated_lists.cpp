@@ -53,6 +53,7 @@ class ReplicatedList : public ChildList {
   }
   bool spreads_itself() const override { return !lists_.legacy_member_up(); }
   bool keeps(const Term& id) const override { return lists_.keeps(supervisor_, id); }
+  bool is_confirmed(const Term& id) const override { return lists_.is_confirmed(supervisor_, id); }
 
   void find_keeper(ProcessContext& context, const Term&, Found then) override {
     then(context, std::optional<Term>());  // of the modules that legacy members ask for
@@ -66,6 +67,12 @@ class ReplicatedList : public ChildList {
   }
   void remove(ProcessContext& context, const Term& id, Answer then) override {
     write(context, id, std::nullopt, std::move(then));
+  }
+  void retract(ProcessContext& context, const Term& id, Answer then) override {
+    lists_.retract(context, supervisor_, id, std::move(then));
+  }
+  void confirm(ProcessContext& context, const Term& id, Answer then) override {
+    lists_.confirm(context, supervisor_, id, std::move(then));
   }
 
  private:
@@ -151,6 +158,26 @@ void ReplicatedLists::write(ProcessContext& context, const Term& supervisor, con
   const bool alone = all_.ring.up().size() <= 1 && ready();
   if (alone || is_static(supervisor, id)) return then(context, atom("ok"));
   unheard_.push_back({supervisor, id, context.time().now + kSharedChangeTimeout, std::move(then)});
+}
+
+void ReplicatedLists::retract(ProcessContext& context, const Term& supervisor, const Term& id,
+                              ChildList::Answer then) {
+  const Term key = tuple(supervisor, id);
+  std::vector<replica::Dot> own;
+  for (const replica::Version& version : map().find(key))
+    if (version.dot.life == map().life()) own.push_back(version.dot);
+  if (own.empty()) return then(context, atom("ok"));
+  change(context, key, std::nullopt, std::move(then), &own);
+}
+
+void ReplicatedLists::confirm(ProcessContext& context, const Term& supervisor, const Term& id,
+                              ChildList::Answer then) {
+  const auto confirmed = [this, supervisor, id, then = std::move(then)](ProcessContext& in,
+                                                                        const Term& result) {
+    then(in, keeps(supervisor, id) ? result : error_answer(atom("not_replicated")));
+  };
+  SharedMap::confirm(context, tuple(supervisor, id), tuple(supervisor, atom("$confirmed")),
+                     confirmed);
 }
 
 bool ReplicatedLists::is_static(const Term& supervisor, const Term& id) const {

@@ -29,6 +29,12 @@ class ReplicatedLists : public SharedMap {
   // `then` gets ok when it is acknowledged, or {error, Why}.
   void write(ProcessContext&, const Term& supervisor, const Term& id,
              const std::optional<Term>& spec, ChildList::Answer then);
+  // As those of ChildList.
+  void retract(ProcessContext&, const Term& supervisor, const Term& id, ChildList::Answer then);
+  void confirm(ProcessContext&, const Term& supervisor, const Term& id, ChildList::Answer then);
+  bool is_confirmed(const Term& supervisor, const Term& id) const {
+    return is_acknowledged(tuple(supervisor, id));
+  }
   // A member runs the Elixir library: it would end children that no handler names.
   bool legacy_member_up() const;
   SharedSpecs children(const Term& supervisor) const;

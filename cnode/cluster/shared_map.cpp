@@ -104,6 +104,13 @@ bool SharedMap::change(ProcessContext& context, const Term& key, const std::opti
   return true;
 }
 
+void SharedMap::confirm(ProcessContext& context, const Term& key, const Term& unused, Answer then) {
+  look_at_ring();
+  waiting_.push_back(
+      {map_.confirm(key, unused), context.time().now + kSharedChangeTimeout, std::move(then)});
+  perform(context);
+}
+
 void SharedMap::answer(ProcessContext& context, std::int64_t up_to, const Term& result) {
   while (!waiting_.empty() && waiting_.front().change <= up_to) {
     const auto then = std::move(waiting_.front().then);

@@ -70,6 +70,10 @@ class SharedMap : public PeerTopic {
   // False: there was nothing to remove, and `then` will not be called.
   bool change(ProcessContext&, const Term& key, const std::optional<Term>& value, Answer then,
               const std::vector<replica::Dot>* replaces = nullptr);
+  // Answers as a change of the key would, without writing it again (Replica::confirm).
+  void confirm(ProcessContext&, const Term& key, const Term& unused, Answer then);
+  // False: this member has written the key, and too few others are known to have that.
+  bool is_acknowledged(const Term& key) const { return map_.change_of(key) <= acknowledged_; }
   virtual void changed(ProcessContext&, const Term& key) = 0;  // not for what the disk held
   virtual void settled(ProcessContext&) {}  // after what came in has been worked in
 

@@ -100,12 +100,13 @@ void SuperSup::drop_left(ProcessContext& context, bool successor) const {
                                 : "this member leaves, and no other one can take it";
   for (const auto& [name, sup] : all_->supervisors) {
     if (!sup->local || !sup->manager) continue;
-    sup->local->for_each([&, &sup = sup](const Supervisor::View& view) {
-      const Term& id = view.spec.id;
-      if (view.state == Supervisor::ChildState::running &&
-          !(replica_stays && sup->saved->has_state(id)))
-        all_->dropped.report(context, *all_->host, {sup->name, id}, cause);
+    std::vector<Term> ids = sup->manager->stopped_for_handoff();
+    sup->local->for_each([&](const Supervisor::View& view) {
+      if (view.state == Supervisor::ChildState::running) ids.push_back(view.spec.id);
     });
+    for (const Term& id : ids)
+      if (!(replica_stays && sup->saved->has_state(id)))
+        all_->dropped.report(context, *all_->host, {sup->name, id}, cause);
   }
 }
 

@@ -66,6 +66,12 @@ void Source::offer(Handoff& handoff, Intent intent, Instant now) {
   send(handoff, Offer{plan.spec, intent, plan.instance.native && !plan.beside_beam});
 }
 
+void Source::offer_anew(Handoff& handoff, Instant now) {
+  handoff.number = new_number();
+  handoff.there.reset();
+  offer(handoff, Intent::start, now);
+}
+
 void Source::transfer(Handoff& handoff, Instant now) {
   const Plan& plan = handoff.plan;
   ++handoff.transfers;
@@ -103,9 +109,7 @@ void Source::transferred(Handoff& handoff, const Done& done, Instant now) {
   if (outdated && plan.purpose == Purpose::move && plan.peer == Peer::current &&
       handoff.transfers < kMaxTransfers) {
     send(handoff, Abort{});
-    handoff.number = new_number();
-    handoff.there.reset();
-    return offer(handoff, Intent::start, now);
+    return offer_anew(handoff, now);
   }
   const bool lacks_checkpoint =
       saved_since && done.callback == Callback::none && plan.purpose == Purpose::move;
@@ -258,9 +262,12 @@ void Source::fail(Handoff& handoff, std::string why, bool transient, Instant now
         Outcome{plan.id, plan.target, plan.purpose, now - handoff.began, std::move(why), transient};
   if (restarts_here) {
     plan.target = self_, plan.purpose = Purpose::move, plan.peer = Peer::current;
-    handoff.number = new_number();
-    handoff.there.reset();
-    return offer(handoff, Intent::start, now);
+    return offer_anew(handoff, now);
+  }
+  if (handoff.stopped && !handoff.state.is_nil() && now - handoff.began < kRestartTimeout) {
+    handoff.phase = Phase::stranded;
+    handoff.deadline = now + kRestartInterval;
+    return;
   }
   if (handoff.stopped && !handoff.state.is_nil())
     effects_.emplace_back(Dropped{plan.id, "it was stopped for a handoff, and did not start"});
@@ -333,7 +340,11 @@ void Source::timeout(Instant now) {
   const auto is_late = [now](const Handoff& each) {
     return each.deadline && *each.deadline <= now;
   };
-  for (const Term& id : ids_where(is_late)) fail(handoffs_.at(id), "no answer in time", false, now);
+  for (const Term& id : ids_where(is_late)) {
+    Handoff& handoff = handoffs_.at(id);
+    if (handoff.phase == Phase::stranded) offer_anew(handoff, now);
+    else fail(handoff, "no answer in time", false, now);
+  }
 }
 
 void Source::take_over(const Term& id, const Term& record, Instant now) {
@@ -386,6 +397,7 @@ std::string Source::doing(const Term& id) const {
                                             "offered to ",
                                             "being paused for ",
                                             "being stopped for ",
+                                            "waiting to start again on ",
                                             "being handed to ",
                                             "waiting to send its state to ",
                                             "its state is on the way to ",

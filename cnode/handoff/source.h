@@ -37,6 +37,10 @@ inline constexpr std::size_t kMaxBytesInFlight = 4u << 20;
 // A child that is called by its pid without a break is handed off at this attempt all the same.
 inline constexpr int kMaxTransfers = 4;
 
+// A stopped child that starts on neither member is tried here at this interval, with its state.
+inline constexpr Duration kRestartInterval = std::chrono::milliseconds(500);
+inline constexpr Duration kRestartTimeout = std::chrono::seconds(60);
+
 enum class Order : std::uint8_t { start_first, pause_first, stop_first };
 enum class Purpose : std::uint8_t {
   move,
@@ -110,6 +114,7 @@ class Source {
   const Term& target(const Term& id) const { return handoffs_.at(id).plan.target; }
   bool holds(const Term& id) const { return handoffs_.at(id).phase != Phase::retiring; }
   bool is_paused(const Term& id) const { return handoffs_.at(id).paused; }
+  bool has_stopped(const Term& id) const { return handoffs_.at(id).stopped; }
   bool is_past_return(const Term& id) const;
 
  private:
@@ -118,6 +123,7 @@ class Source {
     offered,
     pausing,
     stopping,
+    stranded,  // it was stopped, and did not start again here either
     transferring,
     ready,
     committing,
@@ -148,6 +154,7 @@ class Source {
 
   void advance(Handoff&, Instant now);
   void offer(Handoff&, Intent, Instant now);
+  void offer_anew(Handoff&, Instant now);
   void transfer(Handoff&, Instant now);
   void await_commit(Handoff&);
   void commit_ready();

@@ -254,6 +254,19 @@ Result<std::int64_t> Replica::write(const Term& key, const std::optional<Term>& 
   return before_ + map_.life(life_).number;
 }
 
+std::int64_t Replica::confirm(const Term& key, const Term& unused) {
+  std::vector<Dot> seen;
+  for (const Version& version : map_.find(key)) seen.push_back(version.dot);
+  commit(unused, std::move(seen), std::nullopt);
+  return before_ + map_.life(life_).number;
+}
+
+std::int64_t Replica::change_of(const Term& key) const {
+  for (const Version& version : map_.find(key))
+    if (version.dot.life == life_) return before_ + version.dot.number;
+  return 0;
+}
+
 void Replica::commit(const Term& key, std::vector<Dot> kills, const std::optional<Term>& value) {
   unsent_.push_back({{life_, map_.life(life_).number + 1}, key, std::move(kills), value});
   work_in(unsent_.back());

@@ -93,6 +93,9 @@ class Replica {
   // `replaces`: only these versions of the key; null: all of them.
   Result<std::int64_t> write(const Term& key, const std::optional<Term>& value,
                              const std::vector<replica::Dot>* replaces = nullptr);
+  // Makes a change that leaves the map as it is, and that a member takes only once it has seen the
+  // versions of `key`. So its acknowledgement is theirs. `unused`: a key that has no value.
+  std::int64_t confirm(const Term& key, const Term& unused);
   void persisted(std::int64_t store);  // this Store, and all before it
   void tick();
   // Asks the members that are not known to have all that this one has written. For a write that is
@@ -114,6 +117,8 @@ class Replica {
   // The same for these members alone, each of which has to be connected.
   bool has_all_of(const std::vector<Term>& members) const;
   replica::Dot next_dot() const { return {life_, map_.life(life_).number + 1}; }
+  // Returns the number that write() gave to the key's version, or 0 if another life wrote it.
+  std::int64_t change_of(const Term& key) const;
   // Members that are not known to have all that this one has written.
   std::vector<Term> awaited() const;
   const replica::DottedMap& map() const { return map_; }

@@ -91,8 +91,12 @@ bool Verdicts::may_be_cut(Instant now) const {
 // ---- answers --------------------------------------------------------------------------------
 
 // A member that does not count itself up is leaving, standing aside or starting: its own affair.
+// A legacy member that has removed everybody and itself gossips with nobody until it is told. One
+// with healed timestamps may read its own set differently (crdt/lww_set.h).
 bool Verdicts::answered(const Term& node, const LwwSet& up, Time time) {
-  if (!up.is_member(node)) return concede(node, time), false;
+  const LwwSet::Stamps* const own = up.find(node);
+  const bool stranded = !evidence_.is_ours(node) && own && (own->healed || up.members().empty());
+  if (!up.is_member(node) && !stranded) return concede(node, time), false;
   for (const Term& gone : evidence_.also_removed(node, removed_by(up), me_.up))
     found_down(gone, "no answer to gossip, and " + to_text(node) + " has removed it, too", time,
                Gossip::Audience::all);

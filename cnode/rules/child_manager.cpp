@@ -325,6 +325,8 @@ void ChildManager::pump(Instant now) {
 }
 
 void ChildManager::pump_starts(Instant now) {
+  // In a view without owners nobody declares a child, and each has its owner of the view before.
+  if (members_.nobody()) return;
   while (local_ && settled_ && !leaving_ && knows_holders() && !to_start_.empty() &&
          starting_.size() < max_starts_) {
     const Term id = std::move(to_start_.front());

@@ -34,10 +34,9 @@ inline constexpr Duration kWentJustNow = std::chrono::seconds(2);
 
 // Bounds the paused children, and their states in memory.
 inline constexpr std::size_t kMaxMovesInFlight = 64;
-// Callers wait while a child moves. Handoffs that compete for the processors are over sooner when
-// few are under way. Those that have lasted for kNewMove wait for something else, and do not count.
-inline constexpr std::size_t kMaxNewMoves = 32;
-inline constexpr Duration kNewMove = std::chrono::milliseconds(50);
+// The bound for a member that gives all its children away, while each takes less than kQuickMove.
+inline constexpr std::size_t kMaxQuickMoves = 256;
+inline constexpr Duration kQuickMove = std::chrono::milliseconds(50);
 // A member that leaves tries a failed handoff again at least this often.
 inline constexpr Duration kLastRetryOfLeaver = std::chrono::seconds(1);
 
@@ -184,6 +183,8 @@ class ChildManager {
   const History& history() const { return history_; }
   // Children that run here and belong elsewhere, and what they wait for: at most `limit`.
   std::vector<std::pair<Term, std::string>> left_here(std::size_t limit) const;
+  // Children that were stopped for a handoff, and run nowhere yet.
+  std::vector<Term> stopped_for_handoff() const;
   // Children that move, wait, or failed to: {Id, What}, at most `limit`.
   std::vector<std::pair<Term, std::string>> pending(std::size_t limit) const;
   // Why a child is where it is. Error: its id cannot be placed, or nobody is up.
@@ -240,7 +241,7 @@ class ChildManager {
   // child_manager_handoffs.cpp
   void deliver(const Term& node, const handoff::Message&, Instant now);
   void pump_handoffs(Instant now);
-  bool has_room_for_handoff(Instant now) const;
+  std::size_t room_for_handoffs(Instant now) const;
   void begin_handoffs(Instant now);
   void hand_off(const Term& id, const Term& target, Instant now);
   void begin_handoff(const Term& id, const Term& target, handoff::Purpose, Instant now);
@@ -313,6 +314,7 @@ class ChildManager {
   bool ring_will_change_ = false;
   bool list_has_all_ = false;  // but for temporary children
   Instant leaving_since_{};
+  Instant quick_until_{};  // the last handoff was quick, which counts until then
   Instant next_sweep_{};
   History history_;
 };

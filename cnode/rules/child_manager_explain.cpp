@@ -86,6 +86,13 @@ std::vector<std::pair<Term, std::string>> ChildManager::left_here(std::size_t li
   return out;
 }
 
+std::vector<Term> ChildManager::stopped_for_handoff() const {
+  std::vector<Term> ids;
+  std::ranges::copy_if(out_.ids(), std::back_inserter(ids),
+                       [this](const Term& id) { return out_.has_stopped(id) && out_.holds(id); });
+  return ids;
+}
+
 Result<ChildManager::Explained> ChildManager::explain(const Term& id, Instant now) const {
   if (members_.nobody()) return Error{"no member is up"};
   const auto key = children_.key_of(id);

@@ -63,16 +63,21 @@ void ChildManager::pump_handoffs(Instant now) {
 
 // ---- away from here --------------------------------------------------------------------------
 
-bool ChildManager::has_room_for_handoff(Instant now) const {
-  if (out_.size() >= kMaxMovesInFlight) return false;
+// Handoffs begin in waves, so that their steps share messages. Slow ones hold up no wave.
+std::size_t ChildManager::room_for_handoffs(Instant now) const {
+  if (to_move_.empty()) return 0;
   const bool all_have_to_go = !members_.nobody() && !members_.ring()->has(members_.self());
-  return all_have_to_go || out_.begun_since(now - kNewMove, kMaxNewMoves) < kMaxNewMoves;
+  const bool are_quick = now < quick_until_;
+  const std::size_t most = all_have_to_go && are_quick ? kMaxQuickMoves : kMaxMovesInFlight;
+  if (out_.size() >= most || out_.begun_since(now - kQuickMove, most) > most / 2) return 0;
+  return most - out_.size();
 }
 
 void ChildManager::begin_handoffs(Instant now) {
   const bool may = ownership_ == Ownership::inferred || declaration_ == Declaration::sent;
+  const std::size_t limit = out_.size() + room_for_handoffs(now);
   while (may && local_ && !stood_down_ && !ring_will_change_ && !to_move_.empty() &&
-         has_room_for_handoff(now)) {
+         out_.size() < limit) {
     const Term id = to_move_.begin()->first;
     const KnownChild* const child = children_.find(id);
     const bool goes = child && child->owner && !is_ours(child) && moves(*child) && !moves(id) &&
@@ -126,6 +131,7 @@ void ChildManager::conclude(const handoff::Outcome& outcome, Instant now) {
     conclude_local(outcome);
   } else if (!outcome.failure) {
     history_.moves.add(outcome.took);
+    quick_until_ = outcome.took < kQuickMove ? now + kQuickMove : now;
     note_went(id, outcome.target, now);
     retries_.erase(id);
     if (const auto declared = declared_to_.find(id);

@@ -230,6 +230,9 @@ Route ChildManager::route(const Term& id, Need need, Instant now) const {
     return here;
   if (!knows_holders()) return need == Need::start_here ? here : wait;
   if (const Term* const holder = directory_.holder(id)) return {Route::Kind::there, *holder};
+  // In a view without owners, nobody has declared the children that it holds.
+  const bool starts = need == Need::start || need == Need::start_placed;
+  if (starts && members_.nobody() && !others_.empty() && child && child->wanted) return wait;
   if (need == Need::start_here || (need == Need::start_placed && !(child && child->wanted)))
     return here;
   const auto owner = owner_of(id);

@@ -237,8 +237,7 @@ send_on(Key, Successor, ByPid, #gate{paused = Paused, waiting = Waiting} = State
     [gen_server:reply(Caller, Where) || Caller <- Callers],
     set_waiting(Key, Rest, State#gate{paused = maps:remove(Key, Paused)}).
 
-report({Sup, _Id}, Command, Result) ->
-    supervisorring_inputs:report({handoff_done, Sup, Command, Result}).
+report(Key, Command, Result) -> supervisorring_inputs:handoff_done(Key, Command, Result).
 
 %% Where requests go
 

@@ -31,6 +31,8 @@
 %% Word 1 of the array: Version:40, Bits:6, Format:1; 0 while there is no ring. The lowest bit of
 %% Version says which half counts; Bits is the binary logarithm of the number of buckets.
 -define(STATE, 1).
+%% In its place: the supervisor has no owners of its own any more.
+-define(FOLLOWS, -1).
 %% Word 2: how many names have an index. An index is never given to another name, so that a
 %% reader of an old half does not name the wrong member.
 -define(NAMES, 2).
@@ -60,8 +62,7 @@ new() ->
 -spec clear() -> ok.
 clear() ->
     ok = no_points(),
-    {Ring, _} = arrays(),
-    persistent_term:put(?MODULE, {Ring, #{}}),
+    [follow_ring(Sup) || {{?MODULE, owners, Sup}, _} <- persistent_term:get()],
     case ets:whereis(?MODULE) of
         undefined -> ok;
         _ -> true = ets:delete_all_objects(?MODULE), ok
@@ -77,15 +78,14 @@ put(#{up := Up0, format := Format} = Ring) ->
         {true, #{up := Before}} -> put_points(Up, Before, Format);
         _ -> put_points(Up, [], Format)
     end,
-    FormatBefore =:= Format orelse rewrite_owners(Format),
+    [write_owners(Sup, Own, Format) || FormatBefore =/= Format, {Sup, Own} <- restricted()],
     ets:insert(?MODULE, {ring, Ring#{up := Up}}),
     ok.
 
 %% @doc This node has left the ring, and does not hear any more who is up.
 -spec left() -> ok.
 left() ->
-    {Ring, _Owners} = arrays(),
-    persistent_term:put(?MODULE, {Ring, #{}}),
+    [follow_ring(Sup) || {Sup, _} <- restricted()],
     case view() of
         #{up := _} = View -> put(View#{up := []});
         _NoRing -> ok
@@ -95,17 +95,16 @@ left() ->
 %% weight 2 is named twice. The process that calls put/1 does so.
 -spec restrict(supervisorring:sup(), all | [node()]) -> ok.
 restrict(Sup, all) ->
-    {Ring, Owners} = arrays(),
-    persistent_term:put(?MODULE, {Ring, maps:remove(Sup, Owners)}),
+    follow_ring(Sup),
     true = ets:delete(?MODULE, {owners, Sup}),
     ok;
 restrict(Sup, Members) ->
     true = ets:insert(?MODULE, {{owners, Sup}, Members}),
-    {_, Owners} = arrays(),
-    {Names, _, _} = Ring = array_for(0),
-    Own = write_owners(Names, maps:get(Sup, Owners, none), Members,
-                       maps:get(format, view(), ?FIRST_FORMAT)),
-    persistent_term:put(?MODULE, {Ring, Owners#{Sup => Own}}).
+    write_owners(Sup, Members, maps:get(format, view(), ?FIRST_FORMAT)).
+
+restricted() -> [{Sup, Members} || [Sup, Members] <- ets:match(?MODULE, {{owners, '$1'}, '$2'})].
+
+follow_ring(Sup) -> [atomics:put(Array, ?STATE, ?FOLLOWS) || {Array, _, _} <- [own_array(Sup)]].
 
 %% @doc The up members, in ascending order.
 -spec up() -> [node()].
@@ -142,20 +141,23 @@ view() ->
 %% it makes of those.
 -spec owner(supervisorring:sup(), supervisorring:id()) -> node() | undecided.
 owner(Sup, Id) ->
-    case arrays() of
-        {_Ring, #{Sup := {Array, _Capacity, Half}}} -> owner(Array, Half, Sup, Id);
-        {{Array, _Capacity, Half}, _Owners} -> owner(Array, Half, Sup, Id);
-        {none, _} -> undecided
+    case own_array(Sup) of
+        none -> owner(ring_array(), Sup, Id);
+        Own -> owner(Own, Sup, Id)
     end.
 
-%% The ring's array, and those of the supervisors with owners of their own.
-arrays() ->
-    persistent_term:get(?MODULE, {none, #{}}).
+ring_array() -> persistent_term:get(?MODULE, none).
 
-owner(Array, Half, Sup, Id) ->
+own_array(Sup) -> persistent_term:get({?MODULE, owners, Sup}, none).
+
+owner(none, _Sup, _Id) ->
+    undecided;
+owner({Array, _Capacity, Half}, Sup, Id) ->
     case atomics:get(Array, ?STATE) of
         0 ->
             undecided;
+        ?FOLLOWS ->
+            owner(ring_array(), Sup, Id);
         State ->
             Format = 25 + (State band 1),
             case is_flat(Id) orelse is_placeable(Id, Format, ?MAX_DEPTH) of
@@ -260,7 +262,7 @@ put_points(Up, Before, Format) ->
             no_points();
         Indexes ->
             write_half(Known, Points, Indexes, Format),
-            persistent_term:put(?MODULE, {Known, element(2, arrays())})
+            persistent_term:put(?MODULE, Known)
     end.
 
 %% Into the half that nobody reads, which then counts.
@@ -273,31 +275,24 @@ write_half({Array, Capacity, Half}, Points, Indexes, Format) ->
     atomics:put(Array, ?VERSION, Version),
     atomics:put(Array, ?STATE, (Version bsl 7) bor (Bits bsl 1) bor (Format - 25)).
 
-rewrite_owners(Format) ->
-    {Ring, Owners} = arrays(),
-    Rewrite = fun(Sup, Before) ->
-                  [{_, Members}] = ets:lookup(?MODULE, {owners, Sup}),
-                  write_owners(element(1, Ring), Before, Members, Format)
-              end,
-    persistent_term:put(?MODULE, {Ring, maps:map(Rewrite, Owners)}).
-
 %% The array of a supervisor with owners of its own: the one before, or a larger one. Names have
 %% their index in the ring's own array. Nobody is up, or too many names: there is no ring.
-write_owners(Names, Before, Members, Format) ->
-    Known = {Array, _, _} = array_for(?POINTS_PER_MEMBER * length(Members), Before),
+write_owners(Sup, Members, Format) ->
+    {Names, _, _} = Ring = array_for(0),
+    persistent_term:put(?MODULE, Ring),
+    Known = {Array, _, _} = array_for(?POINTS_PER_MEMBER * length(Members), own_array(Sup)),
     case Members =/= [] andalso indexes(Names, Members) of
         #{} = Indexes -> write_half(Known, points(Members), Indexes, Format);
         _ -> atomics:put(Array, ?STATE, 0)
     end,
-    Known.
+    persistent_term:put({?MODULE, owners, Sup}, Known).
 
 has_points() ->
-    {Ring, _} = arrays(),
+    Ring = ring_array(),
     Ring =/= none andalso atomics:get(element(1, Ring), ?STATE) =/= 0.
 
 no_points() ->
-    {Ring, _} = arrays(),
-    Ring =:= none orelse atomics:put(element(1, Ring), ?STATE, 0),
+    [atomics:put(Array, ?STATE, 0) || {Array, _, _} <- [ring_array()]],
     ok.
 
 %% The points of these members, ascending. A point is its digest in three parts, and its member; of
@@ -371,7 +366,7 @@ fill(Array, Base, Bucket, End, Index) ->
 
 %% The array, or a larger one that takes its place when it has been written.
 array_for(Count) ->
-    array_for(Count, element(1, arrays())).
+    array_for(Count, ring_array()).
 
 array_for(Count, {_, Capacity, _} = Known) when Count =< Capacity -> Known;
 array_for(Count, {Array, Capacity, _}) -> grown(Count, Capacity * 2, Array);

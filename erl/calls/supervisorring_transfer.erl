@@ -55,10 +55,8 @@ tell(Guard, Message) ->
     Guard ! {?ORDER, Message},
     ok.
 
-loop(#guard{key = {Sup, _}, pid = Pid} = Guard) ->
-    Report = fun(Command, Result) ->
-                 supervisorring_inputs:report({handoff_done, Sup, Command, Result})
-             end,
+loop(#guard{key = Key, pid = Pid} = Guard) ->
+    Report = fun(Command, Result) -> supervisorring_inputs:handoff_done(Key, Command, Result) end,
     receive
         {?ORDER, {suspend, Command, Ms}} ->
             Suspended = Guard#guard{suspended = true},

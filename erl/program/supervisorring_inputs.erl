@@ -10,17 +10,17 @@
 
 -include("../supervisorring.hrl").
 
--export([input/1, report/1, request/2, request_message/2, request_supervisor/1]).
+-export([input/1, report/1, handoff_done/3, request/2, request_message/2, request_supervisor/1]).
 -export([started/3, child_started/4, child_exited/2, relay_started/0, end_native/1]).
--export([none/1, open/2, attached/1, take/2, input/2, report/2, start_ordered/1]).
--export([due/1, flush/1, write_again/1, plainer/2]).
+-export([none/1, open/2, attached/1, take/2, input/2, report/2, ordered/2]).
+-export([due/1, waited/1, flush/1, write_again/1, plainer/2]).
 
 -record(inputs, {phase = none :: none | starting | attached,
                  port :: port() | undefined,
                  generation :: non_neg_integer(),
                  inherited = [] :: [Token :: integer()], % starts that the predecessor ordered
-                 starting = 0 :: integer(),              % ordered and not reported yet
-                 urgent = false :: boolean(),            % something else than a start has gathered
+                 awaited = 0 :: non_neg_integer(),       % results of starts and of verbs
+                 urgent = false :: boolean(),            % something else has gathered
                  gathered = [] :: [tuple()],             % the newest first
                  count = 0 :: non_neg_integer(),
                  unread = supervisorring_program:nothing_unread()}).
@@ -28,11 +28,9 @@
 -export_type([inputs/0]).
 
 %% So many do not wait for more: the program has something to do while others are gathered.
--define(MAX_GATHERED, 64).
+-define(MAX_GATHERED, 256).
 %% Deeper terms are beyond what the program takes.
 -define(MAX_DEPTH, 1000).
-%% So many starts under way keep the program busy.
--define(MANY_STARTS, 32).
 
 %% For any process
 
@@ -48,6 +46,11 @@ input(Input) ->
 -spec report(tuple()) -> ok.
 report(Input) ->
     to_owner({report, Input}).
+
+%% The result of a verb of a handoff.
+-spec handoff_done(supervisorring_estate:key(), Command :: term(), Result :: term()) -> ok.
+handoff_done({Sup, _Id}, Command, Result) ->
+    to_owner({result, {handoff_done, Sup, Command, Result}}).
 
 %% Asks the program, and raises what it answers.
 -spec request(Function :: atom(), Args :: [term()]) -> term().
@@ -157,11 +160,12 @@ take({end_native, _Sup, _Proxy} = Input, Inputs) ->
     input(Input, Inputs);
 take({request, Seq}, #inputs{phase = attached} = Inputs) ->
     add_request(Seq, Inputs);
-take({started, Generation, _Token, Input},
-     #inputs{generation = Generation, phase = attached, starting = Starting} = Inputs) ->
-    (add(Input, Inputs))#inputs{starting = Starting - 1, urgent = Inputs#inputs.urgent};
-take({started, Generation, _Token, Input}, #inputs{generation = Generation} = Inputs) ->
+take({result, Input}, #inputs{phase = attached, awaited = Awaited, urgent = Urgent} = Inputs) ->
+    (add(Input, Inputs))#inputs{awaited = max(0, Awaited - 1), urgent = Urgent};
+take({result, Input}, Inputs) ->
     report(Input, Inputs);
+take({started, Generation, _Token, Input}, #inputs{generation = Generation} = Inputs) ->
+    take({result, Input}, Inputs);
 take({started, _Older, Token, Input}, #inputs{inherited = Inherited} = Inputs) ->
     case lists:member(Token, Inherited) of
         true -> report(Input, Inputs#inputs{inherited = lists:delete(Token, Inherited)});
@@ -189,10 +193,14 @@ report(none, Inputs) -> Inputs;
 report(_Input, #inputs{phase = none} = Inputs) -> Inputs;
 report(Input, Inputs) -> input(Input, Inputs).
 
-%% The program has ordered a start.
--spec start_ordered(inputs()) -> inputs().
-start_ordered(#inputs{starting = Starting} = Inputs) ->
-    Inputs#inputs{starting = Starting + 1}.
+%% Notes an order of the program, if a result is to follow.
+-spec ordered(Order :: term(), inputs()) -> inputs().
+ordered({handoff, _Sup, _Id, _Command, resume}, Inputs) -> Inputs;
+ordered(Order, #inputs{awaited = Awaited} = Inputs)
+  when element(1, Order) =:= start_child; element(1, Order) =:= start_proxy;
+       element(1, Order) =:= start_candidate; element(1, Order) =:= handoff ->
+    Inputs#inputs{awaited = Awaited + 1};
+ordered(_Order, Inputs) -> Inputs.
 
 add_exit(#child{told = Generation}, #inputs{generation = Generation} = Inputs) ->
     Inputs;
@@ -227,14 +235,19 @@ add(Input, #inputs{gathered = Gathered, count = Count} = Inputs) ->
 %% For the owner of the port: writing
 
 %% Whether there is something to flush: now, or when nothing else has come for so many
-%% milliseconds. One start of many waits for others to join it: the program has enough to do, and a
-%% frame for each start would take most of the time.
+%% milliseconds. A result waits for those that are still to come, since a frame for each would
+%% take most of the time.
 -spec due(inputs()) -> no | now | {within, 0 | 1}.
 due(#inputs{count = 0}) -> no;
 due(#inputs{count = Count}) when Count >= ?MAX_GATHERED -> now;
 due(#inputs{phase = starting}) -> now;
-due(#inputs{urgent = false, starting = Starting}) when Starting >= ?MANY_STARTS -> {within, 1};
+due(#inputs{urgent = false, awaited = Awaited}) when Awaited > 0 -> {within, 1};
 due(#inputs{}) -> {within, 0}.
+
+%% That time is over. Results that take so long hold up no others from now on.
+-spec waited(inputs()) -> inputs().
+waited(#inputs{urgent = false} = Inputs) -> Inputs#inputs{awaited = 0};
+waited(Inputs) -> Inputs.
 
 %% Writes what has gathered. Bytes is what a program that does not read has left.
 -spec flush(inputs()) -> {ok, inputs()} | {over, Bytes :: pos_integer(), inputs()}.

@@ -102,8 +102,8 @@ handle_cast(_Unknown, State) ->
     noreply(State).
 
 -spec handle_info(term(), #state{}) -> noreply().
-handle_info(timeout, State) ->
-    {noreply, flush(State)};
+handle_info(timeout, #state{inputs = Inputs} = State) ->
+    {noreply, flush(State#state{inputs = supervisorring_inputs:waited(Inputs)})};
 handle_info(Message, State) ->
     noreply(handle(Message, State)).
 
@@ -383,16 +383,10 @@ handle_program({halt, Status, Why}, State) ->
         [Status, text(Why)]),
     supervisorring_estate:set(acks, false),
     State#state{halted = {halt, Status, Why}};
-handle_program(Order, #state{inputs = Inputs} = State)
-  when element(1, Order) =:= start_child; element(1, Order) =:= start_proxy;
-       element(1, Order) =:= start_candidate ->
-    perform(Order, State#state{inputs = supervisorring_inputs:start_ordered(Inputs)});
-handle_program(Order, State) ->
-    perform(Order, State).
-
-perform(Order, #state{orders = Orders} = State) ->
+handle_program(Order, #state{orders = Orders, inputs = Inputs} = State) ->
     try
-        State#state{orders = supervisorring_orders:perform(Order, Orders)}
+        State#state{orders = supervisorring_orders:perform(Order, Orders),
+                    inputs = supervisorring_inputs:ordered(Order, Inputs)}
     catch
         Class:Reason:Stack ->
             log(error, "an order could not be carried out: ~tP~n~tp",

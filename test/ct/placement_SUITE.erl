@@ -191,8 +191,7 @@ a_change_of_its_members_replaces_no_persistent_term(_Config) ->
     ?assertEqual(Before, lists:sort(persistent_term:get())),
     supervisorring_ring:restrict(own, all),
     supervisorring_ring:restrict(own, all),
-    ?assertEqual([], [Key || {Key, {_, _, _, _}} <- persistent_term:get(),
-                             Key =:= supervisorring_ring]).
+    ?assertEqual(Before, lists:sort(persistent_term:get())).
 
 %% The owners are those of cnode/ring: the points 301..600 of n1 come in.
 a_member_that_is_named_twice_owns_twice_as_much(_Config) ->

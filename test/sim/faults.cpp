@@ -313,8 +313,10 @@ void Scenario::leave_one(bool forget) {
   std::vector<std::string> running = able();
   std::erase_if(running, [this](const std::string& name) { return is_legacy(name); });
   if (running.size() < 3) return;
-  // In a calm life, those that stay are a quorum.
-  if (options_.calm && options_.quorum && 2 * (running.size() - 1) <= ever_.size()) return;
+  // In a calm life, those that stay are a quorum. One that is still joining does not count.
+  const auto joined = static_cast<std::size_t>(std::ranges::count_if(
+      running, [this](const std::string& name) { return cluster_.view(name).settled; }));
+  if (options_.calm && options_.quorum && 2 * joined <= ever_.size() + 2) return;
   const std::string name = random_.one_of(running);
   if (name == names_.front()) forget = false;
   note(short_name(name) + (forget ? " leaves for good" : " leaves"));

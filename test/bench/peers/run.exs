@@ -163,10 +163,12 @@ defmodule Peers.Run do
 
     begun = Member.now()
     :erpc.cast(b, :init, :stop, [])
+    stop = until_all_run([a, c], begun)
 
     [
       {"failover, ms", failover},
-      {"graceful stop, ms", until_all_run([a, c], begun)},
+      {"graceful stop, ms", stop},
+      {"graceful stop: old instances gone, ms", until_none_runs(b, begun)},
       {"join, ms", if(moved > 0, do: join, else: :none_move)},
       {"join: children moved", moved},
       {"join: longest call, ms", Float.round(longest / 1, 1)},
@@ -176,6 +178,17 @@ defmodule Peers.Run do
 
   defp until_all_run(nodes, begun),
     do: if(wait(fn -> all_run?(nodes, 1000) end, begun + 5000), do: since(begun), else: :over_5_s)
+
+  defp until_none_runs(node, begun) do
+    true = wait(fn -> runs_none?(node) end)
+    since(begun)
+  end
+
+  defp runs_none?(node) do
+    at(node, :copies, []) == []
+  catch
+    _, _ -> true
+  end
 
   # Returns the time after which no member's number of children changed for 1.5 s.
   defp settled(nodes, last \\ nil, since \\ 0) do

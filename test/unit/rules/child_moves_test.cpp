@@ -323,11 +323,11 @@ TEST_F(BesideALegacyMember, ALegacyOwnerIsHandedTheSpecAndThenOursIsStopped) {
               *at("a").manager->owner_of(spec.id) == atom("a"));
 }
 
-TEST_F(BesideALegacyMember, MovesThatTakeLongMakeRoomForOthers) {
+TEST_F(BesideALegacyMember, MovesThatTakeLongAreBounded) {
   run_at_a(300);
   sees("a", {"a", "legacy"});
   drive();
-  EXPECT_EQ(handed.size(), kMaxNewMoves);
+  EXPECT_EQ(handed.size(), kMaxMovesInFlight);
   wait(std::chrono::milliseconds(400));
   EXPECT_EQ(handed.size(), kMaxMovesInFlight);
 }

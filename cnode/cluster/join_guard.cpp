@@ -11,6 +11,7 @@ namespace supervisorring {
 namespace {
 
 constexpr Duration kReadTimeout = std::chrono::seconds(5);
+constexpr Duration kLateHello = std::chrono::seconds(10);
 // A supervisor that one member ended everywhere has ended on all members by then.
 constexpr Duration kEndReachesAll = std::chrono::seconds(2);
 
@@ -143,9 +144,9 @@ void JoinGuard::ask_beam(ProcessContext& context, const Term& node) {
                [this, node](ProcessContext& ctx, CallResult answer) {
                  if (!answer.ok || !answer.value.is_list())
                    skip(ctx, node, "what is registered there", answer.value);
-                 // One of ours, whose hello is late, is no reason for a member to stand aside.
-                 else if (!all_->ring.is_up(all_->ring.self()) ||
-                          std::ranges::count(answer.value.elements(), kPeerName) == 0)
+                 else if (std::ranges::count(answer.value.elements(), kPeerName) > 0)
+                   hello_is_late_ = true;
+                 else
                    for (const Term& name : answer.value.elements())
                      if (name.is_atom() && name.atom_name().ends_with(kManager))
                        ask_manager(ctx, node, name);
@@ -232,6 +233,11 @@ void JoinGuard::leave_to_beams(ProcessContext& context) {
 
 void JoinGuard::answered(ProcessContext& context) {
   if (--open_ > 0) return;
+  // One of ours must not be judged as a legacy member. Its hello says what it runs.
+  if (std::exchange(hello_is_late_, false) && context.time().now < begun_ + kLateHello) {
+    found_.clear();
+    return void(context.send_after(kLook, context.self(), atom("look")));
+  }
   start_again(context);
   leave_to_beams(context);
   const auto verdict = check_join(

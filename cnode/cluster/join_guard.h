@@ -61,6 +61,7 @@ class JoinGuard : public Process {
 
   std::vector<RemoteSupervisor> found_;
   Instant until_{}, reading_until_{};
+  bool hello_is_late_ = false;  // of a BEAM that was asked as a legacy member
 };
 
 }  // namespace supervisorring

@@ -150,6 +150,9 @@ class ChildManager {
   bool moves(const Term& id) const { return out_.contains(id) || in_.contains(id); }
   bool hands_off(const Term& id) const { return out_.contains(id) && out_.holds(id); }
   Route route(const Term& id, Need, Instant now) const;
+  // For a child that is not in the table here: it was deleted, or has ended or failed to start at
+  // its owner, which is this member. False: it may run elsewhere, or be about to start.
+  bool is_gone_for_good(const Term& id) const;
   // False: it is not known yet which children other members hold.
   bool knows_holders() const;
   bool stands_down() const { return stood_down_; }

@@ -231,14 +231,22 @@ Route ChildManager::route(const Term& id, Need need, Instant now) const {
   if (!knows_holders()) return need == Need::start_here ? here : wait;
   if (const Term* const holder = directory_.holder(id)) return {Route::Kind::there, *holder};
   // In a view without owners, nobody has declared the children that it holds.
-  const bool starts = need == Need::start || need == Need::start_placed;
-  if (starts && members_.nobody() && !others_.empty() && child && child->wanted) return wait;
+  if (members_.nobody() && !others_.empty() && child && child->wanted && !looks && !leaving_)
+    return wait;
   if (need == Need::start_here || (need == Need::start_placed && !(child && child->wanted)))
     return here;
   const auto owner = owner_of(id);
   if (owner && *owner != members_.self()) return {Route::Kind::there, *owner};
   const bool is_due = starting_.contains(id) || (child && child->queued_to_start && child->wanted);
   return (is_due && !looks) || unplaced ? wait : here;
+}
+
+bool ChildManager::is_gone_for_good(const Term& id) const {
+  const KnownChild* const child = children_.find(id);
+  if (!child || !child->wanted) return true;
+  return !leaving_ && !members_.nobody() && is_ours(child) && child->seen_here &&
+         !child->queued_to_start && !starting_.contains(id) && !awaited_.contains(id) &&
+         !asks_.contains(id) && !moves(id);
 }
 
 // Others ask this member for a child that has just moved, and, while it leaves, for new ones.

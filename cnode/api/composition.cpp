@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "api/api.h"
+#include "api/backup.h"
 #include "api/overview.h"
 #include "api/status.h"
 #include "beam/port_supervision.h"
@@ -26,6 +27,7 @@ struct Composition::Impl {
   Impl(Node& the_node, const WorkerRegistry& registry, NativeRuntime& runtime,
        CompositionConfig given);
 
+  void start_maps();
   NanoRingHooks hooks();
   Supervision::Top top();
   void may_join(ProcessContext&, std::vector<Term> members, NanoRingHooks::MayJoin then);
@@ -68,12 +70,7 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
   // A member without a ring file is new to whichever ring it joins. Its epochs still grow.
   if (!config.ring.ring_file) views.voters = {}, views.installed = ViewNumber::none;
   supervision.state()->views.set_record(std::move(views));
-  supervision.state()->lists.acknowledge(config.list_copies, config.list_sync);
-  const auto list =
-      supervision.state()->lists.start(config.children, config.children_disk, config.ring.seed + 1);
-  if (!list) node.log(LogLevel::error, "the list of children on disk is not used: " + list.error());
-  config.children.clear();
-  supervision.state()->checkpoints.start(config.ring.seed + 2);
+  start_maps();
   supervision.state()->topics.push_back(&nano_ring);
   define_functions();
   serverrings.add_to(node);
@@ -88,6 +85,19 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
     started = context.time().now;
     if (config.on_started) config.on_started();
   });
+}
+
+void Composition::Impl::start_maps() {
+  SupervisionState& all = *supervision.state();
+  all.lists.set_copies(config.list_copies);
+  if (config.list_sync) all.lists.set_sync(config.list_copies);
+  if (config.states_sync) all.checkpoints.set_sync(config.list_copies);
+  const auto list = all.lists.start(std::exchange(config.children, {}), config.children_disk,
+                                    config.ring.seed + 1);
+  if (!list) node.log(LogLevel::error, "the list of children on disk is not used: " + list.error());
+  const auto states = all.checkpoints.start(std::exchange(config.states, {}), config.states_disk,
+                                            config.ring.seed + 2);
+  if (!states) node.log(LogLevel::error, "the checkpoints on disk are not used: " + states.error());
 }
 
 Supervision::Top Composition::Impl::top() {
@@ -110,6 +120,9 @@ NanoRingHooks Composition::Impl::hooks() {
     });
   };
   hooks.left = [this]() -> std::optional<NodeEnd> {
+    // A BEAM may end, and its program with it, as soon as it hears of this.
+    supervision.state()->lists.flush();
+    supervision.state()->checkpoints.flush();
     // A BEAM stops by itself, and takes any other status of its program for a fault.
     if (gave_up || config.port || !supervision.state()->handoff_failed) return gave_up;
     return NodeEnd{ExitStatus::handoff_failed,
@@ -157,6 +170,7 @@ void Composition::Impl::guard_said(ProcessContext& context, const Result<bool>& 
 
 void Composition::Impl::define_functions() {
   define_api(node, supervision.state());
+  define_backup(node, supervision.state());
   node.define_function(
       "supervisorring", "status", 0,
       [this](ProcessContext& context, std::vector<Term>, RpcDone done) {
@@ -206,7 +220,7 @@ Term Composition::Impl::status(ProcessContext& context) const {
       *supervision.state()->who_owns.ring_of_all(),
       {context.time().now, context.time().now - started, config.published, config.force, cannot_run,
        membership == nullptr ? std::vector<Term>() : membership->other_format(),
-       config.port != nullptr});
+       config.port != nullptr, unwritten_maps(*supervision.state())});
 }
 
 Composition::Composition(Node& node, const WorkerRegistry& registry, NativeRuntime& runtime,
@@ -221,8 +235,14 @@ void Composition::leave(ProcessContext& context, bool forget) { impl_->leave(con
 void Composition::looked_up(ProcessContext& context, std::vector<Term> members) {
   impl_->nano_ring.looked_up(context, std::move(members));
 }
-void Composition::children_written(ProcessContext& context, std::int64_t number) {
-  impl_->supervision.state()->lists.persisted(context, number);
+void Composition::written(ProcessContext& context, StoredMap map, std::int64_t number) {
+  SupervisionState& all = *impl_->supervision.state();
+  if (map == StoredMap::children) all.lists.persisted(context, number);
+  else all.checkpoints.persisted(context, number);
+}
+
+bool Composition::has_left_its_data() const {
+  return impl_->nano_ring.forgets() && impl_->supervision.state()->replica_stays;
 }
 
 }  // namespace supervisorring

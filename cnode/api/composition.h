@@ -20,6 +20,8 @@
 
 namespace supervisorring {
 
+enum class StoredMap : std::uint8_t { children, states };
+
 struct CompositionConfig {
   MembershipConfig ring;
   bool force = false;
@@ -40,9 +42,13 @@ struct CompositionConfig {
   // The replicated list of children: what the disk holds, and the disk; not owned. Null: none.
   std::vector<replica::Row> children;
   ReplicatedLists::Disk* children_disk = nullptr;
+  // The same for the checkpoints.
+  std::vector<replica::Row> states;
+  SharedMap::Disk* states_disk = nullptr;
   // So many members know an added child when start_child answers, on their disks if `list_sync`.
   std::size_t list_copies = kListCopies;
   bool list_sync = false;
+  bool states_sync = false;  // a checkpoint is on as many disks when it is acknowledged
   // What the file `views` holds.
   std::optional<ViewRecord> views;
   // Members of GenServerrings, as Serverrings has them.
@@ -66,8 +72,10 @@ class Composition {
   void leave(ProcessContext&, bool forget);
   // The same: NanoRing has it.
   void looked_up(ProcessContext&, std::vector<Term> members);
-  // The same: the disk has written the list of children up to this number.
-  void children_written(ProcessContext&, std::int64_t number);
+  // The same: the disk has written that map up to this number.
+  void written(ProcessContext&, StoredMap, std::int64_t number);
+  // The node has left for good, and a member that stays has all that it had stored.
+  bool has_left_its_data() const;
 
  private:
   struct Impl;

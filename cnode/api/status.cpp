@@ -162,9 +162,12 @@ Term shares_of(const Ring& ring) {
   return Term::map(std::move(pairs));
 }
 
-Term unwritten(const Node& node, Instant now) {
+Term unwritten(const Node& node, const ProgramStatus& program) {
+  const Instant now = program.now;
+  std::vector<UnwrittenFile> all = node.unwritten_files();
+  all.insert(all.end(), program.unwritten.begin(), program.unwritten.end());
   std::vector<Term> files;
-  for (const UnwrittenFile& file : node.unwritten_files()) {
+  for (const UnwrittenFile& file : all) {
     const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now - file.since).count();
     files.push_back(Term::map({{atom("file"), binary(file.name)},
                                {atom("why"), binary(file.why)},
@@ -174,6 +177,17 @@ Term unwritten(const Node& node, Instant now) {
 }
 
 }  // namespace
+
+std::vector<UnwrittenFile> unwritten_maps(const SupervisionState& state) {
+  std::vector<UnwrittenFile> files;
+  const auto add = [&](const char* name, const SharedMap& map) {
+    if (const auto& failure = map.disk_failure())
+      files.push_back({name, failure->why, failure->since});
+  };
+  add("children.db", state.lists);
+  add("states.db", state.checkpoints);
+  return files;
+}
 
 Term with_program_status(const Term& supervision, const Node& node, const Ring& ring,
                          const ProgramStatus& program) {
@@ -191,7 +205,7 @@ Term with_program_status(const Term& supervision, const Node& node, const Ring& 
   }
   all.emplace_back(atom("forced"), Term::boolean(program.forced));
   all.emplace_back(atom("cannot_run"), binary(program.cannot_run));
-  all.emplace_back(atom("unwritten"), unwritten(node, program.now));
+  all.emplace_back(atom("unwritten"), unwritten(node, program));
   all.emplace_back(atom("other_format"), Term::list(program.other_format));
   all.emplace_back(atom("connected"), Term::list(node.connected_nodes()));
   std::vector<Term::Pair> links;

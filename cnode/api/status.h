@@ -30,6 +30,8 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 // the program has started; Durations are #{count, seconds, within => [{Microseconds, Count}]}.
 Term status_term(ProcessContext&, const SupervisionState&);
 
+std::vector<UnwrittenFile> unwritten_maps(const SupervisionState&);
+
 struct ProgramStatus {
   Instant now{};
   Duration uptime{};
@@ -38,6 +40,7 @@ struct ProgramStatus {
   std::string cannot_run;  // why this node may not join; empty: it may
   std::vector<Term> other_format;
   bool beside_beam = false;
+  std::vector<UnwrittenFile> unwritten = {};  // besides those that the node knows of
 };
 
 // The same, and what only the program knows:

@@ -5,82 +5,23 @@
 #include <ostream>
 #include <thread>
 
-#include "cli/ei_client.h"
+#include "cli/admin_client.h"
 #include "cli/explain_view.h"
 #include "cli/fields.h"
 #include "cli/status_view.h"
 #include "cluster/supervisor_definition.h"
 #include "http/site.h"
-#include "io/cookie.h"
-#include "io/epmd_port.h"
 
 namespace supervisorring {
 namespace {
 
-struct Refusal {
-  ExitStatus status;
-  std::string why;
-};
-
-std::variant<EiClient, Refusal> connect(const AdminOptions& options) {
-  const auto name = parse_node_name(options.name);
-  if (!name) return Refusal{ExitStatus::usage, name.error()};
-  const auto cookie = find_cookie(cookie_sources(options.cookie_file));
-  if (!cookie) return Refusal{ExitStatus::usage, cookie.error()};
-  const auto port = epmd_port(options.epmd_port);
-  if (!port) return Refusal{ExitStatus::usage, port.error()};
-  std::shared_ptr<Tls> tls;
-  if (!options.tls.empty()) {
-    auto opened = Tls::open(options.tls, [](const std::string&) {});
-    if (!opened) return Refusal{ExitStatus::usage, "--tls " + opened.error()};
-    tls = std::move(*opened);
-  }
-  auto client = EiClient::connect({*name, *cookie, *port, options.node_port, std::move(tls)},
-                                  options.timeout);
-  if (!client) return Refusal{ExitStatus::no_answer, client.error()};
-  return std::move(*client);
-}
-
-// Why the application of a BEAM exits; []: it does not.
-Term exit_reason(const Term& answer) {
-  if (!answer.is_tagged("badrpc", 2) || !answer[1].is_tagged("EXIT", 2)) return Term();
-  const Term& why = answer[1][1];
-  return why.is_tuple(2) ? why[0] : Term();
-}
-
-// A BEAM goes on when its member has left, and its application says so.
-bool has_left(const Term& status) {
-  const Term why = exit_reason(status);
-  return why.is_tagged("no_program", 2) && why[1].is_atom("left");
-}
-
-// {badrpc, _}: the node runs something else, or an older version of this library.
-std::optional<std::string> refused(const Term& answer, const std::string& function) {
-  if (!answer.is_tagged("badrpc", 2)) return std::nullopt;
-  if (has_left(answer)) return "the node has left the ring, until its BEAM is started again";
-  if (exit_reason(answer).is_tagged("no_member", 2))
-    return "the node is no member: its application supervisorring has not started (yet)";
-  if (exit_reason(answer).is_atom("undef"))
-    return "the node has no supervisorring:" + function +
-           ": the application is not loaded (yet), or of another version";
-  return "the node refused supervisorring:" + function + ": " + to_text(answer[1], 300);
-}
+using namespace admin;
 
 // {badrpc, {'EXIT', {noproc, _}}}: the supervisor is not defined on the node.
 bool is_unknown_supervisor(const Term& answer) { return exit_reason(answer).is_atom("noproc"); }
 
 using Text = std::function<std::string(const Term&)>;    // of an answer
 using WhyNot = std::function<Refusal(const Term& why)>;  // of {error, Why}
-
-Refusal as_it_says(const Term& why) {
-  return {ExitStatus::usage, why.as_text().value_or(to_text(why, 300))};
-}
-
-// What a change that is not done answers.
-std::string why_not_done(const Term& answer) {
-  return answer.is_tagged("error", 2) ? as_it_says(answer[1]).why
-                                      : "the node answered " + to_text(answer, 300);
-}
 
 // Calls the function of the command's name. Prints its answer, or one line that says why not.
 ExitStatus ask(const AdminOptions& options, const std::string& command,
@@ -90,7 +31,7 @@ ExitStatus ask(const AdminOptions& options, const std::string& command,
     errors << "ringnode " << command << ": " << refusal.why << '\n';
     return refusal.status;
   };
-  auto connected = connect(options);
+  auto connected = admin::connect(options);
   if (const auto* refusal = std::get_if<Refusal>(&connected)) return fail(*refusal);
   const auto answer =
       std::get<EiClient>(connected).rpc("supervisorring", command, arguments, options.timeout);
@@ -222,7 +163,7 @@ ExitStatus leave(const AdminOptions& options, const LeaveOptions& how, std::ostr
     errors << "ringnode leave: " << refusal.why << '\n';
     return refusal.status;
   };
-  auto connected = connect(options);
+  auto connected = admin::connect(options);
   if (const auto* refusal = std::get_if<Refusal>(&connected)) return fail(*refusal);
   auto& client = std::get<EiClient>(connected);
   std::vector<Term> arguments;
@@ -246,13 +187,13 @@ ExitStatus leave(const AdminOptions& options, const LeaveOptions& how, std::ostr
   return ExitStatus::ok;
 }
 
-ExitStatus remove(const AdminOptions& options, const std::string& member, std::ostream& out,
-                  std::ostream& errors) {
+ExitStatus remove(const AdminOptions& options, const std::string& member, Force force,
+                  std::ostream& out, std::ostream& errors) {
   const auto fail = [&](const Refusal& refusal) {
     errors << "ringnode remove: " << refusal.why << '\n';
     return refusal.status;
   };
-  auto connected = connect(options);
+  auto connected = admin::connect(options);
   if (const auto* refusal = std::get_if<Refusal>(&connected)) return fail(*refusal);
   auto& client = std::get<EiClient>(connected);
   const auto status = client.rpc("supervisorring", "status", {}, options.timeout);
@@ -261,14 +202,20 @@ ExitStatus remove(const AdminOptions& options, const std::string& member, std::o
     const Term* const nodes = field(*status, key);
     return nodes && nodes->is_list() && std::ranges::count(nodes->elements(), atom(member)) > 0;
   };
-  if (!lists("members"))
+  if (!lists("members") && !(force == Force::yes && lists("voters")))
     return fail({ExitStatus::usage, member + " is no member of the ring of " + options.name});
   if (lists("up"))
     return fail({ExitStatus::usage, member + " is up: ringnode leave --forget --name " + member +
                                         " takes it out, and its children move"});
   const auto answer =
-      client.rpc("Elixir.NanoRing", "del_node", {Term::binary(member)}, options.timeout);
+      force == Force::yes
+          ? client.rpc("supervisorring", "store", {tuple(atom("remove"), atom(member))},
+                       options.timeout)
+          : client.rpc("Elixir.NanoRing", "del_node", {Term::binary(member)}, options.timeout);
   if (!answer) return fail({ExitStatus::no_answer, answer.error()});
+  if (answer->is_tagged("error", 2) && (*answer)[1].is_tagged("minority", 3))
+    return fail({ExitStatus::usage, why_not_done(*answer) + ": if a quorum is lost for good, "
+                                                            "--force removes the member anyway"});
   if (!answer->is_atom("ok")) return fail({ExitStatus::usage, why_not_done(*answer)});
   out << member << " is removed from the ring; if it still runs somewhere, it ends\n";
   return ExitStatus::ok;
@@ -304,7 +251,7 @@ ExitStatus drain(const AdminOptions& options, const DrainOptions& how, std::ostr
     errors << "ringnode drain: " << refusal.why << '\n';
     return refusal.status;
   };
-  auto connected = connect(options);
+  auto connected = admin::connect(options);
   if (const auto* refusal = std::get_if<Refusal>(&connected)) return fail(*refusal);
   auto& client = std::get<EiClient>(connected);
   const Term rate = how.rate > 0 ? list({tuple(atom("rate"), integer(how.rate))}) : Term::nil();

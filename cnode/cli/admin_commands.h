@@ -40,8 +40,9 @@ struct LeaveOptions {
 };
 // Waits until the node has ended, `wait` at most. Prints now and then how many children are left.
 ExitStatus leave(const AdminOptions&, const LeaveOptions&, std::ostream& out, std::ostream& errors);
+enum class Force : bool { no, yes };  // yes: also without a quorum
 // Takes `member`, which is down and will not come back, out of the node's ring.
-ExitStatus remove(const AdminOptions&, const std::string& member, std::ostream& out,
+ExitStatus remove(const AdminOptions&, const std::string& member, Force, std::ostream& out,
                   std::ostream& errors);
 
 struct DrainOptions {

@@ -7,6 +7,7 @@
 #include <iostream>
 
 #include "cli/admin_commands.h"
+#include "cli/backup_commands.h"
 #include "cli/place_command.h"
 #include "cli/run_command.h"
 #include "io/fault_line.h"
@@ -39,27 +40,26 @@ CLI::Validator in_ms() { return time_in({{"ms", 1}, {"s", 1000}}, "30s or 500ms"
 
 void add_tls(CLI::App& command, std::string& file) {
   command.add_option("--tls", file,
-                     "the file of a BEAM's -ssl_dist_optfile: speak TLS with other nodes, as "
-                     "-proto_dist inet_tls does");
+                     "enable TLS, with an options file like a BEAM's -ssl_dist_optfile");
 }
 
 void add_node_port(CLI::App& command, std::uint16_t& port) {
   command
-      .add_option("--node-port", port,
-                  "where nodes listen that no epmd knows, as a BEAM's -erl_epmd_port (default: "
-                  "epmd has to know all)")
+      .add_option(
+          "--node-port", port,
+          "port of all nodes without epmd, like a BEAM's -erl_epmd_port (default: use epmd)")
       ->check(CLI::Range(1, 65535));
 }
 
 void add_admin_flags(CLI::App& command, AdminOptions& options) {
   command.add_option("--name", options.name, "the node to ask: name@host")->required();
   command.add_option("--cookie-file", options.cookie_file,
-                     "file with the cookie; else $RELEASE_COOKIE, else ~/.erlang.cookie");
-  command.add_option("--epmd-port", options.epmd_port, "else $ERL_EPMD_PORT, else 4369")
+                     "cookie file (default: $RELEASE_COOKIE, then ~/.erlang.cookie)");
+  command.add_option("--epmd-port", options.epmd_port, "default: $ERL_EPMD_PORT, then 4369")
       ->check(CLI::Range(1, 65535));
   add_node_port(command, options.node_port);
   add_tls(command, options.tls);
-  command.add_option("--timeout", options.timeout, "how long it may take to answer")
+  command.add_option("--timeout", options.timeout, "time to wait for an answer")
       ->transform(in_ms());
 }
 
@@ -73,7 +73,7 @@ void add_max_concurrent_starts(CLI::App& command, unsigned& most) {
 void add_migrate_timeout(CLI::App& command, std::chrono::milliseconds& timeout) {
   command
       .add_option("--migrate-timeout", timeout,
-                  "how long the migrate of a child that moves may take, 1s to 600s (default: 10s)")
+                  "time for migrate in a handoff, 1s to 600s (default: 10s)")
       ->transform(in_ms())
       ->check(CLI::Range(1000, 600'000));
 }
@@ -81,8 +81,7 @@ void add_migrate_timeout(CLI::App& command, std::chrono::milliseconds& timeout) 
 void add_forget_names(CLI::App& command, std::chrono::seconds& after) {
   command
       .add_option("--forget-names-after", after,
-                  "names that are no members and were not used for so long are forgotten while all "
-                  "members are ours: h or d, 0d: never (default: 30d)")
+                  "retention of former members' names, in h or d; 0d is forever (default: 30d)")
       ->transform(time_in({{"h", 3600}, {"d", 86'400}}, "12h or 30d"))
       ->check(CLI::Range(0, 315'360'000));
 }
@@ -90,28 +89,32 @@ void add_forget_names(CLI::App& command, std::chrono::seconds& after) {
 CLI::Option* add_leave_timeout(CLI::App& command, std::chrono::milliseconds& timeout) {
   return command
       .add_option("--leave-timeout", timeout,
-                  "how long handing children over may take when the node leaves, 0s to 86400s "
-                  "(default: 30s); what is left then ends with it")
+                  "time for handoffs in a graceful shutdown, 0s to 86400s (default: 30s)")
       ->transform(in_ms())
       ->check(CLI::Range(0, 86'400'000));
 }
 
 void add_partitions(CLI::App& command, std::string& partitions) {
   command
-      .add_option(
-          "--partitions", partitions,
-          "what a partition does, the same on every member: keep-all: every side runs all "
-          "children; quorum: a side with fewer than half of the members runs nothing (default: "
-          "keep-all)")
+      .add_option("--partitions", partitions,
+                  "network partition policy, the same on all members: with keep-all (the default) "
+                  "each side runs all children, and with quorum a minority stops")
       ->check(CLI::IsMember({"keep-all", "quorum"}));
 }
 
-void add_list(CLI::App& command, unsigned& copies, bool& sync) {
+void add_store(CLI::App& command, CNodeOptions& options) {
   command
-      .add_option("--list-copies", copies,
-                  "how many members know an added child when start_child answers (default: 2)")
+      .add_option("--store", options.store,
+                  "where checkpoints are kept: embedded, on the disk of every member, or memory "
+                  "(default: embedded)")
+      ->check(CLI::IsMember({"embedded", "memory"}));
+  command.add_flag("--sync", options.sync,
+                   "acknowledge children and checkpoints only when they are on disk");
+  command
+      .add_option("--list-copies", options.list_copies,
+                  "replicas that must acknowledge a dynamic child (default: 2)")
       ->check(CLI::Range(1, 1000));
-  command.add_flag("--list-sync", sync, "they also have it on their disks by then");
+  command.add_flag("--list-sync", options.list_sync, "as --sync, for children only");
 }
 
 void add_weight(CLI::App& command, unsigned& weight) {
@@ -123,16 +126,14 @@ void add_weight(CLI::App& command, unsigned& weight) {
 }
 
 void add_http(CLI::App& command, std::string& address) {
-  command.add_option(
-      "--http", address,
-      "ADDRESS:PORT for a page to look at, health probes and metrics (default: none)");
+  command.add_option("--http", address,
+                     "ADDRESS:PORT for the dashboard, health checks and metrics (default: none)");
 }
 
 void add_join(CLI::App& command, std::vector<std::string>& join) {
   command
       .add_option("--join", join,
-                  "a member of the ring to join, or dns:NAME for those at the addresses of that "
-                  "host; may be repeated")
+                  "a member to join, or dns:NAME for DNS discovery; may be repeated")
       ->take_all()
       ->allow_extra_args(false);
 }
@@ -142,20 +143,20 @@ CLI::App* add_run(CLI::App& app, RunOptions& options) {
   CNodeOptions& node = options.node;
   run->add_option("--name", node.name, "name@host of this node")->required();
   run->add_option("--cookie-file", node.cookie_file,
-                  "file with the cookie; else $RELEASE_COOKIE, else ~/.erlang.cookie");
+                  "cookie file (default: $RELEASE_COOKIE, then ~/.erlang.cookie)");
   add_join(*run, node.join);
   run->add_option("--data-dir", node.data_dir,
-                  "where the ring file is kept (default: data/NAME@HOST)");
+                  "for the membership, children and checkpoints (default: data/NAME@HOST)");
   run->add_option("--listen", node.listen,
                   "ADDRESS[:PORT] for other nodes (default: from the name's host; a free port)");
   run->add_option("--allow", node.allow,
-                  "of the nodes on other hosts only these may connect: NAME@HOST, HOST, NAME@, "
+                  "remote nodes that may connect: NAME@HOST, HOST, NAME@, "
                   "ADDRESS or NETWORK/BITS; may be repeated (default: all)")
       ->take_all()
       ->allow_extra_args(false);
   run->add_option("--operators", node.operators,
-                  "of the nodes on other hosts only these may have this one leave, drain, undrain "
-                  "or remove members; as --allow (default: all)")
+                  "remote nodes that may request leave, drain, undrain and remove; like --allow "
+                  "(default: all)")
       ->take_all()
       ->allow_extra_args(false);
   add_tls(*run, node.tls);
@@ -178,25 +179,24 @@ CLI::App* add_run(CLI::App& app, RunOptions& options) {
   run->add_flag("--force", node.force,
                 "join although this node cannot run every supervisor of the cluster");
   run->add_option("--join-timeout", node.join_timeout,
-                  "how long a silent member of the ring file is waited for (default: 5s)")
+                  "time to wait for a stored member that is silent (default: 5s)")
       ->transform(in_ms());
   run->add_option("--tick-time", node.tick_time,
-                  "seconds: a node from which nothing comes for so long is given up; the same as "
-                  "net_ticktime on every other node (default: 60)")
+                  "net_ticktime in seconds, the same on all nodes (default: 60)")
       ->check(CLI::Range(1, 3600));
   add_migrate_timeout(*run, node.migrate_timeout);
   add_leave_timeout(*run, node.leave_timeout);
   add_forget_names(*run, node.forget_names_after);
   add_max_concurrent_starts(*run, node.max_concurrent_starts);
   add_partitions(*run, node.partitions);
-  add_list(*run, node.list_copies, node.list_sync);
+  add_store(*run, node);
   add_weight(*run, node.weight);
   add_http(*run, node.http);
   run->add_option("--top-intensity", options.top_intensity,
-                  "RESTARTS/SECONDS: a supervisor that ended here is started again; more ends in "
-                  "that time and the node leaves, with status 11; or never (default: 3/5)");
+                  "RESTARTS/SECONDS of supervisors before the node exits with status 11, or never "
+                  "(default: 3/5)");
   run->add_flag("--published", node.published, "be visible in nodes(); otherwise hidden");
-  run->add_option("--epmd-port", node.epmd_port, "else $ERL_EPMD_PORT, else 4369")
+  run->add_option("--epmd-port", node.epmd_port, "default: $ERL_EPMD_PORT, then 4369")
       ->check(CLI::Range(1, 65535));
   add_node_port(*run, node.node_port);
   run->add_option("--log-level", node.log_level,
@@ -206,9 +206,7 @@ CLI::App* add_run(CLI::App& app, RunOptions& options) {
 }
 
 CLI::App* add_port(CLI::App& app, PortOptions& options) {
-  CLI::App* port = app.add_subcommand("port",
-                                      "beside a BEAM, started by the application supervisorring: "
-                                      "it talks over standard input and output");
+  CLI::App* port = app.add_subcommand("port", "run as the port program of a BEAM node (internal)");
   port->add_option("--workers", options.workers, "shared object with C++ children; may be repeated")
       ->take_all()
       ->allow_extra_args(false);
@@ -221,7 +219,7 @@ CLI::App* add_port(CLI::App& app, PortOptions& options) {
   add_forget_names(*port, options.forget_names_after);
   add_max_concurrent_starts(*port, options.max_concurrent_starts);
   add_partitions(*port, options.partitions);
-  add_list(*port, options.list_copies, options.list_sync);
+  add_store(*port, options);
   add_weight(*port, options.weight);
   add_http(*port, options.http);
   port->add_option("--log-level", options.log_level,
@@ -232,7 +230,7 @@ CLI::App* add_port(CLI::App& app, PortOptions& options) {
 
 CLI::App* add_place(CLI::App& app, PlaceOptions& options) {
   CLI::App* place =
-      app.add_subcommand("place", "read Erlang terms, one a line, print which member owns each");
+      app.add_subcommand("place", "read one Erlang term per line and print its owner, offline");
   place->add_option("--members", options.members, "the up members: a@h,b@h; one of weight 2 twice")
       ->required();
   place->add_option("--otp", options.otp, "placement format: 25 or 26")
@@ -250,9 +248,8 @@ struct ExplainOptions {
 };
 
 CLI::App* add_explain(CLI::App& app, ExplainOptions& options) {
-  CLI::App* explain = app.add_subcommand(
-      "explain",
-      "say why a child is where it is: its place on the ring, its owner, what is pending");
+  CLI::App* explain =
+      app.add_subcommand("explain", "explain a child's placement and pending handoff");
   add_admin_flags(*explain, options.node);
   explain->add_flag("--term", options.as_term, "print the Erlang term instead");
   explain->add_option("Sup", options.supervisor, "the supervisor, as MySup or my_sup")->required();
@@ -267,8 +264,8 @@ struct PlanOptions {
 };
 
 CLI::App* add_plan(CLI::App& app, PlanOptions& options) {
-  CLI::App* plan =
-      app.add_subcommand("plan", "say what would move if the ring changed; nothing is done");
+  CLI::App* plan = app.add_subcommand(
+      "plan", "print which children would move if members joined or left (a dry run)");
   add_admin_flags(*plan, options.node);
   plan->add_flag("--term", options.as_term, "print the Erlang term instead");
   plan->add_option("--without", options.without, "an up member that would be gone; may be repeated")
@@ -281,17 +278,40 @@ CLI::App* add_plan(CLI::App& app, PlanOptions& options) {
 }
 
 CLI::App* add_drain(CLI::App& app, AdminOptions& options, DrainOptions& how) {
-  CLI::App* drain = app.add_subcommand("drain",
-                                       "have a node hand its children over and own none; it stays "
-                                       "up. Until undrain, or its next start");
+  CLI::App* drain = app.add_subcommand(
+      "drain", "hand off all children of a node, which gets none until undrain or a restart");
   add_admin_flags(*drain, options);
-  drain->add_option("--rate", how.rate, "at most so many moves a second (default: no limit)")
+  drain->add_option("--rate", how.rate, "handoffs per second (default: no limit)")
       ->check(CLI::Range(1, 1'000'000));
   drain
       ->add_option("--wait", how.wait,
-                   "wait so long until no child runs there (default: do not wait)")
+                   "time to wait until the node is empty (default: do not wait)")
       ->transform(in_ms());
   return drain;
+}
+
+struct BackupOptions {
+  AdminOptions node;
+  std::string path;
+  bool overwrite = false;
+};
+
+CLI::App* add_backup(CLI::App& app, BackupOptions& options) {
+  CLI::App* backup = app.add_subcommand(
+      "backup", "write the dynamic children and the checkpoints of a running cluster to a file");
+  add_admin_flags(*backup, options.node);
+  backup->add_option("File", options.path, "it is replaced when the backup is whole")->required();
+  return backup;
+}
+
+CLI::App* add_restore(CLI::App& app, BackupOptions& options) {
+  CLI::App* restore = app.add_subcommand(
+      "restore", "add the children and checkpoints of a backup to a running cluster");
+  add_admin_flags(*restore, options.node);
+  restore->add_flag("--overwrite", options.overwrite,
+                    "also replace checkpoints that the cluster has, and restart their children");
+  restore->add_option("File", options.path, "a file of ringnode backup")->required();
+  return restore;
 }
 
 int main_with(int argc, char** argv) {
@@ -326,30 +346,35 @@ int main_with(int argc, char** argv) {
       status_command->add_flag("--term", as_term, "print the Erlang term instead");
   status_command->add_flag("--json", as_json, "print JSON instead")->excludes(term_flag);
   AdminOptions ready_options;
-  CLI::App* ready_command = app.add_subcommand(
-      "ready", "end with 0 when load may be sent to a running node; else say why not");
+  CLI::App* ready_command =
+      app.add_subcommand("ready", "exit with 0 if a node is ready for load, or print why not");
   add_admin_flags(*ready_command, ready_options);
   const CLI::App* explain_command = add_explain(app, explain_options);
   const CLI::App* plan_command = add_plan(app, plan_options);
   CLI::App* leave_command = app.add_subcommand(
-      "leave", "ask a running node to hand its children over and leave; a C node then ends");
+      "leave", "make a node hand off its children and leave; a C node then exits");
   add_admin_flags(*leave_command, leave_options);
   leave_command->add_flag("--forget", leave_how.forget,
-                          "leave for good: out of the ring's members, ring file deleted");
+                          "leave permanently, and delete the data if other members have it");
   CLI::Option* const leave_timeout = add_leave_timeout(*leave_command, leave_how.timeout);
   CLI::Option* const wait =
       leave_command
-          ->add_option(
-              "--wait", leave_how.wait,
-              "how long to wait for its end (default: 60s, with --leave-timeout that and 10s more)")
+          ->add_option("--wait", leave_how.wait,
+                       "time to wait for the exit (default: 60s, or --leave-timeout plus 10s)")
           ->transform(in_ms());
 
   AdminOptions remove_options;
   std::string removed;
-  CLI::App* remove_command = app.add_subcommand(
-      "remove", "take a member that is down, and will not come back, out of the ring");
+  CLI::App* remove_command = app.add_subcommand("remove", "remove a dead member from the ring");
   add_admin_flags(*remove_command, remove_options);
   remove_command->add_option("Member", removed, "name@host of that member")->required();
+  bool by_force = false;
+  remove_command->add_flag("--force", by_force,
+                           "also without a quorum. Updates that only the removed members have are "
+                           "lost, and if they still run, children run twice");
+  BackupOptions backup_options;
+  const CLI::App* backup_command = add_backup(app, backup_options);
+  const CLI::App* restore_command = add_restore(app, backup_options);
 
   AdminOptions drain_options, undrain_options;
   DrainOptions drain_how;
@@ -379,7 +404,13 @@ int main_with(int argc, char** argv) {
   if (*plan_command)
     return to_int(plan(plan_options.node, plan_options.without, plan_options.with,
                        plan_options.as_term, std::cout, std::cerr));
-  if (*remove_command) return to_int(remove(remove_options, removed, std::cout, std::cerr));
+  if (*remove_command)
+    return to_int(remove(remove_options, removed, Force{by_force}, std::cout, std::cerr));
+  if (*backup_command)
+    return to_int(backup(backup_options.node, backup_options.path, std::cout, std::cerr));
+  if (*restore_command)
+    return to_int(restore(backup_options.node, backup_options.path,
+                          Overwrite{backup_options.overwrite}, std::cout, std::cerr));
   if (*drain_command) return to_int(drain(drain_options, drain_how, std::cout, std::cerr));
   if (*undrain_command) return to_int(undrain(undrain_options, std::cout, std::cerr));
   if (leave_timeout->count() > 0) leave_how.limited = true;

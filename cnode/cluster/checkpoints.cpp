@@ -31,18 +31,40 @@ Consistency Checkpoints::consistency() const {
   return view->voters.exist() ? Consistency::fenced : Consistency::branching;
 }
 
+Result<bool> Checkpoints::start(const std::vector<replica::Row>& rows, Disk* disk,
+                                std::uint64_t seed) {
+  if (disk != nullptr) set_large_values(this);
+  auto started = SharedMap::start(rows, disk, seed);
+  for (const auto& [key, versions] : map().entries()) index(key, versions);
+  return started;
+}
+
+Result<Saved> Checkpoints::load(const replica::Version* version) const {
+  if (version == nullptr) return Saved{};
+  const Result<Term> value = map().value_of(*version);
+  if (!value) return Error{value.error()};
+  const Saved saved = read_saved({version->dot, *value});
+  if (saved.state.is_tuple(2)) return Error{"a state is missing on this member"};
+  return saved;
+}
+
+void Checkpoints::index(const Term& key, const replica::Versions& versions) {
+  highest_ = std::max(highest_, highest_epoch(versions));
+  if (!key.is_tuple(3)) return;
+  const Term whole = key_of({key[0], key[1]});
+  if (!versions.empty()) {
+    parts_[whole].try_emplace(key);
+  } else if (const auto parts = parts_.find(whole); parts != parts_.end()) {
+    parts->second.erase(key);
+    if (parts->second.empty()) parts_.erase(parts);
+  }
+}
+
 void Checkpoints::changed(ProcessContext&, const Term& key) {
   if (!key.is_tuple(2) && !key.is_tuple(3)) return;
   const ChildKey child{key[0], key[1]};
   const replica::Versions versions = map().find(key);
-  highest_ = std::max(highest_, highest_epoch(versions));
-  if (key.is_tuple(3) && !versions.empty()) {
-    parts_[key_of(child)].try_emplace(key);
-  } else if (const auto parts = parts_.find(key_of(child));
-             key.is_tuple(3) && parts != parts_.end()) {
-    parts->second.erase(key);
-    if (parts->second.empty()) parts_.erase(parts);
-  }
+  index(key, versions);
   if (versions.empty() && key == epoch_key(child)) of_removed_ = highest_;
   if (versions.empty() || !runs_here(child)) return;
   const Basis& basis = holder(child).basis(key);
@@ -138,7 +160,9 @@ void Checkpoints::restore_now(ProcessContext& context, const ChildKey& child, Ro
   const replica::Version* version = own.shadow ? diverged_from(versions, preferred) : nullptr;
   if (version) holding(child, Role::holder).merges(key, version);
   if (!version) version = to_restore(versions, preferred, consistency());
-  const Saved saved = version ? read_saved(*version) : Saved{};
+  const Result<Saved> loaded = load(version);
+  if (!loaded) return then(context, error_answer(Term::binary(loaded.error())));
+  const Saved& saved = *loaded;
   own.basis(key) = basis_of_new(versions, preferred, consistency());
   if (role == Role::holder) keep_lineage(child);
   // The claim copies the state, so that a late write of a fenced instance does not replace it.
@@ -192,6 +216,7 @@ void Checkpoints::claim(ProcessContext& context, const ChildKey& child, Role rol
   keep_life();
   own.basis(key) = {map().next_dot()};
   if (counts_epochs) own.epoch = saved.epoch;
+  if (counts_epochs && role == Role::holder) keep_lineage(child);
   // Two that claim at the same time can take the same epoch. Both try again, a moment later.
   change(context, key, to_term(saved), [=, this](ProcessContext& in, const Term& result) {
     const auto rivals = std::ranges::count_if(
@@ -245,6 +270,21 @@ void Checkpoints::write(ProcessContext& context, const ChildKey& child, const Te
   };
   change(context, key, to_term(Saved{epoch, next_number(versions, epoch), tuple(std::move(state))}),
          written, how == Consistency::branching ? &replaced : nullptr);
+}
+
+// Of states that have diverged, a backup has the one from which a new instance would start.
+Result<Term> Checkpoints::record_at(std::size_t i) const {
+  const auto [key, versions] = map().map().entries().at(i);
+  const Result<Saved> saved = load(to_restore(versions, {}, consistency()));
+  if (!saved) return Error{saved.error()};
+  return saved->state.is_nil() ? Term() : tuple(atom("state"), key, saved->state[0]);
+}
+
+void Checkpoints::import(ProcessContext& context, const Term& key, const Term& state, Answer then) {
+  const replica::Versions versions = map().find(key);
+  const Epoch epoch = std::max(highest_epoch(versions), first_epoch(all_.views.view()->number));
+  change(context, key, to_term(Saved{epoch, next_number(versions, epoch), tuple(state)}),
+         std::move(then));
 }
 
 void Checkpoints::remove(ProcessContext& context, const ChildKey& child, ProcessWork then) {

@@ -1,4 +1,4 @@
-// Checkpoints: the Store in the memory of all members, on a replicated map (shared_map.h).
+// Checkpoints: the Store that all members keep, on a replicated map (shared_map.h).
 //
 // The keys are {Supervisor, Id} and {Supervisor, Id, Part}. Part 0 has no state, and counts the
 // epochs that instances ask for. A write is acknowledged when every member of the view has it, so
@@ -12,24 +12,32 @@
 
 #include "cluster/shared_map.h"
 #include "cluster/store.h"
+#include "store/large_states.h"
 #include "store/versions.h"
 #include "term/ordered_table.h"
 
 namespace supervisorring {
 
-class Checkpoints : public SharedMap, public Store {
+class Checkpoints : public SharedMap, public Store, private replica::LargeValues {
  public:
   using Answer = Store::Answer;
 
   explicit Checkpoints(SupervisionState& all)
       : SharedMap(all, "checkpoints", "what children have saved", kAllMembers) {}
 
-  // Before the node starts. Nothing is on disk: what all members forget at once is lost.
-  void start(std::uint64_t seed) { (void)SharedMap::start({}, nullptr, seed); }
-
+  // As SharedMap's. With a disk, large states are kept there only.
+  Result<bool> start(const std::vector<replica::Row>& rows, Disk* disk, std::uint64_t seed);
   std::size_t states() const { return map().entries().size(); }
-  std::size_t bytes() const { return map().map().bytes(); }
+  std::size_t bytes() const { return map().map().bytes() + map().large_bytes(); }
   Epoch highest() const { return highest_; }
+
+  // ---- for backups (api/backup.h) --------------------------------------------------------------
+  // Returns [] for an entry without a state. REQUIRES: i < states().
+  Result<Term> record_at(std::size_t i) const;
+  bool has_state(const Term& key) const { return diverged_from(map().find(key), {}) != nullptr; }
+  void raise_highest(Epoch epoch) { highest_ = std::max(highest_, epoch); }
+  // Replaces what is saved, whoever holds the child. REQUIRES: this member has a view.
+  void import(ProcessContext&, const Term& key, const Term& state, Answer);
 
   void look(ProcessContext&, const ChildKey&, Role, Answer) override;
   void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) override;
@@ -41,7 +49,7 @@ class Checkpoints : public SharedMap, public Store {
   void end(const ChildKey&, Role) override;
   void adopt(ProcessContext&, const ChildKey&, const Term& lineage) override;
   void absorb(const ChildKey&, const Term& lineage) override;
-  std::optional<Term> diverged_state(const ChildKey&) override;
+  Result<Term> diverged_state(const ChildKey&) override;
   void remove(ProcessContext&, const ChildKey&, ProcessWork then) override;
   std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
 
@@ -95,6 +103,12 @@ class Checkpoints : public SharedMap, public Store {
   void inherit();
   void keep_lineage(const ChildKey&);
   void keep_life();
+  // Returns the version with its state, which may have to be read from the disk.
+  Result<Saved> load(const replica::Version*) const;
+  void index(const Term& key, const replica::Versions&);
+  std::optional<Term> stub_of(const Term& value) const override { return stub_of_saved(value); }
+  std::size_t size_behind(const Term& stub) const override { return size_behind_stub(stub); }
+  Result<Term> read(const Term& row_key) const override { return disk()->read(row_key); }
   void changed(ProcessContext&, const Term& key) override;
   void settled(ProcessContext&) override;
 

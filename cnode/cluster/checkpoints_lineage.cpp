@@ -15,6 +15,10 @@ Term lineage_key(const ChildKey& child) {
   return tuple(atom("lineage"), child.supervisor, child.id);
 }
 
+Term kept_epoch_key(const ChildKey& child) {
+  return tuple(atom("epoch"), child.supervisor, child.id);
+}
+
 // A lineage is {[{Key, [{Life, Number}]}]}. Returns nullopt if it does not name the key.
 std::optional<Basis> basis_in(const Term& lineage, const Term& key) {
   if (!lineage.is_tuple(1) || !lineage[0].is_list()) return std::nullopt;
@@ -81,17 +85,22 @@ void Checkpoints::begin(const ChildKey& child, Role role, bool shadow) {
 void Checkpoints::end(const ChildKey& child, Role role) {
   auto& holdings = role == Role::candidate ? candidates_ : holders_;
   if (!holdings.empty()) holdings.erase(key_of(child));
-  if (role == Role::holder && all_.host->kind() == MemberKind::beam)
-    all_.host->unkeep(lineage_key(child));
+  if (role != Role::holder || all_.host->kind() != MemberKind::beam) return;
+  all_.host->unkeep(lineage_key(child));
+  all_.host->unkeep(kept_epoch_key(child));
 }
 
-// The next port program finds an instance's basis in two parts: what the instance has read or
-// merged, and the lives of the map in which this member has written. So a save keeps nothing more.
+// The next port program finds an instance's epoch, and its basis in two parts: what the instance
+// has read or merged, and the lives of the map in which this member has written. So a save keeps
+// nothing more.
 void Checkpoints::keep_lineage(const ChildKey& child) {
   if (all_.host->kind() != MemberKind::beam) return;
   const Term lineage = states_of(child.supervisor)->lineage(child.id);
   if (lineage.is_nil()) all_.host->unkeep(lineage_key(child));
   else all_.host->keep(lineage_key(child), lineage);
+  const Epoch epoch = holder(child).epoch;
+  if (epoch == Epoch::none) all_.host->unkeep(kept_epoch_key(child));
+  else all_.host->keep(kept_epoch_key(child), to_term(epoch));
 }
 
 void Checkpoints::keep_life() {
@@ -112,6 +121,10 @@ void Checkpoints::inherit() {
   for (const auto& [key, versions] : map().entries())
     if ((key.is_tuple(2) || key.is_tuple(3)) && runs_here({key[0], key[1]}))
       children.push_back({key[0], key[1]});
+  std::vector<std::pair<ChildKey, Term>> epochs;
+  for (const auto& [name, sup] : all_.supervisors)
+    for (const auto& [id, epoch] : all_.host->kept_for("epoch", sup->name))
+      epochs.emplace_back(ChildKey{sup->name, id}, epoch);
   const auto kept = [this](const Term& key) {
     const Term* const value = all_.host->kept(key);
     return value ? *value : Term();
@@ -133,7 +146,10 @@ void Checkpoints::inherit() {
       }
       keep_lineage(child);
     }
-    holding(child, Role::holder).epoch = highest_epoch(map().find(epoch_key(child)));
+  }
+  for (const auto& [child, epoch] : epochs) {
+    holding(child, Role::holder).epoch = Epoch{epoch.as_int64().value_or(0)};
+    keep_lineage(child);
   }
 }
 
@@ -168,12 +184,13 @@ void Checkpoints::absorb(const ChildKey& child, const Term& lineage) {
   keep_lineage(child);
 }
 
-std::optional<Term> Checkpoints::diverged_state(const ChildKey& child) {
+Result<Term> Checkpoints::diverged_state(const ChildKey& child) {
   const Term key = key_of(child);
   const replica::Versions versions = map().find(key);
   const replica::Version* const version = diverged_from(versions, holder(child).basis(key));
   holding(child, Role::holder).merges(key, version);
-  return version ? std::optional(read_saved(*version).state[0]) : std::nullopt;
+  const Result<Saved> saved = load(version);
+  return saved ? Result<Term>(saved->state) : Error{saved.error()};
 }
 
 class Checkpoints::OfSupervisor final : public SavedStates {

@@ -78,10 +78,11 @@ void Instances::when_paused(ProcessContext& context, const Term& pid, ProcessWor
 void Instances::run(ProcessContext& context, const Ticket& ticket,
                     const handoff::Transfer& transfer) {
   const auto &from = transfer.from, &to = transfer.to;
-  if (transfer.from_shadow && to.native)
-    return run(
-        context, ticket,
-        handoff::Absorb{to.pid, tuple(all_.store.diverged_state(key_of(ticket)).value_or(Term()))});
+  if (transfer.from_shadow && to.native) {
+    const Result<Term> state = all_.store.diverged_state(key_of(ticket));
+    if (!state) return fail(context, ticket, state.error());
+    return run(context, ticket, handoff::Absorb{to.pid, state->is_nil() ? tuple(Term()) : *state});
+  }
   if (all_.host->kind() == MemberKind::native) {
     const PeerInfo* const peer = all_.peer(to.pid.node());
     if (to.native && !(peer && peer->has_gate()))

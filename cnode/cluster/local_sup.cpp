@@ -226,9 +226,16 @@ void LocalSup::restore(ProcessContext& context, const Term& id, Role role, Resto
 void LocalSup::give_state(ProcessContext& context, StartToken token, const Term& id,
                           const Term& pid) {
   const auto released = [this, token, pid](ProcessContext& own, const Result<Term>& result) {
-    if (!result) stop_native(own, all_->native, pid, NativeKill{}, [](auto&, const auto&) {});
-    native_started(own, token, result ? pid : Term(), result ? Term() : binary(result.error()));
-    perform(own);
+    if (result) {
+      native_started(own, token, pid, Term());
+      return perform(own);
+    }
+    // The next attempt needs the instance's registered name.
+    stop_native(own, all_->native, pid, NativeKill{},
+                [this, token, why = binary(result.error())](ProcessContext& in, const Term&) {
+                  native_started(in, token, Term(), why);
+                  perform(in);
+                });
   };
   restore(context, id, Role::holder,
           [this, pid, released](ProcessContext& own, const Result<std::optional<Term>>& state) {

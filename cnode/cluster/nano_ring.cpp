@@ -233,6 +233,10 @@ void NanoRing::leave(ProcessContext& from, Membership::Forget forget) {
   });
 }
 
+void NanoRing::remove_by_force(ProcessContext& from, const Term& node) {
+  input(from, [node](Membership& core, Time now) { core.remove_member(node, now); });
+}
+
 void NanoRing::looked_up(ProcessContext& from, std::vector<Term> members) {
   std::ranges::copy(shared_->config.join, std::back_inserter(members));
   input(from, [members = std::move(members)](Membership& core, Time now) {

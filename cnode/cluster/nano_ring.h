@@ -64,6 +64,8 @@ class NanoRing : public PeerTopic {
   void add_to(Node&);
   // From any process of the node. A second call changes nothing.
   void leave(ProcessContext&, Membership::Forget);
+  // As del_node, but also in a minority.
+  void remove_by_force(ProcessContext&, const Term& node);
   // --join dns: as Membership has it. The node has started.
   void looked_up(ProcessContext&, std::vector<Term> members);
   // `answer`: what the node of a supervisor's definition says to erlang:term_to_binary(a). Its hash

@@ -111,6 +111,12 @@ SharedSpec ReplicatedLists::find(const Term& supervisor, const Term& id) const {
   return child_in(map().find(tuple(supervisor, id)));
 }
 
+Term ReplicatedLists::record_at(std::size_t i) const {
+  const auto [key, versions] = map().map().entries().at(i);
+  if (!key.is_tuple(2) || !child_in(versions)) return {};
+  return tuple(atom("child"), key[0], key[1], versions.front().value);
+}
+
 SharedSpecs ReplicatedLists::one_of_each_module(const Term& supervisor) {
   auto& modules = supervisors_[supervisor].modules;
   SharedSpecs found;

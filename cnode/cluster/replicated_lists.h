@@ -42,6 +42,9 @@ class ReplicatedLists : public SharedMap {
   bool keeps(const Term& supervisor, const Term& id) const {
     return !map().find(tuple(supervisor, id)).empty();
   }
+  std::size_t size() const { return map().entries().size(); }
+  // For a backup (api/backup.h). Returns [] for an entry that is no child. REQUIRES: i < size().
+  Term record_at(std::size_t i) const;
   // One child for each module that starts any: for a node that asks whether it can run them all.
   SharedSpecs one_of_each_module(const Term& supervisor);
   // Those after the first `read` changes, which becomes the number of all. nullopt: some of them

@@ -13,6 +13,8 @@ namespace {
 
 // A member that is up has so long to say what it knows, before others go on without it.
 constexpr Duration kReadyTimeout = std::chrono::seconds(5);
+// When the disk here fails, and no other has had a change for so long, they all fail.
+constexpr Duration kNoDiskWorks = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -29,7 +31,10 @@ Result<bool> SharedMap::start(const std::vector<replica::Row>& rows, Disk* disk,
   disk_ = disk;
   random_.seed(seed);
   auto started = map_.start(rows);
-  if (!started) disk_ = nullptr;  // what it holds is left as it is
+  if (started) return started;
+  disk_ = nullptr;  // what it holds is left as it is
+  failure_ = DiskFailure{name_ + " on disk is not used: " + started.error(), {}};
+  map_.set_large_values(nullptr);
   return started;
 }
 
@@ -55,6 +60,7 @@ void SharedMap::look_at_ring() {
     const std::size_t voters = std::max(view->voters.current.size(), view->voters.previous.size());
     const std::size_t others = members.size() - std::min(members.size(), voters);
     const std::size_t quorum = view->voters.exist() ? voters / 2 + 1 + others : 0;
+    map_.set_disk_copies(sync_disks_ == 0 ? 1 : std::max(sync_disks_, quorum));
     return map_.set_copies(std::max(copies_, quorum), std::move(members));
   }
   map_.members(all_.ring.nodes());
@@ -62,6 +68,7 @@ void SharedMap::look_at_ring() {
   std::erase_if(up, [&](const Term& node) {  // those without this map
     return node != all_.ring.self() && has_spoken(node) && !map_.is_connected(node);
   });
+  map_.set_disk_copies(std::max<std::size_t>(sync_disks_, 1));
   map_.set_copies(copies_, std::move(up));
 }
 
@@ -92,23 +99,47 @@ void SharedMap::when_ready(ProcessContext& context, Then then) {
 
 bool SharedMap::change(ProcessContext& context, const Term& key, const std::optional<Term>& value,
                        Answer then, const std::vector<replica::Dot>* replaces) {
+  if (value && failure_ && !unsaved_.empty() &&
+      context.time().now - unsaved_.front().since > kNoDiskWorks) {
+    then(context, error_answer(Term::binary("too few members can write: " + failure_->why)));
+    return true;
+  }
   look_at_ring();
   const auto change = map_.write(key, value, replaces);
   if (change && *change == 0) return false;
-  if (change) {
-    waiting_.push_back({*change, context.time().now + kSharedChangeTimeout, std::move(then)});
-    perform(context);
-  } else {
-    then(context, error_answer(Term::binary(change.error())));
-  }
+  if (change) await(context, *change, std::move(then));
+  else then(context, error_answer(Term::binary(change.error())));
   return true;
 }
 
 void SharedMap::confirm(ProcessContext& context, const Term& key, const Term& unused, Answer then) {
   look_at_ring();
-  waiting_.push_back(
-      {map_.confirm(key, unused), context.time().now + kSharedChangeTimeout, std::move(then)});
+  await(context, map_.confirm(key, unused), std::move(then));
+}
+
+void SharedMap::await(ProcessContext& context, std::int64_t change, Answer then) {
+  const Instant now = context.time().now;
+  waiting_.push_back({change, now + kSharedChangeTimeout, std::move(then)});
+  unsaved_.push_back({change, now});
   perform(context);
+}
+
+std::int64_t SharedMap::may_acknowledge(Instant now) const {
+  const bool disks_lag = !unsaved_.empty() && now - unsaved_.front().since >= kMaxUnsavedTime;
+  return sync_disks_ > 0 || disks_lag || congested_ ? std::min(in_memory_, on_disk_) : in_memory_;
+}
+
+void SharedMap::look_at_disk(Instant now) {
+  if (disk_ == nullptr) return;
+  std::string why = disk_->failure();
+  if (why.empty()) failure_.reset();
+  else failure_ = DiskFailure{std::move(why), failure_ ? failure_->since : now};
+  congested_ = disk_->backlog() > (failure_ ? kMaxFailedBacklog : kMaxDiskBacklog);
+  map_.set_congested(congested_);
+}
+
+void SharedMap::flush() {
+  if (disk_ != nullptr) disk_->flush();
 }
 
 void SharedMap::answer(ProcessContext& context, std::int64_t up_to, const Term& result) {
@@ -124,6 +155,8 @@ void SharedMap::answer(ProcessContext& context, std::int64_t up_to, const Term& 
 void SharedMap::perform(ProcessContext& context) {
   for (auto effects = map_.take_effects(); !effects.empty(); effects = map_.take_effects())
     for (replica::Effect& effect : effects) perform_one(context, effect);
+  while (!unsaved_.empty() && unsaved_.front().change <= on_disk_) unsaved_.pop_front();
+  acknowledged_ = std::max(acknowledged_, may_acknowledge(context.time().now));
   if (all_.partitions != PartitionPolicy::quorum || all_.views.has_older_members() ||
       all_.views.is_active())
     answer(context, acknowledged_, atom("ok"));
@@ -134,8 +167,9 @@ void SharedMap::perform(ProcessContext& context) {
 
 void SharedMap::perform_one(ProcessContext& context, replica::Effect& effect) {
   if (auto* store = std::get_if<replica::Store>(&effect)) {
-    if (disk_ != nullptr) disk_->write(store->number, std::move(store->rows));
-    else map_.persisted(store->number);
+    if (disk_ == nullptr) return map_.persisted(store->number);
+    disk_->write(store->number, std::move(store->rows));
+    look_at_disk(context.time().now);
   } else if (const auto* send = std::get_if<replica::Send>(&effect)) {
     const Term body = tuple(topic_, send->message);
     context.send(tuple(kPeerName, send->member),
@@ -143,9 +177,10 @@ void SharedMap::perform_one(ProcessContext& context, replica::Effect& effect) {
   } else if (const auto* changes = std::get_if<replica::Changed>(&effect)) {
     for (const Term& key : changes->keys) changed(context, key);
   } else if (const auto* known = std::get_if<replica::Acknowledged>(&effect)) {
-    if (known->on_disk == on_disk_) acknowledged_ = known->up_to;
+    (known->on_disk ? on_disk_ : in_memory_) = known->up_to;
   } else {
     context.log(LogLevel::info, name_ + " is taken from the other members");
+    unsaved_.clear();
     answer(context, INT64_MAX, error_answer(atom("not_replicated")));
   }
 }
@@ -174,6 +209,7 @@ std::optional<Result<bool>> SharedMap::handle(ProcessContext& context, const Ter
 }
 
 void SharedMap::persisted(ProcessContext& context, std::int64_t number) {
+  look_at_disk(context.time().now);
   map_.persisted(number);
   perform(context);
 }
@@ -185,6 +221,7 @@ void SharedMap::ring_changed(ProcessContext& context) {
 
 void SharedMap::sweep(ProcessContext& context) {
   const Instant now = context.time().now;
+  look_at_disk(now);
   look_at_ring();
   if (!next_tick_ || *next_tick_ <= now) {
     next_tick_ = now + replica::kTick;

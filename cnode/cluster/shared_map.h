@@ -22,6 +22,14 @@ struct SupervisionState;
 // A member that is connected and does not answer holds up no change for longer.
 inline constexpr Duration kSharedChangeTimeout = std::chrono::seconds(5);
 
+// No change is acknowledged while an earlier one has been on no member's disk for so long. So this
+// is the most that a power cut of all members can take.
+inline constexpr Duration kMaxUnsavedTime = std::chrono::milliseconds(100);
+// A member confirms no change while so many bytes of large values wait for its disk.
+inline constexpr std::size_t kMaxDiskBacklog = 32u << 20;
+// The same while its disk fails, when the other members' disks may work.
+inline constexpr std::size_t kMaxFailedBacklog = 1u << 30;
+
 class SharedMap : public PeerTopic {
  public:
   // Keeps the rows of the map, and calls persisted() for each number in their order.
@@ -29,6 +37,15 @@ class SharedMap : public PeerTopic {
    public:
     virtual ~Disk() = default;
     virtual void write(std::int64_t number, std::vector<replica::Row> rows) = 0;
+    // Returns the value of the row of a large value, whether it is written yet or not.
+    virtual Result<Term> read(const Term& key) = 0;
+    virtual std::size_t backlog() const = 0;  // the bytes of the rows that are not written yet
+    virtual std::string failure() const = 0;  // of the last attempt to write, or nothing
+    virtual void flush() = 0;                 // returns when it has tried to write all rows
+  };
+  struct DiskFailure {
+    std::string why;
+    Instant since;
   };
   using Then = std::function<void(ProcessContext&)>;
   // Gets ok when a change is acknowledged, or {error, Why}.
@@ -41,9 +58,19 @@ class SharedMap : public PeerTopic {
   // Before the node starts. `rows`: what the disk holds. Without a disk a change counts as written
   // at once.
   Result<bool> start(const std::vector<replica::Row>& rows, Disk* disk, std::uint64_t seed);
-  // The same: when a change is acknowledged.
-  void acknowledge(std::size_t copies, bool on_disk) { copies_ = copies, on_disk_ = on_disk; }
+  // The same: a change is acknowledged when so many members have it.
+  void set_copies(std::size_t copies) { copies_ = copies; }
+  // The same: and when so many have it on their disks, or a quorum if that is more.
+  void set_sync(std::size_t disks) { sync_disks_ = disks; }
   void persisted(ProcessContext&, std::int64_t number);
+  void flush();  // blocks until the disk has tried to write all changes
+
+  bool is_on_disk() const { return disk_ != nullptr && !failure_; }
+  const std::optional<DiskFailure>& disk_failure() const { return failure_; }
+  std::int64_t life() const { return map_.life(); }
+  // It has not heard from any other member yet, or gets changes that it lacks.
+  bool is_fetching() const { return map_.is_fetching(); }
+  bool is_filling() const { return map_.is_filling(); }  // it gets the whole map, in many parts
 
   // This member knows what the members know that are up.
   bool ready() const;
@@ -67,6 +94,9 @@ class SharedMap : public PeerTopic {
 
  protected:
   const Replica& map() const { return map_; }
+  // Before start(). It is not owned.
+  void set_large_values(const replica::LargeValues* values) { map_.set_large_values(values); }
+  Disk* disk() const { return disk_; }
   // False: there was nothing to remove, and `then` will not be called.
   bool change(ProcessContext&, const Term& key, const std::optional<Term>& value, Answer then,
               const std::vector<replica::Dot>* replaces = nullptr);
@@ -86,6 +116,13 @@ class SharedMap : public PeerTopic {
     Answer then;
   };
 
+  struct Unsaved {
+    std::int64_t change;
+    Instant since;
+  };
+  void await(ProcessContext&, std::int64_t change, Answer then);
+  void look_at_disk(Instant now);
+  std::int64_t may_acknowledge(Instant now) const;
   bool has_spoken(const Term& node) const;
   void look_at_ring();
   std::vector<Term> view_members() const;
@@ -99,7 +136,11 @@ class SharedMap : public PeerTopic {
   Replica map_;
   Disk* disk_ = nullptr;
   std::size_t copies_;
-  bool on_disk_ = false;
+  std::size_t sync_disks_ = 0;
+  std::optional<DiskFailure> failure_;
+  bool congested_ = false;
+  std::int64_t in_memory_ = 0, on_disk_ = 0;  // the changes that enough members have there
+  std::deque<Unsaved> unsaved_;               // those after `on_disk_`
   std::int64_t acknowledged_ = 0;  // under `quorum`, callers are told only in an active view
   std::deque<Waiting> waiting_;    // for acknowledgements, in the order of their changes
   std::vector<Then> not_ready_;

@@ -165,6 +165,7 @@ struct SupervisionState {
   ViewDriver views{*this};
   DroppedStates dropped;
   bool handoff_failed = false;  // this member has left children that another one was to take
+  bool replica_stays = false;   // when this member left, another one stayed with all the data
   // They are not owned. A member has to hear of the views before it hears of the maps.
   std::vector<PeerTopic*> topics{&views, &draining, &weights, &lists, &checkpoints};
   WhoOwns who_owns{*this};

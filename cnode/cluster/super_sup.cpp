@@ -89,12 +89,17 @@ bool SuperSup::may_be_taken(SupervisorState& sup, Instant now) const {
          });
 }
 
-// A child's checkpoints outlive it only while another member stays.
-void SuperSup::drop_left(ProcessContext& context, bool successor) const {
-  const bool replica_stays = std::ranges::any_of(all_->ring.up(), [&](const Term& node) {
+bool SuperSup::replica_stays() const {
+  const View* const view = all_->views.view();
+  return std::ranges::any_of(all_->ring.up(), [&](const Term& node) {
     const PeerInfo* const peer = all_->peer(node);
-    return peer && peer->hello && !peer->leaving;
+    return peer && peer->hello && !peer->leaving && (!view || view->find(node));
   });
+}
+
+// A child's checkpoints outlive it on the disk, or while another member stays.
+void SuperSup::drop_left(ProcessContext& context, bool successor) const {
+  const bool states_stay = all_->replica_stays || all_->checkpoints.is_on_disk();
   const std::string cause = successor
                                 ? "this member leaves, and its handoff did not succeed in time"
                                 : "this member leaves, and no other one can take it";
@@ -105,7 +110,7 @@ void SuperSup::drop_left(ProcessContext& context, bool successor) const {
       if (view.state == Supervisor::ChildState::running) ids.push_back(view.spec.id);
     });
     for (const Term& id : ids)
-      if (!(replica_stays && sup->saved->has_state(id)))
+      if (!(states_stay && sup->saved->has_state(id)))
         all_->dropped.report(context, *all_->host, {sup->name, id}, cause);
   }
 }
@@ -126,6 +131,7 @@ void SuperSup::check_leave(ProcessContext& context) {
   if (hope || passing_on || all_->views.is_needed_as_voter()) handing_over_ = now;
   std::erase_if(leavers_, [&](const Leaver& leaver) {
     if (now < std::min(handing_over_ + kLastCalls, leaver.until)) return false;
+    all_->replica_stays = replica_stays();
     drop_left(context, hope);
     all_->handoff_failed = hope;
     if (left > 0 && !all_->ring.up().empty()) {

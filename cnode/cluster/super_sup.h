@@ -34,6 +34,7 @@ class SuperSup : public Process {
   void check_leave(ProcessContext&);
   void report_left(ProcessContext&) const;
   bool may_be_taken(SupervisorState&, Instant now) const;
+  bool replica_stays() const;
   void drop_left(ProcessContext&, bool successor) const;
   SupervisorState* by_global_name(const Term& global_sup) const;
 

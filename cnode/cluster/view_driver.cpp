@@ -12,6 +12,7 @@ namespace {
 
 const Term kViewsTopic = atom("views");
 const Term kKeptView = atom("view");
+const Term kFillingTopic = atom("filling");
 const Term kViewTick = atom("$view_tick");
 constexpr std::size_t kMaxRemembered = 10'000;
 
@@ -63,10 +64,46 @@ std::optional<Seats> ViewDriver::seats_of(SupervisorState& sup) const {
   return Seats{sup.name, static_cast<unsigned>(count), runs};
 }
 
+// The others may have installed a view with this member, and wait for it.
+bool ViewDriver::has_promised() const { return view() || core_->promised() > record_.reserved; }
+
+// It has promised no view, and holds no child.
+bool ViewDriver::is_new() const {
+  return !has_promised() && !has_older_members() && !all_.host->kept(kKeptView) &&
+         std::ranges::none_of(all_.supervisors, [](const auto& each) {
+           return each.second->local && each.second->local->size() > 0;
+         });
+}
+
+// Every checkpoint waits for all members of the view, so a new one fetches the maps before that.
+bool ViewDriver::awaits_maps() const {
+  return is_new() && (all_.lists.is_fetching() || all_.checkpoints.is_fetching());
+}
+
+// The others wait for its promise while that takes a moment, and otherwise go on without it.
+void ViewDriver::announce_filling(ProcessContext& context) {
+  const Term& self = all_.ring.self();
+  const bool takes_long = all_.lists.is_filling() || all_.checkpoints.is_filling();
+  const bool filling = awaited_maps_ && (takes_long || is_filling(self));
+  if (filling == is_filling(self)) return;
+  if (filling) filling_.insert(self);
+  else filling_.erase(self);
+  context.log(LogLevel::notice, filling ? "fetching the children and checkpoints of the ring"
+                                        : "has fetched the children and checkpoints of the ring");
+  for (const auto& [node, incarnation] : incarnations_) tell_filling(context, node);
+}
+
+void ViewDriver::tell_filling(ProcessContext& context, const Term& node) const {
+  const Term filling = Term::boolean(is_filling(all_.ring.self()));
+  context.send_noconnect(tuple(kPeerName, node),
+                         peer_message(context.self(), tuple(kFillingTopic, filling)));
+}
+
 views::Surroundings ViewDriver::surroundings() {
   const RingView& ring = all_.ring;
   views::Surroundings around;
   around.up.insert(ring.up().begin(), ring.up().end());
+  for (const Term& node : filling_) around.up.erase(node);
   around.nodes.insert(ring.nodes().begin(), ring.nodes().end());
   for (const auto& [node, incarnation] : incarnations_) around.reachable.insert(node);
   around.departing = ring.leaving();
@@ -74,8 +111,9 @@ views::Surroundings ViewDriver::surroundings() {
     if (const auto seats = seats_of(*sup)) around.seats.push_back(*seats);
     around.departing = around.departing || (sup->local && sup->local->active() > 0);
   }
-  const bool hands_off = view() && around.departing && !ring.is_up(ring.self());
+  const bool hands_off = has_promised() && around.departing && !ring.is_up(ring.self());
   around.takes_part = !ring.minority() && (ring.is_up(ring.self()) ? ring.settled() : hands_off);
+  if (awaited_maps_) around.takes_part = false;
   around.older_members = has_older_members();
   around.retires = all_.nano_ring && all_.nano_ring->forgets();
   around.highest_epoch = all_.checkpoints.highest();
@@ -100,6 +138,8 @@ void ViewDriver::look(ProcessContext& context) {
   } else if (switches) {
     context.log(LogLevel::notice, "no older member is up: ownership is recorded from here on");
   }
+  awaited_maps_ = awaits_maps();
+  announce_filling(context);
   core_->observe(surroundings());
   if (switches) tell_everybody(context);
   perform(context);
@@ -111,6 +151,13 @@ void ViewDriver::renew(ProcessContext& context) {
   all_.peer_box.put(context, [this](ProcessContext& own) {
     core_->observe(surroundings());
     core_->renew();
+    perform(own);
+  });
+}
+
+void ViewDriver::remove_voter(ProcessContext& context, const Term& node) {
+  all_.peer_box.put(context, [this, node](ProcessContext& own) {
+    core_->remove_voter(node);
     perform(own);
   });
 }
@@ -135,6 +182,8 @@ Result<bool> ViewDriver::heard(ProcessContext& context, const Term& node, const 
     sup->manager_box.put(context, [sup = sup, node](ProcessContext& own) {
       sup->manager->peer_reconnected(node, own.time().now);
     });
+  filling_.erase(node);
+  if (is_filling(all_.ring.self())) tell_filling(context, node);
   core_->reconnected(node);
   perform(context);
   return true;
@@ -142,6 +191,12 @@ Result<bool> ViewDriver::heard(ProcessContext& context, const Term& node, const 
 
 std::optional<Result<bool>> ViewDriver::handle(ProcessContext& context, const Term& node,
                                                const Term& body) {
+  if (body.is_tuple(2) && body[0] == kFillingTopic) {
+    if (body[1].is_atom("true") && knows_views(node)) filling_.insert(node);
+    else filling_.erase(node);
+    all_.who_owns.look(context);
+    return look(context), Result<bool>(true);
+  }
   if (!body.is_tuple(2) || body[0] != kViewsTopic) return std::nullopt;
   if (!knows_views(node)) return Result<bool>(true);
   // A promise has to be above every epoch that has been seen.
@@ -160,6 +215,8 @@ bool ViewDriver::handle_tick(ProcessContext& context, const Term& message) {
 }
 
 void ViewDriver::check_replicas(ProcessContext& context) {
+  if (!view() && awaited_maps_ != awaits_maps()) return look(context);
+  if (awaited_maps_) announce_filling(context);
   if (core_->phase() != Views::Phase::catching_up || !all_.lists.has_caught_up() ||
       !all_.checkpoints.has_caught_up())
     return;

@@ -39,9 +39,12 @@ class ViewDriver : public PeerTopic {
   // A legacy member is up, or one of a release that knows no views.
   bool has_older_members() const { return !older_up_.empty(); }
   bool knows_views(const Term& node) const { return incarnations_.contains(node); }
+  // The member is up, and stays out of the views until it has fetched the replicated maps.
+  bool is_filling(const Term& node) const { return filling_.contains(node); }
 
   // ---- from any process of the node ----------------------------------------------------------
   void renew(ProcessContext&);
+  void remove_voter(ProcessContext&, const Term& node);
   void say_goodbye(ProcessContext&);
 
   // ---- from the peer process -----------------------------------------------------------------
@@ -53,11 +56,18 @@ class ViewDriver : public PeerTopic {
   std::optional<Term::Pair> entry() const override;
   Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
-  void gone(ProcessContext&, const Term& node) override { incarnations_.erase(node); }
+  void gone(ProcessContext&, const Term& node) override {
+    incarnations_.erase(node), filling_.erase(node);
+  }
 
  private:
   views::Surroundings surroundings();
   std::optional<Seats> seats_of(SupervisorState&) const;
+  bool has_promised() const;
+  bool is_new() const;
+  bool awaits_maps() const;
+  void announce_filling(ProcessContext&);
+  void tell_filling(ProcessContext&, const Term& node) const;
   bool is_older(const Term& node, Instant now) const;
   void perform(ProcessContext&);
   void installed(ProcessContext&, bool fenced);
@@ -71,6 +81,8 @@ class ViewDriver : public PeerTopic {
   std::unordered_map<Term, Instant> unheard_since_;  // up members that have not said so
   std::unordered_map<Term, Term> incarnations_;      // of the connected members that know views
   NodeSet older_up_;
+  NodeSet filling_;  // this member among them, if it has said so
+  bool awaited_maps_ = false;
   std::uint64_t times_fenced_ = 0;
   bool tick_is_due_ = false;
 };

@@ -73,6 +73,8 @@ std::variant<Settings, Refusal> check(const CNodeOptions& options) {
   for (const std::string& member : options.join)
     if (const auto one = parse_node_name(member); !one && !is_join_name(member))
       return usage("join: " + one.error());
+  if (options.store != "embedded" && options.store != "memory")
+    return usage("store: expected embedded or memory, got " + options.store);
   auto allow = NodeList::parse(options.allow);
   if (!allow) return usage("allow " + allow.error());
   auto operators = NodeList::parse(options.operators);
@@ -151,7 +153,7 @@ int CNode::Impl::run(const Settings& settings) {
       options.data_dir.empty() ? "data/" + settings.name.whole() : options.data_dir;
   auto files = DataDirectory::open(path);
   if (!files) return refuse({ExitStatus::data_dir, files.error()});
-  auto kept = read_ring_files(*files);
+  auto kept = read_ring_files(*files, keeps_states(options));
   if (!kept) return refuse({ExitStatus::data_dir, kept.error()});
   composition_config.serverrings = registry.rings();
   if (const auto failed = read_serverring_files(*files, composition_config.serverrings))
@@ -209,9 +211,8 @@ void CNode::Impl::complete(CompositionConfig& config) {
 void CNode::Impl::leave(bool forget) {
   if (program == nullptr) return;
   leaving = true;
-  program->node().run(
-      [this, forget](ProcessContext& context) { program->composition().leave(context, forget); },
-      Driver::now());
+  in_node(
+      [this, forget](ProcessContext& context) { program->composition().leave(context, forget); });
 }
 
 void CNode::Impl::node_started() {

@@ -1,6 +1,9 @@
 #include "io/kept_ring.h"
 
+#include <cstdio>
+
 #include "io/driver.h"
+#include "io/file_descriptor.h"
 #include "worker/ring_process.h"
 
 namespace supervisorring {
@@ -22,37 +25,42 @@ Result<std::optional<Parsed>> read_one(const DataDirectory& directory, const std
   return std::optional<Parsed>();
 }
 
-constexpr const char* kListFileName = "children.db";
-
-// SQLite's, beside the list: they would be taken for parts of the next database.
-std::optional<Error> remove_list_logs(const DataDirectory& directory) {
-  for (const char* part : {"-wal", "-shm"})
-    if (auto failed = directory.remove(std::string(kListFileName) + part)) return failed;
-  return std::nullopt;
+MapFile::OrFailure<KeptMap> open_map(const DataDirectory& directory, const MapFile::Kind& kind) {
+  auto opened = MapFile::open(directory.path(), kind);
+  if (auto* failure = std::get_if<MapFile::Failure>(&opened)) return std::move(*failure);
+  auto& file = std::get<std::unique_ptr<MapFile>>(opened);
+  auto rows = file->read_all();
+  if (auto* failure = std::get_if<MapFile::Failure>(&rows)) return std::move(*failure);
+  return KeptMap{std::move(file), std::get<std::vector<replica::Row>>(std::move(rows))};
 }
 
-Result<bool> set_list_aside(const DataDirectory& directory, const std::string& why,
-                            std::vector<std::string>& warnings) {
-  const auto aside = directory.set_aside(kListFileName);
-  if (!aside) return Error{aside.error()};
-  if (const auto failed = remove_list_logs(directory)) return *failed;
-  warnings.push_back(why + "; it is kept as " + *aside);
-  return true;
+// The write-ahead log has the latest rows, so it goes along. SQLite rebuilds the other file.
+Result<std::string> set_map_aside(const DataDirectory& directory, const std::string& name) {
+  auto aside = directory.set_aside(name);
+  if (!aside) return aside;
+  const std::string log = directory.path() + "/" + name + "-wal";
+  if (std::rename(log.c_str(), (*aside + "-wal").c_str()) != 0 && errno != ENOENT)
+    return system_error("cannot set " + log + " aside");
+  if (const auto failed = directory.remove(name + "-shm")) return *failed;
+  return aside;
 }
 
-Result<bool> open_list(const DataDirectory& directory, KeptRing& kept) {
-  auto file = ListFile::open(directory.path() + "/" + kListFileName);
-  if (!file) return Error{file.error()};
-  auto rows = (*file)->read();
-  if (!rows) return Error{rows.error()};
-  kept.list = std::move(*file);
-  kept.children = std::move(*rows);
-  return true;
+Result<KeptMap> read_map(const DataDirectory& directory, const MapFile::Kind& kind,
+                         std::vector<std::string>& warnings) {
+  auto map = open_map(directory, kind);
+  if (const auto* failure = std::get_if<MapFile::Failure>(&map); failure && failure->is_corrupt) {
+    const auto aside = set_map_aside(directory, kind.file_name);
+    if (!aside) return Error{aside.error()};
+    warnings.push_back(failure->text + "; it is kept as " + *aside);
+    map = open_map(directory, kind);
+  }
+  if (const auto* failure = std::get_if<MapFile::Failure>(&map)) return Error{failure->text};
+  return std::get<KeptMap>(std::move(map));
 }
 
 }  // namespace
 
-Result<KeptRing> read_ring_files(const DataDirectory& directory) {
+Result<KeptRing> read_ring_files(const DataDirectory& directory, KeepsStates keeps_states) {
   KeptRing kept;
   const auto read_ring = [](const Bytes& content) {
     return read_ring_file(content, latest_at(Driver::now().wall));
@@ -66,16 +74,13 @@ Result<KeptRing> read_ring_files(const DataDirectory& directory) {
   auto views = read_one<ViewRecord>(directory, kViewFileName, read_view_file, kept.warnings);
   if (!views) return Error{views.error()};
   kept.views = std::move(*views);
-  auto list = open_list(directory, kept);
-  std::string why = list ? "" : list.error();
-  if (list && !kept.ring && !kept.children.empty())
-    why = "this member is new to the ring, and does not take up the list of children of before";
-  if (why.empty()) return kept;
-  kept.list.reset();
-  kept.children.clear();
-  if (const auto aside = set_list_aside(directory, why, kept.warnings); !aside)
-    return Error{aside.error()};
-  if (list = open_list(directory, kept); !list) return Error{list.error()};
+  auto children = read_map(directory, MapFile::kChildren, kept.warnings);
+  if (!children) return Error{children.error()};
+  kept.children = std::move(*children);
+  if (keeps_states == KeepsStates::no) return kept;
+  auto states = read_map(directory, MapFile::kStates, kept.warnings);
+  if (!states) return Error{states.error()};
+  kept.states = std::move(*states);
   return kept;
 }
 
@@ -89,12 +94,11 @@ std::optional<Error> read_serverring_files(const DataDirectory& directory,
   return std::nullopt;
 }
 
-void forget_list(const DataDirectory& directory) {
-  const auto ring = directory.read(kRingFileName);
-  if (!ring || *ring) return;
-  directory.remove(kListFileName);
+void forget_store(const DataDirectory& directory) {
+  for (const MapFile::Kind& kind : {MapFile::kChildren, MapFile::kStates})
+    for (const char* part : {"-wal", "-shm", ""})
+      directory.remove(std::string(kind.file_name) + part);
   directory.remove(kViewFileName);
-  remove_list_logs(directory);
 }
 
 }  // namespace supervisorring

@@ -1,7 +1,8 @@
 // What the data directory says about the ring and its children when a node starts.
 //
 // A missing file is no error. A damaged one is kept under another name, with a warning, and the
-// node starts as if there were none. One that cannot be read is an error.
+// node starts as if there were none. One that cannot be read now, or that a later release has
+// written, is an error and stays as it is.
 #pragma once
 
 #include <memory>
@@ -10,19 +11,23 @@
 #include <vector>
 
 #include "io/data_directory.h"
-#include "io/list_file.h"
+#include "io/map_file.h"
 #include "ownership/view.h"
 #include "ring/ring_file.h"
 #include "supervisorring/worker.h"
 
 namespace supervisorring {
 
+struct KeptMap {
+  std::unique_ptr<MapFile> file;  // null: the map is kept in memory
+  std::vector<replica::Row> rows;
+};
+
 struct KeptRing {
   std::optional<RingFile> ring;
   std::optional<RingFacts> facts;
   std::optional<ViewRecord> views;
-  std::unique_ptr<ListFile> list;  // of the children that were added
-  std::vector<replica::Row> children;
+  KeptMap children, states;
   std::vector<std::string> warnings;
 };
 
@@ -30,8 +35,9 @@ struct KeptRing {
 std::optional<Error> read_serverring_files(const DataDirectory& directory,
                                            std::vector<Worker>& rings);
 
-Result<KeptRing> read_ring_files(const DataDirectory& directory);
-// When the node has ended: who has forgotten the ring forgets its children, too.
-void forget_list(const DataDirectory& directory);
+enum class KeepsStates : bool { no, yes };
+Result<KeptRing> read_ring_files(const DataDirectory& directory, KeepsStates);
+// When the node has left for good, and other members have its data.
+void forget_store(const DataDirectory& directory);
 
 }  // namespace supervisorring

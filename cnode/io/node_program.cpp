@@ -29,8 +29,10 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
       warnings_(std::move(kept.warnings)),
       pool_(threads_for(options), [&driver] { driver.wake_workers(); }),
       runtime_(pool_),
-      list_(std::move(kept.list)),
-      list_sync_(options.list_sync) {
+      list_(std::move(kept.children.file)),
+      states_(std::move(kept.states.file)),
+      list_sync_(options.list_sync || options.sync),
+      states_sync_(options.sync) {
   node.seed = system_random();
   node.secret_random = system_random;
   MembershipConfig& ring = composition.ring;
@@ -42,33 +44,36 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
     else ring.join.push_back(Term::atom(member));
   if (options.forget_names_after.count() > 0) ring.forget_after = options.forget_names_after;
   if (options.partitions == "quorum") ring.partitions = PartitionPolicy::quorum;
-  composition.children = std::move(kept.children);
+  composition.children = std::move(kept.children.rows);
   composition.children_disk = list_.get();
+  composition.states = std::move(kept.states.rows);
+  composition.states_disk = states_.get();
   composition.views = std::move(kept.views);
   composition.migrate_timeout = options.migrate_timeout;
   composition.leave_timeout = options.leave_timeout;
   composition.weight = options.weight;
   composition.list_copies = options.list_copies;
-  composition.list_sync = options.list_sync;
+  composition.list_sync = list_sync_;
+  composition.states_sync = states_sync_;
   composition.max_concurrent_starts = options.max_concurrent_starts;
   node_ = std::make_unique<Node>(std::move(node), &pool_);
   composition_ = std::make_unique<Composition>(*node_, workers, runtime_, std::move(composition));
 }
 
-void NodeProgram::start_list() {
+void NodeProgram::start_file(MapFile& file, StoredMap map, bool sync) {
   const auto on_node = [this](std::function<void(ProcessContext&)> work) {
     driver_.post([this, work = std::move(work)] { node_->run(work, Driver::now()); });
   };
-  list_->start(
-      [this, on_node](std::int64_t number) {
-        on_node([this, number](ProcessContext& context) {
-          composition_->children_written(context, number);
+  file.start(
+      [this, on_node, map](std::int64_t number) {
+        on_node([this, map, number](ProcessContext& context) {
+          composition_->written(context, map, number);
         });
       },
       [on_node](const std::string& line) {
         on_node([line](ProcessContext& context) { context.log(LogLevel::warning, line); });
       },
-      list_sync_ ? std::chrono::milliseconds(0) : ListFile::kGather);
+      sync ? std::chrono::milliseconds(0) : MapFile::kGather);
 }
 
 Result<bool> NodeProgram::look_up(const std::vector<std::string>& join) {
@@ -125,10 +130,12 @@ Result<bool> NodeProgram::serve_http(const std::string& address) {
 
 int NodeProgram::run(DataDirectory& files, std::chrono::milliseconds grace) {
   for (const std::string& warning : warnings_) node_->log(LogLevel::warning, warning);
-  start_list();
+  start_file(*list_, StoredMap::children, list_sync_);
+  if (states_) start_file(*states_, StoredMap::states, states_sync_);
   const int status = driver_.run(*node_, &files, &pool_);
   list_.reset();  // writes what is left
-  forget_list(files);
+  states_.reset();
+  if (composition_->has_left_its_data()) forget_store(files);
   const bool returned = pool_.shut_down(grace);
   if (driver_.wait_for_children(returned ? grace : std::chrono::milliseconds(0)) && returned)
     return status;

@@ -20,6 +20,10 @@ namespace supervisorring {
 
 std::uint64_t system_random();
 
+inline KeepsStates keeps_states(const CNodeOptions& options) {
+  return KeepsStates{options.store != "memory"};
+}
+
 class NodeProgram {
  public:
   // Completes both configurations by what every program takes from its options and files.
@@ -38,14 +42,14 @@ class NodeProgram {
   int run(DataDirectory& files, std::chrono::milliseconds grace);
 
  private:
-  void start_list();
+  void start_file(MapFile&, StoredMap, bool sync);
 
   Driver& driver_;
   std::vector<std::string> warnings_;
   ThreadWorkerPool pool_;
   NativeRuntime runtime_;
-  std::unique_ptr<ListFile> list_;
-  const bool list_sync_;
+  std::unique_ptr<MapFile> list_, states_;
+  const bool list_sync_, states_sync_;
   std::unique_ptr<Composition> composition_;
   std::unique_ptr<Node> node_;  // goes early: its processes refer to the composition
   std::unique_ptr<HttpServer> http_;

@@ -68,6 +68,22 @@ void Views::renew() {
   advance();
 }
 
+void Views::remove_voter(const Term& node) {
+  Voters& voters = record_.voters;
+  if (voters.current.erase(node) + voters.previous.erase(node) == 0) return;
+  if (voters.current.empty()) voters.current = candidates_.nodes();
+  // The record has to outrank those of the other members.
+  voters.stamp = highest_ = std::max({floor(), record_.reserved, voters.stamp}) + 1;
+  record_.reserved = highest_ + kReservedViews;
+  effects_.emplace_back(views::Persist{record_});
+  effects_.emplace_back(
+      views::Warn{to_text(node, 100) +
+                  " is no voter any more, by force: the guarantees of quorum do not "
+                  "cover what it has acknowledged, or does if it still runs"});
+  asked_ = Term();
+  renew();
+}
+
 void Views::say_goodbye() {
   if (std::exchange(gone_, true)) return;
   for (const Term& node : around_.reachable) send(node, atom("goodbye"));

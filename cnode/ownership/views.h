@@ -83,6 +83,9 @@ class Views {
   void caught_up();
   // Asks for a view that is newer than promised().
   void renew();
+  // Takes the node out of the voters without their consent. If it was the last, those that are
+  // alive vote from now on.
+  void remove_voter(const Term& node);
   // This member has left, and takes part in no more views.
   void say_goodbye();
   void tick();

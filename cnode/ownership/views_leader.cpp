@@ -25,7 +25,8 @@ void Views::change_voters() {
   const Voters joint{voters().ring, view_->number,
                      next_voters(voters().current, staying, retiring_, around_.nodes),
                      voters().current};
-  if (voters().changing() || (joint.current != joint.previous && joint.has_quorum(view_->nodes())))
+  const Voters& next = voters().changing() ? voters() : joint;
+  if ((voters().changing() || joint.current != joint.previous) && next.has_quorum(view_->nodes()))
     renewal_asked_ = true;
 }
 

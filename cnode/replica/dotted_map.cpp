@@ -61,7 +61,10 @@ std::int64_t DottedMap::hash() const {
 // ---- changing ----------------------------------------------------------------------------------
 
 void DottedMap::set(const Term& key, const Versions& versions) {
-  for (const Version& old : find(key)) --lives_[old.dot.life].entries;
+  for (const Version& old : find(key)) {
+    --lives_[old.dot.life].entries;
+    if (count_) count_(key, old, false);
+  }
   load(key, versions);
   key_changed_(key);
 }
@@ -169,7 +172,10 @@ void DottedMap::forget_marked() {
 // ---- from disk ---------------------------------------------------------------------------------
 
 void DottedMap::load(const Term& key, const Versions& versions) {
-  for (const Version& version : versions) ++lives_[version.dot.life].entries;
+  for (const Version& version : versions) {
+    ++lives_[version.dot.life].entries;
+    if (count_) count_(key, version, true);
+  }
   entries_.set(key, versions);
 }
 

@@ -9,6 +9,9 @@ namespace supervisorring {
 
 using namespace replica;
 
+// Commit 38723a3 gave this number to every cluster, so that two rings took each other for one.
+constexpr std::int64_t kClusterOfAll = 0x016d'191c'f6f6'aea7;
+
 Replica::Replica(Term self, std::size_t copies, std::function<std::uint64_t()> random,
                  const Limits& limits)
     : self_(std::move(self)),
@@ -24,20 +27,26 @@ Replica::Replica(Term self, std::size_t copies, std::function<std::uint64_t()> r
           [this](std::int64_t life) { changed_lives_.insert(life); }) {
   new_life();
   map_.load(Rounds{life_});
+  map_.count_with([this](const Term& key, const Version& version, bool is_added) {
+    count_version(key, version, is_added);
+  });
 }
 
 // ---- the disk ----------------------------------------------------------------------------------
 
-// Rows: {Key} => Versions, Life => N or -N, rounds => Rounds.
+// Rows: {Key} => Versions, Life => N or -N, rounds => Rounds, {Life, N} => a large value.
 Result<bool> Replica::start(const std::vector<Row>& rows) {
   std::vector<Entry> entries;
+  std::vector<Dot> large;
   Standing standing;
-  for (const auto& [key, value] : rows) {
+  for (const auto& [key, value, bytes] : rows) {
     const Term row = value.value_or(Term());
     const auto number = row.as_int64();
     std::int64_t life = 0;
     Versions versions;
     if (key.is_tuple(1) && read(row, versions)) entries.emplace_back(key[0], std::move(versions));
+    else if (key.is_tuple(2) && key[0].is_int64() && key[1].is_int64())
+      large.push_back({key[0].to_int64(), key[1].to_int64()});
     else if (number && read(key, life)) standing.clock[life] = {std::abs(*number), *number < 0};
     else if (!key.is_atom("rounds") || !read(row, standing.rounds))
       return Error{"expected a row of a replicated map, got " + to_text(tuple(key, row), 120)};
@@ -50,7 +59,11 @@ Result<bool> Replica::start(const std::vector<Row>& rows) {
   for (const auto& [key, versions] : entries) map_.load(key, versions);
   stored_rounds_ = standing.rounds;
   new_life();
-  if (standing.rounds.cluster != 0) map_.load(standing.rounds);
+  const Rounds& stored = standing.rounds;
+  const bool is_new =
+      stored.cluster == 0 || (stored.cluster == kClusterOfAll && stored.marked == 0);
+  map_.load(is_new ? Rounds{life_} : stored);
+  remove_orphans(std::move(large));
   return true;
 }
 
@@ -63,9 +76,10 @@ void Replica::new_life() {
 
 void Replica::store_changes(Effects& effects) {
   const bool new_rounds = stored_rounds_ != map_.rounds();
-  if (changed_keys_.empty() && changed_lives_.empty() && !new_rounds) return;
-  Store store{++stored_, {}};
-  store.rows.reserve(changed_keys_.size() + changed_lives_.size() + 1);
+  remove_unused_values();
+  if (changed_keys_.empty() && changed_lives_.empty() && large_rows_.empty() && !new_rounds) return;
+  Store store{++stored_, std::exchange(large_rows_, {})};
+  store.rows.reserve(store.rows.size() + changed_keys_.size() + changed_lives_.size() + 1);
   for (const Term& key : changed_keys_) {
     const Versions versions = map_.find(key);
     store.rows.push_back(
@@ -214,10 +228,13 @@ Result<bool> Replica::handle(const Term& member, Peer& peer, const Digest& diges
 
 // What it wrote may have come here by another member, and it may wait to hear that.
 Result<bool> Replica::handle(const Term& member, Peer& peer, const SayClock& message) {
+  const bool first = !peer.heard;
   const auto heard = hear(peer, message.standing);
   if (!heard) return heard;
   say_got(member, peer);
   pull();
+  // The digest that follows may be equal by now, and would then get no answer.
+  if (first) send(member, Digest{life_, map_.hash()});
   return heard;
 }
 
@@ -277,7 +294,10 @@ static std::size_t size_of(const Change& change) {  // nearly
 }
 
 void Replica::work_in(const Change& change) {
-  map_.apply(change);
+  if (large_ == nullptr || !change.value) map_.apply(change);
+  else
+    map_.apply(
+        {change.dot, change.key, change.kills, put_aside(change.key, change.dot, *change.value)});
   recent_.push_back(change);
   recent_sizes_.push_back(size_of(change));
   recent_bytes_ += recent_sizes_.back();
@@ -329,7 +349,7 @@ Result<bool> Replica::handle(const Term& member, Peer& peer, const Changes& mess
 
 void Replica::say_got(const Term& member, const Peer& peer) {
   const DottedMap::Life& life = map_.life(peer.said.life);
-  if (life.number > 0 && !is_behind(peer) && !left_behind(peer))
+  if (life.number > 0 && !congested_ && !is_behind(peer) && !left_behind(peer))
     send(member, Got{peer.said.life, life.number, std::min(life.saved, life.number)});
 }
 
@@ -390,7 +410,8 @@ void Replica::acknowledge(bool on_disk, std::int64_t& told, Effects& effects) co
       if (const auto peer = peers_.find(member); peer != peers_.end()) count(peer->second);
       else if (member != self_) have.push_back(0);
   std::ranges::sort(have, std::greater());
-  const std::int64_t up_to = have[std::min(copies_, have.size()) - 1];
+  const std::size_t copies = on_disk ? disk_copies_.value_or(copies_) : copies_;
+  const std::int64_t up_to = have[std::min(copies, have.size()) - 1];
   if (before_ + up_to <= told) return;
   told = before_ + up_to;
   const auto members = std::ranges::count_if(have, [&](auto number) { return number >= up_to; });
@@ -414,6 +435,11 @@ bool Replica::has_all_of(const std::vector<Term>& members) const {
     const Peer& peer = found->second;
     return peer.heard && (left_behind(peer) || (!is_behind(peer) && !map_.lacks(peer.said)));
   });
+}
+
+bool Replica::is_fetching() const {
+  const auto is_heard = [](const auto& item) { return item.second.heard; };
+  return filling_ || (!peers_.empty() && std::ranges::none_of(peers_, is_heard));
 }
 
 bool Replica::up_to_date() const {

@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "replica/dotted_map.h"
+#include "replica/large_values.h"
 #include "replica/limits.h"
 
 namespace supervisorring {
@@ -35,6 +36,7 @@ inline constexpr std::chrono::seconds kTick{10};
 struct Row {
   Term key;
   std::optional<Term> value;
+  std::size_t bytes = 0;  // of a large value
 };
 // Write these rows in one transaction, then call persisted(number). That may be later, and many
 // together, as long as they are written in their order; nothing else waits for it.
@@ -75,12 +77,18 @@ class Replica {
   Replica(const Replica&) = delete;
 
   // ---- inputs ----
+  // Before start(). It is not owned. Null: all values are in memory.
+  void set_large_values(const replica::LargeValues* values) { large_ = values; }
   // All rows that were stored, in any order. Error: they are no rows of such a map. Nothing has
   // been taken then, and nothing may be stored over them.
   Result<bool> start(const std::vector<replica::Row>& rows);
   // And among whom: members that are not connected have nothing. Unless this is said, all that are
   // connected count.
   void set_copies(std::size_t copies, std::vector<Term> among);
+  // The same for their disks. Unless this is said, it is `copies`.
+  void set_disk_copies(std::size_t copies) { disk_copies_ = copies; }
+  // While the disk is far behind, no change is confirmed and no part of a fill is asked for.
+  void set_congested(bool);
   // All members of the ring, up or not, this one included. Who is none is not spoken to.
   void members(std::vector<Term>);
   void connected(const Term& member);
@@ -110,10 +118,16 @@ class Replica {
   // ---- looking ----
   // Empty: no such key. More than one value after concurrent writes, in an order that all share.
   replica::Versions find(const Term& key) const { return map_.find(key); }
+  // find() and entries() have the stubs of large values. This returns the value.
+  Result<Term> value_of(const replica::Version&) const;
+  std::size_t large_bytes() const { return large_bytes_; }
   // {Key, Versions} of each, in an order that means nothing. Not to be kept over an input.
   auto entries() const { return map_.entries().all(); }
   // Everything is here that the connected members are known to have, and all have said what.
   bool up_to_date() const;
+  // Members are connected of which none has said what it has, or this one gets what it lacks.
+  bool is_fetching() const;
+  bool is_filling() const { return filling_ && filling_->bytes > 0; }  // and that has many parts
   // The same for these members alone, each of which has to be connected.
   bool has_all_of(const std::vector<Term>& members) const;
   replica::Dot next_dot() const { return {life_, map_.life(life_).number + 1}; }
@@ -134,6 +148,7 @@ class Replica {
     std::size_t left;                  // of entries(), from the first: not sent yet
     std::unordered_set<Term> changed;  // since the fill began: to be sent (again)
     replica::Standing began;           // for Rule::clock_of_end
+    replica::Standing wanted;          // what the member had when it asked
   };
   struct Peer {
     bool heard = false;        // it has said its standing
@@ -175,9 +190,17 @@ class Replica {
   void pull();
   void give_up(const Term& member);
   std::optional<std::vector<replica::Change>> missed_by(const replica::Standing&) const;
-  void send_part(const Term& member, Peer&);
+  Result<bool> send_part(const Term& member, Peer&);
   Result<bool> take_fill(const Term& member, Peer&, const replica::Standing&);
   void start_anew(const replica::Entries&, const replica::Standing&);
+
+  // replica_values.cpp: large values
+  Term put_aside(const Term& key, const replica::Dot&, const Term& value);
+  std::optional<Error> bring_back(replica::Versions&, const Peer& to) const;
+  bool has_version(const Term& key, const replica::Dot&) const;
+  void count_version(const Term& key, const replica::Version&, bool is_added);
+  void remove_unused_values();
+  void remove_orphans(std::vector<replica::Dot> stored);
 
   // replica_rounds.cpp: forgetting lives
   Result<bool> handle(const Term&, Peer&, const replica::Ask&);
@@ -189,6 +212,7 @@ class Replica {
 
   const Term self_;
   std::size_t copies_;
+  std::optional<std::size_t> disk_copies_;
   std::optional<std::vector<Term>> among_;
   const std::function<std::uint64_t()> random_;
   const replica::Limits limits_;
@@ -210,6 +234,7 @@ class Replica {
     replica::Entries entries;
     std::size_t bytes = 0;
     bool moved = true;  // since the last tick
+    bool paused = false;  // the next part is asked for when the disk has caught up
   };
   std::optional<Filling> filling_;  // this member takes what it lacks
   std::int64_t fill_number_ = 0;
@@ -228,6 +253,12 @@ class Replica {
   std::unordered_set<std::int64_t> changed_lives_;
   std::vector<replica::Change> unsent_;
   replica::Effects effects_;
+
+  const replica::LargeValues* large_ = nullptr;
+  std::size_t large_bytes_ = 0;
+  std::vector<replica::Row> large_rows_;                     // for the next Store
+  std::vector<std::pair<Term, replica::Dot>> maybe_unused_;  // large values, with their keys
+  bool congested_ = false;
 
   // The disk.
   struct Unsaved {

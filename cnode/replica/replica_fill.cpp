@@ -74,7 +74,8 @@ Result<bool> Replica::handle(const Term& member, Peer& peer, const Missed& messa
 
 Result<bool> Replica::handle(const Term& member, Peer& peer, const Part& part) {
   if (!filling_ || filling_->from != member || part.fill != fill_number_) return true;
-  for (const auto& [key, versions] : part.entries) {
+  for (auto [key, versions] : part.entries) {
+    for (Version& version : versions) version.value = put_aside(key, version.dot, version.value);
     filling_->bytes += external_size(key) + external_size(to_term(versions));
     filling_->entries.set(key, versions);
   }
@@ -87,7 +88,8 @@ Result<bool> Replica::handle(const Term& member, Peer& peer, const Part& part) {
   }
   if (left_out(Rule::at_once)) map_.merge(filling_->entries, {});
   filling_->moved = true;
-  send(member, More{part.fill});
+  filling_->paused = congested_;
+  if (!congested_) send(member, More{part.fill});
   return true;
 }
 
@@ -121,7 +123,7 @@ void Replica::start_anew(const Entries& theirs, const Standing& standing) {
   for (const auto& [key, versions] : entries())
     for (const Version& version : versions)
       if (!standing.covers(version.dot) && (version.dot.life == life_ || !related))
-        again.emplace_back(key, version.value);
+        if (auto value = value_of(version)) again.emplace_back(key, *std::move(value));
   new_life();
   told_ = told_on_disk_ = before_;
   map_.replace(theirs, standing);
@@ -133,7 +135,8 @@ void Replica::start_anew(const Entries& theirs, const Standing& standing) {
   say_clock();  // whose changes follow
   for (const auto& [key, value] : again) {
     const Versions theirs_now = map_.find(key);
-    if (std::ranges::find(theirs_now, value, &Version::value) == theirs_now.end())
+    const Term kept = large_ != nullptr ? large_->stub_of(value).value_or(value) : value;
+    if (std::ranges::find(theirs_now, kept, &Version::value) == theirs_now.end())
       commit(key, {}, value);
   }
   effects_.push_back(StartedAnew{});
@@ -150,9 +153,8 @@ Result<bool> Replica::handle(const Term& member, Peer& peer, const Want& want) {
       return true;
     }
   }
-  peer.fill = Fill{want.fill, entries().size(), {}, map_.standing(life_)};
-  send_part(member, peer);
-  return true;
+  peer.fill = Fill{want.fill, entries().size(), {}, map_.standing(life_), want.standing};
+  return send_part(member, peer);
 }
 
 // The oldest of what it lacks, in the order in which it was worked in here. nullopt: not all is at
@@ -180,13 +182,12 @@ std::optional<std::vector<Change>> Replica::missed_by(const Standing& standing) 
 }
 
 Result<bool> Replica::handle(const Term& member, Peer& peer, const More& more) {
-  if (peer.fill && peer.fill->number == more.fill) send_part(member, peer);
-  return true;
+  return peer.fill && peer.fill->number == more.fill ? send_part(member, peer) : true;
 }
 
 // Entries go from the last to the first: when one is erased, the last takes its place, and is sent
 // twice at worst.
-void Replica::send_part(const Term& member, Peer& peer) {
+Result<bool> Replica::send_part(const Term& member, Peer& peer) {
   Fill& fill = *peer.fill;
   fill.left = std::min(fill.left, map_.entries().size());
   Part part{fill.number, {}, std::nullopt};
@@ -194,7 +195,8 @@ void Replica::send_part(const Term& member, Peer& peer) {
   while (bytes < limits_.part_bytes && (fill.left > 0 || !fill.changed.empty())) {
     if (fill.left > 0) part.entries.push_back(map_.entries().at(--fill.left));
     else part.entries.emplace_back(*fill.changed.begin(), map_.find(*fill.changed.begin()));
-    const auto& [key, versions] = part.entries.back();
+    auto& [key, versions] = part.entries.back();
+    if (auto error = bring_back(versions, peer)) return peer.fill.reset(), *error;
     fill.changed.erase(key);
     bytes += external_size(key) + external_size(to_term(versions));
   }
@@ -203,6 +205,7 @@ void Replica::send_part(const Term& member, Peer& peer) {
     peer.fill.reset();
   }
   send(member, part);
+  return true;
 }
 
 }  // namespace supervisorring

@@ -95,9 +95,14 @@ void Membership::handle(const DelNode& request, Time time) {
     return refuse_input(
         "del_node of " + to_text(request.node) + ": this side is a minority (--partitions quorum)",
         time);
-  me_.nodes.remove(request.node, time.wall);
+  remove_member(request.node, time);
+}
+
+void Membership::remove_member(const Term& node, Time time) {
+  if (me_.phase == Phase::gone || !me_.nodes.is_member(node)) return;
+  me_.nodes.remove(node, time.wall);
   sets_change_soon("del_node", time);
-  gossip_.announce({request.node}, time);
+  gossip_.announce({node}, time);
 }
 
 void Membership::handle(const GetSet& call, Time) {

@@ -66,6 +66,8 @@ class Membership {
   // All whom --join means by now. Others can find this member where it is among them: only then may
   // it start a ring of its own.
   void looked_up(std::vector<Term> members, Time);
+  // As del_node, but also in a minority.
+  void remove_member(const Term& node, Time);
   // Whether every up member is one of ours, and no other member is known for a legacy one.
   void all_are_ours(bool yes) { forgetting_.all_are_ours(yes); }
   // The view no longer holds this member, the others still do: hand children over. finish_leave()

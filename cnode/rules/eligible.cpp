@@ -40,17 +40,17 @@ Eligible eligible(std::span<const MemberFacts> facts) {
   const auto owns = [&](const MemberFacts& each) { return each.up && !(each.drained && all_ours); };
   const bool anybody_stays = std::ranges::any_of(
       facts, [&](const MemberFacts& each) { return owns(each) && !each.leaving; });
-  std::vector<Term> with_drained;
+  const auto runs_it = [&](const MemberFacts& each) {
+    return in(out.set, each) && !(each.lacks_it && out.by_all.empty());
+  };
+  const bool an_owner_stays = std::ranges::any_of(
+      facts, [&](const MemberFacts& each) { return owns(each) && !each.leaving && runs_it(each); });
   for (const MemberFacts& each : facts) {
     if (!each.up) continue;
-    const bool may = owns(each) || !anybody_stays;
-    if (!may) out.drained.push_back(each.node);
-    if (!in(out.set, each) || (each.lacks_it && out.by_all.empty())) continue;
-    const std::size_t seats = all_ours ? each.weight : 1;
-    with_drained.insert(with_drained.end(), seats, each.node);
-    if (may) out.members.insert(out.members.end(), seats, each.node);
+    if (!owns(each) && anybody_stays) out.drained.push_back(each.node);
+    if (runs_it(each) && (owns(each) || !an_owner_stays))
+      out.members.insert(out.members.end(), all_ours ? each.weight : 1, each.node);
   }
-  if (out.members.empty()) out.members = std::move(with_drained);
   return out;
 }
 

@@ -84,7 +84,7 @@ void Supervisor::start_failed(StartToken token, const Term& reason, Instant now)
     run_waiting(id, now);
     return go_on_with_group(now);
   }
-  report_error("start_error", child, reason);
+  if (!child.busy->abandoned) report_error("start_error", child, reason);
   if (stop_reason_) {
     child.state = ChildState::down;
     return continue_stop(now);

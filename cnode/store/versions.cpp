@@ -35,7 +35,8 @@ Saved read_saved(const replica::Version& version) {
   const std::int64_t epoch = value[0].as_int64().value_or(0);
   const std::int64_t number = value[1].as_int64().value_or(0);
   if (epoch <= 0 || epoch / kEpochsInView >= kMaxViewNumber || number > kMaxSavedNumber) return {};
-  return {Epoch{epoch}, number, value[2].is_tuple(1) ? value[2] : Term()};
+  const bool has_state = value[2].is_tuple(1) || value[2].is_tuple(2);
+  return {Epoch{epoch}, number, has_state ? value[2] : Term()};
 }
 
 Term to_term(const Saved& saved) {

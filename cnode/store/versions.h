@@ -27,7 +27,7 @@ using Basis = std::vector<replica::Dot>;
 struct Saved {
   Epoch epoch = Epoch::none;
   std::int64_t number = 0;  // it grows with each write, and a claim keeps it
-  Term state;               // {State}, or [] if only an epoch was claimed
+  Term state;               // {State}, its stub (large_states.h), or [] for a mere claim
 };
 
 Saved read_saved(const replica::Version&);

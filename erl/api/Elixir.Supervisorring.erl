@@ -40,7 +40,7 @@ start_link(Options) -> supervisorring_plain:start_link(Options).
 start_link(Module, Arg, [{name, Name}]) when is_atom(Name) ->
     supervisorring:start_link({local, Name}, Module, Arg).
 
-%% @doc The member that owns the child, whether or not such a child exists.
+%% @doc Returns the member that owns the id, whether or not such a child exists.
 -spec find(supervisorring:sup(), supervisorring:id()) -> node().
 find(Sup, Id) -> supervisorring:find(Sup, Id).
 
@@ -57,72 +57,73 @@ exec(Sup, Id, Fun, Timeout) -> supervisorring:exec(Sup, Id, Fun, Timeout).
            non_neg_integer()) -> term().
 exec(Sup, Id, Fun, Timeout, Tries) -> supervisorring:exec(Sup, Id, Fun, Timeout, Tries).
 
-%% @doc Starts a child on its owner and tells the handler that matches its id.
+%% @doc Starts a dynamic child on its owner and persists its spec.
 -spec start_child(supervisorring:sup(), supervisorring:child_spec()) -> term().
 start_child(Sup, Spec) -> supervisorring:start_child(Sup, Spec).
 
-%% @doc `start_child/2' of many, side by side. The answers come in the order of the specs.
+%% @doc Starts the children concurrently, and returns the results in the order of the specs.
 -spec start_children(supervisorring:sup(), [supervisorring:child_spec()]) -> [term()].
 start_children(Sup, Specs) -> supervisorring:start_children(Sup, Specs).
 
-%% @doc Writes the children that the supervisor's handlers name into the list that the members keep,
-%% for the time when it has no handlers any more. Answers how many.
+%% @doc Copies the dynamic children of the supervisor's handlers into the built-in list, so that the
+%% handlers can be removed. Returns their number.
 -spec copy_list(supervisorring:sup()) -> {ok, non_neg_integer()} | {error, term()}.
 copy_list(Sup) -> supervisorring:copy_list(Sup).
 
-%% @doc In a child's `init/1': the state that the last copy gave to `checkpoint/1', on whichever node
-%% that ran; the default when there is none.
+%% @doc Returns the child's last checkpoint, or the default if it has none. Call it in `init/1'.
 -spec restored(Default :: term()) -> State :: term().
 restored(Default) -> supervisorring:restored(Default).
 
-%% @doc In a child's `init/1': what the last copy gave to `checkpoint/2' for this part.
+%% @doc Returns the last checkpoint of this part of the state, or the default.
 -spec restored(Part :: atom(), Default :: term()) -> State :: term().
 restored(Part, Default) -> supervisorring:restored(Part, Default).
 
-%% @doc In a child's process: saves its state on every node of the ring, and returns when it is
-%% there. What the child answers afterwards is not lost with its node. `{:error, :superseded}': the
-%% child has been replaced on another node, and does not know yet.
+%% @doc Saves the calling child's state, and returns `:ok' when every member has it. The errors
+%% `:superseded' (another instance has replaced this one) and `:no_quorum' mean that nothing was
+%% written. After `:not_replicated' the outcome is unknown.
 -spec checkpoint(State :: term()) -> ok | {error, supervisorring_checkpoint:error()}.
 checkpoint(State) -> supervisorring:checkpoint(State).
 
-%% @doc The same for a part of the state. Only that is sent, so a large state costs what has
-%% changed.
+%% @doc Saves one part of the state, so that a large state need not be sent whole.
 -spec checkpoint(Part :: atom(), State :: term()) ->
           ok | {error, supervisorring_checkpoint:error()}.
 checkpoint(Part, State) -> supervisorring:checkpoint(Part, State).
 
-%% @doc In a child's process: a number that is greater than that of each copy before it. A database
-%% that refuses writes with a smaller one than it has seen is safe from a copy that still runs.
+%% @doc Returns the calling instance's fencing token, a 64-bit integer above those of earlier
+%% instances. Under `keep_all', each side of a partition issues its own.
 -spec epoch() -> pos_integer().
 epoch() -> supervisorring:epoch().
 
-%% @doc In a child's `terminate/2': whether the child is being handed off, and so goes on elsewhere.
+%% @doc Tells a child's `terminate/2' whether the child is being handed off.
 -spec 'handoff?'() -> boolean().
 'handoff?'() -> supervisorring:is_handoff().
 
-%% @doc Stops a child on its owner; a change of the ring starts it again.
+%% @doc Terminates the child. It stays defined, so a change of membership starts it again unless it
+%% is deleted.
 -spec terminate_child(supervisorring:sup(), supervisorring:id()) -> ok | {error, term()}.
 terminate_child(Sup, Id) -> supervisorring:terminate_child(Sup, Id).
 
-%% @doc Forgets a terminated child and tells its handler.
+%% @doc Deletes a terminated child and its checkpoints on all members.
 -spec delete_child(supervisorring:sup(), supervisorring:id()) -> term().
 delete_child(Sup, Id) -> supervisorring:delete_child(Sup, Id).
 
-%% @doc Starts a terminated child again.
+%% @doc Restarts a terminated child on its owner.
 -spec restart_child(supervisorring:sup(), supervisorring:id()) -> {ok, pid()} | {error, term()}.
 restart_child(Sup, Id) -> supervisorring:restart_child(Sup, Id).
 
-%% @doc The children of all up members. Those of this one: `:supervisor.which_children(Sup)'.
+%% @doc Lists the children of all members that are up. `:supervisor.which_children/1' lists the
+%% local ones.
 -spec which_children(supervisorring:sup()) ->
           [{supervisorring:id(), pid() | undefined | restarting,
             worker | supervisor, [module()] | dynamic}].
 which_children(Sup) -> supervisorring:which_children(Sup).
 
-%% @doc The numbers of children of all up members, summed.
+%% @doc Counts the children of all members that are up.
 -spec count_children(supervisorring:sup()) -> supervisorring:counts().
 count_children(Sup) -> supervisorring:count_children(Sup).
 
-%% @doc `GenServer.call' of the child, wherever it runs; five seconds.
+%% @doc Calls the child on any node, like `GenServer.call/2' and at most once. It waits while the
+%% child starts, restarts or is handed off.
 -spec call(supervisorring:sup(), supervisorring:id(), term()) -> term().
 call(Sup, Id, Request) -> supervisorring:call(Sup, Id, Request).
 
@@ -130,44 +131,48 @@ call(Sup, Id, Request) -> supervisorring:call(Sup, Id, Request).
 -spec call(supervisorring:sup(), supervisorring:id(), term(), timeout()) -> term().
 call(Sup, Id, Request, Timeout) -> supervisorring:call(Sup, Id, Request, Timeout).
 
-%% @doc `GenServer.cast' to the child, wherever it runs.
+%% @doc Sends a cast to the child on any node, at most once. It is held while the child starts or is
+%% handed off.
 -spec cast(supervisorring:sup(), supervisorring:id(), term()) -> ok.
 cast(Sup, Id, Request) -> supervisorring:cast(Sup, Id, Request).
 
-%% @doc Why the child is where it is, as this member knows it.
+%% @doc Explains the child's placement.
 -spec explain(supervisorring:sup(), supervisorring:id()) ->
           supervisorring:explained() | {error, binary()}.
 explain(Sup, Id) -> supervisorring:explain(Sup, Id).
 
-%% @doc Which children would move if these members came (`with') or were gone (`without').
+%% @doc Returns which children would move if these members joined (`with') or left (`without').
 -spec plan([{with | without, node()}]) -> supervisorring:plan() | {error, binary()}.
 plan(Changes) -> supervisorring:plan(Changes).
 
-%% @doc What this member sees: members, shares, children, moves.
+%% @doc Returns this member's view of the members, the children and the handoffs.
 -spec status() -> term().
 status() -> supervisorring:status().
 
-%% @doc Has this member hand its children over and own none; it stays up.
+%% @doc Hands off all children of this member. It stays up, and gets no children until `undrain/0'
+%% or a restart.
 -spec drain() -> ok | {error, term()}.
 drain() -> supervisorring:drain().
 
-%% @doc The same with options: `rate: moves_a_second', `node: another_member'.
+%% @doc Drains with options: `rate:' limits the handoffs per second, and `node:' names another
+%% member.
 -spec drain([{rate, pos_integer()} | {node, node()}]) -> ok | {error, term()}.
 drain(Options) -> supervisorring:drain(Options).
 
-%% @doc Has this member own children again.
+%% @doc Lets this member own children again.
 -spec undrain() -> ok.
 undrain() -> supervisorring:undrain().
 
-%% @doc The same of `node: another_member'.
+%% @doc Undrains the member that `node:' names.
 -spec undrain([{node, node()}]) -> ok.
 undrain(Options) -> supervisorring:undrain(Options).
 
-%% @doc Has this member leave the ring, and returns when its children are handed over.
+%% @doc Leaves the ring gracefully, and returns when the children are handed off.
 -spec leave() -> ok.
 leave() -> supervisorring:leave().
 
-%% @doc The same with options: `:forget', for good; `timeout_ms: time_for_handing_over'.
+%% @doc Leaves with options: `:forget' leaves permanently, and `timeout_ms:' overrides
+%% `leave_timeout_ms'.
 -spec leave([forget | {timeout_ms, non_neg_integer()}] | boolean()) -> ok.
 leave(Options) -> supervisorring:leave(Options).
 

@@ -1,15 +1,11 @@
-%% @doc A supervisor whose children are spread over the members of a ring: the behaviour, and
-%% the calls to it.
+%% @doc A distributed supervisor: the behaviour, and the functions that manage and call its
+%% children on any node.
 %%
-%% This facade only delegates. On a member, a BEAM with the program beside it, calls are
-%% answered by the program, and what is a user's own code (functions given to exec,
-%% handlers) runs here. On a client every call is carried out by one of the configured
-%% members (supervisorring_client), which also says how a call ends when none can be asked.
-%% supervisorring_config says what makes a node a client.
+%% The functions work on members and on clients. A client is a node without a port program, which
+%% sends each request to one of its configured `members'.
 %%
-%% `{via, supervisorring, {Sup, Id}}' addresses a running child in gen_server:call/2,3 and
-%% the like. Such names are looked up, never registered: a child is registered by being
-%% started by its supervisor.
+%% `{via, supervisorring, {Sup, Id}}' names a running child in `gen_server:call/2,3' and the like.
+%% Prefer {@link call/3}, which also waits during a handoff.
 -module(supervisorring).
 
 -export([start_link/3]).
@@ -22,7 +18,7 @@
 -export([drain/0, drain/1, undrain/0, undrain/1]).
 -export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
 %% Asked of members by clients and C++ nodes.
--export([whereis/2, locate/2, place/2, definition/1]).
+-export([whereis/2, locate/2, place/2, definition/1, store/1]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
               explained/0, plan/0]).
@@ -93,10 +89,9 @@
 -define(EXEC_RETRIES, 3).
 -define(CALL_TIMEOUT_MS, 5000).
 
-%% @doc Starts the supervisor on this member, linked to the caller, and the children that
-%% belong here. `Module:init(Args)' says what they are, and in its flag map may say to which
-%% `members' they belong: `{error, {members_refused, Members, Nodes}}' while these nodes, which know
-%% of no such thing, run the supervisor. A client has no supervisors: `{error, no_program}'.
+%% @doc Starts the supervisor on this member, linked to the caller. `Module:init(Args)' returns its
+%% flags and children. The error is `no_program' on a client, and `{members_refused, Members,
+%% Nodes}' if the flags have `members' while legacy nodes run the supervisor.
 -spec start_link({local, sup()}, module(), term()) -> {ok, pid()} | ignore | {error, term()}.
 start_link({local, Sup}, Module, Args) when is_atom(Sup), is_atom(Module) ->
     case supervisorring_member:is_here() of
@@ -104,9 +99,8 @@ start_link({local, Sup}, Module, Args) when is_atom(Sup), is_atom(Module) ->
         false -> {error, no_program}
     end.
 
-%% @doc The member that owns the child, whether or not such a child exists. Exits with
-%% `{{no_member_up, Members}, _}' when none of the supervisor's `members' is up, or the child waits
-%% for its node.
+%% @doc Returns the member that owns the id, whether or not such a child exists. Exits with
+%% `{{no_member_up, Members}, _}' if no eligible member is up.
 -spec find(sup(), id()) -> node().
 find(Sup, Id) ->
     case whereis(Sup) of
@@ -128,11 +122,9 @@ exec(Sup, Id, Fun) ->
 exec(Sup, Id, Fun, Timeout) ->
     exec(Sup, Id, Fun, Timeout, ?EXEC_RETRIES).
 
-%% @doc Runs Fun on the member that owns the child, and again when no answer comes in time, up
-%% to Retries times in all; then exits with `ring_unable_to_exec_fun'. `{error, {no_beam, Node}}':
-%% the owner is a C++ program. `{error, {no_member_up, Members}}': nobody owns it.
-%% `{error, {minority, Up, Members}}': this is the smaller side of a partition, under
-%% `partitions: quorum'.
+%% @doc Runs `Fun' on the child's owner. It is repeated after a timeout, up to `Retries' attempts in
+%% all, and then the call exits with `ring_unable_to_exec_fun'. The errors are `{no_beam, Node}' for
+%% a C node, `{no_member_up, Members}', and `{minority, Up, Members}' without a quorum.
 -spec exec(sup(), id(), fun(() -> term()), timeout(), Retries :: non_neg_integer()) -> term().
 exec(Sup, Id, Fun, Timeout, Retries) when is_function(Fun, 0) ->
     case supervisorring_member:is_here() of
@@ -145,21 +137,22 @@ exec(Sup, Id, Fun, Timeout, Retries) when is_function(Fun, 0) ->
 call(Sup, Id, Request) ->
     call(Sup, Id, Request, ?CALL_TIMEOUT_MS).
 
-%% @doc gen_server:call/3 of the child, wherever it runs: one that moves, starts or is restarted is
-%% waited for. Exits with `{noproc, _}' when there is no such child.
+%% @doc Calls the child on any node, like `gen_server:call/3' and at most once. It waits while the
+%% child starts, restarts or is handed off, and exits with `{noproc, _}' if the child does not
+%% exist.
 -spec call(sup(), id(), Request :: term(), timeout()) -> Reply :: term().
 call(Sup, Id, Request, Timeout) ->
     supervisorring_call:call(Sup, Id, Request, Timeout).
 
-%% @doc gen_server:cast/2 to the child, wherever it runs; one that does not is waited for.
+%% @doc Sends a cast to the child on any node, at most once. It is held while the child starts or is
+%% handed off.
 -spec cast(sup(), id(), Request :: term()) -> ok.
 cast(Sup, Id, Request) ->
     supervisorring_call:cast(Sup, Id, Request).
 
-%% @doc Starts the child on its owner and has the supervisor's handler for its id remember it.
-%% `{error, {cannot_match_handler, Id}}': no handler of the supervisor matches the id.
-%% `{error, {no_member_up, Members}}': none of the supervisor's `members' is up.
-%% `{error, max_children}': its owner runs as many as it may.
+%% @doc Starts a dynamic child on its owner and persists its spec. The errors include
+%% `{already_started, Pid}', `max_children', `{no_member_up, Members}', `not_replicated' (retry the
+%% call), and `{cannot_match_handler, Id}' if the supervisor has handlers and none matches.
 -spec start_child(sup(), child_spec()) ->
           {ok, pid()} | {term(), pid()} | {term(), pid(), Info :: term()} | {error, term()}.
 start_child(Sup, Given) ->
@@ -169,7 +162,7 @@ start_child(Sup, Given) ->
         false -> supervisorring_client:change(start_child, [Sup, Spec])
     end.
 
-%% @doc `start_child/2' of many, side by side. The answers come in the order of the specs.
+%% @doc Starts the children concurrently, and returns the results in the order of the specs.
 -spec start_children(sup(), [child_spec()]) -> [term()].
 start_children(Sup, Specs) ->
     Numbered = lists:enumerate(Specs),
@@ -185,8 +178,8 @@ start_children(Sup, Specs) ->
                end || {_, Monitor} <- Starters],
     [Answer || {_, Answer} <- lists:keysort(1, lists:append(Started))].
 
-%% @doc Writes the children that the supervisor's handlers name into the list that the members keep,
-%% for the time when it has no handlers any more. Answers how many.
+%% @doc Copies the dynamic children of the supervisor's handlers into the built-in list, so that the
+%% handlers can be removed. Returns their number.
 -spec copy_list(sup()) -> {ok, non_neg_integer()} | {error, term()}.
 copy_list(Sup) ->
     change(copy_list, [Sup]).
@@ -199,12 +192,13 @@ definition(Sup) ->
         _ -> undefined
     end.
 
-%% @doc Stops the child on its owner only: a change of the ring starts it again.
+%% @doc Terminates the child. It stays defined, so a change of membership starts it again unless it
+%% is deleted.
 -spec terminate_child(sup(), id()) -> ok | {error, term()}.
 terminate_child(Sup, Id) ->
     change(terminate_child, [Sup, Id]).
 
-%% @doc Forgets a terminated child, in the supervisor's handler too.
+%% @doc Deletes a terminated child and its checkpoints on all members.
 -spec delete_child(sup(), id()) -> ok | {error, term()} | term().
 delete_child(Sup, Id) ->
     case supervisorring_member:is_here() of
@@ -212,71 +206,67 @@ delete_child(Sup, Id) ->
         false -> supervisorring_client:change(delete_child, [Sup, Id])
     end.
 
-%% @doc Starts a terminated child again, on its owner.
+%% @doc Restarts a terminated child on its owner.
 -spec restart_child(sup(), id()) -> {ok, pid()} | {error, term()}.
 restart_child(Sup, Id) ->
     change(restart_child, [Sup, Id]).
 
-%% @doc In a child's init: the state that the last copy gave to {@link checkpoint/1}, on whichever
-%% node that ran; Default when there is none.
+%% @doc Returns the child's last checkpoint, or the default if it has none. Call it in `init/1'.
 -spec restored(Default :: term()) -> State :: term().
 restored(Default) ->
     supervisorring_checkpoint:restored([], Default).
 
-%% @doc In a child's init: what the last copy gave to {@link checkpoint/2} for this part.
+%% @doc Returns the last checkpoint of this part of the state, or the default.
 -spec restored(Part :: atom(), Default :: term()) -> State :: term().
 restored(Part, Default) when is_atom(Part) ->
     supervisorring_checkpoint:restored(Part, Default).
 
-%% @doc In a child's process: saves its state on every node of the ring, and returns when it is
-%% there. What the child answers afterwards is not lost with its node. `{error, superseded}': the
-%% child has been replaced on another node, and does not know yet. `{error, no_quorum}': this member
-%% is cut off. Neither has written anything. After `{error, not_replicated}' that is unknown.
+%% @doc Saves the calling child's state, and returns `ok' when every member has it. The errors
+%% `superseded' (another instance has replaced this one) and `no_quorum' mean that nothing was
+%% written. After `not_replicated' the outcome is unknown.
 -spec checkpoint(State :: term()) -> ok | {error, supervisorring_checkpoint:error()}.
 checkpoint(State) ->
     supervisorring_checkpoint:save([], State).
 
-%% @doc The same for a part of the state. Only that is sent, so a large state costs what has
-%% changed.
+%% @doc Saves one part of the state, so that a large state need not be sent whole.
 -spec checkpoint(Part :: atom(), State :: term()) ->
           ok | {error, supervisorring_checkpoint:error()}.
 checkpoint(Part, State) when is_atom(Part) ->
     supervisorring_checkpoint:save(Part, State).
 
-%% @doc In a child's process: a number that is greater than that of each copy before it. A database
-%% that refuses writes with a smaller one than it has seen is safe from a copy that still runs.
+%% @doc Returns the calling instance's fencing token, a 64-bit integer above those of earlier
+%% instances. Under `keep_all', each side of a partition issues its own.
 -spec epoch() -> supervisorring_checkpoint:epoch().
 epoch() ->
     supervisorring_checkpoint:epoch().
 
-%% @doc In a child's `terminate': whether the child is being handed off, and so goes on elsewhere.
+%% @doc Tells a child's `terminate/2' whether the child is being handed off.
 -spec is_handoff() -> boolean().
 is_handoff() -> supervisorring_checkpoint:is_handoff().
 
-%% @doc The children of all up members, and with `undefined' those that wait for their node.
+%% @doc Lists the children of all members that are up. A pinned child that waits for its node has
+%% the pid `undefined'.
 -spec which_children(sup()) ->
           [{id(), pid() | undefined | restarting, worker | supervisor, [module()] | dynamic}].
 which_children(Sup) ->
     ask(which_children, [Sup]).
 
-%% @doc How many children all up members have.
+%% @doc Counts the children of all members that are up.
 -spec count_children(sup()) -> counts().
 count_children(Sup) ->
     ask(count_children, [Sup]).
 
-%% @doc What the program of this member sees: members, shares, children, moves.
+%% @doc Returns this member's view of the members, the children and the handoffs.
 -spec status() -> term().
 status() ->
     ask(status, []).
 
-%% @doc Why the child is where it is, as this member (on a client: one of the members) knows it.
-%% `{error, Text}': its id cannot be placed.
+%% @doc Explains the child's placement. Returns an error if the id cannot be hashed.
 -spec explain(sup(), id()) -> explained() | {error, Text :: binary()}.
 explain(Sup, Id) ->
     ask(explain, [Sup, Id]).
 
-%% @doc Which children would move if these members came or were gone. It has no effect.
-%% `{error, Text}': such a change cannot be.
+%% @doc Returns which children would move if these members joined or left. It changes nothing.
 -spec plan([{with | without, node()}]) -> plan() | {error, Text :: binary()}.
 plan(Changes) ->
     ask(plan, [Changes]).
@@ -286,9 +276,9 @@ plan(Changes) ->
 leave() ->
     leave([]).
 
-%% @doc Has this member leave the ring, and returns when its children are handed over. The BEAM runs
-%% on, without children, until it is stopped. `forget', or `true' for all options: for good.
-%% `{timeout_ms, N}': how long handing over may take, in place of the configured `leave_timeout_ms'.
+%% @doc Leaves the ring gracefully, and returns when the children are handed off. The BEAM keeps
+%% running. `forget' (or `true') leaves permanently, and `{timeout_ms, N}' overrides
+%% `leave_timeout_ms'.
 -spec leave([forget | {timeout_ms, non_neg_integer()}] | boolean()) -> ok.
 leave(true) -> leave([forget]);
 leave(false) -> leave([]);
@@ -305,11 +295,9 @@ leave(Options) when is_list(Options) ->
 drain() ->
     drain([]).
 
-%% @doc Has this member, or `{node, Node}', hand its children over and own none until it is told
-%% otherwise; it stays up. `{rate, N}': at most N moves a second; a later call changes it.
-%% `{error, Why}': `{legacy_members, Nodes}' or `{older_members, Nodes}' place children by all
-%% members, `{not_heard_yet, Nodes}', `no_other_member', `not_up'. A member that starts is not
-%% drained.
+%% @doc Hands off all children of this member, or of `{node, Node}'. It stays up and gets no
+%% children until `undrain' or a restart. `{rate, N}' limits the handoffs per second. The errors are
+%% `{legacy_members, Nodes}', `{not_heard_yet, Nodes}', `no_other_member' and `not_up'.
 -spec drain([{rate, pos_integer()} | {node, node()}]) -> ok | {error, term()}.
 drain(Options) ->
     supervisorring_member:operate(drain, Options).
@@ -319,12 +307,12 @@ drain(Options) ->
 undrain() ->
     undrain([]).
 
-%% @doc Has this member, or `{node, Node}', own children again.
+%% @doc Lets this member, or `{node, Node}', own children again.
 -spec undrain([{node, node()}]) -> ok.
 undrain(Options) ->
     supervisorring_member:operate(undrain, Options).
 
-%% @doc The pid of a running child, for `{via, supervisorring, {Sup, Id}}'.
+%% @doc Returns the pid of a running child, for `{via, supervisorring, {Sup, Id}}'.
 -spec whereis_name(child_name()) -> pid() | undefined.
 whereis_name({Sup, Id} = Name) ->
     %% The name is free for a new instance, although the old one still runs.
@@ -353,9 +341,8 @@ locate(Sup, Id) -> ask(locate, [Sup, Id]).
 place(Sup, Id) ->
     supervisorring_call:place(Sup, Id).
 
-%% @doc A child has its name by being started by its supervisor. So this says yes to a child that
-%% asks for its own name while it starts, as `name: {:via, :supervisorring, {Sup, Id}}' does, and no
-%% to all others.
+%% @doc Returns `yes' only to a starting child that registers its own name, as `name: {:via,
+%% :supervisorring, {Sup, Id}}' does. Other names cannot be registered.
 -spec register_name(child_name(), pid()) -> yes | no.
 register_name({_Sup, _Id} = Name, Pid) when is_pid(Pid) ->
     case supervisorring_member:is_starting(Name) of
@@ -383,3 +370,9 @@ change(Function, Args) ->
         true -> supervisorring_member:request(Function, Args);
         false -> supervisorring_client:change(Function, Args)
     end.
+
+%% @private For `ringnode backup', `restore' and `remove --force' (cnode/api/backup.h).
+-spec store(Request :: tuple() | restart_stale) -> ok | wait | tuple().
+store(Request) ->
+    supervisorring_member:is_here() orelse exit({no_member, {?MODULE, store, []}}),
+    supervisorring_inputs:request(store, [Request]).

@@ -15,6 +15,8 @@
 %%   http       "ADDRESS:PORT" for a page to look at, health probes and metrics
 %%   list_copies  how many members know an added child when start_child/2 answers
 %%   list_sync  they also have it on their disks by then
+%%   store      where checkpoints are kept: embedded, on the disk of every member, or memory
+%%   sync       children and checkpoints are on disk when they are acknowledged
 %%   weight     1 to 16: a node of weight 2 owns twice as many children as one of weight 1
 %%   max_concurrent_starts  how many children of one supervisor may be starting at once
 %%   partitions  keep_all or quorum: what a partition does, the same on every member
@@ -66,6 +68,8 @@ program_args() ->
     ["port" | lists:append(Workers ++ Names ++ Http)]
         ++ ["--partitions=quorum" || has_quorum()]
         ++ ["--list-sync" || application:get_env(?APP, list_sync, false)]
+        ++ ["--sync" || application:get_env(?APP, sync, false)]
+        ++ ["--store", store()]
         ++ ["--migrate-timeout", integer_to_list(Migrate) ++ "ms",
             "--leave-timeout", integer_to_list(leave_timeout_ms()) ++ "ms",
             "--forget-names-after", integer_to_list(Forget) ++ "d",
@@ -73,6 +77,12 @@ program_args() ->
             "--weight", integer_to_list(Weight),
             "--list-copies", integer_to_list(Copies),
             "--log-level", atom_to_list(Level)].
+
+store() ->
+    case application:get_env(?APP, store, embedded) of
+        Name when is_atom(Name) -> atom_to_list(Name);
+        Text -> Text
+    end.
 
 %% Whether a minority stands down in a partition.
 -spec has_quorum() -> boolean().

@@ -58,6 +58,11 @@ TEST_F(EmbeddedNode, AnswersWhatWasAskedBeforeItStarted) {
   EXPECT_FALSE(node_->call(atom("ada"), integer(1)).get().ok);
 }
 
+TEST_F(EmbeddedNode, LeavesIfItWasToldToBeforeItStarted) {
+  node_->leave();
+  EXPECT_EQ(node_->run(), to_int(ExitStatus::ok));
+}
+
 TEST_F(EmbeddedNode, RefusesAMalformedSupervisorAtOnce) {
   const WorkerSpec twice{atom("x"), "Elixir.Greeter"};
   EXPECT_THROW(node_->define_supervisor(atom("s"), {.children = {twice, twice}}),

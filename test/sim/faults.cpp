@@ -89,6 +89,7 @@ void Scenario::stateful_step() {
   if (what < 42) return start_new();
   if (what < 50) return order_one();
   if (what < 56) return kill_program();
+  if (what < 62 && options_.sync) return cut_power();
   if (what < 80) return;
   if (what < 88) return crash_one();
   if (what < 94) return leave_one(random_.percent(25));
@@ -259,6 +260,7 @@ void Scenario::crash_one() {
   lose([&] { cluster_.crash(name); });
   ended_[name] = cluster_.network().time().now;
   memory_lost(name);
+  if (options_.sync) return restart_later(name, Files::kept, milliseconds(50), seconds(10));
   // Some never come back. Legacy members do: one may be all that two others know. So do voters.
   if (!first_ever && !is_legacy(name) && !options_.quorum && random_.percent(20))
     return lose([&] { cluster_.lose_list(name); });

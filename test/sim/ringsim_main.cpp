@@ -122,6 +122,12 @@ Options read(int count, char** arguments) {
   return options;
 }
 
+const char* checkpoints_of(const ScenarioOptions& scenario) {
+  if (scenario.sync) return ", synced checkpoints";
+  if (scenario.states_on_disk) return ", checkpoints on disk";
+  return scenario.saves ? ", checkpoints" : "";
+}
+
 const char* kind_of(const ScenarioOptions& scenario) {
   if (scenario.stateful) return "stateful";
   return scenario.killed ? "killed" : scenario.calm ? "calm" : scenario.parted ? "parted" : "wild";
@@ -146,6 +152,8 @@ void vary(ScenarioOptions& scenario, const Options& options) {
   if (scenario.calm && scenario.beams > 0 && scenario.beams < scenario.nodes)
     scenario.stop_first = false;
   scenario.migrates = random.percent(50) || !scenario.saves;
+  scenario.states_on_disk = scenario.saves && random.percent(75);
+  scenario.sync = scenario.states_on_disk && scenario.stateful && random.percent(40);
 }
 
 ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {
@@ -199,7 +207,7 @@ Life life_of(std::uint64_t seed, const Options& options) {
   return {seed,
           text("seed %llu: %d nodes, %d on a BEAM, %d legacy, %s%s%s%s%s%s: ", number(seed),
                scenario.nodes, scenario.beams, scenario.legacy, kind,
-               scenario.quorum ? ", quorum" : "", scenario.saves ? ", checkpoints" : "",
+               scenario.quorum ? ", quorum" : "", checkpoints_of(scenario),
                scenario.registered ? "" : ", unnamed", scenario.stop_first ? ", stop_first" : "",
                scenario.beams > 0 && !scenario.migrates ? ", no migrate" : ""),
           text("ringsim --seed %llu --nodes %d --legacy %d --beams %d --steps %d --class %s "

@@ -33,6 +33,8 @@ SimClusterOptions cluster_options(const ScenarioOptions& life) {
   if (life.beams > 0) options.definition_after = [] { return milliseconds(2); };
   options.keeps_list = life.legacy == 0;
   options.saves = life.saves;
+  options.states_on_disk = life.states_on_disk;
+  options.sync = life.sync;
   options.journals = life.legacy == 0;
   options.registered = life.registered;
   options.stop_first = life.stop_first;
@@ -319,7 +321,8 @@ void Scenario::watch() {
     ended_[name] = cluster_.network().time().now;
     note(short_name(name) + " has left");
     // A voter that stays away would cost the others their quorum.
-    const bool votes = options_.quorum && cluster_.network().files(name).contains(kRingFileName);
+    const bool votes = options_.sync ||
+                       (options_.quorum && cluster_.network().files(name).contains(kRingFileName));
     if (votes && !faults_) start(name, Files::kept);
     else if (faults_ && (votes || name == names_.front() || random_.percent(75)))
       restart_later(name, Files::kept, milliseconds(0), seconds(8));

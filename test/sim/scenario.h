@@ -57,6 +57,9 @@ struct ScenarioOptions {
   bool quorum = false;  // what a partition does
   // As in SimClusterOptions.
   bool saves = false, registered = true, stop_first = false, migrates = true;
+  bool states_on_disk = false;
+  // Writes are synced, every member comes back with its disk, and so no checkpoint may be lost.
+  bool sync = false;
   std::string strategy = "one_for_one";
   std::function<void(const std::string& line)> trace = {};  // empty: none
 };

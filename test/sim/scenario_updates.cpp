@@ -97,8 +97,9 @@ void Scenario::ask_epoch(const std::string& by, const std::string& id) {
 // Under `quorum` these are the ones that a member has warned of.
 void Scenario::heard_of_loss(const LogLine& line) {
   if (!options_.stateful || !options_.quorum || line.level != LogLevel::warning) return;
-  const bool suspended = line.text.starts_with("a quorum of the voters has restarted") ||
-                         line.text.find(" come from another ring") != std::string::npos;
+  const bool suspended =
+      (!options_.sync && line.text.starts_with("a quorum of the voters has restarted")) ||
+      line.text.find(" come from another ring") != std::string::npos;
   for (auto& [number, update] : ledger_->updates)
     if (suspended ||
         (!options_.saves && line.text.starts_with("state dropped: child " + update.id + " ")))
@@ -108,7 +109,7 @@ void Scenario::heard_of_loss(const LogLine& line) {
 // Under `keep_all` an increment is lost with the last member that is sure to have its checkpoint.
 void Scenario::memory_lost(const std::string& name) {
   whole_since_.reset();
-  if (!options_.stateful || options_.quorum || !options_.saves) return;
+  if (!options_.stateful || options_.quorum || !options_.saves || options_.sync) return;
   for (const auto& [number, members] : cluster_.executions()) {
     Update& update = ledger_->updates.at(number);
     if (!update.replicas) update.replicas = {members.front()};

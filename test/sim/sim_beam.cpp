@@ -98,10 +98,11 @@ class BeamPort : public Process {
     } else if (message.is_atom("timeout")) {
       timer_at_.reset();
       program_->node->timeout(context.time());
-    } else if (message.is_tagged("written", 2)) {
+    } else if (message.is_tagged("written", 3)) {
       program_->node->run(
-          [this, number = message[1].to_int64()](ProcessContext& own) {
-            program_->composition->children_written(own, number);
+          [this, message](ProcessContext& own) {
+            program_->composition->written(own, static_cast<StoredMap>(message[1].to_int64()),
+                                           message[2].to_int64());
           },
           context.time());
     }
@@ -364,8 +365,9 @@ void beam_leave(ProcessContext& context, bool forget) {
   context.send(atom(kBeamPortName), tuple(atom("leave"), Term::boolean(forget), atom("default")));
 }
 
-void beam_children_written(ProcessContext& context, std::int64_t number) {
-  context.send(atom(kBeamPortName), tuple(atom("written"), integer(number)));
+void beam_written(ProcessContext& context, StoredMap map, std::int64_t number) {
+  context.send(atom(kBeamPortName),
+               tuple(atom("written"), integer(static_cast<std::int64_t>(map)), integer(number)));
 }
 
 void beam_kill_program(ProcessContext& context, Duration down) {

@@ -27,7 +27,7 @@ void make_beam(Node& node, BeamConfig config);
 
 // These run in any process of the member's node.
 void beam_leave(ProcessContext&, bool forget);
-void beam_children_written(ProcessContext&, std::int64_t number);
+void beam_written(ProcessContext&, StoredMap, std::int64_t number);
 // Ends the program as SIGKILL does. Its successor starts after that time.
 void beam_kill_program(ProcessContext&, Duration down);
 

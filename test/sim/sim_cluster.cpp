@@ -194,8 +194,9 @@ void SimCluster::read_files(const std::string& name, CompositionConfig& config) 
   read(kViewFileName, read_view_file, config.views);
 }
 
-SimDisk* SimCluster::disk_of(const std::string& name) {
-  if (!options_.keeps_list) return nullptr;
+SimDisk* SimCluster::disk_of(const DiskName& name) {
+  if (!options_.keeps_list || (name.second == StoredMap::states && !options_.states_on_disk))
+    return nullptr;
   const auto written_at = [this, name] {
     writing_.insert(name);
     if (options_.list_sync) return net_.time().now + *options_.list_sync;
@@ -205,23 +206,32 @@ SimDisk* SimCluster::disk_of(const std::string& name) {
   return &disks_.try_emplace(name, written_at).first->second;
 }
 
+void SimCluster::for_disks_of(const std::string& name, void (SimDisk::*what)()) {
+  for (const StoredMap map : {StoredMap::children, StoredMap::states}) {
+    if (const auto disk = disks_.find({name, map}); disk != disks_.end()) (disk->second.*what)();
+    writing_.erase({name, map});
+  }
+}
+
 bool SimCluster::anybody_knows(const std::string& id, SimDisk::Knows what) const {
   return std::ranges::any_of(disks_, [&](const auto& disk) {
-    return disk.second.knows(atom(kSupervisor), atom(id)) == what;
+    return disk.first.second == StoredMap::children &&
+           disk.second.knows(atom(kSupervisor), atom(id)) == what;
   });
 }
 
 void SimCluster::write_disks() {
-  for (const std::string& name : std::set<std::string>(writing_)) {
-    SimDisk& disk = disks_.at(name);
+  for (const DiskName& each : std::set<DiskName>(writing_)) {
+    const auto& [name, map] = each;
+    SimDisk& disk = disks_.at(each);
     if (net_.stalled(name) || !net_.exists(name) || *disk.next() > net_.time().now) continue;
     const std::int64_t number = disk.finish_next();
-    if (!disk.next()) writing_.erase(name);
-    net_.run(name,
-             [composition = members_.at(name)->composition.get(), number](ProcessContext& context) {
-               if (composition) composition->children_written(context, number);
-               else beam_children_written(context, number);
-             });
+    if (!disk.next()) writing_.erase(each);
+    net_.run(name, [composition = members_.at(name)->composition.get(), map = map,
+                    number](ProcessContext& context) {
+      if (composition) composition->written(context, map, number);
+      else beam_written(context, map, number);
+    });
   }
 }
 
@@ -252,9 +262,13 @@ CompositionConfig SimCluster::configure(const std::string& name,
   for (const std::string& member_to_ask : join)
     composition.ring.join.push_back(atom(member_to_ask));
   read_files(name, composition);
-  composition.children_disk = disk_of(name);
-  if (composition.children_disk) composition.children = disks_.at(name).rows();
-  composition.list_sync = options_.list_sync.has_value();
+  SimDisk* const children = disk_of({name, StoredMap::children});
+  SimDisk* const states = disk_of({name, StoredMap::states});
+  composition.children_disk = children, composition.states_disk = states;
+  if (children) composition.children = children->rows();
+  if (states) composition.states = states->rows();
+  composition.list_sync = options_.list_sync.has_value() || options_.sync;
+  composition.states_sync = options_.sync;
   composition.on_ring_change.push_back(
       [view = &members_.at(name)->view](const RingChange& change) { *view = change; });
   return composition;
@@ -295,7 +309,7 @@ void SimCluster::start_beam(const std::string& name, const std::vector<std::stri
 void SimCluster::kill_program(const std::string& name, Duration down) {
   net_.run(name, [down](ProcessContext& context) { beam_kill_program(context, down); });
   members_.at(name)->view.settled = false;
-  if (writing_.erase(name) > 0) disks_.at(name).crash();
+  for_disks_of(name, &SimDisk::crash);
 }
 
 void SimCluster::start_legacy(const std::string& name) {
@@ -323,7 +337,7 @@ void SimCluster::crash(const std::string& name) {
   if (net_.exists(name)) net_.crash(name);
   members_.erase(name);
   busy_.erase(name);
-  if (writing_.erase(name) > 0) disks_.at(name).crash();
+  for_disks_of(name, &SimDisk::crash);
 }
 
 // A node that is not live yet keeps this for later.
@@ -374,8 +388,8 @@ Duration SimCluster::until_next_turn(Instant end) const {
     if (!member.pool.idle() && !net_.stalled(name)) next = std::min(next, member.slow_until);
   }
   for (const Unanswered& definition : unanswered_) next = std::min(next, definition.at);
-  for (const std::string& name : writing_)
-    if (!net_.stalled(name)) next = std::min(next, *disks_.at(name).next());
+  for (const DiskName& name : writing_)
+    if (!net_.stalled(name.first)) next = std::min(next, *disks_.at(name).next());
   const std::int64_t turns = next <= now ? 1 : (next - now + kTurn - Duration(1)) / kTurn;
   return std::min<Duration>(std::max<std::int64_t>(turns, 1) * kTurn, end - now);
 }
@@ -385,7 +399,7 @@ void SimCluster::bury_halted() {
   if (net_.halts() == halts_seen_) return;
   for (const std::string& name : running()) {
     if (!net_.halted().contains(name)) continue;
-    if (writing_.contains(name)) disks_.at(name).finish();
+    for_disks_of(name, &SimDisk::finish);
     crash(name);
   }
   halts_seen_ = net_.halts();

@@ -44,6 +44,8 @@ struct SimClusterOptions {
   bool migrates = true;     // the supervisor's module has migrate/3 on BEAM members
   std::function<void(const std::string& line)> trace =
       {};  // of the counters' journals; empty: none
+  bool states_on_disk = false;  // REQUIRES: `keeps_list`
+  bool sync = false;            // children and checkpoints are acknowledged from the disks
 };
 
 class SimCluster {
@@ -114,10 +116,10 @@ class SimCluster {
   const Executions& executions() const { return *executions_; }
 
   // Of a member that has ever been started.
-  const SimDisk& disk(const std::string& name) const { return disks_.at(name); }
-  void lose_list(const std::string& name) {
-    if (const auto disk = disks_.find(name); disk != disks_.end()) disk->second.lose();
+  const SimDisk& disk(const std::string& name) const {
+    return disks_.at({name, StoredMap::children});
   }
+  void lose_list(const std::string& name) { for_disks_of(name, &SimDisk::lose); }
   bool anybody_knows(const std::string& id, SimDisk::Knows what) const;
 
   void advance(Duration by);
@@ -185,7 +187,9 @@ class SimCluster {
   Member& add_member(const std::string& name);
   CompositionConfig configure(const std::string& name, const std::vector<std::string>& join);
   void read_files(const std::string& name, CompositionConfig& config);
-  SimDisk* disk_of(const std::string& name);
+  using DiskName = std::pair<std::string, StoredMap>;
+  SimDisk* disk_of(const DiskName&);
+  void for_disks_of(const std::string& name, void (SimDisk::*what)());
   void write_disks();
   void run_workers();
   bool may_work(const std::string& name, const Member& member) const;
@@ -199,8 +203,8 @@ class SimCluster {
   const std::shared_ptr<RingStore> rings_ = std::make_shared<RingStore>();
   const std::shared_ptr<Executions> executions_ = std::make_shared<Executions>();
   SimNetwork net_;
-  std::map<std::string, SimDisk> disks_;
-  std::set<std::string> writing_;  // members whose disks have writes under way
+  std::map<DiskName, SimDisk> disks_;
+  std::set<DiskName> writing_;  // the disks that have writes under way
   std::map<std::string, std::unique_ptr<Member>> members_;
   std::set<std::string> busy_;  // members whose pools may have work or results
   std::uint64_t halts_seen_ = 0;

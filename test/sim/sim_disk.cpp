@@ -16,6 +16,13 @@ void SimDisk::write(std::int64_t number, std::vector<replica::Row> rows) {
   under_way_.push_back({std::max(before, written_at_()), number, std::move(rows)});
 }
 
+Result<Term> SimDisk::read(const Term& key) {
+  const auto row = in_memory_.find(external_form(key));
+  if (row == in_memory_.end() || !row->second.value)
+    throw std::logic_error("the large value " + to_text(key) + " is not on the disk");
+  return *row->second.value;
+}
+
 std::vector<replica::Row> SimDisk::rows() const {
   std::vector<replica::Row> rows;
   for (const auto& [key, row] : on_disk_)
@@ -35,14 +42,12 @@ std::int64_t SimDisk::finish_next() {
 }
 
 void SimDisk::crash() {
+  if (under_way_.empty()) return;
   under_way_.clear();
   in_memory_ = on_disk_;
 }
 
-void SimDisk::lose() {
-  on_disk_.clear();
-  crash();
-}
+void SimDisk::lose() { on_disk_.clear(), in_memory_.clear(), under_way_.clear(); }
 
 // Each entry has the key {{Supervisor, Id}} (replica.cpp).
 SimDisk::Knows SimDisk::knows(const Term& supervisor, const Term& id) const {

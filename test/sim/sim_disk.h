@@ -1,4 +1,4 @@
-// SimDisk: the disk on which one member keeps its part of the replicated list of children.
+// SimDisk: the disk on which one member keeps one replicated map: the children or the checkpoints.
 //
 // A write takes a moment, and a crash loses what was under way. What an orderly end waits for is
 // written. It also tells the checkers who knows what became of a child.
@@ -23,6 +23,10 @@ class SimDisk : public ReplicatedLists::Disk {
   explicit SimDisk(std::function<Instant()> written_at) : written_at_(std::move(written_at)) {}
 
   void write(std::int64_t number, std::vector<replica::Row> rows) override;
+  Result<Term> read(const Term& key) override;
+  std::size_t backlog() const override { return 0; }
+  std::string failure() const override { return {}; }
+  void flush() override {}  // SimCluster calls finish() when a node has halted
   std::vector<replica::Row> rows() const;
 
   std::optional<Instant> next() const;

@@ -56,8 +56,8 @@ struct CNodeOptions {
   bool force = false;
   // How long a silent member of the ring file is waited for
   std::chrono::milliseconds join_timeout{5000};
-  // What a partition does. keep-all: every side runs everything; quorum: a side with fewer than
-  // half of the members runs nothing
+  // What a partition does. keep-all: every side runs everything; quorum: a side without a
+  // quorum of the voters runs nothing
   std::string partitions = "keep-all";
   // A node from which nothing comes for so long is given up; the same on every node (net_ticktime)
   std::chrono::seconds tick_time{60};
@@ -90,6 +90,10 @@ struct CNodeOptions {
   std::string log_level = "info";
   // SIGTERM and SIGINT leave; a second one ends at once. SIGPIPE is ignored. For one node at most
   bool handle_signals = true;
+  // Where checkpoints are kept: "embedded", on the disk of every member, or "memory"
+  std::string store = "embedded";
+  // Children and checkpoints are on disk when they are acknowledged
+  bool sync = false;
 };
 
 class CNode {

@@ -9,12 +9,12 @@ enum class ExitStatus : int {
   name_taken = 2,      // epmd knows a living node of that name
   no_epmd = 3,         // no epmd answered at start
   listen_failed = 4,   // the address or port cannot be listened on
-  data_dir = 5,        // the data directory cannot be written
+  data_dir = 5,        // the data directory cannot be used, or a backup cannot be written
   join_refused = 6,    // this node cannot run the ring's children, or places them otherwise
   removed = 7,         // this member was removed from the ring (del_node)
   workers = 8,         // a shared object with workers cannot be loaded
   no_answer = 9,       // ringnode status, leave: the node does not answer, or refuses the cookie
-  bad_input = 10,      // ringnode place: a line is no term
+  bad_input = 10,      // ringnode place: a line is no term; restore: the file is no whole backup
   top_intensity = 11,  // supervisors ended here more often than --top-intensity allows
   // ringnode drain: refused as the ring is, or children still run there when the time is over
   not_drained = 12,

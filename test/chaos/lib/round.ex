@@ -6,7 +6,7 @@ defmodule Chaos.Round do
 
   The events are in effect from `injected` to `healing`. `members` and `holders` describe the ring
   before the round. `hold` is a number of milliseconds, or `:progress` to wait until every
-  permitted side acknowledges.
+  permitted side acknowledges. `sync` is the members' setting of that name.
   """
   alias Chaos.Child
 
@@ -17,6 +17,7 @@ defmodule Chaos.Round do
     :injected,
     :healing,
     :ended,
+    sync: false,
     events: [],
     hold: :progress,
     holders: %{},
@@ -24,17 +25,20 @@ defmodule Chaos.Round do
   ]
 
   def types(round), do: Enum.map(round.events, & &1.type)
-  def has?(round, types), do: Enum.any?(round.events, &(&1.type in types))
+  def has?(round, types), do: Enum.any?(round.events, &one_of?(&1.type, types))
 
   def targets(round, types),
     do:
       for(
         event <- round.events,
-        event.type in types,
+        one_of?(event.type, types),
         member <- event.members,
         uniq: true,
         do: member
       )
+
+  @doc "Tells whether an event has one of the types. A stop or a kill of all members is one too."
+  def one_of?(type, types), do: type in types or [stop_all: :stop, kill_all: :kill][type] in types
 
   def overlaps?(round, from, to), do: from <= round.ended and to >= round.began
 
@@ -85,12 +89,14 @@ defmodule Chaos.Round do
   end
 
   @doc "Tells whether all replicas that acknowledged a write of the member may have been lost."
+  def replicas_lost?(%{sync: true}, _member), do: false
+
   def replicas_lost?(%{policy: :quorum} = round, _member) do
     quorum?(targets(round, [:kill, :kill_port]), round.members)
   end
 
   def replicas_lost?(round, member) do
-    member in round.members and has?(round, [:kill, :kill_port, :stop]) and
+    member in round.members and has?(round, [:kill, :kill_port]) and
       running(round, side(round, member)) -- targets(round, [:kill_port]) == []
   end
 

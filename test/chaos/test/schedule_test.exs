@@ -16,7 +16,7 @@ defmodule Chaos.ScheduleTest do
     assert hd(full.children) in restricted.children
   end
 
-  test "200 seeds pair every event with another one under both policies" do
+  test "200 seeds pair every event but stop_all with another one under both policies" do
     drawn =
       for seed <- 1..200,
           %{events: [_, _]} = round <- Schedule.plan(seed, @choices).rounds,
@@ -24,7 +24,7 @@ defmodule Chaos.ScheduleTest do
           uniq: true,
           do: {round.policy, type}
 
-    assert length(drawn) == 2 * length(Schedule.events())
+    assert length(drawn) == 2 * length(Schedule.events() -- [:stop_all])
   end
 
   test "of two equal halves, the one with the first name has the quorum" do

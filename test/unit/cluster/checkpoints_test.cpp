@@ -123,10 +123,11 @@ TEST(YoungRing, AnswersAfterACheckpointAtOnce) {
     ASSERT_TRUE(cluster.run_until(
         [&] {
           return std::ranges::all_of(cluster.running(), [&](const std::string& name) {
-            return cluster.view(name).settled && cluster.up(name).size() == 3;
+            return cluster.view(name).settled && cluster.up(name).size() == 3 &&
+                   !cluster.copies(name).empty();
           });
         },
-        seconds(10)));
+        seconds(1)));
     cluster.run_until([&] { return cluster.count("n1@h1", cluster.ids().back()).has_value(); },
                       seconds(5));
     for (const std::string& id : cluster.ids()) {

@@ -88,6 +88,26 @@ TEST(Coincidences, AStartThatAPortProgramRepeatsUndoesNoDeletion) {
   EXPECT_EQ(members.instances(id), 0u);
 }
 
+// The others may install a view with the joiner after it has begun to leave.
+TEST(Coincidences, AJoinerThatLeavesAtOnceHoldsNobodyUp) {
+  for (int after_us = 500; after_us <= 30'000; after_us += 500) {
+    Members members({.children = 6, .keeps_list = true});
+    members.network().set_delay(milliseconds(1));
+    members.start(kN1);
+    members.advance(seconds(3));
+    members.start(kN2, kN1);
+    members.advance(std::chrono::microseconds(after_us));
+    members.leave(kN2);
+    std::vector<Answer> answers;
+    for (const char* id : {"a1", "a2", "a3", "a4"})
+      answers.push_back(members.request(kN1, "start_child", SimCluster::spec_of(id)));
+    members.advance(seconds(2));
+    EXPECT_FALSE(members.runs(kN2)) << after_us << " us";
+    for (const Answer& answer : answers)
+      EXPECT_TRUE(answer->value_or(Term()).is_tagged("ok", 2)) << after_us << " us";
+  }
+}
+
 // The drained member owns children while it is the only one that stays, and none once it has heard
 // of the joiner. In between there may be a view without owners.
 TEST(Coincidences, AJoinALeaveAndADrainStartNoChildTwice) {

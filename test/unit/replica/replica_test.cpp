@@ -311,8 +311,9 @@ TEST_F(ReplicaGroup, ASourceThatFallsSilentIsGivenUpForAnother) {
   at('a').take_effects();
   ASSERT_TRUE(at('a').received(T("b"), T("{clock, {9, {9, 0, 0}, #{9 => 5}}}")).ok());
   const Effects asked = at('a').take_effects();
-  ASSERT_EQ(asked.size(), 1u);
+  ASSERT_EQ(asked.size(), 2u);
   EXPECT_TRUE(std::get<Send>(asked[0]).message.is_tagged("want", 3));
+  EXPECT_TRUE(std::get<Send>(asked[1]).message.is_tagged("digest", 3));
   connect('a', 'c');
   EXPECT_EQ(get('a', "room"), "");
   for (int i = 0; i < 2; ++i) at('a').tick();

@@ -159,6 +159,13 @@ TEST(Eligible, OfASetThatIsAllDrainedItsMembersOwnTheChildren) {
   EXPECT_EQ(eligible(facts).members, std::vector{kFirst});
 }
 
+TEST(Eligible, ADrainedMemberOwnsTheChildrenWhenTheOthersOfItsSetLeave) {
+  const auto facts = members({{.node = kFirst, .drained = true, .says = set_of("[a@h,b@h]")},
+                              {.node = kSecond, .leaving = true},
+                              {.node = atom("c@h")}});
+  EXPECT_EQ(std::ranges::count(eligible(facts).members, kFirst), 1);
+}
+
 TEST(Eligible, AMemberHasAsManySeatsAsItsWeightSaysWhileAllKnowOfWeights) {
   auto facts = members({{.node = kFirst}, {.node = kSecond, .weight = 2}});
   EXPECT_EQ(eligible(facts).members, (std::vector{kFirst, kSecond, kSecond}));

@@ -18,13 +18,15 @@ defmodule Chaos.Check.Members do
 
   defp judge_exit(history, halt) do
     cause =
-      history |> since_boot(:event, halt) |> Enum.find(&(&1.event in [:kill, :stop, :upgrade]))
+      history
+      |> since_boot(:event, halt)
+      |> Enum.find(&Round.one_of?(&1.event, [:kill, :stop, :upgrade]))
 
     hindered? = Enum.any?(rounds(history, halt.at, halt.at), &hinders_leave?/1)
 
     cond do
       cause == nil -> [violation(:progress, "A member exited by itself.", [halt])]
-      cause.event == :kill or halt.status == 0 -> []
+      cause.event in [:kill, :kill_all] or halt.status == 0 -> []
       hindered? and halt.status < 128 -> []
       true -> [violation(6, "A graceful stop ended with an error status.", [halt])]
     end

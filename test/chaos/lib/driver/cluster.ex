@@ -51,6 +51,7 @@ defmodule Chaos.Cluster do
     ["env", "CHAOS_CALLER=#{Member.node_name(:a)}", "#{build.checkout}/priv/ringnode", "run"] ++
       ~w(--name #{Member.node_name(member)} --data-dir data/#{member} --partitions #{policy}) ++
       ["--workers", build.workers] ++
+      if(plan.sync, do: ["--sync"], else: []) ++
       Enum.flat_map(join, &["--join", "#{&1}"]) ++
       Enum.flat_map(supervisors, &["--supervisor", inspect(&1)])
   end

@@ -1,6 +1,6 @@
 defmodule Chaos.Event do
   @moduledoc "Injects the events of a round and undoes them."
-  alias Chaos.{Await, Cluster, Journal, Member, Network, Round}
+  alias Chaos.{Await, Cluster, Disk, Journal, Member, Network, Round}
 
   @doc "Injects the event and returns the round, with the ids of any children that it crashed."
   def inject(plan, round, event) do
@@ -23,7 +23,10 @@ defmodule Chaos.Event do
       :drain ->
         drain(member)
 
-      :kill ->
+      :full_disk ->
+        Disk.fill(member)
+
+      _ when type in [:kill, :kill_all] ->
         Network.signal(members, "KILL")
 
       :kill_port ->
@@ -35,8 +38,9 @@ defmodule Chaos.Event do
       :reset ->
         round |> Round.sides() |> tap(&Network.cut/1) |> Network.reset()
 
-      _ when type in [:stop, :upgrade] ->
-        Network.signal(members, "TERM", [program(member)])
+      _ when type in [:stop, :stop_all, :upgrade] ->
+        for {program, alike} <- Enum.group_by(members, &program/1),
+            do: Network.signal(alike, "TERM", [program])
 
       _ when type in [:pause, :pause_all] ->
         Network.signal(members, "STOP")
@@ -51,6 +55,7 @@ defmodule Chaos.Event do
     if Round.has?(round, [:cut, :reset]), do: Network.heal(Round.sides(round))
     if Round.has?(round, [:pause, :pause_all]), do: Network.signal(round.members, "CONT")
     Enum.each(Path.wildcard("fail_*"), &File.rm!/1)
+    Enum.each(Round.targets(round, [:full_disk]), &Disk.free/1)
     gone = Round.targets(round, [:stop, :upgrade, :kill])
     Await.exited(gone)
     for member <- gone, do: Cluster.start(plan, member, plan.build, round.members)

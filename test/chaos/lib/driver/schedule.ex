@@ -5,9 +5,11 @@ defmodule Chaos.Schedule do
   @handoffs [:join, :drain, :stop]
   @failures [:fail_init, :fail_migrate]
   @silences [:pause, :cut, :reset, :pause_all]
+  @restarts [:stop_all, :kill_all]
+  @storage [:full_disk | @restarts]
   @budget_seconds 9
 
-  def events, do: @handoffs ++ [:kill, :kill_port, :crash] ++ @silences ++ @failures
+  def events, do: @handoffs ++ [:kill, :kill_port, :crash] ++ @silences ++ @failures ++ @storage
 
   @doc "`choices` holds the policies, events, kinds and operations to draw from."
   def plan(seed, choices) do
@@ -18,7 +20,14 @@ defmodule Chaos.Schedule do
       Enum.random([[:a, :b, :x], [:a, :b, :x, :y], [:a, :b, :c, :x, :y], [:a, :b, :c, :x, :y]])
 
     # The rounds are drawn first, so that a seed keeps them when the kinds are restricted.
-    rounds = rounds(%Round{policy: policy, members: members}, choices.events, @budget_seconds)
+    sync = rem(div(seed, 2), 3) == 0
+    empty = %Round{policy: policy, sync: sync, members: members}
+    {storage, others} = Enum.split_with(choices.events, &(&1 in @storage))
+    rounds = rounds(empty, others, @budget_seconds)
+    joined = Enum.sort(members ++ Enum.flat_map(rounds, &Round.targets(&1, [:join])))
+    ends_in_storage? = storage != [] and (rounds == [] or :rand.uniform(2) == 1)
+    last = if ends_in_storage?, do: [storage_round(%{empty | members: joined}, storage)], else: []
+    rounds = rounds ++ last
     if rounds == [], do: raise("fail_init and fail_migrate need join, drain or stop in EVENTS")
     per_kind = max(3, div(24, length(choices.kinds)))
 
@@ -31,6 +40,7 @@ defmodule Chaos.Schedule do
       policy: policy,
       members: members,
       rounds: rounds,
+      sync: sync,
       children: children,
       operations: choices.operations
     }
@@ -52,6 +62,22 @@ defmodule Chaos.Schedule do
       [round | rounds(next, types, budget - seconds(round))]
     else
       []
+    end
+  end
+
+  defp storage_round(empty, types) do
+    first = Enum.random(types)
+    round = add(empty, first, 0)
+
+    cond do
+      first == :full_disk and :kill_all in types and :rand.uniform(2) == 1 ->
+        add(round, :kill_all, 1500)
+
+      first == :full_disk ->
+        %{round | hold: 2000}
+
+      true ->
+        round
     end
   end
 
@@ -82,7 +108,7 @@ defmodule Chaos.Schedule do
     }
   end
 
-  defp targets(round, :pause_all), do: round.members
+  defp targets(round, type) when type in [:pause_all | @restarts], do: round.members
 
   defp targets(round, type) when type in [:cut, :reset] do
     round.members |> Enum.shuffle() |> Enum.take(:rand.uniform(div(length(round.members), 2)))

@@ -31,6 +31,7 @@ defmodule Chaos.Upgrade do
       seed: seed,
       policy: policy,
       members: @members,
+      sync: false,
       rounds: rounds,
       children: children(),
       operations: [:call, :read]

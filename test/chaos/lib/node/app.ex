@@ -17,7 +17,7 @@ defmodule Chaos.App do
     {plan, join} = :erlang.binary_to_term(File.read!("data/#{member}.boot"))
     configure_logger()
     Code.ensure_loaded!(:telemetry)
-    config = [join: join, data_dir: "data/#{member}", partitions: plan.policy]
+    config = [join: join, data_dir: "data/#{member}", partitions: plan.policy, sync: plan.sync]
     Application.put_all_env([supervisorring: config], persistent: true)
     keys = [mod: {__MODULE__, plan}, applications: [:supervisorring]]
     :ok = :application.load({:application, :chaos, keys})

@@ -1,0 +1,22 @@
+// supervisorring:store/1: what `ringnode backup`, `restore` and `remove --force` ask of a member.
+//
+//   {export, start | Cursor}       {ok, [Record], Cursor | {done, Epoch}, Done, Total}
+//   {reserve, Epoch}               ok once all later epochs are above it, and until then `wait`
+//   {import, [Record], Overwrite}  {ok, Skipped} once the members have acknowledged the others
+//   restart_stale                  ok. Instances whose state was imported start again from it
+//   {remove, Node}                 ok. The node is no member and no voter, without a quorum
+//
+// A Record is {state, Key, State} or {child, Supervisor, Id, Spec}. All states come first. A record
+// may come twice, and the later one is then the newer. Any answer may be {error, Text}.
+#pragma once
+
+#include <memory>
+
+#include "cluster/shared_state.h"
+#include "node/node.h"
+
+namespace supervisorring {
+
+void define_backup(Node&, const std::shared_ptr<SupervisionState>&);
+
+}  // namespace supervisorring

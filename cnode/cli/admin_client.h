@@ -1,0 +1,29 @@
+// What the commands that ask a running node share: connecting, and the texts for its refusals.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <variant>
+
+#include "cli/admin_commands.h"
+#include "cli/ei_client.h"
+
+namespace supervisorring::admin {
+
+struct Refusal {
+  ExitStatus status;
+  std::string why;
+};
+
+std::variant<EiClient, Refusal> connect(const AdminOptions&);
+
+// Returns why the application of a BEAM exits, or [] if it does not.
+Term exit_reason(const Term& answer);
+// A BEAM goes on when its member has left, and its application says so.
+bool has_left(const Term& status);
+// For {badrpc, _}: the node runs something else, or an older version of this library.
+std::optional<std::string> refused(const Term& answer, const std::string& function);
+Refusal as_it_says(const Term& why);
+std::string why_not_done(const Term& answer);
+
+}  // namespace supervisorring::admin

@@ -1,0 +1,244 @@
+%% Children and checkpoints on disk, on real members: restarts of all of them, backups, and the
+%% files of earlier releases.
+%%
+%% KILLS=50 is the long form.
+-module(store_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2, node_name/1, command/2]).
+-import(eventually, [eventually/4]).
+
+-define(SUP, stored_sup).
+-define(IDS, lists:seq(1, 12)).
+-define(THREE, ["store1", "store2", "store3"]).
+
+suite() -> [{timetrap, {seconds, 120}}].
+
+all() ->
+    [a_graceful_stop_of_all_members_loses_nothing, with_sync_a_kill_of_all_members_loses_nothing,
+     a_store_in_memory_keeps_states_off_the_disk, a_new_member_gets_large_states,
+     the_last_member_to_leave_for_good_keeps_its_data, force_frees_members_with_new_names,
+     a_backup_is_restored_into_another_cluster, a_restore_replaces_states_only_if_it_is_told_to,
+     a_damaged_backup_changes_nothing, the_data_of_38723a3_opens,
+     the_data_of_38723a3_opens_after_a_kill, the_first_formats_open].
+
+%% Restarts
+
+a_graceful_stop_of_all_members_loses_nothing(_Config) ->
+    Env = #{partitions => quorum},
+    [First | _] = Members = with_children(?THREE, Env),
+    Epoch = call(First, 1, epoch),
+    [1 = call(First, Id, increment) || Id <- ?IDS],
+    ok = call(First, 2, {save, picture, large(2)}),
+    [in(Member, fun init:stop/0) || Member <- Members],
+    await_end(?THREE),
+    [Again | _] = restart(?THREE, Env),
+    ?assertEqual([1 || _ <- ?IDS], counts(Again)),
+    ?assertEqual(large(2), call(Again, 2, {restored, picture})),
+    ?assert(call(Again, 1, epoch) > Epoch).
+
+with_sync_a_kill_of_all_members_loses_nothing(_Config) ->
+    Kills = list_to_integer(os:getenv("KILLS", "2")),
+    ct:timetrap({seconds, 60 + 20 * Kills}),
+    Env = #{partitions => quorum, sync => true},
+    Round = fun(_, [First | _] = Members) ->
+        Before = counts(First),
+        Test = self(),
+        Callers = [spawn_link(fun() -> Test ! {self(), count_until_killed(First, Id, Count)} end)
+                   || {Id, Count} <- lists:zip(?IDS, Before)],
+        timer:sleep(300),
+        kill(Members),
+        Acknowledged = [receive {Caller, Count} -> Count end || Caller <- Callers],
+        ?assert(lists:sum(Acknowledged) > lists:sum(Before)),
+        await_end(?THREE),
+        [Again | _] = Restarted = restart(?THREE, Env),
+        ?assertEqual([], [{Least, Got} || {Least, Got} <- lists:zip(Acknowledged, counts(Again)),
+                                         Got < Least orelse Got > Least + 1]),
+        Restarted
+    end,
+    lists:foldl(Round, with_children(?THREE, Env), lists:seq(1, Kills)).
+
+count_until_killed(Member, Id, Count) ->
+    try call(Member, Id, increment) of
+        Next -> count_until_killed(Member, Id, Next)
+    catch
+        _:_ -> Count
+    end.
+
+a_store_in_memory_keeps_states_off_the_disk(_Config) ->
+    [One] = with_children(["store1"], #{store => memory}),
+    1 = call(One, 1, increment),
+    ?assertEqual([], filelib:wildcard(ring_cluster:data_dir("store1") ++ "/states.db*")),
+    in(One, fun init:stop/0),
+    await_end(["store1"]),
+    [Again] = restart(["store1"], #{store => memory}),
+    ?assertEqual(0, call(Again, 1, get)).
+
+%% They are more than a member keeps of recent changes, so the new one fetches the whole map.
+a_new_member_gets_large_states(_Config) ->
+    [First] = with_children(["store1"], #{}),
+    [ok = call(First, Id, {save, Part, large(Id)}) || Id <- ?IDS, Part <- [a, b, c]],
+    Second = start("store2", #{join => [node_name("store1")]}),
+    eventually(Second, fun() -> supervisor:which_children(?SUP) =/= [] end, true, 20000),
+    ?assertMatch([_], dropin_kit:lines(Second, "has fetched the children and checkpoints")),
+    kill([First]),
+    ?assertEqual([], [Id || Id <- ?IDS, call(Second, Id, {restored, c}) =/= large(Id)]).
+
+the_last_member_to_leave_for_good_keeps_its_data(_Config) ->
+    [First, Last] = with_children(["store1", "store2"], #{partitions => quorum}),
+    [1 = call(First, Id, increment) || Id <- ?IDS],
+    [ok = in(Member, fun() -> supervisorring:leave([forget]) end) || Member <- [First, Last]],
+    Gone = ring_cluster:data_dir("store1"),
+    eventually(First, fun() -> filelib:wildcard("*.db", Gone) end, [], 5000),
+    ring_cluster:stop_beam(Last),
+    Next = start("store3", #{partitions => quorum, data_dir => ring_cluster:data_dir("store2")}),
+    ?assertEqual([1 || _ <- ?IDS], counts(Next)).
+
+force_frees_members_with_new_names(_Config) ->
+    Env = #{partitions => quorum, sync => true},
+    [First | _] = Members = with_children(?THREE, Env),
+    [1 = call(First, Id, increment) || Id <- ?IDS],
+    kill(Members),
+    await_end(?THREE),
+    Names = ["new1", "new2", "new3"],
+    [#{node := Node} = New | _] = Renamed =
+        [start(Name, Env#{data_dir => ring_cluster:data_dir(Old), join => nodes_of(Names)})
+         || {Name, Old} <- lists:zip(Names, ?THREE)],
+    dropin_kit:await_up(Renamed),
+    ?assertMatch({1, _}, command(Node, ["remove", "--force", atom_to_list(Node)])),
+    [{0, _} = command(Node, ["remove", "--force", atom_to_list(Old)]) || Old <- nodes_of(?THREE)],
+    ?assertEqual([1 || _ <- ?IDS], counts(New)),
+    ?assertMatch([_, _, _], dropin_kit:lines(New, "is no voter any more, by force")).
+
+%% Backups
+
+a_backup_is_restored_into_another_cluster(Config) ->
+    [#{node := Node} = First, _] = with_children(["store1", "store2"], #{}),
+    [1 = call(First, Id, increment) || Id <- ?IDS],
+    ok = call(First, 2, {save, picture, large(2)}),
+    File = file(Config, "two words.backup"),
+    ?assertMatch({0, _}, command(Node, ["backup", File])),
+    in(First, fun() -> exit(supervisorring:whereis_name({?SUP, 1}), kill) end),
+    eventually(First, fun() -> catch supervisorring:call(?SUP, 1, get) end, 1, 5000),
+    Epoch = call(First, 1, epoch),
+    #{node := OtherNode} = Other = start("store3", #{store => memory}),
+    {0, Text} = command(OtherNode, ["restore", File]),
+    ?assertMatch({_, _}, binary:match(Text, <<"restored 25 records\n">>)),
+    ?assertEqual([1 || _ <- ?IDS], counts(Other)),
+    ?assertEqual(large(2), call(Other, 2, {restored, picture})),
+    ?assert(call(Other, 1, epoch) > Epoch).
+
+a_restore_replaces_states_only_if_it_is_told_to(Config) ->
+    [begin
+         [#{node := Node} = One] = with_children([Name], #{partitions => Policy}),
+         1 = call(One, 1, increment),
+         File = file(Config, Name),
+         {0, _} = command(Node, ["backup", File]),
+         2 = call(One, 1, increment),
+         {0, Text} = command(Node, ["restore", File]),
+         ?assertMatch({_, _}, binary:match(Text, <<"restored 0 records, and skipped 13">>)),
+         ?assertEqual(2, call(One, 1, get)),
+         {0, _} = command(Node, ["restore", "--overwrite", File]),
+         eventually(One, fun() -> catch supervisorring:call(?SUP, 1, get) end, 1, 5000),
+         ?assertEqual(2, call(One, 1, increment))
+     end || {Name, Policy} <- [{"store1", keep_all}, {"store2", quorum}]].
+
+a_damaged_backup_changes_nothing(Config) ->
+    #{node := Node} = One = start("store1", #{}),
+    {ok, Whole} = file:read_file(fixture("store-1/backup")),
+    {Head, <<Byte, Tail/binary>>} = split_binary(Whole, byte_size(Whole) div 2),
+    File = file(Config, "damaged"),
+    [begin
+         ok = file:write_file(File, Content),
+         ?assertMatch({10, _}, command(Node, ["restore", File]))
+     end || Content <- [<<>>, <<"some text">>, Head, [Head, Byte bxor 1, Tail]]],
+    ?assertMatch({10, _}, command(Node, ["restore", file(Config, "missing")])),
+    ?assertMatch({5, _}, command(Node, ["backup", file(Config, "no/such/directory")])),
+    ?assertEqual([], in(One, fun() -> supervisorring:which_children(?SUP) end)).
+
+%% Fixtures. test/golden/README.md says how they were written.
+
+the_data_of_38723a3_opens(_Config) -> open_38723a3([]).
+
+%% A first start may be killed at any time, and so leave empty files for the states.
+the_data_of_38723a3_opens_after_a_kill(_Config) -> open_38723a3(["states.db", "states.db-wal"]).
+
+open_38723a3(Empty) ->
+    copy_fixture("data-38723a3", "store1"),
+    [ok = file:write_file(filename:join(ring_cluster:data_dir("store1"), File), <<>>)
+     || File <- Empty],
+    One = start("store1", #{}),
+    ?assertEqual([0 || _ <- ?IDS], counts(One)),
+    ?assertEqual(1, call(One, 1, increment)).
+
+the_first_formats_open(_Config) ->
+    copy_fixture("store-1/data", "store1"),
+    #{node := Node} = Restored = start("store2", #{}),
+    {0, _} = command(Node, ["restore", fixture("store-1/backup")]),
+    [begin
+         ?assertEqual([1 || _ <- ?IDS], counts(Member)),
+         ?assertEqual(binary:copy(<<"picture">>, 100), call(Member, 2, {restored, picture}))
+     end || Member <- [start("store1", #{}), Restored]].
+
+fixture(Name) -> filename:join([ring_cluster:root(), "test", "golden", Name]).
+
+copy_fixture(Fixture, Name) ->
+    Directory = ring_cluster:data_dir(Name),
+    ok = file:make_dir(Directory),
+    ok = file:change_mode(Directory, 8#700),
+    [{ok, _} = file:copy(File, filename:join(Directory, filename:basename(File)))
+     || File <- filelib:wildcard(fixture(Fixture) ++ "/*")].
+
+%% Members
+
+with_children(Names, Env) ->
+    [First | _] = Members = dropin_kit:members(Names, Env),
+    lists:foreach(fun supervise/1, Members),
+    [{ok, _} = in(First, fun() -> supervisorring:start_child(?SUP, saving_child:spec(Id)) end)
+     || Id <- ?IDS],
+    Members.
+
+start(Name, Env) ->
+    Member = ring_cluster:start_dropin(Name, Env),
+    eventually(Member, fun ring_cluster:is_ready/0, true, 20000),
+    supervise(Member),
+    Member.
+
+restart(Names, Env) ->
+    Members = [ring_cluster:start_dropin(Name, Env#{join => nodes_of(Names)}) || Name <- Names],
+    dropin_kit:await_up(Members),
+    lists:foreach(fun supervise/1, Members),
+    Members.
+
+supervise(Member) ->
+    in(Member, fun() ->
+        {ok, Pid} = 'Elixir.Supervisorring':start_link([{name, ?SUP}, {max_restarts, 1000}]),
+        unlink(Pid)
+    end).
+
+kill(Members) ->
+    Pids = [in(Member, fun() -> [os:getpid(), " ", ring_cluster:program_pid(), " "] end)
+            || Member <- Members],
+    _ = os:cmd(lists:flatten(["kill -KILL " | Pids])),
+    ok.
+
+await_end(Names) ->
+    eventually:eventually(fun() -> Names -- ring_cluster:epmd_names() =:= Names end, 30000).
+
+nodes_of(Names) -> [node_name(Name) || Name <- Names].
+
+file(Config, Name) -> filename:join(proplists:get_value(priv_dir, Config), Name).
+
+large(Id) -> binary:copy(<<Id>>, 1000000).
+
+counts(Member) ->
+    Running = fun() ->
+        length([Pid || {_, Pid, _, _} <- supervisorring:which_children(?SUP), is_pid(Pid)])
+    end,
+    eventually(Member, Running, length(?IDS), 20000),
+    [call(Member, Id, get) || Id <- ?IDS].
+
+call(Member, Id, Request) ->
+    in(Member, fun() -> supervisorring:call(?SUP, Id, Request, 15000) end).

@@ -1,0 +1,52 @@
+// When a checkpoint is acknowledged, on whole members whose disks are slow.
+#include <gtest/gtest.h>
+
+#include "sim_cluster.h"
+
+namespace supervisorring::durability_test {
+namespace {
+
+using sim::SimCluster;
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+const std::vector<std::string> kNames{"n1@h1", "n2@h2", "n3@h3"};
+
+void start_all(SimCluster& cluster) {
+  for (const std::string& name : kNames) cluster.start(name, name == kNames[0] ? "" : kNames[0]);
+  cluster.advance(seconds(15));
+}
+
+// Returns for how long before the power cut increments were acknowledged that are lost.
+Duration lost_in_a_power_cut(bool sync, Duration write_takes, int increments) {
+  sim::SimClusterOptions options{.children = 1, .keeps_list = true, .saves = true};
+  options.list_sync = write_takes;
+  options.states_on_disk = true;
+  options.sync = sync;
+  SimCluster cluster(options);
+  start_all(cluster);
+  std::vector<Instant> acknowledged;
+  for (int i = 1; i <= increments; ++i) {
+    EXPECT_EQ(cluster.increment(kNames[0], "c1"), i);
+    acknowledged.push_back(cluster.network().time().now);
+  }
+  for (const std::string& name : kNames) cluster.crash(name);
+  start_all(cluster);
+  const auto kept = static_cast<std::size_t>(cluster.count(kNames[0], "c1").value_or(0));
+  return kept == acknowledged.size() ? Duration::min()
+                                     : acknowledged.back() - acknowledged.at(kept);
+}
+
+TEST(Durability, APowerCutTakesAtMostTheLastTenthOfASecondHoweverSlowTheDisks) {
+  for (const Duration write_takes : {milliseconds(30), milliseconds(700)})
+    for (const int increments : {1, 50, 333})
+      EXPECT_LE(lost_in_a_power_cut(false, write_takes, increments), kMaxUnsavedTime);
+}
+
+TEST(Durability, WithSyncAPowerCutTakesNothing) {
+  EXPECT_EQ(lost_in_a_power_cut(true, milliseconds(700), 5), Duration::min());
+  EXPECT_NE(lost_in_a_power_cut(false, milliseconds(700), 5), Duration::min());
+}
+
+}  // namespace
+}  // namespace supervisorring::durability_test

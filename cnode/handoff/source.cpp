@@ -198,6 +198,9 @@ void Source::received(const Term& node, const Message& message, Instant now) {
 }
 
 void Source::handle_running(Handoff& handoff, const Instance& instance, Instant now) {
+  // A conflict function needs both instances, unless the commit carries a C++ child's state.
+  if (handoff.stopped && (handoff.state.is_nil() || !instance.native))
+    return fail(handoff, "another instance has got there first", true, now);
   handoff.plan.purpose = Purpose::merge;
   handoff.there = instance;
   advance(handoff, now);

@@ -52,6 +52,11 @@ void ChildManager::infer_ownership(Instant now) {
   declared_to_.clear();
   directory_.begin(ViewNumber::none, {});
   members_.follow_views(false, now);
+  // These have waited for a next view, which does not come now.
+  for (const Term& node : out_.undecided())
+    if (members_.is_up(node)) out_.repeat_commits(node);
+    else out_.lost(node, now);
+  in_.open_all();
   // Nobody has been asked for these yet.
   std::vector<Term> ids;
   for (const auto& [id, nothing] : awaited_) ids.push_back(id);

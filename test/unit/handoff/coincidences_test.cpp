@@ -108,6 +108,30 @@ TEST(Coincidences, AJoinerThatLeavesAtOnceHoldsNobodyUp) {
   }
 }
 
+// A commit is lost, and the legacy member switches off the views, whose next would repeat it.
+TEST(Coincidences, ALegacyMemberThatJoinsLeavesNoCommitUndecided) {
+  for (int after_us = 0; after_us <= 15'000; after_us += 500) {
+    Members members({.children = 12});
+    SimNetwork& network = members.network();
+    network.set_delay(milliseconds(1));
+    for (const std::string& name : {kN1, kN2}) members.start(name, name == kN1 ? "" : kN1);
+    members.start_legacy("l1@g1");
+    members.advance(seconds(3));
+    members.order(kN2, "drain", {Term::nil()}, [](ProcessContext&, const Term&) {});
+    members.advance(std::chrono::microseconds(after_us));
+    network.cut_hosts("h1", "h2"), network.cut_hosts("h2", "h1");
+    network.close_connections(kN1, kN2);
+    members.add_to_ring("l1@g1", kN2);
+    members.advance(milliseconds(900));
+    network.heal_hosts("h1", "h2"), network.heal_hosts("h2", "h1");
+    members.advance(seconds(40));
+    for (const std::string& id : members.ids()) {
+      EXPECT_EQ(members.instances(id), 1u) << id << ", " << after_us << " us";
+      EXPECT_TRUE(members.count(kN1, id)) << id << ", " << after_us << " us";
+    }
+  }
+}
+
 // The drained member owns children while it is the only one that stays, and none once it has heard
 // of the joiner. In between there may be a view without owners.
 TEST(Coincidences, AJoinALeaveAndADrainStartNoChildTwice) {

@@ -19,6 +19,17 @@ TEST(HandoffMerges, PauseBothInstancesAndKeepTheTargets) {
   }
 }
 
+TEST(HandoffMerges, RestartAStoppedInstanceThatAnotherHasOvertaken) {
+  HandoffPair pair;
+  pair.native = false;
+  pair.begin(Order::stop_first), pair.run("a:Stop");
+  pair.run_at(pair.b, 30);
+  pair.run();
+  EXPECT_TRUE(pair.a.pid.is_pid() && !pair.a.paused) << pair.where();
+  EXPECT_TRUE(pair.b.pid.is_pid() && !pair.b.paused) << pair.where();
+  EXPECT_TRUE(pair.dropped.empty());
+}
+
 TEST(HandoffMerges, ThatFailLeaveBothInstancesRunning) {
   for (const char* command : {"b:Pause", "a:Pause", "a:Transfer", "b:Absorb"}) {
     HandoffPair pair;

@@ -165,6 +165,19 @@ void Checkpoints::restore_now(ProcessContext& context, const ChildKey& child, Ro
   const Saved& saved = *loaded;
   own.basis(key) = basis_of_new(versions, preferred, consistency());
   if (role == Role::holder) keep_lineage(child);
+  // Parts that are read later, or never, need the same protection as this one. Changes are
+  // acknowledged in their order, so the claim below waits for these too.
+  if (role == Role::holder && consistency() == Consistency::fenced)
+    for (const Term& other : keys_of(child)) {
+      const replica::Versions theirs = map().find(other);
+      if (other == key || other == epoch_key(child) ||
+          highest_epoch(theirs) >= first_epoch(all_.views.view()->number))
+        continue;
+      const Result<Saved> state = load(to_restore(theirs, {}, Consistency::fenced));
+      if (!state) return then(context, error_answer(Term::binary(state.error())));
+      claim(
+          context, child, role, other, *state, [](auto&, Epoch) {}, [](auto&) {});
+    }
   // The claim copies the state, so that a late write of a fenced instance does not replace it.
   if (role == Role::holder && consistency() != Consistency::branching)
     return claim(

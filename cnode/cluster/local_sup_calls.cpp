@@ -157,6 +157,10 @@ void LocalSup::note_end_requested(ProcessContext& context, const Term& request) 
   const bool forget = request.is_tagged("delete_child", 2);
   const auto view = terminate || forget ? sup_->local->find(request[1]) : std::nullopt;
   if (!view || !sup_->manager) return;
+  // A deletion ends no child that runs or starts.
+  if (forget && view->state != Supervisor::ChildState::down &&
+      view->state != Supervisor::ChildState::stopping)
+    return;
   // The manager reads the table, so it has to know why a child is gone before it sees that.
   sup_->manager->end_requested(request[1], context.time().now);
   if (forget && view->state == Supervisor::ChildState::down)

@@ -57,7 +57,7 @@ std::optional<Error> Replica::bring_back(replica::Versions& versions, const Peer
     if (!left_behind(peer) && peer.fill->wanted.covers(version.dot)) continue;
     Result<Term> value = value_of(version);
     if (!value) return Error{value.error()};
-    version.value = *std::move(value);
+    version.value.swap(value.value());
   }
   return std::nullopt;
 }

@@ -366,7 +366,12 @@ void ChildManager::start_done(const Term& id, const Term& result, Instant now) {
     ++history_.failed_starts;
     const Term reason =
         result.is_tagged("error", 2) && result[1].is_tuple(2) ? result[1][0] : result;
-    retries_.later({id, "start failed: " + to_text(reason, 300)}, now);
+    const std::string why = to_text(reason, 300);
+    const auto names = [&](const char* error) { return why.find(error) != std::string::npos; };
+    // The child is not to blame if this member could not use the store.
+    const bool passes = names("superseded") || names("no_quorum") || names("not_replicated");
+    retries_.later({id, "start failed: " + why, passes ? Failure::Tell::late : Failure::Tell::now},
+                   now);
   }
   KnownChild* const child = children_.find(id);
   if (child && child->owner && !is_ours(child)) place_elsewhere(id, *child, now);

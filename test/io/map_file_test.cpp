@@ -1,6 +1,7 @@
 // A replicated map on disk: what is wrong with it is one line, and nothing is lost.
 #include "io/map_file.h"
 
+#include <gtest/gtest.h>
 #include <sqlite3.h>
 #include <sys/resource.h>
 
@@ -132,7 +133,7 @@ TEST_F(MapFileTest, ALargeValueIsReadBeforeAndAfterItIsWrittenAndNotAtTheStart) 
 }
 
 TEST_F(MapFileTest, ACorruptFileIsSetAsideWithItsLog) {
-  for (const std::string name : {"children.db", "states.db"}) {
+  for (const std::string& name : std::vector<std::string>{"children.db", "states.db"}) {
     directory.file(name, std::string(5000, 'x'));
     directory.file(name + "-wal", "the latest rows");
     const auto kept = read_directory();

@@ -201,9 +201,8 @@ class Checkpoints::OfSupervisor final : public SavedStates {
   bool has(const Term& id) const override { return !state_keys(id).empty(); }
 
   bool has_state(const Term& id) const override {
-    return std::ranges::any_of(state_keys(id), [this](const Term& key) {
-      return diverged_from(store_.map().find(key), {}) != nullptr;
-    });
+    return std::ranges::any_of(state_keys(id),
+                               [this](const Term& key) { return store_.has_state(key); });
   }
 
   // The worst of all parts counts. Older members do not keep what tells it.

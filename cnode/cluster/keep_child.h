@@ -1,8 +1,8 @@
 // keep_child(): writes a child that starts or runs into its supervisor's list (child_list.h).
 //
 // Where our members keep the list and not enough of them know of the child, it is stopped again: it
-// would be lost with its owner. That is not safe once the view has changed, so the child then stays,
-// and the error means that the outcome is unknown.
+// would be lost with its owner. That is not safe once the view has changed, so the child then
+// stays, and the error means that the outcome is unknown.
 #pragma once
 
 #include <memory>

@@ -40,7 +40,9 @@ class Retries {
     auto [it, fresh] = retries_.try_emplace(failure.id);
     Retry& retry = it->second;
     if (fresh || retry.last.hopeless != failure.hopeless) retry.since = now;
-    if (!fresh) retry.pause = std::min(retry.pause * 2, longest_pause_);
+    // Attempts that come early, as after a new view, must not make the pause outgrow the failure.
+    const Duration lasted = std::max<Duration>(retry.pause, now - retry.since + kFirstRetry);
+    if (!fresh) retry.pause = std::min({retry.pause * 2, lasted, longest_pause_});
     retry.at = now + retry.pause;
     const bool worth_a_line = failure.tell == Failure::Tell::now
                                   ? retry.last.why != failure.why

@@ -100,6 +100,21 @@ TEST_F(Cluster, AFailedStartIsTriedAgainWithBackOff) {
   EXPECT_EQ(at("a").sup->active(), 3u);
 }
 
+// Eight attempts within seconds made the next one wait for 25 s.
+TEST(Retries, EarlyAttemptsDoNotLengthenThePauseBeyondTheFailure) {
+  ChildEffects effects{atom("sup")};
+  Retries retries(effects);
+  const Instant began{std::chrono::seconds(100)};
+  for (int i = 0; i < 10; ++i)
+    retries.later({atom("early"), "no"}, began + i * std::chrono::milliseconds(100));
+  EXPECT_EQ(retries.find(atom("early"))->pause, std::chrono::milliseconds(1100));
+
+  Instant now = began;
+  for (int i = 0; i < 5; ++i, now = retries.find(atom("due"))->at)
+    retries.later({atom("due"), "no"}, now);
+  EXPECT_EQ(retries.find(atom("due"))->pause, 16 * kFirstRetry);
+}
+
 TEST_F(Cluster, ChildrenThatAHandlerNoLongerNamesGoOnRunningWhileTheRingStaysAsItIs) {
   start(10, {"a"});
   at("a").manager->set_children({}, now);

@@ -83,7 +83,10 @@ TEST_F(ChildParts, AMemberWhoseConnectionClosedIsLostWhenTheRingDoesWithoutIt) {
 }
 
 TEST_F(ChildParts, APauseDoublesAndANewReasonIsWorthALine) {
-  for (const char* why : {"one", "one", "other"}) retries.later({kChild, why}, now);
+  for (const char* why : {"one", "one", "other"}) {
+    if (const auto* const retry = retries.find(kChild)) now = retry->at;
+    retries.later({kChild, why}, now);
+  }
   EXPECT_EQ(done(), "line, line");
   EXPECT_TRUE(retries.due(now + 4 * kFirstRetry - Duration(1)).empty());
   EXPECT_EQ(retries.due(now + 4 * kFirstRetry), std::vector<Term>{kChild});

@@ -89,8 +89,10 @@ Term Checkpoints::refusal(const ChildKey& child, Role role) const {
 Store::Answer Checkpoints::excusing(const ChildKey& child, Role role, Answer then) {
   if (role != Role::holder) return then;
   return [this, child, then = std::move(then)](ProcessContext& context, const Term& result) {
-    if (const SupervisorState* const sup = all_.find(child.supervisor); sup && sup->local)
-      sup->local->set_excused(child.id, result.is_tagged("error", 2) && result[1].is_atom());
+    const bool refused = result.is_tagged("error", 2) && result[1].is_atom();
+    const SupervisorState* const sup = all_.find(child.supervisor);
+    if (sup && sup->local) sup->local->set_excused(child.id, refused);
+    if (sup && sup->manager && refused) sup->manager->store_refused(child.id);
     then(context, result);
   };
 }

@@ -49,6 +49,7 @@ class Checkpoints : public SharedMap, public Store, private replica::LargeValues
   void end(const ChildKey&, Role) override;
   void adopt(ProcessContext&, const ChildKey&, const Term& lineage) override;
   void absorb(const ChildKey&, const Term& lineage) override;
+  void discard(ProcessContext&, const ChildKey&, const Term& lineage) override;
   Result<Term> diverged_state(const ChildKey&) override;
   void remove(ProcessContext&, const ChildKey&, ProcessWork then) override;
   std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;

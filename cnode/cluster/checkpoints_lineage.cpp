@@ -184,6 +184,14 @@ void Checkpoints::absorb(const ChildKey& child, const Term& lineage) {
   keep_lineage(child);
 }
 
+void Checkpoints::discard(ProcessContext& context, const ChildKey& child, const Term& lineage) {
+  if (lineage.is_nil() || consistency() != Consistency::branching) return;
+  for (const Term& key : keys_of(child))
+    if (const auto lost = basis_in(lineage, key); lost && diverged_from(map().find(key), *lost))
+      change(
+          context, key, std::nullopt, [](ProcessContext&, const Term&) {}, &*lost);
+}
+
 Result<Term> Checkpoints::diverged_state(const ChildKey& child) {
   const Term key = key_of(child);
   const replica::Versions versions = map().find(key);

@@ -360,8 +360,10 @@ void ManagerProcess::perform_one(ProcessContext& context, MgrEffect& effect) {
   if (auto* e = std::get_if<MgrStop>(&effect)) return stop(context, e->id);
   if (auto* e = std::get_if<handoff::Send>(&effect)) return queue_step(context, *e);
   if (auto* e = std::get_if<handoff::Command>(&effect)) return commands_.push_back(std::move(*e));
-  if (auto* e = std::get_if<handoff::Dropped>(&effect))
+  if (auto* e = std::get_if<handoff::Dropped>(&effect)) {
+    all_->store.discard(context, {sup_->name, e->id}, e->lineage);
     return all_->dropped.report(context, *all_->host, {sup_->name, e->id}, e->cause);
+  }
   if (auto* e = std::get_if<handoff::Record>(&effect)) {
     const Term key = tuple(atom("handoff"), sup_->name, e->id);
     return e->value ? all_->host->keep(key, *e->value) : all_->host->unkeep(key);

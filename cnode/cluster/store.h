@@ -59,6 +59,8 @@ class Store {
   virtual void adopt(ProcessContext&, const ChildKey&, const Term& lineage) = 0;
   // The holder has merged the states that `lineage` names.
   virtual void absorb(const ChildKey&, const Term& lineage) = 0;
+  // Removes the states that `lineage` names, where another one has diverged from them.
+  virtual void discard(ProcessContext&, const ChildKey&, const Term& lineage) = 0;
   // Returns the whole state that a shadow would restore, as {State}, or [] if there is none.
   virtual Result<Term> diverged_state(const ChildKey&) = 0;
   // The child is deleted, or has ended for good. `then` runs when the members know that.

@@ -6,10 +6,6 @@ namespace {
 
 constexpr const char* kIntents[] = {"start", "ask"};
 
-Term instance_term(const char* tag, const Instance& instance) {
-  return tuple(atom(tag), instance.pid, instance.access, Term::boolean(instance.native));
-}
-
 Instance read_instance(const Term& step) {
   if (!step[1].is_pid() || !step[2].is_pid()) throw BadTerm("expected the pids of an instance");
   return {step[1], step[2], step[3].is_atom("true")};
@@ -27,8 +23,14 @@ struct StepWriter {
   Term operator()(const Open&) const { return atom("open"); }
   Term operator()(const Abort&) const { return atom("abort"); }
   Term operator()(const Vacant&) const { return atom("vacant"); }
-  Term operator()(const Started& step) const { return instance_term("started", step.candidate); }
-  Term operator()(const Running& step) const { return instance_term("running", step.instance); }
+  Term operator()(const Started& step) const {
+    const Instance& it = step.candidate;
+    return tuple(atom("started"), it.pid, it.access, Term::boolean(it.native));
+  }
+  Term operator()(const Running& step) const {
+    const Instance& it = step.instance;
+    return tuple(atom("running"), it.pid, it.access, Term::boolean(it.native), step.lineage);
+  }
   Term operator()(const Refused& step) const { return tuple(atom("refused"), step.why); }
   Term operator()(const Taken& step) const {
     return tuple(atom("taken"), Term::boolean(step.merged));
@@ -45,7 +47,7 @@ Step read_step(const Term& step) {
   if (step.is_atom("abort")) return Abort{};
   if (step.is_atom("vacant")) return Vacant{};
   if (step.is_tagged("started", 4)) return Started{read_instance(step)};
-  if (step.is_tagged("running", 4)) return Running{read_instance(step)};
+  if (step.is_tagged("running", 5)) return Running{read_instance(step), step[4]};
   if (step.is_tagged("refused", 2)) return Refused{step[1]};
   if (step.is_tagged("taken", 2)) return Taken{step[1].is_atom("true")};
   throw BadTerm("expected a step of a handoff");

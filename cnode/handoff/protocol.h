@@ -65,6 +65,7 @@ struct Started {
 // The target has an instance already, and has paused it for a merge.
 struct Running {
   Instance instance;
+  Term lineage = {};  // of that instance
 };
 struct Refused {
   Term why;  // an atom if the target is only not ready, otherwise a text
@@ -167,6 +168,7 @@ struct Record {
 struct Dropped {
   Term id;
   std::string cause;
+  Term lineage = {};  // the saved states that go with it, so that no restart brings them back
 };
 
 using Effect = std::variant<Send, Command, Record, Dropped>;

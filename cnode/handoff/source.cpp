@@ -187,7 +187,7 @@ void Source::received(const Term& node, const Message& message, Instant now) {
   } else if (const auto* taken = std::get_if<Taken>(&step)) {
     handle_taken(handoff, *taken);
   } else if (const auto* running = std::get_if<Running>(&step); running && waits) {
-    handle_running(handoff, running->instance, now);
+    handle_running(handoff, *running, now);
   } else if (const auto* started = std::get_if<Started>(&step); started && waits) {
     handoff.there = started->candidate;
     advance(handoff, now);
@@ -197,12 +197,13 @@ void Source::received(const Term& node, const Message& message, Instant now) {
   if (!ready_.empty()) commit_ready();
 }
 
-void Source::handle_running(Handoff& handoff, const Instance& instance, Instant now) {
+void Source::handle_running(Handoff& handoff, const Running& running, Instant now) {
   // A conflict function needs both instances, unless the commit carries a C++ child's state.
-  if (handoff.stopped && (handoff.state.is_nil() || !instance.native))
+  if (handoff.stopped && (handoff.state.is_nil() || !running.instance.native))
     return fail(handoff, "another instance has got there first", true, now);
   handoff.plan.purpose = Purpose::merge;
-  handoff.there = instance;
+  handoff.there = running.instance;
+  handoff.lineage_there = running.lineage;
   advance(handoff, now);
 }
 
@@ -219,9 +220,14 @@ void Source::handle_taken(Handoff& handoff, const Taken& taken) {
   const bool by_state =
       plan.instance.native && handoff.there->native && handoff.callback == Callback::none;
   const bool merged = by_state ? taken.merged : handoff.callback == Callback::conflict;
-  if (plan.purpose == Purpose::merge && !handoff.yields && !merged)
-    effects_.emplace_back(Dropped{plan.id, "it also ran on " + to_text(plan.target, 100) +
-                                               ", and no conflict function merged both states"});
+  if (plan.purpose == Purpose::merge && !handoff.yields && !merged) {
+    // In place of conflict, migrate overwrites the target's state.
+    const bool overwritten = handoff.callback == Callback::migrate;
+    effects_.emplace_back(Dropped{plan.id,
+                                  "it also ran on " + to_text(plan.target, 100) +
+                                      ", and no conflict function merged both states",
+                                  overwritten ? handoff.lineage_there : saved_->lineage(plan.id)});
+  }
   leave_commit(handoff);
   command(handoff, Phase::retiring,
           Retire{plan.instance, handoff.there->pid, plan.peer == Peer::legacy});

@@ -138,7 +138,8 @@ class Source {
     bool paused = false, stopped = false;
     bool interrupted = false;  // while it was stopping
     std::optional<Instance> there = {};
-    Revision revision = {};  // of the saved state, when the candidate was asked for
+    Term lineage_there = {};  // in a merge
+    Revision revision = {};   // of the saved state, when the candidate was asked for
     int transfers = 0;
     Callback callback = Callback::none;
     bool yields = false;  // in a merge: the target's saved state includes this one's
@@ -147,7 +148,7 @@ class Source {
     std::optional<Outcome> failed = {};  // set while the child is restarted here, under stop_first
   };
 
-  void handle_running(Handoff&, const Instance&, Instant now);
+  void handle_running(Handoff&, const Running&, Instant now);
   void handle_refused(Handoff&, const Term& why, Instant now);
   void handle_taken(Handoff&, const Taken&);
   void transferred(Handoff&, const Done&, Instant now);

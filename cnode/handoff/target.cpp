@@ -82,7 +82,8 @@ void Target::done(const Ticket& ticket, const Done& done) {
     handoff.phase = Phase::prepared;
     handoff.pid = done.instance.pid;
     return send(handoff.source, ticket.id, ticket.number,
-                handoff.merges ? Step(Running{done.instance}) : Step(Started{done.instance}));
+                handoff.merges ? Step(Running{done.instance, saved_->lineage(ticket.id)})
+                               : Step(Started{done.instance}));
   }
   handoff.phase = Phase::opening;
   taken_.emplace_back(ticket.number, Taken{done.callback == Callback::conflict});

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "handoff/protocol.h"
+#include "store/saved_states.h"
 #include "term/ordered_table.h"
 
 namespace supervisorring::handoff {
@@ -36,6 +37,8 @@ class Target {
   };
 
   explicit Target(Effects& effects) : effects_(effects) {}
+
+  void set_saved_states(const SavedStates* saved) { saved_ = saved; }
 
   // ---- inputs --------------------------------------------------------------------------------
   // For the steps Offer, Open and Abort.
@@ -94,6 +97,7 @@ class Target {
   void send(const Term& node, const Term& id, Number, Step);
 
   Effects& effects_;
+  const SavedStates* saved_ = &no_saved_states();
   std::deque<Offered> offers_;
   OrderedTable<Term, Handoff> handoffs_;        // by child id
   std::deque<std::pair<Number, Taken>> taken_;  // the latest commits, and their answers

@@ -24,6 +24,7 @@ void ChildManager::attach(const Supervisor* local, Instant now) {
   in_.abandon_all(atom("supervisor_restarting"));
   out_.forget_all();
   starting_.clear();
+  refused_starts_.clear();
   ending_.clear();
 }
 
@@ -119,18 +120,18 @@ void ChildManager::drop_all(const std::string& why, Instant now) {
   out_.abandon_all(why, now);
   in_.abandon_all(atom("not_ready"));
   if (!local_) return;
-  std::vector<Term> ids;
+  // An instance that is starting may serve a request before it is terminated.
+  const auto drop = [&](const Term& id, bool may_have_state) {
+    if (!ending_.insert(id).second) return;
+    if (may_have_state && !saved_->has_state(id)) effects_.add(handoff::Dropped{id, why});
+    effects_.add(MgrStop{id});
+  };
   local_->for_each([&](const Supervisor::View& view) {
-    const Term& id = view.spec.id;
-    const bool retires = out_.contains(id);
-    if (view.state == Supervisor::ChildState::down || retires || ending_.contains(id)) return;
-    if (view.state == Supervisor::ChildState::running && !saved_->has_state(id))
-      effects_.add(handoff::Dropped{id, why});
-    ids.push_back(id);
+    const bool retires = out_.contains(view.spec.id);
+    if (view.state != Supervisor::ChildState::down && !retires)
+      drop(view.spec.id, view.state != Supervisor::ChildState::stopping);
   });
-  for (const auto& [id, since] : starting_) ids.push_back(id);
-  for (const Term& id : ids)
-    if (ending_.insert(id).second) effects_.add(MgrStop{id});
+  for (const auto& [id, since] : starting_) drop(id, true);
 }
 
 void ChildManager::peer_is(const Term& node, PeerKind kind, Instant now) {
@@ -359,6 +360,7 @@ void ChildManager::pump_starts(Instant now) {
 
 void ChildManager::start_done(const Term& id, const Term& result, Instant now) {
   const auto began = starting_.extract(id);
+  const bool by_child = refused_starts_.erase(id) == 0;
   history_.starts.add(began ? now - began.mapped() : Duration());
   if (read_start_answer(result).kind != StartAnswer::Kind::failed) {
     retries_.erase(id);
@@ -366,11 +368,10 @@ void ChildManager::start_done(const Term& id, const Term& result, Instant now) {
     ++history_.failed_starts;
     const Term reason =
         result.is_tagged("error", 2) && result[1].is_tuple(2) ? result[1][0] : result;
-    const std::string why = to_text(reason, 300);
-    const auto names = [&](const char* error) { return why.find(error) != std::string::npos; };
-    // The child is not to blame if this member could not use the store.
-    const bool passes = names("superseded") || names("no_quorum") || names("not_replicated");
-    retries_.later({id, "start failed: " + why, passes ? Failure::Tell::late : Failure::Tell::now},
+    retries_.later({.id = id,
+                    .why = "start failed: " + to_text(reason, 300),
+                    .tell = by_child ? Failure::Tell::now : Failure::Tell::late,
+                    .by_child = by_child},
                    now);
   }
   KnownChild* const child = children_.find(id);

@@ -57,7 +57,9 @@ class ChildManager {
   // How long the user's migrate may take.
   void set_migrate_timeout(Duration timeout) { out_.set_migrate_timeout(timeout); }
   // It is not owned.
-  void set_saved_states(SavedStates* saved) { saved_ = saved, out_.set_saved_states(saved); }
+  void set_saved_states(SavedStates* saved) {
+    saved_ = saved, out_.set_saved_states(saved), in_.set_saved_states(saved);
+  }
   // Tells which members run a release that knows no views.
   void set_older(std::function<bool(const Term& node)> is_older) {
     is_older_ = std::move(is_older);
@@ -116,6 +118,10 @@ class ChildManager {
   // As supervisor:start_child/2 or restart_child/2
   void start_done(const Term& id, const Term& result, Instant now);
   void stopped(const Term& id, Instant now);
+  // The store has refused the child's instance, which is then not to blame if its start fails.
+  void store_refused(const Term& id) {
+    if (starting_.contains(id)) refused_starts_.insert(id);
+  }
   void command_done(const handoff::Ticket&, const handoff::Done&, Instant now);
 
   // ---- inputs: calls, messages and time ---------------------------------------------------------
@@ -305,6 +311,7 @@ class ChildManager {
   std::size_t max_starts_ = kMaxStartsInFlight;
   std::deque<Term> to_start_;                   // ids; those that are queued_to_start wait
   std::unordered_map<Term, Instant> starting_;  // since when
+  std::unordered_set<Term> refused_starts_;     // of those, see store_refused()
   std::unordered_set<Term> ending_;             // see is_deposed()
   struct Went {
     Instant at;

@@ -250,7 +250,7 @@ bool ChildManager::is_gone_for_good(const Term& id) const {
   const KnownChild* const child = children_.find(id);
   if (!child || !child->wanted) return true;
   const auto* const retry = retries_.find(id);
-  if (ending_.contains(id) || (retry && retry->last.tell == Failure::Tell::late)) return false;
+  if (ending_.contains(id) || (retry && !retry->last.by_child)) return false;
   return !leaving_ && !members_.nobody() && is_ours(child) && child->seen_here &&
          !child->queued_to_start && !starting_.contains(id) && !awaited_.contains(id) &&
          !asks_.contains(id) && !moves(id);

@@ -23,6 +23,7 @@ struct Failure {
   enum class Tell : std::uint8_t { now, late } tell = Tell::now;
   bool hopeless = false;    // the owner cannot run it, as far as it says
   bool when_asked = false;  // the owner was not ready, and asks for the child when it is
+  bool by_child = false;    // its own start has failed, and not for the want of a store
 };
 
 class Retries {

@@ -3,9 +3,9 @@
 %%
 %% A request goes to the child's process with a ticket of its member's gate (supervisorring_gate),
 %% so that a move neither ends a call nor loses what it did. Where the child has been called before,
-%% the ticket is had here (supervisorring_places). A C++ node and a legacy member have no
-%% gate: there the process is called as it is found. A C++ child's old copy passes on what it gets
-%% while it moves.
+%% the ticket is had here (supervisorring_places). A C++ node and a legacy member give no
+%% tickets: there the process is called as it is found, and a C++ child's old instance passes on
+%% what it gets while it moves.
 %%
 %% A call is sent again only when the copy that it found was gone before the request reached it
 %% (noproc, or {shutdown, {moved, New}} of one that moved). It exits with noproc when its owner does
@@ -178,18 +178,13 @@ go({gate, Node}, #request{sup = Sup, id = Id, what = {call, _}} = Request) ->
         exit:{timeout, {gen_server, call, [Gate | _]} = Where} -> Leave(), exit({timeout, Where});
         exit:{_GateIsGone, {gen_server, call, [Gate | _]}} -> again(Request)
     end;
-go({gate, Node}, #request{sup = Sup, id = Id, what = {_, Message}} = Request) ->
-    Gate = {supervisorring_gate, Node},
-    try gen_server:call(Gate, {cast, {Sup, Id}, Message, now}, left(Request)) of
-        ok -> ok;
-        Other -> sent_on(Other, Request)
-    catch
-        exit:{noproc, {gen_server, call, [Gate | _]}} -> again(Request);
-        %% It may have arrived.
-        exit:{_Reason, {gen_server, call, [Gate | _]}} -> ok
-    end;
-go({pid, Pid}, Request) ->
+go({gate, Node}, Request) ->
+    cast_at_gate(Node, Request, fun again/1);
+go({pid, Pid}, #request{what = {call, _}} = Request) ->
     to_process(Pid, Request, fun() -> ok end);
+%% A cast to the process itself would be lost if that has been handed off and has ended meanwhile.
+go({pid, Pid}, Request) ->
+    cast_at_gate(node(Pid), Request, fun(_) -> to_process(Pid, Request, fun() -> ok end) end);
 go({unknown, _Pid}, #request{since = none} = Request) ->
     again(Request#request{since = now_ms()});
 go({unknown, Pid}, #request{since = Since} = Request) ->
@@ -202,6 +197,19 @@ go(undefined, #request{what = {cast, Message}, sup = Sup, id = Id} = Request) ->
                   Message, Request);
 go(undefined, Request) ->
     not_running(Request).
+
+cast_at_gate(Node, #request{sup = Sup, id = Id, what = {_, Message}} = Request, WithoutGate) ->
+    Gate = {supervisorring_gate, Node},
+    Cast = {cast, {Sup, Id}, Message, now},
+    try is_connected(Node) andalso gen_server:call(Gate, Cast, left(Request)) of
+        ok -> ok;
+        false -> again(Request);
+        Other -> sent_on(Other, Request)
+    catch
+        exit:{noproc, {gen_server, call, [Gate | _]}} -> WithoutGate(Request);
+        %% It may have arrived.
+        exit:{_Reason, {gen_server, call, [Gate | _]}} -> ok
+    end.
 
 %% What a gate answered.
 sent_on({at, Node}, #request{hops = Hops} = Request) when Hops < ?HOPS_AT_ONCE ->

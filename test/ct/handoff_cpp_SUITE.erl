@@ -13,7 +13,8 @@
 suite() -> [{timetrap, {seconds, 90}}].
 
 all() ->
-    [a_deferred_reply_is_awaited, large_states_survive_a_leave, terminate_knows_of_the_handoff,
+    [a_deferred_reply_is_awaited, casts_by_id_are_not_lost,
+     large_states_survive_a_leave, terminate_knows_of_the_handoff,
      a_failed_handoff_shows_in_the_exit_status, the_last_member_exits_with_zero].
 
 init_per_suite(Config) ->
@@ -32,6 +33,28 @@ a_deferred_reply_is_awaited(Config) ->
     ?assertEqual(1, move_kit:answer(Beam, Job)),
     ?assertEqual([1], call(Beam, [Id], get)),
     ?assertEqual([began], seen(Beam, Witness)).
+
+%% Some handoffs end between the lookup of a cast and its delivery.
+casts_by_id_are_not_lost(Config) ->
+    {Beam, #{node := Source}, Held} = ring(Config, "target"),
+    Sent = in(Beam, fun() ->
+        Casters = [spawn_link(fun() -> cast_until_asked(Id, 0) end) || Id <- Held],
+        [begin
+             ok = erpc:call(Source, supervisorring, Function, Args),
+             timer:sleep(200)
+         end || _ <- lists:seq(1, 8), {Function, Args} <- [{drain, [[]]}, {undrain, []}]],
+        [begin Caster ! {sent, self()}, receive {Caster, Count} -> Count end end
+         || Caster <- Casters]
+    end),
+    eventually(fun() -> call(Beam, Held, get) end, Sent, 5000).
+
+cast_until_asked(Id, Count) ->
+    receive
+        {sent, Asker} -> Asker ! {self(), Count}
+    after 0 ->
+        ok = supervisorring:cast(?SUP, Id, increment),
+        cast_until_asked(Id, Count + 1)
+    end.
 
 %% Together they are more than a connection queues.
 large_states_survive_a_leave(Config) ->

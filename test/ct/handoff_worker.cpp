@@ -21,6 +21,8 @@ class HandoffWorker : public GenServer {
     return GenServer::handle_call(request, from);
   }
 
+  Reaction handle_cast(const Term&) override { return ++count_, noreply(); }
+
   CallReaction begin_job(const From& from, const Term& witness, std::int64_t milliseconds) {
     process().send(witness, atom("began"));
     auto done =

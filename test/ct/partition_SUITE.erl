@@ -23,8 +23,8 @@ all() ->
      beams_that_otp_cuts_apart,
      a_c_node_among_legacy_members, one_that_was_stopped_for_ten_seconds,
      beams_bring_two_copies_together, a_child_that_both_sides_added,
-     a_child_that_ran_twice_goes_on_saving, a_minority_under_quorum,
-     a_minority_of_beams_under_quorum].
+     a_child_that_ran_twice_goes_on_saving, a_dropped_state_does_not_come_back,
+     a_minority_under_quorum, a_minority_of_beams_under_quorum].
 
 init_per_suite(Config) ->
     with_hosts(3, Config).
@@ -164,7 +164,34 @@ a_child_that_ran_twice_goes_on_saving(Config) ->
     settled(Members),
     [Save(Member) || Member <- Members].
 
-%% The child of the case before it.
+%% After a merge without `conflict', the next failover restores the state that survived it.
+a_dropped_state_does_not_come_back(Config) ->
+    Net = proplists:get_value(net, Config),
+    Members = beams(Config, [1, 2], ["-kernel", "prevent_overlapping_partitions", "false"]),
+    Ids = lists:seq(1, 20),
+    Call = fun(#{ask := Ask}, Request) ->
+        in(Ask, fun() -> [supervisorring:call(dropping, Id, Request, 15000) || Id <- Ids] end)
+    end,
+    [in(Ask, fun() ->
+         {ok, Sup} = supervisorring_plain:start_link([{name, dropping}]), unlink(Sup)
+     end) || #{ask := Ask} <- Members],
+    settled(Members),
+    in(maps:get(ask, hd(Members)), fun() ->
+        [{ok, _} = supervisorring:start_child(dropping, saving_child:spec(Id)) || Id <- Ids]
+    end),
+    Split = fun() -> netns:cut(Net, 1, 2), [settled([Member]) || Member <- Members] end,
+    Split(),
+    [Call(Member, increment) || Member <- [hd(Members) | Members]],
+    netns:heal(Net, 1, 2),
+    settled(Members),
+    eventually(fun() -> lists:usort([Call(Member, epoch) || Member <- Members]) =:=
+                            [Call(hd(Members), epoch)] end, true, ?SEEN_MS),
+    Survived = Call(hd(Members), get),
+    ?assertEqual([1, 2], lists:usort(Survived)),
+    Split(),
+    ?assertEqual([Survived, Survived], [Call(Member, get) || Member <- Members]).
+
+%% The child of a_child_that_both_sides_added.
 start_link(Count) -> gen_server:start_link(?MODULE, Count, []).
 init(Count) -> {ok, Count}.
 handle_call(get, _From, Count) -> {reply, Count, Count}.

@@ -35,7 +35,8 @@ class ChildManagerCluster : public testing::Test {
     std::vector<std::string> reports;
     int fresh_starts = 0;
     bool fail_starts = false, fail_migrate = false, no_pause = false, slow_candidates = false;
-    bool alive = true;
+    bool alive = true, slow_starts = false;
+    std::vector<StartToken> starts;         // the slow ones
     std::optional<handoff::Verb> withheld;  // commands of this kind wait for run_withheld()
     std::vector<handoff::Command> commands;
   };
@@ -277,6 +278,7 @@ class ChildManagerCluster : public testing::Test {
   // ---- effects of the supervisor
   void perform(Member& m, SupStart& e) {
     const std::string id = to_text(e.spec->id);
+    if (m.slow_starts) return m.starts.push_back(e.token);
     if (m.fail_starts) return m.sup->start_failed(e.token, atom("broken"), now);
     ++m.fresh_starts;
     m.state[id] = 0;

@@ -21,6 +21,16 @@ defmodule Chaos.CheckerTest do
     assert on_drain([first, record(:epoch, 121, @new, epoch: 5)]) == [1]
   end
 
+  test "rule 1: only an instance that serves nobody may share the epoch of the holder beside it" do
+    shadow = {:c, 400}
+    epochs = [record(:epoch, 11, @old, epoch: 5), record(:epoch, 401, shadow, epoch: 5)]
+    check = &violated(&1, :server_both, [cut: [:c]], [epochs, &2])
+    assert check.(:keep_all, []) == []
+    assert check.(:keep_all, read(410, shadow, [])) == [1]
+    assert check.(:keep_all, record(:exit, 390, @old)) == [1]
+    assert check.(:quorum, []) == [1]
+  end
+
   test "rule 2: only a holder that is down loses its child without a handoff" do
     assert violated(:quorum, :server_migrate, [kill: [:c]], state_lost()) == []
     assert violated(:quorum, :server_none, [stop: [:c]], state_lost()) == []

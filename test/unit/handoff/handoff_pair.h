@@ -22,7 +22,8 @@ inline constexpr const char* kVerbNames[] = {"Pause", "Transfer", "Stop",   "Res
 struct FakeSavedStates : SavedStates {
   Standing standing(const Term&) const override { return stands; }
   Revision revision(const Term&) const override { return Revision{writes}; }
-  Term lineage(const Term&) const override { return atom("lineage"); }
+  Term lineage(const Term&) const override { return named; }
+  Term named = atom("lineage");
   Standing stands = Standing::unsaved;
   std::uint64_t writes = 0;
 };
@@ -44,6 +45,7 @@ class HandoffPair {
 
   HandoffPair() {
     a.source.set_saved_states(&saved);
+    b.target.set_saved_states(&saved_at_b);
     run_at(a, 7);
   }
   void run_at(Member& m, int state) { m.pid = new_pid(m), m.state = integer(state); }
@@ -100,13 +102,14 @@ class HandoffPair {
   }
 
   Instant now{seconds(100)};
-  FakeSavedStates saved;
+  FakeSavedStates saved, saved_at_b;
   Member a{kHolder}, b{kNext};
   bool native = true;        // false: migrate carries the state, and not the commit
   bool has_callback = true;  // migrate or conflict
   int disturbed = 0;         // so many transfers are
   std::string failing;       // this command fails, at every attempt
-  Term objection, last_lineage;
+  bool falls_back = false;   // migrate runs in place of conflict
+  Term objection, last_lineage, dropped_lineage;
   std::optional<Term> record;
   std::vector<std::string> dropped;
 
@@ -125,7 +128,8 @@ class HandoffPair {
   void collect(Member& m) {
     for (Effect& effect : std::exchange(m.effects, {})) {
       if (const auto* kept = std::get_if<Record>(&effect)) record = kept->value;
-      else if (const auto* lost = std::get_if<Dropped>(&effect)) dropped.push_back(lost->cause);
+      else if (const auto* lost = std::get_if<Dropped>(&effect))
+        dropped.push_back(lost->cause), dropped_lineage = lost->lineage;
       else queue_.push_back({&m, std::move(effect)});
     }
   }
@@ -160,6 +164,7 @@ class HandoffPair {
     EXPECT_TRUE(m.paused) << "the state is read while the instance serves requests";
     if (native) return Done{.state = tuple(m.state)};
     if (has_callback && !transfer.from_shadow) migrated_ = m.state;
+    if (falls_back) return Done{.callback = Callback::migrate};
     return Done{.callback = has_callback ? transfer.callback : Callback::none,
                 .disturbed = disturbed-- > 0};
   }

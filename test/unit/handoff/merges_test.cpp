@@ -51,6 +51,17 @@ TEST(HandoffMerges, WithoutAConflictFunctionReportTheLoss) {
   }
 }
 
+TEST(HandoffMerges, WithoutAConflictFunctionDiscardTheCheckpointOfTheStateThatIsLost) {
+  for (const bool falls_back : {false, true}) {
+    HandoffPair pair;
+    pair.native = false, pair.has_callback = false, pair.falls_back = falls_back;
+    pair.saved.named = kHolder, pair.saved_at_b.named = kNext;
+    pair.run_at(pair.b, 30);
+    pair.begin(), pair.run();
+    EXPECT_EQ(pair.dropped_lineage, falls_back ? kNext : kHolder);
+  }
+}
+
 TEST(HandoffMerges, ReportTheLossAlsoWhenTheCommitHadToBeRepeated) {
   for (const bool opened : {false, true}) {
     HandoffPair pair;

@@ -224,6 +224,34 @@ TEST_F(RecordedHolders, AFencedMemberEndsItsInstancesAndReportsEachState) {
   EXPECT_EQ(fresh_starts(), 20 + static_cast<int>(held));
 }
 
+TEST_F(RecordedHolders, AFencedMemberAlsoReportsTheInstancesThatAreStarting) {
+  start(20, {"a", "b"});
+  at("a").slow_starts = true;
+  kill("b");
+  down("b", {"a"});
+  ASSERT_FALSE(at("a").starts.empty());
+  at("a").manager->await_view(now);
+  at("a").manager->fence(now);
+  drive();
+  EXPECT_EQ(at("a").dropped.size(), 20u);
+}
+
+TEST_F(RecordedHolders, AChildWhoseStartTheStoreHasRefusedIsNotGoneForGood) {
+  for (const bool refused : {true, false}) {
+    members.clear(), messages.clear();
+    start(20, {"a", "b"});
+    const Term id = a_child_of("b");
+    Member& a = at("a");
+    a.slow_starts = true;
+    kill("b");
+    down("b", {"a"});
+    if (refused) a.manager->store_refused(id);
+    for (const StartToken token : a.starts) a.sup->start_failed(token, atom("any_reason"), now);
+    drive();
+    EXPECT_EQ(a.manager->is_gone_for_good(id), !refused);
+  }
+}
+
 TEST_F(RecordedHolders, DuplicatesOfThreeSidesAreMergedIntoTheOwnersInstance) {
   start(30, {"a", "b", "c"});
   for (const char* side : {"a", "b", "c"}) ring({side});

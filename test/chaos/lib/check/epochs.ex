@@ -12,12 +12,26 @@ defmodule Chaos.Check.Epochs do
   defp growth(history, remembered, claims) do
     for %{instance: {member, started}} = claim <- claims,
         not Enum.any?(rounds(history, started, claim.at), &may_lag?(&1, member)),
+        not shadow?(history, claim),
         earlier = Enum.find(remembered, &(&1.at < started and &1.epoch >= claim.epoch)) do
       violation(1, "A new instance got an epoch that is not above all earlier ones.", [
         earlier,
         claim
       ])
     end
+  end
+
+  # The instance that restores a diverged checkpoint for a merge shares the epoch of the holder
+  # beside it, and serves nobody.
+  defp shadow?(history, %{instance: {member, _} = instance} = claim) do
+    holder =
+      Enum.find(own(history, :epoch), fn other ->
+        match?({^member, _}, other.instance) and other.at < claim.at and other.epoch == claim.epoch
+      end)
+
+    history.plan.policy == :keep_all and history.child.checkpoint and holder != nil and
+      exit_time(history, holder.instance) > elem(instance, 1) and
+      not Enum.any?(own(history, :apply) ++ history.replies, &(&1.instance == instance))
   end
 
   defp may_lag?(round, member) do

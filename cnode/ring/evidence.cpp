@@ -85,9 +85,9 @@ void Evidence::end_life(const Term& node) {
   std::erase_if(awaited_, [&](const Awaited& awaited) { return awaited.node == node; });
 }
 
-bool Evidence::is_heard(const Term& node, bool in_great_ring, Instant now) const {
+bool Evidence::is_heard(const Term& node, Instant now) const {
   return is_connected(node) && !is_suspected(node) &&
-         (peer(node).heard >= now - kHeardRecently || (in_great_ring && peer(node).is_ours));
+         (peer(node).heard >= now - kHeardRecently || peer(node).is_ours);
 }
 
 // ---- questions ------------------------------------------------------------------------------

@@ -55,9 +55,9 @@ class Evidence {
   void gossiped(const Term& pid, const MapSetForm& form);
   const Term* pid_of(const Term& node) const { return pids_.find(node); }  // null: not known
   const MapSetForm& form_of(const Term& node) const { return peer(node).form; }
-  // Whether the node was heard recently, and is neither suspected nor disconnected. In a great ring
-  // two members seldom hear each other: there an open connection to a member of ours is enough.
-  bool is_heard(const Term& node, bool in_great_ring, Instant now) const;
+  // Whether the node is neither suspected nor disconnected, and is ours or was heard recently. Two
+  // members may not gossip with each other for many rounds.
+  bool is_heard(const Term& node, Instant now) const;
 
   // ---- questions to a node ----
   // False: it is asked already.

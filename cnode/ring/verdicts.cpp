@@ -145,8 +145,7 @@ LwwSet Verdicts::without_contested(LwwSet up, const Term& sender, Time time) {
   std::vector<Term> to_ask;
   for (const Term& node : removed_by(up)) {
     const bool believed = !me_.takes_part() || sender == me_.self || sender == node ||
-                          !me_.nodes.is_member(node) ||
-                          !evidence_.is_heard(node, me_.is_great(), time.now);
+                          !me_.nodes.is_member(node) || !evidence_.is_heard(node, time.now);
     if (believed) contested_.forget(node);
     else if (!contested_.merge(up.extract(node))) continue;  // contested already
     else to_ask.push_back(node);

@@ -36,6 +36,7 @@ install: setup priv
 
 # The program for every Linux. The linker warns of loading libraries, which it does not do.
 static: priv
+	@.ci/static-libpq $(BUILD)/libpq
 	@cmake --build $(BUILD) --target ringnode_static >$(BUILD)/static.log || \
 	  { cat $(BUILD)/static.log; exit 1; }
 
@@ -79,7 +80,7 @@ TESTS = test-cpp test-erl test-chaos test-upgrade test-elixir test-dependency te
 test: setup
 	@.ci/with-skip-report $(MAKE) --no-print-directory erl $(TESTS)
 
-# Chromium, Node.js and promtool, without which two cases of http_SUITE are skipped.
+# PostgreSQL, Chromium, Node.js and promtool. The tests that need a missing one are skipped.
 test-tools:
 	@.ci/test-tools
 
@@ -104,7 +105,7 @@ test-cpp: $(BUILD)/build.ninja
 	@ctest --test-dir $(BUILD) -j $(JOBS) --output-on-failure
 
 test-erl: erl
-	@rebar3 ct
+	@test/ct/run.sh
 
 test-elixir: erl
 	@cd test/legacy && mix test

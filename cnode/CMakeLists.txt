@@ -39,7 +39,8 @@ sr_module(handoff sr_store)
 sr_module(rules sr_ring sr_handoff)
 sr_module(node sr_dist)
 sr_module(worker sr_node sr_serverring Threads::Threads)
-sr_module(cluster sr_rules sr_worker)
+sr_module(postgres sr_node crypto)
+sr_module(cluster sr_rules sr_worker sr_postgres)
 sr_module(beam sr_cluster)
 sr_module(api sr_beam)
 
@@ -54,8 +55,15 @@ target_sources(sr_http PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/http/page_text.cpp)
 # The world outside the cores: sockets, clocks, files, signals.
 sr_module(io sr_http $<BUILD_INTERFACE:Boost::headers> ssl crypto sqlite3 ${CMAKE_DL_LIBS})
 
+# libpq is loaded at run time (io/libpq.h), so only its header is needed here.
+target_include_directories(sr_io SYSTEM PRIVATE ${PostgreSQL_INCLUDE_DIR})
+
 # Beast takes as long to compile as the rest of the room, and so does it beside that.
 set_source_files_properties(${CMAKE_CURRENT_SOURCE_DIR}/io/http_server.cpp
+  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+
+# Its using-directive must not reach other sources.
+set_source_files_properties(${CMAKE_CURRENT_SOURCE_DIR}/cluster/older_members.cpp
   PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # Compiled for the program alone, all rooms share one precompiled header. A build of one source at
@@ -65,7 +73,7 @@ if(SUPERVISORRING_UNITY)
     <optional> <string> <unordered_map> <variant> <vector> <supervisorring/term.h>)
 endif()
 foreach(room term dist crdt replica serverring ring ownership store handoff rules node worker
-    cluster beam api http io)
+    postgres cluster beam api http io)
   sr_unity(sr_${room})
   set_target_properties(sr_${room} PROPERTIES UNITY_BUILD_BATCH_SIZE 20)
   if(SUPERVISORRING_UNITY AND NOT room STREQUAL "term")
@@ -84,7 +92,7 @@ add_library(supervisorring::worker ALIAS worker)
 
 install(TARGETS cnode worker sr_headers
   sr_term sr_dist sr_crdt sr_replica sr_serverring sr_ring sr_rules sr_node sr_worker sr_cluster sr_beam
-  sr_ownership sr_store sr_handoff sr_api sr_http sr_io EXPORT supervisorring ARCHIVE)
+  sr_ownership sr_store sr_handoff sr_postgres sr_api sr_http sr_io EXPORT supervisorring ARCHIVE)
 install(EXPORT supervisorring NAMESPACE supervisorring:: DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/supervisorring FILE supervisorringTargets.cmake)
 install(DIRECTORY include/supervisorring ${CMAKE_CURRENT_BINARY_DIR}/include/supervisorring DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} FILES_MATCHING PATTERN "*.h")
 include(CMakePackageConfigHelpers)

@@ -188,7 +188,7 @@ void api_copy_list(ProcessContext& context, SupervisionState& state, const Super
   if (children.empty()) return then(context, tuple(atom("ok"), integer(0)));
   const auto copy = std::make_shared<Copy>(Copy{children.size(), children.size()});
   for (const SharedSpec& child : children)
-    state.lists.write(
+    state.children.write(
         context, sup.name, child->id, to_wire(*child),
         [copy, then](ProcessContext& later, const Term& result) {
           if (!result.is_atom("ok")) copy->error = result;

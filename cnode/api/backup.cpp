@@ -1,5 +1,6 @@
 #include "api/backup.h"
 
+#include "api/backup_database.h"
 #include "cluster/nano_ring.h"
 #include "ring/ring_message.h"
 
@@ -8,13 +9,13 @@ namespace {
 
 constexpr std::size_t kExportBytes = 1 << 20, kExportRecords = 2'000;
 
-Term store_refusal(const std::string& text) { return error_answer(Term::binary(text)); }
+Term not_done(const std::string& text) { return error_answer(Term::binary(text)); }
 
 std::optional<Term> not_ready(const SupervisionState& all) {
   if (all.views.has_older_members())
-    return store_refusal("members of an older release are up: upgrade them first");
+    return not_done("members of an older release are up: upgrade them first");
   if (all.ring.minority() || !all.views.view())
-    return store_refusal("the node is in no view: ringnode status says why");
+    return not_done("the node is in no view: ringnode status says why");
   return std::nullopt;
 }
 
@@ -39,14 +40,14 @@ std::optional<ExportCursor> read_cursor(const SupervisionState& all, const Term&
 Term export_records(const SupervisionState& all, const Term& position) {
   if (const auto why = not_ready(all)) return *why;
   auto cursor = read_cursor(all, position);
-  if (!cursor) return store_refusal("the node has restarted during the backup");
+  if (!cursor) return not_done("the node has restarted during the backup");
   std::vector<Term> records;
   for (std::size_t bytes = 0, looked = 0;
        bytes < kExportBytes && looked < kExportRecords && cursor->states + cursor->children > 0;
        ++looked) {
     const Result<Term> record = cursor->states > 0 ? all.checkpoints.record_at(--cursor->states)
                                                    : all.lists.record_at(--cursor->children);
-    if (!record) return store_refusal(record.error());
+    if (!record) return not_done(record.error());
     if (record->is_nil()) continue;
     bytes += replica::external_size(*record);
     records.push_back(*record);
@@ -60,15 +61,21 @@ Term export_records(const SupervisionState& all, const Term& position) {
                Term::unsigned_integer(total - left), Term::unsigned_integer(total));
 }
 
-Term reserve_epochs(ProcessContext& context, SupervisionState& all, const Term& number) {
-  const Epoch epoch{number.as_int64().value_or(-1)};
-  if (epoch < Epoch::none || view_of(epoch) >= ViewNumber{kMaxViewNumber / 2})
-    return store_refusal("expected an epoch, got " + to_text(number, 100));
+Term reserve_in_views(ProcessContext& context, SupervisionState& all, Epoch epoch) {
   if (const auto why = not_ready(all)) return *why;
   if (all.views.view()->number > view_of(epoch)) return atom(all.views.is_active() ? "ok" : "wait");
   all.checkpoints.raise_highest(epoch);
   all.views.renew(context);
   return atom("wait");
+}
+
+void reserve_epochs(ProcessContext& context, SupervisionState& all, const Term& number,
+                    const RpcDone& done) {
+  const Epoch epoch{number.as_int64().value_or(-1)};
+  if (epoch < Epoch::none || view_of(epoch) >= ViewNumber{kMaxViewNumber / 2})
+    return done(not_done("expected an epoch, got " + to_text(number, 100)));
+  if (all.database) reserve_in_database(context, *all.database, epoch, done);
+  else done(reserve_in_views(context, all, epoch));
 }
 
 bool is_record(const Term& record) {
@@ -83,7 +90,8 @@ void import_records(ProcessContext& context, SupervisionState& all, const Term& 
                     bool overwrite, const RpcDone& done) {
   if (const auto why = not_ready(all)) return done(*why);
   for (const Term& record : records.elements())
-    if (!is_record(record)) return done(store_refusal("no record: " + to_text(record, 200)));
+    if (!is_record(record)) return done(not_done("no record: " + to_text(record, 200)));
+  if (all.database) return import_into_database(context, *all.database, records, overwrite, done);
   struct Import {
     std::size_t open = 1, skipped = 0;
     Term failure = {};
@@ -111,8 +119,8 @@ void import_records(ProcessContext& context, SupervisionState& all, const Term& 
 }
 
 Term remove_by_force(ProcessContext& context, SupervisionState& all, const Term& node) {
-  if (!is_member_name(node)) return store_refusal("expected a node, got " + to_text(node, 100));
-  if (all.ring.is_up(node)) return store_refusal(to_text(node) + " is up");
+  if (!is_member_name(node)) return not_done("expected a node, got " + to_text(node, 100));
+  if (all.ring.is_up(node)) return not_done(to_text(node) + " is up");
   all.views.remove_voter(context, node);
   all.nano_ring->remove_by_force(context, node);
   return atom("ok");
@@ -124,8 +132,10 @@ void define_backup(Node& node, const std::shared_ptr<SupervisionState>& state) {
   const auto store = [state](ProcessContext& context, const std::vector<Term>& arguments,
                              const RpcDone& done) {
     const Term& request = arguments[0];
+    if (request.is_tagged("export", 2) && state->database)
+      return export_from_database(context, *state->database, request[1], done);
     if (request.is_tagged("export", 2)) return done(export_records(*state, request[1]));
-    if (request.is_tagged("reserve", 2)) return done(reserve_epochs(context, *state, request[1]));
+    if (request.is_tagged("reserve", 2)) return reserve_epochs(context, *state, request[1], done);
     if (request.is_tagged("import", 3) && request[1].is_proper_list())
       return import_records(context, *state, request[1], request[2].is_atom("true"), done);
     if (request.is_atom("restart_stale")) return state->views.renew(context), done(atom("ok"));

@@ -55,7 +55,7 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
     : node(the_node),
       config(std::move(given)),
       view(config.ring.self, config.rings),
-      supervision(node, view, registry, runtime, top()),
+      supervision(node, view, registry, runtime, top(), config.database),
       nano_ring(config.ring, view, hooks()),
       serverrings(runtime, std::move(config.serverrings)) {
   if (config.max_concurrent_starts > 0)
@@ -241,8 +241,13 @@ void Composition::written(ProcessContext& context, StoredMap map, std::int64_t n
   else all.checkpoints.persisted(context, number);
 }
 
+void Composition::from_database(ProcessContext& context, const sql::Event& event) {
+  impl_->supervision.state()->database->handle_event(context, event);
+}
+
 bool Composition::has_left_its_data() const {
-  return impl_->nano_ring.forgets() && impl_->supervision.state()->replica_stays;
+  const SupervisionState& all = *impl_->supervision.state();
+  return impl_->nano_ring.forgets() && all.replica_stays && !all.database;
 }
 
 }  // namespace supervisorring

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "beam/port_attach.h"
+#include "cluster/database.h"
 #include "cluster/replicated_lists.h"
 #include "cluster/supervisor_definition.h"
 #include "cluster/top_sup.h"
@@ -49,6 +50,7 @@ struct CompositionConfig {
   std::size_t list_copies = kListCopies;
   bool list_sync = false;
   bool states_sync = false;  // a checkpoint is on as many disks when it is acknowledged
+  DatabaseOptions database;  // it takes the place of both maps
   // What the file `views` holds.
   std::optional<ViewRecord> views;
   // Members of GenServerrings, as Serverrings has them.
@@ -74,6 +76,8 @@ class Composition {
   void looked_up(ProcessContext&, std::vector<Term> members);
   // The same: the disk has written that map up to this number.
   void written(ProcessContext&, StoredMap, std::int64_t number);
+  // The same: the connection to the database reports this.
+  void from_database(ProcessContext&, const sql::Event&);
   // The node has left for good, and a member that stays has all that it had stored.
   bool has_left_its_data() const;
 

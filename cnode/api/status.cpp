@@ -132,6 +132,9 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
        {atom("view"), to_term(state.views.view() ? state.views.view()->number : ViewNumber::none)},
        {atom("voters"), to_term(state.views.voters().changing() ? state.views.voters().previous
                                                                 : state.views.voters().current)},
+       {atom("store"), atom(state.database                 ? "postgres"
+                            : state.checkpoints.has_disk() ? "embedded"
+                                                           : "memory")},
        {atom("states_dropped"), Term::unsigned_integer(state.dropped.count())},
        {atom("otp"), integer(otp_of_hash_format(state.ring.format()))},
        {atom("supervisors"), Term::list(std::move(supervisors))},
@@ -186,6 +189,8 @@ std::vector<UnwrittenFile> unwritten_maps(const SupervisionState& state) {
   };
   add("children.db", state.lists);
   add("states.db", state.checkpoints);
+  if (const auto& outage = state.database ? state.database->session.outage() : std::nullopt)
+    files.push_back({"PostgreSQL", "PostgreSQL is not available: " + outage->why, outage->since});
   return files;
 }
 

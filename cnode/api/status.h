@@ -21,6 +21,7 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 //     supervisors => [#{name, state, why, children, active, known, ...counts,
 //                       members => all | native | beam | [Node], members_note => binary(),
 //                       progress => binary(), pending => [{Id, Text}]}],
+//     store => embedded | memory | postgres,
 //     saved => #{states, bytes},  what children have given to checkpoint/1
 //     stuck => [#{pid, name, module, reason, seconds}],
 //     calls => Durations,          of C++ children here, without the time in their mailboxes

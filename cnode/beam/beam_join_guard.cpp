@@ -67,6 +67,8 @@ void BeamJoinGuard::answer_for_beam(ProcessContext& context) {
         Term::binary(to_text(node) + " runs the Elixir library, which calls 'Elixir.Supervisor' on "
                                      "every member, and this BEAM has no Elixir"));
   }
+  if (const std::string why = other_store(); !why.empty())
+    answer = tuple(atom("error"), Term::binary(why));
   context.reply(from_, answer);
   context.exit(atom("normal"));
 }

@@ -4,7 +4,10 @@
 
 #include <CLI/CLI.hpp>
 
+#include <algorithm>
+#include <cstring>
 #include <iostream>
+#include <span>
 
 #include "cli/admin_commands.h"
 #include "cli/backup_commands.h"
@@ -34,6 +37,19 @@ CLI::Validator time_in(std::map<std::string, int> units, const std::string& exam
     return "expected a time as " + example + ", got " + given;
   };
   return {read, "TIME"};
+}
+
+// Overwrites each URL of a database, which may have a password, so that `ps` does not show it.
+void hide_urls(std::span<char*> arguments) {
+  for (char* const argument : arguments)
+    if (char* const url = std::strstr(argument, "://"))
+      std::fill(url + 3, url + std::strlen(url), '*');
+}
+
+// CLI11 quotes an argument that it does not expect.
+std::string without_url(const std::string& text) {
+  const std::size_t url = text.find("://");
+  return url == std::string::npos ? text : text.substr(0, url) + "://...";
 }
 
 CLI::Validator in_ms() { return time_in({{"ms", 1}, {"s", 1000}}, "30s or 500ms"); }
@@ -104,10 +120,13 @@ void add_partitions(CLI::App& command, std::string& partitions) {
 
 void add_store(CLI::App& command, CNodeOptions& options) {
   command
-      .add_option("--store", options.store,
-                  "where checkpoints are kept: embedded, on the disk of every member, or memory "
-                  "(default: embedded)")
-      ->check(CLI::IsMember({"embedded", "memory"}));
+      .add_option(
+          "--store", options.store,
+          "where checkpoints are kept: embedded (the default), on the disk of every member, "
+          "memory, or postgres://user:password@host/database")
+      ->envname("SUPERVISORRING_STORE");
+  command.add_option("--store-schema", options.store_schema,
+                     "the schema of this cluster in PostgreSQL (default: supervisorring)");
   command.add_flag("--sync", options.sync,
                    "acknowledge children and checkpoints only when they are on disk");
   command
@@ -323,7 +342,7 @@ int main_with(int argc, char** argv) {
   app.failure_message([](const CLI::App* failed, const CLI::Error& error) {
     const auto unknown = failed->remaining(true);
     return failed->get_name() + ": " +
-           (unknown.empty() ? error.what() : "unknown: " + unknown.front()) + " (see " +
+           without_url(unknown.empty() ? error.what() : "unknown: " + unknown.front()) + " (see " +
            failed->get_name() + " --help)\n";
   });
 
@@ -383,8 +402,11 @@ int main_with(int argc, char** argv) {
       app.add_subcommand("undrain", "have a drained node own children again");
   add_admin_flags(*undrain_command, undrain_options);
 
+  std::vector<std::string> arguments(argv + 1, argv + argc);
+  hide_urls(std::span(argv, static_cast<std::size_t>(argc)));
+  std::ranges::reverse(arguments);
   try {
-    app.parse(argc, argv);
+    app.parse(std::move(arguments));
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() != 0 && argc > 1 && argv[1] == std::string_view("port"))
       return to_int(refuse_port(error.what()));

@@ -72,39 +72,27 @@ void Checkpoints::changed(ProcessContext&, const Term& key) {
     contested_[child.supervisor].try_emplace(child.id);
 }
 
+void Checkpoints::lost(ProcessContext& context, const Term& key) {
+  if (key.is_tuple(2) || key.is_tuple(3))
+    all_.dropped.report(context, *all_.host, {key[0], key[1]},
+                        "its checkpoint cannot be read from the disk");
+}
+
 // ---- who may ask, and when -------------------------------------------------------------------
 
 bool Checkpoints::is_available() const {
   return all_.views.has_older_members() ? ready() : all_.views.is_active();
 }
 
-Term Checkpoints::refusal(const ChildKey& child, Role role) const {
-  if (all_.ring.minority()) return atom("no_quorum");
-  const SupervisorState* const sup = all_.find(child.supervisor);
-  const bool deposed =
-      role == Role::holder && sup && sup->manager && sup->manager->is_deposed(child.id);
-  return deposed || role == Role::retired ? atom("superseded") : Term();
-}
-
-Store::Answer Checkpoints::excusing(const ChildKey& child, Role role, Answer then) {
-  if (role != Role::holder) return then;
-  return [this, child, then = std::move(then)](ProcessContext& context, const Term& result) {
-    const bool refused = result.is_tagged("error", 2) && result[1].is_atom();
-    const SupervisorState* const sup = all_.find(child.supervisor);
-    if (sup && sup->local) sup->local->set_excused(child.id, refused);
-    if (sup && sup->manager && refused) sup->manager->store_refused(child.id);
-    then(context, result);
-  };
-}
-
 // Without `patience` it waits for as long as this member may get a view.
 void Checkpoints::when_available(ProcessContext& context, const ChildKey& child, Role role,
                                  std::optional<Duration> patience, Answer then,
                                  std::function<void(ProcessContext&, const Answer&)> run) {
-  if (const Term why = refusal(child, role); !why.is_nil()) return then(context, error_answer(why));
+  if (const Term why = store_refusal(all_, child, role); !why.is_nil())
+    return then(context, error_answer(why));
   if (waiting_.empty() && is_available()) return inherit(), run(context, then);
   const auto later = [this, child, role, then, run = std::move(run)](ProcessContext& in) {
-    const Term why = refusal(child, role);
+    const Term why = store_refusal(all_, child, role);
     if (why.is_nil()) run(in, then);
     else then(in, error_answer(why));
   };
@@ -139,7 +127,7 @@ void Checkpoints::sweep(ProcessContext& context) {
 // ---- claims ----------------------------------------------------------------------------------
 
 void Checkpoints::look(ProcessContext& context, const ChildKey& child, Role role, Answer then) {
-  when_available(context, child, role, std::nullopt, excusing(child, role, std::move(then)),
+  when_available(context, child, role, std::nullopt, excusing(all_, child, role, std::move(then)),
                  [=, this](ProcessContext& in, const Answer& answer) {
                    answer(in, ok_answer(Term::boolean(has(child))));
                  });
@@ -147,7 +135,7 @@ void Checkpoints::look(ProcessContext& context, const ChildKey& child, Role role
 
 void Checkpoints::restore(ProcessContext& context, const ChildKey& child, Role role,
                           const Term& part, Answer then) {
-  when_available(context, child, role, std::nullopt, excusing(child, role, std::move(then)),
+  when_available(context, child, role, std::nullopt, excusing(all_, child, role, std::move(then)),
                  [=, this](ProcessContext& in, const Answer& answer) {
                    restore_now(in, child, role, part, answer);
                  });
@@ -204,7 +192,7 @@ void Checkpoints::claim_epoch(ProcessContext& context, const ChildKey& child, Ro
       holder(child).epoch != Epoch::none)
     return then(context, ok_answer(to_term(holder(child).epoch)));
   when_available(
-      context, child, role, std::nullopt, excusing(child, role, std::move(then)),
+      context, child, role, std::nullopt, excusing(all_, child, role, std::move(then)),
       [=, this](ProcessContext& in, const Answer& answer) {
         claim(
             in, child, role, epoch_key(child), {},
@@ -254,7 +242,7 @@ void Checkpoints::save(ProcessContext& context, const ChildKey& child, Role role
     return then(context, atom("ok"));
   }
   when_available(
-      context, child, role, kSharedChangeTimeout, excusing(child, role, std::move(then)),
+      context, child, role, kSharedChangeTimeout, excusing(all_, child, role, std::move(then)),
       [this, child, key, state = std::move(state)](ProcessContext& in, const Answer& answer) {
         write(in, child, key, state, answer);
       });
@@ -302,13 +290,13 @@ void Checkpoints::import(ProcessContext& context, const Term& key, const Term& s
          std::move(then));
 }
 
-void Checkpoints::remove(ProcessContext& context, const ChildKey& child, ProcessWork then) {
+void Checkpoints::remove(ProcessContext& context, const ChildKey& child, Answer then) {
   end(child, Role::holder);
   const std::vector<Term> keys = keys_of(child);
-  if (keys.empty()) return then(context);
+  if (keys.empty()) return then(context, atom("ok"));
   const auto removed = [then = std::move(then), left = std::make_shared<std::size_t>(keys.size())](
                            ProcessContext& in, const Term&) {
-    if (--*left == 0) then(in);
+    if (--*left == 0) then(in, atom("ok"));
   };
   for (const Term& key : keys) change(context, key, std::nullopt, removed);
 }

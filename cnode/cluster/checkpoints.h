@@ -47,11 +47,11 @@ class Checkpoints : public SharedMap, public Store, private replica::LargeValues
   bool may_have(const ChildKey& child) const override { return has(child) || !is_available(); }
   void begin(const ChildKey&, Role, bool shadow = false) override;
   void end(const ChildKey&, Role) override;
-  void adopt(ProcessContext&, const ChildKey&, const Term& lineage) override;
+  void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) override;
   void absorb(const ChildKey&, const Term& lineage) override;
   void discard(ProcessContext&, const ChildKey&, const Term& lineage) override;
   Result<Term> diverged_state(const ChildKey&) override;
-  void remove(ProcessContext&, const ChildKey&, ProcessWork then) override;
+  void remove(ProcessContext&, const ChildKey&, Answer) override;
   std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
 
   void fence(ProcessContext&) override;
@@ -93,10 +93,8 @@ class Checkpoints : public SharedMap, public Store, private replica::LargeValues
   Holding& holding(const ChildKey&, Role);
   const Holding& holder(const ChildKey&) const;
 
-  Term refusal(const ChildKey&, Role) const;  // []: the instance may ask
   void when_available(ProcessContext&, const ChildKey&, Role, std::optional<Duration> patience,
                       Answer, std::function<void(ProcessContext&, const Answer&)> run);
-  Answer excusing(const ChildKey&, Role, Answer);
   void restore_now(ProcessContext&, const ChildKey&, Role, const Term& part, const Answer&);
   void claim(ProcessContext&, const ChildKey&, Role, const Term& key, Saved,
              std::function<void(ProcessContext&, Epoch)> claimed, ProcessWork again);
@@ -111,6 +109,7 @@ class Checkpoints : public SharedMap, public Store, private replica::LargeValues
   std::size_t size_behind(const Term& stub) const override { return size_behind_stub(stub); }
   Result<Term> read(const Term& row_key) const override { return disk()->read(row_key); }
   void changed(ProcessContext&, const Term& key) override;
+  void lost(ProcessContext&, const Term& key) override;
   void settled(ProcessContext&) override;
 
   std::unordered_map<Term, OrderedTable<Term, std::monostate>> parts_;      // keys, by {Sup, Id}

@@ -153,7 +153,8 @@ void Checkpoints::inherit() {
   }
 }
 
-void Checkpoints::adopt(ProcessContext& context, const ChildKey& child, const Term& lineage) {
+void Checkpoints::adopt(ProcessContext& context, const ChildKey& child, const Term& lineage,
+                        const Term& /*claim*/) {
   if (states() == 0 && holders_.empty() && candidates_.empty()) return;
   Holding adopted = std::move(holding(child, Role::candidate));
   end(child, Role::candidate);

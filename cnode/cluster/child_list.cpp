@@ -232,7 +232,7 @@ std::unique_ptr<ChildList> make_child_list(const SupervisorState& sup, Supervisi
     const auto& remote = std::get<RemoteDefinition>(sup.definition.source);
     return std::make_unique<ModuleList>(*all.host, sup.name, remote.node, sup.handlers);
   }
-  return all.lists.list_of(sup.name);
+  return all.children.list_of(sup.name);
 }
 
 }  // namespace supervisorring

@@ -49,6 +49,8 @@ class ChildList {
   virtual bool is_confirmed(const Term& /*id*/) const { return true; }
   // True: members hear of a change by themselves, and what is not written down may not run.
   virtual bool spreads_itself() const { return false; }
+  // True: add() may begin before the child has started, and is retracted if the start fails.
+  virtual bool adds_while_starting() const { return true; }
   // What has changed since this was asked last. nullopt: that is not known; see children().
   virtual std::optional<NamedChanges> changes() {
     return std::exchange(changed_, false) ? std::nullopt : std::optional(NamedChanges());
@@ -74,7 +76,7 @@ class ChildList {
 };
 
 // Reads a C++ ChildHandler (supervisor_definition.h), or the dyn_child_handler modules on a BEAM.
-// Where there is neither, the members keep the list (replicated_lists.h).
+// Where there is neither, the members keep the list (child_lists.h).
 std::unique_ptr<ChildList> make_child_list(const SupervisorState&, SupervisionState&);
 
 }  // namespace supervisorring

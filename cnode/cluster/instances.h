@@ -46,7 +46,7 @@ class Instances {
     bool awaits_state;  // a C++ one that is held until its commit
     Term pid = {};
     std::uint64_t place = 0;  // in the table, from its commit on
-    Term lineage = {};
+    Term lineage = {}, claim = {};
   };
 
   void run(ProcessContext&, const Ticket&, const handoff::Pause&);

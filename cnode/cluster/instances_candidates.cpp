@@ -111,6 +111,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
   next->place = sup_.local->reserve_place();
   // A BEAM process cannot load the state of a C++ child, and has only the checkpoint that it read.
   next->lineage = adopt.state.is_tuple(1) && !next->native ? Term() : adopt.lineage;
+  next->claim = adopt.claim;
   const auto take_over = [this, ticket,
                           verb = tuple(atom("adopt"), next->pid,
                                        Term::unsigned_integer(next->place))](ProcessContext& own) {
@@ -140,7 +141,7 @@ void Instances::adopted(ProcessContext& context, const Ticket& ticket) {
     return fail(context, ticket, "another instance has been started here");
   forget_candidate(ticket.id);
   sup_.local->adopt(next.spec, next.pid, next.place);
-  all_.store.adopt(context, key_of(ticket), next.lineage);
+  all_.store.adopt(context, key_of(ticket), next.lineage, next.claim);
   report(context, ticket, {});
   local_.perform(context);
 }

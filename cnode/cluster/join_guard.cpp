@@ -41,6 +41,8 @@ bool JoinGuard::all_known() const {
 }
 
 bool JoinGuard::reading() const {
+  const Database* const database = all_->database.get();
+  if (database && !all_->ring.settled() && database->session.identity().empty()) return true;
   for (const Term& node : members_) {
     const PeerInfo* peer = all_->peer(node);
     if (!peer || !peer->hello) continue;
@@ -50,6 +52,14 @@ bool JoinGuard::reading() const {
         return true;
   }
   return false;
+}
+
+// A member that is in the ring stays. It forms no view with the other one (view_driver.cpp).
+std::string JoinGuard::other_store() const {
+  if (all_->ring.settled()) return "";
+  for (const Term& node : members_)
+    if (std::string why = all_->other_store(node); !why.empty()) return why;
+  return "";
 }
 
 void JoinGuard::ask_all(ProcessContext& context) {
@@ -240,9 +250,12 @@ void JoinGuard::answered(ProcessContext& context) {
   }
   start_again(context);
   leave_to_beams(context);
-  const auto verdict = check_join(
-      found_, [this](const Term& name) { return all_->find(name) != nullptr; },
-      [this](const ChildSpec& spec) { return all_->can_start(spec); });
+  const std::string store = other_store();
+  const auto verdict =
+      !store.empty() ? Error{store}
+                     : check_join(
+                           found_, [this](const Term& name) { return all_->find(name) != nullptr; },
+                           [this](const ChildSpec& spec) { return all_->can_start(spec); });
   context.reply(from_, verdict ? tuple(atom("ok"), atom("true"))
                                : tuple(atom("error"), Term::binary(verdict.error())));
   context.exit(atom("normal"));

@@ -33,6 +33,8 @@ class JoinGuard : public Process {
   static constexpr std::string_view kManager = ".ChildManager";
 
   virtual void ask_all(ProcessContext&);  // every member is known, or had its time
+  // Says why this node, which is joining, cannot share the members' store. Empty: it can.
+  std::string other_store() const;
 
   std::shared_ptr<SupervisionState> all_;
   const Term from_;

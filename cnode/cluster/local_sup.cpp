@@ -29,6 +29,7 @@ void LocalSup::ended(ProcessContext& context, const Term&) {
   sup_->local_process = nullptr;
   if (sup_->manager) sup_->manager->attach(nullptr, context.time().now);
   sup_->local.reset();
+  all_->store.follow(context, sup_->name, 0);
 }
 
 void LocalSup::handle_message(ProcessContext& context, const Term& message) {
@@ -118,7 +119,9 @@ void LocalSup::perform(ProcessContext& context) {
 
 void LocalSup::tell_of_table(ProcessContext& context) {
   const std::uint64_t changes = sup_->local->recent_changes().count();
-  if (std::exchange(changes_told_, changes) == changes || !sup_->manager) return;
+  if (changes_told_ == changes) return;
+  all_->store.follow(context, sup_->name, std::exchange(changes_told_, changes));
+  if (!sup_->manager) return;
   if (sup_->manager->watches_table() || sup_->router.has_waiting())
     to_manager(context, [](ChildManager& manager, Instant now) { manager.table_changed(now); });
   std::erase_if(sup_->diverged, [&](const Term& id) {
@@ -138,6 +141,22 @@ void LocalSup::set_timer(ProcessContext& context) {
 }
 
 void LocalSup::start(ProcessContext& context, const SupStart& start) {
+  const ChildKey child{sup_->name, start.spec->id};
+  if (all_->store.may_start(child)) return start_admitted(context, start);
+  unadmitted_.insert(start.token);
+  const auto admitted = [this, start, self = context.self()](ProcessContext& in,
+                                                             const Term& result) {
+    in.run_in(self, [this, start, result](ProcessContext& own) {
+      if (unadmitted_.erase(start.token) == 0) return;
+      if (result.is_atom("ok")) start_admitted(own, start);
+      else sup_->local->start_failed(start.token, result[1], own.time().now);
+      perform(own);
+    });
+  };
+  all_->store.admit(context, child, Listed{start.spec->in_list}, admitted);
+}
+
+void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
   const ChildKey child{sup_->name, start.spec->id};
   all_->store.begin(child, Role::holder);
   if (host_->start(context, start, Role::holder)) return;
@@ -246,6 +265,8 @@ void LocalSup::give_state(ProcessContext& context, StartToken token, const Term&
 
 // An init that has not returned by then is left behind, as a callback is that does not return.
 void LocalSup::end_start(ProcessContext& context, const SupAbandon& start) {
+  if (unadmitted_.erase(start.token) > 0)
+    return sup_->local->start_failed(start.token, atom("killed"), context.time().now);
   if (const auto child = in_init_.find(start.token); child != in_init_.end()) {
     const ChildSpec& spec = *start.spec;
     const NativeShutdown how = spec.shutdown == ShutdownKind::brutal_kill
@@ -279,7 +300,7 @@ void LocalSup::exit_child(ProcessContext& context, const SupExitChild& exit) {
 // start again when the ring changes, as with the original. In a supervisor without a module all are
 // added: the list may not name yet what ended at once.
 void LocalSup::forget(ProcessContext& context, const Term& id) {
-  all_->store.remove(context, {sup_->name, id}, [](ProcessContext&) {});
+  all_->store.remove(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
   // A temporary child is in no list, and in the table no more.
   if (!sup_->list->spreads_itself() || !sup_->local->find(id)) return;
   const auto is_it = [&](const SharedSpec& child) { return child->id == id; };

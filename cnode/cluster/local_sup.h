@@ -72,6 +72,7 @@ class LocalSup : public Process {
   bool add_on_beam(ProcessContext&, const Term& from, const Term& spec);
   Term to_keep(const Term& spec) const;
   void start(ProcessContext&, const SupStart&);
+  void start_admitted(ProcessContext&, const SupStart&);
   void give_state(ProcessContext&, StartToken, const Term& id, const Term& pid);
   void end_start(ProcessContext&, const SupAbandon&);
   void exit_child(ProcessContext&, const SupExitChild&);
@@ -95,7 +96,8 @@ class LocalSup : public Process {
   struct StartDone {
     Term id, result;
   };
-  std::vector<StartDone> starts_done_;      // since the child manager was told last
+  std::vector<StartDone> starts_done_;         // since the child manager was told last
+  std::unordered_set<StartToken> unadmitted_;  // starts that wait for the store
   std::unordered_set<StartToken> waiting_;  // for the code of the C++ child's last copy to return
   std::unordered_map<StartToken, Term> in_init_;  // pids of C++ children
   struct NativeStarting {

@@ -92,7 +92,8 @@ void LocalSup::add_child(ProcessContext& context, const Term& from, const Term& 
   const auto added = std::make_shared<AddedChild>(all_, sup_, from, to_keep(spec), was_there);
   request_here(context, from[1], tuple(atom("start_new_child"), spec),
                [added](ProcessContext& own, const Term& answer) { added->started(own, answer); });
-  if (is_new && !added->is_started() && sup_->local->find(*id)) added->keep(context);
+  if (is_new && !added->is_started() && sup_->local->find(*id) && sup_->list->adds_while_starting())
+    added->keep(context);
 }
 
 // A child that has no C++ class here is started by a BEAM that may own it. Its supervisor's other
@@ -172,9 +173,10 @@ void LocalSup::note_end_requested(ProcessContext& context, const Term& request) 
 LocalSup::Answer LocalSup::after_forgetting(const Term& id, Answer then) {
   return [=, this](ProcessContext& context, const Term& answer) {
     if (!answer.is_atom("ok")) return then(context, answer);
-    all_->store.remove(context, {sup_->name, id}, [=, self = context.self()](ProcessContext& in) {
-      in.run_in(self, [=](ProcessContext& own) { then(own, answer); });
-    });
+    const auto removed = [=, self = context.self()](ProcessContext& in, const Term& result) {
+      in.run_in(self, [=](ProcessContext& own) { then(own, result); });
+    };
+    all_->store.remove(context, {sup_->name, id}, removed);
   };
 }
 

@@ -21,6 +21,7 @@ void PeerProcess::started(ProcessContext& context) {
   all_->draining.started(context);
   all_->weights.started();
   all_->views.started(context);
+  if (all_->database) all_->database->started(context);
   all_->peer_box.put(context, [](ProcessContext&) {});
   if (all_->supervisors.empty() && all_->host->kind() == MemberKind::native)
     context.log(LogLevel::notice, "this node runs no children: it was given no --supervisor");
@@ -338,6 +339,8 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
   peer.hello = hello;
   peer.hello->entries = Term();  // the topics keep what they need of them
   peer.legacy = false;
+  const Term* const store = hello.entries.is_map() ? hello.entries.find("store") : nullptr;
+  peer.store = store ? *store : Term();
   tell_gate(node);
   if (!hello.answer) send_hello(context, node, true);
   // A hello on a new connection cancels what was said on the one before.
@@ -405,7 +408,7 @@ void PeerProcess::handle_leaving(ProcessContext& context, const Term& node,
 // A node that may join wants to know what it would have to run.
 void PeerProcess::handle_added(ProcessContext& context, const Term& from, const Term& supervisor) {
   std::vector<Term> specs;
-  for (const SharedSpec& spec : all_->lists.one_of_each_module(supervisor))
+  for (const SharedSpec& spec : all_->children.one_of_each_module(supervisor))
     specs.push_back(to_tuple(*spec));
   context.reply(from, Term::list(std::move(specs)));
 }

@@ -1,159 +1,24 @@
 #include "cluster/replicated_lists.h"
 
-#include <algorithm>
-
 #include "cluster/shared_state.h"
-#include "rules/peer_messages.h"
 #include "term/answer.h"
 
 namespace supervisorring {
 
-namespace {
-
-// Null: there is none, or it is no child spec.
-SharedSpec child_in(const replica::Versions& versions) {
-  if (versions.empty()) return {};
-  auto checked = check_child_spec(versions.front().value, std::nullopt);
-  auto* const spec = std::get_if<ChildSpec>(&checked);
-  if (spec == nullptr) return {};
-  spec->in_list = true;
-  return std::move(*spec);
+std::optional<Term> ReplicatedLists::spec_of(const Term& key) const {
+  const replica::Versions versions = map().find(key);
+  return versions.empty() ? std::nullopt : std::optional(versions.front().value);
 }
 
-// The ChildList of one supervisor: its part of the common map.
-class ReplicatedList : public ChildList {
- public:
-  ReplicatedList(ReplicatedLists& lists, Term supervisor)
-      : lists_(lists), supervisor_(std::move(supervisor)) {}
-
-  void started() override {
-    changed_ = true;
-    ++life_;
-    reading_ = false;
-  }
-  void read(ProcessContext& context, Then then) override {
-    if (std::exchange(reading_, true)) return;
-    const auto read = [this, life = life_, then = std::move(then)](ProcessContext& own) {
-      if (life != life_) return;
-      reading_ = false;
-      then(own);
-    };
-    lists_.when_ready(context, [read, pid = context.self()](ProcessContext& in) {
-      if (in.self() == pid) read(in);
-      else in.run_in(pid, read);
-    });
-  }
-  bool reading() const override { return reading_; }
-  bool complete() const override { return lists_.ready(); }
-  SharedSpecs children() const override { return lists_.children(supervisor_); }
-  SharedSpec find(const Term& id) const override { return lists_.find(supervisor_, id); }
-  std::optional<NamedChanges> changes() override {
-    auto changes = lists_.changes(supervisor_, read_);
-    return std::exchange(changed_, false) ? std::nullopt : std::move(changes);
-  }
-  bool spreads_itself() const override { return !lists_.legacy_member_up(); }
-  bool keeps(const Term& id) const override { return lists_.keeps(supervisor_, id); }
-  bool is_confirmed(const Term& id) const override { return lists_.is_confirmed(supervisor_, id); }
-
-  void find_keeper(ProcessContext& context, const Term&, Found then) override {
-    then(context, std::optional<Term>());  // of the modules that legacy members ask for
-  }
-  // No other member may start a temporary child when its own is lost, so none has to know it.
-  void add(ProcessContext& context, const Term& id, const Term& spec, Answer then) override {
-    const auto checked = check_child_spec(spec, std::nullopt);
-    const auto* const child = std::get_if<ChildSpec>(&checked);
-    if (child && child->restart == RestartType::temporary) return then(context, atom("ok"));
-    write(context, id, spec, std::move(then));
-  }
-  void remove(ProcessContext& context, const Term& id, Answer then) override {
-    write(context, id, std::nullopt, std::move(then));
-  }
-  void retract(ProcessContext& context, const Term& id, Answer then) override {
-    lists_.retract(context, supervisor_, id, std::move(then));
-  }
-  void confirm(ProcessContext& context, const Term& id, Answer then) override {
-    lists_.confirm(context, supervisor_, id, std::move(then));
-  }
-
- private:
-  void write(ProcessContext& context, const Term& id, const std::optional<Term>& spec,
-             Answer then) {
-    if (lists_.legacy_member_up())
-      return then(context, error_answer(tuple(atom("cannot_match_handler"), id)));
-    lists_.write(context, supervisor_, id, spec, std::move(then));
-  }
-
-  ReplicatedLists& lists_;
-  const Term supervisor_;
-  std::uint64_t read_ = 0;  // of the changes
-  std::uint64_t life_ = 0;  // of the child manager
-  bool reading_ = false;
-};
-
-}  // namespace
-
-std::unique_ptr<ChildList> ReplicatedLists::list_of(const Term& supervisor) {
-  return std::make_unique<ReplicatedList>(*this, supervisor);
-}
-
-// ---- reading --------------------------------------------------------------------------------
-
-SharedSpecs ReplicatedLists::children(const Term& supervisor) const {
-  SharedSpecs all;
-  for (const auto& [key, versions] : map().entries()) {
-    if (!key.is_tuple(2) || key[0] != supervisor) continue;
-    if (SharedSpec child = child_in(versions)) all.push_back(std::move(child));
-  }
-  return all;
-}
-
-SharedSpec ReplicatedLists::find(const Term& supervisor, const Term& id) const {
-  return child_in(map().find(tuple(supervisor, id)));
+void ReplicatedLists::visit_specs(const Visit& visit) const {
+  for (const auto& [key, versions] : map().entries())
+    if (!versions.empty()) visit(key, versions.front().value);
 }
 
 Term ReplicatedLists::record_at(std::size_t i) const {
   const auto [key, versions] = map().map().entries().at(i);
-  if (!key.is_tuple(2) || !child_in(versions)) return {};
+  if (!key.is_tuple(2) || !find(key[0], key[1])) return {};
   return tuple(atom("child"), key[0], key[1], versions.front().value);
-}
-
-SharedSpecs ReplicatedLists::one_of_each_module(const Term& supervisor) {
-  auto& modules = supervisors_[supervisor].modules;
-  SharedSpecs found;
-  if (modules)
-    for (const auto& [module, id] : *modules)
-      if (SharedSpec child = find(supervisor, id); child && start_target(*child).module == module)
-        found.push_back(std::move(child));
-  if (modules && found.size() == modules->size()) return found;
-  modules.emplace();
-  found.clear();
-  for (const SharedSpec& child : children(supervisor))
-    if (modules->try_emplace(start_target(*child).module, child->id).second) found.push_back(child);
-  return found;
-}
-
-std::optional<NamedChanges> ReplicatedLists::changes(const Term& supervisor, std::uint64_t& read) {
-  Children& children = supervisors_[supervisor];
-  children.told = false;
-  std::vector<Term> ids;
-  const bool known = children.changes.since(read, ids);
-  read = children.changes.count();
-  if (!known) return std::nullopt;
-  NamedChanges changes;
-  changes.reserve(ids.size());
-  for (const Term& id : ids) {
-    if (is_static(supervisor, id)) return std::nullopt;
-    const SharedSpec child = find(supervisor, id);
-    changes.push_back({id, child ? std::optional(child) : std::nullopt});
-  }
-  return changes;
-}
-
-bool ReplicatedLists::legacy_member_up() const {
-  return std::ranges::any_of(all_.ring.up(), [&](const Term& node) {
-    const PeerInfo* const peer = all_.peer(node);
-    return peer != nullptr && peer->legacy;
-  });
 }
 
 // ---- writing --------------------------------------------------------------------------------
@@ -186,13 +51,6 @@ void ReplicatedLists::confirm(ProcessContext& context, const Term& supervisor, c
                      confirmed);
 }
 
-bool ReplicatedLists::is_static(const Term& supervisor, const Term& id) const {
-  const SupervisorState* const sup = all_.find(supervisor);
-  return sup != nullptr && std::ranges::any_of(sup->static_children, [&](const SharedSpec& child) {
-           return child->id == id;
-         });
-}
-
 // Their owner had them, so other members know them, and this one soon will.
 void ReplicatedLists::settled(ProcessContext& context) {
   if (unheard_.empty()) return;
@@ -204,26 +62,6 @@ void ReplicatedLists::settled(ProcessContext& context) {
   });
   for (Unheard& child : known)
     write(context, child.supervisor, child.id, std::nullopt, std::move(child.then));
-}
-
-// ---- what has changed -----------------------------------------------------------------------
-
-void ReplicatedLists::changed(ProcessContext& context, const Term& key) {
-  if (!key.is_tuple(2) || !key[0].is_atom())
-    return context.log(
-        LogLevel::warning,
-        "the list of added children: expected {Supervisor, Id}, got " + to_text(key, 200));
-  const replica::Versions versions = map().find(key);
-  const SharedSpec child = child_in(versions);
-  if (!versions.empty() && !child)
-    return context.log(LogLevel::warning, "an added child of " + to_text(key[0], 100) +
-                                              ": expected a child spec, got " +
-                                              to_text(versions.front().value, 200));
-  Children& children = supervisors_[key[0]];
-  children.changes.add(key[1]);
-  if (child && children.modules) (*children.modules)[start_target(*child).module] = key[1];
-  if (std::exchange(children.told, true)) return;
-  context.cast(name_of_child_manager(key[0]), atom("sync_children"));
 }
 
 void ReplicatedLists::sweep(ProcessContext& context) {

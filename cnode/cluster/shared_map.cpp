@@ -79,12 +79,13 @@ std::vector<Term> SharedMap::view_members() const {
 }
 
 void SharedMap::synchronize(ProcessContext& context) {
+  if (all_.database) return;
   look_at_ring();
   map_.synchronize(view_members());
   perform(context);
 }
 
-bool SharedMap::has_caught_up() const { return map_.has_all_of(view_members()); }
+bool SharedMap::has_caught_up() const { return all_.database || map_.has_all_of(view_members()); }
 
 void SharedMap::fence(ProcessContext& context) {
   answer(context, waiting_.empty() ? 0 : waiting_.back().change,
@@ -121,7 +122,8 @@ void SharedMap::await(ProcessContext& context, std::int64_t change, Answer then)
   const Instant now = context.time().now;
   waiting_.push_back({change, now + kSharedChangeTimeout, std::move(then)});
   unsaved_.push_back({change, now});
-  perform(context);
+  // While an earlier change is under way, this one goes out when that is confirmed.
+  perform(context, in_memory_ < change - 1 ? replica::Sending::later : replica::Sending::now);
 }
 
 std::int64_t SharedMap::may_acknowledge(Instant now) const {
@@ -152,8 +154,9 @@ void SharedMap::answer(ProcessContext& context, std::int64_t up_to, const Term& 
 
 // ---- effects --------------------------------------------------------------------------------
 
-void SharedMap::perform(ProcessContext& context) {
-  for (auto effects = map_.take_effects(); !effects.empty(); effects = map_.take_effects())
+void SharedMap::perform(ProcessContext& context, replica::Sending sending) {
+  for (auto effects = map_.take_effects(sending); !effects.empty();
+       effects = map_.take_effects(sending))
     for (replica::Effect& effect : effects) perform_one(context, effect);
   while (!unsaved_.empty() && unsaved_.front().change <= on_disk_) unsaved_.pop_front();
   acknowledged_ = std::max(acknowledged_, may_acknowledge(context.time().now));
@@ -180,6 +183,7 @@ void SharedMap::perform_one(ProcessContext& context, replica::Effect& effect) {
     (known->on_disk ? on_disk_ : in_memory_) = known->up_to;
   } else {
     context.log(LogLevel::info, name_ + " is taken from the other members");
+    for (const Term& key : std::get<replica::StartedAnew>(effect).unreadable) lost(context, key);
     unsaved_.clear();
     answer(context, INT64_MAX, error_answer(atom("not_replicated")));
   }
@@ -188,7 +192,9 @@ void SharedMap::perform_one(ProcessContext& context, replica::Effect& effect) {
 // ---- from the peer process and the disk -----------------------------------------------------
 
 Result<bool> SharedMap::heard(ProcessContext& context, const Term& node, const Term&) {
-  if (!map_.is_connected(node)) map_.connected(node);
+  // The maps of a member with a database are empty, and nothing is to be stored there.
+  const bool shares = !all_.database && all_.other_store(node).empty();
+  if (shares && !map_.is_connected(node)) map_.connected(node);
   look_at_ring();
   perform(context);
   return true;

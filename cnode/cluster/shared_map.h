@@ -65,6 +65,7 @@ class SharedMap : public PeerTopic {
   void persisted(ProcessContext&, std::int64_t number);
   void flush();  // blocks until the disk has tried to write all changes
 
+  bool has_disk() const { return disk_ != nullptr || failure_; }
   bool is_on_disk() const { return disk_ != nullptr && !failure_; }
   const std::optional<DiskFailure>& disk_failure() const { return failure_; }
   std::int64_t life() const { return map_.life(); }
@@ -105,6 +106,7 @@ class SharedMap : public PeerTopic {
   // False: this member has written the key, and too few others are known to have that.
   bool is_acknowledged(const Term& key) const { return map_.change_of(key) <= acknowledged_; }
   virtual void changed(ProcessContext&, const Term& key) = 0;  // not for what the disk held
+  virtual void lost(ProcessContext&, const Term& /*key*/) {}   // its value could not be read
   virtual void settled(ProcessContext&) {}  // after what came in has been worked in
 
   SupervisionState& all_;
@@ -126,7 +128,7 @@ class SharedMap : public PeerTopic {
   bool has_spoken(const Term& node) const;
   void look_at_ring();
   std::vector<Term> view_members() const;
-  void perform(ProcessContext&);
+  void perform(ProcessContext&, replica::Sending = replica::Sending::now);
   void perform_one(ProcessContext&, replica::Effect&);
   void answer(ProcessContext&, std::int64_t up_to, const Term& result);
 

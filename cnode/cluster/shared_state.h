@@ -13,6 +13,7 @@
 
 #include "cluster/checkpoints.h"
 #include "cluster/child_list.h"
+#include "cluster/database.h"
 #include "cluster/draining.h"
 #include "cluster/dropped_states.h"
 #include "cluster/host.h"
@@ -122,6 +123,7 @@ struct PeerInfo {
   bool has_no_such_process = false;  // the monitor says so
   bool leaving = false;              // it hands its children over
   Term key;                          // that it was told, see PeerHello
+  Term store = {};                   // as Database::name() gives it, or [] for the embedded store
 
   // Calls and casts by {Sup, Id} are held there while the child moves
   // (erl/calls/supervisorring_gate.erl).
@@ -135,8 +137,14 @@ struct PeerInfo {
 };
 
 struct SupervisionState {
-  SupervisionState(RingView& view, const WorkerRegistry& registry, NativeRuntime& runtime)
-      : ring(view), workers(registry), native(runtime) {}
+  SupervisionState(RingView& view, const WorkerRegistry& registry, NativeRuntime& runtime,
+                   const DatabaseOptions& options)
+      : ring(view),
+        workers(registry),
+        native(runtime),
+        database(options.connection ? std::make_unique<Database>(*this, options) : nullptr) {
+    if (database) topics.push_back(database.get());
+  }
 
   RingView& ring;
   const WorkerRegistry& workers;
@@ -159,9 +167,12 @@ struct SupervisionState {
   MoveRate move_rate;  // of children that move away, while this member is drained
   Draining draining{*this};
   Weights weights{*this};
+  // The embedded store, which stays empty on a member with a database.
   ReplicatedLists lists{*this};
   Checkpoints checkpoints{*this};
-  Store& store = checkpoints;
+  const std::unique_ptr<Database> database;
+  ChildLists& children = database ? static_cast<ChildLists&>(database->lists) : lists;
+  Store& store = database ? static_cast<Store&>(database->store) : checkpoints;
   ViewDriver views{*this};
   DroppedStates dropped;
   bool handoff_failed = false;  // this member has left children that another one was to take
@@ -188,8 +199,10 @@ struct SupervisionState {
   bool is_ours(const Term& node) const {
     const PeerInfo* const there = peer(node);
     return node == ring.self() || (there && there->hello) ||
- (views.view() && views.view()->find(node));
+           (views.view() && views.view()->find(node));
   }
+  // Says how that member's store is known to differ from this one's. Empty: it is not.
+  std::string other_store(const Term& node) const;
   // What a user asks of a supervisor on `node`. `max_children` holds for what users start, not for
   // what members hand over: they send {start_child, Spec}, as legacy members do.
   Term asked_by_user(const Term& node, const Term& request) const {

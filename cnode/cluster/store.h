@@ -4,10 +4,11 @@
 // conditional: it is refused once another instance has replaced this one. Errors tell "not written"
 // from "unknown":
 //
-//   superseded       not written, since this instance is not the holder
-//   no_quorum        not written, since this member is in no active view
-//   a binary         not written, for the reason that it gives
-//   not_replicated   unknown
+//   superseded          not written, since this instance is not the holder
+//   no_quorum           not written, since this member is in no active view
+//   store_unavailable   not written, since the database could not be reached in time
+//   a binary            not written, for the reason that it gives
+//   not_replicated      unknown
 //
 // It is used on the node's thread only. An answer comes in any process, at once or later.
 #pragma once
@@ -32,6 +33,9 @@ struct ChildKey {
   Term supervisor, id;
 };
 
+// The child is started because the list of dynamic children names it.
+enum class Listed : bool { no, yes };
+
 class Store {
  public:
   using Answer = std::function<void(ProcessContext&, const Term&)>;
@@ -49,25 +53,41 @@ class Store {
   virtual void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) = 0;
 
   // ---- for the supervisor --------------------------------------------------------------------
+  // False: a start has to wait for admit(), which answers ok or {error, Why}.
+  virtual bool may_start(const ChildKey&) const { return true; }
+  virtual void admit(ProcessContext& context, const ChildKey&, Listed, Answer then) {
+    then(context, atom("ok"));
+  }
+  // The supervisor's table has changed after that count of its recent_changes(), or is gone.
+  virtual void follow(ProcessContext&, const Term& /*supervisor*/, std::uint64_t /*since*/) {}
   // Tells whether a new instance has to wait for restore(), since something may have been saved.
   virtual bool may_have(const ChildKey&) const = 0;
   // A new instance starts. A shadow is a candidate that restores a state that has diverged.
   virtual void begin(const ChildKey&, Role, bool shadow = false) = 0;
   virtual void end(const ChildKey&, Role) = 0;
-  // The candidate becomes the holder. `lineage`: as SavedStates gives it, or [] if the candidate
-  // has only what it has restored.
-  virtual void adopt(ProcessContext&, const ChildKey&, const Term& lineage) = 0;
+  // The candidate becomes the holder. `lineage` and `claim` are as SavedStates gives them. The
+  // former is [] if the candidate has only what it has restored.
+  virtual void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) = 0;
+  // The child is deleted, or has ended for good. Answers ok or {error, Why}.
+  virtual void remove(ProcessContext&, const ChildKey&, Answer) = 0;
+
+  // ---- for a store in which states can diverge -------------------------------------------------
   // The holder has merged the states that `lineage` names.
-  virtual void absorb(const ChildKey&, const Term& lineage) = 0;
+  virtual void absorb(const ChildKey&, const Term& /*lineage*/) {}
   // Removes the states that `lineage` names, where another one has diverged from them.
-  virtual void discard(ProcessContext&, const ChildKey&, const Term& lineage) = 0;
+  virtual void discard(ProcessContext&, const ChildKey&, const Term& /*lineage*/) {}
   // Returns the whole state that a shadow would restore, as {State}, or [] if there is none.
-  virtual Result<Term> diverged_state(const ChildKey&) = 0;
-  // The child is deleted, or has ended for good. `then` runs when the members know that.
-  virtual void remove(ProcessContext&, const ChildKey&, ProcessWork then) = 0;
+  virtual Result<Term> diverged_state(const ChildKey&) { return Term(); }
 
   // Returns the store as the child manager of that supervisor sees it.
   virtual std::unique_ptr<SavedStates> states_of(const Term& supervisor) = 0;
 };
+
+struct SupervisionState;
+
+// Returns why the instance may not use any store, or [].
+Term store_refusal(const SupervisionState&, const ChildKey&, Role);
+// Wraps the answer, so that an exit after an error of the store is not held against the child.
+Store::Answer excusing(const SupervisionState&, const ChildKey&, Role, Store::Answer);
 
 }  // namespace supervisorring

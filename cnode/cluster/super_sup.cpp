@@ -99,7 +99,7 @@ bool SuperSup::replica_stays() const {
 
 // A child's checkpoints outlive it on the disk, or while another member stays.
 void SuperSup::drop_left(ProcessContext& context, bool successor) const {
-  const bool states_stay = all_->replica_stays || all_->checkpoints.is_on_disk();
+  const bool states_stay = all_->database || all_->replica_stays || all_->checkpoints.is_on_disk();
   const std::string cause = successor
                                 ? "this member leaves, and its handoff did not succeed in time"
                                 : "this member leaves, and no other one can take it";

@@ -11,8 +11,8 @@
 namespace supervisorring {
 
 Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& workers,
-                         NativeRuntime& native, Top top)
-    : state_(std::make_shared<SupervisionState>(view, workers, native)) {
+                         NativeRuntime& native, Top top, const DatabaseOptions& database)
+    : state_(std::make_shared<SupervisionState>(view, workers, native, database)) {
   native.set_checkpoint([this](ProcessContext& context, std::optional<Term> state,
                                std::function<void(ProcessContext&, const Term&)> then) {
     save(context, std::move(state), std::move(then));
@@ -34,6 +34,7 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
 Supervision::~Supervision() {
   state_->lists.forget_callers();
   state_->checkpoints.forget_callers();
+  if (state_->database) state_->database->forget_callers();
   for (const auto& [name, sup] : state_->supervisors) sup->router.forget_callers();
 }
 
@@ -105,7 +106,8 @@ void Supervision::prepare_leave(ProcessContext& context,
                CallOptions{state_->leave_timeout + std::chrono::seconds(5)},
                [state = state_, then = std::move(then)](ProcessContext& later, CallResult) {
                  state->views.say_goodbye(later);
-                 then(later);
+                 if (state->database) state->database->flush(later, then);
+                 else then(later);
                });
 }
 

@@ -24,7 +24,8 @@ class Supervision {
     TopSup::GiveUp give_up;
   };
   // The references outlive this object and the node's processes.
-  Supervision(Node&, RingView&, const WorkerRegistry&, NativeRuntime&, Top = {});
+  Supervision(Node&, RingView&, const WorkerRegistry&, NativeRuntime&, Top = {},
+              const DatabaseOptions& = {});
   ~Supervision();
   Supervision(const Supervision&) = delete;
 

@@ -28,8 +28,9 @@ std::optional<View> kept_view(const Host& host) {
 void ViewDriver::started(ProcessContext& context) {
   const auto random = [&] { return static_cast<std::int64_t>(context.random() >> 6) | 1; };
   incarnation_ = integer(random());
-  core_.emplace(context.node_name(), all_.partitions == PartitionPolicy::quorum, random(), record_,
-                kept_view(*all_.host));
+  // A database takes the place of the voters.
+  const bool has_voters = all_.partitions == PartitionPolicy::quorum && !all_.database;
+  core_.emplace(context.node_name(), has_voters, random(), record_, kept_view(*all_.host));
 }
 
 bool ViewDriver::is_needed_as_voter() const {
@@ -43,7 +44,7 @@ bool ViewDriver::is_needed_as_voter() const {
 // An older member ends the guarantees, so it takes proof. A stalled connection is none: silence
 // counts only while gossip sees the member up, and only if it has never shown that it knows views.
 bool ViewDriver::is_older(const Term& node, Instant now) const {
-  if (node == all_.ring.self() || knows_views(node)) return false;
+  if (node == all_.ring.self() || knows_views(node) || all_.database) return false;
   const PeerInfo* const peer = all_.peer(node);
   if (!peer || !(peer->hello || peer->legacy)) return older_up_.contains(node);
   const bool is_ours = knew_views_.contains(node) || voters().current.contains(node) ||
@@ -77,13 +78,15 @@ bool ViewDriver::is_new() const {
 
 // Every checkpoint waits for all members of the view, so a new one fetches the maps before that.
 bool ViewDriver::awaits_maps() const {
+  if (all_.database) return is_new() && !all_.database->lists.is_loaded();
   return is_new() && (all_.lists.is_fetching() || all_.checkpoints.is_fetching());
 }
 
 // The others wait for its promise while that takes a moment, and otherwise go on without it.
 void ViewDriver::announce_filling(ProcessContext& context) {
   const Term& self = all_.ring.self();
-  const bool takes_long = all_.lists.is_filling() || all_.checkpoints.is_filling();
+  const bool takes_long = all_.lists.is_filling() || all_.checkpoints.is_filling() ||
+                          (all_.database && all_.database->session.outage());
   const bool filling = awaited_maps_ && (takes_long || is_filling(self));
   if (filling == is_filling(self)) return;
   if (filling) filling_.insert(self);
@@ -104,8 +107,10 @@ views::Surroundings ViewDriver::surroundings() {
   views::Surroundings around;
   around.up.insert(ring.up().begin(), ring.up().end());
   for (const Term& node : filling_) around.up.erase(node);
+  for (const Term& node : apart_) around.up.erase(node);
   around.nodes.insert(ring.nodes().begin(), ring.nodes().end());
-  for (const auto& [node, incarnation] : incarnations_) around.reachable.insert(node);
+  for (const auto& [node, incarnation] : incarnations_)
+    if (!apart_.contains(node)) around.reachable.insert(node);
   around.departing = ring.leaving();
   for (const auto& [name, sup] : all_.supervisors) {
     if (const auto seats = seats_of(*sup)) around.seats.push_back(*seats);
@@ -120,7 +125,19 @@ views::Surroundings ViewDriver::surroundings() {
   return around;
 }
 
+void ViewDriver::look_at_stores(ProcessContext& context) {
+  NodeSet apart;
+  for (const Term& node : all_.ring.up()) {
+    const std::string why = all_.other_store(node);
+    if (why.empty()) continue;
+    apart.insert(node);
+    if (!apart_.contains(node)) context.log(LogLevel::error, why + ": they share no children");
+  }
+  apart_ = std::move(apart);
+}
+
 void ViewDriver::look(ProcessContext& context) {
+  look_at_stores(context);
   std::erase_if(unheard_since_, [this](const auto& each) {
     return !all_.ring.is_up(each.first) || knows_views(each.first);
   });

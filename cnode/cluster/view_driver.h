@@ -39,8 +39,9 @@ class ViewDriver : public PeerTopic {
   // A legacy member is up, or one of a release that knows no views.
   bool has_older_members() const { return !older_up_.empty(); }
   bool knows_views(const Term& node) const { return incarnations_.contains(node); }
-  // The member is up, and stays out of the views until it has fetched the replicated maps.
-  bool is_filling(const Term& node) const { return filling_.contains(node); }
+  // The member is up and stays out of the views: until it has fetched the replicated maps, or
+  // because it uses another store.
+  bool stays_out(const Term& node) const { return is_filling(node) || apart_.contains(node); }
 
   // ---- from any process of the node ----------------------------------------------------------
   void renew(ProcessContext&);
@@ -65,6 +66,8 @@ class ViewDriver : public PeerTopic {
   std::optional<Seats> seats_of(SupervisorState&) const;
   bool has_promised() const;
   bool is_new() const;
+  bool is_filling(const Term& node) const { return filling_.contains(node); }
+  void look_at_stores(ProcessContext&);
   bool awaits_maps() const;
   void announce_filling(ProcessContext&);
   void tell_filling(ProcessContext&, const Term& node) const;
@@ -82,6 +85,7 @@ class ViewDriver : public PeerTopic {
   std::unordered_map<Term, Term> incarnations_;      // of the connected members that know views
   NodeSet older_up_;
   NodeSet filling_;  // this member among them, if it has said so
+  NodeSet apart_;    // the up members with another store
   bool awaited_maps_ = false;
   std::uint64_t times_fenced_ = 0;
   bool tick_is_due_ = false;

@@ -393,7 +393,7 @@ void WhoOwns::tell_host(SupervisorState& sup) {
   // Requests find their way from any member, so callers may go by gossip until the view follows.
   const View* const view = all_.views.view();
   const bool lags = view && std::ranges::any_of(all_.ring.up(), [&](const Term& node) {
-                      return !view->find(node) && !all_.views.is_filling(node);
+                      return !view->find(node) && !all_.views.stays_out(node);
                     });
   if (lags && owners.told_kind == Owners::Told::listed && !all_.ring.minority()) return;
   const bool is_gone = view && view->members.size() > all_.ring.up().size() && !all_.ring.leaving();

@@ -18,7 +18,7 @@ struct StepWriter {
                  Term::boolean(offer.native));
   }
   Term operator()(const Commit& commit) const {
-    return tuple(atom("commit"), commit.candidate, commit.state, commit.lineage);
+    return tuple(atom("commit"), commit.candidate, commit.state, commit.lineage, commit.claim);
   }
   Term operator()(const Open&) const { return atom("open"); }
   Term operator()(const Abort&) const { return atom("abort"); }
@@ -41,8 +41,8 @@ Step read_step(const Term& step) {
   if (step.is_tagged("offer", 4))
     return Offer{step[1], step[2].is_atom("ask") ? Intent::ask : Intent::start,
                  step[3].is_atom("true")};
-  if (step.is_tagged("commit", 4) && (step[2].is_nil() || step[2].is_tuple(1)))
-    return Commit{step[1], step[2], step[3]};
+  if (step.is_tagged("commit", 5) && (step[2].is_nil() || step[2].is_tuple(1)))
+    return Commit{step[1], step[2], step[3], step[4]};
   if (step.is_atom("open")) return Open{};
   if (step.is_atom("abort")) return Abort{};
   if (step.is_atom("vacant")) return Vacant{};

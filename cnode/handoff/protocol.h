@@ -48,9 +48,10 @@ struct Offer {
   bool native = false;  // from a C node
 };
 struct Commit {
-  Term candidate;  // its pid, or [] in a merge
-  Term state;      // {State} from save_state(), or []
-  Term lineage;    // the saved states that the transferred state includes (store/saved_states.h)
+  Term candidate;   // its pid, or [] in a merge
+  Term state;       // {State} from save_state(), or []
+  Term lineage;     // the saved states that the transferred state includes (store/saved_states.h)
+  Term claim = {};  // as SavedStates::offer_claim() gives it
 };
 struct Open {
   Term casts;  // those that an older member has held, to be delivered first
@@ -123,6 +124,7 @@ struct Start {
 // Makes the candidate the holder. It stays paused.
 struct Adopt {
   Term state, lineage;
+  Term claim = {};
 };
 // Merges the state of a duplicate into the paused instance.
 struct Absorb {

@@ -136,10 +136,12 @@ void Source::commit_ready() {
     if (in_flight >= kMaxBytesInFlight) return false;
     in_flight += handoff.bytes;
     handoff.phase = Phase::committing;
+    // A stopped child that is restarted here competes with the first target for the same claim.
+    if (handoff.claim.is_nil()) handoff.claim = saved_->offer_claim(id);
     if (plan.target != self_ && plan.peer == Peer::current && !plan.instance.native) {
       const Term record = tuple(integer(static_cast<std::int64_t>(handoff.number)), plan.target,
                                 plan.spec, plan.instance.pid, handoff.there->pid,
-                                Term::boolean(plan.purpose == Purpose::merge));
+                                Term::boolean(plan.purpose == Purpose::merge), handoff.claim);
       effects_.emplace_back(Record{id, record});
     }
     send_commit(handoff);
@@ -152,7 +154,7 @@ void Source::send_commit(const Handoff& handoff) {
   const bool merges = plan.purpose == Purpose::merge;
   const bool carried = handoff.callback != Callback::none || !handoff.state.is_nil();
   send(handoff, Commit{merges ? Term() : handoff.there->pid, handoff.state,
-                       merges || carried ? saved_->lineage(plan.id) : Term()});
+                       merges || carried ? saved_->lineage(plan.id) : Term(), handoff.claim});
 }
 
 void Source::leave_commit(Handoff& handoff) {
@@ -357,7 +359,7 @@ void Source::timeout(Instant now) {
 }
 
 void Source::take_over(const Term& id, const Term& record, Instant now) {
-  if (!record.is_tuple(6) || !record[0].is_int64() || !record[1].is_atom() || !record[4].is_pid())
+  if (!record.is_tuple(7) || !record[0].is_int64() || !record[1].is_atom() || !record[4].is_pid())
     return void(effects_.emplace_back(Record{id, std::nullopt}));
   const bool merges = record[5].is_atom("true");
   Handoff handoff{{id, record[2], {record[3], record[3]}, record[1]}, now};
@@ -366,6 +368,7 @@ void Source::take_over(const Term& id, const Term& record, Instant now) {
   handoff.phase = Phase::committing;
   handoff.paused = true;
   handoff.there = Instance{record[4], record[4]};
+  handoff.claim = record[6];
   handoffs_.try_emplace(id, std::move(handoff));
 }
 

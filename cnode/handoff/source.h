@@ -74,7 +74,7 @@ class Source {
       : self_(std::move(self)), next_(first), effects_(effects) {}
 
   void set_migrate_timeout(Duration timeout) { migrate_timeout_ = timeout; }
-  void set_saved_states(const SavedStates* saved) { saved_ = saved; }
+  void set_saved_states(SavedStates* saved) { saved_ = saved; }
 
   // ---- inputs --------------------------------------------------------------------------------
   // REQUIRES: the child has no handoff here.
@@ -143,7 +143,7 @@ class Source {
     int transfers = 0;
     Callback callback = Callback::none;
     bool yields = false;  // in a merge: the target's saved state includes this one's
-    Term state = {};
+    Term state = {}, claim = {};
     std::size_t bytes = 0;
     std::optional<Outcome> failed = {};  // set while the child is restarted here, under stop_first
   };
@@ -174,7 +174,7 @@ class Source {
   const Term self_;
   Number next_;
   Effects& effects_;
-  const SavedStates* saved_ = &no_saved_states();
+  SavedStates* saved_ = &no_saved_states();
   Duration migrate_timeout_ = kMigrateTimeout;
   OrderedTable<Term, Handoff> handoffs_;                   // by child id, the oldest first
   std::deque<Term> ready_;                                 // ids that wait for room to commit

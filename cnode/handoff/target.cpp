@@ -69,7 +69,7 @@ void Target::commit(const Term& node, const Message& message, const Term& object
   handoff->phase = Phase::adopting;
   if (handoff->merges)
     command(message.id, *handoff, Absorb{handoff->pid, commit.state, commit.lineage});
-  else command(message.id, *handoff, Adopt{commit.state, commit.lineage});
+  else command(message.id, *handoff, Adopt{commit.state, commit.lineage, commit.claim});
 }
 
 void Target::done(const Ticket& ticket, const Done& done) {

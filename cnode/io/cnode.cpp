@@ -73,8 +73,7 @@ std::variant<Settings, Refusal> check(const CNodeOptions& options) {
   for (const std::string& member : options.join)
     if (const auto one = parse_node_name(member); !one && !is_join_name(member))
       return usage("join: " + one.error());
-  if (options.store != "embedded" && options.store != "memory")
-    return usage("store: expected embedded or memory, got " + options.store);
+  if (const auto wrong = check_store(options)) return usage(wrong->text);
   auto allow = NodeList::parse(options.allow);
   if (!allow) return usage("allow " + allow.error());
   auto operators = NodeList::parse(options.operators);
@@ -153,7 +152,7 @@ int CNode::Impl::run(const Settings& settings) {
       options.data_dir.empty() ? "data/" + settings.name.whole() : options.data_dir;
   auto files = DataDirectory::open(path);
   if (!files) return refuse({ExitStatus::data_dir, files.error()});
-  auto kept = read_ring_files(*files, keeps_states(options));
+  auto kept = read_ring_files(*files, kept_maps(options));
   if (!kept) return refuse({ExitStatus::data_dir, kept.error()});
   composition_config.serverrings = registry.rings();
   if (const auto failed = read_serverring_files(*files, composition_config.serverrings))

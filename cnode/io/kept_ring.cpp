@@ -60,7 +60,7 @@ Result<KeptMap> read_map(const DataDirectory& directory, const MapFile::Kind& ki
 
 }  // namespace
 
-Result<KeptRing> read_ring_files(const DataDirectory& directory, KeepsStates keeps_states) {
+Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps) {
   KeptRing kept;
   const auto read_ring = [](const Bytes& content) {
     return read_ring_file(content, latest_at(Driver::now().wall));
@@ -74,10 +74,11 @@ Result<KeptRing> read_ring_files(const DataDirectory& directory, KeepsStates kee
   auto views = read_one<ViewRecord>(directory, kViewFileName, read_view_file, kept.warnings);
   if (!views) return Error{views.error()};
   kept.views = std::move(*views);
+  if (maps == KeptMaps::none) return kept;
   auto children = read_map(directory, MapFile::kChildren, kept.warnings);
   if (!children) return Error{children.error()};
   kept.children = std::move(*children);
-  if (keeps_states == KeepsStates::no) return kept;
+  if (maps == KeptMaps::children) return kept;
   auto states = read_map(directory, MapFile::kStates, kept.warnings);
   if (!states) return Error{states.error()};
   kept.states = std::move(*states);

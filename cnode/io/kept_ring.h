@@ -35,8 +35,8 @@ struct KeptRing {
 std::optional<Error> read_serverring_files(const DataDirectory& directory,
                                            std::vector<Worker>& rings);
 
-enum class KeepsStates : bool { no, yes };
-Result<KeptRing> read_ring_files(const DataDirectory& directory, KeepsStates);
+enum class KeptMaps : std::uint8_t { none, children, both };
+Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps);
 // When the node has left for good, and other members have its data.
 void forget_store(const DataDirectory& directory);
 

@@ -11,6 +11,9 @@
 namespace supervisorring {
 namespace {
 
+// PostgreSQL would cut a longer name short.
+constexpr std::size_t kLongestSchema = 63;
+
 unsigned threads_for(const CNodeOptions& options) {
   if (options.threads > 0) return options.threads;
   return std::max(2u, std::thread::hardware_concurrency()) - 1;
@@ -21,6 +24,20 @@ unsigned threads_for(const CNodeOptions& options) {
 std::uint64_t system_random() {
   std::random_device random;
   return static_cast<std::uint64_t>(random()) << 32 | random();
+}
+
+std::optional<Error> check_store(const CNodeOptions& options) {
+  if (options.store == "embedded" || options.store == "memory") return std::nullopt;
+  if (!is_postgres_url(options.store)) {
+    const bool is_word = options.store.find_first_of(":=@/ ") == std::string::npos;
+    return Error{"store: expected embedded, memory or a URL that begins with postgres://" +
+                 (is_word ? ", got " + options.store : "")};
+  }
+  if (options.store_schema.empty() || options.store_schema.size() > kLongestSchema)
+    return Error{"store schema: expected a name of 1 to 63 bytes, got \"" + options.store_schema +
+                 '"'};
+  const auto error = check_postgres_url(options.store);
+  return error ? std::optional(Error{"store: " + error->text}) : std::nullopt;
 }
 
 NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CNodeOptions& options,
@@ -56,6 +73,10 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.list_sync = list_sync_;
   composition.states_sync = states_sync_;
   composition.max_concurrent_starts = options.max_concurrent_starts;
+  if (is_postgres_url(options.store))
+    database_ = make_postgres_connection(
+        options.store, [this](sql::Event event) { from_database(std::move(event)); });
+  composition.database = {database_.get(), options.store_schema};
   node_ = std::make_unique<Node>(std::move(node), &pool_);
   composition_ = std::make_unique<Composition>(*node_, workers, runtime_, std::move(composition));
 }
@@ -74,6 +95,14 @@ void NodeProgram::start_file(MapFile& file, StoredMap map, bool sync) {
         on_node([line](ProcessContext& context) { context.log(LogLevel::warning, line); });
       },
       sync ? std::chrono::milliseconds(0) : MapFile::kGather);
+}
+
+void NodeProgram::from_database(sql::Event event) {
+  driver_.post([this, event = std::make_shared<const sql::Event>(std::move(event))] {
+    node_->run(
+        [this, event](ProcessContext& context) { composition_->from_database(context, *event); },
+        Driver::now());
+  });
 }
 
 Result<bool> NodeProgram::look_up(const std::vector<std::string>& join) {
@@ -130,7 +159,7 @@ Result<bool> NodeProgram::serve_http(const std::string& address) {
 
 int NodeProgram::run(DataDirectory& files, std::chrono::milliseconds grace) {
   for (const std::string& warning : warnings_) node_->log(LogLevel::warning, warning);
-  start_file(*list_, StoredMap::children, list_sync_);
+  if (list_) start_file(*list_, StoredMap::children, list_sync_);
   if (states_) start_file(*states_, StoredMap::states, states_sync_);
   const int status = driver_.run(*node_, &files, &pool_);
   list_.reset();  // writes what is left

@@ -14,19 +14,25 @@
 #include "io/http_server.h"
 #include "io/join_names.h"
 #include "io/kept_ring.h"
+#include "io/postgres_connection.h"
 #include "supervisorring/cnode.h"
 
 namespace supervisorring {
 
 std::uint64_t system_random();
 
-inline KeepsStates keeps_states(const CNodeOptions& options) {
-  return KeepsStates{options.store != "memory"};
+inline KeptMaps kept_maps(const CNodeOptions& options) {
+  if (is_postgres_url(options.store)) return KeptMaps::none;
+  return options.store == "memory" ? KeptMaps::children : KeptMaps::both;
 }
+
+// No error repeats what may have a password.
+std::optional<Error> check_store(const CNodeOptions&);
 
 class NodeProgram {
  public:
   // Completes both configurations by what every program takes from its options and files.
+  // REQUIRES: check_store() has passed them.
   NodeProgram(Driver& driver, const WorkerRegistry& workers, const CNodeOptions& options,
               KeptRing kept, NodeConfig node, CompositionConfig composition);
 
@@ -43,6 +49,7 @@ class NodeProgram {
 
  private:
   void start_file(MapFile&, StoredMap, bool sync);
+  void from_database(sql::Event);
 
   Driver& driver_;
   std::vector<std::string> warnings_;
@@ -54,6 +61,7 @@ class NodeProgram {
   std::unique_ptr<Node> node_;  // goes early: its processes refer to the composition
   std::unique_ptr<HttpServer> http_;
   std::unique_ptr<JoinNames> names_;
+  std::unique_ptr<sql::Connection> database_;
 };
 
 }  // namespace supervisorring

@@ -108,7 +108,7 @@ ExitStatus run_node(std::shared_ptr<const PortAttach> attach, const PortOptions&
       attach->data_dir.value_or("data/" + std::string(attach->node.atom_name()));
   auto files = open_directory(path, attach->generation > 1);
   if (!files) return refuse(ExitStatus::data_dir, files.error());
-  auto kept = read_ring_files(*files, keeps_states(options));
+  auto kept = read_ring_files(*files, kept_maps(options));
   if (!kept) return refuse(ExitStatus::data_dir, kept.error());
   Node* node = nullptr;
   Driver driver(
@@ -146,6 +146,7 @@ ExitStatus run_port(const PortOptions& options) {
   for (const int each : {SIGPIPE, SIGINT, SIGTERM, SIGHUP}) std::signal(each, SIG_IGN);
   const auto level = parse_log_level(options.log_level);
   if (!level) return refuse(ExitStatus::usage, level.error());
+  if (const auto wrong = check_store(options)) return refuse(ExitStatus::usage, wrong->text);
   WorkerRegistry registry;
   for (const std::string& path : options.workers)
     if (const auto loaded = load_shared_object(path, registry); !loaded)

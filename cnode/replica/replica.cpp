@@ -363,10 +363,10 @@ Result<bool> Replica::handle(const Term&, Peer& peer, const Got& got) {
 
 // ---- effects -----------------------------------------------------------------------------------
 
-Effects Replica::take_effects() {
+Effects Replica::take_effects(Sending sending) {
   Effects effects;
   store_changes(effects);
-  send_changes();
+  if (sending == Sending::now) send_changes();
   std::ranges::move(effects_, std::back_inserter(effects));
   effects_.clear();
   acknowledge(false, told_, effects);

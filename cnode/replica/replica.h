@@ -61,7 +61,11 @@ struct Acknowledged {
 // This member had missed too much to be merged, so it took the map as the others have it, and wrote
 // its own recent values again. Changes not acknowledged until now never will be: find() says what
 // became of them.
-struct StartedAnew {};
+struct StartedAnew {
+  std::vector<Term> unreadable;  // the keys of own values that were lost, since the disk has failed
+};
+// `later`: own changes go out with the next message or call, together with those that follow.
+enum class Sending : bool { now, later };
 
 using Effect = std::variant<Store, Changed, StartedAnew, Send, Acknowledged>;
 using Effects = std::vector<Effect>;
@@ -113,7 +117,7 @@ class Replica {
   void synchronize(const std::vector<Term>& members);
 
   // ---- outputs ----
-  replica::Effects take_effects();
+  replica::Effects take_effects(replica::Sending = replica::Sending::now);
 
   // ---- looking ----
   // Empty: no such key. More than one value after concurrent writes, in an order that all share.
@@ -233,7 +237,7 @@ class Replica {
     Term from;
     replica::Entries entries;
     std::size_t bytes = 0;
-    bool moved = true;  // since the last tick
+    bool moved = true;    // since the last tick
     bool paused = false;  // the next part is asked for when the disk has caught up
   };
   std::optional<Filling> filling_;  // this member takes what it lacks

@@ -120,10 +120,13 @@ Result<bool> Replica::take_fill(const Term& member, Peer& peer, const Standing& 
 void Replica::start_anew(const Entries& theirs, const Standing& standing) {
   const bool related = map_.rounds().cluster == standing.rounds.cluster;
   std::vector<Term::Pair> again;
+  StartedAnew news;
   for (const auto& [key, versions] : entries())
-    for (const Version& version : versions)
-      if (!standing.covers(version.dot) && (version.dot.life == life_ || !related))
-        if (auto value = value_of(version)) again.emplace_back(key, *std::move(value));
+    for (const Version& version : versions) {
+      if (standing.covers(version.dot) || (version.dot.life != life_ && related)) continue;
+      if (auto value = value_of(version)) again.emplace_back(key, *std::move(value));
+      else news.unreadable.push_back(key);
+    }
   new_life();
   told_ = told_on_disk_ = before_;
   map_.replace(theirs, standing);
@@ -139,7 +142,7 @@ void Replica::start_anew(const Entries& theirs, const Standing& standing) {
     if (std::ranges::find(theirs_now, kept, &Version::value) == theirs_now.end())
       commit(key, {}, value);
   }
-  effects_.push_back(StartedAnew{});
+  effects_.push_back(std::move(news));
 }
 
 // ---- giving ------------------------------------------------------------------------------------

@@ -371,7 +371,7 @@ void ChildManager::start_done(const Term& id, const Term& result, Instant now) {
     retries_.later({.id = id,
                     .why = "start failed: " + to_text(reason, 300),
                     .tell = by_child ? Failure::Tell::now : Failure::Tell::late,
-                    .by_child = by_child},
+                    .cause = by_child ? Failure::Cause::child : Failure::Cause::store},
                    now);
   }
   KnownChild* const child = children_.find(id);

@@ -132,6 +132,8 @@ class ChildManager {
   void delete_requested(const Term& id, Instant now) { names_.deleted(id, now); }
   // The child has restarted from a checkpoint that has diverged from another one.
   void review(const Term& id, Instant now) { to_review_.try_emplace(id), pump(now); }
+  // The store has given the child to another member.
+  void claim_lost(const Term& id, Instant now);
   // The local supervisor's table has changed.
   void table_changed(Instant now) { pump(now); }
   // Whether table_changed() may have something to do.

@@ -97,6 +97,12 @@ void ChildManager::hand_off(const Term& id, const Term& target, Instant now) {
   if (kind == PeerKind::lacks_it)
     return retries_.later(
         {id, to_text(target) + " does not run the supervisor", Failure::Tell::late, true}, now);
+  if (!saved_->is_claimed(id))
+    return retries_.later({.id = id,
+                           .why = "the store has yet to confirm that it is held here",
+                           .tell = Failure::Tell::late,
+                           .cause = Failure::Cause::store},
+                          now);
   if (ownership_ == Ownership::recorded) declared_to_.try_emplace(id, target);
   if (mutated(Mutation::stop_before_start)) return effects_.add(MgrStop{id});
   begin_handoff(id, target, handoff::Purpose::move, now);
@@ -224,7 +230,7 @@ void ChildManager::admit(const handoff::Target::Offered& offered) {
   const auto view = local_->find(id);
   if (out_.contains(id) || starting_.contains(id) || ending_.contains(id))
     return in_.refuse(offered, atom("busy"));
-  if (view && view->state == Supervisor::ChildState::running) {
+  if (view && view->state == Supervisor::ChildState::running && !saved_->arbitrates()) {
     effects_.report(SupReport::Level::notice, id,
                     " ran twice: " + to_text(view->pid) + " here stays, the instance on " +
                         to_text(offered.source) + " is stopped");
@@ -276,9 +282,18 @@ void ChildManager::review_instances(Instant now) {
     else if (directory_.holder(id)) duplicated_.insert(id);
     else if (standing == Standing::diverged && ours && !mutated(Mutation::no_merge))
       begin_handoff(id, members_.self(), handoff::Purpose::replay, now);
-    else if (saved_->is_outranked(id) && (ours || retries_.find(id)))
+    else if (saved_->is_outranked(id) && (ours || retries_.find(id)) && saved_->is_claimed(id))
       begin_handoff(id, members_.self(), handoff::Purpose::move, now);
   }
+}
+
+void ChildManager::claim_lost(const Term& id, Instant now) {
+  if (saved_->standing(id) != Standing::stale) return;
+  if (children_.is_busy(id) && !ending_.contains(id) && !saved_->has_state(id))
+    effects_.add(handoff::Dropped{id, "another member has claimed it"});
+  if (out_.contains(id)) out_.cancel(id, "another member has claimed it", now);
+  else if (!in_.contains(id)) depose(id);
+  pump(now);
 }
 
 void ChildManager::depose(const Term& id) {

@@ -222,7 +222,12 @@ Route ChildManager::route(const Term& id, Need need, Instant now) const {
   }
   if (stood_down_ || !local_) return here;
   if (ending_.contains(id)) return wait;
-  if (children_.view(id)) return here;
+  if (const auto view = children_.view(id)) {
+    if (view->state != Supervisor::ChildState::starting || saved_->is_claimed(id)) return here;
+    // The store may yet say that another member holds it.
+    const Term* const holder = directory_.holder(id);
+    return holder ? Route{Route::Kind::there, *holder} : wait;
+  }
   if (ownership_ == Ownership::inferred) return route_by_guess(id, need, now);
   const KnownChild* const child = children_.find(id);
   // A child that is about to be placed must not be taken for one that was terminated.
@@ -242,6 +247,11 @@ Route ChildManager::route(const Term& id, Need need, Instant now) const {
     return here;
   const auto owner = owner_of(id);
   if (owner && *owner != members_.self()) return {Route::Kind::there, *owner};
+  // A child that the store has not given to this member may run on the other side of a partition.
+  const auto* const retry = saved_->arbitrates() ? retries_.find(id) : nullptr;
+  if (retry && retry->last.cause == Failure::Cause::store &&
+      (need == Need::end || need == Need::entry))
+    return wait;
   const bool is_due = starting_.contains(id) || (child && child->queued_to_start && child->wanted);
   return (is_due && !looks) || unplaced ? wait : here;
 }
@@ -250,7 +260,7 @@ bool ChildManager::is_gone_for_good(const Term& id) const {
   const KnownChild* const child = children_.find(id);
   if (!child || !child->wanted) return true;
   const auto* const retry = retries_.find(id);
-  if (ending_.contains(id) || (retry && !retry->last.by_child)) return false;
+  if (ending_.contains(id) || (retry && retry->last.cause != Failure::Cause::child)) return false;
   return !leaving_ && !members_.nobody() && is_ours(child) && child->seen_here &&
          !child->queued_to_start && !starting_.contains(id) && !awaited_.contains(id) &&
          !asks_.contains(id) && !moves(id);

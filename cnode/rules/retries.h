@@ -16,6 +16,9 @@ inline constexpr Duration kLastRetry = std::chrono::seconds(30);
 // A child that waits for longer than this is worth a line
 inline constexpr Duration kQuietRetries = std::chrono::seconds(3);
 
+// The pause of a child that only waits for the store does not grow beyond this.
+inline constexpr Duration kLastRetryForStore = std::chrono::seconds(2);
+
 struct Failure {
   Term id;
   std::string why;
@@ -23,7 +26,7 @@ struct Failure {
   enum class Tell : std::uint8_t { now, late } tell = Tell::now;
   bool hopeless = false;    // the owner cannot run it, as far as it says
   bool when_asked = false;  // the owner was not ready, and asks for the child when it is
-  bool by_child = false;    // its own start has failed, and not for the want of a store
+  enum class Cause : std::uint8_t { ring, store, child } cause = Cause::ring;
 };
 
 class Retries {
@@ -44,7 +47,8 @@ class Retries {
     // Attempts that come early, as after a new view, must not make the pause outgrow the failure.
     const Duration lasted = std::max<Duration>(retry.pause, now - retry.since + kFirstRetry);
     if (!fresh) retry.pause = std::min({retry.pause * 2, lasted, longest_pause_});
-    retry.at = now + retry.pause;
+    const bool by_store = failure.cause == Failure::Cause::store;
+    retry.at = now + (by_store ? std::min(retry.pause, kLastRetryForStore) : retry.pause);
     const bool worth_a_line = failure.tell == Failure::Tell::now
                                   ? retry.last.why != failure.why
                                   : retry.pause >= kQuietRetries && retry.pause < 2 * kQuietRetries;

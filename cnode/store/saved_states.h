@@ -35,6 +35,13 @@ class SavedStates {
   virtual Revision revision(const Term& /*id*/) const { return {}; }
   // Names the saved states that the instance here includes, for its successor.
   virtual Term lineage(const Term& /*id*/) const { return {}; }
+  // Tells whether the store decides which member holds a child. Of two instances it has then fenced
+  // one, so they are never merged.
+  virtual bool arbitrates() const { return false; }
+  // False: such a store has yet to confirm that this member holds the child.
+  virtual bool is_claimed(const Term& /*id*/) const { return true; }
+  // Returns what the target of a commit needs to take this member's claim.
+  virtual Term offer_claim(const Term& /*id*/) { return {}; }
   // Returns the children that run here, and for which other members have written.
   virtual std::vector<Term> take_contested() { return {}; }
   // The diverged state that a shadow would restore counts as merged from now on.

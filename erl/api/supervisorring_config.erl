@@ -15,7 +15,9 @@
 %%   http       "ADDRESS:PORT" for a page to look at, health probes and metrics
 %%   list_copies  how many members know an added child when start_child/2 answers
 %%   list_sync  they also have it on their disks by then
-%%   store      where checkpoints are kept: embedded, on the disk of every member, or memory
+%%   store      where checkpoints are kept: embedded, on the disk of every member, memory, or
+%%              "postgres://user:password@host/database"
+%%   store_schema  the schema of this cluster in PostgreSQL
 %%   sync       children and checkpoints are on disk when they are acknowledged
 %%   weight     1 to 16: a node of weight 2 owns twice as many children as one of weight 1
 %%   max_concurrent_starts  how many children of one supervisor may be starting at once
@@ -23,7 +25,7 @@
 %%   lease_ms   how long children run on without a program
 -module(supervisorring_config).
 
--export([role/0, version/0, program/0, program_args/0, join/0,
+-export([role/0, version/0, program/0, program_args/0, program_env/0, join/0,
          data_dir/0, nameless_data_dir/0, serverring_data_dir/0, original_data_dir/2,
          lease_ms/0, leave_timeout_ms/0, has_quorum/0]).
 
@@ -69,7 +71,7 @@ program_args() ->
         ++ ["--partitions=quorum" || has_quorum()]
         ++ ["--list-sync" || application:get_env(?APP, list_sync, false)]
         ++ ["--sync" || application:get_env(?APP, sync, false)]
-        ++ ["--store", store()]
+        ++ ["--store-schema", text(store_schema, supervisorring)]
         ++ ["--migrate-timeout", integer_to_list(Migrate) ++ "ms",
             "--leave-timeout", integer_to_list(leave_timeout_ms()) ++ "ms",
             "--forget-names-after", integer_to_list(Forget) ++ "d",
@@ -78,10 +80,15 @@ program_args() ->
             "--list-copies", integer_to_list(Copies),
             "--log-level", atom_to_list(Level)].
 
-store() ->
-    case application:get_env(?APP, store, embedded) of
+%% The store's URL may have a password, and other users can read a program's arguments.
+-spec program_env() -> [{os:env_var_name(), os:env_var_value()}].
+program_env() ->
+    [{"SUPERVISORRING_STORE", text(store, embedded)}].
+
+text(Key, Default) ->
+    case application:get_env(?APP, Key, Default) of
         Name when is_atom(Name) -> atom_to_list(Name);
-        Text -> Text
+        Text -> unicode:characters_to_list(Text)
     end.
 
 %% Whether a minority stands down in a partition.

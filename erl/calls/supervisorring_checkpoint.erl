@@ -9,7 +9,7 @@
 %% Above those of all copies before, also when this one has been replaced without knowing.
 -type epoch() :: pos_integer().
 %% Nothing was written, except after `not_replicated', when that is unknown.
--type error() :: superseded | no_quorum | not_replicated | binary().
+-type error() :: superseded | no_quorum | store_unavailable | not_replicated | binary().
 -export_type([epoch/0, error/0]).
 
 %% What the last instance has saved, or Default.
@@ -20,7 +20,7 @@ restored(Part, Default) ->
         [] -> Default
     end.
 
-%% Returns when every member of the view has the state.
+%% Returns when the store has the state.
 -spec save(Part :: term(), State :: term()) -> ok | {error, error()}.
 save(Part, State) ->
     Generation = supervisorring_estate:get(generation, 0),

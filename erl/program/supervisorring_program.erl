@@ -33,7 +33,7 @@ open() ->
 open(Program) ->
     try open_port({spawn_executable, Program},
                   [{args, supervisorring_config:program_args()}, {packet, 4}, binary, exit_status,
-                   use_stdio]) of
+                   use_stdio, {env, supervisorring_config:program_env()}]) of
         Port ->
             case erlang:port_info(Port, os_pid) of
                 {os_pid, OsPid} -> {ok, Port, OsPid};

@@ -12,6 +12,7 @@ chaos:
 test-chaos:
 	@test/chaos/run.sh unit
 	@JOBS=$(JOBS) SEED=428 SEEDS=14 test/chaos/run.sh chaos
+	@JOBS=$(JOBS) SEED=104 SEEDS=4 STORE=postgres test/chaos/run.sh chaos
 
 test-upgrade:
 	@JOBS=$(JOBS) test/chaos/run.sh upgrade

@@ -12,6 +12,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
 out=$root/_build/chaos
 export CHAOS_OUT="$out" CHAOS_ISOLATE="$here/isolate.sh" LC_ALL=C.UTF-8
+export CHAOS_POSTGRES="$root/test/postgres.sh"
 export ERL_FLAGS="+sbwt none +sbwtdcpu none +sbwtdio none"
 mkdir -p "$out"
 
@@ -70,6 +71,12 @@ build_earlier() {
 built=$(realpath "${BUILT:-$root}")
 case ${1:-} in
   chaos)
+    if [ "${STORE:-}" = postgres ] && ! why=$("$CHAOS_POSTGRES" --bin 2>&1); then
+      echo "SKIPPED: $why"
+      printf 'chaos with PostgreSQL\t%s\n' "$why" >>"${SKIP_REPORT:-/dev/null}"
+      [ -n "${SKIP_REPORT:-}" ] && [ -z "${REQUIRE_TEST_TOOLS:-}" ]
+      exit
+    fi
     workers=$(compile_workers "$built")
     set -- chaos "$built" "$workers"
     ;;

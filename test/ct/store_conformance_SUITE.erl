@@ -12,22 +12,32 @@
 
 suite() -> [{timetrap, {seconds, 120}}].
 
-all() -> [embedded, embedded_with_sync, memory].
+all() -> [embedded, embedded_with_sync, memory, postgres].
+
+init_per_testcase(postgres, Config) -> postgres_kit:if_installed(Config);
+init_per_testcase(_Case, Config) -> Config.
+
+end_per_testcase(_Case, _Config) -> ok.
 
 embedded(_Config) -> conforms(#{store => embedded}).
 embedded_with_sync(_Config) -> conforms(#{store => embedded, sync => true}).
 memory(_Config) -> conforms(#{store => memory}).
+postgres(_Config) -> conforms(#{store => postgres_kit:url(postgres_kit:start("database"))}).
 
 conforms(Env) ->
     [First | _] = Members =
         dropin_kit:members(["conform1", "conform2", "conform3"], Env#{partitions => quorum}),
     lists:foreach(fun supervise/1, Members),
-    eventually(First, fun() -> length(maps:get(voters, supervisorring:status())) end, 3, 10000),
+    eventually(First, fun() ->
+        #{voters := Voters, store := Store} = supervisorring:status(),
+        length(Voters) =:= 3 orelse Store =:= postgres
+    end, true, 10000),
     {ok, _} = start_child(First),
     a_new_instance_restores_each_part(First),
     a_refused_write_changes_nothing(First),
     terminating_keeps_the_state(First),
     deleting_removes_the_state_but_not_the_epoch(First),
+    an_id_is_any_term(First),
     a_replaced_instance_writes_nothing(Members).
 
 a_new_instance_restores_each_part(Member) ->
@@ -55,6 +65,16 @@ deleting_removes_the_state_but_not_the_epoch(Member) ->
     {ok, _} = start_child(Member),
     ?assertEqual({0, [{Part, none} || {Part, _} <- parts()]}, restored(Member)),
     ?assert(call(Member, epoch) > Epoch).
+
+an_id_is_any_term(Member) ->
+    Ids = [1, 1.0, "'; --", crypto:strong_rand_bytes(10000), maps:from_keys(lists:seq(1, 30), a)],
+    in(Member, fun() ->
+        [begin
+             {ok, _} = supervisorring:start_child(?SUP, saving_child:spec(Id)),
+             ok = supervisorring:call(?SUP, Id, {save, part, Id})
+         end || Id <- Ids],
+        ?assertEqual(Ids, [supervisorring:call(?SUP, Id, {restored, part}) || Id <- Ids])
+    end).
 
 %% The holder's member is paused until the child has failed over, and then tries to write.
 a_replaced_instance_writes_nothing([First | _] = Members) ->

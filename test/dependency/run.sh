@@ -160,8 +160,30 @@ cmake_user() {
     "$installed/bin/ringnode" run --name "workers_$$@127.0.0.1" --workers ./libcounter.so
 }
 
+# The program for every Linux has libpq within it, and registers as a member in the database.
+static_postgres() {
+  if ! bin=$("$root/test/postgres.sh" --bin 2>"$dir/log"); then
+    printf 'static_postgres\t%s\n' "$(cat "$dir/log")" >>"${SKIP_REPORT:-/dev/stdout}"
+    [ -z "${REQUIRE_TEST_TOOLS:-}" ]
+    return
+  fi
+  port=$((20000 + $$ % 10000))
+  url="postgres://ring:sesame@localhost:$port/postgres"
+  "$root/test/postgres.sh" "$dir/database" "$port" >"$dir/database.log" 2>&1 &
+  server=$!
+  trap 'kill -KILL "$server"' EXIT
+  # shellcheck disable=SC2016
+  step sh -c 'until "$0/pg_isready" -d "$1"; do sleep 0.2; done' "$bin" "$url"
+  step epmd -daemon
+  step env RELEASE_COOKIE="cookie_$$" timeout --preserve-status 3 \
+    "$build"/cnode/cli/ringnode-*-linux-* run --name "static_$$@127.0.0.1" \
+    --data-dir "$dir/static" --store "$url"
+  step "$bin/psql" -XAt -d "$url" -c "select 1 / count(*) from supervisorring.members"
+}
+
 [ $# -gt 0 ] ||
-  set -- rebar_checkouts mix_path rebar_git mix_git mix_prebuilt rebar_prebuilt cmake_user
+  set -- rebar_checkouts mix_path rebar_git mix_git mix_prebuilt rebar_prebuilt cmake_user \
+    static_postgres
 for way in "$@"; do
   start=$(date +%s)
   ("$way")

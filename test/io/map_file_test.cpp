@@ -27,7 +27,7 @@ class MapFileTest : public ::testing::Test {
     return std::get<std::vector<replica::Row>>(open(kind)->read_all()).size();
   }
   Result<KeptRing> read_directory() {
-    return read_ring_files(DataDirectory::open(directory.path()).value(), KeepsStates::yes);
+    return read_ring_files(DataDirectory::open(directory.path()).value(), KeptMaps::both);
   }
   std::string bytes_of(const std::string& name) {
     std::ifstream file(directory.path(name), std::ios::binary);

@@ -90,10 +90,13 @@ struct CNodeOptions {
   std::string log_level = "info";
   // SIGTERM and SIGINT leave; a second one ends at once. SIGPIPE is ignored. For one node at most
   bool handle_signals = true;
-  // Where checkpoints are kept: "embedded", on the disk of every member, or "memory"
+  // Where checkpoints are kept: "embedded", on the disk of every member, "memory", or the URL of a
+  // PostgreSQL database, "postgres://user:password@host/database"
   std::string store = "embedded";
   // Children and checkpoints are on disk when they are acknowledged
   bool sync = false;
+  // The schema of this cluster's tables in PostgreSQL
+  std::string store_schema = "supervisorring";
 };
 
 class CNode {

@@ -103,9 +103,12 @@ defmodule Chaos.CLI do
   end
 
   defp choices do
+    [store | _] = choose("STORE", [:embedded, :postgres])
+
     %{
+      store: store,
       policies: choose("POLICY", [:quorum, :keep_all]),
-      events: choose("EVENTS", Schedule.events()),
+      events: choose("EVENTS", Schedule.events(store)),
       kinds: choose("KINDS", Enum.map(Child.kinds(), & &1.kind)),
       operations: choose("OPERATIONS", [:lifecycle | Operation.all()])
     }

@@ -6,7 +6,7 @@ defmodule Chaos.Round do
 
   The events are in effect from `injected` to `healing`. `members` and `holders` describe the ring
   before the round. `hold` is a number of milliseconds, or `:progress` to wait until every
-  permitted side acknowledges. `sync` is the members' setting of that name.
+  permitted side acknowledges. `store` and `sync` are the members' settings of those names.
   """
   alias Chaos.Child
 
@@ -17,6 +17,7 @@ defmodule Chaos.Round do
     :injected,
     :healing,
     :ended,
+    store: :embedded,
     sync: false,
     events: [],
     hold: :progress,
@@ -45,6 +46,9 @@ defmodule Chaos.Round do
   @doc "Tells whether a member that still runs may be declared down."
   def split?(round), do: has?(round, [:cut, :reset, :pause])
 
+  @doc "Tells whether both sides of a split may write."
+  def branches?(round), do: round.policy == :keep_all and round.store == :embedded
+
   @doc "Tells whether the round consists of handoffs that nothing hinders."
   def healthy?(round, child) do
     Enum.all?(types(round), &(&1 in [:join, :drain, :stop, :upgrade])) and
@@ -69,18 +73,23 @@ defmodule Chaos.Round do
   @doc "Tells whether the side has the right to run the child, and a member to run it on."
   def must_serve?(round, side, child) do
     hosts = running(round, side) -- targets(round, [:drain])
-    keeps_authority?(round, side) and Enum.any?(hosts, &Child.runs_on?(child, &1))
+
+    keeps_authority?(round, side) and Enum.any?(hosts, &Child.runs_on?(child, &1)) and
+      not claimed_elsewhere?(round, side, child)
   end
 
   @doc "Tells whether the member's instances may be fenced, or stopped for lack of a quorum."
   def may_be_fenced?(round, member) do
-    member in targets(round, [:pause]) or not keeps_authority?(round, side(round, member))
+    member in targets(round, [:pause]) or not keeps_authority?(round, side(round, member)) or
+      claims_race?(round)
   end
 
   @doc "Tells whether the member has no quorum, whichever voter change was under way."
   def minority?(round, member) do
     reachable = side(round, member) -- targets(round, [:kill, :pause])
-    round.policy == :quorum and not Enum.any?(voter_sets(round), &quorum?(reachable, &1))
+
+    round.policy == :quorum and round.store == :embedded and
+      not Enum.any?(voter_sets(round), &quorum?(reachable, &1))
   end
 
   @doc "Tells whether the member stops without a successor for the child."
@@ -89,6 +98,7 @@ defmodule Chaos.Round do
   end
 
   @doc "Tells whether all replicas that acknowledged a write of the member may have been lost."
+  def replicas_lost?(%{store: :postgres}, _member), do: false
   def replicas_lost?(%{sync: true}, _member), do: false
 
   def replicas_lost?(%{policy: :quorum} = round, _member) do
@@ -98,6 +108,18 @@ defmodule Chaos.Round do
   def replicas_lost?(round, member) do
     member in round.members and has?(round, [:kill, :kill_port]) and
       running(round, side(round, member)) -- targets(round, [:kill_port]) == []
+  end
+
+  # With PostgreSQL a child stays on its side of a cut, unless a minority gives it up.
+  defp claimed_elsewhere?(round, side, child) do
+    round.store == :postgres and round.policy == :keep_all and has?(round, [:cut, :reset]) and
+      (claims_race?(round) or round.holders[child.id][:member] not in side)
+  end
+
+  # A claim that is handed on or given up during a cut goes to whichever side asks first.
+  defp claims_race?(round) do
+    round.store == :postgres and has?(round, [:cut, :reset]) and
+      has?(round, [:join, :drain, :stop, :kill, :kill_port, :pause])
   end
 
   defp keeps_authority?(%{policy: :keep_all}, _side), do: true

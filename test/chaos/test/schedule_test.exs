@@ -3,8 +3,9 @@ defmodule Chaos.ScheduleTest do
   alias Chaos.{Fixture, Round, Schedule}
 
   @choices %{
+    store: :embedded,
     policies: [:quorum, :keep_all],
-    events: Schedule.events(),
+    events: Schedule.events(:embedded),
     kinds: [:server_both, :cpp_migrate],
     operations: [:call]
   }
@@ -24,7 +25,7 @@ defmodule Chaos.ScheduleTest do
           uniq: true,
           do: {round.policy, type}
 
-    assert length(drawn) == 2 * length(Schedule.events() -- [:stop_all])
+    assert length(drawn) == 2 * length(Schedule.events(:embedded) -- [:stop_all])
   end
 
   test "of two equal halves, the one with the first name has the quorum" do

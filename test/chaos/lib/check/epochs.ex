@@ -29,13 +29,14 @@ defmodule Chaos.Check.Epochs do
         match?({^member, _}, other.instance) and other.at < claim.at and other.epoch == claim.epoch
       end)
 
-    history.plan.policy == :keep_all and history.child.checkpoint and holder != nil and
+    Enum.all?(history.rounds, &Round.branches?/1) and history.child.checkpoint and holder != nil and
       exit_time(history, holder.instance) > elem(instance, 1) and
       not Enum.any?(own(history, :apply) ++ history.replies, &(&1.instance == instance))
   end
 
   defp may_lag?(round, member) do
-    Round.split?(round) and (round.policy == :keep_all or Round.may_be_fenced?(round, member))
+    round.store == :embedded and Round.split?(round) and
+      (round.policy == :keep_all or Round.may_be_fenced?(round, member))
   end
 
   # During a handoff the source may serve while the target already has its epoch, so the holder is
@@ -53,7 +54,7 @@ defmodule Chaos.Check.Epochs do
   defp rule(round) do
     cond do
       not Round.split?(round) -> 6
-      round.policy == :keep_all -> 8
+      Round.branches?(round) -> 8
       true -> 3
     end
   end

@@ -70,7 +70,7 @@ defmodule Chaos.History do
 
     Enum.any?(rounds(history, reply.began, reply.at), fn round ->
       Round.split?(round) and
-        (round.policy == :keep_all or (Round.may_be_fenced?(round, member) and not saved?))
+        (Round.branches?(round) or (Round.may_be_fenced?(round, member) and not saved?))
     end)
   end
 

@@ -35,7 +35,7 @@ defmodule Chaos.Check.Holder do
     Round.has?(round, [:join]) or history.child.id in round.crashed or
       holder in Round.targets(round, [:drain, :stop, :upgrade, :kill]) or
       Round.may_be_fenced?(round, holder) or
-      (round.policy == :keep_all and Round.has?(round, [:cut, :reset])) or
+      (Round.branches?(round) and Round.has?(round, [:cut, :reset])) or
       exited_on_error?(history, round)
   end
 

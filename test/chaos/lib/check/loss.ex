@@ -135,11 +135,11 @@ defmodule Chaos.Check.Loss do
 
   defp may_drop?(round, member, child) do
     Round.stranded?(round, member, child) or
-      (round.policy == :quorum and Round.may_be_fenced?(round, member))
+      (not Round.branches?(round) and Round.may_be_fenced?(round, member))
   end
 
   defp unmerged?(round, child),
-    do: round.policy == :keep_all and Round.split?(round) and not child.conflict
+    do: Round.branches?(round) and Round.split?(round) and not child.conflict
 
   # The states diverged if an instance without the value wrote while the value was still held.
   # Otherwise that instance had an ancestor of the state, which has to yield.
@@ -189,7 +189,7 @@ defmodule Chaos.Check.Loss do
       Round.has?(round, [:pause_all]) ->
         9
 
-      Round.split?(round) and round.policy == :keep_all ->
+      Round.split?(round) and Round.branches?(round) ->
         8
 
       Round.split?(round) and elem(reply.instance, 1) < elem(ack.instance, 1) ->

@@ -32,7 +32,8 @@ defmodule Chaos.Check.Members do
     end
   end
 
-  defp hinders_leave?(round), do: Round.has?(round, [:kill, :kill_port, :pause, :cut, :reset])
+  defp hinders_leave?(round),
+    do: Round.has?(round, [:kill, :kill_port, :kill_database, :pause, :cut, :reset])
 
   # The counter is that of one port program, so it starts anew when that is killed.
   defp drops(history) do

@@ -16,7 +16,7 @@ defmodule Chaos.Check.Writes do
 
   defp refused(history) do
     for %{result: {:error, reason}} = refusal <- own(history, :checkpoint),
-        reason in [:superseded, :no_quorum],
+        reason in [:superseded, :no_quorum, :store_unavailable],
         restored = Enum.find(own(history, :adopt), &(refusal.value in &1.values)) do
       violation(3, "A checkpoint that was reported as not written was restored.", [
         refusal,

@@ -24,7 +24,7 @@ defmodule Chaos.Await do
     wanted = %{up: nodes, settled: true, minority: false, drained: []}
 
     fenced =
-      if plan.policy == :quorum,
+      if plan.policy == :quorum and plan.store == :embedded,
         do: %{guarantees: :fenced, voters: nodes},
         else: %{guarantees: :fenced}
 

@@ -1,6 +1,6 @@
 defmodule Chaos.Cluster do
   @moduledoc "Starts and asks the members, and records their logs and exits."
-  alias Chaos.{Journal, Member, Report}
+  alias Chaos.{Database, Journal, Member, Report}
 
   @doc "Starts the member from a build, which is a built checkout and its compiled C++ child."
   def start(plan, member, build, join) do
@@ -51,6 +51,7 @@ defmodule Chaos.Cluster do
     ["env", "CHAOS_CALLER=#{Member.node_name(:a)}", "#{build.checkout}/priv/ringnode", "run"] ++
       ~w(--name #{Member.node_name(member)} --data-dir data/#{member} --partitions #{policy}) ++
       ["--workers", build.workers] ++
+      if(plan.store == :postgres, do: ["--store", Database.store(plan, member)], else: []) ++
       if(plan.sync, do: ["--sync"], else: []) ++
       Enum.flat_map(join, &["--join", "#{&1}"]) ++
       Enum.flat_map(supervisors, &["--supervisor", inspect(&1)])

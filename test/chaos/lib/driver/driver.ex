@@ -3,7 +3,7 @@ defmodule Chaos.Driver do
   Executes one plan, as a hidden node in the run's directory and namespaces. It only records;
   `Chaos.Checker` judges the history afterwards.
   """
-  alias Chaos.{Await, Child, Cluster, Disk, Event, Journal, Load, Member, Network, Round}
+  alias Chaos.{Await, Child, Cluster, Database, Disk, Event, Journal, Load, Member, Network, Round}
 
   def main do
     plan = "plan" |> File.read!() |> :erlang.binary_to_term() |> Map.put(:began, Journal.now())
@@ -14,6 +14,7 @@ defmodule Chaos.Driver do
     plan.rounds |> Enum.flat_map(&Round.targets(&1, [:full_disk])) |> Enum.each(&Disk.create/1)
 
     try do
+      if plan.store == :postgres, do: Database.start()
       Enum.reduce(plan.rounds, boot(plan), &play(plan, %{&1 | holders: &2}))
       load(everyone, false)
       Process.sleep(300)

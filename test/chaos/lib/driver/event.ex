@@ -1,6 +1,6 @@
 defmodule Chaos.Event do
   @moduledoc "Injects the events of a round and undoes them."
-  alias Chaos.{Await, Cluster, Disk, Journal, Member, Network, Round}
+  alias Chaos.{Await, Cluster, Database, Disk, Journal, Member, Network, Round}
 
   @doc "Injects the event and returns the round, with the ids of any children that it crashed."
   def inject(plan, round, event) do
@@ -29,6 +29,9 @@ defmodule Chaos.Event do
       _ when type in [:kill, :kill_all] ->
         Network.signal(members, "KILL")
 
+      :kill_database ->
+        Database.kill()
+
       :kill_port ->
         Network.signal(members, "KILL", ["ringnode"])
 
@@ -56,6 +59,7 @@ defmodule Chaos.Event do
     if Round.has?(round, [:pause, :pause_all]), do: Network.signal(round.members, "CONT")
     Enum.each(Path.wildcard("fail_*"), &File.rm!/1)
     Enum.each(Round.targets(round, [:full_disk]), &Disk.free/1)
+    if Round.has?(round, [:kill_database]), do: Database.start()
     gone = Round.targets(round, [:stop, :upgrade, :kill])
     Await.exited(gone)
     for member <- gone, do: Cluster.start(plan, member, plan.build, round.members)

@@ -9,9 +9,12 @@ defmodule Chaos.Schedule do
   @storage [:full_disk | @restarts]
   @budget_seconds 9
 
-  def events, do: @handoffs ++ [:kill, :kill_port, :crash] ++ @silences ++ @failures ++ @storage
+  def events(:postgres), do: events(:embedded) ++ [:kill_database]
 
-  @doc "`choices` holds the policies, events, kinds and operations to draw from."
+  def events(:embedded),
+    do: @handoffs ++ [:kill, :kill_port, :crash] ++ @silences ++ @failures ++ @storage
+
+  @doc "`choices` holds the store, and the policies, events, kinds and operations to draw from."
   def plan(seed, choices) do
     :rand.seed(:exsss, seed)
     policy = Enum.at(choices.policies, rem(seed, length(choices.policies)))
@@ -21,7 +24,7 @@ defmodule Chaos.Schedule do
 
     # The rounds are drawn first, so that a seed keeps them when the kinds are restricted.
     sync = rem(div(seed, 2), 3) == 0
-    empty = %Round{policy: policy, sync: sync, members: members}
+    empty = %Round{policy: policy, store: choices.store, sync: sync, members: members}
     {storage, others} = Enum.split_with(choices.events, &(&1 in @storage))
     rounds = rounds(empty, others, @budget_seconds)
     joined = Enum.sort(members ++ Enum.flat_map(rounds, &Round.targets(&1, [:join])))
@@ -40,6 +43,7 @@ defmodule Chaos.Schedule do
       policy: policy,
       members: members,
       rounds: rounds,
+      store: choices.store,
       sync: sync,
       children: children,
       operations: choices.operations
@@ -92,7 +96,7 @@ defmodule Chaos.Schedule do
   defp combines?(first, second) when second in @failures, do: first in @handoffs
   defp combines?(first, :pause_all), do: first in [:drain, :stop, :kill]
   defp combines?(:pause_all, _second), do: false
-  defp combines?(:crash, :crash), do: false
+  defp combines?(same, same) when same in [:crash, :kill_database], do: false
   defp combines?(first, second), do: not (first in [:cut, :reset] and second in [:cut, :reset])
 
   # A failure is in place before its handoff begins, on the members that receive children.
@@ -108,6 +112,7 @@ defmodule Chaos.Schedule do
     }
   end
 
+  defp targets(_round, :kill_database), do: [:database]
   defp targets(round, type) when type in [:pause_all | @restarts], do: round.members
 
   defp targets(round, type) when type in [:cut, :reset] do
@@ -136,6 +141,7 @@ defmodule Chaos.Schedule do
 
   defp hold(round) do
     cond do
+      Round.has?(round, [:kill_database]) -> %{round | hold: Enum.random([100, 2000, 7000])}
       Round.has?(round, [:pause_all]) -> %{round | hold: Enum.random([4000, 6000])}
       Round.has?(round, @failures) -> %{round | hold: Enum.random([1500, 4000])}
       :rand.uniform(4) == 1 -> %{round | hold: Enum.random([50, 500, 2000])}
@@ -143,5 +149,6 @@ defmodule Chaos.Schedule do
     end
   end
 
-  defp seconds(round), do: if(Round.has?(round, @silences ++ @failures), do: 7, else: 2.5)
+  defp seconds(round),
+    do: if(Round.has?(round, [:kill_database | @silences ++ @failures]), do: 7, else: 2.5)
 end

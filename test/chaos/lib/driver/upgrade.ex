@@ -31,6 +31,7 @@ defmodule Chaos.Upgrade do
       seed: seed,
       policy: policy,
       members: @members,
+      store: :embedded,
       sync: false,
       rounds: rounds,
       children: children(),

@@ -1,7 +1,7 @@
 defmodule Chaos.App do
   @moduledoc "The application of a BEAM member."
   use Application
-  alias Chaos.Member
+  alias Chaos.{Database, Member}
   @compile {:no_warn_undefined, Supervisorring}
 
   @supervisors %{
@@ -18,7 +18,11 @@ defmodule Chaos.App do
     configure_logger()
     Code.ensure_loaded!(:telemetry)
     config = [join: join, data_dir: "data/#{member}", partitions: plan.policy, sync: plan.sync]
-    Application.put_all_env([supervisorring: config], persistent: true)
+
+    Application.put_all_env([supervisorring: [{:store, Database.store(plan, member)} | config]],
+      persistent: true
+    )
+
     keys = [mod: {__MODULE__, plan}, applications: [:supervisorring]]
     :ok = :application.load({:application, :chaos, keys})
     {:ok, _} = Application.ensure_all_started(:chaos, :permanent)

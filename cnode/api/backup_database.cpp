@@ -1,0 +1,119 @@
+#include "api/backup_database.h"
+
+#include "postgres/statements.h"
+#include "supervisorring/external_format.h"
+#include "term/answer.h"
+
+namespace supervisorring {
+namespace {
+
+using postgres::Outcome;
+
+constexpr std::int64_t kPageRows = 2'000, kPageBytes = 1 << 20;
+
+void submit_for_backup(ProcessContext& context, Database& database, postgres::Request request,
+                       const RpcDone& done) {
+  request.timeout = 4 * postgres::kWriteTimeout;
+  request.answer = [done](ProcessContext&, const Term& result) { done(result); };
+  if (const auto& outage = database.session.outage())
+    return done(error_answer(Term::binary("PostgreSQL is not available: " + outage->why)));
+  database.session.submit(context, std::move(request));
+}
+
+// It is {states | specs, Key, Part, Done, Total}, and names the last row that was read.
+struct PageCursor {
+  bool in_specs = false;
+  Bytes key, part;
+  std::int64_t done = 0, total = 0;
+
+  Term to_term() const {
+    return tuple(atom(in_specs ? "specs" : "states"), Term::binary(key), Term::binary(part),
+                 integer(done), integer(total));
+  }
+};
+
+std::optional<PageCursor> read_page_cursor(const Term& term) {
+  if (term.is_atom("start")) return PageCursor{};
+  if (!term.is_tuple(5) || !term[1].is_binary() || !term[2].is_binary()) return std::nullopt;
+  return PageCursor{term[0].is_atom("specs"), Bytes(term[1].bytes()), Bytes(term[2].bytes()),
+                    term[3].as_int64().value_or(0), term[4].as_int64().value_or(0)};
+}
+
+Result<Term> record_of(const sql::Row& row, bool is_spec) {
+  const Result<Term> name = decode_whole(row.bytes(2)), value = decode_whole(row.bytes(3));
+  const Result<Term> part = is_spec ? Term() : decode_whole(row.bytes(1));
+  if (!name || !name->is_tuple(2) || !value || !part)
+    return Error{"a row cannot be read: " + (name ? to_text(*name, 200) : name.error())};
+  if (is_spec) return tuple(atom("child"), (*name)[0], (*name)[1], *value);
+  return tuple(atom("state"), part->is_nil() ? *name : tuple((*name)[0], (*name)[1], *part),
+               *value);
+}
+
+Term page_of(PageCursor cursor, const Outcome& outcome) {
+  if (outcome.results.size() > 2) cursor.total = outcome.row(2)->bigint(0);
+  std::vector<Term> records;
+  for (const sql::Row& row : outcome.results[0]) {
+    const Result<Term> record = record_of(row, cursor.in_specs);
+    if (!record) return error_answer(Term::binary(record.error()));
+    records.push_back(*record);
+    cursor.key = row.bytes(0), cursor.part = row.bytes(1);
+    ++cursor.done;
+  }
+  const bool is_done = records.empty() && cursor.in_specs;
+  if (records.empty()) cursor = {true, {}, {}, cursor.done, cursor.total};
+  const Term next =
+      is_done ? tuple(atom("done"), integer(outcome.row(1)->bigint(0) + 1)) : cursor.to_term();
+  return tuple(atom("ok"), Term::list(std::move(records)), next, integer(cursor.done),
+               integer(std::max(cursor.done, cursor.total)));
+}
+
+}  // namespace
+
+void export_from_database(ProcessContext& context, Database& database, const Term& position,
+                          const RpcDone& done) {
+  const auto cursor = read_page_cursor(position);
+  if (!cursor) return done(error_answer(Term::binary("no cursor: " + to_text(position, 100))));
+  postgres::Request request{{{cursor->in_specs ? postgres::kExportSpecs : postgres::kExportStates,
+                              {sql::bytea(cursor->key), sql::bytea(cursor->part),
+                               sql::bigint(kPageRows), sql::bigint(kPageBytes)}},
+                             {postgres::kLastEpoch}}};
+  if (position.is_atom()) request.statements.push_back({postgres::kCountRecords});
+  request.conclude = [cursor](ProcessContext&, const Outcome& outcome) {
+    return page_of(*cursor, outcome);
+  };
+  submit_for_backup(context, database, std::move(request), done);
+}
+
+void reserve_in_database(ProcessContext& context, Database& database, Epoch epoch,
+                         const RpcDone& done) {
+  const sql::Parameter above = sql::bigint(static_cast<std::int64_t>(epoch));
+  submit_for_backup(context, database,
+                    {{{postgres::kLockEpochs}, {postgres::kReserveEpochs, {above}}}}, done);
+}
+
+void import_into_database(ProcessContext& context, Database& database, const Term& records,
+                          bool overwrite, const RpcDone& done) {
+  postgres::Request request;
+  std::vector<postgres::RowKey> keys;
+  for (const Term& record : records.elements()) {
+    const bool is_state = record.is_tuple(3);
+    const Term name = is_state ? tuple(record[1][0], record[1][1]) : tuple(record[1], record[2]);
+    const sql::Parameter key = keys.emplace_back(postgres::row_key(name)).parameter();
+    const sql::Parameter value = sql::bytea(external_form(record[is_state ? 2 : 3]));
+    request.statements.push_back({postgres::kMakeChild, {key, sql::bytea(external_form(name))}});
+    const Term part = is_state && record[1].is_tuple(3) ? record[1][2] : Term();
+    request.statements.push_back(is_state ? sql::Statement{postgres::kImportState,
+                                                           {key, sql::bytea(external_form(part)),
+                                                            value, sql::boolean(overwrite)}}
+                                          : sql::Statement{postgres::kImportSpec, {key, value}});
+  }
+  request.conclude = [&database, keys](ProcessContext& in, const Outcome& outcome) {
+    database.refresh(in, keys);
+    std::size_t skipped = 0;
+    for (std::size_t i = 1; i < outcome.results.size(); i += 2) skipped += outcome.row(i) ? 0 : 1;
+    return ok_answer(Term::unsigned_integer(skipped));
+  };
+  submit_for_backup(context, database, std::move(request), done);
+}
+
+}  // namespace supervisorring

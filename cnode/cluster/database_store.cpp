@@ -1,0 +1,224 @@
+#include "cluster/database_store.h"
+
+#include "cluster/shared_state.h"
+#include "postgres/statements.h"
+#include "supervisorring/external_format.h"
+#include "term/answer.h"
+
+namespace supervisorring {
+
+using postgres::Outcome;
+using postgres::row_key;
+
+DatabaseStore::Holding* DatabaseStore::find(const Term& name, Serial serial) {
+  const auto found = holdings_.find(name);
+  return found != holdings_.end() && found->second.serial == serial ? &found->second : nullptr;
+}
+
+// An instance without a holding is one of the previous port program, which may have offered its
+// claim, or not yet presented its hop.
+DatabaseStore::Holding& DatabaseStore::holding(ProcessContext& context, const Term& name) {
+  if (const auto found = holdings_.find(name); found != holdings_.end()) return found->second;
+  if (const Term* const hop = all_.host->kept(kept_key("hop", name)))
+    take_hop(context, name, Term(*hop));
+  Holding& inherited = holdings_.try_emplace(name, Holding{next_serial()}).first->second;
+  inherited.phase = Phase::offered;
+  if (const Term* const epoch = all_.host->kept(kept_key("epoch", name)))
+    inherited.epoch = Epoch{epoch->as_int64().value_or(0)};
+  review_later(name, {});
+  return inherited;
+}
+
+void DatabaseStore::set_epoch(const Term& name, Holding& own, Epoch epoch) {
+  if (std::exchange(own.epoch, epoch) == epoch) return;
+  if (epoch == Epoch::none) all_.host->unkeep(kept_key("epoch", name));
+  else all_.host->keep(kept_key("epoch", name), to_term(epoch));
+}
+
+// ---- instances -------------------------------------------------------------------------------
+
+void DatabaseStore::begin(const ChildKey& child, Role role, bool /*shadow*/) {
+  const Term name = name_of(child);
+  if (role == Role::candidate) candidates_.erase(name);
+  else if (const auto own = holdings_.find(name); own != holdings_.end())
+    set_epoch(name, own->second, Epoch::none);
+}
+
+// follow() sees when a holder has ended.
+void DatabaseStore::end(const ChildKey& child, Role role) {
+  if (role == Role::candidate) candidates_.erase(name_of(child));
+}
+
+bool DatabaseStore::may_have(const ChildKey& child) const {
+  const auto found = holdings_.find(name_of(child));
+  return found == holdings_.end() || found->second.phase != Phase::held || found->second.has_state;
+}
+
+// ---- their requests --------------------------------------------------------------------------
+
+// Returns nullopt if it has answered with a refusal.
+std::optional<DatabaseStore::Serial> DatabaseStore::begin_request(ProcessContext& context,
+                                                                  const ChildKey& child, Role role,
+                                                                  Answer& then) {
+  then = excusing(all_, child, role, std::move(then));
+  Term why = store_refusal(all_, child, role);
+  if (why.is_nil() && role == Role::candidate) return Serial{};
+  if (why.is_nil()) {
+    const Term name = name_of(child);
+    Holding& own = holding(context, name);
+    if (own.phase == Phase::offered) renew(context, name, own);
+    if (own.phase != Phase::lost && own.phase != Phase::ended) return own.serial;
+    why = atom("superseded");
+  }
+  then(context, error_answer(why));
+  return std::nullopt;
+}
+
+Term DatabaseStore::superseded(ProcessContext& context, const Term& name, Serial serial) {
+  if (Holding* const own = find(name, serial)) lose(context, name, *own);
+  return error_answer(atom("superseded"));
+}
+
+void DatabaseStore::look(ProcessContext& context, const ChildKey& child, Role role, Answer then) {
+  then(context, ok_answer(Term::boolean(role == Role::candidate || may_have(child))));
+}
+
+void DatabaseStore::restore(ProcessContext& context, const ChildKey& child, Role role,
+                            const Term& part, Answer then) {
+  const auto serial = begin_request(context, child, role, then);
+  if (!serial) return;
+  const Term name = name_of(child);
+  const auto conclude = [this, name, serial](ProcessContext& in, const Outcome& outcome) {
+    if (!outcome.row()) return superseded(in, name, *serial);
+    if (outcome.row()->is_null(0)) return ok_answer(Term());
+    const Result<Term> state = decode_whole(outcome.row()->bytes(0));
+    return state ? ok_answer(tuple(*state))
+                 : error_answer(Term::binary("its saved state cannot be read: " + state.error()));
+  };
+  sql::Statement statement{postgres::kRestore,
+                           {row_key(name).parameter(), sql::bytea(external_form(part)),
+                            sql::boolean(role == Role::candidate)}};
+  session_.submit(context, {{std::move(statement)}, conclude, std::move(then)});
+}
+
+void DatabaseStore::save(ProcessContext& context, const ChildKey& child, Role role,
+                         const Term& part, Term state, Answer then) {
+  const Term name = name_of(child);
+  Bytes encoded = external_form(state);
+  if (encoded.size() > replica::kMaxEntryBytes)
+    return then(context,
+                error_answer(Term::binary("the state has " + std::to_string(encoded.size()) +
+                                          " bytes, and the limit is 1 MiB")));
+  if (role == Role::candidate) {
+    candidates_[name].unwritten[part] = std::move(state);
+    return then(context, atom("ok"));
+  }
+  const auto serial = begin_request(context, child, role, then);
+  if (!serial) return;
+  Holding& own = holdings_.at(name);
+  own.has_state = true;
+  ++own.writes;
+  postgres::Request request{
+      .answer = std::move(then), .timeout = postgres::kWriteTimeout, .by_arrays = true};
+  auto& parameters = request.statements.emplace_back(postgres::kSave).parameters;
+  parameters = {row_key(name).parameter(), sql::bytea(external_form(part))};
+  parameters.push_back(sql::bytea(std::move(encoded)));
+  request.conclude = [this, name, serial](ProcessContext& in, const Outcome& outcome) {
+    if (outcome.row()) return atom("ok");
+    const Term refused = superseded(in, name, *serial);
+    // The first attempt may have committed before the claim was lost.
+    const bool is_known = outcome.attempt == postgres::Attempt::first;
+    return is_known ? refused : error_answer(atom("not_replicated"));
+  };
+  session_.submit(context, std::move(request));
+}
+
+void DatabaseStore::claim_epoch(ProcessContext& context, const ChildKey& child, Role role,
+                                Answer then) {
+  const auto serial = begin_request(context, child, role, then);
+  if (!serial) return;
+  const Term name = name_of(child);
+  if (role == Role::candidate) candidates_.try_emplace(name);
+  const auto conclude = [this, name, serial, role](ProcessContext& in, const Outcome& outcome) {
+    if (!outcome.row()) return superseded(in, name, *serial);
+    const Epoch epoch{outcome.row()->bigint(0)};
+    if (Holding* const own = find(name, *serial)) set_epoch(name, *own, epoch);
+    if (const auto next = candidates_.find(name); role != Role::holder && next != candidates_.end())
+      next->second.epoch = epoch;
+    if (const auto own = holdings_.find(name); own != holdings_.end())
+      raise_highest(in, name, own->second, epoch);
+    return ok_answer(to_term(epoch));
+  };
+  sql::Statement statement{postgres::kNextEpoch,
+                           {row_key(name).parameter(), sql::boolean(role == Role::candidate)}};
+  session_.submit(context, {{std::move(statement)}, conclude, std::move(then)});
+}
+
+// A deletion that is not confirmed in time still takes place, since the child has ended already.
+void DatabaseStore::remove(ProcessContext& context, const ChildKey& child, Answer then) {
+  const Term name = name_of(child);
+  erase(name);
+  const auto conclude = [this, name](ProcessContext& in, const Outcome& outcome) {
+    if (!outcome.row()) return lists_.stored(in, name, {}), atom("ok");
+    const bool is_known = outcome.attempt == postgres::Attempt::first;
+    return error_answer(atom(is_known ? "running" : "not_replicated"));
+  };
+  session_.submit(
+      context, {.statements = {{postgres::kDelete, takeover_parameters(name, context.time().now)}},
+                .conclude = conclude,
+                .answer = std::move(then),
+                .timeout = postgres::kWriteTimeout,
+                .outlasts_timeout = true});
+}
+
+// ---- for handoffs ----------------------------------------------------------------------------
+
+class DatabaseStore::OfSupervisor final : public SavedStates {
+ public:
+  OfSupervisor(DatabaseStore& store, Term supervisor)
+      : store_(store), supervisor_(std::move(supervisor)) {}
+
+  bool arbitrates() const override { return true; }
+  bool has(const Term& id) const override { return has_state(id); }
+  bool has_state(const Term& id) const override { return of(id).has_state; }
+  Revision revision(const Term& id) const override { return Revision{of(id).writes}; }
+
+  Standing standing(const Term& id) const override {
+    if (of(id).phase == Phase::lost) return Standing::stale;
+    return of(id).has_state ? Standing::latest : Standing::unsaved;
+  }
+
+  bool is_outranked(const Term& id) const override {
+    return of(id).epoch != Epoch::none && of(id).highest > of(id).epoch;
+  }
+
+  bool is_claimed(const Term& id) const override {
+    return of(id).phase == Phase::held || of(id).phase == Phase::doubted;
+  }
+
+  Term offer_claim(const Term& id) override {
+    const Term name = tuple(supervisor_, id);
+    const auto found = store_.holdings_.find(name);
+    if (found == store_.holdings_.end()) return {};
+    Holding& own = found->second;
+    if (own.phase != Phase::lost) own.phase = Phase::offered;
+    store_.review_later(name, {});
+    return tuple(integer(own.claim), integer(own.hop + 1), Term::boolean(own.has_state));
+  }
+
+ private:
+  const Holding& of(const Term& id) const {
+    static const Holding kNone{Serial{}, Phase::ended};
+    const auto found = store_.holdings_.find(tuple(supervisor_, id));
+    return found == store_.holdings_.end() ? kNone : found->second;
+  }
+
+  DatabaseStore& store_;
+  const Term supervisor_;
+};
+
+std::unique_ptr<SavedStates> DatabaseStore::states_of(const Term& supervisor) {
+  return std::make_unique<OfSupervisor>(*this, supervisor);
+}
+
+}  // namespace supervisorring

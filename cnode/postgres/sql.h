@@ -1,0 +1,83 @@
+// Statements, their results, and the connection that carries them to a PostgreSQL server.
+//
+// Parameters are always bound. Both they and the results are in PostgreSQL's binary format.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "supervisorring/term.h"
+
+namespace supervisorring::sql {
+
+// The object ids of PostgreSQL's built-in types.
+enum class Type : std::uint16_t {
+  boolean = 16,
+  bytea = 17,
+  bigint = 20,
+  text = 25,
+  bytea_array = 1001,
+};
+
+struct Parameter {
+  Type type;
+  Bytes value;
+};
+
+Parameter boolean(bool);
+Parameter bigint(std::int64_t);
+Parameter bytea(Bytes);
+Parameter text(std::string);
+Parameter bytea_array(const std::vector<BytesView>&);
+
+struct Statement {
+  const char* text;  // a constant, since its address names the prepared statement
+  std::vector<Parameter> parameters = {};
+};
+using Transaction = std::vector<Statement>;
+
+// A missing column reads as NULL, and NULL as false, 0 or no bytes.
+struct Row {
+  std::vector<std::optional<Bytes>> columns;
+
+  bool is_null(std::size_t i) const { return i >= columns.size() || !columns[i]; }
+  BytesView bytes(std::size_t i) const { return is_null(i) ? BytesView() : *columns[i]; }
+  bool boolean(std::size_t i) const { return bytes(i) == "\1"; }
+  std::int64_t bigint(std::size_t i) const;
+};
+using Rows = std::vector<Row>;
+using Results = std::vector<Rows>;  // one for each statement
+
+struct Committed {
+  Results results;
+};
+// The transaction was rolled back, and the connection stays open.
+struct Aborted {
+  std::size_t statement;
+  std::string code, why;  // the code is the SQLSTATE
+};
+// The connection is closed. An open transaction may have committed.
+struct Lost {
+  std::string why;
+};
+// The payloads of other sessions' notifications.
+struct Notified {
+  std::vector<std::string> payloads;
+};
+using Event = std::variant<Committed, Aborted, Lost, Notified>;
+
+// It has one transaction open at a time, which ends with Committed, Aborted or Lost.
+class Connection {
+ public:
+  virtual ~Connection() = default;
+  // Connects, and then executes the transaction. REQUIRES: it is closed.
+  virtual void open(Transaction) = 0;
+  // Does nothing if the connection has been lost.
+  virtual void execute(Transaction) = 0;
+  virtual void close() = 0;
+};
+
+}  // namespace supervisorring::sql

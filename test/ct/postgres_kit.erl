@@ -1,0 +1,95 @@
+%% A real PostgreSQL server for one test case, and a proxy that loses its replies.
+-module(postgres_kit).
+
+-export([if_installed/1, start/1, restart/1, kill/1, url/1, psql/2, psql_file/2]).
+-export([start_proxy/1, lose_next_commit/1]).
+
+%% For init_per_suite/1 or init_per_testcase/2. CI installs the server, so there it is required.
+if_installed(Config) ->
+    Why = os:cmd(script() ++ " --bin"),
+    case {filelib:is_dir(string:trim(Why)), os:getenv("REQUIRE_TEST_TOOLS")} of
+        {true, _} -> Config;
+        {false, false} -> {skip, string:trim(Why)};
+        {false, _} -> ct:fail(Why)
+    end.
+
+start(Name) ->
+    {ok, Socket} = gen_tcp:listen(0, [{ip, loopback}]),
+    {ok, Port} = inet:port(Socket),
+    ok = gen_tcp:close(Socket),
+    restart(#{name => Name, port => Port}).
+
+restart(#{name := Name, port := Port} = Server) ->
+    Program = ring_cluster:run(Name, script(),
+                               [ring_cluster:data_dir(Name), integer_to_list(Port)]),
+    eventually:eventually(fun() -> psql(Server, "select 1") end, "1", 15000),
+    Server#{program => Program}.
+
+kill(#{program := Program, port := Port}) ->
+    ring_cluster:kill(Program),
+    Connect = fun() -> gen_tcp:connect({127, 0, 0, 1}, Port, []) end,
+    eventually:eventually(Connect, {error, econnrefused}, 5000).
+
+url(#{port := Port}) -> "postgres://ring:sesame@127.0.0.1:" ++ integer_to_list(Port) ++ "/postgres".
+
+psql(Server, Query) -> run_psql(Server, ["-c", Query]).
+psql_file(Server, File) -> run_psql(Server, ["-o", "/dev/null", "-f", File]).
+
+run_psql(Server, Args) ->
+    Psql = filename:join(string:trim(os:cmd(script() ++ " --bin")), "psql"),
+    Options = [{args, ["-XqAt", "-d", url(Server) | Args]}, exit_status, stderr_to_stdout],
+    string:trim(output(open_port({spawn_executable, Psql}, Options))).
+
+output(Port) ->
+    receive
+        {Port, {data, Text}} -> Text ++ output(Port);
+        {Port, {exit_status, _}} -> ""
+    end.
+
+script() -> filename:join([ring_cluster:root(), "test", "postgres.sh"]).
+
+%% The proxy
+
+%% Returns a server for url/1. The proxy ends with the calling process.
+start_proxy(#{port := Target}) ->
+    {ok, Listener} = gen_tcp:listen(0, [binary, {ip, loopback}, {active, false}]),
+    {ok, Port} = inet:port(Listener),
+    Losses = atomics:new(1, []),
+    spawn(fun() -> accept(Listener, Target, Losses) end),
+    #{port => Port, losses => Losses}.
+
+%% The server commits the next transaction that contains the atom `unanswered', and the client's
+%% connection closes in place of the reply.
+lose_next_commit(#{losses := Losses}) -> atomics:put(Losses, 1, 1).
+
+accept(Listener, Target, Losses) ->
+    case gen_tcp:accept(Listener) of
+        {ok, Client} ->
+            spawn(fun() -> accept(Listener, Target, Losses) end),
+            {ok, Server} = gen_tcp:connect({127, 0, 0, 1}, Target, [binary]),
+            ok = inet:setopts(Client, [{active, true}]),
+            relay(Client, Server, Losses);
+        {error, closed} ->
+            ok
+    end.
+
+relay(Client, Server, Losses) ->
+    receive
+        {tcp, Client, Bytes} ->
+            ok = gen_tcp:send(Server, Bytes),
+            case binary:match(Bytes, <<"unanswered">>) =/= nomatch
+                     andalso atomics:exchange(Losses, 1, 0) =:= 1 of
+                true -> lose_reply(Client, Server);
+                false -> relay(Client, Server, Losses)
+            end;
+        {tcp, Server, Bytes} ->
+            _ = gen_tcp:send(Client, Bytes),
+            relay(Client, Server, Losses);
+        {tcp_closed, _} ->
+            ok
+    end.
+
+%% The server's end stays open, as it does when a network fails.
+lose_reply(Client, Server) ->
+    receive {tcp, Server, _Reply} -> gen_tcp:close(Client) end,
+    receive {tcp_closed, Server} -> ok end.

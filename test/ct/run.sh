@@ -1,0 +1,23 @@
+#!/bin/bash
+# Runs all Common Test suites, three at a time, since they mostly wait for their nodes. It prints a
+# line for each, and the output of those that fail. The logs are in _build/test/logs/SUITE.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+rebar3 ct --compile_only --readable false
+
+# The hooks and the factor are those of ct_opts in rebar.config.
+run_suite() {
+  local app=$PWD/_build/test/lib/supervisorring logs=$PWD/_build/test/logs/$1 status=0
+  rm -rf "$logs" && mkdir -p "$logs"
+  SECONDS=0
+  ct_run -no_auto_compile -pa "$app/ebin" "$app/test/ct" -dir "$app/test/ct" -suite "$1" \
+    -logdir "$logs" -ct_hooks cluster_hook and skip_report -multiply_timetraps 4 \
+    -erl_args -noshell +sbwt none +sbwtdcpu none +sbwtdio none \
+    >"$logs/output" 2>&1 </dev/null || status=$?
+  [ "$status" = 0 ] || tail -n 60 "$logs/output" | cut -c 1-400
+  echo "$1: $(grep -a 'TEST COMPLETE' "$logs/output" | sed 's/.*COMPLETE, //') ($SECONDS s)"
+  [ "$status" = 0 ]
+}
+export -f run_suite
+basename -a -s .erl test/ct/*_SUITE.erl |
+  xargs -P "${SUITES_AT_ONCE:-3}" -n 1 bash -c 'run_suite "$@"' _

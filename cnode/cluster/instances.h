@@ -33,6 +33,9 @@ class Instances {
   void begun(StartToken, const Term& pid);
 
   std::optional<Term> candidate_of(const Term& pid) const;
+  // Returns false unless the child's candidate is being adopted. Then `work` runs once it is the
+  // holder, or never.
+  bool run_when_adopted(const Term& id, ProcessWork work);
   // Counts the retired C++ instances that still pass answers on.
   std::size_t passing_on() const { return passing_on_; }
 
@@ -47,6 +50,7 @@ class Instances {
     Term pid = {};
     std::uint64_t place = 0;  // in the table, from its commit on
     Term lineage = {}, claim = {};
+    std::vector<ProcessWork> when_adopted = {};
   };
 
   void run(ProcessContext&, const Ticket&, const handoff::Pause&);

@@ -131,6 +131,13 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
                  });
 }
 
+bool Instances::run_when_adopted(const Term& id, ProcessWork work) {
+  const auto found = candidates_.find(id);
+  if (found == candidates_.end() || found->second.place == 0) return false;
+  found->second.when_adopted.push_back(std::move(work));
+  return true;
+}
+
 void Instances::adopted(ProcessContext& context, const Ticket& ticket) {
   if (!candidate(ticket)) return;
   const Candidate next = *candidate(ticket);
@@ -142,6 +149,7 @@ void Instances::adopted(ProcessContext& context, const Ticket& ticket) {
   forget_candidate(ticket.id);
   sup_.local->adopt(next.spec, next.pid, next.place);
   all_.store.adopt(context, key_of(ticket), next.lineage, next.claim);
+  for (const ProcessWork& work : next.when_adopted) work(context);
   report(context, ticket, {});
   local_.perform(context);
 }

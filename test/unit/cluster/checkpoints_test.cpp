@@ -98,6 +98,33 @@ TEST_F(SavedCountersUnderQuorum, DoNotAnswerWhenTheyHaveBeenReplaced) {
   EXPECT_EQ(answered, false);
 }
 
+TEST_F(SavedCountersUnderQuorum, DoNotAnswerACallThatReachedTheCandidateBeforeItIsSaved) {
+  for (const char* other : {kN1, kN3}) cluster.network().set_delay(kN2, other, milliseconds(50));
+  cluster.order(kN2, "drain", {}, [](ProcessContext&, const Term&) {});
+  std::string target;
+  ASSERT_TRUE(cluster.run_until(
+      [&] {
+        for (const char* name : {kN1, kN3})
+          cluster.network().run(name, [&](ProcessContext& context) {
+            if (context.whereis(atom(id))) target = name;
+          });
+        return !target.empty();
+      },
+      seconds(5)));
+  const char* const third = target == kN1 ? kN3 : kN1;
+  cluster.network().stall(third);
+  std::optional<bool> answered;
+  cluster.network().run(target, [&](ProcessContext& context) {
+    context.call(atom(id), atom("increment"), CallOptions{seconds(5)},
+                 [&](ProcessContext&, const CallResult& result) { answered = result.ok; });
+  });
+  cluster.advance(milliseconds(500));
+  EXPECT_EQ(answered, std::nullopt);
+  cluster.network().resume(third);
+  cluster.advance(seconds(1));
+  EXPECT_EQ(answered, true);
+}
+
 // The other side of a partition had claimed a newer epoch. The copy that stayed afterwards could
 // not save any more, for as long as it ran.
 TEST_F(SavedCounters, GoOnAfterTheyHaveRunTwice) {

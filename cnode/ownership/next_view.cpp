@@ -48,7 +48,8 @@ bool has_all_writes(const Promises& promises, const Voters& voters, const NodeSe
 std::optional<Error> check_quorum(const Promises& promises, const Voters& voters,
                                   std::vector<std::string>& warnings) {
   const NodeSet members = members_where(promises, [](const Promise&) { return true; });
-  if (!voters.has_quorum(members) && !mutated(Mutation::no_quorum))
+  if (!voters.has_quorum(members) && mutated(Mutation::no_quorum)) return std::nullopt;
+  if (!voters.has_quorum(members))
     return Error{to_text(to_term(members), 300) + " are no quorum of the voters " +
                  to_text(to_term(voters.current), 300)};
   const NodeSet wiped = members_where(promises, [&](const Promise& promise) {

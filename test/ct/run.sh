@@ -10,9 +10,10 @@ run_suite() {
   local app=$PWD/_build/test/lib/supervisorring logs=$PWD/_build/test/logs/$1 status=0
   rm -rf "$logs" && mkdir -p "$logs"
   SECONDS=0
-  ct_run -no_auto_compile -pa "$app/ebin" "$app/test/ct" -dir "$app/test/ct" -suite "$1" \
+  # The program ct_run would give every node the same name.
+  erl +sbwt none +sbwtdcpu none +sbwtdio none -noshell -s ct_run script_start -s erlang halt \
+    -no_auto_compile -pa "$app/ebin" "$app/test/ct" -dir "$app/test/ct" -suite "$1" \
     -logdir "$logs" -ct_hooks cluster_hook and skip_report -multiply_timetraps 4 \
-    -erl_args -noshell +sbwt none +sbwtdcpu none +sbwtdio none \
     >"$logs/output" 2>&1 </dev/null || status=$?
   [ "$status" = 0 ] || tail -n 60 "$logs/output" | cut -c 1-400
   echo "$1: $(grep -a 'TEST COMPLETE' "$logs/output" | sed 's/.*COMPLETE, //') ($SECONDS s)"

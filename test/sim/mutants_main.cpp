@@ -43,7 +43,7 @@ const Mutant kMutants[] = {
     {Mutation::early_read, "rule 4: read before the pause", "logs", 8, kOnlyCheckpoints},
     {Mutation::repeat_call, "rule 5: a call is sent again", "at most once", 4, kKeepAll},
     {Mutation::stop_after_failure, "rule 6: stop after a failed handoff", "updates", 3, kCalm},
-    {Mutation::no_quorum, "rule 7: a view without a quorum", "updates", 1, kQuorum},
+    {Mutation::no_quorum, "rule 7: a view without a quorum", "updates", 2, kQuorum},
     {Mutation::no_merge, "rule 8: diverged states are not merged", "updates", 20, kKeepAll},
     {Mutation::blame_after_pause, "rule 9: blame after a pause", "logs", 155, kCalm},
     {Mutation::stop_before_start, "stop before start in a move", "updates", 1, kCalm},

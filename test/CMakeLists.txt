@@ -63,6 +63,13 @@ target_link_libraries(unit_tests PRIVATE
 target_include_directories(unit_tests PRIVATE unit)
 target_compile_definitions(unit_tests PRIVATE SR_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
 sr_unity(unit_tests)
+# The tests of a module are compiled together, so a new file cannot clash with another module's.
+foreach(source ${unit_sources})
+  cmake_path(GET source PARENT_PATH folder)
+  cmake_path(GET folder FILENAME module)
+  set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${module})
+endforeach()
+set_target_properties(unit_tests PROPERTIES UNITY_BUILD_MODE GROUP)
 target_precompile_headers(unit_tests PRIVATE <gtest/gtest.h> <string> <vector> <map> <functional> <memory>)
 add_test(NAME unit COMMAND unit_tests)
 

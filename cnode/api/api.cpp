@@ -8,6 +8,8 @@
 #include "cluster/keep_child.h"
 #include "cluster/manager_process.h"
 #include "rules/peer_messages.h"
+#include "rules/start_answer.h"
+#include "rules/start_attempt.h"
 #include "term/answer.h"
 
 namespace supervisorring {
@@ -232,8 +234,16 @@ void define_supervisorring(Node& node, const State& state) {
   const auto define_change = [&](const char* name, Change change) {
     define(name, 2, make_change(name, std::move(change)));
   };
-  define_change("start_child", [state](ProcessContext& ctx, const auto& a, ApiAnswer then) {
-    api_start_child(ctx, state, a[0], a[1], std::move(then));
+  const RpcFunction start_child =
+      make_change("start_child", [state](ProcessContext& ctx, const auto& a, ApiAnswer then) {
+        api_start_child(ctx, state, a[0], a[1], std::move(then));
+      });
+  define("start_child", 2, [=](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+    // A handler gets the spec as the user gave it.
+    const SupervisorState* const sup = state->find(a[0]);
+    if (!sup || !sup->list->spreads_itself()) a[1] = with_attempt(a[1], std::nullopt);
+    else if (!attempt_in(a[1])) a[1] = with_attempt(a[1], StartAttempt{ctx.make_ref()});
+    start_child(ctx, std::move(a), std::move(done));
   });
   define_change("delete_child", [state](ProcessContext& ctx, const auto& a, ApiAnswer then) {
     api_delete_child(ctx, state, a[0], a[1], std::move(then));
@@ -372,6 +382,9 @@ void api_start_child(ProcessContext& context, std::shared_ptr<SupervisionState> 
   change_at(context, owner, sup, node ? state->asked_by_user(*node, request) : request,
             [state, sup, spec, then](ProcessContext& ctx, std::variant<Term, RpcError> answer) {
               const Term* value = std::get_if<Term>(&answer);
+              if (value && is_repeat(spec) &&
+                  read_start_answer(*value).kind == StartAnswer::Kind::ran_already)
+                answer = ok_answer((*value)[1][1]);
               if (!value || !is_started(*value)) return then(ctx, answer);
               keep_child(ctx, state, sup, spec,
                          [then, started = *value](ProcessContext& in, const Term& result) {

@@ -1,5 +1,6 @@
 #include "api/make_change.h"
 
+#include "rules/start_attempt.h"
 #include "term/answer.h"
 
 namespace supervisorring {
@@ -27,6 +28,11 @@ class ChangeInProgress final : public Process {
   }
 
   void handle_message(ProcessContext& context, const Term&) override {
+    if (auto attempt = attempt_in(arguments_[1]);
+        attempt && name_ == "start_child" && may_be_made_) {
+      ++attempt->number;
+      arguments_[1] = with_attempt(arguments_[1], attempt);
+    }
     change_(context, arguments_, [this](ProcessContext& own, const Answer& answer) {
       const Term* const value = std::get_if<Term>(&answer);
       if (!value) return finish(own, answer);
@@ -70,7 +76,7 @@ class ChangeInProgress final : public Process {
 
   const std::string name_;
   const Change change_;
-  const std::vector<Term> arguments_;
+  std::vector<Term> arguments_;
   const RpcDone done_;
   bool may_be_made_;
   Duration wait_ = kShortestWait;

@@ -47,6 +47,8 @@ class ChildList {
   virtual bool keeps(const Term& /*id*/) const { return false; }
   // False: this member has written it down, and too few others are known to have that.
   virtual bool is_confirmed(const Term& /*id*/) const { return true; }
+  // A later attempt of the request that brings this spec has succeeded (rules/start_attempt.h).
+  virtual bool is_void(const Term& /*spec*/) const { return false; }
   // True: members hear of a change by themselves, and what is not written down may not run.
   virtual bool spreads_itself() const { return false; }
   // True: add() may begin before the child has started, and is retracted if the start fails.

@@ -54,6 +54,7 @@ class ListOfSupervisor : public ChildList {
   bool adds_while_starting() const override { return lists_.adds_while_starting(); }
   bool keeps(const Term& id) const override { return lists_.keeps(supervisor_, id); }
   bool is_confirmed(const Term& id) const override { return lists_.is_confirmed(supervisor_, id); }
+  bool is_void(const Term& spec) const override { return lists_.is_void(spec); }
 
   void find_keeper(ProcessContext& context, const Term&, Found then) override {
     then(context, std::optional<Term>());  // of the modules that legacy members ask for

@@ -39,6 +39,7 @@ class ChildLists {
   virtual bool is_complete() const = 0;
   virtual void when_complete(ProcessContext&, ProcessWork then) = 0;
   // Without a spec the child is removed. `then` gets ok when it is acknowledged, or {error, Why}.
+  // Why is `superseded` for a void attempt (rules/start_attempt.h).
   virtual void write(ProcessContext&, const Term& supervisor, const Term& id,
                      const std::optional<Term>& spec, Answer then) = 0;
   // These are as those of ChildList.
@@ -46,6 +47,7 @@ class ChildLists {
   virtual void retract(ProcessContext&, const Term& supervisor, const Term& id, Answer then) = 0;
   virtual void confirm(ProcessContext&, const Term& supervisor, const Term& id, Answer then) = 0;
   virtual bool is_confirmed(const Term& supervisor, const Term& id) const = 0;
+  virtual bool is_void(const Term& /*spec*/) const { return false; }
 
  protected:
   using Visit = std::function<void(const Term& key, const Term& spec)>;

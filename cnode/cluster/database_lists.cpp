@@ -4,6 +4,7 @@
 
 #include "postgres/statements.h"
 #include "replica/limits.h"
+#include "rules/start_attempt.h"
 #include "supervisorring/external_format.h"
 #include "term/answer.h"
 
@@ -95,7 +96,9 @@ void DatabaseLists::write(ProcessContext& context, const Term& supervisor, const
                             std::chrono::seconds(1)});
 }
 
-void DatabaseLists::add(ProcessContext& context, const Term& name, const Term& spec, Answer then) {
+void DatabaseLists::add(ProcessContext& context, const Term& name, const Term& given, Answer then) {
+  const StartAttempt attempt = attempt_in(given).value_or(StartAttempt{});
+  const Term spec = with_attempt(given, std::nullopt);
   Bytes encoded = external_form(spec);
   if (encoded.size() > replica::kMaxEntryBytes)
     return then(context, error_answer(Term::binary("the child spec has more than 1 MiB")));
@@ -104,7 +107,9 @@ void DatabaseLists::add(ProcessContext& context, const Term& name, const Term& s
   ++adding.requests;
   spec_changed(context, name);
   const auto conclude = [=, this](ProcessContext& in, const postgres::Outcome& outcome) {
-    if (outcome.row() || !specs_.contains(name)) set_spec(in, name, spec);
+    const sql::Row& row = outcome.results[0].at(0);
+    if (row.boolean(1)) return error_answer(atom("superseded"));
+    if (row.boolean(0) || !specs_.contains(name)) set_spec(in, name, spec);
     return atom("ok");
   };
   const auto answer = [=, this](ProcessContext& in, const Term& result) {
@@ -113,10 +118,14 @@ void DatabaseLists::add(ProcessContext& context, const Term& name, const Term& s
     if (spec_of(name) != before) spec_changed(in, name);
     then(in, result);
   };
-  sql::Statement statement{postgres::kAddSpec,
-                           {postgres::row_key(name).parameter(), sql::bytea(external_form(name)),
-                            sql::bytea(std::move(encoded))}};
-  session_.submit(context, {{std::move(statement)}, conclude, answer, postgres::kWriteTimeout});
+  const sql::Parameter request = sql::bytea(external_form(attempt.request));
+  sql::Transaction statements{
+      {postgres::kAddSpec,
+       {postgres::row_key(name).parameter(), sql::bytea(external_form(name)),
+        sql::bytea(std::move(encoded)), request, sql::bigint(attempt.number)}}};
+  if (attempt.is_repeat())
+    statements.push_back({postgres::kVoidAttempts, {request, sql::bigint(attempt.number)}});
+  session_.submit(context, {std::move(statements), conclude, answer, postgres::kWriteTimeout});
 }
 
 // It is answered after the requests before it.

@@ -1,6 +1,7 @@
 #include "cluster/keep_child.h"
 
 #include "rules/start_answer.h"
+#include "rules/start_attempt.h"
 #include "term/answer.h"
 
 namespace supervisorring {
@@ -35,7 +36,15 @@ void keep_child(ProcessContext& context, std::shared_ptr<SupervisionState> state
   if (const Term* reason = std::get_if<Term>(&checked)) return then(context, error_answer(*reason));
   const SharedSpec child(std::get<ChildSpec>(std::move(checked)));
   // A child that was on the list before stays, and so does its saved state.
-  const bool is_new = !state->find(sup)->list->keeps(child->id);
+  const SupervisorState& before = *state->find(sup);
+  const bool is_new = !before.list->keeps(child->id);
+  const auto is_it = [&](const SharedSpec& each) { return each->id == child->id; };
+  const bool repeats = is_repeat(spec);
+  if (repeats && std::ranges::any_of(before.static_children, is_it))
+    return then(context, atom("ok"));
+  // A repeat may have found the child running under the spec of another request.
+  const SharedSpec listed = repeats ? before.list->find(child->id) : SharedSpec();
+  const Term to_list = listed ? with_attempt(to_wire(*listed), attempt_in(spec)) : spec;
   const ViewNumber promised = state->views.promised();
   const auto kept = [=](ProcessContext& in, const Term& result) {
     list_changed(in, *state, sup);
@@ -48,10 +57,11 @@ void keep_child(ProcessContext& context, std::shared_ptr<SupervisionState> state
     // In another view, a repeat of the request may have been acknowledged by another member.
     const bool in_doubt = state->views.promised() != promised || state->ring.minority() ||
                           (state->views.view() && !state->views.is_active());
-    if (in_doubt && !result[1].is_binary()) return then(in, result);
+    if ((in_doubt && !result[1].is_binary()) || result[1].is_atom("superseded"))
+      return then(in, result);
     stop_again(in, state, sup, child, [=](ProcessContext& end) { then(end, result); });
   };
-  state->find(sup)->list->add(context, child->id, spec, kept);
+  before.list->add(context, child->id, to_list, kept);
 }
 
 void AddedChild::keep(ProcessContext& context) {
@@ -73,11 +83,13 @@ void AddedChild::started(ProcessContext& context, const Term& answer) {
   const Term* const id = id_in(spec_);
   const bool is_listed = id && sup_->list->keeps(*id);
   // A port program repeats the request that its predecessor has begun.
-  const bool is_repeat = kind == StartAnswer::Kind::started && was_there_ && is_listed;
-  // Whoever repeats a start_child takes `already_started` for success.
+  const bool was_begun = kind == StartAnswer::Kind::started && was_there_ && is_listed;
+  // Whoever repeats a start_child takes `already_started` for success, also without an attempt.
   const bool is_early =
       kind == StartAnswer::Kind::ran_already && is_listed && !sup_->list->is_confirmed(*id);
-  if (is_repeat || is_early) sup_->list->confirm(context, *id, when_kept());
+  if (kind == StartAnswer::Kind::ran_already && is_repeat(spec_))
+    keep_child(context, all_, sup_->name, spec_, when_kept());
+  else if (was_begun || is_early) sup_->list->confirm(context, *id, when_kept());
   else if (kind == StartAnswer::Kind::started) keep(context);
   else context.reply(from_, answer);
 }

@@ -6,6 +6,7 @@
 #include "ring/partition.h"
 #include "rules/join_check.h"
 #include "rules/start_answer.h"
+#include "rules/start_attempt.h"
 
 namespace supervisorring {
 
@@ -85,6 +86,7 @@ void LocalSup::call_here(ProcessContext& context, const Term& from, const Term& 
 // start_child, answered when the supervisor's list has the child, too. A new child is written down
 // while it starts.
 void LocalSup::add_child(ProcessContext& context, const Term& from, const Term& spec) {
+  if (sup_->list->is_void(spec)) return context.reply(from, error_answer(atom("superseded")));
   if (add_on_beam(context, from, spec)) return;
   const Term* const id = id_in(spec);
   const bool was_there = id && sup_->local->find(*id);
@@ -130,7 +132,7 @@ Term LocalSup::to_keep(const Term& spec) const {
       child->restart == RestartType::temporary)
     return spec;
   child->node = all_->ring.self();
-  return to_map(*child);
+  return with_attempt(to_map(*child), attempt_in(spec));
 }
 
 std::optional<Term> LocalSup::answered_at_once(const Term& request) const {

@@ -1,6 +1,9 @@
 // ReplicatedLists: the ChildLists that all our members keep, as one replicated map (replica/).
 //
-// What other members say comes from the peer process, what the disk has written by persisted().
+// The key {Supervisor, Id} has the spec. {Supervisor, Id, Request} has the number of an attempt
+// that has voided the earlier ones (rules/start_attempt.h), until no member can still bring one of
+// those. What other members say comes from the peer process, what the disk has written by
+// persisted().
 #pragma once
 
 #include <vector>
@@ -12,6 +15,8 @@ namespace supervisorring {
 
 // Members that know a change when it is answered: losing any one then loses nothing.
 inline constexpr std::size_t kListCopies = 2;
+// A repeat is forgotten when all members have been in the view with it for this long.
+inline constexpr Duration kRememberRepeats = std::chrono::seconds(60);
 
 class ReplicatedLists : public SharedMap, public ChildLists {
  public:
@@ -19,6 +24,8 @@ class ReplicatedLists : public SharedMap, public ChildLists {
 
   explicit ReplicatedLists(SupervisionState& all)
       : SharedMap(all, "children", "the list of added children", kListCopies), ChildLists(all) {}
+
+  Result<bool> start(const std::vector<replica::Row>& rows, Disk* disk, std::uint64_t seed);
 
   bool is_complete() const override { return ready(); }
   void when_complete(ProcessContext& context, ProcessWork then) override {
@@ -32,6 +39,8 @@ class ReplicatedLists : public SharedMap, public ChildLists {
   bool is_confirmed(const Term& supervisor, const Term& id) const override {
     return is_acknowledged(tuple(supervisor, id));
   }
+
+  bool is_void(const Term& spec) const override;
 
   std::size_t size() const { return map().entries().size(); }
   // For a backup (api/backup.h). Returns [] for an entry that is no child. REQUIRES: i < size().
@@ -48,12 +57,22 @@ class ReplicatedLists : public SharedMap, public ChildLists {
     ChildList::Answer then;
   };
 
+  struct Repeat {
+    Term key;
+    std::int64_t attempt = 0;
+    std::optional<Instant> all_know_since = {};
+  };
+
+  const Term* spec_in(const replica::Versions&) const;
+  void index_repeat(const Term& key);
+  void forget_repeats(ProcessContext&);
   std::optional<Term> spec_of(const Term& key) const override;
   void visit_specs(const Visit&) const override;
-  void changed(ProcessContext& context, const Term& key) override { spec_changed(context, key); }
+  void changed(ProcessContext&, const Term& key) override;
   void settled(ProcessContext&) override;  // children are known now that were deleted before
 
   std::vector<Unheard> unheard_;
+  OrderedTable<Term, Repeat> repeats_;  // by request
 };
 
 }  // namespace supervisorring

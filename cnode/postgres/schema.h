@@ -23,7 +23,7 @@ inline constexpr const char* kConfigure = R"(
                     coalesce(nullif(current_setting('synchronous_commit'), 'off'), 'on'), false))";
 
 // `name` is {Supervisor, Id}. It, `spec`, `part` and `state` are in the external term format.
-// `claim` and `hop` are described in cluster/database_store.h.
+// `claim` and `hop` are described in cluster/database_store.h, `repeats` in rules/start_attempt.h.
 inline constexpr const char* kCreateTables = R"(
   do $$
   declare
@@ -51,6 +51,8 @@ inline constexpr const char* kCreateTables = R"(
         ) with (fillfactor = 70);
         create table epochs (
           key bytea primary key references children on delete cascade, epoch bigint not null);
+        create table repeats (
+          request bytea primary key, attempt bigint not null, at timestamptz not null);
         create sequence next_claim;
         create sequence next_epoch;
       end if;

@@ -97,11 +97,24 @@ inline constexpr const char* kNextEpoch = R"(
 
 // ---- specs -----------------------------------------------------------------------------------
 
-// $3 is the name, and $4 the spec. Only the holder replaces a spec. Returns a row if it wrote.
+// $3 is the name, $4 the spec, and $5 and $6 are its request and attempt. Only the holder replaces
+// a spec. Returns whether it wrote, and whether the attempt is void.
 inline constexpr const char* kAddSpec = R"(
-  insert into children as c (key, name, spec) values ($2, $3, $4)
-  on conflict (key) do update set spec = excluded.spec where c.spec is null or c.holder = $1
-  returning )" SUPERVISORRING_NOTIFY;
+  with later as materialized (select from repeats where request = $5 and attempt > $6),
+  written as (
+    insert into children as c (key, name, spec) select $2, $3, $4 where not exists (table later)
+    on conflict (key) do update set spec = excluded.spec where c.spec is null or c.holder = $1
+    returning )" SUPERVISORRING_NOTIFY R"()
+  select exists (table written), exists (table later))";
+
+// $2 is the request, and $3 the attempt.
+inline constexpr const char* kVoidAttempts = R"(
+  with forgotten as (
+    delete from repeats where request in (
+      select request from repeats where at < now() - interval '7 days' and request <> $2
+      for update skip locked))
+  insert into repeats as r values ($2, $3, now())
+  on conflict (request) do update set attempt = greatest(r.attempt, $3))";
 
 inline constexpr const char* kAllSpecs = "select name, spec from children where spec is not null";
 

@@ -4,7 +4,7 @@
 %% is success.
 -module(supervisorring_change).
 
--export([make/2, again/3]).
+-export([make/2, again/3, first_attempt/1, next_attempt/2, is_repeat/1, without_attempt/1]).
 
 %% Members lose the node within some milliseconds. One that answers nothing at all takes 7 s, but
 %% then a call to it takes as long.
@@ -42,3 +42,29 @@ again(restart_child, [Sup, Id], {error, running} = Running) ->
     end;
 again(End, _, {error, not_found}) when End =:= terminate_child; End =:= delete_child -> ok;
 again(_Function, _, Answer) -> Answer.
+
+%% The attempts of a start_child request are numbered in its spec (cnode/rules/start_attempt.h).
+-spec first_attempt(Spec :: term()) -> term().
+first_attempt(#{'$attempt' := _} = Spec) ->
+    Spec;
+first_attempt(#{} = Spec) ->
+    Spec#{'$attempt' => {make_ref(), 0}};
+first_attempt({Id, Start, Restart, Shutdown, Type, Modules}) ->
+    first_attempt(#{id => Id, start => Start, restart => Restart, shutdown => Shutdown,
+                    type => Type, modules => Modules});
+first_attempt(NoSpec) ->
+    NoSpec.
+
+-spec next_attempt(Spec :: term(), Step :: pos_integer()) -> term().
+next_attempt(#{'$attempt' := {Request, Number}} = Spec, Step) ->
+    Spec#{'$attempt' := {Request, Number + Step}};
+next_attempt(Spec, _Step) ->
+    Spec.
+
+-spec is_repeat(Spec :: term()) -> boolean().
+is_repeat(#{'$attempt' := {_Request, Number}}) -> Number > 0;
+is_repeat(_Spec) -> false.
+
+-spec without_attempt(Spec :: term()) -> term().
+without_attempt(#{} = Spec) -> maps:remove('$attempt', Spec);
+without_attempt(Spec) -> Spec.

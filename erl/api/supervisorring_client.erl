@@ -22,6 +22,8 @@
 -define(ASK_TIMEOUT_MS, 5000).
 %% The owner may take 10 s for the start of a child, and the handler's add/1 follows.
 -define(CHANGE_TIMEOUT_MS, 15000).
+%% A member repeats a request fewer times than this.
+-define(ATTEMPTS_OF_A_MEMBER, 16).
 
 -spec ask(Function :: atom(), Args :: [term()]) -> term().
 ask(Function, Args) ->
@@ -33,6 +35,8 @@ ask(Function, Args, Timeout) ->
     try_members(candidates(), {ask, min(Timeout, ?ASK_TIMEOUT_MS)}, Function, Args, []).
 
 -spec change(Function :: atom(), Args :: [term()]) -> term().
+change(start_child, [Sup, #{} = Spec]) when not is_map_key('$attempt', Spec) ->
+    change(start_child, [Sup, supervisorring_change:first_attempt(Spec)]);
 change(Function, Args) ->
     try_members(candidates(), {change, ?CHANGE_TIMEOUT_MS}, Function, Args, []).
 
@@ -88,6 +92,10 @@ try_members([Member | Rest], Kind, Function, Args, Tried) ->
                 true -> supervisorring_change:again(Function, Args, Answer);
                 false -> Answer
             end;
+        {next, may_have_done_it = Why} when Function =:= start_child ->
+            [Sup, Spec] = Args,
+            Again = [Sup, supervisorring_change:next_attempt(Spec, ?ATTEMPTS_OF_A_MEMBER)],
+            try_members(Rest, Kind, Function, Again, [{Member, Why} | Tried]);
         {next, Why} ->
             try_members(Rest, Kind, Function, Args, [{Member, Why} | Tried]);
         {no_answer, Why} ->

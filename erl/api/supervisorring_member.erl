@@ -85,7 +85,7 @@ try_exec(Manager, Id, Fun, Timeout, Retries) ->
 start_child(Sup, Spec) ->
     Owner = owner(Sup, Spec),
     case runs_here(Sup) andalso supervisorring_estate:handlers(Sup) =:= [] andalso is_ours(Owner) of
-        true -> add_child(Sup, Owner, Spec);
+        true -> add_child(Sup, Owner, supervisorring_change:first_attempt(Spec));
         false -> start_and_keep(Sup, Spec)
     end.
 
@@ -114,7 +114,7 @@ add_child(Sup, Owner, Spec) ->
     end.
 
 add_at_next_owner(Sup, Spec) ->
-    supervisorring_change:again(start_child, [Sup, Spec], start_and_keep(Sup, Spec)).
+    start_and_keep(Sup, supervisorring_change:next_attempt(Spec, 1)).
 
 %% For a supervisor with a handler, and where the owner is not known here to be one of ours.
 start_and_keep(Sup, Spec) ->
@@ -125,7 +125,13 @@ keep(Sup, Spec, Started) when element(1, Started) =:= ok ->
     case handler(Sup, Id) of
         the_ring -> in_place_of_ok(request(keep_child, [Sup, Id, Spec]), Started);
         none -> {error, {cannot_match_handler, Id}};
-        Handler -> setelement(1, Started, Handler:add(Spec))
+        Handler ->
+            setelement(1, Started, Handler:add(supervisorring_change:without_attempt(Spec)))
+    end;
+keep(Sup, Spec, {error, {already_started, Pid}} = Running) ->
+    case supervisorring_change:is_repeat(Spec) of
+        true -> keep(Sup, Spec, {ok, Pid});
+        false -> Running
     end;
 keep(_Sup, _Spec, NotStarted) ->
     NotStarted.

@@ -38,6 +38,7 @@ conforms(Env) ->
     terminating_keeps_the_state(First),
     deleting_removes_the_state_but_not_the_epoch(First),
     an_id_is_any_term(First),
+    a_late_attempt_brings_no_child_back(Members),
     a_replaced_instance_writes_nothing(Members).
 
 a_new_instance_restores_each_part(Member) ->
@@ -75,6 +76,23 @@ an_id_is_any_term(Member) ->
          end || Id <- Ids],
         ?assertEqual(Ids, [supervisorring:call(?SUP, Id, {restored, part}) || Id <- Ids])
     end).
+
+%% The first attempt of a start_child reaches a member after the repeat and the deletion.
+a_late_attempt_brings_no_child_back([First | _] = Members) ->
+    Late = supervisorring_change:first_attempt(saving_child:spec(late)),
+    Repeat = supervisorring_change:next_attempt(Late, 1),
+    in(First, fun() ->
+        {ok, _} = supervisorring:start_child(?SUP, Repeat),
+        ok = supervisorring:terminate_child(?SUP, late),
+        ok = supervisorring:delete_child(?SUP, late)
+    end),
+    Children = fun() -> [Id || {late = Id, _, _, _} <- supervisorring:which_children(?SUP)] end,
+    [begin
+         ?assertEqual({error, superseded},
+                      in(Member, fun() -> gen_server:call(?SUP, {add_child, Late}) end)),
+         eventually(Member, Children, [], 5000)
+     end || Member <- Members],
+    {ok, _} = in(First, fun() -> supervisorring:start_child(?SUP, saving_child:spec(late)) end).
 
 %% The holder's member is paused until the child has failed over, and then tries to write.
 a_replaced_instance_writes_nothing([First | _] = Members) ->

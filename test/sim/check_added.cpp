@@ -16,7 +16,7 @@ std::optional<std::string> check_added(const SimCluster& cluster, const Ledger& 
     if (copies > 1) return id + " runs on" + where;
     if (copies > 0 && !cluster.anybody_knows(id, SimDisk::Knows::child))
       return id + " runs on" + where + " and is in no list";
-    if (copies > 0 && child.state == AddedChild::State::deleted && !child.lost && !child.sent_twice)
+    if (copies > 0 && child.state == AddedChild::State::deleted && !child.lost)
       return id + " runs on" + where + "; its deletion was acknowledged";
   }
   return std::nullopt;

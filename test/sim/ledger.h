@@ -39,10 +39,6 @@ struct AddedChild {
   State state = State::asked;
   // Every member that knew the answer's change has lost its disk, or crashed before it was written.
   bool lost = false;
-  std::string adding_by = {};  // the member that waits for the answer to start_child
-  // That member lost a connection meanwhile, and may have asked the next owner as well. The first
-  // owner can then add the child after its deletion.
-  bool sent_twice = false;
 };
 
 struct Ledger {

@@ -306,9 +306,6 @@ void Scenario::hear(const std::string& node, const LogLine& line) {
   hash(line.text);
   heard_itself(node, line);
   heard_of_loss(line);
-  if (!line.text.starts_with("lost the connection")) return;
-  for (auto& [id, child] : ledger_->added)
-    if (child.adding_by == node) child.sent_twice = true;
 }
 
 void Scenario::watch() {
@@ -364,13 +361,12 @@ void Scenario::add_child(const std::string& by) {
   std::string id = "a" + std::to_string(ledger_->added.size() + 1);
   for (const auto& [old, child] : ledger_->added)
     if (options_.calm && child.state == AddedChild::State::deleted && random_.percent(10)) id = old;
-  ledger_->added[id] = {.adding_by = by};
+  ledger_->added[id] = {};
   note(short_name(by) + " is asked to add " + id);
   cluster_.order(by, "start_child",
                  {atom("counters"), SimCluster::spec_of(id, options_.registered)},
                  [this, id](ProcessContext&, const Term& answer) {
                    note("the answer to adding " + id + ": " + to_text(answer));
-                   ledger_->added[id].adding_by.clear();
                    if (answer.is_tagged("ok", 2))
                      ledger_->added[id].state = AddedChild::State::added;
                  });

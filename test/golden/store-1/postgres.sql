@@ -30,6 +30,11 @@ CREATE SEQUENCE supervisorring.next_epoch
     NO MINVALUE
     NO MAXVALUE
     CACHE 1;
+CREATE TABLE supervisorring.repeats (
+    request bytea NOT NULL,
+    attempt bigint NOT NULL,
+    at timestamp with time zone NOT NULL
+);
 CREATE TABLE supervisorring.states (
     key bytea NOT NULL,
     part bytea NOT NULL,
@@ -103,6 +108,8 @@ ALTER TABLE ONLY supervisorring.epochs
     ADD CONSTRAINT epochs_pkey PRIMARY KEY (key);
 ALTER TABLE ONLY supervisorring.members
     ADD CONSTRAINT members_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY supervisorring.repeats
+    ADD CONSTRAINT repeats_pkey PRIMARY KEY (request);
 ALTER TABLE ONLY supervisorring.states
     ADD CONSTRAINT states_pkey PRIMARY KEY (key, part);
 ALTER TABLE ONLY supervisorring.epochs

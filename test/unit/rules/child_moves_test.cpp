@@ -4,6 +4,7 @@
 namespace supervisorring {
 namespace {
 
+using test::T;
 using Cluster = sup_test::ChildManagerCluster;
 
 TEST_F(Cluster, WhatMovesToAJoiningMemberKeepsItsState) {

@@ -5,6 +5,7 @@
 #include "api/exec.h"
 #include "api/explain.h"
 #include "api/make_change.h"
+#include "cluster/failing_children.h"
 #include "cluster/keep_child.h"
 #include "cluster/manager_process.h"
 #include "rules/peer_messages.h"
@@ -67,7 +68,7 @@ void change_at(ProcessContext& context, const std::variant<Term, RpcError>& owne
 void change(ProcessContext& context, const State& state, const Term& sup, const Term& id,
             const Term& request, ApiAnswer then) {
   SupervisorState* const of = state->find(sup);
-  if (of && state->who_owns.has_ended(*of, request)) return then(context, atom("ok"));
+  if (of && change_without_owner(context, *state, *of, request, then)) return;
   change_at(context, owner_of(*state, sup, id), sup, request, std::move(then));
 }
 
@@ -292,9 +293,8 @@ void define_supervisorring(Node& node, const State& state) {
     if (!a[0].is_atom()) return done(RpcError{atom("error"), atom("badarg")});
     ask_everybody(ctx, state, a[0], atom("which_children"),
                   [state, sup = a[0], done](ProcessContext&, std::vector<Term> lists) {
-                    const SupervisorState* const known = state->find(sup);
-                    if (known && known->manager)
-                      lists.push_back(Term::list(known->manager->waiting()));
+                    if (SupervisorState* const known = state->find(sup))
+                      lists.push_back(Term::list(children_without_owner(*state, *known, lists)));
                     done(concatenated(lists));
                   });
   });

@@ -1,5 +1,6 @@
 #include "api/backup_database.h"
 
+#include "cluster/child_faults.h"
 #include "postgres/statements.h"
 #include "supervisorring/external_format.h"
 #include "term/answer.h"
@@ -55,12 +56,12 @@ Term page_of(PageCursor cursor, const Outcome& outcome) {
   for (const sql::Row& row : outcome.results[0]) {
     const Result<Term> record = record_of(row, cursor.in_specs);
     if (!record) return error_answer(Term::binary(record.error()));
-    records.push_back(*record);
+    if (!(*record)[1].is_atom(kFaultsKey)) records.push_back(*record);
     cursor.key = row.bytes(0), cursor.part = row.bytes(1);
     ++cursor.done;
   }
-  const bool is_done = records.empty() && cursor.in_specs;
-  if (records.empty()) cursor = {true, {}, {}, cursor.done, cursor.total};
+  const bool is_done = outcome.results[0].empty() && cursor.in_specs;
+  if (outcome.results[0].empty()) cursor = {true, {}, {}, cursor.done, cursor.total};
   const Term next =
       is_done ? tuple(atom("done"), integer(outcome.row(1)->bigint(0) + 1)) : cursor.to_term();
   return tuple(atom("ok"), Term::list(std::move(records)), next, integer(cursor.done),

@@ -36,8 +36,25 @@ class ChildCall final : public Process {
                    if (!place.ok) return finish(own, place);
                    if (place.value.is_tagged("gate", 2)) return call_there(own, place.value[1]);
                    if (place.value.is_tuple(2)) return call(own, place.value[1]);
-                   if (own.time().now - begun_ > kNoSignOfLife) return fail(own, atom("noproc"));
-                   again(own);
+                   ask_owner(own);
+                 });
+  }
+
+  // Only its owner knows whether the child is in backoff.
+  void ask_owner(ProcessContext& context) {
+    const std::vector<Term> child{arguments_[0], arguments_[1]};
+    const auto explained = [this](ProcessContext& own, const CallResult& answer) {
+      const Term* const failure = answer.value.is_map() ? answer.value.find("failure") : nullptr;
+      if (failure && failure->is_map() && !failure->at("state").is_atom("retrying"))
+        return fail(own, tuple(failure->at("state"), failure->at("reason")));
+      if (own.time().now - begun_ > kNoSignOfLife) return fail(own, atom("noproc"));
+      again(own);
+    };
+    context.erpc(context.node_name(), atom("supervisorring"), atom("find"), child, left(context),
+                 [=, this](ProcessContext& own, const CallResult& owner) {
+                   if (!owner.ok || !owner.value.is_atom()) return explained(own, owner);
+                   own.erpc(owner.value, atom("supervisorring"), atom("explain"), child,
+                            std::min(left(own), kLastPause), explained);
                  });
   }
 

@@ -71,6 +71,7 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
   if (!config.ring.ring_file) views.voters = {}, views.installed = ViewNumber::none;
   supervision.state()->views.set_record(std::move(views));
   start_maps();
+  supervision.state()->faults.start(std::move(config.crashes));
   supervision.state()->topics.push_back(&nano_ring);
   define_functions();
   serverrings.add_to(node);
@@ -243,6 +244,16 @@ void Composition::written(ProcessContext& context, StoredMap map, std::int64_t n
 
 void Composition::from_database(ProcessContext& context, const sql::Event& event) {
   impl_->supervision.state()->database->handle_event(context, event);
+}
+
+void Composition::record_fault(ProcessContext& context, const ChildFault& fault,
+                               std::function<void(bool)> then) {
+  SupervisionState& all = *impl_->supervision.state();
+  all.faults.record(context, fault,
+                    [&all, then = std::move(then)](ProcessContext&, const Term& result) {
+                      all.lists.flush();
+                      then(result.is_atom("ok"));
+                    });
 }
 
 bool Composition::has_left_its_data() const {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "beam/port_attach.h"
+#include "cluster/child_faults.h"
 #include "cluster/database.h"
 #include "cluster/replicated_lists.h"
 #include "cluster/supervisor_definition.h"
@@ -53,6 +54,7 @@ struct CompositionConfig {
   DatabaseOptions database;  // it takes the place of both maps
   // What the file `views` holds.
   std::optional<ViewRecord> views;
+  std::vector<ChildFault> crashes;  // what the file `crash` holds
   // Members of GenServerrings, as Serverrings has them.
   std::vector<Worker> serverrings;
   // The BEAM beside which the node runs; none: a C++ node.
@@ -78,6 +80,8 @@ class Composition {
   void written(ProcessContext&, StoredMap, std::int64_t number);
   // The same: the connection to the database reports this.
   void from_database(ProcessContext&, const sql::Event&);
+  // The same: a child has faulted, and the program is about to end.
+  void record_fault(ProcessContext&, const ChildFault&, std::function<void(bool is_stored)> then);
   // The node has left for good, and a member that stays has all that it had stored.
   bool has_left_its_data() const;
 

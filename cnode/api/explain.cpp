@@ -5,6 +5,7 @@
 #include <unordered_set>
 
 #include "api/api.h"
+#include "cluster/failing_children.h"
 #include "cluster/node_names.h"
 #include "rules/ring_plan.h"
 
@@ -79,6 +80,7 @@ std::variant<Term, RpcError> explain(ProcessContext& context, SupervisionState& 
   if (!sup->manager)
     return error_text(to_text(name, 200) + " has not started here yet" +
                       (sup->why.empty() ? "" : ": " + sup->why));
+  const Term failure = failure_of(state, *sup, id, context.time().now);
   const Term node = sup->manager->waits_for(id, *state.who_owns.ring_of(*sup));
   if (node.is_atom())
     return error_text("child " + to_text(id, 200) + " of " + to_text(name, 200) + " waits for " +
@@ -86,14 +88,16 @@ std::variant<Term, RpcError> explain(ProcessContext& context, SupervisionState& 
                       (state.ring.is_up(node) ? "owns no children now" : "is not up"));
   if (const auto owner = state.who_owns.owner_of(*sup, id); owner.why.is_tagged("no_member_up", 2))
     return error_text(to_text(name, 200) + ": no member of " + to_text(owner.why[1], 300) +
-                      " is up: its children run nowhere");
+                      " is up: its children run nowhere" +
+                      (failure.is_map() ? "; this one is " + describe_failure(failure) : ""));
   const auto explained = sup->manager->explain(id, context.time().now);
   if (!explained) return error_text(explained.error());
   const auto view = sup->local ? sup->local->find(id) : std::nullopt;
   const bool runs = view && view->pid.is_pid();
   const char* by = !runs ? "none" : state.can_start(view->spec) ? "native" : "beam";
   Term next_try = atom("none");
-  if (explained->next_try)
+  if (failure.is_map()) next_try = failure.at("next_attempt_ms");
+  else if (explained->next_try)
     next_try = integer(
         std::chrono::duration_cast<std::chrono::milliseconds>(*explained->next_try).count());
   return Term::map(
@@ -115,7 +119,9 @@ std::variant<Term, RpcError> explain(ProcessContext& context, SupervisionState& 
        {atom("here"), atom(name_of(view))},
        {atom("pid"), runs ? view->pid : atom("undefined")},
        {atom("by"), atom(by)},
-       {atom("doing"), Term::binary(explained->doing)},
+       {atom("doing"),
+        Term::binary(failure.is_map() ? describe_failure(failure) : explained->doing)},
+       {atom("failure"), failure},
        {atom("next_try_ms"), next_try}});
 }
 

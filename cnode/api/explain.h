@@ -14,7 +14,8 @@
 //     named => boolean(),                          by the definition or a handler's last list
 //     here => running | starting | restarting | stopping | terminated | none,
 //     pid => pid() | undefined, by => native | beam | none,
-//     doing => binary(), next_try_ms => integer() | none}
+//     doing => binary(), next_try_ms => integer() | none,
+//     failure => none | map()}                     see cluster/failing_children.h
 //
 // plan([{with | without, Node}]) answers {error, Text} for a change that cannot be, else
 //

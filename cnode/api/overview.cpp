@@ -39,7 +39,7 @@ class Overview {
         owned[node] += count;
       for (const auto& [node, count] : sup->manager->moving_to(kMaxWaitingCounted))
         moving[node] += count;
-      failing += sup->manager->failing();
+      failing += sup->manager->failing() + (sup->local ? sup->local->failing().size() : 0);
     }
     return Term::map({{atom("status"), status_(context)},
                       {atom("kinds"), kinds()},

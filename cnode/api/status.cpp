@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "cluster/failing_children.h"
 #include "supervisorring/version.h"
 
 namespace supervisorring {
@@ -49,6 +50,7 @@ Term history_of(const ChildManager::History& history) {
 Term status_of(const SupervisionState& state, const SupervisorState& sup, Instant now) {
   const auto count = [](std::size_t n) { return Term::unsigned_integer(n); };
   const ChildManager::Status moves = sup.manager ? sup.manager->status() : ChildManager::Status{};
+  Failures failures = failures_of(state, sup, kMaxPendingInStatus, now);
   return Term::map(
       {{atom("name"), sup.name},
        {atom("state"), atom(phase_name(sup.phase))},
@@ -68,6 +70,9 @@ Term status_of(const SupervisionState& state, const SupervisorState& sup, Instan
        {atom("progress"), Term::binary(sup.progress.now_left(now))},
        {atom("history"),
         history_of(sup.manager ? sup.manager->history() : ChildManager::History{})},
+       {atom("restarting"), count(failures.restarting)},
+       {atom("quarantined"), count(failures.quarantined)},
+       {atom("failures"), Term::list(std::move(failures.listed))},
        {atom("pending"), pending_of(sup)}});
 }
 
@@ -80,6 +85,9 @@ Term stuck_of(const SupervisionState& state, Instant now) {
                              {atom("name"), stuck.name},
                              {atom("module"), stuck.module},
                              {atom("reason"), stuck.reason},
+                             {atom("supervisor"), stuck.supervisor},
+                             {atom("id"), stuck.id},
+                             {atom("callback"), binary(stuck.callback)},
                              {atom("seconds"), integer(seconds)}}));
   }
   return Term::list(std::move(out));

@@ -20,10 +20,12 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 //     drained => [Node], drain => #{self => boolean(), rate => N | none, note => binary()}, otp,
 //     supervisors => [#{name, state, why, children, active, known, ...counts,
 //                       members => all | native | beam | [Node], members_note => binary(),
-//                       progress => binary(), pending => [{Id, Text}]}],
+//                       progress => binary(), pending => [{Id, Text}],
+//                       restarting, quarantined,  how many children cannot start
+//                       failures => [map()]}],    see cluster/failing_children.h
 //     store => embedded | memory | postgres,
 //     saved => #{states, bytes},  what children have given to checkpoint/1
-//     stuck => [#{pid, name, module, reason, seconds}],
+//     stuck => [#{pid, name, module, reason, seconds, supervisor, id, callback}],
 //     calls => Durations,          of C++ children here, without the time in their mailboxes
 //     peers => #{Node => cnode | legacy | unknown}}
 //

@@ -73,6 +73,11 @@ class Beam : public Host {
   void state_dropped(const Term& supervisor, const Term& id, const std::string& cause) override {
     order(tuple(atom("state_dropped"), supervisor, id, binary(cause)));
   }
+  void child_failed(const Term& supervisor, const Term& id, const Term& reason,
+                    std::optional<Duration> delay) override {
+    order(tuple(atom("child_failed"), supervisor, id, reason,
+                delay ? integer(*delay / std::chrono::milliseconds(1)) : atom("infinity")));
+  }
 
   // Until when join guards wait for supervisors to start here. The first guard sets it.
   std::optional<Instant> supervisors_start_by;

@@ -14,6 +14,7 @@ const Term kEndBothMessage = atom("$end_both");
 
 void BeamGlobalSup::started(ProcessContext& context) {
   sup_->ended_by_intensity = false;
+  all_->faults.supervisor_started(sup_->name);
   context.cast(kSuperSupName, tuple(atom("monitor"), name_of_global_sup(sup_->name)));
   start_both(context);
 }

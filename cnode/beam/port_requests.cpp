@@ -1,5 +1,6 @@
 #include "beam/port_requests.h"
 
+#include "cluster/failing_children.h"
 #include "cluster/local_sup.h"
 #include "term/answer.h"
 
@@ -84,7 +85,10 @@ void PortRequests::handle_change(ProcessContext& context, const Term& id, const 
   if (sent) return change_there(context, change, *sent);
   const auto owner = started ? state_->who_owns.owner_of(*sup, *started)
                              : state_->who_owns.owner_of(*sup, arguments[1]);
-  if (state_->who_owns.has_ended(*sup, change.request)) return answer(id, ok_answer(atom("ok")));
+  const auto changed = [this, id](ProcessContext&, const Term& result) {
+    answer(id, ok_answer(result));
+  };
+  if (change_without_owner(context, *state_, *sup, change.request, changed)) return;
   if (!owner.node)
     return answer(
         id, owner.why.is_tuple() ? ok_answer(error_answer(owner.why)) : error_answer(owner.why));

@@ -11,9 +11,9 @@
 
 #include "cli/admin_commands.h"
 #include "cli/backup_commands.h"
+#include "cli/child_commands.h"
 #include "cli/place_command.h"
 #include "cli/run_command.h"
-#include "io/fault_line.h"
 #include "io/port_program.h"
 #include "io/shared_object.h"
 #include "rules/eligible.h"
@@ -266,14 +266,26 @@ struct ExplainOptions {
   bool as_term = false;
 };
 
+void add_child_arguments(CLI::App& command, ExplainOptions& options) {
+  command.add_option("Sup", options.supervisor, "the supervisor, as MySup or my_sup")->required();
+  command.add_option("Id", options.id, "the child's id, an Erlang term")->required();
+}
+
 CLI::App* add_explain(CLI::App& app, ExplainOptions& options) {
   CLI::App* explain =
       app.add_subcommand("explain", "explain a child's placement and pending handoff");
   add_admin_flags(*explain, options.node);
   explain->add_flag("--term", options.as_term, "print the Erlang term instead");
-  explain->add_option("Sup", options.supervisor, "the supervisor, as MySup or my_sup")->required();
-  explain->add_option("Id", options.id, "the child's id, an Erlang term")->required();
+  add_child_arguments(*explain, options);
   return explain;
+}
+
+CLI::App* add_child_command(CLI::App& app, const char* name, const char* what,
+                            ExplainOptions& options) {
+  CLI::App* command = app.add_subcommand(name, what);
+  add_admin_flags(*command, options.node);
+  add_child_arguments(*command, options);
+  return command;
 }
 
 struct PlanOptions {
@@ -369,6 +381,17 @@ int main_with(int argc, char** argv) {
       app.add_subcommand("ready", "exit with 0 if a node is ready for load, or print why not");
   add_admin_flags(*ready_command, ready_options);
   const CLI::App* explain_command = add_explain(app, explain_options);
+  const std::pair<const CLI::App*, ChildCommand> child_commands[] = {
+      {add_child_command(app, "terminate", "stop a child until the membership changes",
+                         explain_options),
+       ChildCommand::terminate},
+      {add_child_command(app, "restart",
+                         "start a child that is terminated, in backoff or quarantined",
+                         explain_options),
+       ChildCommand::restart},
+      {add_child_command(app, "delete", "terminate a child, and delete it with its checkpoints",
+                         explain_options),
+       ChildCommand::remove}};
   const CLI::App* plan_command = add_plan(app, plan_options);
   CLI::App* leave_command = app.add_subcommand(
       "leave", "make a node hand off its children and leave; a C node then exits");
@@ -423,6 +446,10 @@ int main_with(int argc, char** argv) {
   if (*explain_command)
     return to_int(explain(explain_options.node, explain_options.supervisor, explain_options.id,
                           explain_options.as_term, std::cout, std::cerr));
+  for (const auto& [command, change] : child_commands)
+    if (*command)
+      return to_int(change_child(explain_options.node, change, explain_options.supervisor,
+                                 explain_options.id, std::cout, std::cerr));
   if (*plan_command)
     return to_int(plan(plan_options.node, plan_options.without, plan_options.with,
                        plan_options.as_term, std::cout, std::cerr));
@@ -453,6 +480,5 @@ int main(int argc, char** argv) {
   ::mallopt(M_MMAP_THRESHOLD, 1 << 20);
   ::mallopt(M_TRIM_THRESHOLD, 64 << 20);
   ::mallopt(M_TOP_PAD, 1 << 20);
-  supervisorring::say_who_faults();
   return supervisorring::main_with(argc, argv);
 }

@@ -146,14 +146,25 @@ std::string counted(const Term& map, std::string_view key, std::string_view what
   return number > 0 ? ", " + std::to_string(number) + " " + std::string(what) : "";
 }
 
+std::string failure(const Term& child) {
+  const std::string state = text_of(child, "state");
+  const std::string id = field(child, "id") ? to_text(child.at("id"), 200) : "?";
+  if (state == "quarantined") return "  " + id + ": QUARANTINED: " + text_of(child, "text") + "\n";
+  return "  " + id + (state == "backoff" ? ": CRASH LOOP: " : ": start failed: ") +
+         text_of(child, "text") + "; next attempt in " + text_of(child, "next_attempt_ms") +
+         " ms\n";
+}
+
 std::string supervisor(const Term& one) {
   std::string text = "\nsupervisor " + text_of(one, "name") + ": " + text_of(one, "state") + ", " +
                      std::to_string(number_of(one, "active")) + " children run here of " +
                      std::to_string(number_of(one, "known")) + " in the cluster";
-  text +=
-      counted(one, "waiting_to_start", "wait to start") + counted(one, "starting", "are starting") +
-      counted(one, "asked_for", "are asked for") + counted(one, "waiting_to_move", "wait to move") +
-      counted(one, "moving", "are moving away") + counted(one, "arriving", "are arriving") + "\n";
+  text += counted(one, "waiting_to_start", "wait to start") +
+          counted(one, "starting", "are starting") + counted(one, "asked_for", "are asked for") +
+          counted(one, "waiting_to_move", "wait to move") +
+          counted(one, "moving", "are moving away") + counted(one, "arriving", "are arriving") +
+          counted(one, "restarting", "cannot start") +
+          counted(one, "quarantined", "are quarantined") + "\n";
   if (const std::string set = text_of(one, "members", "all"); set != "all")
     text += "  members => " + set + "\n";
   if (const std::string note = text_of(one, "members_note", ""); !note.empty())
@@ -161,8 +172,14 @@ std::string supervisor(const Term& one) {
   if (const std::string progress = text_of(one, "progress", ""); !progress.empty())
     text += "  " + progress + "\n";
   if (const std::string why = text_of(one, "why", ""); !why.empty()) text += "  " + why + "\n";
+  std::vector<Term> failing;
+  for (const Term& child : list_of(one, "failures")) {
+    text += failure(child);
+    if (const Term* const id = field(child, "id")) failing.push_back(*id);
+  }
   for (const Term& pending : list_of(one, "pending"))
-    if (pending.is_tuple(2)) text += "  " + shown(pending[0]) + ": " + shown(pending[1]) + "\n";
+    if (pending.is_tuple(2) && !holds(failing, pending[0]))
+      text += "  " + shown(pending[0]) + ": " + shown(pending[1]) + "\n";
   return text;
 }
 
@@ -190,11 +207,17 @@ std::string serverring(const Term& name, const Term& one) {
 
 std::string stuck(const Term& status) {
   std::string text;
-  for (const Term& child : list_of(status, "stuck"))
+  for (const Term& child : list_of(status, "stuck")) {
     text += "\nSTUCK " + text_of(child, "pid") + " " + text_of(child, "module") +
-            (field(child, "name") != nullptr ? " " + text_of(child, "name") : "") +
-            ": its code has not returned for " + duration(number_of(child, "seconds")) +
-            " since it ended with " + text_of(child, "reason") + "\n";
+            (field(child, "name") != nullptr ? " " + text_of(child, "name") : "");
+    if (const Term* const sup = field(child, "supervisor"); sup != nullptr && sup->is_atom())
+      text += ", child " + text_of(child, "id") + " of " + shown(*sup);
+    const std::string time = duration(number_of(child, "seconds"));
+    const std::string callback = text_of(child, "callback", "");
+    text += callback.empty() ? ": its code has not returned for " + time + " since it ended with " +
+                                   text_of(child, "reason") + "\n"
+                             : ": " + callback + " has not returned for " + time + "\n";
+  }
   return text;
 }
 

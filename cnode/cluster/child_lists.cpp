@@ -151,9 +151,13 @@ bool ChildLists::legacy_member_up() const {
 
 bool ChildLists::is_static(const Term& supervisor, const Term& id) const {
   const SupervisorState* const sup = member_.find(supervisor);
-  return sup != nullptr && std::ranges::any_of(sup->static_children, [&](const SharedSpec& child) {
-           return child->id == id;
-         });
+  return sup != nullptr && sup->is_static(id);
+}
+
+void ChildLists::visit_faults(const std::function<void(const Term&, const Term&)>& visit) const {
+  visit_specs([&](const Term& key, const Term& value) {
+    if (key.is_tagged(kFaultsKey, 2)) visit(key[1], value);
+  });
 }
 
 void ChildLists::spec_changed(ProcessContext& context, const Term& key) {
@@ -162,6 +166,7 @@ void ChildLists::spec_changed(ProcessContext& context, const Term& key) {
         LogLevel::warning,
         "the list of added children: expected {Supervisor, Id}, got " + to_text(key, 200));
   const std::optional<Term> spec = spec_of(key);
+  if (key[0].is_atom(kFaultsKey)) return member_.faults.changed(key[1], spec);
   const SharedSpec child = child_in(spec);
   if (spec && !child)
     return context.log(LogLevel::warning, "an added child of " + to_text(key[0], 100) +

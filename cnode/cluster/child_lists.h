@@ -34,6 +34,9 @@ class ChildLists {
   // are not known any more, or concern a static child.
   std::optional<NamedChanges> changes(const Term& supervisor, std::uint64_t& read);
 
+  // The lists also keep the records of child_faults.h. `name` is {Supervisor, Id, Token}.
+  void visit_faults(const std::function<void(const Term& name, const Term& value)>&) const;
+
   // ---- the backend -----------------------------------------------------------------------------
   // This member knows all the children that there are.
   virtual bool is_complete() const = 0;

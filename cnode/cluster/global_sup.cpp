@@ -36,6 +36,7 @@ std::optional<Term> spawn_global_sup(ProcessContext& context,
 
 void GlobalSup::started(ProcessContext& context) {
   sup_->ended_by_intensity = false;
+  all_->faults.supervisor_started(sup_->name);
   context.cast(kSuperSupName, tuple(atom("monitor"), name_of_global_sup(sup_->name)));
   if (const auto* local = std::get_if<LocalDefinition>(&sup_->definition.source))
     return take_definition(context, SupervisorInit{local->flags, local->children, {}});

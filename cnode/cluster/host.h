@@ -85,6 +85,9 @@ class Host {
   virtual void view_is(const Term& /*nodes*/) {}
   virtual void state_dropped(const Term& /*supervisor*/, const Term& /*id*/,
                              const std::string& /*cause*/) {}
+  // Without a delay the child is quarantined.
+  virtual void child_failed(const Term& /*supervisor*/, const Term& /*id*/, const Term& /*reason*/,
+                            std::optional<Duration> /*delay*/) {}
 };
 
 // Of all C++ nodes in this program.

@@ -28,6 +28,8 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
   if (const Term* const why = std::get_if<Term>(&checked))
     return fail(context, ticket, to_text(*why, 200));
   const SharedSpec spec(std::get<ChildSpec>(std::move(checked)));
+  if (const auto quarantine = all_.faults.quarantine(key_of(ticket)))
+    return fail(context, ticket, to_text(*quarantine, 300));
   const bool native = all_.host->kind() == MemberKind::native || all_.can_start(*spec);
   const Candidate fresh{ticket, spec, sup_.local->reserve_token(), native,
                         all_.host->kind() == MemberKind::native && start.offer.native};
@@ -52,7 +54,11 @@ void Instances::start_native(ProcessContext& context, const Candidate& candidate
   auto worker = all_.workers.resolve(candidate.spec->start);
   if (!worker) return (void)started(context, candidate.token, Error{worker.error()});
   host_.start_native(context, {.token = candidate.token, .spec = candidate.spec},
-                     {std::move(*worker), context.self(), NativeHeld::yes}, Role::candidate);
+                     {.worker = std::move(*worker),
+                      .parent = context.self(),
+                      .held = NativeHeld::yes,
+                      .child = {sup_.name, candidate.spec->id}},
+                     Role::candidate);
 }
 
 void Instances::begun(StartToken token, const Term& pid) {

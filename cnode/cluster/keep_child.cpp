@@ -38,10 +38,8 @@ void keep_child(ProcessContext& context, std::shared_ptr<SupervisionState> state
   // A child that was on the list before stays, and so does its saved state.
   const SupervisorState& before = *state->find(sup);
   const bool is_new = !before.list->keeps(child->id);
-  const auto is_it = [&](const SharedSpec& each) { return each->id == child->id; };
   const bool repeats = is_repeat(spec);
-  if (repeats && std::ranges::any_of(before.static_children, is_it))
-    return then(context, atom("ok"));
+  if (repeats && before.is_static(child->id)) return then(context, atom("ok"));
   // A repeat may have found the child running under the spec of another request.
   const SharedSpec listed = repeats ? before.list->find(child->id) : SharedSpec();
   const Term to_list = listed ? with_attempt(to_wire(*listed), attempt_in(spec)) : spec;
@@ -61,6 +59,7 @@ void keep_child(ProcessContext& context, std::shared_ptr<SupervisionState> state
       return then(in, result);
     stop_again(in, state, sup, child, [=](ProcessContext& end) { then(end, result); });
   };
+  state->closures.check(context, sup, *child);
   before.list->add(context, child->id, to_list, kept);
 }
 

@@ -16,6 +16,11 @@ const Term kSupervisorTimeout = atom("$supervisor_timeout");
 
 void LocalSup::started(ProcessContext& context) {
   sup_->local = std::make_unique<Supervisor>(sup_->name, sup_->flags);
+  sup_->local->limit_starts(all_->max_starts);
+  // Plain pointers, because both own the supervisor.
+  sup_->local->set_backs_off([all = all_.get(), sup = sup_.get()](const Term& id, Instant now) {
+    return all->faults.backs_off(*sup, id, now);
+  });
   sup_->local_process = this;
   sup_->local_end = SupEndCause::stopped;
   sup_->local_box.open(context.self());
@@ -103,6 +108,7 @@ void LocalSup::perform(ProcessContext& context) {
       else if (auto* e = std::get_if<SupAbandon>(&effect)) end_start(context, *e);
       else if (auto* e = std::get_if<SupExitChild>(&effect)) exit_child(context, *e);
       else if (auto* e = std::get_if<SupEndedForGood>(&effect)) forget(context, e->id);
+      else if (auto* e = std::get_if<SupFailing>(&effect)) tell_of_failure(context, *e);
       else if (auto* e = std::get_if<SupReply>(&effect)) answer(context, e->call, e->value);
       else if (auto* e = std::get_if<SupReport>(&effect))
         context.log(e->level == SupReport::Level::error ? LogLevel::error : LogLevel::notice,
@@ -142,7 +148,8 @@ void LocalSup::set_timer(ProcessContext& context) {
 
 void LocalSup::start(ProcessContext& context, const SupStart& start) {
   const ChildKey child{sup_->name, start.spec->id};
-  if (all_->store.may_start(child)) return start_admitted(context, start);
+  if (all_->store.may_start(child) || all_->faults.quarantine(child))
+    return start_admitted(context, start);
   unadmitted_.insert(start.token);
   const auto admitted = [this, start, self = context.self()](ProcessContext& in,
                                                              const Term& result) {
@@ -158,6 +165,8 @@ void LocalSup::start(ProcessContext& context, const SupStart& start) {
 
 void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
   const ChildKey child{sup_->name, start.spec->id};
+  if (const auto quarantine = all_->faults.quarantine(child))
+    return sup_->local->start_failed(start.token, *quarantine, context.time().now);
   all_->store.begin(child, Role::holder);
   if (host_->start(context, start, Role::holder)) return;
   auto worker = all_->workers.resolve(start.spec->start);
@@ -170,6 +179,8 @@ void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
         tuple(atom("no_cpp_class"), start_target(*start.spec).module, context.node_name()), now);
   }
   NativeStart native{std::move(*worker), context.self()};
+  native.child = {child.supervisor, child.id};
+  native.is_first = is_first_start(start);
   // One that a legacy member has started here gets its state by migrate/3. One that has run here
   // is started again by restart_child.
   const bool restores =
@@ -182,6 +193,14 @@ void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
   when_released(context, all_->native, start.replaces, [this, start, native](ProcessContext& own) {
     if (waiting_.erase(start.token) > 0) host_->start_native(own, start, native, Role::holder);
   });
+}
+
+// A dynamic child that the manager starts has run before, since start_child has succeeded for it.
+bool LocalSup::is_first_start(const SupStart& start) const {
+  const Term& id = start.spec->id;
+  if (start.call == 0 || start.replaces.is_pid()) return false;
+  if (!starts_.contains(start.call)) return true;
+  return sup_->is_static(id) && !sup_->manager->has_failed_over(id) && !sup_->saved->has_state(id);
 }
 
 void LocalSup::start_here(ProcessContext& context, StartToken token, NativeStart native) {
@@ -301,11 +320,10 @@ void LocalSup::exit_child(ProcessContext& context, const SupExitChild& exit) {
 // added: the list may not name yet what ended at once.
 void LocalSup::forget(ProcessContext& context, const Term& id) {
   all_->store.remove(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
+  all_->faults.release(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
   // A temporary child is in no list, and in the table no more.
   if (!sup_->list->spreads_itself() || !sup_->local->find(id)) return;
-  const auto is_it = [&](const SharedSpec& child) { return child->id == id; };
-  const bool has_no_module = sup_->module.is_atom("supervisorring_plain") &&
-                             std::ranges::none_of(sup_->static_children, is_it);
+  const bool has_no_module = sup_->module.is_atom("supervisorring_plain") && !sup_->is_static(id);
   if (!has_no_module && !sup_->list->keeps(id)) return;
   sup_->local->call(next_call_++, tuple(atom("delete_child"), id), context.time().now);
   to_manager(context,

@@ -71,6 +71,14 @@ class LocalSup : public Process {
   Answer after_forgetting(const Term& id, Answer then);
   bool add_on_beam(ProcessContext&, const Term& from, const Term& spec);
   Term to_keep(const Term& spec) const;
+  // local_sup_failing.cpp
+  void release_first(ProcessContext&, const Term& request, Here here, Answer failed);
+  void prepare_failing(ProcessContext&, const Term& request);
+  void take_up_failing(ProcessContext&, const Term& request);
+  void terminate_here(ProcessContext&, const Term& id);
+  void tell_of_failure(ProcessContext&, const SupFailing&);
+
+  bool is_first_start(const SupStart&) const;
   void start(ProcessContext&, const SupStart&);
   void start_admitted(ProcessContext&, const SupStart&);
   void give_state(ProcessContext&, StartToken, const Term& id, const Term& pid);

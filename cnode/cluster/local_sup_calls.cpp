@@ -1,5 +1,6 @@
 // What others ask of a supervisor: OTP's requests, from here and from other members, and those of
 // the child manager.
+#include "cluster/failing_children.h"
 #include "cluster/keep_child.h"
 #include "cluster/local_sup.h"
 #include "cluster/older_members.h"
@@ -41,7 +42,7 @@ void LocalSup::route(ProcessContext& context, const Term& request, Here here, An
                      [this, routed, here = std::move(here), elsewhere = std::move(elsewhere)](
                          ProcessContext& own, const Route& route) {
                        if (route.kind == Route::Kind::here)
-                         return here(own, routed.request), perform(own);
+                         return release_first(own, routed.request, here, elsewhere), perform(own);
                        if (route.kind == Route::Kind::wait)
                          return elsewhere(own, error_answer(atom("child_server_timeout")));
                        sup_->router.forward(
@@ -71,6 +72,7 @@ void LocalSup::call_here(ProcessContext& context, const Term& from, const Term& 
   if (request.is_tagged("delete_child", 2) && from.is_tuple(2))
     return request_here(context, from[1], request,
                         [from](ProcessContext& own, const Term& done) { own.reply(from, done); });
+  prepare_failing(context, request);
   const CallId id = next_call_++;
   if (from.is_tuple(2)) {
     const auto begun = host_->begun_before(from[1], id);
@@ -136,6 +138,10 @@ Term LocalSup::to_keep(const Term& spec) const {
 }
 
 std::optional<Term> LocalSup::answered_at_once(const Term& request) const {
+  if (request.is_atom("which_children") && !sup_->local->stopping())
+    return which_children_here(*sup_);
+  if (request.is_atom("count_children") && !sup_->local->stopping())
+    return count_children_here(*sup_);
   const bool minority = all_->ring.minority() || (sup_->manager && sup_->manager->stands_down());
   const bool deletes = request.is_tagged("delete_child", 2);
   // It was deleted before, but the members' list did not hear of that: who asks again tells it.
@@ -194,6 +200,7 @@ void LocalSup::request(ProcessContext& context, const Term& tag, const Term& req
 void LocalSup::request_here(ProcessContext& context, const Term& tag, const Term& request,
                             Answer then) {
   if (request.is_tagged("delete_child", 2)) then = after_forgetting(request[1], std::move(then));
+  prepare_failing(context, request);
   const CallId id = next_call_++;
   const auto begun = host_->begun_before(tag, id);
   if (begun.answer) return then(context, *begun.answer);

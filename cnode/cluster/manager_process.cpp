@@ -272,6 +272,8 @@ void ManagerProcess::read_list(ProcessContext& context) {
 }
 
 void ManagerProcess::take_up_list(Instant now) {
+  if (all_->ring.settled() && all_->children.is_complete())
+    all_->faults.children_known(sup_->name, now);
   const auto changes = sup_->list->changes();
   if (!changes || !sup_->manager->change_children(*changes, now)) {
     SharedSpecs all = sup_->static_children;
@@ -369,6 +371,8 @@ void ManagerProcess::perform_one(ProcessContext& context, MgrEffect& effect) {
     return e->value ? all_->host->keep(key, *e->value) : all_->host->unkeep(key);
   }
   if (auto* e = std::get_if<MgrPinned>(&effect)) return pinned(*e);
+  if (auto* e = std::get_if<MgrFailing>(&effect))
+    return all_->tell_of_failure({sup_->name, e->id}, e->reason, e->delay);
   if (auto* e = std::get_if<MgrDelete>(&effect))
     return in_local(context, [id = e->id](LocalSup& local, ProcessContext& ctx) {
       local.call(ctx, tuple(atom("delete_child"), id), [](ProcessContext&, const Term&) {});

@@ -105,6 +105,7 @@ void PeerProcess::tell_gate(const Term& node) {
 void PeerProcess::sweep(ProcessContext& context) {
   if (!all_known_) look_at_all(context);
   for (PeerTopic* topic : all_->topics) topic->sweep(context);
+  all_->native.look_at_callbacks(context);
   all_->who_owns.forget_strangers(context);
   all_->who_owns.ask_legacy(context);
   if (nudge_at_ && *nudge_at_ <= context.time().now) nudge_legacy(context);

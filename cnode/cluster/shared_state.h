@@ -12,7 +12,9 @@
 #include <vector>
 
 #include "cluster/checkpoints.h"
+#include "cluster/child_faults.h"
 #include "cluster/child_list.h"
+#include "cluster/closure_warning.h"
 #include "cluster/database.h"
 #include "cluster/draining.h"
 #include "cluster/dropped_states.h"
@@ -101,6 +103,9 @@ struct SupervisorState {
   Progress progress;  // of its starts and moves
 
   Owners owners;  // who owns the children now (who_owns.h)
+  // The children that were terminated here while they had no owner, and the view in which they
+  // were.
+  std::unordered_map<Term, ViewNumber> terminated_without_owner;
 
   // Written by WhoOwns::leave_to_beams().
   std::string without_class;
@@ -111,6 +116,10 @@ struct SupervisorState {
   std::optional<Instant> up_until;
 
   bool runs() const { return phase == SupervisorPhase::running; }
+  bool is_static(const Term& id) const {
+    return std::ranges::any_of(static_children,
+                               [&](const SharedSpec& child) { return child->id == id; });
+  }
 };
 
 // What is known of a connected node.
@@ -175,10 +184,12 @@ struct SupervisionState {
   Store& store = database ? static_cast<Store&>(database->store) : checkpoints;
   ViewDriver views{*this};
   DroppedStates dropped;
+  ChildFaults faults{*this};
+  ClosureWarning closures;
   bool handoff_failed = false;  // this member has left children that another one was to take
   bool replica_stays = false;   // when this member left, another one stayed with all the data
   // They are not owned. A member has to hear of the views before it hears of the maps.
-  std::vector<PeerTopic*> topics{&views, &draining, &weights, &lists, &checkpoints};
+  std::vector<PeerTopic*> topics{&views, &draining, &weights, &lists, &checkpoints, &faults};
   WhoOwns who_owns{*this};
 
   SupervisorState* find(const Term& name) const {
@@ -209,6 +220,10 @@ struct SupervisionState {
     return is_ours(node) && request.is_tagged("start_child", 2)
                ? tuple(atom("start_new_child"), request[1])
                : request;
+  }
+  void tell_of_failure(const ChildKey& child, const Term& reason, Duration delay) const {
+    host->child_failed(child.supervisor, child.id, reason,
+                       faults.quarantine(child) ? std::nullopt : std::optional(delay));
   }
   bool can_start(const ChildSpec& spec) const {
     return !workers.empty() && workers.resolve(spec.start);

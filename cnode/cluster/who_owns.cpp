@@ -209,10 +209,22 @@ WhoOwns::Owner WhoOwns::owner_of(SupervisorState& sup, const Term& id) {
   return {ring->owner(*key), Term()};
 }
 
-bool WhoOwns::has_ended(SupervisorState& sup, const Term& request) {
-  const bool ends = request.is_tagged("terminate_child", 2) || request.is_tagged("delete_child", 2);
-  return ends && sup.manager && settled(sup) &&
-         sup.manager->waits_for(request[1], *ring_of(sup)).is_atom();
+bool WhoOwns::nobody_holds(SupervisorState& sup) {
+  if (!sup.manager || !settled(sup) || !all_.views.is_active() || all_.ring.minority() ||
+      all_.ring.leaving() || !ring_of(sup)->empty() || !eligible_ring(sup)->empty())
+    return false;
+  return std::ranges::all_of(all_.views.view()->members, [this](const View::Member& member) {
+    const PeerInfo* const peer = all_.peer(member.node);
+    return all_.ring.is_up(member.node) && !(peer && peer->leaving);
+  });
+}
+
+bool WhoOwns::runs_nowhere(SupervisorState& sup, const Term& id) {
+  if (!sup.manager || !settled(sup)) return false;
+  if (sup.manager->waits_for(id, *ring_of(sup)).is_atom()) return true;
+  // No change of a static child would outlast the arrival of a member.
+  return nobody_holds(sup) &&
+         ((sup.manager->spec_of(id) && !sup.is_static(id)) || all_.faults.has({sup.name, id}));
 }
 
 WhoOwns::Owner WhoOwns::owner_of(SupervisorState& sup, const ChildSpec& new_child) {

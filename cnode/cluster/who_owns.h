@@ -91,8 +91,10 @@ class WhoOwns {
   Owner owner_of(SupervisorState&, const Term& id);
   // Where start_child has to start it.
   Owner owner_of(SupervisorState&, const ChildSpec& new_child);
-  // terminate_child or delete_child of a child that waits for its node: it runs nowhere.
-  bool has_ended(SupervisorState&, const Term& request);
+  // No eligible member is up, and none that may still run a child is leaving.
+  bool nobody_holds(SupervisorState&);
+  // The child waits for its node or for any eligible member, so it runs nowhere.
+  bool runs_nowhere(SupervisorState&, const Term& id);
   // No other member that is up runs it and may own its children: nobody could take them over.
   enum class Without : std::uint8_t { drained, left };
   bool only_here(const SupervisorState&, Without) const;

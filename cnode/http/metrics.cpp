@@ -1,6 +1,8 @@
 #include <algorithm>
 
+#include <limits>
 #include "http/exposition.h"
+#include "http/json.h"
 #include "http/site.h"
 
 namespace supervisorring {
@@ -41,6 +43,7 @@ constexpr OfNode kOfNode[] = {
      "1: the smaller side of a partition, which runs nothing"},
     {"unwritten", "supervisorring_unwritten_files", "Files that could not be written to disk"},
     {"uptime", "supervisorring_uptime_seconds", "Seconds since the program has started"},
+    {"stuck", "supervisorring_stuck_callbacks", "Callbacks of C++ children that do not return"},
 };
 
 // Children are counted by state: those that run, and those on their way to or from this node.
@@ -50,7 +53,9 @@ constexpr OfNode kStates[] = {{"active", "running", ""},
                               {"asked_for", "asked_for", ""},
                               {"waiting_to_move", "waiting_to_move", ""},
                               {"moving", "moving", ""},
-                              {"arriving", "arriving", ""}};
+                              {"arriving", "arriving", ""},
+                              {"restarting", "restarting", ""},
+                              {"quarantined", "quarantined", ""}};
 
 constexpr OfNode kHistory[] = {
     {"starts", "supervisorring_starts_total", "Starts of children that the ring ordered"},
@@ -79,6 +84,21 @@ ClientMetric histogram(Labels labels, const Term& durations) {
       one.histogram.bucket.push_back({static_cast<std::uint64_t>(bound[1].to_int64()),
                                       static_cast<double>(bound[0].to_int64()) / 1e6});
   return one;
+}
+
+// A reason is cut short, since the pids in it would make a new series at each attempt.
+ClientMetric next_attempt(ClientMetric::Label supervisor, const Term& failure) {
+  const Term* reason = &failure.at("reason");
+  while (reason->is_tuple() && reason->size() > 0) reason = &(*reason)[0];
+  if (const Term* const name = reason->is_map() ? reason->find("__struct__") : nullptr)
+    reason = name;
+  const auto ms = failure.at("next_attempt_ms").as_int64();
+  return metric({std::move(supervisor),
+                 {"id", to_text(failure.at("id"), 100)},
+                 {"state", text_of(failure.at("state"))},
+                 {"reason", reason->is_atom() || !ms ? text_of(*reason) : "other"}},
+                MetricType::Gauge,
+                ms ? static_cast<double>(*ms) / 1e3 : std::numeric_limits<double>::infinity());
 }
 
 }  // namespace
@@ -111,6 +131,13 @@ std::string metrics_text(const Term& status) {
     for (const OfNode& state : kStates)
       children.metric.push_back(
           metric({name_of(sup), {"state", state.name}}, MetricType::Gauge, number(sup, state.key)));
+  MetricFamily& attempts =
+      add("supervisorring_child_next_attempt_seconds",
+          "Time until a child that cannot start is tried again", MetricType::Gauge);
+  for (const Term& sup : supervisors)
+    if (const Term* const failures = sup.find("failures"))
+      for (const Term& failure : failures->elements())
+        attempts.metric.push_back(next_attempt(name_of(sup), failure));
   for (const OfNode& each : kHistory) {
     MetricFamily& family = add(each.name, each.help, MetricType::Counter);
     for (const Term& sup : supervisors)

@@ -6,6 +6,7 @@
 #include <array>
 #include <vector>
 
+#include <optional>
 #include "http/json.h"
 
 namespace supervisorring {
@@ -85,6 +86,28 @@ json verdict(const char* level, const std::string& text, const std::string& more
   return {{"level", level}, {"text", text}, {"more", more}};
 }
 
+// Names the first child that cannot start, and counts the others.
+std::optional<json> failure_verdict(const json& status) {
+  std::size_t failing = 0;
+  for (const json& sup : status["supervisors"])
+    failing += sup.value("restarting", 0U) + sup.value("quarantined", 0U);
+  for (const json& sup : status["supervisors"]) {
+    if (sup.value("failures", json::array()).empty()) continue;
+    const json& child = sup["failures"][0];
+    const bool waits = child["next_attempt_ms"].is_number();
+    return verdict(
+        "wrong", count(failing, "child cannot", "children cannot") + " start.",
+        "Child " +
+            child["id"].dump(-1, ' ', false, json::error_handler_t::replace).substr(0, kMaxId) +
+            " of " + sup["name"].get<std::string>() +
+            (waits ? " has failed: " : " is quarantined: ") + child["text"].get<std::string>() +
+            (waits ? ". The next attempt is in " +
+                         std::to_string((child["next_attempt_ms"].get<int>() + 999) / 1000) + " s."
+                   : ". Restart or delete it."));
+  }
+  return std::nullopt;
+}
+
 // The first that is true, the worst first.
 json verdict_of(const json& overview, const json& members, const json& moves) {
   const json& status = overview["status"];
@@ -107,6 +130,7 @@ json verdict_of(const json& overview, const json& members, const json& moves) {
   for (const json& sup : status["supervisors"])
     if (const std::string state = sup["state"]; state == "down" || sup["why"] != "")
       return verdict("wrong", "A supervisor does not run on " + self + ".", sup["why"]);
+  if (const auto failure = failure_verdict(status)) return *failure;
   if (!down.empty())
     return verdict("wrong",
                    down.size() == 1 ? down[0] + " is down."

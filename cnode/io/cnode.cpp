@@ -236,7 +236,8 @@ void CNode::define_supervisor(const Term& name, const SupervisorSpec& spec) {
                                 {atom("period"), integer(spec.period.count())},
                                 {atom("members"), spec.members},
                                 {atom("max_children"), spec.max_children},
-                                {atom("handoff"), spec.handoff}});
+                                {atom("handoff"), spec.handoff},
+                                {atom("on_crash_loop"), spec.on_crash_loop}});
   auto checked = check_init(name, tuple(atom("ok"), tuple(flags, Term::list(spec.children))));
   if (const Term* reason = std::get_if<Term>(&checked))
     throw std::invalid_argument("supervisor " + to_text(name, 200) + ": " + to_text(*reason, 1000));

@@ -100,7 +100,8 @@ struct Driver::Impl final : TcpConnection::Owner {
   ConnectionId next_accepted = 2;
   BusyConnections busy;
   std::optional<Instant> armed;
-  bool refused = false;  // said that the limit of connections is reached
+  std::optional<Instant> quick_from;  // no child runs on the node's thread before that
+  bool refused = false;               // said that the limit of connections is reached
   bool halting = false;
   int status = 0;
   std::atomic<bool> wake_pending{false};
@@ -130,6 +131,11 @@ Baton::Loop Driver::Impl::loop() {
     node->start(now());
     if (!port_came.empty()) node->port_received(std::exchange(port_came, {}), now());
     flush();
+  } else {
+    // A quick child blocks the last thread, which has not performed the results of the others.
+    quick_from = std::chrono::steady_clock::now() + io_limits::kNoQuickTurns;
+    node->workers_ready(now());
+    flush();
   }
   while (!halting) {
     const auto next = node->next_timeout();
@@ -140,6 +146,7 @@ Baton::Loop Driver::Impl::loop() {
       arm_timer(next);
     }
     if (pool != nullptr) pool->hand_over();
+    if (pool != nullptr && quick_from) pool->give_up_quick();
     run_batch(!due);
     if (pool != nullptr) pool->hand_over();
     if (!run_quick_children()) return Baton::Loop::lost;
@@ -153,6 +160,9 @@ Baton::Loop Driver::Impl::loop() {
 // the pool's threads. False: a child did not return in time, and another thread runs the loop.
 bool Driver::Impl::run_quick_children() {
   if (pool == nullptr) return true;
+  if (quick_from && std::chrono::steady_clock::now() < *quick_from)
+    return pool->give_up_quick(), true;
+  quick_from.reset();
   auto strand = pool->take_quick();
   if (strand == nullptr) return true;
   auto time = std::chrono::steady_clock::now();

@@ -74,6 +74,10 @@ Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps) 
   auto views = read_one<ViewRecord>(directory, kViewFileName, read_view_file, kept.warnings);
   if (!views) return Error{views.error()};
   kept.views = std::move(*views);
+  auto crashes =
+      read_one<std::vector<ChildFault>>(directory, kCrashFileName, read_crash_file, kept.warnings);
+  if (!crashes) return Error{crashes.error()};
+  if (*crashes) kept.crashes = std::move(**crashes);
   if (maps == KeptMaps::none) return kept;
   auto children = read_map(directory, MapFile::kChildren, kept.warnings);
   if (!children) return Error{children.error()};

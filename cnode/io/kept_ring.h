@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/child_faults.h"
 #include "io/data_directory.h"
 #include "io/map_file.h"
 #include "ownership/view.h"
@@ -27,6 +28,7 @@ struct KeptRing {
   std::optional<RingFile> ring;
   std::optional<RingFacts> facts;
   std::optional<ViewRecord> views;
+  std::vector<ChildFault> crashes;
   KeptMap children, states;
   std::vector<std::string> warnings;
 };

@@ -15,6 +15,8 @@ inline constexpr int kHandlersPerBatch = 256;
 inline constexpr unsigned long kTimerSlack = 1'000;  // ns; Linux's default is 50,000
 // How long the node's thread runs quick children before it looks at the sockets again.
 inline constexpr std::chrono::microseconds kQuickTurns{200};
+// After a quick child has blocked, since others may be about to block for the same cause
+inline constexpr std::chrono::milliseconds kNoQuickTurns{250};
 // Buffers gathered into one write; Asio passes at most 64 to the system.
 inline constexpr std::size_t kGatheredBuffers = 64;
 // Open connections. A cluster has some hundred members; the rest is for clients and tools.

@@ -5,8 +5,11 @@
 #include <random>
 #include <thread>
 
+#include "io/fault_handler.h"
+#include "io/fault_reporter.h"
 #include "io/listen_address.h"
 #include "io/log.h"
+#include "io/thread_probe.h"
 
 namespace supervisorring {
 namespace {
@@ -44,12 +47,14 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
                          KeptRing kept, NodeConfig node, CompositionConfig composition)
     : driver_(driver),
       warnings_(std::move(kept.warnings)),
-      pool_(threads_for(options), [&driver] { driver.wake_workers(); }),
+      pool_(
+          threads_for(options), [&driver] { driver.wake_workers(); }, system_thread_probe()),
       runtime_(pool_),
       list_(std::move(kept.children.file)),
       states_(std::move(kept.states.file)),
       list_sync_(options.list_sync || options.sync),
-      states_sync_(options.sync) {
+      states_sync_(options.sync),
+      handles_faults_(options.handle_faults) {
   node.seed = system_random();
   node.secret_random = system_random;
   MembershipConfig& ring = composition.ring;
@@ -66,6 +71,7 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.states = std::move(kept.states.rows);
   composition.states_disk = states_.get();
   composition.views = std::move(kept.views);
+  composition.crashes = std::move(kept.crashes);
   composition.migrate_timeout = options.migrate_timeout;
   composition.leave_timeout = options.leave_timeout;
   composition.weight = options.weight;
@@ -161,6 +167,9 @@ int NodeProgram::run(DataDirectory& files, std::chrono::milliseconds grace) {
   for (const std::string& warning : warnings_) node_->log(LogLevel::warning, warning);
   if (list_) start_file(*list_, StoredMap::children, list_sync_);
   if (states_) start_file(*states_, StoredMap::states, states_sync_);
+  FaultReporter reporter(driver_, *node_, *composition_, files);
+  runtime_.set_on_fault([&reporter](const StrandFault& fault) { reporter.report(fault); });
+  if (handles_faults_) install_fault_handler();
   const int status = driver_.run(*node_, &files, &pool_);
   list_.reset();  // writes what is left
   states_.reset();

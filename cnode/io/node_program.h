@@ -56,7 +56,7 @@ class NodeProgram {
   ThreadWorkerPool pool_;
   NativeRuntime runtime_;
   std::unique_ptr<MapFile> list_, states_;
-  const bool list_sync_, states_sync_;
+  const bool list_sync_, states_sync_, handles_faults_;
   std::unique_ptr<Composition> composition_;
   std::unique_ptr<Node> node_;  // goes early: its processes refer to the composition
   std::unique_ptr<HttpServer> http_;

@@ -37,6 +37,11 @@ struct MgrPinned {
   std::optional<Digest> place;
   Term only_on = {};
 };
+// The child's start has failed, and is tried again after `delay`.
+struct MgrFailing {
+  Term id, reason;
+  Duration delay;
+};
 struct MgrSend {
   Term node;
   PeerBody body;
@@ -47,8 +52,9 @@ struct MgrReport {
 };
 
 // A handoff::Command is answered by command_done().
-using MgrEffect = std::variant<MgrStart, MgrDelete, MgrStop, MgrPinned, MgrSend, MgrReport,
-                               handoff::Send, handoff::Command, handoff::Record, handoff::Dropped>;
+using MgrEffect =
+    std::variant<MgrStart, MgrDelete, MgrStop, MgrPinned, MgrFailing, MgrSend, MgrReport,
+                 handoff::Send, handoff::Command, handoff::Record, handoff::Dropped>;
 
 // The effects of one supervisor's manager, which its parts add to.
 class ChildEffects {

@@ -25,6 +25,7 @@ void ChildManager::attach(const Supervisor* local, Instant now) {
   out_.forget_all();
   starting_.clear();
   refused_starts_.clear();
+  ended_starts_.clear();
   ending_.clear();
 }
 
@@ -228,6 +229,7 @@ void ChildManager::place(const Term& id, KnownChild& child, Instant now, bool ri
   if (!owner) return;
   const Term* const before = std::exchange(child.owner, children_.name(*owner));
   if (before != child.owner) retries_.erase(id);
+  if (before && before->is_atom() && *before != members_.self()) child.had_other_owner = true;
   if (is_ours(&child))
     place_here(id, child, before ? std::optional(*before) : std::nullopt, now, ring_change);
   else place_elsewhere(id, child, now);
@@ -276,6 +278,7 @@ void ChildManager::place_elsewhere(const Term& id, KnownChild& child, Instant no
   if (down && ownership_ != Ownership::inferred && went_to(id, now) == members_.self())
     retries_.later({id, "it was terminated just now", Failure::Tell::late}, now);
   else if (down) effects_.add(MgrDelete{id});
+  else if (local_->awaits_attempt(id)) effects_.add(MgrStop{id});
   else if (runs && moves(child) && !over) to_move_.try_emplace(id);
   else if (runs && !ending_.contains(id)) {
     if (!over && !saved_->has_state(id))
@@ -304,6 +307,7 @@ void ChildManager::queue_starts(const std::vector<Term>& ids) {
 
 void ChildManager::end_requested(const Term& id, Instant now) {
   note_went(id, members_.self(), now);
+  if (starting_.contains(id)) ended_starts_.insert(id);
   // What was about to start and is not in the table leaves no trace there: the next change of the
   // ring starts it all the same.
   KnownChild* const child = children_.find(id);
@@ -362,17 +366,20 @@ void ChildManager::start_done(const Term& id, const Term& result, Instant now) {
   const auto began = starting_.extract(id);
   const bool by_child = refused_starts_.erase(id) == 0;
   history_.starts.add(began ? now - began.mapped() : Duration());
-  if (read_start_answer(result).kind != StartAnswer::Kind::failed) {
+  if (ended_starts_.erase(id) > 0 || read_start_answer(result).kind != StartAnswer::Kind::failed) {
     retries_.erase(id);
   } else {
     ++history_.failed_starts;
-    const Term reason =
-        result.is_tagged("error", 2) && result[1].is_tuple(2) ? result[1][0] : result;
+    const Term& error = result.is_tagged("error", 2) ? result[1] : result;
+    const Term& reason = error.is_tuple(2) && error[1].is_tagged("child", 9) ? error[0] : error;
     retries_.later({.id = id,
                     .why = "start failed: " + to_text(reason, 300),
                     .tell = by_child ? Failure::Tell::now : Failure::Tell::late,
-                    .cause = by_child ? Failure::Cause::child : Failure::Cause::store},
+                    .cause = by_child ? Failure::Cause::child : Failure::Cause::store,
+                    .start_error = reason},
                    now);
+    if (const auto failing = failing_start(id); failing && by_child)
+      effects_.add(MgrFailing{id, reason, failing->next_attempt.value_or(now) - now});
   }
   KnownChild* const child = children_.find(id);
   if (child && child->owner && !is_ours(child)) place_elsewhere(id, *child, now);

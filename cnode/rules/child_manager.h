@@ -221,6 +221,16 @@ class ChildManager {
   std::unordered_map<Term, std::size_t> moving_to(std::size_t limit) const;
   std::size_t failing() const;  // children whose start or move is tried again
 
+  // ---- children whose start has failed (child_manager_failing.cpp) ------------------------------
+  std::optional<FailingChild> failing_start(const Term& id) const;
+  std::vector<FailingChild> failing_starts() const;
+  bool fails_by_itself(const Term& id) const;  // and not because of the store
+  // The local supervisor has taken the child over.
+  void stop_trying(const Term& id);
+  bool is_starting(const Term& id) const { return starting_.contains(id); }
+  SharedSpec spec_of(const Term& id) const;  // null: nobody names it
+  bool has_failed_over(const Term& id) const;
+
  private:
   // Where a child belongs, and what follows from that
   void replan(Instant now, bool ring_change);
@@ -314,6 +324,7 @@ class ChildManager {
   std::deque<Term> to_start_;                   // ids; those that are queued_to_start wait
   std::unordered_map<Term, Instant> starting_;  // since when
   std::unordered_set<Term> refused_starts_;     // of those, see store_refused()
+  std::unordered_set<Term> ended_starts_;       // of those, see end_requested()
   std::unordered_set<Term> ending_;             // see is_deposed()
   struct Went {
     Instant at;

@@ -222,6 +222,8 @@ Route ChildManager::route(const Term& id, Need need, Instant now) const {
   }
   if (stood_down_ || !local_) return here;
   if (ending_.contains(id)) return wait;
+  // The request finds the child between two attempts.
+  if (need == Need::entry && starting_.contains(id) && fails_by_itself(id)) return wait;
   if (const auto view = children_.view(id)) {
     if (view->state != Supervisor::ChildState::starting || saved_->is_claimed(id)) return here;
     // The store may yet say that another member holds it.

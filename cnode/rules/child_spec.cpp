@@ -14,6 +14,7 @@ constexpr const char* kNodeDowns[] = {"ring", "wait"};
 constexpr const char* kStrategies[] = {"one_for_one", "one_for_all", "rest_for_one"};
 constexpr const char* kRebalances[] = {"join", "drain"};
 constexpr const char* kHandoffOrders[] = {"start_first", "stop_first"};
+constexpr const char* kOnCrashLoops[] = {"escalate", "backoff"};
 constexpr const char* kAutoShutdowns[] = {"never", "any_significant", "all_significant"};
 
 template <class Enum, std::size_t kCount>
@@ -212,7 +213,7 @@ Term to_child_record(const ChildSpec& spec, const Term& pid) {
 OrReason<SupervisorFlags> check_flags(const Term& flags) {
   Term strategy = atom("one_for_one"), intensity = integer(1), period = integer(5),
        auto_shutdown = atom("never"), members = atom("all"), max_children = atom("infinity"),
-       rebalance = atom("join"), handoff = atom("start_first");
+       rebalance = atom("join"), handoff = atom("start_first"), on_crash_loop = atom("escalate");
   if (flags.is_tuple(3)) {
     strategy = flags[0], intensity = flags[1], period = flags[2];
   } else if (flags.is_map()) {
@@ -221,7 +222,8 @@ OrReason<SupervisorFlags> check_flags(const Term& flags) {
     };
     take("strategy", strategy), take("intensity", intensity), take("period", period),
         take("auto_shutdown", auto_shutdown), take("members", members),
-        take("max_children", max_children), take("rebalance", rebalance), take("handoff", handoff);
+        take("max_children", max_children), take("rebalance", rebalance), take("handoff", handoff),
+        take("on_crash_loop", on_crash_loop);
   } else {
     return fault("invalid_type", flags);
   }
@@ -244,6 +246,8 @@ OrReason<SupervisorFlags> check_flags(const Term& flags) {
   if (!read_name(rebalance, kRebalances, out.rebalance))
     return fault("invalid_rebalance", rebalance);
   if (!read_name(handoff, kHandoffOrders, out.handoff)) return fault("invalid_handoff", handoff);
+  if (!read_name(on_crash_loop, kOnCrashLoops, out.on_crash_loop))
+    return fault("invalid_on_crash_loop", on_crash_loop);
   return out;
 }
 
@@ -259,6 +263,8 @@ Term to_term(const SupervisorFlags& flags) {
     pairs.emplace_back(atom("rebalance"), name_of(kRebalances, flags.rebalance));
   if (flags.handoff != HandoffOrder::start_first)
     pairs.emplace_back(atom("handoff"), name_of(kHandoffOrders, flags.handoff));
+  if (flags.on_crash_loop != OnCrashLoop::escalate)
+    pairs.emplace_back(atom("on_crash_loop"), name_of(kOnCrashLoops, flags.on_crash_loop));
   return Term::map(std::move(pairs));
 }
 

@@ -91,6 +91,8 @@ using OrReason = std::variant<T, Term>;
 enum class Rebalance : std::uint8_t { join, drain };
 // Whether the new instance of a child that moves starts before the old one stops, or after.
 enum class HandoffOrder : std::uint8_t { start_first, stop_first };
+// What follows when the restart intensity is exceeded: the supervisor ends, or the child waits.
+enum class OnCrashLoop : std::uint8_t { escalate, backoff };
 enum class AutoShutdown : std::uint8_t { never, any_significant, all_significant };
 
 // One spec, a 6-tuple or a map. `auto_shutdown`: of its supervisor; nullopt: not known yet.
@@ -126,6 +128,7 @@ struct SupervisorFlags {
   std::optional<std::uint64_t> max_children = {};  // nullopt: any number
   Rebalance rebalance = Rebalance::join;
   HandoffOrder handoff = HandoffOrder::start_first;
+  OnCrashLoop on_crash_loop = OnCrashLoop::escalate;
 };
 // The reason is OTP's, as {invalid_strategy, S}, or {invalid_members, M} and the like.
 // simple_one_for_one is an invalid strategy here: its children have no ids, so no owners.

@@ -26,7 +26,8 @@ struct KnownChild {
   bool wanted : 1 = false;          // static or named by a handler; else only seen running here
   bool seen_here : 1 = false;       // it has run, or was about to, since it became ours
   bool waits_for_node : 1 = false;  // as its spec says
-  bool in_table = false;            // false: it is not in the local supervisor's table
+  bool had_other_owner : 1 = false;
+  bool in_table = false;  // false: it is not in the local supervisor's table
   bool queued_to_start = false;
   std::uint32_t number = 0;  // in the order in which they became known
   // By the last settled ring, a name() of KnownChildren; null before the first. []: nobody, since

@@ -114,8 +114,8 @@ std::vector<Supervisor::View> NamedChildren::unnamed(const Supervisor& local, In
     Unnamed one = known == unnamed_.end() ? Unnamed{now, false} : known->second;
     one.unwanted = one.unwanted || ring_changed_ || no_other;
     unnamed.emplace(id, one);
-    const bool at_rest =
-        view.state == Supervisor::ChildState::running || view.state == Supervisor::ChildState::down;
+    const bool at_rest = view.state == Supervisor::ChildState::running ||
+                         view.state == Supervisor::ChildState::down || local.awaits_attempt(id);
     if (one.unwanted && at_rest && now - one.since >= kUnnamedGrace) out.push_back(view);
   }
   unnamed_ = std::move(unnamed);

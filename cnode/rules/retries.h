@@ -27,6 +27,7 @@ struct Failure {
   bool hopeless = false;    // the owner cannot run it, as far as it says
   bool when_asked = false;  // the owner was not ready, and asks for the child when it is
   enum class Cause : std::uint8_t { ring, store, child } cause = Cause::ring;
+  std::optional<Term> start_error = {};  // the reason, if it was a start that failed
 };
 
 class Retries {
@@ -35,7 +36,8 @@ class Retries {
     Failure last;
     Duration pause = kFirstRetry;
     Instant at{};
-    Instant since{};  // of failures that are all hopeless, or all not
+    Instant since{};                 // of failures that are all hopeless, or all not
+    std::int64_t failed_starts = 0;  // by the child's own fault
   };
 
   explicit Retries(ChildEffects& effects) : effects_(effects) {}
@@ -49,6 +51,9 @@ class Retries {
     if (!fresh) retry.pause = std::min({retry.pause * 2, lasted, longest_pause_});
     const bool by_store = failure.cause == Failure::Cause::store;
     retry.at = now + (by_store ? std::min(retry.pause, kLastRetryForStore) : retry.pause);
+    // Children that fail for a common cause must not all come back at once.
+    if (failure.cause == Failure::Cause::child && ++retry.failed_starts > 1)
+      retry.at = now + with_jitter(retry.pause, ++jitters_);
     const bool worth_a_line = failure.tell == Failure::Tell::now
                                   ? retry.last.why != failure.why
                                   : retry.pause >= kQuietRetries && retry.pause < 2 * kQuietRetries;
@@ -80,6 +85,7 @@ class Retries {
  private:
   ChildEffects& effects_;
   Duration longest_pause_ = kLastRetry;
+  std::uint64_t jitters_ = 0;
   OrderedTable<Term, Retry> retries_;
 };
 

@@ -25,6 +25,7 @@ void Supervisor::attempt(Seq seq, Child& child, StartKind kind) {
   busy.token = next_token_++;
   busy.abandoned = false;
   by_token_[busy.token] = seq;
+  loops_.attempting(seq);
   changed(child.spec->id);
   effects_.push_back(SupStart{busy.token, child.spec, child.pid, busy.answer ? busy.call : 0, seq});
 }
@@ -47,8 +48,10 @@ void Supervisor::started(StartToken token, const Term& pid, Instant now,
   if (pid.is_pid()) {
     child.state = ChildState::running;
     give_pid(seq, child, pid);
+    loops_.started(seq, now);
   } else {
     child.state = ChildState::down;
+    loops_.forget(seq);
   }
   changed(id);
   if (answer) reply(call, info ? tuple(atom("ok"), pid, *info) : tuple(atom("ok"), pid));
@@ -84,19 +87,26 @@ void Supervisor::start_failed(StartToken token, const Term& reason, Instant now)
     run_waiting(id, now);
     return go_on_with_group(now);
   }
+  if (answer) reply(call, tuple(atom("error"), reason));
   if (!child.busy->abandoned) report_error("start_error", child, reason);
   if (stop_reason_) {
     child.state = ChildState::down;
     return continue_stop(now);
   }
-  others_stay_down(seq);
+  if (!group_stops_.contains(seq) &&
+      back_off(seq, child, reason, CrashLoops::Failed::starting, now)) {
+    run_waiting(id, now);
+    return go_on_with_group(now);
+  }
+  if (!loops_.is_in_backoff(seq)) others_stay_down(seq);
   // Requests that came in the meantime see the child as `restarting`, and may end that, before it
   // is tried again.
   run_waiting(id, now);
   const auto again = find_item(id);
   if (stop_reason_ || !again || again->first != seq) return;
   Child& still = again->second;
-  if (still.state == ChildState::restarting && still.token() == 0) return restart(seq, still, now);
+  if (still.state == ChildState::restarting && still.token() == 0)
+    return restart(seq, still, reason, now);
   go_on_with_group(now);
 }
 
@@ -150,21 +160,27 @@ void Supervisor::exited(const Term& pid, const Term& reason, Instant now) {
   const RestartType type = child.spec->restart;
   if (type == RestartType::permanent || (type == RestartType::transient && !is_quiet(reason))) {
     report_error("child_terminated", child, reason);
-    return handing_off ? forget(seq, Term(child.spec->id), now) : restart(seq, child, now);
+    if (handing_off) return forget(seq, Term(child.spec->id), now);
+    if (!back_off(seq, child, reason, CrashLoops::Failed::running, now))
+      restart(seq, child, reason, now);
+    return;
   }
   if (!is_quiet(reason)) report_error("child_terminated", child, reason);
   child_ended_for_good(seq, child, now);
 }
 
-void Supervisor::restart(Seq seq, Child& child, Instant now) {
+void Supervisor::restart(Seq seq, Child& child, const Term& reason, Instant now) {
   changes_.restarts = tracks_;
-  if (excused_.erase(child.spec->id) == 0 && !intensity_.add(now)) return give_up(child, now);
-  if (flags_.strategy != Strategy::one_for_one) return restart_group(seq, now);
+  if (excused_.erase(child.spec->id) == 0 && !counts_alone(seq, child, now) && !intensity_.add(now))
+    return give_up(child, reason, now);
+  if (flags_.strategy != Strategy::one_for_one && !loops_.is_in_backoff(seq))
+    return restart_group(seq, now);
   attempt(seq, child, StartKind::restart);
 }
 
-void Supervisor::give_up(Child& child, Instant now) {
+void Supervisor::give_up(Child& child, const Term& reason, Instant now) {
   child.state = ChildState::down;
+  effects_.push_back(SupFailing{child.spec->id, reason, std::nullopt});
   report_error("shutdown", child, atom("reached_max_restart_intensity"));
   end(atom("shutdown"), SupEndCause::gave_up, now);
 }
@@ -189,6 +205,7 @@ void Supervisor::check_auto_shutdown(bool significant, Instant now) {
 
 void Supervisor::clear(Seq seq, Child& child) {
   leave_group(seq);
+  loops_.forget(seq);
   changed(child.spec->id);
   if (child.spec->restart == RestartType::temporary) {
     erase_child(seq);
@@ -230,11 +247,13 @@ void Supervisor::timeout(Instant now) {
     child.busy->kill_at.reset();
     effects_.push_back(SupExitChild{child.pid, atom("kill")});
   }
+  attempt_due(now);
 }
 
 std::optional<Instant> Supervisor::next_timeout() const {
-  if (kill_times_.empty()) return std::nullopt;
-  return kill_times_.begin()->first;
+  const auto attempt = has_room_for_attempt() ? loops_.next_timeout() : std::nullopt;
+  if (kill_times_.empty()) return attempt;
+  return std::min(kill_times_.begin()->first, attempt.value_or(Instant::max()));
 }
 
 void Supervisor::stopped(Seq seq, Child& child, const Term& reason, Instant now) {
@@ -378,6 +397,7 @@ Supervisor::Busy& Supervisor::make_busy(Child& child) {
 }
 
 void Supervisor::erase_child(Seq seq) {
+  loops_.forget(seq);
   if (!excused_.empty()) excused_.erase(children_.at(seq).spec->id);
   by_id_.remove(children_.at(seq).spec->id.hash(), children_.number_of(seq));
   children_.erase(seq);

@@ -3,7 +3,7 @@
 // Follows OTP 25's supervisor, answer for answer, without simple_one_for_one. One thing differs:
 // while a child starts or stops, only requests for that child wait, not all. Inputs are calls with
 // the time; after each, take_effects() says what is to be done. Group restarts:
-// supervisor_group.cpp.
+// supervisor_group.cpp. Backoff: supervisor_backoff.cpp.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +17,7 @@
 
 #include <unordered_set>
 #include "rules/child_spec.h"
+#include "rules/crash_loops.h"
 #include "rules/intensity.h"
 #include "rules/recent_changes.h"
 #include "rules/seq_table.h"
@@ -56,6 +57,12 @@ struct SupExitChild {
 struct SupEndedForGood {
   Term id;
 };
+// The child has exceeded a restart intensity, and waits for `delay`. Without one, the supervisor
+// gives up because of it.
+struct SupFailing {
+  Term id, reason;
+  std::optional<Duration> delay;
+};
 struct SupReply {
   CallId call;
   Term value;
@@ -72,8 +79,8 @@ struct SupEnd {
   SupEndCause cause = SupEndCause::stopped;
 };
 
-using SupEffect =
-    std::variant<SupStart, SupAbandon, SupExitChild, SupEndedForGood, SupReply, SupReport, SupEnd>;
+using SupEffect = std::variant<SupStart, SupAbandon, SupExitChild, SupEndedForGood, SupFailing,
+                               SupReply, SupReport, SupEnd>;
 
 class Supervisor {
  public:
@@ -88,7 +95,17 @@ class Supervisor {
   };
 
   Supervisor(Term name, SupervisorFlags flags)
-      : name_(std::move(name)), flags_(flags), intensity_(flags.intensity, flags.period) {}
+      : name_(std::move(name)),
+        flags_(flags),
+        intensity_(flags.intensity, flags.period),
+        loops_(flags.intensity, flags.period) {}
+
+  // Names the children that back off although the flags say to escalate.
+  void set_backs_off(std::function<bool(const Term& id, Instant now)> backs_off) {
+    backs_off_ = std::move(backs_off);
+  }
+  // No child comes back from its backoff while this many are starting.
+  void limit_starts(std::size_t most) { max_starts_ = most; }
 
   // ---- inputs -----------------------------------------------------------------------------------
   // One of OTP's supervisor calls. Answered by one SupReply, unless the supervisor ends first.
@@ -108,6 +125,10 @@ class Supervisor {
   // The running child has been started elsewhere than here, and takes that place in the table.
   // REQUIRES: the id is not there yet.
   void adopt(const SharedSpec&, const Term& pid, std::uint64_t place);
+  // Puts a child into backoff that is down, or is not in the table yet.
+  void adopt_failing(const SharedSpec&, const Term& reason, Instant now);
+  // If its first start, which is under way, fails, the child stays in the table as terminated.
+  void keep_if_start_fails(const Term& id);
   std::uint64_t reserve_place() { return next_seq_++; }
   StartToken reserve_token() { return next_token_++; }
   // While a child is being handed off, it is forgotten where it would be restarted.
@@ -181,6 +202,10 @@ class Supervisor {
   std::optional<Term> id_of(const Term& pid) const;  // of a running or stopping child
   // A member of a group restart that has not ended yet.
   bool is_to_restart(const Term& id) const;
+  // It is in backoff, and no start is under way.
+  bool awaits_attempt(const Term& id) const;
+  std::optional<FailingChild> failing(const Term& id) const;
+  std::vector<FailingChild> failing() const { return loops_.all(); }
   std::size_t size() const { return children_.size(); }
   std::size_t active() const { return by_pid_.size(); }
   std::size_t starting() const { return by_token_.size(); }  // or restarting
@@ -255,9 +280,17 @@ class Supervisor {
   void answer_terminated(Child&);
   static void answer_by(Child&, CallId);
   void attempt(Seq, Child&, StartKind);
-  void restart(Seq, Child&, Instant now);
-  void give_up(Child&, Instant now);
+  void restart(Seq, Child&, const Term& reason, Instant now);
+  void give_up(Child&, const Term& reason, Instant now);
   void end(const Term& reason, SupEndCause cause, Instant now);
+  // supervisor_backoff.cpp
+  bool counts_alone(Seq, const Child&, Instant now) const;
+  // Counts the failure if the child counts alone. True: it waits for its next attempt.
+  bool back_off(Seq, Child&, const Term& reason, CrashLoops::Failed, Instant now);
+  void await_attempt(Seq, Child&);
+  bool awaits_attempt(Seq, const Child&) const;
+  bool has_room_for_attempt() const;
+  void attempt_due(Instant now);
   // supervisor_group.cpp
   void restart_group(Seq failed, Instant now);
   void await_turn(Seq, Child&);
@@ -283,6 +316,9 @@ class Supervisor {
   const Term name_;
   const SupervisorFlags flags_;
   RestartIntensity intensity_;
+  CrashLoops loops_;
+  std::function<bool(const Term& id, Instant now)> backs_off_;
+  std::size_t max_starts_ = SIZE_MAX;
   Children children_;  // in the order of their start
   HashIndex by_id_;    // invariant: one entry for each of children_
   HashIndex by_pid_;   // invariant: one for each child that runs or stops

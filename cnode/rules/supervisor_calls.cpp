@@ -98,6 +98,11 @@ Supervisor::Children::Item* Supervisor::find_down(CallId call, const Term& reque
 }
 
 void Supervisor::handle_restart_child(CallId call, const Term& request) {
+  if (awaits_attempt(request[1])) {
+    auto& [seq, child] = *find_item(request[1]);
+    answer_by(child, call);
+    return attempt(seq, child, StartKind::restart);
+  }
   Children::Item* const item = find_down(call, request);
   if (!item) return;
   answer_by(item->second, call);

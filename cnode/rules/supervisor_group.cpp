@@ -3,8 +3,8 @@
 // The group are all children, or the one that ended and those after it in the table. Those that run
 // end one by one, the newest first. Then all start one by one, the oldest first, also those that
 // were down before. Temporary children are forgotten. Until its turn a child reads `restarting`.
-// When one does not start, its group is restarted, which counts as a restart. Two kinds do not
-// take part: children that a call is stopping, and those that are being handed off.
+// When one does not start, its group is restarted, which counts as a restart. Three kinds do not
+// take part: children that a call is stopping, that are being handed off, or that are in backoff.
 #include "rules/supervisor.h"
 
 namespace supervisorring {
@@ -17,7 +17,7 @@ void Supervisor::restart_group(Seq failed, Instant now) {
     const bool runs = child.state == ChildState::running;
     const bool starts = child.token() != 0;
     if (child.state == ChildState::stopping || (runs && handing_off_.contains(child.pid)) ||
-        group_stops_.contains(seq))
+        group_stops_.contains(seq) || loops_.find(seq))
       continue;
     if (runs || starts) {
       group_starts_.erase(seq);

@@ -1,5 +1,4 @@
 // What a child's strand does with each event, and the services that keep something on the strand.
-#include <cxxabi.h>
 
 #include <array>
 #include <cstdlib>
@@ -10,6 +9,7 @@
 #include "node/identity.h"
 #include "supervisorring/external_format.h"
 #include "worker/child_strand.h"
+#include "worker/running_child.h"
 
 namespace supervisorring {
 namespace {
@@ -36,18 +36,11 @@ std::vector<std::uint32_t> words_of(const Term& reference) {
 
 }  // namespace
 
-std::string ChildStrand::class_name() const {
-  int status = 0;
-  char* text = abi::__cxa_demangle(class_->name(), nullptr, nullptr, &status);
-  std::string name = status == 0 && text ? text : class_->name();
-  std::free(text);
-  return name;
-}
-
 // Runs user code; an exception is the child's exit reason.
 template <class Callback>
-void ChildStrand::guarded(Callback&& callback) {
+void ChildStrand::guarded(const char* name, Callback&& callback) {
   try {
+    const RunningChild::Callback running(name);
     callback();
   } catch (const GenServer::Exit& exit) {
     end(exit.reason, CallTerminate::yes);
@@ -77,9 +70,12 @@ void ChildStrand::handle_init() {
     end(std::move(reason), CallTerminate::no);
   };
   try {
+    const RunningChild::Callback running("init");
     object_ = (*worker_.make)();
     if (!object_) return failed(cpp_exception("the factory gave no object"));
     object_->strand_ = this;
+    const GenServer& object = *object_;
+    class_ = &typeid(object);
     GenServer::InitResult result = object_->init(worker_.argument);
     if (auto* stop = std::get_if<GenServer::Stop>(&result)) return failed(std::move(stop->reason));
     if (std::holds_alternative<GenServer::Ignore>(result)) {
@@ -87,8 +83,6 @@ void ChildStrand::handle_init() {
       return end(atom("normal"), CallTerminate::no);
     }
     state_ = identity_.held ? State::held : State::running;
-    const GenServer& object = *object_;
-    class_ = &typeid(object);
     act({Action::init_done, {}, kOk});
   } catch (const GenServer::Exit& exit) {
     failed(exit.reason);
@@ -117,7 +111,7 @@ void ChildStrand::save_checkpoint() {
   if (!work_ || !work_->checkpoint || state_ != State::running) return;
   std::vector<Term> replies = std::move(*work_->checkpoint);
   work_->checkpoint.reset();
-  guarded([&] {
+  guarded("save_state", [&] {
     std::optional<Term> state = object_->save_state();
     if (!state) throw std::logic_error("a checkpoint needs save_state()");
     act({Action::checkpoint, {}, tuple(std::move(*state), Term::list(std::move(replies)))});
@@ -127,7 +121,7 @@ void ChildStrand::save_checkpoint() {
 void ChildStrand::handle_freeze(std::uint64_t request, bool with_state) {
   save_checkpoint();
   if (state_ != State::running) return;
-  guarded([&] {
+  guarded("save_state", [&] {
     std::optional<Term> state = with_state ? object_->save_state() : std::nullopt;
     state_ = State::frozen;
     put_back_batch();
@@ -147,7 +141,7 @@ void ChildStrand::handle_unfreeze() {
 
 void ChildStrand::handle_release(const Term& state) {
   if (state_ != State::held && state_ != State::running) return;
-  guarded([&] {
+  guarded("load_state", [&] {
     if (state.is_tuple(1)) object_->load_state(state[0]);
     state_ = State::running;
     act({Action::done, {}, Term::boolean(true)});
@@ -156,7 +150,7 @@ void ChildStrand::handle_release(const Term& state) {
 
 void ChildStrand::handle_conflict(const Term& state) {
   if (state_ != State::running) return;
-  guarded([&] {
+  guarded("conflict", [&] {
     merged_ = true;
     object_->conflict(state[0]);
     act({Action::done, {}, Term::boolean(merged_)});
@@ -166,15 +160,15 @@ void ChildStrand::handle_conflict(const Term& state) {
 void ChildStrand::handle_message(const Term& message) {
   if (message.is_tagged("$gen_call", 3) && message[1].is_tuple(2)) return handle_call(message);
   if (message.is_tagged("$gen_cast", 2))
-    return guarded([&] { react(object_->handle_cast(message[1])); });
+    return guarded("handle_cast", [&] { react(object_->handle_cast(message[1])); });
   if (message.is_tagged("DOWN", 5) && message[1].is_reference() &&
       work().monitors.erase(words_of(message[1])) == 0)
     return;  // demonitored
-  guarded([&] { react(object_->handle_info(message)); });
+  guarded("handle_info", [&] { react(object_->handle_info(message)); });
 }
 
 void ChildStrand::handle_call(const Term& message) {
-  guarded([&] {
+  guarded("handle_call", [&] {
     GenServer::From from{message[1]};
     ++work().calls;
     const std::size_t first_action = work_->actions.size();
@@ -216,7 +210,7 @@ void ChildStrand::handle_timer(std::uint64_t number) {
   const PendingTimer fired = std::move(timer->second);
   work().timers.erase(timer);
   if (fired.to) return act({Action::send, *fired.to, fired.message});
-  guarded([&] { react(object_->handle_info(fired.message)); });
+  guarded("handle_info", [&] { react(object_->handle_info(fired.message)); });
 }
 
 void ChildStrand::handle_answer(std::uint64_t number, bool ok, const Term& value) {
@@ -224,7 +218,7 @@ void ChildStrand::handle_answer(std::uint64_t number, bool ok, const Term& value
   if (found == work().continuations.end()) return;
   const GenServer::Continuation then = std::move(found->second);
   work().continuations.erase(found);
-  guarded([&] {
+  guarded("a continuation", [&] {
     then({ok, value});
     object_->continued();
   });
@@ -238,6 +232,7 @@ void ChildStrand::end(Term reason, CallTerminate call_terminate,
   if (dead_.load(std::memory_order_acquire)) return;  // a kill gives no time to terminate
   if (object_ && call_terminate == CallTerminate::yes) {
     try {
+      const RunningChild::Callback running("terminate");
       object_->terminate(reason);
     } catch (const GenServer::Exit& exit) {
       reason = exit.reason;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include "worker/running_child.h"
 
 namespace supervisorring {
 namespace {
@@ -125,6 +126,7 @@ Strand::Next ChildStrand::run_turn() {
     explicit Running(const ChildStrand* child) { running_ = child; }
     ~Running() { running_ = nullptr; }
   } running(this);
+  const RunningChild::Turn turn(*this);
   int handled = 0;
   if (!dead_.load(std::memory_order_acquire)) {
     if (state_ == State::fresh) handle_init();
@@ -133,7 +135,7 @@ Strand::Next ChildStrand::run_turn() {
     save_checkpoint();
   }
   if (state_ == State::ended && object_) {
-    object_.reset();  // outside of its callbacks, and before the node hears of the end
+    destroy_object();  // outside of its callbacks, and before the node hears of the end
     released_.store(true, std::memory_order_release);
   }
   return finish_turn(handled);
@@ -242,11 +244,16 @@ Strand::Next ChildStrand::finish_turn(int handled) {
   return more ? Next::again : Next::idle;
 }
 
+void ChildStrand::destroy_object() {
+  const RunningChild::Callback callback("its destructor");
+  object_.reset();
+}
+
 void ChildStrand::clean_up() {
   std::vector<ChildEvent> dropped;
   std::vector<ChildEvent> dropped_urgent;
   std::vector<ChildAction> dropped_actions;
-  object_.reset();
+  destroy_object();
   work_.reset();
   state_ = State::ended;
   {

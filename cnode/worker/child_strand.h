@@ -20,6 +20,7 @@
 #include "supervisorring/gen_server.h"
 #include "supervisorring/worker.h"
 #include "term/durations.h"
+#include "worker/native_process.h"
 #include "worker/small_mutex.h"
 #include "worker/strand_pool.h"
 
@@ -91,6 +92,13 @@ struct ChildAction {
 
 class ChildStrand;
 
+// A fatal signal in a callback. The thread that runs the strand stands still.
+struct StrandFault {
+  const ChildStrand& strand;
+  std::string signal;  // as SIGSEGV
+  const char* callback;
+};
+
 // What all strands of a node share. Threads that are left behind may still use it.
 struct StrandHome {
   // What a thread of its own has done for a child.
@@ -103,9 +111,10 @@ struct StrandHome {
   void hand_on_done();  // the node's thread: to the children
 
   StrandPool& pool;
-  Term node = {};         // its name. This and the next are set before the first strand begins
-  Term janitor = {};      // the process that is made ready for what is in the lists below
-  std::mutex mutex = {};  // guards the next block
+  Term node = {};     // its name. This and the next are set before the first strand begins
+  Term janitor = {};  // the process that is made ready for what is in the lists below
+  std::function<void(const StrandFault&)> on_fault = {};  // the same
+  std::mutex mutex = {};                                  // guards the next block
   std::vector<Term> released = {};  // pids of killed children whose code has returned
   std::vector<Done> done = {};
   bool over = false;  // the pool may be gone
@@ -118,6 +127,8 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
     Term pid;
     std::uint64_t reference = 0;  // of which the child makes its own references
     bool held = false;
+    bool is_first = false;
+    SupervisedChild child = {};
   };
 
   ChildStrand(std::shared_ptr<StrandHome> home, Worker worker, Identity identity);
@@ -135,9 +146,19 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   // What waits, oldest first. REQUIRES: a `frozen` was taken and no unfreeze pushed.
   std::vector<ChildEvent> take_mailbox();
   const Worker& worker() const { return worker_; }
-  std::string class_name() const;  // REQUIRES: an init_done with `ok` was taken
+  std::string class_name() const;  // empty until the object has been made
   // No callback runs and the object is gone.
   bool is_released() const { return released_.load(std::memory_order_acquire); }
+
+  // ---- any thread ---------------------------------------------------------------------------
+  const StrandHome& home() const { return *home_; }
+  const SupervisedChild& child() const { return identity_.child; }
+  bool is_first_start() const { return identity_.is_first; }
+  // Names the module, the class, the callback, the id and the supervisor.
+  std::string describe(const char* callback) const;
+  std::string log_prefix() const;
+  // Returns what the child has logged in this turn. REQUIRES: its thread stands still.
+  std::vector<std::pair<LogLevel, std::string>> unlogged_lines() const;
 
   // ---- the strand ---------------------------------------------------------------------------
   Next run_turn() override;
@@ -154,11 +175,6 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   std::function<void(Term)> when_done(GenServer::Continuation then);
   // The calling thread runs this child's code.
   bool runs_here() const { return running_ == this; }
-  // The registered module of the child whose code the calling thread runs; empty: of none. May be
-  // asked by a signal handler.
-  static std::string_view module_here() {
-    return running_ == nullptr ? std::string_view() : running_->worker_.module.atom_name();
-  }
   GenServer::Timer start_timer(Duration delay, std::optional<Term> to, Term message);
   bool cancel_timer(GenServer::Timer timer);
   Term monitor(const Term& target);
@@ -214,7 +230,8 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void handle_timer(std::uint64_t number);
   void handle_answer(std::uint64_t number, bool ok, const Term& value);
   template <class Callback>
-  void guarded(Callback&& callback);
+  void guarded(const char* name, Callback&& callback);
+  void destroy_object();
   void react(GenServer::Reaction reaction);
   enum class CallTerminate : bool { no, yes };
   void end(Term reason, CallTerminate, std::optional<ChildAction> last_reply = std::nullopt);
@@ -244,8 +261,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
 
   // The strand only.
   std::unique_ptr<GenServer> object_;
-  // Of the object; also read by the node's thread, once it runs
-  const std::type_info* class_ = nullptr;
+  std::atomic<const std::type_info*> class_{nullptr};  // of the object; any thread reads it
   std::unique_ptr<Work> work_;
   std::uint64_t next_number_ = 1;
   std::uint64_t next_reference_ = 1;

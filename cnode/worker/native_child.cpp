@@ -29,7 +29,8 @@ void NativeChild::started(ProcessContext& context) {
   NativeStart& start = starting_->start;
   strand_ = std::make_shared<ChildStrand>(
       runtime_.home, std::move(start.worker),
-      ChildStrand::Identity{context.self(), stem, start.held == NativeHeld::yes});
+      ChildStrand::Identity{context.self(), stem, start.held == NativeHeld::yes, start.is_first,
+                            std::move(start.child)});
   strand_->begin();
 }
 
@@ -41,7 +42,8 @@ void NativeChild::ended(ProcessContext& context, const Term& reason) {
   const Worker& worker = strand_->worker();
   runtime_.dying.insert_or_assign(
       context.self(),
-      StuckChild{context.self(), worker.name, worker.module, reason, context.time().now});
+      StuckChild{context.self(), worker.name, worker.module, reason, context.time().now,
+                 strand_->child().supervisor, strand_->child().id});
   strand_->kill();
 }
 
@@ -311,13 +313,6 @@ void NativeChild::finish_end(ProcessContext& context) {
     context.log(LogLevel::error, describe() + " ended: " + to_text(reason, 500));
   }
   context.exit(phase_ == Phase::forwarding ? reason_after_forwarding(context) : reason);
-}
-
-std::string NativeChild::describe() const {
-  const Worker& worker = strand_->worker();
-  std::string text = "native child " + to_text(strand_->pid());
-  if (!worker.name.is_nil()) text += " " + to_text(worker.name);
-  return text + " (" + to_text(worker.module) + ")";
 }
 
 }  // namespace supervisorring

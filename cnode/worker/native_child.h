@@ -12,6 +12,7 @@
 #include "term/ordered_table.h"
 #include "worker/child_strand.h"
 #include "worker/native_process.h"
+#include "worker/stuck_callbacks.h"
 
 namespace supervisorring {
 
@@ -23,6 +24,7 @@ struct NativeRuntime::Impl {
   const std::shared_ptr<StrandHome> home;
   Term control;  // a reference, once there is a janitor
   Checkpoint checkpoint;
+  StuckCallbacks callbacks;
   std::size_t running = 0;
   std::vector<ChildAction> actions;            // empty, with room for those of the next child
   std::unordered_map<Term, StuckChild> dying;  // by pid; see NativeRuntime::stuck()
@@ -104,7 +106,7 @@ class NativeChild : public Process {
   void answer_start(ProcessContext&, NativeStartResult result);
   void finish_end(ProcessContext&);
   std::string class_name() const { return phase_ == Phase::starting ? "" : strand_->class_name(); }
-  std::string describe() const;
+  std::string describe() const { return strand_->log_prefix(); }
 
   // Until the start has been answered.
   struct Starting {

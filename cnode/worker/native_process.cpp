@@ -94,7 +94,17 @@ bool NativeRuntime::stuck(const Term& pid) const { return impl_->dying.contains(
 std::vector<StuckChild> NativeRuntime::stuck_children() const {
   std::vector<StuckChild> children;
   for (const auto& [pid, child] : impl_->dying) children.push_back(child);
+  for (StuckChild& child : impl_->callbacks.stuck())
+    if (!stuck(child.pid)) children.push_back(std::move(child));
   return children;
+}
+
+void NativeRuntime::look_at_callbacks(ProcessContext& context) {
+  impl_->callbacks.look(context, *impl_->home);
+}
+
+void NativeRuntime::set_on_fault(std::function<void(const StrandFault&)> on_fault) {
+  impl_->home->on_fault = std::move(on_fault);
 }
 
 std::size_t NativeRuntime::running() const { return impl_->running; }

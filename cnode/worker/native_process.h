@@ -28,14 +28,23 @@ class StrandPool;
 // Longer than any run, and still addable to an Instant: the time-out `infinity`.
 inline constexpr Duration kForever = std::chrono::hours(24 * 365 * 50);
 
-// A dead child whose callback has not returned yet.
+// A child whose callback has run for long, or has not returned although the child is dead.
 struct StuckChild {
   Term pid;
   Term name;    // an atom, or []
   Term module;  // the registered module
-  Term reason;  // why it died, as the cluster was told
+  Term reason;  // why it died, as the cluster was told, or `running`
   Instant since;
+  Term supervisor = {}, id = {};
+  std::string callback = {};
 };
+
+// Which child an instance belongs to. The supervisor is [] for a process that has none.
+struct SupervisedChild {
+  Term supervisor = {}, id = {};
+};
+
+struct StrandFault;
 
 // What all C++ children of a node share. It outlives the node's processes, and the pool outlives
 // it.
@@ -46,6 +55,8 @@ class NativeRuntime {
   using Checkpoint = std::function<void(ProcessContext&, std::optional<Term> state,
                                         std::function<void(ProcessContext&, const Term&)> then)>;
   void set_checkpoint(Checkpoint);  // before the first child starts
+  // The same. It runs on a thread of its own, while the faulting one waits.
+  void set_on_fault(std::function<void(const StrandFault&)>);
 
   explicit NativeRuntime(StrandPool& pool);
   ~NativeRuntime();
@@ -53,8 +64,9 @@ class NativeRuntime {
   // The child `pid` has ended but its code still runs, so its replacement has to wait.
   bool stuck(const Term& pid) const;
   std::vector<StuckChild> stuck_children() const;
-  std::size_t running() const;  // living children
-  Durations calls() const;      // how long their handle_call() took
+  void look_at_callbacks(ProcessContext&);  // twice a second
+  std::size_t running() const;              // living children
+  Durations calls() const;                  // how long their handle_call() took
 
   struct Impl;
   Impl& impl() { return *impl_; }
@@ -70,6 +82,8 @@ struct NativeStart {
   Term parent;                       // the supervisor's pid, which is linked; [] for none
   NativeHeld held = NativeHeld::no;  // yes: after init it handles no message until it is released
   Term proxy = {};                   // beside a BEAM: the BEAM process that stands for the child
+  SupervisedChild child = {};
+  bool is_first = false;  // no instance of the child is known to have run
 };
 
 struct NativeStarted {

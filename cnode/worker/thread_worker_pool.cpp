@@ -1,9 +1,11 @@
 #include "worker/thread_worker_pool.h"
 
+#include <algorithm>
 #include <atomic>
 #include <condition_variable>
 #include <deque>
 #include <iterator>
+#include <list>
 #include <map>
 #include <span>
 #include <utility>
@@ -12,8 +14,17 @@ namespace supervisorring {
 namespace {
 
 constexpr int kLooksBeforeSleep = 64;  // about 20 µs of yielding
+constexpr std::chrono::milliseconds kLookoutInterval{1};
 
 }  // namespace
+
+// A thread of a queue.
+struct ThreadWorkerPool::Seat {
+  SystemThread thread;
+  std::uint64_t turn = 0;     // the number of the one that it runs, or 0
+  std::uint64_t seen = 0;     // the same at the lookout's last look
+  std::uint64_t blocked = 0;  // the last turn in which it was found blocked
+};
 
 // Strands that wait for a turn, and the threads that take them.
 struct ThreadWorkerPool::Queue {
@@ -30,6 +41,7 @@ struct ThreadWorkerPool::Queue {
   std::uint64_t taken = 0;  // turns begun
   unsigned in_turn = 0;     // threads that run one, or are held by it
   unsigned stand_ins = 0;   // threads beyond those that there should be
+  std::list<Seat> seats;
 
   void push(std::shared_ptr<Strand> strand) { push(std::span(&strand, 1)); }
   void push(std::span<std::shared_ptr<Strand>> more) {
@@ -50,6 +62,7 @@ struct ThreadWorkerPool::Queue {
 
 // Threads that are left behind may still use it, and keep it alive.
 struct ThreadWorkerPool::Shared {
+  ThreadProbe probe;
   std::atomic<bool> stopping{false};
   std::mutex mutex;
   std::map<Strand*, std::weak_ptr<Queue>> own_queues;
@@ -58,10 +71,12 @@ struct ThreadWorkerPool::Shared {
   bool shut_down = false;
 };
 
-ThreadWorkerPool::ThreadWorkerPool(unsigned threads, std::function<void()> wake)
+ThreadWorkerPool::ThreadWorkerPool(unsigned threads, std::function<void()> wake, ThreadProbe probe)
     : StrandPool(std::move(wake)),
       shared_(std::make_shared<Shared>()),
+      threads_(threads),
       common_(std::make_shared<Queue>()) {
+  shared_->probe = probe;
   for (unsigned i = 0; i < threads; ++i) start_thread(common_);
   lookout_ = std::thread(&ThreadWorkerPool::look_out, this);
 }
@@ -78,23 +93,56 @@ void ThreadWorkerPool::start_thread(const std::shared_ptr<Queue>& queue) {
   crew_.start([shared = shared_, queue] { work(shared, queue); });
 }
 
-// Starts threads that stand in. Wakes ten times a second while there is work, never without.
+// Counts the threads that have been found blocked in their turn. Only one that has stayed in its
+// turn since the last look is examined.
+unsigned ThreadWorkerPool::count_blocked(Queue& queue, std::unique_lock<std::mutex>& lock) const {
+  std::vector<Seat> suspects;
+  for (Seat& seat : queue.seats)
+    if (std::exchange(seat.seen, seat.turn) == seat.turn && seat.turn > seat.blocked)
+      suspects.push_back(seat);
+  if (!suspects.empty()) {
+    lock.unlock();
+    std::erase_if(suspects,
+                  [this](const Seat& seat) { return !shared_->probe.is_blocked(seat.thread); });
+    lock.lock();
+  }
+  unsigned blocked = 0;
+  for (Seat& seat : queue.seats) {
+    if (seat.turn == 0) continue;
+    if (std::ranges::count(suspects, seat.turn, &Seat::turn) > 0) seat.blocked = seat.turn;
+    if (seat.blocked == seat.turn) ++blocked;
+  }
+  return blocked;
+}
+
+// Starts threads that stand in. It wakes only while strands wait for a thread.
 void ThreadWorkerPool::look_out() {
   Queue& queue = *common_;
   std::unique_lock lock(queue.mutex);
+  std::uint64_t taken = 0;
+  auto progress = std::chrono::steady_clock::now();
   while (!shared_->stopping) {
     while (queue.strands.empty() && !shared_->stopping) {
       queue.lookout_sleeps = true;
       queue.filled_or_stop.wait(lock);
     }
     queue.lookout_sleeps = false;
-    const std::uint64_t taken = queue.taken;
-    if (queue.filled_or_stop.wait_for(lock, kPatience, [&] { return shared_->stopping.load(); }))
+    if (queue.filled_or_stop.wait_for(lock, kLookoutInterval,
+                                      [&] { return shared_->stopping.load(); }))
       return;
-    if (queue.strands.empty() || queue.taken != taken || queue.stand_ins >= kMaxStandIns) continue;
-    ++queue.stand_ins;
+    const auto now = std::chrono::steady_clock::now();
+    if (std::exchange(taken, queue.taken) != queue.taken) progress = now;
+    const unsigned blocked = count_blocked(queue, lock);
+    if (queue.in_turn < threads_ + queue.stand_ins) continue;
+    // Those that wait may block too, so the number of threads doubles.
+    const std::size_t wanted = queue.in_turn - blocked < threads_ ? blocked
+                               : now - progress >= kPatience      ? 1
+                                                                  : 0;
+    const auto more = static_cast<unsigned>(
+        std::min({wanted, queue.strands.size(), std::size_t{kMaxStandIns - queue.stand_ins}}));
+    queue.stand_ins += more;
     lock.unlock();
-    start_thread(common_);
+    for (unsigned i = 0; i < more; ++i) start_thread(common_);
     lock.lock();
   }
 }
@@ -131,12 +179,16 @@ void ThreadWorkerPool::work(const std::shared_ptr<Shared>& shared,
                             const std::shared_ptr<Queue>& queue) {
   const auto ended = [&] { return queue->for_one && queue->only.expired(); };
   std::shared_ptr<Strand> strand;
-  while (!shared->stopping) {
+  std::unique_lock seating(queue->mutex);
+  const auto seat = queue->seats.insert(queue->seats.end(), {shared->probe.self()});
+  seating.unlock();
+  for (bool is_new = true; !shared->stopping; is_new = false) {
     for (int i = 0; i < kLooksBeforeSleep && queue->size.load(std::memory_order_acquire) == 0; ++i)
       std::this_thread::yield();
     {
       std::unique_lock lock(queue->mutex);
-      if (queue->stand_ins > queue->in_turn) {  // enough are free without this one
+      // Enough are free without this one.
+      if (queue->stand_ins > queue->in_turn && (!is_new || queue->strands.empty())) {
         --queue->stand_ins;
         break;
       }
@@ -150,7 +202,7 @@ void ThreadWorkerPool::work(const std::shared_ptr<Shared>& shared,
       if (queue->strands.empty() || shared->stopping) break;
       strand = std::move(queue->strands.front());
       queue->strands.pop_front();
-      ++queue->taken;
+      seat->turn = ++queue->taken;
       ++queue->in_turn;
       queue->size.store(queue->strands.size(), std::memory_order_release);
     }
@@ -161,7 +213,11 @@ void ThreadWorkerPool::work(const std::shared_ptr<Shared>& shared,
     strand.reset();
     std::lock_guard lock(queue->mutex);
     --queue->in_turn;
+    seat->turn = 0;
   }
+  seating.lock();
+  queue->seats.erase(seat);
+  seating.unlock();
   std::lock_guard lock(shared->mutex);
   if (const auto known = shared->own_queues.find(queue->key);
       known != shared->own_queues.end() && known->second.lock() == queue) {

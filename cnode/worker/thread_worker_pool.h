@@ -1,8 +1,8 @@
 // ThreadWorkerPool: a StrandPool on threads.
 //
 // Its threads take turns of all strands, first come first served. A strand that wants its own
-// thread gets one. When all threads are held by code that does not return, others stand in for
-// them.
+// thread gets one. Other threads stand in for those that are blocked in a callback, within some
+// milliseconds. For those that compute, one stands in when no turn has begun for kPatience.
 //
 // A strand whose turns are short runs on the node's own thread instead, if the driver asks for that
 // by keep_quick() (io/baton.h).
@@ -20,14 +20,21 @@
 namespace supervisorring {
 
 inline constexpr std::chrono::milliseconds kPatience{100};  // then another thread stands in
-inline constexpr unsigned kMaxStandIns = 256;
+inline constexpr unsigned kMaxStandIns = 1'024;
 // Strands handed over together. The threads begin while the node schedules more
 inline constexpr std::size_t kHandedOver = 32;
+
+enum class SystemThread : int {};
+// Asks the operating system. A thread that only waits for a processor is not blocked.
+struct ThreadProbe {
+  SystemThread (*self)() = [] { return SystemThread{}; };
+  bool (*is_blocked)(SystemThread) = [](SystemThread) { return false; };
+};
 
 class ThreadWorkerPool : public StrandPool {
  public:
   // REQUIRES: threads >= 1
-  ThreadWorkerPool(unsigned threads, std::function<void()> wake);
+  ThreadWorkerPool(unsigned threads, std::function<void()> wake, ThreadProbe probe = {});
   ~ThreadWorkerPool() override;  // shut_down(1 s)
 
   void schedule(std::shared_ptr<Strand> strand) override;
@@ -51,13 +58,16 @@ class ThreadWorkerPool : public StrandPool {
   unsigned running_threads() const;
 
  private:
+  struct Seat;
   struct Queue;
   struct Shared;
   static void work(const std::shared_ptr<Shared>& shared, const std::shared_ptr<Queue>& queue);
   void start_thread(const std::shared_ptr<Queue>& queue);
   void look_out();
+  unsigned count_blocked(Queue&, std::unique_lock<std::mutex>&) const;
 
   std::shared_ptr<Shared> shared_;
+  const unsigned threads_;
   std::shared_ptr<Queue> common_;
   ThreadCrew crew_;
   std::thread lookout_;  // starts those that stand in

@@ -25,6 +25,12 @@ groups:
         annotations:
           summary: "Children of {{ $labels.supervisor }} do not start on {{ $labels.instance }}."
           action: ringnode status names them, and why.
+      - alert: ChildrenInACrashLoop
+        expr: supervisorring_children{state=~"restarting|quarantined"} > 0
+        for: 5m
+        annotations:
+          summary: "Children of {{ $labels.supervisor }} are {{ $labels.state }}."
+          action: ringnode status names them and says why. Then restart or delete them.
       - alert: FilesNotWritten
         expr: supervisorring_unwritten_files > 0
         for: 5m

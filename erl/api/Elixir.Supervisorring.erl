@@ -11,7 +11,8 @@
 %% module's own.
 %%
 %% A supervisor needs no module: `{Supervisorring, name: MyApp.Rooms}' in a supervision tree, with
-%% `strategy', `max_restarts', `max_seconds', `members', `max_children', `rebalance', `handoff'
+%% `strategy', `max_restarts', `max_seconds', `members', `max_children', `rebalance', `handoff',
+%% `on_crash_loop'
 %% and `children' as further options.
 -module('Elixir.Supervisorring').
 
@@ -108,7 +109,8 @@ terminate_child(Sup, Id) -> supervisorring:terminate_child(Sup, Id).
 delete_child(Sup, Id) -> supervisorring:delete_child(Sup, Id).
 
 %% @doc Restarts a terminated child on its owner.
--spec restart_child(supervisorring:sup(), supervisorring:id()) -> {ok, pid()} | {error, term()}.
+-spec restart_child(supervisorring:sup(), supervisorring:id()) ->
+          {ok, pid() | undefined} | {error, term()}.
 restart_child(Sup, Id) -> supervisorring:restart_child(Sup, Id).
 
 %% @doc Lists the children of all members that are up. `:supervisor.which_children/1' lists the

@@ -37,12 +37,14 @@
 %% to; those that come over from other members run all the same. `rebalance': when added children
 %% move, as soon as a member joins (the default), or only when theirs is drained, leaves or dies.
 %% `handoff => stop_first': a child that moves is terminated before its new instance starts.
+%% `on_crash_loop => backoff': the intensity is counted for each child, and one that exceeds it
+%% restarts with exponential backoff instead of ending the supervisor.
 -type flags() :: #{strategy => supervisor:strategy(), intensity => non_neg_integer(),
                    period => pos_integer(),
                    auto_shutdown => never | any_significant | all_significant,
                    members => members(), max_children => non_neg_integer() | infinity,
                    rebalance => join | drain,
-                   handoff => start_first | stop_first}.
+                   handoff => start_first | stop_first, on_crash_loop => escalate | backoff}.
 -type counts() :: #{specs := non_neg_integer(), active := non_neg_integer(),
                     supervisors := non_neg_integer(), workers := non_neg_integer()}.
 
@@ -206,8 +208,9 @@ delete_child(Sup, Id) ->
         false -> supervisorring_client:change(delete_child, [Sup, Id])
     end.
 
-%% @doc Restarts a terminated child on its owner.
--spec restart_child(sup(), id()) -> {ok, pid()} | {error, term()}.
+%% @doc Restarts a child that is terminated, in backoff or quarantined. While no member can own it,
+%% this only ends its quarantine, and returns `{ok, undefined}'.
+-spec restart_child(sup(), id()) -> {ok, pid() | undefined} | {error, term()}.
 restart_child(Sup, Id) ->
     change(restart_child, [Sup, Id]).
 

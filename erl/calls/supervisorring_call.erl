@@ -9,7 +9,8 @@
 %%
 %% A call is sent again only when the copy that it found was gone before the request reached it
 %% (noproc, or {shutdown, {moved, New}} of one that moved). It exits with noproc when its owner does
-%% not know the child, or the child has been terminated or has ended for good.
+%% not know the child, or the child has been terminated or has ended for good. It exits with
+%% {backoff, Reason} or {quarantined, Text} when the child cannot start.
 -module(supervisorring_call).
 
 -export([call/4, cast/3, send/2, place/2, place_of/1]).
@@ -279,6 +280,7 @@ wait_at_owner(Owner, Message, #request{sup = Sup, id = Id} = Request) ->
 not_running(Request) ->
     case is_expected(Request) of
         no -> exit({noproc, {supervisorring, call, []}});
+        {fails, Reason} -> exit({Reason, {supervisorring, call, []}});
         Idle -> again(Request#request{idle = Idle})
     end.
 
@@ -293,9 +295,11 @@ again(#request{pause = Pause} = Request) ->
 
 %% What the owner says of a child that does not run. An owner that cannot be asked may be on its
 %% way out of the ring.
-is_expected(#request{sup = Sup, id = Id, idle = Idle}) ->
+is_expected(#request{sup = Sup, id = Id, idle = Idle, what = {How, _}}) ->
     Owner = supervisorring:find(Sup, Id),
     try erpc:call(Owner, supervisorring, explain, [Sup, Id], 5000) of
+        #{failure := #{state := State, reason := Reason}} when State =/= retrying, How =:= call ->
+            {fails, {State, Reason}};
         #{here := terminated, doing := <<>>} -> no;
         #{named := false, here := none, doing := <<>>} -> no;
         #{here := none, doing := <<>>} -> idle(Idle);

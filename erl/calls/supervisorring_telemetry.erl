@@ -5,20 +5,24 @@
 %%       state: #{supervisor, id, from, to}, and as telemetry:span/3 has it
 %%   [supervisorring, child, state_dropped]  this member has dropped the state of an instance:
 %%       #{count => 1}, #{supervisor, id, cause}
+%%   [supervisorring, child, failed]  a child of this member waits for its next attempt to start:
+%%       #{count => 1}, #{supervisor, id, reason, next_attempt_ms}
 %%   [supervisorring, status]  what status/0 finds
 -module(supervisorring_telemetry).
 
--export([status/0, handoff/2, handoff_killed/2, state_dropped/3]).
+-export([status/0, handoff/2, handoff_killed/2, state_dropped/3, child_failed/4]).
 
 %% Tells how many children and members there are. For telemetry_poller:
 %% `{supervisorring_telemetry, status, []}'.
 -spec status() -> ok.
 status() ->
     #{up := Up, members := Members, supervisors := Supervisors} = supervisorring:status(),
-    Sum = fun(Key) -> lists:sum([maps:get(Key, Supervisor) || Supervisor <- Supervisors]) end,
+    Sum = fun(Key) -> lists:sum([maps:get(Key, Supervisor, 0) || Supervisor <- Supervisors]) end,
     execute([supervisorring, status],
             #{local_supervised_process_count => Sum(active),
               global_supervised_process_count => Sum(known),
+              restarting_process_count => Sum(restarting),
+              quarantined_process_count => Sum(quarantined),
               alive_members_count => length(Up), total_members_count => length(Members)}, #{}).
 
 %% Tells of a move that Carry() does.
@@ -48,6 +52,12 @@ handoff_killed(Metadata, Ms) ->
 state_dropped(Sup, Id, Cause) ->
     execute([supervisorring, child, state_dropped], #{count => 1},
             #{supervisor => Sup, id => Id, cause => Cause}).
+
+%% The delay is `infinity' for a child that is quarantined.
+-spec child_failed(supervisorring:sup(), supervisorring:id(), Reason :: term(), timeout()) -> ok.
+child_failed(Sup, Id, Reason, DelayMs) ->
+    execute([supervisorring, child, failed], #{count => 1},
+            #{supervisor => Sup, id => Id, reason => Reason, next_attempt_ms => DelayMs}).
 
 failed(Class, Why, Stack, Metadata) ->
     Metadata#{kind => Class, reason => Why, stacktrace => Stack}.

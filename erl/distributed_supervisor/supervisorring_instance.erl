@@ -11,7 +11,7 @@
 -export([init/1, start_farewell/1, farewell/2]).
 
 %% `nodes': which members may own the children, the same on every node; `[]': all of them.
-%% `max_children', `rebalance' and `handoff': as for `Supervisorring'.
+%% `max_children', `rebalance', `handoff' and `on_crash_loop': as for `Supervisorring'.
 %% `listeners': modules with callbacks of `DistributedSupervisor.Listener'. The last two are taken
 %% and change nothing: who is up and what runs is always known.
 -type option() :: {name, supervisorring:sup()}
@@ -20,6 +20,7 @@
                 | {max_children, non_neg_integer() | infinity}
                 | {rebalance, join | drain}
                 | {handoff, start_first | stop_first}
+                | {on_crash_loop, escalate | backoff}
                 | {'cache_children?', boolean()}
                 | {monitor_nodes, atom()}.
 -export_type([option/0]).
@@ -40,7 +41,8 @@ start_link(Options) ->
 is_option({name, Name}) -> is_atom(Name) andalso Name =/= nil;
 is_option({nodes, Nodes}) -> is_list(Nodes) andalso lists:all(fun is_atom/1, Nodes);
 is_option({listeners, Modules}) -> lists:all(fun is_atom/1, lists:flatten([Modules]));
-is_option({Flag, _} = Option) when Flag =:= max_children; Flag =:= rebalance; Flag =:= handoff ->
+is_option({Flag, _} = Option)
+  when Flag =:= max_children; Flag =:= rebalance; Flag =:= handoff; Flag =:= on_crash_loop ->
     supervisorring_global:is_flag(Option);
 is_option({'cache_children?', Cached}) -> is_boolean(Cached);
 is_option({monitor_nodes, Kind}) -> is_atom(Kind);
@@ -68,7 +70,8 @@ init(#{name := Sup} = Options) ->
           ++ [supervisorring_plain:child_spec(
                 [{name, Sup}, {members, Members}, {max_restarts, ?MAX_RESTARTS},
                  {max_seconds, ?MAX_SECONDS}
-                 | maps:to_list(maps:with([max_children, rebalance, handoff], Options))]),
+                 | maps:to_list(maps:with([max_children, rebalance, handoff, on_crash_loop],
+                                          Options))]),
               #{id => farewell, start => {?MODULE, start_farewell, [Sup]}, shutdown => infinity}]}}.
 
 %% Ends a child for good. A change of the ring starts a terminated one again, until it is deleted.

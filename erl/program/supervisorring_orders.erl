@@ -106,6 +106,8 @@ carry_out({handoff, Sup, Id, Command, Verb}, _) ->
 carry_out({view, Nodes}, _) -> view(Nodes);
 carry_out({state_dropped, Sup, Id, Cause}, _) ->
     in_turn(fun() -> supervisorring_telemetry:state_dropped(Sup, Id, Cause) end);
+carry_out({child_failed, Sup, Id, Reason, DelayMs}, _) ->
+    in_turn(fun() -> supervisorring_telemetry:child_failed(Sup, Id, Reason, DelayMs) end);
 carry_out({end_start, Sup, Token}, _) ->
     [supervisorring_keeper:end_start(Child)
      || #child{token = Of, state = starting} = Child <- supervisorring_estate:children(Sup),

@@ -14,7 +14,7 @@
 
 -define(MAX_RESTARTS, 2).
 %% What OTP's flag map may hold besides.
--define(OURS, [members, max_children, rebalance, handoff]).
+-define(OURS, [members, max_children, rebalance, handoff, on_crash_loop]).
 
 %% Starts the supervisor Sup of this node, with the children that belong here.
 -spec start_link(supervisorring:sup(), module(), term()) ->
@@ -101,14 +101,16 @@ ours(_Flags) -> #{}.
 fault(members) -> invalid_members;
 fault(max_children) -> invalid_max_children;
 fault(rebalance) -> invalid_rebalance;
-fault(handoff) -> invalid_handoff.
+fault(handoff) -> invalid_handoff;
+fault(on_crash_loop) -> invalid_on_crash_loop.
 
 %% Whether a flag that OTP does not know has such a value.
 -spec is_flag({atom(), term()}) -> boolean().
 is_flag({members, Members}) -> is_set(Members);
 is_flag({max_children, Most}) -> Most =:= infinity orelse (is_integer(Most) andalso Most >= 0);
 is_flag({rebalance, When}) -> lists:member(When, [join, drain]);
-is_flag({handoff, Order}) -> lists:member(Order, [start_first, stop_first]).
+is_flag({handoff, Order}) -> lists:member(Order, [start_first, stop_first]);
+is_flag({on_crash_loop, What}) -> lists:member(What, [escalate, backoff]).
 
 is_set([_ | _] = Nodes) -> is_names(Nodes);
 is_set(Set) -> lists:member(Set, [all, native, beam]).

@@ -18,6 +18,7 @@
                 | {max_children, non_neg_integer() | infinity}
                 | {rebalance, join | drain}
                 | {handoff, start_first | stop_first}
+                | {on_crash_loop, escalate | backoff}
                 | {children, [term()]}.
 -export_type([option/0]).
 
@@ -95,7 +96,7 @@ init(Options) ->
     Given = maps:remove(name, maps:from_list(Options)),
     Defaults = #{strategy => one_for_one, max_restarts => 3, max_seconds => 5, members => all,
                  max_children => infinity, rebalance => join, handoff => start_first,
-                 children => []},
+                 on_crash_loop => escalate, children => []},
     case maps:keys(maps:without(maps:keys(Defaults), Given)) of
         [] -> ok;
         Unknown -> error({supervisorring, {unknown_options, Unknown},

@@ -14,3 +14,6 @@ target_link_libraries(bench_supervision PRIVATE supervisorring::cnode)
 # A GenServerring for the row `shared`.
 add_library(shared_set MODULE shared_set.cpp)
 target_link_libraries(shared_set PRIVATE supervisorring::worker)
+# A C++ child that blocks, for the row `blocked`.
+add_library(faulty_worker MODULE ../ct/faulty_worker.cpp)
+target_link_libraries(faulty_worker PRIVATE supervisorring::worker)

@@ -39,6 +39,9 @@ class Ledger : public GenServer {
   }
 
   InitResult init(const Term& child) override {
+    if (child.at("fault").is_atom("abort")) std::abort();
+    if (child.at("fault").is_atom("crash_loop"))
+      return process().send_after(std::chrono::milliseconds(20), atom("crash")), ok();
     child_ = child;
     member_ = process().node_name().atom_name().substr(0, 1);
     instance_ = tuple(atom(member_), now());
@@ -72,6 +75,7 @@ class Ledger : public GenServer {
   }
 
   Reaction handle_info(const Term& message) override {
+    if (message.is_atom("crash")) return stop(atom("bad_row"));
     if (!message.is_tagged("deferred", 3)) return GenServer::handle_info(message);
     reply(From{message[1]}, message[2]);
     return noreply();
@@ -80,6 +84,7 @@ class Ledger : public GenServer {
   void terminate(const Term& reason) override { exit_reason_ = reason; }
 
   std::optional<Term> save_state() override {
+    if (instance_.is_nil()) return std::nullopt;
     if (has("checkpoint")) return Term::list(values_);
     if (has("migrate")) return export_values();
     return std::nullopt;

@@ -148,7 +148,9 @@ nobody_up_is_one_clear_answer(_Config) ->
                        supervisorring:exec(?NATIVE, n1, fun erlang:node/0)]],
         ?assertMatch({error, <<_/binary>>}, supervisorring:explain(?NATIVE, n1)),
         ?assertEqual(<<"no member of native is up: its children run nowhere">>, note(?NATIVE)),
-        ?assertEqual([], supervisorring:which_children(?NATIVE))
+        ?assertEqual([{Id, restarting} || Id <- lists:sort(ids("n"))],
+                     lists:sort([{Id, Pid}
+                                 || {Id, Pid, _, _} <- supervisorring:which_children(?NATIVE)]))
     end),
     #{node := B1} = M1,
     C1 = ring_cluster:node_name("nobody_cpp1"),

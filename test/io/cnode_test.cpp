@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <csignal>
+#include <filesystem>
 #include <thread>
 
 #include "program.h"
@@ -67,6 +69,36 @@ TEST_F(EmbeddedNode, RefusesAMalformedSupervisorAtOnce) {
   const WorkerSpec twice{atom("x"), "Elixir.Greeter"};
   EXPECT_THROW(node_->define_supervisor(atom("s"), {.children = {twice, twice}}),
                std::invalid_argument);
+}
+
+class Aborting : public GenServer {
+  InitResult init(const Term&) override {
+    process().log(Severity::error, "last words");
+    std::abort();
+  }
+};
+
+// The test runs in two processes, and only the first can remove the directory.
+void run_aborting_child(const std::string& directory) {
+  (void)std::signal(SIGABRT, [](int) { ::_exit(42); });
+  ::setenv("RELEASE_COOKIE", "secret", 1);
+  CNodeOptions options{.name = "faulting@127.0.0.1", .data_dir = directory};
+  options.node_port = testing::free_port();
+  CNode node(options);
+  node.workers().add<Aborting>("Elixir.Aborting");
+  node.define_supervisor(atom("engines"),
+                         {.children = {WorkerSpec{atom("e1"), "Elixir.Aborting"}}});
+  node.run();
+}
+
+TEST(OwnMainDeathTest, AFaultNamesTheChildAndThenRunsTheProgramsOwnHandler) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  const auto directory_of = [](pid_t pid) {
+    return ::testing::TempDir() + "faulting-" + std::to_string(pid);
+  };
+  EXPECT_EXIT(run_aborting_child(directory_of(::getppid())), ::testing::ExitedWithCode(42),
+              "last words.*SIGABRT in .*Aborting., in init, as child e1 of engines");
+  std::filesystem::remove_all(directory_of(::getpid()));
 }
 
 }  // namespace

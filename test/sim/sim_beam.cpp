@@ -230,9 +230,9 @@ class BeamPort : public Process {
   }
 
   void perform(ProcessContext& context, const Term& order) {
-    static const std::set<std::string_view> kIgnored{"heartbeat",     "ready",        "ring",
-                                                     "owners",        "notify",       "cancel",
-                                                     "supervisor_up", "state_dropped"};
+    static const std::set<std::string_view> kIgnored{
+        "heartbeat", "ready",         "ring",          "owners",      "notify",
+        "cancel",    "supervisor_up", "state_dropped", "child_failed"};
     const std::string_view what = order[0].atom_name();
     if (kIgnored.contains(what) || perform_signal(context, what, order) ||
         perform_for_child(context, what, order))

@@ -181,6 +181,7 @@ class ChildManagerCluster : public testing::Test {
   Term new_pid(Member& m) { return Term::pid(m.name, ++last_pid, 0, 1); }
 
   void perform(Member&, SupEndedForGood&) {}
+  void perform(Member&, SupFailing&) {}
 
   // ---- effects of the manager
   void perform(Member& m, MgrStart& e) {
@@ -217,6 +218,7 @@ class ChildManagerCluster : public testing::Test {
     drive();
   }
   void perform(Member& m, MgrSend& e) { messages.push_back({m.name, e.node, std::move(e.body)}); }
+  void perform(Member&, MgrFailing&) {}
   void perform(Member& m, MgrReport& e) { m.reports.push_back(e.text); }
 
   // ---- commands of handoffs, as cluster/instances.h executes them for C++ children

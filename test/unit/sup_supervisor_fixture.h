@@ -66,6 +66,7 @@ class SupervisorFixture : public testing::Test {
                 now);
   }
   void perform(SupEndedForGood& e) { events += " ." + to_text(e.id); }
+  void perform(SupFailing& e) { failures.push_back(e); }
   void perform(SupReply& e) { replies[e.call] = e.value; }
   void perform(SupReport& e) { reports.push_back(e.text); }
   void perform(SupEnd& e) { end = e.reason, end_cause = e.cause; }
@@ -117,6 +118,7 @@ class SupervisorFixture : public testing::Test {
   std::vector<Term> signals;
   std::map<CallId, Term> replies;
   std::vector<std::string> reports;
+  std::vector<SupFailing> failures;
   std::optional<Term> end;
   std::optional<SupEndCause> end_cause;
   std::set<std::string> failing;  // ids that do not start

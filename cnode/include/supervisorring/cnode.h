@@ -97,6 +97,10 @@ struct CNodeOptions {
   bool sync = false;
   // The schema of this cluster's tables in PostgreSQL
   std::string store_schema = "supervisorring";
+  // A fatal signal in a worker's callback is reported, so that the worker can be quarantined,
+  // before the previous handler gets it. Switch it off for a runtime that recovers from SIGSEGV, as
+  // a JVM
+  bool handle_faults = true;
 };
 
 class CNode {

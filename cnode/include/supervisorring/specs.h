@@ -41,6 +41,9 @@ struct SupervisorSpec {
   Term max_children = atom("infinity");
   // `stop_first`: a child that moves is terminated before its new instance starts
   Term handoff = atom("start_first");
+  // `backoff`: the intensity is counted for each child, and one that exceeds it restarts with
+  // exponential backoff instead of ending the supervisor
+  Term on_crash_loop = atom("escalate");
 };
 
 }  // namespace supervisorring

@@ -9,6 +9,7 @@ defmodule Chaos.Child do
     :kind,
     :runtime,
     :supervisor,
+    :fault,
     migrate: false,
     checkpoint: false,
     conflict: false,

@@ -3,7 +3,8 @@ defmodule Chaos.Driver do
   Executes one plan, as a hidden node in the run's directory and namespaces. It only records;
   `Chaos.Checker` judges the history afterwards.
   """
-  alias Chaos.{Await, Child, Cluster, Database, Disk, Event, Journal, Load, Member, Network, Round}
+  alias Chaos.{Await, BadChildren, Child, Cluster, Database, Disk, Event, Journal, Load, Member}
+  alias Chaos.{Network, Round}
 
   def main do
     plan = "plan" |> File.read!() |> :erlang.binary_to_term() |> Map.put(:began, Journal.now())
@@ -34,7 +35,9 @@ defmodule Chaos.Driver do
     load(others, false)
     Await.membership(plan, members, false)
 
-    for {supervisor, children} <- Enum.group_by(plan.children, & &1.supervisor) do
+    all = plan.children ++ BadChildren.crash_looping(plan)
+
+    for {supervisor, children} <- Enum.group_by(all, & &1.supervisor) do
       Await.until("the children start", fn -> start_children(first, supervisor, children) end)
     end
 
@@ -48,8 +51,11 @@ defmodule Chaos.Driver do
 
     Cluster.call(member, Supervisorring, :start_children, arguments)
     |> List.wrap()
-    |> Enum.find(:ok, &(not (match?({:ok, _}, &1) or match?({:error, {:already_started, _}}, &1))))
+    |> Enum.find(:ok, &(not added?(&1)))
   end
+
+  defp added?({:error, why}), do: why == :already_present or match?({:already_started, _}, why)
+  defp added?(result), do: match?({:ok, _}, result)
 
   # The round is recorded at each phase, so that a run that stalls can still be checked.
   defp play(plan, round) do
@@ -108,6 +114,7 @@ defmodule Chaos.Driver do
     Process.sleep(300)
     Await.membership(plan, members, mixed_releases?)
     Enum.each(members, &record_counter/1)
+    BadChildren.await_listed(plan)
     Await.placement(plan, members)
   end
 

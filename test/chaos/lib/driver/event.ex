@@ -1,6 +1,6 @@
 defmodule Chaos.Event do
   @moduledoc "Injects the events of a round and undoes them."
-  alias Chaos.{Await, Cluster, Database, Disk, Journal, Member, Network, Round}
+  alias Chaos.{Await, BadChildren, Cluster, Database, Disk, Journal, Member, Network, Round}
 
   @doc "Injects the event and returns the round, with the ids of any children that it crashed."
   def inject(plan, round, event) do
@@ -26,7 +26,10 @@ defmodule Chaos.Event do
       :full_disk ->
         Disk.fill(member)
 
-      _ when type in [:kill, :kill_all] ->
+      :kill ->
+        kill(plan, round, member)
+
+      :kill_all ->
         Network.signal(members, "KILL")
 
       :kill_database ->
@@ -75,6 +78,14 @@ defmodule Chaos.Event do
   defp join(plan, round, member) do
     Cluster.start(plan, member, plan.build, round.members)
     Await.until("#{member} boots", fn -> with %{} <- Cluster.status(member), do: :ok end)
+  end
+
+  # Only in a settled ring is it known which member a new child starts on.
+  defp kill(plan, %{events: [first | _]}, member) do
+    case first.type == :kill and first.members == [member] and BadChildren.killer(plan, member) do
+      %{} = killer -> BadChildren.kill(killer, member)
+      _ -> Network.signal([member], "KILL")
+    end
   end
 
   defp drain(member) do

@@ -45,6 +45,7 @@ defmodule Chaos.Schedule do
       rounds: rounds,
       store: choices.store,
       sync: sync,
+      bad_children: rem(div(seed, 2), 2) == 1,
       children: children,
       operations: choices.operations
     }

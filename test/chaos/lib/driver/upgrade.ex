@@ -33,6 +33,7 @@ defmodule Chaos.Upgrade do
       members: @members,
       store: :embedded,
       sync: false,
+      bad_children: false,
       rounds: rounds,
       children: children(),
       operations: [:call, :read]

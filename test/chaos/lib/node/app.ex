@@ -33,7 +33,9 @@ defmodule Chaos.App do
     # The intensity admits the crashes that a schedule injects, and little more.
     supervisors =
       for name <- Enum.uniq([OnBeam | Enum.map(plan.children, & &1.supervisor)]) do
-        {Supervisorring, [name: name, max_restarts: 2, max_seconds: 1] ++ @supervisors[name]}
+        backoff = if plan.bad_children, do: [on_crash_loop: :backoff], else: []
+        options = [name: name, max_restarts: 2, max_seconds: 1] ++ backoff
+        {Supervisorring, options ++ @supervisors[name]}
       end
 
     Supervisor.start_link(supervisors ++ [{Chaos.Load, plan}], strategy: :one_for_one)

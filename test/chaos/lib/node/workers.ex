@@ -48,6 +48,9 @@ end
 defmodule Chaos.Plain do
   @moduledoc "The module of children that have neither `migrate/2` nor `conflict/2`."
 
+  def start_link(%{fault: :crash_loop}),
+    do: Task.start_link(fn -> Process.sleep(20) && exit({:shutdown, :bad_row}) end)
+
   def start_link(%{runtime: :agent} = child), do: Agent.start_link(Chaos.Ledger, :init, [child])
   def start_link(%{runtime: :statem} = child), do: :gen_statem.start_link(Chaos.Statem, child, [])
   def start_link(child), do: GenServer.start_link(Chaos.Server, child)

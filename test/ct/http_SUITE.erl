@@ -123,7 +123,7 @@ prometheus_takes_metrics_and_alerts(Config) ->
                                        " 1>&2; echo $?")),
             ?assertNotEqual(nomatch, string:find(os:cmd(Promtool ++ " check rules " ++
                                                         monitoring("alerts.yml")),
-                                                 "SUCCESS: 6 rules found"))
+                                                 "SUCCESS: 7 rules found"))
     end.
 
 monitoring(File) -> filename:join([ring_cluster:root(), "docs", "monitoring", File]).

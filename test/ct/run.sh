@@ -1,6 +1,7 @@
 #!/bin/bash
-# Runs all Common Test suites, three at a time, since they mostly wait for their nodes. It prints a
-# line for each, and the output of those that fail. The logs are in _build/test/logs/SUITE.
+# Runs all Common Test suites, or those that are named, three at a time, since they mostly wait for
+# their nodes. It prints a line for each, and at the end the output of those that failed. The logs
+# are in _build/test/logs/SUITE.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 rebar3 ct --compile_only --readable false
@@ -15,10 +16,16 @@ run_suite() {
     -no_auto_compile -pa "$app/ebin" "$app/test/ct" -dir "$app/test/ct" -suite "$1" \
     -logdir "$logs" -ct_hooks cluster_hook and skip_report -multiply_timetraps 4 \
     >"$logs/output" 2>&1 </dev/null || status=$?
-  [ "$status" = 0 ] || tail -n 60 "$logs/output" | cut -c 1-400
+  [ "$status" = 0 ] || echo "$1" >>"$FAILED"
   echo "$1: $(grep -a 'TEST COMPLETE' "$logs/output" | sed 's/.*COMPLETE, //') ($SECONDS s)"
-  [ "$status" = 0 ]
 }
 export -f run_suite
-basename -a -s .erl test/ct/*_SUITE.erl |
-  xargs -P "${SUITES_AT_ONCE:-3}" -n 1 bash -c 'run_suite "$@"' _
+FAILED=$(mktemp)
+export FAILED
+trap 'rm -f "$FAILED"' EXIT
+[ $# -gt 0 ] || set -- test/ct/*_SUITE.erl
+basename -a -s .erl "$@" | xargs -P "${SUITES_AT_ONCE:-3}" -n 1 bash -c 'run_suite "$@"' _
+while read -r suite; do
+  tail -n 60 "_build/test/logs/$suite/output" | grep -avE '^(Updating|$)' | cut -c 1-400
+done <"$FAILED"
+[ ! -s "$FAILED" ]

@@ -73,9 +73,11 @@ stop(#proxy{key = Key} = Proxy) ->
         Monitor -> Proxy#proxy{ending = Monitor}
     end.
 
-%% Its supervisor takes any end but `normal' of a keeper for news.
+%% Its supervisor takes any end but `normal' of a keeper for news. Nobody waits for a process
+%% without a row, so the name has to be free by then: writing a crash report can take long.
 -spec finish(Reason :: term(), #proxy{}) -> no_return().
 finish(Reason, #proxy{parent = Parent}) ->
+    [unregister(Name) || {registered_name, Name} <- [process_info(self(), registered_name)]],
     [supervisorring_estate:remove_child(Key)
      || #child{key = Key} <- [supervisorring_estate:child_of(self())]],
     unlink(Parent),

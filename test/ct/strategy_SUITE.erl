@@ -24,7 +24,7 @@ all() ->
     [restart_types_and_reasons, significant_children, groups_restart, starts_that_fail,
      requests_answer_as_otp,
      init_is_refused_as_by_otp, auto_shutdown_ends_the_supervisor,
-     a_successor_finishes_a_group_restart].
+     a_successor_finishes_a_group_restart, a_slow_crash_report_keeps_no_name].
 
 init_per_suite(Config) ->
     Beam = ring_cluster:start_dropin("strategies", #{workers => [ring_cluster:odd_workers()]}),
@@ -170,6 +170,25 @@ a_successor_finishes_a_group_restart(Config) ->
         receive {saw, {ending, c, Last}} -> Last ! go after ?WAIT_MS -> error(not_told_to_end) end,
         eventually(fun() -> not is_process_alive(Sup) end, ?WAIT_MS),
         stop_top(Top)
+    end).
+
+%% The process of a C++ child had its name until its crash report was written.
+a_slow_crash_report_keeps_no_name(Config) ->
+    in(Config, fun() ->
+        process_flag(trap_exit, true),
+        Slowly = fun(#{msg := {report, #{label := {proc_lib, crash}}}}, _) ->
+                         timer:sleep(1000), ignore;
+                    (_Event, _) -> ignore
+                 end,
+        ok = logger:add_primary_filter(slowly, {Slowly, []}),
+        {Top, Sup} = start_supervisor(native, {one_for_one, 1, 60}),
+        {ok, Pid} = supervisor:start_child(Sup, spec(native, {x, temporary}, none)),
+        gen_server:call(Pid, {stop, boom}),
+        eventually(fun() -> supervisorring_estate:child_of(Pid) =:= undefined end, ?WAIT_MS),
+        stop_top(Top),
+        Named = whereis(x),
+        ok = logger:remove_primary_filter(slowly),
+        ?assertEqual(undefined, Named)
     end).
 
 %% Living a row

@@ -66,7 +66,8 @@ a_truncated_term_closes_with_one_line(Config) ->
     closes_with_one_line(Config, 'cut@127.0.0.1', [<<21:32, 112>>, Cut], "bad message").
 
 an_unknown_control_message_closes_with_one_line(Config) ->
-    closes_with_one_line(Config, 'unknown@127.0.0.1', raw_peer:frame({77, a, b}), "77").
+    closes_with_one_line(Config, 'unknown@127.0.0.1', raw_peer:frame({77, a, b}),
+                         "unknown operation 77").
 
 garbage_after_the_handshake_closes_with_one_line(Config) ->
     closes_with_one_line(Config, 'garbage@127.0.0.1', [<<100:32>>, binary:copy(<<200>>, 100)],

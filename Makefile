@@ -9,7 +9,7 @@ export HEX_OFFLINE = 1
 export PATH := $(PATH):$(CURDIR)/_build/tools
 
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
-  test tidy test-cpp test-erl test-elixir test-dependency test-packages interop \
+  test tidy test-cpp test-erl test-elixir test-dependency test-packages test-releases interop \
   static package release docs format lint bench asan tsan fuzz soak sim clean
 
 all: setup erl
@@ -76,7 +76,8 @@ check: build lint-tools
 	@echo "The quick checks passed. 'make test' runs all tests, and 'make lint-new' all checks."
 
 # Every test, and then a list of what was skipped and why.
-TESTS = test-cpp test-erl test-chaos test-upgrade test-elixir test-dependency test-packages
+TESTS = test-cpp test-erl test-chaos test-upgrade test-releases test-elixir test-dependency \
+  test-packages
 test: setup
 	@.ci/with-skip-report $(MAKE) --no-print-directory erl $(TESTS)
 
@@ -110,6 +111,10 @@ test-erl: erl
 test-elixir: erl
 	@cd test/legacy && mix test
 	@cd test/elixir && BUILD=$(abspath $(BUILD)) mix test
+
+# The examples, exports, commands and flags of the earlier releases.
+test-releases: erl
+	@BUILD=$(abspath $(BUILD)) test/releases/run.sh
 
 # Small projects that have this one as a dependency: rebar3 (_checkouts, git)
 # and Mix (path, git), built as releases, and CMake. All are run.
@@ -176,7 +181,7 @@ sim: setup $(BUILD)/build.ninja
 	@for lives in "--seed 1 $(NODES:%=--nodes %)" "--class killed $(NODES:%=--nodes %)" --serverring; \
 	do $(BUILD)/test/ringsim $$lives --seeds $(or $(SEEDS),1000) --fresh || exit 1; done
 
-include test/chaos/chaos.mk
+-include test/chaos/chaos.mk
 
 clean:
 	@rm -rf _build priv/ringnode priv/lib*.so test/elixir/_build test/legacy/_build

@@ -47,7 +47,21 @@ defmodule Supervisorring.MixProject do
       language: :erlang,
       erlc_paths: ["erl"],
       erlc_include_path: "erl",
-      compilers: [:ringnode, :erlang, :app, :chunks]
+      compilers: [:ringnode, :erlang, :app, :chunks],
+      elixir: "~> 1.14",
+      package: package()
+    ]
+  end
+
+  # The files are all that compiling the application and its port program needs.
+  defp package do
+    [
+      licenses: Enum.map(@application[:licenses], &to_string/1),
+      links: %{},
+      build_tools: ~w(mix rebar3 make cmake),
+      files:
+        ~w(.ci CMakeLists.txt CMakePresets.json Makefile cnode erl mix.exs rebar.config) ++
+          ~w(priv/README.md priv/monitoring guides CHANGELOG.md LICENSE README.md SECURITY.md)
     ]
   end
 

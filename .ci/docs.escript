@@ -30,7 +30,37 @@ chunk(Dir, Source) ->
 
 make_chunks(Dir, Sources) ->
     try
-        edoc:files(Sources, [{dir, Dir}, {doclet, edoc_doclet_chunks}, {layout, edoc_layout_chunks}, {preprocess, true}])
+        edoc:files(Sources, [{dir, Dir}, {doclet, edoc_doclet_chunks}, {layout, edoc_layout_chunks},
+                             {preprocess, true}]),
+        [for_elixir(chunk(Dir, Source))
+         || Source <- Sources, lists:prefix("Elixir.", filename:basename(Source))]
     catch
         _:Reason -> io:format(standard_error, "supervisorring: no documentation: ~0tP~n", [Reason, 12])
     end.
+
+%% Elixir's tools, such as doctest, read Markdown only.
+for_elixir(File) ->
+    {ok, Chunk} = file:read_file(File),
+    {docs_v1, Line, _Language, _Format, OfModule, Meta, Entries} = binary_to_term(Chunk),
+    Converted = [{Key, At, Head, doc(Doc), More} || {Key, At, Head, Doc, More} <- Entries],
+    Docs = {docs_v1, Line, elixir, <<"text/markdown">>, doc(OfModule), Meta, Converted},
+    ok = file:write_file(File, term_to_binary(Docs)).
+
+doc(#{<<"en">> := Html}) ->
+    Text = re:replace(markdown(Html), "\\s*\n\n+ ?(?! )|\\s*\n\n", "\n\n", [global, unicode]),
+    #{<<"en">> => unicode:characters_to_binary([string:trim(Text), "\n"])};
+doc(NoneOrHidden) ->
+    NoneOrHidden.
+
+markdown(Text) when is_binary(Text) -> re:replace(Text, "\\s+", " ", [global, unicode]);
+markdown({pre, _, Html}) ->
+    Lines = string:lexemes(plain(Html), "\n"),
+    ["\n\n", [["    ", string:trim(Line), "\n"] || Line <- Lines], "\n"];
+markdown({code, _, Html}) -> ["`", markdown(Html), "`"];
+markdown({p, _, Html}) -> ["\n\n", markdown(Html), "\n\n"];
+markdown({_Tag, _, Html}) -> markdown(Html);
+markdown(Html) -> lists:map(fun markdown/1, Html).
+
+plain({_Tag, _, Html}) -> plain(Html);
+plain(Html) when is_list(Html) -> iolist_to_binary(lists:map(fun plain/1, Html));
+plain(Text) -> Text.

@@ -5,6 +5,7 @@
 #include "api/exec.h"
 #include "api/explain.h"
 #include "api/make_change.h"
+#include "api/resolve_id.h"
 #include "cluster/failing_children.h"
 #include "cluster/keep_child.h"
 #include "cluster/manager_process.h"
@@ -221,7 +222,13 @@ void define_supervisorring(Node& node, const State& state) {
     node.define_function("supervisorring", name, arity, std::move(function));
   };
   define("find", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
-    api_find(ctx, *state, a[0], a[1], to_done(std::move(done)));
+    if (!state->draining.any_cordoned())
+      return api_find(ctx, *state, a[0], a[1], to_done(std::move(done)));
+    api_whereis(ctx, state, a[0], a[1], "locate", [=](ProcessContext& later, const auto& found) {
+      const Term* const pid = std::get_if<Term>(&found);
+      if (pid && pid->is_pid() && state->draining.is_cordoned(pid->node())) done(pid->node());
+      else api_find(later, *state, a[0], a[1], to_done(done));
+    });
   });
   define("whereis", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     api_whereis(ctx, state, a[0], a[1], "whereis", to_done(std::move(done)));
@@ -402,6 +409,7 @@ void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
   define_elixir_supervisor(node, state);
   define_call(node);
   define_explain(node, state);
+  define_resolve_id(node, state);
   define_exec(node, state);
   define_drain(node, state);
 }

@@ -4,6 +4,7 @@
 
 #include "api/api.h"
 #include "api/backup.h"
+#include "api/clear.h"
 #include "api/overview.h"
 #include "api/status.h"
 #include "beam/port_supervision.h"
@@ -65,6 +66,8 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
   supervision.state()->leave_timeout = config.leave_timeout;
   supervision.state()->weights.set_own(config.weight);
   supervision.state()->partitions = config.ring.partitions;
+  supervision.state()->cluster_size = config.cluster_size;
+  supervision.state()->connected.set_mode(config.join_mode);
   supervision.state()->nano_ring = &nano_ring;
   ViewRecord views = config.views.value_or(ViewRecord{});
   // A member without a ring file is new to whichever ring it joins. Its epochs still grow.
@@ -172,6 +175,13 @@ void Composition::Impl::guard_said(ProcessContext& context, const Result<bool>& 
 void Composition::Impl::define_functions() {
   define_api(node, supervision.state());
   define_backup(node, supervision.state());
+  define_clear(node, supervision.state());
+  node.define_function(
+      "supervisorring", "join_connected", 0,
+      [this](ProcessContext& context, std::vector<Term>, RpcDone done) {
+        done(supervision.state()->connected.join(context));
+      },
+      Callers::operators);
   node.define_function(
       "supervisorring", "status", 0,
       [this](ProcessContext& context, std::vector<Term>, RpcDone done) {

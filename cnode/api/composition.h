@@ -11,6 +11,7 @@
 
 #include "beam/port_attach.h"
 #include "cluster/child_faults.h"
+#include "cluster/connected_nodes.h"
 #include "cluster/database.h"
 #include "cluster/replicated_lists.h"
 #include "cluster/supervisor_definition.h"
@@ -26,6 +27,8 @@ enum class StoredMap : std::uint8_t { children, states };
 
 struct CompositionConfig {
   MembershipConfig ring;
+  JoinMode join_mode = JoinMode::listed;
+  std::size_t cluster_size = 0;  // as expected by the user; 0: unknown
   bool force = false;
   bool published = false;
   std::vector<std::function<void(const RingChange&)>> on_ring_change;

@@ -25,12 +25,15 @@ void define_drain(Node& node, std::shared_ptr<SupervisionState> state) {
   };
   node.define_function("supervisorring", "drain", 0, drain, Callers::operators);
   node.define_function("supervisorring", "drain", 1, drain, Callers::operators);
-  node.define_function(
-      "supervisorring", "undrain", 0,
-      [state](ProcessContext& context, std::vector<Term>, RpcDone done) {
-        done(state->draining.undrain(context));
-      },
-      Callers::operators);
+  const auto cordon = [state](ProcessContext& context, std::vector<Term>, RpcDone done) {
+    done(state->draining.cordon(context));
+  };
+  const auto undrain = [state](ProcessContext& context, std::vector<Term>, RpcDone done) {
+    done(state->draining.undrain(context));
+  };
+  node.define_function("supervisorring", "cordon", 0, cordon, Callers::operators);
+  node.define_function("supervisorring", "undrain", 0, undrain, Callers::operators);
+  node.define_function("supervisorring", "uncordon", 0, undrain, Callers::operators);
 }
 
 }  // namespace supervisorring

@@ -39,7 +39,8 @@ const char* name_of(const std::optional<Supervisor::View>& view) {
 // Why an up member owns none of a supervisor's children.
 Term why_not(const SupervisionState& state, const Term& supervisor, const Term& node) {
   if (!state.who_owns.is_to_run(node, *state.find(supervisor))) return atom("no_supervisor");
-  if (state.draining.in_effect(node)) return atom("drained");
+  if (state.draining.in_effect(node))
+    return atom(state.draining.is_cordoned(node) ? "cordoned" : "drained");
   return atom(state.who_owns.kind_of(node) == MemberKind::unknown ? "kind_unknown" : "members");
 }
 
@@ -95,6 +96,9 @@ std::variant<Term, RpcError> explain(ProcessContext& context, SupervisionState& 
   const auto view = sup->local ? sup->local->find(id) : std::nullopt;
   const bool runs = view && view->pid.is_pid();
   const char* by = !runs ? "none" : state.can_start(view->spec) ? "native" : "beam";
+  const Route route = sup->manager->route(id, Need::process, context.time().now);
+  const Term holder = view ? context.node_name() : route.node;
+  const bool kept = holder.is_atom() && state.draining.is_cordoned(holder);
   Term next_try = atom("none");
   if (failure.is_map()) next_try = failure.at("next_attempt_ms");
   else if (explained->next_try)
@@ -110,7 +114,8 @@ std::variant<Term, RpcError> explain(ProcessContext& context, SupervisionState& 
        {atom("point"), Term::map({{atom("digest"), hex(explained->point)},
                                   {atom("member"), explained->point_member},
                                   {atom("number"), integer(explained->point_number)}})},
-       {atom("owner"), explained->point_member},
+       {atom("owner"), kept ? holder : explained->point_member},
+       {atom("kept"), Term::boolean(kept)},
        {atom("excluded"), excluded(state, name, explained->leaving, explained->not_in_set)},
        {atom("without_supervisor"), without_supervisor(state, context.node_name(), *sup)},
        {atom("members"), to_term(sup->flags.members)},

@@ -3,6 +3,7 @@
 #include <unordered_map>
 
 #include "api/explain.h"
+#include "term/typed_id.h"
 
 namespace supervisorring {
 namespace {
@@ -99,10 +100,12 @@ bool has_text(const Term& id, std::string_view text) {
 Term find_children(const SupervisionState& state, const std::string& text) {
   std::vector<Term> found;
   std::size_t total = 0;
+  const IdReadings typed = read_id_both_ways(text);
   for (const auto& [name, sup] : state.supervisors) {
     if (!sup->manager) continue;
     for (const Term& id : sup->manager->known_ids(kMaxPlanned)) {
-      if (!has_text(id, text) || ++total > kMaxFound) continue;
+      if (!(id == typed.erlang || id == typed.elixir || has_text(id, text)) || ++total > kMaxFound)
+        continue;
       const auto owner = sup->manager->owner_of(id);
       found.push_back(tuple(sup->name, id, owner ? *owner : atom("undefined")));
     }

@@ -118,6 +118,13 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
   std::vector<Term> left;
   std::ranges::copy_if(state.ring.nodes(), std::back_inserter(left),
                        [&](const Term& node) { return state.has_left(node); });
+  std::vector<Term> drained, cordoned;
+  for (const Term& node : state.draining.in_effect())
+    (state.draining.is_cordoned(node) ? cordoned : drained).push_back(node);
+  const bool is_cordoned = state.draining.is_cordoned(context.node_name());
+  std::size_t kept = 0;
+  for (const auto& [name, sup] : state.supervisors)
+    if (is_cordoned && sup->local) kept += sup->local->size();
   return Term::map(
       {{atom("node"), context.node_name()},
        {atom("up"), Term::list(state.ring.up())},
@@ -125,7 +132,11 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
        {atom("members"), Term::list(state.ring.nodes())},
        {atom("settled"), Term::boolean(state.ring.settled())},
        {atom("leaving"), Term::boolean(state.ring.leaving())},
-       {atom("drained"), Term::list(state.draining.in_effect())},
+       {atom("drained"), Term::list(std::move(drained))},
+       {atom("cordoned"), Term::list(std::move(cordoned))},
+       {atom("cordon"), Term::map({{atom("self"), Term::boolean(is_cordoned)},
+                                   {atom("children"), Term::unsigned_integer(kept)},
+                                   {atom("note"), Term::binary(state.draining.note())}})},
        {atom("drain"),
         Term::map({{atom("self"), Term::boolean(state.draining.self_drained())},
                    {atom("rate"), state.move_rate.limited() ? integer(*state.move_rate.a_second())

@@ -124,6 +124,7 @@ void PortSupervision::define(ProcessContext& context, PortSupervisor given, bool
                                      " does not start: " + to_text(std::get<Term>(init), 500));
     return beam_.order(tuple(atom("supervisor_refused"), name, std::get<Term>(init)));
   }
+  state->connected.supervisor_starts(context.time().now);
   SupervisorDefinition definition{name, RemoteDefinition{given.module, node_.name(), given.args}};
   auto sup = std::shared_ptr<SupervisorState>(new SupervisorState{std::move(definition), name});
   sup->module = given.module;

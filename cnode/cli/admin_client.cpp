@@ -2,6 +2,7 @@
 
 #include "io/cookie.h"
 #include "io/epmd_port.h"
+#include "term/typed_id.h"
 
 namespace supervisorring::admin {
 
@@ -53,6 +54,15 @@ Refusal as_it_says(const Term& why) {
 std::string why_not_done(const Term& answer) {
   return answer.is_tagged("error", 2) ? as_it_says(answer[1]).why
                                       : "the node answered " + to_text(answer, 300);
+}
+
+Result<Term> resolve_id(EiClient& client, const AdminOptions& options, const Term& supervisor,
+                        const std::string& text) {
+  const auto answer =
+      client.rpc("supervisorring", "resolve_id", {supervisor, Term::binary(text)}, options.timeout);
+  if (answer && answer->is_tagged("ok", 2)) return (*answer)[1];
+  if (answer && answer->is_tagged("error", 2)) return Error{why_not_done(*answer)};
+  return read_id(text);
 }
 
 }  // namespace supervisorring::admin

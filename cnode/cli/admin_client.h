@@ -26,4 +26,9 @@ std::optional<std::string> refused(const Term& answer, const std::string& functi
 Refusal as_it_says(const Term& why);
 std::string why_not_done(const Term& answer);
 
+// Returns the id that the text means among the node's children (api/resolve_id.h). For a node that
+// cannot say, it goes by the text alone.
+Result<Term> resolve_id(EiClient&, const AdminOptions&, const Term& supervisor,
+                        const std::string& text);
+
 }  // namespace supervisorring::admin

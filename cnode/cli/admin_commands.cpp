@@ -11,6 +11,7 @@
 #include "cli/status_view.h"
 #include "cluster/supervisor_definition.h"
 #include "http/site.h"
+#include "term/typed_id.h"
 
 namespace supervisorring {
 namespace {
@@ -24,14 +25,13 @@ using Text = std::function<std::string(const Term&)>;    // of an answer
 using WhyNot = std::function<Refusal(const Term& why)>;  // of {error, Why}
 
 // Calls the function of the command's name. Prints its answer, or one line that says why not.
-ExitStatus ask(const AdminOptions& options, const std::string& command,
-               const std::vector<Term>& arguments, const Text& text, std::ostream& out,
-               std::ostream& errors, const WhyNot& why_not = as_it_says) {
+ExitStatus ask(std::variant<EiClient, Refusal>& connected, const AdminOptions& options,
+               const std::string& command, const std::vector<Term>& arguments, const Text& text,
+               std::ostream& out, std::ostream& errors, const WhyNot& why_not = as_it_says) {
   const auto fail = [&](const Refusal& refusal) {
     errors << "ringnode " << command << ": " << refusal.why << '\n';
     return refusal.status;
   };
-  auto connected = admin::connect(options);
   if (const auto* refusal = std::get_if<Refusal>(&connected)) return fail(*refusal);
   const auto answer =
       std::get<EiClient>(connected).rpc("supervisorring", command, arguments, options.timeout);
@@ -45,6 +45,13 @@ ExitStatus ask(const AdminOptions& options, const std::string& command,
   if (answer->is_tagged("error", 2)) return fail(why_not((*answer)[1]));
   out << text(*answer);
   return ExitStatus::ok;
+}
+
+ExitStatus ask(const AdminOptions& options, const std::string& command,
+               const std::vector<Term>& arguments, const Text& text, std::ostream& out,
+               std::ostream& errors, const WhyNot& why_not = as_it_says) {
+  auto connected = admin::connect(options);
+  return ask(connected, options, command, arguments, text, out, errors, why_not);
 }
 
 Text line(std::string text) {
@@ -66,9 +73,12 @@ ExitStatus explain(const AdminOptions& options, const std::string& supervisor,
   };
   const auto name = parse_name(supervisor);
   if (!name) return usage(name.error());
-  const auto term = parse_term(id);
-  if (!term) return usage("Id " + id + ": " + term.error());
-  return ask(options, "explain", {*name, *term}, view(as_term, explain_text), out, errors);
+  auto connected = admin::connect(options);
+  auto* const client = std::get_if<EiClient>(&connected);
+  const auto term = client ? resolve_id(*client, options, *name, id) : read_id(id);
+  if (!term) return usage(term.error());
+  return ask(connected, options, "explain", {*name, *term}, view(as_term, explain_text), out,
+             errors);
 }
 
 ExitStatus plan(const AdminOptions& options, const std::vector<std::string>& without,
@@ -236,6 +246,7 @@ std::string why_not_drained(const std::string& name, const Term& why) {
     return listed(why[1]) + " runs the Elixir library, which places children by all up members";
   if (why.is_tagged("not_heard_yet", 2))
     return listed(why[1]) + " has not said yet what it is; try again";
+  if (why.is_atom("older_members")) return "members of an older release are up: upgrade them first";
   if (why.is_atom("no_other_member")) return name + " is the only member that owns children";
   if (why.is_tagged("only_owner", 2))
     return name + " is the only member up that can run the children of " + listed(why[1]);
@@ -277,11 +288,21 @@ ExitStatus drain(const AdminOptions& options, const DrainOptions& how, std::ostr
   return ExitStatus::ok;
 }
 
-ExitStatus undrain(const AdminOptions& options, std::ostream& out, std::ostream& errors) {
+ExitStatus cordon(const AdminOptions& options, std::ostream& out, std::ostream& errors) {
+  const auto why_not = [&](const Term& why) {
+    return Refusal{ExitStatus::not_drained, why_not_drained(options.name, why)};
+  };
+  return ask(options, "cordon", {},
+             line(options.name + " is cordoned: it keeps its children and gets no new ones\n"), out,
+             errors, why_not);
+}
+
+ExitStatus undrain(const AdminOptions& options, const std::string& command, std::ostream& out,
+                   std::ostream& errors) {
   const auto why_not = [](const Term& why) {
     return Refusal{ExitStatus::no_answer, as_it_says(why).why};
   };
-  return ask(options, "undrain", {}, line(options.name + " owns children again\n"), out, errors,
+  return ask(options, command, {}, line(options.name + " owns children again\n"), out, errors,
              why_not);
 }
 

@@ -50,6 +50,9 @@ struct DrainOptions {
   std::chrono::milliseconds wait{0};  // until its last child is gone
 };
 ExitStatus drain(const AdminOptions&, const DrainOptions&, std::ostream& out, std::ostream& errors);
-ExitStatus undrain(const AdminOptions&, std::ostream& out, std::ostream& errors);
+ExitStatus cordon(const AdminOptions&, std::ostream& out, std::ostream& errors);
+// `command`: undrain or uncordon, which do the same.
+ExitStatus undrain(const AdminOptions&, const std::string& command, std::ostream& out,
+                   std::ostream& errors);
 
 }  // namespace supervisorring

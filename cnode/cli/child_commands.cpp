@@ -58,11 +58,11 @@ ExitStatus change_child(const AdminOptions& options, ChildCommand command,
   };
   const auto name = parse_name(supervisor);
   if (!name) return fail({ExitStatus::usage, name.error()});
-  const auto term = parse_term(id);
-  if (!term) return fail({ExitStatus::usage, "Id " + id + ": " + term.error()});
   auto connected = admin::connect(options);
   if (const auto* refusal = std::get_if<admin::Refusal>(&connected)) return fail(*refusal);
   auto& client = std::get<EiClient>(connected);
+  const auto term = admin::resolve_id(client, options, *name, id);
+  if (!term) return fail({ExitStatus::usage, term.error()});
 
   // Whatever this fails for, the deletion says so too.
   if (command == ChildCommand::remove)

@@ -10,7 +10,7 @@
 #include <cstring>
 #include <ctime>
 
-#include "cli/ei_tls.h"
+#include "cli/ei_carrier.h"
 #include "io/epmd_lookup.h"
 #include "supervisorring/external_format.h"
 
@@ -34,16 +34,18 @@ struct Buffer {
   ~Buffer() { ei_x_free(&x); }
 };
 
-// ei answers most failures with EIO, so epmd is asked what went wrong.
-std::string why_not_connected(int error, const EiTarget& target,
-                              std::chrono::milliseconds timeout) {
-  const std::string name = target.node.whole();
+Result<std::uint16_t> port_of(const EiTarget& target, std::chrono::milliseconds timeout) {
+  const auto port =
+      look_up_node_port(target.node.host, target.epmd_port, target.node.alive, timeout);
+  if (port && *port != 0) return *port;
+  if (target.node_port != 0) return target.node_port;
+  if (!port) return Error{"cannot reach " + target.node.whole() + ": " + port.error()};
+  return Error{"no node " + target.node.whole() + " is known to the epmd at " + target.node.host +
+               ":" + std::to_string(target.epmd_port)};
+}
+
+std::string why_not_connected(int error, const std::string& name) {
   if (error == ETIMEDOUT) return name + " did not answer in time";
-  const auto known = epmd_knows(target.node.host, target.epmd_port, target.node.alive, timeout);
-  if (target.node_port == 0 && !known) return "cannot reach " + name + ": " + known.error();
-  if (target.node_port == 0 && !*known)
-    return "no node " + name + " is known to the epmd at " + target.node.host + ":" +
-           std::to_string(target.epmd_port);
   if (error == EIO)
     return name +
            " closed the connection during the handshake: is the cookie the same on both sides, is "
@@ -52,7 +54,7 @@ std::string why_not_connected(int error, const EiTarget& target,
 }
 
 // As a node of its own, which is registered nowhere.
-bool initialise(ei_cnode& ec, const std::string& cookie, EiTls& tls) {
+bool initialise(ei_cnode& ec, const std::string& cookie, EiCarrier& carrier) {
   const std::string host = "127.0.0.1";
   const std::string alive = "ringnode_" + std::to_string(::getpid()) + "_" +
                             std::to_string(Clock::now().time_since_epoch().count());
@@ -60,19 +62,16 @@ bool initialise(ei_cnode& ec, const std::string& cookie, EiTls& tls) {
   struct in_addr address {};
   address.s_addr = htonl(INADDR_LOOPBACK);
   const auto creation = static_cast<unsigned>(std::time(nullptr));
-  if (!tls.tls)
-    return ei_connect_xinit(&ec, host.c_str(), alive.c_str(), full.c_str(), &address,
-                            cookie.c_str(), creation) >= 0;
   return ei_connect_xinit_ussi(&ec, host.c_str(), alive.c_str(), full.c_str(), &address,
-                               cookie.c_str(), creation, ei_tls_callbacks(),
-                               sizeof(ei_socket_callbacks), &tls) >= 0;
+                               cookie.c_str(), creation, ei_carrier_callbacks(),
+                               sizeof(ei_socket_callbacks), &carrier) >= 0;
 }
 
 }  // namespace
 
 struct EiClient::Impl {
   ei_cnode ec{};
-  EiTls tls;
+  EiCarrier carrier;
   int fd = -1;
   std::string node;
   ~Impl() {
@@ -87,23 +86,23 @@ EiClient::~EiClient() = default;
 
 Result<EiClient> EiClient::connect(const EiTarget& target, std::chrono::milliseconds timeout) {
   std::signal(SIGPIPE, SIG_IGN);  // ei writes without MSG_NOSIGNAL
-  ::setenv("ERL_EPMD_PORT", std::to_string(target.epmd_port).c_str(), 1);
   if (ei_init() != 0) return Error{"erl_interface cannot be initialised"};
   auto impl = std::make_unique<Impl>();
   impl->node = target.node.whole();
-  impl->tls = {target.tls, target.node.host, {}};
-  if (!initialise(impl->ec, target.cookie, impl->tls))
+  impl->carrier = {target.tls, target.node.host, {}, {}};
+  if (!initialise(impl->ec, target.cookie, impl->carrier))
     return Error{"erl_interface cannot be initialised"};
-  const auto limit = static_cast<unsigned>(timeout.count());
+  const auto port = port_of(target, timeout);
+  if (!port) return Error{port.error()};
+  if (const int error = connect_carrier(impl->carrier, *port, timeout))
+    return Error{why_not_connected(error, impl->node)};
   erl_errno = 0;
-  impl->fd = ei_connect_tmo(&impl->ec, impl->node.data(), limit);
-  if (impl->fd == ERL_NO_PORT && target.node_port != 0) {
-    std::string host = target.node.host;
-    impl->fd = ei_connect_host_port_tmo(&impl->ec, host.data(), target.node_port, limit);
-  }
-  if (impl->fd < 0 && !impl->tls.failure.empty())
-    return Error{"no connection to " + impl->node + ": " + impl->tls.failure};
-  if (impl->fd < 0) return Error{why_not_connected(erl_errno, target, timeout)};
+  in_addr unused{};
+  impl->fd =
+      ei_xconnect_host_port_tmo(&impl->ec, &unused, *port, static_cast<unsigned>(timeout.count()));
+  if (impl->fd < 0 && !impl->carrier.failure.empty())
+    return Error{"no connection to " + impl->node + ": " + impl->carrier.failure};
+  if (impl->fd < 0) return Error{why_not_connected(erl_errno, impl->node)};
   return EiClient(std::move(impl));
 }
 

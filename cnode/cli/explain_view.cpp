@@ -62,7 +62,9 @@ std::string explain_text(const Term& explained) {
                   " (format of OTP " + text_of(explained, "otp") + ")");
   line("point", "number " + text_of(point, "number") + " of " + text_of(point, "member") + ", at " +
                     text_of(point, "digest") + ": the first from the key on");
-  line("owner", text_of(explained, "owner"));
+  line("owner",
+       text_of(explained, "owner") +
+           (value(explained, "kept").is_atom("true") ? ", which is cordoned and keeps it" : ""));
   if (const Term set = value(explained, "members");
       set.is_list() || set.is_atom("native") || set.is_atom("beam"))
     line("members", set.is_list() ? joined(set) : shown(set));
@@ -74,7 +76,9 @@ std::string explain_text(const Term& explained) {
     line("not there", "the supervisor does not run on " + who);
   line("known", value(explained, "named").is_atom("true") ? "yes"
                 : id.is_atom() ? "no, there is no such child; a string is written '<<\"lobby\">>'"
-                               : "no, there is no such child");
+                : id.is_list() && id.as_text()
+                    ? "no, there is no such child, neither by this charlist nor by that string"
+                    : "no, there is no such child");
   line("here", here_text(explained));
   const Term doing = value(explained, "doing");
   std::string what =

@@ -54,6 +54,19 @@ std::string without_url(const std::string& text) {
 
 CLI::Validator in_ms() { return time_in({{"ms", 1}, {"s", 1000}}, "30s or 500ms"); }
 
+// Takes 27, 27.1 and 27.1.2 for the release 27.
+CLI::Validator otp_release() {
+  const auto read = [](std::string& text) -> std::string {
+    const std::string major = text.substr(0, text.find('.'));
+    if (major.size() != 2 ||
+        !std::ranges::all_of(major, [](char c) { return c >= '0' && c <= '9'; }) || major < "17")
+      return "expected an OTP release from 17 on, such as 27, got " + text;
+    text = major < "26" ? "25" : "26";
+    return {};
+  };
+  return {read, "RELEASE"};
+}
+
 void add_tls(CLI::App& command, std::string& file) {
   command.add_option("--tls", file,
                      "enable TLS, with an options file like a BEAM's -ssl_dist_optfile");
@@ -192,9 +205,8 @@ CLI::App* add_run(CLI::App& app, RunOptions& options) {
                   "threads for C++ children (default: one less than there are processors)")
       ->check(CLI::Range(1, 1024));
   run->add_option("--otp", node.otp,
-                  "placement format: 25 (OTP 25 and below) or 26 (and above); otherwise learnt "
-                  "from the cluster")
-      ->check(CLI::IsMember({25, 26}));
+                  "the OTP release whose placement to use; otherwise learnt from the cluster")
+      ->transform(otp_release());
   run->add_flag("--force", node.force,
                 "join although this node cannot run every supervisor of the cluster");
   run->add_option("--join-timeout", node.join_timeout,
@@ -233,6 +245,10 @@ CLI::App* add_port(CLI::App& app, PortOptions& options) {
                    "threads for C++ children (default: one less than there are processors)")
       ->check(CLI::Range(1, 1024));
   add_join(*port, options.join);
+  port->add_flag("--join-connected", options.join_connected, "join the connected nodes");
+  port->add_flag("--hidden", options.hidden,
+                 "the BEAM is hidden, so connected nodes do not join it");
+  port->add_option("--cluster-size", options.cluster_size, "the expected number of nodes");
   add_migrate_timeout(*port, options.migrate_timeout);
   add_leave_timeout(*port, options.leave_timeout);
   add_forget_names(*port, options.forget_names_after);
@@ -249,11 +265,11 @@ CLI::App* add_port(CLI::App& app, PortOptions& options) {
 
 CLI::App* add_place(CLI::App& app, PlaceOptions& options) {
   CLI::App* place =
-      app.add_subcommand("place", "read one Erlang term per line and print its owner, offline");
+      app.add_subcommand("place", "read one term per line and print its owner, offline");
   place->add_option("--members", options.members, "the up members: a@h,b@h; one of weight 2 twice")
       ->required();
-  place->add_option("--otp", options.otp, "placement format: 25 or 26")
-      ->check(CLI::IsMember({25, 26}))
+  place->add_option("--otp", options.otp, "the OTP release of the members")
+      ->transform(otp_release())
       ->required();
   place->add_option("--supervisor", options.supervisor,
                     "terms are ids of this supervisor's children; otherwise whole keys");
@@ -268,7 +284,7 @@ struct ExplainOptions {
 
 void add_child_arguments(CLI::App& command, ExplainOptions& options) {
   command.add_option("Sup", options.supervisor, "the supervisor, as MySup or my_sup")->required();
-  command.add_option("Id", options.id, "the child's id, an Erlang term")->required();
+  command.add_option("Id", options.id, "the child's id, as Erlang or Elixir writes it")->required();
 }
 
 CLI::App* add_explain(CLI::App& app, ExplainOptions& options) {
@@ -422,8 +438,13 @@ int main_with(int argc, char** argv) {
   DrainOptions drain_how;
   const CLI::App* drain_command = add_drain(app, drain_options, drain_how);
   CLI::App* undrain_command =
-      app.add_subcommand("undrain", "have a drained node own children again");
+      app.add_subcommand("undrain", "have a drained or cordoned node own children again");
   add_admin_flags(*undrain_command, undrain_options);
+  CLI::App* cordon_command = app.add_subcommand(
+      "cordon", "have a node keep its children and get no new ones, until uncordon or a restart");
+  add_admin_flags(*cordon_command, undrain_options);
+  CLI::App* uncordon_command = app.add_subcommand("uncordon", "the same as undrain");
+  add_admin_flags(*uncordon_command, undrain_options);
 
   std::vector<std::string> arguments(argv + 1, argv + argc);
   hide_urls(std::span(argv, static_cast<std::size_t>(argc)));
@@ -461,7 +482,10 @@ int main_with(int argc, char** argv) {
     return to_int(restore(backup_options.node, backup_options.path,
                           Overwrite{backup_options.overwrite}, std::cout, std::cerr));
   if (*drain_command) return to_int(drain(drain_options, drain_how, std::cout, std::cerr));
-  if (*undrain_command) return to_int(undrain(undrain_options, std::cout, std::cerr));
+  if (*cordon_command) return to_int(cordon(undrain_options, std::cout, std::cerr));
+  for (const CLI::App* command : {undrain_command, uncordon_command})
+    if (*command)
+      return to_int(undrain(undrain_options, command->get_name(), std::cout, std::cerr));
   if (leave_timeout->count() > 0) leave_how.limited = true;
   if (leave_how.limited && wait->count() == 0)
     leave_how.wait = leave_how.timeout + std::chrono::seconds(10);

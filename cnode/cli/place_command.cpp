@@ -3,23 +3,29 @@
 #include <istream>
 #include <optional>
 #include <ostream>
+#include <utility>
 #include <vector>
 
 #include "cluster/supervisor_definition.h"
 #include "io/node_name.h"
 #include "ring/consistent_hash.h"
+#include "term/typed_id.h"
 
 namespace supervisorring {
 namespace {
 
 // Longer than any id of a child, and short enough to bound memory.
 constexpr std::size_t kMaxLine = 1u << 20;
+constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 
 Result<std::vector<Term>> parse_members(std::string_view text) {
   std::vector<Term> members;
   while (true) {
     const auto comma = text.find(',');
-    const auto name = parse_node_name(text.substr(0, comma));
+    std::string_view member = text.substr(0, comma);
+    while (member.starts_with(' ')) member.remove_prefix(1);
+    while (member.ends_with(' ')) member.remove_suffix(1);
+    const auto name = parse_node_name(member);
     if (!name) return Error{name.error()};
     members.push_back(Term::atom(name->whole()));
     if (comma == std::string_view::npos) return members;
@@ -68,9 +74,17 @@ ExitStatus place(const PlaceOptions& options, std::istream& in, std::ostream& ou
   const HashFormat format = hash_format_of_otp(options.otp);
   ExitStatus status = ExitStatus::ok;
   std::string line;
+  bool told_of_ambiguity = false;
   for (std::size_t number = 1;; ++number) {
     const Line kind = read_line(in, line);
     if (kind == Line::end) break;
+    if (number == 1 && line.starts_with(kByteOrderMark)) line.erase(0, kByteOrderMark.size());
+    const IdReadings id = read_id_both_ways(line);
+    if (id.elixir && !id.erlang) line = to_text(*id.elixir);
+    if (id.is_ambiguous() && !std::exchange(told_of_ambiguity, true))
+      errors << "ringnode place: line " << number << ": " << line.substr(0, 200)
+             << " is read as Erlang. If you mean Elixir's, write " << to_text(*id.elixir, 200)
+             << '\n';
     if (line.find_first_not_of(" \t") == std::string::npos && kind == Line::text) continue;
     const auto placed = kind == Line::too_long ? Result<std::string>(Error{"longer than 1 MiB"})
                                                : place_line(*ring, format, supervisor, line);

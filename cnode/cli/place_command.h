@@ -1,6 +1,6 @@
 // `ringnode place`: which member of a ring owns which key, without a cluster.
 //
-// Reads one Erlang term a line, or 0x and the hex of its external form. Writes `owner<TAB>term`.
+// Reads one term a line, or 0x and the hex of its external form. Writes `owner<TAB>term`.
 // With a supervisor, the term is the id of one of its children; without, it is the key itself. A
 // line that is no term is reported on `errors`, and the result is then ExitStatus::bad_input.
 #pragma once

@@ -100,6 +100,9 @@ std::string head(const Term& status) {
     text += "DRAINED: it owns no children until undrain" +
             (rate == "none" ? "" : ", " + rate + " moves a second") + "\n";
   }
+  if (const Term* cordon = field(status, "cordon"); cordon != nullptr && is_true(*cordon, "self"))
+    text += "CORDONED: it keeps its children (" + text_of(*cordon, "children") +
+            ") and gets no new ones until uncordon\n";
   if (drain != nullptr && !text_of(*drain, "note", "").empty())
     text += text_of(*drain, "note", "") + "\n";
   for (const Term& file : list_of(status, "unwritten"))
@@ -133,6 +136,7 @@ std::string members(const Term& status) {
     const Term* share = shares != nullptr && shares->is_map() ? shares->find(member) : nullptr;
     if (is_up && share != nullptr && share->is_real()) text += share_text(share->to_double());
     if (holds(list_of(status, "drained"), member)) text += "  drained";
+    if (holds(list_of(status, "cordoned"), member)) text += "  cordoned";
     if (self != nullptr && member == *self) text += "  this node";
     else if (is_up && !holds(connected, member)) text += "  not connected";
     text += '\n';

@@ -290,6 +290,13 @@ void Checkpoints::import(ProcessContext& context, const Term& key, const Term& s
          std::move(then));
 }
 
+std::unordered_set<Term> Checkpoints::ids_of(const Term& supervisor) const {
+  std::unordered_set<Term> ids;
+  for (const auto& [key, versions] : map().entries())
+    if ((key.is_tuple(2) || key.is_tuple(3)) && key[0] == supervisor) ids.insert(key[1]);
+  return ids;
+}
+
 void Checkpoints::remove(ProcessContext& context, const ChildKey& child, Answer then) {
   end(child, Role::holder);
   const std::vector<Term> keys = keys_of(child);

@@ -8,6 +8,7 @@
 
 #include <deque>
 #include <unordered_map>
+#include <unordered_set>
 #include <variant>
 
 #include "cluster/shared_map.h"
@@ -30,6 +31,8 @@ class Checkpoints : public SharedMap, public Store, private replica::LargeValues
   std::size_t states() const { return map().entries().size(); }
   std::size_t bytes() const { return map().map().bytes() + map().large_bytes(); }
   Epoch highest() const { return highest_; }
+  // Returns the children of the supervisor that have saved anything.
+  std::unordered_set<Term> ids_of(const Term& supervisor) const;
 
   // ---- for backups (api/backup.h) --------------------------------------------------------------
   // Returns [] for an entry without a state. REQUIRES: i < states().

@@ -11,8 +11,11 @@ namespace supervisorring {
 namespace {
 
 const Term kDrainedKey = atom("drained");
+const Term kCordonedKey = atom("cordoned");
 
-bool is_boolean(const Term& value) { return value.is_atom("true") || value.is_atom("false"); }
+bool is_drain_value(const Term& value) {
+  return value.is_atom("true") || value.is_atom("false") || value.is_atom("cordoned");
+}
 
 }  // namespace
 
@@ -22,6 +25,10 @@ Draining::Draining(SupervisionState& all) : all_(all), drains_(all.ring.self(), 
 
 bool Draining::in_effect(const Term& node) const {
   return std::ranges::binary_search(in_effect_, node, precedes);
+}
+
+bool Draining::any_cordoned() const {
+  return std::ranges::any_of(in_effect_, [this](const Term& node) { return is_cordoned(node); });
 }
 
 std::optional<Term::Pair> Draining::entry() const {
@@ -36,7 +43,7 @@ void Draining::started(ProcessContext& context) {
   const Term* const kept = all_.host->kept(kDrainedKey);
   if (kept == nullptr || !kept->is_tuple(3)) return;
   const auto number = (*kept)[0].as_int64();
-  if (!number || *number < 0 || !is_boolean((*kept)[1])) return;
+  if (!number || *number < 0 || !is_drain_value((*kept)[1])) return;
   drains_.resume(static_cast<std::uint64_t>(*number), (*kept)[1]);
   if (self_drained()) all_.move_rate.limit((*kept)[2].as_int64(), context.time().now);
 }
@@ -44,7 +51,7 @@ void Draining::started(ProcessContext& context) {
 Result<bool> Draining::heard(ProcessContext& context, const Term& node, const Term& entries) {
   const Term* const said = entries.find("drained");
   const auto words =
-      said ? read_words(*said, is_boolean, "drained as a list of {Node, Number, Boolean}")
+      said ? read_words(*said, is_drain_value, "drained as a list of {Node, Number, Boolean}")
            : std::vector<MemberWord>{};
   if (drains_.heard(node, words ? *words : std::vector<MemberWord>{})) changed(context);
   return words ? Result<bool>(true) : Error{words.error()};
@@ -60,12 +67,18 @@ bool Draining::look(ProcessContext& context, const std::vector<MemberFacts>& up)
     context.log(LogLevel::warning, note_);
     changed(context);
   }
+  if (all_.views.has_older_members()) end_cordon(context, "older members are up");
   std::vector<Term> now = eligible(up).drained;
-  if (now == in_effect_) return false;
   now.swap(in_effect_);
+  // Callers on the BEAM cannot tell by the ring where a cordoned member's children run.
+  if (any_cordoned() != (all_.host->kept(kCordonedKey) != nullptr))
+    any_cordoned() ? all_.host->keep(kCordonedKey, atom("true")) : all_.host->unkeep(kCordonedKey);
+  if (now == in_effect_) return false;
   for (const Term& node : in_effect_)
     if (!std::ranges::binary_search(now, node, precedes))
-      context.log(LogLevel::notice, to_text(node, 100) + " is drained: it owns no children");
+      context.log(LogLevel::notice,
+                  to_text(node, 100) + (is_cordoned(node) ? " is cordoned: it gets no new children"
+                                                          : " is drained: it owns no children"));
   for (const Term& node : now)
     if (!in_effect(node) && all_.ring.is_up(node))
       context.log(
@@ -83,6 +96,8 @@ void Draining::changed(ProcessContext& context) {
   all_.host->keep(kDrainedKey, tuple(Term::unsigned_integer(own.number), own.value,
                                      rate ? integer(*rate) : atom("none")));
   context.send(kPeerName, atom("$announce"));
+  for (const auto& [name, sup] : all_.supervisors)
+    sup->manager_box.put(context, [](ProcessContext&) {});
 }
 
 Term Draining::refusal(ProcessContext& context) const {
@@ -119,6 +134,26 @@ Term Draining::drain(ProcessContext& context, std::optional<std::int64_t> moves_
                                   : std::string()));
   changed(context);
   return atom("ok");
+}
+
+Term Draining::cordon(ProcessContext& context) {
+  Term why = said(all_.ring.self()) ? Term::nil() : refusal(context);
+  if (why.is_nil() && all_.views.has_older_members()) why = atom("older_members");
+  if (!why.is_nil()) return error_answer(std::move(why));
+  note_.clear();
+  all_.move_rate.limit(std::nullopt, context.time().now);
+  if (!drains_.set_own(atom("cordoned"))) return atom("ok");
+  context.log(LogLevel::notice, "asked to be cordoned");
+  changed(context);
+  return atom("ok");
+}
+
+void Draining::end_cordon(ProcessContext& context, const std::string& why) {
+  if (!is_cordoned(all_.ring.self())) return;
+  drains_.set_own(atom("false"));
+  note_ = "not cordoned any more: " + why;
+  context.log(LogLevel::warning, note_);
+  changed(context);
 }
 
 Term Draining::undrain(ProcessContext& context) {

@@ -1,5 +1,6 @@
 // Draining: members that are up and own no children, because their operator has said so. The
-// commands are `ringnode drain` and `supervisorring:drain/0,1`.
+// commands are `ringnode drain` and `supervisorring:drain/0,1`. A cordoned member owns none either,
+// but keeps those that it holds, so it needs recorded ownership.
 //
 // There is one for each node, on its thread. The peer process passes on what members say with
 // heard(), then calls look(). Who is drained is agreed by rules/member_words.h, what follows
@@ -26,8 +27,12 @@ class Draining : public PeerTopic {
   // ---- asking -------------------------------------------------------------------------------
   // A member is drained, or was at the last look().
   bool any() const { return drains_.any() || !in_effect_.empty(); }
-  bool said(const Term& node) const { return is_true(drains_.of(node)); }
-  // The drained members that are up and own nothing, by name.
+  bool said(const Term& node) const {
+    return !drains_.of(node).is_atom("false");
+  }  // drained or cordoned
+  bool is_cordoned(const Term& node) const { return drains_.of(node).is_atom("cordoned"); }
+  bool any_cordoned() const;
+  // The drained or cordoned members that are up and own nothing, by name.
   const std::vector<Term>& in_effect() const { return in_effect_; }
   bool in_effect(const Term& node) const;
   bool self_drained() const { return is_true(drains_.own().value); }
@@ -48,7 +53,9 @@ class Draining : public PeerTopic {
   // Answers ok, or {error, Why}: {legacy_members, [Node]}, {not_heard_yet, [Node]},
   // no_other_member, {only_owner, [Supervisor]} or not_up. A second call changes the rate.
   Term drain(ProcessContext&, std::optional<std::int64_t> moves_a_second);
-  Term undrain(ProcessContext&);
+  Term cordon(ProcessContext&);   // the same results
+  Term undrain(ProcessContext&);  // also ends a cordon
+  void end_cordon(ProcessContext&, const std::string& why);
 
  private:
   static bool is_true(const Term& value) { return value.is_atom("true"); }

@@ -238,11 +238,24 @@ bool ManagerProcess::ring_is_new() const {
          view.minority() != last_minority_;
 }
 
+bool ManagerProcess::keeps_children() const {
+  const Term& self = all_->ring.self();
+  const bool is_cordoned = all_->draining.is_cordoned(self);
+  if (!is_cordoned && !sup_->manager->keeps_children()) return false;
+  if (all_->ring.leaving() || !all_->ring.is_up(self) || all_->draining.self_drained())
+    return false;
+  return is_cordoned || !owners()->has(self);
+}
+
 void ManagerProcess::handle_ring(ProcessContext& context) {
   const bool was_inferring = inferring_;
   follow_views(context);
+  // No handoff may begin by the ring of a cordon, neither when that begins nor when it ends.
+  const bool keeps = keeps_children();
+  if (keeps) sup_->manager->keep_children(true, context.time().now);
   if (ring_is_new()) take_ring(context);
   else sup_->manager->ring_will_change(false);
+  if (!keeps) sup_->manager->keep_children(false, context.time().now);
   // The starts that have waited for a view begin now, by the ring as it is without one.
   if (inferring_ && !was_inferring) sup_->manager->table_changed(context.time().now);
   activate_view(context);
@@ -321,7 +334,8 @@ void ManagerProcess::tell_up(ProcessContext& context) {
   const bool busy = sup_->list->reading() || !sup_->manager->knows_holders() ||
                     !all_->who_owns.settled(*sup_) || status.waiting_to_start > 0 ||
                     status.starting > 0 || status.asked_for > 0;
-  if (busy && all_->ring.settled() && context.time().now < *sup_->up_until) return;
+  const bool ends_soon = all_->ring.settled() || all_->connected.joins_connected();
+  if (busy && ends_soon && context.time().now < *sup_->up_until) return;
   sup_->up_until.reset();
   all_->host->is_up(sup_->name);
 }

@@ -43,6 +43,7 @@ class ManagerProcess : public Process {
   void handle_onnode(ProcessContext&, const Term& request);
   void send_onnode(ProcessContext&, const Term& request, const Term& node, bool is_guess);
   void handle_get_handler(ProcessContext&, const Term& id, const Term& from);
+  bool keeps_children() const;
   bool ring_is_new() const;
   void handle_ring(ProcessContext&);
   void follow_views(ProcessContext&);

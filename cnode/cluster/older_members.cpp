@@ -201,6 +201,7 @@ void OlderMembers::handle_move(ProcessContext& context, const Term& node, const 
   const Term name = Term::unsigned_integer(move.move);
   const Number number{static_cast<std::int64_t>(move.move)};
   const Term& value = move.value;
+  if (move.step == MoveStep::done) return;
   if (move.step == MoveStep::offer) {
     const Term* const id = id_in(value);
     if (!id) return tell_move(context, node, MoveStep::refused, name, binary("no child spec"));

@@ -3,7 +3,7 @@
 // It translates between the steps of handoff/protocol.h and what these members speak:
 //
 //   legacy members        'Elixir.Supervisor':start_child/2
-//   release 38723a3       `arriving` and `arrived` to the gate; `move` between two C nodes
+//   bc717d0 and 38723a3   `arriving` and `arrived` to the gate; `move` between two C nodes
 //
 // docs/internals/protocol.md has the grammar. It runs in the child manager's process.
 #pragma once

@@ -20,6 +20,7 @@ void PeerProcess::started(ProcessContext& context) {
   all_->who_owns.started(context);
   all_->draining.started(context);
   all_->weights.started();
+  all_->connected.started(context);
   all_->views.started(context);
   if (all_->database) all_->database->started(context);
   all_->peer_box.put(context, [](ProcessContext&) {});
@@ -54,7 +55,7 @@ void PeerProcess::handle_message(ProcessContext& context, const Term& message) {
   // Most messages are about children or checkpoints, and change nothing that a view depends on.
   const bool is_news = !message.is_tagged("supervisorring_peer", 3) ||
                        message[2].is_tagged("hello", 3) || message[2].is_tagged("hello_back", 3) ||
-                       message[2].is_tagged("leaving", 2);
+                       message[2].is_tagged("leaving", 2) || message[2].is_tagged("leaving", 1);
   if (is_news) all_->views.look(context);
   else all_->views.check_replicas(context);
 }
@@ -238,6 +239,9 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
     hello.key = peer->second.key;
   }
   std::vector<Term::Pair> entries;
+  // Release bc717d0 uses no part of the protocol that a member does not announce.
+  entries.emplace_back(atom("features"), list({atom("ask"), atom("members"), atom("drain"),
+                                               atom(hello.named ? "move" : "calls")}));
   for (const PeerTopic* topic : all_->topics)
     if (auto entry = topic->entry()) entries.push_back(std::move(*entry));
   hello.entries = Term::map(std::move(entries));
@@ -245,7 +249,7 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
 }
 
 void PeerProcess::tell_leaving(ProcessContext& context, const Term& node, const PeerInfo& peer) {
-  if (peer.hello->key.is_reference())
+  if (peer.hello->key.is_reference() || peer.hello->is_of_first_release)
     context.send(tuple(kPeerName, node),
                  encode_peer_message({context.self(), PeerLeaving{peer.hello->key}}));
 }
@@ -393,7 +397,7 @@ void PeerProcess::handle_other(ProcessContext& context, const Term& node, const 
 void PeerProcess::handle_leaving(ProcessContext& context, const Term& node,
                                  const PeerLeaving& leaving) {
   const auto peer = all_->peers.find(node);
-  if (peer == all_->peers.end() || peer->second.key != leaving.key)
+  if (peer == all_->peers.end() || !peer->second.is_own_key(leaving.key))
     return context.log(LogLevel::warning, "somebody else says that " + to_text(node) +
                                               " leaves: expected the key that it was told, got " +
                                               to_text(leaving.key, 100));

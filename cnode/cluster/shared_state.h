@@ -15,6 +15,7 @@
 #include "cluster/child_faults.h"
 #include "cluster/child_list.h"
 #include "cluster/closure_warning.h"
+#include "cluster/connected_nodes.h"
 #include "cluster/database.h"
 #include "cluster/draining.h"
 #include "cluster/dropped_states.h"
@@ -137,6 +138,9 @@ struct PeerInfo {
   // Calls and casts by {Sup, Id} are held there while the child moves
   // (erl/calls/supervisorring_gate.erl).
   bool has_gate() const { return hello && hello->kind.is_atom("beam"); }
+  bool is_own_key(const Term& shown) const {
+    return shown.is_reference() ? shown == key : hello && hello->is_of_first_release;
+  }
   // REQUIRES: `hello` or `legacy` is set.
   PeerKind kind_for(const Term& supervisor) const {
     if (!hello) return PeerKind::legacy;
@@ -170,12 +174,14 @@ struct SupervisionState {
   Duration migrate_timeout = kMigrateTimeout;
   Duration leave_timeout = kLeaveTimeout;
   PartitionPolicy partitions = PartitionPolicy::keep_all;
-  Host* host = &c_node_host();  // not owned
+  std::size_t cluster_size = 0;  // as expected by the user; 0: unknown
+  Host* host = &c_node_host();   // not owned
   // Not owned; set before the node starts. Null: the node has no ring of its own.
   NanoRing* nano_ring = nullptr;
   MoveRate move_rate;  // of children that move away, while this member is drained
   Draining draining{*this};
   Weights weights{*this};
+  ConnectedNodes connected{*this};
   // The embedded store, which stays empty on a member with a database.
   ReplicatedLists lists{*this};
   Checkpoints checkpoints{*this};
@@ -189,7 +195,8 @@ struct SupervisionState {
   bool handoff_failed = false;  // this member has left children that another one was to take
   bool replica_stays = false;   // when this member left, another one stayed with all the data
   // They are not owned. A member has to hear of the views before it hears of the maps.
-  std::vector<PeerTopic*> topics{&views, &draining, &weights, &lists, &checkpoints, &faults};
+  std::vector<PeerTopic*> topics{&views,       &draining, &weights,  &lists,
+                                 &checkpoints, &faults,   &connected};
   WhoOwns who_owns{*this};
 
   SupervisorState* find(const Term& name) const {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cctype>
 
+#include "term/typed_id.h"
+
 namespace supervisorring {
 
 namespace {
@@ -33,7 +35,7 @@ Result<Term> parse_name(std::string_view text) {
                         });
   if (is_alias)
     return atom((text.starts_with("Elixir.") ? "" : "Elixir.") + std::string(text.substr(0, 200)));
-  const auto term = parse_term(text);
+  const auto term = text.starts_with(':') ? parse_elixir_term(text) : parse_term(text);
   if (!term) return refused(": " + term.error());
   if (!term->is_atom()) return refused("");
   return *term;

@@ -122,6 +122,7 @@ views::Surroundings ViewDriver::surroundings() {
   around.older_members = has_older_members();
   around.retires = all_.nano_ring && all_.nano_ring->forgets();
   around.highest_epoch = all_.checkpoints.highest();
+  around.cluster_size = all_.cluster_size;
   return around;
 }
 
@@ -218,6 +219,9 @@ std::optional<Result<bool>> ViewDriver::handle(ProcessContext& context, const Te
   if (!knows_views(node)) return Result<bool>(true);
   // A promise has to be above every epoch that has been seen.
   if (body[1].is_tagged("prepare", 4)) core_->observe(surroundings());
+  // Without fencing, the children have run twice, and only a handoff merges them.
+  if (body[1].is_tagged("excluded", 2) && !voters().exist())
+    all_.draining.end_cordon(context, to_text(node, 100) + " has run children without this member");
   Result<bool> taken = core_->received(node, body[1]);
   perform(context);
   return taken;

@@ -63,15 +63,23 @@ HttpAnswer json_or_error(const Term& answer, const Term& shown) {
   return {200, kJson, json_text(shown)};
 }
 
-Question child(std::string_view target) {
-  const auto sup = name_parameter(target, "sup"), id = parse_term(parameter(target, "id"));
-  if (!sup) return refuse(400, "sup: " + sup.error() + "\n");
-  if (!id) return refuse(400, "id: " + id.error() + "\n");
-  const std::vector<Term> both{*sup, *id};
+Question child(const Term& sup, const Term& id) {
+  const std::vector<Term> both{sup, id};
   return {{{"explain", both}, {"whereis", both}}, [](const std::vector<Term>& answers) {
             const Term node = answers[1].is_pid() ? answers[1].node() : atom("undefined");
             return json_or_error(answers[0],
                                  Term::map({{atom("child"), answers[0]}, {atom("node"), node}}));
+          }};
+}
+
+Question child(std::string_view target) {
+  const auto sup = name_parameter(target, "sup");
+  if (!sup) return refuse(400, "sup: " + sup.error() + "\n");
+  return {{{"resolve_id", {*sup, Term::binary(parameter(target, "id"))}}},
+          {},
+          [sup = *sup](const std::vector<Term>& answers) {
+            if (answers[0].is_tagged("ok", 2)) return child(sup, answers[0][1]);
+            return refuse(400, "id: " + text_of(answers[0][1]) + "\n");
           }};
 }
 

@@ -34,6 +34,8 @@ struct Question {
   std::vector<NodeCall> calls;  // one after the other
   // `answers`: one for each call; {error, Reason} for a call that has failed
   std::function<HttpAnswer(const std::vector<Term>& answers)> answer;
+  // In place of `answer`, where the next calls depend on the answers.
+  std::function<Question(const std::vector<Term>& answers)> next = {};
 };
 // `target`: as in the request's first line.
 Question read_get(std::string_view target);

@@ -119,6 +119,7 @@ struct CNode::Impl {
     return to_int(refusal.status);
   }
   int run(const Settings&);
+  std::optional<Error> define(const Term& name, const Term& flags, std::vector<Term> specs);
   void complete(CompositionConfig&);
   // On the node's thread. Waits until the node serves: before that nobody answers it.
   void in_node(std::function<void(ProcessContext&)> work) {
@@ -137,6 +138,7 @@ struct CNode::Impl {
   WorkerRegistry registry;
   CompositionConfig composition_config;
   std::vector<SupervisorDefinition> supervisors;
+  std::optional<Error> malformed;  // a supervisor that is not among them
   Driver driver;
   OpenAnswers answers;
   NodeProgram* program = nullptr;    // while run() runs; on the node's thread only
@@ -148,6 +150,7 @@ struct CNode::Impl {
 };
 
 int CNode::Impl::run(const Settings& settings) {
+  if (malformed) return refuse({ExitStatus::usage, malformed->text});
   const std::string path =
       options.data_dir.empty() ? "data/" + settings.name.whole() : options.data_dir;
   auto files = DataDirectory::open(path);
@@ -195,6 +198,16 @@ int CNode::Impl::run(const Settings& settings) {
   return status;
 }
 
+std::optional<Error> CNode::Impl::define(const Term& name, const Term& flags,
+                                         std::vector<Term> specs) {
+  auto checked = check_init(name, tuple(atom("ok"), tuple(flags, Term::list(std::move(specs)))));
+  if (const Term* reason = std::get_if<Term>(&checked))
+    return Error{"supervisor " + to_text(name, 200) + ": " + to_text(*reason, 1000)};
+  auto& init = std::get<SupervisorInit>(checked);
+  supervisors.push_back({name, LocalDefinition{init.flags, std::move(init.children), nullptr}});
+  return std::nullopt;
+}
+
 // Sets what only a node of its own has options for.
 void CNode::Impl::complete(CompositionConfig& config) {
   config.ring.self = Term::atom(options.name);
@@ -238,12 +251,14 @@ void CNode::define_supervisor(const Term& name, const SupervisorSpec& spec) {
                                 {atom("max_children"), spec.max_children},
                                 {atom("handoff"), spec.handoff},
                                 {atom("on_crash_loop"), spec.on_crash_loop}});
-  auto checked = check_init(name, tuple(atom("ok"), tuple(flags, Term::list(spec.children))));
-  if (const Term* reason = std::get_if<Term>(&checked))
-    throw std::invalid_argument("supervisor " + to_text(name, 200) + ": " + to_text(*reason, 1000));
-  auto& init = std::get<SupervisorInit>(checked);
-  impl_->supervisors.push_back(
-      {name, LocalDefinition{init.flags, std::move(init.children), nullptr}});
+  if (const auto error = impl_->define(name, flags, spec.children))
+    throw std::invalid_argument(error->text);
+}
+
+void CNode::define_supervisor_by_terms(const Term& name, const Term& flags,
+                                       std::vector<Term> specs) {
+  if (auto error = impl_->define(name, flags, std::move(specs)))
+    impl_->malformed = std::move(error);
 }
 
 void CNode::supervisor_from(const Term& name, const Term& module, const Term& node,
@@ -312,6 +327,18 @@ std::future<Answer> CNode::call(const Term& to, const Term& request,
                                 std::chrono::milliseconds timeout) {
   return impl_->ask([=](ProcessContext& context, CallContinuation then) {
     context.call(to, request, {.timeout = timeout}, std::move(then));
+  });
+}
+
+void CNode::call_and_continue(const Term& to, const Term& request,
+                              std::chrono::milliseconds timeout,
+                              std::function<void(bool, const Term&)> then) {
+  impl_->driver.post([=, impl = impl_.get()] {
+    impl->in_node([=](ProcessContext& context) {
+      context.call(
+          to, request, {.timeout = timeout},
+          [then](ProcessContext&, const CallResult& result) { then(result.ok, result.value); });
+    });
   });
 }
 

@@ -1,8 +1,8 @@
 // The cookie: the secret that the nodes of a cluster share.
 //
-// find_cookie() takes the first that is given: --cookie-file, RELEASE_COOKIE, ~/.erlang.cookie, the
-// cookie of the service `ringnode`. As OTP does, it refuses a file that others can read. The cookie
-// is never printed.
+// find_cookie() takes the first that is given: --cookie-file, RELEASE_COOKIE, ~/.erlang.cookie,
+// ~/.config/erlang/.erlang.cookie, the cookie of the service `ringnode`. As OTP does, it refuses a
+// file that others can read. The cookie is never printed.
 #pragma once
 
 #include <optional>
@@ -14,9 +14,10 @@
 namespace supervisorring {
 
 struct CookieSources {
-  std::string file;                           // empty: not given
-  std::optional<std::string> release_cookie;  // the environment's
-  std::optional<std::string> home;            // the environment's HOME, or the service's
+  std::string file;                             // empty: not given
+  std::optional<std::string> release_cookie;    // the environment's
+  std::optional<std::string> home;              // the environment's HOME, or the service's
+  std::optional<std::string> config_home = {};  // the environment's XDG_CONFIG_HOME
 };
 
 // With those of this process's environment.

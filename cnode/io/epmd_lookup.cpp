@@ -1,14 +1,16 @@
 #include "io/epmd_lookup.h"
 
 #include <array>
+#include <boost/asio/read.hpp>
 
 #include "dist/epmd.h"
 #include "io/asio.h"
 
 namespace supervisorring {
 
-Result<bool> epmd_knows(const std::string& host, std::uint16_t port, const std::string& alive,
-                        std::chrono::milliseconds timeout) {
+Result<std::uint16_t> look_up_node_port(const std::string& host, std::uint16_t port,
+                                        const std::string& alive,
+                                        std::chrono::milliseconds timeout) {
   asio::io_context io;
   tcp::resolver resolver(io);
   tcp::socket socket(io);
@@ -26,11 +28,11 @@ Result<bool> epmd_knows(const std::string& host, std::uint16_t port, const std::
               if ((failure = unconnected)) return;
               asio::write(socket, asio::buffer(request), failure);
               if (failure) return;
-              socket.async_read_some(asio::buffer(answer),
-                                     [&](const error_code& unread, std::size_t count) {
-                                       failure = unread;
-                                       size = count;
-                                     });
+              asio::async_read(socket, asio::buffer(answer), asio::transfer_at_least(4),
+                               [&](const error_code& unread, std::size_t count) {
+                                 failure = count >= 2 ? error_code() : unread;
+                                 size = count;
+                               });
               failure = asio::error::timed_out;
             });
         failure = asio::error::timed_out;
@@ -39,7 +41,9 @@ Result<bool> epmd_knows(const std::string& host, std::uint16_t port, const std::
   if (failure || size < 2)
     return Error{"no epmd answers at " + host + ":" + std::to_string(port) + ": " +
                  failure.message()};
-  return answer[0] == 'w' && answer[1] == 0;  // PORT2_RESP, result 0
+  if (size < 4 || answer[0] != 'w' || answer[1] != 0) return std::uint16_t{0};  // PORT2_RESP
+  return static_cast<std::uint16_t>(static_cast<unsigned char>(answer[2]) << 8 |
+                                    static_cast<unsigned char>(answer[3]));
 }
 
 }  // namespace supervisorring

@@ -1,4 +1,4 @@
-// Asks an epmd for a node and waits for the answer: for commands that say why a node is silent.
+// Asks an epmd for a node and waits for the answer, for commands.
 #pragma once
 
 #include <chrono>
@@ -9,8 +9,10 @@
 
 namespace supervisorring {
 
-// Whether the epmd at host:port knows the node. Error: no epmd answers there.
-Result<bool> epmd_knows(const std::string& host, std::uint16_t port, const std::string& alive,
-                        std::chrono::milliseconds timeout);
+// Returns the port of the node, or 0 if the epmd at host:port does not know it. Error: no epmd
+// answers there.
+Result<std::uint16_t> look_up_node_port(const std::string& host, std::uint16_t port,
+                                        const std::string& alive,
+                                        std::chrono::milliseconds timeout);
 
 }  // namespace supervisorring

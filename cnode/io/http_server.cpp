@@ -127,12 +127,16 @@ awaitable<void> HttpServer::Impl::serve(tcp::socket socket) {
 awaitable<HttpAnswer> HttpServer::Impl::answer(std::string target) {
   const bool of_state = target == "/state";
   if (of_state && std::chrono::steady_clock::now() < state_until) co_return state;
-  const Question question = read_get(target);
+  Question question = read_get(target);
   std::vector<Term> answers;
-  for (const NodeCall& function : question.calls) {
-    const auto said = co_await call(function);
-    if (!said) co_return HttpAnswer{503, "text/plain", "the node does not answer\n"};
-    answers.push_back(*said);
+  for (;; answers.clear()) {
+    for (const NodeCall& function : question.calls) {
+      const auto said = co_await call(function);
+      if (!said) co_return HttpAnswer{503, "text/plain", "the node does not answer\n"};
+      answers.push_back(*said);
+    }
+    if (!question.next) break;
+    question = question.next(answers);
   }
   HttpAnswer made = question.answer(answers);
   if (of_state) state = made, state_until = std::chrono::steady_clock::now() + kStateIsNew;

@@ -91,8 +91,13 @@ NodeConfig node_config(const PortAttach& attach, LogLevel level) {
   return config;
 }
 
-CompositionConfig composition_config(std::shared_ptr<const PortAttach> attach) {
+CompositionConfig composition_config(std::shared_ptr<const PortAttach> attach,
+                                     const PortOptions& options) {
   CompositionConfig config;
+  if (options.join_connected) config.join_mode = JoinMode::connected;
+  if (options.hidden) config.join_mode = JoinMode::hidden;
+  if (options.partitions == "quorum") config.cluster_size = options.cluster_size;
+  config.ring.looks_up = config.join_mode == JoinMode::connected;
   config.ring.self = attach->node;
   config.ring.join = attach->join;
   config.ring.format = hash_format_of_otp(attach->otp);
@@ -114,7 +119,7 @@ ExitStatus run_node(std::shared_ptr<const PortAttach> attach, const PortOptions&
   Driver driver(
       DriverOptions{.log = [&node](LogLevel of, const std::string& text) { node->log(of, text); }});
   NodeProgram program(driver, registry, options, std::move(*kept), node_config(*attach, level),
-                      composition_config(attach));
+                      composition_config(attach, options));
   node = &program.node();
   if (const auto names = program.look_up(options.join); !names)
     return refuse(ExitStatus::usage, names.error());

@@ -34,7 +34,14 @@ Result<std::string> load_shared_object(const std::string& path, WorkerRegistry& 
   if (::stat(file.c_str(), &status) == 0)  // if not, the loader says why
     if (const auto who = who_else_writes(status, file)) return fail(*who);
   void* handle = ::dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL);
-  if (handle == nullptr) return fail(loader_error());
+  if (handle == nullptr) {
+    // The loader fails before the version can be read, for a symbol of ours that is gone.
+    const std::string error = loader_error();
+    if (error.find("14supervisorring", error.find("undefined symbol: _Z")) == std::string::npos)
+      return fail(error);
+    return fail("it was built against ABI version (unknown), this program has " +
+                std::to_string(kWorkersAbi) + ": build it again");
+  }
   if (::dlsym(handle, kLibrarySymbol) != nullptr)
     return fail(
         "it contains the library, which this program has already: link it with nothing, or with "

@@ -21,8 +21,11 @@ bool set_ciphers(SSL_CTX* context, const TlsSideOptions& side, bool& tls12, bool
   std::string of12, of13;
   for (std::size_t at = 0; at < side.ciphers.size();) {
     const std::size_t end = std::min(side.ciphers.find(':', at), side.ciphers.size());
-    const std::string name = side.ciphers.substr(at, end - at);
-    std::string& names = name.starts_with("TLS_") && name.find("_WITH_") == name.npos ? of13 : of12;
+    std::string name = side.ciphers.substr(at, end - at);
+    // An RFC name of TLS 1.2. OpenSSL skips a name that it does not know.
+    if (name.find("_WITH_") != name.npos) name = OPENSSL_cipher_name(name.c_str());
+    if (name == "(NONE)") name = "UNKNOWN";
+    std::string& names = name.starts_with("TLS_") ? of13 : of12;
     names += (names.empty() ? "" : ":") + name;
     at = end + 1;
   }
@@ -49,12 +52,13 @@ Result<std::shared_ptr<SSL_CTX>> make_context(const TlsSideOptions& side) {
   SSL_CTX_set_cert_verify_callback(context, TlsSession::verify, nullptr);
   SSL_CTX_set_verify_depth(context, side.depth);
   SSL_CTX_set_default_passwd_cb(context, give_password);
-  SSL_CTX_set_default_passwd_cb_userdata(context, const_cast<std::string*>(&side.password));
-  if (!side.certfile.empty()) {
-    if (SSL_CTX_use_certificate_chain_file(context, side.certfile.c_str()) != 1)
-      return fail("certfile " + side.certfile);
-    if (SSL_CTX_use_PrivateKey_file(context, side.keyfile.c_str(), SSL_FILETYPE_PEM) != 1)
-      return fail("keyfile " + side.keyfile);
+  // OpenSSL keeps the last one for each type of key, and OTP prefers the first.
+  for (auto each = side.certificates.rbegin(); each != side.certificates.rend(); ++each) {
+    SSL_CTX_set_default_passwd_cb_userdata(context, const_cast<std::string*>(&each->password));
+    if (SSL_CTX_use_certificate_chain_file(context, each->certfile.c_str()) != 1)
+      return fail("certfile " + each->certfile);
+    if (SSL_CTX_use_PrivateKey_file(context, each->keyfile.c_str(), SSL_FILETYPE_PEM) != 1)
+      return fail("keyfile " + each->keyfile);
   }
   if (!side.cacertfile.empty() &&
       SSL_CTX_load_verify_locations(context, side.cacertfile.c_str(), nullptr) != 1)
@@ -93,11 +97,14 @@ Result<bool> Tls::read_certificates() {
 
 Tls::Times Tls::times() const {
   Times times;
-  for (const TlsSideOptions* side : {&options_.server, &options_.client})
-    for (const std::string* file : {&side->certfile, &side->keyfile, &side->cacertfile}) {
-      std::error_code missing;
-      times.push_back(std::filesystem::last_write_time(*file, missing));
-    }
+  const auto add = [&times](const std::string& file) {
+    std::error_code missing;
+    times.push_back(std::filesystem::last_write_time(file, missing));
+  };
+  for (const TlsSideOptions* side : {&options_.server, &options_.client}) {
+    add(side->cacertfile);
+    for (const TlsCertificate& each : side->certificates) add(each.certfile), add(each.keyfile);
+  }
   return times;
 }
 

@@ -130,8 +130,9 @@ std::string TlsSession::check(X509_STORE_CTX* certificate) const {
   if (host_.empty() || !tls_.side(false).check_host) return {};
   X509* const shown = X509_STORE_CTX_get0_cert(certificate);
   // Where the host is an address, OTP 25 looks for it among the names
-  if (X509_check_host(shown, host_.data(), host_.size(), X509_CHECK_FLAG_NO_WILDCARDS, nullptr) ==
-          1 ||
+  const unsigned flags = tls_.side(false).wildcards ? X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS
+                                                    : X509_CHECK_FLAG_NO_WILDCARDS;
+  if (X509_check_host(shown, host_.data(), host_.size(), flags, nullptr) == 1 ||
       X509_check_ip_asc(shown, host_.c_str(), 0) == 1)
     return {};
   X509_STORE_CTX_set_error(certificate, X509_V_ERR_HOSTNAME_MISMATCH);

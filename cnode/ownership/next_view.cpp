@@ -118,6 +118,12 @@ NodeSet next_voters(const NodeSet& voters, const NodeSet& staying, const NodeSet
 
 Result<NextView> next_view(ViewNumber number, const Promises& promises, const ViewRules& rules) {
   NextView next{{number}, {}};
+  // Until a view has been active, the voters may be those of a founding that did not complete.
+  const bool was_active = std::ranges::any_of(
+      promises, [](const auto& each) { return each.second.complete != ViewNumber::none; });
+  if (rules.quorum && !was_active && 2 * promises.size() <= rules.cluster_size)
+    return Error{"more than half of the " + std::to_string(rules.cluster_size) +
+                 " nodes of cluster_size have to be up"};
   Voters before = rules.quorum ? latest_voters(promises) : Voters{};
   if (before.exist()) {
     if (auto error = check_quorum(promises, before, next.warnings)) return *error;

@@ -31,9 +31,10 @@ Promise read_promise(const Term&);  // throws BadTerm
 using Promises = std::map<Term, Promise, Precedes>;
 
 struct ViewRules {
-  bool quorum = false;        // the policy
-  NodeSet nodes;              // all members of the ring, up or not, by gossip
-  std::int64_t new_ring = 1;  // the identity of the ring, if this view founds it
+  bool quorum = false;           // the policy
+  NodeSet nodes;                 // all members of the ring, up or not, by gossip
+  std::int64_t new_ring = 1;     // the identity of the ring, if this view founds it
+  std::size_t cluster_size = 0;  // as expected by the user; 0: unknown
 };
 
 struct NextView {

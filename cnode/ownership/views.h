@@ -40,6 +40,7 @@ struct Surroundings {
   NodeSet reachable;  // the connected members that know views
   std::vector<Seats> seats;
   Epoch highest_epoch = Epoch::none;  // in the store
+  std::size_t cluster_size = 0;       // see ViewRules
 };
 
 struct Send {

@@ -70,7 +70,8 @@ void Views::conclude() {
     return;
   Promises& promises = proposal_->promises;
   promises.insert_or_assign(self_, promise(proposal_->number, ViewNumber::none));
-  auto next = next_view(proposal_->number, promises, {quorum_, around_.nodes, new_ring_});
+  auto next = next_view(proposal_->number, promises,
+                        {quorum_, around_.nodes, new_ring_, around_.cluster_size});
   if (!next) {
     proposal_->refused = true;
     if (std::exchange(refusal_, next.error()) != next.error())

@@ -36,6 +36,9 @@ bool Membership::knows_others() const {
 void Membership::looked_up(std::vector<Term> members, Time time) {
   can_be_found_ = std::erase(members, me_.self) > 0;
   config_.join = std::move(members);
+  if (me_.takes_part())
+    for (const Term& node : config_.join)
+      if (!me_.nodes.is_member(node) && !evidence_.is_asked(node)) verdicts_.ask(node);
   if (me_.phase != Phase::asking) return;
   candidates_.wait_for_ever(!can_be_found_ && !knows_others());
   begin_asking(time);

@@ -108,6 +108,12 @@ void ChildManager::stand_down(bool down, Instant now) {
   pump(now);
 }
 
+void ChildManager::keep_children(bool keep, Instant now) {
+  if (std::exchange(keeps_children_, keep) == keep) return;
+  if (keep) to_move_.clear();
+  else replan(now, false);
+}
+
 void ChildManager::forget_starts() {
   asks_.clear();
   awaited_.clear();
@@ -272,7 +278,7 @@ void ChildManager::place_elsewhere(const Term& id, KnownChild& child, Instant no
   }
   const auto view = children_.view(id);
   child.in_table = view.has_value();
-  if (!view) return;
+  if (!view || (keeps_children_ && !over)) return;
   const bool runs = view->state == Supervisor::ChildState::running;
   const bool down = view->state == Supervisor::ChildState::down;
   if (down && ownership_ != Ownership::inferred && went_to(id, now) == members_.self())

@@ -94,6 +94,8 @@ class ChildManager {
   // In a minority under the policy quorum (ring/partition.h): ends what runs and begins nothing.
   // REQUIRES: the ring is not settled while it is so.
   void stand_down(bool down, Instant now);
+  // A cordoned member stays the holder of all children in its table, whoever owns them.
+  void keep_children(bool keep, Instant now);
   void peer_is(const Term& node, PeerKind kind, Instant now);
   void peer_is_leaving(const Term& node, Instant now);
   // Not connected any more. It is lost when it is not up either.
@@ -163,6 +165,7 @@ class ChildManager {
   bool is_gone_for_good(const Term& id) const;
   // False: it is not known yet which children other members hold.
   bool knows_holders() const;
+  bool keeps_children() const { return keeps_children_; }
   bool stands_down() const { return stood_down_; }
   // Its instance here is being terminated because it is not the holder.
   bool is_deposed(const Term& id) const { return ending_.contains(id); }
@@ -334,6 +337,7 @@ class ChildManager {
   bool settled_ = false;
   bool leaving_ = false;
   bool stood_down_ = false;
+  bool keeps_children_ = false;
   bool ring_will_change_ = false;
   bool list_has_all_ = false;  // but for temporary children
   Instant leaving_since_{};

@@ -80,7 +80,8 @@ bool ChildManager::holds(const Term& id, Instant now) const {
   if (out_.contains(id)) return out_.holds(id) || out_.target(id) == members_.self();
   const auto view = children_.view(id);
   if (!view) return starting_.contains(id);
-  return view->state != Supervisor::ChildState::down || went_to(id, now) == members_.self();
+  return view->state != Supervisor::ChildState::down || keeps_children_ ||
+         went_to(id, now) == members_.self();
 }
 
 void ChildManager::pump_directory(Instant now) {

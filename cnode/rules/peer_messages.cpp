@@ -8,8 +8,8 @@ namespace supervisorring {
 
 namespace {
 
-constexpr std::array<std::string_view, 7> kSteps = {"offer", "started", "running", "refused",
-                                                    "state", "taken",   "abort"};
+constexpr std::array<std::string_view, 8> kSteps = {"offer", "started", "running", "refused",
+                                                    "state", "taken",   "abort",   "done"};
 
 Term from_ids(const std::vector<Term>& ids) { return Term::list(ids); }
 
@@ -36,7 +36,9 @@ Term encode_hello(const PeerHello& hello) {
 
 struct BodyEncoder {
   Term operator()(const PeerHello& hello) const { return encode_hello(hello); }
-  Term operator()(const PeerLeaving& leaving) const { return tuple(atom("leaving"), leaving.key); }
+  Term operator()(const PeerLeaving& leaving) const {
+    return leaving.key.is_nil() ? tuple(atom("leaving")) : tuple(atom("leaving"), leaving.key);
+  }
   Term operator()(const PeerAsk& ask) const {
     return tuple(atom("ask"), ask.supervisor, from_ids(ask.ids));
   }
@@ -118,6 +120,8 @@ Result<PeerBody> decode_hello(const Term& body) {
     hello.partitions = *partitions;
   }
   if (const Term* key = map.find("key")) hello.key = *key;
+  const auto features = to_atoms(map.find("features"));
+  hello.is_of_first_release = features && std::ranges::count(*features, atom("cordon")) > 0;
   hello.entries = map;
   return PeerBody(std::move(hello));
 }
@@ -131,7 +135,8 @@ bool value_fits(MoveStep step, const Term& value) {
     case MoveStep::state: return value.is_atom("none") || value.is_tagged("state", 2);
     case MoveStep::offer: return value.is_tuple() || value.is_map();
     case MoveStep::refused:
-    case MoveStep::abort: return true;
+    case MoveStep::abort:
+    case MoveStep::done: return true;
   }
   return false;
 }
@@ -165,6 +170,7 @@ Result<PeerBody> decode_body(const Term& body) {
     return PeerBody(PeerReleased{body[1], body[2], body[3].is_atom("true")});
   if (body.is_tagged("hello", 3) || body.is_tagged("hello_back", 3)) return decode_hello(body);
   if (body.is_tagged("leaving", 2) && body[1].is_reference()) return PeerBody(PeerLeaving{body[1]});
+  if (body.is_tagged("leaving", 1)) return PeerBody(PeerLeaving{});
   if (body.is_tagged("move", 5)) return decode_move(body);
   if (body.is_tagged("ask", 3) && body[1].is_atom()) {
     if (auto ids = to_ids(body[2])) return PeerBody(PeerAsk{body[1], std::move(*ids)});

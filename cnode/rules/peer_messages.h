@@ -48,6 +48,7 @@ struct PeerHello {
   // The map with all of this as it came, or what else is to be in it: entries of topics, which the
   // peer process does not read (cluster/peer_topic.h).
   Term entries = Term::map({});
+  bool is_of_first_release = false;  // bc717d0, which knows no keys
 
   bool runs(const Term& supervisor) const {
     return std::ranges::count(supervisors, supervisor) > 0;
@@ -57,7 +58,7 @@ struct PeerHello {
   }
 };
 // {leaving, Key}: the sender hands its children over and ends; it owns nothing from here on. The
-// key is from the receiver's hello.
+// key is from the receiver's hello. Release bc717d0 says {leaving}, and the key is [] then.
 struct PeerLeaving {
   Term key;
 };
@@ -98,6 +99,7 @@ enum class MoveStep : std::uint8_t {
   state,    // source: here is its state        value: {state, State} or none
   taken,    // target: it runs, with the state  value: its pid
   abort,    // source: give up the held copy    value: the reason
+  done,     // source, of release bc717d0 only: the old copy is gone
 };
 // {move, Step, Sup, Move, Value}
 struct PeerMove {

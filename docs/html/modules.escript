@@ -4,6 +4,10 @@
 -mode(compile).
 
 -define(MODULES, [{"elixir-supervisorring", "Supervisorring", 'Elixir.Supervisorring'},
+                  {"elixir-supervisorring-child", "Supervisorring.Child",
+                   'Elixir.Supervisorring.Child'},
+                  {"elixir-supervisorring-test", "Supervisorring.Test",
+                   'Elixir.Supervisorring.Test'},
                   {"elixir-nanoring", "NanoRing", 'Elixir.NanoRing'},
                   {"elixir-distributedsupervisor", "DistributedSupervisor",
                    'Elixir.DistributedSupervisor'},
@@ -46,6 +50,7 @@ indentation({attribute, _, callback, _}) -> "10";
 indentation({attribute, _, spec, _}) -> "6";
 indentation(_Type) -> "0".
 
+text(#{<<"en">> := Markdown}) when is_binary(Markdown) -> [Markdown, "\n"];
 text(#{<<"en">> := Html}) -> [html(Html), "\n"];
 text(none) -> "".
 

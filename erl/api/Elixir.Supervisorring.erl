@@ -1,74 +1,165 @@
-%% @doc Elixir's `Supervisorring': the calls of module `supervisorring' under the name that
-%% Elixir programs use, the registered names of a supervisor's processes, and `use Supervisorring'.
+%% @doc A supervisor whose children are spread over the nodes of a cluster.
 %%
-%% `use Supervisorring' makes a module both a supervisor's and its children's handler: it sets the
-%% behaviours `supervisorring' and `dyn_child_handler' with defaults that can be overridden
-%% (`migrate/3' and `conflict/3' call the child's `migrate/2' and `conflict/2',
-%% `add/1' and `del/1' give `:ok', `match/1' `true', `get_all/0' `[]'), defines
-%% `dynamic/0', which is `{:dyn_child_handler, __MODULE__}' for the specs of `init/1', and
-%% `child_spec/1', so that the module's name is enough in a supervision tree. It imports
-%% `Supervisor.Spec' for old code, which the compiler warns of where it is used. `init/1' is the
-%% module's own.
-%%
-%% A supervisor needs no module: `{Supervisorring, name: MyApp.Rooms}' in a supervision tree, with
-%% `strategy', `max_restarts', `max_seconds', `members', `max_children', `rebalance', `handoff',
-%% `on_crash_loop'
-%% and `children' as further options.
+%% Put `{Supervisorring, name: Counters}' into the supervision tree of every node. The examples here
+%% assume that supervisor, with the README's `Counter' as its child 42.
+%% ```
+%% Supervisorring.call(Counters, 42, :increment)  # => 1
+%% GenServer.call({:via, Supervisorring, {Counters, 42}}, :get)  # => 1
+%% '''
+%% `use Supervisorring' defines a supervisor by a module with `init/1', as the legacy library did.
+%% It sets the behaviours `:supervisorring' and `:dyn_child_handler' with defaults that can be
+%% overridden: `migrate/3' and `conflict/3' call the child's `migrate/2' and `conflict/2', `add/1'
+%% and `del/1' return `:ok', `match/1' `true' and `get_all/0' `[]'. It also defines `child_spec/1'
+%% and `dynamic/0', which is `{:dyn_child_handler, __MODULE__}', and imports `Supervisor.Spec'.
 -module('Elixir.Supervisorring').
 
 -export([child_spec/1, start_link/1, start_link/3]).
 -export([find/2, exec/3, exec/4, exec/5]).
 -export([start_child/2, start_children/2, terminate_child/2, delete_child/2, restart_child/2]).
--export([copy_list/1]).
+-export([ensure_started/2, remove_child/2, whereis/2, copy_list/1]).
+-export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
 -export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, 'handoff?'/0]).
 -export([which_children/1, count_children/1]).
 -export([call/3, call/4, cast/3, explain/2, plan/1]).
 -export([status/0, drain/0, drain/1, undrain/0, undrain/1, leave/0, leave/1]).
+-export([cordon/0, cordon/1, uncordon/0, uncordon/1]).
 -export([global_sup_ref/1, local_sup_ref/1, child_manager_ref/1]).
 -export(['MACRO-__using__'/2, '__info__'/1]).
 
-%% @doc Of a supervisor without a module: `{Supervisorring, name: MyApp.Rooms}'.
--spec child_spec([supervisorring_plain:option()]) -> supervisor:child_spec().
+-export_type([name/0, id/0, child/0, option/0, on_start_child/0]).
+
+-type name() :: atom().
+%% The name of a supervisor, which is the same on every node.
+
+-type id() :: term().
+%% The id of a child. It is unique in its supervisor, and decides where the child runs.
+
+-type child() :: module() | {module(), Arg :: term()} | supervisorring:child_spec().
+%% A child spec as `Supervisor' takes it. In `{Counter, id: 42}' the option `id' is the child's id.
+%% A map may also have `node' and `node_down', which pin the child.
+
+-type option() :: {name, name()}
+                | {children, [child()]}
+                | {strategy, one_for_one | one_for_all | rest_for_one}
+                | {max_restarts, non_neg_integer()}
+                | {max_seconds, pos_integer()}
+                | {max_children, non_neg_integer() | infinity}
+                | {on_crash_loop, escalate | backoff}
+                | {members, all | native | beam | [node(), ...]}
+                | {rebalance, join | drain}
+                | {handoff, start_first | stop_first}
+                | {persist, boolean()}.
+%% An option of a supervisor. Only `name' is required, and the first of several atoms is the
+%% default. With `persist: false' the supervisor starts empty unless another node runs it.
+
+-type on_start_child() :: {ok, pid() | undefined} | {ok, pid(), Info :: term()}
+                        | {error, {already_started, pid()} | already_present | max_children
+                                  | not_replicated | {no_member_up, Members :: term()} | term()}
+                        | {OfHandler :: term(), pid()} | {OfHandler :: term(), pid(), term()}.
+%% The result of `start_child/2'. What a handler's `add/1' returns takes the place of `:ok'.
+
+%% @doc Returns the spec of a supervisor with these options, for a supervision tree.
+%% ```
+%% Supervisorring.child_spec(name: Rooms, on_crash_loop: :backoff)  # => %{id: Rooms}
+%% '''
+-spec child_spec([option()]) -> supervisor:child_spec().
 child_spec(Options) -> supervisorring_plain:child_spec(Options).
 
-%% @doc Starts a supervisor without a module on this member.
--spec start_link([supervisorring_plain:option()]) -> {ok, pid()} | ignore | {error, term()}.
+%% @doc Starts a supervisor on this node, and returns `{:ok, pid}'. The errors include
+%% `{:already_started, pid}', and `:no_program' on a client.
+-spec start_link([option()]) -> {ok, pid()} | ignore | {error, term()}.
 start_link(Options) -> supervisorring_plain:start_link(Options).
 
 %% @doc Starts the supervisor `Name' on this member: `start_link(Module, Arg, name: Name)'.
--spec start_link(module(), Arg :: term(), [{name, supervisorring:sup()}]) ->
+-spec start_link(module(), Arg :: term(), [{name, name()}]) ->
           {ok, pid()} | ignore | {error, term()}.
 start_link(Module, Arg, [{name, Name}]) when is_atom(Name) ->
     supervisorring:start_link({local, Name}, Module, Arg).
 
-%% @doc Returns the member that owns the id, whether or not such a child exists.
--spec find(supervisorring:sup(), supervisorring:id()) -> node().
+%% @doc Returns the member that owns the id, whether or not such a child exists. Exits with
+%% `{{:no_member_up, members}, _}' if no eligible member is up.
+%% ```
+%% Supervisorring.find(Counters, 42) == node()  # => true
+%% '''
+-spec find(name(), id()) -> node().
 find(Sup, Id) -> supervisorring:find(Sup, Id).
 
 %% @doc Runs the function on the member that owns the child: 30 seconds a try, three tries.
--spec exec(supervisorring:sup(), supervisorring:id(), fun(() -> term())) -> term().
+-spec exec(name(), id(), fun(() -> term())) -> term().
 exec(Sup, Id, Fun) -> supervisorring:exec(Sup, Id, Fun).
 
 %% @doc The same with a time in milliseconds for each of three tries.
--spec exec(supervisorring:sup(), supervisorring:id(), fun(() -> term()), timeout()) -> term().
+-spec exec(name(), id(), fun(() -> term()), timeout()) -> term().
 exec(Sup, Id, Fun, Timeout) -> supervisorring:exec(Sup, Id, Fun, Timeout).
 
 %% @doc The same with a number of tries.
--spec exec(supervisorring:sup(), supervisorring:id(), fun(() -> term()), timeout(),
+-spec exec(name(), id(), fun(() -> term()), timeout(),
            non_neg_integer()) -> term().
 exec(Sup, Id, Fun, Timeout, Tries) -> supervisorring:exec(Sup, Id, Fun, Timeout, Tries).
 
-%% @doc Starts a dynamic child on its owner and persists its spec.
--spec start_child(supervisorring:sup(), supervisorring:child_spec()) -> term().
+%% @doc Starts a dynamic child on its owner and persists its spec. Returns `{:ok, pid}'.
+%%
+%% The errors include `{:already_started, pid}', `:already_present' for a terminated child,
+%% `:max_children', `{:no_member_up, members}', and `:not_replicated', after which you can retry.
+%% ```
+%% Supervisorring.start_child(Counters, {Counter, id: 43})  # => {:ok, _}
+%% Supervisorring.start_child(Counters, {Counter, id: 43})  # => {:error, {:already_started, _}}
+%% '''
+-spec start_child(name(), child()) -> on_start_child().
 start_child(Sup, Spec) -> supervisorring:start_child(Sup, Spec).
 
+%% @doc Returns `{:ok, pid}' of the child with the spec's id, and starts it first unless it runs.
+%%
+%% A terminated child restarts by the spec that it had. The errors are those of a failed start in
+%% `start_child/2', and `:restarting' for a child in backoff or quarantine.
+%% ```
+%% Supervisorring.ensure_started(Counters, {Counter, id: 42})  # => {:ok, _}
+%% '''
+-spec ensure_started(name(), child()) -> {ok, pid()} | {error, term()}.
+ensure_started(Sup, Spec) -> supervisorring:ensure_started(Sup, Spec).
+
+%% @doc Terminates the child and deletes it with its checkpoints. Returns `:ok', or
+%% `{:error, :not_found}' if there is no such child.
+%% ```
+%% Supervisorring.remove_child(Counters, 42)  # => :ok
+%% '''
+-spec remove_child(name(), id()) -> ok | {error, term()}.
+remove_child(Sup, Id) -> supervisorring:remove_child(Sup, Id).
+
+%% @doc Returns the pid of the child, on any node, or `nil' if it does not run.
+%% ```
+%% Supervisorring.whereis(Counters, :nobody)  # => nil
+%% '''
+-spec whereis(name(), id()) -> pid() | nil.
+whereis(Sup, Id) ->
+    case supervisorring:whereis(Sup, Id) of
+        undefined -> nil;
+        Pid -> Pid
+    end.
+
+%% @private
+-spec whereis_name({name(), id()}) -> pid() | undefined.
+whereis_name(Name) -> supervisorring:whereis_name(Name).
+
+%% @private
+-spec register_name({name(), id()}, pid()) -> yes | no.
+register_name(Name, Pid) -> supervisorring:register_name(Name, Pid).
+
+%% @private
+-spec unregister_name({name(), id()}) -> ok.
+unregister_name(Name) -> supervisorring:unregister_name(Name).
+
+%% @private
+-spec send({name(), id()}, Message :: term()) -> pid().
+send(Name, Message) -> supervisorring:send(Name, Message).
+
 %% @doc Starts the children concurrently, and returns the results in the order of the specs.
--spec start_children(supervisorring:sup(), [supervisorring:child_spec()]) -> [term()].
+-spec start_children(name(), [child()]) -> [term()].
 start_children(Sup, Specs) -> supervisorring:start_children(Sup, Specs).
 
 %% @doc Copies the dynamic children of the supervisor's handlers into the built-in list, so that the
 %% handlers can be removed. Returns their number.
--spec copy_list(supervisorring:sup()) -> {ok, non_neg_integer()} | {error, term()}.
+-spec copy_list(name()) -> {ok, non_neg_integer()} | {error, term()}.
 copy_list(Sup) -> supervisorring:copy_list(Sup).
 
 %% @doc Returns the child's last checkpoint, or the default if it has none. Call it in `init/1'.
@@ -100,46 +191,71 @@ epoch() -> supervisorring:epoch().
 'handoff?'() -> supervisorring:is_handoff().
 
 %% @doc Terminates the child. It stays defined, so a change of membership starts it again unless it
-%% is deleted.
--spec terminate_child(supervisorring:sup(), supervisorring:id()) -> ok | {error, term()}.
+%% is deleted. Returns `:ok' or `{:error, :not_found}'. `remove_child/2' does both.
+%% ```
+%% Supervisorring.terminate_child(Counters, 42)  # => :ok
+%% '''
+-spec terminate_child(name(), id()) -> ok | {error, term()}.
 terminate_child(Sup, Id) -> supervisorring:terminate_child(Sup, Id).
 
-%% @doc Deletes a terminated child and its checkpoints on all members.
--spec delete_child(supervisorring:sup(), supervisorring:id()) -> term().
+%% @doc Deletes a terminated child and its checkpoints on all members. Returns `:ok', or an error:
+%% `:running', `:restarting' or `:not_found'.
+%% ```
+%% Supervisorring.delete_child(Counters, 42)  # => {:error, :running}
+%% '''
+-spec delete_child(name(), id()) -> term().
 delete_child(Sup, Id) -> supervisorring:delete_child(Sup, Id).
 
-%% @doc Restarts a terminated child on its owner.
--spec restart_child(supervisorring:sup(), supervisorring:id()) ->
+%% @doc Restarts a child that is terminated, in backoff or quarantined. Returns `{:ok, pid}', or an
+%% error: `:running', `:not_found' or that of its start.
+%% ```
+%% Supervisorring.terminate_child(Counters, 42)
+%% Supervisorring.restart_child(Counters, 42)  # => {:ok, _}
+%% '''
+-spec restart_child(name(), id()) ->
           {ok, pid() | undefined} | {error, term()}.
 restart_child(Sup, Id) -> supervisorring:restart_child(Sup, Id).
 
 %% @doc Lists the children of all members that are up. `:supervisor.which_children/1' lists the
 %% local ones.
--spec which_children(supervisorring:sup()) ->
-          [{supervisorring:id(), pid() | undefined | restarting,
+%% ```
+%% Supervisorring.which_children(Counters)  # => [{42, _pid, :worker, [Counter]}]
+%% '''
+-spec which_children(name()) ->
+          [{id(), pid() | undefined | restarting,
             worker | supervisor, [module()] | dynamic}].
 which_children(Sup) -> supervisorring:which_children(Sup).
 
 %% @doc Counts the children of all members that are up.
--spec count_children(supervisorring:sup()) -> supervisorring:counts().
+%% ```
+%% Supervisorring.count_children(Counters)  # => %{specs: 1, active: 1, workers: 1}
+%% '''
+-spec count_children(name()) -> supervisorring:counts().
 count_children(Sup) -> supervisorring:count_children(Sup).
 
 %% @doc Calls the child on any node, like `GenServer.call/2' and at most once. It waits while the
 %% child starts, restarts or is handed off.
--spec call(supervisorring:sup(), supervisorring:id(), term()) -> term().
+%%
+%% Returns the reply. Exits with `{:noproc, _}' if there is no such child, with `{:timeout, _}'
+%% after 5 seconds, or with the reason for which the child ended. After a timeout or a crash it is
+%% unknown whether the request has run.
+%% ```
+%% Supervisorring.call(Counters, 42, :increment)  # => 1
+%% '''
+-spec call(name(), id(), term()) -> term().
 call(Sup, Id, Request) -> supervisorring:call(Sup, Id, Request).
 
 %% @doc The same with a time in milliseconds, or `:infinity'.
--spec call(supervisorring:sup(), supervisorring:id(), term(), timeout()) -> term().
+-spec call(name(), id(), term(), timeout()) -> term().
 call(Sup, Id, Request, Timeout) -> supervisorring:call(Sup, Id, Request, Timeout).
 
 %% @doc Sends a cast to the child on any node, at most once. It is held while the child starts or is
-%% handed off.
--spec cast(supervisorring:sup(), supervisorring:id(), term()) -> ok.
+%% handed off. Returns `:ok', also if there is no such child.
+-spec cast(name(), id(), term()) -> ok.
 cast(Sup, Id, Request) -> supervisorring:cast(Sup, Id, Request).
 
 %% @doc Explains the child's placement.
--spec explain(supervisorring:sup(), supervisorring:id()) ->
+-spec explain(name(), id()) ->
           supervisorring:explained() | {error, binary()}.
 explain(Sup, Id) -> supervisorring:explain(Sup, Id).
 
@@ -152,7 +268,11 @@ plan(Changes) -> supervisorring:plan(Changes).
 status() -> supervisorring:status().
 
 %% @doc Hands off all children of this member. It stays up, and gets no children until `undrain/0'
-%% or a restart.
+%% or a restart. Returns `:ok' at once, or an error: `:no_other_member', `:not_up',
+%% `{:legacy_members, nodes}' or `{:not_heard_yet, nodes}'.
+%% ```
+%% Supervisorring.drain()  # => {:error, :no_other_member}
+%% '''
 -spec drain() -> ok | {error, term()}.
 drain() -> supervisorring:drain().
 
@@ -169,6 +289,23 @@ undrain() -> supervisorring:undrain().
 -spec undrain([{node, node()}]) -> ok.
 undrain(Options) -> supervisorring:undrain(Options).
 
+%% @doc Has this member keep its children and get no new ones, until `uncordon/0' or a restart. The
+%% errors are those of `drain/0', and `:older_members'.
+-spec cordon() -> ok | {error, term()}.
+cordon() -> supervisorring:cordon().
+
+%% @doc Cordons the member that `node:' names.
+-spec cordon([{node, node()}]) -> ok | {error, term()}.
+cordon(Options) -> supervisorring:cordon(Options).
+
+%% @doc The same as `undrain/0'.
+-spec uncordon() -> ok.
+uncordon() -> supervisorring:uncordon().
+
+%% @doc The same as `undrain/1'.
+-spec uncordon([{node, node()}]) -> ok.
+uncordon(Options) -> supervisorring:uncordon(Options).
+
 %% @doc Leaves the ring gracefully, and returns when the children are handed off.
 -spec leave() -> ok.
 leave() -> supervisorring:leave().
@@ -179,15 +316,15 @@ leave() -> supervisorring:leave().
 leave(Options) -> supervisorring:leave(Options).
 
 %% @doc The name of the supervisor's top process.
--spec global_sup_ref(supervisorring:sup()) -> atom().
+-spec global_sup_ref(name()) -> atom().
 global_sup_ref(Sup) -> supervisorring_global:global_name(Sup).
 
 %% @doc The name of the process that supervises the children on each member: the supervisor's own.
--spec local_sup_ref(supervisorring:sup()) -> atom().
+-spec local_sup_ref(name()) -> atom().
 local_sup_ref(Sup) -> Sup.
 
 %% @doc The name of the process that knows where children belong.
--spec child_manager_ref(supervisorring:sup()) -> atom().
+-spec child_manager_ref(name()) -> atom().
 child_manager_ref(Sup) -> supervisorring_global:manager_name(Sup).
 
 %% @private

@@ -11,14 +11,14 @@
 -export([start_link/3]).
 -export([find/2, exec/3, exec/4, exec/5, call/3, call/4, cast/3]).
 -export([start_child/2, start_children/2, terminate_child/2, delete_child/2, restart_child/2]).
--export([copy_list/1]).
+-export([ensure_started/2, remove_child/2, whereis/2, copy_list/1]).
 -export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, is_handoff/0]).
 -export([which_children/1, count_children/1]).
 -export([status/0, explain/2, plan/1, leave/0, leave/1]).
--export([drain/0, drain/1, undrain/0, undrain/1]).
+-export([drain/0, drain/1, undrain/0, undrain/1, cordon/0, cordon/1, uncordon/0, uncordon/1]).
 -export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
 %% Asked of members by clients and C++ nodes.
--export([whereis/2, locate/2, place/2, definition/1, store/1]).
+-export([locate/2, place/2, definition/1, store/1, resolve_id/2]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
               explained/0, plan/0]).
@@ -26,9 +26,11 @@
 -type sup() :: atom().
 -type id() :: term().
 %% As OTP's supervisor takes it; the key `node' of a map is the member that it is to run on. While
-%% that one is down the child runs where the ring says, or with `node_down => wait' nowhere.
--type child_spec() :: supervisor:child_spec()
-                    | #{node := node(), node_down => ring | wait, _ => _}.
+%% that one is down the child runs where the ring says, or with `node_down => wait' nowhere. A
+%% module stands for its child_spec/1, and a map without an id gets a random one.
+-type child_spec() :: supervisor:child_spec() | module() | {module(), Arg :: term()}
+                    | #{start := {module(), atom(), [term()]}, node => node(),
+                        node_down => ring | wait, _ => _}.
 -type child_name() :: {sup(), id()}.
 %% Which members own a supervisor's children: every one (the default), C nodes without a BEAM, BEAMs
 %% with a program beside them, or these.
@@ -39,18 +41,19 @@
 %% `handoff => stop_first': a child that moves is terminated before its new instance starts.
 %% `on_crash_loop => backoff': the intensity is counted for each child, and one that exceeds it
 %% restarts with exponential backoff instead of ending the supervisor.
+%% `persist => false': it starts without children and checkpoints, unless another member runs it.
 -type flags() :: #{strategy => supervisor:strategy(), intensity => non_neg_integer(),
                    period => pos_integer(),
                    auto_shutdown => never | any_significant | all_significant,
                    members => members(), max_children => non_neg_integer() | infinity,
-                   rebalance => join | drain,
+                   rebalance => join | drain, persist => boolean(),
                    handoff => start_first | stop_first, on_crash_loop => escalate | backoff}.
 -type counts() :: #{specs := non_neg_integer(), active := non_neg_integer(),
                     supervisors := non_neg_integer(), workers := non_neg_integer()}.
 
 %% Why a member that is up owns none of the children. `members': it is none of the supervisor's.
 %% `no_supervisor': a C node that was not given the supervisor, or has no class for a child of it.
--type why_excluded() :: drained | members | no_supervisor | kind_unknown.
+-type why_excluded() :: drained | cordoned | members | no_supervisor | kind_unknown.
 %% `digest': of the key, in hex; `point': the first place on the ring from there on, whose member
 %% owns the child. `excluded': members that do not count. `members_note': why `members' is not kept
 %% now, empty when it is. `named': by the definition or a handler.
@@ -59,7 +62,8 @@
 -type explained() :: #{supervisor := sup(), id := id(), node := node(), key := {sup(), id()},
                        digest := binary(), otp := 25 | 26,
                        point := #{digest := binary(), member := node(), number := 1..300},
-                       owner := node(), members := members(), members_note := binary(),
+                       owner := node(), kept := boolean(), failure := term(),
+                       members := members(), members_note := binary(),
                        excluded := [{node(), not_up | leaving | why_excluded()}],
                        without_supervisor := [node()], named := boolean(),
                        here := running | starting | restarting | stopping | terminated | none,
@@ -110,9 +114,14 @@ find(Sup, Id) ->
         _ -> found(supervisorring_ring:owner(Sup, Id), Sup, Id)
     end.
 
-%% Some ids are placed by the program only.
+%% Some ids are placed by the program only, and so are the children of a cordoned member.
 found(undecided, Sup, Id) -> ask(find, [Sup, Id]);
-found(Node, _Sup, _Id) -> Node.
+found(Node, Sup, Id) ->
+    case supervisorring_ring:has_own_owners(Sup)
+        andalso supervisorring_estate:get({kept, cordoned}, false) of
+        true -> ask(find, [Sup, Id]);
+        false -> Node
+    end.
 
 %% @doc The same as `exec(Sup, Id, Fun, 30000, 3)'.
 -spec exec(sup(), id(), fun(() -> term())) -> term().
@@ -163,6 +172,19 @@ start_child(Sup, Given) ->
         true -> supervisorring_member:start_child(Sup, Spec);
         false -> supervisorring_client:change(start_child, [Sup, Spec])
     end.
+
+%% @doc Returns the pid of the child with the spec's id, and starts it first unless it runs. A
+%% terminated child restarts by the spec that it had. The errors are those of {@link start_child/2},
+%% and `restarting' for a child in backoff or quarantine.
+-spec ensure_started(sup(), child_spec()) -> {ok, pid()} | {error, term()}.
+ensure_started(Sup, Given) ->
+    supervisorring_ensure:started(Sup, supervisorring_specs:complete(Given)).
+
+%% @doc Terminates the child and deletes it with its checkpoints. The error is `not_found' if there
+%% is no such child.
+-spec remove_child(sup(), id()) -> ok | {error, term()}.
+remove_child(Sup, Id) ->
+    supervisorring_ensure:removed(Sup, Id).
 
 %% @doc Starts the children concurrently, and returns the results in the order of the specs.
 -spec start_children(sup(), [child_spec()]) -> [term()].
@@ -310,10 +332,31 @@ drain(Options) ->
 undrain() ->
     undrain([]).
 
-%% @doc Lets this member, or `{node, Node}', own children again.
+%% @doc Lets this member, or `{node, Node}', own children again after a drain or a cordon.
 -spec undrain([{node, node()}]) -> ok.
 undrain(Options) ->
     supervisorring_member:operate(undrain, Options).
+
+%% @doc The same as `cordon([])'.
+-spec cordon() -> ok | {error, term()}.
+cordon() ->
+    cordon([]).
+
+%% @doc Has this member, or `{node, Node}', keep its children and get no new ones, until `uncordon'
+%% or a restart. The errors are those of {@link drain/1}, and `older_members'.
+-spec cordon([{node, node()}]) -> ok | {error, term()}.
+cordon(Options) ->
+    supervisorring_member:operate(cordon, Options).
+
+%% @doc The same as `undrain([])'.
+-spec uncordon() -> ok.
+uncordon() ->
+    uncordon([]).
+
+%% @doc The same as `undrain(Options)'.
+-spec uncordon([{node, node()}]) -> ok.
+uncordon(Options) ->
+    undrain(Options).
 
 %% @doc Returns the pid of a running child, for `{via, supervisorring, {Sup, Id}}'.
 -spec whereis_name(child_name()) -> pid() | undefined.
@@ -330,7 +373,7 @@ whereis_name({Sup, Id} = Name) ->
             Pid
     end.
 
-%% @private
+%% @doc Returns the pid of the child, on any node, or `undefined' if it does not run.
 -spec whereis(sup(), id()) -> pid() | undefined.
 whereis(Sup, Id) ->
     whereis_name({Sup, Id}).
@@ -379,3 +422,8 @@ change(Function, Args) ->
 store(Request) ->
     supervisorring_member:is_here() orelse exit({no_member, {?MODULE, store, []}}),
     supervisorring_inputs:request(store, [Request]).
+
+%% @private For the commands of `ringnode' (cnode/api/resolve_id.h).
+-spec resolve_id(sup(), Text :: binary()) -> {ok, id()} | {error, binary()}.
+resolve_id(Sup, Text) ->
+    ask(resolve_id, [Sup, Text]).

@@ -14,7 +14,13 @@
 %% Starts the tree of processes.
 -spec start(application:start_type(), term()) -> {ok, pid()} | {error, term()}.
 start(_Type, _Args) ->
-    supervisor:start_link({local, supervisorring_sup}, ?MODULE, supervisorring_config:role()).
+    case supervisorring_settings:check() of
+        ok ->
+            Role = supervisorring_config:role(),
+            supervisor:start_link({local, supervisorring_sup}, ?MODULE, Role);
+        {error, _} = Error ->
+            Error
+    end.
 
 %% A member leaves before it stops; its ring file stays.
 -spec prep_stop(State) -> State when State :: term().
@@ -27,7 +33,7 @@ prep_stop(State) ->
 %% The ring is of no use any more.
 -spec stop(term()) -> ok.
 stop(_State) ->
-    _ = is_alive() orelse file:del_dir_r(supervisorring_config:nameless_data_dir()),
+    _ = is_alive() orelse file:del_dir_r(supervisorring_data_dir:nameless()),
     supervisorring_ring:clear().
 
 %% Starts the processes with registered names that the program speaks by.

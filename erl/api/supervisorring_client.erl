@@ -140,7 +140,7 @@ unanswered(change, Why) -> {no_answer, Why}.
 %% node itself is left out: it would only ask itself again. One that has left the ring still knows
 %% its members.
 candidates() ->
-    Members = lists:uniq(application:get_env(?APP, members, []) ++ supervisorring_ring:nodes())
+    Members = lists:uniq(supervisorring_settings:get(members) ++ supervisorring_ring:nodes())
                   -- [node()],
     Nodes = nodes(connected),
     Connected = [Node || Member <- Members, Node <- Nodes, stands_for(Member, Node)],

@@ -42,7 +42,7 @@ runs_here(Sup) ->
 
 %% What an operator asks of one member: this one, or the one that `{node, Node}' names. Another is
 %% asked by erpc, a C++ node as well as a BEAM.
--spec operate(drain | undrain, [{rate, pos_integer()} | {node, node()}]) ->
+-spec operate(drain | undrain | cordon, [{rate, pos_integer()} | {node, node()}]) ->
           ok | {error, term()}.
 operate(Function, Options) when is_list(Options) ->
     {Node, Rest} = case lists:keytake(node, 1, Options) of

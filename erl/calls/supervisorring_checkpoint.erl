@@ -23,8 +23,8 @@ restored(Part, Default) ->
 %% Returns when the store has the state.
 -spec save(Part :: term(), State :: term()) -> ok | {error, error()}.
 save(Part, State) ->
-    Generation = supervisorring_estate:get(generation, 0),
-    case {ask(save, [Part, State]), supervisorring_estate:get(generation, 0)} of
+    Generation = generation(),
+    case {ask(save, [Part, State]), generation()} of
         {Result, Generation} -> Result;
         %% The program that has died may have written what the next one refuses.
         {{error, Why}, _} when is_atom(Why) -> {error, not_replicated};
@@ -43,7 +43,7 @@ epoch() ->
 
 -spec is_handoff() -> boolean().
 is_handoff() ->
-    case supervisorring_keeper:own_child() of
+    case own_child() of
         {_Sup, _Id, {Role, _}} -> Role =:= retired;
         {Sup, Id} -> supervisorring_estate:get({kept, {handoff, Sup, Id}}, none) =:= stopping;
         undefined -> false
@@ -53,8 +53,21 @@ granted({ok, Value}) -> Value;
 granted({error, Why}) -> exit(Why).
 
 ask(Function, Args) ->
-    case supervisorring_keeper:own_child() of
+    case own_child() of
         {Sup, Id} -> supervisorring_member:request(Function, [Sup, Id, holder | Args]);
         {Sup, Id, {Role, _}} -> supervisorring_member:request(Function, [Sup, Id, Role | Args]);
-        undefined -> error(not_a_child_of_supervisorring)
+        undefined ->
+            case supervisorring_test_store:ask(Function, Args) of
+                none -> error(not_a_child_of_supervisorring);
+                Answer -> Answer
+            end
     end.
+
+own_child() ->
+    case supervisorring_member:is_here() of
+        true -> supervisorring_keeper:own_child();
+        false -> undefined
+    end.
+
+generation() ->
+    supervisorring_member:is_here() andalso supervisorring_estate:get(generation, 0).

@@ -19,7 +19,7 @@
 -module(supervisorring_ring).
 
 -export([new/0, clear/0, put/1, left/0, restrict/2, owner/2, up/0, up/1, nodes/0, view/0]).
--export([digest/2]).
+-export([has_own_owners/1, digest/2]).
 
 -export_type([ring/0, format/0]).
 
@@ -145,6 +145,11 @@ owner(Sup, Id) ->
         none -> owner(ring_array(), Sup, Id);
         Own -> owner(Own, Sup, Id)
     end.
+
+%% @doc False if the supervisor's children have always belonged to all up members.
+-spec has_own_owners(supervisorring:sup()) -> boolean().
+has_own_owners(Sup) ->
+    own_array(Sup) =/= none.
 
 ring_array() -> persistent_term:get(?MODULE, none).
 

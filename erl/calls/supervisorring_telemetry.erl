@@ -10,20 +10,34 @@
 %%   [supervisorring, status]  what status/0 finds
 -module(supervisorring_telemetry).
 
--export([status/0, handoff/2, handoff_killed/2, state_dropped/3, child_failed/4]).
+-export([status/0, span/1, handoff/2, handoff_killed/2, state_dropped/3, child_failed/4]).
 
 %% Tells how many children and members there are. For telemetry_poller:
-%% `{supervisorring_telemetry, status, []}'.
+%% `{supervisorring_telemetry, status, []}'. That drops a measurement that fails, so this one only
+%% skips its event while no member answers.
 -spec status() -> ok.
 status() ->
-    #{up := Up, members := Members, supervisors := Supervisors} = supervisorring:status(),
+    try supervisorring:status() of
+        Status -> status(Status)
+    catch
+        _:_ -> ok
+    end.
+
+status(#{up := Up, members := Members, supervisors := Supervisors}) ->
     Sum = fun(Key) -> lists:sum([maps:get(Key, Supervisor, 0) || Supervisor <- Supervisors]) end,
     execute([supervisorring, status],
             #{local_supervised_process_count => Sum(active),
               global_supervised_process_count => Sum(known),
               restarting_process_count => Sum(restarting),
               quarantined_process_count => Sum(quarantined),
-              alive_members_count => length(Up), total_members_count => length(Members)}, #{}).
+              alive_members_count => length(Up), total_members_count => length(Members)}, #{});
+status(_Error) ->
+    ok.
+
+%% The events of one span share this metadata.
+-spec span(Metadata :: map()) -> map().
+span(Metadata) ->
+    Metadata#{telemetry_span_context => make_ref()}.
 
 %% Tells of a move that Carry() does.
 -spec handoff(Metadata :: map(), Carry :: fun(() -> Result)) -> Result

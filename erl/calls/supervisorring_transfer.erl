@@ -92,7 +92,8 @@ stop_if_retired(Pid) ->
 %% The callback
 
 run({_Module, Function, [_Child | Pids]} = Call, Ms, #guard{key = {Sup, Id}} = Before) ->
-    Event = #{supervisor => Sup, id => Id, from => node(), to => node(lists:last(Pids))},
+    Event = supervisorring_telemetry:span(#{supervisor => Sup, id => Id, from => node(),
+                                            to => node(lists:last(Pids))}),
     {Runner, Monitor} = spawn_monitor(?MODULE, runner, [Call, Event]),
     Guard = Before#guard{runner = Runner},
     Guard#guard.suspended andalso send_system(resume, Guard),

@@ -68,7 +68,7 @@ start_child(Name, Given, Node) ->
 
 %% As Elixir's `DynamicSupervisor' answers: an error without the child's record around it, and
 %% nothing is left of a child that did not want to run.
-started({ok, undefined}, Name, Id) -> _ = supervisorring_instance:forget(Name, Id), ignore;
+started({ok, undefined}, Name, Id) -> _ = supervisorring:remove_child(Name, Id), ignore;
 started({ok, Pid}, _Name, Id) -> {ok, Pid, Id};
 started({error, {Reason, Child}}, _Name, _Id) when element(1, Child) =:= child ->
     {error, case Reason of {'EXIT', Exit} -> Exit; _ -> Reason end};
@@ -78,7 +78,7 @@ started(Other, _Name, _Id) -> Other.
 -spec terminate_child(name(), pid() | nil) -> ok | {error, not_found | term()}.
 terminate_child(Name, Pid) ->
     case ids(Name, Pid) of
-        [Id] -> supervisorring_instance:forget(Name, Id);
+        [Id] -> supervisorring:remove_child(Name, Id);
         [] -> {error, not_found}
     end.
 

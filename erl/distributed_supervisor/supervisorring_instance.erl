@@ -7,7 +7,7 @@
 -module(supervisorring_instance).
 -behaviour(supervisor).
 
--export([start_link/1, forget/2]).
+-export([start_link/1]).
 -export([init/1, start_farewell/1, farewell/2]).
 
 %% `nodes': which members may own the children, the same on every node; `[]': all of them.
@@ -28,6 +28,7 @@
 %% So often may the children crash, in so many seconds.
 -define(MAX_RESTARTS, 100).
 -define(MAX_SECONDS, 1).
+-define(JOIN_MS, 2000).
 
 %% Starts the instance; raises `badkey', Elixir's KeyError, where it has no name.
 -spec start_link([option()]) -> {ok, pid()} | {error, term()}.
@@ -49,11 +50,30 @@ is_option({monitor_nodes, Kind}) -> is_atom(Kind);
 is_option(_Other) -> false.
 
 start(#{name := Sup} = Options) ->
+    join_connected(),
     Name = binary_to_atom(<<(atom_to_binary(Sup))/binary, ".DistributedSupervisor">>),
     case supervisor:start_link({local, Name}, ?MODULE, Options) of
         {error, {shutdown, {failed_to_start_child, _Child, Reason}}} -> {error, Reason};
         {ok, _Pid} = Started -> Started;
         {error, _Reason} = Error -> Error
+    end.
+
+%% It waits for the nodes that are connected by now, so that a child that runs there is not started
+%% here again.
+join_connected() ->
+    case supervisorring_member:is_here() andalso supervisorring_config:may_join_connected() of
+        true ->
+            _ = supervisorring_member:request(join_connected, []),
+            Found = erpc:multicall(nodes(), erlang, whereis, [supervisorring_peer], ?JOIN_MS),
+            await_up([node(Peer) || {ok, Peer} <- Found, is_pid(Peer)], ?JOIN_MS);
+        false ->
+            ok
+    end.
+
+await_up(Nodes, LeftMs) ->
+    case Nodes -- supervisorring_ring:up() of
+        [_ | _] when LeftMs > 0 -> timer:sleep(10), await_up(Nodes, LeftMs - 10);
+        _ -> ok
     end.
 
 -spec init(#{name := supervisorring:sup(), _ => _}) ->
@@ -74,19 +94,6 @@ init(#{name := Sup} = Options) ->
                                           Options))]),
               #{id => farewell, start => {?MODULE, start_farewell, [Sup]}, shutdown => infinity}]}}.
 
-%% Ends a child for good. A change of the ring starts a terminated one again, until it is deleted.
--spec forget(supervisorring:sup(), supervisorring:id()) -> ok | {error, term()}.
-forget(Sup, Id) ->
-    case supervisorring:terminate_child(Sup, Id) of
-        ok ->
-            case supervisorring:delete_child(Sup, Id) of
-                {error, Runs} when Runs =:= running; Runs =:= restarting -> forget(Sup, Id);
-                Result -> Result
-            end;
-        Error ->
-            Error
-    end.
-
 %% Starts the process that is stopped first.
 -spec start_farewell(supervisorring:sup()) -> {ok, pid()}.
 start_farewell(Sup) ->
@@ -103,7 +110,8 @@ farewell(Sup, Parent) ->
             {Status, _} = init:get_status(),
             case supervisorring_ring:nodes() of
                 [_Alone] when Status =/= stopping ->
-                    lists:foreach(fun({Id, _, _, _}) -> forget(Sup, Id) end, Children);
+                    [supervisorring:remove_child(Sup, Id) || {Id, _, _, _} <- Children],
+                    ok;
                 Members ->
                     Pids = [Pid || {_, Pid, _, _} <- Children, is_pid(Pid)],
                     supervisorring_listeners:terminating(Sup, Members -- [node()], Reason, Pids)

@@ -18,7 +18,7 @@ read(Name) ->
     end.
 
 read_original() ->
-    Dir = supervisorring_config:original_data_dir(gen_serverring, "./data"),
+    Dir = supervisorring_data_dir:of_original(gen_serverring, "./data"),
     case file:read_file(filename:join(unicode:characters_to_list(Dir), "ring")) of
         {ok, Bytes} -> decode(Bytes);
         {error, _} -> none
@@ -55,4 +55,4 @@ file(Name) ->
     filename:join(dir(), uri_string:quote(atom_to_list(Name)) ++ ".ring").
 
 dir() ->
-    unicode:characters_to_list(supervisorring_config:serverring_data_dir()).
+    unicode:characters_to_list(supervisorring_data_dir:of_serverring()).

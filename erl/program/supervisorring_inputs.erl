@@ -304,7 +304,7 @@ attach(Generation, Children) ->
       kept => supervisorring_estate:kept(),
       supervisors => supervisors(Children),
       join => supervisorring_config:join(),
-      data_dir => supervisorring_config:data_dir(),
+      data_dir => supervisorring_data_dir:path(),
       beam => #{elixir => Elixir}}.
 
 %% Atoms are written the new way from OTP 26 on.

@@ -361,8 +361,9 @@ handle_program({attached, Version, OsPid}, #state{phase = starting} = State) ->
                 inputs = supervisorring_inputs:attached(State#state.inputs)};
 handle_program({ready}, State) ->
     supervisorring_estate:set(acks, true),
-    log(info, "the program, pid ~b, is ready after ~b ms",
-        [State#state.os_pid, now_ms() - State#state.started_at]),
+    logger:compare_levels(supervisorring_config:log_level(), info) =:= gt orelse
+        log(info, "the program, pid ~b, is ready after ~b ms",
+            [State#state.os_pid, now_ms() - State#state.started_at]),
     State#state{ready = true, lease = running};
 handle_program({unreadable, Frame}, #state{inputs = Inputs} = State) ->
     State#state{inputs = supervisorring_inputs:plainer(binary_to_term(Frame), Inputs)};

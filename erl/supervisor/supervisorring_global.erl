@@ -14,7 +14,8 @@
 
 -define(MAX_RESTARTS, 2).
 %% What OTP's flag map may hold besides.
--define(OURS, [members, max_children, rebalance, handoff, on_crash_loop]).
+-define(OURS, [members, max_children, rebalance, handoff, on_crash_loop, persist]).
+-define(CLEAR_WITHIN_MS, 5000).
 
 %% Starts the supervisor Sup of this node, with the children that belong here.
 -spec start_link(supervisorring:sup(), module(), term()) ->
@@ -46,6 +47,8 @@ init({Sup, Module, Args}) ->
         {ok, {Flags, Given}} ->
             Specs = complete(Given),
             Period = check(Flags, Specs),
+            is_map(Flags) andalso not maps:get(persist, Flags, true)
+                andalso clear(Sup, Specs, ?CLEAR_WITHIN_MS),
             {ok, {#{strategy => one_for_all, intensity => ?MAX_RESTARTS, period => 2 * Period},
                   [#{id => local_sup, type => supervisor, shutdown => infinity,
                      start => {supervisorring_local, start_link, [Sup]}},
@@ -57,6 +60,16 @@ init({Sup, Module, Args}) ->
             ignore;
         Other ->
             throw({stop, {bad_return, {Module, init, Other}}})
+    end.
+
+%% See cnode/api/clear.h. A member that gets into no view is waiting for others, who have the data.
+clear(Sup, Specs, LeftMs) ->
+    Ids = [case Spec of #{id := Id} -> Id; _ -> element(1, Spec) end
+           || Spec <- Specs, not is_handler(Spec)],
+    case supervisorring_inputs:request(clear, [Sup, Ids]) of
+        wait when LeftMs > 0 -> timer:sleep(10), clear(Sup, Specs, LeftMs - 10);
+        {error, Why} -> throw({stop, {not_cleared, Why}});
+        _ -> ok
     end.
 
 %% OTP's supervisor itself looks at the flags: its checks are not exported otherwise. What it
@@ -102,7 +115,8 @@ fault(members) -> invalid_members;
 fault(max_children) -> invalid_max_children;
 fault(rebalance) -> invalid_rebalance;
 fault(handoff) -> invalid_handoff;
-fault(on_crash_loop) -> invalid_on_crash_loop.
+fault(on_crash_loop) -> invalid_on_crash_loop;
+fault(persist) -> invalid_persist.
 
 %% Whether a flag that OTP does not know has such a value.
 -spec is_flag({atom(), term()}) -> boolean().
@@ -110,7 +124,8 @@ is_flag({members, Members}) -> is_set(Members);
 is_flag({max_children, Most}) -> Most =:= infinity orelse (is_integer(Most) andalso Most >= 0);
 is_flag({rebalance, When}) -> lists:member(When, [join, drain]);
 is_flag({handoff, Order}) -> lists:member(Order, [start_first, stop_first]);
-is_flag({on_crash_loop, What}) -> lists:member(What, [escalate, backoff]).
+is_flag({on_crash_loop, What}) -> lists:member(What, [escalate, backoff]);
+is_flag({persist, Persist}) -> is_boolean(Persist).
 
 is_set([_ | _] = Nodes) -> is_names(Nodes);
 is_set(Set) -> lists:member(Set, [all, native, beam]).

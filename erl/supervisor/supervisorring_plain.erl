@@ -19,7 +19,8 @@
                 | {rebalance, join | drain}
                 | {handoff, start_first | stop_first}
                 | {on_crash_loop, escalate | backoff}
-                | {children, [term()]}.
+                | {persist, boolean()}
+                | {children, [supervisorring:child_spec()]}.
 -export_type([option/0]).
 
 -spec child_spec([option()]) -> supervisor:child_spec().
@@ -96,7 +97,7 @@ init(Options) ->
     Given = maps:remove(name, maps:from_list(Options)),
     Defaults = #{strategy => one_for_one, max_restarts => 3, max_seconds => 5, members => all,
                  max_children => infinity, rebalance => join, handoff => start_first,
-                 on_crash_loop => escalate, children => []},
+                 on_crash_loop => escalate, persist => true, children => []},
     case maps:keys(maps:without(maps:keys(Defaults), Given)) of
         [] -> ok;
         Unknown -> error({supervisorring, {unknown_options, Unknown},

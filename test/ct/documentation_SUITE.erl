@@ -20,16 +20,15 @@ the_users_modules_are_documented(_Config) ->
 
 %% `Supervisorring' lacked `leave' and `status', which `:supervisorring' has.
 elixirs_module_has_all_functions(_Config) ->
-    OfNames = [{whereis_name, 1}, {register_name, 2}, {unregister_name, 1}, {send, 2}],
-    OfClients = [{whereis, 2}, {locate, 2}, {place, 2}, {definition, 1}, {store, 1}],
+    OfClients = [{resolve_id, 2}, {locate, 2}, {place, 2}, {definition, 1}, {store, 1}],
     InElixir = [case F of {'handoff?', 0} -> {is_handoff, 0}; _ -> F end
                 || F <- exports('Elixir.Supervisorring')],
-    ?assertEqual([], exports(supervisorring) -- (InElixir ++ OfNames ++ OfClients)).
+    ?assertEqual([], exports(supervisorring) -- (InElixir ++ OfClients)).
 
 users_modules() ->
     _ = application:load(supervisorring),
     [supervisorring, dyn_child_handler, supervisorring_ring, 'Elixir.Supervisorring',
-     'Elixir.NanoRing',
+     'Elixir.NanoRing', 'Elixir.Supervisorring.Child', 'Elixir.Supervisorring.Test',
      'Elixir.ConsistentHash', 'Elixir.LWWElemSet',
      'Elixir.DistributedSupervisor', 'Elixir.DistributedSupervisor.Registry',
      'Elixir.DistributedSupervisor.Listener',

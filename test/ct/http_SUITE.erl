@@ -126,7 +126,7 @@ prometheus_takes_metrics_and_alerts(Config) ->
                                                  "SUCCESS: 7 rules found"))
     end.
 
-monitoring(File) -> filename:join([ring_cluster:root(), "docs", "monitoring", File]).
+monitoring(File) -> filename:join([ring_cluster:root(), "priv", "monitoring", File]).
 
 metrics(Name) ->
     #{node := Dev} = ring_cluster:start_beam(Name ++ "_dev"),
@@ -170,7 +170,9 @@ telemetry_hears_of_moves(_Config) ->
     eventually(fun() -> length(Told(stop)) end, Moving, ?SETTLE_MS),
     [?assertMatch({#{duration := Took}, #{id := _, from := From, to := To}} when Took > 0, Each)
      || Each <- Told(stop)],
-    ?assertEqual(length(Told(start)), length(Told(stop)) + length(Told(exception))),
+    Spans = fun(Events) -> lists:sort([S || {_, #{telemetry_span_context := S}} <- Events]) end,
+    ?assertEqual(length(Told(start)), length(lists:usort(Spans(Told(start))))),
+    ?assertEqual(Spans(Told(start)), Spans(Told(stop) ++ Told(exception))),
     ?assertMatch([{_, #{local_supervised_process_count := 0, alive_members_count := 2,
                         global_supervised_process_count := 10, total_members_count := 2}, _}],
                  in(First, fun() ->

@@ -7,6 +7,7 @@ target_compile_definitions(io_tests PRIVATE
   SR_RINGNODE="$<TARGET_FILE:ringnode>"
   SR_WORKERS_GOOD="$<TARGET_FILE:counter>"
   SR_WORKERS_EMPTY="$<TARGET_FILE:workers_without_entry>"
+  SR_WORKERS_LOST_SYMBOL="$<TARGET_FILE:workers_with_lost_symbol>"
   SR_WORKERS_OLD="$<TARGET_FILE:workers_of_another_abi>")
 sr_unity(io_tests)
 target_precompile_headers(io_tests PRIVATE <gtest/gtest.h> <string> <vector> <functional> <memory>)
@@ -14,8 +15,10 @@ target_precompile_headers(io_tests PRIVATE <gtest/gtest.h> <string> <vector> <fu
 # Shared objects that cannot be used, each for one reason.
 add_library(workers_without_entry MODULE workers/without_entry.cc)
 add_library(workers_of_another_abi MODULE workers/another_abi.cc)
+add_library(workers_with_lost_symbol MODULE workers/lost_symbol.cc)
 
-add_dependencies(io_tests ringnode counter workers_without_entry workers_of_another_abi)
+add_dependencies(io_tests ringnode counter workers_without_entry workers_of_another_abi
+  workers_with_lost_symbol)
 # A node whose children do not return ends the program, with status 0. The report is written last.
 add_test(NAME io COMMAND sh -c
   "rm -f io.xml && $<TARGET_FILE:io_tests> --gtest_output=xml:io.xml && test -s io.xml")

@@ -92,6 +92,7 @@ TEST_F(Ringnode, SharedObjectsThatCannotBeUsedAreRefusedWithTheReason) {
   expect_refused(load(temporary_.file("text.so", "no shared object")), 8, "text.so");
   expect_refused(load(SR_WORKERS_EMPTY), 8, "no entry point");
   expect_refused(load(SR_WORKERS_OLD), 8, "ABI version 999");
+  expect_refused(load(SR_WORKERS_LOST_SYMBOL), 8, "it was built against ABI version");
 }
 
 TEST_F(Ringnode, AnUnusableDataDirectoryIsRefused) {
@@ -137,6 +138,22 @@ TEST_F(Ringnode, ExplainAndPlanCheckWhatTheyAreAskedBeforeTheyConnect) {
 
 // ---- place ----------------------------------------------------------------------------------
 
+TEST_F(Ringnode, PlaceTakesInputAsPeopleTypeIt) {
+  const auto place = [](const char* members, const char* otp, const char* input) {
+    return run_program({SR_RINGNODE, "place", "--members", members, "--otp", otp}, {}, input);
+  };
+  const char* const strict = "hall\n'Elixir.Room'\n{a,<<\"b\">>}\n";
+  const char* const typed = "\xEF\xBB\xBF:hall\r\nRoom\r\n{:a, \"b\"}\r\n";
+  EXPECT_EQ(place("a@h, b@h , c@h", "27.1", typed).out, place("a@h,b@h,c@h", "26", strict).out);
+  EXPECT_EQ(place("a@h,b@h,c@h", "24", strict).out, place("a@h,b@h,c@h", "25", strict).out);
+  EXPECT_EQ(lines(place("a@h", "29", typed).out), 3u);
+  const auto ambiguous = place("a@h", "25", "\"lobby\"\n\"hall\"\n");
+  EXPECT_EQ(ambiguous.status, 0);
+  EXPECT_EQ(ambiguous.errors,
+            "ringnode place: line 1: \"lobby\" is read as Erlang. If you mean Elixir's, write "
+            "<<\"lobby\">>\n");
+}
+
 TEST_F(Ringnode, PlaceAnswersEveryGoodLineAndNamesTheBadOnes) {
   const auto outcome = run_program({SR_RINGNODE, "place", "--members", "a@h,b@h", "--otp", "25"},
                                    {}, "{s, 1}\n\n{s,\n0x83zz\n0x836101\n{s, 2}");
@@ -167,7 +184,7 @@ TEST_F(Ringnode, PlaceWithASupervisorHashesTheSupervisorWithTheId) {
 TEST_F(Ringnode, PlaceRefusesMembersAndFormatsThatAreNone) {
   expect_refused(run_program({SR_RINGNODE, "place", "--members", "a@h,b", "--otp", "25"}), 1,
                  "'b' is no node name");
-  expect_refused(run_program({SR_RINGNODE, "place", "--members", "a@h", "--otp", "24"}), 1,
+  expect_refused(run_program({SR_RINGNODE, "place", "--members", "a@h", "--otp", "new"}), 1,
                  "--otp");
   expect_refused(
       run_program({SR_RINGNODE, "place", "--members", "a@h", "--otp", "25", "--supervisor", "1"}),

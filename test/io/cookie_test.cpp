@@ -24,6 +24,25 @@ TEST(Cookie, TheEndOfTheLineIsNotPartOfIt) {
   EXPECT_EQ(read_cookie_file(temporary.file("cookie", "secret\r\n")).value(), "secret");
 }
 
+TEST(Cookie, WhiteSpaceCountsAsInOtp) {
+  TemporaryDirectory temporary;
+  EXPECT_EQ(read_cookie_file(temporary.file("cookie", "secret\n \r\n  ")).value(), "secret");
+  EXPECT_EQ(read_cookie_file(temporary.file("cookie", " a secret \n")).value(), " a secret ");
+}
+
+TEST(Cookie, TheConfigurationDirectoryComesAfterTheHomeDirectory) {
+  TemporaryDirectory temporary;
+  std::filesystem::create_directories(temporary.path(".config/erlang"));
+  std::filesystem::create_directories(temporary.path("xdg/erlang"));
+  temporary.file(".config/erlang/.erlang.cookie", "of-config");
+  temporary.file("xdg/erlang/.erlang.cookie", "of-xdg");
+  EXPECT_EQ(find_cookie({"", std::nullopt, temporary.path()}).value(), "of-config");
+  EXPECT_EQ(find_cookie({"", std::nullopt, temporary.path(), temporary.path("xdg")}).value(),
+            "of-xdg");
+  temporary.file(".erlang.cookie", "of-the-home");
+  EXPECT_EQ(find_cookie({"", std::nullopt, temporary.path()}).value(), "of-the-home");
+}
+
 TEST(Cookie, EmptyTooLongAndUnprintableOnesAreRefused) {
   TemporaryDirectory temporary;
   EXPECT_FALSE(read_cookie_file(temporary.file("cookie", "")));

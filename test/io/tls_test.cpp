@@ -30,8 +30,8 @@ const std::string kOptions =
 TEST(TlsOptions, AreReadAsABeamReadsThem) {
   const auto options = parse_tls_options(kOptions);
   ASSERT_TRUE(options) << options.error();
-  EXPECT_EQ(options->server.certfile, "c.pem");
-  EXPECT_EQ(options->server.keyfile, "k.pem");
+  EXPECT_EQ(options->server.certificates.at(0).certfile, "c.pem");
+  EXPECT_EQ(options->server.certificates.at(0).keyfile, "k.pem");
   EXPECT_TRUE(options->server.verify && options->server.fail_if_no_peer_cert);
   EXPECT_TRUE(options->server.tls12 && options->server.tls13);
   EXPECT_TRUE(options->client.verify) << "also where nothing is said";
@@ -59,6 +59,51 @@ TEST(TlsOptions, WhatOnlyABeamCanFollowIsRefusedWithItsName) {
             "verify_none}");
 }
 
+Result<TlsOptions> with_server(const std::string& options) {
+  return parse_tls_options("[{server, [" + options + "]}, {client, [{verify, verify_none}]}].");
+}
+
+TEST(TlsOptions, APeerWithoutACertificateIsRefusedWhereOtpRefusesIt) {
+  const std::string files = R"({certfile, "c.pem"}, {cacertfile, "ca.pem"}, )";
+  for (const char* option : {"{verify, verify_peer}", "{fail_if_no_peer_cert, true}"}) {
+    const TlsSideOptions server = with_server(files + option).value().server;
+    EXPECT_TRUE(server.verify && server.fail_if_no_peer_cert) << option;
+  }
+  EXPECT_FALSE(with_server(files + "{verify, verify_peer}, {fail_if_no_peer_cert, false}")
+                   ->server.fail_if_no_peer_cert);
+  EXPECT_FALSE(with_server(files + "{verify, verify_none}, {fail_if_no_peer_cert, true}"));
+}
+
+TEST(TlsOptions, CertsKeysAndAnEmptyPasswordAreTaken) {
+  const auto options =
+      with_server(R"({password, ""}, {certs_keys, [#{certfile => "a.pem", password => "x"},
+                                       #{certfile => <<"b.pem">>, keyfile => "k.pem"}]})");
+  ASSERT_TRUE(options) << options.error();
+  ASSERT_EQ(options->server.certificates.size(), 2u);
+  EXPECT_EQ(options->server.certificates[0].keyfile, "a.pem");
+  EXPECT_EQ(options->server.certificates[0].password, "x");
+  EXPECT_EQ(options->server.certificates[1].keyfile, "k.pem");
+}
+
+TEST(TlsOptions, NoErrorShowsAPassword) {
+  for (const char* option :
+       {"{password, sesame}", R"({password, "sesame", 1})", R"({pasword, "sesame"})", R"("sesame")",
+        R"({certs_keys, [#{password => "sesame"}]})", R"({key, {'RSAPrivateKey', <<"sesame">>}})",
+        R"([{password, "sesame"}])"}) {
+    const auto options = with_server(option);
+    ASSERT_FALSE(options) << option;
+    EXPECT_EQ(options.error().find("sesame"), std::string::npos) << options.error();
+  }
+  EXPECT_EQ(parse_tls_options(R"([{sever, [{password, "sesame"}]}].)").error(),
+            "expected {server, Options} or {client, Options}, got {sever,...}");
+}
+
+TEST(TlsOptions, ADirectoryOrAnEndlessFileIsAnError) {
+  const TemporaryDirectory directory;
+  EXPECT_NE(read_tls_options(directory.path()).error().find("Is a directory"), std::string::npos);
+  EXPECT_FALSE(read_tls_options("/dev/zero"));
+}
+
 // Writes cert.pem, which signs itself, and key.pem.
 void write_certificate(const TemporaryDirectory& directory, const char* name) {
   EVP_PKEY* const key = EVP_EC_gen("P-256");
@@ -83,12 +128,12 @@ void write_certificate(const TemporaryDirectory& directory, const char* name) {
 }
 
 std::shared_ptr<Tls> tls_for(const TemporaryDirectory& directory, const char* name,
-                             const std::string& version) {
+                             const std::string& version, const std::string& more = "") {
   write_certificate(directory, name);
   const std::string certificate =
       "{certfile, \"" + directory.path("cert.pem") + "\"}, {keyfile, \"" +
       directory.path("key.pem") + "\"}, {cacertfile, \"" + directory.path("cert.pem") +
-      "\"}, {verify, verify_peer}, " + "{versions, ['" + version + "']}";
+      "\"}, {verify, verify_peer}, " + "{versions, ['" + version + "']}" + more;
   return Tls::open(directory.file("options", "[{server, [" + certificate + "]}, {client, [" +
                                                  certificate + "]}]."),
                    [](const std::string&) {})
@@ -166,6 +211,21 @@ TEST(TlsOfTwo, TheOneThatIsCalledHasToHaveTheNameOfItsHost) {
     drive(a, b);
     EXPECT_EQ(a.done, accepted) << name << " " << host << ": " << a.refused;
     EXPECT_EQ(b.done, accepted) << b.refused;
+  }
+}
+
+TEST(TlsOfTwo, TheUsualMatchFunTakesAWildcardAndCiphersHaveTheirRfcNames) {
+  const std::string more = R"(,
+      {ciphers, ["TLS_ECDHE_ECDSA_WITH_NO_SUCH", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"]},
+      {customize_hostname_check, [{match_fun, public_key:pkix_verify_hostname_match_fun(https)}]})";
+  for (const auto& [host, accepted] :
+       {std::pair{"a.ring.example", true}, std::pair{"a.b.ring.example", false}}) {
+    TemporaryDirectory directory;
+    const auto tls = tls_for(directory, "DNS:*.ring.example", "tlsv1.2", more);
+    Side a{TlsSession(*tls, host), 1'000'000}, b{TlsSession(*tls, ""), 1'000'000};
+    a.shake({});
+    drive(a, b);
+    EXPECT_EQ(a.done, accepted) << host << ": " << a.refused;
   }
 }
 

@@ -226,3 +226,5 @@ class GenServer {
 };
 
 }  // namespace supervisorring
+
+#include "supervisorring/deprecated/gen_server.h"

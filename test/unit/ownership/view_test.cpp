@@ -1,6 +1,7 @@
 // Epochs, quorums, and a view as a term and in its file.
 #include "ownership/view.h"
 
+#include "ownership/next_view.h"
 #include "term_test_kit.h"
 
 namespace supervisorring::view_test {
@@ -35,6 +36,17 @@ TEST(QuorumOfVoters, IsAMajorityOrHalfWithTheFirstName) {
   EXPECT_TRUE(four.has_quorum(nodes("[a,d]")));
   EXPECT_FALSE(four.has_quorum(nodes("[b,c]")));
   EXPECT_FALSE(Voters{}.has_quorum(nodes("[a]")));
+}
+
+TEST(QuorumOfVoters, IsNotFoundedByHalfOfTheClusterSize) {
+  const ViewRules rules{true, nodes("[a,b]"), 7, 4};
+  Promises promises{{T("a"), {}}, {T("b"), {}}};
+  EXPECT_FALSE(next_view(ViewNumber{1}, promises, rules));
+  // The founder has installed a view that never became active.
+  promises[T("a")].voters = {7, ViewNumber{1}, nodes("[a,b]")};
+  EXPECT_FALSE(next_view(ViewNumber{2}, promises, rules));
+  promises[T("c")] = {};
+  EXPECT_TRUE(next_view(ViewNumber{2}, promises, rules));
 }
 
 TEST(QuorumOfVoters, DuringAChangeIsOneOfBothSets) {

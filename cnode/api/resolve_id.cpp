@@ -1,0 +1,60 @@
+#include "api/resolve_id.h"
+
+#include "api/explain.h"
+#include "term/typed_id.h"
+
+namespace supervisorring {
+namespace {
+
+// A name has lost its quotes, a reference its creation, and a long id its end.
+bool is_printed_as(const Term& id, std::string_view text) {
+  if (id.is_atom() ? id.atom_name() == text : id.as_text() == text) return true;
+  const std::string printed = to_text(id, text.size() + 16);
+  constexpr std::string_view kCut = "...";
+  if (!text.ends_with(kCut)) return printed == text;
+  return printed.starts_with(text.substr(0, text.size() - kCut.size()));
+}
+
+std::vector<Term> children_meant_by(const SupervisorState& sup, const std::string& text) {
+  std::vector<Term> ids;
+  const IdReadings readings = read_id_both_ways(text);
+  for (const auto& id : {readings.erlang, readings.elixir})
+    if (id && (sup.manager->spec_of(*id) || (sup.local && sup.local->find(*id))) &&
+        (ids.empty() || readings.is_ambiguous()))
+      ids.push_back(*id);
+  // `lobby` may stand for a binary, but 42 is a number whether or not there is such a child.
+  const bool is_literal = readings.elixir || (readings.erlang && !readings.erlang->is_atom());
+  if (!ids.empty() || is_literal) return ids;
+  for (const Term& id : sup.manager->known_ids(kMaxPlanned))
+    if (ids.size() < 2 && is_printed_as(id, text)) ids.push_back(id);
+  return ids;
+}
+
+// Only Elixir has the sigil, and only Erlang ends a term with a full stop.
+std::string unambiguous_text(const Term& id) {
+  const std::string text = to_text(id, 300);
+  if (!read_id_both_ways(text).is_ambiguous()) return text;
+  return text.starts_with('"') ? "~c" + text : text + ".";
+}
+
+Term resolve_typed_id(const SupervisorState* sup, const std::string& text) {
+  const auto ids = sup && sup->manager ? children_meant_by(*sup, text) : std::vector<Term>();
+  if (ids.size() > 1)
+    return error_answer(binary("Id " + text.substr(0, 200) + " is ambiguous: write " +
+                               unambiguous_text(ids[0]) + " or " + unambiguous_text(ids[1])));
+  const auto id = ids.empty() ? read_id(text) : Result<Term>(ids[0]);
+  return id ? ok_answer(*id) : error_answer(binary(id.error()));
+}
+
+}  // namespace
+
+void define_resolve_id(Node& node, const std::shared_ptr<SupervisionState>& state) {
+  const auto resolve = [state](ProcessContext&, const std::vector<Term>& arguments,
+                               const RpcDone& done) {
+    if (!arguments[1].is_binary()) return done(RpcError{atom("error"), atom("badarg")});
+    done(resolve_typed_id(state->find(arguments[0]), std::string(arguments[1].bytes())));
+  };
+  node.define_function("supervisorring", "resolve_id", 2, resolve);
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,17 @@
+// resolve_id(Supervisor, Text): the child that an operator means by what they have typed.
+//
+// The text is an id in the spelling of Erlang or Elixir, or as a command or the dashboard has
+// printed it. The result is {ok, Id}, also for a literal that is no child's id, or {error, Why} if
+// the text fits several children or is no id.
+#pragma once
+
+#include <memory>
+
+#include "cluster/shared_state.h"
+#include "node/node.h"
+
+namespace supervisorring {
+
+void define_resolve_id(Node&, const std::shared_ptr<SupervisionState>&);
+
+}  // namespace supervisorring

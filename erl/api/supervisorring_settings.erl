@@ -1,0 +1,193 @@
+%% The table of all keys of the application's environment, and how their values are read.
+%%
+%% A string means what it says, so that System.get_env/1 can supply any value. `nil', `undefined'
+%% and the empty string are the same as no value.
+-module(supervisorring_settings).
+
+-export([check/0, get/1]).
+-compile({no_auto_import, [get/1]}).
+
+-type key() :: join | cluster_size | members | program | data_dir | workers | partitions | store
+             | store_schema | sync | list_sync | list_copies | weight | http | log_level
+             | max_concurrent_starts | migrate_timeout_ms | leave_timeout_ms
+             | forget_names_after_days | lease_ms.
+-type kind() :: join | nodes | program | path | paths | store | text | address | boolean
+              | {integer, Min :: integer(), Max :: integer()} | {one_of, [atom()]}.
+-type error() :: {invalid_config, key(), Value :: term(), Expected :: binary()}.
+-export_type([key/0, error/0]).
+
+-define(APP, supervisorring).
+%% Mix reads the first while it compiles, and a client keeps the second for itself.
+-define(OTHER_KEYS, [prebuilt, last_member, included_applications]).
+
+%% guides/reference.md says what each key does.
+-spec table() -> #{key() => {kind(), Default :: term()}}.
+table() ->
+    #{join => {join, undefined},
+      cluster_size => {{integer, 1, 4096}, undefined},
+      members => {nodes, []},
+      program => {program, undefined},
+      data_dir => {path, undefined},
+      workers => {paths, []},
+      partitions => {{one_of, [keep_all, quorum]}, keep_all},
+      store => {store, "embedded"},
+      store_schema => {text, "supervisorring"},
+      sync => {boolean, false},
+      list_sync => {boolean, false},
+      list_copies => {{integer, 1, 1000}, 2},
+      weight => {{integer, 1, 16}, 1},
+      http => {address, undefined},
+      log_level => {{one_of, [debug, info, notice, warning, error]}, undefined},
+      max_concurrent_starts => {{integer, 1, 1000000}, 256},
+      migrate_timeout_ms => {{integer, 1000, 600000}, 10000},
+      leave_timeout_ms => {{integer, 0, 86400000}, 30000},
+      forget_names_after_days => {{integer, 0, 3650}, 30},
+      lease_ms => {{integer, 0, 86400000}, 5000}}.
+
+%% Logs a warning for each unknown key, and an error for each wrong value. Returns the first error.
+-spec check() -> ok | {error, error()}.
+check() ->
+    Keys = maps:keys(table()),
+    [logger:warning("supervisorring: the configuration key ~tp is unknown and has no effect; "
+                    "the nearest is ~p", [Key, nearest(Key, Keys)])
+     || {Key, _} <- application:get_all_env(?APP), not lists:member(Key, Keys ++ ?OTHER_KEYS)],
+    Errors = case [Error || Key <- Keys, {error, Error} <- [read(Key)]] of
+                 [] -> missing_cluster_size();
+                 Wrong -> Wrong
+             end,
+    [logger:error("supervisorring: the configuration key ~p is ~0tP: expected ~ts",
+                  [Key, Value, 30, Expected]) || {invalid_config, Key, Value, Expected} <- Errors],
+    case Errors of
+        [] -> ok;
+        [First | _] -> {error, First}
+    end.
+
+missing_cluster_size() ->
+    [{invalid_config, cluster_size, nil,
+      <<"the number of nodes, which join: :connected needs under partitions: :quorum">>}
+     || {get(join), get(partitions), get(cluster_size)} =:= {connected, quorum, undefined}].
+
+%% Returns the key's value in its normal form, or its default. A value that has become wrong since
+%% check/0 counts as none.
+-spec get(key()) -> term().
+get(Key) ->
+    case read(Key) of
+        {ok, Value} -> Value;
+        {error, _} -> element(2, maps:get(Key, table()))
+    end.
+
+-spec read(key()) -> {ok, term()} | {error, error()}.
+read(Key) ->
+    {Kind, Default} = maps:get(Key, table()),
+    Given = application:get_env(?APP, Key, nil),
+    try
+        {ok, case is_unset(Kind, Given) of true -> Default; false -> parse(Kind, Given) end}
+    catch
+        error:_ -> {error, {invalid_config, Key, shown(Kind, Given), expected(Kind)}}
+    end.
+
+%% `join: []' switches off what a DistributedSupervisor does without any `join'.
+is_unset(join, []) -> false;
+is_unset(_Kind, Value) -> lists:member(Value, [nil, undefined, <<>>, []]).
+
+%% Raises an error for a wrong value.
+-spec parse(kind(), term()) -> term().
+parse(join, Value) ->
+    case Value =/= [] andalso is_text(Value) andalso word(Value) of
+        "connected" -> connected;
+        _ -> parse(nodes, Value)
+    end;
+parse(nodes, Value) ->
+    [node_name(Name) || Each <- items(Value), Name <- string:lexemes(text(Each), ", ")];
+parse(program, Value) ->
+    try parse(boolean, Value)
+    catch error:_ -> parse(path, Value)
+    end;
+parse(path, Value) when not is_boolean(Value) ->
+    text(Value);
+parse(paths, Value) ->
+    [parse(path, Each) || Each <- items(Value)];
+parse(store, Value) ->
+    case {word(Value), string:trim(text(Value))} of
+        {Word, _} when Word =:= "embedded"; Word =:= "memory" -> Word;
+        {_, "postgres://" ++ _ = Url} -> Url;
+        {_, "postgresql://" ++ _ = Url} -> Url
+    end;
+parse(text, Value) when not is_boolean(Value) ->
+    text(Value);
+parse(address, Value) when not is_boolean(Value) ->
+    try "127.0.0.1:" ++ integer_to_list(parse({integer, 1, 65535}, Value))
+    catch error:_ ->
+        [_Host, Port] = string:split(string:trim(text(Value)), ":", trailing),
+        _ = parse({integer, 0, 65535}, Port),
+        string:trim(text(Value))
+    end;
+parse(boolean, Value) ->
+    maps:get(word(Value), #{"true" => true, "1" => true, "false" => false, "0" => false});
+parse({integer, Min, Max}, Value) when is_integer(Value), Value >= Min, Value =< Max ->
+    Value;
+parse({integer, _, _} = Kind, Value) when not is_integer(Value) ->
+    parse(Kind, list_to_integer(word(Value) -- "___"));
+parse({one_of, Atoms}, Value) ->
+    Word = case word(Value) of "warn" -> "warning"; "keep-all" -> "keep_all"; Other -> Other end,
+    hd([Atom || Atom <- Atoms, atom_to_list(Atom) =:= Word]).
+
+node_name("dns:" ++ [_ | _] = Name) -> Name;
+node_name(Name) ->
+    [[_ | _], [_ | _]] = string:split(Name, "@", all),
+    list_to_atom(Name).
+
+items([First | _] = List) when not is_integer(First) -> List;
+items([]) -> [];
+items(One) -> [One].
+
+is_text(Value) -> is_atom(Value) orelse is_binary(Value) orelse io_lib:char_list(Value).
+
+text(Value) when is_atom(Value) -> atom_to_list(Value);
+text(Value) -> [_ | _] = unicode:characters_to_list(Value).
+
+%% Without the case, the white space around it, and the colon of Elixir's atoms.
+word(Value) when is_integer(Value) -> integer_to_list(Value);
+word(Value) -> string:lowercase(string:trim(string:trim(text(Value)), leading, ":")).
+
+%% Anything but a single word may have a password.
+shown(store, Value) ->
+    case is_text(Value) andalso re:run(io_lib:format("~0tp", [Value]), "^(<<)?\"?\\w+\"?(>>)?$") of
+        {match, _} -> Value;
+        _ -> '(hidden)'
+    end;
+shown(_Kind, Value) ->
+    Value.
+
+-spec expected(kind()) -> binary().
+expected(join) -> <<":connected, or ", (expected(nodes))/binary>>;
+expected(nodes) -> <<"node names such as app@10.0.0.5, or dns:HOST">>;
+expected(program) -> <<"true, false or the path of ringnode">>;
+expected(path) -> <<"a path">>;
+expected(paths) -> <<"a list of paths">>;
+expected(store) -> <<"embedded, memory or a URL that begins with postgres://">>;
+expected(text) -> <<"a name">>;
+expected(address) -> <<"a port, or ADDRESS:PORT">>;
+expected(boolean) -> <<"true or false">>;
+expected({integer, Min, Max}) ->
+    iolist_to_binary(io_lib:format("an integer from ~b to ~b", [Min, Max]));
+expected({one_of, Atoms}) ->
+    iolist_to_binary(["one of " | lists:join(", ", [atom_to_list(Atom) || Atom <- Atoms])]).
+
+%% A key that begins with the typed one comes first, as `lease_ms' for `lease'.
+-spec nearest(term(), [key()]) -> key().
+nearest(Typed, Keys) ->
+    Text = lists:flatten(io_lib:format("~tp", [Typed])),
+    element(3, lists:min([{not lists:prefix(Text, atom_to_list(Key)),
+                           edit_distance(Text, atom_to_list(Key)), Key} || Key <- Keys])).
+
+edit_distance(From, To) ->
+    First = lists:seq(0, length(To)),
+    lists:last(lists:foldl(fun(Char, Row) -> next_row(Char, To, Row, hd(Row) + 1) end,
+                           First, From)).
+
+next_row(Char, [Other | Rest], [Diagonal, Above | Row], Left) ->
+    Cost = case Char of Other -> 0; _ -> 1 end,
+    [Left | next_row(Char, Rest, [Above | Row], lists:min([Left + 1, Above + 1, Diagonal + Cost]))];
+next_row(_Char, [], _Row, Left) ->
+    [Left].

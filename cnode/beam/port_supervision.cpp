@@ -250,7 +250,8 @@ void PortSupervision::handle_input(ProcessContext& context, const Term& input) {
 
 void PortSupervision::sets_changed(ProcessContext&, const Membership& core) {
   sets_ = tuple(core.node_set().to_term({}), core.up_set().to_term({}));
-  if (core.phase() == Membership::Phase::member) beam_.keep(kSetsKey, sets_);
+  // Also while it leaves: a successor needs the other members to hand the children over.
+  if (core.takes_part()) beam_.keep(kSetsKey, sets_);
   else beam_.unkeep(kSetsKey);
   send_ring(core);
   for (const Term& event : std::exchange(events_, {})) beam_.order(event);

@@ -84,6 +84,7 @@ class Membership {
   // ---- looking ----
   using Phase = MemberPhase;
   Phase phase() const { return me_.phase; }
+  bool takes_part() const { return me_.takes_part(); }
   const LwwSet& node_set() const { return me_.nodes; }
   const LwwSet& up_set() const { return me_.up; }
   HashFormat format() const { return hashing_.format(); }

@@ -84,7 +84,8 @@ void Membership::set_answered(const Term& node, RingSet set, const Term& answer,
   if (!may_merge(theirs, "answer of " + to_text(node), time)) return;
   if (aside) return merge_aside(theirs, time);
   if (confirms) return confirmed(&said, time);
-  if (me_.nodes.contains(node)) verdicts_.heard(node, time);
+  // A BEAM that has left still answers, with an empty set. That is no sign of a member's life.
+  if (me_.nodes.contains(node) && said.names() > 0) verdicts_.heard(node, time);
   // It may have left after it answered, and another have told us first.
   if (outdated) return verdicts_.ask(node);
   if (said.is_member(node) && !me_.nodes.is_member(node)) {

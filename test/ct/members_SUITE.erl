@@ -19,7 +19,8 @@ all() ->
      an_intensity_that_is_exceeded_ends_it, a_node_that_stops_hands_its_children_over,
      a_node_that_stops_takes_the_time_it_is_given, the_command_leave_takes_a_beam_out,
      a_beam_on_which_the_application_has_not_started_says_so,
-     the_program_dies_while_its_member_leaves, peers_take_over_when_the_lease_ends].
+     the_program_dies_while_its_member_leaves, the_program_dies_in_the_middle_of_a_leave,
+     peers_take_over_when_the_lease_ends].
 
 members_share_children(_Config) ->
     [M1 | _] = Members = members(["share1", "share2", "share3"]),
@@ -275,6 +276,26 @@ the_program_dies_while_its_member_leaves(_Config) ->
         supervisorring:leave()
     end),
     ?assertEqual([], pids(Two, [One])),
+    await_one_of_each(Two, [Two]).
+
+%% The other member's program is stopped meanwhile, so that no handoff can end before the kill.
+the_program_dies_in_the_middle_of_a_leave(_Config) ->
+    [One, #{node := N2} = Two] = Members = members(["middle1", "middle2"]),
+    start_mixed(Members),
+    await_one_of_each(One, Members),
+    Other = in(Two, fun() -> program_pid() end),
+    ok = in(One, fun() ->
+        Caller = self(),
+        Program = program_pid(),
+        os:cmd("kill -STOP " ++ Other),
+        spawn(fun() -> Caller ! {left, supervisorring:leave()} end),
+        eventually(fun() -> maps:get(up, supervisorring_ring:view()) =:= [N2] end, 5000),
+        os:cmd("kill -KILL " ++ Program ++ "; kill -CONT " ++ Other),
+        receive {left, Result} -> Result end
+    end),
+    ?assertEqual([], lines(One, "no other one can take it")),
+    ?assertEqual([], pids(Two, [One])),
+    eventually(Two, fun() -> ring_view:up(N2) end, [N2], 5000),
     await_one_of_each(Two, [Two]).
 
 peers_take_over_when_the_lease_ends(_Config) ->

@@ -321,6 +321,16 @@ TEST_F(RingNews, ALeavingMemberTellsAllAndAnswersNothingMore) {
   EXPECT_TRUE(effects.empty());
 }
 
+TEST_F(RingNews, AMemberThatAnswersWithAnEmptySetAndNeverGossipsIsTakenForDown) {
+  start(2);
+  for (int step = 0; step < 200 && counts_up(name_of(2)); ++step) {
+    pass(milliseconds(100));
+    if (asked(name_of(2)) > 0)
+      core->set_answered(name_of(2), RingSet::up, LwwSet().to_term({}), time());
+  }
+  EXPECT_FALSE(counts_up(name_of(2)));
+}
+
 // ---- digests --------------------------------------------------------------------------------
 
 TEST_F(RingNews, ARoundInAGreatRingSendsADigestAndAwaitsItsAck) {

@@ -85,7 +85,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket,
   }
   if (all_.host->kind() == MemberKind::native) {
     const PeerInfo* const peer = all_.peer(to.pid.node());
-    if (to.native && !(peer && peer->has_gate()))
+    if (to.native && !(peer && peer->is_beam()))
       return seal(context, ticket, from.pid, NativeSeal::with_state, {});
     unseal_native(context, all_.native, from.pid);
     return call_on_target(context, ticket, transfer, transfer.callback);

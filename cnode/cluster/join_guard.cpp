@@ -223,7 +223,7 @@ void JoinGuard::leave_to_beams(ProcessContext& context) {
   for (const RemoteSupervisor& found : found_) {
     const PeerInfo* const peer = all_->peer(found.member);
     if (!peer || !peer->hello) on_legacy.insert(found.name);
-    else if (peer->has_gate()) on_beams.insert(found.name);
+    else if (peer->is_beam()) on_beams.insert(found.name);
     if (!found.owned_here) continue;
     missing[found.name] += without_class(
         found.children, [this](const ChildSpec& spec) { return all_->can_start(spec); });

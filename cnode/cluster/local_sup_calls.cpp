@@ -109,7 +109,7 @@ bool LocalSup::add_on_beam(ProcessContext& context, const Term& from, const Term
   if (!child || all_->can_start(*child)) return false;
   const auto owners = all_->who_owns.ring_of(*sup_);
   const auto beam = std::ranges::find_if(all_->peers, [&](const auto& each) {
-    return each.second.has_gate() && each.second.hello->runs(sup_->name) && owners->has(each.first);
+    return each.second.is_beam() && each.second.hello->runs(sup_->name) && owners->has(each.first);
   });
   if (beam == all_->peers.end()) return false;
   context.call(

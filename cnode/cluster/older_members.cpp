@@ -89,6 +89,11 @@ void OlderMembers::offer(ProcessContext& context, const Send& send, const Offer&
     return context.erpc(node, atom("Elixir.Supervisor"), atom("start_child"), {sup_.name, spec},
                         kMoveStepTimeout, answered);
   }
+  if (peer.is_beam() && !peer.has_gate()) {
+    out_.insert_or_assign(id, Outgoing{number, node, Way::legacy});
+    return context.call(tuple(sup_.name, node), tuple(atom("start_child"), offer.spec),
+                        CallOptions{kMoveStepTimeout}, answered);
+  }
   if (offer.native && !peer.has_gate()) {
     out_.insert_or_assign(id, Outgoing{number, node, Way::move, term_of(number)});
     return tell_move(context, node, MoveStep::offer, term_of(number), offer.spec);

@@ -3,7 +3,8 @@
 // It translates between the steps of handoff/protocol.h and what these members speak:
 //
 //   legacy members        'Elixir.Supervisor':start_child/2
-//   bc717d0 and 38723a3   `arriving` and `arrived` to the gate; `move` between two C nodes
+//   release bc717d0       start_child to a BEAM's supervisor; `move` between two C nodes
+//   release 38723a3       `arriving` and `arrived` to the gate; `move` between two C nodes
 //
 // docs/internals/protocol.md has the grammar. It runs in the child manager's process.
 #pragma once

@@ -240,8 +240,9 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
   }
   std::vector<Term::Pair> entries;
   // Release bc717d0 uses no part of the protocol that a member does not announce.
-  entries.emplace_back(atom("features"), list({atom("ask"), atom("members"), atom("drain"),
-                                               atom(hello.named ? "move" : "calls")}));
+  std::vector<Term> features{atom("ask"), atom("members"), atom("drain")};
+  if (hello.named) features.push_back(atom("move"));
+  entries.emplace_back(atom("features"), Term::list(std::move(features)));
   for (const PeerTopic* topic : all_->topics)
     if (auto entry = topic->entry()) entries.push_back(std::move(*entry));
   hello.entries = Term::map(std::move(entries));

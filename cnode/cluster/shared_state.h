@@ -136,8 +136,9 @@ struct PeerInfo {
   Term store = {};                   // as Database::name() gives it, or [] for the embedded store
 
   // Calls and casts by {Sup, Id} are held there while the child moves
-  // (erl/calls/supervisorring_gate.erl).
-  bool has_gate() const { return hello && hello->kind.is_atom("beam"); }
+  // (erl/calls/supervisorring_gate.erl). The gate of release bc717d0 has another protocol.
+  bool has_gate() const { return is_beam() && !hello->is_of_first_release; }
+  bool is_beam() const { return hello && hello->kind.is_atom("beam"); }
   bool is_own_key(const Term& shown) const {
     return shown.is_reference() ? shown == key : hello && hello->is_of_first_release;
   }
@@ -145,7 +146,7 @@ struct PeerInfo {
   PeerKind kind_for(const Term& supervisor) const {
     if (!hello) return PeerKind::legacy;
     if (!hello->runs(supervisor)) return PeerKind::lacks_it;
-    return has_gate() ? PeerKind::by_hand : PeerKind::runs_it;
+    return is_beam() ? PeerKind::by_hand : PeerKind::runs_it;
   }
 };
 

@@ -73,6 +73,7 @@ Question child(const Term& sup, const Term& id) {
 }
 
 Question child(std::string_view target) {
+  if (parameter(target, "sup").empty()) return refuse(400, "sup: the parameter is missing\n");
   const auto sup = name_parameter(target, "sup");
   if (!sup) return refuse(400, "sup: " + sup.error() + "\n");
   return {{{"resolve_id", {*sup, Term::binary(parameter(target, "id"))}}},

@@ -5,6 +5,7 @@
 
 -define(ATTEMPTS, 20).
 -define(PAUSE_MS, 25).
+-define(ASK_MS, 5000).
 
 -spec started(supervisorring:sup(), supervisorring:child_spec()) -> {ok, pid()} | {error, term()}.
 started(Sup, Spec) ->
@@ -27,8 +28,12 @@ restart(Sup, Id) ->
     end.
 
 is_failing(Sup, Id) ->
-    lists:any(fun({Listed, State, _, _}) -> {Listed, State} =:= {Id, restarting} end,
-              supervisorring:which_children(Sup)).
+    try erpc:call(supervisorring:find(Sup, Id), supervisorring, explain, [Sup, Id], ?ASK_MS) of
+        #{failure := #{}} -> true;
+        _ -> false
+    catch
+        _:_OwnerIsGone -> false
+    end.
 
 %% A handler's add/1 may have put something else in place of `ok'.
 with_pid({error, _} = Error) -> Error;

@@ -50,7 +50,9 @@ is_option({monitor_nodes, Kind}) -> is_atom(Kind);
 is_option(_Other) -> false.
 
 start(#{name := Sup} = Options) ->
-    join_connected(),
+    try join_connected()
+    catch exit:{{no_program, _}, _} -> ok  % The supervisor's start returns that.
+    end,
     Name = binary_to_atom(<<(atom_to_binary(Sup))/binary, ".DistributedSupervisor">>),
     case supervisor:start_link({local, Name}, ?MODULE, Options) of
         {error, {shutdown, {failed_to_start_child, _Child, Reason}}} -> {error, Reason};

@@ -32,6 +32,8 @@ siblings_notice_nothing(Config) ->
     {ok, _} = ask(First, start_child, [failing_child:spec(bad, later, File)]),
     [await_exit(Member, bad, {backoff, ?REASON}) || Member <- Members],
     eventually(fun() -> listed(First, bad) end, [restarting], 5000),
+    eventually(fun() -> ask(First, ensure_started, [failing_child:spec(bad, later, File)]) end,
+               {error, restarting}, 5000),
     ok = file:delete(File),
     eventually(fun() -> ask(First, restart_child, [bad]), is_pid(call(First, bad)) end, true, 5000),
     ?assertEqual(Pids, pids(First)).

@@ -84,6 +84,7 @@ commands_take_ids_as_they_are_typed(_Config) ->
          ?assertMatch({Id, {match, _}}, {Id, re:run(Json, "\"named\": true")})
      end || Id <- ["\"lobby\"", "lobby", <<"<<\"", Cafe/binary, "\">>">>, ":hall", "hall",
                    "MyApp.Room", "{:room, \"a\"}", "cart-17", "~c\"both\"", Printed]],
+    ?assertMatch({400, _}, http_SUITE:get(Port, "/child?sup=counters&id=%")),
     ?assertEqual({1, <<"ringnode delete: Id \"both\" is ambiguous: write ~c\"both\" or "
                        "<<\"both\">>\n">>},
                  ring_cluster:command(Node, ["delete", "counters", "\"both\""])),

@@ -23,8 +23,10 @@ init_per_suite(Config) ->
     Members = [#{node := First} | _] =
         [member("exec1", []), member("exec2", [ring_cluster:node_name("exec1")])],
     [eventually(Member, fun() -> length(ring_view:up(node())) end, 2, 15000) || Member <- Members],
-    eventually(fun() -> length(lists:append([pids(Member) || Member <- Members])) end,
-               length(?IDS), 20000),
+    %% The first member runs all children until the second one has started the supervisor.
+    eventually(fun() -> pids(lists:last(Members)) =/= [] end, true, 20000),
+    Nodes = [Node || #{node := Node} <- Members],
+    eventually(hd(Members), fun() -> ring_view:misplaced(?SUP, ?IDS, Nodes) end, {[], []}, 20000),
     ct:log("first member: ~p", [First]),
     [{members, Members} | Config].
 

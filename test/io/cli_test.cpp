@@ -56,7 +56,7 @@ TEST_F(Ringnode, ANameWithoutHostIsRefusedInOneLine) {
 TEST_F(Ringnode, FlagsThatDoNotExistAreRefused) {
   expect_refused(run({"--name", "cpp1@127.0.0.1", "--nonsense"}), 1, "--nonsense");
   expect_refused(run_program({SR_RINGNODE}), 1, "subcommand");
-  expect_refused(run({"--name", "cpp1@127.0.0.1", "--otp", "24"}), 1, "--otp");
+  expect_refused(run({"--name", "cpp1@127.0.0.1", "--otp", "4"}), 1, "--otp");
   expect_refused(run({"--name", "cpp1@127.0.0.1", "--log-level", "loud"}), 1, "--log-level");
 }
 

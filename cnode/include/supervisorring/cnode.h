@@ -27,7 +27,8 @@
 
 namespace supervisorring {
 
-// As the flags of `ringnode run`, with the same defaults.
+// As the flags of `ringnode run`, with the same defaults. Designated initializers fix their order.
+// NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding)
 struct CNodeOptions {
   std::string name;  // name@host
   // Empty: the environment's RELEASE_COOKIE, else ~/.erlang.cookie

@@ -78,14 +78,17 @@ TEST(HttpPage, AnIdIsTextToAskWithAndTextToRead) {
 }
 
 TEST(HttpPage, ParametersAreDecodedAndRefusedByName) {
-  const Question child = read_get("/child?sup=Rooms&id=%3C%3C%22a+b%22%3e%3e");
+  const Question typed = read_get("/child?sup=Rooms&id=%3C%3C%22a+b%22%3e%3e");
+  EXPECT_EQ(typed.calls.at(0).arguments[1], binary("<<\"a b\">>"));
+  EXPECT_EQ(typed.next({T("{error, <<\"no id\">>}")}).answer({}).status, 400u);
+  EXPECT_EQ(read_get("/child?sup=s&id=%").calls.at(0).arguments[1], binary("%"));
+  const Question child = typed.next({T("{ok, <<\"a b\">>}")});
   ASSERT_EQ(child.calls.size(), 2u);
   EXPECT_EQ(child.calls[0].arguments, (std::vector<Term>{T("'Elixir.Rooms'"), T("<<\"a b\">>")}));
   EXPECT_EQ(child.answer({T("{error, <<\"no\">>}"), Term()}).status, 404u);
   EXPECT_EQ(read_get("/plan?x=1&without=a@10.0.0.1").calls[0].arguments[0],
             T("[{without, 'a@10.0.0.1'}]"));
-  for (const char* wrong :
-       {"/child", "/child?sup=s&id=%", "/child?sup=%ff&id=a", "/plan?without='"})
+  for (const char* wrong : {"/child", "/child?sup=%ff&id=a", "/plan?without='"})
     EXPECT_EQ(read_get(wrong).answer({}).status, 400u) << wrong;
 }
 

@@ -9,8 +9,6 @@ Term system_status(const Term& pid, const Term& module, const Term& parent, Term
                list({Term(), atom("running"), parent, Term(), misc}));
 }
 
-namespace {
-
 // sys:get_state/1 expects {ok, State} from OTP 26.1 on, and before that the state alone. Where the
 // members of the ring are old, this node writes atoms as they do.
 void answer_state(ProcessContext& context, const Term& from, Term state) {
@@ -23,8 +21,6 @@ void answer_state(ProcessContext& context, const Term& from, Term state) {
                  later.reply(from, old ? state : tuple(atom("ok"), state));
                });
 }
-
-}  // namespace
 
 void answer_system_message(ProcessContext& context, const Process& process, const Term& message) {
   const Term& from = message[1];

@@ -11,6 +11,9 @@ inline bool is_system_message(const Term& message) { return message.is_tagged("s
 // The status of sys:get_status/1, as sys:format_status makes it.
 Term system_status(const Term& pid, const Term& module, const Term& parent, Term data);
 
+// Answers sys:get_state/1.
+void answer_state(ProcessContext&, const Term& from, Term state);
+
 // REQUIRES: is_system_message(message)
 void answer_system_message(ProcessContext&, const Process&, const Term& message);
 

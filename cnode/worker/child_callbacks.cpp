@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include "node/identity.h"
+#include "supervisorring/actor_base.h"
 #include "supervisorring/external_format.h"
 #include "worker/child_strand.h"
 #include "worker/running_child.h"
@@ -76,6 +77,7 @@ void ChildStrand::handle_init() {
     object_->strand_ = this;
     const GenServer& object = *object_;
     class_ = &typeid(object);
+    is_actor_ = dynamic_cast<const ActorBase*>(&object) != nullptr;
     GenServer::InitResult result = object_->init(worker_.argument);
     if (auto* stop = std::get_if<GenServer::Stop>(&result)) return failed(std::move(stop->reason));
     if (std::holds_alternative<GenServer::Ignore>(result)) {
@@ -107,18 +109,20 @@ void ChildStrand::checkpoint(std::optional<Term> reply) {
   if (reply) replies->push_back(std::move(*reply));
 }
 
+ChildAction ChildStrand::take_checkpoint() {
+  std::vector<Term> replies = std::exchange(work().checkpoint, {}).value_or(std::vector<Term>());
+  std::optional<Term> state = object_->save_state();
+  if (!state) throw std::logic_error("a checkpoint needs save_state()");
+  return {Action::checkpoint, {}, tuple(std::move(*state), Term::list(std::move(replies)))};
+}
+
 void ChildStrand::save_checkpoint() {
-  if (!work_ || !work_->checkpoint || state_ != State::running) return;
-  std::vector<Term> replies = std::move(*work_->checkpoint);
-  work_->checkpoint.reset();
-  guarded("save_state", [&] {
-    std::optional<Term> state = object_->save_state();
-    if (!state) throw std::logic_error("a checkpoint needs save_state()");
-    act({Action::checkpoint, {}, tuple(std::move(*state), Term::list(std::move(replies)))});
-  });
+  if (!wants_checkpoint() || state_ != State::running) return;
+  guarded("save_state", [&] { act(take_checkpoint()); });
 }
 
 void ChildStrand::handle_freeze(std::uint64_t request, bool with_state) {
+  if (with_state && is_suspended()) return void(work().freeze = request);
   save_checkpoint();
   if (state_ != State::running) return;
   guarded("save_state", [&] {
@@ -136,6 +140,7 @@ void ChildStrand::handle_freeze(std::uint64_t request, bool with_state) {
 }
 
 void ChildStrand::handle_unfreeze() {
+  if (work_) work_->freeze.reset();
   if (state_ == State::frozen) state_ = State::running;
 }
 
@@ -161,6 +166,7 @@ void ChildStrand::handle_message(const Term& message) {
   if (message.is_tagged("$gen_call", 3) && message[1].is_tuple(2)) return handle_call(message);
   if (message.is_tagged("$gen_cast", 2))
     return guarded("handle_cast", [&] { react(object_->handle_cast(message[1])); });
+  if (is_actor_ && message.is_tagged("system", 3)) return show_state(message[1]);
   if (message.is_tagged("DOWN", 5) && message[1].is_reference() &&
       work().monitors.erase(words_of(message[1])) == 0)
     return;  // demonitored
@@ -185,6 +191,12 @@ void ChildStrand::handle_call(const Term& message) {
   });
 }
 
+void ChildStrand::show_state(const Term& from) {
+  guarded("save_state", [&] {
+    act({Action::show_state, from, object_->save_state().value_or(atom("nil"))});
+  });
+}
+
 // A call that the callback has passed on is answered by somebody else, unseen from here.
 void ChildStrand::note_deferred(const Term& from, std::size_t first_action) {
   const auto actions = std::span(work_->actions).subspan(first_action);
@@ -206,7 +218,7 @@ void ChildStrand::react(GenServer::Reaction reaction) {
 
 void ChildStrand::handle_timer(std::uint64_t number) {
   const auto timer = work().timers.find(number);
-  if (timer == work().timers.end()) return;  // cancelled
+  if (timer == work().timers.end()) return handle_answer(number, true, {});  // awaited or cancelled
   const PendingTimer fired = std::move(timer->second);
   work().timers.erase(timer);
   if (fired.to) return act({Action::send, *fired.to, fired.message});
@@ -233,6 +245,7 @@ void ChildStrand::end(Term reason, CallTerminate call_terminate,
   if (object_ && call_terminate == CallTerminate::yes) {
     try {
       const RunningChild::Callback running("terminate");
+      if (is_actor_) actor()->cancel();
       object_->terminate(reason);
     } catch (const GenServer::Exit& exit) {
       reason = exit.reason;

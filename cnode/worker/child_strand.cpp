@@ -3,6 +3,9 @@
 
 #include <algorithm>
 #include <iterator>
+#include <stdexcept>
+
+#include "supervisorring/actor_base.h"
 #include "worker/running_child.h"
 
 namespace supervisorring {
@@ -44,7 +47,18 @@ std::size_t approximate_size(const Term& term) {
   return bytes;
 }
 
-thread_local const ChildStrand* ChildStrand::running_ = nullptr;
+thread_local ChildStrand* ChildStrand::running_ = nullptr;
+
+ChildStrand& ChildStrand::running() {
+  if (running_ == nullptr) throw std::logic_error("co_await was used outside of a handler");
+  return *running_;
+}
+
+ActorBase* ChildStrand::actor() const {
+  return is_actor_ ? static_cast<ActorBase*>(object_.get()) : nullptr;
+}
+
+bool ChildStrand::is_suspended() const { return actor() != nullptr && actor()->is_suspended(); }
 
 void StrandHome::add_done(Done what) {
   std::lock_guard lock(mutex);
@@ -123,7 +137,7 @@ std::vector<ChildEvent> ChildStrand::take_mailbox() {
 
 Strand::Next ChildStrand::run_turn() {
   struct Running {
-    explicit Running(const ChildStrand* child) { running_ = child; }
+    explicit Running(ChildStrand* child) { running_ = child; }
     ~Running() { running_ = nullptr; }
   } running(this);
   const RunningChild::Turn turn(*this);
@@ -152,18 +166,46 @@ int ChildStrand::handle_mailbox() {
       handle_urgent();
       continue;
     }
-    if (!work_ || work_->batch_next == work_->batch.size()) {
-      if (!take_batch()) break;
-    }
-    ChildEvent event = std::move(work_->batch[work_->batch_next++]);
-    work_->handled_bytes += event.size;
+    std::optional<ChildEvent> event = next_event();
+    if (!event) break;
+    work_->handled_bytes += event->size;
     if (handled++ == 0) began = std::chrono::steady_clock::now();
-    dispatch(event);
+    dispatch(*event);
+    if (work_->freeze && !is_suspended()) handle_freeze(*std::exchange(work_->freeze, {}), true);
   }
   if (work_ && work_->calls > 0)
     home_->calls.add(std::exchange(work_->calls, 0u),
                      (std::chrono::steady_clock::now() - began) / handled);
   return handled;
+}
+
+std::optional<ChildEvent> ChildStrand::next_event() {
+  const bool suspended = is_suspended();
+  if (!suspended && work_ && !work_->postponed.empty()) {
+    ChildEvent event = std::move(work_->postponed.front());
+    work_->postponed.pop_front();
+    return event;
+  }
+  while ((work_ && work_->batch_next < work_->batch.size()) || take_batch()) {
+    ChildEvent& event = work_->batch[work_->batch_next++];
+    if (!suspended || is_answer(event)) return std::move(event);
+    work_->postponed.push_back(std::move(event));
+  }
+  return std::nullopt;
+}
+
+// REQUIRES: mutex_ is held.
+bool ChildStrand::has_event() const {
+  if (!mailbox_.empty()) return true;
+  return work_ && (work_->batch_next < work_->batch.size() ||
+                   (!work_->postponed.empty() && !is_suspended()));
+}
+
+// A timer that a handler awaits has a continuation.
+bool ChildStrand::is_answer(const ChildEvent& event) const {
+  using Kind = ChildEvent::Kind;
+  return event.kind == Kind::answer_ok || event.kind == Kind::answer_error ||
+         (event.kind == Kind::timer_fired && work_->continuations.contains(event.number));
 }
 
 // False: nothing waits.
@@ -200,6 +242,9 @@ void ChildStrand::put_back_batch() {
                   std::make_move_iterator(work_->batch.begin() +
                                           static_cast<std::ptrdiff_t>(work_->batch_next)),
                   std::make_move_iterator(work_->batch.end()));
+  mailbox_.insert(mailbox_.begin(), std::make_move_iterator(work_->postponed.begin()),
+                  std::make_move_iterator(work_->postponed.end()));
+  work_->postponed.clear();
   work_->batch.clear();
   work_->batch_next = 0;
 }
@@ -229,10 +274,7 @@ Strand::Next ChildStrand::finish_turn(int handled) {
         if (handled == 0 && work_->idle()) unused = std::move(work_);
       }
       if (state_ == State::ended) dropped.swap(mailbox_);
-      else
-        more = !urgent_.empty() ||
-               (state_ == State::running &&
-                ((work_ && work_->batch_next < work_->batch.size()) || !mailbox_.empty()));
+      else more = !urgent_.empty() || (state_ == State::running && has_event());
       scheduled_ = more;
     }
   }
@@ -246,6 +288,7 @@ Strand::Next ChildStrand::finish_turn(int handled) {
 
 void ChildStrand::destroy_object() {
   const RunningChild::Callback callback("its destructor");
+  if (actor() != nullptr) actor()->cancel();
   object_.reset();
 }
 

@@ -2,12 +2,14 @@
 //
 // The node's thread calls begin(), then push() for each message, and performs what take_actions()
 // gives it (native_child.h). The pool's threads call run_turn(). Urgent events (stop, freeze, ...)
-// are handled before the next message. While the child is held or frozen, messages wait.
+// are handled before the next message. While the child is held or frozen, messages wait. So they do
+// while a handler of an Actor is suspended (supervisorring/actor_base.h).
 #pragma once
 
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -74,7 +76,9 @@ struct ChildAction {
     exit_signal,   // to, term
     keep_file,     // to: its name, term: the content, both binaries; without content: delete it
     epoch,         // term: the atom epoch, number: the request
-    checkpoint,    // term: {State, [{From, Reply}]}: replies that wait until the state is saved
+    checkpoint,    // term: {State, [{From, Reply}]}: replies that wait until the state is saved.
+                   // number: the request, or 0
+    show_state,    // to: From of sys:get_state/1, term
     log,           // term: text as a binary, number: GenServer::Severity
     init_done,     // term: ok | ignore | {error, Reason}
     frozen,        // term: {State}, [] or why it cannot be sent; number: the request
@@ -90,6 +94,7 @@ struct ChildAction {
   Duration delay{};
 };
 
+class ActorBase;
 class ChildStrand;
 
 // A fatal signal in a callback. The thread that runs the strand stands still.
@@ -147,6 +152,8 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   std::vector<ChildEvent> take_mailbox();
   const Worker& worker() const { return worker_; }
   std::string class_name() const;  // empty until the object has been made
+  // It answers sys:get_state/1 itself. REQUIRES: an `init_done` was taken.
+  bool is_actor() const { return is_actor_; }
   // No callback runs and the object is gone.
   bool is_released() const { return released_.load(std::memory_order_acquire); }
 
@@ -171,8 +178,13 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void act(ChildAction action) { work().actions.push_back(std::move(action)); }
   // At the end of this turn the state is saved, once for all that want it.
   void checkpoint(std::optional<Term> reply);  // {From, Reply}
+  bool wants_checkpoint() const { return work_ && work_->checkpoint; }
+  ChildAction take_checkpoint();  // calls save_state()
   void request(ChildAction action, GenServer::Continuation then);
   std::function<void(Term)> when_done(GenServer::Continuation then);
+  // The child whose code the calling thread runs. Throws std::logic_error if there is none.
+  static ChildStrand& running();
+  ActorBase* actor() const;  // null for other workers
   // The calling thread runs this child's code.
   bool runs_here() const { return running_ == this; }
   GenServer::Timer start_timer(Duration delay, std::optional<Term> to, Term message);
@@ -184,7 +196,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void note_no_conflict() { merged_ = false; }
 
  private:
-  static thread_local const ChildStrand* running_;
+  static thread_local ChildStrand* running_;
 
   enum class State : std::uint8_t { fresh, held, running, frozen, ended };
   struct PendingTimer {
@@ -195,16 +207,18 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   struct Work {
     std::vector<ChildEvent> batch;  // taken from the mailbox, handled up to batch_next
     std::size_t batch_next = 0;
+    std::list<ChildEvent> postponed;   // taken from the batch while a handler was suspended
     std::size_t handled_bytes = 0;     // in this turn
     unsigned calls = 0;                // the same
     std::vector<ChildAction> actions;  // of this turn
     std::map<std::uint64_t, PendingTimer> timers;
     std::map<std::uint64_t, GenServer::Continuation> continuations;
     std::set<std::vector<std::uint32_t>> monitors;  // words of the references of live monitors
+    std::optional<std::uint64_t> freeze;            // the request that waits for a handler
     std::optional<std::vector<Term>> checkpoint;    // asked for in this turn, by these replies
 
     bool idle() const {
-      return batch_next == batch.size() && actions.empty() && timers.empty() &&
+      return batch_next == batch.size() && postponed.empty() && actions.empty() && timers.empty() &&
              continuations.empty() && monitors.empty();
     }
   };
@@ -215,6 +229,10 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
 
   void wake(std::unique_lock<SmallMutex> lock);
   int handle_mailbox();
+  std::optional<ChildEvent> next_event();
+  bool has_event() const;
+  bool is_suspended() const;
+  bool is_answer(const ChildEvent&) const;
   void handle_urgent();
   void dispatch(ChildEvent& event);
   void handle_init();
@@ -226,6 +244,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void handle_conflict(const Term& state);
   void handle_message(const Term& message);
   void handle_call(const Term& message);
+  void show_state(const Term& from);
   void note_deferred(const Term& from, std::size_t first_action);
   void handle_timer(std::uint64_t number);
   void handle_answer(std::uint64_t number, bool ok, const Term& value);
@@ -244,6 +263,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   std::atomic<bool> released_{false};  // set by the strand
   std::atomic<bool> urgent_pending_{false};
   bool trapping_ = false;            // the strand only
+  bool is_actor_ = false;            // set before `init_done`
   bool handed_off_ : 1 = false;      // the strand only
   bool merged_ : 1 = false;          // the strand only
   State state_ = State::fresh;       // the strand only

@@ -134,6 +134,10 @@ void NativeChild::handle_system(ProcessContext& context, const Term& message) {
     return context.reply(from,
                          system_status(context.self(), strand_->worker().module, parent_, data));
   }
+  const bool shows_state = phase_ != Phase::starting && strand_->is_actor();
+  if (shows_state && request.is_atom("get_state") && from.is_tuple(2) && from[0].is_pid())
+    return phase_ == Phase::paused ? enqueue(context, Term(message))
+                                   : deliver(context, Term(message));
   if (!request.is_tagged("terminate", 2)) return answer_system_message(context, *this, message);
   context.reply(from, atom("ok"));
   strand_->push_urgent({Event::stop, 0, 0, request[1]});
@@ -195,6 +199,7 @@ void NativeChild::perform(ProcessContext& context, ChildAction& action) {
     case Action::keep_file: return perform_keep_file(context, action);
     case Action::epoch: return perform_epoch(context, action);
     case Action::checkpoint: return perform_checkpoint(context, action);
+    case Action::show_state: return answer_state(context, action.to, action.term);
     case Action::log: return perform_log(context, action);
     case Action::frozen: return perform_frozen(context, action);
     case Action::init_done: return finish_start(context, action.term);
@@ -265,20 +270,25 @@ void NativeChild::perform_epoch(ProcessContext& context, const ChildAction& acti
 
 void NativeChild::perform_checkpoint(ProcessContext& context, const ChildAction& action) {
   ++rare().open_forwards;
-  runtime_.checkpoint(context, action.term[0],
-                      [this, replies = action.term[1]](ProcessContext& own, const Term& result) {
-                        const bool saved = result.is_atom("ok");
-                        for (const Term& waits : replies.elements()) {
-                          if (saved) own.reply(waits[0], waits[1]);
-                          else own.fail_call(waits[0], tuple(atom("no_checkpoint"), result[1]));
-                        }
-                        if (!saved && replies.elements().empty())
-                          own.log(LogLevel::warning, describe() + ": its state was not saved: " +
-                                                         to_text(result[1], 200));
-                        --rare_->open_forwards;
-                        check_drained(own);
-                        finish_end(own);
-                      });
+  const auto done = [this, replies = action.term[1], number = action.number](ProcessContext& own,
+                                                                             const Term& result) {
+    const bool saved = result.is_atom("ok");
+    const Term reason = saved ? Term() : tuple(atom("no_checkpoint"), result[1]);
+    for (const Term& waits : replies.elements()) {
+      if (saved) own.reply(waits[0], waits[1]);
+      else own.fail_call(waits[0], reason);
+      rare_->deferred.erase(waits[0]);
+    }
+    if (number != 0 && phase_ != Phase::forwarding)
+      strand_->push({saved ? Event::answer_ok : Event::answer_error, 0, number, reason});
+    if (!saved && number == 0 && replies.elements().empty())
+      own.log(LogLevel::warning,
+              describe() + ": its state was not saved: " + to_text(result[1], 200));
+    --rare_->open_forwards;
+    check_drained(own);
+    finish_end(own);
+  };
+  runtime_.checkpoint(context, action.term[0], done);
 }
 
 void NativeChild::perform_log(ProcessContext& context, const ChildAction& action) {

@@ -92,7 +92,9 @@ void TestWorkerBase::Impl::perform(ChildAction& action) {
         ChildAction now{Kind::reply, waits[0], waits[1]};
         perform(now);
       }
+      if (action.number != 0) strand->push({ChildEvent::Kind::answer_ok, 0, action.number, {}});
       return;
+    case Kind::show_state: return sent.push_back({action.to, action.term});
     case Kind::frozen: state = action.term; return;
     case Kind::end:
       if (!ended) ended = action.term;
@@ -135,8 +137,14 @@ void TestWorkerBase::advance(Duration time) {
 }
 
 void TestWorkerBase::move() {
+  const Term unfrozen = binary("");
+  impl_->state = unfrozen;
   impl_->push_urgent(*impl_->strand, ChildEvent::Kind::freeze, {});
   if (impl_->ended) return;
+  if (impl_->state == unfrozen) {
+    impl_->push_urgent(*impl_->strand, ChildEvent::Kind::unfreeze, {});
+    throw std::logic_error("a worker does not move while a handler is suspended");
+  }
   if (impl_->state.is_binary()) {
     impl_->push_urgent(*impl_->strand, ChildEvent::Kind::unfreeze, {});
     throw std::length_error(std::string(impl_->state.bytes()));

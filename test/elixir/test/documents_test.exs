@@ -14,7 +14,7 @@ defmodule DocumentsTest do
              do: Path.relative_to(file, @root)
   # The examples of the others use the Counter of worker.h.
   @headers for name <- ~w(worker cnode crdt external_format gen_server gen_serverring result) ++
-                        ~w(specs term testing),
+                        ~w(specs term testing described actor),
                do: "cnode/include/supervisorring/#{name}.h"
 
   @beam ["elixir", "elixir config", "elixir mix", "elixir parse"] ++

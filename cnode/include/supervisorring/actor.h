@@ -1,0 +1,225 @@
+// Actor: a GenServer whose requests, replies and state are C++ types.
+//
+//     #include <supervisorring/actor.h>
+//     using namespace supervisorring;
+//
+//     struct Count { std::int64_t value = 0; };
+//     SR_STATE(Count, 1, value);
+//
+//     struct Counter : Actor<Counter, Count> {
+//       std::int64_t add(std::int64_t amount) { return state.value += amount; }
+//     };
+//     SR_HANDLERS(Counter, add);
+//
+// A handler is a public member function that SR_HANDLERS lists. `add` handles {:add, 5}, whether it
+// is a call, a cast or a plain message; a handler without parameters handles the atom of its name.
+// Trailing parameters that are a std::optional or SR_KEYWORDS may be left out. The result is the
+// reply to a call, and void is :ok. A handler that returns a Task is a coroutine (awaitables.h).
+//
+// A call that matches no handler is answered with {:error, {:bad_request, text}}. Other messages of
+// that kind are logged. Either way, the worker goes on. An exception terminates it.
+//
+// The class may also have these public functions:
+//   - `void setup(Argument)` or `Task<> setup(Argument)`, with or without the parameter, runs first
+//     in each instance. Messages wait until it has finished. A saved state replaces `state` when it
+//     returns or is first suspended.
+//   - `State upgrade(std::int64_t version, const Term& old)` converts a state of an older version.
+//     Without it, fields that have been added keep their defaults.
+#pragma once
+
+#include "supervisorring/actor_base.h"
+#include "supervisorring/awaitables.h"
+#include "supervisorring/described.h"
+#include "supervisorring/worker.h"
+
+// Follows the class, in the same namespace.
+#define SR_HANDLERS(Type, ...) BOOST_DESCRIBE_STRUCT(Type, (), (__VA_ARGS__)) static_assert(true)
+
+namespace supervisorring {
+
+struct NoState {};
+
+namespace detail {
+
+template <class Method>
+struct Signature;
+template <class Class, class R, bool Noexcept, class... P>
+struct Signature<R (Class::*)(P...) noexcept(Noexcept)> {
+  using Returns = R;
+  using Arguments = std::tuple<std::remove_cvref_t<P>...>;
+};
+template <class Class, class R, bool Noexcept, class... P>
+struct Signature<R (Class::*)(P...) const noexcept(Noexcept)> : Signature<R (Class::*)(P...)> {};
+
+template <class T>
+inline constexpr bool kIsTask = false;
+template <class T>
+inline constexpr bool kIsTask<Task<T>> = true;
+
+// What stands for an argument of this type that is left out, if it may be.
+template <class T>
+std::optional<Term> omitted() {
+  if constexpr (kIsOptional<T>) return atom("nil");
+  else if constexpr (Described<T, AsKeywords>) return Term::nil();
+  else return std::nullopt;
+}
+
+template <class... P>
+Result<std::tuple<P...>> decode_arguments(std::span<const Term> given,
+                                          std::type_identity<std::tuple<P...>>) {
+  constexpr std::size_t kCount = sizeof...(P);
+  std::vector<Term> completed;
+  if (given.size() != kCount) {
+    const std::array<std::optional<Term>, kCount> defaults{omitted<P>()...};
+    completed.assign(given.begin(), given.end());
+    while (completed.size() < kCount && defaults[completed.size()])
+      completed.push_back(*defaults[completed.size()]);
+    if (completed.size() != kCount)
+      return Error{"expected " + std::to_string(kCount) +
+                   (kCount == 1 ? " argument, got " : " arguments, got ") +
+                   std::to_string(given.size())};
+    given = completed;
+  }
+  Mismatch mismatch;
+  std::size_t failed = 0;
+  auto arguments = decode_elements<std::tuple<P...>>(given.data(), mismatch, failed,
+                                                     std::index_sequence_for<P...>());
+  if (!arguments) return Error{"argument " + std::to_string(failed + 1) + ": " + mismatch.text()};
+  return *std::move(arguments);
+}
+
+}  // namespace detail
+
+template <class Self, class State = NoState>
+class Actor : public ActorBase {
+ public:
+  InitResult init(const Term& argument) override {
+    if constexpr (requires { &Self::setup; }) {
+      using Arguments = typename detail::Signature<decltype(&Self::setup)>::Arguments;
+      const auto started =
+          invoke(&Self::setup, std::span(&argument, std::tuple_size_v<Arguments>), nullptr);
+      if (!started) return stop(tuple(atom("bad_argument"), binary(started.error())));
+    }
+    return ok();
+  }
+
+  CallReaction handle_call(const Term& request, const From& from) override {
+    Outcome outcome = dispatch(request, &from);
+    if (outcome) return std::move(outcome).value();
+    return reply(tuple(atom("error"), tuple(atom("bad_request"), binary(outcome.error()))));
+  }
+  Reaction handle_cast(const Term& request) override { return handle_without_reply(request); }
+  Reaction handle_info(const Term& message) override { return handle_without_reply(message); }
+
+  std::optional<Term> save_state() override {
+    if constexpr (std::is_same_v<State, NoState>) return std::nullopt;
+    else return as_term(state);
+  }
+  void load_state([[maybe_unused]] const Term& saved) override {
+    if constexpr (!std::is_same_v<State, NoState>) state = state_from(saved);
+  }
+
+ protected:
+  // The reply of this handler leaves when the store has the state as it is after the handler.
+  void checkpoint() { wants_checkpoint_ = true; }
+
+  // Converts a saved state, such as the one that conflict() receives. Throws Exit if it cannot.
+  State state_from(const Term& saved) {
+    if constexpr (requires { &Self::upgrade; }) {
+      const std::int64_t version = detail::version_of(saved);
+      if (version < Codec<State>::kVersion)
+        return static_cast<Self&>(*this).upgrade(version, saved);
+    }
+    Result<State> loaded = from_term<State>(saved);
+    if (!loaded) throw Exit{tuple(atom("bad_state"), binary(loaded.error()))};
+    return std::move(loaded).value();
+  }
+
+  [[no_unique_address]] State state{};
+
+ private:
+  using Outcome = Result<CallReaction>;
+
+  Reaction handle_without_reply(const Term& message) {
+    const Outcome outcome = dispatch(message, nullptr);
+    if (!outcome) process().log(Severity::warning, "message dropped: " + outcome.error());
+    return noreply();
+  }
+
+  template <class Visitor>
+  static void for_each_handler(Visitor&& visit) {
+    using namespace boost::describe;
+    boost::mp11::mp_for_each<describe_members<Self, mod_public | mod_function>>(
+        std::forward<Visitor>(visit));
+  }
+
+  // `from` is null unless the message is a call.
+  Outcome dispatch(const Term& message, const From* from) {
+    const bool is_tagged = message.is_tuple() && message.size() > 0;
+    const Term& name = is_tagged ? message[0] : message;
+    const auto arguments = is_tagged ? message.elements().subspan(1) : std::span<const Term>();
+    std::optional<Outcome> outcome;
+    for_each_handler([&](auto handler) {
+      if (!outcome && name.is_atom(handler.name))
+        outcome.emplace(invoke(handler.pointer, arguments, from));
+    });
+    if (!outcome) return unknown(message);
+    if (!*outcome) return Error{std::string(name.atom_name()) + ": " + outcome->error()};
+    return *std::move(outcome);
+  }
+
+  static Error unknown(const Term& message) {
+    std::string names;
+    for_each_handler([&](auto handler) { (names += names.empty() ? "" : ", ") += handler.name; });
+    Mismatch mismatch;
+    mismatch.expected("one of the requests " + names, message);
+    return {mismatch.text()};
+  }
+
+  template <class Method>
+  Outcome invoke(Method method, std::span<const Term> terms, const From* from) {
+    using Returns = typename detail::Signature<Method>::Returns;
+    using Arguments = typename detail::Signature<Method>::Arguments;
+    Result<Arguments> arguments = detail::decode_arguments(terms, std::type_identity<Arguments>());
+    if (!arguments) return Error{arguments.error()};
+    if constexpr (detail::kIsTask<Returns>) {
+      run(complete(method, std::move(*arguments), from ? std::optional(*from) : std::nullopt));
+      return CallReaction(noreply());
+    } else if constexpr (std::is_void_v<Returns>) {
+      call_method(method, *arguments);
+      return reaction(atom("ok"), from);
+    } else {
+      return reaction(as_term(call_method(method, *arguments)), from);
+    }
+  }
+
+  template <class Method, class Arguments>
+  decltype(auto) call_method(Method method, Arguments& arguments) {
+    return std::apply(
+        [&](auto&... each) -> decltype(auto) {
+          return (static_cast<Self&>(*this).*method)(std::move(each)...);
+        },
+        arguments);
+  }
+
+  CallReaction reaction(Term value, const From* from) {
+    const bool saves = std::exchange(wants_checkpoint_, false);
+    if (saves && from == nullptr) GenServer::checkpoint();
+    return Reply{std::move(value), saves};
+  }
+
+  // The arguments live here, so a coroutine may take them by reference.
+  template <class Method, class Arguments>
+  Task<> complete(Method method, Arguments arguments, std::optional<From> from) {
+    using Value = typename detail::Signature<Method>::Returns::Value;
+    Term value = atom("ok");
+    if constexpr (std::is_void_v<Value>) co_await call_method(method, arguments);
+    else value = as_term(co_await call_method(method, arguments));
+    if (std::exchange(wants_checkpoint_, false)) reply_after_checkpoint(from, std::move(value));
+    else if (from) reply(*from, std::move(value));
+  }
+
+  bool wants_checkpoint_ = false;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,43 @@
+// ActorBase: the part of an Actor (actor.h) that does not depend on its types. A change to its
+// layout needs a new kWorkersAbi (worker.h).
+//
+// Invariants:
+//   - At most one handler is under way. While it is suspended, the worker receives only the answers
+//     to its own requests. Messages, timers and the steps of a handoff wait in their order.
+//   - A state is never saved halfway through a handler, unless that handler asks for it.
+//   - A suspended handler is destroyed before terminate(), and before any member of the worker.
+#pragma once
+
+#include <optional>
+
+#include "supervisorring/gen_server.h"
+#include "supervisorring/task.h"
+
+namespace supervisorring {
+
+class ActorBase : public GenServer {
+ public:
+  // The actor whose handler runs on this thread. Throws std::logic_error anywhere else.
+  static ActorBase& current();
+
+  // For awaitables (awaitables.h). Each `then` runs once, in this worker.
+  using GenServer::process;
+  void after_delay(Duration delay, Continuation then);
+  void after_checkpoint(Continuation then);
+
+ protected:
+  // Runs a handler that is a coroutine. An exception that leaves it terminates the worker.
+  void run(Task<> handler);
+  // As Reply::after_checkpoint(), for a call that was not answered at once, or for no call.
+  void reply_after_checkpoint(const std::optional<From>& from, Term value);
+
+ private:
+  friend class ChildStrand;
+  bool is_suspended() const { return handler_.has_value(); }
+  void cancel() { handler_.reset(); }
+  void continued() final;
+
+  std::optional<Task<>> handler_;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,358 @@
+// Conversions between C++ values and Erlang terms: as_term(value) and from_term<T>(term).
+// described.h adds the user's own structs and enums. Specialize Codec for other types.
+//
+// | C++                                 | Erlang                                              |
+// |-------------------------------------|-----------------------------------------------------|
+// | bool                                | true, false                                         |
+// | integer types                       | an integer in the range of the type                 |
+// | float, double                       | a float; integers are accepted                      |
+// | std::string, Binary                 | a binary; Binary shares the bytes of the term       |
+// | Atom, Pid, Term                     | an atom, a pid, any term                            |
+// | std::optional                       | nil or the value; undefined is accepted             |
+// | std::vector                         | a list                                              |
+// | std::map, std::unordered_map        | a map                                               |
+// | std::tuple, std::pair               | a tuple                                             |
+// | std::variant                        | the first alternative that matches                  |
+#pragma once
+
+#include <boost/mp11/algorithm.hpp>
+#include <concepts>
+#include <limits>
+#include <map>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <type_traits>
+#include <unordered_map>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "supervisorring/result.h"
+#include "supervisorring/term.h"
+
+namespace supervisorring {
+
+// Why a term is not a value of a type, and where in the term.
+class Mismatch {
+ public:
+  // These return nullopt, so that a decoder can return their result.
+  std::nullopt_t expected(std::string_view what, const Term& got) {
+    constexpr std::size_t kShown = 100;
+    return because("expected " + std::string(what) + ", got " + to_text(got, kShown));
+  }
+  std::nullopt_t because(std::string cause) {
+    path_.clear();
+    cause_ = std::move(cause);
+    return std::nullopt;
+  }
+  std::nullopt_t in_field(std::string_view name) { return in("." + std::string(name)); }
+  std::nullopt_t at_index(std::size_t index) { return in("[" + std::to_string(index) + "]"); }
+  std::nullopt_t at_key(const Term& key) {
+    constexpr std::size_t kShown = 40;
+    return in("[" + to_text(key, kShown) + "]");
+  }
+
+  // For example "jobs[2].gain: expected a number, got high".
+  std::string text() const {
+    if (path_.empty()) return cause_;
+    return path_.substr(path_.front() == '.' ? 1 : 0) + ": " + cause_;
+  }
+
+ private:
+  std::nullopt_t in(const std::string& step) {
+    path_.insert(0, step);
+    return std::nullopt;
+  }
+
+  std::string path_, cause_;
+};
+
+// A specialization has `static Term encode(const T&)` and
+// `static std::optional<T> decode(const Term&, Mismatch&)`.
+template <class T>
+struct Codec;
+
+template <class T>
+Term as_term(const T& value) {
+  if constexpr (std::is_convertible_v<const T&, std::string_view>) return binary(value);
+  else return Codec<T>::encode(value);
+}
+
+template <class T>
+Result<T> from_term(const Term& term) {
+  Mismatch mismatch;
+  std::optional<T> value = Codec<T>::decode(term, mismatch);
+  if (!value) return Error{mismatch.text()};
+  return *std::move(value);
+}
+
+// ---- terms of a known type ------------------------------------------------------------------
+
+class Atom {
+ public:
+  Atom() : Atom("nil") {}
+  explicit Atom(std::string_view name) : term_(atom(name)) {}
+  std::string_view name() const { return term_.atom_name(); }
+  const Term& term() const { return term_; }
+  bool operator==(const Atom&) const = default;
+  bool operator<(const Atom& other) const { return name() < other.name(); }
+
+ private:
+  Term term_;
+};
+
+// A decoded Binary refers to the bytes of the message, and copies of it share them.
+class Binary {
+ public:
+  Binary() : Binary(BytesView()) {}
+  explicit Binary(BytesView bytes) : term_(binary(bytes)) {}
+  BytesView bytes() const { return term_.bytes(); }
+  const Term& term() const { return term_; }
+  bool operator==(const Binary&) const = default;
+
+ private:
+  friend struct Codec<Binary>;
+  struct Checked {};
+  Binary(Checked, Term term) : term_(std::move(term)) {}
+  Term term_;
+};
+
+// A field of this type has to be a std::optional<Pid>, since there is no default pid.
+class Pid {
+ public:
+  // Throws BadTerm for a term that is not a pid.
+  explicit Pid(Term pid) : term_(std::move(pid)) { term_.pid_id(); }
+  const Term& term() const { return term_; }
+  bool operator==(const Pid&) const = default;
+
+ private:
+  Term term_;
+};
+
+template <>
+struct Codec<Term> {
+  static Term encode(const Term& term) { return term; }
+  static std::optional<Term> decode(const Term& term, Mismatch&) { return term; }
+};
+
+template <>
+struct Codec<Atom> {
+  static Term encode(const Atom& value) { return value.term(); }
+  static std::optional<Atom> decode(const Term& term, Mismatch& mismatch) {
+    if (!term.is_atom()) return mismatch.expected("an atom", term);
+    return Atom(term.atom_name());
+  }
+};
+
+template <>
+struct Codec<Binary> {
+  static Term encode(const Binary& value) { return value.term(); }
+  static std::optional<Binary> decode(const Term& term, Mismatch& mismatch) {
+    if (!term.is_binary()) return mismatch.expected("a binary", term);
+    return Binary(Binary::Checked{}, term);
+  }
+};
+
+template <>
+struct Codec<Pid> {
+  static Term encode(const Pid& value) { return value.term(); }
+  static std::optional<Pid> decode(const Term& term, Mismatch& mismatch) {
+    if (!term.is_pid()) return mismatch.expected("a pid", term);
+    return Pid(term);
+  }
+};
+
+// ---- scalars --------------------------------------------------------------------------------
+
+template <>
+struct Codec<bool> {
+  static Term encode(bool value) { return Term::boolean(value); }
+  static std::optional<bool> decode(const Term& term, Mismatch& mismatch) {
+    if (term.is_atom("true")) return true;
+    if (term.is_atom("false")) return false;
+    return mismatch.expected("true or false", term);
+  }
+};
+
+template <std::integral T>
+struct Codec<T> {
+  static Term encode(T value) {
+    if constexpr (std::is_signed_v<T>) return integer(value);
+    else return Term::unsigned_integer(value);
+  }
+  static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
+    using Limits = std::numeric_limits<T>;
+    if (term.is_int64() && std::in_range<T>(term.to_int64()))
+      return static_cast<T>(term.to_int64());
+    if (!term.is_integer()) return mismatch.expected("an integer", term);
+    if constexpr (std::is_unsigned_v<T> && sizeof(T) == sizeof(std::uint64_t)) {
+      if (!term.is_int64() && !term.is_negative() && term.magnitude().size() == sizeof(T)) {
+        T value = 0;
+        for (std::size_t i = sizeof(T); i-- > 0;)
+          value = value << 8 | static_cast<unsigned char>(term.magnitude()[i]);
+        return value;
+      }
+    }
+    return mismatch.expected(
+        "an integer from " + std::to_string(Limits::min()) + " to " + std::to_string(Limits::max()),
+        term);
+  }
+};
+
+// Erlang has no infinity and no NaN: to encode one throws BadTerm.
+template <std::floating_point T>
+struct Codec<T> {
+  static Term encode(T value) { return Term::real(static_cast<double>(value)); }
+  static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
+    if (term.is_int64()) return static_cast<T>(term.to_int64());
+    if (term.is_integer()) return mismatch.expected("a float or an integer of 64 bits", term);
+    if (!term.is_real()) return mismatch.expected("a number", term);
+    const double value = term.to_double();
+    if (value > std::numeric_limits<T>::max() || value < std::numeric_limits<T>::lowest())
+      return mismatch.expected("a number in the range of a 32-bit float", term);
+    return static_cast<T>(value);
+  }
+};
+
+template <>
+struct Codec<std::string> {
+  static Term encode(const std::string& value) { return binary(value); }
+  static std::optional<std::string> decode(const Term& term, Mismatch& mismatch) {
+    if (!term.is_binary()) return mismatch.expected("a binary", term);
+    return std::string(term.bytes());
+  }
+};
+
+// ---- standard containers --------------------------------------------------------------------
+
+template <class T>
+struct Codec<std::optional<T>> {
+  static Term encode(const std::optional<T>& value) {
+    return value ? Codec<T>::encode(*value) : atom("nil");
+  }
+  static std::optional<std::optional<T>> decode(const Term& term, Mismatch& mismatch) {
+    using Decoded = std::optional<std::optional<T>>;
+    if (term.is_atom("nil") || term.is_atom("undefined")) return Decoded(std::in_place);
+    std::optional<T> value = Codec<T>::decode(term, mismatch);
+    if (!value) return std::nullopt;
+    return Decoded(std::in_place, std::move(value));
+  }
+};
+
+template <class T>
+struct Codec<std::vector<T>> {
+  static Term encode(const std::vector<T>& values) {
+    std::vector<Term> terms;
+    terms.reserve(values.size());
+    for (const auto& value : values) terms.push_back(Codec<T>::encode(value));
+    return Term::list(std::move(terms));
+  }
+  static std::optional<std::vector<T>> decode(const Term& term, Mismatch& mismatch) {
+    if (!term.is_proper_list()) return mismatch.expected("a list", term);
+    std::vector<T> values;
+    values.reserve(term.size());
+    for (const Term& element : term.elements()) {
+      std::optional<T> value = Codec<T>::decode(element, mismatch);
+      if (!value) return mismatch.at_index(values.size());
+      values.push_back(*std::move(value));
+    }
+    return values;
+  }
+};
+
+namespace detail {
+
+template <class Map>
+struct MapCodec {
+  using Key = typename Map::key_type;
+  using Value = typename Map::mapped_type;
+
+  static Term encode(const Map& map) {
+    std::vector<Term::Pair> pairs;
+    pairs.reserve(map.size());
+    for (const auto& [key, value] : map)
+      pairs.emplace_back(Codec<Key>::encode(key), Codec<Value>::encode(value));
+    return Term::map(std::move(pairs));
+  }
+  static std::optional<Map> decode(const Term& term, Mismatch& mismatch) {
+    if (!term.is_map()) return mismatch.expected("a map", term);
+    Map map;
+    for (const auto& [key_term, value_term] : term.pairs()) {
+      std::optional<Key> key = Codec<Key>::decode(key_term, mismatch);
+      if (!key) return mismatch.because("a key: " + mismatch.text());
+      std::optional<Value> value = Codec<Value>::decode(value_term, mismatch);
+      if (!value) return mismatch.at_key(key_term);
+      map.emplace(*std::move(key), *std::move(value));
+    }
+    return map;
+  }
+};
+
+// Decodes `terms[I]` as the element I of `Tuple`. `failed` receives the index that does not match.
+template <class Tuple, std::size_t... I>
+std::optional<Tuple> decode_elements([[maybe_unused]] const Term* terms,
+                                     [[maybe_unused]] Mismatch& mismatch,
+                                     [[maybe_unused]] std::size_t& failed,
+                                     std::index_sequence<I...>) {
+  [[maybe_unused]] std::tuple<std::optional<std::tuple_element_t<I, Tuple>>...> values;
+  const bool all =
+      ((failed = I,
+        std::get<I>(values) = Codec<std::tuple_element_t<I, Tuple>>::decode(terms[I], mismatch),
+        std::get<I>(values).has_value()) &&
+       ...);
+  if (!all) return std::nullopt;
+  return std::optional<Tuple>(std::in_place, *std::move(std::get<I>(values))...);
+}
+
+template <class Tuple>
+struct TupleCodec {
+  static constexpr std::size_t kSize = std::tuple_size_v<Tuple>;
+
+  static Term encode(const Tuple& values) {
+    return std::apply([](const auto&... value) { return tuple(as_term(value)...); }, values);
+  }
+  static std::optional<Tuple> decode(const Term& term, Mismatch& mismatch) {
+    if (!term.is_tuple(kSize))
+      return mismatch.expected("a tuple of size " + std::to_string(kSize), term);
+    std::size_t failed = 0;
+    auto values = decode_elements<Tuple>(term.elements().data(), mismatch, failed,
+                                         std::make_index_sequence<kSize>());
+    if (!values) return mismatch.at_index(failed);
+    return values;
+  }
+};
+
+}  // namespace detail
+
+template <class... P>
+struct Codec<std::map<P...>> : detail::MapCodec<std::map<P...>> {};
+template <class... P>
+struct Codec<std::unordered_map<P...>> : detail::MapCodec<std::unordered_map<P...>> {};
+template <class... T>
+struct Codec<std::tuple<T...>> : detail::TupleCodec<std::tuple<T...>> {};
+template <class A, class B>
+struct Codec<std::pair<A, B>> : detail::TupleCodec<std::pair<A, B>> {};
+
+template <class... T>
+struct Codec<std::variant<T...>> {
+  using Variant = std::variant<T...>;
+
+  static Term encode(const Variant& value) {
+    return std::visit([](const auto& held) { return as_term(held); }, value);
+  }
+  static std::optional<Variant> decode(const Term& term, Mismatch& mismatch) {
+    std::optional<Variant> found;
+    std::string causes;
+    boost::mp11::mp_for_each<boost::mp11::mp_iota_c<sizeof...(T)>>([&](auto index) {
+      if (found) return;
+      auto value = Codec<std::variant_alternative_t<index, Variant>>::decode(term, mismatch);
+      if (value) found.emplace(std::in_place_index<index>, *std::move(value));
+      else causes += (causes.empty() ? "" : "; ") + mismatch.text();
+    });
+    if (!found) return mismatch.because("no alternative matches (" + causes + ")");
+    return found;
+  }
+};
+
+}  // namespace supervisorring

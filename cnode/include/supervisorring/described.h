@@ -1,0 +1,229 @@
+// Codecs (codec.h) for the user's own types, from one declaration each.
+//
+//     #include <supervisorring/described.h>
+//
+//     struct Job { std::string name; double gain = 1; std::optional<int> steps; };
+//     SR_STRUCT(Job, "Elixir.Job", name, gain, steps);
+//
+// A declaration follows the type, in the same namespace. A struct needs a default constructor.
+// This header needs Boost 1.77 or later.
+#pragma once
+
+#include <boost/describe/class.hpp>
+#include <boost/describe/enum.hpp>
+#include <boost/describe/enumerators.hpp>
+#include <boost/describe/members.hpp>
+
+#include "supervisorring/codec.h"
+
+// The enumerators are atoms of the same names.
+#define SR_ENUM(Type, ...) BOOST_DESCRIBE_ENUM(Type, __VA_ARGS__) static_assert(true)
+
+// An Elixir struct; `module` is its name in Erlang, such as "Elixir.Job". A field that is a
+// std::optional may be absent. Other keys of the term are ignored.
+#define SR_STRUCT(Type, module, ...) \
+  SR_DESCRIBED(Type, ::supervisorring::detail::AsStruct{module}, __VA_ARGS__)
+
+// The same as a map with atom keys.
+#define SR_MAP(Type, ...) SR_DESCRIBED(Type, ::supervisorring::detail::AsMap{}, __VA_ARGS__)
+
+// A keyword list. An absent key keeps the default of its field, and an unknown key is an error.
+#define SR_KEYWORDS(Type, ...) \
+  SR_DESCRIBED(Type, ::supervisorring::detail::AsKeywords{}, __VA_ARGS__)
+
+// The state of an Actor: a map with atom keys and '__version__'. An absent key keeps the default of
+// its field. An unknown key or a newer version is an error, so that no data is dropped. A map
+// without '__version__' has version 1.
+#define SR_STATE(Type, version, ...) \
+  SR_DESCRIBED(Type, ::supervisorring::detail::AsState{version}, __VA_ARGS__)
+
+#define SR_DESCRIBED(Type, form, ...)                                         \
+  BOOST_DESCRIBE_STRUCT(Type, (), (__VA_ARGS__))                              \
+  [[maybe_unused]] constexpr auto supervisorring_form(Type*) { return form; } \
+  static_assert(true)
+
+namespace supervisorring {
+namespace detail {
+
+struct AsStruct {
+  std::string_view module;
+};
+struct AsMap {};
+struct AsKeywords {};
+struct AsState {
+  std::int64_t version;
+};
+
+template <class T, class Form>
+concept Described = std::same_as<decltype(supervisorring_form(static_cast<T*>(nullptr))), Form>;
+template <class T>
+inline constexpr auto kFormOf = supervisorring_form(static_cast<T*>(nullptr));
+
+template <class T>
+inline constexpr bool kIsOptional = false;
+template <class T>
+inline constexpr bool kIsOptional<std::optional<T>> = true;
+
+inline constexpr std::string_view kStructKey = "__struct__";
+inline constexpr std::string_view kVersionKey = "__version__";
+
+template <class T, class Visitor>
+void for_each_field(Visitor&& visit) {
+  boost::mp11::mp_for_each<boost::describe::describe_members<T, boost::describe::mod_public>>(
+      std::forward<Visitor>(visit));
+}
+
+template <class T>
+std::vector<Term::Pair> encode_fields(const T& value) {
+  std::vector<Term::Pair> pairs;
+  for_each_field<T>([&](auto field) {
+    static const Term kName = atom(field.name);
+    pairs.emplace_back(kName, as_term(value.*field.pointer));
+  });
+  return pairs;
+}
+
+template <class Field>
+bool decode_field(Field& field, std::string_view name, const Term& term, Mismatch& mismatch) {
+  std::optional<Field> value = Codec<Field>::decode(term, mismatch);
+  if (value) field = *std::move(value);
+  else mismatch.in_field(name);
+  return value.has_value();
+}
+
+// Takes each field from the map.
+template <class T>
+std::optional<T> decode_fields(const Term& map, Mismatch& mismatch) {
+  std::optional<T> value(std::in_place);
+  for_each_field<T>([&](auto field) {
+    if (!value) return;
+    auto& member = (*value).*field.pointer;
+    if (const Term* found = map.find(std::string_view(field.name))) {
+      if (!decode_field(member, field.name, *found, mismatch)) value.reset();
+    } else if (!kIsOptional<std::remove_reference_t<decltype(member)>>) {
+      mismatch.because("the key is missing");
+      value = mismatch.in_field(field.name);
+    }
+  });
+  return value;
+}
+
+// Sets the field that `key` names.
+template <class T>
+bool decode_entry(T& value, const Term& key, const Term& term, Mismatch& mismatch) {
+  std::optional<bool> decoded;
+  for_each_field<T>([&](auto field) {
+    if (key.is_atom(field.name))
+      decoded = decode_field(value.*field.pointer, field.name, term, mismatch);
+  });
+  if (decoded) return *decoded;
+  std::string names;
+  for_each_field<T>([&](auto field) { (names += names.empty() ? "" : ", ") += field.name; });
+  mismatch.expected("one of the keys " + names, key);
+  return false;
+}
+
+// The version of a saved state.
+inline std::int64_t version_of(const Term& state) {
+  const Term* version = state.is_map() ? state.find(kVersionKey) : nullptr;
+  return version != nullptr ? version->to_int64() : 1;
+}
+
+}  // namespace detail
+
+template <class T>
+requires boost::describe::has_describe_enumerators<T>::value struct Codec<T> {
+  using Enumerators = boost::describe::describe_enumerators<T>;
+
+  static Term encode(T value) {
+    const char* name = nullptr;
+    boost::mp11::mp_for_each<Enumerators>([&](auto each) {
+      if (name == nullptr && each.value == value) name = each.name;
+    });
+    if (name == nullptr) throw BadTerm("an enum value that SR_ENUM does not list");
+    return atom(name);
+  }
+  static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
+    std::optional<T> value;
+    boost::mp11::mp_for_each<Enumerators>([&](auto each) {
+      if (term.is_atom(each.name)) value = each.value;
+    });
+    if (value) return value;
+    std::string names;
+    boost::mp11::mp_for_each<Enumerators>(
+        [&](auto each) { (names += names.empty() ? "" : ", ") += each.name; });
+    return mismatch.expected("one of " + names, term);
+  }
+};
+
+template <detail::Described<detail::AsStruct> T>
+struct Codec<T> {
+  static constexpr std::string_view kModule = detail::kFormOf<T>.module;
+
+  static Term encode(const T& value) {
+    static const Term::Pair kTag(atom(detail::kStructKey), atom(kModule));
+    std::vector<Term::Pair> pairs = detail::encode_fields(value);
+    pairs.push_back(kTag);
+    return Term::map(std::move(pairs));
+  }
+  static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
+    const Term* module = term.is_map() ? term.find(detail::kStructKey) : nullptr;
+    if (module == nullptr || !module->is_atom(kModule))
+      return mismatch.expected("the struct " + std::string(kModule), term);
+    return detail::decode_fields<T>(term, mismatch);
+  }
+};
+
+template <detail::Described<detail::AsMap> T>
+struct Codec<T> {
+  static Term encode(const T& value) { return Term::map(detail::encode_fields(value)); }
+  static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
+    if (!term.is_map()) return mismatch.expected("a map", term);
+    return detail::decode_fields<T>(term, mismatch);
+  }
+};
+
+template <detail::Described<detail::AsKeywords> T>
+struct Codec<T> {
+  static Term encode(const T& value) {
+    std::vector<Term> entries;
+    for (auto& [key, term] : detail::encode_fields(value))
+      entries.push_back(tuple(std::move(key), std::move(term)));
+    return Term::list(std::move(entries));
+  }
+  // Of equal keys the first counts, as for Keyword.get/2.
+  static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
+    if (!term.is_proper_list()) return mismatch.expected("a keyword list", term);
+    T value{};
+    for (std::size_t i = term.size(); i-- > 0;) {
+      if (!term[i].is_tuple(2)) return mismatch.expected("a keyword list", term);
+      if (!detail::decode_entry(value, term[i][0], term[i][1], mismatch)) return std::nullopt;
+    }
+    return value;
+  }
+};
+
+template <detail::Described<detail::AsState> T>
+struct Codec<T> {
+  static constexpr std::int64_t kVersion = detail::kFormOf<T>.version;
+
+  static Term encode(const T& value) {
+    static const Term kKey = atom(detail::kVersionKey);
+    std::vector<Term::Pair> pairs = detail::encode_fields(value);
+    pairs.emplace_back(kKey, integer(kVersion));
+    return Term::map(std::move(pairs));
+  }
+  static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
+    if (!term.is_map()) return mismatch.expected("a map", term);
+    const Term* version = term.find(detail::kVersionKey);
+    if (version != nullptr && (!version->is_int64() || version->to_int64() > kVersion))
+      return mismatch.expected("a version up to " + std::to_string(kVersion), *version);
+    T value{};
+    for (const auto& [key, entry] : term.pairs())
+      if (!key.is_atom(detail::kVersionKey) && !detail::decode_entry(value, key, entry, mismatch))
+        return std::nullopt;
+    return value;
+  }
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,46 @@
+#include "supervisorring/actor_base.h"
+
+#include <stdexcept>
+
+#include "worker/child_strand.h"
+
+namespace supervisorring {
+
+ActorBase& ActorBase::current() {
+  ActorBase* const actor = ChildStrand::running().actor();
+  if (actor == nullptr) throw std::logic_error("co_await was used in a worker that is no Actor");
+  return *actor;
+}
+
+void ActorBase::after_delay(Duration delay, Continuation then) {
+  ChildStrand::running().request({ChildAction::Kind::start_timer, {}, {}, 0, delay},
+                                 std::move(then));
+}
+
+void ActorBase::after_checkpoint(Continuation then) {
+  ChildStrand& strand = ChildStrand::running();
+  strand.request(strand.take_checkpoint(), std::move(then));
+}
+
+void ActorBase::reply_after_checkpoint(const std::optional<From>& from, Term value) {
+  if (!from) return checkpoint();
+  ChildStrand::running().checkpoint(tuple(from->term, std::move(value)));
+}
+
+void ActorBase::run(Task<> handler) {
+  if (handler_) throw std::logic_error("a handler was started while another one is suspended");
+  // Earlier replies wait for a checkpoint, which must not show half of this handler's changes.
+  ChildStrand& strand = ChildStrand::running();
+  if (strand.wants_checkpoint()) strand.act(strand.take_checkpoint());
+  handler_.emplace(std::move(handler)).await_ready();
+  continued();
+}
+
+void ActorBase::continued() {
+  if (!handler_ || !handler_->is_done()) return;
+  Task<> finished = *std::move(handler_);
+  handler_.reset();
+  finished.await_resume();
+}
+
+}  // namespace supervisorring

@@ -6,6 +6,8 @@ find_package(GTest REQUIRED)
 
 add_executable(program program.cpp)
 target_link_libraries(program supervisorring::cnode)
+add_library(counter MODULE counter.cpp)
+target_link_libraries(counter supervisorring::worker)
 
 add_executable(counter_test counter_test.cpp)
 target_link_libraries(counter_test supervisorring::cnode GTest::gtest_main)

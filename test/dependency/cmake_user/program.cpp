@@ -1,16 +1,14 @@
-// program NAME@HOST: a ring of one, which runs one child and calls it.
+// program NAME@HOST: a ring of one, which loads a worker, runs it and calls it.
 #include <supervisorring/cnode.h>
 
 #include <iostream>
 #include <thread>
 
-#include "counter.h"
-
 using namespace supervisorring;
 
 int main(int, char** argv) {
   CNode node({.name = argv[1], .log_level = "warning"});
-  node.workers().add<Counter>("Elixir.Counter");
+  node.load_workers("build/libcounter.so").value();
   node.define_supervisor(atom("counters"),
                          {.children = {WorkerSpec{atom("c1"), "Elixir.Counter"}}});
 

@@ -86,9 +86,9 @@ std::vector<Term::Pair> encode_fields(const T& value) {
 template <class Field>
 bool decode_field(Field& field, std::string_view name, const Term& term, Mismatch& mismatch) {
   std::optional<Field> value = Codec<Field>::decode(term, mismatch);
-  if (value) field = *std::move(value);
-  else mismatch.in_field(name);
-  return value.has_value();
+  if (!value) return mismatch.in_field(name), false;
+  field = *std::move(value);
+  return true;
 }
 
 // Takes each field from the map.

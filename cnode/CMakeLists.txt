@@ -84,9 +84,10 @@ endforeach()
 # What a user's program links: supervisorring::cnode (supervisorring/cnode.h), here and after `find_package(supervisorring)`.
 add_library(cnode INTERFACE)
 target_link_libraries(cnode INTERFACE sr_io)
-# As in ringnode, the workers that CNode::load_workers loads find these modules in the program.
-set(exported sr_term sr_crdt sr_worker sr_rules)
-list(TRANSFORM exported REPLACE ".+" "$<TARGET_FILE:$<TARGET_NAME:\\0>>")
+# Workers in a shared object find these modules in the program: in ringnode, and in a user's.
+set(SR_EXPORTED_MODULES sr_term sr_crdt sr_worker sr_rules)
+list(TRANSFORM SR_EXPORTED_MODULES REPLACE ".+" "$<TARGET_FILE:$<TARGET_NAME:\\0>>"
+  OUTPUT_VARIABLE exported)
 foreach(option LINKER:--export-dynamic,--whole-archive ${exported} LINKER:--no-whole-archive)
   target_link_options(cnode INTERFACE "$<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:${option}>")
 endforeach()

@@ -22,8 +22,9 @@ target_compile_definitions(sr_main PRIVATE
 
 add_executable(ringnode)
 target_link_libraries(ringnode PRIVATE sr_main)
+list(JOIN SR_EXPORTED_MODULES "," whole_archives)
 set_target_properties(ringnode PROPERTIES ENABLE_EXPORTS ON
-  LINK_LIBRARY_OVERRIDE "WHOLE_ARCHIVE,sr_term,sr_crdt,sr_worker,sr_rules")
+  LINK_LIBRARY_OVERRIDE "WHOLE_ARCHIVE,${whole_archives}")
 install(TARGETS ringnode RUNTIME COMPONENT ringnode)
 
 # For every Linux: with nothing to load, and so without shared objects of workers.

@@ -148,6 +148,9 @@ void Instances::seal(ProcessContext& context, const Ticket& ticket, const Term& 
 void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff::Stop& stop) {
   const Term& pid = stop.instance.pid;
   if (!stop.instance.native) {
+    const auto view = sup_.local->find(ticket.id);
+    if (view && view->pid == pid && view->spec.shutdown != ShutdownKind::brutal_kill)
+      terminating_.insert_or_assign(pid, key_of(ticket));
     local_.call(context, tuple(atom("terminate_child"), ticket.id), [](auto&, const auto&) {});
     return local_.call(
         context, tuple(atom("delete_child"), ticket.id),

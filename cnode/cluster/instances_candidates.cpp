@@ -101,6 +101,12 @@ void Instances::release(ProcessContext& context, const Ticket& ticket, std::opti
 }
 
 bool Instances::exited(ProcessContext& context, const Term& pid, const Term& reason) {
+  const auto stopped = terminating_.extract(pid);
+  if (!stopped.empty() && !reason.is_atom("shutdown") && !reason.is_atom("normal") &&
+      !reason.is_tagged("shutdown", 2))
+    all_.dropped.report(context, *all_.host, stopped.mapped(),
+                        "it was stopped for a handoff, and did not terminate in order: " +
+                            to_text(reason, 200));
   const auto id = candidate_of(pid);
   if (!id) return false;
   const Ticket ticket = candidates_.at(*id).ticket;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/keep_child.h"
+#include "ring/evidence.h"
 #include "ring/partition.h"
 #include "rules/start_answer.h"
 
@@ -45,8 +46,10 @@ void LocalSup::handle_message(ProcessContext& context, const Term& message) {
     handle_exit(context, message[1], message[2]);
   } else if (host_->handle_message(context, message)) {
   } else if (message == kSupervisorTimeout) {
-    timer_at_.reset();
-    sup_->local->timeout(context.time().now);
+    const Instant now = context.time().now;
+    const Duration late = now - std::exchange(timer_at_, std::nullopt).value_or(now);
+    if (late > kLateTick) sup_->local->was_paused(late);
+    sup_->local->timeout(now);
   } else if (!message.is_tagged("$gen_cast", 2)) {
     context.log(LogLevel::warning,
                 to_text(sup_->name) + " received an unexpected message: " + to_text(message, 200));
@@ -139,7 +142,9 @@ void LocalSup::tell_of_table(ProcessContext& context) {
 }
 
 void LocalSup::set_timer(ProcessContext& context) {
-  const auto at = sup_->local->next_timeout();
+  auto at = sup_->local->next_timeout();
+  // Only a timer that is due during a pause reveals it.
+  if (sup_->local->has_shutdown_timeouts()) at = std::min(*at, context.time().now + kLateTick);
   if (!at || (timer_at_ && *timer_at_ <= *at)) return;
   timer_at_ = at;
   context.send_after(std::max(Duration::zero(), *at - context.time().now), context.self(),

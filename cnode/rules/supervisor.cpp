@@ -250,6 +250,13 @@ void Supervisor::timeout(Instant now) {
   attempt_due(now);
 }
 
+void Supervisor::was_paused(Duration lost) {
+  for (const auto& [at, seq] : std::exchange(kill_times_, {})) {
+    children_.at(seq).busy->kill_at = at + lost;
+    kill_times_.emplace(at + lost, seq);
+  }
+}
+
 std::optional<Instant> Supervisor::next_timeout() const {
   const auto attempt = has_room_for_attempt() ? loops_.next_timeout() : std::nullopt;
   if (kill_times_.empty()) return attempt;

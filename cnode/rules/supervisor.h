@@ -147,6 +147,9 @@ class Supervisor {
   // none.
   bool end_child(const Term& pid, Instant now);
   void timeout(Instant now);
+  // This member did not run for `lost`, which therefore counts toward no shutdown timeout.
+  void was_paused(Duration lost);
+  bool has_shutdown_timeouts() const { return !kill_times_.empty(); }
   // Ends all children, the newest first, then itself with `reason`.
   void stop(const Term& reason, Instant now);
 

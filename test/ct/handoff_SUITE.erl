@@ -19,6 +19,7 @@ all() ->
      a_leaver_retries_until_the_target_recovers, a_leave_that_loses_state_says_so,
      checkpoints_are_read_after_the_last_update, calls_by_pid_are_not_lost,
      stop_first_terminates_before_it_starts, stop_first_restarts_at_the_source_after_a_failure,
+     a_pause_counts_toward_no_shutdown_timeout, stop_first_reports_a_killed_instance,
      a_member_that_boots_fails_no_start].
 
 start_child_during_a_drain_finds_the_child(_Config) ->
@@ -105,6 +106,31 @@ stop_first_restarts_at_the_source_after_a_failure(Config) ->
     fault(A, none),
     await_all_on(A),
     assert_counts(A, ones()).
+
+a_pause_counts_toward_no_shutdown_timeout(Config) ->
+    Dir = directory(Config, "paused"),
+    [A] = dropin_kit:members(["a"]),
+    run(A, []),
+    Pids = in(A, fun() -> os:getpid() ++ " " ++ ring_cluster:program_pid() end),
+    Pause = lists:concat(["kill -STOP ", Pids, "; sleep 3; kill -CONT ", Pids]),
+    fault(A, {terminate, fun() -> os:cmd(Pause), timer:sleep(200) end}),
+    in(A, fun() ->
+        Spec = handoff_child:spec(1, {file, Dir}),
+        {ok, _} = supervisorring:start_child(?SUP, Spec#{shutdown => 2000}),
+        1 = supervisorring:call(?SUP, 1, increment),
+        ok = supervisorring:terminate_child(?SUP, 1)
+    end),
+    ?assertEqual({1, false}, handoff_child:saved(Dir, 1)).
+
+stop_first_reports_a_killed_instance(Config) ->
+    [A, #{node := Source} = B] =
+        ring(["a", "b"], {file, directory(Config, "killed")}, [{handoff, stop_first}]),
+    Moved = [Id || {Id, Pid} <- children(A), node(Pid) =:= Source],
+    fault(B, {terminate, fun() -> exit(self(), kill) end}),
+    ok = in(B, fun supervisorring:drain/0),
+    await_all_on(A),
+    eventually(fun() -> length(dropin_kit:lines(B, "did not terminate in order: killed")) end,
+               length(Moved), 5000).
 
 %% The second member is in the ring, and has not started the supervisor yet.
 a_member_that_boots_fails_no_start(_Config) ->

@@ -13,7 +13,8 @@
 spec(Id, Way) ->
     #{id => Id, start => {?MODULE, start_link, [Id, Way]}}.
 
-%% What goes wrong on this node: none, init_fails, or take_crashes in the new instance.
+%% What goes wrong on this node: none, init_fails, take_crashes in the new instance, or
+%% {terminate, Fun}, which runs before the state is written.
 fault(Fault) -> persistent_term:put(?MODULE, Fault).
 
 fault() -> persistent_term:get(?MODULE, none).
@@ -57,6 +58,7 @@ handle_call({take, Count}, _From, {Id, Way, _}) ->
 handle_cast(_Request, State) -> {noreply, State}.
 
 terminate(_Reason, {Id, {file, Dir}, Count}) ->
+    case fault() of {terminate, Fun} -> Fun(); _ -> ok end,
     ok = file:write_file(filename:join(Dir, integer_to_list(Id)),
                          term_to_binary({Count, supervisorring:is_handoff()}));
 terminate(_Reason, _State) -> ok.

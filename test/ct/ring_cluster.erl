@@ -61,8 +61,14 @@ mark() ->
 stop_since({Programs, Peers, Kept}) ->
     [kill(Program) || #{name := Name} = Program <- call(programs) -- Programs, Name =/= "epmd"],
     [catch peer:stop(Peer) || Peer <- call(peers) -- Peers],
-    [file:del_dir_r(File) || File <- kept() -- Kept],
+    [begin await_unlocked(File), file:del_dir_r(File) end || File <- kept() -- Kept],
     ok.
+
+%% A port program outlives its BEAM for a moment, and would create its deleted directory again. The
+%% next mark would include that directory, so that one case would find the children of another.
+await_unlocked(Dir) ->
+    Lock = filename:join(Dir, "lock"),
+    filelib:is_regular(Lock) andalso os:cmd("flock --wait 5 '" ++ Lock ++ "' true").
 
 %% Data directories, and the file of the children that were added.
 kept() ->

@@ -208,7 +208,7 @@ void BeamChildren::beam_exited(ProcessContext& context, const Term& pid, const T
 // A name is free on the BEAM when its last proxy has ended there.
 void BeamChildren::start_native(ProcessContext& context, const SupStart& start, NativeStart native,
                                 Role role) {
-  const Term name = native.worker.name;
+  const Term name = local_name(native.worker);
   awaiting_proxy_.emplace(start.token, std::move(native));
   const Term order =
       role == Role::candidate

@@ -215,6 +215,9 @@ CLI::App* add_run(CLI::App& app, RunOptions& options) {
   run->add_option("--tick-time", node.tick_time,
                   "net_ticktime in seconds, the same on all nodes (default: 60)")
       ->check(CLI::Range(1, 3600));
+  run->add_option("--max-message", node.max_message,
+                  "the largest message, and the memory for incomplete ones (default: 1GiB)")
+      ->transform(CLI::AsSizeValue(true));
   add_migrate_timeout(*run, node.migrate_timeout);
   add_leave_timeout(*run, node.leave_timeout);
   add_forget_names(*run, node.forget_names_after);

@@ -91,7 +91,7 @@ class Instances {
   std::unordered_map<Term, Term> halted_;  // C++ instances that were stopped first, by child id
   // The BEAM instances that are stopped first, by pid, unless they are killed on purpose.
   std::unordered_map<Term, ChildKey> terminating_;
-  std::unordered_set<Term> paused_;        // the pids of the C++ instances that hold their messages
+  std::unordered_set<Term> paused_;  // the pids of the C++ instances that hold their messages
   std::size_t passing_on_ = 0;
 };
 

@@ -57,7 +57,8 @@ void Instances::start_native(ProcessContext& context, const Candidate& candidate
                      {.worker = std::move(*worker),
                       .parent = context.self(),
                       .held = NativeHeld::yes,
-                      .child = {sup_.name, candidate.spec->id}},
+                      .child = {sup_.name, candidate.spec->id},
+                      .is_candidate = true},
                      Role::candidate);
 }
 
@@ -104,9 +105,9 @@ bool Instances::exited(ProcessContext& context, const Term& pid, const Term& rea
   const auto stopped = terminating_.extract(pid);
   if (!stopped.empty() && !reason.is_atom("shutdown") && !reason.is_atom("normal") &&
       !reason.is_tagged("shutdown", 2))
-    all_.dropped.report(context, *all_.host, stopped.mapped(),
-                        "it was stopped for a handoff, and did not terminate in order: " +
-                            to_text(reason, 200));
+    all_.dropped.report(
+        context, *all_.host, stopped.mapped(),
+        "it was stopped for a handoff, and did not terminate in order: " + to_text(reason, 200));
   const auto id = candidate_of(pid);
   if (!id) return false;
   const Ticket ticket = candidates_.at(*id).ticket;

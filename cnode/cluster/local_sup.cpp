@@ -179,9 +179,14 @@ void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
   if (!worker) {
     context.log(LogLevel::error, "child " + to_text(start.spec->id, 200) + " of " +
                                      to_text(sup_->name) + ": " + worker.error());
-    return sup_->local->start_failed(
-        start.token,
-        tuple(atom("no_cpp_class"), start_target(*start.spec).module, context.node_name()), now);
+    const auto [module, function] = start_target(*start.spec);
+    const bool has_class = all_->workers.has(module.atom_name()) &&
+                           (function.is_atom("start_link") || function.is_atom("start"));
+    return sup_->local->start_failed(start.token,
+                                     has_class
+                                         ? tuple(atom("bad_start"), binary(worker.error()))
+                                         : tuple(atom("no_cpp_class"), module, context.node_name()),
+                                     now);
   }
   NativeStart native{std::move(*worker), context.self()};
   native.child = {child.supervisor, child.id};

@@ -29,6 +29,7 @@ class NanoRingProcess : public Process {
   explicit NanoRingProcess(std::shared_ptr<NanoRing::Shared> shared) : shared_(std::move(shared)) {}
 
   void started(ProcessContext&) override;
+  bool sends_alone() const override { return true; }
   void handle_message(ProcessContext&, const Term& message) override;
   void ended(ProcessContext&, const Term& reason) override;
 

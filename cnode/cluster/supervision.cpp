@@ -10,9 +10,28 @@
 
 namespace supervisorring {
 
+namespace {
+
+// Beside a BEAM that one comes first. Otherwise the children are spread over the members.
+std::vector<Term> beams_for(const SupervisionState& all, const Term& id) {
+  std::vector<Term> beams;
+  for (const Term& node : all.ring.up())
+    if (const PeerInfo* const peer = all.peer(node);
+        peer && peer->is_beam() && node != all.ring.self())
+      beams.push_back(node);
+  if (!beams.empty())
+    std::ranges::rotate(beams,
+                        beams.begin() + static_cast<std::ptrdiff_t>(id.hash() % beams.size()));
+  if (all.host->kind() == MemberKind::beam) beams.insert(beams.begin(), all.ring.self());
+  return beams;
+}
+
+}  // namespace
+
 Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& workers,
                          NativeRuntime& native, Top top, const DatabaseOptions& database)
     : state_(std::make_shared<SupervisionState>(view, workers, native, database)) {
+  native.set_beams([all = state_.get()](const Term& id) { return beams_for(*all, id); });
   native.set_checkpoint([this](ProcessContext& context, std::optional<Term> state,
                                std::function<void(ProcessContext&, const Term&)> then) {
     save(context, std::move(state), std::move(then));

@@ -25,14 +25,15 @@ Connection::Connection(ConnectionConfig config, Instant now)
     : config_(std::move(config)),
       handshake_(config_.role, config_.self, config_.peer, config_.random,
                  config_.handshake_header),
-      frames_(config_.max_frame),
+      reader_(config_.budget ? config_.budget : std::make_shared<MessageBudget>()),
+      outbox_(config_.lane_of),
       started_(now),
       last_received_(now),
       last_written_(now) {
   detail::require(
       config_.tick_time > Duration::zero() && config_.handshake_timeout > Duration::zero(),
       "tick time and handshake time-out are positive");
-  handshake_.start(output_);
+  handshake_.start(outbox_.frames());
 }
 
 void Connection::receive(BytesView bytes, Instant now, ConnectionSink& sink) {
@@ -40,17 +41,17 @@ void Connection::receive(BytesView bytes, Instant now, ConnectionSink& sink) {
   last_received_ = now;
   if (state_ == State::handshaking) {
     if (now - started_ >= config_.handshake_timeout) return timeout(now, sink);
-    handshake_.receive(bytes, output_);
+    handshake_.receive(bytes, outbox_.frames());
     return advance(sink);
   }
-  frames_.feed(bytes);
+  reader_.feed(bytes);
   read_frames(sink);
 }
 
 void Connection::accept(NameDecision decision, Instant, ConnectionSink& sink) {
   if (state_ == State::closed) return;
   detail::require(name_told_, "accept() answers on_name");
-  handshake_.decide(decision, output_);
+  handshake_.decide(decision, outbox_.frames());
   if (!advancing_) advance(sink);
 }
 
@@ -64,7 +65,7 @@ void Connection::advance(ConnectionSink& sink) {
       sink.on_name(handshake_.peer());
     } else if (reached == HandshakeState::alive) {
       const bool goes_on = sink.on_alive(handshake_.peer());
-      if (state_ == State::handshaking) handshake_.answer_alive(goes_on, output_);
+      if (state_ == State::handshaking) handshake_.answer_alive(goes_on, outbox_.frames());
     } else if (reached == HandshakeState::failed) {
       fail(ConnectionFault::handshake, handshake_.error(), sink);
     } else if (reached == HandshakeState::up) {
@@ -78,22 +79,23 @@ void Connection::advance(ConnectionSink& sink) {
 
 void Connection::go_up(ConnectionSink& sink) {
   state_ = State::up;
+  dialect_ = {(common_flags() & DFLAG_FRAGMENTS) != 0, (common_flags() & DFLAG_EXIT_PAYLOAD) != 0};
   const Bytes rest = handshake_.take_rest();
-  frames_.feed(rest);
+  reader_.feed(rest);
   sink.on_up(handshake_.peer());
   read_frames(sink);
 }
 
 void Connection::read_frames(ConnectionSink& sink) {
   while (state_ == State::up) {
-    BytesView body;
-    switch (frames_.next(body)) {
-      case FrameStatus::tick: answer_tick(); break;
-      case FrameStatus::frame: handle_frame(body, sink); break;
-      case FrameStatus::need_more: return;
-      case FrameStatus::too_large:
-        return fail(ConnectionFault::frame_too_large, Error{who() + ": " + frames_.error().text},
-                    sink);
+    using enum MessageReader::Status;
+    switch (reader_.next()) {
+      case tick: answer_tick(); break;
+      case message: handle_message(sink); break;
+      case refused: handle_refused(reader_.refusal(), sink); break;
+      case need_more: return;
+      case broken:
+        return fail(ConnectionFault::bad_message, Error{who() + ": " + reader_.error()}, sink);
     }
   }
 }
@@ -107,14 +109,26 @@ void Connection::answer_tick() {
 
 // Any other output shows as well that we live.
 void Connection::write_tick(Instant now) {
-  if (output_.empty()) append_frame(output_, {});
+  if (outbox_.frames().empty()) append_frame(outbox_.frames(), {});
   last_written_ = now;
 }
 
-void Connection::handle_frame(BytesView body, ConnectionSink& sink) {
-  auto message = decode_control(body);
+void Connection::handle_message(ConnectionSink& sink) {
+  bool too_many_elements = false;
+  auto message = decode_control(reader_.body(), reader_.owner(), too_many_elements);
   if (message) return sink.on_control(std::move(message).value());
-  Error error{who() + ": bad message: " + message.error()};
+  if (too_many_elements) return handle_refused(Refusal::too_many_elements, sink);
+  handle_bad(message.error(), sink);
+}
+
+void Connection::handle_refused(Refusal why, ConnectionSink& sink) {
+  auto head = decode_control_head(reader_.body().substr(0, kKeptHead));
+  if (head) return sink.on_refused(std::move(head).value(), why);
+  handle_bad("it is too large, and its head cannot be read: " + head.error(), sink);
+}
+
+void Connection::handle_bad(const std::string& why, ConnectionSink& sink) {
+  Error error{who() + ": bad message: " + why};
   if (config_.bad_message == BadMessage::report) return sink.on_bad_message(error);
   fail(ConnectionFault::bad_message, std::move(error), sink);
 }
@@ -155,23 +169,18 @@ void Connection::close() {
   fault_ = ConnectionFault::closed_here;
 }
 
-bool Connection::send(const ControlMessage& message) {
+bool Connection::send(const ControlMessage& message, const Term& sender) {
   if (state_ != State::up) return false;
-  encode_control(message, output_);
+  outbox_.add(message, sender, dialect_);
   return true;
 }
 
-Bytes& Connection::output() {
-  detail::require(state_ == State::up, "frames are written to a connection that is up",
-                  static_cast<int>(state_));
-  return output_;
-}
-
 Bytes Connection::take_output(Instant now) {
-  if (!output_.empty()) last_written_ = now;
+  if (!outbox_.frames().empty()) last_written_ = now;
   Bytes next;
-  next.reserve(std::min(output_.size(), kKeptOutput));  // the next batch is probably as large
-  return std::exchange(output_, std::move(next));
+  next.reserve(
+      std::min(outbox_.frames().size(), kKeptOutput));  // the next batch is probably as large
+  return std::exchange(outbox_.frames(), std::move(next));
 }
 
 void Connection::fail(ConnectionFault fault, Error error, ConnectionSink& sink) {

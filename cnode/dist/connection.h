@@ -13,6 +13,8 @@
 #include "dist/control.h"
 #include "dist/frame.h"
 #include "dist/handshake.h"
+#include "dist/message_reader.h"
+#include "dist/outbox.h"
 #include "supervisorring/time.h"
 
 namespace supervisorring {
@@ -32,6 +34,8 @@ class ConnectionSink {
   // The handshake is done. What send() writes follows it.
   virtual void on_up(const Peer& peer) = 0;
   virtual void on_control(ControlMessage&& message) = 0;
+  // A message has been left out. `head` is what decode_control_head() gives.
+  virtual void on_refused(ControlMessage&& head, Refusal why) { (void)head, (void)why; }
   // With BadMessage::report: a frame was not understood and has been left out.
   virtual void on_bad_message(const Error& error) { (void)error; }
   // Last. Not after close().
@@ -42,15 +46,7 @@ class ConnectionSink {
 enum class BadMessage { close, report };
 
 // Why a connection is closed.
-enum class ConnectionFault {
-  none,
-  handshake,
-  handshake_timeout,
-  frame_too_large,
-  bad_message,
-  silent,
-  closed_here
-};
+enum class ConnectionFault { none, handshake, handshake_timeout, bad_message, silent, closed_here };
 
 struct ConnectionConfig {
   HandshakeRole role = HandshakeRole::acceptor;
@@ -60,7 +56,8 @@ struct ConnectionConfig {
   std::size_t handshake_header = 2;                      // bytes; see Handshake
   Duration handshake_timeout = std::chrono::seconds(7);  // for the whole handshake: net_setuptime
   Duration tick_time = std::chrono::seconds(60);         // net_ticktime
-  std::size_t max_frame = kDefaultMaxFrame;
+  std::shared_ptr<MessageBudget> budget;                 // null: one of its own
+  Outbox::LaneOf lane_of;                                // empty: each sender has its own
   BadMessage bad_message = BadMessage::close;
 };
 
@@ -82,10 +79,10 @@ class Connection {
 
   // ---- outputs ----------------------------------------------------------------------------------
   // False, and nothing written, unless it is up.
-  bool send(const ControlMessage& message);
-  // For the append_ functions of control.h. REQUIRES: up()
-  Bytes& output();
-  bool has_output() const { return !output_.empty(); }
+  bool send(const ControlMessage& message, const Term& sender = {});
+  // Large messages wait here, until cut() makes output of them.
+  Outbox& outbox() { return outbox_; }
+  bool has_output() const { return !outbox_.frames().empty(); }
   // What is to be written now.
   Bytes take_output(Instant now);
   std::optional<Instant> next_timeout() const;
@@ -108,16 +105,19 @@ class Connection {
   void read_frames(ConnectionSink& sink);
   void answer_tick();
   void write_tick(Instant now);
-  void handle_frame(BytesView body, ConnectionSink& sink);
+  void handle_message(ConnectionSink& sink);
+  void handle_refused(Refusal why, ConnectionSink& sink);
+  void handle_bad(const std::string& why, ConnectionSink& sink);
   void fail(ConnectionFault fault, Error error, ConnectionSink& sink);
   std::string who() const;
 
   ConnectionConfig config_;
   Handshake handshake_;
-  FrameReader frames_;
+  MessageReader reader_;
+  Outbox outbox_;
+  Dialect dialect_;
   State state_ = State::handshaking;
   ConnectionFault fault_ = ConnectionFault::none;
-  Bytes output_;
   bool name_told_ = false;  // on_name was called
   bool advancing_ = false;  // inside advance(), which goes on when a callback calls accept()
   bool paused_ = false;

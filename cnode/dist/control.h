@@ -1,9 +1,8 @@
-// Control messages between nodes: decode_control() reads one, encode_control() and append_...()
-// write.
+// Control messages between nodes: decode_control() reads one, and encode_control() writes one.
 //
 // They follow "Protocol between Connected Nodes" of OTP's Distribution Protocol chapter. What
 // decodes has been checked and can be used without looking again. Forms with a sequential-trace
-// token (SEND_TT, ...) are read as those without.
+// token (SEND_TT, ...) are read as those without, and PAYLOAD_EXIT and the like as EXIT.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +12,7 @@
 #include "supervisorring/external_format.h"
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"
+#include "term/writer.h"
 
 namespace supervisorring {
 
@@ -20,9 +20,11 @@ namespace supervisorring {
 namespace control_op {
 inline constexpr int LINK = 1, SEND = 2, EXIT = 3, UNLINK = 4, REG_SEND = 6, GROUP_LEADER = 7,
                      EXIT2 = 8, SEND_TT = 12, EXIT_TT = 13, REG_SEND_TT = 16, EXIT2_TT = 18,
-                     MONITOR_P = 19, DEMONITOR_P = 20, MONITOR_P_EXIT = 21, SPAWN_REQUEST = 29,
-                     SPAWN_REQUEST_TT = 30, SPAWN_REPLY = 31, SPAWN_REPLY_TT = 32, ALIAS_SEND = 33,
-                     ALIAS_SEND_TT = 34, UNLINK_ID = 35, UNLINK_ID_ACK = 36;
+                     MONITOR_P = 19, DEMONITOR_P = 20, MONITOR_P_EXIT = 21, PAYLOAD_EXIT = 24,
+                     PAYLOAD_EXIT_TT = 25, PAYLOAD_EXIT2 = 26, PAYLOAD_EXIT2_TT = 27,
+                     PAYLOAD_MONITOR_P_EXIT = 28, SPAWN_REQUEST = 29, SPAWN_REQUEST_TT = 30,
+                     SPAWN_REPLY = 31, SPAWN_REPLY_TT = 32, ALIAS_SEND = 33, ALIAS_SEND_TT = 34,
+                     UNLINK_ID = 35, UNLINK_ID_ACK = 36;
 }  // namespace control_op
 
 // `from`, `to` and `group_leader` are pids, unless noted.
@@ -106,25 +108,28 @@ const char* name_of(const ControlMessage& message);
 
 // One frame's body, without its length. Whatever is wrong is an Error.
 Result<ControlMessage> decode_control(BytesView frame_body);
+// The same for bytes that `owner` may keep alive: large binaries then are not copied. Sets
+// `too_many_elements` if the Error is due to kMaxFrameElements.
+Result<ControlMessage> decode_control(BytesView frame_body,
+                                      const std::shared_ptr<const void>& owner,
+                                      bool& too_many_elements);
+// Reads the beginning of a message that was refused. An exit reason and the arguments of a spawn
+// are [], and so is a message, except for what precedes the last element of a pair or a triple.
+Result<ControlMessage> decode_control_head(BytesView head);
 
-// Appends a whole frame, length included.
-void encode_control(const ControlMessage& message, Bytes& out);
+// The forms that two nodes have agreed on.
+struct Dialect {
+  bool fragments = false, exit_payload = false;
+};
+// What a frame consists of, by offsets in the output.
+struct FrameLayout {
+  std::size_t control_end = 0;
+  std::vector<detail::Attachment> attachments;
+};
 
-// The same, without building the message first.
-void append_link(Bytes& out, const Term& from, const Term& to);
-void append_unlink(Bytes& out, const Term& from, const Term& to);
-void append_unlink_id(Bytes& out, std::uint64_t id, const Term& from, const Term& to);
-void append_unlink_id_ack(Bytes& out, std::uint64_t id, const Term& from, const Term& to);
-void append_send(Bytes& out, const Term& to, const Term& message);
-void append_reg_send(Bytes& out, const Term& from, const Term& to_name, const Term& message);
-void append_alias_send(Bytes& out, const Term& from, const Term& alias, const Term& message);
-void append_exit(Bytes& out, const Term& from, const Term& to, const Term& reason);
-void append_exit2(Bytes& out, const Term& from, const Term& to, const Term& reason);
-void append_monitor_p(Bytes& out, const Term& from, const Term& target, const Term& reference);
-void append_demonitor_p(Bytes& out, const Term& from, const Term& target, const Term& reference);
-void append_monitor_p_exit(Bytes& out, const Term& from, const Term& to, const Term& reference,
-                           const Term& reason);
-void append_spawn_reply(Bytes& out, const Term& request_id, const Term& to, std::uint32_t flags,
-                        const Term& result);
+// Appends a whole frame, length included. With a layout, large binaries after the control tuple are
+// listed there instead, and the length does not count them.
+void encode_control(const ControlMessage& message, Bytes& out, Dialect dialect = {},
+                    FrameLayout* layout = nullptr);
 
 }  // namespace supervisorring

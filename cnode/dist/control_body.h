@@ -21,8 +21,12 @@ inline constexpr std::size_t kShownTerm = 80;
 
 class ControlBody {
  public:
-  explicit ControlBody(BytesView bytes) : bytes_(bytes, kMaxFrameElements) {}
+  enum class Extent : bool { whole, head };
+  ControlBody(BytesView bytes, Extent extent) : bytes_(bytes, kMaxFrameElements), extent_(extent) {}
 
+  void share(const std::shared_ptr<const void>& owner) { bytes_.share(owner); }
+  bool is_whole() const { return extent_ == Extent::whole; }
+  bool has_too_many_elements() const { return bytes_.elements() > kMaxFrameElements; }
   bool ok() const { return !failed_; }
   Error error() && { return std::move(error_); }
   void name(const char* op) { op_ = op; }
@@ -105,12 +109,20 @@ class ControlBody {
     if (failed_) return;
     if (bytes_.rest().empty())
       return fail("expected a message after the control tuple, the frame ends");
-    if (byte(0) != VERSION_MAGIC)
-      return fail("message: expected the version byte 131, found " + std::to_string(byte(0)));
-    bytes_.skip(1);
+    if (has_versions_) {
+      if (byte(0) != VERSION_MAGIC)
+        return fail("message: expected the version byte 131, found " + std::to_string(byte(0)));
+      bytes_.skip(1);
+    }
+    if (!is_whole()) return payload_head(term);
     if (!bytes_.read(term)) fail("message: " + bytes_.error());
   }
+  // The last element of the tuple.
+  void reason(Term& term) {
+    if (is_whole()) any(term);
+  }
   void end() {
+    if (!is_whole()) return;
     const std::size_t more = bytes_.rest().size();
     if (more != 0)
       fail("expected the end of the frame, got " + std::to_string(more) + " bytes more");
@@ -119,14 +131,26 @@ class ControlBody {
  private:
   unsigned char byte(std::size_t at) const { return static_cast<unsigned char>(bytes_.rest()[at]); }
 
+  // That is enough to recognize {'$gen_call', From, _} and {Tag, _}.
+  void payload_head(Term& term) {
+    if (bytes_.rest().size() < 2 || byte(0) != SMALL_TUPLE_EXT || byte(1) < 2 || byte(1) > 3)
+      return;
+    std::vector<Term> elements(byte(1));
+    bytes_.skip(2);
+    for (std::size_t i = 0; i + 1 < elements.size(); ++i)
+      if (!bytes_.read(elements[i])) return;
+    term = Term::tuple(std::move(elements));
+  }
+
   bool head_bytes() {
     const BytesView rest = bytes_.rest();
     if (rest.empty()) return fail("empty frame"), false;
-    if (byte(0) == VERSION_MAGIC && rest.size() >= 2 && byte(1) >= kDistHeader &&
-        byte(1) <= kDistFragCont) {
-      return fail("a distribution header (131, " + std::to_string(byte(1)) +
-                  "), though neither DIST_HDR_ATOM_CACHE nor FRAGMENTS was offered"),
-             false;
+    if (byte(0) == VERSION_MAGIC && rest.size() >= 4 && byte(1) == kDistHeader) {
+      if (byte(2) != 0)
+        return fail("cached atoms, though DIST_HDR_ATOM_CACHE was not offered"), false;
+      has_versions_ = false;
+      bytes_.skip(3);
+      return true;
     }
     if (rest.size() < 3 || byte(0) != kPassThrough || byte(1) != VERSION_MAGIC) {
       return fail("expected 112 ('p') and 131, got \"" + show_bytes(rest.substr(0, 8)) + "\""),
@@ -144,6 +168,8 @@ class ControlBody {
   }
 
   Decoder bytes_;
+  const Extent extent_;
+  bool has_versions_ = true;  // each term begins with the version byte
   const char* op_ = nullptr;
   bool failed_ = false;
   Error error_;

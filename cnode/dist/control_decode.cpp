@@ -59,7 +59,14 @@ template <class Message>
 void read_exit(Body& body, Traced traced, Message& m) {
   read_from_to(body, traced, m);
   token(body, traced);
-  body.any(m.reason);
+  body.reason(m.reason);
+}
+
+template <class Message>
+void read_payload_exit(Body& body, Traced traced, Message& m) {
+  read_from_to(body, traced, m);
+  token(body, traced);
+  if (body.is_whole()) body.payload(m.reason);
 }
 
 template <class Message>
@@ -73,7 +80,14 @@ void read_monitor_p_exit(Body& body, Traced, MonitorPExit& m) {
   body.pid_or_atom(m.from, "FromProc");
   body.pid(m.to, "ToPid");
   body.reference(m.reference, "Ref");
-  body.any(m.reason);
+  body.reason(m.reason);
+}
+
+void read_payload_monitor_p_exit(Body& body, Traced, MonitorPExit& m) {
+  body.pid_or_atom(m.from, "FromProc");
+  body.pid(m.to, "ToPid");
+  body.reference(m.reference, "Ref");
+  if (body.is_whole()) body.payload(m.reason);
 }
 
 void read_spawn_request(Body& body, Traced traced, SpawnRequest& m) {
@@ -93,6 +107,7 @@ void read_spawn_request(Body& body, Traced traced, SpawnRequest& m) {
   if (!m.options.is_proper_list())
     body.fail("expected a list as OptList, got " + to_text(m.options, kShownTerm));
   token(body, traced);
+  if (!body.is_whole()) return;
   body.payload(m.arguments);
   if (!body.ok()) return;
   if (!m.arguments.is_proper_list() ||
@@ -160,11 +175,11 @@ const Operation* find_operation(std::int64_t op) {
       {"MONITOR_P_EXIT", 5, with<read_monitor_p_exit>},
       kNone,
       kNone,
-      kNone,
-      kNone,
-      kNone,
-      kNone,
-      kNone,
+      {"PAYLOAD_EXIT", 3, with<read_payload_exit<Exit>>},
+      {"PAYLOAD_EXIT_TT", 4, with<read_payload_exit<Exit>, yes>},
+      {"PAYLOAD_EXIT2", 3, with<read_payload_exit<Exit2>>},
+      {"PAYLOAD_EXIT2_TT", 4, with<read_payload_exit<Exit2>, yes>},
+      {"PAYLOAD_MONITOR_P_EXIT", 4, with<read_payload_monitor_p_exit>},
       {"SPAWN_REQUEST", 6, with<read_spawn_request>},
       {"SPAWN_REQUEST_TT", 7, with<read_spawn_request, yes>},
       {"SPAWN_REPLY", 5, with<read_spawn_reply>},
@@ -198,15 +213,34 @@ const Operation* read_head(Body& body) {
   return nullptr;
 }
 
-}  // namespace
-
-Result<ControlMessage> decode_control(BytesView frame_body) {
+Result<ControlMessage> read_message(Body& body) {
   Result<ControlMessage> message{ControlMessage()};
-  Body body(frame_body);
   if (const Operation* const operation = read_head(body)) operation->read(body, *message);
   body.end();
   if (!body.ok()) message = std::move(body).error();
   return message;
+}
+
+}  // namespace
+
+Result<ControlMessage> decode_control(BytesView frame_body) {
+  Body body(frame_body, Body::Extent::whole);
+  return read_message(body);
+}
+
+Result<ControlMessage> decode_control(BytesView frame_body,
+                                      const std::shared_ptr<const void>& owner,
+                                      bool& too_many_elements) {
+  Body body(frame_body, Body::Extent::whole);
+  if (owner) body.share(owner);
+  Result<ControlMessage> message = read_message(body);
+  too_many_elements = body.has_too_many_elements();
+  return message;
+}
+
+Result<ControlMessage> decode_control_head(BytesView head) {
+  Body body(head, Body::Extent::head);
+  return read_message(body);
 }
 
 }  // namespace supervisorring

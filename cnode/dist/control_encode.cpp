@@ -15,14 +15,24 @@ using namespace control_op;
 
 constexpr AtomEncoding kOnTheWire = AtomEncoding::minor_version_2;
 
+struct Target {
+  Bytes& out;
+  Dialect dialect;
+  FrameLayout* layout;
+};
+
 // One frame being appended: writes the head when made, the length when it goes.
 class Frame {
  public:
-  Frame(Bytes& out, std::uint8_t arity, std::uint8_t op)
-      : out_(out), begins_(out.size()), writer_(out) {
+  Frame(const Target& target, std::uint8_t arity, std::uint8_t op)
+      : target_(target), out_(target.out), begins_(out_.size()), writer_(out_) {
     constexpr std::uint32_t kLengthLater = 0;
-    writer_.put(kLengthLater, detail::kPassThrough, detail::VERSION_MAGIC, detail::SMALL_TUPLE_EXT,
-                arity, detail::SMALL_INTEGER_EXT, op);
+    constexpr std::uint8_t kNoCachedAtoms = 0;
+    if (target.dialect.fragments)
+      writer_.put(kLengthLater, detail::VERSION_MAGIC, detail::kDistHeader, kNoCachedAtoms);
+    else writer_.put(kLengthLater, detail::kPassThrough, detail::VERSION_MAGIC);
+    writer_.put(detail::SMALL_TUPLE_EXT, arity, detail::SMALL_INTEGER_EXT, op);
+    if (target.layout != nullptr) target.layout->control_end = SIZE_MAX;
   }
   ~Frame() {
     writer_.flush();
@@ -45,32 +55,61 @@ class Frame {
   }
   Frame& number(std::uint64_t n) { return term(Term::unsigned_integer(n)); }
   Frame& payload(const Term& t) {
-    writer_.put(detail::VERSION_MAGIC);
+    if (!target_.dialect.fragments) writer_.put(detail::VERSION_MAGIC);
+    if (target_.layout != nullptr) {
+      target_.layout->control_end = writer_.size();
+      writer_.attach_to(target_.layout->attachments);
+    }
     return term(t);
   }
 
  private:
+  const Target& target_;
   Bytes& out_;
   const std::size_t begins_;
   detail::Writer writer_;
 };
 
 struct Append {
-  Bytes& out;
-  void operator()(const Send& m) { append_send(out, m.to, m.message); }
-  void operator()(const RegSend& m) { append_reg_send(out, m.from, m.to_name, m.message); }
-  void operator()(const AliasSend& m) { append_alias_send(out, m.from, m.alias, m.message); }
-  void operator()(const MonitorP& m) { append_monitor_p(out, m.from, m.target, m.reference); }
-  void operator()(const DemonitorP& m) { append_demonitor_p(out, m.from, m.target, m.reference); }
-  void operator()(const MonitorPExit& m) {
-    append_monitor_p_exit(out, m.from, m.to, m.reference, m.reason);
+  const Target& out;
+  void operator()(const Send& m) { Frame(out, 3, SEND).unused().term(m.to).payload(m.message); }
+  void operator()(const RegSend& m) {
+    Frame(out, 4, REG_SEND).term(m.from).unused().term(m.to_name).payload(m.message);
   }
-  void operator()(const Link& m) { append_link(out, m.from, m.to); }
-  void operator()(const Unlink& m) { append_unlink(out, m.from, m.to); }
-  void operator()(const UnlinkId& m) { append_unlink_id(out, m.id, m.from, m.to); }
-  void operator()(const UnlinkIdAck& m) { append_unlink_id_ack(out, m.id, m.from, m.to); }
-  void operator()(const Exit& m) { append_exit(out, m.from, m.to, m.reason); }
-  void operator()(const Exit2& m) { append_exit2(out, m.from, m.to, m.reason); }
+  void operator()(const AliasSend& m) {
+    Frame(out, 3, ALIAS_SEND).term(m.from).term(m.alias).payload(m.message);
+  }
+  void operator()(const MonitorP& m) {
+    Frame(out, 4, MONITOR_P).term(m.from).term(m.target).term(m.reference);
+  }
+  void operator()(const DemonitorP& m) {
+    Frame(out, 4, DEMONITOR_P).term(m.from).term(m.target).term(m.reference);
+  }
+  void operator()(const MonitorPExit& m) {
+    if (out.dialect.exit_payload)
+      Frame(out, 4, PAYLOAD_MONITOR_P_EXIT)
+          .term(m.from)
+          .term(m.to)
+          .term(m.reference)
+          .payload(m.reason);
+    else Frame(out, 5, MONITOR_P_EXIT).term(m.from).term(m.to).term(m.reference).term(m.reason);
+  }
+  void operator()(const Link& m) { Frame(out, 3, LINK).term(m.from).term(m.to); }
+  void operator()(const Unlink& m) { Frame(out, 3, UNLINK).term(m.from).term(m.to); }
+  void operator()(const UnlinkId& m) {
+    Frame(out, 4, UNLINK_ID).number(m.id).term(m.from).term(m.to);
+  }
+  void operator()(const UnlinkIdAck& m) {
+    Frame(out, 4, UNLINK_ID_ACK).number(m.id).term(m.from).term(m.to);
+  }
+  template <class Message>
+  void exit(const Message& m, std::uint8_t plain, std::uint8_t with_payload) {
+    if (out.dialect.exit_payload)
+      Frame(out, 3, with_payload).term(m.from).term(m.to).payload(m.reason);
+    else Frame(out, 4, plain).term(m.from).term(m.to).term(m.reason);
+  }
+  void operator()(const Exit& m) { exit(m, EXIT, PAYLOAD_EXIT); }
+  void operator()(const Exit2& m) { exit(m, EXIT2, PAYLOAD_EXIT2); }
   void operator()(const GroupLeader& m) { Frame(out, 3, GROUP_LEADER).term(m.from).term(m.to); }
   void operator()(const SpawnRequest& m) {
     const auto arity = static_cast<std::int64_t>(m.arguments.size());
@@ -83,7 +122,7 @@ struct Append {
         .payload(m.arguments);
   }
   void operator()(const SpawnReply& m) {
-    append_spawn_reply(out, m.request_id, m.to, m.flags, m.result);
+    Frame(out, 5, SPAWN_REPLY).term(m.request_id).term(m.to).number(m.flags).term(m.result);
   }
 };
 
@@ -107,49 +146,12 @@ struct NameOf {
 
 }  // namespace
 
-void encode_control(const ControlMessage& message, Bytes& out) { std::visit(Append{out}, message); }
-const char* name_of(const ControlMessage& message) { return std::visit(NameOf{}, message); }
+void encode_control(const ControlMessage& message, Bytes& out, Dialect dialect,
+                    FrameLayout* layout) {
+  const Target target{out, dialect, layout};
+  std::visit(Append{target}, message);
+}
 
-void append_link(Bytes& out, const Term& from, const Term& to) {
-  Frame(out, 3, LINK).term(from).term(to);
-}
-void append_unlink(Bytes& out, const Term& from, const Term& to) {
-  Frame(out, 3, UNLINK).term(from).term(to);
-}
-void append_unlink_id(Bytes& out, std::uint64_t id, const Term& from, const Term& to) {
-  Frame(out, 4, UNLINK_ID).number(id).term(from).term(to);
-}
-void append_unlink_id_ack(Bytes& out, std::uint64_t id, const Term& from, const Term& to) {
-  Frame(out, 4, UNLINK_ID_ACK).number(id).term(from).term(to);
-}
-void append_send(Bytes& out, const Term& to, const Term& message) {
-  Frame(out, 3, SEND).unused().term(to).payload(message);
-}
-void append_reg_send(Bytes& out, const Term& from, const Term& to_name, const Term& message) {
-  Frame(out, 4, REG_SEND).term(from).unused().term(to_name).payload(message);
-}
-void append_alias_send(Bytes& out, const Term& from, const Term& alias, const Term& message) {
-  Frame(out, 3, ALIAS_SEND).term(from).term(alias).payload(message);
-}
-void append_exit(Bytes& out, const Term& from, const Term& to, const Term& reason) {
-  Frame(out, 4, EXIT).term(from).term(to).term(reason);
-}
-void append_exit2(Bytes& out, const Term& from, const Term& to, const Term& reason) {
-  Frame(out, 4, EXIT2).term(from).term(to).term(reason);
-}
-void append_monitor_p(Bytes& out, const Term& from, const Term& target, const Term& reference) {
-  Frame(out, 4, MONITOR_P).term(from).term(target).term(reference);
-}
-void append_demonitor_p(Bytes& out, const Term& from, const Term& target, const Term& reference) {
-  Frame(out, 4, DEMONITOR_P).term(from).term(target).term(reference);
-}
-void append_monitor_p_exit(Bytes& out, const Term& from, const Term& to, const Term& reference,
-                           const Term& reason) {
-  Frame(out, 5, MONITOR_P_EXIT).term(from).term(to).term(reference).term(reason);
-}
-void append_spawn_reply(Bytes& out, const Term& request_id, const Term& to, std::uint32_t flags,
-                        const Term& result) {
-  Frame(out, 5, SPAWN_REPLY).term(request_id).term(to).number(flags).term(result);
-}
+const char* name_of(const ControlMessage& message) { return std::visit(NameOf{}, message); }
 
 }  // namespace supervisorring

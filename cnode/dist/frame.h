@@ -22,7 +22,7 @@ enum class FrameStatus {
 
 class FrameReader {
  public:
-  explicit FrameReader(std::size_t max_frame = kDefaultMaxFrame);
+  explicit FrameReader(std::size_t max_frame = kMaxFrame);
   FrameReader(const FrameReader&) = delete;
 
   // Takes the next bytes of the stream, which have to stay until next() needs more. REQUIRES: that

@@ -6,10 +6,22 @@
 
 namespace supervisorring {
 
-// Largest frame, and so largest message: a BEAM sends each message in one frame when
-// DFLAG_FRAGMENTS is not offered. The ring's own messages stay below 1 MiB.
-inline constexpr std::size_t kDefaultMaxFrame = 64u << 20;
-inline constexpr std::size_t kMaxFrame = 128u << 20;  // what the option can raise it to
+// The largest message that a node accepts, and all that it reassembles at once.
+inline constexpr std::size_t kDefaultMaxMessage = 1u << 30;
+// Every release accepts this much, so the node's own messages stay below it.
+inline constexpr std::size_t kLeastMaxMessage = 64u << 20;
+inline constexpr std::size_t kMostMaxMessage = std::size_t{64} << 30;
+// Messages up to this size may exceed that budget by kLeastMaxMessage, so that large ones do not
+// crowd out the ring's own.
+inline constexpr std::size_t kSmallMessage = 1u << 20;
+// What this node sends at once of a large message. A frame up to this size needs no budget.
+inline constexpr std::size_t kFragment = 256u << 10;
+// Incomplete messages of one peer. A BEAM has one for each process that is sending.
+inline constexpr std::size_t kMaxSequences = 1u << 16;
+// What is kept of a refused message, to find out who waits for it.
+inline constexpr std::size_t kKeptHead = 4096;
+// The largest frame between a port program and its BEAM.
+inline constexpr std::size_t kMaxFrame = 128u << 20;
 // Of all tuples, lists and maps in a frame, which take 128 MiB then: a frame of 64 MiB of [] would
 // take 1 GiB, and seconds. Binaries take what they take on the wire.
 inline constexpr std::size_t kMaxFrameElements = 8u << 20;

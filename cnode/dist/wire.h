@@ -8,9 +8,12 @@
 
 namespace supervisorring::detail {
 
-// The byte before a control tuple, and those that would stand there with an atom cache or
-// fragments.
-inline constexpr std::uint8_t kPassThrough = 112, kDistHeader = 68, kDistFragCont = 70;
+// What a frame begins with: kPassThrough and the version byte, or, between nodes that have agreed
+// on fragments, the version byte and one of the others.
+inline constexpr std::uint8_t kPassThrough = 112, kDistHeader = 68, kDistFragHeader = 69,
+                              kDistFragCont = 70;
+// The version byte, the tag, the id of the sequence and that of the fragment.
+inline constexpr std::size_t kFragmentHeader = 18;
 
 // Printable bytes as they are, others as \xHH; at most kMaxShownBytes of them and "..." after.
 std::string show_bytes(BytesView bytes);

@@ -42,6 +42,8 @@ class Baton {
     if (turns_->relief_sleeps.load(std::memory_order_seq_cst)) wake_relief();
     return ticket;
   }
+  // False once another thread has taken the loop over.
+  bool is_lent(Ticket ticket) const { return turns_->count.load() == ticket; }
   // False: another thread runs the loop, and this one may touch nothing of it any more.
   [[nodiscard]] bool reclaim(Ticket ticket) {
     return turns_->count.compare_exchange_strong(ticket, ticket + 1, std::memory_order_acq_rel);

@@ -60,6 +60,9 @@ std::variant<Settings, Refusal> check(const CNodeOptions& options) {
     return usage("tick time " + std::to_string(options.tick_time.count()) + " s: expected " +
                  std::to_string(kMinTickTime.count()) + " to " +
                  std::to_string(kMaxTickTime.count()));
+  if (options.max_message < kLeastMaxMessage || options.max_message > kMostMaxMessage)
+    return usage("max message " + std::to_string(options.max_message) +
+                 " bytes: expected 64 MiB to 64 GiB");
   if (options.listen.empty()) {
     settings.listen = default_listen_address(*name);
   } else {
@@ -95,6 +98,7 @@ std::variant<Settings, Refusal> check(const CNodeOptions& options) {
   settings.node.node_port = options.node_port;
   settings.node.published = options.published;
   settings.node.tick_time = options.tick_time;
+  settings.node.max_message = options.max_message;
   settings.node.creation = 4 + system_random() % 0xfffffff0u;  // below 4 are those of old nodes
   return settings;
 }

@@ -23,7 +23,8 @@
 namespace supervisorring {
 namespace {
 
-thread_local bool running_a_child = false;  // this thread, by run_quick_children()
+// Set while this thread runs a child in run_quick_children().
+thread_local std::optional<Baton::Ticket> lent_with;
 
 }  // namespace
 
@@ -170,9 +171,9 @@ bool Driver::Impl::run_quick_children() {
   while (strand != nullptr && time < until) {
     for (; strand != nullptr && time < until; strand = pool->take_quick()) {
       const Baton::Ticket ticket = baton.lend();
-      running_a_child = true;
+      lent_with = ticket;
       time = pool->run_quick(std::move(strand), time);
-      running_a_child = false;
+      lent_with.reset();
       if (!baton.reclaim(ticket)) {
         wake_workers();
         return false;
@@ -387,8 +388,11 @@ void Driver::use_port(int in, int out, Bytes came, std::function<void(const std:
     impl->busy.count(bytes.size());
     impl->node->port_received(bytes, now());
   };
+  const auto written = [impl = impl_.get()](std::size_t count) {
+    impl->written(kPortConnection, count);
+  };
   impl_->port.emplace(impl_->io, in, out, std::span<char>(impl_->buffer),
-                      PortStream::Handlers{received, std::move(closed)});
+                      PortStream::Handlers{received, std::move(closed), written});
   impl_->port_came = std::move(came);
 }
 
@@ -412,9 +416,9 @@ void Driver::post(std::function<void()> work) {
   });
 }
 
-// run_quick_children() itself performs what its children want.
+// run_quick_children() itself performs what its children want, unless it has lost the baton.
 void Driver::wake_workers() {
-  if (!running_a_child) impl_->wake_workers();
+  if (!lent_with || !impl_->baton.is_lent(*lent_with)) impl_->wake_workers();
 }
 
 void Driver::stop(int status, const std::string& why) {

@@ -39,8 +39,6 @@ inline constexpr std::size_t kBeforeNewKeys = 1u << 20;
 // node 40 us; a handshake of TLS 1.2 takes six. More are allowed by the records that bring data.
 inline constexpr std::size_t kOtherRecords = 100;
 inline constexpr std::size_t kDataForOther = 100;
-// Bytes that wait for the BEAM. It always reads; so much means that a program is stuck in a loop.
-inline constexpr std::size_t kPortBacklog = 256u << 20;
 // A file of the data directory. The ring file of 1,000 members is below 200 KiB.
 inline constexpr std::size_t kFileBytes = 64 * 1024 * 1024;
 

@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include "io/limits.h"
+#include "node/limits.h"
 
 namespace supervisorring {
 
@@ -46,18 +47,21 @@ void PortStream::pause(bool paused) {
 
 void PortStream::write(Bytes bytes) {
   if (closed_) return;
-  if (waiting_.empty()) waiting_ = std::move(bytes);
-  else waiting_ += bytes;
-  if (waiting_.size() - written_ > io_limits::kPortBacklog)
+  const auto now = std::chrono::steady_clock::now();
+  if (waiting_.empty()) written_at_ = now;
+  backlog_ += bytes.size();
+  waiting_.push_back(std::move(bytes));
+  if (backlog_ > kBacklogHardLimit && now - written_at_ > kLongestStall)
     return close("the BEAM does not read what this program writes");
   if (!writing_) write_some();
 }
 
 bool PortStream::write_some() {
-  while (written_ < waiting_.size()) {
+  while (!waiting_.empty()) {
+    const Bytes& first = waiting_.front();
     error_code error;
-    const std::size_t size = out_.write_some(
-        asio::buffer(waiting_.data() + written_, waiting_.size() - written_), error);
+    const std::size_t size =
+        out_.write_some(asio::buffer(first.data() + written_, first.size() - written_), error);
     if (error == asio::error::interrupted) continue;
     if (error == asio::error::would_block || error == asio::error::try_again) {
       if (std::exchange(writing_, true)) return false;
@@ -73,14 +77,16 @@ bool PortStream::write_some() {
       return false;
     }
     written_ += size;
+    backlog_ -= size;
+    if (written_ == first.size()) waiting_.pop_front(), written_ = 0;
+    if (!waiting_.empty()) written_at_ = std::chrono::steady_clock::now();
+    if (handlers_.written) handlers_.written(size);
   }
-  waiting_.clear();
-  written_ = 0;
   return true;
 }
 
 void PortStream::drain(std::chrono::steady_clock::time_point deadline) {
-  while (!closed_ && written_ < waiting_.size()) {
+  while (!closed_ && !waiting_.empty()) {
     if (write_some()) return;
     const auto left =
         std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now())

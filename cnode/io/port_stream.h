@@ -1,9 +1,10 @@
 // PortStream: the two pipes between this program and the BEAM that started it.
 //
 // start() it, write() to it. Handlers tell what came and, once, that either pipe has ended. The
-// BEAM always reads; when more than kPortBacklog waits for it, the pipe counts as ended.
+// BEAM always reads; if it stalls under a large backlog, the pipe counts as ended.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <span>
 #include <string>
@@ -18,6 +19,7 @@ class PortStream {
   struct Handlers {
     std::function<void(BytesView)> received;
     std::function<void(const std::string& why)> closed;
+    std::function<void(std::size_t count)> written = {};
   };
   // Owns both descriptors. `buffer`: what is read goes through it; outlives this.
   PortStream(asio::io_context& io, int in, int out, std::span<char> buffer, Handlers handlers);
@@ -37,8 +39,10 @@ class PortStream {
   asio::posix::stream_descriptor in_, out_;
   const std::span<char> buffer_;
   const Handlers handlers_;
-  Bytes waiting_;
-  std::size_t written_ = 0;  // of waiting_
+  std::deque<Bytes> waiting_;
+  std::size_t written_ = 0;  // of the first of them
+  std::size_t backlog_ = 0;  // bytes
+  std::chrono::steady_clock::time_point written_at_;
   bool reading_ = false, writing_ = false, paused_ = false, closed_ = false;
 };
 

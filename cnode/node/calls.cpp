@@ -83,12 +83,12 @@ void Calls::erpc(ProcessEntry& self, const Term& node, const Term& module, const
     kernel_.queue.push({SignalKind::down, self.number, key, Term(), atom("notsup")});
     return;
   }
-  Bytes* const out = kernel_.connections.output_for(node, Connect::yes);
-  if (out == nullptr) return;  // node_down follows
-  encode_control(SpawnRequest{ref, self.pid, self.pid, atom("erpc"), atom("execute_call"),
-                              list({atom("monitor")}),
-                              list({ref, module, function, Term::list(std::move(arguments))})},
-                 *out);
+  // If it cannot be sent, node_down follows.
+  kernel_.connections.send(
+      node, Connect::yes, self.pid,
+      SpawnRequest{ref, self.pid, self.pid, atom("erpc"), atom("execute_call"),
+                   list({atom("monitor")}),
+                   list({ref, module, function, Term::list(std::move(arguments))})});
 }
 
 bool Calls::take_reply(ProcessEntry& self, const Term& message) {

@@ -8,6 +8,7 @@
 
 #include "dist/connection.h"
 #include "node/effect.h"
+#include "node/limits.h"
 #include "supervisorring/term.h"
 
 namespace supervisorring {
@@ -21,6 +22,7 @@ class ChannelOwner {
   virtual bool channel_still_wanted(Channel& channel) = 0;
   virtual void channel_up(Channel& channel, const Peer& peer) = 0;
   virtual void channel_control(Channel& channel, ControlMessage&& message) = 0;
+  virtual void channel_refused(Channel& channel, ControlMessage&& head, Refusal why) = 0;
   virtual void channel_failed(Channel& channel, const Error& error) = 0;
 };
 
@@ -35,20 +37,25 @@ class Channel final : public ConnectionSink {
   void on_control(ControlMessage&& message) override {
     owner.channel_control(*this, std::move(message));
   }
+  void on_refused(ControlMessage&& head, Refusal why) override {
+    owner.channel_refused(*this, std::move(head), why);
+  }
   void on_error(const Error& error) override { owner.channel_failed(*this, error); }
 
   ChannelOwner& owner;
   const ConnectionId id;
   Connection connection;
-  Term node;                             // [] until the peer has given its name
-  std::string address;                   // host:port of the peer; see kThisHost
-  std::uint64_t received = 0, sent = 0;  // bytes, those of the handshake too
-  std::size_t unwritten = 0;             // bytes that the driver has and the peer has not
-  std::optional<Instant> checked_at;     // when Connections looks at its time-outs next
-  bool slow = false;                     // too much is unwritten, until little is
-  bool paused = false;                   // the driver was told not to read
-  bool dirty = false;                    // in Connections' list of those with output
-  bool socket_gone = false;              // closed by the peer or a fault
+  Term node;                              // [] until the peer has given its name
+  std::string address;                    // host:port of the peer; see kThisHost
+  std::uint64_t received = 0, sent = 0;   // bytes, those of the handshake too
+  std::size_t unwritten = 0;              // bytes that the driver has and the peer has not
+  std::size_t room = kFragmentsInFlight;  // for fragments: it grows by what is written
+  Instant written_at{};                   // or when `unwritten` last rose from 0
+  std::optional<Instant> checked_at;      // when Connections looks at its time-outs next
+  bool slow = false;                      // too much is unwritten, until little is
+  bool paused = false;                    // the driver was told not to read
+  bool dirty = false;                     // in Connections' list of those with output
+  bool socket_gone = false;               // closed by the peer or a fault
 };
 
 // Without the port, which is another one each time.

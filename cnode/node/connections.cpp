@@ -14,6 +14,10 @@ LogLevel level_of(const std::string& peer) {
 
 }  // namespace
 
+Connections::Connections(Kernel& kernel)
+    : kernel_(kernel),
+      budget_(std::make_shared<MessageBudget>(MessageBudget{kernel.config.max_message})) {}
+
 // ---- for the rest of the node ---------------------------------------------------------------
 
 Remote* Connections::find(const Term& node) const {
@@ -24,24 +28,37 @@ Remote* Connections::find(const Term& node) const {
   return recent_;
 }
 
-Bytes* Connections::output_for(const Term& node, Connect connect) {
+Remote* Connections::find_or_begin(const Term& node, Connect connect) {
   Remote* remote = find(node);
   if (remote == nullptr) {
     if (connect == Connect::no || kernel_.halted()) return nullptr;
     begin_attempt(node);
     remote = find(node);
   }
-  if (remote->doomed) return nullptr;
+  return remote->doomed ? nullptr : remote;
+}
+
+bool Connections::send(const Term& node, Connect connect, const Term& sender,
+                       ControlMessage&& message) {
+  Remote* const remote = find_or_begin(node, connect);
+  if (remote == nullptr) return false;
   if (remote->state == Remote::State::up) {
-    mark_dirty(*remote->channel);
-    return &remote->channel->connection.output();
+    Channel& channel = *remote->channel;
+    mark_dirty(channel);
+    channel.connection.send(message, sender);
+    const Outbox& outbox = channel.connection.outbox();
+    if (channel.unwritten + outbox.frames().size() > kBusyBacklog ||
+        outbox.waiting(sender) > kBusyLane)
+      kernel_.congestion.hold(channel.id, sender);
+    return true;
   }
-  if (remote->queued.size() > kMaxBytesWhileConnecting) {
-    doom(*remote, "more than " + std::to_string(kMaxBytesWhileConnecting) +
-                      " bytes wait for the connection");
-    return nullptr;
+  if (remote->queued.size() >= kMaxSignalsWhileConnecting) {
+    doom(*remote, "more than " + std::to_string(kMaxSignalsWhileConnecting) +
+                      " signals wait for the connection");
+    return false;
   }
-  return &remote->queued;
+  remote->queued.emplace_back(sender, std::move(message));
+  return true;
 }
 
 bool Connections::is_connected(const Term& node) const {
@@ -58,7 +75,7 @@ void Connections::connect(ProcessEntry& self, const Term& node) {
     if (self.monitors_nodes) kernel_.queue.message(self.number, tuple(atom("nodeup"), node));
     return;
   }
-  output_for(node, Connect::yes);
+  find_or_begin(node, Connect::yes);
 }
 
 bool Connections::may_connect(const std::string& name, const std::string& address) const {
@@ -333,6 +350,8 @@ void Connections::handle_closed(ConnectionId id, const std::string& why) {
 }
 
 void Connections::handle_timeout() {
+  for (const ConnectionId id : std::exchange(refills_, {}))
+    if (const auto found = channels_.find(id); found != channels_.end()) mark_dirty(*found->second);
   check_channels();
   check_attempts();
 }
@@ -414,8 +433,8 @@ void Connections::channel_up(Channel& channel, const Peer& peer) {
   remote->state = Remote::State::up;
   kernel_.log(level_of(peer.name), "connected to " + peer.name);
   kernel_.signals.tell_node_monitors(tuple(atom("nodeup"), channel.node));
-  channel.connection.output().append(remote->queued);
-  remote->queued = Bytes();
+  for (const auto& [sender, message] : std::exchange(remote->queued, {}))
+    channel.connection.send(message, sender);
   mark_dirty(channel);
 }
 

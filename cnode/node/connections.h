@@ -1,7 +1,7 @@
 // Connections: the other nodes that this one talks to, or is about to.
 //
-// Ask output_for() for the place to write frames for a node. The first time that starts an attempt:
-// epmd, TCP, handshake; frames are kept until it is done. When a connection fails or is lost,
+// Give send() the signals for a node. The first one starts an attempt: epmd, TCP, handshake.
+// Signals are kept until it is done. When a connection fails or is lost,
 // settle() tells those who hold links and monitors there, between two callbacks.
 //
 // Whoever connects may give any name. So a connection that was accepted is nothing to the node of
@@ -51,20 +51,19 @@ struct Remote {
   std::string name;
   State state = State::waiting;
   ConnectionId attempt = 0;
-  Channel* channel = nullptr;  // not owned
-  Bytes queued;                // whole frames, until it is up
-  Instant deadline{};          // of every state but waiting, handshaking and up
-  bool doomed = false;         // lost or failed: settle() removes it
+  Channel* channel = nullptr;                           // not owned
+  std::vector<std::pair<Term, ControlMessage>> queued;  // with their senders, until it is up
+  Instant deadline{};   // of every state but waiting, handshaking and up
+  bool doomed = false;  // lost or failed: settle() removes it
 };
 
 class Connections final : public ChannelOwner {
  public:
-  explicit Connections(Kernel& kernel) : kernel_(kernel) {}
+  explicit Connections(Kernel& kernel);
 
   // ---- for the rest of the node -------------------------------------------------------------
-  // Append whole frames for `node` here, at once. nullptr: there is no connection to it and none is
-  // wanted, or it was just lost.
-  Bytes* output_for(const Term& node, Connect connect);
+  // False: there is no connection to `node` and none is wanted, or it was just lost.
+  bool send(const Term& node, Connect connect, const Term& sender, ControlMessage&& message);
   bool is_connected(const Term& node) const;
   bool offers(const Term& node, DistFlags flag) const;  // connected, and both sides offer it
   void connect(ProcessEntry& self, const Term& node);
@@ -87,7 +86,7 @@ class Connections final : public ChannelOwner {
   void handle_timeout();
 
   // ---- outputs ------------------------------------------------------------------------------
-  // Gives each connection's output to the driver. Closes those that take too little.
+  // Gives each connection's output to the driver. Closes those that take nothing.
   void flush();
   std::optional<Instant> next_timeout() const;
 
@@ -96,6 +95,7 @@ class Connections final : public ChannelOwner {
   bool channel_still_wanted(Channel& channel) override;
   void channel_up(Channel& channel, const Peer& peer) override;
   void channel_control(Channel& channel, ControlMessage&& message) override;
+  void channel_refused(Channel& channel, ControlMessage&& head, Refusal why) override;
   void channel_failed(Channel& channel, const Error& error) override;
 
  private:
@@ -105,6 +105,7 @@ class Connections final : public ChannelOwner {
   };
 
   Remote* find(const Term& node) const;
+  Remote* find_or_begin(const Term& node, Connect connect);  // null unless it takes signals
   Remote& add(const Term& node, const std::string& name);
   void begin_attempt(const Term& node);
   void begin_or_yield(Remote& remote);
@@ -129,6 +130,7 @@ class Connections final : public ChannelOwner {
   ConnectionConfig channel_config(HandshakeRole role) const;
   void mark_dirty(Channel& channel);
   void flush(Channel& channel);
+  void fail_if_stalled(Channel& channel);
   void update_pause(Channel& channel);
   void close_channel(Channel& channel);  // when its output has been written
   void drop_channel(Channel& channel);   // forgets it
@@ -151,8 +153,9 @@ class Connections final : public ChannelOwner {
   std::unordered_map<ConnectionId, std::unique_ptr<Channel>> channels_;
   std::unordered_map<ConnectionId, Lookup> lookups_;
   std::unordered_map<ConnectionId, Term> openings_;
-  std::vector<std::unique_ptr<Channel>> closed_;      // not freed at once: one may be on the stack
-  std::vector<ConnectionId> dirty_;                   // have output, in the order of their first
+  std::vector<std::unique_ptr<Channel>> closed_;  // not freed at once: one may be on the stack
+  std::vector<ConnectionId> dirty_;               // have output, in the order of their first
+  std::vector<ConnectionId> refills_;  // have room for more fragments, after the next inputs
   std::vector<std::pair<Term, std::string>> doomed_;  // node, why
   std::set<ConnectionId> handshakes_;                 // accepted, not up yet, the oldest first
   std::set<ConnectionId> own_handshakes_;             // of our own attempts
@@ -166,6 +169,7 @@ class Connections final : public ChannelOwner {
   }
   std::vector<Check> checks_;  // a min-heap; void unless it is the channel's checked_at
   std::multimap<Instant, Term> attempt_deadlines_;  // some are over
+  const std::shared_ptr<MessageBudget> budget_;
   LoginLimit logins_;
   bool reading_limited_ = false;
 };

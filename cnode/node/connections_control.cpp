@@ -38,7 +38,68 @@ struct ControlDispatch {
   void operator()(SpawnReply& message) { kernel.calls.handle_spawn_reply(message); }
 };
 
+// Tells whoever waits for a message that was refused. False: only the loss of the connection can.
+struct RefusalDispatch {
+  Kernel& kernel;
+  const Term& node;
+  const Term& reason;
+
+  // The node's own protocols rely on a connection that loses nothing, but they handle failed calls.
+  bool fail_request(ProcessEntry* to, const Term& message) {
+    if (to == nullptr) return true;
+    if (message.is_tagged("$gen_call", 3)) {
+      kernel.enter(*to, [&](ProcessContext& context) { context.fail_call(message[1], reason); });
+      return true;
+    }
+    if (message.is_tuple(2) && message[0].is_reference() && fail_reply(message[0])) return true;
+    return to->process->sends_alone();
+  }
+  bool fail_reply(const Term& reference) {
+    if (!kernel.calls.alias_owner(reference)) return false;
+    kernel.calls.handle_answer(*kernel.identity.key_of(reference), {false, reason});
+    return true;
+  }
+  bool operator()(Send& head) {
+    return fail_request(kernel.processes.find_pid(head.to), head.message);
+  }
+  bool operator()(RegSend& head) {
+    return fail_request(kernel.processes.find_name(head.to_name), head.message);
+  }
+  bool operator()(AliasSend& head) { return fail_reply(head.alias), true; }
+  bool operator()(SpawnRequest& head) {
+    kernel.connections.send(node, Connect::no, {},
+                            SpawnReply{head.request_id, head.from, 0, atom("system_limit")});
+    return true;
+  }
+  template <class Message>
+  bool operator()(Message& head) {
+    if constexpr (requires { head.reason; }) {
+      head.reason = reason;
+      ControlDispatch{kernel, node}(head);
+      return true;
+    }
+    return false;
+  }
+};
+
+std::string describe(Refusal why, std::size_t limit) {
+  if (why == Refusal::too_many_elements)
+    return "it has more than " + std::to_string(kMaxFrameElements) + " elements";
+  const std::string most = std::to_string(limit) + " bytes (--max-message)";
+  if (why == Refusal::too_large) return "it is larger than " + most;
+  return "together with other incomplete messages it is larger than " + most;
+}
+
 }  // namespace
+
+void Connections::channel_refused(Channel& channel, ControlMessage&& head, Refusal why) {
+  const std::string text = describe(why, budget_->limit), sender = to_text(channel.node, 300);
+  kernel_.log_about(sender, "refused a message from " + sender + ": " + text);
+  const Term reason = tuple(atom("message_too_large"), binary(text));
+  if (std::visit(RefusalDispatch{kernel_, channel.node, reason}, head)) return;
+  channel.connection.close();
+  channel_failed(channel, Error{"a message to this node itself was refused: " + text});
+}
 
 void Connections::channel_control(Channel& channel, ControlMessage&& message) {
   std::visit(ControlDispatch{kernel_, channel.node}, message);

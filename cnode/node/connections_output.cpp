@@ -25,6 +25,11 @@ ConnectionConfig Connections::channel_config(HandshakeRole role) const {
   config.handshake_header = node.handshake_header;
   config.handshake_timeout = node.handshake_timeout;
   config.tick_time = node.tick_time;
+  config.budget = budget_;
+  config.lane_of = [&kernel = kernel_](const Term& sender) {
+    const ProcessEntry* const entry = sender.is_pid() ? kernel.processes.find_pid(sender) : nullptr;
+    return entry != nullptr && entry->process->sends_alone() ? sender : Term();
+  };
   return config;
 }
 
@@ -44,6 +49,10 @@ void Connections::mark_dirty(Channel& channel) {
 }
 
 void Connections::flush() {
+  // A node that halts has no later chance to send the rest of its large messages.
+  if (kernel_.halted())
+    for (const auto& [id, channel] : channels_)
+      if (channel->connection.outbox().cut(SIZE_MAX) > 0) mark_dirty(*channel);
   std::vector<ConnectionId> dirty;
   dirty.swap(dirty_);
   for (const ConnectionId id : dirty) {
@@ -53,11 +62,7 @@ void Connections::flush() {
     channel.dirty = false;
     flush(channel);
     check(channel);
-    if (channel.unwritten <= kBacklogHardLimit) continue;
-    const std::string why = "it has not taken " + std::to_string(channel.unwritten) +
-                            " bytes; the limit is " + std::to_string(kBacklogHardLimit);
-    channel.connection.close();
-    channel_failed(channel, Error{why});
+    fail_if_stalled(channel);
   }
   if (has_lost()) settle();
   begin_waiting_attempts();
@@ -65,7 +70,10 @@ void Connections::flush() {
 }
 
 void Connections::flush(Channel& channel) {
+  if (channel.connection.up())
+    channel.room -= std::min(channel.room, channel.connection.outbox().cut(channel.room));
   if (!channel.connection.has_output()) return;
+  if (channel.unwritten == 0) channel.written_at = kernel_.time.now;
   Bytes bytes = channel.connection.take_output(kernel_.time.now);
   channel.sent += bytes.size();
   channel.unwritten += bytes.size();
@@ -76,11 +84,35 @@ void Connections::flush(Channel& channel) {
   }
 }
 
+// Ticks make sure that this is looked at four times in the tick time.
+void Connections::fail_if_stalled(Channel& channel) {
+  const std::size_t backlog = channel.unwritten + channel.connection.outbox().waiting();
+  const Duration stall = kernel_.time.now - channel.written_at;
+  if (channel.unwritten == 0 || stall < kShortStall) return;
+  if (backlog > kBacklogHardLimit) {
+    channel.slow = true;
+    update_pause(channel);
+  }
+  if (stall < (backlog > kBacklogHardLimit ? kLongestStall : kernel_.config.tick_time)) return;
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(stall).count();
+  channel.connection.close();
+  channel_failed(channel, Error{"it has not taken any of " + std::to_string(backlog) +
+                                " bytes for " + std::to_string(seconds) + " s"});
+}
+
 void Connections::handle_written(ConnectionId id, std::size_t count) {
   const auto found = channels_.find(id);
   if (found == channels_.end()) return;
   Channel& channel = *found->second;
   channel.unwritten -= std::min(count, channel.unwritten);
+  channel.written_at = kernel_.time.now;
+  channel.room = std::min(channel.room + count, kFragmentsInFlight);
+  const Outbox& outbox = channel.connection.outbox();
+  // The driver would not read from anybody for as long as this peer takes fragments at once.
+  if (outbox.waiting() > 0 && std::ranges::count(refills_, id) == 0) refills_.push_back(id);
+  if (channel.unwritten <= kBusyBacklog / 2)
+    kernel_.congestion.release(
+        id, [&](const Term& sender) { return outbox.waiting(sender) <= kBusyLane / 2; });
   if (channel.slow && channel.unwritten < kBacklogLowWater) {
     channel.slow = false;
     update_pause(channel);
@@ -114,6 +146,7 @@ void Connections::close_channel(Channel& channel) {
 }
 
 void Connections::drop_channel(Channel& channel) {
+  kernel_.congestion.release(channel.id, [](const Term&) { return true; });
   handshakes_.erase(channel.id);
   own_handshakes_.erase(channel.id);
   channel.connection.close();
@@ -158,6 +191,7 @@ void Connections::check(Channel& channel) {
 }
 
 std::optional<Instant> Connections::next_timeout() const {
+  if (!refills_.empty()) return kernel_.time.now;
   std::optional<Instant> next;
   if (!checks_.empty()) next = checks_.front().at;
   if (!attempt_deadlines_.empty() && (!next || attempt_deadlines_.begin()->first < *next))

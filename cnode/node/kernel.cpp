@@ -130,27 +130,25 @@ void Kernel::send(const Term& from, const Term& to, const Term& message, Connect
   const Term& own_node = identity.node();
   if (to.is_pid()) {
     if (const auto number = processes.number_of(to)) return queue.message(*number, message);
-    if (port) return port->send(to, message, connect);
+    if (port) return port->send(from, to, message, connect);
     if (to.node() == own_node) return;  // of an earlier life of this node
-    if (Bytes* const out = connections.output_for(to.node(), connect))
-      append_send(*out, to, message);
+    connections.send(to.node(), connect, from, Send{to, message});
   } else if (to.is_reference()) {
     if (to.node() == own_node) {
       if (const auto owner = calls.alias_owner(to)) queue.message(*owner, message);
-      else if (port && !identity.key_of(to)) port->send(to, message, connect);
+      else if (port && !identity.key_of(to)) port->send(from, to, message, connect);
     } else if (port) {
-      port->send(to, message, connect);
-    } else if (Bytes* const out = connections.output_for(to.node(), connect)) {
-      append_alias_send(*out, from, to, message);
+      port->send(from, to, message, connect);
+    } else {
+      connections.send(to.node(), connect, from, AliasSend{from, to, message});
     }
   } else if (to.is_atom()) {
     if (ProcessEntry* const entry = processes.find_name(to)) queue.message(entry->number, message);
-    else if (port) port->send(to, message, connect);
+    else if (port) port->send(from, to, message, connect);
   } else if (to.is_tuple(2) && to[0].is_atom() && to[1].is_atom()) {
     if (to[1] == own_node) return send(from, to[0], message, connect);
-    if (port) return port->send(to, message, connect);
-    if (Bytes* const out = connections.output_for(to[1], connect))
-      append_reg_send(*out, from, to[0], message);
+    if (port) return port->send(from, to, message, connect);
+    connections.send(to[1], connect, from, RegSend{from, to[0], message});
   }
 }
 

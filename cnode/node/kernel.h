@@ -10,6 +10,7 @@
 
 #include "dist/flags.h"
 #include "node/calls.h"
+#include "node/congestion.h"
 #include "node/connections.h"
 #include "node/context.h"
 #include "node/effect.h"
@@ -44,6 +45,7 @@ class Kernel {
   Effects effects;  // of this step; the connections still hold their output
   ProcessTable processes;
   RunQueue queue;
+  Congestion congestion{processes};
   Timers timers;
   Signals signals;
   Calls calls;

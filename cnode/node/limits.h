@@ -31,13 +31,23 @@ inline constexpr Duration kLongestDelay = std::chrono::hours(24 * 366);
 
 // Kept for a peer that is not connected yet. Beyond it the attempt fails: then whoever holds links
 // and monitors there is told, while dropped messages would go unnoticed.
-inline constexpr std::size_t kMaxBytesWhileConnecting = 8u << 20;
+inline constexpr std::size_t kMaxSignalsWhileConnecting = 200'000;
 
 // Given to the driver for one peer and not written yet. Above the high mark nothing is read from
-// the peer, whose requests cause our output. Above the hard limit the peer counts as gone.
+// the peer, whose requests cause our output.
 inline constexpr std::size_t kBacklogHighWater = 8u << 20;
 inline constexpr std::size_t kBacklogLowWater = 1u << 20;
+// A child that sends to a peer unasked is suspended beyond either of these: what is not written
+// yet, and its own large messages. It resumes at half of both.
+inline constexpr std::size_t kBusyBacklog = 4u << 20;
+inline constexpr std::size_t kBusyLane = 16u << 20;
+// Fragments that the driver has at once. A small message waits behind them.
+inline constexpr std::size_t kFragmentsInFlight = 512u << 10;
+// A peer counts as gone when it takes nothing for the tick time, or for kLongestStall while more
+// than the hard limit waits. After kShortStall of that, nothing is read from it.
 inline constexpr std::size_t kBacklogHardLimit = 256u << 20;
+inline constexpr Duration kShortStall = std::chrono::milliseconds(200);
+inline constexpr Duration kLongestStall = std::chrono::seconds(10);
 
 // Connections at once: a cluster of some hundred members many times over.
 inline constexpr std::size_t kMaxConnections = 4'096;

@@ -62,7 +62,9 @@ void Node::bytes_received(ConnectionId id, BytesView bytes, Time now) {
 }
 
 void Node::bytes_written(ConnectionId id, std::size_t count, Time now) {
-  if (impl_->begin(now)) impl_->connections.handle_written(id, count);
+  if (!impl_->begin(now)) return;
+  if (impl_->port) impl_->port->handle_written(count);
+  else impl_->connections.handle_written(id, count);
 }
 
 void Node::connection_closed(ConnectionId id, const std::string& why, Time now) {

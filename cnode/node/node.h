@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "dist/limits.h"
 #include "node/effect.h"
 #include "node/kept_files.h"
 #include "node/node_list.h"
@@ -40,6 +41,7 @@ struct NodeConfig {
   Duration tick_time = std::chrono::seconds(60);         // net_ticktime: of a silent peer
   Duration handshake_timeout = std::chrono::seconds(7);  // net_setuptime
   std::size_t handshake_header = 2;                      // bytes; see Handshake
+  std::size_t max_message = kDefaultMaxMessage;          // bytes; see MessageBudget
   std::uint64_t seed = 1;                                // of every random choice but these:
   // Challenges, which nobody may foresee: whoever could would ask another node for the answer
   // first. Empty: as the others, for tests.

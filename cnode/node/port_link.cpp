@@ -43,8 +43,15 @@ void PortLink::log(LogLevel level, const std::string& text) {
   order(tuple(atom("log"), kLevels[static_cast<std::size_t>(level)], binary(text), Term::map({})));
 }
 
-void PortLink::send(const Term& to, const Term& message, Connect connect) {
+void PortLink::send(const Term& from, const Term& to, const Term& message, Connect connect) {
+  const std::size_t before = orders_.size();
   order(tuple(connect == Connect::yes ? kSend : kSendNoconnect, to, message));
+  // The BEAM would take the time that a child's burst needs to arrive in one frame for silence.
+  if (orders_.size() - before > kFragment) {
+    const ProcessEntry* const sender = kernel_.processes.find_pid(from);
+    if (sender != nullptr && sender->bound == ProcessEntry::Bound::proxy) end_frame();
+  }
+  if (unwritten_ + output_.size() > kBusyLane) kernel_.congestion.hold(kPortConnection, from);
 }
 
 void PortLink::link(const Term& self, const Term& pid) { order(tuple(atom("link"), self, pid)); }
@@ -144,6 +151,12 @@ void PortLink::handle_bytes(BytesView bytes) {
   }
 }
 
+void PortLink::handle_written(std::size_t count) {
+  unwritten_ -= std::min(count, unwritten_);
+  if (unwritten_ <= kBusyLane / 2)
+    kernel_.congestion.release(kPortConnection, [](const Term&) { return true; });
+}
+
 void PortLink::refuse(const std::string& line) {
   const auto before = bad_lines_.admit(kernel_.time.now, "the port");
   if (before)
@@ -233,19 +246,24 @@ void PortLink::handle_timeout() {
 
 void PortLink::flush(const std::optional<HaltNode>& halt) {
   if (halt) order(tuple(atom("halt"), integer(halt->status), binary(halt->why)));
+  end_frame();
+  unwritten_ += output_.size();
+  if (!output_.empty())
+    kernel_.effects.emplace_back(SendBytes{kPortConnection, std::exchange(output_, {})});
+}
+
+void PortLink::end_frame() {
   if (count_ == 0) return;
   constexpr std::uint32_t kAround = 7;  // 131, LIST_EXT with its length, NIL_EXT
-  Bytes frame;
-  frame.reserve(orders_.size() + kAround + 4);
-  detail::put32(frame, static_cast<std::uint32_t>(orders_.size()) + kAround);
-  frame += static_cast<char>(131);
-  frame += static_cast<char>(detail::LIST_EXT);
-  detail::put32(frame, count_);
-  frame += orders_;
-  frame += static_cast<char>(detail::NIL_EXT);
+  output_.reserve(output_.size() + orders_.size() + kAround + 4);
+  detail::put32(output_, static_cast<std::uint32_t>(orders_.size()) + kAround);
+  output_ += static_cast<char>(131);
+  output_ += static_cast<char>(detail::LIST_EXT);
+  detail::put32(output_, count_);
+  output_ += orders_;
+  output_ += static_cast<char>(detail::NIL_EXT);
   orders_.clear();
   count_ = 0;
-  kernel_.effects.emplace_back(SendBytes{kPortConnection, std::move(frame)});
 }
 
 }  // namespace supervisorring

@@ -36,7 +36,7 @@ class PortLink {
   // ---- for the rest of the node -------------------------------------------------------------
   void order(const Term& order);
   void log(LogLevel level, const std::string& text);
-  void send(const Term& to, const Term& message, Connect connect);
+  void send(const Term& from, const Term& to, const Term& message, Connect connect);
   void link(const Term& self, const Term& pid);
   void unlink(const Term& self, const Term& pid);
   void monitor(PidNumber self, RefKey key, const Term& target);
@@ -61,14 +61,16 @@ class PortLink {
     handler_ = std::move(handler);
   }
   void handle_bytes(BytesView bytes);
+  void handle_written(std::size_t count);
   void handle_timeout();
 
   // ---- outputs ------------------------------------------------------------------------------
-  // All orders of this step leave in one frame.
+  // All orders of this step leave in one frame, except that a child's large message ends it.
   void flush(const std::optional<HaltNode>& halt);
   std::optional<Instant> next_timeout() const { return heartbeat_at_; }
 
  private:
+  void end_frame();
   void handle_frame(BytesView body);
   void handle_input(const Term& input);
   void handle_message(const Term& pid, const Term& message);
@@ -82,7 +84,9 @@ class PortLink {
   std::function<void(ProcessContext&, const Term&)> handler_;
   FrameReader frames_;
   bool failed_ = false;
-  Bytes orders_;  // of this step: their external terms
+  Bytes output_;               // the frames of this step
+  std::size_t unwritten_ = 0;  // of earlier steps
+  Bytes orders_;               // of the next frame: their external terms
   std::uint32_t count_ = 0;
   std::unordered_set<Term> connected_;
   std::unordered_map<RefKey, PidNumber> monitors_;

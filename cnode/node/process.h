@@ -34,6 +34,10 @@ class Process {
   virtual Term state_for_sys() const { return atom("cpp"); }
   // True: {system, From, Request} comes as a message, too.
   virtual bool handles_system_messages() const { return false; }
+  // True: other processes' messages may overtake its large ones. The rest share one order.
+  virtual bool sends_alone() const { return false; }
+  // What it has sent is piling up, or no longer is. Only such a process is told.
+  virtual void set_congested(bool congested) { (void)congested; }
   // The code of a C++ child has results (worker_pool.h).
   virtual void worker_ready(ProcessContext&) {}
   // Last. The process may still send, but not spawn, link or monitor. Then links and monitors are

@@ -151,14 +151,14 @@ void handle_spawn_request(Kernel& kernel, const Term& node, const SpawnRequest& 
   SpawnOptions spawn_options;
   spawn_options.name = options.name;
   const auto pid = kernel.spawn(process_for(kernel, node, request), spawn_options);
-  Bytes* const out = kernel.connections.output_for(node, Connect::no);
+  const auto reply = [&](std::uint32_t flags, const Term& result) {
+    kernel.connections.send(node, Connect::no, result,
+                            SpawnReply{request.request_id, request.from, flags, result});
+  };
   if (!pid) {
     const bool taken =
         options.name.is_atom() && kernel.processes.find_name(options.name) != nullptr;
-    if (out != nullptr)
-      append_spawn_reply(*out, request.request_id, request.from, 0,
-                         atom(taken ? "badarg" : "system_limit"));
-    return;
+    return reply(0, atom(taken ? "badarg" : "system_limit"));
   }
   ProcessEntry& entry = *kernel.processes.find_pid(*pid);
   std::uint32_t flags = 0;
@@ -173,7 +173,7 @@ void handle_spawn_request(Kernel& kernel, const Term& node, const SpawnRequest& 
     kernel.signals.tie(node, entry, Signals::Tie::watcher);
     flags |= kSpawnReplyMonitor;
   }
-  if (out != nullptr) append_spawn_reply(*out, request.request_id, request.from, flags, *pid);
+  reply(flags, *pid);
 }
 
 }  // namespace supervisorring

@@ -27,6 +27,7 @@ class RpcProcess final : public Process {
              Term mark);
 
   void started(ProcessContext& context) override;
+  bool sends_alone() const override { return true; }
   // The function is done
   void handle_message(ProcessContext& context, const Term& message) override;
 

@@ -46,8 +46,7 @@ void Signals::link(ProcessEntry& self, const Term& pid) {
     return;
   }
   tie(pid.node(), self, Tie::link);
-  if (Bytes* const out = kernel_.connections.output_for(pid.node(), Connect::yes))
-    append_link(*out, self.pid, pid);
+  kernel_.connections.send(pid.node(), Connect::yes, self.pid, Link{self.pid, pid});
 }
 
 void Signals::unlink(ProcessEntry& self, const Term& pid) {
@@ -62,15 +61,13 @@ void Signals::unlink(ProcessEntry& self, const Term& pid) {
     if (ProcessEntry* const other = kernel_.processes.find_pid(pid)) other->links.erase(self.pid);
     return;
   }
-  Bytes* const out = kernel_.connections.output_for(pid.node(), Connect::no);
-  if (out == nullptr) {
-    self.links.erase(place);
-  } else if (kernel_.connections.offers(pid.node(), DFLAG_UNLINK_ID)) {
+  if (kernel_.connections.offers(pid.node(), DFLAG_UNLINK_ID)) {
     place->second.unlink_id = ++unlink_id_;
-    append_unlink_id(*out, unlink_id_, self.pid, pid);
+    kernel_.connections.send(pid.node(), Connect::no, self.pid,
+                             UnlinkId{unlink_id_, self.pid, pid});
   } else {
     self.links.erase(place);
-    append_unlink(*out, self.pid, pid);
+    kernel_.connections.send(pid.node(), Connect::no, self.pid, Unlink{self.pid, pid});
   }
 }
 
@@ -125,15 +122,15 @@ void Signals::monitor(ProcessEntry& self, RefKey key, const Term& ref, const Ter
     watch.target = target;
     self.watching.try_emplace(key, std::move(watch));
     tie(target[1], self, Tie::watching);
-    Bytes* const out = kernel_.connections.output_for(target[1], Connect::yes);
-    if (out != nullptr && understands_name_monitors(target[1]))
-      append_monitor_p(*out, self.pid, target[0], ref);
+    if (understands_name_monitors(target[1]))
+      kernel_.connections.send(target[1], Connect::yes, self.pid,
+                               MonitorP{self.pid, target[0], ref});
   } else if (target.is_pid()) {
     watch.target = target;
     self.watching.try_emplace(key, std::move(watch));
     tie(target.node(), self, Tie::watching);
-    Bytes* const out = kernel_.connections.output_for(target.node(), Connect::yes);
-    if (out != nullptr) append_monitor_p(*out, self.pid, target, ref);
+    kernel_.connections.send(target.node(), Connect::yes, self.pid,
+                             MonitorP{self.pid, target, ref});
   } else {
     watch.target = Term();
     self.watching.try_emplace(key, std::move(watch));
@@ -155,9 +152,9 @@ void Signals::demonitor(ProcessEntry& self, RefKey key, const Term& ref) {
     if (ProcessEntry* const other = kernel_.processes.find_pid(target)) other->watchers.erase(ref);
     return;
   }
-  Bytes* const out = kernel_.connections.output_for(node_of(target), Connect::no);
-  if (out != nullptr && (target.is_pid() || understands_name_monitors(target[1])))
-    append_demonitor_p(*out, self.pid, target.is_pid() ? target : target[0], ref);
+  if (target.is_pid() || understands_name_monitors(target[1]))
+    kernel_.connections.send(node_of(target), Connect::no, self.pid,
+                             DemonitorP{self.pid, target.is_pid() ? target : target[0], ref});
 }
 
 void Signals::exit_signal(const Term& from, const Term& to, const Term& reason) {
@@ -166,8 +163,7 @@ void Signals::exit_signal(const Term& from, const Term& to, const Term& reason) 
   if (const auto number = kernel_.processes.number_of(to)) {
     kernel_.queue.push({SignalKind::exit, *number, 0, from, reason});
   } else if (!(to.node() == kernel_.identity.node())) {
-    Bytes* const out = kernel_.connections.output_for(to.node(), Connect::yes);
-    if (out != nullptr) append_exit2(*out, from, to, reason);
+    kernel_.connections.send(to.node(), Connect::yes, from, Exit2{from, to, reason});
   }
 }
 
@@ -205,8 +201,8 @@ void Signals::tell_links(ProcessEntry& self, const Term& reason) {
     if (!link.active()) continue;
     if (const auto number = kernel_.processes.number_of(pid)) {
       kernel_.queue.push({SignalKind::link_exit, *number, 0, self.pid, reason});
-    } else if (Bytes* const out = kernel_.connections.output_for(pid.node(), Connect::no)) {
-      append_exit(*out, self.pid, pid, reason);
+    } else {
+      kernel_.connections.send(pid.node(), Connect::no, self.pid, Exit{self.pid, pid, reason});
     }
   }
 }
@@ -217,8 +213,9 @@ void Signals::tell_watchers(ProcessEntry& self, const Term& reason) {
     if (const auto number = kernel_.processes.number_of(watcher.pid)) {
       const auto key = kernel_.identity.key_of(ref);
       if (key) kernel_.queue.push({SignalKind::down, *number, *key, watcher.as, reason});
-    } else if (Bytes* const out = kernel_.connections.output_for(watcher.pid.node(), Connect::no)) {
-      append_monitor_p_exit(*out, watcher.as, watcher.pid, ref, reason);
+    } else {
+      kernel_.connections.send(watcher.pid.node(), Connect::no, self.pid,
+                               MonitorPExit{watcher.as, watcher.pid, ref, reason});
     }
   }
 }
@@ -241,9 +238,9 @@ void Signals::handle_link(const Term& node, const Link& message) {
     self->links.try_emplace(message.from, LinkState{next_order()});  // one being unlinked stays so
     return tie(node, *self, Tie::link);
   }
-  Bytes* const out = kernel_.connections.output_for(node, Connect::no);
-  if (out != nullptr)
-    append_exit(*out, message.to, message.from, atom(self == nullptr ? "noproc" : "system_limit"));
+  kernel_.connections.send(
+      node, Connect::no, message.to,
+      Exit{message.to, message.from, atom(self == nullptr ? "noproc" : "system_limit")});
 }
 
 void Signals::handle_unlink(const Unlink& message) {
@@ -256,8 +253,8 @@ void Signals::handle_unlink_id(const Term& node, const UnlinkId& message) {
     const auto place = self->links.find(message.from);
     if (place != self->links.end() && place->second.active()) self->links.erase(place);
   }
-  Bytes* const out = kernel_.connections.output_for(node, Connect::no);
-  if (out != nullptr) append_unlink_id_ack(*out, message.id, message.to, message.from);
+  kernel_.connections.send(node, Connect::no, message.to,
+                           UnlinkIdAck{message.id, message.to, message.from});
 }
 
 void Signals::handle_unlink_id_ack(const UnlinkIdAck& message) {
@@ -287,10 +284,9 @@ void Signals::handle_monitor(const Term& node, const MonitorP& message) {
                                  Watcher{next_order(), message.from, message.target});
     return tie(node, *target, Tie::watcher);
   }
-  Bytes* const out = kernel_.connections.output_for(node, Connect::no);
-  if (out == nullptr) return;
-  append_monitor_p_exit(*out, message.target, message.from, message.reference,
-                        atom(full ? "system_limit" : "noproc"));
+  kernel_.connections.send(node, Connect::no, message.target,
+                           MonitorPExit{message.target, message.from, message.reference,
+                                        atom(full ? "system_limit" : "noproc")});
 }
 
 void Signals::handle_demonitor(const DemonitorP& message) {

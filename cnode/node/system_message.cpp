@@ -2,11 +2,13 @@
 
 namespace supervisorring {
 
-Term system_status(const Term& pid, const Term& module, const Term& parent, Term data) {
+Term system_status(const Term& pid, const Term& module, const Term& parent, Term data,
+                   Suspended suspended) {
   const Term misc = list({tuple(atom("header"), Term::string("Status of a process in C++")),
                           tuple(atom("data"), std::move(data))});
   return tuple(atom("status"), pid, tuple(atom("module"), module),
-               list({Term(), atom("running"), parent, Term(), misc}));
+               list({Term(), atom(suspended == Suspended::yes ? "suspended" : "running"), parent,
+                     Term(), misc}));
 }
 
 // sys:get_state/1 expects {ok, State} from OTP 26.1 on, and before that the state alone. Where the

@@ -52,6 +52,9 @@ class Decoder {
     }
   }
 
+  // Large binaries are then views of the bytes, which `owner` keeps alive. It outlives the decoder.
+  void share(const std::shared_ptr<const void>& owner) { owner_ = &owner; }
+
   BytesView rest() const { return {reinterpret_cast<const char*>(at_), left()}; }
   void skip(std::size_t bytes) { at_ += bytes; }      // REQUIRES: there are so many
   std::size_t elements() const { return elements_; }  // of all its tuples, lists and maps
@@ -266,7 +269,11 @@ class Decoder {
   Step read_binary() {
     if (!has(4)) return Step::failed;
     const std::size_t size = number<std::uint32_t>();
-    return has(size) ? give(Term::binary(take(size))) : Step::failed;
+    if (!has(size)) return Step::failed;
+    // A view keeps all the bytes alive, so it has to be a good part of them.
+    constexpr std::size_t kLeastPart = 16;
+    const bool shares = owner_ && size >= static_cast<std::size_t>(end_ - start_) / kLeastPart;
+    return give(shares ? Term::binary_view(take(size), *owner_) : Term::binary(take(size)));
   }
   Step read_bit_binary() {
     if (!has(5)) return Step::failed;
@@ -457,6 +464,7 @@ class Decoder {
   }
 
   std::string fault_;
+  const std::shared_ptr<const void>* owner_ = nullptr;
   const std::size_t most_elements_;
   std::size_t elements_ = 0;
   const unsigned char* start_;

@@ -189,7 +189,7 @@ class Encoder {
     const bool whole = bitstring.bits_in_last_byte() == 8;
     out_.put(whole ? BINARY_EXT : BIT_BINARY_EXT, u32(bytes.size()));
     if (!whole) out_.put(u8(bitstring.bits_in_last_byte()));
-    out_.bytes(bytes);
+    out_.bytes_of(bitstring);
   }
 
   Writer& out_;

@@ -132,6 +132,14 @@ Term Term::string(std::string_view latin1) {
 
 Term Term::binary(BytesView bytes) { return bytes_of(TermType::bitstring, bytes, 8); }
 
+Term Term::binary_view(BytesView bytes, std::shared_ptr<const void> owner) {
+  check_size(bytes.size());
+  Node* const node = ::new (::operator new(sizeof(Node) + sizeof(detail::BinaryView))) Node{
+      {1}, static_cast<std::uint32_t>(bytes.size()), TermType::bitstring, 8, detail::kViewSteps};
+  ::new (static_cast<void*>(node + 1)) detail::BinaryView{bytes.data(), std::move(owner)};
+  return TermAccess::adopt(node);
+}
+
 Term Term::bits(BytesView bytes, unsigned bits_in_last_byte) {
   require(bits_in_last_byte >= 1 && bits_in_last_byte <= 8, "bits in the last byte: 1 to 8");
   if (bytes.empty()) bits_in_last_byte = 8;

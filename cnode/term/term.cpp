@@ -42,6 +42,11 @@ std::span<Term> held_terms(Node* node) noexcept {
 
 }  // namespace
 
+void delete_view(Node* node) noexcept {
+  std::destroy_at(behind<BinaryView>(node));
+  ::operator delete(node);
+}
+
 void free_node(Node* first) noexcept {
   first->refs.store(0, std::memory_order_relaxed);
   for (Node* node = first; node != nullptr;) {
@@ -154,6 +159,8 @@ const Term& Term::at(std::string_view atom_key) const {
 BytesView Term::bytes() const {
   if (type_ != TermType::fun && type_ != TermType::record)
     expect(type_ == TermType::bitstring, "bytes() of a term that is no bitstring or fun");
+  if (u_.node->steps == detail::kViewSteps)
+    return {behind<detail::BinaryView>(u_.node)->data, u_.node->size};
   return {behind<char>(u_.node), u_.node->size};
 }
 

@@ -18,7 +18,7 @@ enum AtomCharacters : std::uint8_t { kAscii, kLatin1, kUnicode };
 // node, and then its numbers or bytes:
 //   atom                  u64 hash, UTF-8 bytes
 //   big_integer           magnitude, little-endian
-//   bitstring, fun, record  bytes
+//   bitstring, fun, record  bytes; a binary whose steps are kViewSteps has a BinaryView instead
 //   tuple                 elements
 //   list                  elements, tail
 //   map                   key, value, ...; u32 positions in key order, unless it is held in it
@@ -32,6 +32,13 @@ struct PortNumbers {
   std::uint32_t creation;
   std::uint64_t id;
 };
+
+struct BinaryView {
+  const char* data;
+  std::shared_ptr<const void> owner;
+};
+inline constexpr std::uint16_t kViewSteps = 0xFFFF;
+void delete_view(Node* node) noexcept;
 
 [[gnu::always_inline]] inline Node* new_node(TermType type, std::size_t size,
                                              std::size_t bytes_behind, std::uint8_t flag = 0) {
@@ -47,6 +54,8 @@ struct PortNumbers {
 // REQUIRES: nothing refers to the node, and what it refers to has been let go.
 inline void delete_node(Node* node) noexcept {
   const std::size_t steps = node->steps;
+  if (steps == kViewSteps) [[unlikely]]
+    return delete_view(node);
   if (steps != 0) return give_block(node, steps);
   ::operator delete(node);
 }

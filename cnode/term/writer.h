@@ -2,11 +2,18 @@
 #pragma once
 
 #include <cstring>
+#include <vector>
 
 #include "supervisorring/external_format.h"
 #include "term/big_endian.h"
 
 namespace supervisorring::detail {
+
+// The bytes of a large binary, which were left out of the output at this offset.
+struct Attachment {
+  std::size_t offset;
+  Term binary;
+};
 
 class Writer {
  public:
@@ -31,6 +38,15 @@ class Writer {
       std::memcpy(room(bytes.size()), bytes.data(), bytes.size());
     }
   }
+  // From now on, large binaries are listed there and not copied.
+  void attach_to(std::vector<Attachment>& attachments) { attachments_ = &attachments; }
+  void bytes_of(const Term& binary) {
+    if (attachments_ == nullptr || binary.bytes().size() < kLeastAttached)
+      return bytes(binary.bytes());
+    flush();
+    attachments_->push_back({out_.size(), binary});
+  }
+  std::size_t size() const { return out_.size() + used_; }
   [[gnu::noinline]] void flush() {
     out_.append(buffer_, used_);
     used_ = 0;
@@ -38,6 +54,7 @@ class Writer {
 
  private:
   static constexpr std::size_t kBuffer = 1024;
+  static constexpr std::size_t kLeastAttached = 32 * 1024;
 
   template <class Number>
   static char* put_at(char* place, Number number) {
@@ -54,6 +71,7 @@ class Writer {
   }
 
   Bytes& out_;
+  std::vector<Attachment>* attachments_ = nullptr;
   std::size_t used_ = 0;
   char buffer_[kBuffer];
 };

@@ -98,6 +98,7 @@ void ChildStrand::handle_stop(const Term& reason) {
   const bool waits = trapping_ && state_ == State::running;
   if (!waits) return end(reason, CallTerminate::yes);
   std::lock_guard lock(mutex_);
+  blocks_ = 0;
   ++mailbox_count_;
   mailbox_.push_back({Event::stop, 0, 0, reason});
   trapping_ = false;  // the second time it ends
@@ -166,7 +167,8 @@ void ChildStrand::handle_message(const Term& message) {
   if (message.is_tagged("$gen_call", 3) && message[1].is_tuple(2)) return handle_call(message);
   if (message.is_tagged("$gen_cast", 2))
     return guarded("handle_cast", [&] { react(object_->handle_cast(message[1])); });
-  if (is_actor_ && message.is_tagged("system", 3)) return show_state(message[1]);
+  if (message.is_tagged("system", 3))
+    return message[2].is_atom("suspend") ? handle_suspend(message[1]) : show_state(message[1]);
   if (message.is_tagged("DOWN", 5) && message[1].is_reference() &&
       work().monitors.erase(words_of(message[1])) == 0)
     return;  // demonitored
@@ -195,6 +197,15 @@ void ChildStrand::show_state(const Term& from) {
   guarded("save_state", [&] {
     act({Action::show_state, from, object_->save_state().value_or(atom("nil"))});
   });
+}
+
+// A resume or a handoff may have overtaken the message.
+void ChildStrand::handle_suspend(const Term& from) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (is_blocked(suspend_asked)) block(suspended);
+  }
+  act({Action::reply, from, kOk});
 }
 
 // A call that the callback has passed on is answered by somebody else, unseen from here.
@@ -241,6 +252,7 @@ void ChildStrand::end(Term reason, CallTerminate call_terminate,
                       std::optional<ChildAction> last_reply) {
   if (state_ == State::ended) return;
   state_ = State::ended;
+  cancel_streams();
   if (dead_.load(std::memory_order_acquire)) return;  // a kill gives no time to terminate
   if (object_ && call_terminate == CallTerminate::yes) {
     try {

@@ -94,7 +94,7 @@ void ChildStrand::begin() { wake(std::unique_lock(mutex_)); }
 
 bool ChildStrand::push(ChildEvent&& event) {
   event.size = static_cast<std::uint32_t>(
-      std::min<std::size_t>(approximate_size(event.term), kMaxMailboxBytes));
+      std::min<std::size_t>(approximate_size(event.term), kMostMessageCost));
   std::unique_lock lock(mutex_);
   // The child itself has asked for answers and timers
   const bool from_outside = event.kind == ChildEvent::Kind::message;
@@ -109,6 +109,8 @@ bool ChildStrand::push(ChildEvent&& event) {
 }
 
 void ChildStrand::push_urgent(ChildEvent event) {
+  // A callback may be waiting for a consumer.
+  if (event.kind == ChildEvent::Kind::stop) cancel_streams();
   std::unique_lock lock(mutex_);
   urgent_.push_back(std::move(event));
   urgent_pending_.store(true, std::memory_order_release);
@@ -119,6 +121,23 @@ void ChildStrand::kill() {
   std::unique_lock lock(mutex_);
   dead_.store(true, std::memory_order_release);
   wake(std::move(lock));
+  cancel_streams();
+}
+
+void ChildStrand::unblock(std::uint8_t blocks) {
+  std::unique_lock lock(mutex_);
+  if ((blocks_.fetch_and(static_cast<std::uint8_t>(~blocks)) & blocks) != 0) wake(std::move(lock));
+}
+
+void ChildStrand::act_now(ChildAction action) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (dead_.load(std::memory_order_acquire)) return;
+    outbox_.push_back(std::move(action));
+    if (outbox_.size() > 1) return;
+  }
+  const std::lock_guard lock(home_->mutex);
+  if (!home_->over) home_->pool.add_ready(identity_.pid);
 }
 
 std::vector<ChildAction> ChildStrand::take_actions(std::vector<ChildAction> room) {
@@ -166,6 +185,7 @@ int ChildStrand::handle_mailbox() {
       handle_urgent();
       continue;
     }
+    if (is_blocked(congested | suspended)) break;
     std::optional<ChildEvent> event = next_event();
     if (!event) break;
     work_->handled_bytes += event->size;
@@ -196,6 +216,7 @@ std::optional<ChildEvent> ChildStrand::next_event() {
 
 // REQUIRES: mutex_ is held.
 bool ChildStrand::has_event() const {
+  if (is_blocked(congested | suspended)) return false;
   if (!mailbox_.empty()) return true;
   return work_ && (work_->batch_next < work_->batch.size() ||
                    (!work_->postponed.empty() && !is_suspended()));

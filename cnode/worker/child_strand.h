@@ -16,6 +16,7 @@
 #include <set>
 #include <string>
 #include <typeinfo>
+#include <unordered_map>
 #include <vector>
 
 #include "dist/limits.h"
@@ -31,9 +32,10 @@ namespace supervisorring {
 // A mailbox takes no more than this. A BEAM has no such bound, a program needs one.
 inline constexpr std::size_t kMaxMailboxMessages = 1'000'000;
 inline constexpr std::size_t kMaxMailboxBytes = 256 * 1024 * 1024;  // by approximate_size()
-// A move sends the state in one frame, with less than 1 MiB around it. The connection of a peer
-// that gets a larger one closes.
-inline constexpr std::size_t kLargestState = kDefaultMaxFrame - (1u << 20);
+// No message counts for more, so that a large one leaves room for others.
+inline constexpr std::size_t kMostMessageCost = kMaxMailboxBytes / 2;
+// A handoff sends the state in one message, with less than 1 MiB around it.
+inline constexpr std::size_t kLargestState = kLeastMaxMessage - (1u << 20);
 inline constexpr int kEventsPerTurn = 256;  // then other strands have their turn
 
 // About how many bytes a term holds. Looks at 64 of its parts only.
@@ -84,6 +86,10 @@ struct ChildAction {
     frozen,        // term: {State}, [] or why it cannot be sent; number: the request
     done,          // release or conflict. term: false if the child has no conflict()
     deferred,      // to: From of a call without a reply. number: 1 if it has been passed on
+    open_stream,   // to: its alias, term: the consumer's process
+    end_stream,    // to: its alias, term: the last event, or []
+    join,          // term: the membership (memberships.h), number: the request
+    leave,         // term: the membership
     flushed,       // number: the request
     end,           // term: the exit reason
   };
@@ -96,6 +102,7 @@ struct ChildAction {
 
 class ActorBase;
 class ChildStrand;
+class OpenStream;
 
 // A fatal signal in a callback. The thread that runs the strand stands still.
 struct StrandFault {
@@ -143,6 +150,13 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   // False: the mailbox is full, and `event` is as it was.
   bool push(ChildEvent&& event);
   void push_urgent(ChildEvent event);
+  // Why the mailbox waits. sys:suspend/1 is only `asked` until the messages before it are handled.
+  enum Block : std::uint8_t { congested = 1, suspended = 2, suspend_asked = 4 };
+  void block(std::uint8_t blocks) { blocks_.fetch_or(blocks); }
+  void unblock(std::uint8_t blocks);
+  bool is_blocked(std::uint8_t blocks) const { return (blocks_.load() & blocks) != 0; }
+  std::shared_ptr<OpenStream> find_stream(const Term& alias);
+  void forget_stream(const Term& alias);
   // The process has ended. No event is handled any more, and what a running callback still asks for
   // is dropped. The object goes when that has returned.
   void kill();
@@ -158,6 +172,10 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   bool is_released() const { return released_.load(std::memory_order_acquire); }
 
   // ---- any thread ---------------------------------------------------------------------------
+  // The action does not wait for the end of a turn.
+  void act_now(ChildAction action);
+  // With a reason, the consumers are told. Otherwise they see the child end.
+  void cancel_streams(const std::optional<Term>& reason = {});
   const StrandHome& home() const { return *home_; }
   const SupervisedChild& child() const { return identity_.child; }
   bool is_first_start() const { return identity_.is_first; }
@@ -182,6 +200,9 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   ChildAction take_checkpoint();  // calls save_state()
   void request(ChildAction action, GenServer::Continuation then);
   std::function<void(Term)> when_done(GenServer::Continuation then);
+  // Null if a stream with this alias is open.
+  std::shared_ptr<OpenStream> open_stream(const Term& consumer, const Term& alias,
+                                          std::int64_t window);
   // The child whose code the calling thread runs. Throws std::logic_error if there is none.
   static ChildStrand& running();
   ActorBase* actor() const;  // null for other workers
@@ -245,6 +266,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void handle_message(const Term& message);
   void handle_call(const Term& message);
   void show_state(const Term& from);
+  void handle_suspend(const Term& from);
   void note_deferred(const Term& from, std::size_t first_action);
   void handle_timer(std::uint64_t number);
   void handle_answer(std::uint64_t number, bool ok, const Term& value);
@@ -262,6 +284,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   std::atomic<bool> dead_{false};      // set by the node's thread
   std::atomic<bool> released_{false};  // set by the strand
   std::atomic<bool> urgent_pending_{false};
+  std::atomic<std::uint8_t> blocks_{0};
   bool trapping_ = false;            // the strand only
   bool is_actor_ = false;            // set before `init_done`
   bool handed_off_ : 1 = false;      // the strand only
@@ -274,6 +297,8 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   std::vector<ChildEvent> mailbox_;
   std::vector<ChildEvent> urgent_;
   std::vector<ChildAction> outbox_;
+  using Streams = std::unordered_map<Term, std::shared_ptr<OpenStream>>;  // by alias
+  std::unique_ptr<Streams> streams_;
 
   const std::shared_ptr<StrandHome> home_;
   const Worker worker_;

@@ -17,12 +17,13 @@ const Term* name_option(const Term& options) {
 }
 
 Error refused(const Term& arguments) {
-  return {"expected {local, Name} or name: with an atom in the arguments of a native child, got " +
+  return {"expected an atom, {local, Name} or {global, Name} as the name of a C++ child, got " +
           to_text(arguments, 300)};
 }
 
-// {local, Name}, or Name itself as Elixir writes it.
+// {global, Name}, {local, Name}, or Name itself as Elixir writes it.
 bool take_name(const Term& given, Term& name) {
+  if (given.is_tagged("global", 2)) return name = given, true;
   const Term& bare = given.is_tagged("local", 2) ? given[1] : given;
   if (!bare.is_atom()) return false;
   name = bare.is_atom("nil") || bare.is_atom("undefined") ? Term() : bare;
@@ -66,6 +67,8 @@ std::vector<std::string> WorkerRegistry::names() const {
   return names;
 }
 
+bool WorkerRegistry::has(std::string_view module) const { return modules_.contains(module); }
+
 Error WorkerRegistry::unknown(const Term& module) const {
   std::string text = "no C++ class for " + to_text(module, 300) + "; --workers has loaded:";
   for (const std::string& name : names()) text += " " + name;
@@ -98,7 +101,7 @@ Result<Worker> WorkerRegistry::resolve_gen_server(const Term& arguments) const {
   if (!named && arguments.size() != 3) return refused(arguments);
   const std::size_t at = named ? 1 : 0;
   Term name;
-  if (named && (!arguments[0].is_tagged("local", 2) || !take_name(arguments[0], name)))
+  if (named && (!arguments[0].is_tuple() || !take_name(arguments[0], name)))
     return refused(arguments);
   if (!arguments[at].is_atom()) return refused(arguments);
   const auto entry = modules_.find(arguments[at].atom_name());
@@ -125,10 +128,9 @@ Result<Worker> WorkerRegistry::with_arguments(const Term& module, const Entry& e
   };
   if (!arguments.empty()) {
     const Term* option = name_option(arguments.back());
-    const bool local_first = arguments.front().is_tagged("local", 2);
-    if (local_first || arguments.front().is_tagged("global", 2) ||
+    if (arguments.front().is_tagged("local", 2) || arguments.front().is_tagged("global", 2) ||
         arguments.front().is_tagged("via", 3)) {
-      if (!local_first || !take_name(arguments.front(), name)) return refused(all());
+      if (!take_name(arguments.front(), name)) return refused(all());
       arguments = arguments.subspan(1);
     } else if (option) {
       if (!take_name(*option, name)) return refused(all());

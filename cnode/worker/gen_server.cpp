@@ -89,6 +89,13 @@ void GenServer::Process::erpc(const Term& node, std::string_view module, std::st
   strand_.request({Kind::erpc, node, std::move(what), 0, timeout}, std::move(then));
 }
 
+void GenServer::Process::join(const Term& membership, Continuation then) {
+  strand_.request({Kind::join, {}, membership}, std::move(then));
+}
+void GenServer::Process::leave(const Term& membership) {
+  strand_.act({Kind::leave, {}, membership});
+}
+
 void GenServer::Process::ask(std::string_view function, const Term& supervisor, const Term& what,
                              Continuation then) {
   erpc(node_name(), "supervisorring", function, {supervisor, what}, kAskTimeout, std::move(then));

@@ -1,5 +1,8 @@
 #include "worker/native_child.h"
 
+#include <algorithm>
+#include <iterator>
+
 #include "node/system_message.h"
 
 namespace supervisorring {
@@ -31,7 +34,18 @@ void NativeChild::started(ProcessContext& context) {
       runtime_.home, std::move(start.worker),
       ChildStrand::Identity{context.self(), stem, start.held == NativeHeld::yes, start.is_first,
                             std::move(start.child)});
-  strand_->begin();
+  if (strand_->worker().name.is_tagged("global", 2)) begin_with_global_name(context);
+  else strand_->begin();
+}
+
+// A caller that does not read its replies must not hold up the others, and neither must a peer hold
+// up a handoff. Streams have backpressure of their own.
+void NativeChild::set_congested(bool congested) {
+  if (congested && sends_unasked_ && phase_ == Phase::running)
+    strand_->block(ChildStrand::congested);
+  if (congested) return void(port_is_full_ = has_proxy_);
+  strand_->unblock(ChildStrand::congested);
+  if (std::exchange(port_is_full_, false)) runtime_.home->pool.add_ready(strand_->pid());
 }
 
 void NativeChild::ended(ProcessContext& context, const Term& reason) {
@@ -60,6 +74,16 @@ void NativeChild::take_message(ProcessContext& context, Term&& message) {
 }
 
 void NativeChild::handle_message(ProcessContext& context, const Term& message) {
+  if (handle_stream_message(message)) return;
+  const bool has_memberships =
+      (rare_ && rare_->memberships) || message.is_tagged("$delegate_barrier", 3);
+  if (has_memberships && memberships().handle_message(context, message)) return finish_end(context);
+  // Its process on the BEAM has been suspended or resumed, and the timers here have to follow.
+  if (has_proxy_ && message.is_tagged("$suspended", 2)) {
+    if (!message[1].is_atom("true")) strand_->unblock(kSuspension);
+    else if (phase_ == Phase::running) strand_->block(kSuspension);
+    return;
+  }
   if (message.is_tuple(2) && message[0] == runtime_.control) {
     if (message[1].is_atom("resume")) return resume(context);
     if (message[1].is_atom("unseal")) return unseal();
@@ -132,12 +156,22 @@ void NativeChild::handle_system(ProcessContext& context, const Term& message) {
   if (request.is_atom("get_status")) {
     const Term data = list({tuple(Term::string("Class"), binary(class_name()))});
     return context.reply(from,
-                         system_status(context.self(), strand_->worker().module, parent_, data));
+                         system_status(context.self(), strand_->worker().module, parent_, data,
+                                       Suspended{strand_->is_blocked(ChildStrand::suspended)}));
   }
-  const bool shows_state = phase_ != Phase::starting && strand_->is_actor();
-  if (shows_state && request.is_atom("get_state") && from.is_tuple(2) && from[0].is_pid())
+  const bool can_answer = phase_ != Phase::starting && from.is_tuple(2) && from[0].is_pid();
+  const bool shows_state = can_answer && request.is_atom("get_state") && strand_->is_actor();
+  const bool suspends = can_answer && request.is_atom("suspend");
+  if (suspends && phase_ == Phase::running) strand_->block(ChildStrand::suspend_asked);
+  if ((shows_state || suspends) && strand_->is_blocked(ChildStrand::suspended))
+    return strand_->push_urgent({Event::message, 0, 0, message});
+  if (shows_state || suspends)
     return phase_ == Phase::paused ? enqueue(context, Term(message))
                                    : deliver(context, Term(message));
+  if (request.is_atom("resume")) {
+    strand_->unblock(kSuspension);
+    return context.reply(from, atom("ok"));
+  }
   if (!request.is_tagged("terminate", 2)) return answer_system_message(context, *this, message);
   context.reply(from, atom("ok"));
   strand_->push_urgent({Event::stop, 0, 0, request[1]});
@@ -170,14 +204,35 @@ void NativeChild::handle_control(ProcessContext& context, const Term& from, cons
 void NativeChild::worker_ready(ProcessContext& context) {
   std::vector<ChildAction> actions = strand_->take_actions(
       starting_ ? std::vector<ChildAction>() : std::exchange(runtime_.actions, {}));
-  for (ChildAction& action : actions) perform(context, action);
+  if (rare_ && !rare_->unperformed.empty()) {
+    std::ranges::move(actions, std::back_inserter(rare_->unperformed));
+    actions = std::exchange(rare_->unperformed, {});
+  }
+  for (ChildAction& action : actions) {
+    // The port copies what it is given, so a whole burst would hold up the node's thread.
+    if (port_is_full_) {
+      rare().unperformed.push_back(std::move(action));
+      continue;
+    }
+    sends_unasked_ =
+        (action.kind == Action::send || action.kind == Action::cast) && !action.to.is_reference();
+    perform(context, action);
+  }
+  sends_unasked_ = false;
   actions.clear();
   if (actions.capacity() <= kKeptActions && actions.capacity() >= runtime_.actions.capacity())
     runtime_.actions = std::move(actions);
 }
 
 void NativeChild::perform(ProcessContext& context, ChildAction& action) {
+  if (action.to.is_tagged("global", 2) &&
+      (action.kind == Action::send || action.kind == Action::cast || action.kind == Action::call))
+    return send_to_global(context, std::move(action));
   switch (action.kind) {
+    case Action::open_stream:
+    case Action::end_stream: return perform_stream(context, action);
+    case Action::join:
+    case Action::leave: return perform_membership(context, action);
     case Action::send: return context.send(action.to, action.term);
     case Action::reply:
       context.reply(action.to, action.term);
@@ -208,14 +263,20 @@ void NativeChild::perform(ProcessContext& context, ChildAction& action) {
   }
 }
 
-void NativeChild::perform_request(ProcessContext& context, ChildAction& action) {
-  auto then = [this, number = action.number](ProcessContext&, CallResult result) {
+CallContinuation NativeChild::answering(std::uint64_t request) {
+  return [this, request](ProcessContext&, CallResult result) {
     if (phase_ == Phase::forwarding) return;
     strand_->push(
-        {result.ok ? Event::answer_ok : Event::answer_error, 0, number, std::move(result.value)});
+        {result.ok ? Event::answer_ok : Event::answer_error, 0, request, std::move(result.value)});
   };
+}
+
+void NativeChild::perform_request(ProcessContext& context, ChildAction& action) {
+  CallContinuation then = answering(action.number);
   if (action.kind == Action::call)
     return context.call(action.to, action.term, {action.delay}, std::move(then));
+  if (action.to.is_atom(GenServer::kAnyBeam)) action.to = any_beam();
+  if (action.to.is_nil()) return then(context, {false, tuple(atom("erpc"), atom("no_beam"))});
   const auto arguments = action.term[2].elements();
   context.erpc(action.to, action.term[0], action.term[1], {arguments.begin(), arguments.end()},
                action.delay, std::move(then));
@@ -316,8 +377,9 @@ void NativeChild::answer_start(ProcessContext& context, NativeStartResult result
 void NativeChild::finish_end(ProcessContext& context) {
   if (!rare_ || !rare_->end_reason || phase_ == Phase::starting) return;
   if (phase_ == Phase::halted) return answer_asker(context, atom("ok"));
-  if (phase_ == Phase::forwarding && rare_->open_forwards > 0 && !rare_->forward_limit_reached)
-    return;
+  const bool is_awaited = rare_->open_forwards > 0 || !rare_->to_global.empty() ||
+                          (rare_->memberships && rare_->memberships->is_passing());
+  if (phase_ == Phase::forwarding && is_awaited && !rare_->forward_limit_reached) return;
   const Term& reason = *rare_->end_reason;
   if (began_ && !is_quiet(reason)) {
     context.log(LogLevel::error, describe() + " ended: " + to_text(reason, 500));

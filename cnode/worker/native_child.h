@@ -6,11 +6,13 @@
 #pragma once
 
 #include <deque>
+#include <list>
 #include <memory>
 #include <unordered_map>
 
 #include "term/ordered_table.h"
 #include "worker/child_strand.h"
+#include "worker/memberships.h"
 #include "worker/native_process.h"
 #include "worker/stuck_callbacks.h"
 
@@ -24,6 +26,7 @@ struct NativeRuntime::Impl {
   const std::shared_ptr<StrandHome> home;
   Term control;  // a reference, once there is a janitor
   Checkpoint checkpoint;
+  Beams beams = [](const Term&) { return std::vector<Term>(); };
   StuckCallbacks callbacks;
   std::size_t running = 0;
   std::vector<ChildAction> actions;            // empty, with room for those of the next child
@@ -42,13 +45,20 @@ class NativeChild : public Process {
               NativeStartContinuation then)
       : runtime_(runtime),
         starting_(std::make_unique<Starting>(std::move(start), std::move(asker), std::move(then))),
-        parent_(starting_->start.parent) {}
+        parent_(starting_->start.parent),
+        is_candidate_(starting_->start.is_candidate),
+        has_proxy_(starting_->start.proxy.is_pid()) {}
 
   void started(ProcessContext&) override;
   void take_message(ProcessContext&, Term&& message) override;
   void handle_message(ProcessContext&, const Term& message) override;
-  // {cpp, <<"class">>}
-  Term state_for_sys() const override { return tuple(atom("cpp"), binary(class_name())); }
+  Term state_for_sys() const override {
+    return has_proxy_ ? tuple(atom("native_child"), strand_->child().id)
+                      : tuple(atom("cpp"), binary(class_name()));
+  }
+  // What it forwards has to arrive before the news that the handoff is over.
+  bool sends_alone() const override { return phase_ != Phase::forwarding; }
+  void set_congested(bool congested) override;
   bool handles_system_messages() const override { return true; }
   void worker_ready(ProcessContext&) override;
   void ended(ProcessContext&, const Term& reason) override;
@@ -66,6 +76,8 @@ class NativeChild : public Process {
     halted,
     forwarding
   };
+
+  static constexpr std::uint8_t kSuspension = ChildStrand::suspended | ChildStrand::suspend_asked;
 
   void handle_control(ProcessContext&, const Term& from, const Term& request);
   // native_child_handover.cpp
@@ -86,6 +98,18 @@ class NativeChild : public Process {
   void begin_forwarding(ProcessContext&);
   Term reason_after_forwarding(ProcessContext&);
 
+  // child_streams.cpp
+  void perform_stream(ProcessContext&, const ChildAction& action);
+  bool handle_stream_message(const Term& message);
+
+  // native_child_names.cpp
+  Memberships& memberships();
+  void begin_with_global_name(ProcessContext&);
+  void perform_membership(ProcessContext&, const ChildAction& action);
+  Term any_beam() const;  // [] if none is up
+  void send_to_global(ProcessContext&, ChildAction&& action);
+  void look_up_global(ProcessContext&);
+
   void enqueue(ProcessContext&, Term&& message);
   void handle_system(ProcessContext&, const Term& message);
   void handle_down(ProcessContext&, const Term& message);
@@ -95,6 +119,7 @@ class NativeChild : public Process {
 
   void perform(ProcessContext&, ChildAction& action);
   void perform_request(ProcessContext&, ChildAction& action);
+  CallContinuation answering(std::uint64_t request);
   void perform_timer(ProcessContext&, ChildAction& action);
   void perform_monitor(ProcessContext&, ChildAction& action);
   void perform_epoch(ProcessContext&, const ChildAction& action);
@@ -138,6 +163,10 @@ class NativeChild : public Process {
     Instant next_full_warning{};
     std::uint64_t dropped = 0;
     std::unique_ptr<Handing> handing;
+    std::vector<ChildAction> unperformed;  // they wait while the port is full
+    std::unordered_map<Term, Term> stream_monitors, streams_by_monitor;  // of the open streams
+    std::unique_ptr<Memberships> memberships;
+    std::list<ChildAction> to_global;  // the name of the first is being looked up
   };
   Rare& rare() {
     if (!rare_) rare_ = std::make_unique<Rare>();
@@ -150,7 +179,10 @@ class NativeChild : public Process {
   std::unique_ptr<Rare> rare_;
   const Term parent_;
   Phase phase_ = Phase::starting;
-  bool began_ = false;  // its init answered ok
+  bool began_ = false;          // its init answered ok
+  bool sends_unasked_ = false;  // the action that is being performed does
+  bool port_is_full_ = false;
+  const bool is_candidate_, has_proxy_;
 };
 
 }  // namespace supervisorring

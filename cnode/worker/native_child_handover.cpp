@@ -47,9 +47,9 @@ void NativeChild::note_deferred(ProcessContext& context, const ChildAction& acti
 }
 
 bool NativeChild::has_open_calls(Instant now) const {
-  return rare_->open_forwards > 0 || std::ranges::any_of(rare_->deferred, [now](const auto& call) {
-           return call.second > now;
-         });
+  return rare_->open_forwards > 0 || !rare_->stream_monitors.empty() ||
+         std::ranges::any_of(rare_->deferred,
+                             [now](const auto& call) { return call.second > now; });
 }
 
 // ---- pausing ---------------------------------------------------------------------------------
@@ -60,6 +60,7 @@ void NativeChild::handle_control_pause(ProcessContext& context, const Term& from
   const auto way_in = context.spawn(std::make_unique<WayIn>(runtime_.control, context.self()), {});
   if (!way_in) return context.fail_call(from, atom("system_limit"));
   phase_ = Phase::flushing;
+  strand_->unblock(kSuspension | ChildStrand::congested);
   rare().handing = std::make_unique<Handing>();
   rare_->handing->way_in = *way_in;
   rare_->asker = from;
@@ -93,6 +94,9 @@ void NativeChild::answer_asker(ProcessContext& context, const Term& value) {
 void NativeChild::handle_hand_message(ProcessContext& context, const Term& message) {
   if (message[1].is_atom("pause_limit")) {
     if (!rare().handing || rare_->handing->way_in != message[2]) return;
+    // An endless stream must not keep the child on a member that leaves.
+    if (phase_ == Phase::flushing || phase_ == Phase::draining)
+      strand_->cancel_streams(atom("handoff"));
     if (phase_ == Phase::flushing) context.fail_call(*rare_->asker, atom("timeout"));
     if (phase_ != Phase::draining) return;
     phase_ = Phase::paused;
@@ -108,7 +112,7 @@ void NativeChild::keep_waiting(ProcessContext& context, Term message) {
   if (phase_ == Phase::draining && !is_request(message))
     return enqueue(context, std::move(message));
   Handing& handing = *rare_->handing;
-  const std::size_t size = approximate_size(message);
+  const std::size_t size = std::min(approximate_size(message), kMostMessageCost);
   if (handing.waiting.size() >= kMaxMailboxMessages || handing.bytes + size > kMaxMailboxBytes)
     return refuse(context, message);
   handing.bytes += size;
@@ -185,6 +189,7 @@ void NativeChild::begin_forwarding(ProcessContext& context) {
   phase_ = Phase::forwarding;
   const auto handing = std::move(rare_->handing);
   for (const Term& message : handing->waiting) forward(context, message);
+  if (rare_->memberships) rare_->memberships->pass_to(context, rare_->new_pid);
   context.send(handing->way_in, tuple(runtime_.control, atom("over")));
   answer_asker(context, atom("ok"));
   context.send_after(kForwardLimit, context.self(), tuple(runtime_.control, atom("forward_limit")));

@@ -89,6 +89,8 @@ void NativeRuntime::set_checkpoint(Checkpoint checkpoint) {
   impl_->checkpoint = std::move(checkpoint);
 }
 
+void NativeRuntime::set_beams(Beams beams) { impl_->beams = std::move(beams); }
+
 bool NativeRuntime::stuck(const Term& pid) const { return impl_->dying.contains(pid); }
 
 std::vector<StuckChild> NativeRuntime::stuck_children() const {
@@ -112,7 +114,7 @@ Durations NativeRuntime::calls() const { return impl_->home->calls.read(); }
 
 Term start_native(ProcessContext& context, NativeRuntime& runtime, NativeStart start,
                   NativeStartContinuation then) {
-  const Term name = start.worker.name;
+  const Term name = local_name(start.worker);
   if (!name.is_nil()) {
     if (const auto holder = context.whereis(name)) {
       then(context, NativeStartFailed{tuple(atom("already_started"), *holder)});

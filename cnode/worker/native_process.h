@@ -55,6 +55,9 @@ class NativeRuntime {
   using Checkpoint = std::function<void(ProcessContext&, std::optional<Term> state,
                                         std::function<void(ProcessContext&, const Term&)> then)>;
   void set_checkpoint(Checkpoint);  // before the first child starts
+  // The same. Returns the BEAM members that are up, in the order in which this child asks them.
+  using Beams = std::function<std::vector<Term>(const Term& id)>;
+  void set_beams(Beams);
   // The same. It runs on a thread of its own, while the faulting one waits.
   void set_on_fault(std::function<void(const StrandFault&)>);
 
@@ -83,8 +86,14 @@ struct NativeStart {
   NativeHeld held = NativeHeld::no;  // yes: after init it handles no message until it is released
   Term proxy = {};                   // beside a BEAM: the BEAM process that stands for the child
   SupervisedChild child = {};
-  bool is_first = false;  // no instance of the child is known to have run
+  bool is_first = false;      // no instance of the child is known to have run
+  bool is_candidate = false;  // another instance holds the child until a handoff commits
 };
+
+// The atom under which the worker is registered on its node, or [].
+inline Term local_name(const Worker& worker) {
+  return worker.name.is_atom() ? worker.name : Term();
+}
 
 struct NativeStarted {
   Term pid;

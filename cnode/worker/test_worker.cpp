@@ -79,6 +79,7 @@ void TestWorkerBase::Impl::perform(ChildAction& action) {
     case Kind::cast: return sent.push_back({action.to, action.term});
     case Kind::call:
     case Kind::epoch:
+    case Kind::join:
     case Kind::erpc: return asked.push_back({action.to, action.term, action.number});
     case Kind::start_timer: return timers.push_back({now + action.delay, action.number});
     case Kind::cancel_timer:
@@ -94,6 +95,9 @@ void TestWorkerBase::Impl::perform(ChildAction& action) {
       }
       if (action.number != 0) strand->push({ChildEvent::Kind::answer_ok, 0, action.number, {}});
       return;
+    case Kind::end_stream:
+      if (!action.term.is_nil()) sent.push_back({action.to, tuple(action.to, action.term)});
+      return strand->forget_stream(action.to);
     case Kind::show_state: return sent.push_back({action.to, action.term});
     case Kind::frozen: state = action.term; return;
     case Kind::end:

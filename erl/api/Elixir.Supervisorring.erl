@@ -20,7 +20,7 @@
 -export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
 -export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, 'handoff?'/0]).
 -export([which_children/1, count_children/1]).
--export([call/3, call/4, cast/3, explain/2, plan/1]).
+-export([call/3, call/4, cast/3, stream/3, stream/4, explain/2, plan/1]).
 -export([status/0, drain/0, drain/1, undrain/0, undrain/1, leave/0, leave/1]).
 -export([cordon/0, cordon/1, uncordon/0, uncordon/1]).
 -export([global_sup_ref/1, local_sup_ref/1, child_manager_ref/1]).
@@ -253,6 +253,19 @@ call(Sup, Id, Request, Timeout) -> supervisorring:call(Sup, Id, Request, Timeout
 %% handed off. Returns `:ok', also if there is no such child.
 -spec cast(name(), id(), term()) -> ok.
 cast(Sup, Id, Request) -> supervisorring:cast(Sup, Id, Request).
+
+%% @doc Returns the values that a C++ child streams in answer to the request, as a lazy
+%% `Enumerable'. A slow consumer slows the child, and one that halts cancels the stream.
+%%
+%% The consumer exits with `{reason, _}' if the child fails, so a stream that ends is complete.
+-spec stream(name(), id(), Request :: atom() | tuple()) -> Enumerable :: term().
+stream(Sup, Id, Request) -> stream(Sup, Id, Request, []).
+
+%% @doc Streams with options. `timeout:' is the longest wait for one value, by default 5 seconds.
+%% `window:' is how many bytes the child may be ahead, by default 8 MiB.
+-spec stream(name(), id(), Request :: atom() | tuple(), [supervisorring_stream:option()]) ->
+          Enumerable :: term().
+stream(Sup, Id, Request, Options) -> supervisorring_stream:enumerable(Sup, Id, Request, Options).
 
 %% @doc Explains the child's placement.
 -spec explain(name(), id()) ->

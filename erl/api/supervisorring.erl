@@ -9,7 +9,7 @@
 -module(supervisorring).
 
 -export([start_link/3]).
--export([find/2, exec/3, exec/4, exec/5, call/3, call/4, cast/3]).
+-export([find/2, exec/3, exec/4, exec/5, call/3, call/4, cast/3, fold/5, fold/6]).
 -export([start_child/2, start_children/2, terminate_child/2, delete_child/2, restart_child/2]).
 -export([ensure_started/2, remove_child/2, whereis/2, copy_list/1]).
 -export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, is_handoff/0]).
@@ -160,6 +160,20 @@ call(Sup, Id, Request, Timeout) ->
 -spec cast(sup(), id(), Request :: term()) -> ok.
 cast(Sup, Id, Request) ->
     supervisorring_call:cast(Sup, Id, Request).
+
+%% @doc Folds over the values that a C++ child streams in answer to the request.
+-spec fold(sup(), id(), Request :: atom() | tuple(), fun((Value :: term(), Acc) -> Acc), Acc) ->
+          Acc.
+fold(Sup, Id, Request, Fun, Acc) ->
+    fold(Sup, Id, Request, Fun, Acc, []).
+
+%% @doc The same with options. `timeout' is the longest wait for one value, by default 5 seconds.
+%% `window' is how many bytes the child may be ahead, by default 8 MiB. Exits with `{Reason, _}' if
+%% the stream fails. An exception in the function cancels the stream.
+-spec fold(sup(), id(), Request :: atom() | tuple(), fun((Value :: term(), Acc) -> Acc), Acc,
+           [supervisorring_stream:option()]) -> Acc.
+fold(Sup, Id, Request, Fun, Acc, Options) ->
+    supervisorring_stream:fold(Sup, Id, Request, Fun, Acc, Options).
 
 %% @doc Starts a dynamic child on its owner and persists its spec. The errors include
 %% `{already_started, Pid}', `max_children', `{no_member_up, Members}', `not_replicated' (retry the

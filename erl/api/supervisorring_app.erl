@@ -47,7 +47,8 @@ init(client) ->
     {ok, {#{}, [places()]}};
 init(member) ->
     {ok, {#{strategy => rest_for_one, intensity => 3, period => 5},
-          [#{id => estate, start => {supervisorring_estate, start_link, []}},
+          [supervisorring_delegate:child_spec(),
+           #{id => estate, start => {supervisorring_estate, start_link, []}},
            #{id => gate, start => {supervisorring_gate, start_link, []}},
            places(),
            events('Elixir.NanoRing.Events'),

@@ -16,6 +16,9 @@
 -callback finish(Reason :: term(), State :: term()) -> no_return().
 %% What sys:get_state/1 shows.
 -callback shown(State :: term()) -> term().
+%% Sees a system message first, and `resume' when it has been dealt with. It answers what it takes.
+-callback system({system, gen_server:from(), Request :: term()} | resume) -> taken | left.
+-optional_callbacks([system/1]).
 
 -record(process, {module :: module(), parent :: pid(), state :: term(), debug = []}).
 
@@ -24,10 +27,13 @@
 enter(Module, Parent, State) ->
     loop(#process{module = Module, parent = Parent, state = State}).
 
-loop(#process{module = Module, parent = Parent, state = State} = Process) ->
+loop(#process{module = Module, parent = Parent, state = State, debug = Debug} = Process) ->
     receive
-        {system, From, Request} ->
-            sys:handle_system_msg(Request, From, Parent, ?MODULE, Process#process.debug, Process);
+        {system, From, Request} = Message ->
+            case system(Module, Message) of
+                taken -> loop(Process);
+                left -> sys:handle_system_msg(Request, From, Parent, ?MODULE, Debug, Process)
+            end;
         {?ORDER, {link, Pid}} ->
             %% Linking to what is gone raises where exits are not trapped; here they are.
             true = link(Pid),
@@ -60,8 +66,15 @@ forward(Message) ->
 
 %% System messages
 
+system(Module, Message) ->
+    case erlang:function_exported(Module, system, 1) of
+        true -> Module:system(Message);
+        false -> left
+    end.
+
 -spec system_continue(pid(), [sys:dbg_opt()], #process{}) -> no_return().
 system_continue(_Parent, Debug, Process) ->
+    _ = system(Process#process.module, resume),
     loop(Process#process{debug = Debug}).
 
 -spec system_terminate(term(), pid(), [sys:dbg_opt()], #process{}) -> no_return().

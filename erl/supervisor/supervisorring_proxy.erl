@@ -9,7 +9,10 @@
 -include("../supervisorring.hrl").
 
 -export([start_link/2, init/3]).
--export([handle/2, finish/2, shown/1]).
+-export([handle/2, finish/2, shown/1, system/1]).
+
+%% The port takes frames of 128 MiB, and its heartbeats wait behind each.
+-define(MAX_MESSAGE, (127 * 1024 * 1024)).
 
 -record(proxy, {key :: supervisorring_estate:row_key(), parent :: pid(),
                 ending = none :: none | reference()}). % the program's owner is watched
@@ -61,8 +64,27 @@ handle({'EXIT', From, Reason}, Proxy) ->
     supervisorring_inputs:report({exit, self(), From, Reason}),
     Proxy;
 handle(Message, Proxy) ->
-    supervisorring_inputs:report({message, self(), Message}),
+    case erlang:external_size(Message) > ?MAX_MESSAGE of
+        true -> refuse(Message, Proxy);
+        false -> pass_on(Message)
+    end,
     Proxy.
+
+pass_on(Message) -> supervisorring_inputs:report({message, self(), Message}).
+
+refuse(Message, #proxy{key = Key}) ->
+    Why = <<"it is larger than ", (integer_to_binary(?MAX_MESSAGE))/binary, " bytes">>,
+    logger:warning("supervisorring: refused a message to the C++ child ~tP: ~ts", [Key, 10, Why]),
+    _ = [Alias ! {'DOWN', Alias, process, self(), {message_too_large, Why}}
+         || {'$gen_call', {_, [alias | Alias]}, _} <- [Message]],
+    ok.
+
+%% The program has the state, and the timers that a suspension has to hold.
+-spec system({system, gen_server:from(), term()} | resume) -> taken | left.
+system({system, _From, get_state} = Message) -> pass_on(Message), taken;
+system({system, _From, suspend}) -> pass_on({'$suspended', true}), left;
+system(resume) -> pass_on({'$suspended', false}), left;
+system(_Other) -> left.
 
 %% Its supervisor's tree stops: the program has the child end as its specification says, and then
 %% this process. Without a program there is no child; one that dies meanwhile takes this process

@@ -136,12 +136,13 @@ class Client : public ConnectionSink {
     Term request = tuple(atom("$gen_call"), tuple(pid, reference), atom("increment"));
     for (int child = 1; child <= options_.children; ++child) {
       Bytes frame;
-      append_reg_send(frame, pid, atom(options_.name_prefix + std::to_string(child)), request);
+      encode_control(RegSend{pid, atom(options_.name_prefix + std::to_string(child)), request},
+                     frame, {.fragments = true});
       frames_.push_back(std::move(frame));
     }
   }
 
-  void send_call(std::size_t child) { connection_.output() += frames_[child]; }
+  void send_call(std::size_t child) { connection_.outbox().frames() += frames_[child]; }
   void flush() {
     if (connection_.has_output()) write_all(fd_, connection_.take_output(now()));
   }
@@ -153,10 +154,10 @@ class Client : public ConnectionSink {
     flush();
   }
 
-  // A frame is four bytes of length, 'p', and {2, '', Pid} for a SEND; a tick is a length of 0. A
+  // A frame is four bytes of length, a header and {2, '', Pid} for a SEND; a tick is a length of 0. A
   // part of a frame waits for its rest.
   void count_answers() {
-    static constexpr std::string_view kSend("p\x83h\x03\x61\x02", 6);
+    static constexpr std::string_view kSend("\x83\x44\0h\x03\x61\x02", 7);
     ssize_t n = ::read(fd_, buffer_.data() + partial_, buffer_.size() - partial_);
     if (n <= 0) die("the connection was closed by " + options_.node);
     BytesView rest(buffer_.data(), partial_ + static_cast<std::size_t>(n));

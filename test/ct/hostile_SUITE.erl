@@ -142,8 +142,8 @@ a_frame_of_many_elements_takes_no_memory(Config) ->
     Body = [<<112>>, term_to_binary({6, raw_peer:pid(Self, 1), '', nobody}),
             <<131, 108, Count:32>>, binary:copy(<<106>>, Count + 1)],
     ok = raw_peer:send(Socket, [<<(iolist_size(Body)):32>>, Body]),
-    ?assert(raw_peer:closed(Socket, 20000)),
     ?assertMatch([_], eventually_logged(Config, Log, ["many@127.0.0.1", "elements"])),
+    ?assertNot(raw_peer:closed(Socket, 100)),
     is_well(Config),
     %% The frame itself may stay in the buffer of the allocator.
     ?assertMatch(Grown when Grown < 200 * 1024, rss_kib(Config) - Before).

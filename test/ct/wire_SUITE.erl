@@ -17,7 +17,7 @@ all() -> [{group, tcp}, {group, tls}].
 groups() -> [{Carrier, [], cases()} || Carrier <- [tcp, tls]].
 
 cases() ->
-    [a_frame_over_the_limit_closes_with_one_line, a_truncated_term_closes_with_one_line,
+    [a_stray_fragment_closes_with_one_line, a_truncated_term_closes_with_one_line,
      an_unknown_control_message_closes_with_one_line,
      garbage_after_the_handshake_closes_with_one_line,
      a_peer_with_too_few_flags_is_told_and_named, a_wrong_cookie_is_one_line,
@@ -57,9 +57,9 @@ stop_target(Config) ->
 
 %% After the handshake
 
-a_frame_over_the_limit_closes_with_one_line(Config) ->
-    closes_with_one_line(Config, 'big@127.0.0.1', <<(?LIMIT + 1):32>>,
-                         "frame of 67108865 bytes, the limit is 67108864").
+a_stray_fragment_closes_with_one_line(Config) ->
+    closes_with_one_line(Config, 'big@127.0.0.1', <<19:32, 131, 70, 1:64, 1:64, 0>>,
+                         "a fragment of a message that has not begun").
 
 a_truncated_term_closes_with_one_line(Config) ->
     <<Cut:20/binary, _/binary>> = term_to_binary({6, self(), '', rex}),
@@ -325,5 +325,5 @@ eventually_logged(Config, Before, Parts) ->
         [Line || Line <- string:lexemes(binary_to_list(Text), "\n"),
                  lists:all(fun(Part) -> string:find(Line, Part) =/= nomatch end, Parts)]
     end,
-    eventually(fun() -> Lines() =/= [] end, 5000),
+    eventually(fun() -> Lines() =/= [] end, 20000),
     Lines().

@@ -51,7 +51,7 @@ std::vector<std::string> describe(const std::string& to, const SendBytes& effect
       length = length << 8 | static_cast<unsigned char>(rest[static_cast<std::size_t>(i)]);
     if (length == 0) {
       lines.push_back("-> " + to + " tick");
-    } else if (length > rest.size() - 4 || rest[4] != 'p') {
+    } else if (length > rest.size() - 4 || (rest[4] != 'p' && rest[4] != '\x83')) {
       break;
     } else {
       lines.push_back("-> " + to + " " + describe(rest.substr(4, length)));

@@ -30,6 +30,7 @@ class NodePeer : public testing::Test, protected ConnectionSink {
   void exchange() {
     for (bool more = true; more;) {
       more = false;
+      peer->outbox().cut(SIZE_MAX);
       if (peer->has_output()) {
         node.bytes_received(id_, peer->take_output(now.now), now);
         more = true;

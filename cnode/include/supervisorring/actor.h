@@ -15,6 +15,7 @@
 // is a call, a cast or a plain message; a handler without parameters handles the atom of its name.
 // Trailing parameters that are a std::optional or SR_KEYWORDS may be left out. The result is the
 // reply to a call, and void is :ok. A handler that returns a Task is a coroutine (awaitables.h).
+// One whose first parameter is a Stream answers with many values (stream.h).
 //
 // A call that matches no handler is answered with {:error, {:bad_request, text}}. Other messages of
 // that kind are logged. Either way, the worker goes on. An exception terminates it.
@@ -30,6 +31,7 @@
 #include "supervisorring/actor_base.h"
 #include "supervisorring/awaitables.h"
 #include "supervisorring/described.h"
+#include "supervisorring/stream.h"
 #include "supervisorring/worker.h"
 
 // Follows the class, in the same namespace.
@@ -213,8 +215,10 @@ class Actor : public ActorBase {
   Task<> complete(Method method, Arguments arguments, std::optional<From> from) {
     using Value = typename detail::Signature<Method>::Returns::Value;
     Term value = atom("ok");
-    if constexpr (std::is_void_v<Value>) co_await call_method(method, arguments);
-    else value = as_term(co_await call_method(method, arguments));
+    try {
+      if constexpr (std::is_void_v<Value>) co_await call_method(method, arguments);
+      else value = as_term(co_await call_method(method, arguments));
+    } catch (const StreamCancelled&) { value = tuple(atom("error"), atom("cancelled")); }
     if (std::exchange(wants_checkpoint_, false)) reply_after_checkpoint(from, std::move(value));
     else if (from) reply(*from, std::move(value));
   }

@@ -72,7 +72,7 @@ Term request_of(std::string_view name, const Arguments&... arguments) {
 }  // namespace detail
 
 // GenServer.call(To, {Name, Arguments...}), or of the atom Name alone. `to` is a pid, a registered
-// name or {Name, Node}.
+// name, {Name, Node} or global(Name).
 template <class R = Term, class... Arguments>
 Pending<R> call(const Term& to, std::string_view name, const Arguments&... arguments) {
   return Pending<R>([to, request = detail::request_of(name, arguments...)](
@@ -92,7 +92,9 @@ Pending<R> call_child(std::string_view supervisor, const Id& id, std::string_vie
   });
 }
 
-// :erpc.call(Node, Module, Function, Arguments).
+inline Atom any_beam() { return Atom(GenServer::kAnyBeam); }
+
+// :erpc.call(Node, Module, Function, Arguments). The node may be any_beam().
 template <class R = Term, class... Arguments>
 Pending<R> call_function(const Atom& node, std::string_view module, std::string_view function,
                          const Arguments&... arguments) {
@@ -100,6 +102,27 @@ Pending<R> call_function(const Atom& node, std::string_view module, std::string_
                      terms = std::vector<Term>{as_term(arguments)...}](
                         ActorBase& actor, Duration timeout, GenServer::Continuation then) {
     actor.process().erpc(node.term(), module, function, terms, timeout, std::move(then));
+  });
+}
+
+// What a child can join(): a :pg group, a topic of Phoenix.PubSub, or a :global name.
+template <class Group>
+Term pg_group(const Group& group, std::string_view scope = "pg") {
+  return tuple(atom("pg"), atom(scope), as_term(group));
+}
+inline Term topic(std::string_view pubsub, std::string_view name) {
+  return tuple(atom("pubsub"), atom(pubsub), binary(name));
+}
+template <class Name>
+Term global(const Name& name) {
+  return tuple(atom("global"), as_term(name));
+}
+
+// As GenServer::Process::join(). It belongs in setup().
+inline Pending<void> join(Term membership) {
+  return Pending<void>([membership = std::move(membership)](ActorBase& actor, Duration,
+                                                            GenServer::Continuation then) {
+    actor.process().join(membership, std::move(then));
   });
 }
 

@@ -102,6 +102,9 @@ struct CNodeOptions {
   // before the previous handler gets it. Switch it off for a runtime that recovers from SIGSEGV, as
   // a JVM
   bool handle_faults = true;
+  // The largest message from another node, in bytes, and the memory for all that are incomplete.
+  // At least 64 MiB
+  std::size_t max_message = std::size_t{1} << 30;
 };
 
 class CNode {

@@ -107,6 +107,19 @@ class Binary {
  public:
   Binary() : Binary(BytesView()) {}
   explicit Binary(BytesView bytes) : term_(binary(bytes)) {}
+  // Refers to bytes that `owner` keeps alive, as Term::binary_view() does.
+  Binary(BytesView bytes, std::shared_ptr<const void> owner)
+      : term_(Term::binary_view(bytes, std::move(owner))) {}
+  // Takes over a std::string, a std::vector or a similar buffer without copying its elements.
+  template <class Buffer>
+  requires(!std::is_reference_v<Buffer> &&
+           std::is_trivially_copyable_v<typename Buffer::value_type>) static Binary
+      adopt(Buffer&& buffer) {
+    auto owner = std::make_shared<const Buffer>(std::forward<Buffer>(buffer));
+    const BytesView bytes(reinterpret_cast<const char*>(owner->data()),
+                          owner->size() * sizeof(typename Buffer::value_type));
+    return {bytes, std::move(owner)};
+  }
   BytesView bytes() const { return term_.bytes(); }
   const Term& term() const { return term_; }
   bool operator==(const Binary&) const = default;

@@ -87,6 +87,9 @@ class GenServer {
   // Runs in this worker, once, between two messages.
   using Continuation = std::function<void(const Answer&)>;
 
+  // As the node of an erpc, this atom stands for one of the BEAM members that are up.
+  static constexpr std::string_view kAnyBeam = "$any_beam";
+
   GenServer() = default;
   virtual ~GenServer() = default;
   GenServer(const GenServer&) = delete;
@@ -143,8 +146,9 @@ class GenServer {
   // What a worker can do as an Erlang process: process().send(pid, message). From callbacks only,
   // init included: in a constructor and on other threads process() throws std::logic_error.
   //
-  // `to` is a pid, an alias, a registered name (an atom) or {Name, Node}. Messages never fail, as
-  // in Erlang. They leave, in this order, when the callback returns.
+  // `to` is a pid, an alias, a registered name (an atom), {Name, Node} or {global, Name}. Messages
+  // never fail, as in Erlang. They leave, in this order, when the callback returns; a Stream
+  // (stream.h) does not wait for that. While they pile up for a slow node, the worker waits.
   class Process {
    public:
     const Term& self() const;       // own pid
@@ -189,6 +193,12 @@ class GenServer {
     void delete_child(const Term& supervisor, const Term& id, Continuation then) {
       ask("delete_child", supervisor, id, std::move(then));
     }
+
+    // Joins {pg, Scope, Group}, subscribes to {pubsub, Name, Topic} of Phoenix.PubSub, or registers
+    // {global, Name}, until leave() or the end of this instance. Do it in init(), and no message is
+    // missed in a handoff. Not ok: {already_started, Pid}, {not_running, ScopeOrName} or no_beam.
+    void join(const Term& membership, Continuation then);
+    void leave(const Term& membership);
 
     // The message comes to handle_info, or goes to `to`.
     Timer send_after(Duration delay, Term message);

@@ -17,6 +17,7 @@
 #include <cstring>
 #include <functional>
 #include <initializer_list>
+#include <memory>
 #include <optional>
 #include <span>
 #include <stdexcept>
@@ -116,6 +117,9 @@ class Term {
   static Term list(std::initializer_list<Term> elements);
   static Term string(std::string_view latin1);  // a list of bytes, as "abc" is in Erlang
   static Term binary(BytesView bytes);
+  // Does not copy the bytes, which must not change. `owner` keeps them alive, and is released with
+  // the last copy of the term, on any thread.
+  static Term binary_view(BytesView bytes, std::shared_ptr<const void> owner);
   // 1..8; unused low bits are cleared
   static Term bits(BytesView bytes, unsigned bits_in_last_byte);
   // Pairs put in OTP's key order; of equal keys the last wins.

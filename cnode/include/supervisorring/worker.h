@@ -40,7 +40,7 @@ struct Worker {
   WorkerOptions options;
   Term module;    // the registered module, an atom
   Term argument;  // for init
-  Term name;      // an atom, or []
+  Term name;      // an atom, {global, Name}, or []
 };
 
 // Classes by the names that child specs use. A spec's start is {Module, Function, Arguments}:
@@ -53,8 +53,8 @@ struct Worker {
 //
 // In the last two forms the name is the first argument, {local, Name}, or `name` in a keyword list
 // that is the last of several arguments: that argument is taken away. init gets the one argument
-// that remains, [] for none, or a list of several. Names are atoms: {global, _} and {via, _, _} are
-// refused.
+// that remains, [] for none, or a list of several. {global, Name} works as well, and {via, _, _}
+// is refused.
 class WorkerRegistry {
  public:
   // `module`: as Erlang knows it, "Elixir.Counter" for Elixir's Counter. Adding a name again
@@ -78,6 +78,7 @@ class WorkerRegistry {
 
   // `start`: the {Module, Function, Arguments} of a child spec.
   Result<Worker> resolve(const Term& start) const;
+  bool has(std::string_view module) const;  // it was added without a function
   bool empty() const { return modules_.empty() && functions_.empty(); }  // knows no factory
   // Registered modules and Module:Function pairs, sorted, as text.
   std::vector<std::string> names() const;

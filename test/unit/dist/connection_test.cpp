@@ -32,6 +32,10 @@ struct Recorder : ConnectionSink {
     told.push_back(name_of(message));
     messages.push_back(std::move(message));
   }
+  void on_refused(ControlMessage&& head, Refusal) override {
+    told.push_back(std::string("refused ") + name_of(head));
+    messages.push_back(std::move(head));
+  }
   void on_bad_message(const Error& error) override { told.push_back("bad " + error.text); }
   void on_error(const Error& error) override { told.push_back("error " + error.text); }
 };
@@ -97,7 +101,7 @@ TEST_F(ConnectionPair, IsUpOnBothSidesAndCarriesMessagesInOrder) {
   EXPECT_EQ(told_b.told, (Told{"name a@127.0.0.1", "up a@127.0.0.1"}));
   EXPECT_EQ(a->common_flags(), kOurFlags);
   EXPECT_TRUE(a->send(Link{kFrom, kTo}));
-  append_send(a->output(), kTo, T("hello"));
+  a->send(Send{kTo, T("hello")});
   drive();
   EXPECT_EQ(told_b.told, (Told{"name a@127.0.0.1", "up a@127.0.0.1", "LINK", "SEND"}));
   EXPECT_EQ(std::get<Send>(told_b.messages.back()).message, T("hello"));
@@ -221,7 +225,7 @@ TEST_F(ConnectionPair, ATickIsAnsweredByOneAndAnAnswerIsNot) {
 TEST_F(ConnectionPair, NoTickGoesOutWhileMessagesDo) {
   bring_up();
   Bytes link;
-  encode_control(Link{kFrom, kTo}, link);
+  encode_control(Link{kFrom, kTo}, link, {.fragments = true});
   for (int i = 0; i < 5; ++i) {
     now += 10s;
     a->send(Link{kFrom, kTo});
@@ -272,11 +276,11 @@ TEST_F(ConnectionPair, APeerThatWeDoNotReadFromIsNotSilent) {
 
 TEST_F(ConnectionPair, AnUnknownControlMessageClosesWithOneLine) {
   bring_up();
-  a->output() += from_hex(
-                     "00000006"
-                     "7083680161"
-                     "63") +
-                 from_hex("00000000");
+  a->outbox().frames() += from_hex(
+                              "00000006"
+                              "7083680161"
+                              "63") +
+                          from_hex("00000000");
   drive();
   EXPECT_EQ(
       told_b.told,
@@ -288,7 +292,7 @@ TEST_F(ConnectionPair, AnUnknownControlMessageClosesWithOneLine) {
 TEST_F(ConnectionPair, OrIsLeftOutAndReportedWhereThatIsWanted) {
   config_b.bad_message = BadMessage::report;
   bring_up();
-  a->output() += from_hex(
+  a->outbox().frames() += from_hex(
       "00000006"
       "7083680161"
       "63");
@@ -301,14 +305,22 @@ TEST_F(ConnectionPair, OrIsLeftOutAndReportedWhereThatIsWanted) {
   EXPECT_TRUE(b->up());
 }
 
-TEST_F(ConnectionPair, AFrameOverTheLimitClosesWithOneLine) {
-  config_b.max_frame = 1000;
-  bring_up();
-  a->send(Send{kTo, binary(Bytes(2000, 'x'))});
-  drive();
-  ASSERT_EQ(told_b.told.size(), 1u);
-  EXPECT_TRUE(told_b.told[0].starts_with("error a@127.0.0.1: frame of 20")) << told_b.told[0];
-  EXPECT_EQ(b->fault(), ConnectionFault::frame_too_large);
+TEST_F(ConnectionPair, AMessageOverTheLimitIsRefusedAlone) {
+  config_b.budget = std::make_shared<MessageBudget>(MessageBudget{2 * kFragment});
+  for (const DistFlags flags : {kOurFlags, kOurFlags & ~(DFLAG_FRAGMENTS | DFLAG_EXIT_PAYLOAD)}) {
+    config_a.self.flags = flags;
+    told_a = told_b = {};
+    bring_up();
+    const Term large = binary(Bytes(4 * kFragment, 'x'));
+    a->send(Send{kTo, tuple(atom("$gen_call"), T("{who, tag}"), large)});
+    a->send(Exit{kFrom, kTo, large});
+    a->send(Link{kFrom, kTo});
+    a->outbox().cut(SIZE_MAX);
+    drive();
+    ASSERT_EQ(told_b.told, (Told{"refused SEND", "refused EXIT", "LINK"}));
+    EXPECT_EQ(std::get<Send>(told_b.messages[0]).message, T("{'$gen_call', {who, tag}, []}"));
+    EXPECT_EQ(config_b.budget->used, 0u);
+  }
 }
 
 TEST_F(ConnectionPair, NothingIsToldAfterCloseEvenInTheMiddleOfAChunk) {

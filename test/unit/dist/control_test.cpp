@@ -99,10 +99,10 @@ TEST(ControlMessages, TruncatedAtAnyByteEachIsRefused) {
 
 TEST(ControlMessages, AFrameIsAppendedToWhatIsThere) {
   Bytes out = "before";
-  append_send(out, kTo, atom("a"));
-  append_send(out, kTo, atom("b"));
+  encode_control(Send{kTo, atom("a")}, out);
+  encode_control(Send{kTo, atom("b")}, out);
   Bytes one;
-  append_send(one, kTo, atom("a"));
+  encode_control(Send{kTo, atom("a")}, one);
   EXPECT_EQ(out.substr(0, 6 + one.size()), "before" + one);
   EXPECT_EQ(out.size(), 6 + 2 * one.size());
 }
@@ -186,17 +186,16 @@ TEST(ControlMessages, WhatIsNoPassThroughFrameIsRefused) {
   EXPECT_EQ(error_of(""), "control message: empty frame");
   EXPECT_EQ(error_of("GET / HTTP/1.1"),
             "control message: expected 112 ('p') and 131, got \"GET / HT\"");
-  EXPECT_NE(error_of(from_hex("834400")).find("a distribution header (131, 68)"),
-            std::string::npos);
+  EXPECT_NE(error_of(from_hex("83440100")).find("cached atoms"), std::string::npos);
   EXPECT_NE(error_of(from_hex("708361")).find("expected a tuple"), std::string::npos);
   EXPECT_NE(error_of(from_hex("70836800")).find("got {}"), std::string::npos);
 }
 
-TEST(Flags, OursAreThoseOfEiAndThreeMore) {
+TEST(Flags, OursAreThoseOfEiAndFiveMore) {
   constexpr DistFlags kEi = 0x4 | 0x8 | 0x10 | 0x80 | 0x100 | 0x200 | 0x400 | 0x800 | 0x4000 |
                             0x10000 | 0x20000 | 0x40000 | 0x1000000 | 0x2000000 | 0x4000000 |
                             DistFlags{1} << 34;
-  EXPECT_EQ(kOurFlags, kEi | 0x20 | DistFlags{1} << 32 | DistFlags{1} << 35);
+  EXPECT_EQ(kOurFlags, kEi | 0x20 | 0x400000 | 0x800000 | DistFlags{1} << 32 | DistFlags{1} << 35);
 }
 
 TEST(Flags, TheDigestOfOtp25StandsForAllThatAreRequired) {

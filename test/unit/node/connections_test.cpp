@@ -224,11 +224,10 @@ TEST_F(NodeConnections, TooMuchSentToAPeerThatIsNotUpYetFailsTheAttempt) {
   std::string result;
   as(kA, "a", [&](ProcessContext& context) {
     context.call(at("b", kB), integer(1), {}, into(result));
-    const Term large = binary(Bytes(1 << 20, 'x'));
-    for (int i = 0; i < 20; ++i) context.send(at("b", kB), large);
+    for (std::size_t i = 0; i < kMaxSignalsWhileConnecting; ++i) context.send(at("b", kB), {});
   });
   EXPECT_EQ(result, "no: noconnection");
-  EXPECT_TRUE(net.logged(kA, "bytes wait for the connection"));
+  EXPECT_TRUE(net.logged(kA, "signals wait for the connection"));
 }
 
 TEST_F(NodeConnections, ThreeNodesEachReachTheOthers) {

@@ -256,11 +256,8 @@ TEST_F(NodeHostile, AFrameOfTooManyElementsIsRefusedWithOneLine) {
   EXPECT_TRUE(closed.empty()) << log;
   node.bytes_received(kConnection, frame(60'000'000), now);
   exchange();
-  EXPECT_EQ(closed, std::vector<ConnectionId>{kConnection});
-  EXPECT_EQ(lines("peer@h: bad message: REG_SEND: message: external term: more than 8388608 "
-                  "elements, which is the limit"),
-            1u)
-      << log;
+  EXPECT_TRUE(closed.empty());
+  EXPECT_EQ(lines("refused a message from peer@h: it has more than 8388608 elements"), 1u) << log;
 }
 
 }  // namespace

@@ -208,7 +208,9 @@ TEST_F(NodeWire, APeerThatDoesNotKeepUpIsNotReadUntilItHasTaken) {
   acknowledge_writes = false;
   const std::size_t before = sent_bytes;
   run([&](ProcessContext& context) {
-    context.send(peer_pid(1), binary(Bytes(kBacklogHighWater + 1, 'x')));
+    const Term small = binary(Bytes(1024, 'x'));
+    for (std::size_t sent = 0; sent <= kBacklogHighWater; sent += 1024)
+      context.send(peer_pid(1), small);
   });
   ASSERT_EQ(pauses, std::vector<bool>{true});
   node.bytes_written(kConnection, sent_bytes - before, now);
@@ -217,16 +219,39 @@ TEST_F(NodeWire, APeerThatDoesNotKeepUpIsNotReadUntilItHasTaken) {
   EXPECT_TRUE(closed.empty());
 }
 
-TEST_F(NodeWire, APeerThatTakesNothingIsClosedAtTheHardLimitWithOneLine) {
-  acknowledge_writes = false;
-  const Term large = binary(Bytes(16u << 20, 'x'));
-  for (std::size_t sent = 0; sent <= kBacklogHardLimit && closed.empty(); sent += 16u << 20) {
-    run([&](ProcessContext& context) { context.send_noconnect(peer_pid(1), large); });
-    got.clear();
+class NodeBacklog : public NodeWire {
+ protected:
+  void send_beyond_the_hard_limit() {
+    acknowledge_writes = false;
+    const Term large = binary(Bytes(16u << 20, 'x'));
+    for (std::size_t sent = 0; sent <= 2 * kBacklogHardLimit; sent += 16u << 20) send_term(large);
   }
+  void send_term(const Term& term) {
+    run([&](ProcessContext& context) { context.send_noconnect(peer_pid(1), term); });
+  }
+};
+
+TEST_F(NodeBacklog, APeerThatTakesNothingIsClosedWithOneLine) {
+  send_beyond_the_hard_limit();
+  now.now += kShortStall;
+  send_term(atom("more"));
+  EXPECT_EQ(pauses, std::vector<bool>{true});
+  EXPECT_TRUE(closed.empty());
+  now.now += kLongestStall;
+  send_term(atom("more"));
   EXPECT_EQ(closed, std::vector<ConnectionId>{kConnection});
   EXPECT_NE(log.find("it has not taken"), std::string::npos);
   EXPECT_TRUE(node.connected_nodes().empty());
+}
+
+TEST_F(NodeBacklog, APeerThatReadsSlowlyStays) {
+  send_beyond_the_hard_limit();
+  for (int round = 0; round < 5; ++round) {
+    now.now += kLongestStall / 2;
+    node.bytes_written(kConnection, 1, now);
+    send_term(atom("more"));
+  }
+  EXPECT_TRUE(closed.empty());
 }
 
 // ---- second connections ---------------------------------------------------------------------

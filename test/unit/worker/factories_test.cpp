@@ -53,10 +53,11 @@ TEST(NativeFactories, WhatCannotBeStartedIsRefusedWithItsNameAndWhatCanBe) {
             "no C++ class for nobody; --workers has loaded: Elixir.Counter engine:open");
   for (const char* start :
        {"{gen_server, start_link, [{global, c}, 'Elixir.Counter', 7, []]}",
-        "{gen_server, start_link, [7]}",
-        "{'Elixir.GenServer', start_link, ['Elixir.Counter', 7, [{name, {global, c}}]]}",
-        "{'Elixir.Counter', start_link, [{via, m, n}, 7]}"}) {
-    EXPECT_EQ(resolved(start).substr(0, 37), "expected {local, Name} or name: with ") << start;
+        "{'Elixir.GenServer', start_link, ['Elixir.Counter', 7, [{name, {global, c}}]]}"})
+    EXPECT_EQ(resolved(start), "'Elixir.Counter' 7 {global,c}");
+  for (const char* start :
+       {"{gen_server, start_link, [7]}", "{'Elixir.Counter', start_link, [{via, m, n}, 7]}"}) {
+    EXPECT_EQ(resolved(start).substr(0, 37), "expected an atom, {local, Name} or {g") << start;
   }
   EXPECT_EQ(resolved("{engine, open}"),
             "expected {Module, Function, Arguments}, got {engine,open}");

@@ -1,0 +1,138 @@
+%% A process that is in a :pg group, subscribes to a topic of Phoenix.PubSub or has a :global name
+%% on behalf of a C++ child, and passes on what it gets. OTP and Phoenix take only BEAM processes.
+%%
+%% The child's instances attach to it and detach from it (cnode/worker/memberships.h), and it ends
+%% with the last one. Messages go to the target: the instance that last attached as the holder, or
+%% the successor that the target has named. From then until the old instance has forwarded all that
+%% it got, and the successor has attached, they wait in the mailbox.
+-module(supervisorring_delegate).
+
+-export([child_spec/0, attach/4, init/4]).
+
+-type membership() :: {pg, Scope :: atom(), Group :: term()}
+                    | {pubsub, Name :: atom(), Topic :: binary()}
+                    | {global, Name :: term()}.
+-type role() :: holder | candidate.
+-type error() :: {already_started, pid() | undefined} | {not_running, atom()}
+               | {bad_membership, term()}.
+
+-record(delegate, {membership :: membership(),
+                   instances :: #{pid() => Monitor :: reference()},
+                   target :: pid()}).
+
+%% The :pg scope in which a delegate is found by its child and its membership.
+-define(SCOPE, supervisorring_delegates).
+-define(TAG, '$delegate').
+-define(PATIENCE_MS, 5000).
+
+-spec child_spec() -> supervisor:child_spec().
+child_spec() -> #{id => delegates, start => {pg, start_link, [?SCOPE]}}.
+
+-spec attach(supervisorring:child_name(), membership(), Instance :: pid(), role()) ->
+          {ok, pid()} | {error, error()}.
+attach(Child, Membership, Instance, Role) ->
+    attach(pg:get_members(?SCOPE, {Child, Membership}), Child, Membership, Instance, Role).
+
+attach([], Child, Membership, Instance, _Role) ->
+    proc_lib:start(?MODULE, init, [self(), Child, Membership, Instance]);
+attach([Delegate | Others], Child, Membership, Instance, Role) ->
+    Alias = monitor(process, Delegate, [{alias, reply_demonitor}]),
+    Delegate ! {?TAG, Instance, {attach, Role, Alias}},
+    receive
+        {Alias, attached} -> {ok, Delegate};
+        {'DOWN', Alias, process, _, _} -> attach(Others, Child, Membership, Instance, Role)
+    after ?PATIENCE_MS ->
+        Delegate ! {?TAG, Instance, detach},
+        attach(Others, Child, Membership, Instance, Role)
+    end.
+
+-spec init(Parent :: pid(), supervisorring:child_name(), membership(), Instance :: pid()) -> ok.
+init(Parent, Child, Membership, Instance) ->
+    case acquire(Membership) of
+        ok ->
+            ok = pg:join(?SCOPE, {Child, Membership}, self()),
+            proc_lib:init_ack(Parent, {ok, self()}),
+            loop(#delegate{membership = Membership, target = Instance,
+                           instances = #{Instance => watch(Instance)}});
+        {error, _} = Error ->
+            proc_lib:init_ack(Parent, Error)
+    end.
+
+acquire({global, Name}) ->
+    case global:register_name(Name, self()) of
+        yes -> ok;
+        no -> {error, {already_started, global:whereis_name(Name)}}
+    end;
+acquire({pg, Scope, Group}) when is_atom(Scope) ->
+    if_running(Scope, fun() -> pg:join(Scope, Group, self()) end);
+acquire({pubsub, Name, Topic}) when is_atom(Name), is_binary(Topic) ->
+    if_running(Name, fun() ->
+        supervisorring_elixir:call('Elixir.Phoenix.PubSub', subscribe, [Name, Topic])
+    end);
+acquire(Other) ->
+    {error, {bad_membership, Other}}.
+
+if_running(Name, Acquire) ->
+    case whereis(Name) of
+        undefined -> {error, {not_running, Name}};
+        _ -> Acquire()
+    end.
+
+watch(Instance) -> monitor(process, Instance, [{tag, ?TAG}]).
+
+loop(#delegate{target = Target} = Delegate) ->
+    receive
+        {?TAG, Instance, {attach, Role, Alias}} -> loop(add(Instance, Role, Alias, Delegate));
+        {?TAG, Instance, detach} -> remove(Instance, normal, Delegate);
+        {?TAG, _Monitor, process, Instance, Reason} -> remove(Instance, Reason, Delegate);
+        {?TAG, Target, {moved, Successor}} -> pass_to(Successor, Delegate);
+        {?TAG, Instance, {moved, _Successor}} -> release(Instance, none), loop(Delegate);
+        Message ->
+            Target ! Message,
+            loop(Delegate)
+    end.
+
+add(Instance, Role, Alias, #delegate{instances = Instances, target = Target} = Delegate) ->
+    Alias ! {Alias, attached},
+    Monitor = case Instances of #{Instance := Known} -> Known; _ -> watch(Instance) end,
+    Delegate#delegate{instances = Instances#{Instance => Monitor},
+                      target = case Role of holder -> Instance; candidate -> Target end}.
+
+%% The old instance detaches by way of its successor, so that nothing overtakes what it forwards.
+pass_to(Successor, #delegate{target = Old, instances = Instances} = Delegate)
+  when is_map_key(Successor, Instances) ->
+    release(Old, Successor),
+    receive {?TAG, Old, detach} -> ok
+    after ?PATIENCE_MS -> ok
+    end,
+    remove(Old, {shutdown, handoff}, Delegate#delegate{target = Successor});
+pass_to(_Successor, #delegate{target = Old} = Delegate) ->
+    release(Old, none),
+    remove(Old, {shutdown, handoff}, await_attach(Delegate)).
+
+release(Instance, Successor) -> Instance ! {'$delegate_released', self(), Successor}.
+
+await_attach(Delegate) ->
+    receive {?TAG, Instance, {attach, _Role, Alias}} -> add(Instance, holder, Alias, Delegate)
+    after ?PATIENCE_MS -> Delegate
+    end.
+
+remove(Instance, Reason, #delegate{instances = Instances, target = Target} = Delegate) ->
+    case maps:take(Instance, Instances) of
+        error ->
+            loop(Delegate);
+        {_, Rest} when map_size(Rest) =:= 0 ->
+            finish(Reason, Delegate);
+        {Monitor, Rest} ->
+            demonitor(Monitor, [flush]),
+            Next = case Instance of Target -> hd(maps:keys(Rest)); _ -> Target end,
+            loop(Delegate#delegate{instances = Rest, target = Next})
+    end.
+
+%% The name is free before anybody sees this process end. An exit signal gives its callers the
+%% child's reason without a second crash report.
+finish(Reason, #delegate{membership = Membership}) ->
+    _ = [global:unregister_name(Name)
+         || {global, Name} <- [Membership], global:whereis_name(Name) =:= self()],
+    exit(self(), Reason),
+    ok.

@@ -12,9 +12,21 @@
 #include "supervisorring/external_format.h"
 #include "supervisorring/worker.h"
 
+// The upgrade test also compiles this file with the headers of a release that has no actors.
+#if __has_include("supervisorring/actor.h")
+#include "supervisorring/actor.h"
+#define CHAOS_HAS_ACTORS
+#endif
+
 using namespace supervisorring;
 
 namespace {
+
+#ifdef CHAOS_HAS_ACTORS
+using Base = ActorBase;
+#else
+using Base = GenServer;
+#endif
 
 Term now() {
   const auto elapsed = std::chrono::system_clock::now().time_since_epoch();
@@ -32,7 +44,7 @@ void append_to_journal(const Term& record) {
   if (write(file, frame.data(), frame.size()) != std::ssize(frame)) std::abort();
 }
 
-class Ledger : public GenServer {
+class Ledger : public Base {
  public:
   ~Ledger() override {
     if (!instance_.is_nil()) record("exit", {{atom("reason"), exit_reason_}});
@@ -113,7 +125,22 @@ class Ledger : public GenServer {
   }
   Term state() const { return tuple(atom("state"), instance_, Term::list(values_)); }
 
+#ifdef CHAOS_HAS_ACTORS
+  // It is suspended both before and after its change.
+  Task<> append_in_coroutine(Term value, From from) {
+    co_await delay(duration("defer_ms") / 10);
+    append(value);
+    if (has("checkpoint")) co_return reply_after_checkpoint(from, state());
+    co_await delay(duration("defer_ms") / 10);
+    reply(from, state());
+  }
+#endif
+
   CallReaction handle_append(const Term& value, const From& from) {
+#ifdef CHAOS_HAS_ACTORS
+    // Half of the children have this trait, which means nothing else in C++.
+    if (has("exits_on_error")) return run(append_in_coroutine(value, from)), noreply();
+#endif
     append(value);
     if (has("checkpoint")) return reply(state()).after_checkpoint();
     if (duration("defer_ms").count() == 0) return reply(state());

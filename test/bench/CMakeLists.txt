@@ -17,3 +17,6 @@ target_link_libraries(shared_set PRIVATE supervisorring::worker)
 # A C++ child that blocks, for the row `blocked`.
 add_library(faulty_worker MODULE ../ct/faulty_worker.cpp)
 target_link_libraries(faulty_worker PRIVATE supervisorring::worker)
+# Typed and streaming C++ children, for the rows `typed`, `stream` and `large`.
+add_library(engine_worker MODULE ../ct/engine_worker.cpp)
+target_link_libraries(engine_worker PRIVATE supervisorring::worker)

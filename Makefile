@@ -86,7 +86,7 @@ test-tools:
 	@.ci/test-tools
 
 lint-tools:
-	@.ci/setup clang-format clang-tidy-16 shellcheck erlang-dialyzer
+	@.ci/setup clang-format clang-tidy-16 shellcheck erlang-dialyzer libzstd-dev
 
 # The checks of new files: all, or make lint-new CHECKS="xref dialyzer". .ci/lint names them.
 lint-new: lint-tools

@@ -160,6 +160,18 @@ cmake_user() {
     "$installed/bin/ringnode" run --name "workers_$$@127.0.0.1" --workers ./libcounter.so
 }
 
+# The example that streams, built against what `make install` installs.
+zstd_example() {
+  "$root/.ci/setup" libzstd-dev zstd
+  mkdir "$dir/zstd" && cd "$dir/zstd"
+  step cmake --install "$build" --prefix "$PWD"
+  step g++ -std=c++20 -fPIC -shared -I include "$root/cnode/examples/compressor.cpp" -lzstd \
+    -o libcompressor.so
+  check elixir -pa "$root/_build/default/lib/supervisorring/ebin" "$here/compress.exs" \
+    "$PWD/bin/ringnode" "$PWD/libcompressor.so" "$PWD/bin/ringnode"
+  zstd -dc compressed.zst | cmp - bin/ringnode
+}
+
 # The program for every Linux has libpq within it, and registers as a member in the database.
 static_postgres() {
   if ! bin=$("$root/test/postgres.sh" --bin 2>"$dir/log"); then
@@ -183,7 +195,7 @@ static_postgres() {
 
 [ $# -gt 0 ] ||
   set -- rebar_checkouts mix_path rebar_git mix_git mix_prebuilt rebar_prebuilt cmake_user \
-    static_postgres
+    zstd_example static_postgres
 for way in "$@"; do
   start=$(date +%s)
   ("$way")

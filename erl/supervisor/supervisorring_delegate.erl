@@ -110,7 +110,9 @@ pass_to(_Successor, #delegate{target = Old} = Delegate) ->
     release(Old, none),
     remove(Old, {shutdown, handoff}, await_attach(Delegate)).
 
-release(Instance, Successor) -> Instance ! {'$delegate_released', self(), Successor}.
+release(Instance, Successor) ->
+    Instance ! {'$delegate_released', self(), Successor},
+    ok.
 
 await_attach(Delegate) ->
     receive {?TAG, Instance, {attach, _Role, Alias}} -> add(Instance, holder, Alias, Delegate)

@@ -79,6 +79,7 @@ void api_delete_child(ProcessContext& context, const State& state, const Term& s
          [state, sup, id, then](ProcessContext& ctx, std::variant<Term, RpcError> answer) {
            const Term* value = std::get_if<Term>(&answer);
            if (!value || !value->is_atom("ok")) return then(ctx, answer);
+           if (state->find(sup)->is_unlisted(id)) return then(ctx, answer);
            state->find(sup)->list->remove(ctx, id,
                                           [state, sup, then](ProcessContext& in, Term result) {
                                             list_changed(in, *state, sup);
@@ -239,6 +240,10 @@ void define_supervisorring(Node& node, const State& state) {
   define("place", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     api_place(ctx, state, a[0], a[1], to_done(std::move(done)));
   });
+  define("stored_page", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+    if (!state->find(a[0])) return done(noproc(a[0], a[1]));
+    state->store.list_ids(ctx, a[0], a[1], to_store_answer(std::move(done)));
+  });
   const auto define_change = [&](const char* name, Change change) {
     define(name, 2, make_change(name, std::move(change)));
   };
@@ -278,6 +283,7 @@ void define_supervisorring(Node& node, const State& state) {
   });
   define("forget_child", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->find(a[0])) return done(noproc(a[0], a[1]));
+    if (state->find(a[0])->is_unlisted(a[1])) return done(atom("ok"));
     state->find(a[0])->list->remove(
         ctx, a[1], [done](ProcessContext&, Term result) { done(std::move(result)); });
   });
@@ -407,7 +413,7 @@ void api_start_child(ProcessContext& context, std::shared_ptr<SupervisionState> 
 void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
   define_supervisorring(node, state);
   define_elixir_supervisor(node, state);
-  define_call(node);
+  define_call(node, state);
   define_explain(node, state);
   define_resolve_id(node, state);
   define_exec(node, state);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/server_call.h"
 #include "crdt/mutation.h"
 
 namespace supervisorring {
@@ -106,13 +107,17 @@ class ChildCall final : public Process {
 
 }  // namespace
 
-void define_call(Node& node) {
+void define_call(Node& node, const std::shared_ptr<SupervisionState>& state) {
   node.define_function("supervisorring", "call", 4,
-                       [](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
+                       [state](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
                          const auto ms = arguments[3].as_int64();
                          if (!ms || *ms < 0) return done(RpcError{atom("error"), atom("badarg")});
-                         auto call = std::make_unique<ChildCall>(
-                             std::move(arguments), std::chrono::milliseconds(*ms), done);
+                         const std::chrono::milliseconds timeout(*ms);
+                         const SupervisorState* const sup = state->find(arguments[0]);
+                         std::unique_ptr<Process> call =
+                             sup && sup->flags.on_demand
+                                 ? make_server_call(state, std::move(arguments), timeout, done)
+                                 : std::make_unique<ChildCall>(std::move(arguments), timeout, done);
                          if (!context.spawn(std::move(call), {}))
                            done(RpcError{atom("error"), atom("system_limit")});
                        });

@@ -5,10 +5,11 @@
 // there, or does not run yet, is made again.
 #pragma once
 
+#include "cluster/shared_state.h"
 #include "node/node.h"
 
 namespace supervisorring {
 
-void define_call(Node&);
+void define_call(Node&, const std::shared_ptr<SupervisionState>&);
 
 }  // namespace supervisorring

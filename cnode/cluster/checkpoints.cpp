@@ -297,6 +297,29 @@ std::unordered_set<Term> Checkpoints::ids_of(const Term& supervisor) const {
   return ids;
 }
 
+// The entries are read from the last to the first, since the last one replaces one that is erased.
+// The cursor is {Life, Left}, and holds for one life of this member's map.
+void Checkpoints::list_ids(ProcessContext& context, const Term& supervisor, const Term& cursor,
+                           Answer then) {
+  constexpr std::size_t kPage = 2'000;
+  if (!is_available()) return then(context, error_answer(atom("no_quorum")));
+  std::size_t left = states();
+  if (!cursor.is_atom("start")) {
+    if (!cursor.is_tuple(2) || cursor[0] != integer(life()))
+      return then(context, error_answer(atom("member_restarted")));
+    left = std::min(left, static_cast<std::size_t>(cursor[1].as_int64().value_or(0)));
+  }
+  std::vector<Term> ids;
+  for (std::size_t looked = 0; left > 0 && looked < kPage; ++looked) {
+    const auto [key, versions] = map().map().entries().at(--left);
+    if (key.is_tuple(2) && key[0] == supervisor && diverged_from(versions, {}) != nullptr)
+      ids.push_back(key[1]);
+  }
+  then(context,
+       tuple(atom("ok"), Term::list(std::move(ids)),
+             left == 0 ? atom("done") : tuple(integer(life()), Term::unsigned_integer(left))));
+}
+
 void Checkpoints::remove(ProcessContext& context, const ChildKey& child, Answer then) {
   end(child, Role::holder);
   const std::vector<Term> keys = keys_of(child);

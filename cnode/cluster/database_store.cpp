@@ -171,6 +171,27 @@ void DatabaseStore::remove(ProcessContext& context, const ChildKey& child, Answe
                 .outlasts_timeout = true});
 }
 
+// The cursor is the last key that was read.
+void DatabaseStore::list_ids(ProcessContext& context, const Term& supervisor, const Term& cursor,
+                             Answer then) {
+  const auto conclude = [supervisor](ProcessContext&, const Outcome& outcome) {
+    std::vector<Term> ids;
+    Term next = atom("done");
+    for (const sql::Row& row : outcome.results[0]) {
+      const Result<Term> name = decode_whole(row.bytes(1));
+      if (row.boolean(2) && name && name->is_tuple(2) && (*name)[0] == supervisor)
+        ids.push_back((*name)[1]);
+      next = Term::binary(row.bytes(0));
+    }
+    return tuple(atom("ok"), Term::list(std::move(ids)), next);
+  };
+  sql::Statement statement{postgres::kListChildren,
+                           {sql::bytea(Bytes(cursor.is_binary() ? cursor.bytes() : "")),
+                            sql::bytea(external_form(Term()))}};
+  session_.submit(context,
+                  {{std::move(statement)}, conclude, std::move(then), postgres::kWriteTimeout});
+}
+
 // ---- for handoffs ----------------------------------------------------------------------------
 
 class DatabaseStore::OfSupervisor final : public SavedStates {

@@ -51,6 +51,7 @@ class DatabaseStore final : public Store {
   void end(const ChildKey&, Role) override;
   void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) override;
   void remove(ProcessContext&, const ChildKey&, Answer) override;
+  void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) override;
   std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
 
  private:

@@ -58,7 +58,8 @@ void Instances::start_native(ProcessContext& context, const Candidate& candidate
                       .parent = context.self(),
                       .held = NativeHeld::yes,
                       .child = {sup_.name, candidate.spec->id},
-                      .is_candidate = true},
+                      .is_candidate = true,
+                      .server = server_options(candidate.spec->start)},
                      Role::candidate);
 }
 

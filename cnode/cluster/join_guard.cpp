@@ -248,6 +248,9 @@ void JoinGuard::answered(ProcessContext& context) {
     found_.clear();
     return void(context.send_after(kLook, context.self(), atom("look")));
   }
+  for (RemoteSupervisor& found : found_)
+    if (const SupervisorState* const sup = all_->find(found.name); sup && sup->flags.on_demand)
+      found.children.push_back(sup->flags.on_demand->spec_for(atom("on_demand")));
   start_again(context);
   leave_to_beams(context);
   const std::string store = other_store();

@@ -45,6 +45,7 @@ void LocalSup::handle_message(ProcessContext& context, const Term& message) {
   } else if (message.is_tagged("EXIT", 3)) {
     handle_exit(context, message[1], message[2]);
   } else if (host_->handle_message(context, message)) {
+  } else if (sup_->flags.on_demand && handle_on_demand_message(context, message)) {
   } else if (message == kSupervisorTimeout) {
     const Instant now = context.time().now;
     const Duration late = now - std::exchange(timer_at_, std::nullopt).value_or(now);
@@ -191,6 +192,7 @@ void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
   NativeStart native{std::move(*worker), context.self()};
   native.child = {child.supervisor, child.id};
   native.is_first = is_first_start(start);
+  native.server = server_options(start.spec->start);
   // One that a legacy member has started here gets its state by migrate/3. One that has run here
   // is started again by restart_child.
   const bool restores =
@@ -209,6 +211,7 @@ void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
 bool LocalSup::is_first_start(const SupStart& start) const {
   const Term& id = start.spec->id;
   if (start.call == 0 || start.replaces.is_pid()) return false;
+  if (start.spec->is_on_demand()) return !sup_->saved->has_state(id);
   if (!starts_.contains(start.call)) return true;
   return sup_->is_static(id) && !sup_->manager->has_failed_over(id) && !sup_->saved->has_state(id);
 }
@@ -273,22 +276,26 @@ void LocalSup::restore(ProcessContext& context, const Term& id, Role role, Resto
 
 void LocalSup::give_state(ProcessContext& context, StartToken token, const Term& id,
                           const Term& pid) {
-  const auto released = [this, token, pid](ProcessContext& own, const Result<Term>& result) {
-    if (result) {
-      native_started(own, token, pid, Term());
-      return perform(own);
-    }
-    // The next attempt needs the instance's registered name.
+  // The next attempt needs the instance's registered name.
+  const auto fail = [this, token, pid](ProcessContext& own, const Term& why) {
     stop_native(own, all_->native, pid, NativeKill{},
-                [this, token, why = binary(result.error())](ProcessContext& in, const Term&) {
+                [this, token, why](ProcessContext& in, const Term&) {
                   native_started(in, token, Term(), why);
                   perform(in);
                 });
   };
+  const auto loaded = [this, token, pid, fail](ProcessContext& own, const CallResult& result) {
+    if (!result.ok)
+      return fail(own, sup_->flags.on_demand
+                           ? result.value
+                           : binary("the new instance ended: " + to_text(result.value, 500)));
+    native_started(own, token, pid, Term());
+    perform(own);
+  };
   restore(context, id, Role::holder,
-          [this, pid, released](ProcessContext& own, const Result<std::optional<Term>>& state) {
-            if (!state) return released(own, Error{state.error()});
-            release_native(own, all_->native, pid, *state, kForever, released);
+          [=, this](ProcessContext& own, const Result<std::optional<Term>>& state) {
+            if (state) load_native(own, all_->native, pid, *state, loaded);
+            else fail(own, binary(state.error()));
           });
 }
 
@@ -329,6 +336,7 @@ void LocalSup::exit_child(ProcessContext& context, const SupExitChild& exit) {
 // start again when the ring changes, as with the original. In a supervisor without a module all are
 // added: the list may not name yet what ended at once.
 void LocalSup::forget(ProcessContext& context, const Term& id) {
+  if (sup_->is_unlisted(id)) return forget_passivated(context, id);
   all_->store.remove(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
   all_->faults.release(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
   // A temporary child is in no list, and in the table no more.

@@ -7,6 +7,7 @@
 // SupervisorState::local_box.
 #pragma once
 
+#include <deque>
 #include <memory>
 #include <unordered_map>
 #include <unordered_set>
@@ -48,6 +49,7 @@ class LocalSup : public Process {
   void start_children(ProcessContext&, const std::vector<MgrStart>&);
   void execute(ProcessContext&, const std::vector<handoff::Command>&);
   void forget_holding(const Term& id) { all_->store.end({sup_->name, id}, Role::holder); }
+  void passivate(ProcessContext&, const Term& id, const Term& pid);
 
   // For Instances, in this process's context.
   void to_manager(ProcessContext&, std::function<void(ChildManager&, Instant)>);
@@ -71,6 +73,12 @@ class LocalSup : public Process {
   Answer after_forgetting(const Term& id, Answer then);
   bool add_on_beam(ProcessContext&, const Term& from, const Term& spec);
   Term to_keep(const Term& spec) const;
+  // local_sup_on_demand.cpp
+  void activate(ProcessContext&, const Term& from, const Term& id);
+  bool handle_on_demand_message(ProcessContext&, const Term& message);
+  void make_room(ProcessContext&);
+  void forget_passivated(ProcessContext&, const Term& id);
+  bool is_passive(const Term& id) const;
   // local_sup_failing.cpp
   void release_first(ProcessContext&, const Term& request, Here here, Answer failed);
   void prepare_failing(ProcessContext&, const Term& request);
@@ -117,6 +125,12 @@ class LocalSup : public Process {
   std::unordered_set<Term> stopping_;            // pids
   std::uint64_t changes_told_ = 0;               // of the table, to the child manager
   std::optional<Instant> timer_at_;
+  struct Activation {
+    Term from, id;
+    Instant until;
+  };
+  std::deque<Activation> awaiting_room_;
+  bool room_timer_is_set_ = false;
 
   std::unique_ptr<ChildHost> host_;
   std::unique_ptr<Instances> instances_;

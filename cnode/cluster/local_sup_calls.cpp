@@ -19,6 +19,7 @@ std::optional<std::pair<Term, Need>> need_of(const Term& request) {
   const std::string_view what = request[0].atom_name();
   const Term& argument = request[1];
   if (what == "terminate_child") return std::pair(argument, Need::end);
+  if (what == "activate") return std::pair(argument, Need::start);
   if (what == "restart_child" || what == "delete_child" || what == "get_childspec")
     return std::pair(argument, Need::entry);
   const Term* const id = id_in(argument);
@@ -66,6 +67,7 @@ void LocalSup::handle_call(ProcessContext& context, const Term& from, const Term
 }
 
 void LocalSup::call_here(ProcessContext& context, const Term& from, const Term& request) {
+  if (request.is_tagged("activate", 2)) return activate(context, from, request[1]);
   if ((request.is_tagged("add_child", 2) || request.is_tagged("add_child_here", 2)) &&
       from.is_tuple(2))
     return add_child(context, from, request[1]);
@@ -88,6 +90,7 @@ void LocalSup::call_here(ProcessContext& context, const Term& from, const Term& 
 // start_child, answered when the supervisor's list has the child, too. A new child is written down
 // while it starts.
 void LocalSup::add_child(ProcessContext& context, const Term& from, const Term& spec) {
+  if (sup_->flags.on_demand) return context.reply(from, error_answer(atom("on_demand")));
   if (sup_->list->is_void(spec)) return context.reply(from, error_answer(atom("superseded")));
   if (add_on_beam(context, from, spec)) return;
   const Term* const id = id_in(spec);
@@ -144,6 +147,9 @@ std::optional<Term> LocalSup::answered_at_once(const Term& request) const {
     return count_children_here(*sup_);
   const bool minority = all_->ring.minority() || (sup_->manager && sup_->manager->stands_down());
   const bool deletes = request.is_tagged("delete_child", 2);
+  // A child on demand that is not active has nothing but its saved state.
+  if ((deletes || request.is_tagged("terminate_child", 2)) && is_passive(request[1]))
+    return atom("ok");
   // It was deleted before, but the members' list did not hear of that: who asks again tells it.
   if (deletes && !minority && !sup_->local->find(request[1]) && sup_->list->spreads_itself() &&
       sup_->list->keeps(request[1])) {

@@ -374,6 +374,10 @@ void ManagerProcess::in_local(ProcessContext& context,
 
 void ManagerProcess::perform_one(ProcessContext& context, MgrEffect& effect) {
   if (auto* e = std::get_if<MgrStop>(&effect)) return stop(context, e->id);
+  if (auto* e = std::get_if<MgrPassivate>(&effect))
+    return in_local(context, [what = *e](LocalSup& local, ProcessContext& ctx) {
+      local.passivate(ctx, what.id, what.pid);
+    });
   if (auto* e = std::get_if<handoff::Send>(&effect)) return queue_step(context, *e);
   if (auto* e = std::get_if<handoff::Command>(&effect)) return commands_.push_back(std::move(*e));
   if (auto* e = std::get_if<handoff::Dropped>(&effect)) {

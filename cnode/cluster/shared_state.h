@@ -117,6 +117,8 @@ struct SupervisorState {
   std::optional<Instant> up_until;
 
   bool runs() const { return phase == SupervisorPhase::running; }
+  // A child on demand is in no list, unless the supervisor had it before it got that flag.
+  bool is_unlisted(const Term& id) const { return flags.on_demand && !list->keeps(id); }
   bool is_static(const Term& id) const {
     return std::ranges::any_of(static_children,
                                [&](const SharedSpec& child) { return child->id == id; });

@@ -70,6 +70,9 @@ class Store {
   virtual void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) = 0;
   // The child is deleted, or has ended for good. Answers ok or {error, Why}.
   virtual void remove(ProcessContext&, const ChildKey&, Answer) = 0;
+  // Lists the supervisor's children that have a saved state. The first cursor is `start`. Answers
+  // {ok, Ids, NextCursor | done} or {error, Why}.
+  virtual void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) = 0;
 
   // ---- for a store in which states can diverge -------------------------------------------------
   // The holder has merged the states that `lineage` names.

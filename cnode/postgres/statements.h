@@ -95,6 +95,11 @@ inline constexpr const char* kNextEpoch = R"(
   on conflict (key) do update set epoch = nextval('next_epoch')
   returning epoch, case when $3 then )" SUPERVISORRING_NOTIFY " end";
 
+// Returns the children after the key $2, and whether each has a state for the part $3.
+inline constexpr const char* kListChildren = R"(
+  select key, name, exists (select from states s where s.key = c.key and s.part = $3)
+  from children c where key > $2 order by key limit 2000)";
+
 // ---- specs -----------------------------------------------------------------------------------
 
 // $3 is the name, $4 the spec, and $5 and $6 are its request and attempt. Only the holder replaces

@@ -30,6 +30,10 @@ struct MgrDelete {
 struct MgrStop {
   Term id;
 };
+// Have the instance handle the requests that it has been sent, and then end.
+struct MgrPassivate {
+  Term id, pid;
+};
 // Who looks up owners has to know that the child lies there, as it is pinned; nullopt: no more.
 // `only_on`: the member that owns it, or nobody; []: there is none.
 struct MgrPinned {
@@ -53,8 +57,8 @@ struct MgrReport {
 
 // A handoff::Command is answered by command_done().
 using MgrEffect =
-    std::variant<MgrStart, MgrDelete, MgrStop, MgrPinned, MgrFailing, MgrSend, MgrReport,
-                 handoff::Send, handoff::Command, handoff::Record, handoff::Dropped>;
+    std::variant<MgrStart, MgrDelete, MgrStop, MgrPassivate, MgrPinned, MgrFailing, MgrSend,
+                 MgrReport, handoff::Send, handoff::Command, handoff::Record, handoff::Dropped>;
 
 // The effects of one supervisor's manager, which its parts add to.
 class ChildEffects {

@@ -27,6 +27,7 @@ void ChildManager::attach(const Supervisor* local, Instant now) {
   refused_starts_.clear();
   ended_starts_.clear();
   ending_.clear();
+  passivating_.clear();
 }
 
 void ChildManager::set_children(const SharedSpecs& children, Instant now) {
@@ -57,7 +58,8 @@ bool ChildManager::change_children(const NamedChanges& changes, Instant now) {
 
 bool ChildManager::is_over(const Term& id, const KnownChild& child) const {
   const auto view = list_has_all_ && !child.wanted ? children_.running(id) : std::nullopt;
-  return view && view->spec.restart != RestartType::temporary && !list_(id);
+  return view && view->spec.restart != RestartType::temporary && !view->spec.is_on_demand() &&
+         !list_(id);
 }
 
 void ChildManager::look_at(const std::vector<Term>& changed, Instant now) {

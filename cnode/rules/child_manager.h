@@ -139,11 +139,18 @@ class ChildManager {
   // The local supervisor's table has changed.
   void table_changed(Instant now) { pump(now); }
   // Whether table_changed() may have something to do.
-  bool watches_table() const { return out_.size() + declared_to_.size() > 0; }
+  bool watches_table() const { return out_.size() + declared_to_.size() + passivating_.size() > 0; }
   // Takes ask, answer, holds and released of this supervisor.
   void received(const Term& node, const PeerBody& body, Instant now);
   void received(const Term& node, std::span<const handoff::Message>, Instant now);
   void timeout(Instant now);
+
+  // ---- children on demand (child_manager_passivation.cpp) ---------------------------------------
+  // Stops an idle instance. Its requests wait until it has left the table, and then activate the
+  // child again. Nothing happens to an instance that is being handed off.
+  void passivate(const Term& id, const Term& pid, Instant now);
+  // Passivates the oldest instances, until at most `most` are left.
+  void evict_down_to(std::size_t most, Instant now);
 
   // ---- outputs ----------------------------------------------------------------------------------
   std::vector<MgrEffect> take_effects() { return effects_.take(); }
@@ -279,6 +286,9 @@ class ChildManager {
   void review_instances(Instant now);
   void depose(const Term& id);
 
+  // child_manager_passivation.cpp
+  void follow_passivation(const Term& id, Instant now);
+
   // child_manager_holders.cpp
   bool holds(const Term& id, Instant now) const;
   void pump_directory(Instant now);
@@ -329,6 +339,7 @@ class ChildManager {
   std::unordered_set<Term> refused_starts_;     // of those, see store_refused()
   std::unordered_set<Term> ended_starts_;       // of those, see end_requested()
   std::unordered_set<Term> ending_;             // see is_deposed()
+  std::unordered_map<Term, Term> passivating_;  // pids, by id. Invariant: none of them moves
   struct Went {
     Instant at;
     Term to;

@@ -81,7 +81,8 @@ void ChildManager::begin_handoffs(Instant now) {
     const Term id = to_move_.begin()->first;
     const KnownChild* const child = children_.find(id);
     const bool goes = child && child->owner && !is_ours(child) && moves(*child) && !moves(id) &&
-                      !ending_.contains(id) && children_.running(id).has_value();
+                      !ending_.contains(id) && !passivating_.contains(id) &&
+                      children_.running(id).has_value();
     if (goes && move_rate_ && !move_rate_->take(now)) return;
     to_move_.erase(to_move_.begin());
     if (goes && is_over(id, *child)) effects_.add(MgrStop{id});
@@ -228,7 +229,8 @@ void ChildManager::admit(const handoff::Target::Offered& offered) {
   }
   if (ownership_ == Ownership::recorded) directory_.add(offered.source, id);
   const auto view = local_->find(id);
-  if (out_.contains(id) || starting_.contains(id) || ending_.contains(id))
+  if (out_.contains(id) || starting_.contains(id) || ending_.contains(id) ||
+      passivating_.contains(id))
     return in_.refuse(offered, atom("busy"));
   if (view && view->state == Supervisor::ChildState::running && !saved_->arbitrates()) {
     effects_.report(SupReport::Level::notice, id,
@@ -275,7 +277,8 @@ void ChildManager::review_instances(Instant now) {
   while (!to_review_.empty() && out_.size() < kMaxMovesInFlight) {
     const Term id = to_review_.begin()->first;
     to_review_.erase(to_review_.begin());
-    if (!children_.running(id) || moves(id) || ending_.contains(id)) continue;
+    if (!children_.running(id) || moves(id) || ending_.contains(id) || passivating_.contains(id))
+      continue;
     const Standing standing = saved_->standing(id);
     const bool ours = is_ours(children_.find(id));
     if (standing == Standing::stale) depose(id);

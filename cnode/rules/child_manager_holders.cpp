@@ -143,18 +143,20 @@ void ChildManager::follow_table(Instant now) {
   if (!local_) return;
   const RecentChanges& changes = local_->recent_changes();
   const std::uint64_t followed_until = std::exchange(followed_until_, changes.count());
-  if (asks_.size() + out_.size() + declared_to_.size() == 0) return;
+  if (asks_.size() + out_.size() + declared_to_.size() + passivating_.size() == 0) return;
   std::vector<Term> ids;
   if (!changes.since(followed_until, ids)) {
     ids.assign(asks_.ids().begin(), asks_.ids().end());
     ids.insert(ids.end(), out_.ids().begin(), out_.ids().end());
     for (const auto& [id, owner] : declared_to_) ids.push_back(id);
+    for (const auto& [id, pid] : passivating_) ids.push_back(id);
   }
   for (const Term& id : ids) {
     const auto view = children_.running(id);
     // A legacy member hands a child over by starting it here itself.
     if (view) asks_.erase(id);
     if (out_.contains(id)) out_.instance_is(id, view ? view->pid : Term(), now);
+    follow_passivation(id, now);
     release_if_gone(id, now);
   }
 }
@@ -222,7 +224,7 @@ Route ChildManager::route(const Term& id, Need need, Instant now) const {
     return {Route::Kind::there, in_.source(id)};
   }
   if (stood_down_ || !local_) return here;
-  if (ending_.contains(id)) return wait;
+  if (ending_.contains(id) || passivating_.contains(id)) return wait;
   // The request finds the child between two attempts.
   if (need == Need::entry && starting_.contains(id) && fails_by_itself(id)) return wait;
   if (const auto view = children_.view(id)) {

@@ -148,7 +148,37 @@ OrReason<SharedSpecs> check_list(const Term& specs, std::optional<AutoShutdown> 
   return children;
 }
 
+// Returns false unless the flag is absent, `infinity` or positive.
+template <class Limit>
+bool read_limit(const Term* given, std::optional<Limit>& out) {
+  if (!given || given->is_atom("infinity")) return true;
+  const std::int64_t number = given->as_int64().value_or(0);
+  if (number > 0) out.emplace(number);
+  return number > 0;
+}
+
+std::optional<Term> read_on_demand(const Term& flags, std::optional<OnDemand>& out) {
+  const Term* const module = flags.is_map() ? flags.find("on_demand") : nullptr;
+  if (!module) return std::nullopt;
+  if (!module->is_atom()) return fault("invalid_on_demand", *module);
+  out = OnDemand{*module};
+  if (!read_limit(flags.find("passivate_after"), out->passivate_after))
+    return fault("invalid_passivate_after", flags.at("passivate_after"));
+  if (!read_limit(flags.find("max_active"), out->max_active))
+    return fault("invalid_max_active", flags.at("max_active"));
+  return std::nullopt;
+}
+
 }  // namespace
+
+ChildSpec OnDemand::spec_for(const Term& id) const {
+  const Term after = passivate_after ? integer(passivate_after->count()) : atom("infinity");
+  return {
+      .id = id,
+      .start = tuple(atom("supervisorring_server"), atom("start_link"), list({module, id, after})),
+      .restart = RestartType::transient,
+      .modules = modules_of(module)};
+}
 
 OrReason<ChildSpec> check_child_spec(const Term& spec, std::optional<AutoShutdown> auto_shutdown) {
   RawSpec raw;
@@ -248,6 +278,8 @@ OrReason<SupervisorFlags> check_flags(const Term& flags) {
   if (!read_name(handoff, kHandoffOrders, out.handoff)) return fault("invalid_handoff", handoff);
   if (!read_name(on_crash_loop, kOnCrashLoops, out.on_crash_loop))
     return fault("invalid_on_crash_loop", on_crash_loop);
+  if (auto wrong = read_on_demand(flags, out.on_demand)) return *wrong;
+  if (out.on_demand && !flags.find("on_crash_loop")) out.on_crash_loop = OnCrashLoop::backoff;
   return out;
 }
 
@@ -263,8 +295,15 @@ Term to_term(const SupervisorFlags& flags) {
     pairs.emplace_back(atom("rebalance"), name_of(kRebalances, flags.rebalance));
   if (flags.handoff != HandoffOrder::start_first)
     pairs.emplace_back(atom("handoff"), name_of(kHandoffOrders, flags.handoff));
-  if (flags.on_crash_loop != OnCrashLoop::escalate)
+  if (flags.on_crash_loop != OnCrashLoop::escalate || flags.on_demand)
     pairs.emplace_back(atom("on_crash_loop"), name_of(kOnCrashLoops, flags.on_crash_loop));
+  if (const auto& on_demand = flags.on_demand) {
+    pairs.emplace_back(atom("on_demand"), on_demand->module);
+    if (on_demand->passivate_after)
+      pairs.emplace_back(atom("passivate_after"), integer(on_demand->passivate_after->count()));
+    if (on_demand->max_active)
+      pairs.emplace_back(atom("max_active"), Term::unsigned_integer(*on_demand->max_active));
+  }
   return Term::map(std::move(pairs));
 }
 
@@ -278,6 +317,8 @@ OrReason<SupervisorInit> check_init(const Term& module, const Term& returned) {
   init.flags = std::get<SupervisorFlags>(flags);
   const Term& specs = returned[1][1];
   if (!specs.is_list()) return fault("start_spec", fault("invalid_child_spec", specs));
+  if (init.flags.on_demand && specs.size() > 0)
+    return fault("start_spec", fault("on_demand_takes_no_children", specs));
   const auto is_handler = [&](const Term& item) {
     if (!item.is_tagged("dyn_child_handler", 2) || !item[1].is_atom()) return false;
     init.handlers.push_back(item[1]);
@@ -292,6 +333,8 @@ OrReason<SupervisorInit> check_init(const Term& module, const Term& returned) {
 StartTarget start_target(const ChildSpec& spec) {
   const Term& module = spec.start[0];
   const Term& function = spec.start[1];
+  if (spec.is_on_demand() && spec.start[2].size() == 3 && spec.start[2][0].is_atom())
+    return {spec.start[2][0], function};
   const bool generic = module.is_atom("gen_server") || module.is_atom("Elixir.GenServer");
   if (!generic || !(function.is_atom("start_link") || function.is_atom("start")))
     return {module, function};

@@ -36,6 +36,10 @@ struct ChildSpec {
   Term modules;                                 // dynamic or a list of atoms
   Term node;                                    // the member that it is pinned to; []: none
   bool is_pinned() const { return node.is_atom(); }
+  // No list names it: a request starts it, and its saved state outlasts it.
+  bool is_on_demand() const {
+    return start.is_tuple(3) && start[0].is_atom("supervisorring_server");
+  }
   bool operator==(const ChildSpec&) const = default;
 };
 
@@ -116,6 +120,16 @@ Term to_term(RestartType);
 Term to_term(ChildType);
 Term shutdown_of(const ChildSpec& spec);  // a number of milliseconds, infinity or brutal_kill
 
+// Of a supervisor whose children start with their first request.
+struct OnDemand {
+  Term module;
+  std::optional<std::chrono::milliseconds> passivate_after = {};  // nullopt: never
+  std::optional<std::uint64_t> max_active = {};                   // on one member
+
+  // Its start is {supervisorring_server, start_link, [Module, Id, PassivateAfter]}.
+  ChildSpec spec_for(const Term& id) const;
+};
+
 // The supervisor's {Strategy, MaxR, MaxT}, or OTP's flag map, in which `members` may say who owns
 // its children, `max_children` how many of them one member starts when it is asked to, and
 // `rebalance` when they move.
@@ -129,6 +143,7 @@ struct SupervisorFlags {
   Rebalance rebalance = Rebalance::join;
   HandoffOrder handoff = HandoffOrder::start_first;
   OnCrashLoop on_crash_loop = OnCrashLoop::escalate;
+  std::optional<OnDemand> on_demand = {};
 };
 // The reason is OTP's, as {invalid_strategy, S}, or {invalid_members, M} and the like.
 // simple_one_for_one is an invalid strategy here: its children have no ids, so no owners.

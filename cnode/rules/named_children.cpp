@@ -108,6 +108,7 @@ std::vector<Supervisor::View> NamedChildren::unnamed(const Supervisor& local, In
   for (const Supervisor::View& view : to_look_at(local)) {
     const Term& id = view.spec.id;
     if (const KnownChild* const child = known_.find(id); child && child->wanted) continue;
+    if (view.spec.is_on_demand()) continue;
     // The members do not write down temporary children.
     if (no_other && view.spec.restart == RestartType::temporary) continue;
     const auto known = unnamed_.find(id);

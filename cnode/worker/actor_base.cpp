@@ -29,9 +29,7 @@ void ActorBase::reply_after_checkpoint(const std::optional<From>& from, Term val
 
 void ActorBase::run(Task<> handler) {
   if (handler_) throw std::logic_error("a handler was started while another one is suspended");
-  // Earlier replies wait for a checkpoint, which must not show half of this handler's changes.
-  ChildStrand& strand = ChildStrand::running();
-  if (strand.wants_checkpoint()) strand.act(strand.take_checkpoint());
+  ChildStrand::running().before_coroutine();
   handler_.emplace(std::move(handler)).await_ready();
   continued();
 }

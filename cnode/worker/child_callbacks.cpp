@@ -44,10 +44,15 @@ void ChildStrand::guarded(const char* name, Callback&& callback) {
     const RunningChild::Callback running(name);
     callback();
   } catch (const GenServer::Exit& exit) {
-    end(exit.reason, CallTerminate::yes);
+    crash(exit.reason);
   } catch (const std::exception& exception) {
-    end(cpp_exception(exception.what()), CallTerminate::yes);
-  } catch (...) { end(cpp_exception("not a std::exception"), CallTerminate::yes); }
+    crash(cpp_exception(exception.what()));
+  } catch (...) { crash(cpp_exception("not a std::exception")); }
+}
+
+void ChildStrand::crash(Term reason) {
+  if (server_) server_->blame_last_call(reason);
+  end(std::move(reason), CallTerminate::yes);
 }
 
 void ChildStrand::dispatch(ChildEvent& event) {
@@ -56,7 +61,9 @@ void ChildStrand::dispatch(ChildEvent& event) {
     case Event::timer_fired: return handle_timer(event.number);
     case Event::answer_ok: return handle_answer(event.number, true, event.term);
     case Event::answer_error: return handle_answer(event.number, false, event.term);
-    case Event::flush: save_checkpoint(); return act({Action::flushed, {}, {}, event.number});
+    case Event::flush:
+      save_checkpoint(), save_server();
+      return act({Action::flushed, {}, {}, event.number});
     case Event::stop: return handed_off_ = event.number == 1, handle_stop(event.term);
     case Event::freeze: return handle_freeze(event.number, !event.term.is_atom("no_state"));
     case Event::unfreeze: return handle_unfreeze();
@@ -84,6 +91,10 @@ void ChildStrand::handle_init() {
       act({Action::init_done, {}, atom("ignore")});
       return end(atom("normal"), CallTerminate::no);
     }
+    if (identity_.server) {
+      server_ = std::make_unique<ServerLayer>(*this, *object_, *identity_.server);
+      server_->begin();
+    }
     state_ = identity_.held ? State::held : State::running;
     act({Action::init_done, {}, kOk});
   } catch (const GenServer::Exit& exit) {
@@ -104,7 +115,31 @@ void ChildStrand::handle_stop(const Term& reason) {
   trapping_ = false;  // the second time it ends
 }
 
+void ChildStrand::reply(const Term& from, Term value) {
+  if (server_) server_->reply(from, std::move(value));
+  else act({Action::reply, from, std::move(value)});
+}
+
+void ChildStrand::save_server() {
+  if (server_ && state_ == State::running && !is_suspended())
+    guarded("save_state", [&] { server_->settle(); });
+}
+
+void ChildStrand::note_server_change() {
+  if (state_ == State::running && !is_suspended())
+    guarded("save_state", [&] { server_->note_change(); });
+}
+
+void ChildStrand::before_coroutine() {
+  if (server_) server_->settle_earlier();
+  else if (wants_checkpoint()) act(take_checkpoint());
+}
+
 void ChildStrand::checkpoint(std::optional<Term> reply) {
+  if (server_) {
+    if (reply) server_->reply((*reply)[0], (*reply)[1]);
+    return server_->force_save();
+  }
   auto& replies = work().checkpoint;
   if (!replies) replies.emplace();
   if (reply) replies->push_back(std::move(*reply));
@@ -112,7 +147,7 @@ void ChildStrand::checkpoint(std::optional<Term> reply) {
 
 ChildAction ChildStrand::take_checkpoint() {
   std::vector<Term> replies = std::exchange(work().checkpoint, {}).value_or(std::vector<Term>());
-  std::optional<Term> state = object_->save_state();
+  std::optional<Term> state = server_ ? server_->record() : object_->save_state();
   if (!state) throw std::logic_error("a checkpoint needs save_state()");
   return {Action::checkpoint, {}, tuple(std::move(*state), Term::list(std::move(replies)))};
 }
@@ -123,11 +158,14 @@ void ChildStrand::save_checkpoint() {
 }
 
 void ChildStrand::handle_freeze(std::uint64_t request, bool with_state) {
-  if (with_state && is_suspended()) return void(work().freeze = request);
+  if (with_state) save_server();
+  if (with_state && holds_messages()) return void(work().freeze = request);
   save_checkpoint();
   if (state_ != State::running) return;
   guarded("save_state", [&] {
-    std::optional<Term> state = with_state ? object_->save_state() : std::nullopt;
+    std::optional<Term> state = !with_state ? std::nullopt
+                                : server_   ? server_->record()
+                                            : object_->save_state();
     state_ = State::frozen;
     put_back_batch();
     Term taken = state ? tuple(*state) : Term();
@@ -148,7 +186,8 @@ void ChildStrand::handle_unfreeze() {
 void ChildStrand::handle_release(const Term& state) {
   if (state_ != State::held && state_ != State::running) return;
   guarded("load_state", [&] {
-    if (state.is_tuple(1)) object_->load_state(state[0]);
+    if (state.is_tuple(1) && server_) server_->load(state[0]);
+    else if (state.is_tuple(1)) object_->load_state(state[0]);
     state_ = State::running;
     act({Action::done, {}, Term::boolean(true)});
   });
@@ -158,13 +197,15 @@ void ChildStrand::handle_conflict(const Term& state) {
   if (state_ != State::running) return;
   guarded("conflict", [&] {
     merged_ = true;
-    object_->conflict(state[0]);
+    object_->conflict(server_ ? ServerLayer::state_in(state[0]) : state[0]);
     act({Action::done, {}, Term::boolean(merged_)});
   });
+  save_server();
 }
 
 void ChildStrand::handle_message(const Term& message) {
   if (message.is_tagged("$gen_call", 3) && message[1].is_tuple(2)) return handle_call(message);
+  if (server_ && server_->take(message)) return;
   if (message.is_tagged("$gen_cast", 2))
     return guarded("handle_cast", [&] { react(object_->handle_cast(message[1])); });
   if (message.is_tagged("system", 3))
@@ -180,6 +221,7 @@ void ChildStrand::handle_call(const Term& message) {
     GenServer::From from{message[1]};
     ++work().calls;
     const std::size_t first_action = work_->actions.size();
+    if (server_) return serve(from, message[2]);
     GenServer::CallReaction reaction = object_->handle_call(message[2], from);
     if (auto* reply = std::get_if<GenServer::Reply>(&reaction)) {
       if (reply->waits) return checkpoint(tuple(std::move(from.term), std::move(reply->value)));
@@ -191,6 +233,20 @@ void ChildStrand::handle_call(const Term& message) {
     if (stop->reply) last_reply = ChildAction{Action::reply, from.term, std::move(*stop->reply)};
     end(std::move(stop->reason), CallTerminate::yes, std::move(last_reply));
   });
+}
+
+// A handoff waits for each of these calls, also for one whose reply only waits for a save.
+void ChildStrand::serve(const GenServer::From& from, const Term& request) {
+  act({Action::deferred, from.term});
+  const std::optional<Term> admitted = server_->admit(from.term, request);
+  if (!admitted) return;
+  GenServer::CallReaction reaction = object_->handle_call(*admitted, from);
+  if (auto* reply = std::get_if<GenServer::Reply>(&reaction)) {
+    server_->reply(from.term, std::move(reply->value));
+  } else if (auto* stop = std::get_if<GenServer::Stop>(&reaction)) {
+    if (stop->reply) server_->reply(from.term, std::move(*stop->reply));
+    server_->stop(std::move(stop->reason));
+  }
 }
 
 void ChildStrand::show_state(const Term& from) {
@@ -223,8 +279,9 @@ void ChildStrand::note_deferred(const Term& from, std::size_t first_action) {
 }
 
 void ChildStrand::react(GenServer::Reaction reaction) {
-  if (auto* stop = std::get_if<GenServer::Stop>(&reaction))
-    end(std::move(stop->reason), CallTerminate::yes);
+  auto* const stop = std::get_if<GenServer::Stop>(&reaction);
+  if (stop && server_) server_->stop(std::move(stop->reason));
+  else if (stop) end(std::move(stop->reason), CallTerminate::yes);
 }
 
 void ChildStrand::handle_timer(std::uint64_t number) {

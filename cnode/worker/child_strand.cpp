@@ -60,6 +60,10 @@ ActorBase* ChildStrand::actor() const {
 
 bool ChildStrand::is_suspended() const { return actor() != nullptr && actor()->is_suspended(); }
 
+bool ChildStrand::holds_messages() const {
+  return is_suspended() || (server_ && server_->holds_messages());
+}
+
 void StrandHome::add_done(Done what) {
   std::lock_guard lock(mutex);
   if (over) return;
@@ -166,6 +170,7 @@ Strand::Next ChildStrand::run_turn() {
     if (urgent_pending_.load(std::memory_order_acquire)) handle_urgent();
     handled = handle_mailbox();
     save_checkpoint();
+    if (handled > 0) save_server();
   }
   if (state_ == State::ended && object_) {
     destroy_object();  // outside of its callbacks, and before the node hears of the end
@@ -190,8 +195,11 @@ int ChildStrand::handle_mailbox() {
     if (!event) break;
     work_->handled_bytes += event->size;
     if (handled++ == 0) began = std::chrono::steady_clock::now();
+    else if (server_) note_server_change();
+    if (state_ == State::ended) break;
     dispatch(*event);
-    if (work_->freeze && !is_suspended()) handle_freeze(*std::exchange(work_->freeze, {}), true);
+    if (server_ && !is_suspended()) server_->note_handler_done();
+    if (work_->freeze && !holds_messages()) handle_freeze(*std::exchange(work_->freeze, {}), true);
   }
   if (work_ && work_->calls > 0)
     home_->calls.add(std::exchange(work_->calls, 0u),
@@ -200,15 +208,15 @@ int ChildStrand::handle_mailbox() {
 }
 
 std::optional<ChildEvent> ChildStrand::next_event() {
-  const bool suspended = is_suspended();
-  if (!suspended && work_ && !work_->postponed.empty()) {
+  const bool holds = holds_messages();
+  if (!holds && work_ && !work_->postponed.empty()) {
     ChildEvent event = std::move(work_->postponed.front());
     work_->postponed.pop_front();
     return event;
   }
   while ((work_ && work_->batch_next < work_->batch.size()) || take_batch()) {
     ChildEvent& event = work_->batch[work_->batch_next++];
-    if (!suspended || is_answer(event)) return std::move(event);
+    if (!holds || is_answer(event)) return std::move(event);
     work_->postponed.push_back(std::move(event));
   }
   return std::nullopt;
@@ -219,7 +227,7 @@ bool ChildStrand::has_event() const {
   if (is_blocked(congested | suspended)) return false;
   if (!mailbox_.empty()) return true;
   return work_ && (work_->batch_next < work_->batch.size() ||
-                   (!work_->postponed.empty() && !is_suspended()));
+                   (!work_->postponed.empty() && !holds_messages()));
 }
 
 // A timer that a handler awaits has a continuation.
@@ -310,6 +318,7 @@ Strand::Next ChildStrand::finish_turn(int handled) {
 void ChildStrand::destroy_object() {
   const RunningChild::Callback callback("its destructor");
   if (actor() != nullptr) actor()->cancel();
+  server_.reset();
   object_.reset();
 }
 

@@ -24,6 +24,7 @@
 #include "supervisorring/worker.h"
 #include "term/durations.h"
 #include "worker/native_process.h"
+#include "worker/server_layer.h"
 #include "worker/small_mutex.h"
 #include "worker/strand_pool.h"
 
@@ -141,6 +142,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
     bool held = false;
     bool is_first = false;
     SupervisedChild child = {};
+    std::optional<ServerOptions> server = {};
   };
 
   ChildStrand(std::shared_ptr<StrandHome> home, Worker worker, Identity identity);
@@ -194,9 +196,11 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   const Term& node() const { return home_->node; }
   Term make_ref();
   void act(ChildAction action) { work().actions.push_back(std::move(action)); }
+  void reply(const Term& from, Term value);
   // At the end of this turn the state is saved, once for all that want it.
   void checkpoint(std::optional<Term> reply);  // {From, Reply}
-  bool wants_checkpoint() const { return work_ && work_->checkpoint; }
+  // Earlier replies may wait for a checkpoint, which must not show half of the next handler.
+  void before_coroutine();
   ChildAction take_checkpoint();  // calls save_state()
   void request(ChildAction action, GenServer::Continuation then);
   std::function<void(Term)> when_done(GenServer::Continuation then);
@@ -254,6 +258,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   bool has_event() const;
   bool is_suspended() const;
   bool is_answer(const ChildEvent&) const;
+  bool holds_messages() const;  // all but answers
   void handle_urgent();
   void dispatch(ChildEvent& event);
   void handle_init();
@@ -274,6 +279,11 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void guarded(const char* name, Callback&& callback);
   void destroy_object();
   void react(GenServer::Reaction reaction);
+  void crash(Term reason);
+  void serve(const GenServer::From& from, const Term& request);
+  void save_server();
+  void note_server_change();
+  bool wants_checkpoint() const { return work_ && work_->checkpoint; }
   enum class CallTerminate : bool { no, yes };
   void end(Term reason, CallTerminate, std::optional<ChildAction> last_reply = std::nullopt);
   void put_back_batch();
@@ -306,6 +316,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
 
   // The strand only.
   std::unique_ptr<GenServer> object_;
+  std::unique_ptr<ServerLayer> server_;                // of a child on demand
   std::atomic<const std::type_info*> class_{nullptr};  // of the object; any thread reads it
   std::unique_ptr<Work> work_;
   std::uint64_t next_number_ = 1;

@@ -88,6 +88,11 @@ Result<Worker> WorkerRegistry::resolve(const Term& start) const {
                          : functions_.find({module, std::string(start[1].atom_name())});
   if (exact != functions_.end())
     return with_arguments(start[0], exact->second, start[2].elements());
+  if (module == "supervisorring_server" && start[2].size() == 3 && start[2][0].is_atom()) {
+    const auto entry = modules_.find(start[2][0].atom_name());
+    if (entry == modules_.end()) return unknown(start[2][0]);
+    return found(start[2][0], entry->second, start[2][1], Term());
+  }
   if (is_start_link && module == "gen_server") return resolve_gen_server(start[2]);
   if (is_start_link && module == "Elixir.GenServer") return resolve_elixir_gen_server(start[2]);
   const auto by_module = modules_.find(module);

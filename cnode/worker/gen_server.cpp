@@ -39,7 +39,7 @@ GenServer::Reaction GenServer::handle_info(const Term& message) {
 }
 
 void GenServer::reply(const From& from, Term value) {
-  process().strand_.act({Kind::reply, from.term, std::move(value)});
+  process().strand_.reply(from.term, std::move(value));
 }
 
 void GenServer::checkpoint() { process().strand_.checkpoint(std::nullopt); }

@@ -158,6 +158,12 @@ void release_native(ProcessContext& context, NativeRuntime& runtime, const Term&
                {timeout}, replying(std::move(then), "the new instance ended"));
 }
 
+void load_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                 std::optional<Term> state, CallContinuation then) {
+  context.call(pid, control(runtime, "release", state ? tuple(std::move(*state)) : Term()),
+               {kForever}, std::move(then));
+}
+
 // The child minds the time itself.
 void pause_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
                   Duration timeout, NativeContinuation then) {

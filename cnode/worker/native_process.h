@@ -80,6 +80,13 @@ class NativeRuntime {
 
 enum class NativeHeld : bool { no, yes };
 
+// Of a child on demand (server_layer.h).
+struct ServerOptions {
+  std::optional<Duration> passivate_after;
+};
+// Returns nullopt for the start of any other child.
+std::optional<ServerOptions> server_options(const Term& start);
+
 struct NativeStart {
   Worker worker;                     // from WorkerRegistry::resolve()
   Term parent;                       // the supervisor's pid, which is linked; [] for none
@@ -88,6 +95,7 @@ struct NativeStart {
   SupervisedChild child = {};
   bool is_first = false;      // no instance of the child is known to have run
   bool is_candidate = false;  // another instance holds the child until a handoff commits
+  std::optional<ServerOptions> server = {};
 };
 
 // The atom under which the worker is registered on its node, or [].
@@ -133,6 +141,9 @@ using NativeContinuation = std::function<void(ProcessContext&, Result<Term>)>;
 // Calls load_state() if there is a state, and lets a child run that was started held.
 void release_native(ProcessContext&, NativeRuntime&, const Term& pid, std::optional<Term> state,
                     Duration timeout, NativeContinuation then);
+// The same without a timeout. A failure is the child's exit reason.
+void load_native(ProcessContext&, NativeRuntime&, const Term& pid, std::optional<Term> state,
+                 CallContinuation then);
 
 // Holds new messages, and waits for the replies that the child has deferred, at most for `timeout`.
 // `then` gets a private pid, by which migrate still reaches the child.

@@ -1,7 +1,7 @@
 %% @doc A supervisor whose children are spread over the nodes of a cluster.
 %%
 %% Put `{Supervisorring, name: Counters}' into the supervision tree of every node. The examples here
-%% assume that supervisor, with the README's `Counter' as its child 42.
+%% assume that supervisor, with the tutorial's `Counter' as its child 42.
 %% ```
 %% Supervisorring.call(Counters, 42, :increment)  # => 1
 %% GenServer.call({:via, Supervisorring, {Counters, 42}}, :get)  # => 1
@@ -21,6 +21,7 @@
 -export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, 'handoff?'/0]).
 -export([which_children/1, count_children/1]).
 -export([call/3, call/4, cast/3, stream/3, stream/4, explain/2, plan/1]).
+-export([stored_ids/1]).
 -export([status/0, drain/0, drain/1, undrain/0, undrain/1, leave/0, leave/1]).
 -export([cordon/0, cordon/1, uncordon/0, uncordon/1]).
 -export([global_sup_ref/1, local_sup_ref/1, child_manager_ref/1]).
@@ -48,9 +49,14 @@
                 | {members, all | native | beam | [node(), ...]}
                 | {rebalance, join | drain}
                 | {handoff, start_first | stop_first}
+                | {on_demand, module()}
+                | {passivate_after, timeout()}
+                | {max_active, pos_integer() | infinity}
                 | {persist, boolean()}.
 %% An option of a supervisor. Only `name' is required, and the first of several atoms is the
 %% default. With `persist: false' the supervisor starts empty unless another node runs it.
+%% `on_demand:' names a `Supervisorring.Server' or a C++ class, whose children start with their
+%% first request.
 
 -type on_start_child() :: {ok, pid() | undefined} | {ok, pid(), Info :: term()}
                         | {error, {already_started, pid()} | already_present | max_children
@@ -245,9 +251,18 @@ count_children(Sup) -> supervisorring:count_children(Sup).
 -spec call(name(), id(), term()) -> term().
 call(Sup, Id, Request) -> supervisorring:call(Sup, Id, Request).
 
-%% @doc The same with a time in milliseconds, or `:infinity'.
--spec call(name(), id(), term(), timeout()) -> term().
-call(Sup, Id, Request, Timeout) -> supervisorring:call(Sup, Id, Request, Timeout).
+%% @doc The same with a time in milliseconds, `:infinity', or options.
+%%
+%% A call of a child on demand is repeated until `timeout:', and counts once. With `consistent: true'
+%% it is confirmed by the store even if it changes nothing. Calls with the same `idempotency_key:'
+%% count once within `keep_key:' milliseconds, by default ten minutes.
+-spec call(name(), id(), term(), timeout() | [supervisorring_on_demand:option()]) -> term().
+call(Sup, Id, Request, Options) -> supervisorring:call(Sup, Id, Request, Options).
+
+%% @doc Returns the ids of the children that have a saved state, as a lazy `Enumerable'. If children
+%% are deleted meanwhile, another one may come twice.
+-spec stored_ids(name()) -> Enumerable :: term().
+stored_ids(Sup) -> supervisorring_on_demand:stream_ids(Sup).
 
 %% @doc Sends a cast to the child on any node, at most once. It is held while the child starts or is
 %% handed off. Returns `:ok', also if there is no such child.
@@ -343,7 +358,7 @@ child_manager_ref(Sup) -> supervisorring_global:manager_name(Sup).
 %% @private
 -spec 'MACRO-__using__'(Caller :: term(), Options :: term()) -> Quoted :: term().
 'MACRO-__using__'(_Caller, _Options) ->
-    quoted(supervisorring_elixir:call('Elixir.Code', 'string_to_quoted!', [used()])).
+    supervisorring_elixir:quoted(used()).
 
 %% @private
 -spec '__info__'(atom()) -> term().
@@ -368,13 +383,3 @@ used() ->
       "end\n"
       "defoverridable migrate: 3, conflict: 3,\n"
       "  match: 1, get_all: 0, add: 1, del: 1, child_spec: 1\n">>.
-
-%% As `quote' would give it: no lines of its own, so that the compiler puts in that of `use'.
-quoted({Name, _Meta, Arguments}) ->
-    {quoted(Name), [{generated, true}, {context, ?MODULE}], quoted(Arguments)};
-quoted({Left, Right}) ->
-    {quoted(Left), quoted(Right)};
-quoted(List) when is_list(List) ->
-    [quoted(Each) || Each <- List];
-quoted(Literal) ->
-    Literal.

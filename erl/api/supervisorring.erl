@@ -13,12 +13,12 @@
 -export([start_child/2, start_children/2, terminate_child/2, delete_child/2, restart_child/2]).
 -export([ensure_started/2, remove_child/2, whereis/2, copy_list/1]).
 -export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, is_handoff/0]).
--export([which_children/1, count_children/1]).
+-export([which_children/1, count_children/1, fold_stored/3]).
 -export([status/0, explain/2, plan/1, leave/0, leave/1]).
 -export([drain/0, drain/1, undrain/0, undrain/1, cordon/0, cordon/1, uncordon/0, uncordon/1]).
 -export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
 %% Asked of members by clients and C++ nodes.
--export([locate/2, place/2, definition/1, store/1, resolve_id/2]).
+-export([locate/2, place/2, definition/1, store/1, resolve_id/2, stored_page/2]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
               explained/0, plan/0]).
@@ -42,11 +42,14 @@
 %% `on_crash_loop => backoff': the intensity is counted for each child, and one that exceeds it
 %% restarts with exponential backoff instead of ending the supervisor.
 %% `persist => false': it starts without children and checkpoints, unless another member runs it.
+%% `on_demand': a `supervisorring_server' or a C++ class, whose children start with their first
+%% request. They stop after `passivate_after' idle milliseconds, or beyond `max_active' on a member.
 -type flags() :: #{strategy => supervisor:strategy(), intensity => non_neg_integer(),
                    period => pos_integer(),
                    auto_shutdown => never | any_significant | all_significant,
                    members => members(), max_children => non_neg_integer() | infinity,
-                   rebalance => join | drain, persist => boolean(),
+                   rebalance => join | drain, persist => boolean(), on_demand => module(),
+                   passivate_after => timeout(), max_active => pos_integer() | infinity,
                    handoff => start_first | stop_first, on_crash_loop => escalate | backoff}.
 -type counts() :: #{specs := non_neg_integer(), active := non_neg_integer(),
                     supervisors := non_neg_integer(), workers := non_neg_integer()}.
@@ -151,9 +154,26 @@ call(Sup, Id, Request) ->
 %% @doc Calls the child on any node, like `gen_server:call/3' and at most once. It waits while the
 %% child starts, restarts or is handed off, and exits with `{noproc, _}' if the child does not
 %% exist.
--spec call(sup(), id(), Request :: term(), timeout()) -> Reply :: term().
-call(Sup, Id, Request, Timeout) ->
-    supervisorring_call:call(Sup, Id, Request, Timeout).
+%%
+%% A child on demand is activated, and the call is repeated until `timeout' and counts once. With
+%% `{consistent, true}' it is confirmed by the store even if it changes nothing. Calls with the same
+%% `idempotency_key' count once within `keep_key' milliseconds, by default ten minutes.
+-spec call(sup(), id(), Request :: term(), timeout() | [supervisorring_on_demand:option()]) ->
+          Reply :: term().
+call(Sup, Id, Request, Options) ->
+    case is_list(Options) orelse supervisorring_on_demand:may_be(Sup) of
+        true -> supervisorring_on_demand:call(Sup, Id, Request, Options);
+        false -> supervisorring_call:call(Sup, Id, Request, Options)
+    end.
+
+%% @doc Folds over the ids of the children that have a saved state. If children are deleted
+%% meanwhile, another one may come twice.
+-spec fold_stored(sup(), fun((id(), Acc) -> Acc), Acc) -> Acc.
+fold_stored(Sup, Fun, Acc) -> supervisorring_on_demand:fold_ids(Sup, Fun, Acc).
+
+%% @private
+-spec stored_page(sup(), Cursor :: term()) -> {ok, [id()], Next :: term()} | {error, term()}.
+stored_page(Sup, Cursor) -> ask(stored_page, [Sup, Cursor]).
 
 %% @doc Sends a cast to the child on any node, at most once. It is held while the child starts or is
 %% handed off.

@@ -2,7 +2,7 @@
 %% module, and calls of Elixir itself.
 -module(supervisorring_elixir).
 
--export([info/2, struct/2, map_set/0, map_set/1, call/3]).
+-export([info/2, struct/2, map_set/0, map_set/1, call/3, quoted/1]).
 
 %% @doc The answer of `Module.__info__(What)'.
 -spec info(module(), What :: atom()) -> term().
@@ -62,3 +62,18 @@ empty_map_set() ->
 -spec call(module(), Function :: atom(), Args :: [term()]) -> term().
 call(Module, Function, Args) ->
     apply(Module, Function, Args).
+
+%% @doc Returns Elixir code as `quote' in a macro would: without lines of its own, so that the
+%% compiler puts in that of `use'.
+-spec quoted(Code :: binary()) -> Quoted :: term().
+quoted(Code) ->
+    generated(call('Elixir.Code', 'string_to_quoted!', [Code])).
+
+generated({Name, _Meta, Arguments}) ->
+    {generated(Name), [{generated, true}, {context, 'Elixir.Supervisorring'}], generated(Arguments)};
+generated({Left, Right}) ->
+    {generated(Left), generated(Right)};
+generated(List) when is_list(List) ->
+    [generated(Each) || Each <- List];
+generated(Literal) ->
+    Literal.

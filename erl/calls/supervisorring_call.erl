@@ -126,6 +126,9 @@ cast_by_gate(Sup, Id, Request) ->
                            [Id, 10, Sup]);
         exit:{noproc, {supervisorring, _, _}} ->
             ok;
+        exit:{{not_started, Reason}, _} ->
+            logger:warning("supervisorring: a cast to ~tP of ~tp is dropped: ~tP",
+                           [Id, 10, Sup, Reason, 20]);
         exit:_NotNow ->
             Late = Cast#request{until = until(?CAST_TIMEOUT_MS), what = {late, Request}},
             _ = spawn(fun() -> try find(Late) catch _:_TooLate -> ok end end),
@@ -152,7 +155,23 @@ place_of(Pid) ->
         unknown -> {unknown, Pid}
     end.
 
-find(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
+find(#request{sup = Sup, id = Id} = Request) ->
+    case supervisorring_on_demand:is(Sup, left(Request)) of
+        true -> activated(supervisorring_on_demand:activate(Sup, Id, left(Request)), Request);
+        false -> find_at_owner(Request)
+    end.
+
+activated(undefined, Request) ->
+    again(Request);
+activated(Pid, #request{sup = Sup, id = Id} = Request) ->
+    Place = case supervisorring_member:is_here() of
+                true -> place_of(Pid);
+                false -> supervisorring_client:ask(place, [Sup, Id], left(Request))
+            end,
+    supervisorring_places:learn({Sup, Id}, Place),
+    case Place of undefined -> again(Request); _ -> go(Place, Request) end.
+
+find_at_owner(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
     Owner = supervisorring_member:is_here() andalso supervisorring:find(Sup, Id),
     Place = place_at(Owner, Sup, Id, left(Request)),
     (How =:= call orelse Owner =:= node())
@@ -219,8 +238,11 @@ sent_on({at, _Node}, Request) ->
     again(Request#request{hops = 0, pause = ?FIRST_PAUSE_MS});
 sent_on({pid, Pid}, Request) ->
     go({pid, Pid}, Request);
-sent_on(none, Request) ->
-    look(Request);
+sent_on(none, #request{sup = Sup} = Request) ->
+    case supervisorring_on_demand:is(Sup, left(Request)) of
+        true -> again(Request);
+        false -> look(Request)
+    end;
 sent_on(again, Request) ->
     again(Request);
 sent_on(full, _Request) ->

@@ -9,6 +9,7 @@
 %%   adopt      makes a candidate the child's instance here, which is paused
 %%   resume     delivers what was held
 %%   retire     sends what was held to the successor, and terminates the instance
+%%   passivate  pauses, has the instance end itself, and activates the child for what was held
 %%
 %% Casts to a child that does not run wait at its owner until it does. A cast that has been answered
 %% is in the child's mailbox or held by one gate, so the order of one caller's casts is kept.
@@ -24,6 +25,7 @@
               | {transfer, supervisorring_transfer:call(), pid(), Ms :: pos_integer()}
               | {adopt, pid(), Place :: pos_integer()}
               | resume
+              | {passivate, pid(), Ms :: pos_integer()}
               | {retire, Old :: pid(), Successor :: pid(), ByPid :: boolean()}.
 -export_type([verb/0]).
 
@@ -160,6 +162,13 @@ handle_info({timeout, Timer, {draining, Key}}, #gate{paused = Paused} = State) -
         #{Key := #pause{draining = {_, _, Timer}} = Pause} -> {noreply, drained(Key, Pause, State)};
         _ -> {noreply, State}
     end;
+handle_info({{passivated, Key}, _, process, Pid, _} = Down, #gate{paused = Paused} = State) ->
+    case {Paused, supervisorring_tickets:running(Key)} of
+        %% Its keeper has yet to note the exit.
+        {_, Pid} -> erlang:send_after(1, self(), Down), {noreply, State};
+        {#{Key := #pause{pid = Pid}}, _} -> {noreply, sweep_casts(Key, resume(Key, State))};
+        _ -> {noreply, State}
+    end;
 handle_info(sweep, State) ->
     erlang:send_after(?SWEEP_MS, self(), sweep),
     #gate{watched = Watched} = Swept = sweep_waiting(State),
@@ -175,7 +184,9 @@ from_older(Message, State) ->
 
 %% Verbs
 
-execute({pause, Pid, _Suspend, Ms} = Verb, Key, Command, #gate{watched = Before} = State) ->
+execute(Verb, Key, Command, #gate{watched = Before} = State)
+  when element(1, Verb) =:= pause; element(1, Verb) =:= passivate ->
+    {Pid, Ms} = {element(2, Verb), element(tuple_size(Verb), Verb)},
     {Open, Watched} = supervisorring_tickets:ask_back(Key, Before),
     Timer = erlang:start_timer(Ms, self(), {draining, Key}),
     Pause = #pause{pid = Pid, open = maps:from_keys(Open, []), draining = {Command, Verb, Timer}},
@@ -206,6 +217,11 @@ check_drained(Key, #pause{open = Open} = Pause, State) when map_size(Open) =:= 0
     drained(Key, Pause, State);
 check_drained(Key, Pause, State) -> set_pause(Key, Pause, State).
 
+drained(Key, #pause{draining = {_, {passivate, Pid, _}, Timer}} = Pause, State) ->
+    _ = erlang:cancel_timer(Timer, [{async, true}, {info, false}]),
+    _ = erlang:monitor(process, Pid, [{tag, {passivated, Key}}]),
+    gen_server:cast(Pid, '$passivate'),
+    set_pause(Key, Pause#pause{open = #{}, draining = none}, State);
 drained(Key, #pause{draining = {Command, {pause, Pid, Suspend, Ms}, Timer}} = Pause, State) ->
     _ = erlang:cancel_timer(Timer, [{async, true}, {info, false}]),
     Drained = Pause#pause{open = #{}, draining = none},
@@ -312,7 +328,10 @@ sweep_waiting(#gate{paused = Paused, waiting = Waiting} = State) ->
 %% Only casts are left by deliver/2.
 sweep_casts({Sup, Id} = Key, #gate{waiting = Waiting, telling = Telling} = State) ->
     InTime = supervisorring_waiting:drop_late(Key, Waiting),
-    case not supervisorring_waiting:is_empty(Key, InTime) andalso is_elsewhere(Sup, Id) of
+    AreWaiting = not supervisorring_waiting:is_empty(Key, InTime),
+    AreWaiting andalso supervisorring_on_demand:is(Sup, 0) andalso
+        spawn(fun() -> catch supervisorring_on_demand:activate(Sup, Id, ?SWEEP_MS) end),
+    case AreWaiting andalso is_elsewhere(Sup, Id) of
         true ->
             {Casts, [], Rest} = supervisorring_waiting:take(Key, InTime),
             SendOn = fun() -> [supervisorring_call:cast(Sup, Id, Request) || Request <- Casts] end,

@@ -89,6 +89,7 @@ call(Sup, Id, Call, Owner) ->
         {error, Reason} -> exit(Reason);
         _Reply -> ok
     catch
+        exit:{{not_started, Reason}, {supervisorring, call, _}} -> exit(Reason);
         exit:{normal, {supervisorring, call, _}} -> exit(noproc);
         exit:{Reason, {supervisorring, call, _}} -> exit(Reason)
     end.

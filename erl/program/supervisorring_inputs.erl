@@ -196,6 +196,7 @@ report(Input, Inputs) -> input(Input, Inputs).
 %% Notes an order of the program, if a result is to follow.
 -spec ordered(Order :: term(), inputs()) -> inputs().
 ordered({handoff, _Sup, _Id, _Command, resume}, Inputs) -> Inputs;
+ordered({handoff, _Sup, _Id, _Command, {passivate, _, _}}, Inputs) -> Inputs;
 ordered(Order, #inputs{awaited = Awaited} = Inputs)
   when element(1, Order) =:= start_child; element(1, Order) =:= start_proxy;
        element(1, Order) =:= start_candidate; element(1, Order) =:= handoff ->

@@ -14,7 +14,8 @@
 
 -define(MAX_RESTARTS, 2).
 %% What OTP's flag map may hold besides.
--define(OURS, [members, max_children, rebalance, handoff, on_crash_loop, persist]).
+-define(OURS, [members, max_children, rebalance, handoff, on_crash_loop, persist, on_demand,
+               passivate_after, max_active]).
 -define(CLEAR_WITHIN_MS, 5000).
 
 %% Starts the supervisor Sup of this node, with the children that belong here.
@@ -47,6 +48,7 @@ init({Sup, Module, Args}) ->
         {ok, {Flags, Given}} ->
             Specs = complete(Given),
             Period = check(Flags, Specs),
+            _ = supervisorring_on_demand:declare(Sup, Flags),
             is_map(Flags) andalso not maps:get(persist, Flags, true)
                 andalso clear(Sup, Specs, ?CLEAR_WITHIN_MS),
             {ok, {#{strategy => one_for_all, intensity => ?MAX_RESTARTS, period => 2 * Period},
@@ -84,6 +86,8 @@ check(Flags, Specs) ->
     [throw({stop, {supervisor_data, {fault(Key), Value}}})
      || {Key, Value} <- maps:to_list(ours(Flags)), not is_flag({Key, Value})],
     is_list(Specs) orelse throw({stop, {start_spec, {invalid_child_spec, Specs}}}),
+    is_map_key(on_demand, ours(Flags)) andalso Specs =/= []
+        andalso throw({stop, {start_spec, {on_demand_takes_no_children, Specs}}}),
     Children = [Spec || Spec <- Specs, not is_handler(Spec)],
     case supervisor:check_childspecs(Children, auto_shutdown(Flags)) of
         ok -> period(Flags);
@@ -116,6 +120,9 @@ fault(max_children) -> invalid_max_children;
 fault(rebalance) -> invalid_rebalance;
 fault(handoff) -> invalid_handoff;
 fault(on_crash_loop) -> invalid_on_crash_loop;
+fault(on_demand) -> invalid_on_demand;
+fault(passivate_after) -> invalid_passivate_after;
+fault(max_active) -> invalid_max_active;
 fault(persist) -> invalid_persist.
 
 %% Whether a flag that OTP does not know has such a value.
@@ -125,6 +132,9 @@ is_flag({max_children, Most}) -> Most =:= infinity orelse (is_integer(Most) anda
 is_flag({rebalance, When}) -> lists:member(When, [join, drain]);
 is_flag({handoff, Order}) -> lists:member(Order, [start_first, stop_first]);
 is_flag({on_crash_loop, What}) -> lists:member(What, [escalate, backoff]);
+is_flag({on_demand, Module}) -> is_atom(Module) andalso Module =/= nil;
+is_flag({Limit, Most}) when Limit =:= passivate_after; Limit =:= max_active ->
+    Most =:= infinity orelse (is_integer(Most) andalso Most > 0);
 is_flag({persist, Persist}) -> is_boolean(Persist).
 
 is_set([_ | _] = Nodes) -> is_names(Nodes);

@@ -20,8 +20,13 @@
                 | {handoff, start_first | stop_first}
                 | {on_crash_loop, escalate | backoff}
                 | {persist, boolean()}
+                | {on_demand, module()}
+                | {passivate_after, timeout()}
+                | {max_active, pos_integer() | infinity}
                 | {children, [supervisorring:child_spec()]}.
 -export_type([option/0]).
+
+-define(PASSIVATE_AFTER_MS, 300000).
 
 -spec child_spec([option()]) -> supervisor:child_spec().
 child_spec(Options) ->
@@ -72,9 +77,13 @@ ask_module({_Id, _Type, [Module]}, Function, Pids) ->
         true -> apply(Module, Function, Pids);
         %% A C++ child has save_state() instead of a module.
         false when Loaded =/= {module, Module} -> ran(none);
-        false -> tell_once(Module, Function), ran(none)
+        false -> is_server(Module) orelse tell_once(Module, Function), ran(none)
     end;
 ask_module(_Child, _Function, _Pids) -> ran(none).
+
+%% Its state travels through the store.
+is_server(Module) ->
+    lists:member({behaviour, [supervisorring_server]}, Module:module_info(attributes)).
 
 %% Tells the handoff that another function of the user has run than the one that it called.
 ran(Function) -> {'$supervisorring_ran', Function}.
@@ -95,13 +104,19 @@ tell_once(_Module, conflict) ->
 -spec init([option()]) -> {ok, {supervisorring:flags(), [supervisorring:child_spec()]}}.
 init(Options) ->
     Given = maps:remove(name, maps:from_list(Options)),
-    Defaults = #{strategy => one_for_one, max_restarts => 3, max_seconds => 5, members => all,
-                 max_children => infinity, rebalance => join, handoff => start_first,
-                 on_crash_loop => escalate, persist => true, children => []},
+    Plain = #{strategy => one_for_one, max_restarts => 3, max_seconds => 5, members => all,
+              max_children => infinity, rebalance => join, handoff => start_first,
+              on_crash_loop => escalate, persist => true, children => []},
+    Defaults = case Given of
+                   #{on_demand := Module} ->
+                       Plain#{on_demand => Module, passivate_after => ?PASSIVATE_AFTER_MS,
+                              max_active => infinity, on_crash_loop => backoff};
+                   #{} -> Plain
+               end,
     case maps:keys(maps:without(maps:keys(Defaults), Given)) of
         [] -> ok;
         Unknown -> error({supervisorring, {unknown_options, Unknown},
-                          {expected, [name | maps:keys(Defaults)]}})
+                          {expected, lists:usort([name, on_demand | maps:keys(Defaults)])}})
     end,
     #{max_restarts := Intensity, max_seconds := Period, children := Children} = All =
         maps:merge(Defaults, Given),

@@ -1,0 +1,103 @@
+#include "api/server_call.h"
+
+#include <algorithm>
+
+namespace supervisorring {
+namespace {
+
+class ServerCall final : public Process {
+ public:
+  ServerCall(std::shared_ptr<SupervisionState> all, std::vector<Term> arguments,
+             std::chrono::milliseconds timeout, RpcDone done)
+      : all_(std::move(all)),
+        arguments_(std::move(arguments)),
+        timeout_(std::min(timeout, kLongestTimeout)),
+        done_(std::move(done)) {}
+
+  void started(ProcessContext& context) override {
+    until_ = context.time().now + timeout_;
+    key_ = context.make_ref();
+    const auto expires = context.time().wall + timeout_ + kClockSkew;
+    expires_ = integer(std::chrono::duration_cast<std::chrono::milliseconds>(expires).count());
+    activate(context);
+  }
+  void handle_message(ProcessContext& context, const Term&) override { activate(context); }
+
+ private:
+  static constexpr std::chrono::milliseconds kLongestTimeout = std::chrono::hours(24);
+  static constexpr std::chrono::milliseconds kClockSkew = std::chrono::seconds(30);
+  static constexpr Duration kLastPause = std::chrono::milliseconds(200);
+
+  Duration left(ProcessContext& context) const {
+    return std::max(Duration{}, until_ - context.time().now);
+  }
+
+  void activate(ProcessContext& context) {
+    const auto owner = all_->who_owns.owner_of(*all_->find(arguments_[0]), arguments_[1]);
+    if (!owner.node) return again(context);
+    context.call(tuple(arguments_[0], *owner.node), tuple(atom("activate"), arguments_[1]),
+                 {left(context)}, [this](ProcessContext& own, const CallResult& answer) {
+                   if (answer.ok && answer.value.is_tagged("ok", 2))
+                     return call(own, answer.value[1]);
+                   if (answer.ok && answer.value.is_tagged("failed", 2))
+                     return fail(own, answer.value[1]);
+                   again(own);
+                 });
+  }
+
+  void call(ProcessContext& context, const Term& pid) {
+    const bool is_repeat = std::exchange(was_sent_, true);
+    const Term request =
+        tuple(atom("$request"), key_, expires_, expires_, Term::boolean(is_repeat), arguments_[2]);
+    context.call(pid, request, {left(context)},
+                 [this, is_repeat](ProcessContext& own, const CallResult& answer) {
+                   const Term& value = answer.value;
+                   if (!answer.ok) {
+                     const bool is_final = value.is_tagged("message_too_large", 2) ||
+                                           value.is_tagged("mailbox_full", 2);
+                     return is_final ? fail(own, value) : again(own);
+                   }
+                   if (!value.is_tagged("$served", 3) || !value[2].is_tuple(2))
+                     return finish(own, value);
+                   if (value[1].is_pid() && !is_repeat)
+                     own.send(value[1], tuple(atom("$forget"), key_));
+                   if (value[2][0].is_atom("ok")) finish(own, value[2][1]);
+                   else fail(own, value[2][1]);
+                 });
+  }
+
+  void again(ProcessContext& context) {
+    if (left(context) == Duration{}) return fail(context, atom("timeout"));
+    context.send_after(std::min(pause_, left(context)), context.self(), atom("again"));
+    pause_ = std::min(2 * pause_, kLastPause);
+  }
+
+  void fail(ProcessContext& context, const Term& why) {
+    const Term where = tuple(atom("supervisorring"), atom("call"), Term::list(arguments_));
+    finish(context, RpcError{atom("exit"), tuple(why, where)});
+  }
+  void finish(ProcessContext& context, std::variant<Term, RpcError> result) {
+    done_(std::move(result));
+    context.exit(atom("normal"));
+  }
+
+  const std::shared_ptr<SupervisionState> all_;
+  const std::vector<Term> arguments_;  // Sup, Id, Request, Timeout
+  const std::chrono::milliseconds timeout_;
+  const RpcDone done_;
+  Instant until_{};
+  Duration pause_ = std::chrono::milliseconds(2);
+  Term key_, expires_;
+  bool was_sent_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<Process> make_server_call(std::shared_ptr<SupervisionState> all,
+                                          std::vector<Term> arguments,
+                                          std::chrono::milliseconds timeout, RpcDone done) {
+  return std::make_unique<ServerCall>(std::move(all), std::move(arguments), timeout,
+                                      std::move(done));
+}
+
+}  // namespace supervisorring

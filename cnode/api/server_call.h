@@ -1,0 +1,19 @@
+// A C node's call of a child on demand. erl/calls/supervisorring_on_demand.erl is a BEAM's.
+#pragma once
+
+#include <chrono>
+#include <memory>
+#include <vector>
+
+#include "cluster/shared_state.h"
+#include "node/node.h"
+
+namespace supervisorring {
+
+// The process activates the child, and repeats the request under one id until it has an answer.
+// `arguments` are those of supervisorring:call/4.
+std::unique_ptr<Process> make_server_call(std::shared_ptr<SupervisionState>,
+                                          std::vector<Term> arguments,
+                                          std::chrono::milliseconds timeout, RpcDone done);
+
+}  // namespace supervisorring

@@ -1,0 +1,82 @@
+%% Calls to children on demand count once while members are killed. KILLS says how often, for each
+%% store.
+-module(server_kills_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2, node_name/1]).
+
+-define(SUP, tallies).
+-define(NAMES, ["a", "b", "x"]).
+-define(CALLERS, 16).
+-define(CHILDREN, 24).
+
+suite() -> [{timetrap, {seconds, 60 + 20 * kills()}}].
+
+all() -> [embedded, postgres].
+
+init_per_suite(Config) -> server_kit:init_per_suite(Config).
+end_per_suite(_Config) -> ok.
+
+init_per_testcase(postgres, Config) -> postgres_kit:if_installed(Config);
+init_per_testcase(embedded, Config) -> Config.
+end_per_testcase(_Case, _Config) -> ok.
+
+embedded(Config) -> run(#{}, [], Config).
+
+postgres(Config) ->
+    Url = postgres_kit:url(postgres_kit:start("database")),
+    run(#{store => Url}, ["--store", Url], Config).
+
+kills() -> list_to_integer(os:getenv("KILLS", "3")).
+
+run(Env, Args, Config) ->
+    Start = fun(Name) -> start(Name, Env, Args, Config) end,
+    Members = maps:from_list([{Name, Start(Name)} || Name <- ?NAMES]),
+    Client = ring_cluster:start_client("client", [node_name("a"), node_name("b")]),
+    server_kit:await_owners(Client, ?SUP, ?NAMES),
+    Load = in(Client, fun() ->
+        persistent_term:put(is_over, false),
+        move_kit:spawn_answering(fun() -> server_kit:in_parallel(?CALLERS, fun add/1) end)
+    end),
+    Kill = fun(Number, Running) ->
+        Name = lists:nth(1 + Number rem length(?NAMES), ?NAMES),
+        timer:sleep(rand:uniform(500)),
+        kill(maps:get(Name, Running)),
+        store_SUITE:await_end([Name]),
+        Restarted = Running#{Name := Start(Name)},
+        server_kit:await_owners(Client, ?SUP, ?NAMES),
+        Restarted
+    end,
+    lists:foldl(Kill, Members, lists:seq(1, kills())),
+    in(Client, fun() -> persistent_term:put(is_over, true) end),
+    Replies = lists:append(move_kit:answer(Client, Load)),
+    ?assertEqual([], in(Client, fun() -> server_kit:miscounted(?SUP, Replies) end)),
+    ?assert(length(Replies) > ?CALLERS * kills()),
+    ct:pal("~b calls counted once through ~b kills.", [length(Replies), kills()]).
+
+start("x", _Env, Args, Config) ->
+    server_kit:c_node("x", ["a", "b"], [?SUP], ["--partitions", "quorum" | Args], Config);
+start(Name, Env, _Args, _Config) ->
+    Join = [node_name(Other) || Other <- ["a"], Other =/= Name],
+    Member = ring_cluster:start_dropin(Name, Env#{join => Join, partitions => quorum}),
+    eventually:eventually(Member, fun ring_cluster:is_ready/0, true, 30000),
+    server_kit:supervise(Member, [{name, ?SUP}, {on_demand, tally_server}, {passivate_after, 200}]),
+    Member.
+
+kill(#{os_pid := _} = Program) -> ring_cluster:kill(Program);
+kill(Beam) -> store_SUITE:kill([Beam]).
+
+add(_Caller) -> add_until_over([]).
+
+add_until_over(Replies) ->
+    case persistent_term:get(is_over) of
+        true -> Replies;
+        false ->
+            Id = rand:uniform(?CHILDREN),
+            Add = element(rand:uniform(2), {add, add_later}),
+            Reply = supervisorring:call(?SUP, Id, {Add, 1}, 60000),
+            timer:sleep(rand:uniform(20) - 1),
+            add_until_over([{Id, Reply} | Replies])
+    end.

@@ -1,0 +1,49 @@
+%% Members that run tally_server.erl or server_worker.cpp on demand.
+-module(server_kit).
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2, node_name/1]).
+-import(eventually, [eventually/3, eventually/4]).
+
+init_per_suite(Config) ->
+    [{workers, ring_cluster:compile_workers("test/ct/server_worker.cpp", [])} | Config].
+
+supervise(Member, Options) ->
+    in(Member, fun() ->
+        {ok, Pid} = 'Elixir.Supervisorring':start_link(Options),
+        unlink(Pid)
+    end).
+
+c_node(Name, Join, Sups, Args, Config) ->
+    ring_cluster:start_ringnode(
+      Name, ["--workers", proplists:get_value(workers, Config) | Args]
+            ++ lists:append([["--join", atom_to_list(node_name(Other))] || Other <- Join]
+                            ++ [["--supervisor", atom_to_list(Sup)] || Sup <- Sups])).
+
+await_owners(Beam, Sup, Names) ->
+    Owners = fun() -> lists:usort([catch supervisorring:find(Sup, N) || N <- lists:seq(1, 64)]) end,
+    eventually(Beam, Owners, lists:sort(lists:map(fun ring_cluster:node_name/1, Names)), 30000),
+    [eventually(fun() -> element(1, ring_cluster:command(node_name(Name), ["ready"])) end, 0, 30000)
+     || Name <- Names].
+
+%% Runs Fun(Number) in Count processes, and returns their results.
+in_parallel(Count, Fun) -> await(spawn_callers(Count, Fun)).
+
+spawn_callers(Count, Fun) ->
+    [spawn_monitor(fun() -> exit({result, Fun(Number)}) end) || Number <- lists:seq(1, Count)].
+
+await(Callers) ->
+    [receive
+         {'DOWN', Monitor, _, _, {result, Result}} -> Result;
+         {'DOWN', Monitor, _, _, Reason} -> error({caller_failed, Reason})
+     end || {_, Monitor} <- Callers].
+
+%% Each call has added 1 and returned the new count. A lost call makes a count come twice, and one
+%% that has counted twice leaves a gap. Returns the ids whose counts are wrong.
+miscounted(Sup, Replies) ->
+    ById = maps:groups_from_list(fun({Id, _}) -> Id end, fun({_, N}) -> N end, Replies),
+    [{Id, twice, Counts -- Due, missing, Due -- Counts, last, Last}
+     || {Id, Counts} <- maps:to_list(ById),
+        Last <- [supervisorring:call(Sup, Id, get, [{consistent, true}, {timeout, 60000}])],
+        Due <- [lists:seq(1, min(Last, 1000000))], lists:sort(Counts) =/= Due].

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The demo: three C++ nodes and an Elixir client on 127.0.0.1. `demo.sh` runs it, `demo.sh stop` ends one left up by KEEP=1.
+# The demo: rollout.exs, and then three C++ nodes and an Elixir client on 127.0.0.1. `demo.sh` runs it, `demo.sh stop` ends one left up by KEEP=1.
 # Everything it starts is written down in the run directory and ended by its process id.
 set -eu
 cd "$(dirname "$0")/../.."
@@ -69,6 +69,8 @@ fi
 export DEMO_ROOT="$root" DEMO_RUN="$run" DEMO_KEEP="${KEEP:-}"
 if [ -t 1 ] && [ -z "${NO_COLOR:-}" ]; then export DEMO_COLOR=1; fi
 ebin="$root/_build/default/lib/supervisorring/ebin"
+
+elixir -pa "$ebin" "$root/test/demo/rollout.exs"
 
 if [ -z "${KEEP:-}" ]; then
   elixir -pa "$ebin" "$root/test/demo/demo.exs"

@@ -129,7 +129,7 @@ defmodule DocumentsTest do
 
   # Each starts from what the module's documentation assumes.
   test "the examples of `h Supervisorring` run", %{dir: dir} do
-    [counter | _] = blocks("README.md", ["elixir"])
+    [counter | _] = blocks("guides/getting-started-elixir.md", ["elixir"])
     [module] = Regex.run(~r/defmodule.*?^end$/ms, counter.code)
     {:docs_v1, _, _, _, of_module, _, entries} = Code.fetch_docs(Supervisorring)
 

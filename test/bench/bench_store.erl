@@ -10,6 +10,7 @@
 -behaviour(gen_server).
 
 -export([rows/0, supervise/0, start_server/3, load/3, prepare_mnesia/1, prepare_ra/1, peak/0]).
+-export([start_postgres/1, members/4]).
 -export([start_link/2, init/1, handle_call/3, handle_cast/2]).
 -export([apply/3]).  % With init/1, this is a state machine of ra.
 
@@ -28,7 +29,8 @@ checkpoints(Dir) ->
     io:format("updates a second                    1 caller  16 callers  256 callers~n"),
     compare([{"embedded", ring(Dir, 3, [])}, {"memory", ring(Dir, 3, [{store, memory}])},
              {"Mnesia transactions", mnesia(Dir)}]),
-    compare([{"embedded, sync", ring(Dir, 3, [{sync, true}])}
+    compare([{"embedded, sync", ring(Dir, 3, [{sync, true}])},
+             {"on demand by id, sync", bench_servers:small_servers(Dir, ids())}
              | [{"ra", ra(Dir, Paths)} || Paths <- [ra_paths()], Paths =/= []]]),
     [compare([{io_lib:format("embedded, ~b members", [Size]), ring(Dir, Size, [])}])
      || Size <- [5, 10]],
@@ -124,13 +126,17 @@ await_children(Node, Tries) when Tries > 0 ->
 %% Clusters, as {Members, Pids}
 
 ring(Dir, Size, Settings) ->
+    [{_, First} | _] = Members = members(Dir, Size, Settings, ?MODULE),
+    {Members, [erpc:call(First, ?MODULE, start_server, [ring, Id, none]) || Id <- ids()]}.
+
+members(Dir, Size, Settings, Module) ->
     {_, First} = Founder = member(Dir, Settings),
     Members = [Founder | [member(Dir, [{join, [First]} | Settings]) || _ <- lists:seq(2, Size)]],
     [bench:await(fun() -> erpc:call(Node, bench_added, up, []) =:= Size end)
      || {_, Node} <- Members],
-    [ok = erpc:call(Node, ?MODULE, supervise, []) || {_, Node} <- Members],
+    [ok = erpc:call(Node, Module, supervise, []) || {_, Node} <- Members],
     timer:sleep(1000),
-    {Members, [erpc:call(First, ?MODULE, start_server, [ring, Id, none]) || Id <- ids()]}.
+    Members.
 
 member(Dir, Settings) -> bench_member:start_member(Dir, peer:random_name("store"), Settings).
 
@@ -203,7 +209,10 @@ load(Pids, Callers, Ms) ->
     lists:sum([erpc:receive_response(Request) || Request <- Requests]).
 
 update(Until, Count) ->
-    ok = gen_server:call(element(rand:uniform(?SERVERS), persistent_term:get(?MODULE)), update),
+    case element(rand:uniform(?SERVERS), persistent_term:get(?MODULE)) of
+        {Sup, Id} -> true = supervisorring:call(Sup, Id, update);
+        Pid -> ok = gen_server:call(Pid, update)
+    end,
     case erlang:monotonic_time(millisecond) < Until of
         true -> update(Until, Count + 1);
         false -> Count

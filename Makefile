@@ -9,8 +9,8 @@ export HEX_OFFLINE = 1
 export PATH := $(PATH):$(CURDIR)/_build/tools
 
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
-  test tidy test-cpp test-erl test-elixir test-dependency test-packages test-releases interop \
-  static package release docs format lint bench asan tsan fuzz soak sim clean
+  test test-in-stages tidy test-cpp test-erl test-elixir test-dependency test-packages \
+  test-releases interop static package release docs format lint bench asan tsan fuzz soak sim clean
 
 all: setup erl
 
@@ -76,10 +76,15 @@ check: build lint-tools
 	@echo "The quick checks passed. 'make test' runs all tests, and 'make lint-new' all checks."
 
 # Every test, and then a list of what was skipped and why.
-TESTS = test-cpp test-erl test-chaos test-upgrade test-releases test-elixir test-dependency \
-  test-packages
 test: setup
-	@.ci/with-skip-report $(MAKE) --no-print-directory erl $(TESTS)
+	@.ci/with-skip-report $(MAKE) --no-print-directory test-in-stages
+
+# Tests that mostly wait run beside work that mostly computes. No stage builds anything again.
+STAGE = $(MAKE) --no-print-directory -o setup -o erl -o priv
+test-in-stages: erl test-cpp
+	@.ci/beside "$(STAGE) test-erl" "nice -n 19 $(STAGE) earlier-release release"
+	@.ci/beside "$(STAGE) test-chaos test-upgrade test-elixir" \
+	  "$(STAGE) -o release -o static test-releases test-packages test-dependency"
 
 # PostgreSQL, Chromium, Node.js and promtool. The tests that need a missing one are skipped.
 test-tools:

@@ -1,12 +1,16 @@
 # Real nodes under faults, with a checker of their history. test/chaos/README.md lists the options.
 
-.PHONY: chaos test-chaos test-upgrade
+.PHONY: chaos chaos-kills test-chaos test-upgrade earlier-release
 
 # A checkout that BUILT names is tested as it is.
-chaos test-chaos test-upgrade: $(if $(BUILT),,erl)
+chaos chaos-kills test-chaos test-upgrade: $(if $(BUILT),,erl)
 
 chaos:
 	@JOBS=$(JOBS) test/chaos/run.sh chaos
+
+# Calls to children on demand, with each store. `make test` runs three kills.
+chaos-kills:
+	@KILLS=$(or $(KILLS),100) test/ct/run.sh server_kills_SUITE
 
 # These seeds include every event.
 test-chaos:
@@ -16,3 +20,6 @@ test-chaos:
 
 test-upgrade:
 	@JOBS=$(JOBS) test/chaos/run.sh upgrade
+
+earlier-release:
+	@test/chaos/run.sh earlier

@@ -3,6 +3,7 @@
 #
 #   run.sh chaos                    runs seeded random schedules
 #   run.sh upgrade                  runs a rolling upgrade from the earlier release
+#   run.sh earlier                  only builds that release
 #   run.sh unit                     tests the checker and the schedules
 #   run.sh show DIRECTORY [CHILD]   checks a kept run again, or prints the records of one child
 set -eu
@@ -59,9 +60,11 @@ build_earlier() {
   echo "Building $earlier_commit in $1, which takes some minutes the first time."
   mkdir -p "$1"
   git -C "$root" archive "$earlier_commit" | tar -x -C "$1"
-  # Variables that are meant for this tree's build must not reach that one.
-  if ! env -u MAKEFLAGS -u BUILD -u SUPERVISORRING_NO_BUILD -u SUPERVISORRING_RINGNODE \
-    make -C "$1" erl >"$1/build.log" 2>&1; then
+  # Variables that are meant for this tree's build must not reach that one. It is not optimised,
+  # which halves the time.
+  if ! (cd "$1" && unset MAKEFLAGS BUILD SUPERVISORRING_NO_BUILD SUPERVISORRING_RINGNODE &&
+    cmake --preset release -DCMAKE_BUILD_TYPE=None -DSUPERVISORRING_TESTS=OFF &&
+    make erl) >"$1/build.log" 2>&1; then
     cat "$1/build.log" >&2
     exit 2
   fi
@@ -87,9 +90,13 @@ case ${1:-} in
     earlier_workers=$(compile_workers "$earlier")
     set -- upgrade "$built" "$workers" "$earlier" "$earlier_workers"
     ;;
+  earlier)
+    [ -n "${EARLIER:-}" ] || build_earlier "$out/release-$earlier_commit"
+    exit
+    ;;
   unit | show) ;;
   *)
-    echo "usage: $0 chaos | upgrade | unit | show DIRECTORY [CHILD]" >&2
+    echo "usage: $0 chaos | upgrade | earlier | unit | show DIRECTORY [CHILD]" >&2
     exit 2
     ;;
 esac

@@ -201,6 +201,7 @@ class ChildManagerCluster : public testing::Test {
          [this, &m, id](const Term&) { m.manager->stopped(id, now); });
   }
   void perform(Member&, MgrPinned&) {}
+  void perform(Member&, MgrPassivate&) { ADD_FAILURE() << "no child here is on demand"; }
   void perform(Member&, handoff::Record&) {}
   void perform(Member& m, handoff::Dropped& e) { m.dropped.push_back(to_text(e.id)); }
   void perform(Member& m, handoff::Send& e) {

@@ -1,7 +1,8 @@
 %% The owner of the program: starts it as a port, tells it what there is (supervisorring_inputs),
 %% has its orders carried out (supervisorring_orders), and replaces it when it dies.
 %%
-%% Each life of the program is a generation. A program that is silent for a second is killed.
+%% Each life of the program is a generation. A program that is silent for a second is killed. One
+%% that is transferring a large frame, behind which its heartbeats wait, gets most of the lease.
 %%
 %% The lease: without a program children run on for lease_ms after its last sign of life. Then they
 %% are stopped, and only then gossip is no longer acknowledged: no other member starts them earlier.
@@ -16,6 +17,7 @@
 -define(TICK_MS, 200).
 -define(SILENT_TICKS, 5).           % heartbeats come every 200 ms
 -define(SILENT_TICKS_AT_START, 25). % loading the program and its workers
+-define(PIPE_BYTES, 65536).
 -define(TELL_TIMEOUT_MS, 10000).    % telling the others, behind handing children over
 
 -record(state,
@@ -27,6 +29,7 @@
          generation = 0 :: non_neg_integer(),
          orders = supervisorring_orders:new(0) :: supervisorring_orders:orders(),
          silent = 0 :: non_neg_integer(),      % ticks
+         traffic = 0 :: non_neg_integer(),     % at the last silent tick
          started_at = 0 :: integer(),
          at_work_since = 0 :: integer(),       % its start, until it has attached
          short_lives = 0 :: non_neg_integer(),
@@ -138,7 +141,7 @@ handle({lane_idle, Lane, Sent}, #state{orders = Orders} = State) ->
     State#state{orders = supervisorring_orders:lane_idle(Lane, Sent, Orders)};
 handle(tick, State) ->
     erlang:send_after(?TICK_MS, self(), tick),
-    check_lease(check_life(skip_pause(State)));
+    check_lease(check_life(skip_transfer(skip_pause(State))));
 handle(write_again, #state{inputs = Inputs} = State) ->
     State#state{inputs = supervisorring_inputs:write_again(Inputs)};
 handle(start, State) ->
@@ -236,6 +239,17 @@ program_left(#state{leaving = Leaving} = State) ->
 
 kill(#state{os_pid = OsPid} = State) ->
     supervisorring_program:kill(OsPid),
+    State.
+
+skip_transfer(#state{phase = attached, silent = Silent, traffic = Before} = State)
+  when Silent >= 2, Silent < ?SILENT_TICKS ->
+    Traffic = supervisorring_program:traffic(State#state.os_pid),
+    IsEarly = now_ms() - State#state.sign_of_life < supervisorring_config:lease_ms() * 3 div 5,
+    case Silent > 2 andalso Traffic - Before >= ?PIPE_BYTES andalso IsEarly of
+        true -> State#state{traffic = Traffic, silent = 2};
+        false -> State#state{traffic = Traffic}
+    end;
+skip_transfer(State) ->
     State.
 
 check_life(#state{phase = Phase} = State) when Phase =:= down; Phase =:= left ->

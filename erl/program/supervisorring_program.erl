@@ -5,7 +5,7 @@
 %% program cannot be started or refuses, they are spaced.
 -module(supervisorring_program).
 
--export([open/0, close/2, kill/1]).
+-export([open/0, close/2, kill/1, traffic/1]).
 -export([nothing_unread/0, write/3, write_again/2]).
 -export([short_lives/3, short_lives/0, back_off/1, describe/1, announce/1]).
 
@@ -20,6 +20,7 @@
 -define(FIRST_BACK_OFF_MS, 100).
 -define(MAX_BACK_OFF_MS, 5000).
 -define(WRITE_AGAIN_MS, 1).
+-define(PAGE_BYTES, 4096).
 %% A program that does not read is killed after a second; this much does not come in that time.
 -define(MAX_UNREAD, 268435456).
 %% A longer frame may be beyond what the program takes, which the inputs of it alone are not.
@@ -56,6 +57,23 @@ kill(undefined) ->
 kill(OsPid) ->
     _ = os:cmd("kill -KILL " ++ integer_to_list(OsPid) ++ " 2>/dev/null"),
     ok.
+
+%% Returns the bytes that the program has read, written and paged in, as far as the system says. A
+%% port counts only whole frames.
+-spec traffic(OsPid :: non_neg_integer()) -> non_neg_integer().
+traffic(OsPid) ->
+    lists:sum(proc_numbers(OsPid, "io", "rchar: (\\d+)\nwchar: (\\d+)"))
+        + ?PAGE_BYTES * lists:sum(proc_numbers(OsPid, "stat", "^.*\\)(?: \\S+){7} (\\d+)")).
+
+proc_numbers(OsPid, Name, Pattern) ->
+    try
+        {ok, File} = file:open(filename:join(["/proc", integer_to_list(OsPid), Name]), [read, raw]),
+        {ok, Text} = try file:read(File, 1024) after file:close(File) end,
+        {match, Numbers} = re:run(Text, Pattern, [{capture, all_but_first, list}]),
+        lists:map(fun list_to_integer/1, Numbers)
+    catch
+        error:{badmatch, _} -> []
+    end.
 
 %% Writing
 

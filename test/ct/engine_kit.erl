@@ -60,4 +60,8 @@ add(Id, Memberships) ->
 
 pid(Id) -> supervisorring:whereis(?SUP, Id).
 
-call(Id, Request) -> supervisorring:call(?SUP, Id, Request, 60000).
+%% An exit leaves the request out, since it would take minutes to report a large one.
+call(Id, Request) ->
+    try supervisorring:call(?SUP, Id, Request, 60000)
+    catch exit:{Reason, {supervisorring, call, _}} -> exit({Reason, {supervisorring, call, [Id]}})
+    end.

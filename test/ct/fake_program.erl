@@ -51,6 +51,21 @@ run(silent, Port) ->
     {attach, _, _} = input(Port),
     orders(Port, [{attached, <<"fake">>, 0}, {ready}]),
     receive {Port, eof} -> erlang:halt(0, [{flush, false}]) end;
+run(slow_frame, Port) ->
+    {attach, _, _} = input(Port),
+    {ok, Out} = file:open("/dev/stdout", [append, raw]),
+    Frame = fun(Orders) ->
+        Bytes = term_to_binary(Orders),
+        <<(byte_size(Bytes)):32, Bytes/binary>>
+    end,
+    ok = file:write(Out, Frame([{attached, <<"fake">>, 0}, {ready}])),
+    Large = Frame([{log, debug, <<>>, #{padding => <<0:3000000/unit:8>>}},
+                   {log, notice, <<"the large frame has arrived">>, #{}}]),
+    [begin
+         timer:sleep(50),
+         ok = file:write(Out, binary:part(Large, At, min(100000, byte_size(Large) - At)))
+     end || At <- lists:seq(0, byte_size(Large), 100000)],
+    receive {Port, eof} -> erlang:halt(0, [{flush, false}]) end;
 run(refusing, Port) ->
     _ = input(Port),
     orders(Port, [{refused, <<"no time today">>}]),

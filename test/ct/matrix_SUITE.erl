@@ -48,7 +48,9 @@ every_function_from_every_member_to_every_owner(Config) ->
     Functions = [Function || {Function, _} <- hd(Answers)],
     Rows = [[Function | [row_entry(Function, Column) || Column <- Answers]]
             || Function <- Functions],
-    Lines = [lists:flatten(["| ", lists:join(" | ", Row), " |"]) || Row <- Rows],
+    Alike = maps:groups_from_list(fun erlang:tl/1, fun erlang:hd/1, Rows),
+    Lines = [lists:flatten(["| ", lists:join(" | ", [lists:join("; ", Names) | Cells]), " |"])
+             || {Cells, Names} <- maps:to_list(Alike)],
     ct:pal("~ts", [lists:join($\n, Lines)]),
     {ok, Guide} = file:read_file(filename:join([ring_cluster:root(), "guides", "migrating.md"])),
     ?assertEqual([], [Line || Line <- Lines, string:find(Guide, Line) =:= nomatch]).

@@ -63,7 +63,6 @@ target_link_libraries(unit_tests PRIVATE
 target_include_directories(unit_tests PRIVATE unit)
 target_compile_definitions(unit_tests PRIVATE SR_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
 sr_unity(unit_tests)
-target_compile_options(unit_tests PRIVATE $<$<CONFIG:Release>:-O0>)
 # The tests of a module are compiled together, so a new file cannot clash with another module's.
 foreach(source ${unit_sources})
   cmake_path(GET source PARENT_PATH folder)

@@ -10,7 +10,6 @@ target_compile_definitions(io_tests PRIVATE
   SR_WORKERS_LOST_SYMBOL="$<TARGET_FILE:workers_with_lost_symbol>"
   SR_WORKERS_OLD="$<TARGET_FILE:workers_of_another_abi>")
 sr_unity(io_tests)
-target_compile_options(io_tests PRIVATE $<$<CONFIG:Release>:-O0>)
 target_precompile_headers(io_tests PRIVATE <gtest/gtest.h> <string> <vector> <functional> <memory>)
 
 # Shared objects that cannot be used, each for one reason.

@@ -84,7 +84,7 @@ a_replaced_copy_saves_nothing(_Config) ->
         {os:getpid() ++ " " ++ ring_cluster:program_pid(),
          move_kit:spawn_answering(fun() -> timer:sleep(1500), gen_server:call(Pid, {save, 7}) end)}
     end),
-    "" = os:cmd("kill -STOP " ++ OsPids),
+    ring_cluster:freeze(OsPids),
     try
         eventually(Other, fun() -> catch supervisorring:call(?SUP, 1, get, 500) end, 1, 20000),
         ?assertEqual(2, call(Other, 1, increment))

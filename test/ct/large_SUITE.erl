@@ -89,7 +89,7 @@ a_peer_that_does_not_read_suspends_the_sender(Config) ->
     Pid = in(Beam, fun() -> add(observer), add(1) end),
     ok = in(Slow, fun() -> gen_server:call(Pid, {flood, Sink}) end),
     Produced = fun() -> timer:sleep(300), in(Beam, fun() -> call(observer, produced) end) end,
-    "" = os:cmd("kill -STOP " ++ OsPid),
+    ring_cluster:freeze(OsPid),
     Before = try
                  eventually:eventually(fun() -> Produced() =:= Produced() end, true, 5000),
                  Produced()

@@ -117,7 +117,7 @@ two_sides_never_both_hold_a_child(Config) ->
         Write = fun() -> timer:sleep(1500), catch gen_server:call(Pid, {save, stale}, 30000) end,
         {os:getpid() ++ " " ++ ring_cluster:program_pid(), move_kit:spawn_answering(Write)}
     end),
-    "" = os:cmd("kill -STOP " ++ OsPids),
+    ring_cluster:freeze(OsPids),
     try
         ?assertEqual([1 || _ <- ?IDS], counts(Right)),
         2 = call(Right, 1, increment)

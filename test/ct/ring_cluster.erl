@@ -10,7 +10,7 @@
 -export([start/1, stop/0, mark/0, stop_since/1]).
 -export([start_epmd/0, stop_epmd/0, epmd_names/0, epmd_port/0]).
 -export([start_ringnode/1, start_ringnode/2, run_ringnode/2, run/3, run_args/1,
-         odd_workers/0, compile_workers/2, kill/1,
+         odd_workers/0, compile_workers/2, kill/1, freeze/1,
          signal/2, exit_status/1, await_exit/2, log/1, command/1, command/2, status/1]).
 -export([start_beam/1, start_beam/2, start_legacy/1, start_legacy/2, start_legacy/3, start_dropin/2,
          start_dropin/3,
@@ -156,6 +156,15 @@ compile_workers(Source, Flags) ->
 -spec executable() -> file:filename().
 executable() ->
     os:getenv("RINGNODE", filename:join([root(), "priv", "ringnode"])).
+
+%% Sends SIGSTOP to these processes, and waits until all their threads have stopped. On a busy
+%% machine, some run on for a moment.
+-spec freeze(OsPids :: string()) -> ok.
+freeze(OsPids) ->
+    "" = os:cmd("kill -STOP " ++ OsPids),
+    States = fun() -> os:cmd("ps -L -o state= -p '" ++ OsPids ++ "' | sort -u") end,
+    eventually(States, "T\n", 10000),
+    ok.
 
 %% SIGKILL, and waits for the end. Nothing for a program that has ended.
 -spec kill(program()) -> ok.

@@ -104,7 +104,7 @@ a_replaced_instance_writes_nothing([First | _] = Members) ->
     {OsPids, Late} = in(Holder, fun() ->
         {os:getpid() ++ " " ++ ring_cluster:program_pid(), move_kit:spawn_answering(Write)}
     end),
-    "" = os:cmd("kill -STOP " ++ OsPids),
+    ring_cluster:freeze(OsPids),
     try
         eventually(Other, fun() -> catch supervisorring:call(?SUP, id, get, 500) end, 1, 20000),
         ?assert(call(Other, epoch) > Epoch)

@@ -103,9 +103,18 @@ in_turn(Before, Key, Fun, Timeout) ->
     Monitor = is_pid(Before) andalso erlang:monitor(process, Before),
     Monitor =:= false orelse
         receive {'DOWN', Monitor, process, _, _} -> ok after ?WAIT_MS -> ok end,
+    is_pid(Before) andalso await_return(Key, now_ms() + ?WAIT_MS),
     Result = with_child(Key, Fun, Timeout),
     supervisorring_estate:unset({last_run, Key}, self()),
     Result.
+
+%% While the function has waited for its turn, the child may have left and be on its way back.
+await_return({Sup, Id} = Key, Until) ->
+    IsReturning = supervisorring_estate:running(Key) =:= none
+        andalso supervisorring_ring:owner(Sup, Id) =:= node()
+        andalso is_pid(catch supervisorring_member:request(locate, [Sup, Id])),
+    IsReturning andalso now_ms() < Until andalso timer:sleep(?PAUSE_MS) =:= ok
+        andalso await_return(Key, Until).
 
 await(Runner, Tag) ->
     Monitor = erlang:monitor(process, Runner),

@@ -1,5 +1,6 @@
 #include "worker/server_layer.h"
 
+#include <algorithm>
 #include <stdexcept>
 
 #include "term/answer.h"
@@ -10,6 +11,8 @@ namespace {
 
 constexpr std::int64_t kRecordFormat = 1;
 constexpr const char* kStateVersion = "__version__";
+// The request that has activated a server may take longer to arrive than `passivate_after`.
+constexpr Duration kFirstRequest = std::chrono::seconds(1);
 
 WallMs wall_clock() {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
@@ -49,7 +52,7 @@ Term ServerLayer::current_state() { return worker_.save_state().value_or(atom("n
 
 void ServerLayer::begin() {
   saved_state_ = current_state();
-  used_at_ = std::chrono::steady_clock::now();
+  used_at_ = std::chrono::steady_clock::now() + kFirstRequest;
   if (options_.passivate_after) await_idleness(*options_.passivate_after);
 }
 
@@ -194,7 +197,8 @@ void ServerLayer::await_idleness(Duration time) {
     if (left <= Duration::zero() && open_.empty())
       strand_.act({ChildAction::Kind::send, child.supervisor,
                    tuple(atom("passivate"), child.id, strand_.pid())});
-    await_idleness(left > Duration::zero() ? left : *options_.passivate_after);
+    const Duration period = *options_.passivate_after;
+    await_idleness(left > Duration::zero() ? std::min(left, period) : period);
   });
 }
 

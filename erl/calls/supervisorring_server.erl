@@ -52,6 +52,8 @@
 
 -define(FORMAT, 1).
 -define(MAX_BATCH, 256).
+%% The request that has activated a server may take longer to arrive than `passivate_after'.
+-define(FIRST_REQUEST_MS, 1000).
 -define(LONGEST_TIMER_MS, 4294967295).
 
 %% @private
@@ -68,7 +70,8 @@ init({Module, Id, PassivateAfter}) ->
         State = started(optional(Module, activate, [Id, Loaded], {ok, Loaded})),
         await_idleness(PassivateAfter),
         {ok, #server{module = Module, id = Id, state = State, saved = dump(Module, State),
-                     requests = Requests, passivate_after = PassivateAfter, used_at = now_ms()}}
+                     requests = Requests, passivate_after = PassivateAfter,
+                     used_at = now_ms() + ?FIRST_REQUEST_MS}}
     catch
         throw:{?MODULE, Reason} -> {stop, Reason}
     end.
@@ -158,7 +161,7 @@ handle({'$forget', Key}, #server{requests = Requests} = Server) ->
     {noreply, Server#server{requests = supervisorring_requests:forget(Key, Requests)}};
 handle({?MODULE, idle}, #server{id = Id, passivate_after = After, used_at = UsedAt} = Server) ->
     case UsedAt + After - now_ms() of
-        Left when Left > 0 -> await_idleness(Left);
+        Left when Left > 0 -> await_idleness(min(Left, After));
         _ ->
             element(1, supervisorring_keeper:own_child()) ! {passivate, Id, self()},
             await_idleness(After)

@@ -20,6 +20,7 @@ all() ->
 groups() ->
     Cases = [the_first_request_activates, a_passivated_child_is_only_its_state,
              requests_that_race_with_passivation_count_once, max_active_bounds_a_member,
+             a_new_instance_waits_for_its_first_request,
              a_key_counts_once, requests_that_cancel_each_other_are_saved,
              a_request_that_crashes_is_not_repeated, a_client_calls],
     WithFullTable = Cases ++ [expired_requests_and_a_full_table_are_refused],
@@ -109,6 +110,15 @@ requests_that_race_with_passivation_count_once(Config) ->
         Instances = lists:usort(lists:append(in_parallel(16, Send))),
         ?assert(length(Instances) > 32),
         [eventually(fun() -> call(idle, {race, N}, get) end, 50, 10000) || N <- lists:seq(1, 16)]
+    end).
+
+%% On a slow member, each instance was passivated before the call that had activated it arrived.
+a_new_instance_waits_for_its_first_request(Config) ->
+    on(Config, fun() ->
+        Began = erlang:monotonic_time(millisecond),
+        Monitor = monitor(process, supervisorring_on_demand:activate(idle, unused, 9000)),
+        receive {'DOWN', Monitor, _, _, _} -> ok end,
+        ?assert(erlang:monotonic_time(millisecond) - Began >= 1000)
     end).
 
 max_active_bounds_a_member(Config) ->

@@ -253,9 +253,9 @@ call(Sup, Id, Request) -> supervisorring:call(Sup, Id, Request).
 
 %% @doc The same with a time in milliseconds, `:infinity', or options.
 %%
-%% A call of a child on demand is repeated until `timeout:', and counts once. With `consistent: true'
-%% it is confirmed by the store even if it changes nothing. Calls with the same `idempotency_key:'
-%% count once within `keep_key:' milliseconds, by default ten minutes.
+%% A call of a child on demand is repeated until `timeout:', and counts once. With
+%% `consistent: true' it is confirmed by the store even if it changes nothing. Calls with the same
+%% `idempotency_key:' count once within `keep_key:' milliseconds, by default ten minutes.
 -spec call(name(), id(), term(), timeout() | [supervisorring_on_demand:option()]) -> term().
 call(Sup, Id, Request, Options) -> supervisorring:call(Sup, Id, Request, Options).
 

@@ -70,7 +70,8 @@ quoted(Code) ->
     generated(call('Elixir.Code', 'string_to_quoted!', [Code])).
 
 generated({Name, _Meta, Arguments}) ->
-    {generated(Name), [{generated, true}, {context, 'Elixir.Supervisorring'}], generated(Arguments)};
+    {generated(Name), [{generated, true}, {context, 'Elixir.Supervisorring'}],
+     generated(Arguments)};
 generated({Left, Right}) ->
     {generated(Left), generated(Right)};
 generated(List) when is_list(List) ->

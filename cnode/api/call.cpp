@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/retried_call.h"
 #include "api/server_call.h"
 #include "crdt/mutation.h"
 
@@ -10,31 +11,20 @@ namespace supervisorring {
 namespace {
 
 constexpr Duration kFirstPause = std::chrono::milliseconds(10);
-constexpr Duration kLastPause = std::chrono::milliseconds(200);
 // A child that does not run for so long is not about to be started.
 constexpr Duration kNoSignOfLife = std::chrono::seconds(2);
 
-class ChildCall final : public Process {
+class ChildCall final : public RetriedCall {
  public:
   ChildCall(std::vector<Term> arguments, Duration timeout, RpcDone done)
-      : arguments_(std::move(arguments)), timeout_(timeout), done_(std::move(done)) {}
-
-  void started(ProcessContext& context) override {
-    begun_ = context.time().now;
-    find(context);
-  }
-  void handle_message(ProcessContext& context, const Term&) override { find(context); }
+      : RetriedCall(std::move(arguments), timeout, kFirstPause, std::move(done)) {}
 
  private:
-  Duration left(ProcessContext& context) const {
-    return std::max(Duration{}, begun_ + timeout_ - context.time().now);
-  }
-
-  void find(ProcessContext& context) {
+  void attempt(ProcessContext& context) override {
     context.erpc(context.node_name(), atom("supervisorring"), atom("place"),
                  {arguments_[0], arguments_[1]}, left(context),
                  [this](ProcessContext& own, const CallResult& place) {
-                   if (!place.ok) return finish(own, place);
+                   if (!place.ok) return pass_on(own, place);
                    if (place.value.is_tagged("gate", 2)) return call_there(own, place.value[1]);
                    if (place.value.is_tuple(2)) return call(own, place.value[1]);
                    ask_owner(own);
@@ -48,14 +38,14 @@ class ChildCall final : public Process {
       const Term* const failure = answer.value.is_map() ? answer.value.find("failure") : nullptr;
       if (failure && failure->is_map() && !failure->at("state").is_atom("retrying"))
         return fail(own, tuple(failure->at("state"), failure->at("reason")));
-      if (own.time().now - begun_ > kNoSignOfLife) return fail(own, atom("noproc"));
+      if (elapsed(own) > kNoSignOfLife) return fail(own, atom("noproc"));
       again(own);
     };
     context.erpc(context.node_name(), atom("supervisorring"), atom("find"), child, left(context),
                  [=, this](ProcessContext& own, const CallResult& owner) {
                    if (!owner.ok || !owner.value.is_atom()) return explained(own, owner);
                    own.erpc(owner.value, atom("supervisorring"), atom("explain"), child,
-                            std::min(left(own), kLastPause), explained);
+                            std::min(left(own), kLongestPause), explained);
                  });
   }
 
@@ -64,7 +54,7 @@ class ChildCall final : public Process {
     arguments[3] =
         integer(std::chrono::duration_cast<std::chrono::milliseconds>(left(context)).count());
     context.erpc(node, atom("supervisorring"), atom("call"), std::move(arguments), left(context),
-                 [this](ProcessContext& own, const CallResult& result) { finish(own, result); });
+                 [this](ProcessContext& own, const CallResult& result) { pass_on(own, result); });
   }
 
   void call(ProcessContext& context, const Term& pid) {
@@ -72,37 +62,19 @@ class ChildCall final : public Process {
         pid, arguments_[2], {left(context)}, [this](ProcessContext& own, const CallResult& result) {
           const Term& why = result.value;
           const bool has_moved = why.is_tagged("shutdown", 2) && why[1].is_tagged("moved", 2);
-          if (result.ok) finish(own, result);
+          if (result.ok) pass_on(own, result);
           else if (why.is_atom("noproc") || has_moved || mutated(Mutation::repeat_call)) again(own);
           else fail(own, why);
         });
   }
 
-  void again(ProcessContext& context) {
-    if (left(context) == Duration{}) return fail(context, atom("timeout"));
-    context.send_after(std::min(pause_, left(context)), context.self(), atom("again"));
-    pause_ = std::min(2 * pause_, kLastPause);
-  }
-
-  void fail(ProcessContext& context, const Term& why) {
-    const Term where = tuple(atom("supervisorring"), atom("call"), Term::list(arguments_));
-    finish(context, {false, tuple(atom("exit"), tuple(why, where))});
-  }
-  void finish(ProcessContext& context, const CallResult& result) {
+  void pass_on(ProcessContext& context, const CallResult& result) {
     const Term& value = result.value;
-    if (!result.ok && value.is_tagged("erpc", 2) && value[1].is_atom("timeout"))
-      return fail(context, value[1]);
-    if (result.ok) done_(value);
-    else if (value.is_tagged("exit", 2)) done_(RpcError{value[0], value[1]});
-    else done_(RpcError{atom("error"), value});
-    context.exit(atom("normal"));
+    if (result.ok) finish(context, value);
+    else if (value.is_tagged("erpc", 2) && value[1].is_atom("timeout")) fail(context, value[1]);
+    else if (value.is_tagged("exit", 2)) finish(context, RpcError{value[0], value[1]});
+    else finish(context, RpcError{atom("error"), value});
   }
-
-  const std::vector<Term> arguments_;  // Sup, Id, Request, Timeout
-  const Duration timeout_;
-  const RpcDone done_;
-  Instant begun_{};
-  Duration pause_ = kFirstPause;
 };
 
 }  // namespace

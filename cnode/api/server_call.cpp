@@ -2,37 +2,32 @@
 
 #include <algorithm>
 
+#include "api/retried_call.h"
+
 namespace supervisorring {
 namespace {
 
-class ServerCall final : public Process {
+class ServerCall final : public RetriedCall {
  public:
   ServerCall(std::shared_ptr<SupervisionState> all, std::vector<Term> arguments,
              std::chrono::milliseconds timeout, RpcDone done)
-      : all_(std::move(all)),
-        arguments_(std::move(arguments)),
-        timeout_(std::min(timeout, kLongestTimeout)),
-        done_(std::move(done)) {}
+      : RetriedCall(std::move(arguments), std::min(timeout, kLongestTimeout), kFirstPause,
+                    std::move(done)),
+        all_(std::move(all)) {}
 
   void started(ProcessContext& context) override {
-    until_ = context.time().now + timeout_;
     key_ = context.make_ref();
     const auto expires = context.time().wall + timeout_ + kClockSkew;
     expires_ = integer(std::chrono::duration_cast<std::chrono::milliseconds>(expires).count());
-    activate(context);
+    RetriedCall::started(context);
   }
-  void handle_message(ProcessContext& context, const Term&) override { activate(context); }
 
  private:
   static constexpr std::chrono::milliseconds kLongestTimeout = std::chrono::hours(24);
   static constexpr std::chrono::milliseconds kClockSkew = std::chrono::seconds(30);
-  static constexpr Duration kLastPause = std::chrono::milliseconds(200);
+  static constexpr Duration kFirstPause = std::chrono::milliseconds(2);
 
-  Duration left(ProcessContext& context) const {
-    return std::max(Duration{}, until_ - context.time().now);
-  }
-
-  void activate(ProcessContext& context) {
+  void attempt(ProcessContext& context) override {
     const auto owner = all_->who_owns.owner_of(*all_->find(arguments_[0]), arguments_[1]);
     if (!owner.node) return again(context);
     context.call(tuple(arguments_[0], *owner.node), tuple(atom("activate"), arguments_[1]),
@@ -66,27 +61,7 @@ class ServerCall final : public Process {
                  });
   }
 
-  void again(ProcessContext& context) {
-    if (left(context) == Duration{}) return fail(context, atom("timeout"));
-    context.send_after(std::min(pause_, left(context)), context.self(), atom("again"));
-    pause_ = std::min(2 * pause_, kLastPause);
-  }
-
-  void fail(ProcessContext& context, const Term& why) {
-    const Term where = tuple(atom("supervisorring"), atom("call"), Term::list(arguments_));
-    finish(context, RpcError{atom("exit"), tuple(why, where)});
-  }
-  void finish(ProcessContext& context, std::variant<Term, RpcError> result) {
-    done_(std::move(result));
-    context.exit(atom("normal"));
-  }
-
   const std::shared_ptr<SupervisionState> all_;
-  const std::vector<Term> arguments_;  // Sup, Id, Request, Timeout
-  const std::chrono::milliseconds timeout_;
-  const RpcDone done_;
-  Instant until_{};
-  Duration pause_ = std::chrono::milliseconds(2);
   Term key_, expires_;
   bool was_sent_ = false;
 };

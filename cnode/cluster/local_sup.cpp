@@ -294,7 +294,7 @@ void LocalSup::give_state(ProcessContext& context, StartToken token, const Term&
   };
   restore(context, id, Role::holder,
           [=, this](ProcessContext& own, const Result<std::optional<Term>>& state) {
-            if (state) load_native(own, all_->native, pid, *state, loaded);
+            if (state) load_native(own, all_->native, pid, *state, kForever, loaded);
             else fail(own, binary(state.error()));
           });
 }

@@ -152,16 +152,16 @@ void when_released(ProcessContext& context, NativeRuntime& runtime, const Term& 
                [then = std::move(then)](ProcessContext& own, CallResult) { then(own); });
 }
 
-void release_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
-                    std::optional<Term> state, Duration timeout, NativeContinuation then) {
+void load_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                 std::optional<Term> state, Duration timeout, CallContinuation then) {
   context.call(pid, control(runtime, "release", state ? tuple(std::move(*state)) : Term()),
-               {timeout}, replying(std::move(then), "the new instance ended"));
+               {timeout}, std::move(then));
 }
 
-void load_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
-                 std::optional<Term> state, CallContinuation then) {
-  context.call(pid, control(runtime, "release", state ? tuple(std::move(*state)) : Term()),
-               {kForever}, std::move(then));
+void release_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                    std::optional<Term> state, Duration timeout, NativeContinuation then) {
+  load_native(context, runtime, pid, std::move(state), timeout,
+              replying(std::move(then), "the new instance ended"));
 }
 
 // The child minds the time itself.

@@ -141,9 +141,9 @@ using NativeContinuation = std::function<void(ProcessContext&, Result<Term>)>;
 // Calls load_state() if there is a state, and lets a child run that was started held.
 void release_native(ProcessContext&, NativeRuntime&, const Term& pid, std::optional<Term> state,
                     Duration timeout, NativeContinuation then);
-// The same without a timeout. A failure is the child's exit reason.
+// The same, but a failure is the child's exit reason.
 void load_native(ProcessContext&, NativeRuntime&, const Term& pid, std::optional<Term> state,
-                 CallContinuation then);
+                 Duration timeout, CallContinuation then);
 
 // Holds new messages, and waits for the replies that the child has deferred, at most for `timeout`.
 // `then` gets a private pid, by which migrate still reaches the child.

@@ -90,8 +90,9 @@ void LegacyClosures::run(ProcessContext& context, const Term& request) {
 void LegacyClosures::run_on_beam(ProcessContext& context, const Term& request) {
   context.erpc(context.node_name(), atom("$beam"), atom("run"),
                {request[3], request[2][1], tuple(sup_, request[1])}, Duration::max(),
-               [from = request[2]](ProcessContext& ctx, CallResult answer) {
-                 executed(ctx, from, answer.ok ? answer.value : error_answer(answer.value));
+               [this, request](ProcessContext& ctx, CallResult answer) {
+                 if (!answer.ok && answer.value.is_atom("moved")) return again_(ctx, request);
+                 executed(ctx, request[2], answer.ok ? answer.value : error_answer(answer.value));
                });
 }
 

@@ -41,7 +41,7 @@ class LegacyClosures {
  public:
   using Dispatch = std::function<void(ProcessContext&, const Term& request)>;
 
-  // `again` gets the requests that waited for their sender's answer: the owner may have changed.
+  // `again` gets the requests that have waited, since the holder may have changed.
   LegacyClosures(Term sup, Dispatch again, bool on_beam = false)
       : sup_(std::move(sup)), again_(std::move(again)), on_beam_(on_beam) {}
 

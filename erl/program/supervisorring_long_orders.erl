@@ -12,16 +12,15 @@
 
 -export([call/5, erpc/5, run/6, connect/2, forget/1]).
 -export([send/4, lane_idle/3]).
--export([run_once/5, lane/2]).
+-export([run_once/4, lane/2]).
 
 -type id() :: {Generation :: pos_integer(), Id :: term()}.
 -type lanes() :: #{node() => {Lane :: pid(), Sent :: non_neg_integer()}}.
 -type destination() :: pid() | reference() | atom() | {atom(), node()}.
 -export_type([id/0, lanes/0, destination/0]).
 
-%% For how long a function waits for a child that moves, and for the function before it.
+%% For how long a function waits for the function before it.
 -define(WAIT_MS, 30000).
--define(PAUSE_MS, 10).
 %% Half a gigabyte of messages of 5 kB; the connection's own buffer is full as well then.
 -define(MAX_LANE, 100000).
 -define(IDLE_MS, 1000).
@@ -74,14 +73,16 @@ answering(Owner, {Generation, Id}, Fun) ->
 
 %% Runs Fun() on this node, for the child Key, which stays while it runs, after those that came for
 %% that child before. A Fun that has been run under the same tag, or is being run, is not run again:
-%% its result is the answer.
+%% its result is the answer. The answer is {error, moved} if the child has left before Fun's turn.
 -spec run(pid(), id(), fun(() -> term()), timeout(), Tag :: reference(),
           supervisorring_tickets:key()) -> pid().
 run(Owner, Id, Fun, Timeout, Tag, Key) ->
     case supervisorring_estate:get({run, Tag}, none) of
         none ->
             Before = supervisorring_estate:get({last_run, Key}, none),
-            Runner = spawn(?MODULE, run_once, [Fun, Timeout, Tag, Key, Before]),
+            WasHere = is_here(Key),
+            Run = fun() -> with_child(Key, WasHere, Fun, Timeout) end,
+            Runner = spawn(?MODULE, run_once, [Run, Tag, Key, Before]),
             supervisorring_estate:set({last_run, Key}, Runner),
             supervisorring_estate:set({run, Tag}, {running, Runner}),
             answering(Owner, Id, fun() -> await(Runner, Tag) end);
@@ -92,29 +93,20 @@ run(Owner, Id, Fun, Timeout, Tag, Key) ->
     end.
 
 %% Runs in the process of the function: not before somebody waits for it.
--spec run_once(fun(() -> term()), timeout(), Tag :: term(), supervisorring_tickets:key(),
+-spec run_once(fun(() -> term()), Tag :: term(), supervisorring_tickets:key(),
                Before :: pid() | none) -> no_return().
-run_once(Fun, Timeout, Tag, Key, Before) ->
+run_once(Run, Tag, Key, Before) ->
     receive go -> ok end,
-    exit({done, supervisorring_estate:finish_run(Tag, in_turn(Before, Key, Fun, Timeout))}).
-
-%% When the function before it has ended.
-in_turn(Before, Key, Fun, Timeout) ->
     Monitor = is_pid(Before) andalso erlang:monitor(process, Before),
     Monitor =:= false orelse
         receive {'DOWN', Monitor, process, _, _} -> ok after ?WAIT_MS -> ok end,
-    is_pid(Before) andalso await_return(Key, now_ms() + ?WAIT_MS),
-    Result = with_child(Key, Fun, Timeout),
+    Result = Run(),
     supervisorring_estate:unset({last_run, Key}, self()),
-    Result.
-
-%% While the function has waited for its turn, the child may have left and be on its way back.
-await_return({Sup, Id} = Key, Until) ->
-    IsReturning = supervisorring_estate:running(Key) =:= none
-        andalso supervisorring_ring:owner(Sup, Id) =:= node()
-        andalso is_pid(catch supervisorring_member:request(locate, [Sup, Id])),
-    IsReturning andalso now_ms() < Until andalso timer:sleep(?PAUSE_MS) =:= ok
-        andalso await_return(Key, Until).
+    _ = case Result of
+            {error, moved} -> supervisorring_estate:unset({run, Tag}, {running, self()});
+            _ -> supervisorring_estate:finish_run(Tag, Result)
+        end,
+    exit({done, Result}).
 
 await(Runner, Tag) ->
     Monitor = erlang:monitor(process, Runner),
@@ -128,12 +120,8 @@ await(Runner, Tag) ->
             end
     end.
 
-with_child(Key, Fun, Timeout) ->
-    with_child(Key, Fun, Timeout, now_ms() + ?WAIT_MS).
-
-%% With a ticket, as a call. A child that is moving is waited for: one that has gone takes the
-%% function along.
-with_child({Sup, Id} = Key, Fun, Timeout, Until) ->
+%% With a ticket, as a call.
+with_child(Key, WasHere, Fun, Timeout) ->
     Ticket = make_ref(),
     case gen_server:call(supervisorring_gate, {enter, Key, Ticket}, infinity) of
         {go, _Pid} ->
@@ -141,24 +129,14 @@ with_child({Sup, Id} = Key, Fun, Timeout, Until) ->
             gen_server:cast(supervisorring_gate, {leave, Key, Ticket}),
             Result;
         Answer ->
-            case has_moved(Answer, Sup, Id) of
-                true -> outcome(fun() -> supervisorring:exec(Sup, Id, Fun, Timeout, 1) end);
-                false when Answer =:= none -> run_here(Fun, Timeout);
-                false ->
-                    timer:sleep(?PAUSE_MS),
-                    case now_ms() >= Until of
-                        true -> run_here(Fun, Timeout);
-                        false -> with_child(Key, Fun, Timeout, Until)
-                    end
+            case Answer =:= none andalso (is_here(Key) orelse not WasHere) of
+                true -> run_here(Fun, Timeout);
+                false -> {error, moved}
             end
     end.
 
-has_moved({_, _NodeOrPid}, _Sup, _Id) -> true;
-has_moved(none, Sup, Id) ->
-    not lists:member(supervisorring_ring:owner(Sup, Id), [node(), undecided]) andalso
-        supervisorring_estate:running({Sup, Id}) =:= none andalso
-        is_pid(catch supervisorring_member:request(locate, [Sup, Id]));
-has_moved(_AgainOrFull, _Sup, _Id) -> false.
+is_here(Key) ->
+    supervisorring_estate:running(Key) =/= none.
 
 %% Processes that Fun links itself to live on.
 run_here(Fun, Timeout) ->
@@ -180,9 +158,6 @@ tried(Fun) ->
         exit:Reason -> {error, {exit, Reason}};
         error:Reason:Stack -> {error, {exception, Reason, Stack}}
     end.
-
-now_ms() ->
-    erlang:monotonic_time(millisecond).
 
 %% Connections
 

@@ -17,7 +17,8 @@ suite() -> [{timetrap, {seconds, 60}}].
 
 all() ->
     [a_function_that_raises_answers_its_caller, many_that_raise_restart_nothing,
-     functions_of_a_child_run_one_after_the_other, what_is_no_function_is_answered].
+     functions_of_a_child_run_one_after_the_other, what_is_no_function_is_answered,
+     a_waiting_function_follows_its_child].
 
 init_per_suite(Config) ->
     Members = [#{node := First} | _] =
@@ -142,3 +143,33 @@ what_is_no_function_is_answered(Config) ->
          end || Id <- ?IDS, NoFunction <- [not_a_fun, 17, fun(_One) -> ok end]]
     end),
     ?assertEqual(Before, processes(Config)).
+
+%% A function that had waited for its turn ran on the owner, to which its child had yet to return.
+a_waiting_function_follows_its_child(Config) ->
+    [#{node := Owner} = First, _] = proplists:get_value(members, Config),
+    Sup = 'Elixir.ReturningSup',
+    on_each(Config, fun() ->
+        {ok, Pid} = supervisorring_plain:start_link([{name, Sup}]),
+        unlink(Pid)
+    end),
+    Ran = ring_cluster:in(First, fun() ->
+        eventually(fun() -> length(supervisorring_ring:up(Sup)) end, 2, 15000),
+        [Id | _] = [Id || Id <- lists:seq(1, 100), supervisorring:find(Sup, Id) =:= Owner],
+        Slow = {beam_child, start_with, [fun() -> timer:sleep(1500), gen_event:start_link() end]},
+        {ok, _} = supervisorring:start_child(Sup, #{id => Id, start => Slow}),
+        Self = self(),
+        Exec = fun(Fun) -> spawn(fun() -> Self ! {ran, supervisorring:exec(Sup, Id, Fun)} end) end,
+        Exec(fun() -> Self ! {blocks, self()}, receive go -> first end end),
+        Blocking = receive {blocks, Pid} -> Pid end,
+        Turn = fun() -> supervisorring_estate:get({last_run, {Sup, Id}}, none) end,
+        FirstTurn = Turn(),
+        Exec(fun() -> {beside_child, is_pid(supervisorring_estate:running({Sup, Id}))} end),
+        eventually(fun() -> Turn() =/= FirstTurn end, true, 5000),
+        ok = supervisorring:drain(),
+        eventually(fun() -> supervisorring_estate:running({Sup, Id}) end, none, 25000),
+        ok = supervisorring:undrain(),
+        eventually(fun() -> supervisorring:find(Sup, Id) end, Owner, 5000),
+        Blocking ! go,
+        [receive {ran, Result} -> Result after 10000 -> late end || _ <- [1, 2]]
+    end, 50000),
+    ?assertEqual([first, {beside_child, true}], lists:sort(Ran)).

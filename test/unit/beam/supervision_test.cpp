@@ -347,6 +347,15 @@ TEST_F(PortSupervisionTest, AFunctionForAChildHereRunsOnTheBeamOnce) {
   EXPECT_TRUE(ordered("{send, '$1', {'$2', executed, b@h}}", remote(5), ref(1))) << text();
 }
 
+TEST_F(PortSupervisionTest, AFunctionThatMissedItsChildIsRoutedAgain) {
+  start_with({spec("a")});
+  input("{message, '$1', {'$gen_cast', {onnode, a, {'$2', '$3'}, '$4'}}}", pid(12), remote(5),
+        ref(1), Term::export_fun(atom("erlang"), atom("node"), 0));
+  input("{called, '$1', {error, moved}}", orders("run").back()[1]);
+  input("{called, '$1', {ok, b@h}}", orders("run").back()[1]);
+  EXPECT_TRUE(ordered("{send, '$1', {'$2', executed, b@h}}", remote(5), ref(1))) << text();
+}
+
 // ---- native children ------------------------------------------------------------------------
 
 TEST_F(PortSupervisionTest, ANativeChildIsAnsweredByAndEndsWithItsProxy) {

@@ -191,11 +191,15 @@ void Checkpoints::claim_epoch(ProcessContext& context, const ChildKey& child, Ro
   if (candidate != candidates_.end() && candidate->second.shadow &&
       holder(child).epoch != Epoch::none)
     return then(context, ok_answer(to_term(holder(child).epoch)));
+  if (role == Role::candidate) candidates_.try_emplace(key_of(child));
   when_available(
       context, child, role, std::nullopt, excusing(all_, child, role, std::move(then)),
       [=, this](ProcessContext& in, const Answer& answer) {
+        // A candidate may have become the holder while its request waited for a view.
+        const bool is_adopted = role == Role::candidate && !candidates_.contains(key_of(child)) &&
+                                runs_here(child) && holder(child).epoch == Epoch::none;
         claim(
-            in, child, role, epoch_key(child), {},
+            in, child, is_adopted ? Role::holder : role, epoch_key(child), {},
             [answer](ProcessContext& own, Epoch epoch) { answer(own, ok_answer(to_term(epoch))); },
             [=, this](ProcessContext& own) { claim_epoch(own, child, role, answer); });
       });

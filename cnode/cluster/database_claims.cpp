@@ -107,6 +107,7 @@ void DatabaseStore::adopt(ProcessContext& context, const ChildKey& child, const 
   erase(name);
   take_hop(context, name, claim);
   set_epoch(name, holdings_.at(name), candidate.epoch);
+  holdings_.at(name).as_candidate = candidate.serial;
   for (const auto& [part, state] : candidate.unwritten)
     save(context, child, Role::holder, part, state, [](ProcessContext&, const Term&) {});
 }

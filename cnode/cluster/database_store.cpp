@@ -135,18 +135,20 @@ void DatabaseStore::save(ProcessContext& context, const ChildKey& child, Role ro
 
 void DatabaseStore::claim_epoch(ProcessContext& context, const ChildKey& child, Role role,
                                 Answer then) {
-  const auto serial = begin_request(context, child, role, then);
+  auto serial = begin_request(context, child, role, then);
   if (!serial) return;
   const Term name = name_of(child);
-  if (role == Role::candidate) candidates_.try_emplace(name);
-  const auto conclude = [this, name, serial, role](ProcessContext& in, const Outcome& outcome) {
-    if (!outcome.row()) return superseded(in, name, *serial);
+  if (role == Role::candidate) serial = candidates_[name].serial = next_serial();
+  const auto conclude = [this, name, serial = *serial](ProcessContext& in, const Outcome& outcome) {
+    if (!outcome.row()) return superseded(in, name, serial);
     const Epoch epoch{outcome.row()->bigint(0)};
-    if (Holding* const own = find(name, *serial)) set_epoch(name, *own, epoch);
-    if (const auto next = candidates_.find(name); role != Role::holder && next != candidates_.end())
-      next->second.epoch = epoch;
-    if (const auto own = holdings_.find(name); own != holdings_.end())
-      raise_highest(in, name, own->second, epoch);
+    const auto next = candidates_.find(name);
+    if (next != candidates_.end() && next->second.serial == serial) next->second.epoch = epoch;
+    if (const auto found = holdings_.find(name); found != holdings_.end()) {
+      Holding& own = found->second;
+      if (own.serial == serial || own.as_candidate == serial) set_epoch(name, own, epoch);
+      raise_highest(in, name, own, epoch);
+    }
     return ok_answer(to_term(epoch));
   };
   sql::Statement statement{postgres::kNextEpoch,

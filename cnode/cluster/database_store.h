@@ -74,8 +74,10 @@ class DatabaseStore final : public Store {
     bool has_state = false;
     Epoch epoch = Epoch::none, highest = Epoch::none;  // of this instance, and of any
     std::uint64_t writes = 0;
+    Serial as_candidate{};  // The instance may have asked for its epoch before it was adopted.
   };
   struct Candidate {
+    Serial serial{};  // of its last request for an epoch
     Epoch epoch = Epoch::none;
     std::unordered_map<Term, Term> unwritten;  // states, by part
   };

@@ -19,7 +19,8 @@ all() ->
      an_outage_loses_nothing_and_escalates_nothing, a_commit_whose_reply_was_lost_is_resolved,
      two_sides_never_both_hold_a_child, members_with_other_stores_are_refused,
      a_backup_moves_a_cluster_between_stores, a_newer_schema_is_left_alone,
-     a_wrong_url_is_refused_without_its_password, the_first_schema_opens].
+     a_wrong_url_is_refused_without_its_password, the_first_schema_opens,
+     an_epoch_that_arrives_after_the_handoff_counts].
 
 init_per_suite(Config) -> postgres_kit:if_installed(Config).
 end_per_suite(_Config) -> ok.
@@ -205,6 +206,42 @@ the_first_schema_opens(Config) ->
     Ids = ?IDS ++ [#{<<"b">> => 1.5, a => [x | y]}, binary:copy(<<"'; --">>, 10)],
     ?assertEqual([1 || _ <- Ids], [call(One, Id, get) || Id <- Ids]),
     ?assertEqual(binary:copy(<<"picture">>, 100), call(One, 2, {restored, picture})).
+
+%% The store forgot an epoch that a candidate had asked for and got only as the holder. So the
+%% holder was not replaced when another candidate took a higher epoch and failed.
+an_epoch_that_arrives_after_the_handoff_counts(Config) ->
+    [#{node := Node} = Source, Target] = with_children(["store1", "store2"], env(Config, #{})),
+    Psql = fun(Query) -> postgres_kit:psql(server(Config), Query) end,
+    Epoch = fun(Member) -> in(Member, fun() -> persistent_term:get(epoch, 0) end) end,
+    Id = in(Source, fun() ->
+        [Own | _] = [N || N <- lists:seq(100, 200), supervisorring:find(?SUP, N) =:= Node],
+        {ok, _} = supervisorring:start_child(?SUP, #{id => Own, start => {?MODULE, eager, []}}),
+        Own
+    end),
+    eventually(fun() -> Epoch(Source) > 0 end, true, 5000),
+    spawn(fun() -> Psql("lock table supervisorring.epochs; select pg_sleep(60)") end),
+    Locker = " from pg_stat_activity where wait_event = 'PgSleep'",
+    eventually(fun() -> Psql("select count(*)" ++ Locker) end, "1", 5000),
+    ok = in(Source, fun supervisorring:drain/0),
+    eventually(Target, fun() -> is_pid(supervisorring_estate:running({?SUP, Id})) end, true, 5000),
+    "t" = Psql("select pg_terminate_backend(pid)" ++ Locker),
+    eventually(fun() -> Epoch(Target) > 0 end, true, 5000),
+    Late = Epoch(Target),
+    ok = in(Source, fun() -> persistent_term:put(refuses, true), supervisorring:undrain() end),
+    eventually(fun() -> Epoch(Target) > Late end, true, 10000).
+
+%% Starts a child that asks for its epoch at once, without holding up its start.
+eager() ->
+    case persistent_term:get(refuses, false) of
+        true -> {error, {refuses, supervisorring:epoch()}};
+        false ->
+            Pid = proc_lib:spawn_link(fun() ->
+                persistent_term:put(epoch, supervisorring:epoch()),
+                timer:sleep(infinity)
+            end),
+            eventually(fun() -> process_info(Pid, status) end, {status, waiting}, 5000),
+            {ok, Pid}
+    end.
 
 load_fixture(Config) ->
     "" = postgres_kit:psql_file(server(Config), store_SUITE:fixture("store-1/postgres.sql")).

@@ -23,6 +23,9 @@ add_test(NAME ringsim COMMAND ringsim --seed 1 --seeds 200 --fresh)
 add_test(NAME ringsim_killed COMMAND ringsim --class killed --seeds 40)
 add_test(NAME ringsim_membership COMMAND ringsim --membership --nodes 40 --seeds 5)
 add_test(NAME ringsim_serverring COMMAND ringsim --serverring --seeds 100 --fresh)
+# A member that was not up yet acknowledged the deletion of a child that it had not heard of.
+add_test(NAME ringsim_deletion_while_joining COMMAND ringsim
+  --seed 7701495 --nodes 3 --legacy 0 --beams 0 --steps 40 --class wild --policy keep-all)
 add_test(NAME ringsim_replays COMMAND ringsim --seed 3 --seeds 2 --steps 15 --twice)
 
 # Deliberately broken cores, each of which a checker has to see. The rooms that ask crdt/mutation.h

@@ -99,7 +99,9 @@ void ReplicatedLists::write(ProcessContext& context, const Term& supervisor, con
     return void(change(context, tuple(supervisor, id), spec, voids));
   }
   if (change(context, tuple(supervisor, id), spec, then)) return;
-  const bool alone = all_.ring.up().size() <= 1 && ready();
+  // The one member that is up may be another one, while this one is still joining.
+  const auto is_self = [this](const Term& node) { return node == all_.ring.self(); };
+  const bool alone = std::ranges::all_of(all_.ring.up(), is_self) && ready();
   if (alone || is_static(supervisor, id)) return then(context, atom("ok"));
   unheard_.push_back({supervisor, id, context.time().now + kSharedChangeTimeout, std::move(then)});
 }

@@ -7,6 +7,8 @@ BUILD ?= _build/release
 export HEX_OFFLINE = 1
 # `make test-tools` puts promtool here.
 export PATH := $(PATH):$(CURDIR)/_build/tools
+# Many BEAMs share few processors here, so their idle schedulers must not spin.
+test check lint-new: export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
 
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
   test test-in-stages tidy test-cpp test-erl test-elixir test-dependency test-packages \
@@ -91,19 +93,19 @@ test-tools:
 	@.ci/test-tools
 
 lint-tools:
-	@.ci/setup clang-format clang-tidy-16 shellcheck erlang-dialyzer libzstd-dev
+	@.ci/setup clang-format clang-tidy-22 shellcheck erlang-dialyzer libzstd-dev
 
 # The checks of new files: all, or make lint-new CHECKS="xref dialyzer". .ci/lint names them.
 lint-new: lint-tools
 	@.ci/lint $(CHECKS)
 
-# clang-tidy with the checks of .clang-tidy: bugs and holes. Takes about three minutes on two
-# processors.
+# clang-tidy with the checks of .clang-tidy. Version 22 skips system headers, which makes it three
+# times as fast as version 16.
 tidy: setup
-	@.ci/setup clang-tidy-16
+	@.ci/setup clang-tidy-22
 	@cmake --preset debug -DSUPERVISORRING_TESTS=OFF -DSUPERVISORRING_UNITY=ON \
 	  -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON -B _build/lint >/dev/null
-	@run-clang-tidy-16 -quiet -p _build/lint -j $(JOBS) \
+	@run-clang-tidy-22 -quiet -p _build/lint -j $(JOBS) \
 	  -extra-arg=-Wno-unused-command-line-argument cnode 2>/dev/null
 
 test-cpp: $(BUILD)/build.ninja

@@ -18,7 +18,7 @@ constexpr Duration kNoDiskWorks = std::chrono::seconds(1);
 
 }  // namespace
 
-// NOLINTNEXTLINE(cert-msc32-c,cert-msc51-cpp): start() seeds random_
+// NOLINTNEXTLINE(cert-msc32-c,cert-msc51-cpp,bugprone-random-generator-seed): start() seeds it
 SharedMap::SharedMap(SupervisionState& all, const char* topic, std::string name, std::size_t copies)
     : all_(all),
       topic_(atom(topic)),

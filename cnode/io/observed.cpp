@@ -190,6 +190,7 @@ Term Observation::dashboard_process(ProcessContext& context, const Term& pid) co
     std::vector<Term> monitored;  // without their kind
     if (item[0].is_atom("monitors"))
       for (const Term& monitor : item[1].elements()) monitored.push_back(monitor[1]);
+    // NOLINTNEXTLINE(performance-move-const-arg): Term::list takes the vector by value
     shown.push_back(monitored.empty() ? item : tuple(item[0], Term::list(std::move(monitored))));
   }
   return tuple(atom("ok"), Term::list(std::move(shown)));

@@ -97,7 +97,7 @@ CallContinuation replying_to(RpcDone done) {
 }
 
 void start_child_by_owner(ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
-  const Term sup = arguments[0], spec = arguments[1];
+  const Term &sup = arguments[0], &spec = arguments[1];
   Shim::request(context, "find", list({sup, spec[0]}), [=](ProcessContext& own, const Term& owner) {
     if (!owner.is_tagged("ok", 2)) return passing_to(done)(own, owner);
     own.call(tuple(sup, owner[1]), tuple(atom("add_child"), spec), {}, replying_to(done));

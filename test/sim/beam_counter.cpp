@@ -60,7 +60,7 @@ class BeamCounter : public Process {
     while (!busy_) {
       const auto next = suspended_ ? std::ranges::find_if(mailbox_, is_system) : mailbox_.begin();
       if (next == mailbox_.end()) return;
-      const Term call = *next;
+      const Term call = std::move(*next);
       mailbox_.erase(next);
       if (is_system(call)) context.reply(call[1], handle_system(call[2][1]));
       else handle_call(context, call[1], call[2]);

@@ -34,7 +34,10 @@ void Gossip::announce_now(Time time) {
   if (audience != Audience::all)
     news = gossips = audience == Audience::few ? kSeenByAll : kPassedOn;
   tell_all(some_of(std::move(by_news), news), names);
-  for (const Term& node : some_of(reachable(std::move(by_gossip)), gossips)) send_sets(node, time);
+  // Both sets would wait for each connection attempt, which is not worth it for what others know.
+  by_gossip =
+      audience == Audience::all ? reachable(std::move(by_gossip)) : connected(std::move(by_gossip));
+  for (const Term& node : some_of(std::move(by_gossip), gossips)) send_sets(node, time);
 }
 
 void Gossip::round(bool may_be_cut, Time time) {
@@ -45,9 +48,13 @@ void Gossip::round(bool may_be_cut, Time time) {
 // In a great ring many members may never answer. So those without a connection are left out, unless
 // there are no others.
 std::vector<Term> Gossip::reachable(std::vector<Term> nodes) const {
-  const auto connected = [this](const Term& node) { return evidence_.is_connected(node); };
-  if (me_.is_great() && std::ranges::any_of(nodes, connected))
-    std::erase_if(nodes, std::not_fn(connected));
+  if (!me_.is_great()) return nodes;
+  std::vector<Term> some = connected(nodes);
+  return some.empty() ? nodes : some;
+}
+
+std::vector<Term> Gossip::connected(std::vector<Term> nodes) const {
+  std::erase_if(nodes, [this](const Term& node) { return !evidence_.is_connected(node); });
   return nodes;
 }
 

@@ -53,6 +53,7 @@ class Gossip {
   void tell_all(const std::vector<Term>& nodes, const std::vector<Term>& names);
   std::vector<Term> some_of(std::vector<Term> nodes, std::size_t most);
   std::vector<Term> reachable(std::vector<Term> nodes) const;
+  std::vector<Term> connected(std::vector<Term> nodes) const;
 
   MemberState& me_;
   Evidence& evidence_;

@@ -1,11 +1,17 @@
 #include "ring/ring_view.h"
 
+#include <algorithm>
+
 namespace supervisorring {
 
 RingView::RingView(Term self, std::shared_ptr<RingStore> rings)
     : self_(std::move(self)),
       ring_(Ring::make({})),
       rings_(rings ? std::move(rings) : std::make_shared<RingStore>()) {}
+
+bool RingView::is_up(const Term& node) const {
+  return std::ranges::binary_search(state_.up, node, precedes);
+}
 
 bool RingView::update(const RingState& state) {
   if (state == state_) return false;

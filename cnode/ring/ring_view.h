@@ -59,7 +59,7 @@ class RingView {
   bool leaving() const { return state_.leaving; }
   bool minority() const { return state_.minority; }
   HashFormat format() const { return state_.format; }
-  bool is_up(const Term& node) const { return ring_->has(node); }
+  bool is_up(const Term& node) const;
   // Never null.
   const std::shared_ptr<RingStore>& rings() const { return rings_; }
 

@@ -194,6 +194,17 @@ TEST_F(RingNews, WhatAllHaveSeenIsToldToAFew) {
   EXPECT_EQ(told().size(), kSeenByAll);
 }
 
+TEST_F(RingNews, WhatAllHaveSeenDoesNotWaitForAConnection) {
+  start(30);
+  for (const int added : {31, 32}) core->handle_message(add_node_message(name_of(added)), time());
+  pass(2 * kBurstPause);
+  core->node_down(name_of(31), time());
+  pass(2 * kBurstPause);
+  EXPECT_FALSE(counts_up(name_of(31)));
+  EXPECT_EQ(told().size(), kSeenByAll);
+  EXPECT_EQ(gossips(), 0u);
+}
+
 TEST_F(RingNews, NewsIsBelievedPassedOnToAFewAndNotSaidAgain) {
   start(30);
   ring_message::News news = news_of(name_of(31), true, seconds(1001));

@@ -146,8 +146,7 @@ handle_cast({lend, Key, Borrower}, State) -> {noreply, lend(way(Key, State), Key
 handle_cast({started, Key}, State) -> {noreply, deliver(Key, State)};
 handle_cast({execute, Key, Command, Verb}, State) -> {noreply, execute(Verb, Key, Command, State)};
 handle_cast({members_gone, Nodes}, State) ->
-    {noreply, lists:foldl(fun({Key, Ticket}, Acc) -> left(Key, Ticket, Acc) end, State,
-                          supervisorring_tickets:revoke(Nodes))};
+    {noreply, all_left(supervisorring_tickets:revoke(Nodes), State)};
 handle_cast({supervisor_gone, Sup}, #gate{paused = Paused} = State) ->
     Keys = [Key || {Of, _} = Key <- maps:keys(Paused), Of =:= Sup],
     {noreply, lists:foldl(fun resume/2, State, Keys)};
@@ -155,8 +154,9 @@ handle_cast(Request, State) -> {noreply, from_older({'$gen_cast', Request}, Stat
 
 -spec handle_info(term(), #gate{}) -> {noreply, #gate{}}.
 handle_info({'DOWN', Monitor, process, _, _}, State) -> {noreply, caller_gone(Monitor, State)};
-handle_info({borrower_gone, _, process, Borrower, _}, #gate{watched = Watched} = State) ->
-    {noreply, State#gate{watched = supervisorring_tickets:borrower_gone(Borrower, Watched)}};
+handle_info({borrower_gone, _, process, Borrower, _}, #gate{watched = Before} = State) ->
+    {Tickets, Watched} = supervisorring_tickets:borrower_gone(Borrower, Before),
+    {noreply, all_left(Tickets, State#gate{watched = Watched})};
 handle_info({timeout, Timer, {draining, Key}}, #gate{paused = Paused} = State) ->
     case Paused of
         #{Key := #pause{draining = {_, _, Timer}} = Pause} -> {noreply, drained(Key, Pause, State)};
@@ -291,6 +291,9 @@ lend({go, Pid}, Key, Borrower, #gate{watched = Watched} = State) when is_pid(Bor
                                 {go, There} <- [way(Other, State)]],
     State#gate{watched = supervisorring_tickets:lend([{Key, Pid} | Others], Borrower, Watched)};
 lend(_Way, _Key, _Borrower, State) -> State.
+
+all_left(Tickets, State) ->
+    lists:foldl(fun({Key, Ticket}, Acc) -> left(Key, Ticket, Acc) end, State, Tickets).
 
 %% A call to the child is over, or its caller waits no longer.
 left(Key, Ticket, #gate{paused = Paused, watched = Watched, waiting = Waiting} = Before) ->

@@ -150,7 +150,7 @@ handle_cast({known, Key, Pid}, State) ->
     ets:member(?PLACES, Key) orelse add(Key, Pid, none),
     {noreply, State};
 handle_cast({lent, Gate, Children}, State) ->
-    [case ets:member(?PLACES, Key) orelse (node(Pid) =/= node() andalso is_here(Key)) of
+    [case ets:member(?PLACES, Key) orelse has_come(Key, Pid) of
          true -> give_back(Key, {Gate, Ticket});
          false -> add(Key, Pid, {Gate, Ticket})
      end || {Key, Pid, Ticket} <- Children],
@@ -194,8 +194,8 @@ handle_info(_Late, State) ->
     {noreply, State}.
 
 %% It has started on this node since it was lent.
-is_here(Key) ->
-    supervisorring_estate:running(Key) =/= none.
+has_come(Key, Pid) ->
+    node(Pid) =/= node() andalso supervisorring_estate:is_here(Key).
 
 add(Key, Pid, Lender) ->
     Monitor = erlang:monitor(process, Pid, [{tag, {ended, Key}}]),

@@ -92,16 +92,17 @@ lend(Children, Borrower, #watched{borrowers = Borrowers} = Watched) ->
 is_lent(Key, Borrower) ->
     lists:keymember(Borrower, 3, ets:lookup(?LENT, Key)).
 
--spec borrower_gone(pid(), watched()) -> watched().
+%% Returns the tickets that the borrower had.
+-spec borrower_gone(pid(), watched()) -> {[{key(), ticket()}], watched()}.
 borrower_gone(Borrower, #watched{borrowers = Borrowers} = Watched) ->
-    true = ets:match_delete(?LENT, {'_', '_', Borrower}),
-    Watched#watched{borrowers = maps:remove(Borrower, Borrowers)}.
+    {[{Key, Ticket} || {Key, Ticket, _} <- ets:match_object(?LENT, {'_', '_', Borrower})],
+     Watched#watched{borrowers = maps:remove(Borrower, Borrowers)}}.
 
 %% Has borrowers give the child back. Answers all tickets that are still open.
 -spec ask_back(key(), watched()) -> {[ticket()], watched()}.
 ask_back(Key, Watched) ->
-    Open = recall(Key) ++ of_child(Key),
-    {[Ticket || {Ticket, _} <- Open],
+    Open = of_child(Key),
+    {recall(Key) ++ [Ticket || {Ticket, _} <- Open],
      lists:foldl(fun({Ticket, Caller}, Acc) -> watch(Ticket, Caller, Key, Acc) end, Watched, Open)}.
 
 %% Has borrowers on these nodes give everything back. Returns the tickets of those nodes.
@@ -118,7 +119,7 @@ revoke(Nodes) ->
 recall(Key) ->
     [begin
          gen_server:cast(Borrower, {give_back, Key, Ticket}),
-         {Ticket, Borrower}
+         Ticket
      end || {_, Ticket, Borrower} <- ets:lookup(?LENT, Key)].
 
 watch(Ticket, _Caller, _Key, #watched{tickets = Tickets} = Watched)

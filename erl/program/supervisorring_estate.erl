@@ -20,7 +20,7 @@
 -export([keep/2, unkeep/1, kept/0, get/2, set/2, unset/2, forget_children/1]).
 -export([add_request/2, request/1, requests/0, requests/1, mark_sent/2, end_request/1,
          drop_request/1, finish_run/2]).
--export([add_child/1, started/2, failed/3, exited/2, child/1, running/1, some_after/2,
+-export([add_child/1, started/2, failed/3, exited/2, child/1, running/1, is_here/1, some_after/2,
          child_of/1, children/0, children/1,
          update_child/2, remove_child/1, remove_failed/1]).
 -export([adopt/3, retire/1, instances/1]).
@@ -223,6 +223,11 @@ running(Key) ->
     catch
         error:badarg -> none
     end.
+
+%% Whether the child has a row here, whatever it does.
+-spec is_here(key()) -> boolean().
+is_here(Key) ->
+    running(Key) =/= none.
 
 %% The names of some other children, at most so many; from one child to the next, of all.
 -spec some_after(key(), Count :: non_neg_integer()) -> [row_key()].

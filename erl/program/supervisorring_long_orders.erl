@@ -80,7 +80,7 @@ run(Owner, Id, Fun, Timeout, Tag, Key) ->
     case supervisorring_estate:get({run, Tag}, none) of
         none ->
             Before = supervisorring_estate:get({last_run, Key}, none),
-            WasHere = is_here(Key),
+            WasHere = supervisorring_estate:is_here(Key),
             Run = fun() -> with_child(Key, WasHere, Fun, Timeout) end,
             Runner = spawn(?MODULE, run_once, [Run, Tag, Key, Before]),
             supervisorring_estate:set({last_run, Key}, Runner),
@@ -129,14 +129,11 @@ with_child(Key, WasHere, Fun, Timeout) ->
             gen_server:cast(supervisorring_gate, {leave, Key, Ticket}),
             Result;
         Answer ->
-            case Answer =:= none andalso (is_here(Key) orelse not WasHere) of
+            case Answer =:= none andalso (supervisorring_estate:is_here(Key) orelse not WasHere) of
                 true -> run_here(Fun, Timeout);
                 false -> {error, moved}
             end
     end.
-
-is_here(Key) ->
-    supervisorring_estate:running(Key) =/= none.
 
 %% Processes that Fun links itself to live on.
 run_here(Fun, Timeout) ->

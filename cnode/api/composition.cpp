@@ -61,6 +61,7 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
       serverrings(runtime, std::move(config.serverrings)) {
   if (config.max_concurrent_starts > 0)
     supervision.state()->max_starts = config.max_concurrent_starts;
+  if (config.max_paused) supervision.state()->max_paused = *config.max_paused;
   nano_ring.add_to(node);
   supervision.state()->migrate_timeout = config.migrate_timeout;
   supervision.state()->leave_timeout = config.leave_timeout;

@@ -42,6 +42,7 @@ struct CompositionConfig {
   std::optional<TopIntensity> top_intensity;
   unsigned weight = 1;                    // of this member: 1 to kMaxWeight
   std::size_t max_concurrent_starts = 0;  // of one supervisor; 0: as many as is usual
+  std::optional<std::size_t> max_paused;  // the simulator lowers handoff::kMaxPaused
   // Shared by several nodes in one thread; none: the node has its own.
   std::shared_ptr<RingStore> rings;
   // The replicated list of children: what the disk holds, and the disk; not owned. Null: none.

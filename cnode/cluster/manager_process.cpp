@@ -24,6 +24,7 @@ void ManagerProcess::started(ProcessContext& context) {
         std::make_unique<ChildManager>(sup_->name, context.node_name(), context.random() >> 2);
   sup_->manager->set_migrate_timeout(all_->migrate_timeout);
   sup_->manager->limit_starts(all_->max_starts);
+  sup_->manager->limit_paused(all_->max_paused);
   sup_->manager->set_move_rate(&all_->move_rate);
   sup_->manager->share_rings(all_->ring.rings());
   if (first) sup_->saved = all_->store.states_of(sup_->name);

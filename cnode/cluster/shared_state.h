@@ -165,7 +165,8 @@ struct SupervisionState {
   RingView& ring;
   const WorkerRegistry& workers;
   NativeRuntime& native;
-  std::size_t max_starts = kMaxStartsInFlight;  // of one supervisor; set before the node starts
+  std::size_t max_starts = kMaxStartsInFlight;   // of one supervisor; set before the node starts
+  std::size_t max_paused = handoff::kMaxPaused;  // likewise
   std::map<std::string, std::shared_ptr<SupervisorState>> supervisors;  // by name
   // Written by the peer process.
   OrderedTable<Term, PeerInfo> peers;

@@ -43,7 +43,11 @@ void Source::begin(Plan plan, Instant now) {
 void Source::advance(Handoff& handoff, Instant now) {
   const Plan& plan = handoff.plan;
   const Intent intent = plan.purpose == Purpose::replay ? Intent::shadow : Intent::start;
-  if (!handoff.there && plan.order == Order::start_first) return offer(handoff, intent, now);
+  const bool offers = !handoff.there && plan.order == Order::start_first;
+  // The instance that an older member starts is no candidate, so it must not wait there.
+  const bool needs_room = !offers || plan.peer != Peer::current;
+  if (needs_room && !admit_or_queue(handoff, now)) return;
+  if (offers) return offer(handoff, intent, now);
   if (!std::exchange(handoff.paused, true)) {
     const bool suspend = plan.order != Order::start_first || plan.purpose == Purpose::merge;
     return command(handoff, Phase::pausing, Pause{plan.instance.pid, suspend});
@@ -56,6 +60,33 @@ void Source::advance(Handoff& handoff, Instant now) {
   if (!handoff.there) return offer(handoff, intent, now);
   if (handoff.stopped) return await_commit(handoff);
   transfer(handoff, now);
+}
+
+// In a merge the target has paused its instance already, so that is never queued.
+bool Source::admit_or_queue(Handoff& handoff, Instant now) {
+  if (handoff.admitted) return true;
+  if ((queued_.empty() && admitted_ < max_paused_) || handoff.plan.purpose == Purpose::merge)
+    return admit(handoff, now), true;
+  handoff.phase = Phase::queued;
+  handoff.deadline.reset();
+  queued_.push_back(handoff.plan.id);
+  return false;
+}
+
+void Source::admit(Handoff& handoff, Instant now) {
+  handoff.admitted = true;
+  ++admitted_;
+  admitted_at_ = now;
+}
+
+void Source::admit_queued(Instant now) {
+  if (admitted_ > max_paused_ / 2 && now - admitted_at_ < kWaveInterval) return;
+  for (; !queued_.empty() && admitted_ < max_paused_; queued_.pop_front()) {
+    const auto found = handoffs_.find(queued_.front());
+    if (found == handoffs_.end() || found->second.phase != Phase::queued) continue;
+    admit(found->second, now);
+    advance(found->second, now);
+  }
 }
 
 void Source::offer(Handoff& handoff, Intent intent, Instant now) {
@@ -168,6 +199,7 @@ void Source::finish(Handoff& handoff, Instant now) {
   const Plan& plan = handoff.plan;
   outcomes_.push_back(handoff.failed.value_or(
       Outcome{plan.id, plan.target, plan.purpose, now - handoff.began, std::nullopt}));
+  if (handoff.admitted) --admitted_;
   handoffs_.erase(outcomes_.back().id);
 }
 
@@ -347,6 +379,14 @@ void Source::abandon_all(const std::string& why, Instant now) {
   }
 }
 
+void Source::forget_all() {
+  handoffs_.clear();
+  queued_.clear();
+  ready_.clear();
+  bytes_in_flight_.clear();
+  admitted_ = 0;
+}
+
 void Source::timeout(Instant now) {
   const auto is_late = [now](const Handoff& each) {
     return each.deadline && *each.deadline <= now;
@@ -407,6 +447,7 @@ std::size_t Source::begun_since(Instant since, std::size_t limit) const {
 std::string Source::doing(const Term& id) const {
   static constexpr const char* kPhases[] = {"offered to ",
                                             "offered to ",
+                                            "queued for ",
                                             "being paused for ",
                                             "being stopped for ",
                                             "waiting to start again on ",

@@ -10,6 +10,9 @@
 // target runs the child already, the handoff becomes a merge. The target may be this member, which
 // replaces an instance by a fresh one.
 //
+// Only so many children are paused at once. The others wait in the phase `queued`, which comes
+// before `pausing`, and go on serving requests.
+//
 // Invariants:
 //   - The state is read after the last request that the old instance serves. If a caller with its
 //     pid gets in during the transfer, the candidate is discarded and another one is started.
@@ -34,6 +37,11 @@ namespace supervisorring::handoff {
 // No further state is sent to a member while this many bytes wait for its answer. It is below the
 // backlog at which a connection stops reading.
 inline constexpr std::size_t kMaxBytesInFlight = 4u << 20;
+// Bounds the paused children, and their states in memory.
+inline constexpr std::size_t kMaxPaused = 128;
+// Handoffs proceed in waves, so that their steps share messages. The next wave begins when half of
+// the last one is done, or after this time, so that slow handoffs hold up no others.
+inline constexpr Duration kWaveInterval = std::chrono::milliseconds(50);
 // A child that is called by its pid without a break is handed off at this attempt all the same.
 inline constexpr int kMaxTransfers = 4;
 
@@ -75,6 +83,7 @@ class Source {
 
   void set_migrate_timeout(Duration timeout) { migrate_timeout_ = timeout; }
   void set_saved_states(SavedStates* saved) { saved_ = saved; }
+  void limit_paused(std::size_t most) { max_paused_ = most; }
 
   // ---- inputs --------------------------------------------------------------------------------
   // REQUIRES: the child has no handoff here.
@@ -95,7 +104,9 @@ class Source {
   // This member holds nothing any more.
   void abandon_all(const std::string& why, Instant now);
   // Nobody is left to answer the commands.
-  void forget_all() { handoffs_.clear(), ready_.clear(), bytes_in_flight_.clear(); }
+  void forget_all();
+  // Lets queued handoffs go on, if a wave is due.
+  void admit_queued(Instant now);
   void timeout(Instant now);
 
   // ---- outputs -------------------------------------------------------------------------------
@@ -121,6 +132,7 @@ class Source {
   enum class Phase : std::uint8_t {
     asking,
     offered,
+    queued,
     pausing,
     stopping,
     stranded,  // it was stopped, and did not start again here either
@@ -135,6 +147,7 @@ class Source {
     Number number = {};
     Phase phase = Phase::offered;
     std::optional<Instant> deadline = {};
+    bool admitted = false;  // it counts towards max_paused_
     bool paused = false, stopped = false;
     bool interrupted = false;  // while it was stopping
     std::optional<Instance> there = {};
@@ -154,6 +167,8 @@ class Source {
   void transferred(Handoff&, const Done&, Instant now);
 
   void advance(Handoff&, Instant now);
+  bool admit_or_queue(Handoff&, Instant now);
+  void admit(Handoff&, Instant now);
   void offer(Handoff&, Intent, Instant now);
   void offer_anew(Handoff&, Instant now);
   void transfer(Handoff&, Instant now);
@@ -177,8 +192,11 @@ class Source {
   SavedStates* saved_ = &no_saved_states();
   Duration migrate_timeout_ = kMigrateTimeout;
   OrderedTable<Term, Handoff> handoffs_;                   // by child id, the oldest first
+  std::deque<Term> queued_;                                // ids that wait for room to pause
   std::deque<Term> ready_;                                 // ids that wait for room to commit
   std::unordered_map<Term, std::size_t> bytes_in_flight_;  // by target
+  std::size_t max_paused_ = kMaxPaused, admitted_ = 0;
+  Instant admitted_at_{};
   std::vector<Outcome> outcomes_;
 };
 

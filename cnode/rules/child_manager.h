@@ -32,11 +32,11 @@ inline constexpr Duration kLastTries = std::chrono::seconds(3);
 // or was terminated: whoever did that probably deletes it next.
 inline constexpr Duration kWentJustNow = std::chrono::seconds(2);
 
-// Bounds the paused children, and their states in memory.
+// More handoffs at once shorten a join, but hold each call to a moving child for longer.
 inline constexpr std::size_t kMaxMovesInFlight = 64;
-// The bound for a member that gives all its children away, while each takes less than kQuickMove.
-inline constexpr std::size_t kMaxQuickMoves = 256;
-inline constexpr Duration kQuickMove = std::chrono::milliseconds(50);
+// Bounds the candidates of a member that is drained or leaves. Only handoff::kMaxPaused of its
+// children are paused meanwhile.
+inline constexpr std::size_t kMaxMovesOfLeaver = 512;
 // A member that leaves tries a failed handoff again at least this often.
 inline constexpr Duration kLastRetryOfLeaver = std::chrono::seconds(1);
 
@@ -66,6 +66,7 @@ class ChildManager {
   }
   // How many children may be starting at once. REQUIRES: > 0
   void limit_starts(std::size_t most) { max_starts_ = most; }
+  void limit_paused(std::size_t most) { out_.limit_paused(most); }
   // How many children may move away a second; not owned, may be shared with other supervisors'.
   // None: as many as kMaxMovesInFlight allow.
   void set_move_rate(MoveRate* rate) { move_rate_ = rate; }
@@ -352,7 +353,6 @@ class ChildManager {
   bool ring_will_change_ = false;
   bool list_has_all_ = false;  // but for temporary children
   Instant leaving_since_{};
-  Instant quick_until_{};  // the last handoff was quick, which counts until then
   Instant next_sweep_{};
   History history_;
 };

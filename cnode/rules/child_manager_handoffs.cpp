@@ -56,6 +56,7 @@ void ChildManager::pump_handoffs(Instant now) {
       more = true, conclude(outcome, now);
     for (const auto& arrival : in_.take_arrivals()) more = true, conclude(arrival, now);
     review_instances(now);
+    out_.admit_queued(now);
     begin_handoffs(now);
     more = more || !handoff_effects_.empty();
   }
@@ -63,14 +64,16 @@ void ChildManager::pump_handoffs(Instant now) {
 
 // ---- away from here --------------------------------------------------------------------------
 
-// Handoffs begin in waves, so that their steps share messages. Slow ones hold up no wave.
+// A member that gives all its children away is in a hurry. Its successors start as many at once as
+// they would if it failed.
 std::size_t ChildManager::room_for_handoffs(Instant now) const {
   if (to_move_.empty()) return 0;
   const bool all_have_to_go = !members_.nobody() && !members_.ring()->has(members_.self());
-  const bool are_quick = now < quick_until_;
-  const std::size_t most = all_have_to_go && are_quick ? kMaxQuickMoves : kMaxMovesInFlight;
-  if (out_.size() >= most || out_.begun_since(now - kQuickMove, most) > most / 2) return 0;
-  return most - out_.size();
+  const std::size_t starts = all_have_to_go ? max_starts_ * members_.ring()->size() : 0;
+  const std::size_t most = std::clamp(starts, kMaxMovesInFlight, kMaxMovesOfLeaver);
+  if (out_.size() >= most) return 0;
+  const bool is_wave_under_way = out_.begun_since(now - handoff::kWaveInterval, most) > most / 2;
+  return is_wave_under_way ? 0 : most - out_.size();
 }
 
 void ChildManager::begin_handoffs(Instant now) {
@@ -138,7 +141,6 @@ void ChildManager::conclude(const handoff::Outcome& outcome, Instant now) {
     conclude_local(outcome);
   } else if (!outcome.failure) {
     history_.moves.add(outcome.took);
-    quick_until_ = outcome.took < kQuickMove ? now + kQuickMove : now;
     note_went(id, outcome.target, now);
     retries_.erase(id);
     if (const auto declared = declared_to_.find(id);

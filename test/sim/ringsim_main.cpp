@@ -154,6 +154,8 @@ void vary(ScenarioOptions& scenario, const Options& options) {
   scenario.migrates = random.percent(50) || !scenario.saves;
   scenario.states_on_disk = scenario.saves && random.percent(75);
   scenario.sync = scenario.states_on_disk && scenario.stateful && random.percent(40);
+  // There are too few children to queue a handoff otherwise.
+  if (random.percent(30)) scenario.max_paused = 1 + random.below(2);
 }
 
 ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {

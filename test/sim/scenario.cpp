@@ -39,6 +39,7 @@ SimClusterOptions cluster_options(const ScenarioOptions& life) {
   options.registered = life.registered;
   options.stop_first = life.stop_first;
   options.migrates = life.migrates;
+  options.max_paused = life.max_paused;
   options.trace = life.trace;
   return options;
 }

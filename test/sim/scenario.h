@@ -58,6 +58,7 @@ struct ScenarioOptions {
   // As in SimClusterOptions.
   bool saves = false, registered = true, stop_first = false, migrates = true;
   bool states_on_disk = false;
+  std::optional<std::size_t> max_paused;
   // Writes are synced, every member comes back with its disk, and so no checkpoint may be lost.
   bool sync = false;
   std::string strategy = "one_for_one";

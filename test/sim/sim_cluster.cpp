@@ -269,6 +269,7 @@ CompositionConfig SimCluster::configure(const std::string& name,
   if (states) composition.states = states->rows();
   composition.list_sync = options_.list_sync.has_value() || options_.sync;
   composition.states_sync = options_.sync;
+  composition.max_paused = options_.max_paused;
   composition.on_ring_change.push_back(
       [view = &members_.at(name)->view](const RingChange& change) { *view = change; });
   return composition;

@@ -43,9 +43,10 @@ struct SimClusterOptions {
   bool stop_first = false;  // the order of handoffs
   bool migrates = true;     // the supervisor's module has migrate/3 on BEAM members
   std::function<void(const std::string& line)> trace =
-      {};  // of the counters' journals; empty: none
+      {};                       // of the counters' journals; empty: none
   bool states_on_disk = false;  // REQUIRES: `keeps_list`
   bool sync = false;            // children and checkpoints are acknowledged from the disks
+  std::optional<std::size_t> max_paused = {};  // in place of handoff::kMaxPaused
 };
 
 class SimCluster {

@@ -334,10 +334,10 @@ TEST_F(BesideALegacyMember, MovesThatTakeLongAreBounded) {
 }
 
 TEST_F(BesideALegacyMember, AMemberThatLeavesGivesAwayAsManyAtOnceAsMayMove) {
-  run_at_a(100);
+  run_at_a(300);
   sees("a", {"legacy"}, true);
   drive();
-  EXPECT_EQ(handed.size(), kMaxMovesInFlight);
+  EXPECT_EQ(handed.size(), handoff::kMaxPaused);
 }
 
 TEST_F(BesideALegacyMember, AnOfferIsWaitedForAsLongAsAStepAndThePauseThereMayTake) {

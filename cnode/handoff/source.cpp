@@ -65,8 +65,8 @@ void Source::advance(Handoff& handoff, Instant now) {
 // In a merge the target has paused its instance already, so that is never queued.
 bool Source::admit_or_queue(Handoff& handoff, Instant now) {
   if (handoff.admitted) return true;
-  if ((queued_.empty() && admitted_ < max_paused_) || handoff.plan.purpose == Purpose::merge)
-    return admit(handoff, now), true;
+  const bool has_room = queued_.empty() && admitted_ < most_paused(now);
+  if (has_room || handoff.plan.purpose == Purpose::merge) return admit(handoff, now), true;
   handoff.phase = Phase::queued;
   handoff.deadline.reset();
   queued_.push_back(handoff.plan.id);
@@ -74,14 +74,19 @@ bool Source::admit_or_queue(Handoff& handoff, Instant now) {
 }
 
 void Source::admit(Handoff& handoff, Instant now) {
-  handoff.admitted = true;
+  handoff.admitted = now;
   ++admitted_;
   admitted_at_ = now;
 }
 
+std::size_t Source::most_paused(Instant now) const {
+  return now < pauses_are_short_until_ ? 2 * max_paused_ : max_paused_;
+}
+
 void Source::admit_queued(Instant now) {
-  if (admitted_ > max_paused_ / 2 && now - admitted_at_ < kWaveInterval) return;
-  for (; !queued_.empty() && admitted_ < max_paused_; queued_.pop_front()) {
+  const std::size_t most = most_paused(now);
+  if (admitted_ > most / 2 && now - admitted_at_ < kWaveInterval) return;
+  for (; !queued_.empty() && admitted_ < most; queued_.pop_front()) {
     const auto found = handoffs_.find(queued_.front());
     if (found == handoffs_.end() || found->second.phase != Phase::queued) continue;
     admit(found->second, now);
@@ -199,7 +204,11 @@ void Source::finish(Handoff& handoff, Instant now) {
   const Plan& plan = handoff.plan;
   outcomes_.push_back(handoff.failed.value_or(
       Outcome{plan.id, plan.target, plan.purpose, now - handoff.began, std::nullopt}));
-  if (handoff.admitted) --admitted_;
+  if (handoff.admitted) {
+    --admitted_;
+    const bool was_short = !handoff.failed && now - *handoff.admitted < kShortPause;
+    pauses_are_short_until_ = was_short ? now + kShortPause : now;
+  }
   handoffs_.erase(outcomes_.back().id);
 }
 

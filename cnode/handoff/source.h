@@ -37,8 +37,10 @@ namespace supervisorring::handoff {
 // No further state is sent to a member while this many bytes wait for its answer. It is below the
 // backlog at which a connection stops reading.
 inline constexpr std::size_t kMaxBytesInFlight = 4u << 20;
-// Bounds the paused children, and their states in memory.
-inline constexpr std::size_t kMaxPaused = 128;
+// Bounds the paused children, and their states in memory. Twice as many are paused while each pause
+// lasts less than kShortPause.
+inline constexpr std::size_t kMaxPaused = 64;
+inline constexpr Duration kShortPause = std::chrono::milliseconds(100);
 // Handoffs proceed in waves, so that their steps share messages. The next wave begins when half of
 // the last one is done, or after this time, so that slow handoffs hold up no others.
 inline constexpr Duration kWaveInterval = std::chrono::milliseconds(50);
@@ -147,7 +149,7 @@ class Source {
     Number number = {};
     Phase phase = Phase::offered;
     std::optional<Instant> deadline = {};
-    bool admitted = false;  // it counts towards max_paused_
+    std::optional<Instant> admitted = {};  // since then it counts as paused
     bool paused = false, stopped = false;
     bool interrupted = false;  // while it was stopping
     std::optional<Instance> there = {};
@@ -169,6 +171,7 @@ class Source {
   void advance(Handoff&, Instant now);
   bool admit_or_queue(Handoff&, Instant now);
   void admit(Handoff&, Instant now);
+  std::size_t most_paused(Instant now) const;
   void offer(Handoff&, Intent, Instant now);
   void offer_anew(Handoff&, Instant now);
   void transfer(Handoff&, Instant now);
@@ -196,7 +199,7 @@ class Source {
   std::deque<Term> ready_;                                 // ids that wait for room to commit
   std::unordered_map<Term, std::size_t> bytes_in_flight_;  // by target
   std::size_t max_paused_ = kMaxPaused, admitted_ = 0;
-  Instant admitted_at_{};
+  Instant admitted_at_{}, pauses_are_short_until_{};
   std::vector<Outcome> outcomes_;
 };
 

@@ -34,8 +34,8 @@ inline constexpr Duration kWentJustNow = std::chrono::seconds(2);
 
 // More handoffs at once shorten a join, but hold each call to a moving child for longer.
 inline constexpr std::size_t kMaxMovesInFlight = 64;
-// Bounds the candidates of a member that is drained or leaves. Only handoff::kMaxPaused of its
-// children are paused meanwhile.
+// Bounds the candidates of a member that is drained or leaves. handoff::kMaxPaused bounds how many
+// of its children are paused meanwhile.
 inline constexpr std::size_t kMaxMovesOfLeaver = 512;
 // A member that leaves tries a failed handoff again at least this often.
 inline constexpr Duration kLastRetryOfLeaver = std::chrono::seconds(1);

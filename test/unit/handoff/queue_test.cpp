@@ -20,6 +20,13 @@ class HandoffQueue : public testing::Test {
     source.received(kNext, {integer(id), Number{id}, std::move(step)}, now);
   }
   void cancel(int id) { source.cancel(integer(id), "it was deleted", now); }
+  void complete(int id) {
+    const Ticket ticket{Side::source, integer(id), Number{id}};
+    source.done(ticket, {.instance = instance}, now);
+    source.done(ticket, {}, now);
+    answer(id, Taken{});
+    source.done(ticket, {}, now);
+  }
   // Returns the ids of the children that have been paused since the last call.
   std::string paused() {
     source.admit_queued(now);
@@ -60,6 +67,16 @@ TEST_F(HandoffQueue, SlowHandoffsHoldUpNoWaveAndAQueuedOneHasNoDeadline) {
   source.timeout(now);
   EXPECT_EQ(paused(), "5");
   EXPECT_TRUE(source.contains(integer(6)));
+}
+
+TEST_F(HandoffQueue, TwiceAsManyArePausedOnlyWhilePausesAreShort) {
+  begin(20);
+  EXPECT_EQ(paused(), "1234");
+  complete(1);
+  EXPECT_EQ(paused(), "56789");
+  now += kShortPause;
+  for (const int id : {2, 3, 4, 5, 6}) complete(id);
+  EXPECT_EQ(paused(), "10");
 }
 
 TEST_F(HandoffQueue, AMergeIsNotQueuedSinceTheTargetHasPausedItsInstance) {

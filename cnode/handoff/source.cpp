@@ -157,7 +157,6 @@ void Source::transferred(Handoff& handoff, const Done& done, Instant now) {
 void Source::await_commit(Handoff& handoff) {
   handoff.phase = Phase::ready;
   handoff.deadline.reset();
-  handoff.bytes = state_bytes(handoff.state);
   ready_.push_back(handoff.plan.id);
   commit_ready();
 }
@@ -170,6 +169,8 @@ void Source::commit_ready() {
     const Plan& plan = handoff.plan;
     std::size_t& in_flight = bytes_in_flight_[plan.target];
     if (in_flight >= kMaxBytesInFlight) return false;
+    // Measuring a state takes as long as encoding it, so the window paces that too.
+    handoff.bytes = state_bytes(handoff.state);
     in_flight += handoff.bytes;
     handoff.phase = Phase::committing;
     // A stopped child that is restarted here competes with the first target for the same claim.

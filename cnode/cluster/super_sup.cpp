@@ -10,6 +10,9 @@ namespace {
 
 constexpr std::size_t kMaxLeavers = 16;  // the program asks once
 constexpr Duration kLeaveCheck = std::chrono::milliseconds(20);
+// A check that comes this late shows that the node was paused. One that keeps stalling still ends.
+constexpr Duration kLeastPause = std::chrono::seconds(1);
+constexpr int kMaxSkippedPauses = 3;
 // Who has just looked up a child that is gone by now learns that from this node, not from a
 // connection that closes: that would leave open whether the child had the call.
 constexpr Duration kLastCalls = std::chrono::milliseconds(100);
@@ -73,6 +76,7 @@ void SuperSup::handle_down(ProcessContext& context, const Term& message) {
 void SuperSup::handle_prepare_leave(ProcessContext& context, const Term& from) {
   if (!all_->ring.leaving() || leavers_.size() >= kMaxLeavers)
     return context.reply(from, tuple(atom("error"), atom("not_leaving")));
+  skip_pause(context.time().now);
   leavers_.push_back({from, context.time().now + all_->leave_timeout});
   check_leave(context);
 }
@@ -115,9 +119,18 @@ void SuperSup::drop_left(ProcessContext& context, bool successor) const {
   }
 }
 
+// The time for which this node did not run does not count towards the leave timeout.
+void SuperSup::skip_pause(Instant now) {
+  const Duration pause = now - std::exchange(checked_at_, now);
+  if (pause < kLeastPause) return;
+  for (Leaver& leaver : leavers_)
+    if (leaver.pauses++ < kMaxSkippedPauses) leaver.until += pause;
+}
+
 void SuperSup::check_leave(ProcessContext& context) {
   if (leavers_.empty()) return;
   const Instant now = context.time().now;
+  skip_pause(now);
   std::size_t left = 0;
   bool hope = false;
   bool passing_on = false;

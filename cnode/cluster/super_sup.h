@@ -32,6 +32,7 @@ class SuperSup : public Process {
   void handle_down(ProcessContext&, const Term& message);
   void handle_prepare_leave(ProcessContext&, const Term& from);
   void check_leave(ProcessContext&);
+  void skip_pause(Instant now);
   void report_left(ProcessContext&) const;
   bool may_be_taken(SupervisorState&, Instant now) const;
   bool replica_stays() const;
@@ -41,11 +42,13 @@ class SuperSup : public Process {
   struct Leaver {
     Term from;
     Instant until;
+    int pauses = 0;  // of this node, by which `until` was put off
   };
   std::shared_ptr<SupervisionState> all_;
   std::vector<std::pair<Term, Term>> monitors_;  // reference, name of the global supervisor
   std::vector<Leaver> leavers_;
   Instant handing_over_{};  // this node still was, then
+  Instant checked_at_{};
 };
 
 }  // namespace supervisorring

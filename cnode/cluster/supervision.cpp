@@ -129,8 +129,8 @@ void Supervision::prepare_leave(ProcessContext& context,
                                 std::function<void(ProcessContext&)> then) {
   state_->move_rate.limit(std::nullopt, context.time().now);
   ring_changed(context);
-  context.call(kSuperSupName, atom("prepare_leave"),
-               CallOptions{state_->leave_timeout + std::chrono::seconds(5)},
+  // SuperSup minds the leave timeout. A second one here could overtake its report of dropped state.
+  context.call(kSuperSupName, atom("prepare_leave"), CallOptions{Duration::max()},
                [state = state_, then = std::move(then)](ProcessContext& later, CallResult) {
                  state->views.say_goodbye(later);
                  if (state->database) state->database->flush(later, then);

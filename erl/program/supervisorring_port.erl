@@ -53,8 +53,20 @@ start_link() ->
 %% over may take HandOverMs.
 -spec leave(Forget :: boolean(), HandOverMs :: non_neg_integer()) -> ok.
 leave(Forget, HandOverMs) ->
-    ok = gen_server:call(?MODULE, {leave, Forget, HandOverMs}, HandOverMs + ?TELL_TIMEOUT_MS),
-    supervisorring_gate:settle().
+    Leave = {leave, Forget, HandOverMs},
+    case await(gen_server:send_request(?MODULE, Leave), HandOverMs + ?TELL_TIMEOUT_MS) of
+        {reply, ok} -> supervisorring_gate:settle();
+        {error, {Reason, _}} -> exit({Reason, {gen_server, call, [?MODULE, Leave]}});
+        timeout -> exit({timeout, {gen_server, call, [?MODULE, Leave]}})
+    end.
+
+%% Waits in slices, so that a pause of this BEAM uses up only one of them.
+await(Request, Ms) when Ms =< ?TICK_MS -> gen_server:receive_response(Request, Ms);
+await(Request, Ms) ->
+    case gen_server:wait_response(Request, ?TICK_MS) of
+        timeout -> await(Request, Ms - ?TICK_MS);
+        Response -> Response
+    end.
 
 %% The program that runs now: its operating system's pid, which of its line it is, and
 %% whether it does its work.

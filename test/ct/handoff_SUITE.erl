@@ -20,7 +20,7 @@ all() ->
      checkpoints_are_read_after_the_last_update, calls_by_pid_are_not_lost,
      stop_first_terminates_before_it_starts, stop_first_restarts_at_the_source_after_a_failure,
      a_pause_counts_toward_no_shutdown_timeout, stop_first_reports_a_killed_instance,
-     a_member_that_boots_fails_no_start].
+     a_member_that_boots_fails_no_start, a_pause_counts_toward_no_leave_timeout].
 
 start_child_during_a_drain_finds_the_child(_Config) ->
     [A, B] = ring(["a", "b"], migrate, []),
@@ -121,6 +121,20 @@ a_pause_counts_toward_no_shutdown_timeout(Config) ->
         ok = supervisorring:terminate_child(?SUP, 1)
     end),
     ?assertEqual({1, false}, handoff_child:saved(Dir, 1)).
+
+%% Both members are paused, so that neither declares the other down.
+a_pause_counts_toward_no_leave_timeout(_Config) ->
+    [A, B] = Members = ring(["a", "b"], migrate, []),
+    Pids = [in(Member, fun() -> [" ", os:getpid(), " ", ring_cluster:program_pid()] end)
+            || Member <- Members],
+    fault(A, init_fails),
+    Leave = leave_in_background(B, 4000),
+    await_failure(B, <<"no_start_today">>),
+    "" = os:cmd(lists:flatten(["kill -STOP", Pids, "; sleep 15; kill -CONT", Pids])),
+    fault(A, none),
+    ?assertEqual(ok, move_kit:answer(B, Leave)),
+    await_all_on(A),
+    assert_counts(A, ones()).
 
 stop_first_reports_a_killed_instance(Config) ->
     [A, #{node := Source} = B] =

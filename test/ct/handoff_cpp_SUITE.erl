@@ -15,7 +15,8 @@ suite() -> [{timetrap, {seconds, 90}}].
 all() ->
     [a_deferred_reply_is_awaited, casts_by_id_are_not_lost,
      large_states_survive_a_leave, terminate_knows_of_the_handoff,
-     a_failed_handoff_shows_in_the_exit_status, the_last_member_exits_with_zero].
+     a_failed_handoff_shows_in_the_exit_status, the_last_member_exits_with_zero,
+     a_leaver_that_was_paused_reports_what_it_drops].
 
 init_per_suite(Config) ->
     [{workers, ring_cluster:compile_workers("test/ct/handoff_worker.cpp", [])} | Config].
@@ -75,6 +76,17 @@ terminate_knows_of_the_handoff(Config) ->
 a_failed_handoff_shows_in_the_exit_status(Config) ->
     {_Beam, Source, Held} = ring(Config, "broken", ["--leave-timeout", "2s"]),
     ?assertEqual(14, stop(Source)),
+    ?assertEqual(length(Held), dropped(Source)).
+
+%% It exited in silence after a pause of more than its leave timeout and five seconds.
+a_leaver_that_was_paused_reports_what_it_drops(Config) ->
+    {_Beam, Source, Held} = ring(Config, "broken", ["--leave-timeout", "2s"]),
+    ring_cluster:signal(Source, "TERM"),
+    eventually(fun() -> string:find(ring_cluster:log(Source), "no state") =/= nomatch end, 5000),
+    ring_cluster:signal(Source, "STOP"),
+    timer:sleep(7500),
+    ring_cluster:signal(Source, "CONT"),
+    _ = ring_cluster:await_exit(Source, 40000),
     ?assertEqual(length(Held), dropped(Source)).
 
 the_last_member_exits_with_zero(Config) ->

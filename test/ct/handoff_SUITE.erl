@@ -128,9 +128,9 @@ a_pause_counts_toward_no_leave_timeout(_Config) ->
     Pids = [in(Member, fun() -> [" ", os:getpid(), " ", ring_cluster:program_pid()] end)
             || Member <- Members],
     fault(A, init_fails),
-    Leave = leave_in_background(B, 4000),
+    Leave = leave_in_background(B, 8000),
     await_failure(B, <<"no_start_today">>),
-    "" = os:cmd(lists:flatten(["kill -STOP", Pids, "; sleep 15; kill -CONT", Pids])),
+    "" = os:cmd(lists:flatten(["kill -STOP", Pids, "; sleep 19; kill -CONT", Pids])),
     fault(A, none),
     ?assertEqual(ok, move_kit:answer(B, Leave)),
     await_all_on(A),

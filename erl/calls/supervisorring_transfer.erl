@@ -201,12 +201,6 @@ forward({'$gen_cast', Request}, Successor) -> gen_server:cast(Successor, Request
 
 %% Any other process would take a system message for one of its own.
 is_otp(Pid) ->
-    case process_info(Pid, current_function) of
-        {current_function, {Module, _, _}} -> is_behaviour(Module) orelse has_otp_origin(Pid);
-        _ -> has_otp_origin(Pid)
-    end.
-
-has_otp_origin(Pid) ->
     case process_info(Pid, [current_stacktrace, dictionary]) of
         [{_, Stack}, {_, Dictionary}] ->
             lists:any(fun(Frame) -> is_behaviour(element(1, Frame)) end, Stack) orelse

@@ -36,21 +36,37 @@ const char* name_of(const std::optional<Supervisor::View>& view) {
   return "none";
 }
 
-// Why an up member owns none of a supervisor's children.
-Term why_not(const SupervisionState& state, const Term& supervisor, const Term& node) {
-  if (!state.who_owns.is_to_run(node, *state.find(supervisor))) return atom("no_supervisor");
+// The member should run the supervisor, and does not.
+bool lacks_supervisor(const SupervisionState& state, const SupervisorState& sup, const Term& node) {
+  if (node == state.ring.self()) return !sup.runs();
+  const PeerInfo* const peer = state.peer(node);
+  return peer && peer->hello && peer->hello->is_to_run(sup.name) && !peer->hello->runs(sup.name);
+}
+
+// Why an up member owns none of a supervisor's children. One that is `eligible` owns them only when
+// it has seats in the view.
+const char* why_not(const SupervisionState& state, const SupervisorState& sup, const Ring& eligible,
+                    const Term& node) {
+  if (!state.who_owns.is_to_run(node, sup)) return "no_supervisor";
   if (state.draining.in_effect(node))
-    return atom(state.draining.is_cordoned(node) ? "cordoned" : "drained");
-  return atom(state.who_owns.kind_of(node) == MemberKind::unknown ? "kind_unknown" : "members");
+    return state.draining.is_cordoned(node) ? "cordoned" : "drained";
+  if (!eligible.has(node))
+    return state.who_owns.kind_of(node) == MemberKind::unknown ? "kind_unknown" : "members";
+  if (!state.other_store(node).empty()) return "other_store";
+  const bool is_self = node == state.ring.self();
+  const PeerInfo* const peer = is_self ? nullptr : state.peer(node);
+  if (is_self ? state.ring.leaving() : peer && peer->leaving) return "leaving";
+  return lacks_supervisor(state, sup, node) ? "not_started" : "joining";
 }
 
 // Members that own none of the children, and why.
-Term excluded(const SupervisionState& state, const Term& supervisor,
-              const std::vector<Term>& leaving, const std::vector<Term>& not_in_set) {
+Term excluded(SupervisionState& state, SupervisorState& sup, const std::vector<Term>& leaving,
+              const std::vector<Term>& not_in_set) {
+  const auto eligible = state.who_owns.eligible_ring(sup);
   std::vector<Term> out;
   for (const Term& node : not_in_set)
     if (std::ranges::count(leaving, node) == 0)
-      out.push_back(tuple(node, why_not(state, supervisor, node)));
+      out.push_back(tuple(node, atom(why_not(state, sup, *eligible, node))));
   for (const Term& node : state.ring.nodes())
     if (!state.ring.is_up(node) && std::ranges::count(leaving, node) == 0)
       out.push_back(tuple(node, atom("not_up")));
@@ -58,17 +74,10 @@ Term excluded(const SupervisionState& state, const Term& supervisor,
   return Term::list(std::move(out));
 }
 
-// Up members that should run the supervisor and do not. They own their share all the same.
-Term without_supervisor(const SupervisionState& state, const Term& self,
-                        const SupervisorState& sup) {
+Term without_supervisor(const SupervisionState& state, const SupervisorState& sup) {
   std::vector<Term> out;
-  for (const Term& node : state.ring.up()) {
-    const PeerInfo* const peer = state.peer(node);
-    if (node == self ? !sup.runs()
-                     : peer && peer->hello && peer->hello->is_to_run(sup.name) &&
-                           !peer->hello->runs(sup.name))
-      out.push_back(node);
-  }
+  for (const Term& node : state.ring.up())
+    if (lacks_supervisor(state, sup, node)) out.push_back(node);
   return Term::list(std::move(out));
 }
 
@@ -116,8 +125,8 @@ std::variant<Term, RpcError> explain(ProcessContext& context, SupervisionState& 
                                   {atom("number"), integer(explained->point_number)}})},
        {atom("owner"), kept ? holder : explained->point_member},
        {atom("kept"), Term::boolean(kept)},
-       {atom("excluded"), excluded(state, name, explained->leaving, explained->not_in_set)},
-       {atom("without_supervisor"), without_supervisor(state, context.node_name(), *sup)},
+       {atom("excluded"), excluded(state, *sup, explained->leaving, explained->not_in_set)},
+       {atom("without_supervisor"), without_supervisor(state, *sup)},
        {atom("members"), to_term(sup->flags.members)},
        {atom("members_note"), Term::binary(sup->owners.note)},
        {atom("named"), Term::boolean(explained->named)},
@@ -144,11 +153,12 @@ Result<std::vector<MemberChange>> read_changes(const Term& changes) {
 }
 
 // Members that would be up and own none of the children.
-Term excluded_then(const SupervisionState& state, const Term& supervisor, const Ring& up,
-                   const Ring& owners) {
+Term excluded_then(const SupervisionState& state, const SupervisorState& sup,
+                   const std::shared_ptr<const Ring>& up, const Ring& owners) {
+  const auto eligible = state.who_owns.would_be(sup, up);
   std::vector<Term> out;
-  for (const Term& node : sorted_members(up))
-    if (!owners.has(node)) out.push_back(tuple(node, why_not(state, supervisor, node)));
+  for (const Term& node : sorted_members(*up))
+    if (!owners.has(node)) out.push_back(tuple(node, atom(why_not(state, sup, *eligible, node))));
   return Term::list(std::move(out));
 }
 
@@ -266,7 +276,7 @@ Term Planner::planned(const SupervisorState& sup) {
        {atom("moves"), Term::unsigned_integer(plan.moves)},
        {atom("complete"), Term::boolean(children_->seen.size() < kMaxPlanned)},
        {atom("members"), to_term(sup.owners.who.set)},
-       {atom("excluded"), excluded_then(*state_, sup.name, *up_then_, children_->plan.after())},
+       {atom("excluded"), excluded_then(*state_, sup, up_then_, children_->plan.after())},
        {atom("moves_between"), Term::list(std::move(between))}});
 }
 

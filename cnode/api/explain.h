@@ -7,7 +7,7 @@
 //   #{supervisor, id, node => who answers, key => {Sup, Id}, digest => Hex, otp => 25 | 26,
 //     point => #{digest => Hex, member => Node, number => 1..300},
 //     owner => Node,
-//     excluded => [{Node, not_up | leaving | drained | members | kind_unknown}],
+//     excluded => [{Node, not_up | Why}],          Why: see supervisorring:why_excluded()
 //     members => all | native | beam | [Node],     as the supervisor's definition says
 //     members_note => binary(),
 //     without_supervisor => [Node],
@@ -23,7 +23,7 @@
 //     supervisors => [#{supervisor, children, moves,
 //                       complete => boolean(),     false: there are more than kMaxPlanned
 //                       members => all | native | beam | [Node],     as it counts now
-//                       excluded => [{Node, drained | members | kind_unknown}],
+//                       excluded => [{Node, Why}],
 //                       moves_between => [#{from, to, count, ids => [Id]}]}]}
 //
 // `from` and `to` are none where nobody may own the child.

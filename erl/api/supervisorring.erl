@@ -56,7 +56,10 @@
 
 %% Why a member that is up owns none of the children. `members': it is none of the supervisor's.
 %% `no_supervisor': a C node that was not given the supervisor, or has no class for a child of it.
--type why_excluded() :: drained | cordoned | members | no_supervisor | kind_unknown.
+%% `not_started': it is to run the supervisor, and does not. `joining': the members have yet to
+%% agree on its share.
+-type why_excluded() :: joining | leaving | drained | cordoned | members | no_supervisor
+                      | not_started | other_store | kind_unknown.
 %% `digest': of the key, in hex; `point': the first place on the ring from there on, whose member
 %% owns the child. `excluded': members that do not count. `members_note': why `members' is not kept
 %% now, empty when it is. `named': by the definition or a handler.
@@ -67,7 +70,7 @@
                        point := #{digest := binary(), member := node(), number := 1..300},
                        owner := node(), kept := boolean(), failure := term(),
                        members := members(), members_note := binary(),
-                       excluded := [{node(), not_up | leaving | why_excluded()}],
+                       excluded := [{node(), not_up | why_excluded()}],
                        without_supervisor := [node()], named := boolean(),
                        here := running | starting | restarting | stopping | terminated | none,
                        pid := pid() | undefined, by := native | beam | none,

@@ -25,8 +25,11 @@ the_program_and_a_client_are_told(_Config) ->
     _ = ring_cluster:start_ringnode("told1", Sup),
     _ = ring_cluster:start_ringnode("told2", ["--join", atom_to_list(N1) | Sup]),
     Ids = my_sup:ids(),
-    eventually(Client, fun() -> [runs_at_its_owner(Id) || Id <- my_sup:ids()] end,
-               [true || _ <- Ids], 30000),
+    %% The children also run at their owner before the second member has joined.
+    eventually(Client, fun() ->
+        {lists:usort([supervisorring:find(?SUP, Id) || Id <- Ids]),
+         [Id || Id <- Ids, Node <- Nodes, not is_settled(Node, Id)]}
+    end, {Nodes, []}, 30000),
     %% A client.
     Explained = in(Client, fun() -> supervisorring:explain(?SUP, c1) end),
     #{owner := Owner, point := #{member := Owner}, named := true, excluded := [],
@@ -64,12 +67,10 @@ the_program_and_a_client_are_told(_Config) ->
     {?USAGE, Refused} = ring_cluster:command(N1, ["plan", "--with", atom_to_list(N2)]),
     ?assertNotEqual(nomatch, string:find(Refused, "is up already")).
 
-runs_at_its_owner(Id) ->
-    try gen_server:call({Id, supervisorring:find(?SUP, Id)}, get) of
-        Count -> is_integer(Count)
-    catch
-        exit:_ -> false
-    end.
+is_settled(Node, Id) ->
+    #{owner := Owner, here := Here, excluded := Excluded, doing := Doing} =
+        erpc:call(Node, supervisorring, explain, [?SUP, Id]),
+    {Here =:= running, Excluded, Doing} =:= {Owner =:= Node, [], <<>>}.
 
 %% What the one line says behind the command's name.
 said(Line) ->

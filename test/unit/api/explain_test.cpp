@@ -96,6 +96,25 @@ TEST_F(Explained, AMemberWithoutTheSupervisorIsNamed) {
   EXPECT_EQ(at(explain("a@h", T("c1")), "excluded"), T("[{'e@h', no_supervisor}]"));
 }
 
+TEST_F(Explained, AMemberThatHasNoSeatsYetIsJoining) {
+  add_with("d@h", counters(30));
+  for (const auto& name : {"a@h", "b@h", "c@h"}) set_ring(name, {"a@h", "b@h", "c@h", "d@h"});
+  wait(std::chrono::seconds(1));
+  EXPECT_EQ(at(explain("a@h", T("c1")), "excluded"), T("[{'d@h', joining}]"));
+  EXPECT_EQ(at(at(plan("[]"), "supervisors")[0], "excluded"), T("[{'d@h', joining}]"));
+  ring({"a@h", "b@h", "c@h", "d@h"});
+  wait(std::chrono::seconds(1));
+  EXPECT_EQ(at(explain("a@h", T("c1")), "excluded"), T("[]"));
+}
+
+TEST_F(Explained, AMemberWithAnotherStoreIsNotJoining) {
+  add_with("d@h", counters(30));
+  for (const auto& name : {"a@h", "b@h", "c@h"}) set_ring(name, {"a@h", "b@h", "c@h", "d@h"});
+  wait(std::chrono::seconds(1));
+  members.at("a@h")->supervision->state()->peers.at(atom("d@h")).store = binary("another");
+  EXPECT_EQ(at(explain("a@h", T("c1")), "excluded"), T("[{'d@h', other_store}]"));
+}
+
 TEST_F(Explained, AChildThatWaitsSaysForWhatAndUntilWhen) {
   add_beam_without_supervisors("d@h");
   for (const auto& name : {"a@h", "b@h", "c@h"}) set_ring(name, {"a@h", "b@h", "c@h", "d@h"});

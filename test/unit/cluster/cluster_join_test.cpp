@@ -185,6 +185,9 @@ TEST_F(JoinGuardOverErpc, SaysThatOthersRunTheShareOfAMemberThatDoesNotRunASuper
   EXPECT_EQ(running({"a@h"}), 20u);
   EXPECT_TRUE(
       net.logged("a@h", "does not run on b@h: its share of the children runs on the other"));
+  const CallResult explained =
+      erpc("a@h", "a@h", "supervisorring", "explain", {atom("Elixir.S"), atom("c1")});
+  EXPECT_EQ(explained.value.at("excluded"), T("[{'b@h', not_started}]"));
 }
 
 // Its children that belonged to the BEAM ran nowhere, and no line said so.

@@ -273,6 +273,7 @@ class ChildManager {
   // child_manager_handoffs.cpp
   void deliver(const Term& node, const handoff::Message&, Instant now);
   void pump_handoffs(Instant now);
+  std::size_t most_handoffs() const;
   std::size_t room_for_handoffs(Instant now) const;
   void begin_handoffs(Instant now);
   void hand_off(const Term& id, const Term& target, Instant now);
@@ -285,6 +286,7 @@ class ChildManager {
   Term objection_to_commit(const Term& source, const Term& id);
   void conclude(const handoff::Target::Arrival&, Instant now);
   void review_instances(Instant now);
+  void review_instance(const Term& id, Instant now);
   void depose(const Term& id);
 
   // child_manager_passivation.cpp
@@ -327,6 +329,7 @@ class ChildManager {
   handoff::Target in_{handoff_effects_};
   handoff::Source out_;
   OrderedTable<Term, std::monostate> to_move_, to_review_;
+  OrderedTable<Term, std::monostate> to_review_with_room_;  // these need a handoff of their own
   std::unordered_set<Term> duplicated_;  // to review when the other instance has been merged
   SavedStates* saved_ = &no_saved_states();
   std::function<bool(const Term& node)> is_older_;

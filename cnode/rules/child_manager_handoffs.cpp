@@ -66,11 +66,15 @@ void ChildManager::pump_handoffs(Instant now) {
 
 // A member that gives all its children away is in a hurry. Its successors start as many at once as
 // they would if it failed.
-std::size_t ChildManager::room_for_handoffs(Instant now) const {
-  if (to_move_.empty()) return 0;
+std::size_t ChildManager::most_handoffs() const {
   const bool all_have_to_go = !members_.nobody() && !members_.ring()->has(members_.self());
   const std::size_t starts = all_have_to_go ? max_starts_ * members_.ring()->size() : 0;
-  const std::size_t most = std::clamp(starts, kMaxMovesInFlight, kMaxMovesOfLeaver);
+  return std::clamp(starts, kMaxMovesInFlight, kMaxMovesOfLeaver);
+}
+
+std::size_t ChildManager::room_for_handoffs(Instant now) const {
+  if (to_move_.empty()) return 0;
+  const std::size_t most = most_handoffs();
   if (out_.size() >= most) return 0;
   const bool is_wave_under_way = out_.begun_since(now - handoff::kWaveInterval, most) > most / 2;
   return is_wave_under_way ? 0 : most - out_.size();
@@ -276,20 +280,31 @@ void ChildManager::conclude(const handoff::Target::Arrival& arrival, Instant now
 
 void ChildManager::review_instances(Instant now) {
   if (!knows_holders() || stood_down_) return;
-  while (!to_review_.empty() && out_.size() < kMaxMovesInFlight) {
-    const Term id = to_review_.begin()->first;
-    to_review_.erase(to_review_.begin());
-    if (!children_.running(id) || moves(id) || ending_.contains(id) || passivating_.contains(id))
-      continue;
-    const Standing standing = saved_->standing(id);
-    const bool ours = is_ours(children_.find(id));
-    if (standing == Standing::stale) depose(id);
-    else if (directory_.holder(id)) duplicated_.insert(id);
-    else if (standing == Standing::diverged && ours && !mutated(Mutation::no_merge))
-      begin_handoff(id, members_.self(), handoff::Purpose::replay, now);
-    else if (saved_->is_outranked(id) && (ours || retries_.find(id)) && saved_->is_claimed(id))
-      begin_handoff(id, members_.self(), handoff::Purpose::move, now);
-  }
+  const auto review_first = [&](auto& ids) {
+    const Term id = ids.begin()->first;
+    ids.erase(ids.begin());
+    review_instance(id, now);
+  };
+  while (!to_review_with_room_.empty() && out_.size() < most_handoffs())
+    review_first(to_review_with_room_);
+  while (!to_review_.empty()) review_first(to_review_);
+}
+
+void ChildManager::review_instance(const Term& id, Instant now) {
+  if (!children_.running(id) || moves(id) || ending_.contains(id) || passivating_.contains(id))
+    return;
+  const auto hand_off_here = [&](handoff::Purpose purpose) {
+    if (out_.size() < most_handoffs()) begin_handoff(id, members_.self(), purpose, now);
+    else to_review_with_room_.try_emplace(id);
+  };
+  const Standing standing = saved_->standing(id);
+  const bool ours = is_ours(children_.find(id));
+  if (standing == Standing::stale) depose(id);
+  else if (directory_.holder(id)) duplicated_.insert(id);
+  else if (standing == Standing::diverged && ours && !mutated(Mutation::no_merge))
+    hand_off_here(handoff::Purpose::replay);
+  else if (saved_->is_outranked(id) && (ours || retries_.find(id)) && saved_->is_claimed(id))
+    hand_off_here(handoff::Purpose::move);
 }
 
 void ChildManager::claim_lost(const Term& id, Instant now) {

@@ -25,11 +25,8 @@ the_program_and_a_client_are_told(_Config) ->
     _ = ring_cluster:start_ringnode("told1", Sup),
     _ = ring_cluster:start_ringnode("told2", ["--join", atom_to_list(N1) | Sup]),
     Ids = my_sup:ids(),
-    %% The children also run at their owner before the second member has joined.
-    eventually(Client, fun() ->
-        {lists:usort([supervisorring:find(?SUP, Id) || Id <- Ids]),
-         [Id || Id <- Ids, Node <- Nodes, not is_settled(Node, Id)]}
-    end, {Nodes, []}, 30000),
+    eventually(Client, fun() -> ring_view:up(N1) end, Nodes, 30000),
+    eventually(Client, fun() -> ring_view:unsettled(?SUP, Ids, Nodes) end, [], 30000),
     %% A client.
     Explained = in(Client, fun() -> supervisorring:explain(?SUP, c1) end),
     #{owner := Owner, point := #{member := Owner}, named := true, excluded := [],
@@ -66,11 +63,6 @@ the_program_and_a_client_are_told(_Config) ->
                     string:find(PlanText, integer_to_list(Moves) ++ " of 12 children would move")),
     {?USAGE, Refused} = ring_cluster:command(N1, ["plan", "--with", atom_to_list(N2)]),
     ?assertNotEqual(nomatch, string:find(Refused, "is up already")).
-
-is_settled(Node, Id) ->
-    #{owner := Owner, here := Here, excluded := Excluded, doing := Doing} =
-        erpc:call(Node, supervisorring, explain, [?SUP, Id]),
-    {Here =:= running, Excluded, Doing} =:= {Owner =:= Node, [], <<>>}.
 
 %% What the one line says behind the command's name.
 said(Line) ->

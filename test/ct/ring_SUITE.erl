@@ -77,12 +77,16 @@ all_agree_on_members_and_owners(Config) ->
     Programs = proplists:get_value(programs, Config),
     Legacy = [L1 | _] = proplists:get_value(legacy, Config),
     Ids = ids(1000),
-    Owners = in(L1, fun() -> ring_view:legacy_owners(my_sup:name(), Ids) end),
-    ?assertEqual(names(Programs ++ Legacy), lists:usort(Owners)),
-    [?assertEqual(Owners, in(Config, fun() -> ring_view:owners(Node, my_sup:name(), Ids) end))
-     || #{node := Node} <- Programs],
-    [?assertEqual(Owners, in(L, fun() -> ring_view:legacy_owners(my_sup:name(), Ids) end))
-     || L <- Legacy].
+    %% A legacy member counts another as down for a while if an ack takes over 100 ms.
+    eventually(fun() ->
+        Owners = in(L1, fun() -> ring_view:legacy_owners(my_sup:name(), Ids) end),
+        ?assertEqual(names(Programs ++ Legacy), lists:usort(Owners)),
+        [?assertEqual(Owners, in(Config, fun() -> ring_view:owners(Node, my_sup:name(), Ids) end))
+         || #{node := Node} <- Programs],
+        [?assertEqual(Owners, in(L, fun() -> ring_view:legacy_owners(my_sup:name(), Ids) end))
+         || L <- Legacy],
+        true
+    end, ?SETTLE_MS).
 
 a_killed_program_is_down_and_comes_back(Config) ->
     [C1, C2, #{name := Name} = C3] = proplists:get_value(programs, Config),
@@ -287,6 +291,9 @@ a_thousand_names_added_at_once_hinder_nobody(Config) ->
     Places = fun() -> in(Config, fun() ->
         [{Id, Node} || Id <- my_sup:ids(), Node <- names(Programs), runs_at(Id, Node)]
     end) end,
+    eventually(Config,
+               fun() -> ring_view:unsettled(my_sup:name(), my_sup:ids(), names(Programs)) end,
+               [], 10000),
     eventually(fun() -> length(Places()) =:= length(my_sup:ids()) end, 10000),
     Before = Places(),
     Names = [list_to_atom("nobody_" ++ integer_to_list(N) ++ "@127.0.0.1")

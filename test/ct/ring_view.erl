@@ -3,7 +3,7 @@
 -module(ring_view).
 
 -export([all/1, up/1, members/1, owner/3, owners/3, legacy_owners/2]).
--export([running/2, misplaced/3]).
+-export([running/2, misplaced/3, unsettled/3]).
 
 -type lww_set() :: #{'__struct__' := 'Elixir.LWWElemSet', add_set := map(), rem_set := map()}.
 
@@ -62,3 +62,15 @@ misplaced(Sup, Ids, Nodes) ->
     Running = [{Id, node(Pid)} || {Id, Pid} <- running(Sup, Nodes)],
     Owned = [{Id, supervisorring:find(Sup, Id)} || Id <- Ids],
     {Running -- Owned, Owned -- Running}.
+
+%% Returns [] once each of these nodes counts all of them as owners, and has nothing left to do for
+%% these children. Gossip has a new member up before that, while the children are still in place.
+-spec unsettled(Sup :: atom(), Ids :: [term()], [node()]) -> [{Id :: term(), node()}].
+unsettled(Sup, Ids, Nodes) ->
+    [{Id, Node} || Id <- Ids, Node <- Nodes,
+                   not is_settled(erpc:call(Node, supervisorring, explain, [Sup, Id]), Nodes)].
+
+is_settled(#{node := Node, owner := Owner, here := Here, excluded := Excluded, doing := Doing},
+           Nodes) ->
+    Owners = Nodes -- [Member || {Member, _Why} <- Excluded],
+    {Owners, Here =:= running, Doing} =:= {Nodes, Owner =:= Node, <<>>}.

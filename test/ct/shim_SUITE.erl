@@ -43,6 +43,7 @@ two_programs(Config) ->
     members(Config, Nodes),
     [eventually(Config, fun() -> ring_view:up(Node) end, Nodes, 20000)
      || Node <- Nodes],
+    eventually(Config, fun() -> ring_view:unsettled(?SUP, my_sup:ids(), Nodes) end, [], 20000),
     await_counters(Config),
     [{programs, [C1, C2]} | Config].
 

@@ -54,6 +54,7 @@ await_counters(Config, Programs) ->
     Nodes = lists:sort([Node || #{node := Node} <- Programs]),
     [eventually(Config, fun() -> ring_view:up(Node) end, Nodes, 20000)
      || Node <- Nodes],
+    eventually(Config, fun() -> ring_view:unsettled(?SUP, my_sup:ids(), Nodes) end, [], 20000),
     eventually(fun() -> lists:usort([Owner
                                      || {_, Owner, _} <- counts(Config, hd(Nodes))]) -- Nodes end,
                [], 20000).

@@ -118,6 +118,8 @@ carry_out({exit_child, Sup, Pid, Reason}, #orders{generation = Generation}) ->
 carry_out({child_done, _Sup, PidOrToken}, _) ->
     child_done(PidOrToken);
 carry_out({end_proxy, Pid, Reason}, _) ->
+    %% The next order may start the child again, before the proxy has run.
+    supervisorring_estate:retire(Pid),
     Pid ! {?ORDER, {end_proxy, Reason}};
 carry_out({supervisor_up, Sup}, _) ->
     supervisorring_estate:update_supervisor(Sup, #{up => true}),

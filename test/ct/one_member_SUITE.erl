@@ -14,7 +14,8 @@ suite() -> [{timetrap, {seconds, 60}}].
 
 all() ->
     [a_data_directory_has_one_owner, handlers_that_do_not_answer, a_native_child_has_a_process,
-     its_status_is_that_of_a_beam, a_reason_that_the_program_cannot_read].
+     a_late_proxy_is_in_the_way_of_no_restart, its_status_is_that_of_a_beam,
+     a_reason_that_the_program_cannot_read].
 
 a_data_directory_has_one_owner(_Config) ->
     [One] = members(["dir1"]),
@@ -75,6 +76,33 @@ a_native_child_has_a_process(_Config) ->
         exit(Global, shutdown),
         receive {'DOWN', Last, process, _, Reason3} -> ?assertEqual(shutdown, Reason3) end
     end).
+
+%% On a busy BEAM, the proxy of a C++ child that has ended may not run before the next one starts.
+a_late_proxy_is_in_the_way_of_no_restart(_Config) ->
+    Workers = filename:join([ring_cluster:root(), "priv", "libcounter.so"]),
+    [Beam] = members(["native2"], #{workers => [Workers]}),
+    in(Beam, fun() ->
+        {ok, Global} = supervisor([]),
+        unlink(Global),
+        Spec = #{id => n, start => {counter, start_link, [0]}},
+        {ok, Terminated} = supervisorring:start_child(?SUP, Spec),
+        erlang:suspend_process(Terminated),
+        ok = supervisorring:terminate_child(?SUP, n),
+        {ok, Crashed} = supervisorring:restart_child(?SUP, n),
+
+        erlang:suspend_process(Crashed),
+        Crash = {'$gen_call', {self(), make_ref()}, crash},
+        supervisorring_inputs:report({message, Crashed, Crash}),
+        eventually(fun() ->
+            [{n, Pid, worker, _}] = supervisor:which_children(?SUP),
+            is_pid(Pid) andalso Pid =/= Crashed
+        end, 5000),
+
+        [erlang:resume_process(Pid) || Pid <- [Terminated, Crashed]],
+        eventually(fun() -> not lists:any(fun is_process_alive/1, [Terminated, Crashed]) end, 5000),
+        ?assertEqual(1, supervisorring:call(?SUP, n, increment))
+    end),
+    ?assertEqual([], lines(Beam, "start_error")).
 
 %% Of every BEAM `ringnode status` said "NOT registered with epmd, hidden": its program is not.
 its_status_is_that_of_a_beam(_Config) ->

@@ -27,6 +27,8 @@ the_program_and_a_client_are_told(_Config) ->
     Ids = my_sup:ids(),
     eventually(Client, fun() -> ring_view:up(N1) end, Nodes, 30000),
     eventually(Client, fun() -> ring_view:unsettled(?SUP, Ids, Nodes) end, [], 30000),
+    eventually(Client, fun() -> [runs_at_its_owner(Id) || Id <- my_sup:ids()] end,
+               [true || _ <- Ids], 30000),
     %% A client.
     Explained = in(Client, fun() -> supervisorring:explain(?SUP, c1) end),
     #{owner := Owner, point := #{member := Owner}, named := true, excluded := [],
@@ -63,6 +65,13 @@ the_program_and_a_client_are_told(_Config) ->
                     string:find(PlanText, integer_to_list(Moves) ++ " of 12 children would move")),
     {?USAGE, Refused} = ring_cluster:command(N1, ["plan", "--with", atom_to_list(N2)]),
     ?assertNotEqual(nomatch, string:find(Refused, "is up already")).
+
+runs_at_its_owner(Id) ->
+    try gen_server:call({Id, supervisorring:find(?SUP, Id)}, get) of
+        Count -> is_integer(Count)
+    catch
+        exit:_ -> false
+    end.
 
 %% What the one line says behind the command's name.
 said(Line) ->

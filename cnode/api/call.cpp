@@ -1,6 +1,8 @@
 #include "api/call.h"
 
 #include <algorithm>
+#include <optional>
+#include <utility>
 
 #include "api/retried_call.h"
 #include "api/server_call.h"
@@ -20,7 +22,13 @@ class ChildCall final : public RetriedCall {
       : RetriedCall(std::move(arguments), timeout, kFirstPause, std::move(done)) {}
 
  private:
+  struct Ended {
+    Term pid, reason;
+  };
+
   void attempt(ProcessContext& context) override {
+    if (const auto ended = std::exchange(undecided_, std::nullopt))
+      return ask_holder(context, *ended);
     context.erpc(context.node_name(), atom("supervisorring"), atom("place"),
                  {arguments_[0], arguments_[1]}, left(context),
                  [this](ProcessContext& own, const CallResult& place) {
@@ -58,14 +66,25 @@ class ChildCall final : public RetriedCall {
   }
 
   void call(ProcessContext& context, const Term& pid) {
-    context.call(
-        pid, arguments_[2], {left(context)}, [this](ProcessContext& own, const CallResult& result) {
-          const Term& why = result.value;
-          const bool has_moved = why.is_tagged("shutdown", 2) && why[1].is_tagged("moved", 2);
-          if (result.ok) pass_on(own, result);
-          else if (why.is_atom("noproc") || has_moved || mutated(Mutation::repeat_call)) again(own);
-          else fail(own, why);
-        });
+    context.call(pid, arguments_[2], {left(context)},
+                 [this, pid](ProcessContext& own, const CallResult& result) {
+                   if (result.ok) return pass_on(own, result);
+                   if (mutated(Mutation::repeat_call)) return again(own);
+                   if (!reads_as_undelivered(result.value)) return fail(own, result.value);
+                   ask_holder(own, {pid, result.value});
+                 });
+  }
+
+  // If the holder has left or is an older member, the reason is taken at its word.
+  void ask_holder(ProcessContext& context, const Ended& ended) {
+    const Term node = ended.pid.node();
+    if (node != context.node_name() && !context.is_connected(node)) return again(context);
+    context.erpc(node, atom("supervisorring"), atom("may_repeat"), {arguments_[0], ended.pid},
+                 left(context), [this, ended](ProcessContext& own, const CallResult& answer) {
+                   if (answer.value.is_atom("false")) return fail(own, ended.reason);
+                   if (answer.value.is_atom("not_yet")) undecided_ = ended;
+                   again(own);
+                 });
   }
 
   void pass_on(ProcessContext& context, const CallResult& result) {
@@ -75,11 +94,23 @@ class ChildCall final : public RetriedCall {
     else if (value.is_tagged("exit", 2)) finish(context, RpcError{value[0], value[1]});
     else finish(context, RpcError{atom("error"), value});
   }
+
+  std::optional<Ended> undecided_;  // its supervisor has yet to hear of the exit
 };
+
+Term may_repeat(const SupervisionState& state, const Term& name, const Term& pid) {
+  const SupervisorState* const sup = state.find(name);
+  if (sup && sup->local && sup->local->id_of(pid)) return atom("not_yet");
+  return Term::boolean(!state.ambiguous_exits.contains(pid));
+}
 
 }  // namespace
 
 void define_call(Node& node, const std::shared_ptr<SupervisionState>& state) {
+  node.define_function("supervisorring", "may_repeat", 2,
+                       [state](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
+                         done(may_repeat(*state, arguments[0], arguments[1]));
+                       });
   node.define_function("supervisorring", "call", 4,
                        [state](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
                          const auto ms = arguments[3].as_int64();

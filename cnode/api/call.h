@@ -3,6 +3,9 @@
 // A child on a BEAM is called by that BEAM, where calls wait while it moves (supervisorring_call).
 // The process of one on a C++ node is called from here. A call whose child was gone before it got
 // there, or does not run yet, is made again.
+//
+// Every caller first asks the child's member may_repeat(Sup, Pid), since the call itself may have
+// ended the child (rules/ambiguous_exits.h). The answer is true, false or not_yet.
 #pragma once
 
 #include "cluster/shared_state.h"

@@ -65,8 +65,9 @@ void LocalSup::handle_exit(ProcessContext& context, const Term& pid, const Term&
 }
 
 void LocalSup::exited(ProcessContext& context, const Term& pid, const Term& reason) {
-  if (!instances_->exited(context, pid, reason))
-    sup_->local->exited(pid, reason, context.time().now);
+  if (instances_->exited(context, pid, reason)) return;
+  if (sup_->local->id_of(pid)) all_->ambiguous_exits.note(pid, reason);
+  sup_->local->exited(pid, reason, context.time().now);
 }
 
 void LocalSup::execute(ProcessContext& context, const std::vector<handoff::Command>& commands) {
@@ -327,6 +328,7 @@ void LocalSup::exit_child(ProcessContext& context, const SupExitChild& exit) {
   stop_native(context, all_->native, exit.pid, how,
               [this, pid = exit.pid](ProcessContext& ctx, Term reason) {
                 stopping_.erase(pid);
+                if (sup_->local->id_of(pid)) all_->ambiguous_exits.note(pid, reason);
                 sup_->local->exited(pid, reason, ctx.time().now);
                 perform(ctx);
               });

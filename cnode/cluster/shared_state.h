@@ -29,6 +29,7 @@
 #include "node/post_box.h"
 #include "ring/partition.h"
 #include "ring/ring_view.h"
+#include "rules/ambiguous_exits.h"
 #include "rules/child_manager.h"
 #include "rules/progress.h"
 #include "rules/supervisor.h"
@@ -194,6 +195,7 @@ struct SupervisionState {
   Store& store = database ? static_cast<Store&>(database->store) : checkpoints;
   ViewDriver views{*this};
   DroppedStates dropped;
+  AmbiguousExits ambiguous_exits;
   ChildFaults faults{*this};
   ClosureWarning closures;
   bool handoff_failed = false;  // this member has left children that another one was to take

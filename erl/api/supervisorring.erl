@@ -18,7 +18,7 @@
 -export([drain/0, drain/1, undrain/0, undrain/1, cordon/0, cordon/1, uncordon/0, uncordon/1]).
 -export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
 %% Asked of members by clients and C++ nodes.
--export([locate/2, place/2, definition/1, store/1, resolve_id/2, stored_page/2]).
+-export([locate/2, place/2, definition/1, store/1, resolve_id/2, stored_page/2, may_repeat/2]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
               explained/0, plan/0]).
@@ -423,6 +423,10 @@ locate(Sup, Id) -> ask(locate, [Sup, Id]).
 -spec place(sup(), id()) -> supervisorring_call:place().
 place(Sup, Id) ->
     supervisorring_call:place(Sup, Id).
+
+%% @private Whether a call that found the process gone may be sent again (cnode/api/call.h).
+-spec may_repeat(sup(), pid()) -> boolean() | not_yet.
+may_repeat(Sup, Pid) -> supervisorring_call:may_repeat(Sup, Pid).
 
 %% @doc Returns `yes' only to a starting child that registers its own name, as `name: {:via,
 %% :supervisorring, {Sup, Id}}' does. Other names cannot be registered.

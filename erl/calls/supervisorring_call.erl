@@ -7,13 +7,13 @@
 %% tickets: there the process is called as it is found, and a C++ child's old instance passes on
 %% what it gets while it moves.
 %%
-%% A call is sent again only when the copy that it found was gone before the request reached it
-%% (noproc, or {shutdown, {moved, New}} of one that moved). It exits with noproc when its owner does
-%% not know the child, or the child has been terminated or has ended for good. It exits with
-%% {backoff, Reason} or {quarantined, Text} when the child cannot start.
+%% A call is sent again only when the instance that it found was gone before the request reached it.
+%% Its member has to confirm that (cnode/rules/ambiguous_exits.h). A call exits with noproc when its
+%% owner does not know the child, or the child has been terminated or has ended for good. It exits
+%% with {backoff, Reason} or {quarantined, Text} when the child cannot start.
 -module(supervisorring_call).
 
--export([call/4, cast/3, send/2, place/2, place_of/1]).
+-export([call/4, cast/3, send/2, place/2, place_of/1, may_repeat/2]).
 
 -define(FIRST_PAUSE_MS, 10).
 -define(LAST_PAUSE_MS, 200).
@@ -44,11 +44,12 @@
 -spec call(supervisorring:sup(), supervisorring:id(), Request :: term(), timeout()) ->
           Reply :: term().
 call(Sup, Id, Request, Timeout) ->
-    Until = until(Timeout),
+    Call = #request{sup = Sup, id = Id, what = {call, Request}, until = until(Timeout)},
     try
         case call_known({Sup, Id}, Request, Timeout) of
             {reply, Reply} -> Reply;
-            _ -> find(#request{sup = Sup, id = Id, what = {call, Request}, until = Until})
+            {gone, Pid, Why} -> confirm_undelivered(Pid, Why, Call), find(Call);
+            unknown -> find(Call)
         end
     catch
         exit:{Reason, {Module, _, _}} when Module =:= gen_server; Module =:= supervisorring ->
@@ -68,13 +69,34 @@ call_known(Key, Message, Timeout) ->
             end
     end.
 
-%% `gone': before the request reached it.
 call_process(Pid, Message, Timeout) ->
     try
         {reply, gen_server:call(Pid, Message, Timeout)}
     catch
-        exit:{{shutdown, {moved, _New}}, {gen_server, call, [Pid | _]}} -> gone;
-        exit:{noproc, {gen_server, call, [Pid | _]}} -> gone
+        exit:{{shutdown, {moved, _New}} = Why, {gen_server, call, [Pid | _]}} -> {gone, Pid, Why};
+        exit:{noproc, {gen_server, call, [Pid | _]}} -> {gone, Pid, noproc}
+    end.
+
+%% Exits if the request may have reached the instance. If the holder has left or is an older member,
+%% the reason is taken at its word.
+confirm_undelivered(Pid, Why, #request{sup = Sup} = Request) ->
+    Node = node(Pid),
+    try lists:member(Node, nodes([this, connected])) andalso
+            {ok, erpc:call(Node, supervisorring, may_repeat, [Sup, Pid], left(Request))} of
+        {ok, false} -> exit({Why, {supervisorring, call, []}});
+        {ok, not_yet} -> confirm_undelivered(Pid, Why, pause(Request));
+        _ -> ok
+    catch
+        error:{erpc, timeout} -> exit({timeout, {supervisorring, call, []}});
+        _:_ -> ok
+    end.
+
+%% A child's row stays until the program has heard of its exit.
+-spec may_repeat(supervisorring:sup(), pid()) -> boolean() | not_yet.
+may_repeat(Sup, Pid) ->
+    case supervisorring_estate:child_of(Pid) of
+        undefined -> supervisorring_inputs:request(may_repeat, [Sup, Pid]);
+        _ -> not_yet
     end.
 
 %% Returns when the cast is in the child's mailbox, or in the queue of a gate. Where there is none
@@ -270,7 +292,7 @@ send_to(Pid, #request{what = {call, Message}} = Request, Leave) ->
     Answer = try call_process(Pid, Message, left(Request)) after Leave() end,
     case Answer of
         {reply, Reply} -> Reply;
-        gone -> again(Request)
+        {gone, Pid, Why} -> confirm_undelivered(Pid, Why, Request), again(Request)
     end;
 send_to(Pid, #request{what = {_, Message}}, Leave) ->
     gen_server:cast(Pid, Message),
@@ -306,13 +328,15 @@ not_running(Request) ->
         Idle -> again(Request#request{idle = Idle})
     end.
 
-again(#request{pause = Pause} = Request) ->
+again(Request) -> find(pause(Request)).
+
+pause(#request{pause = Pause} = Request) ->
     case left(Request) of
         0 ->
             exit({timeout, {supervisorring, call, []}});
         Left ->
             timer:sleep(min(Pause, Left)),
-            find(Request#request{pause = min(2 * Pause, ?LAST_PAUSE_MS)})
+            Request#request{pause = min(2 * Pause, ?LAST_PAUSE_MS)}
     end.
 
 %% What the owner says of a child that does not run. An owner that cannot be asked may be on its

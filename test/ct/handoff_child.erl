@@ -51,6 +51,9 @@ handle_call(increment, _From, {Id, Way, Count}) ->
     {reply, Count + 1, {Id, Way, Count + 1}};
 handle_call(get, _From, {_, _, Count} = State) -> {reply, Count, State};
 handle_call(state, _From, State) -> {reply, State, State};
+handle_call({exit, Witness, Reason}, _From, State) ->
+    Witness ! began,
+    {stop, Reason, State};
 handle_call({take, Count}, _From, {Id, Way, _}) ->
     fault() =:= take_crashes andalso error(no_state_today),
     {reply, ok, {Id, Way, Count}}.

@@ -1,4 +1,4 @@
-// A C++ counter for handoff_cpp_SUITE, with a ballast and with replies that come later.
+// A C++ counter, with a ballast, with replies that come later, and with a request that ends it.
 #include <supervisorring/worker.h>
 
 #include <stdexcept>
@@ -18,10 +18,16 @@ class HandoffWorker : public GenServer {
     }
     if (request.is_tagged("job", 3)) return begin_job(from, request[1], request[2].to_int64());
     if (request.is_tagged("tell_end", 2)) return witness_ = request[1], reply(atom("ok"));
+    if (request.is_tagged("exit", 3)) return begin_and_exit(request[1], request[2]);
     return GenServer::handle_call(request, from);
   }
 
   Reaction handle_cast(const Term&) override { return ++count_, noreply(); }
+
+  CallReaction begin_and_exit(const Term& witness, const Term& reason) {
+    process().send(witness, atom("began"));
+    return stop(reason);
+  }
 
   CallReaction begin_job(const From& from, const Term& witness, std::int64_t milliseconds) {
     process().send(witness, atom("began"));

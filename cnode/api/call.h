@@ -5,7 +5,7 @@
 // there, or does not run yet, is made again.
 //
 // Every caller first asks the child's member may_repeat(Sup, Pid), since the call itself may have
-// ended the child (rules/ambiguous_exits.h). The answer is true, false or not_yet.
+// ended the child (node/ambiguous_exits.h). The answer is true, false or not_yet.
 #pragma once
 
 #include "cluster/shared_state.h"

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "node/ambiguous_exits.h"
 #include "node/system_message.h"
 
 namespace supervisorring {
@@ -133,12 +134,22 @@ void NativeChild::refuse(ProcessContext& context, const Term& message) {
 void NativeChild::forward(ProcessContext& context, const Term& message) {
   if (!is_call(message)) return context.send(rare().new_pid, message);
   ++rare().open_forwards;
-  context.call(rare_->new_pid, message[2], {kForwardLimit},
-               [this, from = message[1]](ProcessContext& own, CallResult result) {
-                 own.answer(from, result);
-                 --rare_->open_forwards;
-                 finish_end(own);
-               });
+  const auto answer = [this, from = message[1]](ProcessContext& own, const CallResult& result) {
+    own.answer(from, result);
+    --rare_->open_forwards;
+    finish_end(own);
+  };
+  const auto called = [this, answer](ProcessContext& own, const CallResult& result) {
+    if (result.ok || !reads_as_undelivered(result.value)) return answer(own, result);
+    // The caller would ask about this instance, but the call may have ended the successor.
+    own.erpc(rare_->new_pid.node(), atom("supervisorring"), atom("may_repeat"),
+             {strand_->child().supervisor, rare_->new_pid}, kForwardLimit,
+             [answer, result](ProcessContext& in, const CallResult& verdict) {
+               const bool may_have_run = verdict.ok && !verdict.value.is_atom("true");
+               answer(in, may_have_run ? CallResult{false, atom("shutdown")} : result);
+             });
+  };
+  context.call(rare_->new_pid, message[2], {kForwardLimit}, called);
 }
 
 void NativeChild::handle_down(ProcessContext& context, const Term& message) {

@@ -13,7 +13,8 @@
 suite() -> [{timetrap, {seconds, 90}}].
 
 all() ->
-    [a_deferred_reply_is_awaited, casts_by_id_are_not_lost,
+    [a_deferred_reply_is_awaited, a_forwarded_call_that_ends_the_child_runs_once,
+     casts_by_id_are_not_lost,
      large_states_survive_a_leave, terminate_knows_of_the_handoff,
      a_failed_handoff_shows_in_the_exit_status, the_last_member_exits_with_zero,
      a_leaver_that_was_paused_reports_what_it_drops].
@@ -34,6 +35,19 @@ a_deferred_reply_is_awaited(Config) ->
     ?assertEqual(1, move_kit:answer(Beam, Job)),
     ?assertEqual([1], call(Beam, [Id], get)),
     ?assertEqual([began], seen(Beam, Witness)).
+
+%% The job holds up the handoff, and the second call waits in the old instance meanwhile.
+a_forwarded_call_that_ends_the_child_runs_once(Config) ->
+    {Beam, #{node := Source}, [Id | _]} = ring(Config, "target"),
+    [OfJob, OfExit] = [witness(Beam), witness(Beam)],
+    in(Beam, fun() -> spawn(supervisorring, call, [?SUP, Id, {job, OfJob, 2500}]) end),
+    eventually(fun() -> seen(Beam, OfJob) end, [began], 5000),
+    ok = in(Beam, fun() -> supervisorring:drain([{node, Source}]) end),
+    eventually(Beam, fun() -> is_tuple(catch supervisorring:call(?SUP, Id, get, 100)) end, true,
+               2000),
+    Exit = {exit, OfExit, noproc},
+    ?assertMatch({'EXIT', _}, in(Beam, fun() -> catch supervisorring:call(?SUP, Id, Exit) end)),
+    ?assertEqual([began], seen(Beam, OfExit)).
 
 %% Some handoffs end between the lookup of a cast and its delivery.
 casts_by_id_are_not_lost(Config) ->

@@ -1,4 +1,4 @@
-#include "rules/ambiguous_exits.h"
+#include "node/ambiguous_exits.h"
 
 #include <gtest/gtest.h>
 

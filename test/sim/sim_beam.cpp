@@ -37,8 +37,8 @@ struct PortProgram {
   InlineWorkerPool pool;
   WorkerRegistry registry;
   NativeRuntime runtime{pool};
+  std::unique_ptr<Composition> composition;  // outlives the node's processes
   std::unique_ptr<Node> node;
-  std::unique_ptr<Composition> composition;
   std::vector<Term> gathered;               // inputs that it has not read yet
   std::map<Term, Term, Precedes> monitors;  // its numbers, by reference
 };

@@ -333,8 +333,7 @@ void SimCluster::add_to_ring(const std::string& name, const std::string& by) {
 }
 
 void SimCluster::crash(const std::string& name) {
-  // In the order in which cnode.cpp's own end: the composition, the node, the pool.
-  members_.at(name)->composition.reset();
+  // The node goes first, since its processes refer to the composition.
   if (net_.exists(name)) net_.crash(name);
   members_.erase(name);
   busy_.erase(name);

@@ -90,10 +90,22 @@ void LegacyClosures::run(ProcessContext& context, const Term& request) {
 void LegacyClosures::run_on_beam(ProcessContext& context, const Term& request) {
   context.erpc(context.node_name(), atom("$beam"), atom("run"),
                {request[3], request[2][1], tuple(sup_, request[1])}, Duration::max(),
-               [this, request](ProcessContext& ctx, CallResult answer) {
-                 if (!answer.ok && answer.value.is_atom("moved")) return again_(ctx, request);
-                 executed(ctx, request[2], answer.ok ? answer.value : error_answer(answer.value));
+               [this, request](ProcessContext& ctx, const CallResult& answer) {
+                 ran_on_beam(ctx, request, answer);
                });
+}
+
+void LegacyClosures::await_run(ProcessContext& context, const Term& request) {
+  context.erpc(context.node_name(), atom("$beam"), atom("await_run"), {request[2][1]},
+               Duration::max(), [this, request](ProcessContext& ctx, const CallResult& answer) {
+                 ran_on_beam(ctx, request, answer);
+               });
+}
+
+void LegacyClosures::ran_on_beam(ProcessContext& context, const Term& request,
+                                 const CallResult& answer) {
+  if (!answer.ok && answer.value.is_atom("moved")) return again_(context, request);
+  executed(context, request[2], answer.ok ? answer.value : error_answer(answer.value));
 }
 
 void LegacyClosures::ask_sender(ProcessContext& context, const std::string& key,

@@ -47,6 +47,8 @@ class LegacyClosures {
 
   // REQUIRES: `request` is {onnode, Id, {Pid, Ref}, Fun}, and this member owns the child Id.
   void run(ProcessContext&, const Term& request);
+  // For a function that an earlier port program had the BEAM run, whoever owns the child by now.
+  void await_run(ProcessContext&, const Term& request);
 
  private:
   struct Waiting {
@@ -55,6 +57,7 @@ class LegacyClosures {
   };
 
   void run_on_beam(ProcessContext&, const Term& request);
+  void ran_on_beam(ProcessContext&, const Term& request, const CallResult&);
   // A closure names its module, but not its function: only the sender knows that.
   void ask_sender(ProcessContext&, const std::string& key, const Term& request);
   void sender_answered(ProcessContext&, const std::string& key, const Term& node,

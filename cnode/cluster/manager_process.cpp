@@ -131,6 +131,8 @@ void ManagerProcess::handle_lookup(ProcessContext& context, const Term& from,
 
 void ManagerProcess::handle_cast(ProcessContext& context, const Term& request) {
   if (request.is_tagged("onnode", 4)) return handle_onnode(context, request);
+  if (request.is_tagged("onnode_begun", 4) && request[2].is_tuple(2) && request[2][0].is_pid())
+    return closures_.await_run(context, tuple(atom("onnode"), request[1], request[2], request[3]));
   if (request.is_tagged("get_handler", 3))
     return handle_get_handler(context, request[1], request[2]);
   if (request.is_atom("sync_children")) return read_list(context);

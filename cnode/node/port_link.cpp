@@ -79,6 +79,8 @@ void PortLink::erpc(RefKey key, const Term& node, const Term& module, const Term
   if (module.is_atom("$beam") && arguments.size() == 3)
     return order(tuple(atom("run"), number(key), arguments[0], milliseconds(timeout), arguments[1],
                        arguments[2]));
+  if (module.is_atom("$beam") && arguments.size() == 1)
+    return order(tuple(atom("await_run"), number(key), arguments[0]));
   order(tuple(atom("erpc"), number(key), node, module, function, Term::list(std::move(arguments)),
               milliseconds(timeout)));
 }

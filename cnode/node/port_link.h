@@ -42,7 +42,7 @@ class PortLink {
   void monitor(PidNumber self, RefKey key, const Term& target);
   void demonitor(RefKey key);
   void call(RefKey key, const Term& to, const Term& request, Duration timeout);
-  // '$beam':run/3 becomes a `run` order: the BEAM runs a function once for each tag.
+  // '$beam':run/3 and await_run/1 become the orders of those names.
   void erpc(RefKey key, const Term& node, const Term& module, const Term& function,
             std::vector<Term> arguments, Duration timeout);
   void cancel(RefKey key);  // nothing when it has been answered

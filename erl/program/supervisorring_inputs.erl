@@ -351,10 +351,17 @@ current({message, Relay, {'$gen_call', {Caller, _Tag}, _Request}} = Input)
         true -> Input;
         false -> none
     end;
-current({message, Relay, _Message} = Input) ->
+current({message, Relay, Message}) ->
     case is_process_alive(Relay) of
-        true -> Input;
+        true -> {message, Relay, mark_begun(Message)};
         false -> none
     end;
 current(Input) ->
     Input.
+
+mark_begun({'$gen_cast', {onnode, Id, {_, Tag} = From, Fun}} = Message) ->
+    case supervisorring_estate:get({run, Tag}, none) of
+        none -> Message;
+        _ -> {'$gen_cast', {onnode_begun, Id, From, Fun}}
+    end;
+mark_begun(Message) -> Message.

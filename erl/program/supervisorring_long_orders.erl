@@ -10,7 +10,7 @@
 %% that breaks.
 -module(supervisorring_long_orders).
 
--export([call/5, erpc/5, run/6, connect/2, forget/1]).
+-export([call/5, erpc/5, run/6, await_run/3, connect/2, forget/1]).
 -export([send/4, lane_idle/3]).
 -export([run_once/4, lane/2]).
 
@@ -72,24 +72,24 @@ answering(Owner, {Generation, Id}, Fun) ->
 %% Functions
 
 %% Runs Fun() on this node, for the child Key, which stays while it runs, after those that came for
-%% that child before. A Fun that has been run under the same tag, or is being run, is not run again:
-%% its result is the answer. The answer is {error, moved} if the child has left before Fun's turn.
+%% that child before. The answer is {error, moved} if the child has left before Fun's turn.
 -spec run(pid(), id(), fun(() -> term()), timeout(), Tag :: reference(),
           supervisorring_tickets:key()) -> pid().
 run(Owner, Id, Fun, Timeout, Tag, Key) ->
-    case supervisorring_estate:get({run, Tag}, none) of
-        none ->
-            Before = supervisorring_estate:get({last_run, Key}, none),
-            WasHere = supervisorring_estate:is_here(Key),
-            Run = fun() -> with_child(Key, WasHere, Fun, Timeout) end,
-            Runner = spawn(?MODULE, run_once, [Run, Tag, Key, Before]),
-            supervisorring_estate:set({last_run, Key}, Runner),
-            supervisorring_estate:set({run, Tag}, {running, Runner}),
-            answering(Owner, Id, fun() -> await(Runner, Tag) end);
-        {running, Runner} ->
-            answering(Owner, Id, fun() -> await(Runner, Tag) end);
-        {done, Result} ->
-            answering(Owner, Id, fun() -> Result end)
+    Before = supervisorring_estate:get({last_run, Key}, none),
+    WasHere = supervisorring_estate:is_here(Key),
+    Run = fun() -> with_child(Key, WasHere, Fun, Timeout) end,
+    Runner = spawn(?MODULE, run_once, [Run, Tag, Key, Before]),
+    supervisorring_estate:set({last_run, Key}, Runner),
+    supervisorring_estate:set({run, Tag}, {running, Runner}),
+    await_run(Owner, Id, Tag).
+
+%% Answers with the result of the function that runs, or has run, under that tag.
+-spec await_run(pid(), id(), Tag :: reference()) -> pid().
+await_run(Owner, Id, Tag) ->
+    case run_state(Tag) of
+        {running, Runner} -> answering(Owner, Id, fun() -> await(Runner, Tag) end);
+        {done, Result} -> answering(Owner, Id, fun() -> Result end)
     end.
 
 %% Runs in the process of the function: not before somebody waits for it.
@@ -114,11 +114,14 @@ await(Runner, Tag) ->
     receive
         {'DOWN', Monitor, process, Runner, {done, Result}} -> Result;
         {'DOWN', Monitor, process, Runner, Reason} ->
-            case supervisorring_estate:get({run, Tag}, none) of
+            case run_state(Tag) of
                 {done, Result} -> Result;
                 _ -> {error, {exit, Reason}}
             end
     end.
+
+%% A function that has missed its child leaves no record.
+run_state(Tag) -> supervisorring_estate:get({run, Tag}, {done, {error, moved}}).
 
 %% With a ticket, as a call.
 with_child(Key, WasHere, Fun, Timeout) ->

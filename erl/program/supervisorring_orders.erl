@@ -70,6 +70,8 @@ carry_out({erpc, Id, Node, Module, Function, Args, Timeout}, Orders) ->
 carry_out({run, Id, Fun, Timeout, Tag, Key}, Orders) ->
     Pid = supervisorring_long_orders:run(self(), call_id(Id, Orders), Fun, Timeout, Tag, Key),
     calling(Id, Pid, Orders);
+carry_out({await_run, Id, Tag}, Orders) ->
+    calling(Id, supervisorring_long_orders:await_run(self(), call_id(Id, Orders), Tag), Orders);
 carry_out({cancel, Id}, Orders) ->
     cancel(Id, Orders);
 carry_out({connect, Node}, _) ->

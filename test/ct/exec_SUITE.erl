@@ -18,7 +18,7 @@ suite() -> [{timetrap, {seconds, 60}}].
 all() ->
     [a_function_that_raises_answers_its_caller, many_that_raise_restart_nothing,
      functions_of_a_child_run_one_after_the_other, what_is_no_function_is_answered,
-     a_waiting_function_follows_its_child].
+     a_waiting_function_follows_its_child, a_function_outlives_the_port_program].
 
 init_per_suite(Config) ->
     Members = [#{node := First} | _] =
@@ -173,3 +173,33 @@ a_waiting_function_follows_its_child(Config) ->
         [receive {ran, Result} -> Result after 10000 -> late end || _ <- [1, 2]]
     end, 50000),
     ?assertEqual([first, {beside_child, true}], lists:sort(Ran)).
+
+%% The next program gets the requests again, and by then their ids belong to the other member.
+a_function_outlives_the_port_program(Config) ->
+    [First, _] = proplists:get_value(members, Config),
+    ?assertEqual({[ran, ran], []}, ring_cluster:in(First, fun() ->
+        eventually(fun() -> length(supervisorring_ring:up(?SUP)) end, 2, 15000),
+        [Running | _] = [Id || Id <- ?IDS, supervisorring:find(?SUP, Id) =:= node()],
+        [Unknown | _] = [Id || Id <- lists:seq(1, 100), supervisorring:find(?SUP, Id) =:= node()],
+        eventually(fun() -> is_pid(supervisorring_estate:running({?SUP, Running})) end, true, 5000),
+        Runs = [begin_function(Id) || Id <- [Running, Unknown]],
+        ok = supervisorring:drain(),
+        eventually(fun() -> supervisorring:find(?SUP, Unknown) =:= node() end, false, 5000),
+        replace_port_program(),
+        [Run ! go || Run <- Runs],
+        Results = [receive {result, Result} -> Result after 5000 -> late end || _ <- Runs],
+        ok = supervisorring:undrain(),
+        {Results, element(2, process_info(self(), messages))}
+    end, 50000)).
+
+begin_function(Id) ->
+    Self = self(),
+    Fun = fun() -> Self ! {began, self()}, receive go -> ran end end,
+    spawn(fun() -> Self ! {result, supervisorring:exec(?SUP, Id, Fun)} end),
+    receive {began, Pid} -> Pid end.
+
+replace_port_program() ->
+    #{os_pid := OsPid, generation := Old} = supervisorring_port:program(),
+    supervisorring_program:kill(OsPid),
+    Life = fun() -> maps:without([os_pid], supervisorring_port:program()) end,
+    eventually(Life, #{generation => Old + 1, ready => true}, 10000).

@@ -356,6 +356,18 @@ TEST_F(PortSupervisionTest, AFunctionThatMissedItsChildIsRoutedAgain) {
   EXPECT_TRUE(ordered("{send, '$1', {'$2', executed, b@h}}", remote(5), ref(1))) << text();
 }
 
+TEST_F(PortSupervisionTest, AFunctionThatHasBegunIsAwaitedAndRunsOnlyIfItMissedItsChild) {
+  start_with({spec("a")});
+  input("{message, '$1', {'$gen_cast', {onnode_begun, a, {'$2', '$3'}, '$4'}}}", pid(12), remote(5),
+        ref(1), Term::export_fun(atom("erlang"), atom("node"), 0));
+  const Term awaited = order("await_run");
+  EXPECT_EQ(awaited[2], ref(1));
+  EXPECT_TRUE(orders("run").empty());
+  input("{called, '$1', {error, moved}}", awaited[1]);
+  input("{called, '$1', {ok, b@h}}", order("run")[1]);
+  EXPECT_TRUE(ordered("{send, '$1', {'$2', executed, b@h}}", remote(5), ref(1))) << text();
+}
+
 // ---- native children ------------------------------------------------------------------------
 
 TEST_F(PortSupervisionTest, ANativeChildIsAnsweredByAndEndsWithItsProxy) {

@@ -6,6 +6,7 @@
 #include "api/explain.h"
 #include "api/make_change.h"
 #include "api/resolve_id.h"
+#include "cluster/change_request.h"
 #include "cluster/failing_children.h"
 #include "cluster/keep_child.h"
 #include "cluster/manager_process.h"
@@ -54,23 +55,20 @@ const Term* why_nobody(const std::variant<Term, RpcError>& owner) {
                                                                          : nullptr;
 }
 
-// Has the owner's local supervisor carry out a change. It never passes the change on, so members
-// that disagree about the ring cannot send it round.
-void change_at(ProcessContext& context, const std::variant<Term, RpcError>& owner, const Term& sup,
-               const Term& request, ApiAnswer then) {
+// Has the owner's local supervisor carry out a change, or pass it on to the child's holder.
+void change_at(ProcessContext& context, const SupervisionState& state,
+               const std::variant<Term, RpcError>& owner, const Term& sup, const Term& request,
+               ApiAnswer then) {
   if (const Term* why = why_nobody(owner)) return then(context, error_answer(*why));
   if (auto* none = std::get_if<RpcError>(&owner)) return then(context, *none);
-  context.call(tuple(sup, std::get<Term>(owner)), request, CallOptions{kChangeTimeout},
-               [then = std::move(then)](ProcessContext& ctx, CallResult answer) {
-                 then(ctx, answer_to_change(answer));
-               });
+  request_change(context, state, sup, std::get<Term>(owner), request, std::move(then));
 }
 
 void change(ProcessContext& context, const State& state, const Term& sup, const Term& id,
             const Term& request, ApiAnswer then) {
   SupervisorState* const of = state->find(sup);
   if (of && change_without_owner(context, *state, *of, request, then)) return;
-  change_at(context, owner_of(*state, sup, id), sup, request, std::move(then));
+  change_at(context, *state, owner_of(*state, sup, id), sup, request, std::move(then));
 }
 
 void api_delete_child(ProcessContext& context, const State& state, const Term& sup, const Term& id,
@@ -389,10 +387,10 @@ void api_start_child(ProcessContext& context, std::shared_ptr<SupervisionState> 
   const auto& child = std::get<ChildSpec>(checked);
   const auto owner = owner_of(*state, sup, child.id, child);
   if (owner_keeps(*state, sup, child, owner))
-    return change_at(context, owner, sup, tuple(atom("add_child"), spec), std::move(then));
+    return change_at(context, *state, owner, sup, tuple(atom("add_child"), spec), std::move(then));
   const Term* const node = std::get_if<Term>(&owner);
   const Term request = tuple(atom("start_child"), spec);
-  change_at(context, owner, sup, node ? state->asked_by_user(*node, request) : request,
+  change_at(context, *state, owner, sup, node ? state->asked_by_user(*node, request) : request,
             [state, sup, spec, then](ProcessContext& ctx, std::variant<Term, RpcError> answer) {
               const Term* value = std::get_if<Term>(&answer);
               if (value && is_repeat(spec) &&

@@ -1,5 +1,6 @@
 #include "beam/port_requests.h"
 
+#include "cluster/change_request.h"
 #include "cluster/failing_children.h"
 #include "cluster/local_sup.h"
 #include "term/answer.h"
@@ -113,11 +114,11 @@ void PortRequests::change_there(ProcessContext& context, const Change& change, c
   const bool again = beam_.kept(sent_key(change.id)) != nullptr;
   beam_.keep(sent_key(change.id), owner);
   const Term request = state_->asked_by_user(owner, change.request);
-  context.call(tuple(change.sup, owner), request, CallOptions{kChangeTimeout},
-               [this, id = change.id, again](ProcessContext&, const CallResult& result) {
-                 answer(id, tuple(atom(again ? "again" : "ok"), answer_to_change(result)));
-                 beam_.unkeep(sent_key(id));
-               });
+  request_change(context, *state_, change.sup, owner, request,
+                 [this, id = change.id, again](ProcessContext&, const Term& result) {
+                   answer(id, tuple(atom(again ? "again" : "ok"), result));
+                   beam_.unkeep(sent_key(id));
+                 });
 }
 
 }  // namespace supervisorring

@@ -1,5 +1,6 @@
 // What others ask of a supervisor: OTP's requests, from here and from other members, and those of
 // the child manager.
+#include "cluster/change_request.h"
 #include "cluster/failing_children.h"
 #include "cluster/keep_child.h"
 #include "cluster/local_sup.h"
@@ -48,8 +49,9 @@ void LocalSup::route(ProcessContext& context, const Term& request, Here here, An
                          return elsewhere(own, error_answer(atom("child_server_timeout")));
                        sup_->router.forward(
                            own, *all_, sup_->name, route.node, routed,
-                           [elsewhere](ProcessContext& last, const CallResult& answer) {
-                             elsewhere(last, answer_to_change(answer));
+                           [elsewhere, may_retry = has_next_owner(*all_, route.node)](
+                               ProcessContext& last, const CallResult& answer) {
+                             elsewhere(last, answer_of_member(answer, may_retry));
                            });
                      });
 }

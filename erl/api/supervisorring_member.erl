@@ -109,6 +109,7 @@ add_child(Sup, Owner, Spec) ->
     catch
         exit:{timeout, _} -> {error, child_server_timeout};
         exit:{{nodedown, _Node}, _} -> add_at_next_owner(Sup, Spec);
+        exit:{shutdown, _} when Owner =/= node() -> add_at_next_owner(Sup, Spec);
         exit:{noproc, _} when Owner =/= node() -> start_and_keep(Sup, Spec);
         exit:{Reason, _} -> {error, Reason}
     end.

@@ -2,7 +2,8 @@
 %% never waits.
 %%
 %% Calls, functions and new connections have a process each. The owner gets the answer as
-%% {called, Generation, Id, Result}.
+%% {called, Generation, Id, Result}. So has a monitor of another node's process, since setting or
+%% removing it suspends the caller while the connection is congested.
 %%
 %% A message is sent at once, unless the connection to its node is congested. Then a process waits
 %% in the owner's place, the lane to that node. Later messages to the node follow on the lane, in
@@ -11,13 +12,14 @@
 -module(supervisorring_long_orders).
 
 -export([call/5, erpc/5, run/6, await_run/3, connect/2, forget/1]).
--export([send/4, lane_idle/3]).
+-export([watch/1, unwatch/1, send/4, lane_idle/3]).
 -export([run_once/4, lane/2]).
 
 -type id() :: {Generation :: pos_integer(), Id :: term()}.
 -type lanes() :: #{node() => {Lane :: pid(), Sent :: non_neg_integer()}}.
 -type destination() :: pid() | reference() | atom() | {atom(), node()}.
--export_type([id/0, lanes/0, destination/0]).
+-type watch() :: reference() | pid().
+-export_type([id/0, lanes/0, destination/0, watch/0]).
 
 %% For how long a function waits for the function before it.
 -define(WAIT_MS, 30000).
@@ -173,6 +175,38 @@ connect(Owner, Node) ->
 
 why_not(false) -> <<"it cannot be reached">>;
 why_not(ignored) -> <<"this node is not distributed">>.
+
+%% Monitors
+
+%% As erlang:monitor/2. The monitor precedes what the caller sends next.
+-spec watch(destination()) -> watch().
+watch(Target) ->
+    Owner = self(),
+    case node_of(Target) =:= node() of
+        true -> erlang:monitor(process, Target);
+        false -> await_blocked(spawn_opt(fun() -> watching(Owner, Target) end, [{priority, high}]))
+    end.
+
+%% The caller may still get the 'DOWN' of another node's process.
+-spec unwatch(watch()) -> true.
+unwatch(Watcher) when is_pid(Watcher) -> exit(Watcher, kill);
+unwatch(Monitor) -> erlang:demonitor(Monitor, [flush]).
+
+watching(Owner, Target) ->
+    Monitor = erlang:monitor(process, Target),
+    _ = erlang:monitor(process, Owner),
+    receive
+        {'DOWN', Monitor, process, Object, Why} -> Owner ! {'DOWN', self(), process, Object, Why};
+        {'DOWN', _, process, Owner, _} -> ok
+    end.
+
+%% A process is suspended only after its signal has been queued on the connection.
+await_blocked(Watcher) ->
+    erlang:yield(),
+    case process_info(Watcher, status) of
+        {status, Status} when Status =/= waiting, Status =/= suspended -> await_blocked(Watcher);
+        _ -> Watcher
+    end.
 
 %% Messages
 

@@ -10,8 +10,8 @@
 -export([down/4, called/3, lane_idle/3]).
 
 -record(orders, {generation :: non_neg_integer(),
-                 monitors = #{} :: #{reference() => Ref :: term()},
-                 refs = #{} :: #{Ref :: term() => reference()},
+                 monitors = #{} :: #{supervisorring_long_orders:watch() => Ref :: term()},
+                 refs = #{} :: #{Ref :: term() => supervisorring_long_orders:watch()},
                  calls = #{} :: #{Id :: term() => pid()},
                  lanes = #{} :: supervisorring_long_orders:lanes()}).
 -opaque orders() :: #orders{}.
@@ -25,7 +25,7 @@ new(Generation) ->
 %% The program is gone: its monitors and calls are, too, and its native children die.
 -spec next_life(Generation :: pos_integer(), orders()) -> orders().
 next_life(Generation, #orders{monitors = Monitors, calls = Calls, lanes = Lanes}) ->
-    [erlang:demonitor(Monitor, [flush]) || Monitor <- maps:keys(Monitors)],
+    [supervisorring_long_orders:unwatch(Monitor) || Monitor <- maps:keys(Monitors)],
     [supervisorring_long_orders:forget(Pid) || Pid <- maps:values(Calls)],
     [begin
          is_pid(Proxy) andalso exit(Proxy, kill),
@@ -171,20 +171,20 @@ lane_idle(Lane, Sent, #orders{lanes = Lanes} = Orders) ->
 %% Monitors
 
 watch(Ref, Target, #orders{monitors = Monitors, refs = Refs} = Orders) ->
-    Monitor = erlang:monitor(process, Target),
+    Monitor = supervisorring_long_orders:watch(Target),
     Orders#orders{monitors = Monitors#{Monitor => Ref}, refs = Refs#{Ref => Monitor}}.
 
 unwatch(Ref, #orders{monitors = Monitors, refs = Refs} = Orders) ->
     case maps:take(Ref, Refs) of
         {Monitor, Rest} ->
-            erlang:demonitor(Monitor, [flush]),
+            supervisorring_long_orders:unwatch(Monitor),
             Orders#orders{monitors = maps:remove(Monitor, Monitors), refs = Rest};
         error ->
             Orders
     end.
 
 %% A monitored process is gone: what the program is told, if it still wants to know.
--spec down(reference(), Object :: term(), Reason :: term(), orders()) ->
+-spec down(supervisorring_long_orders:watch(), Object :: term(), Reason :: term(), orders()) ->
           {Input :: tuple() | none, orders()}.
 down(Monitor, Object, Reason, #orders{monitors = Monitors, refs = Refs} = Orders) ->
     case maps:take(Monitor, Monitors) of

@@ -1,0 +1,57 @@
+%% The monitors that a port program orders for another node's processes.
+-module(remote_monitors_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2]).
+
+suite() -> [{timetrap, {seconds, 60}}].
+
+all() -> [a_monitor_precedes_the_next_message, a_hung_node_does_not_block_the_owner].
+
+%% A late monitor would report `noproc'.
+a_monitor_precedes_the_next_message(_Config) ->
+    #{node := Node} = ring_cluster:start_beam("target"),
+    Reasons = in(ring_cluster:start_beam("watcher"), fun() ->
+        [begin
+             Pid = spawn(Node, fun() -> receive stop -> exit(stopped) end end),
+             {down, N, Pid, Reason} = down(perform([{monitor, N, Pid}, {send, Pid, stop}])),
+             Reason
+         end || N <- lists:seq(1, 1000)]
+    end),
+    ?assertEqual([stopped], lists:usort(Reasons)).
+
+%% The owner of the port was suspended until the connection closed, so the member stood still.
+a_hung_node_does_not_block_the_owner(_Config) ->
+    #{node := Node} = Hung = ring_cluster:start_beam("hung"),
+    OsPid = in(Hung, fun os:getpid/0),
+    Target = {init, Node},
+    ?assertEqual({down, during, Target, noconnection}, in(ring_cluster:start_beam("owner"), fun() ->
+        pong = net_adm:ping(Node),
+        Before = perform([{monitor, before, Target}]),
+        "" = os:cmd("kill -STOP " ++ OsPid),
+        {ok, _} = timer:exit_after(10000, blocked),
+        [begin congest(Node), timer:sleep(50) end || _ <- lists:seq(1, 10)],
+        During = perform([{monitor, during, Target}, {demonitor, before}], Before),
+        "" = os:cmd("kill -KILL " ++ OsPid),
+        down(During)
+    end)).
+
+congest(Node) ->
+    case erlang:send({nobody, Node}, binary:copy(<<0>>, 50000), [nosuspend]) of
+        ok -> congest(Node);
+        nosuspend -> ok
+    end.
+
+perform(Orders) -> perform(Orders, supervisorring_orders:new(1)).
+
+perform(Orders, State) ->
+    _ = application:ensure_all_started(supervisorring),
+    lists:foldl(fun supervisorring_orders:perform/2, State, Orders).
+
+%% Returns what the program is told next.
+down(State) ->
+    receive {'DOWN', Monitor, process, Object, Reason} ->
+        element(1, supervisorring_orders:down(Monitor, Object, Reason, State))
+    end.

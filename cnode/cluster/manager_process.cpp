@@ -9,7 +9,6 @@ namespace supervisorring {
 
 namespace {
 
-constexpr int kMaxOnnodeHops = 50;
 constexpr Duration kRouterSweep = std::chrono::milliseconds(100);
 const Term kManagerTimeout = atom("$manager_timeout");
 const Term kReadListAgain = atom("$read_list");
@@ -80,7 +79,7 @@ void ManagerProcess::handle_message(ProcessContext& context, const Term& message
   // with a new view has to find that view.
   if (ring_is_new()) sup_->manager->ring_will_change(true);
   if (all_->views.view()) handle_ring(context);
-  if (sup_->manager_box.handle(context, message)) {
+  if (sup_->manager_box.handle(context, message) || forwarder_.handle(context, message)) {
   } else if (message.is_tagged("$gen_call", 3)) {
     handle_call(context, message[1], message[2]);
   } else if (message.is_tagged("$gen_cast", 2)) {
@@ -150,32 +149,26 @@ void ManagerProcess::handle_onnode(ProcessContext& context, const Term& request)
   const auto owner = all_->who_owns.owner_of(*sup_, request[1]);
   if (!owner.node) return executed(owner.why);
   if (*owner.node != context.node_name() && !all_->views.view())
-    return send_onnode(context, request, *owner.node, true);
+    return send_onnode(context, request, *owner.node, ExecForwarder::Basis::ring);
   sup_->router.route(
       context, request[1], Need::exec, [=, this](ProcessContext& own, const Route& route) {
         if (route.kind == Route::Kind::here) closures_.run(own, request);
-        else if (route.kind == Route::Kind::there) send_onnode(own, request, route.node, false);
+        else if (route.kind == Route::Kind::there)
+          send_onnode(own, request, route.node, ExecForwarder::Basis::directory);
         else
           own.send(from[0],
                    tuple(from[1], atom("executed"), error_answer(atom("child_server_timeout"))));
       });
 }
 
-// A request may come back while a release is on its way, but not when both go by their rings.
 void ManagerProcess::send_onnode(ProcessContext& context, const Term& request, const Term& node,
-                                 bool is_guess) {
+                                 ExecForwarder::Basis basis) {
+  if (forwarder_.forward(context, request, node, basis)) return;
   const Term& from = request[2];
-  if (++times_sent_[from[1]] > (is_guess ? 1 : kMaxOnnodeHops))
-    return context.send(
-        from[0],
-        tuple(from[1], atom("executed"),
-              error_answer(tuple(atom("placement_disagreement"), Term::list(all_->ring.up())))));
-  recent_refs_.push_back(from[1]);
-  if (recent_refs_.size() > kMaxRecentRefs) {
-    times_sent_.erase(recent_refs_.front());
-    recent_refs_.pop_front();
-  }
-  context.cast(tuple(name_of_child_manager(sup_->name), node), request);
+  context.send(
+      from[0],
+      tuple(from[1], atom("executed"),
+            error_answer(tuple(atom("placement_disagreement"), Term::list(all_->ring.up())))));
 }
 
 void ManagerProcess::handle_get_handler(ProcessContext& context, const Term& id, const Term& from) {
@@ -270,8 +263,7 @@ void ManagerProcess::take_ring(ProcessContext& context) {
   last_settled_ = all_->who_owns.settled(*sup_), last_leaving_ = view.leaving();
   if (view.minority() != last_minority_)
     sup_->manager->stand_down(last_minority_ = view.minority(), context.time().now);
-  recent_refs_.clear();
-  times_sent_.clear();
+  forwarder_.ring_changed();
   // What members have announced may still wait in the box, and decides who runs the children.
   sup_->manager->ring_will_change(true);
   look_at_peers(context);

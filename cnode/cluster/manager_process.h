@@ -6,11 +6,9 @@
 // {locate, Id} are new.
 #pragma once
 
-#include <deque>
 #include <memory>
-#include <unordered_map>
-#include <unordered_set>
 
+#include "cluster/exec_forwarder.h"
 #include "cluster/legacy_closures.h"
 #include "cluster/older_members.h"
 #include "cluster/shared_state.h"
@@ -21,8 +19,6 @@ namespace supervisorring {
 inline constexpr Duration kHandlerInterval = std::chrono::seconds(10);
 // Beside a BEAM, start_link returns when the first children run, or after so long.
 inline constexpr Duration kFirstSyncTimeout = std::chrono::seconds(5);
-// Onnode requests that were passed on, and may come back.
-inline constexpr std::size_t kMaxRecentRefs = 10'000;
 
 class ManagerProcess : public Process {
  public:
@@ -41,7 +37,7 @@ class ManagerProcess : public Process {
   // Carries the request out if this member owns the child, else passes it on to the owner. If the
   // same request comes back under the same ring, members disagree about the owner.
   void handle_onnode(ProcessContext&, const Term& request);
-  void send_onnode(ProcessContext&, const Term& request, const Term& node, bool is_guess);
+  void send_onnode(ProcessContext&, const Term& request, const Term& node, ExecForwarder::Basis);
   void handle_get_handler(ProcessContext&, const Term& id, const Term& from);
   bool keeps_children() const;
   bool ring_is_new() const;
@@ -70,8 +66,9 @@ class ManagerProcess : public Process {
   std::shared_ptr<const Ring> last_ring_, last_owners_;
   HashFormat last_format_ = HashFormat::minor_version_1;
   bool last_settled_ = false, last_leaving_ = false, last_minority_ = false;
-  std::deque<Term> recent_refs_;
-  std::unordered_map<Term, int> times_sent_;
+  ExecForwarder forwarder_{
+      name_of_child_manager(sup_->name),
+      [this](ProcessContext& context, const Term& request) { handle_onnode(context, request); }};
   LegacyClosures closures_{
       sup_->name,
       [this](ProcessContext& context, const Term& request) { handle_onnode(context, request); },

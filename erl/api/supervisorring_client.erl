@@ -65,6 +65,10 @@ exec_at(Owner, Sup, Id, Fun, Timeout, Retries) ->
     catch
         error:{exception, undef, [{supervisorring, exec, _, _} | _]} -> {error, {no_beam, Owner}};
         exit:{exception, ring_unable_to_exec_fun} -> exec(Sup, Id, Fun, Timeout, Retries - 1);
+        %% The owner's supervisor has just ended. Any other member routes the function.
+        exit:{exception, {noproc, {supervisorring, exec, _}}} ->
+            try_members(candidates() -- [Owner], {change, infinity}, exec,
+                        [Sup, Id, Fun, Timeout, Retries], [{Owner, noproc}]);
         exit:{exception, Reason} -> exit(Reason);
         error:{erpc, notsup} -> {error, {no_beam, Owner}};
         error:{erpc, noconnection} -> exec(Sup, Id, Fun, Timeout, Retries - 1)

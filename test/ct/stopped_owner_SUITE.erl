@@ -1,5 +1,5 @@
-%% A change of a child goes to the next owner if the owner's supervisor ends before the caller has
-%% heard of that. This happens at the end of each graceful shutdown.
+%% A change of a child, or a function of `exec', goes to the next owner if the owner's supervisor
+%% ends before the caller has heard of that. This happens at the end of each graceful shutdown.
 -module(stopped_owner_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 
@@ -15,7 +15,9 @@
 
 suite() -> [{timetrap, {seconds, 90}}].
 
-all() -> [the_supervisor_has_ended, the_supervisor_ends_with_requests_open].
+all() ->
+    [the_supervisor_has_ended, the_supervisor_ends_with_requests_open,
+     a_function_runs_once_at_the_next_owner].
 
 the_supervisor_has_ended(_Config) ->
     {Owner, Other, Requests} = ring(),
@@ -33,6 +35,20 @@ the_supervisor_ends_with_requests_open(_Config) ->
     in(Owner, fun() -> stop_supervisor(), sys:resume(supervisorring_port) end),
     ?assertEqual([], lists:filter(fun(Seen) -> not is_taken_for_restarted(Seen) end,
                                   in(Other, fun() -> unexpected(Collector) end))).
+
+%% With one try, a function that is lost makes its caller exit.
+a_function_runs_once_at_the_next_owner(_Config) ->
+    {Owner, #{node := Next} = Other, Requests} = ring(),
+    in(Owner, fun() -> sys:suspend(supervisorring_port), stop_supervisor() end),
+    Collector = in(Other, fun() ->
+        register(runs, spawn(fun() -> receive after infinity -> ok end end)),
+        send([{Caller, {exec, Next}, Id} || {Caller, _, Id} <- Requests])
+    end),
+    timer:sleep(200),
+    in(Owner, fun() -> sys:resume(supervisorring_port) end),
+    ?assertEqual([], in(Other, fun() -> unexpected(Collector) end)),
+    {messages, Runs} = in(Other, fun() -> process_info(whereis(runs), messages) end),
+    ?assertEqual(lists:sort([Id || {_, _, Id} <- Requests]), lists:sort(Runs)).
 
 %% As after a crash, the first owner may have made the change, so a running child is a success.
 is_taken_for_restarted({{_, {restart_child, _}, _}, {ok, Pid}}) -> is_pid(Pid);
@@ -53,6 +69,7 @@ send(Requests) ->
     end).
 
 arguments(start_child, Id) -> [?SUP, spec(Id)];
+arguments(exec, Id) -> [?SUP, Id, fun() -> runs ! Id, node() end, 8000, 1];
 arguments(_Change, Id) -> [?SUP, Id].
 
 unexpected(Collector) ->

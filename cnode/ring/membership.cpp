@@ -54,6 +54,7 @@ void Membership::handle(Reconcile& gossip, Time time) {
   if (!is_own && me_.knows(sender)) {
     evidence_.gossiped(gossip.from, gossip.form);
     verdicts_.heard(sender, time);
+    if (!evidence_.is_ours(sender)) legacy_contact_at_ = time.now;
   }
   // A legacy member that was dropped from up_set says so in its gossip, and counts on this to come
   // back. A member that does not know it is asked: it may have left since it sent this.
@@ -390,6 +391,19 @@ void Membership::probe(Time time) {
   std::vector<Term> strangers = config_.join;
   std::erase_if(strangers, [this](const Term& node) { return me_.nodes.is_member(node); });
   ask_one_of(std::move(strangers));
+  ask_silent_legacy_member(time);
+}
+
+// Legacy members gossip only to those that are up, and cannot undo a removal whose timestamp is
+// ahead of their clocks. They still acknowledge, so the removed member has to ask.
+void Membership::ask_silent_legacy_member(Time time) {
+  if (time.now - legacy_contact_at_ < kLegacySilence) return;
+  legacy_contact_at_ = time.now;
+  std::vector<Term> legacy = me_.others_up();
+  std::erase_if(legacy, [this](const Term& node) {
+    return evidence_.is_ours(node) || !evidence_.is_connected(node);
+  });
+  if (!legacy.empty()) verdicts_.ask(legacy[me_.random() % legacy.size()]);
 }
 
 }  // namespace supervisorring

@@ -23,6 +23,8 @@ namespace supervisorring {
 inline constexpr Duration kRemovedDelay = std::chrono::seconds(5);
 // Between questions to members that are not up.
 inline constexpr Duration kProbeInterval = std::chrono::seconds(2);
+// A member to which no legacy member has gossiped for so long asks one whether it counts as up.
+inline constexpr Duration kLegacySilence = std::chrono::seconds(10);
 // Between AskMayJoin while nothing changes.
 inline constexpr Duration kGuardInterval = std::chrono::seconds(10);
 // A member puts itself back once in kRetryPause on average, and so much ahead of that.
@@ -111,6 +113,7 @@ class Membership {
   void doubt_self_when_late(Time);
   void gossip_round(Time);
   void probe(Time);
+  void ask_silent_legacy_member(Time);
   void put_self_back(Time);
   bool may_put_back(Time time) const { return put_back_paid_ <= time.now + kPutBackAhead; }
   void note_put_back(Time);
@@ -172,6 +175,8 @@ class Membership {
   std::string soon_why_;  // what MemberState::record_at is for
   // Until then it has put itself back once in each kRetryPause.
   Instant put_back_paid_{};
+  // When a legacy member last gossiped to this one or was asked, or else when this one settled.
+  Instant legacy_contact_at_{};
   int bad_inputs_ = 0;
   Instant bad_inputs_since_;
 

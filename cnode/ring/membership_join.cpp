@@ -97,6 +97,10 @@ void Membership::set_answered(const Term& node, RingSet set, const Term& answer,
   }
   // What kept it away may be over for others too.
   if (verdicts_.answered(node, said, time)) probe_at_ = time.now + kBurstPause;
+  // A member that reads of its own removal puts itself back with a later timestamp.
+  if (me_.phase == Phase::member && said.is_member(node) && !said.is_member(me_.self) &&
+      me_.up.merge(said.only({me_.self})))
+    sets_changed("answer of " + to_text(node), time);
 }
 
 void Membership::set_unanswered(const Term& node, RingSet, Unanswered how, Time time) {
@@ -264,6 +268,7 @@ void Membership::become_member(const std::string& why, Time time) {
   gossip_at_ = time.now + kGossipInterval;
   probe_at_ = time.now + kProbeInterval;
   guard_at_ = time.now + kGuardInterval;
+  legacy_contact_at_ = time.now;
   if (!me_.up.is_member(me_.self)) me_.up.put(me_.self, time.wall);
   me_.log(Level::info, "settled: " + why);
   sets_changed("settled", time);

@@ -72,6 +72,30 @@ TEST_F(RingHealing, AMemberRemovedInAnImpossibleYearStays) {
   EXPECT_TRUE(agree({kA, kB, kC}, seconds(5))) << state();
 }
 
+// A member that only legacy members knew to be removed from up, by a clock that was ahead, never
+// heard of that. They acknowledged its gossip, and never counted it up again.
+TEST_F(RingHealing, MembersThatLegacyOnesHaveRemovedInTheFutureComeBack) {
+  start_legacy(kA);
+  start(kB, kA);
+  start(kC, kA);
+  ASSERT_TRUE(agree({kA, kB, kC}, seconds(3))) << state();
+  net.advance(seconds(3));
+  for (const auto& [name, other] : {std::pair(kB, kC), std::pair(kC, kB)})
+    net.run(name, [ring = members[name].ring.get(), node = atom(other)](ProcessContext& context) {
+      EXPECT_TRUE(ring->heard(context, node, Term()).ok());
+    });
+  LwwSet up_set;
+  for (const auto& name : {kB, kC})
+    up_set.remove(atom(name), net.time().wall + std::chrono::hours(21));
+  const Term ring = ring_term(LwwSet().to_term({}), up_set.to_term({}));
+  net.run(kA, [ring](ProcessContext& context) {
+    context.send(atom(kNanoRingName), reconcile_message(ring, context.self(), context.make_ref()));
+  });
+  net.advance(seconds(5));
+  ASSERT_EQ(up(kA), kA) << state();
+  EXPECT_TRUE(agree({kA, kB, kC}, kLegacySilence + kProbeInterval)) << state();
+}
+
 TEST_F(RingHealing, AMemberThatJoinsByALegacyOneHealsItsRing) {
   start_legacy(kA);
   start_legacy(kB);

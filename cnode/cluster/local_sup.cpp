@@ -25,6 +25,7 @@ void LocalSup::started(ProcessContext& context) {
   sup_->local_process = this;
   sup_->local_end = SupEndCause::stopped;
   sup_->local_box.open(context.self());
+  sup_->manager_is_starting = !sup_->manager_box.is_open();
   host_ = all_->host->children_of(*this, all_, sup_);
   instances_ = std::make_unique<Instances>(*this, *host_, *all_, *sup_);
   host_->started(context);

@@ -158,7 +158,7 @@ std::optional<Term> LocalSup::answered_at_once(const Term& request) const {
     // A member that leaves starts nothing, so the child may only be waiting for an owner.
     if (all_->ring.leaving())
       return error_answer(tuple(atom("no_member_up"), to_term(sup_->flags.members)));
-    const bool is_gone = !sup_->manager || sup_->manager->is_gone_for_good(request[1]);
+    const bool is_gone = sup_->manager && sup_->manager->is_gone_for_good(request[1]);
     return is_gone ? atom("ok") : error_answer(atom("restarting"));
   }
   // A minority starts nothing, and deletes nothing that the majority may run.

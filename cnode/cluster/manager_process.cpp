@@ -38,6 +38,7 @@ void ManagerProcess::started(ProcessContext& context) {
   // A plain pointer, because the supervisor owns its manager.
   sup_->manager->set_list([sup = sup_.get()](const Term& id) { return sup->list->find(id); });
   sup_->manager_box.open(context.self());
+  sup_->manager_is_starting = false;
   sup_->list->started();
   all_->who_owns.decide(context, *sup_);
   // A plain pointer, because `all` owns the manager.

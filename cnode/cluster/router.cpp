@@ -17,6 +17,7 @@ Router::Routed Router::unwrap(const Term& request) {
 }
 
 Route Router::route_now(const Waiting& request, Instant now) const {
+  if (sup_.manager_is_starting) return {Route::Kind::wait};
   if (!sup_.manager || !sup_.manager_box.is_open()) return {Route::Kind::here};
   return sup_.manager->route(request.id, request.need, now);
 }

@@ -102,6 +102,8 @@ struct SupervisorState {
   Router router{*this};
   std::uint64_t times_fenced = 0;  // as far as the manager has been told
   PostBox manager_box;
+  // The manager is spawned, and the local supervisor may get requests before it has started.
+  bool manager_is_starting = false;
   Progress progress;  // of its starts and moves
 
   Owners owners;  // who owns the children now (who_owns.h)

@@ -236,9 +236,11 @@ Route ChildManager::route(const Term& id, Need need, Instant now) const {
   if (ownership_ == Ownership::inferred) return route_by_guess(id, need, now);
   const KnownChild* const child = children_.find(id);
   // A child that is about to be placed must not be taken for one that was terminated.
-  // Nor does a member that is still joining start one, which the others may hold.
+  // A member that is still joining may not know a child that another one holds, so it neither
+  // starts one nor says that there is none.
+  const bool needs_holder = need == Need::start || need == Need::end || need == Need::entry;
   const bool unplaced =
-      !settled_ && !leaving_ && (need == Need::start || (child && child->wanted && !looks));
+      !settled_ && !leaving_ && (needs_holder || (child && child->wanted && !looks));
   if (ownership_ == Ownership::pending && !settled_ && !leaving_ && !unplaced) return here;
   // Before the first view, this is how a legacy member that is not known yet hands a child over.
   if (need == Need::start_placed && directory_.view() == ViewNumber::none && is_ours(child))

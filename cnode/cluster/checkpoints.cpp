@@ -191,17 +191,37 @@ void Checkpoints::claim_epoch(ProcessContext& context, const ChildKey& child, Ro
   if (candidate != candidates_.end() && candidate->second.shadow &&
       holder(child).epoch != Epoch::none)
     return then(context, ok_answer(to_term(holder(child).epoch)));
-  if (role == Role::candidate) candidates_.try_emplace(key_of(child));
+  if (role == Role::retired) return then(context, error_answer(store_refusal(all_, child, role)));
+  Claimant& claimant = holding(child, role).claimant;
+  while (claimant == Claimant::none) claimant = Claimant{++claimants_};
+  // A refusal excuses the instance that has asked, and not its successor.
+  const auto answer = [=, this, then = std::move(then)](ProcessContext& in, const Term& result) {
+    excusing(all_, child, role_of(child, claimant), then)(in, result);
+  };
+  claim_epoch_of(context, child, claimant, answer);
+}
+
+Role Checkpoints::role_of(const ChildKey& child, Claimant claimant) const {
+  if (holder(child).claimant == claimant) return Role::holder;
+  const auto candidate = candidates_.find(key_of(child));
+  const bool is_candidate =
+      candidate != candidates_.end() && candidate->second.claimant == claimant;
+  return is_candidate ? Role::candidate : Role::retired;
+}
+
+// While its request waits or is repeated, an instance may become the holder, or end. An epoch that
+// is claimed after its end would outrank its successor.
+void Checkpoints::claim_epoch_of(ProcessContext& context, const ChildKey& child, Claimant claimant,
+                                 Answer then) {
   when_available(
-      context, child, role, std::nullopt, excusing(all_, child, role, std::move(then)),
+      context, child, role_of(child, claimant), std::nullopt, std::move(then),
       [=, this](ProcessContext& in, const Answer& answer) {
-        // A candidate may have become the holder while its request waited for a view.
-        const bool is_adopted = role == Role::candidate && !candidates_.contains(key_of(child)) &&
-                                runs_here(child) && holder(child).epoch == Epoch::none;
+        const Role role = role_of(child, claimant);
+        if (role == Role::retired) return answer(in, error_answer(atom("superseded")));
         claim(
-            in, child, is_adopted ? Role::holder : role, epoch_key(child), {},
+            in, child, role, epoch_key(child), {},
             [answer](ProcessContext& own, Epoch epoch) { answer(own, ok_answer(to_term(epoch))); },
-            [=, this](ProcessContext& own) { claim_epoch(own, child, role, answer); });
+            [=, this](ProcessContext& own) { claim_epoch_of(own, child, claimant, answer); });
       });
 }
 

@@ -66,12 +66,15 @@ class Checkpoints : public SharedMap, public Store, private replica::LargeValues
   class OfSupervisor;
   static constexpr std::size_t kAllMembers = SIZE_MAX;
 
+  // Names an instance that has asked for an epoch, also after it has become the holder.
+  enum class Claimant : std::uint32_t { none };
   // What the store knows of an instance on this member.
   struct Holding {
     std::vector<std::pair<Term, Basis>> bases;  // by key
     Epoch epoch = Epoch::none;                  // the one that it has asked for
     std::uint64_t writes = 0;
     bool shadow = false;
+    Claimant claimant = Claimant::none;
     std::vector<std::pair<Term, Term>> unwritten;  // a candidate's states, by key
     // The diverged versions that are being merged into this instance, by key.
     std::vector<std::pair<Term, replica::Dot>> merging;
@@ -100,6 +103,8 @@ class Checkpoints : public SharedMap, public Store, private replica::LargeValues
   void when_available(ProcessContext&, const ChildKey&, Role, std::optional<Duration> patience,
                       Answer, std::function<void(ProcessContext&, const Answer&)> run);
   void restore_now(ProcessContext&, const ChildKey&, Role, const Term& part, const Answer&);
+  Role role_of(const ChildKey&, Claimant) const;
+  void claim_epoch_of(ProcessContext&, const ChildKey&, Claimant, Answer);
   void claim(ProcessContext&, const ChildKey&, Role, const Term& key, Saved,
              std::function<void(ProcessContext&, Epoch)> claimed, ProcessWork again);
   void write(ProcessContext&, const ChildKey&, const Term& key, Term state, const Answer&);
@@ -123,6 +128,7 @@ class Checkpoints : public SharedMap, public Store, private replica::LargeValues
   std::vector<ProcessWork> again_;  // claims that did not succeed
   Epoch highest_ = Epoch::none;     // of all that were seen
   Epoch of_removed_ = Epoch::none;  // no child that was removed had a higher one
+  std::uint32_t claimants_ = 0;
   bool inherited_ = false;
 };
 

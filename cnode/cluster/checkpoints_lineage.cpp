@@ -132,7 +132,9 @@ void Checkpoints::inherit() {
   const Term lives = kept(kKeptLives);
   for (const ChildKey& child : children) {
     const Term lineage = kept(lineage_key(child));
+    const Claimant claimant = holder(child).claimant;
     begin(child, Role::holder);
+    if (claimant != Claimant::none) holding(child, Role::holder).claimant = claimant;
     // Under `keep_all` the latest version may be that of an instance on another member.
     if (all_.host->kind() == MemberKind::beam && consistency() == Consistency::branching) {
       for (const Term& key : keys_of(child)) {
@@ -166,7 +168,7 @@ void Checkpoints::adopt(ProcessContext& context, const ChildKey& child, const Te
     else if (older || basis.empty()) basis = basis_of_new(map().find(key), basis, consistency());
   }
   const auto unwritten = std::exchange(adopted.unwritten, {});
-  if (adopted.bases.empty()) end(child, Role::holder);
+  if (adopted.bases.empty() && adopted.claimant == Claimant::none) end(child, Role::holder);
   else holding(child, Role::holder) = std::move(adopted);
   keep_lineage(child);
   for (const auto& [key, state] : unwritten)

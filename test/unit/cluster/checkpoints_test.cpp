@@ -76,6 +76,23 @@ TEST_F(SavedCounters, HaveEpochsThatGrowWithEachCopy) {
   EXPECT_GT(epoch(*cluster.owner(kN1, id)), second);
 }
 
+// A request that had to wait or to be repeated still claimed an epoch after its instance had ended.
+// That could outrank the successor, which was then replaced in the next view.
+TEST_F(SavedCounters, ClaimNoEpochAfterTheyHaveEnded) {
+  cluster.network().set_delay(kN2, kN3, milliseconds(200));
+  cluster.crash(kN1);
+  cluster.advance(milliseconds(600));
+  cluster.network().run(kN2, [name = atom(id)](ProcessContext& context) {
+    context.call(name, atom("epoch"), {}, [](ProcessContext&, const CallResult&) {});
+  });
+  cluster.advance(milliseconds(10));
+  cluster.crash_child(kN2, id);
+  cluster.advance(seconds(5));
+  const auto epoch = cluster.call(kN2, atom(id), atom("epoch"));
+  ASSERT_TRUE(epoch && epoch->is_int64());
+  EXPECT_EQ(epoch->to_int64() % kEpochsInView, 0) << "it is not the first epoch of its view";
+}
+
 struct SavedCountersUnderQuorum : SavedCounters {
   SavedCountersUnderQuorum() : SavedCounters(PartitionPolicy::quorum) {}
 };

@@ -26,6 +26,12 @@ add_test(NAME ringsim_serverring COMMAND ringsim --serverring --seeds 100 --fres
 # A member that was not up yet acknowledged the deletion of a child that it had not heard of.
 add_test(NAME ringsim_deletion_while_joining COMMAND ringsim
   --seed 7701495 --nodes 3 --legacy 0 --beams 0 --steps 40 --class wild --policy keep-all)
+# A member that was cut off did the same for a child whose spec had died with its port program.
+add_test(NAME ringsim_deletion_of_a_lost_spec COMMAND ringsim
+  --seed 4791466 --nodes 4 --legacy 0 --beams 1 --steps 40 --class stateful --policy keep-all)
+# The ring goes on when a voter that has left for good in a minority is removed by force.
+add_test(NAME ringsim_lost_voter COMMAND ringsim
+  --seed 4791518 --nodes 6 --legacy 0 --beams 0 --steps 40 --class stateful --policy quorum)
 add_test(NAME ringsim_replays COMMAND ringsim --seed 3 --seeds 2 --steps 15 --twice)
 
 # Deliberately broken cores, each of which a checker has to see. The rooms that ask crdt/mutation.h

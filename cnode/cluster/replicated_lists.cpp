@@ -99,9 +99,11 @@ void ReplicatedLists::write(ProcessContext& context, const Term& supervisor, con
     return void(change(context, tuple(supervisor, id), spec, voids));
   }
   if (change(context, tuple(supervisor, id), spec, then)) return;
-  // The one member that is up may be another one, while this one is still joining.
+  // The one member that is up may be another one, while this one is still joining. A member that
+  // is down may have a spec that this one lost with its port program.
   const auto is_self = [this](const Term& node) { return node == all_.ring.self(); };
-  const bool alone = std::ranges::all_of(all_.ring.up(), is_self) && ready();
+  const bool alone = std::ranges::all_of(all_.ring.up(), is_self) &&
+                     std::ranges::all_of(all_.ring.nodes(), is_self) && ready();
   if (alone || is_static(supervisor, id)) return then(context, atom("ok"));
   unheard_.push_back({supervisor, id, context.time().now + kSharedChangeTimeout, std::move(then)});
 }

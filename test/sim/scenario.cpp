@@ -219,6 +219,7 @@ void Scenario::converge() {
       result_.writes -= written;
       return note("converged");
     }
+    if (passed > kConvergenceBound / 3) remove_lost_voters();
     if (passed > kConvergenceBound)
       return fail("converged", "not " + std::to_string(passed / seconds(1)) +
                                    " s after the last fault: " + *missing);
@@ -307,6 +308,7 @@ void Scenario::hear(const std::string& node, const LogLine& line) {
   hash(line.text);
   heard_itself(node, line);
   heard_of_loss(line);
+  if (line.text.find("may be only on") != std::string::npos) awaits_voters_[node] = line.text;
 }
 
 void Scenario::watch() {

@@ -121,6 +121,7 @@ class Scenario {
   void increment(const std::string& by, const std::string& id);
   void ask_epoch(const std::string& by, const std::string& id);
   void heard_of_loss(const LogLine& line);
+  void remove_lost_voters();
   void memory_lost(const std::string& name);
   void note_replicas();
 
@@ -185,6 +186,7 @@ class Scenario {
   std::map<std::string, Instant> crashed_children_;
   std::map<std::pair<std::string, std::string>, int> cuts_;  // from, to: how many faults hold it
   std::size_t logs_checked_ = 0;
+  std::map<std::string, std::string> awaits_voters_;  // the last such log line, by member
   bool faults_ = true;
   Instant next_kill_{};
   std::optional<Instant> whole_since_;  // all members have been up and connected

@@ -99,11 +99,25 @@ void Scenario::heard_of_loss(const LogLine& line) {
   if (!options_.stateful || !options_.quorum || line.level != LogLevel::warning) return;
   const bool suspended =
       (!options_.sync && line.text.starts_with("a quorum of the voters has restarted")) ||
-      line.text.find(" come from another ring") != std::string::npos;
+      line.text.find(" come from another ring") != std::string::npos ||
+      line.text.find(" is no voter any more, by force") != std::string::npos;
   for (auto& [number, update] : ledger_->updates)
     if (suspended ||
         (!options_.saves && line.text.starts_with("state dropped: child " + update.id + " ")))
       update.may_be_lost = true;
+}
+
+// A voter that has left for good in a minority may have taken the latest checkpoints with it. The
+// others rightly wait for it, until an operator removes it by force.
+void Scenario::remove_lost_voters() {
+  for (const auto& [member, complaint] : std::exchange(awaits_voters_, {}))
+    for (const std::string& name : names_)
+      if (cluster_.runs(member) && !cluster_.runs(name) &&
+          complaint.find(name) != std::string::npos) {
+        note(short_name(member) + " is told to remove " + short_name(name) + " by force");
+        cluster_.order(member, "store", {tuple(atom("remove"), atom(name))},
+                       [](ProcessContext&, const Term&) {});
+      }
 }
 
 // Under `keep_all` an increment is lost with the last member that is sure to have its checkpoint.

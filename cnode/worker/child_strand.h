@@ -132,6 +132,7 @@ struct StrandHome {
   std::vector<Done> done = {};
   bool over = false;  // the pool may be gone
   SharedDurations calls = {};
+  std::function<Time()> clock = {};  // see NativeRuntime::set_clock()
 };
 
 class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStrand> {

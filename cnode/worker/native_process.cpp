@@ -85,6 +85,10 @@ NativeRuntime::~NativeRuntime() {
   impl_->home->over = true;
 }
 
+void NativeRuntime::set_clock(std::function<Time()> clock) {
+  impl_->home->clock = std::move(clock);
+}
+
 void NativeRuntime::set_checkpoint(Checkpoint checkpoint) {
   impl_->checkpoint = std::move(checkpoint);
 }

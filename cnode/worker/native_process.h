@@ -60,6 +60,8 @@ class NativeRuntime {
   void set_beams(Beams);
   // The same. It runs on a thread of its own, while the faulting one waits.
   void set_on_fault(std::function<void(const StrandFault&)>);
+  // The same. Servers on demand read this clock instead of the system's, on their own threads.
+  void set_clock(std::function<Time()>);
 
   explicit NativeRuntime(StrandPool& pool);
   ~NativeRuntime();

@@ -14,8 +14,14 @@ constexpr const char* kStateVersion = "__version__";
 // The request that has activated a server may take longer to arrive than `passivate_after`.
 constexpr Duration kFirstRequest = std::chrono::seconds(1);
 
-WallMs wall_clock() {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
+Instant steady_time(const ChildStrand& strand) {
+  const auto& clock = strand.home().clock;
+  return clock ? clock().now : std::chrono::steady_clock::now();
+}
+
+WallMs wall_time(const ChildStrand& strand) {
+  const auto& clock = strand.home().clock;
+  const Duration now = clock ? clock().wall : std::chrono::system_clock::now().time_since_epoch();
   return WallMs{std::chrono::duration_cast<std::chrono::milliseconds>(now).count()};
 }
 
@@ -52,7 +58,7 @@ Term ServerLayer::current_state() { return worker_.save_state().value_or(atom("n
 
 void ServerLayer::begin() {
   saved_state_ = current_state();
-  used_at_ = std::chrono::steady_clock::now() + kFirstRequest;
+  used_at_ = steady_time(strand_) + kFirstRequest;
   if (options_.passivate_after) await_idleness(*options_.passivate_after);
 }
 
@@ -79,7 +85,7 @@ Term ServerLayer::record() {
 }
 
 Term ServerLayer::to_record(const Term& state) {
-  requests_.prune(wall_clock());
+  requests_.prune(wall_time(strand_));
   const Term* const version = version_in(state);
   return tuple(atom("$server"), integer(kRecordFormat), version ? *version : integer(1),
                version ? with_version(state, std::nullopt) : state, requests_.horizon(),
@@ -89,11 +95,11 @@ Term ServerLayer::to_record(const Term& state) {
 // ---- requests --------------------------------------------------------------------------------
 
 std::optional<Term> ServerLayer::admit(const Term& from, const Term& request) {
-  used_at_ = std::chrono::steady_clock::now();
+  used_at_ = steady_time(strand_);
   if (!request.is_tagged("$request", 6) || !request[2].is_int64() || !request[3].is_int64())
     return request;
   const Term& key = request[1];
-  if (const auto result = requests_.check(key, WallMs{request[2].to_int64()}, wall_clock())) {
+  if (const auto result = requests_.check(key, WallMs{request[2].to_int64()}, wall_time(strand_))) {
     // The entry has to outlast this turn, now that the request has a twin.
     must_save_ = must_save_ || unsaved_.contains(key);
     replies_.push_back({from, *result, key});
@@ -110,7 +116,7 @@ std::optional<Term> ServerLayer::admit(const Term& from, const Term& request) {
 bool ServerLayer::take(const Term& message) {
   if (message.is_tagged("$forget", 2)) return requests_.forget(message[1]), true;
   if (!message.is_tagged("$gen_cast", 2)) return false;
-  used_at_ = std::chrono::steady_clock::now();
+  used_at_ = steady_time(strand_);
   if (!message[1].is_atom("$passivate")) return false;
   stop(tuple(atom("shutdown"), atom("passivated")));
   return true;
@@ -192,7 +198,7 @@ void ServerLayer::send(const Reply& reply) {
 
 void ServerLayer::await_idleness(Duration time) {
   strand_.request({ChildAction::Kind::start_timer, {}, {}, 0, time}, [this](const Answer&) {
-    const Duration left = used_at_ + *options_.passivate_after - std::chrono::steady_clock::now();
+    const Duration left = used_at_ + *options_.passivate_after - steady_time(strand_);
     const SupervisedChild& child = strand_.child();
     if (left <= Duration::zero() && open_.empty())
       strand_.act({ChildAction::Kind::send, child.supervisor,

@@ -52,6 +52,14 @@ defmodule Chaos.Await do
     end)
   end
 
+  @doc """
+  Waits until no member has a handoff under way. Placement does not show the one in which a holder
+  replaces its own instance, because the child stays on its owner.
+  """
+  def handoffs(members) do
+    until("the handoffs end", fn -> Enum.find_value(members, :ok, &open_handoffs/1) end)
+  end
+
   @doc "Waits until each child has answered a `:call` or `:read` from the member."
   def replies(member, children, operation) do
     what = "the child replies to #{member}"
@@ -64,6 +72,12 @@ defmodule Chaos.Await do
         for id <- ids,
             do: Journal.record(:stall, rule: :progress, what: what, seen: :no_reply, id: id)
     end
+  end
+
+  defp open_handoffs(member) do
+    with %{supervisors: supervisors} <- Cluster.status(member),
+         %{} = busy <- Enum.find(supervisors, &(&1.moving + Map.get(&1, :arriving, 0) > 0)),
+         do: {member, busy.name, busy.pending}
   end
 
   defp placed?({_id, owner, pids}), do: match?([pid] when node(pid) == owner, pids)

@@ -3,7 +3,7 @@ defmodule Chaos.Database do
   The PostgreSQL server of a run. It is in the driver's network namespace, so every member reaches
   it on both sides of a cut.
   """
-  alias Chaos.{Await, Member}
+  alias Chaos.{Await, Cluster, Member}
 
   @doc "Returns the member's `store` setting."
   def store(%{store: :postgres}, member), do: url(Member.gateway(member))
@@ -25,6 +25,20 @@ defmodule Chaos.Database do
     receive do
       {^port, {:exit_status, _}} -> :ok
     end
+  end
+
+  @doc """
+  Waits until the members have reconnected and checked their claims, which they do within half a
+  second. Only then does a holder know of an epoch that a failed handoff took.
+  """
+  def await_members(members) do
+    for member <- members do
+      Await.until("#{member} reconnects to the database", fn ->
+        with %{unwritten: []} <- Cluster.status(member), do: :ok
+      end)
+    end
+
+    Process.sleep(700)
   end
 
   defp ask_server do

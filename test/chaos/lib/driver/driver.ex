@@ -115,6 +115,7 @@ defmodule Chaos.Driver do
     Await.membership(plan, members, mixed_releases?)
     Enum.each(members, &record_counter/1)
     BadChildren.await_listed(plan)
+    Await.handoffs(members)
     Await.placement(plan, members)
   end
 

@@ -72,6 +72,8 @@ defmodule Chaos.Event do
         Cluster.call(member, :supervisorring, :undrain, [])
       end)
     end
+
+    if Round.has?(round, [:kill_database]), do: Database.await_members(round.members)
   end
 
   # Waiting for the node to boot lets a second event hit the handoffs of the join.

@@ -13,7 +13,7 @@ file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/sim/*.cpp)
 list(FILTER sim_sources EXCLUDE REGEX "_main\\.cpp$")
 add_library(sr_sim STATIC ${sim_sources})
 target_include_directories(sr_sim PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/sim)
-target_link_libraries(sr_sim PUBLIC sr_api)
+target_link_libraries(sr_sim PUBLIC sr_http)
 sr_unity(sr_sim)
 
 # Lives of whole clusters from seeds, see sim/scenario.h. Always the same seeds and one that is new; and that a seed replays.
@@ -21,6 +21,7 @@ add_executable(ringsim sim/ringsim_main.cpp)
 target_link_libraries(ringsim PRIVATE sr_sim)
 add_test(NAME ringsim COMMAND ringsim --seed 1 --seeds 200 --fresh)
 add_test(NAME ringsim_killed COMMAND ringsim --class killed --seeds 40)
+add_test(NAME ringsim_servers COMMAND ringsim --class servers --seed 7 --seeds 16)
 add_test(NAME ringsim_membership COMMAND ringsim --membership --nodes 40 --seeds 5)
 add_test(NAME ringsim_serverring COMMAND ringsim --serverring --seeds 100 --fresh)
 # A member that was not up yet acknowledged the deletion of a child that it had not heard of.
@@ -33,6 +34,7 @@ add_test(NAME ringsim_deletion_of_a_lost_spec COMMAND ringsim
 add_test(NAME ringsim_lost_voter COMMAND ringsim
   --seed 4791518 --nodes 6 --legacy 0 --beams 0 --steps 40 --class stateful --policy quorum)
 add_test(NAME ringsim_replays COMMAND ringsim --seed 3 --seeds 2 --steps 15 --twice)
+add_test(NAME ringsim_servers_replay COMMAND ringsim --class servers --seed 2 --twice)
 
 # Deliberately broken cores, each of which a checker has to see. The rooms that ask crdt/mutation.h
 # are compiled here once more, as a whole, and come before those in the libraries.

@@ -4,7 +4,7 @@
 namespace supervisorring::sim {
 namespace {
 
-// supervisorring:call/4, as in supervisorring_call.erl.
+// supervisorring:call/4, as in supervisorring_call.erl and supervisorring_on_demand.erl.
 class CallById : public Process {
  public:
   CallById(ShimPtr shim, const std::vector<Term>& arguments, Instant now, RpcDone done)
@@ -18,21 +18,40 @@ class CallById : public Process {
   void handle_message(ProcessContext& context, const Term&) override { find(context); }
 
  private:
+  static constexpr Duration kClockSkew = std::chrono::seconds(30);
+
   Duration left(ProcessContext& context) const {
     return std::max(Duration{}, until_ - context.time().now);
   }
 
   void find(ProcessContext& context) {
     if (shim_->running(key_[1]).is_pid()) return enter(context, context.node_name());
+    if (shim_->config.is_on_demand()) return activate(context);
     Shim::request(context, "locate", list({key_[0], key_[1]}),
-                  [this](ProcessContext& own, const Term& answer) {
-                    if (!answer[1].is_pid()) return again(own);
-                    const Term node = answer[1].node();
-                    const Term has_gate = shim_->kept_value(tuple(atom("gate"), node));
-                    if (node == own.node_name() || has_gate.is_atom("true")) enter(own, node);
-                    else if (has_gate.is_atom("false")) call(own, answer[1], [](auto&) {});
-                    else again(own);
+                  [this](ProcessContext& own, const Term& answer) { go_to(own, answer[1]); });
+  }
+
+  void activate(ProcessContext& context) {
+    const auto activated = [this](ProcessContext& own, const CallResult& answer) {
+      if (answer.value.is_tagged("ok", 2)) go_to(own, answer.value[1]);
+      else if (answer.value.is_tagged("failed", 2)) finish(own, {false, answer.value[1]});
+      else again(own);
+    };
+    Shim::request(context, "find", list({key_[0], key_[1]}),
+                  [this, activated](ProcessContext& own, const Term& owner) {
+                    if (!owner.is_tagged("ok", 2)) return again(own);
+                    own.call(tuple(key_[0], owner[1]), tuple(atom("activate"), key_[1]),
+                             {left(own)}, activated);
                   });
+  }
+
+  void go_to(ProcessContext& context, const Term& pid) {
+    if (!pid.is_pid()) return again(context);
+    const Term node = pid.node();
+    const Term has_gate = shim_->kept_value(tuple(atom("gate"), node));
+    if (node == context.node_name() || has_gate.is_atom("true")) enter(context, node);
+    else if (has_gate.is_atom("false")) call(context, pid, [](auto&) {});
+    else again(context);
   }
 
   void enter(ProcessContext& context, const Term& node) {
@@ -52,6 +71,7 @@ class CallById : public Process {
   }
 
   void call(ProcessContext& context, const Term& pid, const ProcessWork& leave) {
+    if (shim_->config.is_on_demand()) return call_server(context, pid, leave);
     context.call(pid, request_, {left(context)},
                  [this, leave](ProcessContext& own, const CallResult& result) {
                    leave(own);
@@ -60,6 +80,26 @@ class CallById : public Process {
                        value.is_tagged("shutdown", 2) && value[1].is_tagged("moved", 2);
                    if (!result.ok && (moved || value.is_atom("noproc"))) again(own);
                    else finish(own, result);
+                 });
+  }
+
+  void call_server(ProcessContext& context, const Term& pid, const ProcessWork& leave) {
+    const bool is_repeat = !request_id_.is_nil();
+    if (!is_repeat) {
+      request_id_ = context.make_ref();
+      expires_ = integer((context.time().wall + left(context) + kClockSkew) /
+                         std::chrono::milliseconds(1));
+    }
+    const Term request = tuple(atom("$request"), request_id_, expires_, expires_,
+                               Term::boolean(is_repeat), request_);
+    context.call(pid, request, {left(context)},
+                 [this, leave, is_repeat](ProcessContext& own, const CallResult& served) {
+                   leave(own);
+                   if (!served.ok) return again(own);
+                   const Term &holder = served.value[1], &result = served.value[2];
+                   if (holder.is_pid() && !is_repeat)
+                     own.send_noconnect(holder, tuple(atom("$forget"), request_id_));
+                   finish(own, {result[0].is_atom("ok"), result[1]});
                  });
   }
 
@@ -79,6 +119,7 @@ class CallById : public Process {
   const Term key_, request_;
   const Instant until_;
   const RpcDone done_;
+  Term request_id_, expires_;  // once a request has been sent to a server on demand
   Duration pause_ = std::chrono::milliseconds(10);
 };
 
@@ -117,6 +158,8 @@ void delete_and_forget(ProcessContext& context, std::vector<Term> arguments, Rpc
 void define_beam_api(Node& node, const ShimPtr& shim) {
   for (const auto& [name, arity] : {std::pair{"drain", 1u},
                                     {"undrain", 0u},
+                                    {"status", 0u},
+                                    {"store", 1u},
                                     {"whereis", 2u},
                                     {"definition", 1u},
                                     {"terminate_child", 2u}})
@@ -138,6 +181,7 @@ void define_beam_api(Node& node, const ShimPtr& shim) {
       [](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
         done(Term::binary(external_form(arguments[0], HashFormat::minor_version_1)));
       });
+  if (shim->config.is_on_demand()) return;
   for (const char* const name : {"migrate", "conflict"}) {
     if (name == std::string_view("migrate") && !shim->config.migrates) continue;
     node.define_function(

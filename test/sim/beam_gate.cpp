@@ -18,6 +18,10 @@ class BeamGate : public Process {
       close_calls(context, [&](const Call& call) { return call.ticket == message[1][2]; });
     } else if (message.is_tagged("DOWN", 5)) {
       close_calls(context, [&](const Call& call) { return call.monitor == message[1]; });
+      if (const auto id = passivating_.extract(message[1])) {
+        const auto& pause = children_[id.mapped()].pause;
+        if (pause && pause->pid == message[3]) resume(context, id.mapped());
+      }
     } else if (message.is_tagged("members_gone", 2)) {
       close_calls(context, [&](const Call& call) {
         return std::ranges::count(message[1].elements(), call.from[0].node()) > 0;
@@ -26,7 +30,7 @@ class BeamGate : public Process {
       execute(context, message[1], message[2], message[3]);
     } else if (message.is_tagged("drain_limit", 3)) {
       Child& child = children_[message[1]];
-      if (child.pause && child.pause->command == message[2]) drained(context, child);
+      if (child.pause && child.pause->command == message[2]) drained(context, message[1], child);
     } else if (message.is_atom("program_gone")) {
       for (auto& [id, child] : children_)
         if (!shim_->kept_value(tuple(atom("handoff"), shim_->config.supervisor, id)).is_tuple())
@@ -41,7 +45,7 @@ class BeamGate : public Process {
   };
   struct Pause {
     Term pid;
-    Term command = {}, verb = {};  // of a `pause` that waits for the open calls
+    Term command = {}, verb = {};  // of a `pause` or `passivate` that waits for the open calls
     Term guard = {};
   };
   struct Child {
@@ -65,17 +69,18 @@ class BeamGate : public Process {
       std::erase_if(child.open, [&](const Call& call) {
         return is_over(call) && (context.demonitor(call.monitor), true);
       });
-      if (child.pause && child.open.empty()) drained(context, child);
+      if (child.pause && child.open.empty()) drained(context, id, child);
     }
   }
 
   void execute(ProcessContext& context, const Term& id, const Term& command, const Term& verb) {
     Child& child = children_[id];
-    if (verb.is_tagged("pause", 4)) {
-      child.pause = Pause{verb[1], command, verb};
-      if (child.open.empty()) return drained(context, child);
-      context.send_after(std::chrono::milliseconds(verb[3].to_int64()), context.self(),
-                         tuple(atom("drain_limit"), id, command));
+    if (verb.is_tagged("pause", 4) || verb.is_tagged("passivate", 3)) {
+      // A passivation has no command of its own by which its timer could be recognized.
+      child.pause = Pause{verb[1], verb[0].is_atom("pause") ? command : context.make_ref(), verb};
+      if (child.open.empty()) return drained(context, id, child);
+      context.send_after(std::chrono::milliseconds(verb[verb.size() - 1].to_int64()),
+                         context.self(), tuple(atom("drain_limit"), id, child.pause->command));
     } else if (verb.is_tagged("transfer", 4)) {
       context.send(guard(context, child, verb[2]),
                    tuple(atom("transfer"), command, verb[1], verb[3]));
@@ -91,9 +96,13 @@ class BeamGate : public Process {
     }
   }
 
-  void drained(ProcessContext& context, Child& child) {
+  void drained(ProcessContext& context, const Term& id, Child& child) {
     const Term command = std::exchange(child.pause->command, Term()), verb = child.pause->verb;
     if (command.is_nil()) return;
+    if (verb[0].is_atom("passivate")) {
+      passivating_.emplace(context.monitor(verb[1]), id);
+      return context.cast(verb[1], atom("$passivate"));
+    }
     if (!verb[2].is_atom("true")) return report(context, command, tuple(atom("paused"), verb[1]));
     context.send(guard(context, child, verb[1]), tuple(atom("suspend"), command, verb[3]));
   }
@@ -143,7 +152,8 @@ class BeamGate : public Process {
   }
 
   const ShimPtr shim_;
-  std::map<Term, Child, Precedes> children_;  // by id
+  std::map<Term, Child, Precedes> children_;    // by id
+  std::map<Term, Term, Precedes> passivating_;  // ids, by monitor
 };
 
 }  // namespace

@@ -47,7 +47,8 @@ class BeamGuard : public Process {
   void transfer(ProcessContext& context, const Term& command, const Term& call, Duration limit) {
     if (std::exchange(suspended_, true)) tell(context, "resume");
     const Term& function = call[1];
-    const bool defined = function.is_atom("conflict") || shim_->config.migrates;
+    const bool defined =
+        !shim_->config.is_on_demand() && (function.is_atom("conflict") || shim_->config.migrates);
     const auto ran = [=, this](ProcessContext& own, const CallResult& outcome) {
       own.call(pid_, system("suspend"), {limit}, [=, this](ProcessContext& in, CallResult seen) {
         if (!outcome.ok || timed_out(seen))

@@ -59,9 +59,9 @@ struct Shim {
 };
 using ShimPtr = std::shared_ptr<Shim>;
 
-// beam_counter.cpp. Its row has to be added before the counter runs. Besides a counter's requests
-// it takes the calls {sys, suspend | resume | watch | take_mailbox}.
+// beam_counter.cpp and beam_server.cpp. Each is a BeamChild.
 std::unique_ptr<Process> new_beam_counter(ShimPtr, const Term& id);
+std::unique_ptr<Process> new_beam_server(ShimPtr, const Term& id);
 
 // beam_gate.cpp. Besides what callers send, it takes {execute, Id, Command, Verb},
 // {members_gone, Nodes} and program_gone.

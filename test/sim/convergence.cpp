@@ -14,7 +14,7 @@ using std::chrono::seconds;
 
 namespace {
 
-constexpr Duration kBound = seconds(60);
+constexpr Duration kLongestMeasurement = seconds(60);
 
 std::string name_of(std::size_t i) { return "n" + std::to_string(i) + "@h" + std::to_string(i); }
 
@@ -35,7 +35,7 @@ Convergence::Change until_agreed(SimCluster& cluster) {
     change.writes += std::holds_alternative<SendBytes>(effect);
   });
   const Instant begin = cluster.network().time().now;
-  while (check_converged(cluster) && cluster.network().time().now - begin < kBound)
+  while (check_converged(cluster) && cluster.network().time().now - begin < kLongestMeasurement)
     cluster.advance(milliseconds(1));
   change.time = cluster.network().time().now - begin;
   cluster.network().on_effect({});

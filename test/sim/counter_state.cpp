@@ -58,7 +58,7 @@ void CounterState::trace(const char* what) const {
   const auto last = std::span(journal_).last(std::min<std::size_t>(journal_.size(), 8));
   home_->trace(short_name(home_->member) + " " + to_text(id_) + " " + what + ": " +
                std::to_string(count_) + ", the last are " +
-               to_text(Term::list(std::vector<Term>(last.begin(), last.end()))));
+               to_text(Term::list(std::vector<Term>(last.begin(), last.end())), 200));
 }
 
 }  // namespace supervisorring::sim

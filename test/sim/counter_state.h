@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "supervisorring/term.h"
+#include "worker/request_table.h"
 
 namespace supervisorring::sim {
 
@@ -33,6 +34,12 @@ struct CounterHome {
 
 // The reason with which init fails while CounterHome::starts_fail is set.
 inline constexpr const char* kStartRefused = "refuses_to_start";
+
+// Returns what a server on demand saves, in the format of docs/internals/protocol.md.
+inline Term server_record(const Term& state, const RequestTable& requests) {
+  return tuple(atom("$server"), integer(1), integer(1), state, requests.horizon(),
+               requests.to_term());
+}
 
 class CounterState {
  public:

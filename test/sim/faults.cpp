@@ -186,6 +186,7 @@ void Scenario::start(const std::string& name, Files files) {
   ended_.erase(name);
   orders_.over(name);
   ever_.insert(name);
+  memory_lost_[name] = cluster_.network().time().now;
   if (is_legacy(name)) {
     note("start " + short_name(name) + ", a legacy member");
     return cluster_.start_legacy(name);
@@ -202,7 +203,7 @@ void Scenario::start(const std::string& name, Files files) {
   const bool first_ever = name == names_.front();
   // A member that was away may know nobody who is still there. A calm life may lose nothing, so
   // there it is told whom to join.
-  const bool joins = options_.calm
+  const bool joins = options_.calm || options_.servers
                          ? ever_.size() > 1
                          : !first_ever && (files != Files::kept || !kept.contains(kRingFileName) ||
                                            random_.percent(30));
@@ -468,6 +469,15 @@ void Scenario::crash_children() {
     });
   }
   note(text);
+}
+
+void Scenario::slow_disk() {
+  const std::string name = random_.one_of(names_);
+  const Duration by = random_.between(milliseconds(100), seconds(3));
+  const Duration time = random_.between(seconds(1), seconds(10));
+  note("writes of " + short_name(name) + " take " + in_ms(by) + " longer for " + in_ms(time));
+  cluster_.slow_disk(name, by);
+  at(time, [this, name] { cluster_.slow_disk(name, {}); });
 }
 
 void Scenario::slow_one() {

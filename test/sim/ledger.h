@@ -7,6 +7,7 @@
 #include <set>
 #include <string>
 
+#include "supervisorring/term.h"
 #include "supervisorring/time.h"
 
 namespace supervisorring::sim {
@@ -26,6 +27,7 @@ struct Update {
   std::string id;
   Instant asked;
   Answer answer = Answer::none;
+  std::int64_t count = 0;  // with which it was acknowledged
   bool may_be_lost = false;
   // The members that are sure to have its checkpoint. nullopt: the one on which it ran.
   std::optional<std::set<std::string>> replicas = {};
@@ -45,6 +47,8 @@ struct Ledger {
   std::map<std::string, CounterLedger> counters;  // by id
   std::map<std::int64_t, Update> updates;         // by number
   std::map<std::string, AddedChild> added;
+  // The first entry of each journal that was imported, by id.
+  std::map<std::string, Term> imported;
 };
 
 }  // namespace supervisorring::sim

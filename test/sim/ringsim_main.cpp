@@ -2,7 +2,7 @@
 //
 //   ringsim [--seed N] [--seeds COUNT]   lives with these seeds; --fresh adds one of a new seed
 //     [--nodes M|M-N] [--legacy L] [--beams B] [--steps K]
-//     [--class calm|killed|wild|stateful|parted]
+//     [--class calm|killed|wild|stateful|parted|servers]
 //                                        else these follow from the seed
 //     [--policy keep-all|quorum]         what members do in a partition
 //     [--split]                          great clusters are split in two as well
@@ -68,7 +68,8 @@ std::string text(const char* format, Values... values) {
   std::fputs(
       "usage: ringsim [--seed N] [--seeds COUNT] [--nodes M|M-N] [--legacy L] [--beams B] [--steps "
       "K] [--class "
-      "calm|killed|wild|stateful|parted] [--policy keep-all|quorum] [--split] [--fresh] [--twice] "
+      "calm|killed|wild|stateful|parted|servers] [--policy keep-all|quorum] [--split] [--fresh] "
+      "[--twice] "
       "[--jobs J] [--trace] [--membership [--kills K] [--cut C] [--loss L]] [--serverring] "
       "[--convergence N,N,... [--plot FILE]]\n",
       stderr);
@@ -117,7 +118,8 @@ Options read(int count, char** arguments) {
   if (options.jobs == 0 || (options.jobs > 1 && options.trace)) usage();
   if (options.nodes < 0 || options.nodes == 1 || options.most_nodes < options.nodes ||
       (!options.kind.empty() && options.kind != "calm" && options.kind != "wild" &&
-       options.kind != "killed" && options.kind != "stateful" && options.kind != "parted"))
+       options.kind != "killed" && options.kind != "stateful" && options.kind != "parted" &&
+       options.kind != "servers"))
     usage();
   return options;
 }
@@ -129,6 +131,7 @@ const char* checkpoints_of(const ScenarioOptions& scenario) {
 }
 
 const char* kind_of(const ScenarioOptions& scenario) {
+  if (scenario.servers) return "servers";
   if (scenario.stateful) return "stateful";
   return scenario.killed ? "killed" : scenario.calm ? "calm" : scenario.parted ? "parted" : "wild";
 }
@@ -156,6 +159,19 @@ void vary(ScenarioOptions& scenario, const Options& options) {
   scenario.sync = scenario.states_on_disk && scenario.stateful && random.percent(40);
   // There are too few children to queue a handoff otherwise.
   if (random.percent(30)) scenario.max_paused = 1 + random.below(2);
+}
+
+void vary_servers(ScenarioOptions& scenario, const Options& options) {
+  Random random(scenario.seed);
+  const int nodes = random.one_of(std::vector{3, 3, 3, 4, 5});
+  if (options.nodes == 0) scenario.nodes = nodes;
+  const auto beams = static_cast<int>(random.below(static_cast<std::uint64_t>(scenario.nodes) + 1));
+  scenario.beams = options.beams >= 0 ? std::min(options.beams, scenario.nodes) : beams;
+  if (options.policy.empty()) scenario.quorum = scenario.seed % 8 != 0;
+  scenario.registered = scenario.migrates = false;
+  scenario.states_on_disk = true;
+  scenario.sync = random.percent(30);
+  scenario.passivate_after = std::chrono::milliseconds(random.one_of(std::vector{50, 500, 3'000}));
 }
 
 ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {
@@ -186,7 +202,9 @@ ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {
   scenario.legacy = options.legacy >= 0                 ? options.legacy
                     : kind != "wild" || scenario.formed ? 0
                                                         : static_cast<int>(seed / 4 % 3);
-  vary(scenario, options);
+  scenario.servers = kind == "servers";
+  if (scenario.servers) vary_servers(scenario, options);
+  else vary(scenario, options);
   if (options.trace) scenario.trace = [](const std::string& line) { std::puts(line.c_str()); };
   return scenario;
 }

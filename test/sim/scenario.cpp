@@ -40,6 +40,11 @@ SimClusterOptions cluster_options(const ScenarioOptions& life) {
   options.stop_first = life.stop_first;
   options.migrates = life.migrates;
   options.max_paused = life.max_paused;
+  if (life.servers) {
+    options.children = 0;
+    options.passivate_after = life.passivate_after;
+    options.cluster_size = static_cast<std::size_t>(life.nodes);
+  }
   options.trace = life.trace;
   return options;
 }
@@ -64,8 +69,8 @@ Scenario::Scenario(ScenarioOptions options)
 ScenarioResult Scenario::live(std::uint64_t seed) {
   random_ = Random(seed * 2 + (options_.calm ? 1 : 0));
   cluster_.network().reseed(random_.next());
-  if (options_.parted) {
-    live_parted();
+  if (options_.parted || options_.servers) {
+    options_.parted ? live_parted() : live_servers();
     cluster_.network().on_effect({});
     return result_;
   }
@@ -198,6 +203,8 @@ void Scenario::end_faults() {
   network.forget_delays();
   network.set_delay(milliseconds(1));
   network.refuse_nobody();
+  network.set_bandwidth(0);
+  for (const std::string& name : names_) cluster_.slow_disk(name, {});
   for (const auto& [pair, count] : std::exchange(cuts_, {}))
     network.heal_hosts(pair.first, pair.second);
   for (const std::string& name : cluster_.running())
@@ -308,7 +315,6 @@ void Scenario::hear(const std::string& node, const LogLine& line) {
   hash(line.text);
   heard_itself(node, line);
   heard_of_loss(line);
-  if (line.text.find("may be only on") != std::string::npos) awaits_voters_[node] = line.text;
 }
 
 void Scenario::watch() {
@@ -320,6 +326,7 @@ void Scenario::watch() {
     leaving_.erase(name);
     ended_[name] = cluster_.network().time().now;
     note(short_name(name) + " has left");
+    if (options_.servers) continue;  // whoever has asked for it decides what follows
     // A voter that stays away would cost the others their quorum.
     const bool votes = options_.sync ||
                        (options_.quorum && cluster_.network().files(name).contains(kRingFileName));

@@ -1,6 +1,6 @@
 // Scenario: a cluster's life from one seed: faults, an end of all faults, and then the checks.
 //
-// run() lives it. There are five classes of lives:
+// run() lives it. There are six classes of lives:
 //
 //   calm      members join, leave and start again, starts fail, and all members pause at once; no
 //             counter may lose an answered increment
@@ -9,10 +9,13 @@
 //   stateful  networks fail and members pause; with checkpoints, members and children crash too. An
 //             answered increment may be lost only where the rules of ownership allow it
 //   parted    all members are up, and the network is split in two and healed, again and again
+//   servers   the counters are servers on demand in a large store. Members are replaced, killed and
+//             wiped while networks and disks fail; every answered call must count exactly once
 //
 // Counters are incremented in all but parted lives. Without legacy members, some are drained too,
 // and users add and delete children that the members keep a list of. The first member keeps its
-// ring file and always comes back, so there always is a ring.
+// ring file and always comes back, so there always is a ring. Of all this, lives of servers have
+// only the increments.
 #pragma once
 
 #include <cstdint>
@@ -54,11 +57,13 @@ struct ScenarioOptions {
   bool killed = false;  // a calm one with kills
   bool stateful = false;
   bool parted = false;
+  bool servers = false;
   bool quorum = false;  // what a partition does
   // As in SimClusterOptions.
   bool saves = false, registered = true, stop_first = false, migrates = true;
   bool states_on_disk = false;
   std::optional<std::size_t> max_paused;
+  std::optional<std::chrono::milliseconds> passivate_after;  // of `servers`
   // Writes are synced, every member comes back with its disk, and so no checkpoint may be lost.
   bool sync = false;
   std::string strategy = "one_for_one";
@@ -122,10 +127,27 @@ class Scenario {
   void ask_epoch(const std::string& by, const std::string& id);
   void heard_of_loss(const LogLine& line);
   void remove_lost_voters();
+  bool has_lost_quorum(const Term& voters) const;
   void memory_lost(const std::string& name);
   void note_replicas();
 
+  // scenario_servers.cpp
+  using Obstacle = std::function<std::optional<std::string>()>;
+  void live_servers();
+  void import_states();
+  void disturb_servers();
+  void operate();
+  void add_empty_member();
+  void replace_members(std::size_t count);
+  void retire(std::vector<std::string> names);
+  void replace_dead_member();
+  void restart_member(const std::string& name, Files files);
+  void await(const std::string& checker, const Obstacle& obstacle);
+  void await_ready();
+  std::map<std::string, Term> statuses();
+
   // faults.cpp
+  void slow_disk();
   void wild_step();
   void calm_step();
   void stateful_step();
@@ -186,7 +208,10 @@ class Scenario {
   std::map<std::string, Instant> crashed_children_;
   std::map<std::pair<std::string, std::string>, int> cuts_;  // from, to: how many faults hold it
   std::size_t logs_checked_ = 0;
-  std::map<std::string, std::string> awaits_voters_;  // the last such log line, by member
+  std::map<std::string, Instant> memory_lost_;  // the last time, by member
+  Instant next_removal_{};
+  bool disturbances_paused_ = false;
+  std::vector<std::string> called_ids_ = cluster_.ids();
   bool faults_ = true;
   Instant next_kill_{};
   std::optional<Instant> whole_since_;  // all members have been up and connected

@@ -36,8 +36,8 @@ void call_directly(ProcessContext& context, const Term& id, bool registered, con
 void Scenario::increments() {
   at(random_.between(milliseconds(5), milliseconds(150)), [this] { increments(); });
   const std::vector<std::string> from = able();
-  if (from.empty()) return;
-  const std::string id = random_.one_of(cluster_.ids());
+  if (from.empty() || called_ids_.empty()) return;
+  const std::string id = random_.one_of(called_ids_);
   if (options_.killed && random_.percent(20)) ask_epoch(random_.one_of(from), id);
   else increment(random_.one_of(from), id);
 }
@@ -47,8 +47,8 @@ void Scenario::burst_of_increments() {
   if (options_.legacy > 0 || options_.formed) return;
   for (int i = 0; i < 24; ++i)
     at(random_.between(milliseconds(0), milliseconds(80)), [this] {
-      if (const auto from = able(); !from.empty())
-        increment(random_.one_of(from), random_.one_of(cluster_.ids()));
+      if (const auto from = able(); !from.empty() && !called_ids_.empty())
+        increment(random_.one_of(from), random_.one_of(called_ids_));
     });
 }
 
@@ -64,13 +64,14 @@ void Scenario::increment(const std::string& by, const std::string& id) {
       update.answer = Update::Answer::not_written;
     if (!result.ok || !result.value.is_int64()) return;
     update.answer = Update::Answer::acknowledged;
+    update.count = result.value.to_int64();
     CounterLedger& counter = ledger_->counters[id];
     ++counter.answered;
     if (!counter.counts.insert(result.value.to_int64()).second)
       counter.twice.insert(result.value.to_int64());
   };
   // A merge on a BEAM cannot keep out the callers that hold a pid.
-  const bool may_be_direct = options_.beams == 0 || !options_.stateful;
+  const bool may_be_direct = !options_.servers && (options_.beams == 0 || !options_.stateful);
   const bool direct = options_.legacy > 0 || (may_be_direct && random_.percent(50));
   cluster_.network().run(by, [=, this](ProcessContext& context) {
     if (direct) call_directly(context, atom(id), options_.registered, request, answered);
@@ -107,21 +108,40 @@ void Scenario::heard_of_loss(const LogLine& line) {
       update.may_be_lost = true;
 }
 
+// Tells whether half of the voters may lack the latest checkpoints, because they are gone for good
+// or have restarted since the ring last served a call.
+bool Scenario::has_lost_quorum(const Term& voters) const {
+  Instant served{};
+  for (const auto& [number, update] : ledger_->updates)
+    if (update.answer == Update::Answer::acknowledged) served = update.asked;
+  const auto lacking = std::ranges::count_if(voters.elements(), [&](const Term& voter) {
+    const std::string name(voter.atom_name());
+    return !cluster_.runs(name) || memory_lost_.at(name) + kAllHaveCaughtUp > served;
+  });
+  return 2 * lacking >= std::ssize(voters.elements());
+}
+
 // A voter that has left for good in a minority may have taken the latest checkpoints with it. The
-// others rightly wait for it, until an operator removes it by force.
+// others rightly wait for it, until an operator removes it by force. Any other stall is a failure.
 void Scenario::remove_lost_voters() {
-  for (const auto& [member, complaint] : std::exchange(awaits_voters_, {}))
-    for (const std::string& name : names_)
-      if (cluster_.runs(member) && !cluster_.runs(name) &&
-          complaint.find(name) != std::string::npos) {
-        note(short_name(member) + " is told to remove " + short_name(name) + " by force");
-        cluster_.order(member, "store", {tuple(atom("remove"), atom(name))},
-                       [](ProcessContext&, const Term&) {});
-      }
+  const Instant now = cluster_.network().time().now;
+  if (!options_.quorum || options_.legacy > 0 || now < next_removal_) return;
+  next_removal_ = now + seconds(10);
+  for (const auto& [member, status] : statuses()) {
+    const Term& voters = *status.find("voters");
+    if (!cluster_.runs(member) || !has_lost_quorum(voters)) continue;
+    for (const Term& voter : voters.elements()) {
+      if (cluster_.runs(std::string(voter.atom_name()))) continue;
+      note(short_name(member) + " is told to remove " + to_text(voter) + " by force");
+      cluster_.order(member, "store", {tuple(atom("remove"), voter)},
+                     [](ProcessContext&, const Term&) {});
+    }
+  }
 }
 
 // Under `keep_all` an increment is lost with the last member that is sure to have its checkpoint.
 void Scenario::memory_lost(const std::string& name) {
+  memory_lost_[name] = cluster_.network().time().now;
   whole_since_.reset();
   if (!options_.stateful || options_.quorum || !options_.saves || options_.sync) return;
   for (const auto& [number, members] : cluster_.executions()) {

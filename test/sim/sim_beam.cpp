@@ -243,9 +243,13 @@ class BeamPort : public Process {
     else if (what == "acks") shim_->acks = false;
     else if (what == "view") follow_view(context, order[1]);
     else if (what == "log") context.log(level_of(order[1]), std::string(order[2].bytes()));
-    else if (what == "halt")
-      context.halt(static_cast<int>(order[1].to_int64()), std::string(order[2].bytes()));
+    else if (what == "halt") halt(context, order);
     else context.log(LogLevel::error, "the simulated shim does not know " + to_text(order, 200));
+  }
+
+  void halt(ProcessContext& context, const Term& order) {
+    if (program_->composition->has_left_its_data()) shim_->config.on_data_left();
+    context.halt(static_cast<int>(order[1].to_int64()), std::string(order[2].bytes()));
   }
 
   bool perform_signal(ProcessContext& context, std::string_view what, const Term& order) {
@@ -306,7 +310,8 @@ class BeamPort : public Process {
     if (const Term other = shim_->running(row.id); other.is_pid() && row.role.is_atom("holder"))
       return input(context, tuple(atom("child_started"), sup_, row.token,
                                   tuple(atom("error"), tuple(atom("already_started"), other))));
-    const Term pid = *context.spawn(new_beam_counter(shim_, row.id), {});
+    const auto make = shim_->config.is_on_demand() ? new_beam_server : new_beam_counter;
+    const Term pid = *context.spawn(make(shim_, row.id), {});
     shim_->rows.emplace(pid, std::move(row));
   }
 

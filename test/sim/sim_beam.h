@@ -16,10 +16,14 @@ namespace supervisorring::sim {
 struct BeamConfig {
   Term supervisor, module;
   Term flags, specs;     // as init/1 returns them
-  bool migrates = true;  // the module has migrate/3. It always has conflict/3
+  bool migrates = true;  // the module has migrate/3. It has conflict/3 unless on demand
   std::shared_ptr<const CounterHome> counters;
   // Reads the member's files, at each start of its program.
   std::function<CompositionConfig()> configure;
+  // Called when the program halts with Composition::has_left_its_data().
+  std::function<void()> on_data_left;
+
+  bool is_on_demand() const { return flags.is_map() && flags.find("on_demand") != nullptr; }
 };
 
 // REQUIRES: the node has not been started.

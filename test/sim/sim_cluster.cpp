@@ -113,6 +113,10 @@ std::vector<std::string> SimCluster::ids() const {
 
 // What the supervisor's Module:init(Arg) answers.
 Term SimCluster::specs() const {
+  if (options_.passivate_after)
+    return parse_term("{ok, {#{on_demand => counter, passivate_after => " +
+                      std::to_string(options_.passivate_after->count()) + "}, []}}")
+        .value();
   std::string specs;
   for (const std::string& id : ids())
     specs += (specs.empty() ? "" : ", ") + spec_text(id, options_.registered);
@@ -201,7 +205,8 @@ SimDisk* SimCluster::disk_of(const DiskName& name) {
     writing_.insert(name);
     if (options_.list_sync) return net_.time().now + *options_.list_sync;
     const auto most = static_cast<std::uint64_t>(kLongestWrite.count());
-    return net_.time().now + Duration(static_cast<std::int64_t>(net_.random() % most));
+    return net_.time().now + disk_delays_[name.first] +
+           Duration(static_cast<std::int64_t>(net_.random() % most));
   };
   return &disks_.try_emplace(name, written_at).first->second;
 }
@@ -243,6 +248,8 @@ SimCluster::Member& SimCluster::add_member(const std::string& name) {
     slot->results = true;
     busy();
   });
+  left_data_.erase(name);
+  member->runtime.set_clock([this] { return net_.time(); });
   *member->counters = {name, options_.saves, options_.journals, false, member->copies, executions_,
                        {}};
   if (options_.trace)
@@ -269,6 +276,7 @@ CompositionConfig SimCluster::configure(const std::string& name,
   if (states) composition.states = states->rows();
   composition.list_sync = options_.list_sync.has_value() || options_.sync;
   composition.states_sync = options_.sync;
+  composition.cluster_size = options_.cluster_size;
   composition.max_paused = options_.max_paused;
   composition.on_ring_change.push_back(
       [view = &members_.at(name)->view](const RingChange& change) { *view = change; });
@@ -303,7 +311,8 @@ void SimCluster::start_beam(const std::string& name, const std::vector<std::stri
   const Term init = specs()[1];
   make_beam(net_.add_node(name),
             {atom(kSupervisor), atom("my_sup"), init[0], init[1], options_.migrates,
-             member.counters, [this, name, join] { return configure(name, join); }});
+             member.counters, [this, name, join] { return configure(name, join); },
+             [this, name] { left_data_.insert(name); }});
   net_.start(name);
 }
 
@@ -399,6 +408,8 @@ void SimCluster::bury_halted() {
   if (net_.halts() == halts_seen_) return;
   for (const std::string& name : running()) {
     if (!net_.halted().contains(name)) continue;
+    const auto& composition = members_.at(name)->composition;
+    if (composition && composition->has_left_its_data()) left_data_.insert(name);
     for_disks_of(name, &SimDisk::finish);
     crash(name);
   }

@@ -47,6 +47,9 @@ struct SimClusterOptions {
   bool states_on_disk = false;  // REQUIRES: `keeps_list`
   bool sync = false;            // children and checkpoints are acknowledged from the disks
   std::optional<std::size_t> max_paused = {};  // in place of handoff::kMaxPaused
+  // If given, the counters are servers on demand. REQUIRES: no `children`, and not `saves`.
+  std::optional<std::chrono::milliseconds> passivate_after = {};
+  std::size_t cluster_size = 0;
 };
 
 class SimCluster {
@@ -98,6 +101,8 @@ class SimCluster {
   void slow_children(const std::string& name, Instant until) {
     members_.at(name)->slow_until = until;
   }
+  // Each write that the member begins from now on takes so much longer.
+  void slow_disk(const std::string& name, Duration by) { disk_delays_[name] = by; }
   // While it is set, the init of every counter fails on the member.
   void fail_starts(const std::string& name, bool fail) {
     members_.at(name)->counters->starts_fail = fail;
@@ -114,6 +119,8 @@ class SimCluster {
   const std::multiset<std::string>& copies(const std::string& name) const {
     return *members_.at(name)->copies;
   }
+  // Tells whether the member's last run has ended with Composition::has_left_its_data().
+  bool has_left_its_data(const std::string& name) const { return left_data_.contains(name); }
   const Executions& executions() const { return *executions_; }
 
   // Of a member that has ever been started.
@@ -205,6 +212,8 @@ class SimCluster {
   const std::shared_ptr<Executions> executions_ = std::make_shared<Executions>();
   SimNetwork net_;
   std::map<DiskName, SimDisk> disks_;
+  std::map<std::string, Duration> disk_delays_;
+  std::set<std::string> left_data_;
   std::set<DiskName> writing_;  // the disks that have writes under way
   std::map<std::string, std::unique_ptr<Member>> members_;
   std::set<std::string> busy_;  // members whose pools may have work or results

@@ -281,6 +281,8 @@ void SimNetwork::send_to_side(std::uint64_t number, int side, Event event) {
   Connection& connection = connections_.at(number);
   Instant& last = connection.side[side].last_arrival;
   last = std::max(last, now_ + delay_of(connection));
+  if (bytes_per_second_ > 0)
+    last += Duration(event.bytes.size() * std::nano::den / bytes_per_second_);
   schedule(std::move(event), last - now_);
 }
 

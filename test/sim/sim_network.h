@@ -62,6 +62,8 @@ class SimNetwork {
   void forget_delays() { delays_.clear(); }  // those of pairs
   // A random part on top of every delay.
   void set_jitter(Duration most) { jitter_ = most; }
+  // Limits each direction of each connection. 0: no limit.
+  void set_bandwidth(std::uint64_t bytes_per_second) { bytes_per_second_ = bytes_per_second; }
   // Concerns new connections only.
   void refuse(const std::string& from, const std::string& to, bool refused = true);
   void refuse_nobody() { refused_.clear(); }
@@ -194,6 +196,7 @@ class SimNetwork {
   Instant now_{};
   Duration delay_ = std::chrono::microseconds(100);
   Duration jitter_{0};
+  std::uint64_t bytes_per_second_ = 0;
   std::unordered_map<std::string, Machine> nodes_;
   std::set<std::pair<Instant, std::string>> timeouts_;  // of those that are not stalled
   std::map<std::string, SimEpmd> epmds_;

@@ -1,0 +1,57 @@
+#include "check_servers.h"
+
+#include "describe.h"
+
+namespace supervisorring::sim {
+namespace {
+
+using Journals = std::map<std::string, Term>;  // by id
+
+std::optional<std::string> find_lost_imports(const Journals& journals, const Ledger& ledger) {
+  std::vector<std::string> lost;
+  for (const auto& [id, entry] : ledger.imported)
+    if (journals.at(id).is_nil() || journals.at(id)[0] != entry) lost.push_back(id);
+  if (lost.empty()) return std::nullopt;
+  return std::to_string(lost.size()) + " of " + std::to_string(ledger.imported.size()) +
+         " imported states are lost, such as that of " + lost.front();
+}
+
+std::optional<std::string> find_miscount(const Journals& journals, const Ledger& ledger) {
+  std::map<std::int64_t, std::int64_t> positions;  // from 1, by the increment's number
+  for (const auto& [id, journal] : journals)
+    for (std::size_t i = ledger.imported.count(id); i < journal.elements().size(); ++i) {
+      const auto update = ledger.updates.find(journal[i].as_int64().value_or(0));
+      if (update == ledger.updates.end() || update->second.id != id)
+        return id + " has an entry that nobody sent to it: " + to_text(journal[i], 100);
+      if (!positions.emplace(update->first, i + 1).second)
+        return id + " has counted increment " + to_text(journal[i]) + " twice";
+    }
+  for (const auto& [number, update] : ledger.updates) {
+    const std::int64_t position = positions[number];
+    if (update.answer != Update::Answer::acknowledged || position == update.count) continue;
+    return "increment " + std::to_string(number) + " of " + update.id + ", sent at " +
+           stamp(update.asked) + ", was acknowledged as count " + std::to_string(update.count) +
+           (position == 0 ? " and is lost" : " but is count " + std::to_string(position));
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::optional<std::string> check_servers(SimCluster& cluster, const Ledger& ledger) {
+  Journals journals;
+  for (const auto& [id, entry] : ledger.imported) journals.try_emplace(id);
+  for (const auto& [id, counter] : ledger.counters) journals.try_emplace(id);
+  const std::vector<std::string> members = cluster.running();
+  std::size_t turn = 0;
+  for (auto& [id, journal] : journals) {
+    const std::string& from = members[turn++ % members.size()];
+    const auto answer = cluster.ask(from, id, atom("get_state"));
+    if (!answer || !answer->is_proper_list()) return id + " does not answer " + short_name(from);
+    journal = *answer;
+  }
+  if (auto lost = find_lost_imports(journals, ledger)) return lost;
+  return find_miscount(journals, ledger);
+}
+
+}  // namespace supervisorring::sim

@@ -47,7 +47,7 @@ class CallById : public Process {
 
   void go_to(ProcessContext& context, const Term& pid) {
     if (!pid.is_pid()) return again(context);
-    const Term node = pid.node();
+    const Term& node = pid.node();
     const Term has_gate = shim_->kept_value(tuple(atom("gate"), node));
     if (node == context.node_name() || has_gate.is_atom("true")) enter(context, node);
     else if (has_gate.is_atom("false")) call(context, pid, [](auto&) {});

@@ -10,7 +10,7 @@ unset ERL_EPMD_ADDRESS ERL_EPMD_PORT RELEASE_COOKIE
 (umask 077 && echo chaos >.erlang.cookie)
 
 # The shell stays as process 1, where it reaps the port programs of killed members.
-exec timeout --signal KILL 300 \
+exec timeout --signal KILL 600 \
   unshare ${user:+"$user"} --net --mount --pid --fork --kill-child --mount-proc \
   sh -c 'ip link set lo up && "$@"; exit' sh \
   elixir --erl "+S 1 -name driver@127.0.0.1 -dist_listen false -start_epmd false" \

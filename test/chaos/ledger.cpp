@@ -2,19 +2,18 @@
 //
 // It takes the requests and writes the records of lib/node/ledger.ex, so that a child can be handed
 // off between a BEAM node and a C node. Its argument is a Chaos.Child.
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstdlib>
 #include <thread>
 
-#include "supervisorring/external_format.h"
+#include "journal.h"
 #include "supervisorring/worker.h"
 
 // The upgrade test also compiles this file with the headers of a release that has no actors.
 #if __has_include("supervisorring/actor.h")
-#include "supervisorring/actor.h"
+#include "account.h"
 #define CHAOS_HAS_ACTORS
 #endif
 
@@ -28,22 +27,6 @@ using Base = ActorBase;
 using Base = GenServer;
 #endif
 
-Term now() {
-  const auto elapsed = std::chrono::system_clock::now().time_since_epoch();
-  return integer(std::chrono::duration_cast<std::chrono::microseconds>(elapsed).count());
-}
-
-void append_to_journal(const Term& record) {
-  static const int file =
-      open(("journal/" + std::to_string(getpid())).c_str(), O_WRONLY | O_CREAT | O_APPEND, 0644);
-  Bytes bytes;
-  encode(record, AtomEncoding::minor_version_2, bytes);
-  std::string frame;
-  for (int shift : {24, 16, 8, 0}) frame.push_back(static_cast<char>(bytes.size() >> shift));
-  frame.append(bytes.begin(), bytes.end());
-  if (write(file, frame.data(), frame.size()) != std::ssize(frame)) std::abort();
-}
-
 class Ledger : public Base {
  public:
   ~Ledger() override {
@@ -56,7 +39,7 @@ class Ledger : public Base {
       return process().send_after(std::chrono::milliseconds(20), atom("crash")), ok();
     child_ = child;
     member_ = process().node_name().atom_name().substr(0, 1);
-    instance_ = tuple(atom(member_), now());
+    instance_ = tuple(atom(member_), journal::now());
     record("init", {});
     fail_if_injected("fail_init");
     std::this_thread::sleep_for(duration("init_ms"));
@@ -166,11 +149,7 @@ class Ledger : public Base {
   }
 
   void record(std::string_view type, std::vector<Term::Pair> fields) const {
-    fields.emplace_back(atom("type"), atom(type));
-    fields.emplace_back(atom("at"), now());
-    fields.emplace_back(atom("id"), child_.at("id"));
-    fields.emplace_back(atom("instance"), instance_);
-    append_to_journal(Term::map(std::move(fields)));
+    journal::record(type, child_.at("id"), instance_, std::move(fields));
   }
 
   Term child_;
@@ -191,4 +170,7 @@ SUPERVISORRING_WORKERS(registry) {
   registry.add<Ledger>("Elixir.Chaos.Plain", {.own_thread = true});
   registry.add<Ledger>("Elixir.Chaos.Migrating", {.own_thread = true});
   registry.add<MergingLedger>("Elixir.Chaos.Merging", {.own_thread = true});
+#ifdef CHAOS_HAS_ACTORS
+  registry.add<chaos::Account>("Elixir.Chaos.Account");
+#endif
 }

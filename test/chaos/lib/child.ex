@@ -1,7 +1,8 @@
 defmodule Chaos.Child do
   @moduledoc """
   Describes a child under test. Its kind says what runs it and how its state travels; its traits
-  vary among the children of one kind.
+  vary among the children of one kind. A `hot` server on demand gets a load of its own, while the
+  others are idle often enough to be passivated.
   """
 
   defstruct [
@@ -10,6 +11,8 @@ defmodule Chaos.Child do
     :runtime,
     :supervisor,
     :fault,
+    on_demand: false,
+    hot: false,
     migrate: false,
     checkpoint: false,
     conflict: false,
@@ -30,6 +33,7 @@ defmodule Chaos.Child do
     both_conflict: [migrate: true, checkpoint: true, conflict: true]
   ]
   @runtimes [server: OnBeam, agent: OnBeam, statem: OnBeam, cpp: OnNative, mixed: OnAll]
+  @on_demand [server: DemandOnBeam, cpp: DemandOnNative, mixed: DemandOnAll]
 
   @doc "Returns one template for each kind of child."
   def kinds do
@@ -46,7 +50,19 @@ defmodule Chaos.Child do
 
     stop_first = %__MODULE__{runtime: :server, supervisor: StopFirst}
 
+    on_demand =
+      for {runtime, supervisor} <- @on_demand do
+        %__MODULE__{
+          kind: :"#{runtime}_on_demand",
+          runtime: runtime,
+          supervisor: supervisor,
+          on_demand: true,
+          checkpoint: true
+        }
+      end
+
     start_first ++
+      on_demand ++
       [
         %{stop_first | kind: :stop_first_terminate, saves_in_terminate: true},
         %{stop_first | kind: :stop_first_checkpoint, checkpoint: true}
@@ -56,6 +72,9 @@ defmodule Chaos.Child do
   def kind(name), do: Enum.find(kinds(), &(&1.kind == name))
 
   @doc "Makes a child of a template, with traits from the process's random generator."
+  def draw(%{on_demand: true} = template, suffix),
+    do: %{template | id: :"#{template.kind}_#{suffix}", hot: :rand.uniform(3) == 1}
+
   def draw(template, suffix) do
     %{
       template
@@ -67,6 +86,9 @@ defmodule Chaos.Child do
         writers: Enum.random([:all, :all, :all, [:a]])
     }
   end
+
+  @doc "Returns the children that are started from a spec, and so always have an instance."
+  def resident(children), do: Enum.reject(children, & &1.on_demand)
 
   def spec(child), do: %{id: child.id, start: {module(child), :start_link, [child]}}
 

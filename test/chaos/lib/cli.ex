@@ -4,7 +4,7 @@ defmodule Chaos.CLI do
 
   def main(["chaos", checkout, workers]) do
     build = %{checkout: checkout, workers: workers}
-    choices = Map.update!(choices(), :kinds, &supported(&1, checkout))
+    choices = choices()
     seeds = if option("SEED"), do: seeds(nil, 1), else: seeds(:rand.uniform(1_000_000), 10)
     results = seeds |> Enum.map(&Schedule.plan(&1, choices)) |> run_all(build, build)
     coverage = results |> Enum.map(& &1.coverage) |> Enum.reduce(&Coverage.merge/2)
@@ -17,9 +17,10 @@ defmodule Chaos.CLI do
 
   def main(["upgrade", checkout, workers, earlier, earlier_workers]) do
     choices = choices()
+    guarantees = if fenced?(earlier), do: :fenced, else: :older
 
     seeds(1, length(choices.policies))
-    |> Enum.map(&Upgrade.plan(&1, choices))
+    |> Enum.map(&Upgrade.plan(&1, choices, guarantees))
     |> run_all(%{checkout: earlier, workers: earlier_workers}, %{
       checkout: checkout,
       workers: workers
@@ -107,6 +108,7 @@ defmodule Chaos.CLI do
 
     %{
       store: store,
+      states: option("STATES") && number("STATES", nil, 0),
       policies: choose("POLICY", [:quorum, :keep_all]),
       events: choose("EVENTS", Schedule.events(store)),
       kinds: choose("KINDS", Enum.map(Child.kinds(), & &1.kind)),
@@ -126,28 +128,20 @@ defmodule Chaos.CLI do
         do: name
   end
 
-  defp supported(kinds, checkout) do
-    Code.append_path("#{checkout}/_build/default/lib/supervisorring/ebin")
-
-    if function_exported?(Code.ensure_loaded!(Supervisorring), :handoff?, 0) do
-      kinds
-    else
-      IO.puts("The stop_first kinds are skipped: this build has no Supervisorring.handoff?/0.")
-
-      with [] <- Enum.reject(kinds, &(Child.kind(&1).supervisor == StopFirst)),
-           do: refuse("No kind is left.")
-    end
-  end
+  # Views and servers on demand came with the same release.
+  defp fenced?(checkout),
+    do:
+      File.exists?("#{checkout}/_build/default/lib/supervisorring/ebin/supervisorring_server.beam")
 
   defp seeds(default_first, default_count) do
     first = number("SEED", default_first)
     first..(first + number("SEEDS", default_count) - 1)
   end
 
-  defp number(variable, default) do
+  defp number(variable, default, least \\ 1) do
     case Integer.parse(option(variable) || "#{default}") do
-      {number, ""} when number > 0 -> number
-      _ -> refuse("#{variable} must be a positive integer.")
+      {number, ""} when number >= least -> number
+      _ -> refuse("#{variable} must be an integer of at least #{least}.")
     end
   end
 

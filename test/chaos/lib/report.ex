@@ -8,7 +8,9 @@ defmodule Chaos.Report do
 
   def title(plan) do
     rounds = Enum.map_join(plan.rounds, ", ", &events/1)
-    "#{plan.test} seed #{plan.seed} (#{plan.policy}, members #{Enum.join(plan.members)}): #{rounds}"
+    states = if plan.states > 0, do: ", #{plan.states} states"
+    setup = "#{plan.policy}, members #{Enum.join(plan.members)}#{states}"
+    "#{plan.test} seed #{plan.seed} (#{setup}): #{rounds}"
   end
 
   def heading(%{rule: rule, text: text}) when is_integer(rule), do: "rule #{rule}: #{text}"
@@ -45,7 +47,9 @@ defmodule Chaos.Report do
           phase <- [:healing, :ended],
           do: %{type: phase, at: Map.fetch!(round, phase)}
 
-    records = Enum.flat_map([:event, :boot, :halt, :drain_refused], &History.all(history, &1))
+    records =
+      Enum.flat_map([:event, :boot, :halt, :drain_refused, :slow_syncs], &History.all(history, &1))
+
     ["  schedule:\n", lines(history, records ++ phases, [])]
   end
 

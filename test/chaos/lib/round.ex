@@ -7,8 +7,11 @@ defmodule Chaos.Round do
   The events are in effect from `injected` to `healing`. `members` and `holders` describe the ring
   before the round. `hold` is a number of milliseconds, or `:progress` to wait until every
   permitted side acknowledges. `store` and `sync` are the members' settings of those names.
+  In an upgrade, the `outdated` members still run the earlier release after the round.
   """
-  alias Chaos.Child
+  alias Chaos.{Child, Member}
+
+  @variants [stop_all: :stop, kill_all: :kill, lose_disk: :kill, cut_from: :cut, cut_to: :cut]
 
   defstruct [
     :policy,
@@ -22,7 +25,8 @@ defmodule Chaos.Round do
     events: [],
     hold: :progress,
     holders: %{},
-    crashed: []
+    crashed: [],
+    outdated: []
   ]
 
   def types(round), do: Enum.map(round.events, & &1.type)
@@ -38,8 +42,15 @@ defmodule Chaos.Round do
         do: member
       )
 
-  @doc "Tells whether an event has one of the types. A stop or a kill of all members is one too."
-  def one_of?(type, types), do: type in types or [stop_all: :stop, kill_all: :kill][type] in types
+  @doc "Tells whether an event has one of the types, or is a variant of one."
+  def one_of?(type, types), do: type in types or @variants[type] in types
+
+  def newcomers(round),
+    do: targets(round, [:join]) ++ Enum.map(targets(round, [:replace]), &Member.successor/1)
+
+  @doc "Returns the members that the ring has after the round, BEAM nodes first."
+  def members_after(round),
+    do: Enum.sort((round.members -- targets(round, [:replace])) ++ newcomers(round))
 
   def overlaps?(round, from, to), do: from <= round.ended and to >= round.began
 
@@ -51,13 +62,13 @@ defmodule Chaos.Round do
 
   @doc "Tells whether the round consists of handoffs that nothing hinders."
   def healthy?(round, child) do
-    Enum.all?(types(round), &(&1 in [:join, :drain, :stop, :upgrade])) and
+    Enum.all?(types(round), &(&1 in [:join, :drain, :stop, :upgrade, :replace])) and
       Enum.all?(sides(round), &must_serve?(round, &1, child))
   end
 
   @doc "Returns the groups of members that the network connects."
   def sides(round) do
-    everyone = round.members ++ targets(round, [:join])
+    everyone = round.members ++ newcomers(round)
 
     case targets(round, [:cut, :reset]) do
       [] -> [everyone]
@@ -99,7 +110,12 @@ defmodule Chaos.Round do
 
   @doc "Tells whether all replicas that acknowledged a write of the member may have been lost."
   def replicas_lost?(%{store: :postgres}, _member), do: false
-  def replicas_lost?(%{sync: true}, _member), do: false
+  def replicas_lost?(%{sync: true, policy: :quorum}, _member), do: false
+
+  def replicas_lost?(%{sync: true} = round, member),
+    do:
+      Enum.any?(targets(round, [:lose_disk]), &(&1 in side(round, member))) and
+        replicas_lost?(%{round | sync: false}, member)
 
   def replicas_lost?(%{policy: :quorum} = round, _member) do
     quorum?(targets(round, [:kill, :kill_port]), round.members)

@@ -4,6 +4,7 @@ defmodule Chaos.ScheduleTest do
 
   @choices %{
     store: :embedded,
+    states: nil,
     policies: [:quorum, :keep_all],
     events: Schedule.events(:embedded),
     kinds: [:server_both, :cpp_migrate],
@@ -17,15 +18,20 @@ defmodule Chaos.ScheduleTest do
     assert hd(full.children) in restricted.children
   end
 
-  test "200 seeds pair every event but stop_all with another one under both policies" do
+  test "400 seeds pair every event but stop_all and replace with another one under both policies" do
     drawn =
-      for seed <- 1..200,
+      for seed <- 1..400,
           %{events: [_, _]} = round <- Schedule.plan(seed, @choices).rounds,
           type <- Round.types(round),
           uniq: true,
           do: {round.policy, type}
 
-    assert length(drawn) == 2 * length(Schedule.events(:embedded) -- [:stop_all])
+    assert length(drawn) == 2 * length(Schedule.events(:embedded) -- [:stop_all, :replace])
+  end
+
+  test "seed 105 keeps its drain during an outage of the database" do
+    plan = Schedule.plan(105, %{@choices | store: :postgres, events: Schedule.events(:postgres)})
+    assert Enum.map(plan.rounds, &Round.types/1) == [[:kill_database, :drain], [:drain]]
   end
 
   test "of two equal halves, the one with the first name has the quorum" do

@@ -9,7 +9,8 @@ defmodule Chaos.Fixture do
 
   @doc "Returns the rules that the records violate."
   def violated(policy, kind, events, records) do
-    plan = %{test: :chaos, policy: policy, children: [%{Child.kind(kind) | id: :child}]}
+    children = [%{Child.kind(kind) | id: :child}]
+    plan = %{test: :chaos, guarantees: :fenced, policy: policy, children: children}
 
     frame = [
       %{type: :plan, at: 0, plan: plan},

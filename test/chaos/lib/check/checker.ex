@@ -1,30 +1,32 @@
 defmodule Chaos.Checker do
   @moduledoc "Judges a history by the rules in README.md. It is a pure function of the records."
-  alias Chaos.Check.{Epochs, Holder, Loss, Members, Progress, Writes}
+  alias Chaos.Check.{Epochs, Holder, Loss, Members, Once, Progress, Stored, Writes}
   alias Chaos.{History, Round}
 
   @doc "Returns the violations, oldest first."
-  def check(history), do: history |> violations(history.plan.test) |> Enum.sort_by(& &1.at)
+  def check(history) do
+    per_child =
+      for own <- History.per_child(history),
+          check <- child_checks(history.plan.guarantees, own.child),
+          violation <- check.check(own),
+          do: violation
 
-  defp violations(history, :chaos) do
-    per_child(history, [Loss, Holder, Epochs, Writes]) ++
-      Members.check(history) ++ Progress.check(history)
+    per_run = Enum.flat_map(run_checks(history.plan.guarantees), & &1.check(history))
+    Enum.sort_by(per_child ++ per_run ++ idle_children_spared(history), & &1.at)
   end
 
-  # A ring with members of the earlier release has only that release's guarantees.
-  defp violations(history, :upgrade) do
-    per_child(history, [Loss, Epochs]) ++ Members.check(history) ++ idle_children_spared(history)
-  end
+  # A ring with older members has only their guarantees.
+  defp child_checks(:older, _child), do: [Loss, Epochs]
+  defp child_checks(:fenced, %{on_demand: true}), do: [Loss, Once, Writes]
+  defp child_checks(:fenced, _child), do: [Loss, Holder, Epochs, Writes]
 
-  defp per_child(history, checks) do
-    for own <- History.per_child(history),
-        check <- checks,
-        violation <- check.check(own),
-        do: violation
-  end
+  defp run_checks(:older), do: [Members]
+  defp run_checks(:fenced), do: [Members, Progress, Stored]
+
+  defp idle_children_spared(%{plan: %{test: :chaos}}), do: []
 
   defp idle_children_spared(history) do
-    idle = for %{writers: [], id: id} <- history.plan.children, do: id
+    idle = for %{writers: [], on_demand: false, id: id} <- history.plan.children, do: id
 
     for round <- history.rounds,
         member <- Round.targets(round, [:kill]),

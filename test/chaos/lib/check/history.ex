@@ -9,7 +9,7 @@ defmodule Chaos.History do
 
   def new(records) do
     # What the members record while they are being torn down is no part of the history.
-    {records, rest} = Enum.split_while(records, &(&1.type != :end))
+    {records, rest} = records |> resolve_snapshots() |> Enum.split_while(&(&1.type != :end))
     last = List.first(rest, List.last(records)).at
     by_type = Enum.group_by(records, & &1.type)
     latest = Map.new(Map.get(by_type, :round, []), &{&1.round.began, &1.round})
@@ -25,6 +25,19 @@ defmodule Chaos.History do
       end
 
     %__MODULE__{plan: hd(by_type.plan).plan, rounds: rounds, all: records, by_type: by_type}
+  end
+
+  defp resolve_snapshots(records) do
+    {snapshots, others} = Enum.split_with(records, &(&1.type == :snapshot))
+    values = Map.new(snapshots, &{{&1.id, &1.instance, &1.stamp}, &1.values})
+
+    Enum.map(others, fn
+      %{result: {:state, instance, stamp}} = reply when is_integer(stamp) ->
+        %{reply | result: {:state, instance, Map.fetch!(values, {reply.id, instance, stamp})}}
+
+      record ->
+        record
+    end)
   end
 
   @doc "Returns one history for each child of the plan."
@@ -66,7 +79,7 @@ defmodule Chaos.History do
   `keep_all`, or from an instance that does not know yet that it is fenced and saves nothing.
   """
   def may_be_stale?(history, %{instance: {member, _}} = reply) do
-    saved? = history.child.checkpoint and reply.value != nil
+    saved? = history.child.checkpoint and (reply.value != nil or reply.name == :consistent_read)
 
     Enum.any?(rounds(history, reply.began, reply.at), fn round ->
       Round.split?(round) and

@@ -144,7 +144,11 @@ defmodule Chaos.Check.Loss do
   # The states diverged if an instance without the value wrote while the value was still held.
   # Otherwise that instance had an ancestor of the state, which has to yield.
   defp diverged?(history, round, %{ack: ack} = loss) do
-    until = Enum.max([round.healing | Enum.map(loss.carriers, &exit_time(history, &1))])
+    # The state of a server on demand outlives its instances.
+    until =
+      if history.child.on_demand,
+        do: round.ended,
+        else: Enum.max([round.healing | Enum.map(loss.carriers, &exit_time(history, &1))])
 
     %{values: held} =
       Enum.find(

@@ -6,7 +6,7 @@ defmodule Chaos.Check.Members do
   def check(history) do
     stalls =
       for stall <- all(history, :stall),
-          do: violation(stall.rule, "It took more than 15 s until #{stall.what}.", [stall])
+          do: violation(stall.rule, "It took too long until #{stall.what}.", [stall])
 
     restarts =
       for line <- all(history, :intensity),
@@ -20,13 +20,13 @@ defmodule Chaos.Check.Members do
     cause =
       history
       |> since_boot(:event, halt)
-      |> Enum.find(&Round.one_of?(&1.event, [:kill, :stop, :upgrade]))
+      |> Enum.find(&Round.one_of?(&1.event, [:kill, :stop, :upgrade, :replace]))
 
     hindered? = Enum.any?(rounds(history, halt.at, halt.at), &hinders_leave?/1)
 
     cond do
       cause == nil -> [violation(:progress, "A member exited by itself.", [halt])]
-      cause.event in [:kill, :kill_all] or halt.status == 0 -> []
+      Round.one_of?(cause.event, [:kill]) or halt.status == 0 -> []
       hindered? and halt.status < 128 -> []
       true -> [violation(6, "A graceful stop ended with an error status.", [halt])]
     end

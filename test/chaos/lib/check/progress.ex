@@ -11,7 +11,7 @@ defmodule Chaos.Check.Progress do
   def must_succeed?(history, operation) do
     Enum.all?(rounds(history, operation.began, operation.at), fn round ->
       Round.healthy?(round, Child.kind(operation.kind)) and
-        operation.member not in Round.targets(round, [:stop, :upgrade])
+        operation.member not in Round.targets(round, [:stop, :upgrade, :replace])
     end)
   end
 

@@ -8,8 +8,12 @@ defmodule Chaos.Check.Writes do
   def check(history),
     do: repeated(history) ++ refused(history) ++ in_minority(history) ++ lost_casts(history)
 
+  # A call to a server on demand runs again if its first result was not saved.
   defp repeated(history) do
-    for {_value, [_, _ | _] = runs} <- Enum.group_by(own(history, :apply), & &1.value) do
+    casts = for %{name: :cast, value: value} <- own(history, :operation), do: value
+
+    for {value, [_, _ | _] = runs} <- Enum.group_by(own(history, :apply), & &1.value),
+        not history.child.on_demand or value in casts do
       violation(5, "A request ran more than once.", runs)
     end
   end
@@ -37,7 +41,9 @@ defmodule Chaos.Check.Writes do
           Enum.find(
             acks,
             &(&1.value == write.value and &1.instance == write.instance and &1.at < round.healing)
-          ) do
+          ),
+        # A write may get out through a one-way cut, and the quorum may then repeat its saved reply.
+        not history.child.on_demand or Round.minority?(round, ack.member) do
       violation(7, "A minority acknowledged a checkpoint.", [write, ack])
     end
   end

@@ -3,12 +3,26 @@ defmodule Chaos.Await do
   Waits for the ring to make progress. A wait that takes more than 15 seconds is recorded as a
   stall, and throws `:stalled` if the run cannot continue.
   """
-  alias Chaos.{App, Cluster, Journal, Load, Member}
+  alias Chaos.{App, Child, Cluster, Journal, Load, Member}
 
   @limit_ms 15_000
+  @states_per_ms 4
 
   @doc "Polls until `check` returns `:ok` or `{:ok, value}`. Any other result says what is amiss."
   def until(what, check, rule \\ :progress), do: poll(what, check, rule, deadline())
+
+  @doc "The same for a wait that may include a copy of the store, which gets more time."
+  def copied(plan, what, check), do: poll(what, check, :progress, deadline(copy_limit_ms(plan)))
+
+  def copy_limit_ms(plan), do: @limit_ms + div(plan.states, @states_per_ms)
+
+  def ready(plan, members) do
+    for member <- members,
+        do:
+          copied(plan, "#{member} is ready", fn ->
+            Cluster.command(plan.build, member, ["ready"])
+          end)
+  end
 
   def exited(members) do
     until(
@@ -19,7 +33,7 @@ defmodule Chaos.Await do
   end
 
   @doc "Waits until every member sees all others up and, under `quorum`, as voters."
-  def membership(plan, members, mixed_releases?) do
+  def membership(plan, members, older_members?) do
     nodes = members |> Enum.map(&Member.node_name/1) |> Enum.sort()
     wanted = %{up: nodes, settled: true, minority: false, drained: []}
 
@@ -28,9 +42,9 @@ defmodule Chaos.Await do
         do: %{guarantees: :fenced, voters: nodes},
         else: %{guarantees: :fenced}
 
-    wanted = if mixed_releases?, do: wanted, else: Map.merge(wanted, fenced)
+    wanted = if older_members?, do: wanted, else: Map.merge(wanted, fenced)
 
-    until("the members agree on the ring", fn ->
+    copied(plan, "the members agree on the ring", fn ->
       Enum.find_value(members, :ok, &deviation(&1, wanted))
     end)
   end
@@ -41,7 +55,7 @@ defmodule Chaos.Await do
       views =
         for member <- members,
             Member.beam?(member),
-            do: Cluster.call(member, App, :placement, [plan.children])
+            do: Cluster.call(member, App, :placement, [Child.resident(plan.children)])
 
       with [] <- Enum.reject(views, &is_list/1),
            [] <- views |> Enum.concat() |> Enum.uniq() |> Enum.reject(&placed?/1),
@@ -95,7 +109,7 @@ defmodule Chaos.Await do
     end
   end
 
-  defp deadline, do: Journal.now() + @limit_ms * 1000
+  defp deadline(limit_ms \\ @limit_ms), do: Journal.now() + limit_ms * 1000
 
   defp poll(what, check, rule, deadline) do
     case {check.(), Journal.now() > deadline} do

@@ -10,16 +10,18 @@ defmodule Chaos.BadChildren do
   def crash_looping(%{bad_children: false}), do: []
 
   def crash_looping(plan) do
-    for template <- Enum.uniq_by(plan.children, & &1.supervisor), number <- 1..2 do
+    for template <- Enum.uniq_by(Child.resident(plan.children), & &1.supervisor), number <- 1..2 do
       %{bad(template, "looping_#{number}") | fault: :crash_loop}
     end
   end
 
   @doc "Waits until each crash-looping child is listed once."
-  def await_listed(plan) do
+  def await_listed(plan, member) do
     for child <- crash_looping(plan) do
       Await.until("#{child.id} is listed once", fn ->
-        listed = List.wrap(Cluster.call(:a, Supervisorring, :which_children, [child.supervisor]))
+        listed =
+          List.wrap(Cluster.call(member, Supervisorring, :which_children, [child.supervisor]))
+
         with [_] <- Enum.filter(listed, &(elem(&1, 0) == child.id)), do: :ok
       end)
     end

@@ -1,6 +1,6 @@
 defmodule Chaos.Cluster do
   @moduledoc "Starts and asks the members, and records their logs and exits."
-  alias Chaos.{Database, Journal, Member, Report}
+  alias Chaos.{Archive, Database, Disk, Journal, Member, Report}
 
   @doc "Starts the member from a build, which is a built checkout and its compiled C++ child."
   def start(plan, member, build, join) do
@@ -25,6 +25,13 @@ defmodule Chaos.Cluster do
 
   def status(member), do: call(member, :supervisorring, :status, [])
 
+  @doc "Runs a command of `ringnode` against the member. Returns `:ok`, or its output and status."
+  def command(build, member, [command | arguments]) do
+    arguments = [command, "--name", "#{Member.node_name(member)}" | arguments]
+    program = "#{build.checkout}/priv/ringnode"
+    with {_output, 0} <- System.cmd(program, arguments, stderr_to_stdout: true), do: :ok
+  end
+
   defp beam(plan, member, build, join) do
     File.write!("data/#{member}.boot", :erlang.term_to_binary({plan, join}))
 
@@ -35,20 +42,22 @@ defmodule Chaos.Cluster do
     ]
 
     # By default OTP's global answers a cut by also disconnecting the members of one side.
+    kernel = if plan.otp_defaults, do: "", else: "-kernel prevent_overlapping_partitions false"
+
     ~w(erl -noinput -name #{Member.node_name(member)} -start_epmd false +S 2 +SDio 2
-       -kernel prevent_overlapping_partitions false -s Elixir.Chaos.App boot -pz) ++ paths
+       #{kernel} -s Elixir.Chaos.App boot -pz) ++ paths
   end
 
   defp c_node(plan, member, build, join) do
     supervisors =
       for child <- plan.children,
           Chaos.Child.runs_on?(child, member),
-          uniq: true,
           do: child.supervisor
 
+    supervisors = Enum.uniq(supervisors ++ Archive.supervisors(plan))
     policy = String.replace("#{plan.policy}", "_", "-")
 
-    ["env", "CHAOS_CALLER=#{Member.node_name(:a)}", "#{build.checkout}/priv/ringnode", "run"] ++
+    ["CHAOS_CALLER=#{Enum.min(join)}", "#{build.checkout}/priv/ringnode", "run"] ++
       ~w(--name #{Member.node_name(member)} --data-dir data/#{member} --partitions #{policy}) ++
       ["--workers", build.workers] ++
       if(plan.store == :postgres, do: ["--store", Database.store(plan, member)], else: []) ++
@@ -63,7 +72,7 @@ defmodule Chaos.Cluster do
       :exit_status,
       :stderr_to_stdout,
       line: 8192,
-      args: ["netns", "exec", "#{member}" | command]
+      args: ["netns", "exec", "#{member}", "env"] ++ Disk.environment(member) ++ command
     ]
 
     port = Port.open({:spawn_executable, System.find_executable("ip")}, options)

@@ -1,16 +1,36 @@
 defmodule Chaos.Disk do
-  @moduledoc "Gives a member a small file system for its data directory, and fills it."
+  @moduledoc "Fills, slows down and wipes the data directory of a member."
+  alias Chaos.Journal
 
-  def create(member) do
+  @doc "Gives the member a file system that is small enough to fill."
+  def create(plan, member) do
     File.mkdir_p!("data/#{member}")
-    {_, 0} = System.cmd("mount", ~w(-t tmpfs -o size=32m,mode=700 none data/#{member}))
+    options = "size=#{megabytes(plan)}m,mode=700"
+    {_, 0} = System.cmd("mount", ~w(-t tmpfs -o #{options} none data/#{member}))
   end
 
-  def fill(member) do
-    {:error, :enospc} = File.write(filler(member), List.duplicate(<<0::8_388_608>>, 33))
+  def fill(plan, member) do
+    zeros = List.duplicate(<<0::8_388_608>>, megabytes(plan) + 1)
+    {:error, :enospc} = File.write(filler(member), zeros)
   end
 
   def free(member), do: File.rm!(filler(member))
 
+  def wipe(member),
+    do: Enum.each(Path.wildcard("data/#{member}/*", match_dot: true), &File.rm_rf!/1)
+
+  @doc "Returns the environment in which `slow_down/1` affects the member. See `slow_disk.cpp`."
+  def environment(member),
+    do: ["LD_PRELOAD=#{System.fetch_env!("CHAOS_PRELOAD")}", "CHAOS_SLOW_DISK=#{flag(member)}"]
+
+  def slow_down(member), do: File.touch!(flag(member))
+
+  def speed_up(member) do
+    Journal.record(:slow_syncs, member: member, count: File.stat!(flag(member)).size)
+    File.rm!(flag(member))
+  end
+
+  defp megabytes(plan), do: 32 + div(plan.states, 1000)
   defp filler(member), do: "data/#{member}/filler"
+  defp flag(member), do: Path.absname("slow_disk.#{member}")
 end

@@ -3,23 +3,28 @@ defmodule Chaos.Driver do
   Executes one plan, as a hidden node in the run's directory and namespaces. It only records;
   `Chaos.Checker` judges the history afterwards.
   """
-  alias Chaos.{Await, BadChildren, Child, Cluster, Database, Disk, Event, Journal, Load, Member}
-  alias Chaos.{Network, Round}
+  alias Chaos.{Archive, Await, BadChildren, Child, Cluster, Database, Disk, Event, Journal, Load}
+  alias Chaos.{Member, Network, Round}
 
   def main do
     plan = "plan" |> File.read!() |> :erlang.binary_to_term() |> Map.put(:began, Journal.now())
     :rand.seed(:exsss, plan.seed)
     Journal.record(:plan, plan: plan)
-    everyone = plan.members ++ Enum.flat_map(plan.rounds, &Round.targets(&1, [:join]))
+    everyone = plan.members ++ Enum.flat_map(plan.rounds, &Round.newcomers/1)
     Network.create(everyone)
-    plan.rounds |> Enum.flat_map(&Round.targets(&1, [:full_disk])) |> Enum.each(&Disk.create/1)
+
+    for round <- plan.rounds,
+        member <- Round.targets(round, [:full_disk]),
+        do: Disk.create(plan, member)
 
     try do
       if plan.store == :postgres, do: Database.start()
       Enum.reduce(plan.rounds, boot(plan), &play(plan, %{&1 | holders: &2}))
-      load(everyone, false)
+      [first | _] = members = Round.members_after(List.last(plan.rounds))
+      load(members, false)
       Process.sleep(300)
-      Await.replies(:a, plan.children, :read)
+      Await.replies(first, plan.children, :read)
+      Archive.audit(plan, first)
       Journal.record(:finished, [])
     catch
       :stalled -> Enum.each(everyone, &save_status/1)
@@ -34,8 +39,9 @@ defmodule Chaos.Driver do
     for member <- others, do: Cluster.start(plan, member, plan.initial_build, [first])
     load(others, false)
     Await.membership(plan, members, false)
+    Archive.fill(plan, first)
 
-    all = plan.children ++ BadChildren.crash_looping(plan)
+    all = Child.resident(plan.children) ++ BadChildren.crash_looping(plan)
 
     for {supervisor, children} <- Enum.group_by(all, & &1.supervisor) do
       Await.until("the children start", fn -> start_children(first, supervisor, children) end)
@@ -64,20 +70,12 @@ defmodule Chaos.Driver do
     hold(plan, round)
     round = mark(round, :healing)
     Event.undo(plan, round)
-    members = round.members ++ Round.targets(round, [:join])
-
-    holders =
-      settle(plan, members, Round.has?(round, [:upgrade]) and not last_upgrade?(plan, round))
-
+    members = Round.members_after(round)
+    holders = settle(plan, members, plan.guarantees == :older and round.outdated != [])
     mark(round, :ended)
     # These reads belong to no round, so the next round cannot excuse what this one has lost.
-    Await.replies(:a, plan.children, :read)
+    Await.replies(hd(members), plan.children, :read)
     holders
-  end
-
-  defp last_upgrade?(plan, round) do
-    round.events ==
-      List.last(for other <- plan.rounds, Round.has?(other, [:upgrade]), do: other.events)
   end
 
   defp mark(round, phase) do
@@ -94,8 +92,9 @@ defmodule Chaos.Driver do
         Task.async(fn -> Await.replies(caller, children, :call) end)
       end
 
-    # A silence lasts long enough to be noticed even if no side has to make progress.
-    if Round.split?(round), do: Process.sleep(3000)
+    # A silence lasts long enough to be noticed even if no side has to make progress, and a
+    # slow disk long enough to fall behind.
+    if Round.split?(round) or Round.has?(round, [:slow_disk]), do: Process.sleep(3000)
     Task.await_many(probes, :infinity)
     Process.sleep(500)
 
@@ -106,15 +105,16 @@ defmodule Chaos.Driver do
 
   defp hold(_plan, round), do: Process.sleep(round.hold)
 
-  defp settle(plan, members, mixed_releases?) do
-    Await.membership(plan, members, mixed_releases?)
+  defp settle(plan, members, older_members?) do
+    Await.membership(plan, members, older_members?)
+    if plan.guarantees == :fenced, do: Await.ready(plan, members)
     load(members, true)
     Await.placement(plan, members)
     Await.replies(members |> Enum.filter(&Member.beam?/1) |> Enum.random(), plan.children, :call)
     Process.sleep(300)
-    Await.membership(plan, members, mixed_releases?)
+    Await.membership(plan, members, older_members?)
     Enum.each(members, &record_counter/1)
-    BadChildren.await_listed(plan)
+    BadChildren.await_listed(plan, hd(members))
     Await.handoffs(members)
     Await.placement(plan, members)
   end

@@ -1,6 +1,7 @@
 defmodule Chaos.Event do
   @moduledoc "Injects the events of a round and undoes them."
-  alias Chaos.{Await, BadChildren, Cluster, Database, Disk, Journal, Member, Network, Round}
+  alias Chaos.{Await, BadChildren, Child, Cluster, Database, Disk, Journal, Member, Network}
+  alias Chaos.{Replacement, Round}
 
   @doc "Injects the event and returns the round, with the ids of any children that it crashed."
   def inject(plan, round, event) do
@@ -24,12 +25,18 @@ defmodule Chaos.Event do
         drain(member)
 
       :full_disk ->
-        Disk.fill(member)
+        Disk.fill(plan, member)
+
+      :slow_disk ->
+        Enum.each(members, &Disk.slow_down/1)
+
+      :replace ->
+        Enum.reduce(members, round.members, &Replacement.replace(plan, &1, &2))
 
       :kill ->
         kill(plan, round, member)
 
-      :kill_all ->
+      _ when type in [:kill_all, :lose_disk] ->
         Network.signal(members, "KILL")
 
       :kill_database ->
@@ -40,6 +47,12 @@ defmodule Chaos.Event do
 
       :cut ->
         Network.cut(Round.sides(round))
+
+      :cut_from ->
+        Network.cut_one_way(Round.sides(round))
+
+      :cut_to ->
+        Network.cut_one_way(Enum.reverse(Round.sides(round)))
 
       :reset ->
         round |> Round.sides() |> tap(&Network.cut/1) |> Network.reset()
@@ -58,14 +71,20 @@ defmodule Chaos.Event do
 
   @doc "Ends the faults, and then brings back the members that were stopped, killed or drained."
   def undo(plan, round) do
-    if Round.has?(round, [:cut, :reset]), do: Network.heal(Round.sides(round))
+    if Round.has?(round, [:cut, :reset]), do: Network.heal()
     if Round.has?(round, [:pause, :pause_all]), do: Network.signal(round.members, "CONT")
     Enum.each(Path.wildcard("fail_*"), &File.rm!/1)
     Enum.each(Round.targets(round, [:full_disk]), &Disk.free/1)
+    Enum.each(Round.targets(round, [:slow_disk]), &Disk.speed_up/1)
     if Round.has?(round, [:kill_database]), do: Database.start()
     gone = Round.targets(round, [:stop, :upgrade, :kill])
     Await.exited(gone)
-    for member <- gone, do: Cluster.start(plan, member, plan.build, round.members)
+    Enum.each(Round.targets(round, [:lose_disk]), &Disk.wipe/1)
+
+    for member <- gone do
+      build = if member in round.outdated, do: plan.initial_build, else: plan.build
+      Cluster.start(plan, member, build, round.members)
+    end
 
     for member <- Round.targets(round, [:drain]) -- gone do
       Await.until("#{member} is undrained", fn ->
@@ -102,6 +121,7 @@ defmodule Chaos.Event do
   # since they are the most likely to be in a handoff.
   defp crash(plan, round, members) do
     plan.children
+    |> Child.resident()
     |> Enum.filter(&(round.holders[&1.id].member in members))
     |> Enum.shuffle()
     |> Enum.sort_by(&{&1.init_ms, &1.checkpoint}, :desc)

@@ -8,14 +8,22 @@ defmodule Chaos.Network do
   # Where Linux can limit TCP's backoff, a connection resumes within a second of the heal.
   @rto_max "/proc/sys/net/ipv4/tcp_rto_max_ms"
 
+  # The routes in this table pass TCP's bare acknowledgements, and are too narrow for any message.
+  @narrow 100
+  @narrow_mtu 68
+  @cut_priority 100
+
   def create(members) do
     shell("mount -t tmpfs none /run; echo 1 >/proc/sys/net/ipv4/ip_forward")
+    # A sender that learnt of a narrow route would fragment its packets.
+    shell("ip rule add iif lo ipproto 1 blackhole")
 
     for member <- members do
       shell("""
       ip netns add #{member}
       ip link add to_#{member} up type veth peer name eth0 netns #{member}
       ip address add #{gateway(member)}/24 dev to_#{member}
+      ip route add #{address(member)} dev to_#{member} table #{@narrow} mtu lock #{@narrow_mtu}
       ip -n #{member} address add #{address(member)}/24 dev eth0
       ip -n #{member} link set lo up
       ip -n #{member} link set eth0 up
@@ -27,8 +35,15 @@ defmodule Chaos.Network do
   end
 
   @doc "Drops all packets between two sides. Their connections stay open."
-  def cut(sides), do: rules("add", sides)
-  def heal(sides), do: rules("del", sides)
+  def cut([left, right]), do: add_rules(pairs(left, right) ++ pairs(right, left), "blackhole")
+
+  @doc """
+  Drops the data that the first side sends to the second. Its acknowledgements pass, since TCP would
+  otherwise stall in both directions.
+  """
+  def cut_one_way([from, to]), do: add_rules(pairs(from, to), "table #{@narrow}")
+
+  def heal, do: shell("ip rule flush priority #{@cut_priority}")
 
   @doc "Closes the connections between two sides, at both ends."
   def reset([left, right]) do
@@ -50,10 +65,12 @@ defmodule Chaos.Network do
     shell("kill -#{signal} #{Enum.join(pids, " ")} || true")
   end
 
-  defp rules(verb, [left, right]) do
+  defp pairs(senders, receivers), do: for(from <- senders, to <- receivers, do: {from, to})
+
+  defp add_rules(pairs, action) do
     lines =
-      for one <- left, other <- right, {from, to} <- [{one, other}, {other, one}] do
-        "rule #{verb} from #{address(from)} to #{address(to)} blackhole\n"
+      for {from, to} <- pairs do
+        "rule add priority #{@cut_priority} from #{address(from)} to #{address(to)} #{action}\n"
       end
 
     shell("printf '#{lines}' | ip -batch -")

@@ -4,17 +4,29 @@ defmodule Chaos.Schedule do
 
   @handoffs [:join, :drain, :stop]
   @failures [:fail_init, :fail_migrate]
-  @silences [:pause, :cut, :reset, :pause_all]
+  @cuts [:cut, :reset, :cut_from, :cut_to]
+  @silences [:pause] ++ @cuts ++ [:pause_all]
   @restarts [:stop_all, :kill_all]
-  @storage [:full_disk | @restarts]
+  @storage [:full_disk | @restarts] ++ [:replace]
   @budget_seconds 9
+  @large_store 200_000
 
-  def events(:postgres), do: events(:embedded) ++ [:kill_database]
+  # These seeds are regression tests. They keep their schedules, so by default they draw from
+  # fewer events and have no large store.
+  @pinned_seeds Enum.concat(104..107, 428..441)
+  @not_in_pinned [:cut_from, :cut_to, :lose_disk, :slow_disk, :replace]
+
+  def events(:postgres), do: (events(:embedded) -- [:slow_disk]) ++ [:kill_database]
 
   def events(:embedded),
-    do: @handoffs ++ [:kill, :kill_port, :crash] ++ @silences ++ @failures ++ @storage
+    do:
+      @handoffs ++
+        [:kill, :kill_port, :crash, :lose_disk, :slow_disk] ++ @silences ++ @failures ++ @storage
 
-  @doc "`choices` holds the store, and the policies, events, kinds and operations to draw from."
+  @doc """
+  `choices` holds the store, the number of archived states or nil, and the policies, events, kinds
+  and operations to draw from.
+  """
   def plan(seed, choices) do
     :rand.seed(:exsss, seed)
     policy = Enum.at(choices.policies, rem(seed, length(choices.policies)))
@@ -25,20 +37,31 @@ defmodule Chaos.Schedule do
     # The rounds are drawn first, so that a seed keeps them when the kinds are restricted.
     sync = rem(div(seed, 2), 3) == 0
     empty = %Round{policy: policy, store: choices.store, sync: sync, members: members}
-    {storage, others} = Enum.split_with(choices.events, &(&1 in @storage))
+    pinned? = seed in @pinned_seeds and choices.events == events(choices.store)
+    events = if pinned?, do: choices.events -- @not_in_pinned, else: choices.events
+    {storage, others} = Enum.split_with(events, &(&1 in @storage))
     rounds = rounds(empty, others, @budget_seconds)
     joined = Enum.sort(members ++ Enum.flat_map(rounds, &Round.targets(&1, [:join])))
     ends_in_storage? = storage != [] and (rounds == [] or :rand.uniform(2) == 1)
     last = if ends_in_storage?, do: [storage_round(%{empty | members: joined}, storage)], else: []
     rounds = rounds ++ last
     if rounds == [], do: raise("fail_init and fail_migrate need join, drain or stop in EVENTS")
+
+    copies? =
+      choices.store == :embedded and
+        Enum.any?(rounds, &Round.has?(&1, [:join, :lose_disk, :replace]))
+
+    large? = copies? and not pinned? and :rand.uniform(3) == 1
     per_kind = max(3, div(24, length(choices.kinds)))
 
     children =
-      for kind <- choices.kinds, number <- 1..per_kind, do: child(kind, "#{seed}_#{number}")
+      for kind <- choices.kinds,
+          number <- 1..if(Child.kind(kind).on_demand, do: 2 * per_kind, else: per_kind),
+          do: child(kind, "#{seed}_#{number}")
 
     %{
       test: :chaos,
+      guarantees: :fenced,
       seed: seed,
       policy: policy,
       members: members,
@@ -46,6 +69,8 @@ defmodule Chaos.Schedule do
       store: choices.store,
       sync: sync,
       bad_children: rem(div(seed, 2), 2) == 1,
+      otp_defaults: rem(div(seed, 4), 2) == 1,
+      states: choices.states || if(large?, do: @large_store, else: 0),
       children: children,
       operations: choices.operations
     }
@@ -71,7 +96,8 @@ defmodule Chaos.Schedule do
   end
 
   defp storage_round(empty, types) do
-    first = Enum.random(types)
+    # Replacements are drawn twice as often, since they vary the most.
+    first = Enum.random(types ++ Enum.filter(types, &(&1 == :replace)))
     round = add(empty, first, 0)
 
     cond do
@@ -80,6 +106,9 @@ defmodule Chaos.Schedule do
 
       first == :full_disk ->
         %{round | hold: 2000}
+
+      first == :replace ->
+        %{round | hold: 0}
 
       true ->
         round
@@ -97,8 +126,8 @@ defmodule Chaos.Schedule do
   defp combines?(first, second) when second in @failures, do: first in @handoffs
   defp combines?(first, :pause_all), do: first in [:drain, :stop, :kill]
   defp combines?(:pause_all, _second), do: false
-  defp combines?(same, same) when same in [:crash, :kill_database], do: false
-  defp combines?(first, second), do: not (first in [:cut, :reset] and second in [:cut, :reset])
+  defp combines?(same, same) when same in [:crash, :kill_database, :lose_disk], do: false
+  defp combines?(first, second), do: not (first in @cuts and second in @cuts)
 
   # A failure is in place before its handoff begins, on the members that receive children.
   defp add(%{events: [handoff]} = round, type, _delay_ms) when type in @failures do
@@ -116,7 +145,10 @@ defmodule Chaos.Schedule do
   defp targets(_round, :kill_database), do: [:database]
   defp targets(round, type) when type in [:pause_all | @restarts], do: round.members
 
-  defp targets(round, type) when type in [:cut, :reset] do
+  defp targets(round, :replace),
+    do: Enum.take(Enum.shuffle(round.members), Enum.random([1, length(round.members)]))
+
+  defp targets(round, type) when type in [:slow_disk | @cuts] do
     round.members |> Enum.shuffle() |> Enum.take(:rand.uniform(div(length(round.members), 2)))
   end
 
@@ -141,11 +173,13 @@ defmodule Chaos.Schedule do
     do: round.members -- Round.targets(round, [:stop, :kill, :kill_port, :pause])
 
   defp hold(round) do
+    least_ms = if Round.has?(round, [:slow_disk]), do: 2000, else: 0
+
     cond do
       Round.has?(round, [:kill_database]) -> %{round | hold: Enum.random([100, 2000, 7000])}
       Round.has?(round, [:pause_all]) -> %{round | hold: Enum.random([4000, 6000])}
       Round.has?(round, @failures) -> %{round | hold: Enum.random([1500, 4000])}
-      :rand.uniform(4) == 1 -> %{round | hold: Enum.random([50, 500, 2000])}
+      :rand.uniform(4) == 1 -> %{round | hold: max(Enum.random([50, 500, 2000]), least_ms)}
       true -> round
     end
   end

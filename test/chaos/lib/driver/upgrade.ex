@@ -4,43 +4,58 @@ defmodule Chaos.Upgrade do
   its data directory. Then a BEAM node and a C node are killed. Idle children are only read, so
   their one checkpoint was written by the earlier release.
 
-  The load keeps to what the earlier release guarantees: calls by id, with immediate replies.
+  `guarantees` is what `status` reports while the ring is mixed. With `:older`, the load keeps to
+  calls by id with immediate replies. With `:fenced` every rule applies, so the plan also has all
+  operations, servers on demand, an archive, and a kill of a member of each release in the mixed
+  ring. It ends with a restart of all members from their disks.
   """
   alias Chaos.{Child, Round}
 
   @members [:a, :b, :c, :x, :y]
   @idle ~w(server_checkpoint server_both cpp_both mixed_both)a
   @busy ~w(server_migrate server_both cpp_migrate cpp_both mixed_migrate mixed_both)a
+  @states 5000
 
-  def plan(seed, choices) do
+  def plan(seed, choices, guarantees) do
     :rand.seed(:exsss, seed)
     policy = Enum.at(choices.policies, rem(seed, length(choices.policies)))
-    steps = Enum.map(Enum.shuffle(@members), &{:upgrade, &1}) ++ [kill: :b, kill: :x]
+    fenced? = guarantees == :fenced
+    empty = %Round{policy: policy, store: choices.store, members: @members}
 
-    rounds =
-      for {type, member} <- steps do
-        %Round{
-          policy: policy,
-          members: @members,
-          events: [%{type: type, members: [member], delay_ms: 0}]
-        }
-      end
+    {rounds, []} =
+      Enum.map_reduce(steps(Enum.shuffle(@members), guarantees), @members, fn {type, hit}, old ->
+        old = if type == :upgrade, do: old -- hit, else: old
+        {%{empty | events: [%{type: type, members: hit, delay_ms: 0}], outdated: old}, old}
+      end)
 
     %{
       test: :upgrade,
+      guarantees: guarantees,
       seed: seed,
       policy: policy,
       members: @members,
-      store: :embedded,
+      store: choices.store,
       sync: false,
       bad_children: false,
+      otp_defaults: fenced?,
+      states: if(fenced?, do: choices.states || @states, else: 0),
       rounds: rounds,
-      children: children(),
-      operations: [:call, :read]
+      children: if(fenced?, do: children() ++ servers(), else: children()),
+      operations: if(fenced?, do: choices.operations, else: [:call, :read])
     }
   end
 
-  # The ids do not depend on the seed. They place idle children on both members that are killed.
+  defp steps(order, :older), do: Enum.map(order, &{:upgrade, [&1]}) ++ [kill: [:b], kill: [:x]]
+
+  defp steps(order, :fenced) do
+    order
+    |> steps(:older)
+    |> List.insert_at(4, {:kill, [List.last(order)]})
+    |> List.insert_at(2, {:kill, [hd(order)]})
+    |> Enum.concat(stop_all: @members)
+  end
+
+  # The ids do not depend on the seed. They place idle children on the members that are killed.
   defp children do
     for {kinds, label, writers} <- [{@busy, :busy, :all}, {@idle, :idle, []}],
         kind <- kinds,
@@ -51,6 +66,13 @@ defmodule Chaos.Upgrade do
           uses_epoch: rem(number, 2) == 0,
           writers: writers
       }
+    end
+  end
+
+  defp servers do
+    for %{on_demand: true} = template <- Child.kinds(), number <- 1..6 do
+      writers = if number == 6, do: [], else: :all
+      %{template | id: :"#{template.kind}_#{number}", hot: number <= 2, writers: writers}
     end
   end
 end

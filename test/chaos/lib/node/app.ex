@@ -1,10 +1,13 @@
 defmodule Chaos.App do
   @moduledoc "The application of a BEAM member."
   use Application
-  alias Chaos.{Database, Member}
-  @compile {:no_warn_undefined, Supervisorring}
+  alias Chaos.{Archive, Database, Member}
 
+  @on_demand [on_demand: Chaos.Account, passivate_after: 250]
   @supervisors %{
+    DemandOnBeam => [members: :beam] ++ @on_demand,
+    DemandOnNative => [members: :native] ++ @on_demand,
+    DemandOnAll => @on_demand,
     OnBeam => [members: :beam],
     OnNative => [members: :native],
     OnAll => [],
@@ -30,9 +33,11 @@ defmodule Chaos.App do
 
   @impl true
   def start(_type, plan) do
+    names = [OnBeam | Enum.map(plan.children, & &1.supervisor)] ++ Archive.supervisors(plan)
+
     # The intensity admits the crashes that a schedule injects, and little more.
     supervisors =
-      for name <- Enum.uniq([OnBeam | Enum.map(plan.children, & &1.supervisor)]) do
+      for name <- Enum.uniq(names) do
         backoff = if plan.bad_children, do: [on_crash_loop: :backoff], else: []
         options = [name: name, max_restarts: 2, max_seconds: 1] ++ backoff
         {Supervisorring, options ++ @supervisors[name]}

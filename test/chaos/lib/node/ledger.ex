@@ -4,7 +4,6 @@ defmodule Chaos.Ledger do
   happens to it. `ledger.cpp` is its counterpart on C nodes.
   """
   alias Chaos.{Journal, Load, Member}
-  @compile {:no_warn_undefined, Supervisorring}
 
   @doc "Wraps a request in the only form that an Agent takes, which all other children take too."
   def call_message(request), do: {:get_and_update, {__MODULE__, :handle_call, [request]}}

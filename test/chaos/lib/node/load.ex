@@ -70,8 +70,12 @@ defmodule Chaos.Load do
     if state.enabled? do
       for _ <- 1..@operations_per_tick, do: launch(plan, Enum.random(plan.children), 0)
 
+      for child <- plan.children |> Enum.filter(& &1.hot) |> Enum.take_random(1),
+          do: spawn(fn -> perform(child, :call, @timeout_ms) end)
+
       if :lifecycle in plan.operations and :rand.uniform(6) == 1,
-        do: launch_lifecycle(Enum.random(plan.children))
+        do:
+          plan.children |> Child.resident() |> Enum.take_random(1) |> Enum.each(&launch_lifecycle/1)
     end
 
     Process.send_after(self(), :tick, @tick_ms)

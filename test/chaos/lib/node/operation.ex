@@ -1,13 +1,15 @@
 defmodule Chaos.Operation do
   @moduledoc "The operations that callers perform on a child, and the results that they expect."
   alias Chaos.{Child, Ledger}
-  @compile {:no_warn_undefined, Supervisorring}
 
-  @writes [:call, :cast, :via_call, :via_cast, :exec]
+  @writes [:call, :cast, :via_call, :via_cast, :exec, :keyed_call]
   @queries [:read, :find, :explain, :start_child, :start_children, :restart_child, :delete_child]
+  @only_on_demand [:keyed_call, :consistent_read]
 
-  def all, do: @writes ++ @queries
+  def all, do: Enum.uniq(@writes ++ @queries ++ @only_on_demand)
   def write?(name), do: name in @writes
+  def applies?(name, %{on_demand: true}), do: name in [:call, :cast, :read | @only_on_demand]
+  def applies?(name, _child) when name in @only_on_demand, do: false
   def applies?(name, child), do: name != :exec or child.runtime not in [:cpp, :mixed]
 
   @doc "Returns the steps that take a short-lived child from its start to its deletion."
@@ -20,6 +22,16 @@ defmodule Chaos.Operation do
   catch
     :exit, {reason, {_module, _function, _arguments}} -> {:exit, reason}
     _class, reason -> {:exit, reason}
+  end
+
+  defp perform(name, %{on_demand: true, supervisor: sup, id: id} = child, append, timeout) do
+    case name do
+      :call -> Supervisorring.call(sup, id, append, timeout)
+      :cast -> Supervisorring.cast(sup, id, append)
+      :read -> Supervisorring.call(sup, id, :read, timeout)
+      :consistent_read -> Supervisorring.call(sup, id, :read, timeout: timeout, consistent: true)
+      :keyed_call -> call_twice(child, append, timeout)
+    end
   end
 
   defp perform(name, %{supervisor: sup, id: id} = child, append, timeout) do
@@ -65,6 +77,14 @@ defmodule Chaos.Operation do
     end
   end
 
+  # The repeat overlaps the first attempt, or comes late enough to find the server passivated.
+  defp call_twice(%{supervisor: sup, id: id}, {:append, value} = append, timeout) do
+    call = fn -> Supervisorring.call(sup, id, append, timeout: timeout, idempotency_key: value) end
+    spawn(call)
+    Process.sleep(Enum.random([0, 5, 400]))
+    call.()
+  end
+
   defp call_locally(supervisor, id, request) do
     case List.keyfind(:supervisor.which_children(supervisor), id, 0) do
       {_, pid, _, _} when is_pid(pid) -> Ledger.call(pid, request)
@@ -77,7 +97,7 @@ defmodule Chaos.Operation do
   @doc "Tells whether the operation returned what it returns in a ring where nothing happens."
   def expected?(name, result) do
     cond do
-      name in [:call, :read, :via_call, :exec] ->
+      name in [:call, :read, :via_call, :exec | @only_on_demand] ->
         match?({:state, _, _}, result)
 
       name in [:cast, :via_cast, :terminate, :remove] ->

@@ -1,0 +1,36 @@
+// Writes the records of C++ children in the format of lib/journal.ex.
+#pragma once
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <chrono>
+#include <cstdlib>
+
+#include "supervisorring/external_format.h"
+#include "supervisorring/worker.h"
+
+namespace supervisorring::journal {
+
+inline Term now() {
+  const auto elapsed = std::chrono::system_clock::now().time_since_epoch();
+  return integer(std::chrono::duration_cast<std::chrono::microseconds>(elapsed).count());
+}
+
+inline void record(std::string_view type, const Term& id, const Term& instance,
+                   std::vector<Term::Pair> fields) {
+  static const int file =
+      open(("journal/" + std::to_string(getpid())).c_str(), O_WRONLY | O_CREAT | O_APPEND, 0644);
+  fields.emplace_back(atom("type"), atom(type));
+  fields.emplace_back(atom("at"), now());
+  fields.emplace_back(atom("id"), id);
+  fields.emplace_back(atom("instance"), instance);
+  Bytes bytes;
+  encode(Term::map(std::move(fields)), AtomEncoding::minor_version_2, bytes);
+  std::string frame;
+  for (int shift : {24, 16, 8, 0}) frame.push_back(static_cast<char>(bytes.size() >> shift));
+  frame.append(bytes.begin(), bytes.end());
+  if (write(file, frame.data(), frame.size()) != std::ssize(frame)) std::abort();
+}
+
+}  // namespace supervisorring::journal

@@ -1,0 +1,21 @@
+defmodule Chaos.Check.Stored do
+  @moduledoc "Checks the passivated servers: that there were some, and that the archive is whole."
+  import Chaos.History
+
+  @spec check(struct()) :: [map()]
+  def check(history), do: archive(history) ++ passivation(history)
+
+  # These states were stored before the first round, so no fault excuses their loss.
+  defp archive(history) do
+    for audit <- all(history, :audit),
+        audit.missing > 0 or audit.wrong != [],
+        do: violation(7, "Stored states were lost.", [audit])
+  end
+
+  defp passivation(history) do
+    for finished <- all(history, :finished),
+        Enum.any?(history.plan.children, & &1.on_demand),
+        not Enum.any?(all(history, :exit), &(&1.reason == {:shutdown, :passivated})),
+        do: violation(:coverage, "No server was passivated.", [finished])
+  end
+end

@@ -1,0 +1,44 @@
+defmodule Chaos.Account do
+  @moduledoc """
+  The server on demand: a list of unique values, newest first, with the records of a ledger.
+  `account.h` is its twin on C nodes.
+  """
+  use Supervisorring.Server
+  alias Chaos.{Journal, Member}
+
+  def init(_id), do: {:ok, %{values: []}}
+
+  def activate(id, %{values: values}) do
+    account = %{id: id, instance: {Member.of(node()), Journal.now()}, values: values}
+    record(account, :init, [])
+    record(account, :adopt, values: values)
+    {:ok, account}
+  end
+
+  def dump(account), do: %{values: account.values}
+
+  def handle_call({:append, value}, from, account),
+    do: handle_call(:read, from, append(account, value))
+
+  # The replies to retried calls are saved with the state, which whole lists would take beyond its
+  # size limit. So the reply names a snapshot in the journal, and `Chaos.History` looks it up.
+  def handle_call(:read, _from, account) do
+    stamp = Journal.now()
+    record(account, :snapshot, stamp: stamp, values: account.values)
+    {:reply, {:state, account.instance, stamp}, account}
+  end
+
+  def handle_call(:values, _from, account), do: {:reply, account.values, account}
+
+  def handle_cast({:append, value}, account), do: {:noreply, append(account, value)}
+
+  def terminate(reason, account), do: record(account, :exit, reason: reason)
+
+  defp append(account, value) do
+    record(account, :apply, value: value)
+    %{account | values: [value | account.values]}
+  end
+
+  defp record(account, type, fields),
+    do: Journal.record(type, [id: account.id, instance: account.instance] ++ fields)
+end

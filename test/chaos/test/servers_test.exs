@@ -1,0 +1,61 @@
+defmodule Chaos.ServersTest do
+  use ExUnit.Case, async: true
+  import Chaos.Fixture
+
+  @old {:c, 10}
+  @new {:a, 120}
+
+  defp judged(events, records, policy \\ :quorum) do
+    passivation = record(:exit, 5, {:c, 1}, reason: {:shutdown, :passivated})
+    violated(policy, :mixed_on_demand, events, [passivation, records])
+  end
+
+  test "a call may run twice, but counts once" do
+    retried = [record(:apply, 90, @old, value: 1), write(150, @new, [1])]
+    assert judged([kill: [:c]], [retried, read(400, @new, [1])]) == []
+    assert judged([kill: [:c]], write(150, @new, [1, 1])) == [5]
+    assert judged([cut: [:c]], write(150, @new, [1, 1]), :keep_all) == [5]
+  end
+
+  test "a cast runs at most once" do
+    runs = [record(:apply, 110, @old, value: 1), record(:apply, 130, @new, value: 1)]
+    assert judged([kill: [:c]], [operation(105, :cast, :ok, 1), runs]) == [5]
+  end
+
+  test "a reply is that of the attempt that counted" do
+    assert judged([kill: [:c]], [write(50, @old, [1]), read(400, @new, [2, 1])]) == []
+    assert judged([kill: [:c]], [write(50, @old, [1]), read(400, @new, [1, 2])]) == [5]
+  end
+
+  test "an acknowledged call survives lost and slow disks, one-way cuts and replacements" do
+    for policy <- [:quorum, :keep_all],
+        event <- [lose_disk: [:c], slow_disk: [:c], cut_from: [:c], replace: [:a, :b, :c]] do
+      assert [] = judged([event], [write(50, @old, [1]), read(400, @new, [1])], policy)
+      assert [_] = judged([event], [write(50, @old, [1]), read(400, @new, [])], policy)
+    end
+  end
+
+  test "a consistent read is not stale on a fenced member" do
+    for {name, rules} <- [read: [], consistent_read: [3]] do
+      stale = operation(170, name, {:state, @old, []})
+      assert judged([cut_to: [:c]], [write(150, @new, [1]), stale]) == rules
+    end
+  end
+
+  test "a minority acknowledges no call" do
+    [applied, ack] = write(150, @old, [1])
+    assert judged([cut_to: [:c]], [applied, %{ack | member: :c}]) == [7]
+  end
+
+  test "no fault excuses the loss of an archived state" do
+    audit = %{type: :audit, at: 900, missing: 0, wrong: []}
+    check = &judged([kill_all: [:a, :b, :c]], &1)
+    assert check.(audit) == []
+    assert check.(%{audit | missing: 1}) == [7]
+    assert check.(%{audit | wrong: [{17, []}]}) == [7]
+  end
+
+  test "a run with servers has to passivate one" do
+    assert violated(:quorum, :mixed_on_demand, [kill: [:c]], []) == [:coverage]
+  end
+end

@@ -45,7 +45,8 @@ main() ->
             {"neighbour", fun neighbour/1}]
         ++ bench_member:rows() ++ bench_added:rows() ++ bench_gossip:rows()
         ++ bench_join:rows() ++ bench_shared:rows() ++ bench_store:rows()
-        ++ bench_bad_child:rows() ++ bench_workers:rows() ++ bench_servers:rows(),
+        ++ bench_bad_child:rows() ++ bench_workers:rows() ++ bench_servers:rows()
+        ++ bench_quorum:rows(),
     Wanted = string:lexemes(os:getenv("BENCH_ROWS", ""), " "),
     try
         [Row(Dir) || {Name, Row} <- Rows, Wanted =:= [] orelse lists:member(Name, Wanted)]

@@ -10,7 +10,7 @@
 -behaviour(gen_server).
 
 -export([rows/0, supervise/0, start_server/3, load/3, prepare_mnesia/1, prepare_ra/1, peak/0]).
--export([start_postgres/1, members/4]).
+-export([start_postgres/1, members/4, rivals/4]).
 -export([start_link/2, init/1, handle_call/3, handle_cast/2]).
 -export([apply/3]).  % With init/1, this is a state machine of ra.
 
@@ -140,6 +140,16 @@ members(Dir, Size, Settings, Module) ->
 
 member(Dir, Settings) -> bench_member:start_member(Dir, peer:random_name("store"), Settings).
 
+%% Returns that cluster with its name, unless it is not installed.
+rivals(mnesia, Dir, Count, Bytes) -> [{"Mnesia", resize(mnesia(Dir), Count, Bytes)}];
+rivals(ra, Dir, Count, Bytes) ->
+    [{"ra", resize(ra(Dir, Paths), Count, Bytes)} || Paths <- [ra_paths()], Paths =/= []].
+
+resize({Members, Pids}, Count, Bytes) ->
+    Used = lists:sublist(Pids, Count),
+    [ok = gen_server:call(Pid, {resize, Bytes}) || Pid <- Used],
+    {Members, Used}.
+
 mnesia(Dir) ->
     [{_, First} | _] = Members = beams([]),
     Nodes = [Node || {_, Node} <- Members],
@@ -236,6 +246,8 @@ init({Store, Id}) -> {ok, {Store, Id, rand:bytes(100)}}.
 handle_call(update, _From, {Store, Id, <<Count:64, Rest/binary>>}) ->
     State = <<(Count + 1):64, Rest/binary>>,
     {reply, store(Store, Id, State), {Store, Id, State}};
+handle_call({resize, Bytes}, _From, {Store, Id, _}) ->
+    {reply, ok, {Store, Id, rand:bytes(Bytes)}};
 handle_call({fill, Part}, _From, Server) ->
     {reply, supervisorring:checkpoint(Part, crypto:strong_rand_bytes(1000000)), Server}.
 

@@ -5,13 +5,15 @@
 #
 # The rows: cores client native, and those of $beam_rows.
 # BENCH_KILLS: how often `neighbour` kills, 10 unless it is given.
+# bench_quorum.erl lists the options of its rows, such as EARLIER and BENCH_ROUNDS.
 set -eu
+[ -z "${EARLIER:-}" ] || EARLIER=$(cd "$EARLIER" && pwd)
 build=$(cd "$1" && pwd)
 shift
 rows="$*"
 beam_rows="find calls tls startup takeover neighbour start crash adopt memory added gossip join"
 beam_rows="$beam_rows shared checkpoints postgres capacity crashloop blocked typed stream large"
-beam_rows="$beam_rows servers passive"
+beam_rows="$beam_rows servers passive saves synced megabyte moves bystander fill"
 wanted() { [ -z "$rows" ] || case " $rows " in *" $1 "*) ;; *) return 1 ;; esac; }
 cd "$(dirname "$0")"
 dir=$(mktemp -d)

@@ -1,0 +1,203 @@
+%% Servers on demand that are called by id, on three BEAM members under `quorum'. For bench.erl.
+%%
+%%   saves      saving calls a second with states of 100 bytes, beside Mnesia's sync_transaction
+%%   synced     the same with `sync', beside ra if RA_EBINS is set
+%%   megabyte   the same with states of 1 MB, beside Mnesia
+%%   moves      activations, a join and a graceful stop with BENCH_ACTIVE active servers (10000)
+%%   bystander  the longest save while a member hangs that has neither the server nor the caller
+%%   fill       memory, and the time to fill a fourth member, with each number of stored states in
+%%              BENCH_STORED ("200000 2000000")
+%%
+%% Each figure is the median of BENCH_ROUNDS rounds (5), in which the contenders take turns. A rate
+%% is measured for BENCH_MS milliseconds (2000). If EARLIER names a built checkout, that release
+%% takes part in all rows but `fill'.
+-module(bench_quorum).
+
+-export([rows/0]).
+
+-type member() :: {Peer :: pid(), node()}.
+
+-define(LOAD, bench_quorum_load).
+-define(SMALL, 100).
+-define(PATIENCE_MS, 3600000).
+
+-spec rows() -> [{string(), fun((file:filename()) -> term())}].
+rows() ->
+    [{"saves", fun(Dir) -> saves(Dir, [], ids(1000, ?SMALL), [16, 256], mnesia) end},
+     {"synced", fun(Dir) -> saves(Dir, [{sync, true}], ids(1000, ?SMALL), [16, 256], ra) end},
+     {"megabyte", fun(Dir) -> saves(Dir, [], ids(48, 1000000), [1, 16], mnesia) end},
+     {"moves", fun moves/1}, {"bystander", fun bystander/1}, {"fill", fun fill/1}].
+
+saves(Dir, Settings, [{_, Bytes} | _] = Ids, Callers, Rival) ->
+    Clusters = [{Name, {ring(Dir, Release, Settings, infinity), Ids}}
+                || {Name, Release} <- releases()]
+        ++ bench_store:rivals(Rival, Dir, length(Ids), Bytes),
+    _ = [on(First, each, [Servers, update]) || {_, {[First | _], Servers}} <- Clusters],
+    compare(io_lib:format("saving calls a second, ~b bytes, settings ~w", [Bytes, Settings]),
+            [io_lib:format("~b callers", [Count]) || Count <- Callers], Clusters,
+            fun({[First | _], Servers}) -> [rate(First, Servers, Count) || Count <- Callers] end),
+    [stop(Members) || {_, {Members, _}} <- Clusters].
+
+%% A passivated server costs an activation later, so each move is also timed up to one more call.
+moves(Dir) ->
+    [Active] = option("BENCH_ACTIVE", "10000"),
+    compare(io_lib:format("~b active servers", [Active]),
+            ["activations a second, 64 callers", "join, ms",
+             "    and a call to each that moved, ms", "graceful stop, ms",
+             "    and a call to each that moved, ms"],
+            releases(), fun(Release) -> move(Dir, Release, ids(Active, ?SMALL)) end).
+
+move(Dir, Release, Ids) ->
+    [First | _] = Members = ring(Dir, Release, [], infinity),
+    Active = fun() -> lists:sum([on(Member, active, []) || Member <- Members]) end,
+    Call = fun(Some) -> ms(fun() -> on(First, each, [Some, has_been_updated]) end) end,
+    on(First, each, [Ids, update]),
+    _ = [on(Member, passivate, []) || Member <- Members],
+    await(fun() -> Active() =:= 0 end),
+    Activation = Call(Ids),
+    {_, Node} = New = beam(Release),
+    {JoinUs, Moved} = timer:tc(fun() ->
+        start(New, Dir, Release, [{join, [element(2, First)]}], infinity),
+        await_owners([First], 4),
+        Owned = on(First, owned_by, [Node, Ids]),
+        await(fun() -> Active() =:= length(Ids) - length(Owned) end),
+        Owned
+    end),
+    AfterJoin = Call(Moved),
+    await_ready(New, Dir, Release),
+    Stop = ms(fun() -> ok = erpc:call(Node, supervisorring, leave, []) end),
+    AfterStop = Call(Moved),
+    stop([New | Members]),
+    [1000 * length(Ids) / Activation, JoinUs / 1000, JoinUs / 1000 + AfterJoin,
+     Stop, Stop + AfterStop].
+
+bystander(Dir) ->
+    compare("one bystander of three hangs for 8 s", ["longest save, ms"], releases(),
+            fun(Release) -> hang(ring(Dir, Release, [], infinity)) end).
+
+hang([First, _, {_, Node} = Bystander] = Members) ->
+    Ids = ids(300, ?SMALL) -- on(First, owned_by, [Node, ids(300, ?SMALL)]),
+    on(First, each, [Ids, update]),
+    OsPids = lists:join(" ", on(Bystander, os_pids, [])),
+    Load = on(First, start_load, [Ids, 16]),
+    try
+        "" = os:cmd(["kill -STOP " | OsPids]),
+        timer:sleep(8000),
+        [maps:get(longest_ms, on(First, stop_load, [Load]))]
+    after
+        _ = os:cmd(["kill -CONT " | OsPids]),
+        stop(Members)
+    end.
+
+fill(Dir) ->
+    [{_, Release} | _] = releases(),
+    Rings = [begin
+                 [First | _] = Members = ring(Dir, Release, [], 1000),
+                 on(First, store, [Stored, ?SMALL]),
+                 {integer_to_list(Stored), Members}
+             end || Stored <- lists:reverse(option("BENCH_STORED", "200000 2000000"))],
+    compare("stored states (memory: BEAM and program)",
+            ["largest member at rest, MiB", "largest member while it fills, MiB",
+             "the new member meanwhile, MiB", "time to fill, ms", "calls a second before",
+             "calls a second meanwhile"],
+            Rings, fun(Members) -> fill(Dir, Release, Members) end),
+    [stop(Members) || {_, Members} <- Rings].
+
+%% The new member is filled when it is ready and has served a stored state.
+fill(Dir, Release, [First | _] = Members) ->
+    Ids = ids(1000, ?SMALL),
+    await(fun() -> lists:sum([on(Member, active, []) || Member <- Members]) =:= 0 end),
+    AtRest = lists:max([on(Member, reset_peak, []) || Member <- Members]),
+    {_, Node} = New = beam(Release),
+    on(First, each, [Ids, update]),
+    Before = rate(First, Ids, 16),
+    Load = on(First, start_load, [Ids, 16]),
+    Time = ms(fun() ->
+        start(New, Dir, Release, [{join, [element(2, First)]}], 1000),
+        await_owners([First], 4),
+        await_ready(New, Dir, Release),
+        on(New, each, [[hd(on(First, owned_by, [Node, Ids]))], has_been_updated])
+    end),
+    #{rate := Meanwhile} = on(First, stop_load, [Load]),
+    [OfNew | Peaks] = [on(Member, peak, []) || Member <- [New | Members]],
+    ok = erpc:call(Node, supervisorring, leave, [[forget]]),
+    stop([New]),
+    await_owners(Members, 3),
+    [AtRest, lists:max(Peaks), OfNew, Time, Before, Meanwhile].
+
+%% Measuring
+
+%% Prints a column for each contender, and in brackets the first one's figure divided by its own.
+compare(Title, Labels, Contenders, Measure) ->
+    [Count] = option("BENCH_ROUNDS", "5"),
+    Rounds = [[Measure(Each) || {_, Each} <- Contenders] || _ <- lists:seq(1, Count)],
+    Medians = [lists:map(fun bench:median/1, transpose(Own)) || Own <- transpose(Rounds)],
+    io:format("~s; medians of ~b~n", [Title, Count]),
+    print("", [Name || {Name, _} <- Contenders]),
+    [print(Label, [integer_to_list(round(First))
+                   | [io_lib:format("~b (~.2f)", [round(X), First / X]) || X <- Others]])
+     || {Label, [First | Others]} <- lists:zip(Labels, transpose(Medians))].
+
+print(Label, Cells) -> io:format("    ~-40s~s~n", [Label, bench:each("~16s", Cells)]).
+
+transpose([[] | _]) -> [];
+transpose(Rows) -> [[hd(Row) || Row <- Rows] | transpose([tl(Row) || Row <- Rows])].
+
+rate(Member, Servers, Callers) ->
+    Load = on(Member, start_load, [Servers, Callers]),
+    timer:sleep(hd(option("BENCH_MS", "2000"))),
+    maps:get(rate, on(Member, stop_load, [Load])).
+
+ms(Fun) -> element(1, timer:tc(Fun)) / 1000.
+
+option(Name, Default) ->
+    [list_to_integer(Word) || Word <- string:lexemes(os:getenv(Name, Default), " ")].
+
+ids(Count, Bytes) -> [{Number, Bytes} || Number <- lists:seq(1, Count)].
+
+%% Members
+
+releases() ->
+    Own = #{ebin => os:getenv("BENCH_EBIN"), app => os:getenv("BENCH_APPLICATION"),
+            program => os:getenv("BENCH_RINGNODE")},
+    [{"this release", Own}
+     | [{"earlier", #{ebin => Ebin, app => Ebin ++ "/supervisorring.app",
+                      program => Root ++ "/priv/ringnode"}}
+        || Root <- [os:getenv("EARLIER", "")], Root =/= "",
+           Ebin <- [Root ++ "/_build/default/lib/supervisorring/ebin"]]].
+
+ring(Dir, Release, Settings, PassivateAfter) ->
+    [{_, First} | _] = Members = [beam(Release) || _ <- [1, 2, 3]],
+    _ = [start(Member, Dir, Release, [{join, [First] -- [Node]} | Settings], PassivateAfter)
+         || {_, Node} = Member <- Members],
+    await_owners(Members, 3),
+    _ = [await_ready(Member, Dir, Release) || Member <- Members],
+    Members.
+
+%% This node is hidden from it, so that the nodes of different contenders do not connect.
+-spec beam(#{ebin := string(), atom() => string()}) -> member().
+beam(#{ebin := Ebin}) ->
+    Args = ["-setcookie", atom_to_list(erlang:get_cookie()), "-kernel", "logger_level", "none",
+            "-pa", Ebin, "-pz", os:getenv("BENCH_EBIN")],
+    {ok, Peer, Node} = peer:start(#{name => peer:random_name("quorum"), host => "127.0.0.1",
+                                    longnames => true, connection => standard_io, args => Args}),
+    true = net_kernel:hidden_connect_node(Node),
+    {Peer, Node}.
+
+start({_, Node} = Member, Dir, #{app := App, program := Program}, Settings, PassivateAfter) ->
+    All = [{partitions, quorum}, {cluster_size, 3}, {program, Program}, {log_level, warning},
+           {data_dir, filename:join(Dir, Node)} | Settings],
+    on(Member, start, [App, All, PassivateAfter]).
+
+await_owners(Members, Count) ->
+    await(fun() -> lists:all(fun(Member) -> on(Member, owners, []) =:= Count end, Members) end).
+
+await_ready({_, Node}, Dir, #{program := Program}) ->
+    Ask = [Program, " ready --name ", atom_to_list(Node), " --cookie-file ", Dir, "/cookie"],
+    bench:await(fun() -> os:cmd(Ask) =:= "ready\n" end, 100, ?PATIENCE_MS).
+
+await(Fun) -> bench:await(Fun, 10, ?PATIENCE_MS).
+
+on({_, Node}, Function, Args) -> erpc:call(Node, ?LOAD, Function, Args).
+
+stop(Members) -> lists:foreach(fun({Peer, _}) -> peer:stop(Peer) end, Members).

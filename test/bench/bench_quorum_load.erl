@@ -1,0 +1,107 @@
+%% The server and its callers for bench_quorum.erl. All of it runs on a member.
+-module(bench_quorum_load).
+-behaviour(supervisorring_server).
+
+-export([start/3, owners/0, owned_by/2, active/0, passivate/0, each/2, store/2]).
+-export([start_load/2, stop_load/1, os_pids/0, reset_peak/0, peak/0]).
+-export([init/1, handle_call/3]).
+
+-type id() :: {Number :: pos_integer(), StateBytes :: pos_integer()}.
+%% The servers that save in Mnesia or ra are called by pid.
+-type server() :: id() | pid().
+-type request() :: update | has_been_updated.
+-type state() :: {Updates :: non_neg_integer(), binary()}.
+-type load() :: {BeganUs :: integer(), Callers :: [pid()]}.
+
+-define(SUP, 'Elixir.BenchQuorum').
+-define(CALLERS, 64).
+-define(TIMEOUT_MS, 600000).
+
+-spec start(AppFile :: string(), [{atom(), term()}], PassivateAfter :: timeout()) -> true.
+start(AppFile, Settings, PassivateAfter) ->
+    {ok, [Application]} = file:consult(AppFile),
+    ok = application:load(Application),
+    ok = application:set_env([{supervisorring, Settings}]),
+    {ok, _} = application:ensure_all_started(supervisorring),
+    {ok, Sup} = supervisorring_plain:start_link([{name, ?SUP}, {on_demand, ?MODULE},
+                                                 {passivate_after, PassivateAfter}]),
+    unlink(Sup).
+
+-spec owners() -> pos_integer().
+owners() -> length(lists:usort([supervisorring:find(?SUP, N) || N <- lists:seq(1, 64)])).
+
+-spec owned_by(node(), [id()]) -> [id()].
+owned_by(Node, Ids) -> [Id || Id <- Ids, supervisorring:find(?SUP, Id) =:= Node].
+
+-spec active() -> non_neg_integer().
+active() -> proplists:get_value(active, supervisor:count_children(?SUP)).
+
+-spec passivate() -> ok.
+passivate() ->
+    lists:foreach(fun({Id, Pid, _, _}) -> ?SUP ! {passivate, Id, Pid} end,
+                  supervisor:which_children(?SUP)).
+
+%% Calls each server once.
+-spec each([server()], request()) -> ok.
+each(Servers, Request) ->
+    Shares = maps:groups_from_list(fun({N, _}) -> N rem ?CALLERS end, lists:enumerate(Servers)),
+    Calls = [erpc:send_request(node(), fun() -> [call(Each, Request) || {_, Each} <- Share] end)
+             || Share <- maps:values(Shares)],
+    lists:foreach(fun erpc:receive_response/1, Calls).
+
+-spec store(Count :: pos_integer(), Bytes :: pos_integer()) -> ok.
+store(Count, Bytes) ->
+    lists:foreach(fun(First) ->
+        each([{N, Bytes} || N <- lists:seq(First, min(Count, First + 9999))], update)
+    end, lists:seq(1, Count, 10000)).
+
+call(Pid, Request) when is_pid(Pid) -> ok = gen_server:call(Pid, Request, ?TIMEOUT_MS);
+call(Id, Request) -> true = supervisorring:call(?SUP, Id, Request, ?TIMEOUT_MS).
+
+-spec start_load([server()], Callers :: pos_integer()) -> load().
+start_load(Servers, Callers) ->
+    persistent_term:put(?MODULE, list_to_tuple(Servers)),
+    Began = now_us(),
+    {Began, [spawn(fun() -> update(0, 0) end) || _ <- lists:seq(1, Callers)]}.
+
+update(Count, Longest) ->
+    Servers = persistent_term:get(?MODULE),
+    {Us, _} = timer:tc(fun call/2, [element(rand:uniform(tuple_size(Servers)), Servers), update]),
+    receive {'$gen_call', From, stop} -> gen_server:reply(From, {Count + 1, max(Us, Longest)})
+    after 0 -> update(Count + 1, max(Us, Longest))
+    end.
+
+%% Fails if a call has failed.
+-spec stop_load(load()) -> #{rate := float(), longest_ms := float()}.
+stop_load({Began, Callers}) ->
+    Await = fun(Sent) -> {reply, Reply} = gen_server:receive_response(Sent, infinity), Reply end,
+    {Counts, Longest} =
+        lists:unzip(lists:map(Await, [gen_server:send_request(Pid, stop) || Pid <- Callers])),
+    #{rate => 1.0e6 * lists:sum(Counts) / (now_us() - Began),
+      longest_ms => lists:max(Longest) / 1000}.
+
+now_us() -> erlang:monotonic_time(microsecond).
+
+-spec os_pids() -> [string()].
+os_pids() -> [os:getpid(), integer_to_list(maps:get(os_pid, supervisorring_port:program()))].
+
+%% Returns the MiB that are resident now, from which peak/0 starts.
+-spec reset_peak() -> float().
+reset_peak() ->
+    _ = [ok = file:write_file("/proc/" ++ OsPid ++ "/clear_refs", "5") || OsPid <- os_pids()],
+    peak().
+
+-spec peak() -> float().
+peak() -> lists:sum(lists:map(fun peak_kib/1, os_pids())) / 1024.
+
+peak_kib(OsPid) ->
+    {ok, Status} = file:read_file("/proc/" ++ OsPid ++ "/status"),
+    {match, [KiB]} = re:run(Status, "VmHWM:\\s+(\\d+)", [{capture, all_but_first, list}]),
+    list_to_integer(KiB).
+
+-spec init(id()) -> {ok, state()}.
+init({_Number, Bytes}) -> {ok, {0, rand:bytes(Bytes - 8)}}.
+
+-spec handle_call(request(), gen_server:from(), state()) -> {reply, boolean(), state()}.
+handle_call(has_been_updated, _From, {Count, _} = State) -> {reply, Count > 0, State};
+handle_call(update, _From, {Count, Bytes}) -> {reply, true, {Count + 1, Bytes}}.

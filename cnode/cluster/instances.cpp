@@ -62,7 +62,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
   pause_native(context, all_.native, pause.pid, all_.migrate_timeout,
                [this, ticket, pid = pause.pid](ProcessContext& own, const Result<Term>& access) {
                  if (!access) return fail(own, ticket, access.error());
-                 report(own, ticket, {.instance = {pid, *access, true}});
+                 report(own, ticket, {.instance = {pid, *access, true}, .idle = true});
                });
 }
 
@@ -240,8 +240,12 @@ void Instances::host_done(ProcessContext& context, const Term& term, const Term&
   if (!term.is_tuple(3) || !term[2].is_int64()) return;
   const Ticket ticket{term[0].is_atom("true") ? handoff::Side::source : handoff::Side::target,
                       term[1], handoff::Number{term[2].to_int64()}};
-  if (result.is_tagged("paused", 2))
-    return report(context, ticket, {.instance = {result[1], result[1], is_native(ticket.id)}});
+  if (result.is_tagged("paused", 2) || result.is_tagged("idle", 2))
+    return report(context, ticket,
+                  {.instance = {result[1], result[1], is_native(ticket.id)},
+                   .idle = result[0].is_atom("idle")});
+  if (result.is_tagged("passivated", 2)) return passivated(context, ticket, result[1]);
+  if (result.is_tagged("busy", 2)) return not_passivated(context, ticket, result[1]);
   if (result.is_tagged("transferred", 3)) {
     const Callback ran =
         callback_that_ran(Callback::none, tuple(atom("$supervisorring_ran"), result[1]));

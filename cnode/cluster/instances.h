@@ -65,6 +65,11 @@ class Instances {
   void call_on_target(ProcessContext&, const Ticket&, const handoff::Transfer&, handoff::Callback);
   void seal(ProcessContext&, const Ticket&, const Term& pid, NativeSeal, handoff::Done);
 
+  // instances_passivation.cpp
+  void run(ProcessContext&, const Ticket&, const handoff::Passivate&);
+  void passivated(ProcessContext&, const Ticket&, const Term& pid);
+  void not_passivated(ProcessContext&, const Ticket&, const Term& pid);
+
   // instances_candidates.cpp
   void run(ProcessContext&, const Ticket&, const handoff::Start&);
   void run(ProcessContext&, const Ticket&, const handoff::Adopt&);

@@ -132,8 +132,14 @@ struct Absorb {
 };
 // Kills the candidate. It is not answered.
 struct Discard {};
+// Terminates a paused server on demand without a successor, if it is idle: no request waits for it,
+// and it has no timers or subscriptions. Otherwise it stays paused.
+struct Passivate {
+  Instance instance;
+};
 
-using Verb = std::variant<Pause, Transfer, Stop, Resume, Retire, Start, Adopt, Absorb, Discard>;
+using Verb =
+    std::variant<Pause, Transfer, Stop, Resume, Retire, Start, Adopt, Absorb, Discard, Passivate>;
 
 struct Ticket {
   Side side;
@@ -153,6 +159,7 @@ struct Done {
   Term state = {};                     // Transfer, Stop: as in Commit
   Callback callback = Callback::none;  // Transfer, Absorb: the function of the user that ran
   bool disturbed = false;              // Transfer: the instance served another caller meanwhile
+  bool idle = false;                   // Pause: Passivate may succeed. Passivate: it has
 };
 
 // ---- effects ---------------------------------------------------------------------------------

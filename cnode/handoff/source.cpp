@@ -295,7 +295,14 @@ void Source::done(const Ticket& ticket, const Done& done, Instant now) {
   if (handoff.phase == Phase::transferring) return transferred(handoff, done, now);
   if (handoff.phase == Phase::pausing) handoff.plan.instance = done.instance;
   else if (handoff.phase == Phase::stopping) handoff.state = done.state;
-  else return;
+  else if (handoff.phase != Phase::passivating) return;
+  if (done.idle && handoff.phase == Phase::passivating) {
+    finish(handoff, now);
+    outcomes_.back().passivated = true;
+    return;
+  }
+  if (done.idle && handoff.plan.may_passivate && !handoff.there)
+    return command(handoff, Phase::passivating, Passivate{handoff.plan.instance});
   if (handoff.stopped) effects_.emplace_back(Record{ticket.id, std::nullopt});
   if (std::exchange(handoff.interrupted, false))
     return fail(handoff, "the connection went", true, now);
@@ -357,7 +364,9 @@ void Source::instance_is(const Term& id, const Term& pid, Instant now) {
 
 void Source::interrupted(const Term& node, Instant now) {
   for (auto& [id, handoff] : handoffs_)
-    if (handoff.plan.target == node && handoff.phase == Phase::stopping) handoff.interrupted = true;
+    if (handoff.plan.target == node &&
+        (handoff.phase == Phase::stopping || handoff.phase == Phase::passivating))
+      handoff.interrupted = true;
   const auto is_open = [&](const Handoff& handoff) {
     return handoff.plan.target == node && handoff.phase < Phase::committing &&
            handoff.phase != Phase::stopping;
@@ -464,7 +473,8 @@ std::string Source::doing(const Term& id) const {
                                             "being handed to ",
                                             "waiting to send its state to ",
                                             "its state is on the way to ",
-                                            "forwarding to "};
+                                            "forwarding to ",
+                                            "being passivated for "};
   const auto found = handoffs_.find(id);
   if (found == handoffs_.end()) return "";
   return kPhases[static_cast<std::size_t>(found->second.phase)] +

@@ -10,6 +10,10 @@
 // target runs the child already, the handoff becomes a merge. The target may be this member, which
 // replaces an instance by a fresh one.
 //
+// A server on demand that turns out to be idle goes from `pausing` to `passivating`, and that is
+// all: its state is in the store, and its next request activates it at its owner. Any other goes on
+// in its order, which activates it at the target, or leaves it here if that fails.
+//
 // Only so many children are paused at once. The others wait in the phase `queued`, which comes
 // before `pausing`, and go on serving requests.
 //
@@ -68,6 +72,7 @@ struct Plan {
   Purpose purpose = Purpose::move;
   Peer peer = Peer::current;
   bool beside_beam = false;  // this member is a BEAM, where even a C++ child has migrate/3
+  bool may_passivate = false;
 };
 
 struct Outcome {
@@ -75,7 +80,8 @@ struct Outcome {
   Purpose purpose;
   Duration took;
   std::optional<std::string> failure;
-  bool transient = false;  // the target was only not ready, or things have changed
+  bool transient = false;   // the target was only not ready, or things have changed
+  bool passivated = false;  // the target has not heard of it
 };
 
 class Source {
@@ -128,6 +134,7 @@ class Source {
   bool holds(const Term& id) const { return handoffs_.at(id).phase != Phase::retiring; }
   bool is_paused(const Term& id) const { return handoffs_.at(id).paused; }
   bool has_stopped(const Term& id) const { return handoffs_.at(id).stopped; }
+  bool passivates(const Term& id) const { return handoffs_.at(id).phase == Phase::passivating; }
   bool is_past_return(const Term& id) const;
 
  private:
@@ -142,6 +149,7 @@ class Source {
     ready,
     committing,
     retiring,
+    passivating,
   };
   struct Handoff {
     Plan plan;
@@ -151,7 +159,7 @@ class Source {
     std::optional<Instant> deadline = {};
     std::optional<Instant> admitted = {};  // since then it counts as paused
     bool paused = false, stopped = false;
-    bool interrupted = false;  // while it was stopping
+    bool interrupted = false;  // while it was stopping or passivating
     std::optional<Instance> there = {};
     Term lineage_there = {};  // in a merge
     Revision revision = {};   // of the saved state, when the candidate was asked for

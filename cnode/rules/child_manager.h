@@ -16,6 +16,7 @@
 #include "handoff/source.h"
 #include "handoff/target.h"
 #include "ownership/directory.h"
+#include "rules/activation_trials.h"
 #include "rules/move_rate.h"
 #include "rules/named_children.h"
 #include "rules/route.h"
@@ -150,6 +151,11 @@ class ChildManager {
   // Stops an idle instance. Its requests wait until it has left the table, and then activate the
   // child again. Nothing happens to an instance that is being handed off.
   void passivate(const Term& id, const Term& pid, Instant now);
+  // Takes the place of command_done() for a handoff::Passivate that has ended the instance. It has
+  // no effects before the next input.
+  void passivated_for_move(const handoff::Ticket& ticket, Instant now) {
+    out_.done(ticket, {.idle = true}, now);
+  }
   // Passivates the oldest instances, until at most `most` are left.
   void evict_down_to(std::size_t most, Instant now);
 
@@ -290,6 +296,8 @@ class ChildManager {
   void depose(const Term& id);
 
   // child_manager_passivation.cpp
+  // Returns nullopt for a child that only a handoff can move. REQUIRES: it runs here.
+  std::optional<ActivationTrials::Subject> trial_for(const Term& id, const Term& target) const;
   void follow_passivation(const Term& id, Instant now);
 
   // child_manager_holders.cpp
@@ -328,6 +336,7 @@ class ChildManager {
   handoff::Effects handoff_effects_;
   handoff::Target in_{handoff_effects_};
   handoff::Source out_;
+  ActivationTrials trials_;  // of this view
   OrderedTable<Term, std::monostate> to_move_, to_review_;
   OrderedTable<Term, std::monostate> to_review_with_room_;  // these need a handoff of their own
   std::unordered_set<Term> duplicated_;  // to review when the other instance has been merged

@@ -90,6 +90,8 @@ void ChildManager::begin_handoffs(Instant now) {
     const bool goes = child && child->owner && !is_ours(child) && moves(*child) && !moves(id) &&
                       !ending_.contains(id) && !passivating_.contains(id) &&
                       children_.running(id).has_value();
+    const auto trial = goes ? trial_for(id, *child->owner) : std::nullopt;
+    if (trial && trials_.is_awaited(*trial, now)) return;
     if (goes && move_rate_ && !move_rate_->take(now)) return;
     to_move_.erase(to_move_.begin());
     if (goes && is_over(id, *child)) effects_.add(MgrStop{id});
@@ -131,9 +133,13 @@ void ChildManager::begin_handoff(const Term& id, const Term& target, handoff::Pu
   // Between C nodes the state travels with the commit, and not through the store.
   const bool by_state =
       !plan.beside_beam && (target == members_.self() || kind == PeerKind::runs_it);
+  if (const auto trial = trial_for(id, target)) {
+    plan.may_passivate = trials_.has_passed(*trial);
+    trials_.begin(id, *trial, now);
+  }
   if (purpose == Purpose::replay) plan.order = Order::start_first;
   else if (local_->flags().handoff == HandoffOrder::stop_first) plan.order = Order::stop_first;
-  else if (saved_->has(id) && !by_state && !mutated(Mutation::early_read))
+  else if (plan.may_passivate || (saved_->has(id) && !by_state && !mutated(Mutation::early_read)))
     plan.order = Order::pause_first;
   out_.begin(std::move(plan), now);
 }
@@ -141,8 +147,12 @@ void ChildManager::begin_handoff(const Term& id, const Term& target, handoff::Pu
 void ChildManager::conclude(const handoff::Outcome& outcome, Instant now) {
   const Term& id = outcome.id;
   const bool local = outcome.target == members_.self();
+  trials_.conclude(outcome);
   if (local) {
     conclude_local(outcome);
+  } else if (outcome.passivated) {
+    history_.moves.add(outcome.took);
+    retries_.erase(id);
   } else if (!outcome.failure) {
     history_.moves.add(outcome.took);
     note_went(id, outcome.target, now);

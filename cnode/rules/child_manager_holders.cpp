@@ -25,6 +25,7 @@ void ChildManager::fence(Instant now) {
 
 void ChildManager::view_activated(ViewNumber view, NodeSet runners, Instant now) {
   ownership_ = Ownership::recorded;
+  trials_ = {};
   for (const Term& node : out_.undecided())
     if (runners.contains(node)) out_.repeat_commits(node);
     else out_.lost(node, now);
@@ -213,6 +214,7 @@ Route ChildManager::route(const Term& id, Need need, Instant now) const {
   const Route here{Route::Kind::here}, wait{Route::Kind::wait};
   const bool looks = need == Need::process || need == Need::name;
   if (out_.contains(id)) {
+    if (out_.passivates(id)) return wait;
     if (need == Need::name || need == Need::exec) return out_.is_paused(id) ? wait : here;
     if (need == Need::process) return children_.running(id) && out_.holds(id) ? here : wait;
     if (need == Need::end) return out_.is_past_return(id) ? wait : here;

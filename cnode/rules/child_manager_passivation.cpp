@@ -19,6 +19,18 @@ void ChildManager::evict_down_to(std::size_t most, Instant now) {
   });
 }
 
+// States that have diverged are merged by a handoff.
+std::optional<ActivationTrials::Subject> ChildManager::trial_for(const Term& id,
+                                                                 const Term& target) const {
+  if (!local_->flags().on_demand || !children_.running(id)->spec.is_on_demand() ||
+      ownership_ != Ownership::recorded || target == members_.self())
+    return std::nullopt;
+  const Standing standing = saved_->standing(id);
+  if (standing == Standing::stale || standing == Standing::diverged || saved_->has_branches(id))
+    return std::nullopt;
+  return ActivationTrials::Subject{target, saved_->has_state(id)};
+}
+
 // An instance that crashes meanwhile is restarted, and may have missed its handoff.
 void ChildManager::follow_passivation(const Term& id, Instant now) {
   const auto found = passivating_.find(id);

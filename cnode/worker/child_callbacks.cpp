@@ -63,7 +63,7 @@ void ChildStrand::dispatch(ChildEvent& event) {
     case Event::answer_error: return handle_answer(event.number, false, event.term);
     case Event::flush:
       save_checkpoint(), save_server();
-      return act({Action::flushed, {}, {}, event.number});
+      return act({Action::flushed, {}, Term::boolean(is_idle_server()), event.number});
     case Event::stop: return handed_off_ = event.number == 1, handle_stop(event.term);
     case Event::freeze: return handle_freeze(event.number, !event.term.is_atom("no_state"));
     case Event::unfreeze: return handle_unfreeze();
@@ -123,6 +123,13 @@ void ChildStrand::reply(const Term& from, Term value) {
 void ChildStrand::save_server() {
   if (server_ && state_ == State::running && !is_suspended())
     guarded("save_state", [&] { server_->settle(); });
+}
+
+// One continuation is that of the timer for `passivate_after`.
+bool ChildStrand::is_idle_server() {
+  return server_ && !holds_messages() && !has_contacts_ && work().timers.empty() &&
+         work().monitors.empty() &&
+         work().continuations.size() == (identity_.server->passivate_after ? 1U : 0U);
 }
 
 void ChildStrand::note_server_change() {

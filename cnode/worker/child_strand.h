@@ -91,7 +91,7 @@ struct ChildAction {
     end_stream,    // to: its alias, term: the last event, or []
     join,          // term: the membership (memberships.h), number: the request
     leave,         // term: the membership
-    flushed,       // number: the request
+    flushed,       // number: the request. term: true for an idle server on demand
     end,           // term: the exit reason
   };
   Kind kind;
@@ -196,7 +196,14 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   const Term& pid() const { return identity_.pid; }
   const Term& node() const { return home_->node; }
   Term make_ref();
-  void act(ChildAction action) { work().actions.push_back(std::move(action)); }
+  void act(ChildAction action) {
+    using enum ChildAction::Kind;
+    const ChildAction::Kind kind = action.kind;
+    if (kind == send || kind == cast || kind == call || kind == erpc || kind == link ||
+        kind == join)
+      has_contacts_ = true;
+    work().actions.push_back(std::move(action));
+  }
   void reply(const Term& from, Term value);
   // At the end of this turn the state is saved, once for all that want it.
   void checkpoint(std::optional<Term> reply);  // {From, Reply}
@@ -283,6 +290,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void crash(Term reason);
   void serve(const GenServer::From& from, const Term& request);
   void save_server();
+  bool is_idle_server();
   void note_server_change();
   bool wants_checkpoint() const { return work_ && work_->checkpoint; }
   enum class CallTerminate : bool { no, yes };
@@ -300,6 +308,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   bool is_actor_ = false;            // set before `init_done`
   bool handed_off_ : 1 = false;      // the strand only
   bool merged_ : 1 = false;          // the strand only
+  bool has_contacts_ : 1 = false;    // the strand only. It may have subscribed to something
   State state_ = State::fresh;       // the strand only
   bool scheduled_ = false;           // guarded by mutex_
   SmallMutex mutex_;                 // guards the next block

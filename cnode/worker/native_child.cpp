@@ -193,7 +193,8 @@ void NativeChild::handle_system(ProcessContext& context, const Term& message) {
 // `stop` and `wait` are answered by the end of the process.
 void NativeChild::handle_control(ProcessContext& context, const Term& from, const Term& request) {
   const std::string_view what = request[1].atom_name();
-  if (what == "stop") return strand_->push_urgent({Event::stop, 0, 0, atom("shutdown")});
+  if (what == "stop") return strand_->push_urgent({Event::stop, 0, 0, request[2]});
+  if (what == "is_idle") return context.reply(from, Term::boolean(is_idle()));
   if (what == "pause") return handle_control_pause(context, from, request[2]);
   if (what == "halt") return handle_control_halt(context, from);
   if (what == "forward") return handle_control_forward(context, from, request[2]);
@@ -250,7 +251,7 @@ void NativeChild::perform(ProcessContext& context, ChildAction& action) {
       if (rare_ && rare_->deferred.erase(action.to) > 0) check_drained(context);
       return;
     case Action::deferred: return note_deferred(context, action);
-    case Action::flushed: return flushed(context, action.number);
+    case Action::flushed: return flushed(context, action);
     case Action::cast: return context.send(action.to, tuple(atom("$gen_cast"), action.term));
     case Action::call:
     case Action::erpc: return perform_request(context, action);

@@ -84,7 +84,8 @@ class NativeChild : public Process {
   void note_deferred(ProcessContext&, const ChildAction&);
   bool has_open_calls(Instant now) const;
   void handle_control_pause(ProcessContext&, const Term& from, const Term& patience_ms);
-  void flushed(ProcessContext&, std::uint64_t request);
+  void flushed(ProcessContext&, const ChildAction&);
+  bool is_idle() const;
   void check_drained(ProcessContext&);
   void answer_asker(ProcessContext&, const Term& value);
   void handle_hand_message(ProcessContext&, const Term& message);
@@ -144,6 +145,7 @@ class NativeChild : public Process {
     Term way_in;               // the pid by which migrate/3 gets at the child
     std::deque<Term> waiting;  // what came for it otherwise
     std::size_t bytes = 0;     // of that
+    bool was_idle = false;     // when it had handled the messages from before the pause
   };
   // What few children need.
   struct Rare {

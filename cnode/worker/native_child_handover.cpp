@@ -70,14 +70,19 @@ void NativeChild::handle_control_pause(ProcessContext& context, const Term& from
 }
 
 // The messages from before the pause have been handled. Open calls may need other messages.
-void NativeChild::flushed(ProcessContext& context, std::uint64_t request) {
-  if (phase_ != Phase::flushing || request != rare_->request) return;
+void NativeChild::flushed(ProcessContext& context, const ChildAction& action) {
+  if (phase_ != Phase::flushing || action.number != rare_->request) return;
+  rare_->handing->was_idle = action.term.is_atom("true") && !has_open_calls(context.time().now);
   phase_ = Phase::draining;
   check_drained(context);
   if (phase_ != Phase::draining) return;
   rare_->handing->bytes = 0;
   for (Term& message : std::exchange(rare_->handing->waiting, {}))
     deliver(context, std::move(message));
+}
+
+bool NativeChild::is_idle() const {
+  return phase_ == Phase::paused && rare_->handing->was_idle && rare_->handing->waiting.empty();
 }
 
 void NativeChild::check_drained(ProcessContext& context) {

@@ -136,7 +136,7 @@ Term start_native(ProcessContext& context, NativeRuntime& runtime, NativeStart s
 }
 
 void stop_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
-                 NativeShutdown how, NativeStopContinuation then) {
+                 NativeShutdown how, NativeStopContinuation then, const Term& reason) {
   context.unlink(pid);
   if (std::holds_alternative<NativeKill>(how))
     return kill_native(context, runtime, pid, std::move(then));
@@ -146,7 +146,7 @@ void stop_native(ProcessContext& context, NativeRuntime& runtime, const Term& pi
       return kill_native(own, runtime, pid, then);
     then(own, result.value);
   };
-  context.call(pid, control(runtime, "stop"), {std::get<Duration>(how)}, gone);
+  context.call(pid, control(runtime, "stop", reason), {std::get<Duration>(how)}, gone);
 }
 
 void when_released(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
@@ -178,6 +178,11 @@ void pause_native(ProcessContext& context, NativeRuntime& runtime, const Term& p
 
 void resume_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid) {
   context.send(pid, control(runtime, "resume"));
+}
+
+void is_native_idle(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                    Duration timeout, NativeContinuation then) {
+  context.call(pid, control(runtime, "is_idle"), {timeout}, replying(std::move(then), "it ended"));
 }
 
 void seal_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid, NativeSeal how,

@@ -130,7 +130,7 @@ using NativeStopContinuation = std::function<void(ProcessContext&, Term reason)>
 // `then` gets the exit reason, `noproc` when the child was gone already. No 'EXIT' arrives from it.
 // REQUIRES: called by the child's parent.
 void stop_native(ProcessContext&, NativeRuntime&, const Term& pid, NativeShutdown,
-                 NativeStopContinuation then);
+                 NativeStopContinuation then, const Term& reason = atom("shutdown"));
 
 // `then` runs as soon as the code of the ended child `pid` has returned.
 void when_released(ProcessContext&, NativeRuntime&, const Term& pid,
@@ -155,6 +155,11 @@ void pause_native(ProcessContext&, NativeRuntime&, const Term& pid, Duration tim
 void resume_native(ProcessContext&, NativeRuntime&, const Term& pid);
 
 // REQUIRES of all that follow: the child is paused.
+
+// `then` gets true for a server on demand that is nothing but its saved state: no message waits for
+// it, and it has arranged for none to come.
+void is_native_idle(ProcessContext&, NativeRuntime&, const Term& pid, Duration timeout,
+                    NativeContinuation then);
 
 // Stops the child between two messages. `then` gets {State} from save_state(), or [].
 enum class NativeSeal : bool { bare, with_state };

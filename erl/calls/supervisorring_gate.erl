@@ -10,6 +10,7 @@
 %%   resume     delivers what was held
 %%   retire     sends what was held to the successor, and terminates the instance
 %%   passivate  pauses, has the instance end itself, and activates the child for what was held
+%%   passivate_paused  terminates a paused instance without a successor, unless something waits
 %%
 %% Casts to a child that does not run wait at its owner until it does. A cast that has been answered
 %% is in the child's mailbox or held by one gate, so the order of one caller's casts is kept.
@@ -26,6 +27,7 @@
               | {adopt, pid(), Place :: pos_integer()}
               | resume
               | {passivate, pid(), Ms :: pos_integer()}
+              | {passivate_paused, pid()}
               | {retire, Old :: pid(), Successor :: pid(), ByPid :: boolean()}.
 -export_type([verb/0]).
 
@@ -200,6 +202,19 @@ execute({adopt, Pid, Place}, Key, Command, #gate{paused = Paused} = State) ->
     case supervisorring_estate:adopt(Key, Pid, Place) of
         true -> report(Key, Command, adopted), set_pause(Key, Pause, State);
         false -> report(Key, Command, gone), State
+    end;
+execute({passivate_paused, Pid}, Key, Command, #gate{paused = Paused} = State) ->
+    IsIdle = supervisorring_waiting:is_empty(Key, State#gate.waiting) andalso
+        process_info(Pid, message_queue_len) =:= {message_queue_len, 0},
+    case Paused of
+        #{Key := #pause{pid = Pid, guard = Guard}} when IsIdle, is_pid(Guard) ->
+            supervisorring_estate:retire(Pid),
+            report(Key, Command, {passivated, Pid}),
+            supervisorring_transfer:passivate(Guard),
+            State#gate{paused = maps:remove(Key, Paused)};
+        _ ->
+            report(Key, Command, {busy, Pid}),
+            State
     end;
 execute(resume, Key, _Command, State) -> resume(Key, State);
 execute({retire, Old, Successor, ByPid}, Key, Command, #gate{paused = Paused} = State) ->

@@ -10,7 +10,7 @@
 %% The invariants are those of cnode/worker/server_layer.h. One callback of the gen_server handles
 %% all messages that wait, and then saves, so a handoff never finds an unsaved state.
 
--export([start_link/3]).
+-export([start_link/3, only_serves/1]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
 
 -type id() :: supervisorring:id().
@@ -60,6 +60,16 @@
 -spec start_link(module(), id(), PassivateAfter :: timeout()) -> gen_server:start_ret().
 start_link(Module, Id, PassivateAfter) ->
     gen_server:start_link(?MODULE, {Module, Id, PassivateAfter}, []).
+
+%% @private
+%% Tells whether this starts a server that need not run between requests. Timers and subscriptions
+%% are set up in activate/2, or arrive in handle_info/2.
+-spec only_serves(Start :: {module(), atom(), [term()]} | module()) -> boolean().
+only_serves({?MODULE, start_link, [Module | _]}) ->
+    not lists:any(fun(Callback) -> erlang:function_exported(Module, Callback, 2) end,
+                  [activate, handle_info, migrate]);
+only_serves(_Start) ->
+    false.
 
 %% @private
 -spec init({module(), id(), timeout()}) -> {ok, server()} | {stop, Reason :: term()}.

@@ -8,7 +8,7 @@
 
 -include("../supervisorring.hrl").
 
--export([start/2, suspend/3, transfer/4, resume/1, retire/3, is_callback/0]).
+-export([start/2, suspend/3, transfer/4, resume/1, retire/3, passivate/1, is_callback/0]).
 -export([runner/2]).
 
 -type call() :: {module(), migrate | conflict, [Child :: tuple() | pid()]}.
@@ -23,8 +23,10 @@
 
 %% For the calls that were left in the mailbox, whose own timeouts are not known here.
 -define(FORWARD_MS, 5000).
+%% The shutdown time of a server on demand.
+-define(TERMINATE_MS, 5000).
 
-%% Starts the guard of that instance. It ends after resume/1 or retire/3.
+%% Starts the guard of that instance. It ends after resume/1, retire/3 or passivate/1.
 -spec start(supervisorring_estate:key(), pid()) -> pid().
 start(Key, Pid) ->
     spawn(fun() ->
@@ -47,6 +49,10 @@ resume(Guard) -> tell(Guard, resume).
 -spec retire(Guard :: pid(), Old :: pid(), Successor :: pid()) -> ok.
 retire(Guard, Old, Successor) -> tell(Guard, {retire, Old, Successor}).
 
+%% Terminates a suspended server on demand. The program does that for a C++ one.
+-spec passivate(Guard :: pid()) -> ok.
+passivate(Guard) -> tell(Guard, passivate).
+
 %% Whether the calling process runs migrate/3 or conflict/3.
 -spec is_callback() -> boolean().
 is_callback() -> get(?MODULE) =:= runner.
@@ -62,16 +68,34 @@ loop(#guard{key = Key, pid = Pid} = Guard) ->
             Suspended = Guard#guard{suspended = true},
             Report(Command, case system(suspend, Suspended, Ms) of
                                 timeout -> {raised, suspend, timeout};
-                                _ -> {paused, Pid}
+                                _ -> {paused_or_idle(Suspended, Ms), Pid}
                             end),
             loop(Suspended);
         {?ORDER, {transfer, Command, Call, Ms}} ->
             Report(Command, run(Call, Ms, Guard)),
             loop(Guard#guard{suspended = true});
         {?ORDER, resume} -> release(Guard);
+        {?ORDER, passivate} -> Guard#guard.is_otp andalso terminate(Guard);
         {?ORDER, {retire, Old, Successor}} ->
             Old =:= Pid andalso forward_mailbox(Successor, Guard),
             stop_if_retired(Old)
+    end.
+
+%% The program knows more of a C++ server, once its proxy has passed on all that it was sent.
+paused_or_idle(#guard{key = {Sup, _}, pid = Pid} = Guard, Ms) ->
+    IsIdle = case supervisorring_on_demand:is(Sup, 0) andalso supervisorring_estate:child_of(Pid) of
+                 #child{kind = proxy} ->
+                     system({debug, {remove, ?MODULE}}, Guard#guard{is_otp = true}, Ms) =:= ok;
+                 #child{spec = #{start := Start}} -> supervisorring_server:only_serves(Start);
+                 #child{spec = {_, Start, _, _, _, _}} -> supervisorring_server:only_serves(Start);
+                 _ -> false
+             end,
+    case IsIdle of true -> idle; false -> paused end.
+
+terminate(#guard{pid = Pid, monitor = Monitor} = Guard) ->
+    _ = send_system({terminate, {shutdown, passivated}}, Guard),
+    receive {'DOWN', Monitor, process, _, _} -> true
+    after ?TERMINATE_MS -> exit(Pid, kill)
     end.
 
 -spec release(#guard{}) -> no_return().

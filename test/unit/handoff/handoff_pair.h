@@ -16,8 +16,8 @@ inline const Term kHolder = atom("a"), kNext = atom("b"), kId = atom("child");
 inline constexpr Order kOrders[] = {Order::start_first, Order::pause_first, Order::stop_first};
 inline constexpr const char* kStepNames[] = {"offer",   "commit",  "open",    "abort", "vacant",
                                              "started", "running", "refused", "taken"};
-inline constexpr const char* kVerbNames[] = {"Pause", "Transfer", "Stop",   "Resume", "Retire",
-                                             "Start", "Adopt",    "Absorb", "Discard"};
+inline constexpr const char* kVerbNames[] = {"Pause", "Transfer", "Stop",   "Resume",  "Retire",
+                                             "Start", "Adopt",    "Absorb", "Discard", "Passivate"};
 
 struct FakeSavedStates : SavedStates {
   Standing standing(const Term&) const override { return stands; }
@@ -106,6 +106,7 @@ class HandoffPair {
   Member a{kHolder}, b{kNext};
   bool native = true;        // false: migrate carries the state, and not the commit
   bool has_callback = true;  // migrate or conflict
+  bool idle = true;          // Passivate succeeds
   int disturbed = 0;         // so many transfers are
   std::string failing;       // this command fails, at every attempt
   bool falls_back = false;   // migrate runs in place of conflict
@@ -158,7 +159,11 @@ class HandoffPair {
 
   std::optional<Done> run(Member& m, const Pause& pause) {
     m.paused = true;
-    return Done{.instance = {pause.pid, pause.pid, native}};
+    return Done{.instance = {pause.pid, pause.pid, native}, .idle = true};
+  }
+  std::optional<Done> run(Member& m, const Passivate&) {
+    if (idle) m.pid = Term();
+    return Done{.idle = idle};
   }
   std::optional<Done> run(Member& m, const Transfer& transfer) {
     EXPECT_TRUE(m.paused) << "the state is read while the instance serves requests";

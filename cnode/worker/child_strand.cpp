@@ -193,9 +193,16 @@ int ChildStrand::handle_mailbox() {
     if (is_blocked(congested | suspended)) break;
     std::optional<ChildEvent> event = next_event();
     if (!event) break;
+    if (server_ && handled > 0) {
+      note_server_change();
+      // That has begun a save if the state is large.
+      if (holds_messages() && !is_answer(*event)) {
+        work_->postponed.push_front(*std::move(event));
+        continue;
+      }
+    }
     work_->handled_bytes += event->size;
     if (handled++ == 0) began = std::chrono::steady_clock::now();
-    else if (server_) note_server_change();
     if (state_ == State::ended) break;
     dispatch(*event);
     if (server_ && !is_suspended()) server_->note_handler_done();

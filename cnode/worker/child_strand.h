@@ -66,6 +66,7 @@ struct ChildAction {
   enum class Kind : std::uint8_t {
     send,          // to, term
     reply,         // to: From, term
+    fail_call,     // to: From, term: the reason
     cast,          // to, term
     call,          // to, term, number: the request, delay
     erpc,          // to: node, term: {Module, Function, Arguments}, number, delay

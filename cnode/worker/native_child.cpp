@@ -247,7 +247,9 @@ void NativeChild::perform(ProcessContext& context, ChildAction& action) {
     case Action::leave: return perform_membership(context, action);
     case Action::send: return context.send(action.to, action.term);
     case Action::reply:
-      context.reply(action.to, action.term);
+    case Action::fail_call:
+      if (action.kind == Action::reply) context.reply(action.to, action.term);
+      else context.fail_call(action.to, action.term);
       if (rare_ && rare_->deferred.erase(action.to) > 0) check_drained(context);
       return;
     case Action::deferred: return note_deferred(context, action);

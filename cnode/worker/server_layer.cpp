@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <stdexcept>
 
+#include "supervisorring/external_format.h"
 #include "term/answer.h"
 #include "worker/child_strand.h"
 
@@ -13,6 +14,9 @@ constexpr std::int64_t kRecordFormat = 1;
 constexpr const char* kStateVersion = "__version__";
 // The request that has activated a server may take longer to arrive than `passivate_after`.
 constexpr Duration kFirstRequest = std::chrono::seconds(1);
+// The store takes 1 MiB, which includes the supervisor's name and its own fields.
+constexpr std::size_t kSurelyFitsBytes = (1U << 20) - 4'096;
+constexpr std::size_t kRequestEntryBytes = 40;  // without its key and its reply
 
 Instant steady_time(const ChildStrand& strand) {
   const auto& clock = strand.home().clock;
@@ -58,6 +62,7 @@ Term ServerLayer::current_state() { return worker_.save_state().value_or(atom("n
 
 void ServerLayer::begin() {
   saved_state_ = current_state();
+  savepoint_ = {saved_state_};
   used_at_ = steady_time(strand_) + kFirstRequest;
   if (options_.passivate_after) await_idleness(*options_.passivate_after);
 }
@@ -72,6 +77,7 @@ void ServerLayer::load(const Term& record) {
   requests_ = RequestTable(record[4], record[5]);
   worker_.load_state(has_version ? with_version(state, version) : state);
   saved_state_ = current_state();
+  savepoint_ = {saved_state_};
 }
 
 Term ServerLayer::state_in(const Term& record) {
@@ -80,6 +86,7 @@ Term ServerLayer::state_in(const Term& record) {
 }
 
 Term ServerLayer::record() {
+  savepoint_.reset();
   unsaved_.clear();
   return to_record(current_state());
 }
@@ -96,6 +103,7 @@ Term ServerLayer::to_record(const Term& state) {
 
 std::optional<Term> ServerLayer::admit(const Term& from, const Term& request) {
   used_at_ = steady_time(strand_);
+  if (savepoint_) savepoint_->from = from;
   if (!request.is_tagged("$request", 6) || !request[2].is_int64() || !request[3].is_int64())
     return request;
   const Term& key = request[1];
@@ -107,6 +115,8 @@ std::optional<Term> ServerLayer::admit(const Term& from, const Term& request) {
   }
   requests_.begin(key, WallMs{request[3].to_int64()});
   open_.emplace(from, key);
+  if (savepoint_) savepoint_->key = key;
+  if (overhead_) *overhead_ += external_form(key).size() + kRequestEntryBytes;
   unsaved_.insert(key);
   last_call_ = from;
   must_save_ = must_save_ || request[4].is_atom("true");
@@ -127,6 +137,7 @@ void ServerLayer::reply(const Term& from, Term value) {
   if (open.empty()) return replies_.push_back({from, std::move(value), std::nullopt});
   const Term result = ok_answer(std::move(value));
   requests_.answer(open.mapped(), result);
+  if (overhead_) *overhead_ += external_form(result).size();
   // It has been saved as a request without a reply.
   must_save_ = must_save_ || !unsaved_.contains(open.mapped());
   replies_.push_back({from, result, open.mapped()});
@@ -140,9 +151,26 @@ void ServerLayer::blame_last_call(const Term& reason) {
 
 // ---- saving ----------------------------------------------------------------------------------
 
+bool ServerLayer::surely_fits(const Term& state) {
+  if (!overhead_) overhead_ = external_form(tuple(strand_.child().id, requests_.to_term())).size();
+  return *overhead_ + external_form(state).size() <= kSurelyFitsBytes;
+}
+
+void ServerLayer::note_change() {
+  Term state = current_state();
+  must_save_ = must_save_ || state != saved_state_;
+  if (is_saving_) return;
+  const bool has_grown =
+      must_save_ && (!savepoint_ || savepoint_->key || state != savepoint_->state);
+  if (has_grown && !surely_fits(state)) return settle();
+  savepoint_ = {std::move(state), replies_.size(), must_save_};
+}
+
 void ServerLayer::settle() {
   if (is_saving_) return;
   const Term state = current_state();
+  std::optional<Savepoint> savepoint = std::exchange(savepoint_, Savepoint{state});
+  overhead_.reset();
   if (!std::exchange(must_save_, false) && state == saved_state_) {
     for (const Reply& reply : std::exchange(replies_, {})) {
       if (reply.key && unsaved_.erase(*reply.key) > 0) requests_.forget(*reply.key);
@@ -151,43 +179,80 @@ void ServerLayer::settle() {
     if (stop_reason_) throw GenServer::Exit{*stop_reason_};
     return;
   }
-  saved_state_ = state;
+  Save save{std::exchange(replies_, {}), std::exchange(saved_state_, state), std::move(savepoint)};
   unsaved_.clear();
   is_saving_ = true;
   strand_.request({ChildAction::Kind::checkpoint, {}, tuple(to_record(state), Term())},
-                  [this, replies = std::exchange(replies_, {})](const Answer& answer) {
-                    saved(replies, answer);
-                  });
+                  [this, save = std::move(save)](const Answer& answer) { saved(save, answer); });
 }
 
 // The saved state must not have an entry for the request that is only about to run.
 void ServerLayer::settle_earlier() {
   if (replies_.empty() && current_state() == saved_state_) return;
   const auto open = last_call_ ? open_.find(*last_call_) : open_.end();
-  if (open == open_.end()) return settle();
+  const Savepoint next = std::exchange(savepoint_, std::nullopt).value_or(Savepoint{});
+  const auto settle_without_next = [&] {
+    settle();
+    savepoint_ = {.state = saved_state_, .from = next.from, .key = next.key};
+  };
+  if (open == open_.end()) return settle_without_next();
   const Term key = open->second;
   const WallMs until = requests_.until(key);
   const bool must_save = must_save_;
   requests_.forget(key);
-  settle();
+  settle_without_next();
   requests_.begin(key, until);
   unsaved_.insert(key);
   must_save_ = must_save;
 }
 
 // Callers repeat their requests at the successor, unless the store has refused this very state.
-void ServerLayer::saved(const std::vector<Reply>& replies, const Answer& answer) {
+void ServerLayer::saved(const Save& save, const Answer& answer) {
   is_saving_ = false;
   if (answer.ok) {
-    for (const Reply& reply : replies) send(reply);
+    for (const Reply& reply : save.replies) send(reply);
     return;
   }
   const Term reason = tuple(atom("not_saved"), answer.value[1]);
   last_call_.reset();
-  for (const Reply& reply : replies)
+  if (reason[1].is_binary() && undo_last_message(save, reason)) return settle();
+  for (const Reply& reply : save.replies)
     if (reply.key && reason[1].is_binary())
       send({reply.from, tuple(atom("failed"), reason), reply.key});
   throw GenServer::Exit{tuple(atom("shutdown"), reason)};
+}
+
+// Returns false if more than that message depends on the refused state, or if the worker does not
+// return to the earlier one.
+bool ServerLayer::undo_last_message(const Save& refused, const Term& reason) {
+  if (!refused.savepoint || !replies_.empty() || current_state() != saved_state_) return false;
+  const Savepoint& before = *refused.savepoint;
+  const auto later = refused.replies.begin() + static_cast<std::ptrdiff_t>(before.replies);
+  const auto is_for_another = [&](const Reply& reply) { return reply.from != before.from; };
+  if (std::any_of(later, refused.replies.end(), is_for_another)) return false;
+  // Only an exit reaches a plain caller without an alias.
+  if (before.from && !before.key && (*before.from)[1].type() != TermType::list) return false;
+  worker_.load_state(before.state);
+  if (current_state() != before.state) return false;
+
+  saved_state_ = refused.replaced;
+  must_save_ = before.must_save;
+  replies_.assign(refused.replies.begin(), later);
+  savepoint_.reset();
+  if (before.from && before.key) {
+    requests_.forget(*before.key);
+    open_.erase(*before.from);
+    replies_.push_back({*before.from, tuple(atom("failed"), reason), before.key});
+  } else if (before.from) {
+    strand_.act({ChildAction::Kind::fail_call, *before.from, reason});
+  } else {
+    const std::string why(reason[1].bytes());
+    strand_.act({ChildAction::Kind::log,
+                 {},
+                 binary("a message was undone, since its state was not saved: " + why),
+                 static_cast<std::uint64_t>(GenServer::Severity::warning)});
+  }
+  return true;
 }
 
 void ServerLayer::send(const Reply& reply) {

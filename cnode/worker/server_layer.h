@@ -8,7 +8,9 @@
 //   - No reply leaves while the state differs from the last one that the store has acknowledged.
 //   - A saved state has an entry for each request that it reflects, until that request can no
 //     longer be repeated.
-//   - An instance whose save has failed ends, so its successor starts from what the store has.
+//   - A state that may be too large is saved before the next message. If the store refuses it, only
+//     the last message is undone, and no handler runs twice.
+//   - After any other failed save the instance ends, and its successor starts from the store.
 #pragma once
 
 #include <chrono>
@@ -37,7 +39,7 @@ class ServerLayer {
   void settle();
   // Between two handlers of a turn. A change is saved even if a later handler undoes it, since its
   // request must not run again.
-  void note_change() { must_save_ = must_save_ || current_state() != saved_state_; }
+  void note_change();
   // Settles just before a handler that may be suspended, for the requests before it.
   void settle_earlier();
 
@@ -60,9 +62,24 @@ class ServerLayer {
     std::optional<Term> key;  // set for a request with an id, whose `value` is then its result
   };
 
+  // How things stood before the last message.
+  struct Savepoint {
+    Term state;
+    std::size_t replies = 0;
+    bool must_save = false;
+    std::optional<Term> from = {}, key = {};  // of that message, if it is a call
+  };
+  struct Save {
+    std::vector<Reply> replies;
+    Term replaced;
+    std::optional<Savepoint> savepoint;
+  };
+
   Term current_state();
+  bool surely_fits(const Term& state);
+  bool undo_last_message(const Save& refused, const Term& reason);
   Term to_record(const Term& state);
-  void saved(const std::vector<Reply>& replies, const Answer& answer);
+  void saved(const Save& save, const Answer& answer);
   void send(const Reply& reply);
   void await_idleness(Duration time);
 
@@ -71,6 +88,9 @@ class ServerLayer {
   const ServerOptions options_;
   RequestTable requests_;
   Term saved_state_;
+  std::optional<Savepoint> savepoint_;  // nullopt: the last message cannot be undone
+  // At least the size of the id and of `requests_`, once it has been needed since the last save.
+  std::optional<std::size_t> overhead_;
   std::unordered_map<Term, Term> open_;  // keys, by From
   std::unordered_set<Term> unsaved_;     // keys
   std::vector<Reply> replies_;

@@ -46,12 +46,16 @@
                  passivate_after :: timeout(),
                  used_at :: integer(),
                  replies = [] :: [reply()], % the newest first
+                 %% At least the size of the id and of `requests', once a batch has needed it.
+                 overhead = unknown :: unknown | non_neg_integer(),
                  must_save = false :: boolean()}).
 -type server() :: #server{}.
 -type step() :: {noreply, server()} | {stop, Reason :: term(), server()}.
 
 -define(FORMAT, 1).
 -define(MAX_BATCH, 256).
+%% The store takes 1 MiB, which includes the supervisor's name and its own fields.
+-define(SURELY_FITS_BYTES, (1024 * 1024 - 4096)).
 %% The request that has activated a server may take longer to arrive than `passivate_after'.
 -define(FIRST_REQUEST_MS, 1000).
 -define(LONGEST_TIMER_MS, 4294967295).
@@ -129,20 +133,37 @@ handle_info(Message, Server) -> batch(Message, Server, ?MAX_BATCH).
 terminate(Reason, #server{module = Module, state = State}) ->
     optional(Module, terminate, [Reason, State], ok).
 
+%% A state that may be too large ends the batch, so only its last message can be to blame.
 batch(Message, Server, Room) ->
     try handle(Message, Server) of
         {noreply, Next} when Room > 1 ->
             receive
                 More when not is_tuple(More); tuple_size(More) =/= 3;
                           element(1, More) =/= system, element(1, More) =/= 'EXIT' ->
-                    batch(More, Next, Room - 1)
-            after 0 -> settle({noreply, Next})
+                    case settle_if_large(Next, Message, Server) of
+                        {noreply, Fitting} -> batch(More, Fitting, Room - 1);
+                        Stop -> Stop
+                    end
+            after 0 -> settle({noreply, Next}, {Message, Server})
             end;
-        Step -> settle(Step)
+        Step -> settle(Step, {Message, Server})
     catch
         Class:Reason:Stack ->
-            _ = settle({noreply, blame(Message, Class, Reason, Stack, Server)}),
+            _ = settle({noreply, blame(Message, Class, Reason, Stack, Server)}, none),
             erlang:raise(Class, Reason, Stack)
+    end.
+
+settle_if_large(#server{state = State, must_save = MustSave, overhead = Overhead} = Next, _Message,
+                #server{state = State, must_save = MustSave, overhead = Overhead}) ->
+    {noreply, Next};
+settle_if_large(#server{module = Module, id = Id, state = State} = Next, Message, Before) ->
+    Overhead = case Next#server.overhead of
+                   unknown -> erlang:external_size({Id, Next#server.requests});
+                   Known -> Known
+               end,
+    case Overhead + erlang:external_size(dump(Module, State)) =< ?SURELY_FITS_BYTES of
+        true -> {noreply, Next#server{overhead = Overhead}};
+        false -> settle({noreply, Next}, {Message, Before})
     end.
 
 %% The caller whose request has crashed the server must not repeat it.
@@ -189,17 +210,21 @@ handle(Message, #server{module = Module, id = Id, state = State} = Server) ->
 %% if a later one of the batch undoes its change.
 serve(From, Key, Keep, Save, Request, #server{module = Module, state = State} = Server) ->
     {Replies, Step} = called(run(Module, handle_call, [Request, From, State]), Server),
-    update(Step, fun(#server{requests = Requests, must_save = MustSave} = Next) ->
+    update(Step, fun(Next) ->
         Result = case Replies of [Reply] -> {ok, Reply}; [] -> {failed, reply_lost} end,
         After = Next#server.state,
         Saves = Save orelse After =/= State andalso dump(Module, After) =/= dump(Module, State),
-        Noted = case Saves of
-                    true -> supervisorring_requests:add(Key, Keep, Result, Requests);
-                    false -> Requests
-                end,
-        lists:foldl(fun reply/2, Next#server{requests = Noted, must_save = MustSave orelse Saves},
-                    [{From, {id, Key}, Result} || _ <- Replies])
+        Noted = case Saves of true -> remember(Key, Keep, Result, Next); false -> Next end,
+        lists:foldl(fun reply/2, Noted, [{From, {id, Key}, Result} || _ <- Replies])
     end).
+
+remember(Key, Keep, Result, #server{requests = Requests, overhead = Overhead} = Server) ->
+    Grown = case Overhead of
+                unknown -> unknown;
+                _ -> Overhead + erlang:external_size({Key, Keep, Result})
+            end,
+    Server#server{requests = supervisorring_requests:add(Key, Keep, Result, Requests),
+                  overhead = Grown, must_save = true}.
 
 run(Module, Function, Args) ->
     try apply(Module, Function, Args)
@@ -220,17 +245,35 @@ update({stop, Reason, Server}, Fun) -> {stop, Reason, Fun(Server)}.
 reply(Reply, #server{replies = Replies} = Server) -> Server#server{replies = [Reply | Replies]}.
 
 %% Callers repeat their requests at the next instance, unless the store has refused this very state.
-settle(Step) ->
+%% Then the last message is undone, if `Last' has it and the server as it was before.
+settle(Step, Last) ->
     #server{replies = Replies} = Server = element(tuple_size(Step), Step),
-    case save(Server) of
-        {ok, Saved} ->
+    case {save(Server), Last} of
+        {{ok, Saved}, _} ->
             [send(Reply, Saved) || Reply <- lists:reverse(Replies)],
-            update(Step, fun(_) -> Saved#server{replies = [], must_save = false} end);
-        {error, Why} ->
+            Settled = Saved#server{replies = [], overhead = unknown, must_save = false},
+            update(Step, fun(_) -> Settled end);
+        {{error, Why}, {Message, Before}} when is_binary(Why) ->
+            settle(update(Step, fun(_) -> refuse(Message, Why, Before) end), none);
+        {{error, Why}, _} ->
             [send({From, Id, {failed, {not_saved, Why}}}, Server)
              || is_binary(Why), {From, {id, _} = Id, _} <- Replies],
             {stop, {shutdown, {not_saved, Why}}, Server}
     end.
+
+refuse({'$gen_call', From, {'$request', Key, _, _, _, _}}, Why, Server) ->
+    reply({From, {id, Key}, {failed, {not_saved, Why}}}, Server);
+refuse({'$gen_call', {_, [alias | Alias]}, _Request}, Why, Server) ->
+    Alias ! {'DOWN', Alias, process, self(), {not_saved, Why}},
+    Server;
+%% Only an exit reaches a caller without an alias.
+refuse({'$gen_call', _From, _Request}, Why, Server) ->
+    _ = settle({noreply, Server}, none),
+    exit({shutdown, {not_saved, Why}});
+refuse(Message, Why, #server{module = Module, id = Id} = Server) ->
+    logger:warning("~tp ~tP has undone ~tP, since its state was not saved: ~ts",
+                   [Module, Id, 10, Message, 10, Why]),
+    Server.
 
 save(#server{module = Module, state = State, saved = Before, must_save = MustSave} = Server) ->
     case dump(Module, State) of

@@ -13,9 +13,6 @@ constexpr Duration kLeaveCheck = std::chrono::milliseconds(20);
 // A check that comes this late shows that the node was paused. One that keeps stalling still ends.
 constexpr Duration kLeastPause = std::chrono::seconds(1);
 constexpr int kMaxSkippedPauses = 3;
-// Who has just looked up a child that is gone by now learns that from this node, not from a
-// connection that closes: that would leave open whether the child had the call.
-constexpr Duration kLastCalls = std::chrono::milliseconds(100);
 const Term kCheckLeaveMessage = atom("$check_leave");
 
 }  // namespace
@@ -26,7 +23,10 @@ void SuperSup::handle_message(ProcessContext& context, const Term& message) {
   if (all_->super_sup_box.handle(context, message)) return;
   if (message.is_tagged("$gen_cast", 2)) return handle_cast(context, message[1]);
   if (message.is_tagged("DOWN", 5)) return handle_down(context, message);
-  if (message == kCheckLeaveMessage) return check_leave(context);
+  if (message == kCheckLeaveMessage) {
+    check_is_due_ = false;
+    return check_leave(context);
+  }
   if (!message.is_tagged("$gen_call", 3)) return;
   if (message[2].is_atom("prepare_leave")) return handle_prepare_leave(context, message[1]);
   context.reply(message[1], tuple(atom("error"), tuple(atom("unknown_call"), message[2])));
@@ -127,6 +127,22 @@ void SuperSup::skip_pause(Instant now) {
     if (leaver.pauses++ < kMaxSkippedPauses) leaver.until += pause;
 }
 
+// Returns true once they are over. A member that has been declared down is not asked.
+bool SuperSup::await_last_calls(ProcessContext& context) {
+  if (last_calls_) return last_calls_->are_over(context.time().now);
+  using enum LastCalls::Kind;
+  std::vector<LastCalls::Asked> nodes;
+  if (all_->host->kind() == MemberKind::beam) nodes.push_back({context.node_name(), beam_member});
+  for (const auto& [node, peer] : all_->peers) {
+    if (all_->ring.is_up(node))
+      nodes.push_back({node, peer.hello && !peer.is_beam() ? c_node : beam_member});
+    else if (std::ranges::count(all_->ring.nodes(), node) == 0) nodes.push_back({node, other});
+  }
+  last_calls_ = std::make_shared<LastCalls>([this](ProcessContext& own) { check_leave(own); });
+  last_calls_->ask(context, nodes);
+  return last_calls_->are_over(context.time().now);
+}
+
 void SuperSup::check_leave(ProcessContext& context) {
   if (leavers_.empty()) return;
   const Instant now = context.time().now;
@@ -141,9 +157,14 @@ void SuperSup::check_leave(ProcessContext& context) {
     left += std::max<std::size_t>(1, sup->local->active());
     hope = hope || may_be_taken(*sup, now);
   }
-  if (hope || passing_on || all_->views.is_needed_as_voter()) handing_over_ = now;
+  const bool is_needed = hope || passing_on || all_->views.is_needed_as_voter();
+  if (is_needed) {
+    has_handed_over_ = true;
+    last_calls_.reset();
+  }
+  const bool may_go = !is_needed && (!has_handed_over_ || await_last_calls(context));
   std::erase_if(leavers_, [&](const Leaver& leaver) {
-    if (now < std::min(handing_over_ + kLastCalls, leaver.until)) return false;
+    if (!may_go && now < leaver.until) return false;
     all_->replica_stays = replica_stays();
     drop_left(context, hope);
     all_->handoff_failed = hope;
@@ -155,7 +176,8 @@ void SuperSup::check_leave(ProcessContext& context) {
     context.reply(leaver.from, atom("ok"));
     return true;
   });
-  if (!leavers_.empty()) context.send_after(kLeaveCheck, context.self(), kCheckLeaveMessage);
+  if (!leavers_.empty() && !std::exchange(check_is_due_, true))
+    context.send_after(kLeaveCheck, context.self(), kCheckLeaveMessage);
 }
 
 void SuperSup::report_left(ProcessContext& context) const {

@@ -3,12 +3,13 @@
 //
 // Each global supervisor has itself monitored. If it ends after too many restarts, the other up
 // members get {terminate, Name}, as from the original. The call prepare_leave is answered `ok` when
-// all children have been handed over, or the time is up.
+// all children have been handed over and their last callers answered, or the time is up.
 #pragma once
 
 #include <memory>
 #include <vector>
 
+#include "cluster/last_calls.h"
 #include "cluster/shared_state.h"
 #include "node/process.h"
 
@@ -32,6 +33,7 @@ class SuperSup : public Process {
   void handle_down(ProcessContext&, const Term& message);
   void handle_prepare_leave(ProcessContext&, const Term& from);
   void check_leave(ProcessContext&);
+  bool await_last_calls(ProcessContext&);
   void skip_pause(Instant now);
   void report_left(ProcessContext&) const;
   bool may_be_taken(SupervisorState&, Instant now) const;
@@ -47,7 +49,8 @@ class SuperSup : public Process {
   std::shared_ptr<SupervisionState> all_;
   std::vector<std::pair<Term, Term>> monitors_;  // reference, name of the global supervisor
   std::vector<Leaver> leavers_;
-  Instant handing_over_{};  // this node still was, then
+  std::shared_ptr<LastCalls> last_calls_;  // null until the children are gone
+  bool has_handed_over_ = false, check_is_due_ = false;
   Instant checked_at_{};
 };
 

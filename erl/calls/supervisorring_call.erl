@@ -48,8 +48,8 @@ call(Sup, Id, Request, Timeout) ->
     try
         case call_known({Sup, Id}, Request, Timeout) of
             {reply, Reply} -> Reply;
-            {gone, Pid, Why} -> confirm_undelivered(Pid, Why, Call), find(Call);
-            unknown -> find(Call)
+            {gone, Pid, Why} -> confirm_undelivered(Pid, Why, Call), search(Call);
+            unknown -> search(Call)
         end
     catch
         exit:{Reason, {Module, _, _}} when Module =:= gen_server; Module =:= supervisorring ->
@@ -141,7 +141,7 @@ send_uncached({Sup, Id} = Name, Message) ->
 cast_by_gate(Sup, Id, Request) ->
     Cast = #request{sup = Sup, id = Id, what = {cast, Request}, until = until(?CAST_IN_CALLER_MS)},
     try
-        find(Cast)
+        search(Cast)
     catch
         exit:{too_many_waiting_calls, _} ->
             logger:warning("supervisorring: a cast to ~tP of ~tp is dropped: too many wait for it",
@@ -153,7 +153,7 @@ cast_by_gate(Sup, Id, Request) ->
                            [Id, 10, Sup, Reason, 20]);
         exit:_NotNow ->
             Late = Cast#request{until = until(?CAST_TIMEOUT_MS), what = {late, Request}},
-            _ = spawn(fun() -> try find(Late) catch _:_TooLate -> ok end end),
+            _ = spawn(fun() -> try search(Late) catch _:_TooLate -> ok end end),
             ok
     end.
 
@@ -176,6 +176,8 @@ place_of(Pid) ->
         false -> {pid, Pid};
         unknown -> {unknown, Pid}
     end.
+
+search(Request) -> supervisorring_last_calls:searching(fun() -> find(Request) end).
 
 find(#request{sup = Sup, id = Id} = Request) ->
     case supervisorring_on_demand:is(Sup, left(Request)) of

@@ -13,7 +13,7 @@
 -behaviour(gen_server).
 
 -export([start_link/0, find/2, learn/2, pid/1, enter/1, leave/1, callers/1, forget/1,
-         members_gone/1]).
+         members_gone/1, forget_member/1, has_ticket/1]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
 -type key() :: supervisorring_tickets:key().
@@ -131,6 +131,15 @@ forget(Key) ->
 -spec members_gone([node()]) -> ok.
 members_gone(Nodes) -> gen_server:cast(?MODULE, {members_gone, Nodes}).
 
+%% Forgets the locations on that member, and returns the callers that may have read one before.
+-spec forget_member(node()) -> [pid()].
+forget_member(Node) ->
+    members_gone([Node]),
+    gen_server:call(?MODULE, callers).
+
+-spec has_ticket(Caller :: pid()) -> boolean().
+has_ticket(Caller) -> ets:member(?TICKETS, Caller).
+
 %% The process
 
 -spec init([]) -> {ok, #state{}}.
@@ -138,10 +147,14 @@ init([]) ->
     ?PLACES = ets:new(?PLACES, [named_table, public, {keypos, #place.key},
                                 {read_concurrency, true}]),
     ?TICKETS = ets:new(?TICKETS, [named_table, public, {write_concurrency, true}]),
+    supervisorring_last_calls:new(),
     erlang:send_after(?SWEEP_MS, self(), sweep),
     {ok, #state{}}.
 
--spec handle_call(term(), gen_server:from(), #state{}) -> {noreply, #state{}}.
+-spec handle_call(term(), gen_server:from(), #state{}) ->
+          {reply, [pid()], #state{}} | {noreply, #state{}}.
+handle_call(callers, _From, State) ->
+    {reply, [Caller || {Caller, _} <- ets:tab2list(?TICKETS)], State};
 handle_call(_Unknown, _From, State) ->
     {noreply, State}.
 
@@ -189,6 +202,7 @@ handle_info(sweep, State) ->
     erlang:send_after(?SWEEP_MS, self(), sweep),
     [ets:delete(?TICKETS, Caller) || {Caller, _} <- ets:tab2list(?TICKETS),
                                      not is_process_alive(Caller)],
+    supervisorring_last_calls:sweep(),
     {noreply, State};
 handle_info(_Late, State) ->
     {noreply, State}.

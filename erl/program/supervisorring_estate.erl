@@ -23,7 +23,7 @@
 -export([add_child/1, started/2, failed/3, exited/2, child/1, running/1, is_here/1, some_after/2,
          child_of/1, children/0, children/1,
          update_child/2, remove_child/1, remove_failed/1]).
--export([adopt/3, retire/1, instances/1]).
+-export([adopt/3, retire/1, retired/0, instances/1]).
 -export([add_supervisor/3, supervisor/1, handlers/1, definition/1, supervisors/0,
          update_supervisor/2]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
@@ -268,6 +268,10 @@ children(Sup) ->
 -spec instances(supervisorring:sup()) -> [child()].
 instances(Sup) ->
     children(Sup) ++ ets:match_object(?CHILDREN, #child{key = {Sup, '_', '_'}, _ = '_'}).
+
+%% The instances that have been handed off or passivated, and may not have ended yet.
+-spec retired() -> [pid()].
+retired() -> [Pid || #child{key = {_, _, {retired, Pid}}} <- ets:tab2list(?CHILDREN)].
 
 %% Makes the candidate of that pid the child's instance, unless it has ended. Its keeper looks the
 %% row up only after that, so it finds the new one.

@@ -37,6 +37,7 @@ find_package(PostgreSQL 14 REQUIRED)
 find_package(prometheus-cpp REQUIRED)
 find_package(nlohmann_json REQUIRED)
 find_package(CLI11 REQUIRED)
+find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED)
 include(cnode/cmake/FindErlInterface.cmake)
 
 if(SUPERVISORRING_TESTS)

@@ -16,7 +16,7 @@ target_include_directories(sr_headers INTERFACE
 target_compile_features(sr_headers INTERFACE cxx_std_20)
 
 function(sr_module name)
-  file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${name}/*.cpp)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${name}/*.cpp)
   if(NOT sources)
     add_library(sr_${name} INTERFACE)
     target_link_libraries(sr_${name} INTERFACE sr_headers ${ARGN})
@@ -33,14 +33,16 @@ sr_module(crdt sr_term)
 sr_module(replica sr_term)
 sr_module(serverring sr_crdt)
 sr_module(ring sr_term sr_crdt crypto)
-sr_module(ownership sr_crdt)
-sr_module(store sr_ownership sr_replica)
-sr_module(handoff sr_store)
+sr_module(store)
+sr_module(ownership sr_crdt sr_store)
+sr_module(handoff sr_ownership)
+sr_module(persistence sr_handoff)
+sr_module(compat sr_persistence sr_replica)
 sr_module(rules sr_ring sr_handoff)
 sr_module(node sr_dist)
 sr_module(worker sr_node sr_serverring Threads::Threads)
 sr_module(postgres sr_node crypto)
-sr_module(cluster sr_rules sr_worker sr_postgres)
+sr_module(cluster sr_rules sr_worker sr_postgres sr_compat)
 sr_module(beam sr_cluster)
 sr_module(api sr_beam)
 
@@ -54,6 +56,8 @@ target_sources(sr_http PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/http/page_text.cpp)
 
 # The world outside the cores: sockets, clocks, files, signals.
 sr_module(io sr_http $<BUILD_INTERFACE:Boost::headers> ssl crypto sqlite3 ${CMAKE_DL_LIBS})
+
+target_include_directories(sr_store SYSTEM PRIVATE ${XXHASH_INCLUDE_DIR})
 
 # libpq is loaded at run time (io/libpq.h), so only its header is needed here.
 target_include_directories(sr_io SYSTEM PRIVATE ${PostgreSQL_INCLUDE_DIR})
@@ -73,7 +77,7 @@ if(SUPERVISORRING_UNITY)
     <optional> <string> <unordered_map> <variant> <vector> <supervisorring/term.h>)
 endif()
 foreach(room term dist crdt replica serverring ring ownership store handoff rules node worker
-    postgres cluster beam api http io)
+    persistence compat postgres cluster beam api http io)
   sr_unity(sr_${room})
   set_target_properties(sr_${room} PROPERTIES UNITY_BUILD_BATCH_SIZE 20)
   if(SUPERVISORRING_UNITY AND NOT room STREQUAL "term")
@@ -99,7 +103,7 @@ add_library(supervisorring::worker ALIAS worker)
 
 install(TARGETS cnode worker sr_headers
   sr_term sr_dist sr_crdt sr_replica sr_serverring sr_ring sr_rules sr_node sr_worker sr_cluster sr_beam
-  sr_ownership sr_store sr_handoff sr_postgres sr_api sr_http sr_io EXPORT supervisorring ARCHIVE)
+  sr_ownership sr_store sr_handoff sr_persistence sr_compat sr_postgres sr_api sr_http sr_io EXPORT supervisorring ARCHIVE)
 install(EXPORT supervisorring NAMESPACE supervisorring:: DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/supervisorring FILE supervisorringTargets.cmake)
 install(DIRECTORY include/supervisorring ${CMAKE_CURRENT_BINARY_DIR}/include/supervisorring DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} FILES_MATCHING PATTERN "*.h")
 include(CMakePackageConfigHelpers)

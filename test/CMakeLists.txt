@@ -21,7 +21,7 @@ add_executable(ringsim sim/ringsim_main.cpp)
 target_link_libraries(ringsim PRIVATE sr_sim)
 add_test(NAME ringsim COMMAND ringsim --seed 1 --seeds 200 --fresh)
 add_test(NAME ringsim_killed COMMAND ringsim --class killed --seeds 40)
-add_test(NAME ringsim_servers COMMAND ringsim --class servers --seed 7 --seeds 16)
+add_test(NAME ringsim_servers COMMAND ringsim --class servers --seed 1 --seeds 30 --fresh)
 add_test(NAME ringsim_membership COMMAND ringsim --membership --nodes 40 --seeds 5)
 add_test(NAME ringsim_serverring COMMAND ringsim --serverring --seeds 100 --fresh)
 # A member that was not up yet acknowledged the deletion of a child that it had not heard of.
@@ -38,7 +38,7 @@ add_test(NAME ringsim_servers_replay COMMAND ringsim --class servers --seed 2 --
 
 # Deliberately broken cores, each of which a checker has to see. The rooms that ask crdt/mutation.h
 # are compiled here once more, as a whole, and come before those in the libraries.
-set(mutant_rooms crdt ring ownership store handoff rules api)
+set(mutant_rooms crdt ring ownership handoff rules api)
 add_executable(ringsim_mutants sim/mutants_main.cpp)
 foreach(room ${mutant_rooms})
   file(GLOB room_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/cnode/${room}/*.cpp)

@@ -290,14 +290,15 @@ void define_supervisorring(Node& node, const State& state) {
     api_copy_list(ctx, *state, *state->find(a[0]), to_done(std::move(done)));
   });
   // For a child on the BEAM (supervisorring_checkpoint): Sup, Id, Role, and what else each needs.
-  define("restore", 4, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+  define("restore_bytes", 4, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     state->store.restore(ctx, {a[0], a[1]}, role_of(a[2]), a[3], to_store_answer(std::move(done)));
   });
   define("claim_epoch", 3, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     state->store.claim_epoch(ctx, {a[0], a[1]}, role_of(a[2]), to_store_answer(std::move(done)));
   });
-  define("save", 5, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
-    state->store.save(ctx, {a[0], a[1]}, role_of(a[2]), a[3], a[4],
+  define("save_bytes", 5, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+    if (!a[4].is_binary()) return done(RpcError{atom("error"), atom("badarg")});
+    state->store.save(ctx, {a[0], a[1]}, role_of(a[2]), a[3], store::Value::of(Bytes(a[4].bytes())),
                       to_store_answer(std::move(done)));
   });
   define("which_children", 1, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {

@@ -19,46 +19,53 @@ std::optional<Term> not_ready(const SupervisionState& all) {
   return std::nullopt;
 }
 
-// Entries are read from the last to the first. When one is erased the last takes its place, so no
-// entry is missed. The numbers are those that are left, and `life` tells a restart.
-struct ExportCursor {
-  std::int64_t life;
-  std::size_t states, children;
-};
-
-std::optional<ExportCursor> read_cursor(const SupervisionState& all, const Term& term) {
-  const std::int64_t life = all.checkpoints.life() ^ all.lists.life();
-  const std::size_t states = all.checkpoints.states(), children = all.lists.size();
-  if (term.is_atom("start")) return ExportCursor{life, states, children};
-  if (!term.is_tuple(3) || term[0] != integer(life)) return std::nullopt;
-  const auto at_most = [](const Term& number, std::size_t most) {
-    return std::min(static_cast<std::size_t>(number.as_int64().value_or(0)), most);
-  };
-  return ExportCursor{life, at_most(term[1], states), at_most(term[2], children)};
+Term exported(const SupervisionState& all, const Term& records, const Term& next,
+              std::size_t done) {
+  const std::size_t total = all.records.replica().header().records + all.lists.size();
+  return tuple(atom("ok"), records, next, Term::unsigned_integer(done),
+               Term::unsigned_integer(std::max(done, total)));
 }
 
-Term export_records(const SupervisionState& all, const Term& position) {
-  if (const auto why = not_ready(all)) return *why;
-  auto cursor = read_cursor(all, position);
-  if (!cursor) return not_done("the node has restarted during the backup");
+// The list is read from its last entry to the first. When one is erased the last takes its place,
+// so none is missed. The cursor is {children, {Life, Left}, Done}, where Life tells a restart.
+Term children_cursor(const SupervisionState& all, std::size_t left, std::size_t done) {
+  if (left == 0) return tuple(atom("done"), to_term(first_epoch(all.views.promised() + 1)));
+  return tuple(atom("children"), tuple(integer(all.lists.life()), Term::unsigned_integer(left)),
+               Term::unsigned_integer(done));
+}
+
+Term export_children(const SupervisionState& all, const Term& cursor, std::size_t done) {
+  if (!cursor.is_tuple(2) || cursor[0] != integer(all.lists.life()))
+    return not_done("the node has restarted during the backup");
+  std::size_t left =
+      std::min(static_cast<std::size_t>(cursor[1].as_int64().value_or(0)), all.lists.size());
   std::vector<Term> records;
-  for (std::size_t bytes = 0, looked = 0;
-       bytes < kExportBytes && looked < kExportRecords && cursor->states + cursor->children > 0;
-       ++looked) {
-    const Result<Term> record = cursor->states > 0 ? all.checkpoints.record_at(--cursor->states)
-                                                   : all.lists.record_at(--cursor->children);
-    if (!record) return not_done(record.error());
-    if (record->is_nil()) continue;
-    bytes += replica::external_size(*record);
-    records.push_back(*record);
+  for (std::size_t bytes = 0;
+       left > 0 && bytes < kExportBytes && records.size() < kExportRecords;) {
+    const Term record = all.lists.record_at(--left);
+    if (!record.is_nil()) bytes += replica::external_size(records.emplace_back(record));
   }
-  const std::size_t left = cursor->states + cursor->children;
-  const std::size_t total = all.checkpoints.states() + all.lists.size();
-  const Term next = left == 0 ? tuple(atom("done"), to_term(first_epoch(all.views.promised() + 1)))
-                              : tuple(integer(cursor->life), Term::unsigned_integer(cursor->states),
-                                      Term::unsigned_integer(cursor->children));
-  return tuple(atom("ok"), Term::list(std::move(records)), next,
-               Term::unsigned_integer(total - left), Term::unsigned_integer(total));
+  done += records.size();
+  return exported(all, Term::list(std::move(records)), children_cursor(all, left, done), done);
+}
+
+// Until the children begin, the cursor is {states, Key, Done}.
+void export_records(ProcessContext& context, SupervisionState& all, const Term& position,
+                    const RpcDone& done) {
+  if (const auto why = not_ready(all)) return done(*why);
+  const bool goes_on = position.is_tuple(3);
+  const auto before = static_cast<std::size_t>(goes_on ? position[2].as_int64().value_or(0) : 0);
+  if (position.is_tagged("children", 3)) return done(export_children(all, position[1], before));
+  all.checkpoints.export_states(
+      context, goes_on ? position[1] : position,
+      [&all, before, done](ProcessContext&, const Term& page) {
+        if (!page.is_tagged("ok", 3)) return done(page);
+        const std::size_t count = before + page[1].size();
+        const Term next = page[2].is_atom("done")
+                              ? children_cursor(all, all.lists.size(), count)
+                              : tuple(atom("states"), page[2], Term::unsigned_integer(count));
+        done(exported(all, page[1], next, count));
+      });
 }
 
 Term reserve_in_views(ProcessContext& context, SupervisionState& all, Epoch epoch) {
@@ -99,20 +106,19 @@ void import_records(ProcessContext& context, SupervisionState& all, const Term& 
   const auto import = std::make_shared<Import>();
   const auto written = [import, done](ProcessContext&, const Term& result) {
     if (result.is_tagged("error", 2)) import->failure = result;
+    if (result.is_atom("skipped")) ++import->skipped;
     if (--import->open > 0) return;
     done(import->failure.is_nil() ? ok_answer(Term::unsigned_integer(import->skipped))
                                   : import->failure);
   };
   for (const Term& record : records.elements()) {
-    const bool is_state = record.is_tuple(3);
-    // The spec of a child that exists stays, since its instance runs by it.
-    if (is_state ? !overwrite && all.checkpoints.has_state(record[1])
-                 : all.lists.keeps(record[1], record[2])) {
-      ++import->skipped;
-      continue;
-    }
     ++import->open;
-    if (is_state) all.checkpoints.import(context, record[1], record[2], written);
+    if (record.is_tuple(3))
+      all.checkpoints.import(context, *stored_key(record[1]),
+                             store::Value::of(external_form(record[2])),
+                             Checkpoints::Overwrite{overwrite}, written);
+    // The spec of a child that exists stays, since its instance runs by it.
+    else if (all.lists.keeps(record[1], record[2])) written(context, atom("skipped"));
     else all.lists.write(context, record[1], record[2], record[3], written);
   }
   written(context, atom("ok"));
@@ -134,7 +140,7 @@ void define_backup(Node& node, const std::shared_ptr<SupervisionState>& state) {
     const Term& request = arguments[0];
     if (request.is_tagged("export", 2) && state->database)
       return export_from_database(context, *state->database, request[1], done);
-    if (request.is_tagged("export", 2)) return done(export_records(*state, request[1]));
+    if (request.is_tagged("export", 2)) return export_records(context, *state, request[1], done);
     if (request.is_tagged("reserve", 2)) return reserve_epochs(context, *state, request[1], done);
     if (request.is_tagged("import", 3) && request[1].is_proper_list())
       return import_records(context, *state, request[1], request[2].is_atom("true"), done);

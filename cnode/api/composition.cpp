@@ -29,6 +29,7 @@ struct Composition::Impl {
        CompositionConfig given);
 
   void start_maps();
+  void flush() const;
   NanoRingHooks hooks();
   Supervision::Top top();
   void may_join(ProcessContext&, std::vector<Term> members, NanoRingHooks::MayJoin then);
@@ -96,13 +97,17 @@ void Composition::Impl::start_maps() {
   SupervisionState& all = *supervision.state();
   all.lists.set_copies(config.list_copies);
   if (config.list_sync) all.lists.set_sync(config.list_copies);
-  if (config.states_sync) all.checkpoints.set_sync(config.list_copies);
   const auto list = all.lists.start(std::exchange(config.children, {}), config.children_disk,
                                     config.ring.seed + 1);
   if (!list) node.log(LogLevel::error, "the list of children on disk is not used: " + list.error());
-  const auto states = all.checkpoints.start(std::exchange(config.states, {}), config.states_disk,
-                                            config.ring.seed + 2);
-  if (!states) node.log(LogLevel::error, "the checkpoints on disk are not used: " + states.error());
+  all.records.start(
+      {config.states_disk, config.states_sync ? config.list_copies : 0, config.store_limits},
+      config.ring.seed + 2);
+}
+
+void Composition::Impl::flush() const {
+  supervision.state()->lists.flush();
+  supervision.state()->records.replica().flush();
 }
 
 Supervision::Top Composition::Impl::top() {
@@ -126,8 +131,11 @@ NanoRingHooks Composition::Impl::hooks() {
   };
   hooks.left = [this]() -> std::optional<NodeEnd> {
     // A BEAM may end, and its program with it, as soon as it hears of this.
-    supervision.state()->lists.flush();
-    supervision.state()->checkpoints.flush();
+    flush();
+    if (!gave_up && supervision.state()->data_left == DataLeft::not_copied)
+      return NodeEnd{ExitStatus::handoff_failed,
+                     "left the ring before any member that stays had all checkpoints. They are "
+                     "still in this node's data directory: start it again, joining the others"};
     // A BEAM stops by itself, and takes any other status of its program for a fault.
     if (gave_up || config.port || !supervision.state()->handoff_failed) return gave_up;
     return NodeEnd{ExitStatus::handoff_failed,
@@ -247,11 +255,14 @@ void Composition::leave(ProcessContext& context, bool forget) { impl_->leave(con
 void Composition::looked_up(ProcessContext& context, std::vector<Term> members) {
   impl_->nano_ring.looked_up(context, std::move(members));
 }
-void Composition::written(ProcessContext& context, StoredMap map, std::int64_t number) {
-  SupervisionState& all = *impl_->supervision.state();
-  if (map == StoredMap::children) all.lists.persisted(context, number);
-  else all.checkpoints.persisted(context, number);
+void Composition::list_written(ProcessContext& context, std::int64_t number) {
+  impl_->supervision.state()->lists.persisted(context, number);
 }
+void Composition::states_written(ProcessContext& context,
+                                 const std::optional<store::DiskError>& error) {
+  impl_->supervision.state()->records.written(context, error);
+}
+void Composition::flush() { impl_->flush(); }
 
 void Composition::from_database(ProcessContext& context, const sql::Event& event) {
   impl_->supervision.state()->database->handle_event(context, event);
@@ -269,7 +280,7 @@ void Composition::record_fault(ProcessContext& context, const ChildFault& fault,
 
 bool Composition::has_left_its_data() const {
   const SupervisionState& all = *impl_->supervision.state();
-  return impl_->nano_ring.forgets() && all.replica_stays && !all.database;
+  return impl_->nano_ring.forgets() && all.data_left == DataLeft::with_others;
 }
 
 }  // namespace supervisorring

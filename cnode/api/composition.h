@@ -18,12 +18,12 @@
 #include "cluster/top_sup.h"
 #include "node/node.h"
 #include "ring/membership.h"
+#include "store/embedded/disk.h"
+#include "store/embedded/limits.h"
 #include "supervisorring/worker.h"
 #include "worker/native_process.h"
 
 namespace supervisorring {
-
-enum class StoredMap : std::uint8_t { children, states };
 
 struct CompositionConfig {
   MembershipConfig ring;
@@ -48,9 +48,8 @@ struct CompositionConfig {
   // The replicated list of children: what the disk holds, and the disk; not owned. Null: none.
   std::vector<replica::Row> children;
   ReplicatedLists::Disk* children_disk = nullptr;
-  // The same for the checkpoints.
-  std::vector<replica::Row> states;
-  SharedMap::Disk* states_disk = nullptr;
+  store::Disk* states_disk = nullptr;  // the same for the checkpoints
+  store::Limits store_limits;
   // So many members know an added child when start_child answers, on their disks if `list_sync`.
   std::size_t list_copies = kListCopies;
   bool list_sync = false;
@@ -80,8 +79,12 @@ class Composition {
   void leave(ProcessContext&, bool forget);
   // The same: NanoRing has it.
   void looked_up(ProcessContext&, std::vector<Term> members);
-  // The same: the disk has written that map up to this number.
-  void written(ProcessContext&, StoredMap, std::int64_t number);
+  // The same: the disk has written the list of children up to this number.
+  void list_written(ProcessContext&, std::int64_t number);
+  // The same: the disk has attempted the next transaction of the checkpoints.
+  void states_written(ProcessContext&, const std::optional<store::DiskError>&);
+  // The same, or after the node has halted. It blocks until the disks have attempted all writes.
+  void flush();
   // The same: the connection to the database reports this.
   void from_database(ProcessContext&, const sql::Event&);
   // The same: a child has faulted, and the program is about to end.

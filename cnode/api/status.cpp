@@ -105,6 +105,32 @@ Term other_partitions(const SupervisionState& state) {
   return Term::list(std::move(out));
 }
 
+Term saved_of(const store::Replica& replica) {
+  const std::size_t damaged = replica.repairs().damaged();
+  const std::string damage =
+      damaged == 0
+          ? ""
+          : "records without a good copy: " + std::to_string(damaged) + ". The log names them";
+  return Term::map({{atom("states"), Term::unsigned_integer(replica.header().records)},
+                    {atom("bytes"), Term::unsigned_integer(replica.header().bytes)},
+                    {atom("damaged"), Term::unsigned_integer(damaged)},
+                    {atom("repaired"), Term::unsigned_integer(replica.repairs().repaired())},
+                    {atom("damage"), binary(replica.corruption().value_or(damage))}});
+}
+
+Term catching_up(const SupervisionState& state) {
+  if (!state.views.is_catching_up()) return atom("false");
+  const auto progress = state.records.progress();
+  const auto [source, copied, total] = progress.value_or(store::CopyProgress{});
+  const std::string note = !progress        ? "it compares its data with that of the other members"
+                           : source.empty() ? kNoSourceRemedy
+                                            : "it has copied " + std::to_string(copied) + " of " +
+                                                  std::to_string(total) + " records from " + source;
+  return Term::map({{atom("copied"), Term::unsigned_integer(copied)},
+                    {atom("total"), Term::unsigned_integer(total)},
+                    {atom("note"), binary(note)}});
+}
+
 }  // namespace
 
 Term status_term(ProcessContext& context, const SupervisionState& state) {
@@ -151,15 +177,14 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
        {atom("view"), to_term(state.views.view() ? state.views.view()->number : ViewNumber::none)},
        {atom("voters"), to_term(state.views.voters().changing() ? state.views.voters().previous
                                                                 : state.views.voters().current)},
-       {atom("store"), atom(state.database                 ? "postgres"
-                            : state.checkpoints.has_disk() ? "embedded"
-                                                           : "memory")},
+       {atom("store"), atom(state.database             ? "postgres"
+                            : state.records.has_disk() ? "embedded"
+                                                       : "memory")},
        {atom("states_dropped"), Term::unsigned_integer(state.dropped.count())},
        {atom("otp"), integer(otp_of_hash_format(state.ring.format()))},
        {atom("supervisors"), Term::list(std::move(supervisors))},
-       {atom("saved"),
-        Term::map({{atom("states"), Term::unsigned_integer(state.checkpoints.states())},
-                   {atom("bytes"), Term::unsigned_integer(state.checkpoints.bytes())}})},
+       {atom("saved"), saved_of(state.records.replica())},
+       {atom("catching_up"), catching_up(state)},
        {atom("stuck"), stuck_of(state, context.time().now)},
        {atom("calls"), durations_term(state.native.calls())},
        {atom("peers"), Term::map(std::move(peers))}});
@@ -202,12 +227,10 @@ Term unwritten(const Node& node, const ProgramStatus& program) {
 
 std::vector<UnwrittenFile> unwritten_maps(const SupervisionState& state) {
   std::vector<UnwrittenFile> files;
-  const auto add = [&](const char* name, const SharedMap& map) {
-    if (const auto& failure = map.disk_failure())
-      files.push_back({name, failure->why, failure->since});
-  };
-  add("children.db", state.lists);
-  add("states.db", state.checkpoints);
+  if (const auto& failure = state.lists.disk_failure())
+    files.push_back({"children.db", failure->why, failure->since});
+  if (const auto& failure = state.records.replica().disk().failure())
+    files.push_back({"states.db", failure->error.text, failure->since});
   if (const auto& outage = state.database ? state.database->session.outage() : std::nullopt)
     files.push_back({"PostgreSQL", "PostgreSQL is not available: " + outage->why, outage->since});
   return files;

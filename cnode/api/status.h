@@ -24,7 +24,8 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 //                       restarting, quarantined,  how many children cannot start
 //                       failures => [map()]}],    see cluster/failing_children.h
 //     store => embedded | memory | postgres,
-//     saved => #{states, bytes},  what children have given to checkpoint/1
+//     saved => #{states, bytes, damaged, repaired, damage},  the embedded store
+//     catching_up => false | #{copied, total, note},
 //     stuck => [#{pid, name, module, reason, seconds, supervisor, id, callback}],
 //     calls => Durations,          of C++ children here, without the time in their mailboxes
 //     peers => #{Node => cnode | legacy | unknown}}

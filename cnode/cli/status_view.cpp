@@ -105,6 +105,10 @@ std::string head(const Term& status) {
             ") and gets no new ones until uncordon\n";
   if (drain != nullptr && !text_of(*drain, "note", "").empty())
     text += text_of(*drain, "note", "") + "\n";
+  if (const Term* copy = field(status, "catching_up"); copy != nullptr && copy->is_map())
+    text += "CATCHING UP: " + text_of(*copy, "note") + "\n";
+  if (const Term* saved = field(status, "saved"); saved && !text_of(*saved, "damage", "").empty())
+    text += "DAMAGED: " + text_of(*saved, "damage") + "\n";
   for (const Term& file : list_of(status, "unwritten"))
     text += "NOT WRITTEN for " + duration(number_of(file, "seconds")) +
             ", tried again and again: " + text_of(file, "why") + "\n";

@@ -3,26 +3,43 @@
 #include <algorithm>
 
 #include "cluster/shared_state.h"
+#include "supervisorring/external_format.h"
 #include "term/answer.h"
 
 namespace supervisorring {
 
-Term Checkpoints::key_of(const ChildKey& child, const Term& part) {
-  return part.is_nil() ? tuple(child.supervisor, child.id)
-                       : tuple(child.supervisor, child.id, part);
+namespace {
+
+constexpr Epoch kAnyEpoch{INT64_MAX};
+
+bool has_rival(const store::Versions& versions, Epoch epoch) {
+  return std::ranges::count(versions, epoch, &store::Version::epoch) > 1;
 }
 
-std::vector<Term> Checkpoints::keys_of(const ChildKey& child) const {
-  const Term whole = key_of(child);
-  std::vector<Term> keys;
-  if (const auto parts = parts_.find(whole); parts != parts_.end())
-    for (const auto& [key, nothing] : parts->second) keys.push_back(key);
-  if (!map().find(whole).empty()) keys.push_back(whole);
-  return keys;
+Term not_written(const std::string& why) { return error_answer(binary(why)); }
+
+}  // namespace
+
+Result<Term> state_of(const store::Version* version) {
+  if (version == nullptr || !version->value) return Term();
+  if (version->damaged) return Error{"its saved state is damaged"};
+  const Result<Term> state = decode_state(*version->value->bytes);
+  return state ? tuple(*state) : state;
 }
 
-bool Checkpoints::has(const ChildKey& child) const {
-  return states() > 0 && !keys_of(child).empty();
+bool Checkpoints::is_unused() const {
+  return replica().header().history.last() == store::Position::none && holders_.empty() &&
+         candidates_.empty();
+}
+
+store::Records Checkpoints::records_of(const Child& child) const {
+  store::Records records = replica().group(child.name);
+  std::erase_if(records, [](const auto& each) { return each->versions.empty() && !each->lost; });
+  return records;
+}
+
+bool Checkpoints::may_have(const ChildKey& child) const {
+  return records_.may_lag() || !is_available() || (!is_unused() && !records_of(child).empty());
 }
 
 Consistency Checkpoints::consistency() const {
@@ -31,163 +48,146 @@ Consistency Checkpoints::consistency() const {
   return view->voters.exist() ? Consistency::fenced : Consistency::branching;
 }
 
-Result<bool> Checkpoints::start(const std::vector<replica::Row>& rows, Disk* disk,
-                                std::uint64_t seed) {
-  if (disk != nullptr) set_large_values(this);
-  auto started = SharedMap::start(rows, disk, seed);
-  for (const auto& [key, versions] : map().entries()) index(key, versions);
-  return started;
-}
-
-Result<Saved> Checkpoints::load(const replica::Version* version) const {
-  if (version == nullptr) return Saved{};
-  const Result<Term> value = map().value_of(*version);
-  if (!value) return Error{value.error()};
-  const Saved saved = read_saved({version->dot, *value});
-  if (saved.state.is_tuple(2)) return Error{"a state is missing on this member"};
-  return saved;
-}
-
-void Checkpoints::index(const Term& key, const replica::Versions& versions) {
-  highest_ = std::max(highest_, highest_epoch(versions));
-  if (!key.is_tuple(3)) return;
-  const Term whole = key_of({key[0], key[1]});
-  if (!versions.empty()) {
-    parts_[whole].try_emplace(key);
-  } else if (const auto parts = parts_.find(whole); parts != parts_.end()) {
-    parts->second.erase(key);
-    if (parts->second.empty()) parts_.erase(parts);
-  }
-}
-
-void Checkpoints::changed(ProcessContext&, const Term& key) {
-  if (!key.is_tuple(2) && !key.is_tuple(3)) return;
-  const ChildKey child{key[0], key[1]};
-  const replica::Versions versions = map().find(key);
-  index(key, versions);
-  if (versions.empty() && key == epoch_key(child)) of_removed_ = highest_;
-  if (versions.empty() || !runs_here(child)) return;
-  const Basis& basis = holder(child).basis(key);
-  if (versions.size() > 1 || std::ranges::count(basis, versions.front().dot) == 0)
-    contested_[child.supervisor].try_emplace(child.id);
-}
-
-void Checkpoints::lost(ProcessContext& context, const Term& key) {
-  if (key.is_tuple(2) || key.is_tuple(3))
-    all_.dropped.report(context, *all_.host, {key[0], key[1]},
-                        "its checkpoint cannot be read from the disk");
-}
-
-// ---- who may ask, and when -------------------------------------------------------------------
-
-bool Checkpoints::is_available() const {
-  return all_.views.has_older_members() ? ready() : all_.views.is_active();
-}
-
-// Without `patience` it waits for as long as this member may get a view.
-void Checkpoints::when_available(ProcessContext& context, const ChildKey& child, Role role,
-                                 std::optional<Duration> patience, Answer then,
-                                 std::function<void(ProcessContext&, const Answer&)> run) {
-  if (const Term why = store_refusal(all_, child, role); !why.is_nil())
-    return then(context, error_answer(why));
-  if (waiting_.empty() && is_available()) return inherit(), run(context, then);
-  const auto later = [this, child, role, then, run = std::move(run)](ProcessContext& in) {
-    const Term why = store_refusal(all_, child, role);
-    if (why.is_nil()) run(in, then);
-    else then(in, error_answer(why));
-  };
-  // Beside older members, one that stays silent is waited for only so long.
-  if (all_.views.has_older_members()) return when_ready(context, later);
-  waiting_.push_back(
-      {patience ? std::optional(context.time().now + *patience) : std::nullopt, later, then});
-}
-
-void Checkpoints::settled(ProcessContext& context) {
-  if ((inherited_ && waiting_.empty()) || !is_available()) return;
-  inherit();
-  for (const Waiting& waiting : std::exchange(waiting_, {})) waiting.run(context);
-}
-
-void Checkpoints::fence(ProcessContext& context) {
-  SharedMap::fence(context);
-  for (const Waiting& waiting : std::exchange(waiting_, {}))
-    waiting.refuse(context, error_answer(atom("superseded")));
-}
-
-void Checkpoints::sweep(ProcessContext& context) {
-  SharedMap::sweep(context);
-  for (const ProcessWork& claim : std::exchange(again_, {})) claim(context);
-  for (Waiting& waiting : std::exchange(waiting_, {})) {
-    if (all_.ring.minority() || (waiting.until && *waiting.until <= context.time().now))
-      waiting.refuse(context, error_answer(atom("no_quorum")));
-    else waiting_.push_back(std::move(waiting));
-  }
+// Another member may still have the floor of a tombstone that has been collected here.
+Epoch Checkpoints::least_epoch(const store::Record& record) const {
+  if (record.lost) return highest();
+  if (record.versions.empty()) return replica().header().highest_floor;
+  return highest_epoch(record.versions);
 }
 
 // ---- claims ----------------------------------------------------------------------------------
 
-void Checkpoints::look(ProcessContext& context, const ChildKey& child, Role role, Answer then) {
-  when_available(context, child, role, std::nullopt, excusing(all_, child, role, std::move(then)),
-                 [=, this](ProcessContext& in, const Answer& answer) {
-                   answer(in, ok_answer(Term::boolean(has(child))));
-                 });
+// A claim copies the state, so that a late write of a fenced instance does not replace it.
+Result<store::Dot> Checkpoints::claim(ProcessContext& context, const Child& child, Role role,
+                                      const store::Record& loaded, Epoch epoch) {
+  store::Write write{loaded.key, store::Write::State{epoch}};
+  if (const store::Version* const version = to_restore(loaded.versions, {}, consistency())) {
+    write.state = {epoch, version->number, version->value};
+    write.base = version->dot;
+  }
+  keep_writer();
+  const auto dot = records_.write(context, std::move(write));
+  if (dot) holding(child, role).bases[loaded.key.part] = {{*dot}};
+  return dot;
 }
 
-void Checkpoints::restore(ProcessContext& context, const ChildKey& child, Role role,
-                          const Term& part, Answer then) {
-  when_available(context, child, role, std::nullopt, excusing(all_, child, role, std::move(then)),
-                 [=, this](ProcessContext& in, const Answer& answer) {
-                   restore_now(in, child, role, part, answer);
-                 });
+// Parts that are read later, or never, need the same protection as the first. Returns the last
+// write of this member on which they depend.
+Result<store::Sequence> Checkpoints::claim_parts(ProcessContext& context, const Child& child) {
+  const Epoch epoch = epoch_of_claims(all_.views.view()->number);
+  store::Sequence last = 0;
+  for (const store::RecordPtr& record : replica().group(child.name)) {
+    last = std::max(last, record->seen.of(replica().next_dot().writer));
+    if (record->key.part == kEpochPart || record->versions.empty() ||
+        highest_epoch(record->versions) >= epoch)
+      continue;
+    const store::Record loaded = replica().load(*record);
+    if (loaded.lost || to_restore(loaded.versions, {}, Consistency::fenced)->damaged) continue;
+    const auto dot = claim(context, child, Role::holder, loaded, epoch);
+    if (!dot) return Error{dot.error()};
+    last = dot->sequence;
+  }
+  return last;
 }
 
-void Checkpoints::restore_now(ProcessContext& context, const ChildKey& child, Role role,
-                              const Term& part, const Answer& then) {
-  const Term key = key_of(child, part);
-  const replica::Versions versions = map().find(key);
+// The claims share a message with the barrier, so an activation takes one round.
+void Checkpoints::claim_early(ProcessContext& context, const Child& child, Role role) {
+  if (role == Role::holder && records_.may_lag() && inherited_ && is_available() &&
+      !holder(child).is_current && !waiting_of_.contains(child.name) &&
+      store_refusal(all_, child, role).is_nil())
+    (void)claim_parts(context, child);  // restore_now() tries again, and reports an error
+}
+
+void Checkpoints::look(ProcessContext& context, const ChildKey& key, Role role, Answer then) {
+  const Child child(key);
+  claim_early(context, child, role);
+  for_instance(context, child, role, std::nullopt, excusing(all_, child, role, std::move(then)),
+               [this, child](ProcessContext& in, const Answer& answer) {
+                 answer(in, ok_answer(Term::boolean(!records_of(child).empty())));
+               });
+}
+
+void Checkpoints::restore(ProcessContext& context, const ChildKey& key, Role role, const Term& part,
+                          Answer then) {
+  const Child child(key);
+  claim_early(context, child, role);
+  restore_part(context, child, role, stored_part(part),
+               excusing(all_, child, role, std::move(then)));
+}
+
+void Checkpoints::restore_part(ProcessContext& context, const Child& child, Role role,
+                               const Part& part, Answer then) {
+  for_instance(context, child, role, std::nullopt, std::move(then),
+               [=, this](ProcessContext& in, const Answer& answer) {
+                 restore_now(in, child, role, part, answer);
+               });
+}
+
+void Checkpoints::restore_now(ProcessContext& context, const Child& child, Role role,
+                              const Part& part, const Answer& then) {
+  const store::Record record = replica().load(*replica().find({child.name, part}));
   Holding& own = holding(child, role);
-  const Basis preferred = holder(child).basis(key);
-  const replica::Version* version = own.shadow ? diverged_from(versions, preferred) : nullptr;
-  if (version) holding(child, Role::holder).merges(key, version);
-  if (!version) version = to_restore(versions, preferred, consistency());
-  const Result<Saved> loaded = load(version);
-  if (!loaded) return then(context, error_answer(Term::binary(loaded.error())));
-  const Saved& saved = *loaded;
-  own.basis(key) = basis_of_new(versions, preferred, consistency());
-  if (role == Role::holder) keep_lineage(child);
-  // Parts that are read later, or never, need the same protection as this one. Changes are
-  // acknowledged in their order, so the claim below waits for these too.
-  if (role == Role::holder && consistency() == Consistency::fenced)
-    for (const Term& other : keys_of(child)) {
-      const replica::Versions theirs = map().find(other);
-      if (other == key || other == epoch_key(child) ||
-          highest_epoch(theirs) >= first_epoch(all_.views.view()->number))
-        continue;
-      const Result<Saved> state = load(to_restore(theirs, {}, Consistency::fenced));
-      if (!state) return then(context, error_answer(Term::binary(state.error())));
-      claim(
-          context, child, role, other, *state, [](auto&, Epoch) {}, [](auto&) {});
-    }
-  // The claim copies the state, so that a late write of a fenced instance does not replace it.
-  if (role == Role::holder && consistency() != Consistency::branching)
-    return claim(
-        context, child, role, key, saved,
-        [then, saved](ProcessContext& in, Epoch) { then(in, ok_answer(saved.state)); },
-        [=, this](ProcessContext& in) {
-          // A claim for a start that was given up meanwhile would fence the holder elsewhere.
-          if (runs_here(child)) restore(in, child, role, part, then);
-          else then(in, error_answer(atom("superseded")));
-        });
+  const Basis preferred = holder(child).basis(part);
+  const store::Version* version = own.shadow ? diverged_from(record.versions, preferred) : nullptr;
+  if (version) holding(child, Role::holder).merges(part, version);
+  if (!version) version = to_restore(record.versions, preferred, consistency());
+  if (record.lost || (version && version->damaged))
+    return records_.repair(context, record.key, [=, this](ProcessContext& in, const Term& result) {
+      if (result.is_atom("ok")) restore_again(in, child, role, part, then);
+      else then(in, result);
+    });
+  const auto bytes = version && version->value ? version->value->bytes : nullptr;
+  const Term restored = ok_answer(bytes ? tuple(Term::binary_view(*bytes, bytes)) : Term());
+  own.bases[part] = {basis_of_new(record.versions, preferred, consistency())};
+  if (role != Role::holder) return then(context, restored);
+  if (consistency() != Consistency::branching)
+    return claim_restored(context, child, record, restored, then);
+  keep_lineage(child);
   SupervisorState* const sup = all_.find(child.supervisor);
-  if (role == Role::holder && sup && versions.size() > 1) sup->diverged.push_back(child.id);
-  then(context, ok_answer(saved.state));
+  if (sup && record.versions.size() > 1) sup->diverged.push_back(child.id);
+  then(context, restored);
 }
 
-void Checkpoints::claim_epoch(ProcessContext& context, const ChildKey& child, Role role,
+// A claim for a start that was given up meanwhile would fence the holder elsewhere.
+void Checkpoints::restore_again(ProcessContext& context, const Child& child, Role role,
+                                const Part& part, const Answer& then) {
+  if (role != Role::holder || runs_here(child)) restore_part(context, child, role, part, then);
+  else then(context, error_answer(atom("superseded")));
+}
+
+// Any id of a server on demand can be read, so nothing is stored for one that was never written.
+void Checkpoints::claim_restored(ProcessContext& context, const Child& child,
+                                 const store::Record& record, const Term& restored,
+                                 const Answer& then) {
+  const bool is_fenced = consistency() == Consistency::fenced;
+  const SupervisorState* const sup = all_.find(child.supervisor);
+  const Epoch epoch =
+      is_fenced ? std::max(least_epoch(record), epoch_of_claims(all_.views.view()->number))
+                : next(least_epoch(record));
+  Result<store::Sequence> last = is_fenced ? claim_parts(context, child) : store::Sequence{0};
+  if (last && (record.versions.empty() ? !(sup && sup->is_unlisted(child.id)) : !is_fenced)) {
+    const auto dot = claim(context, child, Role::holder, record, epoch);
+    last = dot ? Result<store::Sequence>(dot->sequence) : Error{dot.error()};
+  }
+  keep_lineage(child);
+  const auto claimed = [=, this, key = record.key](ProcessContext& in, const Term& result) {
+    if (result.is_atom("ok") && (is_fenced || !has_rival(replica().find(key)->versions, epoch)))
+      return then(in, restored);
+    again_.push_back([=, this](ProcessContext& own) {
+      restore_again(own, child, Role::holder, key.part, then);
+    });
+  };
+  if (last) records_.await(context, *last, claimed);
+  else claimed(context, not_written(last.error()));
+}
+
+// ---- epochs ----------------------------------------------------------------------------------
+
+void Checkpoints::claim_epoch(ProcessContext& context, const ChildKey& key, Role role,
                               Answer then) {
+  const Child child(key);
   // A shadow only lends its state to the holder, and must not outrank it.
-  const auto candidate =
-      role == Role::candidate ? candidates_.find(key_of(child)) : candidates_.end();
+  const auto candidate = role == Role::candidate ? candidates_.find(child.name) : candidates_.end();
   if (candidate != candidates_.end() && candidate->second.shadow &&
       holder(child).epoch != Epoch::none)
     return then(context, ok_answer(to_term(holder(child).epoch)));
@@ -201,158 +201,184 @@ void Checkpoints::claim_epoch(ProcessContext& context, const ChildKey& child, Ro
   claim_epoch_of(context, child, claimant, answer);
 }
 
-Role Checkpoints::role_of(const ChildKey& child, Claimant claimant) const {
+Role Checkpoints::role_of(const Child& child, Claimant claimant) const {
   if (holder(child).claimant == claimant) return Role::holder;
-  const auto candidate = candidates_.find(key_of(child));
+  const auto candidate = candidates_.find(child.name);
   const bool is_candidate =
       candidate != candidates_.end() && candidate->second.claimant == claimant;
   return is_candidate ? Role::candidate : Role::retired;
 }
 
-// While its request waits or is repeated, an instance may become the holder, or end. An epoch that
-// is claimed after its end would outrank its successor.
-void Checkpoints::claim_epoch_of(ProcessContext& context, const ChildKey& child, Claimant claimant,
+// A candidate elsewhere may have taken an epoch, so even a holder needs a barrier.
+void Checkpoints::claim_epoch_of(ProcessContext& context, const Child& child, Claimant claimant,
                                  Answer then) {
-  when_available(
-      context, child, role_of(child, claimant), std::nullopt, std::move(then),
-      [=, this](ProcessContext& in, const Answer& answer) {
-        const Role role = role_of(child, claimant);
-        if (role == Role::retired) return answer(in, error_answer(atom("superseded")));
-        claim(
-            in, child, role, epoch_key(child), {},
-            [answer](ProcessContext& own, Epoch epoch) { answer(own, ok_answer(to_term(epoch))); },
-            [=, this](ProcessContext& own) { claim_epoch_of(own, child, claimant, answer); });
-      });
+  if (const Term why = store_refusal(all_, child, role_of(child, claimant)); !why.is_nil())
+    return then(context, error_answer(why));
+  when_readable(context, child.name, Barrier::yes, std::nullopt, std::move(then),
+                [=, this](ProcessContext& in, const Answer& answer) {
+                  claim_epoch_now(in, child, claimant, answer);
+                });
 }
 
-void Checkpoints::claim(ProcessContext& context, const ChildKey& child, Role role, const Term& key,
-                        Saved saved, std::function<void(ProcessContext&, Epoch)> claimed,
-                        ProcessWork again) {
-  const replica::Versions versions = map().find(key);
-  const bool counts_epochs = key == epoch_key(child);
-  saved.epoch = next(versions.empty() && counts_epochs ? of_removed_ : highest_epoch(versions));
+// While its request waits or is repeated, an instance may become the holder, or end. An epoch that
+// is claimed after its end would outrank its successor.
+void Checkpoints::claim_epoch_now(ProcessContext& context, const Child& child, Claimant claimant,
+                                  const Answer& then) {
+  const Role role = role_of(child, claimant);
+  if (const Term why = store_refusal(all_, child, role); !why.is_nil())
+    return then(context, error_answer(why));
+  const ProcessWork again = [=, this](ProcessContext& in) {
+    claim_epoch_of(in, child, claimant, then);
+  };
+  const store::RecordPtr record = replica().find({child.name, kEpochPart});
+  Epoch epoch =
+      next(std::max(least_epoch(*record), record->versions.empty() ? of_removed_ : Epoch::none));
   if (const View* const view = all_.views.view()) {
-    saved.epoch = std::max(saved.epoch, first_epoch(view->number));
-    if (view_of(saved.epoch) > view->number) {
-      highest_ = std::max(highest_, saved.epoch);
+    epoch = std::max(epoch, first_epoch(view->number));
+    if (view_of(epoch) > view->number) {
+      raise_highest(epoch);
       all_.views.renew(context);
-      return again_.push_back(std::move(again));
+      return again_.push_back(again);
     }
   }
-  Holding& own = holding(child, role);
-  keep_life();
-  own.basis(key) = {map().next_dot()};
-  if (counts_epochs) own.epoch = saved.epoch;
-  if (counts_epochs && role == Role::holder) keep_lineage(child);
+  const auto dot = claim(context, child, role, store::Record{record->key}, epoch);
+  if (!dot) return again_.push_back(again);
+  holding(child, role).epoch = epoch;
+  if (role == Role::holder) keep_lineage(child);
   // Two that claim at the same time can take the same epoch. Both try again, a moment later.
-  change(context, key, to_term(saved), [=, this](ProcessContext& in, const Term& result) {
-    const auto rivals = std::ranges::count_if(
-        map().find(key),
-        [&](const replica::Version& version) { return read_saved(version).epoch == saved.epoch; });
-    if (result.is_atom("ok") && rivals <= 1) claimed(in, saved.epoch);
-    else again_.push_back(again);
+  const Run conclude = [=, this](ProcessContext& in, const Answer& answer) {
+    if (has_rival(replica().find(record->key)->versions, epoch)) again_.push_back(again);
+    else answer(in, ok_answer(to_term(epoch)));
+  };
+  records_.await(context, dot->sequence, [=, this](ProcessContext& in, const Term& result) {
+    if (!result.is_atom("ok")) again_.push_back(again);
+    else if (!records_.may_lag()) conclude(in, then);
+    else when_readable(in, child.name, Barrier::yes, std::nullopt, then, conclude);
   });
 }
 
 // ---- writes ----------------------------------------------------------------------------------
 
-void Checkpoints::save(ProcessContext& context, const ChildKey& child, Role role, const Term& part,
-                       Term state, Answer then) {
-  const Term key = key_of(child, part);
-  if (role == Role::candidate) {
-    auto& unwritten = holding(child, role).unwritten;
-    std::erase_if(unwritten, [&](const auto& each) { return each.first == key; });
-    unwritten.emplace_back(key, std::move(state));
-    return then(context, atom("ok"));
-  }
-  when_available(
-      context, child, role, kSharedChangeTimeout, excusing(all_, child, role, std::move(then)),
-      [this, child, key, state = std::move(state)](ProcessContext& in, const Answer& answer) {
-        write(in, child, key, state, answer);
-      });
+void Checkpoints::save(ProcessContext& context, const ChildKey& key, Role role, const Term& part,
+                       store::Value value, Answer then) {
+  const Child child(key);
+  const Part stored = stored_part(part);
+  if (const auto error = store::check_size(value)) return then(context, not_written(*error));
+  if (role == Role::retired) return then(context, error_answer(store_refusal(all_, child, role)));
+  if (role == Role::holder)
+    return save_value(context, child, stored, std::move(value), std::move(then));
+  auto& unwritten = holding(child, role).unwritten;
+  std::erase_if(unwritten, [&](const auto& each) { return each.first == stored; });
+  unwritten.emplace_back(stored, std::move(value));
+  then(context, atom("ok"));
 }
 
-void Checkpoints::write(ProcessContext& context, const ChildKey& child, const Term& key, Term state,
-                        const Answer& then) {
+void Checkpoints::save_value(ProcessContext& context, const Child& child, const Part& part,
+                             store::Value value, Answer then) {
+  for_instance(context, child, Role::holder, kStoreTimeout,
+               excusing(all_, child, Role::holder, std::move(then)),
+               [=, this, value = std::move(value)](ProcessContext& in, const Answer& answer) {
+                 write(in, child, part, value, answer);
+               });
+}
+
+void Checkpoints::write(ProcessContext& context, const Child& child, const Part& part,
+                        const store::Value& value, const Answer& then) {
   const Consistency how = consistency();
-  const replica::Versions versions = map().find(key);
+  const store::RecordPtr record = replica().find({child.name, part});
+  const store::Versions& versions = record->versions;
   Holding& own = holding(child, Role::holder);
-  Basis& basis = own.basis(key);
-  if (how != Consistency::branching && standing_of(versions, basis, how) == Standing::stale)
+  const Basis& basis = own.basis(part);
+  // Under `keep_all` a stale instance begins a branch, unless an import has replaced its state.
+  const bool may_branch = how == Consistency::branching && highest_epoch(versions) > record->floor;
+  if (!may_branch && standing_of(versions, basis, how) == Standing::stale)
     return then(context, error_answer(atom("superseded")));
 
-  Epoch epoch = highest_epoch(versions);
-  if (how != Consistency::older) epoch = std::max(epoch, first_epoch(all_.views.view()->number));
+  Epoch epoch = least_epoch(*record);
+  if (how != Consistency::older)
+    epoch = std::max(epoch, epoch_of_writes(all_.views.view()->number));
   else if (own.writes == 0 || epoch == Epoch::none) epoch = next(epoch);
+  store::Write write{record->key, {{epoch, next_number(versions, epoch), value}}};
+  if (how == Consistency::branching) write.replaces = basis;
+  const store::Version* const base = to_restore(versions, basis, how);
+  if (base && std::ranges::count(basis, base->dot) > 0) write.base = base->dot;
+  keep_writer();
+  const auto dot = records_.write(context, std::move(write));
+  if (!dot) return then(context, not_written(dot.error()));
   ++own.writes;
-  keep_life();
-  const Basis replaced = std::exchange(basis, {map().next_dot()});
-  const auto written = [=, this](ProcessContext& in, const Term& result) {
-    if (result.is_tagged("error", 2) && result[1].is_binary())
-      holding(child, Role::holder).basis(key) = replaced;
-    // An older member tells of a newer epoch before it acknowledges the write.
+  const bool has_siblings = how == Consistency::branching && diverged_from(versions, basis);
+  own.bases[part] = {{*dot}};
+  if (has_siblings) changed(record->key);
+  if (how != Consistency::older) return records_.await(context, dot->sequence, then);
+  // An older member tells of a newer epoch before it acknowledges the write.
+  records_.await(context, dot->sequence, [=, this](ProcessContext& in, const Term& result) {
     const bool superseded =
-        how == Consistency::older && result.is_atom("ok") && highest_epoch(map().find(key)) > epoch;
+        result.is_atom("ok") && highest_epoch(replica().find(record->key)->versions) > epoch;
     then(in, superseded ? error_answer(atom("superseded")) : result);
-  };
-  change(context, key, to_term(Saved{epoch, next_number(versions, epoch), tuple(std::move(state))}),
-         written, how == Consistency::branching ? &replaced : nullptr);
+  });
 }
 
-// Of states that have diverged, a backup has the one from which a new instance would start.
-Result<Term> Checkpoints::record_at(std::size_t i) const {
-  const auto [key, versions] = map().map().entries().at(i);
-  const Result<Saved> saved = load(to_restore(versions, {}, consistency()));
-  if (!saved) return Error{saved.error()};
-  return saved->state.is_nil() ? Term() : tuple(atom("state"), key, saved->state[0]);
-}
-
-void Checkpoints::import(ProcessContext& context, const Term& key, const Term& state, Answer then) {
-  const replica::Versions versions = map().find(key);
-  const Epoch epoch = std::max(highest_epoch(versions), first_epoch(all_.views.view()->number));
-  change(context, key, to_term(Saved{epoch, next_number(versions, epoch), tuple(state)}),
-         std::move(then));
-}
-
-std::unordered_set<Term> Checkpoints::ids_of(const Term& supervisor) const {
-  std::unordered_set<Term> ids;
-  for (const auto& [key, versions] : map().entries())
-    if ((key.is_tuple(2) || key.is_tuple(3)) && key[0] == supervisor) ids.insert(key[1]);
-  return ids;
-}
-
-// The entries are read from the last to the first, since the last one replaces one that is erased.
-// The cursor is {Life, Left}, and holds for one life of this member's map.
-void Checkpoints::list_ids(ProcessContext& context, const Term& supervisor, const Term& cursor,
-                           Answer then) {
-  constexpr std::size_t kPage = 2'000;
-  if (!is_available()) return then(context, error_answer(atom("no_quorum")));
-  std::size_t left = states();
-  if (!cursor.is_atom("start")) {
-    if (!cursor.is_tuple(2) || cursor[0] != integer(life()))
-      return then(context, error_answer(atom("member_restarted")));
-    left = std::min(left, static_cast<std::size_t>(cursor[1].as_int64().value_or(0)));
-  }
+// The next holder of a child that has left the table must hear of its last write first.
+void Checkpoints::follow(ProcessContext& context, const Term& supervisor, std::uint64_t since) {
+  if (replica().outbox().committed() == replica().outbox().last()) return;
+  const Supervisor* const local = all_.find(supervisor)->local.get();
   std::vector<Term> ids;
-  for (std::size_t looked = 0; left > 0 && looked < kPage; ++looked) {
-    const auto [key, versions] = map().map().entries().at(--left);
-    if (key.is_tuple(2) && key[0] == supervisor && diverged_from(versions, {}) != nullptr)
-      ids.push_back(key[1]);
-  }
-  then(context,
-       tuple(atom("ok"), Term::list(std::move(ids)),
-             left == 0 ? atom("done") : tuple(integer(life()), Term::unsigned_integer(left))));
+  if (!local || !local->recent_changes().since(since, ids) ||
+      !std::ranges::all_of(ids, [&](const Term& id) {
+        return runs_here({supervisor, id});
+      }))
+    records_.announce_writes(context);
 }
 
-void Checkpoints::remove(ProcessContext& context, const ChildKey& child, Answer then) {
+// ---- deletions -------------------------------------------------------------------------------
+
+// Returns the last write of this member on which their absence depends. Under `quorum` the floor
+// keeps a late write of a fenced instance from bringing a record back.
+Result<store::Sequence> Checkpoints::erase(ProcessContext& context, const store::Records& records,
+                                           Epoch below) {
+  store::Sequence last = 0;
+  for (const store::RecordPtr& record : records) {
+    last = std::max(last, record->seen.of(replica().next_dot().writer));
+    if ((record->versions.empty() && !record->lost) || highest_epoch(record->versions) >= below)
+      continue;
+    store::Write write{record->key};
+    if (consistency() == Consistency::fenced)
+      write.floor = epoch_of_writes(all_.views.view()->number);
+    const auto dot = records_.write(context, std::move(write));
+    if (!dot) return Error{dot.error()};
+    if (record->key.part == kEpochPart) of_removed_ = highest();
+    last = dot->sequence;
+  }
+  return last;
+}
+
+// What is here goes at once, since the child has ended. What this member may lack goes after a
+// barrier, unless a later view has written it.
+void Checkpoints::remove(ProcessContext& context, const ChildKey& key, Answer then) {
+  const Child child(key);
+  const bool is_current = holder(child).is_current || !records_.may_lag();
   end(child, Role::holder);
-  const std::vector<Term> keys = keys_of(child);
-  if (keys.empty()) return then(context, atom("ok"));
-  const auto removed = [then = std::move(then), left = std::make_shared<std::size_t>(keys.size())](
-                           ProcessContext& in, const Term&) {
-    if (--*left == 0) then(in, atom("ok"));
+  const auto conclude = [this](ProcessContext& in, const Result<store::Sequence>& last,
+                               const Answer& answer) {
+    if (!last) answer(in, not_written(last.error()));
+    else if (*last == 0) answer(in, atom("ok"));
+    else records_.await(in, *last, answer);
   };
-  for (const Term& key : keys) change(context, key, std::nullopt, removed);
+  store::Records records = replica().group(child.name);
+  const bool is_intact = std::erase_if(records, [](const auto& each) { return each->lost; }) == 0;
+  const auto last = erase(context, records, kAnyEpoch);
+  if (!last || (is_current && is_intact && !waiting_of_.contains(child.name)))
+    return conclude(context, last, then);
+  const View* const view = all_.views.view();
+  const Epoch below = view ? first_epoch(view->number + 1) : kAnyEpoch;
+  const auto answer = [then = std::move(then)](ProcessContext& in, const Term& result) {
+    const bool is_unknown = result.is_tuple(2) && result[1].is_atom();
+    then(in, is_unknown ? error_answer(atom("not_replicated")) : result);
+  };
+  when_readable(context, child.name, Barrier::yes, kStoreTimeout, answer,
+                [=, this](ProcessContext& in, const Answer& done) {
+                  conclude(in, erase(in, replica().group(child.name), below), done);
+                });
 }
 
 }  // namespace supervisorring

@@ -1,9 +1,13 @@
-// Checkpoints: the Store that all members keep, on a replicated map (shared_map.h).
+// Checkpoints: the Store on the records that all members keep (embedded_store.h).
 //
-// The keys are {Supervisor, Id} and {Supervisor, Id, Part}. Part 0 has no state, and counts the
-// epochs that instances ask for. A write is acknowledged when every member of the view has it, so
-// whoever holds the child next has it too. store/versions.h says which of concurrent versions
-// counts, and checkpoints_lineage.cpp tracks which of them each instance here is based on.
+// persistence/versions.h says which of concurrent versions counts, and checkpoints_lineage.cpp
+// tracks on which of them each instance here is based. checkpoints_scans.cpp lists and imports.
+//
+// Invariants:
+//   - Where this member may lag, an instance reads or writes only after a barrier has passed that
+//     began when it was the holder. From then on, nobody else writes its records.
+//   - The requests of one child run in their order.
+//   - A damaged record is repaired or is an error. It never counts as absent.
 #pragma once
 
 #include <deque>
@@ -11,43 +15,39 @@
 #include <unordered_set>
 #include <variant>
 
-#include "cluster/shared_map.h"
+#include "cluster/embedded_store.h"
 #include "cluster/store.h"
-#include "store/large_states.h"
-#include "store/versions.h"
+#include "persistence/versions.h"
 #include "term/ordered_table.h"
 
 namespace supervisorring {
 
-class Checkpoints : public SharedMap, public Store, private replica::LargeValues {
+class Checkpoints final : public Store, private EmbeddedStore::Listener {
  public:
-  using Answer = Store::Answer;
+  Checkpoints(SupervisionState& all, EmbeddedStore& records) : all_(all), records_(records) {
+    records.set_listener(*this);
+  }
 
-  explicit Checkpoints(SupervisionState& all)
-      : SharedMap(all, "checkpoints", "what children have saved", kAllMembers) {}
-
-  // As SharedMap's. With a disk, large states are kept there only.
-  Result<bool> start(const std::vector<replica::Row>& rows, Disk* disk, std::uint64_t seed);
-  std::size_t states() const { return map().entries().size(); }
-  std::size_t bytes() const { return map().map().bytes() + map().large_bytes(); }
-  Epoch highest() const { return highest_; }
+  Epoch highest() const { return std::max(highest_, replica().header().highest_epoch); }
   // Returns the children of the supervisor that have saved anything.
   std::unordered_set<Term> ids_of(const Term& supervisor) const;
 
   // ---- for backups (api/backup.h) --------------------------------------------------------------
-  // Returns [] for an entry without a state. REQUIRES: i < states().
-  Result<Term> record_at(std::size_t i) const;
-  bool has_state(const Term& key) const { return diverged_from(map().find(key), {}) != nullptr; }
+  // The first cursor is `start`. Answers {ok, [Record], Cursor | done} or {error, Why}.
+  void export_states(ProcessContext&, const Term& cursor, Answer);
   void raise_highest(Epoch epoch) { highest_ = std::max(highest_, epoch); }
-  // Replaces what is saved, whoever holds the child. REQUIRES: this member has a view.
-  void import(ProcessContext&, const Term& key, const Term& state, Answer);
+  enum class Overwrite : bool { no, yes };
+  // Saves a state, whoever holds the child. Answers ok, skipped or {error, Why}.
+  void import(ProcessContext&, const store::Key&, store::Value, Overwrite, Answer);
 
   void look(ProcessContext&, const ChildKey&, Role, Answer) override;
   void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) override;
-  void save(ProcessContext&, const ChildKey&, Role, const Term& part, Term state, Answer) override;
+  void save(ProcessContext&, const ChildKey&, Role, const Term& part, store::Value,
+            Answer) override;
   void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) override;
 
-  bool may_have(const ChildKey& child) const override { return has(child) || !is_available(); }
+  void follow(ProcessContext&, const Term& supervisor, std::uint64_t since) override;
+  bool may_have(const ChildKey&) const override;
   void begin(const ChildKey&, Role, bool shadow = false) override;
   void end(const ChildKey&, Role) override;
   void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) override;
@@ -58,78 +58,113 @@ class Checkpoints : public SharedMap, public Store, private replica::LargeValues
   void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) override;
   std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
 
-  void fence(ProcessContext&) override;
-  void sweep(ProcessContext&) override;
-  void forget_callers() override { SharedMap::forget_callers(), waiting_.clear(), again_.clear(); }
+  // A view has passed without this member.
+  void fence(ProcessContext&);
+  void forget_callers() { records_.forget_callers(), waiting_.clear(), again_.clear(); }
 
  private:
   class OfSupervisor;
-  static constexpr std::size_t kAllMembers = SIZE_MAX;
+  using Part = std::string;  // as in a store::Key
+  using Run = std::function<void(ProcessContext&, const Answer&)>;
 
+  struct Child : ChildKey {
+    std::string name;
+    Child(const ChildKey& key) : ChildKey(key), name(stored_name(key)) {}
+  };
   // Names an instance that has asked for an epoch, also after it has become the holder.
   enum class Claimant : std::uint32_t { none };
   // What the store knows of an instance on this member.
   struct Holding {
-    std::vector<std::pair<Term, Basis>> bases;  // by key
-    Epoch epoch = Epoch::none;                  // the one that it has asked for
+    struct Based {
+      Basis basis;
+      bool is_presumed = false;  // it is what was here when the instance began, which has not read
+    };
+    std::map<Part, Based> bases;
+    Epoch epoch = Epoch::none;  // the one that it has asked for
     std::uint64_t writes = 0;
     bool shadow = false;
+    bool is_current = false;  // its barrier has passed
     Claimant claimant = Claimant::none;
-    std::vector<std::pair<Term, Term>> unwritten;  // a candidate's states, by key
-    // The diverged versions that are being merged into this instance, by key.
-    std::vector<std::pair<Term, replica::Dot>> merging;
+    std::vector<std::pair<Part, store::Value>> unwritten;  // a candidate's states
+    // The diverged versions that are being merged into this instance.
+    std::vector<std::pair<Part, store::Dot>> merging;
 
-    Basis& basis(const Term& key);
-    const Basis& basis(const Term& key) const;
-    void merges(const Term& key, const replica::Version*);
+    const Basis& basis(const Part&) const;
+    void merges(const Part&, const store::Version*);
   };
-  // A request that waits until the store is available.
+  // A request that waits until the store is available and its barrier has passed.
   struct Waiting {
-    std::optional<Instant> until;
-    ProcessWork run;
-    Answer refuse;
+    std::string name;
+    store::Round barrier;
+    Instant since;
+    std::optional<Duration> patience;  // none: for as long as this member may get a view
+    Run run;
+    Answer then;
   };
 
-  static Term key_of(const ChildKey&, const Term& part = Term());
-  static Term epoch_key(const ChildKey& child) { return key_of(child, integer(0)); }
-  std::vector<Term> keys_of(const ChildKey&) const;  // those that are in the map
-  bool has(const ChildKey&) const;
+  store::Replica& replica() const { return records_.replica(); }
+  bool is_unused() const;
+  store::Records records_of(const Child&) const;  // without tombstones
   Consistency consistency() const;
   bool is_available() const;
   bool runs_here(const ChildKey&) const;
-  Holding& holding(const ChildKey&, Role);
-  const Holding& holder(const ChildKey&) const;
+  Holding& holding(const Child&, Role);
+  const Holding& holder(const Child&) const;
 
-  void when_available(ProcessContext&, const ChildKey&, Role, std::optional<Duration> patience,
-                      Answer, std::function<void(ProcessContext&, const Answer&)> run);
-  void restore_now(ProcessContext&, const ChildKey&, Role, const Term& part, const Answer&);
-  Role role_of(const ChildKey&, Claimant) const;
-  void claim_epoch_of(ProcessContext&, const ChildKey&, Claimant, Answer);
-  void claim(ProcessContext&, const ChildKey&, Role, const Term& key, Saved,
-             std::function<void(ProcessContext&, Epoch)> claimed, ProcessWork again);
-  void write(ProcessContext&, const ChildKey&, const Term& key, Term state, const Answer&);
+  // checkpoints_queue.cpp
+  enum class Barrier : bool { no, yes };
+  void when_readable(ProcessContext&, const std::string& name, Barrier, std::optional<Duration>,
+                     Answer, Run);
+  void for_instance(ProcessContext&, const Child&, Role, std::optional<Duration>, Answer, Run);
+  void run_repaired(ProcessContext&, const std::string& name, const Part& from, const Run&,
+                    const Answer&);
+  Waiting next_waiting();
+  void stepped(ProcessContext&) override;
+  void swept(ProcessContext&) override;
+
+  // checkpoints.cpp
+  void claim_early(ProcessContext&, const Child&, Role);
+  Result<store::Sequence> claim_parts(ProcessContext&, const Child&);
+  Result<store::Dot> claim(ProcessContext&, const Child&, Role, const store::Record&, Epoch);
+  void restore_part(ProcessContext&, const Child&, Role, const Part&, Answer);
+  void restore_now(ProcessContext&, const Child&, Role, const Part&, const Answer&);
+  void restore_again(ProcessContext&, const Child&, Role, const Part&, const Answer&);
+  void claim_restored(ProcessContext&, const Child&, const store::Record&, const Term& restored,
+                      const Answer&);
+  Role role_of(const Child&, Claimant) const;
+  void claim_epoch_of(ProcessContext&, const Child&, Claimant, Answer);
+  void claim_epoch_now(ProcessContext&, const Child&, Claimant, const Answer&);
+  Epoch least_epoch(const store::Record&) const;
+  void save_value(ProcessContext&, const Child&, const Part&, store::Value, Answer);
+  void write(ProcessContext&, const Child&, const Part&, const store::Value&, const Answer&);
+  Result<store::Sequence> erase(ProcessContext&, const store::Records&, Epoch below);
+
+  // checkpoints_lineage.cpp
+  void presume_bases(const Child&, Holding&);
+  Term lineage_of(const Child&) const;
   void inherit();
-  void keep_lineage(const ChildKey&);
-  void keep_life();
-  // Returns the version with its state, which may have to be read from the disk.
-  Result<Saved> load(const replica::Version*) const;
-  void index(const Term& key, const replica::Versions&);
-  std::optional<Term> stub_of(const Term& value) const override { return stub_of_saved(value); }
-  std::size_t size_behind(const Term& stub) const override { return size_behind_stub(stub); }
-  Result<Term> read(const Term& row_key) const override { return disk()->read(row_key); }
-  void changed(ProcessContext&, const Term& key) override;
-  void lost(ProcessContext&, const Term& key) override;
-  void settled(ProcessContext&) override;
+  void inherit(const Child&);
+  void keep_lineage(const Child&);
+  void keep_writer();
+  void changed(const store::Key&) override;
 
-  std::unordered_map<Term, OrderedTable<Term, std::monostate>> parts_;      // keys, by {Sup, Id}
-  std::unordered_map<Term, Holding> holders_, candidates_;                  // by {Sup, Id}
+  // checkpoints_scans.cpp
+  void export_now(ProcessContext&, const store::Key& first, const Answer&);
+
+  SupervisionState& all_;
+  EmbeddedStore& records_;
+  std::unordered_map<std::string, Holding> holders_, candidates_;           // by name
   std::unordered_map<Term, OrderedTable<Term, std::monostate>> contested_;  // ids, by supervisor
   std::deque<Waiting> waiting_;
-  std::vector<ProcessWork> again_;  // claims that did not succeed
-  Epoch highest_ = Epoch::none;     // of all that were seen
+  std::unordered_map<std::string, std::size_t> waiting_of_;  // how many, by name
+  std::vector<ProcessWork> again_;                           // claims that did not succeed
+  Epoch highest_ = Epoch::none;                              // of those that are not stored
   Epoch of_removed_ = Epoch::none;  // no child that was removed had a higher one
   std::uint32_t claimants_ = 0;
-  bool inherited_ = false;
+  bool inherited_ = false, keeps_writer_ = false;
 };
+
+// Returns the state of a loaded version as {State}, or [] if there is none.
+Result<Term> state_of(const store::Version*);
 
 }  // namespace supervisorring

@@ -8,8 +8,8 @@ namespace supervisorring {
 
 namespace {
 
-const Term kKeptLives = atom("checkpoint_lives");
-constexpr std::size_t kMaxKeptLives = 64;
+const Term kKeptWriters = atom("checkpoint_lives");
+constexpr std::size_t kMaxKeptWriters = 64;
 
 Term lineage_key(const ChildKey& child) {
   return tuple(atom("lineage"), child.supervisor, child.id);
@@ -19,45 +19,43 @@ Term kept_epoch_key(const ChildKey& child) {
   return tuple(atom("epoch"), child.supervisor, child.id);
 }
 
-// A lineage is {[{Key, [{Life, Number}]}]}. Returns nullopt if it does not name the key.
-std::optional<Basis> basis_in(const Term& lineage, const Term& key) {
-  if (!lineage.is_tuple(1) || !lineage[0].is_list()) return std::nullopt;
+Term writer_term(const store::Dot& dot) { return integer(static_cast<std::int64_t>(dot.writer)); }
+
+// A lineage is {[{Key, [{Writer, Sequence}]}]}. Returns its bases by their parts.
+std::map<std::string, Basis> bases_in(const Term& lineage) {
+  std::map<std::string, Basis> bases;
+  if (!lineage.is_tuple(1) || !lineage[0].is_list()) return bases;
   for (const Term& part : lineage[0].elements()) {
-    if (!part.is_tuple(2) || part[0] != key || !part[1].is_list()) continue;
-    Basis basis;
+    const auto key = part.is_tuple(2) && part[1].is_list() ? stored_key(part[0]) : std::nullopt;
+    if (!key) continue;
+    Basis& basis = bases[key->part];
     for (const Term& dot : part[1].elements())
       if (dot.is_tuple(2) && dot[0].is_int64() && dot[1].is_int64())
-        basis.push_back({dot[0].to_int64(), dot[1].to_int64()});
-    return basis;
+        basis.push_back({store::Writer{dot[0].to_int64()}, dot[1].to_int64()});
   }
-  return std::nullopt;
+  return bases;
 }
 
 }  // namespace
 
-Basis& Checkpoints::Holding::basis(const Term& key) {
-  const auto found = std::ranges::find(bases, key, &std::pair<Term, Basis>::first);
-  return found == bases.end() ? bases.emplace_back(key, Basis{}).second : found->second;
-}
-
-const Basis& Checkpoints::Holding::basis(const Term& key) const {
+const Basis& Checkpoints::Holding::basis(const Part& part) const {
   static const Basis kNone;
-  const auto found = std::ranges::find(bases, key, &std::pair<Term, Basis>::first);
-  return found == bases.end() ? kNone : found->second;
+  const auto found = bases.find(part);
+  return found == bases.end() ? kNone : found->second.basis;
 }
 
-void Checkpoints::Holding::merges(const Term& key, const replica::Version* version) {
-  std::erase_if(merging, [&](const auto& each) { return each.first == key; });
-  if (version) merging.emplace_back(key, version->dot);
+void Checkpoints::Holding::merges(const Part& part, const store::Version* version) {
+  std::erase_if(merging, [&](const auto& each) { return each.first == part; });
+  if (version) merging.emplace_back(part, version->dot);
 }
 
-Checkpoints::Holding& Checkpoints::holding(const ChildKey& child, Role role) {
-  return (role == Role::candidate ? candidates_ : holders_)[key_of(child)];
+Checkpoints::Holding& Checkpoints::holding(const Child& child, Role role) {
+  return (role == Role::candidate ? candidates_ : holders_)[child.name];
 }
 
-const Checkpoints::Holding& Checkpoints::holder(const ChildKey& child) const {
+const Checkpoints::Holding& Checkpoints::holder(const Child& child) const {
   static const Holding kNone;
-  const auto found = holders_.find(key_of(child));
+  const auto found = holders_.find(child.name);
   return found == holders_.end() ? kNone : found->second;
 }
 
@@ -67,35 +65,104 @@ bool Checkpoints::runs_here(const ChildKey& child) const {
   return view && view->state != Supervisor::ChildState::down;
 }
 
-void Checkpoints::begin(const ChildKey& child, Role role, bool shadow) {
-  if (states() == 0 && holders_.empty() && candidates_.empty()) return;
-  Holding fresh;
-  fresh.shadow = shadow;
-  for (const Term& key : keys_of(child)) {
-    const replica::Versions versions = map().find(key);
-    fresh.basis(key) = basis_of_new(versions, holder(child).basis(key), consistency());
-    if (shadow)
-      holding(child, Role::holder).merges(key, diverged_from(versions, holder(child).basis(key)));
+void Checkpoints::changed(const store::Key& key) {
+  if (key.part == kEpochPart && replica().find(key)->versions.empty()) of_removed_ = highest();
+  const auto child = child_named(key.name);
+  if (!child || !runs_here(*child)) return;
+  const store::RecordPtr record = replica().find(key);
+  const store::Versions& versions = record->versions;
+  if (versions.empty()) return;
+  if (versions.size() > 1 ||
+      std::ranges::count(holder(*child).basis(key.part), versions[0].dot) == 0)
+    contested_[child->supervisor].try_emplace(child->id);
+}
+
+// ---- the life of an instance -----------------------------------------------------------------
+
+// An instance may overwrite a part that it has not read.
+void Checkpoints::presume_bases(const Child& child, Holding& own) {
+  for (const store::RecordPtr& record : records_of(child)) {
+    const Part& part = record->key.part;
+    if (const auto known = own.bases.find(part);
+        known == own.bases.end() || known->second.is_presumed)
+      own.bases[part] = {basis_of_new(record->versions, holder(child).basis(part), consistency()),
+                         true};
   }
-  if (fresh.bases.empty()) end(child, role);
-  else holding(child, role) = std::move(fresh);
+}
+
+void Checkpoints::begin(const ChildKey& key, Role role, bool shadow) {
+  if (is_unused()) return;
+  const Child child(key);
+  Holding fresh{.shadow = shadow};
+  presume_bases(child, fresh);
+  for (const store::RecordPtr& record : shadow ? records_of(child) : store::Records()) {
+    const Part& part = record->key.part;
+    Holding& held = holding(child, Role::holder);
+    held.merges(part, diverged_from(record->versions, held.basis(part)));
+  }
+  if (fresh.bases.empty()) return end(child, role);
+  holding(child, role) = std::move(fresh);
   if (role == Role::holder) keep_lineage(child);
 }
 
 void Checkpoints::end(const ChildKey& child, Role role) {
   auto& holdings = role == Role::candidate ? candidates_ : holders_;
-  if (!holdings.empty()) holdings.erase(key_of(child));
+  if (!holdings.empty()) holdings.erase(stored_name(child));
   if (role != Role::holder || all_.host->kind() != MemberKind::beam) return;
   all_.host->unkeep(lineage_key(child));
   all_.host->unkeep(kept_epoch_key(child));
 }
 
-// The next port program finds an instance's epoch, and its basis in two parts: what the instance
-// has read or merged, and the lives of the map in which this member has written. So a save keeps
-// nothing more.
-void Checkpoints::keep_lineage(const ChildKey& child) {
+void Checkpoints::adopt(ProcessContext& context, const ChildKey& key, const Term& lineage,
+                        const Term& /*claim*/) {
+  if (is_unused() && lineage.is_nil()) return;
+  const Child child(key);
+  Holding adopted = std::move(holding(child, Role::candidate));
+  end(child, Role::candidate);
+  const bool older = consistency() == Consistency::older;
+  for (const store::RecordPtr& record : records_of(child)) {
+    Holding::Based& based = adopted.bases[record->key.part];
+    if (older || based.basis.empty())
+      based = {basis_of_new(record->versions, based.basis, consistency()), true};
+  }
+  for (auto& [part, basis] : bases_in(older ? Term() : lineage)) {
+    for (const store::Dot& dot : basis) replica().expect(dot);
+    adopted.bases[part] = {std::move(basis)};
+  }
+  const auto unwritten = std::exchange(adopted.unwritten, {});
+  if (adopted.bases.empty() && adopted.claimant == Claimant::none) end(child, Role::holder);
+  else holding(child, Role::holder) = std::move(adopted);
+  keep_lineage(child);
+  for (const auto& [part, value] : unwritten)
+    save_value(context, child, part, value, [](ProcessContext&, const Term&) {});
+}
+
+// ---- what a BEAM keeps for the next port program ---------------------------------------------
+
+// It has the parts whose records have yet to arrive here, too.
+Term Checkpoints::lineage_of(const Child& child) const {
+  const Holding& own = holder(child);
+  std::map<Part, Holding::Based> bases = own.bases;
+  for (const store::RecordPtr& record : records_of(child))
+    bases.try_emplace(record->key.part, Holding::Based{{}, true});
+  bases.erase(kEpochPart);
+  std::vector<Term> parts;
+  for (const auto& [part, based] : bases) {
+    if (based.is_presumed && !own.is_current && consistency() == Consistency::fenced) continue;
+    std::vector<Term> dots;
+    for (const store::Dot& dot : based.basis)
+      dots.push_back(tuple(writer_term(dot), integer(dot.sequence)));
+    parts.push_back(tuple(key_term({child.name, part}), Term::list(std::move(dots))));
+  }
+  return parts.empty() ? Term() : tuple(Term::list(std::move(parts)));
+}
+
+// The next port program finds an instance's epoch. Where states can diverge it also finds its
+// basis, in two parts: what the instance has read or merged, and the writers that this member has
+// been. So a save keeps nothing more.
+void Checkpoints::keep_lineage(const Child& child) {
   if (all_.host->kind() != MemberKind::beam) return;
-  const Term lineage = states_of(child.supervisor)->lineage(child.id);
+  const Term lineage = consistency() == Consistency::fenced ? Term() : lineage_of(child);
   if (lineage.is_nil()) all_.host->unkeep(lineage_key(child));
   else all_.host->keep(lineage_key(child), lineage);
   const Epoch epoch = holder(child).epoch;
@@ -103,117 +170,105 @@ void Checkpoints::keep_lineage(const ChildKey& child) {
   else all_.host->keep(kept_epoch_key(child), to_term(epoch));
 }
 
-void Checkpoints::keep_life() {
-  if (all_.host->kind() != MemberKind::beam) return;
-  std::vector<Term> lives{integer(map().life())};
-  if (const Term* const kept = all_.host->kept(kKeptLives)) {
-    if ((*kept)[0] == lives.front()) return;
-    lives.insert(lives.end(), kept->elements().begin(), kept->elements().end());
-  }
-  if (lives.size() > kMaxKeptLives) lives.pop_back();
-  all_.host->keep(kKeptLives, Term::list(std::move(lives)));
+void Checkpoints::keep_writer() {
+  if (all_.host->kind() != MemberKind::beam || std::exchange(keeps_writer_, true)) return;
+  std::vector<Term> writers{writer_term(replica().next_dot())};
+  if (const Term* const kept = all_.host->kept(kKeptWriters))
+    writers.insert(writers.end(), kept->elements().begin(), kept->elements().end());
+  if (writers.size() > kMaxKeptWriters) writers.pop_back();
+  all_.host->keep(kKeptWriters, Term::list(std::move(writers)));
 }
 
 // The instances beside a BEAM outlive the port program, which has forgotten what they have read.
 void Checkpoints::inherit() {
   if (std::exchange(inherited_, true)) return;
-  std::vector<ChildKey> children;
-  for (const auto& [key, versions] : map().entries())
-    if ((key.is_tuple(2) || key.is_tuple(3)) && runs_here({key[0], key[1]}))
-      children.push_back({key[0], key[1]});
-  std::vector<std::pair<ChildKey, Term>> epochs;
-  for (const auto& [name, sup] : all_.supervisors)
-    for (const auto& [id, epoch] : all_.host->kept_for("epoch", sup->name))
-      epochs.emplace_back(ChildKey{sup->name, id}, epoch);
+  for (const auto& [name, sup] : all_.supervisors) {
+    const auto epochs = all_.host->kept_for("epoch", sup->name);
+    if (sup->local && !is_unused())
+      sup->local->for_each([this, supervisor = sup->name](const Supervisor::View& view) {
+        if (view.state != Supervisor::ChildState::down) inherit(ChildKey{supervisor, view.spec.id});
+      });
+    for (const auto& [id, epoch] : epochs) {
+      const Child child({sup->name, id});
+      holding(child, Role::holder).epoch = Epoch{epoch.as_int64().value_or(0)};
+      keep_lineage(child);
+    }
+  }
+}
+
+void Checkpoints::inherit(const Child& child) {
+  const store::Records records = records_of(child);
+  if (records.empty()) return;
   const auto kept = [this](const Term& key) {
     const Term* const value = all_.host->kept(key);
     return value ? *value : Term();
   };
-  const Term lives = kept(kKeptLives);
-  for (const ChildKey& child : children) {
-    const Term lineage = kept(lineage_key(child));
-    const Claimant claimant = holder(child).claimant;
-    begin(child, Role::holder);
-    if (claimant != Claimant::none) holding(child, Role::holder).claimant = claimant;
-    // Under `keep_all` the latest version may be that of an instance on another member.
-    if (all_.host->kind() == MemberKind::beam && consistency() == Consistency::branching) {
-      for (const Term& key : keys_of(child)) {
-        Basis basis = basis_in(lineage, key).value_or(Basis{});
-        for (const replica::Version& version : map().find(key))
-          if (std::ranges::count(basis, version.dot) == 0 &&
-              (read_saved(version).state.is_nil() ||
-               std::ranges::count(lives.elements(), integer(version.dot.life)) > 0))
-            basis.push_back(version.dot);
-        holding(child, Role::holder).basis(key) = std::move(basis);
-      }
-      keep_lineage(child);
-    }
+  const Term writers = kept(kKeptWriters);
+  auto bases = bases_in(kept(lineage_key(child)));
+  const Claimant claimant = holder(child).claimant;
+  begin(child, Role::holder);
+  Holding& own = holding(child, Role::holder);
+  own.claimant = claimant;
+  own.is_current = true;
+  if (all_.host->kind() != MemberKind::beam || consistency() != Consistency::branching) return;
+  // Under `keep_all` the latest version may be that of an instance on another member.
+  for (const store::RecordPtr& record : records) {
+    Basis& basis = bases[record->key.part];
+    for (const store::Version& version : record->versions)
+      if (std::ranges::count(basis, version.dot) == 0 &&
+          (!version.value || std::ranges::count(writers.elements(), writer_term(version.dot)) > 0))
+        basis.push_back(version.dot);
+    own.bases[record->key.part] = {basis};
   }
-  for (const auto& [child, epoch] : epochs) {
-    holding(child, Role::holder).epoch = Epoch{epoch.as_int64().value_or(0)};
-    keep_lineage(child);
-  }
-}
-
-void Checkpoints::adopt(ProcessContext& context, const ChildKey& child, const Term& lineage,
-                        const Term& /*claim*/) {
-  if (states() == 0 && holders_.empty() && candidates_.empty()) return;
-  Holding adopted = std::move(holding(child, Role::candidate));
-  end(child, Role::candidate);
-  for (const Term& key : keys_of(child)) {
-    if (key == epoch_key(child)) continue;
-    Basis& basis = adopted.basis(key);
-    const bool older = consistency() == Consistency::older;
-    if (auto given = basis_in(lineage, key); given && !older) basis = *std::move(given);
-    else if (older || basis.empty()) basis = basis_of_new(map().find(key), basis, consistency());
-  }
-  const auto unwritten = std::exchange(adopted.unwritten, {});
-  if (adopted.bases.empty() && adopted.claimant == Claimant::none) end(child, Role::holder);
-  else holding(child, Role::holder) = std::move(adopted);
   keep_lineage(child);
-  for (const auto& [key, state] : unwritten)
-    save(context, child, Role::holder, key.is_tuple(3) ? key[2] : Term(), state,
-         [](ProcessContext&, const Term&) {});
 }
 
-void Checkpoints::absorb(const ChildKey& child, const Term& lineage) {
-  for (const Term& key : keys_of(child)) {
-    Basis& basis = holding(child, Role::holder).basis(key);
+// ---- merges ----------------------------------------------------------------------------------
+
+void Checkpoints::absorb(const ChildKey& key, const Term& lineage) {
+  const Child child(key);
+  auto merged = bases_in(lineage);
+  for (const store::RecordPtr& record : records_of(child)) {
+    Basis& basis = holding(child, Role::holder).bases[record->key.part].basis;
     if (consistency() != Consistency::branching)
-      basis = basis_of_new(map().find(key), basis, consistency());
-    else if (const auto merged = basis_in(lineage, key))
-      basis.insert(basis.end(), merged->begin(), merged->end());
+      basis = basis_of_new(record->versions, basis, consistency());
+    std::ranges::copy(merged[record->key.part], std::back_inserter(basis));
   }
   keep_lineage(child);
 }
 
 void Checkpoints::discard(ProcessContext& context, const ChildKey& child, const Term& lineage) {
-  if (lineage.is_nil() || consistency() != Consistency::branching) return;
-  for (const Term& key : keys_of(child))
-    if (const auto lost = basis_in(lineage, key); lost && diverged_from(map().find(key), *lost))
-      change(
-          context, key, std::nullopt, [](ProcessContext&, const Term&) {}, &*lost);
+  if (consistency() != Consistency::branching) return;
+  for (const auto& [part, lost] : bases_in(lineage)) {
+    const store::Key key{stored_name(child), part};
+    // If this fails, they stay and are merged later.
+    if (diverged_from(replica().find(key)->versions, lost) &&
+        records_.write(context, {.key = key, .replaces = lost}))
+      changed(key);
+  }
 }
 
-Result<Term> Checkpoints::diverged_state(const ChildKey& child) {
-  const Term key = key_of(child);
-  const replica::Versions versions = map().find(key);
-  const replica::Version* const version = diverged_from(versions, holder(child).basis(key));
-  holding(child, Role::holder).merges(key, version);
-  const Result<Saved> saved = load(version);
-  return saved ? Result<Term>(saved->state) : Error{saved.error()};
+Result<Term> Checkpoints::diverged_state(const ChildKey& key) {
+  const Child child(key);
+  const store::Record record = replica().load(*replica().find({child.name, {}}));
+  if (record.lost) return Error{"its saved state is damaged"};
+  const store::Version* const version = diverged_from(record.versions, holder(child).basis({}));
+  holding(child, Role::holder).merges({}, version);
+  return state_of(version);
 }
+
+// ---- for the child manager -------------------------------------------------------------------
 
 class Checkpoints::OfSupervisor final : public SavedStates {
  public:
   OfSupervisor(Checkpoints& store, Term supervisor)
       : store_(store), supervisor_(std::move(supervisor)) {}
 
-  bool has(const Term& id) const override { return !state_keys(id).empty(); }
+  bool has(const Term& id) const override { return !states(id).empty(); }
 
   bool has_state(const Term& id) const override {
-    return std::ranges::any_of(state_keys(id),
-                               [this](const Term& key) { return store_.has_state(key); });
+    return std::ranges::any_of(states(id),
+                               [](const auto& each) { return supervisorring::has_state(*each); });
   }
 
   // The worst of all parts counts. Older members do not keep what tells it.
@@ -221,9 +276,11 @@ class Checkpoints::OfSupervisor final : public SavedStates {
     const Consistency how = store_.consistency();
     Standing worst = Standing::unsaved;
     if (how == Consistency::older || !store_.inherited_) return worst;
-    for (const Term& key : state_keys(id)) {
-      const Standing part = standing_of(store_.map().find(key), holder(id).basis(key), how);
-      if (part == Standing::stale) return part;
+    for (const store::RecordPtr& record : states(id)) {
+      const Holding& own = holder(id);
+      Standing part = standing_of(record->versions, own.basis(record->key.part), how);
+      if (part == Standing::stale && is_known(own, record->key.part)) return part;
+      if (part == Standing::stale) part = Standing::latest;
       worst = std::max(worst, part);
     }
     return worst;
@@ -231,8 +288,8 @@ class Checkpoints::OfSupervisor final : public SavedStates {
 
   bool has_branches(const Term& id) const override {
     if (store_.consistency() != Consistency::branching) return false;
-    return std::ranges::any_of(state_keys(id), [this](const Term& key) {
-      const replica::Versions versions = store_.map().find(key);
+    return std::ranges::any_of(states(id), [](const store::RecordPtr& record) {
+      const store::Versions& versions = record->versions;
       return diverged_from(versions, basis_of_new(versions, {}, Consistency::branching)) != nullptr;
     });
   }
@@ -241,7 +298,7 @@ class Checkpoints::OfSupervisor final : public SavedStates {
     if (store_.holders_.empty()) return false;
     const Epoch own = holder(id).epoch;
     return own != Epoch::none &&
-           highest_epoch(store_.map().find(epoch_key({supervisor_, id}))) > own;
+           highest_epoch(store_.replica().find({child(id).name, kEpochPart})->versions) > own;
   }
 
   Revision revision(const Term& id) const override {
@@ -249,14 +306,7 @@ class Checkpoints::OfSupervisor final : public SavedStates {
   }
 
   Term lineage(const Term& id) const override {
-    std::vector<Term> parts;
-    for (const Term& key : state_keys(id)) {
-      std::vector<Term> dots;
-      for (const replica::Dot& dot : holder(id).basis(key))
-        dots.push_back(tuple(integer(dot.life), integer(dot.number)));
-      parts.push_back(tuple(key, Term::list(std::move(dots))));
-    }
-    return parts.empty() ? Term() : tuple(Term::list(std::move(parts)));
+    return store_.is_unused() ? Term() : store_.lineage_of(child(id));
   }
 
   std::vector<Term> take_contested() override {
@@ -268,22 +318,34 @@ class Checkpoints::OfSupervisor final : public SavedStates {
 
   // Only the versions that were read count. Their writer may have saved again since.
   void settle(const Term& id) override {
-    Holding& own = store_.holding({supervisor_, id}, Role::holder);
+    Holding& own = store_.holding(child(id), Role::holder);
     if (own.merging.empty())
-      for (const Term& key : state_keys(id))
-        own.merges(key, diverged_from(store_.map().find(key), own.basis(key)));
-    for (const auto& [key, dot] : std::exchange(own.merging, {})) own.basis(key).push_back(dot);
-    store_.keep_lineage({supervisor_, id});
+      for (const store::RecordPtr& record : states(id))
+        own.merges(record->key.part, diverged_from(record->versions, own.basis(record->key.part)));
+    for (const auto& [part, dot] : std::exchange(own.merging, {}))
+      own.bases[part].basis.push_back(dot);
+    store_.keep_lineage(child(id));
   }
 
  private:
-  const Holding& holder(const Term& id) const { return store_.holder({supervisor_, id}); }
+  Child child(const Term& id) const { return ChildKey{supervisor_, id}; }
+  const Holding& holder(const Term& id) const { return store_.holder(child(id)); }
 
-  std::vector<Term> state_keys(const Term& id) const {
-    if (store_.states() == 0) return {};
-    std::vector<Term> keys = store_.keys_of({supervisor_, id});
-    std::erase_if(keys, [](const Term& key) { return key.is_tuple(3) && !key[2].is_atom(); });
-    return keys;
+  store::Records states(const Term& id) const {
+    if (store_.is_unused()) return {};
+    store::Records records = store_.records_of(child(id));
+    std::erase_if(records, [](const auto& each) { return each->key.part == kEpochPart; });
+    return records;
+  }
+
+  // False: the instance may only seem stale, because this member lags or did when it began.
+  bool is_known(const Holding& own, const Part& part) const {
+    if (own.is_current || !store_.records_.may_lag()) return true;
+    const auto based = own.bases.find(part);
+    return based != own.bases.end() && !based->second.is_presumed &&
+           std::ranges::all_of(based->second.basis, [this](const store::Dot& dot) {
+             return store_.replica().clock().covers(dot);
+           });
   }
 
   Checkpoints& store_;

@@ -91,9 +91,7 @@ void DatabaseStore::restore(ProcessContext& context, const ChildKey& child, Role
   const auto conclude = [this, name, serial](ProcessContext& in, const Outcome& outcome) {
     if (!outcome.row()) return superseded(in, name, *serial);
     if (outcome.row()->is_null(0)) return ok_answer(Term());
-    const Result<Term> state = decode_whole(outcome.row()->bytes(0));
-    return state ? ok_answer(tuple(*state))
-                 : error_answer(Term::binary("its saved state cannot be read: " + state.error()));
+    return ok_answer(tuple(Term::binary(outcome.row()->bytes(0))));
   };
   sql::Statement statement{postgres::kRestore,
                            {row_key(name).parameter(), sql::bytea(external_form(part)),
@@ -102,13 +100,10 @@ void DatabaseStore::restore(ProcessContext& context, const ChildKey& child, Role
 }
 
 void DatabaseStore::save(ProcessContext& context, const ChildKey& child, Role role,
-                         const Term& part, Term state, Answer then) {
+                         const Term& part, store::Value state, Answer then) {
   const Term name = name_of(child);
-  Bytes encoded = external_form(state);
-  if (encoded.size() > replica::kMaxEntryBytes)
-    return then(context,
-                error_answer(Term::binary("the state has " + std::to_string(encoded.size()) +
-                                          " bytes, and the limit is 1 MiB")));
+  if (const auto error = store::check_size(state))
+    return then(context, error_answer(Term::binary(*error)));
   if (role == Role::candidate) {
     candidates_[name].unwritten[part] = std::move(state);
     return then(context, atom("ok"));
@@ -122,7 +117,7 @@ void DatabaseStore::save(ProcessContext& context, const ChildKey& child, Role ro
       .answer = std::move(then), .timeout = postgres::kWriteTimeout, .by_arrays = true};
   auto& parameters = request.statements.emplace_back(postgres::kSave).parameters;
   parameters = {row_key(name).parameter(), sql::bytea(external_form(part))};
-  parameters.push_back(sql::bytea(std::move(encoded)));
+  parameters.push_back(sql::bytea(*state.bytes));
   request.conclude = [this, name, serial](ProcessContext& in, const Outcome& outcome) {
     if (outcome.row()) return atom("ok");
     const Term refused = superseded(in, name, *serial);

@@ -44,7 +44,8 @@ class DatabaseStore final : public Store {
   void follow(ProcessContext&, const Term& supervisor, std::uint64_t since) override;
   void look(ProcessContext&, const ChildKey&, Role, Answer) override;
   void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) override;
-  void save(ProcessContext&, const ChildKey&, Role, const Term& part, Term state, Answer) override;
+  void save(ProcessContext&, const ChildKey&, Role, const Term& part, store::Value,
+            Answer) override;
   void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) override;
   bool may_have(const ChildKey&) const override;
   void begin(const ChildKey&, Role, bool shadow) override;
@@ -79,7 +80,7 @@ class DatabaseStore final : public Store {
   struct Candidate {
     Serial serial{};  // of its last request for an epoch
     Epoch epoch = Epoch::none;
-    std::unordered_map<Term, Term> unwritten;  // states, by part
+    std::unordered_map<Term, store::Value> unwritten;  // states, by part
   };
   // A start that waits for a member of the view to release the child.
   struct Contended {

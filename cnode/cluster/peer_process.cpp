@@ -31,7 +31,8 @@ void PeerProcess::started(ProcessContext& context) {
 }
 
 void PeerProcess::handle_message(ProcessContext& context, const Term& message) {
-  if (all_->views.handle_tick(context, message)) return;
+  if (all_->views.handle_tick(context, message) || all_->records.handle_timer(context, message))
+    return;
   if (all_->peer_box.handle(context, message)) {
     all_known_ = false;
   } else if (message.is_tagged("supervisorring_peer", 3)) {

@@ -34,7 +34,6 @@ Result<bool> SharedMap::start(const std::vector<replica::Row>& rows, Disk* disk,
   if (started) return started;
   disk_ = nullptr;  // what it holds is left as it is
   failure_ = DiskFailure{name_ + " on disk is not used: " + started.error(), {}};
-  map_.set_large_values(nullptr);
   return started;
 }
 
@@ -127,8 +126,9 @@ void SharedMap::await(ProcessContext& context, std::int64_t change, Answer then)
 }
 
 std::int64_t SharedMap::may_acknowledge(Instant now) const {
-  const bool disks_lag = !unsaved_.empty() && now - unsaved_.front().since >= kMaxUnsavedTime;
-  return sync_disks_ > 0 || disks_lag || congested_ ? std::min(in_memory_, on_disk_) : in_memory_;
+  const bool disks_lag =
+      !unsaved_.empty() && now - unsaved_.front().since >= store::kMaxUnsyncedTime;
+  return sync_disks_ > 0 || disks_lag ? std::min(in_memory_, on_disk_) : in_memory_;
 }
 
 void SharedMap::look_at_disk(Instant now) {
@@ -136,8 +136,6 @@ void SharedMap::look_at_disk(Instant now) {
   std::string why = disk_->failure();
   if (why.empty()) failure_.reset();
   else failure_ = DiskFailure{std::move(why), failure_ ? failure_->since : now};
-  congested_ = disk_->backlog() > (failure_ ? kMaxFailedBacklog : kMaxDiskBacklog);
-  map_.set_congested(congested_);
 }
 
 void SharedMap::flush() {
@@ -171,7 +169,7 @@ void SharedMap::perform(ProcessContext& context, replica::Sending sending) {
 void SharedMap::perform_one(ProcessContext& context, replica::Effect& effect) {
   if (auto* store = std::get_if<replica::Store>(&effect)) {
     if (disk_ == nullptr) return map_.persisted(store->number);
-    disk_->write(store->number, std::move(store->rows));
+    disk_->write(given_ = store->number, std::move(store->rows));
     look_at_disk(context.time().now);
   } else if (const auto* send = std::get_if<replica::Send>(&effect)) {
     const Term body = tuple(topic_, send->message);
@@ -183,7 +181,6 @@ void SharedMap::perform_one(ProcessContext& context, replica::Effect& effect) {
     (known->on_disk ? on_disk_ : in_memory_) = known->up_to;
   } else {
     context.log(LogLevel::info, name_ + " is taken from the other members");
-    for (const Term& key : std::get<replica::StartedAnew>(effect).unreadable) lost(context, key);
     unsaved_.clear();
     answer(context, INT64_MAX, error_answer(atom("not_replicated")));
   }
@@ -216,8 +213,9 @@ std::optional<Result<bool>> SharedMap::handle(ProcessContext& context, const Ter
 
 void SharedMap::persisted(ProcessContext& context, std::int64_t number) {
   look_at_disk(context.time().now);
-  map_.persisted(number);
+  map_.persisted(written_ = number);
   perform(context);
+  all_.views.check_replicas(context);
 }
 
 void SharedMap::ring_changed(ProcessContext& context) {

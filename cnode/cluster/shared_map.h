@@ -22,14 +22,6 @@ struct SupervisionState;
 // A member that is connected and does not answer holds up no change for longer.
 inline constexpr Duration kSharedChangeTimeout = std::chrono::seconds(5);
 
-// No change is acknowledged while an earlier one has been on no member's disk for so long. So this
-// is the most that a power cut of all members can take.
-inline constexpr Duration kMaxUnsavedTime = std::chrono::milliseconds(100);
-// A member confirms no change while so many bytes of large values wait for its disk.
-inline constexpr std::size_t kMaxDiskBacklog = 32u << 20;
-// The same while its disk fails, when the other members' disks may work.
-inline constexpr std::size_t kMaxFailedBacklog = 1u << 30;
-
 class SharedMap : public PeerTopic {
  public:
   // Keeps the rows of the map, and calls persisted() for each number in their order.
@@ -37,9 +29,6 @@ class SharedMap : public PeerTopic {
    public:
     virtual ~Disk() = default;
     virtual void write(std::int64_t number, std::vector<replica::Row> rows) = 0;
-    // Returns the value of the row of a large value, whether it is written yet or not.
-    virtual Result<Term> read(const Term& key) = 0;
-    virtual std::size_t backlog() const = 0;  // the bytes of the rows that are not written yet
     virtual std::string failure() const = 0;  // of the last attempt to write, or nothing
     virtual void flush() = 0;                 // returns when it has tried to write all rows
   };
@@ -68,6 +57,9 @@ class SharedMap : public PeerTopic {
   bool has_disk() const { return disk_ != nullptr || failure_; }
   bool is_on_disk() const { return disk_ != nullptr && !failure_; }
   const std::optional<DiskFailure>& disk_failure() const { return failure_; }
+  // All that is here now is on the disk when written() has reached given().
+  std::int64_t given() const { return given_; }
+  std::int64_t written() const { return written_; }
   std::int64_t life() const { return map_.life(); }
   // It has not heard from any other member yet, or gets changes that it lacks.
   bool is_fetching() const { return map_.is_fetching(); }
@@ -81,7 +73,7 @@ class SharedMap : public PeerTopic {
   void synchronize(ProcessContext&);
   bool has_caught_up() const;  // with what all members of the view have told
   // A view has passed without this member: no change that waits will be acknowledged.
-  virtual void fence(ProcessContext&);
+  void fence(ProcessContext&);
 
   // The node has ended. Who waits may hold the object that this one belongs to.
   virtual void forget_callers() { waiting_.clear(), not_ready_.clear(); }
@@ -95,9 +87,6 @@ class SharedMap : public PeerTopic {
 
  protected:
   const Replica& map() const { return map_; }
-  // Before start(). It is not owned.
-  void set_large_values(const replica::LargeValues* values) { map_.set_large_values(values); }
-  Disk* disk() const { return disk_; }
   // False: there was nothing to remove, and `then` will not be called.
   bool change(ProcessContext&, const Term& key, const std::optional<Term>& value, Answer then,
               const std::vector<replica::Dot>* replaces = nullptr);
@@ -106,7 +95,6 @@ class SharedMap : public PeerTopic {
   // False: this member has written the key, and too few others are known to have that.
   bool is_acknowledged(const Term& key) const { return map_.change_of(key) <= acknowledged_; }
   virtual void changed(ProcessContext&, const Term& key) = 0;  // not for what the disk held
-  virtual void lost(ProcessContext&, const Term& /*key*/) {}   // its value could not be read
   virtual void settled(ProcessContext&) {}  // after what came in has been worked in
 
   SupervisionState& all_;
@@ -140,7 +128,7 @@ class SharedMap : public PeerTopic {
   std::size_t copies_;
   std::size_t sync_disks_ = 0;
   std::optional<DiskFailure> failure_;
-  bool congested_ = false;
+  std::int64_t given_ = 0, written_ = 0;      // numbers of the disk's writes
   std::int64_t in_memory_ = 0, on_disk_ = 0;  // the changes that enough members have there
   std::deque<Unsaved> unsaved_;               // those after `on_disk_`
   std::int64_t acknowledged_ = 0;  // under `quorum`, callers are told only in an active view

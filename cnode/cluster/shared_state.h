@@ -68,6 +68,13 @@ class NanoRing;
 class OlderMembers;
 class TopSup;
 
+// Where the data of the embedded store is when this member has left.
+enum class DataLeft : std::uint8_t {
+  here,         // so its files have to stay
+  with_others,  // a member that stays has all of it
+  not_copied,   // the same as `here`, although members stay that were to copy it
+};
+
 enum class SupervisorPhase : std::uint8_t { reading, running, restarting, down };
 
 struct SupervisorState {
@@ -191,7 +198,8 @@ struct SupervisionState {
   ConnectedNodes connected{*this};
   // The embedded store, which stays empty on a member with a database.
   ReplicatedLists lists{*this};
-  Checkpoints checkpoints{*this};
+  EmbeddedStore records{*this};
+  Checkpoints checkpoints{*this, records};
   const std::unique_ptr<Database> database;
   ChildLists& children = database ? static_cast<ChildLists&>(database->lists) : lists;
   Store& store = database ? static_cast<Store&>(database->store) : checkpoints;
@@ -201,10 +209,10 @@ struct SupervisionState {
   ChildFaults faults{*this};
   ClosureWarning closures;
   bool handoff_failed = false;  // this member has left children that another one was to take
-  bool replica_stays = false;   // when this member left, another one stayed with all the data
+  DataLeft data_left = DataLeft::here;
   // They are not owned. A member has to hear of the views before it hears of the maps.
-  std::vector<PeerTopic*> topics{&views,       &draining, &weights,  &lists,
-                                 &checkpoints, &faults,   &connected};
+  std::vector<PeerTopic*> topics{&views,   &draining, &weights,  &lists,
+                                 &records, &faults,   &connected};
   WhoOwns who_owns{*this};
 
   SupervisorState* find(const Term& name) const {

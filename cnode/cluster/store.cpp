@@ -11,8 +11,15 @@ std::string SupervisionState::other_store(const Term& node) const {
   if (own.is_nil() != there->store.is_nil())
     return to_text(node) + (database ? " does not use PostgreSQL, and this node does"
                                      : " uses PostgreSQL, and this node does not");
+  if (records.is_older_peer(node) && records.replica().header().has_had_side_rows)
+    return to_text(node) + " runs an older release, which cannot keep the records of this ring";
   const bool differs = own.is_binary() && there->store.is_binary() && own != there->store;
   return differs ? to_text(node) + " uses another PostgreSQL database or schema" : "";
+}
+
+Result<Term> decode_state(BytesView bytes) {
+  const Result<Term> state = decode_whole(bytes);
+  return state ? state : Error{"its saved state cannot be read: " + state.error()};
 }
 
 Term store_refusal(const SupervisionState& all, const ChildKey& child, Role role) {

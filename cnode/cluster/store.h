@@ -10,6 +10,8 @@
 //   a binary            not written, for the reason that it gives
 //   not_replicated      unknown
 //
+// A state is bytes in the external term format, which its instance has encoded.
+//
 // It is used on the node's thread only. An answer comes in any process, at once or later.
 #pragma once
 
@@ -17,8 +19,9 @@
 #include <memory>
 #include <optional>
 
+#include "handoff/saved_states.h"
 #include "node/process.h"
-#include "store/saved_states.h"
+#include "persistence/keys.h"
 
 namespace supervisorring {
 
@@ -27,10 +30,6 @@ enum class Role : std::uint8_t {
   holder,
   candidate,  // its saves are written when it becomes the holder
   retired,    // it has been handed off
-};
-
-struct ChildKey {
-  Term supervisor, id;
 };
 
 // The child is started because the list of dynamic children names it.
@@ -44,10 +43,10 @@ class Store {
   // ---- for a child's instance. `part` is an atom, or [] for the whole state --------------------
   // Waits until may_have() can be sure, and answers {ok, Boolean}. It claims nothing.
   virtual void look(ProcessContext&, const ChildKey&, Role, Answer) = 0;
-  // Answers {ok, {State}}, {ok, []} if nothing was saved, or {error, Why}.
+  // Answers {ok, {Bytes}}, {ok, []} if nothing was saved, or {error, Why}.
   virtual void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) = 0;
   // Answers ok or {error, Why}.
-  virtual void save(ProcessContext&, const ChildKey&, Role, const Term& part, Term state,
+  virtual void save(ProcessContext&, const ChildKey&, Role, const Term& part, store::Value,
                     Answer) = 0;
   // Answers {ok, Epoch} with an epoch above all of the child's, or {error, Why}.
   virtual void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) = 0;
@@ -87,6 +86,8 @@ class Store {
 };
 
 struct SupervisionState;
+
+Result<Term> decode_state(BytesView);
 
 // Returns why the instance may not use any store, or [].
 Term store_refusal(const SupervisionState&, const ChildKey&, Role);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/local_sup.h"
+#include "cluster/nano_ring.h"
 
 namespace supervisorring {
 
@@ -93,17 +94,26 @@ bool SuperSup::may_be_taken(SupervisorState& sup, Instant now) const {
          });
 }
 
-bool SuperSup::replica_stays() const {
+// Returns true once those that stay have the records.
+bool SuperSup::await_heirs(ProcessContext& context) {
+  if (!data_) data_.emplace(all_->records, all_->nano_ring && all_->nano_ring->forgets());
+  return data_->is_over(context);
+}
+
+// A member of the view also has the list of children.
+DataLeft SuperSup::data_left() const {
+  if (data_->has_failed()) return DataLeft::not_copied;
   const View* const view = all_->views.view();
-  return std::ranges::any_of(all_->ring.up(), [&](const Term& node) {
-    const PeerInfo* const peer = all_->peer(node);
-    return peer && peer->hello && !peer->leaving && (!view || view->find(node));
+  const bool has_heir = std::ranges::any_of(data_->with_data(), [&](const Term& node) {
+    return view ? view->find(node) != nullptr : all_->views.has_older_members();
   });
+  return has_heir && !all_->views.is_needed_as_voter() ? DataLeft::with_others : DataLeft::here;
 }
 
 // A child's checkpoints outlive it on the disk, or while another member stays.
 void SuperSup::drop_left(ProcessContext& context, bool successor) const {
-  const bool states_stay = all_->database || all_->replica_stays || all_->checkpoints.is_on_disk();
+  const bool states_stay = all_->database || !data_->with_data().empty() ||
+                           all_->records.replica().disk().state() == store::DiskState::working;
   const std::string cause = successor
                                 ? "this member leaves, and its handoff did not succeed in time"
                                 : "this member leaves, and no other one can take it";
@@ -162,10 +172,13 @@ void SuperSup::check_leave(ProcessContext& context) {
     has_handed_over_ = true;
     last_calls_.reset();
   }
-  const bool may_go = !is_needed && (!has_handed_over_ || await_last_calls(context));
+  if (hope) data_.reset();
+  const bool has_heirs = !hope && await_heirs(context);
+  const bool may_go = !is_needed && (!has_handed_over_ || await_last_calls(context)) && has_heirs;
   std::erase_if(leavers_, [&](const Leaver& leaver) {
     if (!may_go && now < leaver.until) return false;
-    all_->replica_stays = replica_stays();
+    if (!data_) await_heirs(context);
+    all_->data_left = data_left();
     drop_left(context, hope);
     all_->handoff_failed = hope;
     if (left > 0 && !all_->ring.up().empty()) {

@@ -9,6 +9,7 @@
 #include <memory>
 #include <vector>
 
+#include "cluster/data_handover.h"
 #include "cluster/last_calls.h"
 #include "cluster/shared_state.h"
 #include "node/process.h"
@@ -37,7 +38,8 @@ class SuperSup : public Process {
   void skip_pause(Instant now);
   void report_left(ProcessContext&) const;
   bool may_be_taken(SupervisorState&, Instant now) const;
-  bool replica_stays() const;
+  bool await_heirs(ProcessContext&);
+  DataLeft data_left() const;
   void drop_left(ProcessContext&, bool successor) const;
   SupervisorState* by_global_name(const Term& global_sup) const;
 
@@ -50,6 +52,7 @@ class SuperSup : public Process {
   std::vector<std::pair<Term, Term>> monitors_;  // reference, name of the global supervisor
   std::vector<Leaver> leavers_;
   std::shared_ptr<LastCalls> last_calls_;  // null until the children are gone
+  std::optional<DataHandover> data_;       // the same
   bool has_handed_over_ = false, check_is_due_ = false;
   Instant checked_at_{};
 };

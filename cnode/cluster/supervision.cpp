@@ -89,15 +89,16 @@ void Supervision::save(ProcessContext& context, std::optional<Term> state,
     };
     const ChildKey key{sup->name, instance->first};
     if (!state) return state_->store.claim_epoch(context, key, instance->second, tell);
+    const store::Value value = store::Value::of(external_form(*state));
     // A candidate that has its state serves the callers that have found it by its registered name.
     // Their replies must wait for a real write.
-    const auto as_holder = [all = state_.get(), key, state, tell](ProcessContext& in) {
-      all->store.save(in, key, Role::holder, Term(), *state, tell);
+    const auto as_holder = [all = state_.get(), key, value, tell](ProcessContext& in) {
+      all->store.save(in, key, Role::holder, Term(), value, tell);
     };
     if (instance->second == Role::candidate &&
         sup->local_process->instances().run_when_adopted(key.id, as_holder))
       return;
-    return state_->store.save(context, key, instance->second, Term(), std::move(*state), tell);
+    return state_->store.save(context, key, instance->second, Term(), value, tell);
   }
   then(context, error_answer(atom("no_supervisor")));
 }

@@ -30,6 +30,11 @@ void ViewDriver::started(ProcessContext& context) {
   incarnation_ = integer(random());
   // A database takes the place of the voters.
   const bool has_voters = all_.partitions == PartitionPolicy::quorum && !all_.database;
+  // A voter that has lost its checkpoints must not vouch for them.
+  began_without_data_ =
+      all_.records.has_disk() && all_.records.replica().header().fill != store::Fill::whole;
+  if (began_without_data_ && std::exchange(record_.voters, {}).exist())
+    context.persist(kViewFileName, write_view_file(record_));
   core_.emplace(context.node_name(), has_voters, random(), record_, kept_view(*all_.host));
 }
 
@@ -76,16 +81,29 @@ bool ViewDriver::is_new() const {
          });
 }
 
-// Every checkpoint waits for all members of the view, so a new one fetches the maps before that.
+// No other member counts on this one to stay in its view.
+bool ViewDriver::is_outside() const {
+  if (has_older_members()) return false;
+  if (view()) return view()->members.size() == 1 || core_->phase() == Views::Phase::excluded;
+  return began_without_data_ || !all_.host->kept(kKeptView);
+}
+
+// A member joins a view only with the data, since it may become a voter there.
 bool ViewDriver::awaits_maps() const {
   if (all_.database) return is_new() && !all_.database->lists.is_loaded();
-  return is_new() && (all_.lists.is_fetching() || all_.checkpoints.is_fetching());
+  return (is_new() && all_.lists.is_fetching()) || (is_outside() && all_.records.is_learner());
+}
+
+bool ViewDriver::is_catching_up() const {
+  if (all_.database || !core_) return false;
+  if (all_.records.progress()) return awaited_maps_ || !is_active();
+  return !view() && is_outside() && (awaits_maps() || !all_.records.has_heard_all());
 }
 
 // The others wait for its promise while that takes a moment, and otherwise go on without it.
 void ViewDriver::announce_filling(ProcessContext& context) {
   const Term& self = all_.ring.self();
-  const bool takes_long = all_.lists.is_filling() || all_.checkpoints.is_filling() ||
+  const bool takes_long = all_.lists.is_filling() || all_.records.progress() ||
                           (all_.database && all_.database->session.outage());
   const bool filling = awaited_maps_ && (takes_long || is_filling(self));
   if (filling == is_filling(self)) return;
@@ -119,6 +137,8 @@ views::Surroundings ViewDriver::surroundings() {
   const bool hands_off = has_promised() && around.departing && !ring.is_up(ring.self());
   around.takes_part = !ring.minority() && (ring.is_up(ring.self()) ? ring.settled() : hands_off);
   if (awaited_maps_) around.takes_part = false;
+  // The others would wait for the promise of a member that answers their probes.
+  if (is_filling(ring.self()) || !has_promised()) around.departing = false;
   around.older_members = has_older_members();
   around.retires = all_.nano_ring && all_.nano_ring->forgets();
   around.highest_epoch = all_.checkpoints.highest();
@@ -236,16 +256,30 @@ bool ViewDriver::handle_tick(ProcessContext& context, const Term& message) {
 }
 
 void ViewDriver::check_replicas(ProcessContext& context) {
-  if (!view() && awaited_maps_ != awaits_maps()) return look(context);
+  if (awaited_maps_ != awaits_maps()) return look(context);
   if (awaited_maps_) announce_filling(context);
+  if (unsynced_) return check_synced(context);
   if (core_->phase() != Views::Phase::catching_up || !all_.lists.has_caught_up() ||
-      !all_.checkpoints.has_caught_up())
+      !all_.records.has_all_of_group())
     return;
+  if (voters().exist()) {
+    unsynced_ = Unsynced{all_.records.replica().clock(), all_.lists.given()};
+    all_.records.replica().hurry();
+  }
   core_->caught_up();
   all_.lists.ring_changed(context);
-  all_.checkpoints.ring_changed(context);
+  all_.records.ring_changed(context);
   for (const auto& [name, sup] : all_.supervisors)
     sup->manager_box.put(context, [](ProcessContext&) {});
+  perform(context);
+}
+
+void ViewDriver::check_synced(ProcessContext& context) {
+  if (!is_active() || all_.lists.written() < unsynced_->list ||
+      !all_.records.replica().disk().synced().covers(unsynced_->records))
+    return;
+  unsynced_.reset();
+  core_->synced();
   perform(context);
 }
 
@@ -268,6 +302,7 @@ void ViewDriver::perform(ProcessContext& context) {
 }
 
 void ViewDriver::installed(ProcessContext& context, bool fenced) {
+  unsynced_.reset();
   if (!view()) return;
   all_.host->keep(kKeptView, to_term(*view()));
   all_.host->view_is(to_term(view()->nodes()));
@@ -277,7 +312,7 @@ void ViewDriver::installed(ProcessContext& context, bool fenced) {
     all_.checkpoints.fence(context);
   }
   all_.lists.synchronize(context);
-  all_.checkpoints.synchronize(context);
+  all_.records.ring_changed(context);
   tell_everybody(context);
 }
 
@@ -288,7 +323,7 @@ void ViewDriver::tell_everybody(ProcessContext& context) {
     sup->manager_box.put(context, [](ProcessContext&) {});
   if (!has_older_members()) return;
   all_.lists.ring_changed(context);
-  all_.checkpoints.ring_changed(context);
+  all_.records.ring_changed(context);
 }
 
 }  // namespace supervisorring

@@ -9,6 +9,7 @@
 
 #include "cluster/peer_topic.h"
 #include "ownership/views.h"
+#include "store/embedded/clock.h"
 
 namespace supervisorring {
 
@@ -43,6 +44,9 @@ class ViewDriver : public PeerTopic {
   // because it uses another store.
   bool stays_out(const Term& node) const { return is_filling(node) || apart_.contains(node); }
 
+  // This member lacks data that it needs before it may hold children.
+  bool is_catching_up() const;
+
   // ---- from any process of the node ----------------------------------------------------------
   void renew(ProcessContext&);
   void remove_voter(ProcessContext&, const Term& node);
@@ -66,6 +70,8 @@ class ViewDriver : public PeerTopic {
   std::optional<Seats> seats_of(SupervisorState&) const;
   bool has_promised() const;
   bool is_new() const;
+  bool is_outside() const;
+  void check_synced(ProcessContext&);
   bool is_filling(const Term& node) const { return filling_.contains(node); }
   void look_at_stores(ProcessContext&);
   bool awaits_maps() const;
@@ -87,6 +93,13 @@ class ViewDriver : public PeerTopic {
   NodeSet filling_;  // this member among them, if it has said so
   NodeSet apart_;    // the up members with another store
   bool awaited_maps_ = false;
+  bool began_without_data_ = false;
+  // What this member had when it became active, until that is on its disk.
+  struct Unsynced {
+    store::Clock records;
+    std::int64_t list;
+  };
+  std::optional<Unsynced> unsynced_;
   std::uint64_t times_fenced_ = 0;
   bool tick_is_due_ = false;
 };

@@ -50,7 +50,7 @@ struct Offer {
 struct Commit {
   Term candidate;   // its pid, or [] in a merge
   Term state;       // {State} from save_state(), or []
-  Term lineage;     // the saved states that the transferred state includes (store/saved_states.h)
+  Term lineage;     // the saved states that the transferred state includes (handoff/saved_states.h)
   Term claim = {};  // as SavedStates::offer_claim() gives it
 };
 struct Open {

@@ -33,7 +33,7 @@
 #include <unordered_map>
 
 #include "handoff/protocol.h"
-#include "store/saved_states.h"
+#include "handoff/saved_states.h"
 #include "term/ordered_table.h"
 
 namespace supervisorring::handoff {

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "handoff/protocol.h"
-#include "store/saved_states.h"
+#include "handoff/saved_states.h"
 #include "term/ordered_table.h"
 
 namespace supervisorring::handoff {

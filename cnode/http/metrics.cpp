@@ -46,6 +46,14 @@ constexpr OfNode kOfNode[] = {
     {"stuck", "supervisorring_stuck_callbacks", "Callbacks of C++ children that do not return"},
 };
 
+constexpr OfNode kOfCatchUp[] = {
+    {"copied", "supervisorring_catch_up_copied_records", "Records that the node has copied so far"},
+    {"total", "supervisorring_catch_up_records", "Records that it has to copy, with those"}};
+constexpr OfNode kOfStore[] = {
+    {"states", "supervisorring_stored_records", "Records in the embedded store"},
+    {"damaged", "supervisorring_damaged_records", "Damaged records without a good copy"},
+    {"repaired", "supervisorring_repaired_records_total", "Records replaced by a good copy"}};
+
 // Children are counted by state: those that run, and those on their way to or from this node.
 constexpr OfNode kStates[] = {{"active", "running", ""},
                               {"waiting_to_start", "waiting_to_start", ""},
@@ -118,6 +126,21 @@ std::string metrics_text(const Term& status) {
   add("supervisorring_states_dropped_total", "States of children that this node has dropped",
       MetricType::Counter)
       .metric.push_back(metric({}, MetricType::Counter, number(status, "states_dropped")));
+
+  const Term* const copy = status.find("catching_up");
+  const bool copies = copy != nullptr && copy->is_map();
+  add("supervisorring_catching_up", "1: the node lacks data, and is not ready", MetricType::Gauge)
+      .metric.push_back(metric({}, MetricType::Gauge, copies ? 1 : 0));
+  for (const OfNode& each : kOfCatchUp)
+    add(each.name, each.help, MetricType::Gauge)
+        .metric.push_back(metric({}, MetricType::Gauge, copies ? number(*copy, each.key) : 0));
+  const Term* const saved = status.find("saved");
+  for (const OfNode& each : kOfStore) {
+    const bool counts = std::string_view(each.name).ends_with("_total");
+    const MetricType type = counts ? MetricType::Counter : MetricType::Gauge;
+    add(each.name, each.help, type)
+        .metric.push_back(metric({}, type, saved ? number(*saved, each.key) : 0));
+  }
 
   const Term* const all = status.find(atom("supervisors"));
   const auto supervisors = all ? all->elements() : std::span<const Term>();

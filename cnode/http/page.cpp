@@ -131,6 +131,11 @@ json verdict_of(const json& overview, const json& members, const json& moves) {
     if (const std::string state = sup["state"]; state == "down" || sup["why"] != "")
       return verdict("wrong", "A supervisor does not run on " + self + ".", sup["why"]);
   if (const auto failure = failure_verdict(status)) return *failure;
+  if (const std::string damage = status.value("/saved/damage"_json_pointer, ""); !damage.empty())
+    return verdict("wrong", self + " has damaged checkpoints.", damage);
+  if (const json copy = status.value("catching_up", json()); copy.is_object())
+    return verdict("busy", self + " is catching up.",
+                   "It is not ready: " + copy.value("note", "") + ".");
   if (!down.empty())
     return verdict("wrong",
                    down.size() == 1 ? down[0] + " is down."

@@ -96,6 +96,8 @@ std::string why_not_ready(const Term& status) {
   if (const auto why = status.find(atom("cannot_run")); !is_true(status, "settled"))
     return why && !text_of(*why).empty() ? "the node stands aside: " + text_of(*why)
                                          : "the node does not know the ring yet";
+  if (const auto copy = status.find(atom("catching_up")); copy && copy->is_map())
+    return "the node is catching up: " + text_of(copy->at("note"));
   const auto supervisors = status.find(atom("supervisors"));
   for (const Term& sup : supervisors ? supervisors->elements() : std::span<const Term>())
     if (const auto state = sup.find(atom("state")); state && !state->is_atom("running"))

@@ -1,6 +1,7 @@
 #include "io/kept_ring.h"
 
 #include <cstdio>
+#include <filesystem>
 
 #include "io/driver.h"
 #include "io/file_descriptor.h"
@@ -25,8 +26,8 @@ Result<std::optional<Parsed>> read_one(const DataDirectory& directory, const std
   return std::optional<Parsed>();
 }
 
-MapFile::OrFailure<KeptMap> open_map(const DataDirectory& directory, const MapFile::Kind& kind) {
-  auto opened = MapFile::open(directory.path(), kind);
+MapFile::OrFailure<KeptMap> open_map(const DataDirectory& directory) {
+  auto opened = MapFile::open(directory.path());
   if (auto* failure = std::get_if<MapFile::Failure>(&opened)) return std::move(*failure);
   auto& file = std::get<std::unique_ptr<MapFile>>(opened);
   auto rows = file->read_all();
@@ -45,22 +46,61 @@ Result<std::string> set_map_aside(const DataDirectory& directory, const std::str
   return aside;
 }
 
-Result<KeptMap> read_map(const DataDirectory& directory, const MapFile::Kind& kind,
-                         std::vector<std::string>& warnings) {
-  auto map = open_map(directory, kind);
+Result<KeptMap> read_map(const DataDirectory& directory, std::vector<std::string>& warnings) {
+  auto map = open_map(directory);
   if (const auto* failure = std::get_if<MapFile::Failure>(&map); failure && failure->is_corrupt) {
-    const auto aside = set_map_aside(directory, kind.file_name);
+    const auto aside = set_map_aside(directory, MapFile::kName);
     if (!aside) return Error{aside.error()};
     warnings.push_back(failure->text + "; it is kept as " + *aside);
-    map = open_map(directory, kind);
+    map = open_map(directory);
   }
   if (const auto* failure = std::get_if<MapFile::Failure>(&map)) return Error{failure->text};
   return std::get<KeptMap>(std::move(map));
 }
 
+// The marker stays until the new file says that it lacks the data, so that a kill in between cannot
+// leave a store that seems new.
+Result<bool> replace_states(const DataDirectory& directory, const std::string& why,
+                            KeptRing& kept) {
+  if (!kept.ring || kept.ring->nodes.members().size() < 2)
+    return Error{why +
+                 ". No other member has a copy. Put back a copy of the file, or delete states.db* "
+                 "and use ringnode restore"};
+  if (const auto failed = directory.write(StateFile::kCondemnedName, "")) return *failed;
+  std::error_code ignored;
+  if (std::filesystem::exists(directory.path() + "/" + StateFile::kName, ignored)) {
+    const auto aside = set_map_aside(directory, StateFile::kName);
+    if (!aside) return Error{aside.error()};
+    kept.warnings.push_back(why + "; it is kept as " + *aside);
+  }
+  try {
+    kept.states = std::make_unique<StateFile>(directory.path(), store::Fill::partial, nullptr);
+  } catch (const store::DiskError& error) { return Error{error.text}; }
+  if (const auto failed = directory.remove(StateFile::kCondemnedName)) return *failed;
+  return true;
+}
+
+Result<bool> open_states(const DataDirectory& directory, const std::function<void()>& busy,
+                         KeptRing& kept) {
+  const std::string path = directory.path() + "/" + StateFile::kName;
+  std::error_code ignored;
+  if (std::filesystem::exists(directory.path() + "/" + StateFile::kCondemnedName, ignored))
+    return replace_states(directory, path + " was found corrupt", kept);
+  // SQLite takes an empty file for a new one, but a member makes it before its first view.
+  if (kept.views && std::filesystem::file_size(path, ignored) == 0)
+    return replace_states(directory, path + " is empty", kept);
+  try {
+    kept.states = std::make_unique<StateFile>(directory.path(), store::Fill::empty, busy);
+  } catch (const store::DiskError& error) {
+    return error.is_corrupt ? replace_states(directory, error.text, kept) : Error{error.text};
+  }
+  return true;
+}
+
 }  // namespace
 
-Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps) {
+Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps,
+                                 const std::function<void()>& busy) {
   KeptRing kept;
   const auto read_ring = [](const Bytes& content) {
     return read_ring_file(content, latest_at(Driver::now().wall));
@@ -79,13 +119,11 @@ Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps) 
   if (!crashes) return Error{crashes.error()};
   if (*crashes) kept.crashes = std::move(**crashes);
   if (maps == KeptMaps::none) return kept;
-  auto children = read_map(directory, MapFile::kChildren, kept.warnings);
+  auto children = read_map(directory, kept.warnings);
   if (!children) return Error{children.error()};
   kept.children = std::move(*children);
   if (maps == KeptMaps::children) return kept;
-  auto states = read_map(directory, MapFile::kStates, kept.warnings);
-  if (!states) return Error{states.error()};
-  kept.states = std::move(*states);
+  if (const auto opened = open_states(directory, busy, kept); !opened) return Error{opened.error()};
   return kept;
 }
 
@@ -100,9 +138,8 @@ std::optional<Error> read_serverring_files(const DataDirectory& directory,
 }
 
 void forget_store(const DataDirectory& directory) {
-  for (const MapFile::Kind& kind : {MapFile::kChildren, MapFile::kStates})
-    for (const char* part : {"-wal", "-shm", ""})
-      directory.remove(std::string(kind.file_name) + part);
+  for (const char* const name : {MapFile::kName, StateFile::kName})
+    for (const char* part : {"-wal", "-shm", ""}) directory.remove(std::string(name) + part);
   directory.remove(kViewFileName);
 }
 

@@ -2,7 +2,7 @@
 //
 // A missing file is no error. A damaged one is kept under another name, with a warning, and the
 // node starts as if there were none. One that cannot be read now, or that a later release has
-// written, is an error and stays as it is.
+// written, is an error and stays as it is. Damaged checkpoints have to come from another member.
 #pragma once
 
 #include <memory>
@@ -13,6 +13,7 @@
 #include "cluster/child_faults.h"
 #include "io/data_directory.h"
 #include "io/map_file.h"
+#include "io/state_file.h"
 #include "ownership/view.h"
 #include "ring/ring_file.h"
 #include "supervisorring/worker.h"
@@ -29,7 +30,8 @@ struct KeptRing {
   std::optional<RingFacts> facts;
   std::optional<ViewRecord> views;
   std::vector<ChildFault> crashes;
-  KeptMap children, states;
+  KeptMap children;
+  std::unique_ptr<StateFile> states;  // null: they are not kept here
   std::vector<std::string> warnings;
 };
 
@@ -38,7 +40,9 @@ std::optional<Error> read_serverring_files(const DataDirectory& directory,
                                            std::vector<Worker>& rings);
 
 enum class KeptMaps : std::uint8_t { none, children, both };
-Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps);
+// `busy` is called several times a second while a file is migrated.
+Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps,
+                                 const std::function<void()>& busy = {});
 // When the node has left for good, and other members have its data.
 void forget_store(const DataDirectory& directory);
 

@@ -1,9 +1,5 @@
 #include "io/map_file.h"
 
-#include <fcntl.h>
-#include <sys/stat.h>
-
-#include "io/file_descriptor.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {
@@ -11,7 +7,7 @@ namespace {
 
 constexpr std::chrono::seconds kTryAgain{1};
 constexpr std::chrono::seconds kLongestFlush{30};
-constexpr int kBusyMilliseconds = 200;
+const std::string kListContents = "the list of children";
 constexpr int kMapFileVersion = 1;  // of what the rows hold. A new file has 0
 
 void bind_bytes(sqlite3_stmt* statement, int at, const Bytes& bytes) {
@@ -24,92 +20,60 @@ Result<Term> term_at(sqlite3_stmt* statement, int column) {
                                 static_cast<std::size_t>(sqlite3_column_bytes(statement, column))));
 }
 
-// SQLite would let everybody read it, and children's arguments may be secrets. Once it has opened
-// the file, nobody else may close it: that would end its locks.
-void keep_private(const std::string& path) {
-  const FileDescriptor file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-  if (file) ::fchmod(file.get(), 0600);
-}
-
-// The handle has the error, if there is one.
-sqlite::Database open_database(const std::string& path, int flags) {
-  sqlite3* opened = nullptr;
-  if (sqlite3_open_v2(path.c_str(), &opened, flags, nullptr) == SQLITE_OK)
-    sqlite3_busy_timeout(opened, kBusyMilliseconds);
-  return sqlite::Database(opened);
-}
-
-// Closing would otherwise change a file that could not be read, and delete its log.
-void leave_alone_on_close(sqlite3* database, bool alone) {
-  sqlite3_db_config(database, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, alone ? 1 : 0, nullptr);
-}
-
 }  // namespace
 
 // ---- opening ---------------------------------------------------------------------------------
 
-MapFile::OrFailure<std::unique_ptr<MapFile>> MapFile::open(const std::string& directory,
-                                                           const Kind& kind) {
-  const std::string path = directory + "/" + kind.file_name;
-  keep_private(path);
+MapFile::OrFailure<std::unique_ptr<MapFile>> MapFile::open(const std::string& directory) {
+  const std::string path = directory + "/" + kName;
   std::unique_ptr<MapFile> file(
-      new MapFile(path, kind, open_database(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE)));
+      new MapFile(path, sqlite::open(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE)));
   if (auto failure = file->set_up()) return *std::move(failure);
   return file;
 }
 
 MapFile::Failure MapFile::failure_of(sqlite3* database) const {
-  const int code = sqlite3_errcode(database);
-  return {
-      std::string(kind_.contents) + " " + path_ + " cannot be used: " + sqlite3_errmsg(database),
-      code == SQLITE_CORRUPT || code == SQLITE_NOTADB};
+  return {kListContents + " " + path_ + " cannot be used: " + sqlite3_errmsg(database),
+          sqlite::is_corrupt(database)};
 }
 
 std::optional<MapFile::Failure> MapFile::set_up() {
   sqlite3* const database = database_.get();
   if (sqlite3_errcode(database) != SQLITE_OK) return failure_of(database);
-  leave_alone_on_close(database, true);
+  sqlite::leave_alone_on_close(database, true);
   const sqlite::Statement version = sqlite::prepare(database, "PRAGMA user_version");
   if (!version || sqlite3_step(version.get()) != SQLITE_ROW) return failure_of(database);
   const int found = sqlite3_column_int(version.get(), 0);
   sqlite3_reset(version.get());
   if (found > kMapFileVersion)
-    return Failure{std::string(kind_.contents) + " " + path_ + " has version " +
-                       std::to_string(found) + ", and this program knows version " +
-                       std::to_string(kMapFileVersion) + ": start the release that wrote it",
+    return Failure{kListContents + " " + path_ + " has version " + std::to_string(found) +
+                       ", and this program knows version " + std::to_string(kMapFileVersion) +
+                       ": start the release that wrote it",
                    false};
   std::string sql = "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;";
   if (found == 0) {
     sql += "BEGIN;";
     sql += "CREATE TABLE IF NOT EXISTS rows (key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID;";
-    if (kind_.has_large_values) sql += "CREATE TABLE large (key BLOB PRIMARY KEY, value BLOB);";
     sql += "PRAGMA user_version = " + std::to_string(kMapFileVersion) + "; COMMIT";
   }
   if (!sqlite::execute(database, sql.c_str())) return failure_of(database);
-  if (!kind_.has_large_values) return std::nullopt;
-  reader_ = open_database(path_, SQLITE_OPEN_READONLY);
-  select_ = sqlite::prepare(reader_.get(), "SELECT value FROM large WHERE key = ?");
-  return select_ ? std::nullopt : std::optional(failure_of(reader_.get()));
+  return std::nullopt;
 }
 
 MapFile::OrFailure<std::vector<replica::Row>> MapFile::read_all() {
   std::vector<replica::Row> rows;
-  // 836A is the external form of [].
-  const sqlite::Statement all = sqlite::prepare(
-      database_.get(), kind_.has_large_values
-                           ? "SELECT key, value FROM rows UNION ALL SELECT key, x'836A' FROM large"
-                           : "SELECT key, value FROM rows");
+  const sqlite::Statement all = sqlite::prepare(database_.get(), "SELECT key, value FROM rows");
   int status = SQLITE_ERROR;
   while (all && (status = sqlite3_step(all.get())) == SQLITE_ROW) {
     const auto key = term_at(all.get(), 0), value = term_at(all.get(), 1);
     if (!key || !value)
-      return Failure{std::string(kind_.contents) + " " + path_ +
+      return Failure{kListContents + " " + path_ +
                          " holds a row that is no term: " + (key ? value : key).error(),
                      true};
     rows.push_back({*key, *value});
   }
   if (status != SQLITE_DONE) return failure_of(database_.get());
-  leave_alone_on_close(database_.get(), false);
+  sqlite::leave_alone_on_close(database_.get(), false);
   return rows;
 }
 
@@ -139,39 +103,11 @@ void MapFile::write(std::int64_t number, std::vector<replica::Row> rows) {
     first = number_ == attempted_number_ || waiting_.empty();
     for (replica::Row& row : rows) {
       replica::Row& waiting = waiting_[row.key];
-      backlog_ = backlog_ - waiting.bytes + row.bytes;
       waiting = std::move(row);
     }
     number_ = number;
   }
   if (first) wake_.notify_one();
-}
-
-Result<Term> MapFile::read(const Term& key) {
-  const auto missing = [&](const std::string& why) {
-    return Error{"a state cannot be read from " + path_ + ": " + why};
-  };
-  {
-    const std::lock_guard lock(mutex_);
-    for (const Rows* rows : {&waiting_, &writing_})
-      if (const auto row = rows->find(key); row != rows->end())
-        return row->second.value ? Result<Term>(*row->second.value) : missing("it was removed");
-  }
-  if (!select_) return missing("it has none");
-  const Bytes bytes = external_form(key);
-  bind_bytes(select_.get(), 1, bytes);
-  const int status = sqlite3_step(select_.get());
-  const Result<Term> value =
-      status == SQLITE_ROW
-          ? term_at(select_.get(), 0)
-          : Error{status == SQLITE_DONE ? "it is not there" : sqlite3_errmsg(reader_.get())};
-  sqlite3_reset(select_.get());
-  return value ? value : missing(value.error());
-}
-
-std::size_t MapFile::backlog() const {
-  const std::lock_guard lock(mutex_);
-  return backlog_;
 }
 
 std::string MapFile::failure() const {
@@ -196,24 +132,23 @@ void MapFile::run() {
     if (writing_.empty()) wake_.wait(lock, [this] { return ends_ || !waiting_.empty(); });
     else wake_.wait_for(lock, kTryAgain, is_urgent);
     if (waiting_.empty() && writing_.empty()) return;
-    if (backlog_ < kMaxDiskBacklog / 4) wake_.wait_for(lock, gather_, is_urgent);
+    wake_.wait_for(lock, gather_, is_urgent);
     take_waiting();
     const std::int64_t number = number_;
     const bool last = ends_;
     lock.unlock();
     const std::string why = commit();
-    const std::string contents = kind_.contents;
     const std::string failure =
-        why.empty() ? "" : contents + " " + path_ + " is not written: " + why;
+        why.empty() ? "" : kListContents + " " + path_ + " is not written: " + why;
     lock.lock();
     const bool is_news = std::exchange(failure_, failure) != failure;
     Rows written;
     if (why.empty()) written.swap(writing_);
-    for (const auto& [key, row] : written) backlog_ -= row.bytes;
     attempted_number_ = number;
     lock.unlock();
     attempted_.notify_all();
-    if (is_news) log_(why.empty() ? contents + " is written again" : failure + "; trying again");
+    if (is_news)
+      log_(why.empty() ? kListContents + " is written again" : failure + "; trying again");
     if (why.empty()) written_(number);
     written.clear();
     lock.lock();
@@ -224,24 +159,17 @@ void MapFile::run() {
 // Of two rows with the same key, the newer one counts.
 void MapFile::take_waiting() {
   if (writing_.empty()) return writing_.swap(waiting_);
-  for (auto& [key, row] : std::exchange(waiting_, {})) {
-    replica::Row& failed = writing_[key];
-    backlog_ -= failed.bytes;
-    failed = std::move(row);
-  }
+  for (auto& [key, row] : std::exchange(waiting_, {})) writing_[key] = std::move(row);
 }
 
 std::string MapFile::commit() {
   sqlite3* const database = database_.get();
   if (!sqlite::execute(database, "BEGIN IMMEDIATE")) return sqlite3_errmsg(database);
-  const auto write_table = [&](const std::string& table, bool large) {
-    const auto put =
-        sqlite::prepare(database, ("INSERT OR REPLACE INTO " + table + " VALUES (?, ?)").c_str());
-    const auto remove =
-        sqlite::prepare(database, ("DELETE FROM " + table + " WHERE key = ?").c_str());
+  const auto write_rows = [&] {
+    const auto put = sqlite::prepare(database, "INSERT OR REPLACE INTO rows VALUES (?, ?)");
+    const auto remove = sqlite::prepare(database, "DELETE FROM rows WHERE key = ?");
     if (!put || !remove) return std::string(sqlite3_errmsg(database));
     for (const auto& [key, row] : writing_) {
-      if (is_large(key) != large) continue;
       sqlite3_stmt* const statement = row.value ? put.get() : remove.get();
       const Bytes key_bytes = external_form(key);
       const Bytes value = row.value ? external_form(*row.value) : Bytes();
@@ -252,8 +180,7 @@ std::string MapFile::commit() {
     }
     return std::string();
   };
-  std::string why = write_table("rows", false);
-  if (why.empty() && kind_.has_large_values) why = write_table("large", true);
+  std::string why = write_rows();
   if (why.empty() && !sqlite::execute(database, "COMMIT")) why = sqlite3_errmsg(database);
   if (!why.empty()) sqlite::execute(database, "ROLLBACK");
   return why;

@@ -1,4 +1,4 @@
-// MapFile: a replicated map on disk, in an SQLite database.
+// MapFile: the replicated list of children on disk, in an SQLite database.
 //
 // open() and read() it before the node starts, then give it to the node. Writes go to a thread of
 // its own, which puts what comes within kGather into one transaction, and syncs it before `written`
@@ -19,16 +19,10 @@ namespace supervisorring {
 
 class MapFile : public SharedMap::Disk {
  public:
-  // A transaction costs more than the start of a child. This is well below kMaxUnsavedTime.
+  // A transaction costs more than the start of a child. This is well below kMaxUnsyncedTime.
   static constexpr std::chrono::milliseconds kGather{25};
 
-  struct Kind {
-    const char* file_name;
-    const char* contents;  // for the log
-    bool has_large_values;
-  };
-  static constexpr Kind kChildren{"children.db", "the list of children", false};
-  static constexpr Kind kStates{"states.db", "the store of checkpoints", true};
+  static constexpr const char* kName = "children.db";
 
   struct Failure {
     std::string text;
@@ -38,12 +32,11 @@ class MapFile : public SharedMap::Disk {
   using OrFailure = std::variant<T, Failure>;
 
   // Creates the file where it is missing.
-  static OrFailure<std::unique_ptr<MapFile>> open(const std::string& directory, const Kind&);
+  static OrFailure<std::unique_ptr<MapFile>> open(const std::string& directory);
   MapFile(const MapFile&) = delete;
   MapFile& operator=(const MapFile&) = delete;
   ~MapFile() override;  // writes what still waits
 
-  // The row of a large value has [] in place of that value.
   OrFailure<std::vector<replica::Row>> read_all();
   // Both run on the writing thread. `log` gets a line when writing fails and when it works again.
   // `gather`: kGather, or nothing when somebody waits for the disk.
@@ -51,28 +44,22 @@ class MapFile : public SharedMap::Disk {
              std::function<void(const std::string&)> log, std::chrono::milliseconds gather);
 
   void write(std::int64_t number, std::vector<replica::Row> rows) override;
-  Result<Term> read(const Term& key) override;
-  std::size_t backlog() const override;
   std::string failure() const override;
   void flush() override;
 
  private:
   using Rows = std::unordered_map<Term, replica::Row>;
 
-  MapFile(std::string path, const Kind& kind, sqlite::Database database)
-      : path_(std::move(path)), kind_(kind), database_(std::move(database)) {}
+  MapFile(std::string path, sqlite::Database database)
+      : path_(std::move(path)), database_(std::move(database)) {}
   std::optional<Failure> set_up();
   Failure failure_of(sqlite3*) const;
-  bool is_large(const Term& key) const { return kind_.has_large_values && key.is_tuple(2); }
   void run();
   void take_waiting();
   std::string commit();  // returns why not, or nothing if `writing_` is on disk
 
   const std::string path_;
-  const Kind kind_;
   const sqlite::Database database_;
-  sqlite::Database reader_;  // for the node's thread
-  sqlite::Statement select_;
   std::function<void(std::int64_t)> written_;
   std::function<void(const std::string&)> log_;
   std::chrono::milliseconds gather_{};
@@ -80,8 +67,7 @@ class MapFile : public SharedMap::Disk {
   mutable std::mutex mutex_;  // guards all that follows
   std::condition_variable wake_, attempted_;
   Rows waiting_;
-  Rows writing_;  // only the writing thread changes it, and may read it without the lock
-  std::size_t backlog_ = 0;
+  Rows writing_;             // only the writing thread changes it, and may read it without the lock
   std::int64_t number_ = 0;  // of the last rows that were given
   std::int64_t attempted_number_ = 0;
   std::string failure_;

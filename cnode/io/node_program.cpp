@@ -51,9 +51,8 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
           threads_for(options), [&driver] { driver.wake_workers(); }, system_thread_probe()),
       runtime_(pool_),
       list_(std::move(kept.children.file)),
-      states_(std::move(kept.states.file)),
+      states_(std::move(kept.states)),
       list_sync_(options.list_sync || options.sync),
-      states_sync_(options.sync),
       handles_faults_(options.handle_faults) {
   node.seed = system_random();
   node.secret_random = system_random;
@@ -68,7 +67,6 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   if (options.partitions == "quorum") ring.partitions = PartitionPolicy::quorum;
   composition.children = std::move(kept.children.rows);
   composition.children_disk = list_.get();
-  composition.states = std::move(kept.states.rows);
   composition.states_disk = states_.get();
   composition.views = std::move(kept.views);
   composition.crashes = std::move(kept.crashes);
@@ -77,7 +75,7 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.weight = options.weight;
   composition.list_copies = options.list_copies;
   composition.list_sync = list_sync_;
-  composition.states_sync = states_sync_;
+  composition.states_sync = options.sync;
   composition.max_concurrent_starts = options.max_concurrent_starts;
   if (is_postgres_url(options.store))
     database_ = make_postgres_connection(
@@ -87,20 +85,23 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition_ = std::make_unique<Composition>(*node_, workers, runtime_, std::move(composition));
 }
 
-void NodeProgram::start_file(MapFile& file, StoredMap map, bool sync) {
+void NodeProgram::start_files() {
   const auto on_node = [this](std::function<void(ProcessContext&)> work) {
     driver_.post([this, work = std::move(work)] { node_->run(work, Driver::now()); });
   };
-  file.start(
-      [this, on_node, map](std::int64_t number) {
-        on_node([this, map, number](ProcessContext& context) {
-          composition_->written(context, map, number);
-        });
+  if (states_)
+    states_->start([this, on_node](const std::optional<store::DiskError>& error) {
+      on_node([this, error](ProcessContext& in) { composition_->states_written(in, error); });
+    });
+  if (!list_) return;
+  list_->start(
+      [this, on_node](std::int64_t number) {
+        on_node([this, number](ProcessContext& in) { composition_->list_written(in, number); });
       },
       [on_node](const std::string& line) {
         on_node([line](ProcessContext& context) { context.log(LogLevel::warning, line); });
       },
-      sync ? std::chrono::milliseconds(0) : MapFile::kGather);
+      list_sync_ ? std::chrono::milliseconds(0) : MapFile::kGather);
 }
 
 void NodeProgram::from_database(sql::Event event) {
@@ -165,13 +166,13 @@ Result<bool> NodeProgram::serve_http(const std::string& address) {
 
 int NodeProgram::run(DataDirectory& files, std::chrono::milliseconds grace) {
   for (const std::string& warning : warnings_) node_->log(LogLevel::warning, warning);
-  if (list_) start_file(*list_, StoredMap::children, list_sync_);
-  if (states_) start_file(*states_, StoredMap::states, states_sync_);
+  start_files();
   FaultReporter reporter(driver_, *node_, *composition_, files);
   runtime_.set_on_fault([&reporter](const StrandFault& fault) { reporter.report(fault); });
   if (handles_faults_) install_fault_handler();
   const int status = driver_.run(*node_, &files, &pool_);
-  list_.reset();  // writes what is left
+  composition_->flush();
+  list_.reset();
   states_.reset();
   if (composition_->has_left_its_data()) forget_store(files);
   const bool returned = pool_.shut_down(grace);

@@ -48,15 +48,16 @@ class NodeProgram {
   int run(DataDirectory& files, std::chrono::milliseconds grace);
 
  private:
-  void start_file(MapFile&, StoredMap, bool sync);
+  void start_files();
   void from_database(sql::Event);
 
   Driver& driver_;
   std::vector<std::string> warnings_;
   ThreadWorkerPool pool_;
   NativeRuntime runtime_;
-  std::unique_ptr<MapFile> list_, states_;
-  const bool list_sync_, states_sync_, handles_faults_;
+  std::unique_ptr<MapFile> list_;
+  std::unique_ptr<StateFile> states_;
+  const bool list_sync_, handles_faults_;
   std::unique_ptr<Composition> composition_;
   std::unique_ptr<Node> node_;  // goes early: its processes refer to the composition
   std::unique_ptr<HttpServer> http_;

@@ -113,7 +113,8 @@ ExitStatus run_node(std::shared_ptr<const PortAttach> attach, const PortOptions&
       attach->data_dir.value_or("data/" + std::string(attach->node.atom_name()));
   auto files = open_directory(path, attach->generation > 1);
   if (!files) return refuse(ExitStatus::data_dir, files.error());
-  auto kept = read_ring_files(*files, kept_maps(options));
+  auto kept =
+      read_ring_files(*files, kept_maps(options), [] { write_order(tuple(atom("heartbeat"))); });
   if (!kept) return refuse(ExitStatus::data_dir, kept.error());
   Node* node = nullptr;
   Driver driver(

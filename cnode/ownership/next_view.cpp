@@ -29,8 +29,8 @@ Voters latest_voters(const Promises& promises) {
   return latest;
 }
 
-// Tells whether some member is sure to have every acknowledged write. A write is acknowledged by
-// all members of a view, and the last view has a member in every quorum.
+// Tells whether the members are sure to have every acknowledged write. It is in the memory of all
+// members of a view, which has a member in every quorum, or on the disks of a majority.
 bool has_all_writes(const Promises& promises, const Voters& voters, const NodeSet& unsure) {
   // A change may begin before its members have caught up with what the previous set acknowledged.
   const Voters previous{voters.ring, voters.stamp, voters.previous, {}};
@@ -62,28 +62,32 @@ std::optional<Error> check_quorum(const Promises& promises, const Voters& voters
   NodeSet unsure = absent;
   unsure.insert(wiped.begin(), wiped.end());
   if (has_all_writes(promises, voters, unsure)) return std::nullopt;
-  if (!absent.empty() && !voters.has_quorum(wiped))
+  // A write may be only on an absent voter and on a disk that is lost.
+  const NodeSet intact = members_where(
+      promises, [&](const Promise& promise) { return promise.voters.ring == voters.ring; });
+  if (!absent.empty() && (!voters.has_quorum(wiped) || !voters.has_quorum(intact)))
     return Error{"the latest checkpoints may be only on " + to_text(to_term(absent), 300)};
   warnings.push_back("a quorum of the voters has restarted (" + to_text(to_term(wiped), 300) +
                      "): children go on from the newest checkpoints that the members have");
   return std::nullopt;
 }
 
-// A change is over when the members have caught up in a view that had both sets.
+// A change is over when the members have caught up and synced in a view that had both sets.
 Voters changed_voters(Voters voters, ViewNumber number, const Promises& promises,
-                      const NodeSet& nodes) {
+                      const ViewRules& rules) {
   if (voters.changing()) {
-    const NodeSet caught_up = members_where(promises, [&](const Promise& promise) {
+    NodeSet caught_up = members_where(promises, [&](const Promise& promise) {
       return promise.voters == voters && promise.complete >= voters.stamp;
     });
-    if (voters.has_quorum(caught_up)) voters.previous.clear();
+    std::erase_if(caught_up, [&](const Term& node) { return !rules.synced.contains(node); });
+    if (rules.last == voters.stamp && voters.has_quorum(caught_up)) voters.previous.clear();
     voters.stamp = number;
     return voters;
   }
   const NodeSet staying = members_where(promises, [](const Promise& p) { return !p.retires; });
   const NodeSet retiring = members_where(promises, [](const Promise& p) { return p.retires; });
-  const Voters joint{voters.ring, number, next_voters(voters.current, staying, retiring, nodes),
-                     voters.current};
+  const Voters joint{voters.ring, number,
+                     next_voters(voters.current, staying, retiring, rules.nodes), voters.current};
   const NodeSet members = members_where(promises, [](const Promise&) { return true; });
   return joint.current != voters.current && joint.has_quorum(members) ? joint : voters;
 }
@@ -127,7 +131,7 @@ Result<NextView> next_view(ViewNumber number, const Promises& promises, const Vi
   Voters before = rules.quorum ? latest_voters(promises) : Voters{};
   if (before.exist()) {
     if (auto error = check_quorum(promises, before, next.warnings)) return *error;
-    next.view.voters = changed_voters(before, number, promises, rules.nodes);
+    next.view.voters = changed_voters(before, number, promises, rules);
     const NodeSet foreign = members_where(promises, [&](const Promise& promise) {
       return promise.voters.exist() && promise.voters.ring != before.ring;
     });

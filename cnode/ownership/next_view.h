@@ -17,7 +17,7 @@ namespace supervisorring {
 // What a member tells the leader who has asked it to take part in a view.
 struct Promise {
   ViewNumber installed = ViewNumber::none;  // its last view, which it may know only from its disk
-  // It has every write that was acknowledged up to this view. none: it has lost its memory.
+  // It has every write that was acknowledged from memory up to this view. none: it has restarted.
   ViewNumber complete = ViewNumber::none;
   std::optional<View> view;  // its last view, unless the leader has that or a later one
   Voters voters;
@@ -31,10 +31,12 @@ Promise read_promise(const Term&);  // throws BadTerm
 using Promises = std::map<Term, Promise, Precedes>;
 
 struct ViewRules {
-  bool quorum = false;           // the policy
-  NodeSet nodes;                 // all members of the ring, up or not, by gossip
-  std::int64_t new_ring = 1;     // the identity of the ring, if this view founds it
-  std::size_t cluster_size = 0;  // as expected by the user; 0: unknown
+  bool quorum = false;                 // the policy
+  NodeSet nodes;                       // all members of the ring, up or not, by gossip
+  std::int64_t new_ring = 1;           // the identity of the ring, if this view founds it
+  std::size_t cluster_size = 0;        // as expected by the user; 0: unknown
+  ViewNumber last = ViewNumber::none;  // the leader's
+  NodeSet synced;  // the members that have caught up in it, and have that on their disks
 };
 
 struct NextView {

@@ -9,6 +9,7 @@
 #include <set>
 #include <vector>
 
+#include "store/types.h"
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"
 
@@ -17,8 +18,6 @@ namespace supervisorring {
 using NodeSet = std::set<Term, Precedes>;
 
 enum class ViewNumber : std::int64_t { none = 0 };
-// A fencing token. The epochs of a later view are above all those of an earlier one.
-enum class Epoch : std::int64_t { none = 0 };
 
 // A child that needs more epochs than this gets a new view. The block is small, so that epochs fit
 // into 32 bits for two million views.
@@ -34,7 +33,6 @@ constexpr Epoch first_epoch(ViewNumber view) {
 constexpr ViewNumber view_of(Epoch epoch) {
   return ViewNumber{static_cast<std::int64_t>(epoch) / kEpochsInView};
 }
-constexpr Epoch next(Epoch epoch) { return Epoch{static_cast<std::int64_t>(epoch) + 1}; }
 
 // The members of which a quorum has to be in a view, under the policy `quorum`.
 struct Voters {

@@ -109,8 +109,12 @@ void Views::tick() {
 void Views::caught_up() {
   phase_ = Phase::active;
   complete_ = view_->number;
+  advance();
+}
+
+void Views::synced() {
   const Term& first = view_->members.front().node;
-  if (first == self_) active_.insert(self_);
+  if (first == self_) synced_.insert(self_);
   else if (view_->voters.exist()) send(first, tuple(atom("active"), to_term(view_->number)));
   advance();
 }
@@ -144,7 +148,7 @@ void Views::dispatch(const Term& node, const Term& message) {
   } else if (message.is_tagged("installed", 2)) {
     handle_installed(node, read_view_number(message[1]));
   } else if (message.is_tagged("active", 2)) {
-    if (view_ && view_->number == read_view_number(message[1])) active_.insert(node);
+    if (view_ && view_->number == read_view_number(message[1])) synced_.insert(node);
   } else if (message.is_tagged("renew", 2)) {
     handle_renew(node, read_view_number(message[1]));
   } else if (message.is_tagged("excluded", 2)) {
@@ -223,12 +227,12 @@ void Views::handle_install(View view) {
     return;
   const bool continues = view_ && view_->find(self_)->since == own->since;
   const bool same_ring = view_ && view.voters.exist() && view_->voters.ring == view.voters.ring;
-  // Every write that is acknowledged in a view reaches all of its members.
+  // Every write that is acknowledged from memory reaches all members of its view.
   if (continues && complete_ == view_->number) complete_ = view.number;
   view_ = std::move(view);
   phase_ = Phase::installed;
   ticks_waited_ = 0;
-  active_.clear();
+  synced_.clear();
   if (view_->voters.exist() || record_.voters.exist()) {
     record_.installed = view_->number;
     record_.voters = view_->voters;

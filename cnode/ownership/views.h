@@ -10,6 +10,7 @@
 //   - A member promises only if it does not count any member as alive that the view would drop.
 //   - A member that installs a view tells those outside it before it acknowledges anything else.
 //     So under `quorum`, a member outside the latest view gets no write acknowledged.
+//   - A change of the voters ends only when a quorum of them has synced all earlier writes.
 //   - Nothing is retransmitted. After a connection was lost, the members form a new view.
 //
 // This is a sans-IO state machine: call take_effects() after each input.
@@ -82,6 +83,8 @@ class Views {
   Result<bool> received(const Term& node, const Term& message);
   // REQUIRES: Phase::catching_up, and the replicas have all that the members have told of.
   void caught_up();
+  // REQUIRES: Phase::active, and all that this member had at caught_up() is on its disk.
+  void synced();
   // Asks for a view that is newer than promised().
   void renew();
   // Takes the node out of the voters without their consent. If it was the last, those that are
@@ -161,7 +164,7 @@ class Views {
   // As the leader.
   std::optional<Proposal> proposal_;
   bool renewal_asked_ = false;
-  NodeSet active_, retiring_;  // of the current view
+  NodeSet synced_, retiring_;  // of the current view
   std::string refusal_;        // the last one that was logged
 
   std::vector<views::Effect> effects_;

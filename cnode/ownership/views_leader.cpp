@@ -15,18 +15,16 @@ void Views::handle_renew(const Term& node, ViewNumber above) {
   else renewal_asked_ = true;
 }
 
-// The voters change only when every member has caught up, since a new voter counts from then on.
+// A member whose disk is slow or fails holds up no change, as long as a quorum has synced.
 void Views::change_voters() {
-  if (phase_ != Phase::active || proposal_ || !voters().exist() ||
-      active_.size() < view_->members.size())
-    return;
+  if (phase_ != Phase::active || proposal_ || !voters().exist()) return;
   NodeSet staying = view_->nodes();
   for (const Term& node : retiring_) staying.erase(node);
   const Voters joint{voters().ring, view_->number,
                      next_voters(voters().current, staying, retiring_, around_.nodes),
                      voters().current};
   const Voters& next = voters().changing() ? voters() : joint;
-  if ((voters().changing() || joint.current != joint.previous) && next.has_quorum(view_->nodes()))
+  if ((voters().changing() || joint.current != joint.previous) && next.has_quorum(synced_))
     renewal_asked_ = true;
 }
 
@@ -71,7 +69,8 @@ void Views::conclude() {
   Promises& promises = proposal_->promises;
   promises.insert_or_assign(self_, promise(proposal_->number, ViewNumber::none));
   auto next = next_view(proposal_->number, promises,
-                        {quorum_, around_.nodes, new_ring_, around_.cluster_size});
+                        {quorum_, around_.nodes, new_ring_, around_.cluster_size,
+                         view_ ? view_->number : ViewNumber::none, synced_});
   if (!next) {
     proposal_->refused = true;
     if (std::exchange(refusal_, next.error()) != next.error())

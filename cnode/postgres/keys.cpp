@@ -4,32 +4,12 @@
 #define OPENSSL_SUPPRESS_DEPRECATED
 #include <openssl/sha.h>
 
-#include <algorithm>
 #include <charconv>
 
 #include "supervisorring/external_format.h"
+#include "term/canonical.h"
 
 namespace supervisorring::postgres {
-
-namespace {
-
-// A map keeps the order in which it was received, and that differs between BEAMs.
-Term with_sorted_maps(const Term& term) {
-  if (term.is_map()) {
-    std::vector<Term::Pair> pairs;
-    for (const auto& [key, value] : term.pairs())
-      pairs.emplace_back(with_sorted_maps(key), with_sorted_maps(value));
-    std::ranges::sort(pairs, {}, [](const Term::Pair& pair) { return external_form(pair.first); });
-    return Term::map_as_received(std::move(pairs));
-  }
-  if (term.is_nil() || !(term.is_tuple() || term.is_list())) return term;
-  std::vector<Term> elements;
-  for (const Term& element : term.elements()) elements.push_back(with_sorted_maps(element));
-  if (term.is_tuple()) return Term::tuple(std::move(elements));
-  return Term::list(std::move(elements), with_sorted_maps(term.tail()));
-}
-
-}  // namespace
 
 RowKey row_key(const Term& name) {
   const Bytes encoded = external_form(with_sorted_maps(name));

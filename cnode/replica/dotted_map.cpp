@@ -61,10 +61,7 @@ std::int64_t DottedMap::hash() const {
 // ---- changing ----------------------------------------------------------------------------------
 
 void DottedMap::set(const Term& key, const Versions& versions) {
-  for (const Version& old : find(key)) {
-    --lives_[old.dot.life].entries;
-    if (count_) count_(key, old, false);
-  }
+  for (const Version& old : find(key)) --lives_[old.dot.life].entries;
   load(key, versions);
   key_changed_(key);
 }
@@ -172,10 +169,7 @@ void DottedMap::forget_marked() {
 // ---- from disk ---------------------------------------------------------------------------------
 
 void DottedMap::load(const Term& key, const Versions& versions) {
-  for (const Version& version : versions) {
-    ++lives_[version.dot.life].entries;
-    if (count_) count_(key, version, true);
-  }
+  for (const Version& version : versions) ++lives_[version.dot.life].entries;
   entries_.set(key, versions);
 }
 

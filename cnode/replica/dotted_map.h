@@ -28,10 +28,6 @@ class DottedMap {
             std::function<void(std::int64_t)> life_changed)
       : key_changed_(std::move(key_changed)), life_changed_(std::move(life_changed)) {}
 
-  // Called with each version that is added, and each that is removed.
-  using Count = std::function<void(const Term& key, const Version&, bool is_added)>;
-  void count_with(Count count) { count_ = std::move(count); }
-
   // ---- looking ----
   const Entries& entries() const { return entries_; }
   Versions find(const Term& key) const { return entries_.find(key); }  // empty: no such key
@@ -71,7 +67,6 @@ class DottedMap {
 
   std::function<void(const Term&)> key_changed_;
   std::function<void(std::int64_t)> life_changed_;
-  Count count_;
   Entries entries_;
   Lives lives_;
   Rounds rounds_;

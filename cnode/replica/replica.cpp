@@ -27,26 +27,20 @@ Replica::Replica(Term self, std::size_t copies, std::function<std::uint64_t()> r
           [this](std::int64_t life) { changed_lives_.insert(life); }) {
   new_life();
   map_.load(Rounds{life_});
-  map_.count_with([this](const Term& key, const Version& version, bool is_added) {
-    count_version(key, version, is_added);
-  });
 }
 
 // ---- the disk ----------------------------------------------------------------------------------
 
-// Rows: {Key} => Versions, Life => N or -N, rounds => Rounds, {Life, N} => a large value.
+// Rows: {Key} => Versions, Life => N or -N, rounds => Rounds.
 Result<bool> Replica::start(const std::vector<Row>& rows) {
   std::vector<Entry> entries;
-  std::vector<Dot> large;
   Standing standing;
-  for (const auto& [key, value, bytes] : rows) {
+  for (const auto& [key, value] : rows) {
     const Term row = value.value_or(Term());
     const auto number = row.as_int64();
     std::int64_t life = 0;
     Versions versions;
     if (key.is_tuple(1) && read(row, versions)) entries.emplace_back(key[0], std::move(versions));
-    else if (key.is_tuple(2) && key[0].is_int64() && key[1].is_int64())
-      large.push_back({key[0].to_int64(), key[1].to_int64()});
     else if (number && read(key, life)) standing.clock[life] = {std::abs(*number), *number < 0};
     else if (!key.is_atom("rounds") || !read(row, standing.rounds))
       return Error{"expected a row of a replicated map, got " + to_text(tuple(key, row), 120)};
@@ -63,7 +57,6 @@ Result<bool> Replica::start(const std::vector<Row>& rows) {
   const bool is_new =
       stored.cluster == 0 || (stored.cluster == kClusterOfAll && stored.marked == 0);
   map_.load(is_new ? Rounds{life_} : stored);
-  remove_orphans(std::move(large));
   return true;
 }
 
@@ -76,10 +69,9 @@ void Replica::new_life() {
 
 void Replica::store_changes(Effects& effects) {
   const bool new_rounds = stored_rounds_ != map_.rounds();
-  remove_unused_values();
-  if (changed_keys_.empty() && changed_lives_.empty() && large_rows_.empty() && !new_rounds) return;
-  Store store{++stored_, std::exchange(large_rows_, {})};
-  store.rows.reserve(store.rows.size() + changed_keys_.size() + changed_lives_.size() + 1);
+  if (changed_keys_.empty() && changed_lives_.empty() && !new_rounds) return;
+  Store store{++stored_, {}};
+  store.rows.reserve(changed_keys_.size() + changed_lives_.size() + 1);
   for (const Term& key : changed_keys_) {
     const Versions versions = map_.find(key);
     store.rows.push_back(
@@ -294,10 +286,7 @@ static std::size_t size_of(const Change& change) {  // nearly
 }
 
 void Replica::work_in(const Change& change) {
-  if (large_ == nullptr || !change.value) map_.apply(change);
-  else
-    map_.apply(
-        {change.dot, change.key, change.kills, put_aside(change.key, change.dot, *change.value)});
+  map_.apply(change);
   recent_.push_back(change);
   recent_sizes_.push_back(size_of(change));
   recent_bytes_ += recent_sizes_.back();
@@ -349,7 +338,7 @@ Result<bool> Replica::handle(const Term& member, Peer& peer, const Changes& mess
 
 void Replica::say_got(const Term& member, const Peer& peer) {
   const DottedMap::Life& life = map_.life(peer.said.life);
-  if (life.number > 0 && !congested_ && !is_behind(peer) && !left_behind(peer))
+  if (life.number > 0 && !is_behind(peer) && !left_behind(peer))
     send(member, Got{peer.said.life, life.number, std::min(life.saved, life.number)});
 }
 

@@ -23,7 +23,6 @@
 #include <vector>
 
 #include "replica/dotted_map.h"
-#include "replica/large_values.h"
 #include "replica/limits.h"
 
 namespace supervisorring {
@@ -36,7 +35,6 @@ inline constexpr std::chrono::seconds kTick{10};
 struct Row {
   Term key;
   std::optional<Term> value;
-  std::size_t bytes = 0;  // of a large value
 };
 // Write these rows in one transaction, then call persisted(number). That may be later, and many
 // together, as long as they are written in their order; nothing else waits for it.
@@ -61,9 +59,7 @@ struct Acknowledged {
 // This member had missed too much to be merged, so it took the map as the others have it, and wrote
 // its own recent values again. Changes not acknowledged until now never will be: find() says what
 // became of them.
-struct StartedAnew {
-  std::vector<Term> unreadable;  // the keys of own values that were lost, since the disk has failed
-};
+struct StartedAnew {};
 // `later`: own changes go out with the next message or call, together with those that follow.
 enum class Sending : bool { now, later };
 
@@ -81,8 +77,6 @@ class Replica {
   Replica(const Replica&) = delete;
 
   // ---- inputs ----
-  // Before start(). It is not owned. Null: all values are in memory.
-  void set_large_values(const replica::LargeValues* values) { large_ = values; }
   // All rows that were stored, in any order. Error: they are no rows of such a map. Nothing has
   // been taken then, and nothing may be stored over them.
   Result<bool> start(const std::vector<replica::Row>& rows);
@@ -91,8 +85,6 @@ class Replica {
   void set_copies(std::size_t copies, std::vector<Term> among);
   // The same for their disks. Unless this is said, it is `copies`.
   void set_disk_copies(std::size_t copies) { disk_copies_ = copies; }
-  // While the disk is far behind, no change is confirmed and no part of a fill is asked for.
-  void set_congested(bool);
   // All members of the ring, up or not, this one included. Who is none is not spoken to.
   void members(std::vector<Term>);
   void connected(const Term& member);
@@ -122,9 +114,6 @@ class Replica {
   // ---- looking ----
   // Empty: no such key. More than one value after concurrent writes, in an order that all share.
   replica::Versions find(const Term& key) const { return map_.find(key); }
-  // find() and entries() have the stubs of large values. This returns the value.
-  Result<Term> value_of(const replica::Version&) const;
-  std::size_t large_bytes() const { return large_bytes_; }
   // {Key, Versions} of each, in an order that means nothing. Not to be kept over an input.
   auto entries() const { return map_.entries().all(); }
   // Everything is here that the connected members are known to have, and all have said what.
@@ -134,7 +123,6 @@ class Replica {
   bool is_filling() const { return filling_ && filling_->bytes > 0; }  // and that has many parts
   // The same for these members alone, each of which has to be connected.
   bool has_all_of(const std::vector<Term>& members) const;
-  replica::Dot next_dot() const { return {life_, map_.life(life_).number + 1}; }
   // Returns the number that write() gave to the key's version, or 0 if another life wrote it.
   std::int64_t change_of(const Term& key) const;
   // Members that are not known to have all that this one has written.
@@ -152,7 +140,6 @@ class Replica {
     std::size_t left;                  // of entries(), from the first: not sent yet
     std::unordered_set<Term> changed;  // since the fill began: to be sent (again)
     replica::Standing began;           // for Rule::clock_of_end
-    replica::Standing wanted;          // what the member had when it asked
   };
   struct Peer {
     bool heard = false;        // it has said its standing
@@ -198,14 +185,6 @@ class Replica {
   Result<bool> take_fill(const Term& member, Peer&, const replica::Standing&);
   void start_anew(const replica::Entries&, const replica::Standing&);
 
-  // replica_values.cpp: large values
-  Term put_aside(const Term& key, const replica::Dot&, const Term& value);
-  std::optional<Error> bring_back(replica::Versions&, const Peer& to) const;
-  bool has_version(const Term& key, const replica::Dot&) const;
-  void count_version(const Term& key, const replica::Version&, bool is_added);
-  void remove_unused_values();
-  void remove_orphans(std::vector<replica::Dot> stored);
-
   // replica_rounds.cpp: forgetting lives
   Result<bool> handle(const Term&, Peer&, const replica::Ask&);
   Result<bool> handle(const Term&, Peer&, const replica::Yes&);
@@ -237,8 +216,7 @@ class Replica {
     Term from;
     replica::Entries entries;
     std::size_t bytes = 0;
-    bool moved = true;    // since the last tick
-    bool paused = false;  // the next part is asked for when the disk has caught up
+    bool moved = true;  // since the last tick
   };
   std::optional<Filling> filling_;  // this member takes what it lacks
   std::int64_t fill_number_ = 0;
@@ -257,12 +235,6 @@ class Replica {
   std::unordered_set<std::int64_t> changed_lives_;
   std::vector<replica::Change> unsent_;
   replica::Effects effects_;
-
-  const replica::LargeValues* large_ = nullptr;
-  std::size_t large_bytes_ = 0;
-  std::vector<replica::Row> large_rows_;                     // for the next Store
-  std::vector<std::pair<Term, replica::Dot>> maybe_unused_;  // large values, with their keys
-  bool congested_ = false;
 
   // The disk.
   struct Unsaved {

@@ -74,8 +74,7 @@ Result<bool> Replica::handle(const Term& member, Peer& peer, const Missed& messa
 
 Result<bool> Replica::handle(const Term& member, Peer& peer, const Part& part) {
   if (!filling_ || filling_->from != member || part.fill != fill_number_) return true;
-  for (auto [key, versions] : part.entries) {
-    for (Version& version : versions) version.value = put_aside(key, version.dot, version.value);
+  for (const auto& [key, versions] : part.entries) {
     filling_->bytes += external_size(key) + external_size(to_term(versions));
     filling_->entries.set(key, versions);
   }
@@ -88,8 +87,7 @@ Result<bool> Replica::handle(const Term& member, Peer& peer, const Part& part) {
   }
   if (left_out(Rule::at_once)) map_.merge(filling_->entries, {});
   filling_->moved = true;
-  filling_->paused = congested_;
-  if (!congested_) send(member, More{part.fill});
+  send(member, More{part.fill});
   return true;
 }
 
@@ -120,12 +118,10 @@ Result<bool> Replica::take_fill(const Term& member, Peer& peer, const Standing& 
 void Replica::start_anew(const Entries& theirs, const Standing& standing) {
   const bool related = map_.rounds().cluster == standing.rounds.cluster;
   std::vector<Term::Pair> again;
-  StartedAnew news;
   for (const auto& [key, versions] : entries())
     for (const Version& version : versions) {
       if (standing.covers(version.dot) || (version.dot.life != life_ && related)) continue;
-      if (auto value = value_of(version)) again.emplace_back(key, *std::move(value));
-      else news.unreadable.push_back(key);
+      again.emplace_back(key, version.value);
     }
   new_life();
   told_ = told_on_disk_ = before_;
@@ -138,11 +134,10 @@ void Replica::start_anew(const Entries& theirs, const Standing& standing) {
   say_clock();  // whose changes follow
   for (const auto& [key, value] : again) {
     const Versions theirs_now = map_.find(key);
-    const Term kept = large_ != nullptr ? large_->stub_of(value).value_or(value) : value;
-    if (std::ranges::find(theirs_now, kept, &Version::value) == theirs_now.end())
+    if (std::ranges::find(theirs_now, value, &Version::value) == theirs_now.end())
       commit(key, {}, value);
   }
-  effects_.push_back(std::move(news));
+  effects_.push_back(StartedAnew{});
 }
 
 // ---- giving ------------------------------------------------------------------------------------
@@ -156,7 +151,7 @@ Result<bool> Replica::handle(const Term& member, Peer& peer, const Want& want) {
       return true;
     }
   }
-  peer.fill = Fill{want.fill, entries().size(), {}, map_.standing(life_), want.standing};
+  peer.fill = Fill{want.fill, entries().size(), {}, map_.standing(life_)};
   return send_part(member, peer);
 }
 
@@ -198,8 +193,7 @@ Result<bool> Replica::send_part(const Term& member, Peer& peer) {
   while (bytes < limits_.part_bytes && (fill.left > 0 || !fill.changed.empty())) {
     if (fill.left > 0) part.entries.push_back(map_.entries().at(--fill.left));
     else part.entries.emplace_back(*fill.changed.begin(), map_.find(*fill.changed.begin()));
-    auto& [key, versions] = part.entries.back();
-    if (auto error = bring_back(versions, peer)) return peer.fill.reset(), *error;
+    const auto& [key, versions] = part.entries.back();
     fill.changed.erase(key);
     bytes += external_size(key) + external_size(to_term(versions));
   }

@@ -335,12 +335,12 @@ uncordon() -> supervisorring:uncordon().
 uncordon(Options) -> supervisorring:uncordon(Options).
 
 %% @doc Leaves the ring gracefully, and returns when the children are handed off.
--spec leave() -> ok.
+-spec leave() -> ok | {error, not_replicated}.
 leave() -> supervisorring:leave().
 
 %% @doc Leaves with options: `:forget' leaves permanently, and `timeout_ms:' overrides
 %% `leave_timeout_ms'.
--spec leave([forget | {timeout_ms, non_neg_integer()}] | boolean()) -> ok.
+-spec leave([forget | {timeout_ms, non_neg_integer()}] | boolean()) -> ok | {error, not_replicated}.
 leave(Options) -> supervisorring:leave(Options).
 
 %% @doc The name of the supervisor's top process.

@@ -334,14 +334,15 @@ plan(Changes) ->
     ask(plan, [Changes]).
 
 %% @doc The same as `leave([])'.
--spec leave() -> ok.
+-spec leave() -> ok | {error, not_replicated}.
 leave() ->
     leave([]).
 
 %% @doc Leaves the ring gracefully, and returns when the children are handed off. The BEAM keeps
 %% running. `forget' (or `true') leaves permanently, and `{timeout_ms, N}' overrides
-%% `leave_timeout_ms'.
--spec leave([forget | {timeout_ms, non_neg_integer()}] | boolean()) -> ok.
+%% `leave_timeout_ms'. After `not_replicated' the node has left, but no member that stays had copied
+%% its checkpoints in time, so its data directory is still needed.
+-spec leave([forget | {timeout_ms, non_neg_integer()}] | boolean()) -> ok | {error, not_replicated}.
 leave(true) -> leave([forget]);
 leave(false) -> leave([]);
 leave(Options) when is_list(Options) ->

@@ -25,9 +25,9 @@ start(_Type, _Args) ->
 %% A member leaves before it stops; its ring file stays.
 -spec prep_stop(State) -> State when State :: term().
 prep_stop(State) ->
-    try supervisorring:leave()
-    catch exit:_NotInTimeOrAClient -> ok
-    end,
+    _ = try supervisorring:leave()
+        catch exit:_NotInTimeOrAClient -> ok
+        end,
     State.
 
 %% The ring is of no use any more.

@@ -15,8 +15,8 @@
 %% What the last instance has saved, or Default.
 -spec restored(Part :: term(), Default) -> Default | term().
 restored(Part, Default) ->
-    case granted(ask(restore, [Part])) of
-        {State} -> State;
+    case granted(ask(restore_bytes, [Part])) of
+        {Bytes} -> binary_to_term(Bytes);
         [] -> Default
     end.
 
@@ -24,7 +24,8 @@ restored(Part, Default) ->
 -spec save(Part :: term(), State :: term()) -> ok | {error, error()}.
 save(Part, State) ->
     Generation = generation(),
-    case {ask(save, [Part, State]), generation()} of
+    case {ask(save_bytes, [Part, term_to_binary(State, [{minor_version, 2}])]),
+          generation()} of
         {Result, Generation} -> Result;
         %% The program that has died may have written what the next one refuses.
         {{error, Why}, _} when is_atom(Why) -> {error, not_replicated};

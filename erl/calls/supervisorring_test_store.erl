@@ -36,7 +36,8 @@ saved(Pid, Part) ->
     end.
 
 %% Answers the calling process as the port program would, or `none' if it is no such child.
--spec ask(restore | save | claim_epoch, Args :: [term()]) -> none | result() | {ok, term()}.
+-spec ask(restore_bytes | save_bytes | claim_epoch, Args :: [term()]) ->
+          none | result() | {ok, term()}.
 ask(Function, Args) ->
     {parent, Parent} = process_info(self(), parent),
     Tables = maps:from_list([{Key, Table} || {{?MODULE, Key}, Table} <- dictionary(Parent)]),
@@ -47,11 +48,14 @@ ask(Function, Args) ->
 
 answer(claim_epoch, [], _Table) ->
     {ok, erlang:unique_integer([positive, monotonic])};
-answer(restore, [Part], Table) ->
-    {ok, case ets:lookup(Table, {part, Part}) of [{_, State}] -> {State}; [] -> [] end};
-answer(save, [Part, State], Table) ->
+answer(restore_bytes, [Part], Table) ->
+    {ok, case ets:lookup(Table, {part, Part}) of
+             [{_, State}] -> {term_to_binary(State)};
+             [] -> []
+         end};
+answer(save_bytes, [Part, Bytes], Table) ->
     Result = ets:lookup_element(Table, result, 2),
-    _ = Result =:= ok andalso ets:insert(Table, {{part, Part}, State}),
+    _ = Result =:= ok andalso ets:insert(Table, {{part, Part}, binary_to_term(Bytes)}),
     Result.
 
 dictionary(Pid) ->

@@ -51,11 +51,11 @@ start_link() ->
 
 %% Has this member leave the ring, and for good (Forget) or until its next start. Handing children
 %% over may take HandOverMs.
--spec leave(Forget :: boolean(), HandOverMs :: non_neg_integer()) -> ok.
+-spec leave(Forget :: boolean(), HandOverMs :: non_neg_integer()) -> ok | {error, not_replicated}.
 leave(Forget, HandOverMs) ->
     Leave = {leave, Forget, HandOverMs},
     case await(gen_server:send_request(?MODULE, Leave), HandOverMs + ?TELL_TIMEOUT_MS) of
-        {reply, ok} -> supervisorring_gate:settle();
+        {reply, Result} -> supervisorring_gate:settle(), Result;
         {error, {Reason, _}} -> exit({Reason, {gen_server, call, [?MODULE, Leave]}});
         timeout -> exit({timeout, {gen_server, call, [?MODULE, Leave]}})
     end.
@@ -239,9 +239,12 @@ level(epipe, _State) -> error;
 level(Reason, #state{why_none = Reason}) -> debug;
 level(_Reason, _State) -> error.
 
-program_left(#state{leaving = Leaving} = State) ->
+program_left(State) ->
+    program_left(ok, State).
+
+program_left(Result, #state{leaving = Leaving} = State) ->
     supervisorring_estate:end_request(leave),
-    [gen_server:reply(From, ok) || From <- Leaving],
+    [gen_server:reply(From, Result) || From <- Leaving],
     supervisorring_program:close(State#state.port, undefined),
     supervisorring_estate:set(acks, false),
     supervisorring_estate:in_turn(fun supervisorring_ring:left/0),
@@ -405,6 +408,9 @@ handle_program({halt, 7, Why}, State) ->
     log(notice, "this node has been removed from the ring and stops: ~ts", [text(Why)]),
     init:stop(),
     program_left(State);
+handle_program({halt, 14, Why}, State) ->
+    log(error, "this node has ~ts", [text(Why)]),
+    program_left({error, not_replicated}, State);
 handle_program({halt, Status, Why}, State) ->
     log(level({halt, Status, Why}, State), "the program gives up, status ~b: ~ts",
         [Status, text(Why)]),

@@ -11,6 +11,7 @@
 #include <future>
 
 #include "io/kept_ring.h"
+#include "ring_of_two.h"
 #include "temporary_directory.h"
 
 namespace supervisorring {
@@ -20,12 +21,10 @@ using testing::TemporaryDirectory;
 
 class MapFileTest : public ::testing::Test {
  protected:
-  std::unique_ptr<MapFile> open(const MapFile::Kind& kind = MapFile::kChildren) {
-    return std::get<std::unique_ptr<MapFile>>(MapFile::open(directory.path(), kind));
+  std::unique_ptr<MapFile> open() {
+    return std::get<std::unique_ptr<MapFile>>(MapFile::open(directory.path()));
   }
-  std::size_t rows_in(const MapFile::Kind& kind = MapFile::kChildren) {
-    return std::get<std::vector<replica::Row>>(open(kind)->read_all()).size();
-  }
+  std::size_t rows_in() { return std::get<std::vector<replica::Row>>(open()->read_all()).size(); }
   Result<KeptRing> read_directory() {
     return read_ring_files(DataDirectory::open(directory.path()).value(), KeptMaps::both);
   }
@@ -114,25 +113,8 @@ TEST_F(MapFileTest, AFullDiskIsOneLineAndIsMadeUpForLater) {
   EXPECT_EQ(rows_in(), 50u);
 }
 
-TEST_F(MapFileTest, ALargeValueIsReadBeforeAndAfterItIsWrittenAndNotAtTheStart) {
-  const Term key = tuple(integer(1), integer(2)), value = Term::binary(std::string(50'000, 'v'));
-  auto file = open(MapFile::kStates);
-  gather = std::chrono::hours(1);
-  start(*file);
-  file->write(1, {{key, value, 50'000}});
-  EXPECT_EQ(file->backlog(), 50'000u);
-  EXPECT_EQ(file->read(key).value(), value);
-  file->flush();
-  EXPECT_EQ(file->backlog(), 0u);
-  EXPECT_EQ(file->read(key).value(), value);
-  EXPECT_FALSE(file->read(tuple(integer(1), integer(3))));
-  file.reset();
-  const auto kept = read_directory();
-  ASSERT_EQ(kept->states.rows.size(), 1u);
-  EXPECT_EQ(kept->states.rows[0].value, Term());
-}
-
 TEST_F(MapFileTest, ACorruptFileIsSetAsideWithItsLog) {
+  testing::write_ring_of_two(directory);
   for (const std::string& name : std::vector<std::string>{"children.db", "states.db"}) {
     directory.file(name, std::string(5000, 'x'));
     directory.file(name + "-wal", "the latest rows");

@@ -11,9 +11,9 @@ class BeamCounter : public BeamChild {
  private:
   void init(ProcessContext& context) override {
     if (!home_.saves) return finish_init(context);
-    ask_store(context, "restore", {Term()}, [this](ProcessContext& own, const Term& result) {
+    ask_store(context, "restore_bytes", {Term()}, [this](ProcessContext& own, const Term& result) {
       if (!result.is_tagged("ok", 2)) return own.exit(result[1]);
-      if (result[1].is_tuple(1)) state_.load(result[1][0]);
+      if (result[1].is_tuple(1)) state_.load(decode_whole(result[1][0].bytes()).value());
       finish_init(own);
     });
   }
@@ -28,7 +28,7 @@ class BeamCounter : public BeamChild {
     if (request.is_atom("epoch")) return tell_epoch(context, from);
     const Term reply = state_.handle(request);
     if (!home_.saves || !CounterState::is_increment(request)) return context.reply(from, reply);
-    ask_store(context, "save", {Term(), state_.save()},
+    ask_store(context, "save_bytes", {Term(), binary(external_form(state_.save()))},
               [this, from, reply, generation = shim_->generation](ProcessContext& own,
                                                                   const Term& result) {
                 if (result.is_atom("ok")) return own.reply(from, reply);

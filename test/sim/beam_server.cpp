@@ -24,10 +24,10 @@ class BeamServer : public BeamChild {
   }
 
   void init(ProcessContext& context) override {
-    ask_store(context, "restore", {Term()}, [this](ProcessContext& own, const Term& result) {
+    ask_store(context, "restore_bytes", {Term()}, [this](ProcessContext& own, const Term& result) {
       if (!result.is_tagged("ok", 2)) return stop(own, result[1]);
       if (result[1].is_tuple(1)) {
-        const Term& record = result[1][0];
+        const Term record = decode_whole(result[1][0].bytes()).value();
         state_.load(record[3]);
         requests_ = RequestTable(record[4], record[5]);
       }
@@ -72,18 +72,19 @@ class BeamServer : public BeamChild {
   void save(ProcessContext& context) {
     requests_.prune(wall(context));
     const Term record = server_record(state_.save(), requests_);
-    ask_store(context, "save", {Term(), record}, [this](ProcessContext& own, const Term& result) {
-      if (!result.is_atom("ok")) {
-        // Callers repeat their requests, unless the store has refused this very state.
-        const Term reason = tuple(atom("not_saved"), result[1]);
-        std::erase_if(replies_, [&](const Reply& each) {
-          return each.key.is_nil() || !result[1].is_binary();
-        });
-        for (Reply& reply : replies_) reply.result = tuple(atom("failed"), reason);
-        stop_reason_ = tuple(atom("shutdown"), reason);
-      }
-      finish_batch(own);
-    });
+    ask_store(context, "save_bytes", {Term(), binary(external_form(record))},
+              [this](ProcessContext& own, const Term& result) {
+                if (!result.is_atom("ok")) {
+                  // Callers repeat their requests, unless the store has refused this very state.
+                  const Term reason = tuple(atom("not_saved"), result[1]);
+                  std::erase_if(replies_, [&](const Reply& each) {
+                    return each.key.is_nil() || !result[1].is_binary();
+                  });
+                  for (Reply& reply : replies_) reply.result = tuple(atom("failed"), reason);
+                  stop_reason_ = tuple(atom("shutdown"), reason);
+                }
+                finish_batch(own);
+              });
   }
 
   void finish_batch(ProcessContext& context) {

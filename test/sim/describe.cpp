@@ -3,14 +3,30 @@
 #include <cstdio>
 
 #include "dist/control.h"
+#include "store/embedded/messages.h"
 
 namespace supervisorring::sim {
 namespace {
 
 constexpr std::size_t kWidth = 110;  // of a printed message
 
+std::string describe_records(BytesView bytes) {
+  static constexpr const char* kNames[] = {"status", "changes", "ack", "fetch",
+                                           "page",   "repair",  "copy"};
+  const store::Message message = store::decode_message(bytes).value();
+  std::string text = std::string("records ") + kNames[message.index()];
+  if (const auto* changes = std::get_if<store::Changes>(&message))
+    text +=
+        " " + std::to_string(changes->round) + " with " + std::to_string(changes->changes.size());
+  if (const auto* ack = std::get_if<store::Ack>(&message)) text += " " + std::to_string(ack->round);
+  if (const auto* page = std::get_if<store::Page>(&message))
+    text += " with " + std::to_string(page->records.size()) + (page->is_last ? ", the last" : "");
+  return text;
+}
+
 // Steps of handoffs travel in batches, so only the child and the name of each step are shown.
 std::string describe_peer(const Term& body) {
+  if (body.is_tagged("records", 2)) return describe_records(body[1].bytes());
   if (!body.is_tagged("handoff", 3)) return "peer " + to_text(body, kWidth);
   std::string text = "handoff";
   for (const Term& message : body[2].elements()) {

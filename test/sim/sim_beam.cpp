@@ -101,8 +101,8 @@ class BeamPort : public Process {
     } else if (message.is_tagged("written", 3)) {
       program_->node->run(
           [this, message](ProcessContext& own) {
-            program_->composition->written(own, static_cast<StoredMap>(message[1].to_int64()),
-                                           message[2].to_int64());
+            tell_written(*program_->composition, own, static_cast<StoredMap>(message[1].to_int64()),
+                         message[2].to_int64());
           },
           context.time());
     }
@@ -368,6 +368,12 @@ void make_beam(Node& node, BeamConfig config) {
 
 void beam_leave(ProcessContext& context, bool forget) {
   context.send(atom(kBeamPortName), tuple(atom("leave"), Term::boolean(forget), atom("default")));
+}
+
+void tell_written(Composition& composition, ProcessContext& context, StoredMap map,
+                  std::int64_t number) {
+  if (map == StoredMap::children) composition.list_written(context, number);
+  else composition.states_written(context, std::nullopt);
 }
 
 void beam_written(ProcessContext& context, StoredMap map, std::int64_t number) {

@@ -10,6 +10,7 @@
 
 #include "api/composition.h"
 #include "counter_state.h"
+#include "sim_disk.h"
 
 namespace supervisorring::sim {
 
@@ -32,6 +33,8 @@ void make_beam(Node& node, BeamConfig config);
 // These run in any process of the member's node.
 void beam_leave(ProcessContext&, bool forget);
 void beam_written(ProcessContext&, StoredMap, std::int64_t number);
+// The same for any composition, on its own node.
+void tell_written(Composition&, ProcessContext&, StoredMap, std::int64_t number);
 // Ends the program as SIGKILL does. Its successor starts after that time.
 void beam_kill_program(ProcessContext&, Duration down);
 

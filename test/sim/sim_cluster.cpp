@@ -6,6 +6,7 @@
 #include "ring/ring_message.h"
 #include "sim_beam.h"
 #include "sim_legacy.h"
+#include "sim_state_disk.h"
 
 namespace supervisorring::sim {
 namespace {
@@ -198,7 +199,7 @@ void SimCluster::read_files(const std::string& name, CompositionConfig& config) 
   read(kViewFileName, read_view_file, config.views);
 }
 
-SimDisk* SimCluster::disk_of(const DiskName& name) {
+SlowDisk* SimCluster::disk_of(const DiskName& name) {
   if (!options_.keeps_list || (name.second == StoredMap::states && !options_.states_on_disk))
     return nullptr;
   const auto written_at = [this, name] {
@@ -208,12 +209,15 @@ SimDisk* SimCluster::disk_of(const DiskName& name) {
     return net_.time().now + disk_delays_[name.first] +
            Duration(static_cast<std::int64_t>(net_.random() % most));
   };
-  return &disks_.try_emplace(name, written_at).first->second;
+  auto& disk = disks_[name];
+  if (!disk && name.second == StoredMap::children) disk = std::make_unique<SimDisk>(written_at);
+  if (!disk) disk = std::make_unique<SimStateDisk>(written_at);
+  return disk.get();
 }
 
-void SimCluster::for_disks_of(const std::string& name, void (SimDisk::*what)()) {
+void SimCluster::for_disks_of(const std::string& name, void (SlowDisk::*what)()) {
   for (const StoredMap map : {StoredMap::children, StoredMap::states}) {
-    if (const auto disk = disks_.find({name, map}); disk != disks_.end()) (disk->second.*what)();
+    if (const auto disk = disks_.find({name, map}); disk != disks_.end()) (*disk->second.*what)();
     writing_.erase({name, map});
   }
 }
@@ -221,20 +225,20 @@ void SimCluster::for_disks_of(const std::string& name, void (SimDisk::*what)()) 
 bool SimCluster::anybody_knows(const std::string& id, SimDisk::Knows what) const {
   return std::ranges::any_of(disks_, [&](const auto& disk) {
     return disk.first.second == StoredMap::children &&
-           disk.second.knows(atom(kSupervisor), atom(id)) == what;
+           this->disk(disk.first.first).knows(atom(kSupervisor), atom(id)) == what;
   });
 }
 
 void SimCluster::write_disks() {
   for (const DiskName& each : std::set<DiskName>(writing_)) {
     const auto& [name, map] = each;
-    SimDisk& disk = disks_.at(each);
+    SlowDisk& disk = *disks_.at(each);
     if (net_.stalled(name) || !net_.exists(name) || *disk.next() > net_.time().now) continue;
     const std::int64_t number = disk.finish_next();
     if (!disk.next()) writing_.erase(each);
     net_.run(name, [composition = members_.at(name)->composition.get(), map = map,
                     number](ProcessContext& context) {
-      if (composition) composition->written(context, map, number);
+      if (composition) tell_written(*composition, context, map, number);
       else beam_written(context, map, number);
     });
   }
@@ -269,11 +273,13 @@ CompositionConfig SimCluster::configure(const std::string& name,
   for (const std::string& member_to_ask : join)
     composition.ring.join.push_back(atom(member_to_ask));
   read_files(name, composition);
-  SimDisk* const children = disk_of({name, StoredMap::children});
-  SimDisk* const states = disk_of({name, StoredMap::states});
+  auto* const children = static_cast<SimDisk*>(disk_of({name, StoredMap::children}));
+  auto* const states = static_cast<SimStateDisk*>(disk_of({name, StoredMap::states}));
   composition.children_disk = children, composition.states_disk = states;
   if (children) composition.children = children->rows();
-  if (states) composition.states = states->rows();
+  // Small enough for a run to have deltas, evictions and collected tombstones.
+  composition.store_limits = {
+      .page_records = 64, .segment_length = 16, .cache_bytes = 20'000, .ticks_per_age = 20};
   composition.list_sync = options_.list_sync.has_value() || options_.sync;
   composition.states_sync = options_.sync;
   composition.cluster_size = options_.cluster_size;
@@ -319,7 +325,7 @@ void SimCluster::start_beam(const std::string& name, const std::vector<std::stri
 void SimCluster::kill_program(const std::string& name, Duration down) {
   net_.run(name, [down](ProcessContext& context) { beam_kill_program(context, down); });
   members_.at(name)->view.settled = false;
-  for_disks_of(name, &SimDisk::crash);
+  for_disks_of(name, &SlowDisk::crash);
 }
 
 void SimCluster::start_legacy(const std::string& name) {
@@ -346,7 +352,7 @@ void SimCluster::crash(const std::string& name) {
   if (net_.exists(name)) net_.crash(name);
   members_.erase(name);
   busy_.erase(name);
-  for_disks_of(name, &SimDisk::crash);
+  for_disks_of(name, &SlowDisk::crash);
 }
 
 // A node that is not live yet keeps this for later.
@@ -398,7 +404,7 @@ Duration SimCluster::until_next_turn(Instant end) const {
   }
   for (const Unanswered& definition : unanswered_) next = std::min(next, definition.at);
   for (const DiskName& name : writing_)
-    if (!net_.stalled(name.first)) next = std::min(next, *disks_.at(name).next());
+    if (!net_.stalled(name.first)) next = std::min(next, *disks_.at(name)->next());
   const std::int64_t turns = next <= now ? 1 : (next - now + kTurn - Duration(1)) / kTurn;
   return std::min<Duration>(std::max<std::int64_t>(turns, 1) * kTurn, end - now);
 }
@@ -409,8 +415,9 @@ void SimCluster::bury_halted() {
   for (const std::string& name : running()) {
     if (!net_.halted().contains(name)) continue;
     const auto& composition = members_.at(name)->composition;
+    if (composition) composition->flush();
     if (composition && composition->has_left_its_data()) left_data_.insert(name);
-    for_disks_of(name, &SimDisk::finish);
+    for_disks_of(name, &SlowDisk::finish);
     crash(name);
   }
   halts_seen_ = net_.halts();

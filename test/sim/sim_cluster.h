@@ -125,9 +125,9 @@ class SimCluster {
 
   // Of a member that has ever been started.
   const SimDisk& disk(const std::string& name) const {
-    return disks_.at({name, StoredMap::children});
+    return static_cast<const SimDisk&>(*disks_.at({name, StoredMap::children}));
   }
-  void lose_list(const std::string& name) { for_disks_of(name, &SimDisk::lose); }
+  void lose_list(const std::string& name) { for_disks_of(name, &SlowDisk::lose); }
   bool anybody_knows(const std::string& id, SimDisk::Knows what) const;
 
   void advance(Duration by);
@@ -196,8 +196,8 @@ class SimCluster {
   CompositionConfig configure(const std::string& name, const std::vector<std::string>& join);
   void read_files(const std::string& name, CompositionConfig& config);
   using DiskName = std::pair<std::string, StoredMap>;
-  SimDisk* disk_of(const DiskName&);
-  void for_disks_of(const std::string& name, void (SimDisk::*what)());
+  SlowDisk* disk_of(const DiskName&);
+  void for_disks_of(const std::string& name, void (SlowDisk::*what)());
   void write_disks();
   void run_workers();
   bool may_work(const std::string& name, const Member& member) const;
@@ -211,7 +211,7 @@ class SimCluster {
   const std::shared_ptr<RingStore> rings_ = std::make_shared<RingStore>();
   const std::shared_ptr<Executions> executions_ = std::make_shared<Executions>();
   SimNetwork net_;
-  std::map<DiskName, SimDisk> disks_;
+  std::map<DiskName, std::unique_ptr<SlowDisk>> disks_;
   std::map<std::string, Duration> disk_delays_;
   std::set<std::string> left_data_;
   std::set<DiskName> writing_;  // the disks that have writes under way

@@ -12,15 +12,7 @@ void SimDisk::put(Rows& all, const std::vector<replica::Row>& rows) {
 
 void SimDisk::write(std::int64_t number, std::vector<replica::Row> rows) {
   put(in_memory_, rows);
-  const Instant before = under_way_.empty() ? Instant{} : under_way_.back().at;
-  under_way_.push_back({std::max(before, written_at_()), number, std::move(rows)});
-}
-
-Result<Term> SimDisk::read(const Term& key) {
-  const auto row = in_memory_.find(external_form(key));
-  if (row == in_memory_.end() || !row->second.value)
-    throw std::logic_error("the large value " + to_text(key) + " is not on the disk");
-  return *row->second.value;
+  begin(number, [this, rows = std::move(rows)] { put(on_disk_, rows); });
 }
 
 std::vector<replica::Row> SimDisk::rows() const {
@@ -30,24 +22,29 @@ std::vector<replica::Row> SimDisk::rows() const {
   return rows;
 }
 
-std::optional<Instant> SimDisk::next() const {
+void SlowDisk::begin(std::int64_t number, std::function<void()> write) {
+  const Instant before = under_way_.empty() ? Instant{} : under_way_.back().at;
+  under_way_.push_back({std::max(before, written_at_()), number, std::move(write)});
+}
+
+std::optional<Instant> SlowDisk::next() const {
   return under_way_.empty() ? std::nullopt : std::optional(under_way_.front().at);
 }
 
-std::int64_t SimDisk::finish_next() {
+std::int64_t SlowDisk::finish_next() {
   const Write write = std::move(under_way_.front());
   under_way_.pop_front();
-  put(on_disk_, write.rows);
+  write.write();
   return write.number;
 }
 
 void SimDisk::crash() {
-  if (under_way_.empty()) return;
-  under_way_.clear();
+  if (!next()) return;
+  SlowDisk::crash();
   in_memory_ = on_disk_;
 }
 
-void SimDisk::lose() { on_disk_.clear(), in_memory_.clear(), under_way_.clear(); }
+void SimDisk::lose() { on_disk_.clear(), in_memory_.clear(), SlowDisk::crash(); }
 
 // Each entry has the key {{Supervisor, Id}} (replica.cpp).
 SimDisk::Knows SimDisk::knows(const Term& supervisor, const Term& id) const {

@@ -1,4 +1,4 @@
-// SimDisk: the disk on which one member keeps one replicated map: the children or the checkpoints.
+// SimDisk: the disk on which one member keeps its list of children.
 //
 // A write takes a moment, and a crash loses what was under way. What an orderly end waits for is
 // written. It also tells the checkers who knows what became of a child.
@@ -17,25 +17,46 @@ namespace supervisorring::sim {
 // Within this everything is on disk: it is what a power cut can take.
 inline constexpr Duration kLongestWrite = std::chrono::milliseconds(100);
 
-class SimDisk : public ReplicatedLists::Disk {
+enum class StoredMap : std::uint8_t { children, states };
+
+// The writes that are under way on either disk of a member.
+class SlowDisk {
  public:
   // `written_at`: when a write that begins now will be on disk.
-  explicit SimDisk(std::function<Instant()> written_at) : written_at_(std::move(written_at)) {}
-
-  void write(std::int64_t number, std::vector<replica::Row> rows) override;
-  Result<Term> read(const Term& key) override;
-  std::size_t backlog() const override { return 0; }
-  std::string failure() const override { return {}; }
-  void flush() override {}  // SimCluster calls finish() when a node has halted
-  std::vector<replica::Row> rows() const;
+  explicit SlowDisk(std::function<Instant()> written_at) : written_at_(std::move(written_at)) {}
+  virtual ~SlowDisk() = default;
 
   std::optional<Instant> next() const;
   std::int64_t finish_next();  // REQUIRES: next(). Answers its number
   void finish() {
     while (next()) finish_next();
   }
-  void crash();  // the member starts again with what is on disk
-  void lose();
+  virtual void crash() { under_way_.clear(); }  // the member starts again with what is on disk
+  virtual void lose() = 0;
+
+ protected:
+  void begin(std::int64_t number, std::function<void()> write);
+
+ private:
+  struct Write {
+    Instant at;
+    std::int64_t number;
+    std::function<void()> write;
+  };
+  std::function<Instant()> written_at_;
+  std::deque<Write> under_way_;
+};
+
+class SimDisk : public SlowDisk, public ReplicatedLists::Disk {
+ public:
+  using SlowDisk::SlowDisk;
+
+  void write(std::int64_t number, std::vector<replica::Row> rows) override;
+  std::string failure() const override { return {}; }
+  void flush() override {}  // SimCluster calls finish() when a node has halted
+  std::vector<replica::Row> rows() const;
+  void crash() override;
+  void lose() override;
 
   // What the member knows, on disk or in memory.
   enum class Knows { nothing, child, deletion };
@@ -44,15 +65,8 @@ class SimDisk : public ReplicatedLists::Disk {
 
  private:
   using Rows = std::map<Bytes, replica::Row>;  // with those that were removed
-  struct Write {
-    Instant at;
-    std::int64_t number;
-    std::vector<replica::Row> rows;
-  };
   static void put(Rows&, const std::vector<replica::Row>&);
 
-  std::function<Instant()> written_at_;
-  std::deque<Write> under_way_;
   Rows on_disk_, in_memory_;
 };
 

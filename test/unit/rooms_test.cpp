@@ -22,6 +22,7 @@ const Names kThreads = {"thread", "mutex", "condition_variable", "future"};
 // Headers of the API that stand above all cores but for the workers'.
 const Names kAboveCores = {"supervisorring/cnode.h", "supervisorring/worker.h",
                            "supervisorring/gen_server.h", "supervisorring/gen_serverring.h"};
+const Names kWithoutTerms = {"supervisorring/result.h", "supervisorring/time.h"};
 const Names kPure = {"term", "dist",      "crdt",  "replica", "serverring",
                      "ring", "ownership", "store", "handoff", "rules"};
 
@@ -54,7 +55,7 @@ TEST(Rooms, IncludeOnlyWhatTheyMayUse) {
   EXPECT_GE(all.size(), 11u);
   int files = 0;
   for (const auto& [room, may_use] : all) {
-    for (const auto& entry : fs::directory_iterator(kRooms / room)) {
+    for (const auto& entry : fs::recursive_directory_iterator(kRooms / room)) {
       ++files;
       const std::string file = room + "/" + entry.path().filename().string();
       const std::regex include("^#include [<\"]([^>\"]+)");
@@ -63,6 +64,9 @@ TEST(Rooms, IncludeOnlyWhatTheyMayUse) {
         EXPECT_TRUE(!fs::is_directory(kRooms / other) || may_use.contains(other))
             << file << " includes " << header;
         EXPECT_FALSE(kPure.contains(room) && kAboveCores.contains(header))
+            << file << " includes " << header;
+        EXPECT_FALSE(room == "store" && header.starts_with("supervisorring/") &&
+                     !kWithoutTerms.contains(header))
             << file << " includes " << header;
         if (room == "io") continue;
         for (const std::string& outside : kOutside)

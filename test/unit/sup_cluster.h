@@ -96,7 +96,7 @@ class SupCluster : public testing::Test {
                            gave_up.push_back(name);
                          }});
     const std::uint64_t seed = 2 * (members.size() + retired.size());
-    EXPECT_TRUE(m.supervision->state()->checkpoints.start({}, nullptr, seed));
+    m.supervision->state()->records.start({}, seed);
     EXPECT_TRUE(m.supervision->state()->lists.start({}, nullptr, seed + 1));
     define_api(node, m.supervision->state());
     if (define) define(m);

@@ -18,8 +18,9 @@ enum class ExitStatus : int {
   top_intensity = 11,  // supervisors ended here more often than --top-intensity allows
   // ringnode drain: refused as the ring is, or children still run there when the time is over
   not_drained = 12,
-  not_ready = 13,       // ringnode ready: the node answers, and no load is to be sent to it
-  handoff_failed = 14,  // the node has left, and children that another member was to take are lost
+  not_ready = 13,  // ringnode ready: the node answers, and no load is to be sent to it
+  handoff_failed =
+      14,  // the node has left, and children or checkpoints were not taken over in time
 };
 
 constexpr int to_int(ExitStatus status) { return static_cast<int>(status); }

@@ -167,7 +167,7 @@ TEST_F(PortRingTest, ItSaysHelloAsABeam) {
   for (const char* part :
        {"{send,{supervisorring_peer,p@h},{supervisorring_peer,<b@h.3.0>,{hello,1,#{"
         "features => [ask,members,drain],format => 25,key => #Ref<",
-        ">,kind => beam,supervisors => [],views => "})
+        ">,kind => beam,records => ", ",supervisors => [],views => "})
     EXPECT_NE(text().find(part), std::string::npos) << text();
 }
 

@@ -144,6 +144,8 @@ class ViewMembers {
       if (other != name && (!links.contains({other, name}) || !core(other).view())) return false;
     for (const char other : others) at(name).writes.merge(std::set(at(other).writes));
     core(name).caught_up();
+    if (core(name).phase() == Views::Phase::active && !slow_disks.contains(name))
+      core(name).synced();
     perform(name);
     return true;
   }
@@ -179,7 +181,7 @@ class ViewMembers {
   std::int64_t last_ring = 0;
   std::map<char, Member> members;
   std::map<Link, std::deque<Term>> links;
-  std::set<char> stalled;
+  std::set<char> stalled, slow_disks;
 };
 
 }  // namespace supervisorring::views_test

@@ -205,6 +205,27 @@ TEST_F(AgreedViews, AWipedMemberAndAStaleOneWaitForTheMemberWithTheWrites) {
   expect_active("abc");
 }
 
+// A write may have committed on the disks of b and c while a lagged.
+TEST_F(AgreedViews, AWipedMemberAndARestartedOneWaitForTheThird) {
+  found("abc");
+  boot('a'), wipe('b');
+  form("ab");
+  EXPECT_EQ(view_at('b'), "none");
+  EXPECT_TRUE(warned('a', "the latest checkpoints may be only on [c]"));
+}
+
+TEST_F(AgreedViews, AVoterRetiresOnlyWhenAQuorumOfThoseThatStayHasSynced) {
+  found("abcd");
+  slow_disks = {'c', 'd'};
+  at('a').around.retires = true;
+  observe('a'), settle();
+  core('a').renew(), perform('a'), settle();
+  EXPECT_TRUE(core('a').voters().changing());
+  core('c').synced(), perform('c'), settle();
+  EXPECT_FALSE(core('a').voters().changing());
+  EXPECT_EQ(voters_at('a'), "bcd");
+}
+
 TEST_F(AgreedViews, AWipedMemberCountsOnceItHasCaughtUp) {
   found("abc");
   wipe('a');

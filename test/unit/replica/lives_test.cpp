@@ -203,7 +203,7 @@ class World {
     for (std::size_t some = 1 + below(2 * node.unsaved.size()); some > 0 && !node.unsaved.empty();
          --some) {
       const auto& [store, ghost] = node.unsaved.front();
-      for (const auto& [key, value, bytes] : store.rows) {
+      for (const auto& [key, value] : store.rows) {
         if (value) disk.rows.insert_or_assign(key, *value);
         else disk.rows.erase(key);
       }

@@ -1,21 +1,24 @@
 // Which of the concurrent versions of a saved state counts.
-#include "store/versions.h"
+#include "persistence/versions.h"
 
+#include "compat/map_entries.h"
 #include "term_test_kit.h"
 
 namespace supervisorring::versions_test {
 namespace {
 
-using replica::Version;
-using replica::Versions;
+using store::Version;
+using store::Versions;
 using test::T;
 
 constexpr Consistency kAll[] = {Consistency::fenced, Consistency::branching, Consistency::older};
 
-Version by(std::int64_t writer, const char* value) { return {{writer, 1}, T(value)}; }
+Version by(std::int64_t writer, const char* value) {
+  return compat::from_map(replica::Version{{writer, 1}, T(value)});
+}
 Term restored(const Versions& versions, const Basis& basis, Consistency consistency) {
   const Version* const version = to_restore(versions, basis, consistency);
-  return version ? read_saved(*version).state : atom("none");
+  return version ? compat::to_map(*version).value[2] : atom("none");
 }
 
 TEST(SavedVersions, OfAChildThatNeverSavedAreNone) {
@@ -27,10 +30,11 @@ TEST(SavedVersions, OfAChildThatNeverSavedAreNone) {
   }
 }
 
-TEST(SavedVersions, ThatAreMalformedHaveNoEpochAndNoState) {
+TEST(SavedVersions, ThatAreMalformedHaveNoEpochAndAreDamaged) {
   for (const char* value : {"junk", "{1, 2}", "{0, 1, {s}}", "{-4, 1, {s}}", "{x, 1, {s}}",
                             "{288230376151711744, 1, {s}}", "{1, 9223372036854775807, {s}}"}) {
-    EXPECT_EQ(to_term(read_saved(by(1, value))), T("{0, 0, []}")) << value;
+    EXPECT_EQ(by(1, value).epoch, Epoch::none) << value;
+    EXPECT_TRUE(by(1, value).damaged) << value;
     for (const Consistency consistency : kAll)
       EXPECT_EQ(restored({by(9, value), by(1, "{1, 1, {good}}")}, {}, consistency), T("{good}"));
   }
@@ -69,7 +73,7 @@ TEST(SavedVersions, ThatDivergedBothStayUntilOneInstanceHasMergedThem) {
   constexpr Consistency kBranching = Consistency::branching;
   EXPECT_EQ(standing_of(both, {left.dot}, kBranching), Standing::diverged);
   EXPECT_EQ(standing_of(both, {right.dot}, kBranching), Standing::diverged);
-  EXPECT_EQ(*diverged_from(both, {left.dot}), right);
+  EXPECT_EQ(diverged_from(both, {left.dot})->dot, right.dot);
   EXPECT_EQ(restored(both, {left.dot}, kBranching), T("{left}")) << "a restart keeps its branch";
   EXPECT_EQ(basis_of_new(both, {left.dot}, kBranching), Basis{left.dot});
   EXPECT_EQ(basis_of_new(both, {}, kBranching), Basis{right.dot});

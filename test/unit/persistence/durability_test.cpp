@@ -40,7 +40,7 @@ Duration lost_in_a_power_cut(bool sync, Duration write_takes, int increments) {
 TEST(Durability, APowerCutTakesAtMostTheLastTenthOfASecondHoweverSlowTheDisks) {
   for (const Duration write_takes : {milliseconds(30), milliseconds(700)})
     for (const int increments : {1, 50, 333})
-      EXPECT_LE(lost_in_a_power_cut(false, write_takes, increments), kMaxUnsavedTime);
+      EXPECT_LE(lost_in_a_power_cut(false, write_takes, increments), store::kMaxUnsyncedTime);
 }
 
 TEST(Durability, WithSyncAPowerCutTakesNothing) {

@@ -1,0 +1,60 @@
+// The limits of the embedded store, each with its reason.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+#include "supervisorring/time.h"
+
+namespace supervisorring::store {
+
+// No write commits from memory while an earlier one has been on no disk for so long. So this is the
+// most that a power cut of all members can take.
+inline constexpr Duration kMaxUnsyncedTime = std::chrono::milliseconds(100);
+// A transaction costs as much as many writes, so it waits for them unless somebody waits for it.
+inline constexpr Duration kGatherWrites = std::chrono::milliseconds(25);
+inline constexpr Duration kRetryDisk = std::chrono::seconds(1);
+// A member that has not confirmed a write for so long lags, and a majority of disks suffices.
+inline constexpr Duration kLagTime = std::chrono::milliseconds(100);
+// Writes wait for the previous message to be confirmed, so that they share one, but no longer.
+inline constexpr Duration kGatherChanges = std::chrono::milliseconds(10);
+// Changes that another member has are probably on their way, and are fetched only after this.
+inline constexpr Duration kAwaitChanges = std::chrono::milliseconds(100);
+// A source that is silent for so long may hang, so another one is asked as well.
+inline constexpr Duration kAwaitPage = std::chrono::milliseconds(400);
+inline constexpr Duration kAwaitPageOfSnapshot = std::chrono::seconds(3);
+// A request for a page that is still unanswered was lost.
+inline constexpr Duration kPageIsLost = std::chrono::seconds(20);
+// A read of a damaged record waits so long for a good copy.
+inline constexpr Duration kAwaitRepair = std::chrono::seconds(3);
+// Replica::tick() is called this often.
+inline constexpr Duration kTick = std::chrono::milliseconds(500);
+
+// Tests make these small.
+struct Limits {
+  // A page keeps the node's thread busy for a few milliseconds.
+  std::size_t page_bytes = 256 << 10;
+  std::size_t page_records = 1'024;
+  // Pages grow up to this factor while the source changes faster than they are fetched.
+  std::size_t max_page_growth = 64;
+  // A delta reads at least one segment of the history.
+  std::int64_t segment_length = 512;
+  // The cache holds the records of about 20,000 active servers.
+  std::size_t cache_bytes = 12 << 20;
+  // So much is sent to a member without an answer. A member that misses more than the outbox holds
+  // fetches it later. The inbox has the changes that cannot be applied yet.
+  std::size_t window_bytes = 8 << 20;
+  std::size_t outbox_bytes = 32 << 20;
+  std::size_t inbox_bytes = 16 << 20;
+  // While more than this waits for the disk, no page is fetched, or no change is accepted.
+  std::size_t backlog_of_pages = 4 << 20;
+  std::size_t backlog_of_changes = 32 << 20;
+  // The same while the disk fails, when those of other members may work.
+  std::size_t backlog_while_failing = 1 << 30;
+  // A tombstone stays for one or two such periods: an hour, or a week while a member is away.
+  std::int64_t ticks_per_age = 7'200;
+  std::int64_t ticks_per_age_with_absentees = 168 * 7'200;
+};
+
+}  // namespace supervisorring::store

@@ -1,0 +1,93 @@
+// LocalCopy: one replica's data, and what changes and pages do to it. It knows no peers.
+//
+// Invariants:
+//   - If the clock covers a change, then the record of its key reflects it.
+//   - The clock takes over that of a source only with the last page.
+//   - A damaged record is never taken for an absent one, and no change is applied on top of it.
+//
+// Every function may throw DiskError, and leaves the invariants intact if it does.
+#pragma once
+
+#include <utility>
+
+#include "store/embedded/messages.h"
+#include "store/embedded/table.h"
+
+namespace supervisorring::store {
+
+// What the holder of a key asks for.
+struct Write {
+  struct State {
+    Epoch epoch = Epoch::none;
+    std::int64_t number = 0;
+    std::optional<Value> value;
+  };
+  Key key;
+  std::optional<State> state;                // none: a deletion
+  std::optional<std::vector<Dot>> replaces;  // none: all versions
+  Epoch floor = Epoch::none;
+  std::optional<Dot> base;  // the replaced version whose side rows stay
+  SideRowEdits edits;
+};
+
+class LocalCopy {
+ public:
+  LocalCopy(Disk& disk, const Limits& limits) : table_(disk, limits), limits_(limits) {}
+
+  Table& table() { return table_; }
+  const Table& table() const { return table_; }
+  const Header& header() const { return table_.header(); }
+  const Clock& clock() const { return header().clock; }
+
+  // Returns the record with the values and side rows of the versions that `known` does not cover.
+  Record inspect(const Record&, const Clock& known = {});
+  // The same, and damage makes it a suspect.
+  Record load(const Record&, const Clock& known = {});
+
+  // ---- changes ---------------------------------------------------------------------------------
+  // Applies a write of this member. Error: nothing has changed. REQUIRES: it is not partial.
+  Result<Change> write(const Dot&, Write);
+  // Tells whether the changes that have to precede it are here.
+  bool is_ready(const Change&) const;
+  // False: the whole record is needed instead. REQUIRES: it is its writer's next change.
+  bool apply(const Change&);
+
+  // ---- catching up -----------------------------------------------------------------------------
+  Page page_for(const Fetch&);
+  // False: it does not continue the snapshot, and was ignored.
+  bool take(const Page&);
+  // Returns false if this record has to wait for a later copy.
+  bool take(const Copy&);
+
+  // ---- housekeeping ----------------------------------------------------------------------------
+  // Checks the next records for damage, and drops the tombstones behind the horizon. A pass begins
+  // at the start, and after each age().
+  void scrub();
+  void age();
+
+  // Returns the keys that have changed, other than by write().
+  std::vector<Key> take_changed() { return std::exchange(changed_, {}); }
+  // Returns the keys that were found damaged.
+  std::vector<Key> take_suspects() { return std::exchange(suspects_, {}); }
+
+ private:
+  bool has_seen(const Key&, const Dot&) const;
+  Clock needed_by(const Record& lost) const;
+  bool is_forgettable(const Dot&) const;
+  bool apply_to(const Record& old, const Change&);
+  void put(const Record& old, Record);
+  void merge_into(const Record& old, const Record& theirs, const Clock& their_clock);
+  void fill_snapshot(Page&, const Fetch&);
+  void fill_delta(Page&, const Fetch&, Position start);
+  void take_snapshot(const Page&);
+  void adopt(const Clock&);
+
+  Table table_;
+  const Limits limits_;
+  std::optional<Key> scrub_from_ = Key{};
+  std::size_t new_tombstones_ = 0;
+  std::vector<Key> changed_;
+  std::vector<Key> suspects_;
+};
+
+}  // namespace supervisorring::store

@@ -1,0 +1,181 @@
+%% The embedded store under servers on demand, with the README's configuration: large copies, hung
+%% members and damaged files.
+-module(embedded_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2, node_name/1, command/2]).
+-import(eventually, [eventually/2, eventually/3, eventually/4]).
+
+-define(SUP, pool).
+-define(README, #{join => connected, partitions => quorum, cluster_size => 3}).
+-define(THREE, ["a", "b", "c"]).
+%% Its external form can be found in a file.
+-define(BALANCE, 16#42414C41).
+
+suite() -> [{timetrap, {seconds, 120}}].
+
+all() ->
+    [members_are_replaced_without_a_loss, a_leave_fails_while_nobody_has_the_data,
+     a_hung_bystander_holds_up_no_save, reading_an_unknown_id_stores_nothing,
+     a_damaged_state_is_repaired, a_damaged_key_replaces_the_file,
+     without_a_good_copy_only_that_id_fails, an_overwrite_reaches_busy_servers].
+
+members_are_replaced_without_a_loss(Config) ->
+    [First | _] = Old = ring(?THREE, ?README),
+    restore(First, lists:seq(1, 30000), 7, [], Config),
+    Replace = fun(Name, [Leaver | Rest] = Members) ->
+        New = start(Name, Members, ?README),
+        await_ready(New),
+        ?assertMatch(#{states := 30000}, saved(New)),
+        ok = in(Leaver, fun() -> supervisorring:leave([forget]) end),
+        ring_cluster:stop_beam(Leaver),
+        Rest ++ [New]
+    end,
+    [Last | _] = lists:foldl(Replace, Old, ["d", "e", "f"]),
+    Count = fun() -> supervisorring:fold_stored(?SUP, fun(_, Sum) -> Sum + 1 end, 0) end,
+    ?assertEqual(30000, in(Last, Count)),
+    ?assertEqual([8], lists:usort([call(Last, Id, {add, 1}) || Id <- lists:seq(1, 30000, 999)])).
+
+a_leave_fails_while_nobody_has_the_data(_Config) ->
+    [Leaver, Other] = ring(["a", "b"], #{join => connected}),
+    [Id | _] = owned_by(Leaver),
+    0 = call(Leaver, Id, get),
+    while_hung(Other, fun() ->
+        ok = in(Leaver, fun() -> supervisorring:cast(?SUP, Id, {add, 1}) end),
+        eventually(fun() -> maps:get(states, saved(Leaver)) end, 1, 5000),
+        Leave = fun() -> supervisorring:leave([forget, {timeout_ms, 100}]) end,
+        ?assertEqual({error, not_replicated}, in(Leaver, Leave))
+    end),
+    ring_cluster:stop_beam(Leaver),
+    ?assert(filelib:is_file(states_file("a"))).
+
+%% The saves and the activation succeed before the failure detector has dropped the bystander.
+a_hung_bystander_holds_up_no_save(_Config) ->
+    [Holder, _, Bystander] = ring(?THREE, ?README),
+    [Active, Passive | _] = owned_by(Holder),
+    eventually(Holder, fun() -> length(maps:get(voters, supervisorring:status())) end, 3, 10000),
+    1 = call(Holder, Active, {add, 1}),
+    View = fun() -> maps:get(view, supervisorring:status()) end,
+    Before = in(Holder, View),
+    while_hung(Bystander, fun() ->
+        ?assertEqual([2, 3, 1], [call(Holder, Id, {add, 1}) || Id <- [Active, Active, Passive]]),
+        ?assertEqual(Before, in(Holder, View))
+    end).
+
+reading_an_unknown_id_stores_nothing(_Config) ->
+    [First | _] = Members = ring(?THREE, ?README),
+    [0 = call(First, Id, get) || Id <- lists:seq(1, 20)],
+    [?assertMatch(#{states := 0}, saved(Member)) || Member <- Members].
+
+a_damaged_state_is_repaired(_Config) ->
+    [Owner | Others] = ring(?THREE, ?README),
+    [Id | _] = owned_by(Owner),
+    ?BALANCE = call(Owner, Id, {add, ?BALANCE}),
+    Again = restart_damaged(Owner, Others, <<?BALANCE:32>>, ?README),
+    server_kit:await_owners(Again, ?SUP, ?THREE),
+    ?assertEqual(?BALANCE, call(Again, Id, get)),
+    eventually(fun() -> maps:with([damaged, repaired], saved(Again)) end,
+               #{damaged => 0, repaired => 1}, 10000).
+
+a_damaged_key_replaces_the_file(_Config) ->
+    [First | Others] = ring(?THREE, ?README),
+    5 = call(First, <<"an account">>, {add, 5}),
+    Again = restart_damaged(First, Others, <<"an account">>, ?README),
+    eventually(fun() -> filelib:is_file(states_file("a") ++ ".damaged") end, 20000),
+    server_kit:await_owners(Again, ?SUP, ?THREE),
+    ?assertMatch(#{states := 1, damage := <<>>}, saved(Again)),
+    ?assertEqual(6, call(Again, <<"an account">>, {add, 1})).
+
+without_a_good_copy_only_that_id_fails(Config) ->
+    Env = (?README)#{cluster_size := 1},
+    [#{node := Node} = Lone] = ring(["a"], Env),
+    [?BALANCE, 2] = [call(Lone, Id, {add, N}) || {Id, N} <- [{1, ?BALANCE}, {2, 2}]],
+    Again = restart_damaged(Lone, [], <<?BALANCE:32>>, Env),
+    {'EXIT', {Why, _}} = in(Again, fun() -> catch supervisorring:call(?SUP, 1, get) end),
+    ?assertMatch(<<"the saved state of child 1 of pool is damaged, and no member", _/binary>>, Why),
+    ?assertEqual(2, call(Again, 2, get)),
+    ?assertMatch({_, _}, binary:match(element(2, command(Node, ["status"])), <<"DAMAGED">>)),
+    ?assertMatch({9, _}, command(Node, ["backup", backup_file(Config)])),
+    restore(Again, [1], 7, ["--overwrite"], Config),
+    eventually(Again, fun() -> catch supervisorring:call(?SUP, 1, get) end, 7, 20000),
+    ?assertMatch(#{damaged := 0}, saved(Again)).
+
+an_overwrite_reaches_busy_servers(Config) ->
+    Ids = lists:seq(1, 12),
+    [begin
+         [First, Second, _] = ring(Names, (?README)#{partitions := Policy}),
+         Callers = server_kit:spawn_callers(12, fun(Id) ->
+             in(Second, fun() -> add_until(Id, ?BALANCE) end)
+         end),
+         eventually(fun() -> maps:get(states, saved(First)) end, 12, 10000),
+         restore(First, Ids, ?BALANCE, ["--overwrite"], Config),
+         server_kit:await(Callers),
+         ?assertEqual([?BALANCE + 1], lists:usort([call(First, Id, get) || Id <- Ids]))
+     end || {Names, Policy} <- [{?THREE, quorum}, {["d", "e", "f"], keep_all}]].
+
+add_until(Id, Least) ->
+    supervisorring:call(?SUP, Id, {add, 1}, 30000) > Least orelse add_until(Id, Least).
+
+%% Members
+
+ring(Names, Env) ->
+    Boot = fun(Name, Earlier) -> Earlier ++ [boot(Name, Earlier, Env)] end,
+    Members = lists:foldl(Boot, [], Names),
+    server_kit:in_parallel(length(Members), fun(N) -> supervise(lists:nth(N, Members)) end),
+    server_kit:await_owners(hd(Members), ?SUP, Names),
+    Members.
+
+start(Name, Others, Env) ->
+    Member = boot(Name, Others, Env),
+    supervise(Member),
+    Member.
+
+boot(Name, Others, Env) ->
+    Member = ring_cluster:start_dropin(Name, Env),
+    [true = in(Member, fun() -> net_kernel:connect_node(Node) end) || #{node := Node} <- Others],
+    Member.
+
+supervise(Member) -> server_kit:supervise(Member, [{name, ?SUP}, {on_demand, tally_server}]).
+
+await_ready(#{node := Node}) ->
+    eventually(fun() -> element(1, command(Node, ["ready"])) end, 0, 60000).
+
+while_hung(Member, Fun) ->
+    Pids = in(Member, fun() -> os:getpid() ++ " " ++ ring_cluster:program_pid() end),
+    "" = os:cmd("kill -STOP " ++ Pids),
+    try Fun() after os:cmd("kill -CONT " ++ Pids) end.
+
+%% Flips one bit wherever the files of member "a" have these bytes.
+restart_damaged(Member, Others, <<Byte, Rest/binary>> = Bytes, Env) ->
+    ok = in(Member, fun supervisorring:leave/0),
+    eventually(fun() -> filelib:wildcard(states_file("a") ++ "-*") end, [], 10000),
+    ring_cluster:stop_beam(Member),
+    {ok, Intact} = file:read_file(states_file("a")),
+    Damaged = binary:replace(Intact, Bytes, <<(Byte bxor 1), Rest/binary>>, [global]),
+    ?assertNotEqual(Intact, Damaged),
+    ok = file:write_file(states_file("a"), Damaged),
+    start("a", Others, Env).
+
+states_file(Name) -> filename:join(ring_cluster:data_dir(Name), "states.db").
+
+%% States
+
+restore(#{node := Node}, Ids, Count, Flags, Config) ->
+    Frame = fun(Term) -> Bytes = term_to_binary(Term), [<<(byte_size(Bytes)):32>>, Bytes] end,
+    Record = fun(Id) -> {state, {?SUP, Id}, {'$server', 1, 2, #{count => Count}, 0, #{}}} end,
+    Pages = maps:values(maps:groups_from_list(fun(Id) -> Id div 2000 end, Record, Ids)),
+    Body = lists:map(Frame, [{supervisorring_backup, 1} | Pages]),
+    ok = file:write_file(backup_file(Config), [Body, Frame({'end', 1, crypto:hash(sha256, Body)})]),
+    ?assertMatch({0, _}, command(Node, ["restore", backup_file(Config) | Flags])).
+
+backup_file(Config) -> filename:join(proplists:get_value(priv_dir, Config), "backup").
+
+saved(Member) -> in(Member, fun() -> maps:get(saved, supervisorring:status()) end).
+
+owned_by(Member) ->
+    IsOwn = fun(Id) -> supervisorring:find(?SUP, Id) =:= node() end,
+    in(Member, fun() -> lists:filter(IsOwn, lists:seq(1, 64)) end).
+
+call(Member, Id, Request) -> in(Member, fun() -> supervisorring:call(?SUP, Id, Request, 15000) end).

@@ -1,0 +1,177 @@
+// The file `states.db`: its versions, and what happens when it is damaged.
+#include "io/state_file.h"
+
+#include <gtest/gtest.h>
+#include <sys/wait.h>
+
+#include <csignal>
+
+#include "io/kept_ring.h"
+#include "persistence/keys.h"
+#include "ring_of_two.h"
+#include "store/embedded/replica.h"
+
+namespace supervisorring::state_file_test {
+namespace {
+
+namespace fs = std::filesystem;
+
+class StatesOnDisk : public ::testing::Test {
+ protected:
+  Result<KeptRing> read_directory() {
+    close();
+    return read_ring_files(DataDirectory::open(directory.path()).value(), KeptMaps::both);
+  }
+  void open() {
+    file = std::move(read_directory().value().states);
+    file->start([](const auto& error) { EXPECT_FALSE(error); });
+    replica.emplace("a@h", store::Writer{++writers}, *file);
+  }
+  void close() {
+    if (replica) replica->flush();
+    replica.reset(), file.reset();
+  }
+  static store::Key key(const Term& id) { return {stored_name({atom("pool"), id}), ""}; }
+  void put(const Term& id, const Term& state, store::SideRowEdits edits = {}) {
+    const store::Value value = store::Value::of(external_form(state));
+    ASSERT_TRUE(
+        replica->write({.key = key(id), .state = {{Epoch{1025}, 1, value}}, .edits = edits}, {}));
+  }
+  Term get(const Term& id) {
+    const store::Record record = replica->load(*replica->find(key(id)));
+    if (record.is_damaged()) return atom("damaged");
+    if (record.versions.empty()) return atom("absent");
+    return decode_whole(*record.versions[0].value->bytes).value();
+  }
+  void copy_fixture(const char* name) {
+    fs::copy_file(fs::path(SR_TEST_DIR) / "golden" / name / "states.db",
+                  directory.path("states.db"));
+  }
+  // Changes the occurrence of that number in the file.
+  void replace(const std::string& text, const std::string& by, int occurrence = 0) {
+    close();
+    std::string bytes = directory.read("states.db");
+    std::size_t at = bytes.find(text);
+    while (occurrence-- > 0) at = bytes.find(text, at + 1);
+    directory.file("states.db", bytes.replace(at, by.size(), by));
+  }
+
+  // test/golden/README.md describes these states.
+  static Term state_in_fixture(int id) {
+    return tuple(integer(id), binary(id % 500 == 0 ? std::string(3'000, 'L') : "small"));
+  }
+  void expect_fixture() {
+    EXPECT_EQ(replica->header().fill, store::Fill::whole);
+    EXPECT_EQ(replica->header().records, 2'501u);
+    for (int id = 1; id <= 2'500; ++id) ASSERT_EQ(get(integer(id)), state_in_fixture(id));
+    EXPECT_EQ(get(parse_term("#{tenant => <<\"x\">>, id => 1}").value()), atom("of_a_map"));
+    EXPECT_TRUE(replica->clock().covers(replica->find(key(integer(1)))->versions.at(0).dot));
+    EXPECT_GT(replica->header().highest_epoch, Epoch::none);
+  }
+
+  testing::TemporaryDirectory directory;
+  std::unique_ptr<StateFile> file;
+  std::optional<store::Replica> replica;
+  std::int64_t writers = 0;
+};
+
+TEST_F(StatesOnDisk, AreReadAgainWithTheirSideRows) {
+  const Term large = binary(std::string(50'000, 'v'));
+  const store::SideRow timer{"timer", store::DueTime{7}, "ring"}, reply{"reply", {}, "ok"};
+  open();
+  put(integer(1), large, {{}, {timer, reply}});
+  put(integer(2), atom("small"), {{}, {timer}});
+  open();
+  ASSERT_TRUE(replica->write({key(integer(2))}, {}));
+  open();
+  EXPECT_EQ(get(integer(1)), large);
+  EXPECT_EQ(get(integer(2)), atom("absent"));
+  EXPECT_EQ(*replica->load(*replica->find(key(integer(1)))).versions[0].side_rows.all,
+            (std::vector{reply, timer}));
+  EXPECT_EQ(replica->due(timer.due, {}, 9).value(),
+            (std::vector{store::DueRow{timer.due, key(integer(1)), "timer"}}));
+  EXPECT_EQ(fs::status(directory.path("states.db")).permissions(),
+            fs::perms::owner_read | fs::perms::owner_write);
+}
+
+TEST_F(StatesOnDisk, AreNeverAbsentBecauseAKeyIsDamaged) {
+  const auto id = [](int number) { return binary("account" + std::to_string(number)); };
+  open();
+  for (int i = 10; i < 50; ++i) put(id(i), integer(i));
+  close();
+  const std::string intact = directory.read("states.db");
+  // The key is in the table and in its index.
+  for (const int occurrence : {0, 1})
+    for (const char* const damaged : {"account09", "account99"}) {
+      close();
+      directory.file("states.db", intact);
+      replace("account29", damaged, occurrence);
+      open();
+      for (int i = 10; i < 50; ++i)
+        EXPECT_TRUE(get(id(i)) == integer(i) || get(id(i)) == atom("damaged")) << i;
+      EXPECT_EQ(replica->corruption().has_value(), get(id(29)) == atom("damaged"));
+    }
+}
+
+TEST_F(StatesOnDisk, OfALoneMemberStopEveryStartWhileTheyAreCorrupt) {
+  open();
+  put(integer(1), atom("state"));
+  replace("SQLite format", "?????????????");
+  const std::string corrupt = directory.read("states.db");
+  for (int start = 0; start < 2; ++start) {
+    const auto kept = read_directory();
+    ASSERT_FALSE(kept);
+    EXPECT_NE(kept.error().find("No other member has a copy. Put back"), std::string::npos);
+  }
+  EXPECT_EQ(directory.read("states.db"), corrupt);
+  directory.file(kViewFileName, write_view_file({}));
+  directory.file("states.db", "");
+  EXPECT_FALSE(read_directory()) << "a file that was cut to nothing is no new one";
+}
+
+TEST_F(StatesOnDisk, ThatAreCondemnedLeaveAPartialReplicaAtEveryStart) {
+  testing::write_ring_of_two(directory);
+  open();
+  put(integer(1), atom("state"));
+  file->condemn();
+  for (int start = 0; start < 2; ++start) {
+    open();
+    EXPECT_EQ(replica->header().fill, store::Fill::partial);
+  }
+  EXPECT_TRUE(fs::exists(directory.path("states.db.damaged")));
+  EXPECT_FALSE(fs::exists(directory.path("states.db.damaged.1")));
+}
+
+TEST_F(StatesOnDisk, OfVersion2Open) {
+  copy_fixture("states-2");
+  open();
+  expect_fixture();
+}
+
+TEST_F(StatesOnDisk, OfVersion1AreMigratedAlsoWhenKilledMidway) {
+  copy_fixture("states-1");
+  for (int kills = 0; kills < 2; ++kills) {
+    const pid_t child = fork();
+    if (child == 0) {
+      const StateFile migrated(directory.path(), store::Fill::empty, [] { raise(SIGKILL); });
+      _exit(0);
+    }
+    int status = 0;
+    waitpid(child, &status, 0);
+    ASSERT_TRUE(WIFSIGNALED(status));
+  }
+  open();
+  expect_fixture();
+}
+
+TEST_F(StatesOnDisk, OfVersion1KeepADamagedLargeStateAsDamaged) {
+  copy_fixture("states-1");
+  replace(std::string(2'000, 'L'), "M");
+  open();
+  int damaged = 0;
+  for (int id = 500; id <= 2'500; id += 500) damaged += get(integer(id)) == atom("damaged") ? 1 : 0;
+  EXPECT_EQ(damaged, 1);
+}
+
+}  // namespace
+}  // namespace supervisorring::state_file_test

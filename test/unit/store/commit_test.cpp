@@ -1,0 +1,102 @@
+// When a write commits, and when a barrier passes.
+#include "replicas.h"
+
+namespace supervisorring::store::test {
+namespace {
+
+using Commits = ThreeReplicas;
+
+TEST_F(Commits, FromTheMemoryOfAllMembersUntilTheDisksFallBehind) {
+  for (auto& [name, node] : nodes) node.disk.hangs = true;
+  EXPECT_TRUE(commits("a", put("a", "k", "1"), milliseconds(20)));
+  EXPECT_EQ(get("c", "k"), "1");
+  advance(kMaxUnsyncedTime);
+  const Sequence second = put("a", "k", "2");
+  EXPECT_FALSE(commits("a", second, seconds(2)));
+  nodes["b"].disk.hangs = false;
+  EXPECT_TRUE(commits("a", second, milliseconds(100)));
+}
+
+TEST_F(Commits, OnTheDisksOfAMajorityWhileAMemberHangs) {
+  nodes["c"].hangs = true;
+  const Sequence first = put("a", "k", "1");
+  EXPECT_FALSE(commits("a", first, kLagTime - kTurn));
+  EXPECT_TRUE(commits("a", first, 2 * kTurn));
+  EXPECT_TRUE(commits("a", put("a", "k", "2"), 5 * kTurn)) << "later writes do not wait again";
+  start("a"), start("b");
+  EXPECT_EQ(get("a", "k") + get("b", "k"), "22");
+}
+
+TEST_F(Commits, NotFromTheMemoryOfAMajority) {
+  nodes["c"].hangs = nodes["b"].disk.hangs = true;
+  EXPECT_FALSE(commits("a", put("a", "k", "1"), seconds(3)));
+}
+
+TEST_F(Commits, NotWithoutAllMembersWhereThereAreNoVoters) {
+  install({"a", "b", "c"}, {});
+  nodes["c"].hangs = true;
+  EXPECT_FALSE(commits("a", put("a", "k", "1"), seconds(3)));
+}
+
+TEST_F(Commits, OnlyWithBothMajoritiesWhileTheVotersChange) {
+  install({"a", "b", "c"}, {{"a", "b", "c"}, {"a", "c"}});
+  advance(milliseconds(50));
+  nodes["c"].hangs = true;
+  EXPECT_FALSE(commits("a", put("a", "k", "1"), seconds(3)));
+}
+
+TEST_F(Commits, NotByAVoterThatHasInstalledALaterView) {
+  install({"b", "c"}, {{"a", "b", "c"}});
+  nodes["c"].hangs = true;
+  EXPECT_FALSE(commits("a", put("a", "k", "1"), seconds(3)));
+}
+
+TEST_F(Commits, AreRefusedOnceNoDiskWorksAndGoOnAfterwards) {
+  for (auto& [name, node] : nodes) node.disk.fails = true;
+  put("a", "k", "1");
+  advance(seconds(2));
+  const auto refused = at("a").write({{"k", ""}, {{Epoch{1}, 2, Value::of("2")}}}, now);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error(), "too few members can write: full");
+  nodes["a"].disk.fails = false;
+  advance(seconds(2));
+  start("a");
+  EXPECT_EQ(get("a", "k"), "1");
+}
+
+TEST_F(Commits, AreSeenByALaggardOnceItsBarrierHasPassed) {
+  stalled.insert({"a", "c"});
+  ASSERT_TRUE(commits("a", put("a", "k", "1"), seconds(1)));
+  ASSERT_EQ(get("c", "k"), "");
+  const Round barrier = at("c").barrier(now);
+  ASSERT_TRUE(run_until([&] { return at("c").outbox().passed() >= barrier; }, seconds(1)));
+  EXPECT_EQ(get("c", "k"), "1");
+}
+
+TEST_F(Commits, QueueABoundedAmountForAMemberThatHangs) {
+  limits.window_bytes = limits.outbox_bytes = 20'000;
+  form({"a", "b", "c"});
+  nodes["c"].hangs = true;
+  for (int i = 0; i < 200; ++i)
+    ASSERT_TRUE(commits("a", put("a", std::to_string(i), std::string(2'000, 'x')), seconds(1)));
+  std::size_t queued = 0;
+  for (const std::string& message : links[{"a", "c"}]) queued += message.size();
+  EXPECT_LT(queued, 25'000u);
+  nodes["c"].hangs = false;
+  advance(seconds(3));
+  EXPECT_EQ(contents("c"), contents("a"));
+  EXPECT_FALSE(at("a").outbox().somebody_lags());
+}
+
+TEST_F(Commits, OfADeletionVoidALateWriteBelowItsFloor) {
+  fill("a", 1);
+  disconnect("c", "a"), disconnect("c", "b");
+  put("c", "k0", "fenced");
+  ASSERT_TRUE(at("a").write({.key = {"k0", ""}, .floor = Epoch{2}}, now));
+  connect_all();
+  advance(seconds(1));
+  for (const auto& [name, node] : nodes) EXPECT_EQ(get(name, "k0"), "") << name;
+}
+
+}  // namespace
+}  // namespace supervisorring::store::test

@@ -308,7 +308,10 @@ void ChildManager::review_instance(const Term& id, Instant now) {
     else to_review_with_room_.try_emplace(id);
   };
   const Standing standing = saved_->standing(id);
-  const bool ours = is_ours(children_.find(id));
+  // A server on demand is not among the known children until the ring changes.
+  const KnownChild* const child = children_.find(id);
+  const Result<Term> owner = owner_of(id);
+  const bool ours = child ? is_ours(child) : owner && *owner == members_.self();
   if (standing == Standing::stale) depose(id);
   else if (directory_.holder(id)) duplicated_.insert(id);
   else if (standing == Standing::diverged && ours && !mutated(Mutation::no_merge))

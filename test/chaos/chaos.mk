@@ -12,12 +12,10 @@ chaos:
 chaos-kills:
 	@KILLS=$(or $(KILLS),100) test/ct/run.sh server_kills_SUITE
 
-# These seeds include every event. The first 14 leave out the servers on demand, which under
-# `keep_all` break rule 10: the diverged state of a passivated one is dropped without a warning.
-RESIDENT_KINDS = *_none,*_migrate,*_checkpoint,*_both,*_conflict,*_terminate
+# These seeds include every event.
 test-chaos:
 	@test/chaos/run.sh unit
-	@JOBS=$(JOBS) SEED=428 SEEDS=14 KINDS='$(RESIDENT_KINDS)' test/chaos/run.sh chaos
+	@JOBS=$(JOBS) SEED=428 SEEDS=14 test/chaos/run.sh chaos
 	@JOBS=$(JOBS) SEED=2964 SEEDS=2 POLICY=quorum test/chaos/run.sh chaos
 	@JOBS=$(JOBS) SEED=104 SEEDS=4 STORE=postgres test/chaos/run.sh chaos
 

@@ -1,7 +1,7 @@
 #include "api/backup_database.h"
 
 #include "cluster/child_faults.h"
-#include "postgres/statements.h"
+#include "store/postgres/statements.h"
 #include "supervisorring/external_format.h"
 #include "term/answer.h"
 
@@ -40,11 +40,32 @@ std::optional<PageCursor> read_page_cursor(const Term& term) {
                     term[3].as_int64().value_or(0), term[4].as_int64().value_or(0)};
 }
 
-Result<Term> record_of(const sql::Row& row, bool is_spec) {
-  const Result<Term> name = decode_whole(row.bytes(2)), value = decode_whole(row.bytes(3));
-  const Result<Term> part = is_spec ? Term() : decode_whole(row.bytes(1));
-  if (!name || !name->is_tuple(2) || !value || !part)
-    return Error{"a row cannot be read: " + (name ? to_text(*name, 200) : name.error())};
+sql::Transaction read_page(const PageCursor& cursor) {
+  if (!cursor.in_specs) return postgres::scan({cursor.key, cursor.part}, {kPageRows, kPageBytes});
+  return {{postgres::kExportSpecs,
+           {sql::bytea(cursor.key), sql::bytea(cursor.part), sql::bigint(kPageRows),
+            sql::bigint(kPageBytes)}}};
+}
+
+std::vector<postgres::Scanned> rows_of_page(const PageCursor& cursor, const Outcome& outcome) {
+  if (!cursor.in_specs) return postgres::scan_result(outcome.results);
+  std::vector<postgres::Scanned> specs;
+  for (const sql::Row& row : outcome.results[0])
+    specs.push_back(
+        {{Bytes(row.bytes(0))}, Bytes(row.bytes(1)), store::Value::of(Bytes(row.bytes(2)))});
+  return specs;
+}
+
+Result<Term> record_of(const postgres::Scanned& row, bool is_spec) {
+  const Result<Term> name = decode_whole(row.label);
+  if (!name || !name->is_tuple(2) || postgres::row_key(*name).digest != row.key.name)
+    return Error{"the name of a child is damaged in PostgreSQL (" +
+                 (name ? to_text(*name, 200) : name.error()) +
+                 "). Use ringnode restore --overwrite"};
+  const Result<Term> part = is_spec ? Term() : decode_whole(row.key.part);
+  if (!part || !row.state) return Error{damage_in_database(*name, part ? *part : Term())};
+  const Result<Term> value = decode_whole(*row.state->bytes);
+  if (!value) return Error{"a row cannot be read: " + to_text(*name, 200)};
   if (is_spec) return tuple(atom("child"), (*name)[0], (*name)[1], *value);
   return tuple(atom("state"), part->is_nil() ? *name : tuple((*name)[0], (*name)[1], *part),
                *value);
@@ -53,11 +74,11 @@ Result<Term> record_of(const sql::Row& row, bool is_spec) {
 Term page_of(PageCursor cursor, const Outcome& outcome) {
   if (outcome.results.size() > 2) cursor.total = outcome.row(2)->bigint(0);
   std::vector<Term> records;
-  for (const sql::Row& row : outcome.results[0]) {
+  for (const postgres::Scanned& row : rows_of_page(cursor, outcome)) {
     const Result<Term> record = record_of(row, cursor.in_specs);
     if (!record) return error_answer(Term::binary(record.error()));
     if (!(*record)[1].is_atom(kFaultsKey)) records.push_back(*record);
-    cursor.key = row.bytes(0), cursor.part = row.bytes(1);
+    cursor.key = row.key.name, cursor.part = row.key.part;
     ++cursor.done;
   }
   const bool is_done = outcome.results[0].empty() && cursor.in_specs;
@@ -74,10 +95,8 @@ void export_from_database(ProcessContext& context, Database& database, const Ter
                           const RpcDone& done) {
   const auto cursor = read_page_cursor(position);
   if (!cursor) return done(error_answer(Term::binary("no cursor: " + to_text(position, 100))));
-  postgres::Request request{{{cursor->in_specs ? postgres::kExportSpecs : postgres::kExportStates,
-                              {sql::bytea(cursor->key), sql::bytea(cursor->part),
-                               sql::bigint(kPageRows), sql::bigint(kPageBytes)}},
-                             {postgres::kLastEpoch}}};
+  postgres::Request request{read_page(*cursor)};
+  request.statements.push_back({postgres::kLastEpoch});
   if (position.is_atom()) request.statements.push_back({postgres::kCountRecords});
   request.conclude = [cursor](ProcessContext&, const Outcome& outcome) {
     return page_of(*cursor, outcome);
@@ -99,19 +118,22 @@ void import_into_database(ProcessContext& context, Database& database, const Ter
   for (const Term& record : records.elements()) {
     const bool is_state = record.is_tuple(3);
     const Term name = is_state ? tuple(record[1][0], record[1][1]) : tuple(record[1], record[2]);
-    const sql::Parameter key = keys.emplace_back(postgres::row_key(name)).parameter();
-    const sql::Parameter value = sql::bytea(external_form(record[is_state ? 2 : 3]));
-    request.statements.push_back({postgres::kMakeChild, {key, sql::bytea(external_form(name))}});
     const Term part = is_state && record[1].is_tuple(3) ? record[1][2] : Term();
-    request.statements.push_back(is_state ? sql::Statement{postgres::kImportState,
-                                                           {key, sql::bytea(external_form(part)),
-                                                            value, sql::boolean(overwrite)}}
-                                          : sql::Statement{postgres::kImportSpec, {key, value}});
+    const store::Key key = postgres::record_key(name, part);
+    keys.push_back({key.name});
+    const postgres::Overwrite mode{overwrite};
+    sql::Transaction statements =
+        is_state
+            ? postgres::import_state(key, external_form(name),
+                                     store::Value::of(external_form(record[2])), mode)
+            : postgres::import_spec(key.name, external_form(name), external_form(record[3]), mode);
+    for (sql::Statement& each : statements) request.statements.push_back(std::move(each));
   }
   request.conclude = [&database, keys](ProcessContext& in, const Outcome& outcome) {
     database.refresh(in, keys);
     std::size_t skipped = 0;
-    for (std::size_t i = 1; i < outcome.results.size(); i += 2) skipped += outcome.row(i) ? 0 : 1;
+    for (std::size_t i = 0; i < outcome.results.size(); i += postgres::kStatementsOfAnImport)
+      if (!postgres::is_imported(outcome.results.subspan(i))) ++skipped;
     return ok_answer(Term::unsigned_integer(skipped));
   };
   submit_for_backup(context, database, std::move(request), done);

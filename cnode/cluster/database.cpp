@@ -3,7 +3,7 @@
 #include <unordered_set>
 
 #include "cluster/shared_state.h"
-#include "postgres/statements.h"
+#include "store/postgres/statements.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {

@@ -1,7 +1,7 @@
 // The life of a claim in PostgreSQL: how it is taken, handed on, renewed, lost and released.
 #include "cluster/database_store.h"
 #include "cluster/shared_state.h"
-#include "postgres/statements.h"
+#include "store/postgres/statements.h"
 #include "supervisorring/external_format.h"
 #include "term/answer.h"
 
@@ -17,6 +17,8 @@ namespace {
 constexpr Duration kHopIsPresented = std::chrono::seconds(1);
 // By then a new port program has taken over the tables of all supervisors.
 constexpr Duration kTablesAreTakenOver = std::chrono::seconds(10);
+// An instance that restores later than this after its claim asks the database again.
+constexpr Duration kReadAheadIsKept = std::chrono::seconds(5);
 
 }  // namespace
 
@@ -28,12 +30,6 @@ bool DatabaseStore::is_in_table(const Term& name) const {
 bool DatabaseStore::moves(const Term& name) const {
   const SupervisorState* const sup = all_.find(name[0]);
   return sup && sup->manager && sup->manager->moves(name[1]);
-}
-
-std::vector<sql::Parameter> DatabaseStore::takeover_parameters(const Term& name,
-                                                               Instant now) const {
-  return {row_key(name).parameter(), sql::boolean(session_.may_take_over(now)),
-          sql::bigint(postgres::kLease.count())};
 }
 
 // ---- taking a claim --------------------------------------------------------------------------
@@ -53,21 +49,24 @@ void DatabaseStore::admit(ProcessContext& context, const ChildKey& child, Listed
 void DatabaseStore::claim(ProcessContext& context, Contended start) {
   const Term name = name_of(start.child);
   const Instant now = context.time().now;
-  std::vector<sql::Parameter> parameters = takeover_parameters(name, now);
-  parameters.push_back(sql::bytea(external_form(name)));
-  parameters.push_back(sql::boolean(start.listed == Listed::yes));
-  const auto conclude = [this, name, serial = next_serial(), listed = start.listed](
-                            ProcessContext& in, const Outcome& outcome) {
-    const sql::Row &claimed = *outcome.row(0), *const row = outcome.row(1);
+  const store::Key key = postgres::record_key(name, Term());
+  const Serial serial = next_serial();
+  const bool is_listed = start.listed == Listed::yes;
+  read_ahead_[name] = {serial, now + kReadAheadIsKept};
+  const auto conclude = [=, this](ProcessContext& in, const Outcome& outcome) {
+    postgres::Claimed claimed = postgres::claim_result(key, outcome.results);
     const auto known = holdings_.find(name);
-    if (claimed.is_null(0) || (known != holdings_.end() && known->second.serial > serial)) {
-      describe(in, name, nullptr, row);
-      if (listed == Listed::yes && (!row || row->is_null(0))) return error_answer(atom("deleted"));
-      return error_answer(tuple(atom("held_by"), Term::binary(claimed.bytes(1))));
+    if (!claimed.claim || (known != holdings_.end() && known->second.serial > serial)) {
+      describe(in, name, nullptr, claimed.description);
+      if (is_listed && claimed.description.spec.empty()) return error_answer(atom("deleted"));
+      return error_answer(tuple(atom("held_by"), Term::binary(claimed.previous_holder)));
     }
+    const auto ahead = read_ahead_.find(name);
+    if (ahead != read_ahead_.end() && ahead->second.serial == serial)
+      ahead->second.record = std::move(claimed.record);
     const Phase phase = is_in_table(name) ? Phase::held : Phase::ended;
     erase(name);
-    describe(in, name, &(holdings_[name] = {serial, phase, claimed.bigint(0)}), row);
+    describe(in, name, &(holdings_[name] = {serial, phase, *claimed.claim}), claimed.description);
     if (phase == Phase::ended) review_later(name, {});
     return atom("ok");
   };
@@ -81,11 +80,10 @@ void DatabaseStore::claim(ProcessContext& context, Contended start) {
       contended_.push_back(start);
     else start.then(in, result);
   };
-  session_.submit(context, {{{postgres::kClaim, std::move(parameters)},
-                             {postgres::kDescribe, {row_key(name).parameter()}}},
-                            conclude,
-                            answer,
-                            std::max<Duration>(start.until - now, std::chrono::seconds(1))});
+  session_.submit(
+      context,
+      {postgres::claim(key, external_form(name), takeover(now), postgres::NeedsSpec{is_listed}),
+       conclude, answer, std::max<Duration>(start.until - now, std::chrono::seconds(1))});
 }
 
 // A member of the view that has not declared the child does not run it.
@@ -128,6 +126,7 @@ void DatabaseStore::take_hop(ProcessContext& context, const Term& name, const Te
 
 void DatabaseStore::renew(ProcessContext& context, const Term& name, Holding& own) {
   own.phase = Phase::renewing;
+  read_ahead_.erase(name);
   submit_claim(context, name, {postgres::kRenewClaim, {row_key(name).parameter()}});
 }
 
@@ -138,28 +137,30 @@ void DatabaseStore::submit_claim(ProcessContext& context, const Term& name,
   const auto conclude = [this, name, renews, serial = holdings_.at(name).serial](
                             ProcessContext& in, const Outcome& outcome) {
     Holding* const own = find(name, serial);
-    describe(in, name, outcome.row(0) ? own : nullptr, outcome.row(1));
+    describe(in, name, outcome.row(0) ? own : nullptr,
+             postgres::describe_result(outcome.results[1]));
     if (!own) return Term();
     if (!renews) all_.host->unkeep(kept_key("hop", name));
     if (!outcome.row(0)) return lose(in, name, *own), Term();
     own->claim = outcome.row(0)->bigint(0);
     own->hop = outcome.row(0)->bigint(1);
-    if (renews && own->phase == Phase::renewing) own->phase = Phase::held;
+    if (renews && own->phase == Phase::renewing) {
+      own->phase = Phase::held;
+      own->was_offered = false;
+    }
     raise_highest(in, name, *own, Epoch::none);
     return Term();
   };
-  session_.submit(
-      context,
-      {{std::move(statement), {postgres::kDescribe, {row_key(name).parameter()}}}, conclude});
+  session_.submit(context,
+                  {{std::move(statement), postgres::describe(row_key(name).digest)}, conclude});
 }
 
-// `row` is that of kDescribe, or null if the child has none.
 void DatabaseStore::describe(ProcessContext& context, const Term& name, Holding* own,
-                             const sql::Row* row) {
-  lists_.stored(context, name, row ? row->bytes(0) : BytesView());
-  if (!own || !row) return;
-  own->has_state = own->has_state || row->boolean(1);
-  raise_highest(context, name, *own, Epoch{row->bigint(2)});
+                             const postgres::Description& description) {
+  lists_.stored(context, name, description.spec);
+  if (!own) return;
+  own->has_state = own->has_state || description.has_state;
+  raise_highest(context, name, *own, description.highest);
 }
 
 void DatabaseStore::inherit(ProcessContext& context) {
@@ -223,7 +224,7 @@ void DatabaseStore::follow(ProcessContext& context, const Term& supervisor, std:
       if (name[0] == supervisor) ids.push_back(name[1]);
     if (local) local->for_each([&](const Supervisor::View& view) { ids.push_back(view.spec.id); });
   }
-  std::vector<Bytes> released;
+  std::vector<postgres::Released> released;
   for (const Term& id : ids) {
     const Term name = tuple(supervisor, id);
     const auto found = holdings_.find(name);
@@ -251,7 +252,8 @@ void DatabaseStore::sweep(ProcessContext& context) {
   for (Contended& start : std::exchange(contended_, {}))
     if (is_in_table(name_of(start.child))) claim(context, std::move(start));
   const Instant now = context.time().now;
-  std::vector<Bytes> released;
+  std::erase_if(read_ahead_, [now](const auto& each) { return each.second.until <= now; });
+  std::vector<postgres::Released> released;
   for (const auto& [name, due] : std::exchange(to_review_, {})) {
     if (due > now) review_later(name, due);
     else if (moves(name)) review_later(name, is_in_table(name) ? now : now + kHopIsPresented);
@@ -261,12 +263,14 @@ void DatabaseStore::sweep(ProcessContext& context) {
 }
 
 void DatabaseStore::review(ProcessContext& context, const Term& name,
-                           std::vector<Bytes>& released) {
+                           std::vector<postgres::Released>& released) {
   const auto found = holdings_.find(name);
   if (found == holdings_.end()) return;
   Holding& own = found->second;
   if (!is_in_table(name)) {
-    released.push_back(row_key(name).digest);
+    const SupervisorState* const sup = all_.find(name[0]);
+    const bool is_on_demand = sup && sup->flags.on_demand;
+    released.push_back({row_key(name).digest, is_on_demand && !own.was_offered});
     erase(name);
   } else if (own.phase == Phase::offered || own.phase == Phase::doubted) {
     renew(context, name, own);
@@ -275,10 +279,9 @@ void DatabaseStore::review(ProcessContext& context, const Term& name,
   }
 }
 
-void DatabaseStore::release(ProcessContext& context, const std::vector<Bytes>& digests) {
-  if (digests.empty()) return;
-  const sql::Parameter keys = sql::bytea_array({digests.begin(), digests.end()});
-  session_.submit(context, {{{postgres::kRelease, {keys}}}});
+void DatabaseStore::release(ProcessContext& context,
+                            const std::vector<postgres::Released>& claims) {
+  if (!claims.empty()) session_.submit(context, {postgres::release(claims)});
 }
 
 void DatabaseStore::erase(const Term& name) {

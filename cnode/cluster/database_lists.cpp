@@ -2,9 +2,10 @@
 
 #include <unordered_set>
 
-#include "postgres/statements.h"
 #include "replica/limits.h"
 #include "rules/start_attempt.h"
+#include "store/postgres/records.h"
+#include "store/postgres/statements.h"
 #include "supervisorring/external_format.h"
 #include "term/answer.h"
 
@@ -88,9 +89,9 @@ void DatabaseLists::write(ProcessContext& context, const Term& supervisor, const
   if (!keeps(supervisor, id) || session_.outage()) return then(context, atom("ok"));
   // The holder has deleted the child. The caller is not to find it on this member afterwards.
   const auto conclude = [this, name](ProcessContext& in, const postgres::Outcome& outcome) {
-    return stored(in, name, outcome.row() ? outcome.row()->bytes(0) : BytesView()), Term();
+    return stored(in, name, postgres::describe_result(outcome.results[0]).spec), Term();
   };
-  session_.submit(context, {{{postgres::kDescribe, {postgres::row_key(name).parameter()}}},
+  session_.submit(context, {{postgres::describe(postgres::row_key(name).digest)},
                             conclude,
                             [then](ProcessContext& in, const Term&) { then(in, atom("ok")); },
                             std::chrono::seconds(1)});

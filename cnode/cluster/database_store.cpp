@@ -1,7 +1,7 @@
 #include "cluster/database_store.h"
 
 #include "cluster/shared_state.h"
-#include "postgres/statements.h"
+#include "store/postgres/statements.h"
 #include "supervisorring/external_format.h"
 #include "term/answer.h"
 
@@ -9,6 +9,25 @@ namespace supervisorring {
 
 using postgres::Outcome;
 using postgres::row_key;
+
+std::string damage_in_database(const Term& name, const Term& part) {
+  return describe_key({stored_name({name[0], name[1]}), stored_part(part)}) +
+         " is damaged in PostgreSQL. Use ringnode restore --overwrite, or delete the child";
+}
+
+namespace {
+
+Term report_damaged_row(ProcessContext& context, const Term& name, const Term& part) {
+  const std::string text = damage_in_database(name, part);
+  context.log(LogLevel::error, text);
+  return error_answer(Term::binary(text));
+}
+
+postgres::Asker asker_for(Role role) {
+  return role == Role::candidate ? postgres::Asker::candidate : postgres::Asker::holder;
+}
+
+}  // namespace
 
 DatabaseStore::Holding* DatabaseStore::find(const Term& name, Serial serial) {
   const auto found = holdings_.find(name);
@@ -23,6 +42,7 @@ DatabaseStore::Holding& DatabaseStore::holding(ProcessContext& context, const Te
     take_hop(context, name, Term(*hop));
   Holding& inherited = holdings_.try_emplace(name, Holding{next_serial()}).first->second;
   inherited.phase = Phase::offered;
+  inherited.was_offered = true;
   if (const Term* const epoch = all_.host->kept(kept_key("epoch", name)))
     inherited.epoch = Epoch{epoch->as_int64().value_or(0)};
   review_later(name, {});
@@ -88,15 +108,24 @@ void DatabaseStore::restore(ProcessContext& context, const ChildKey& child, Role
   const auto serial = begin_request(context, child, role, then);
   if (!serial) return;
   const Term name = name_of(child);
-  const auto conclude = [this, name, serial](ProcessContext& in, const Outcome& outcome) {
-    if (!outcome.row()) return superseded(in, name, *serial);
-    if (outcome.row()->is_null(0)) return ok_answer(Term());
-    return ok_answer(tuple(Term::binary(outcome.row()->bytes(0))));
+  if (role == Role::holder && part.is_nil()) {
+    const auto ahead = read_ahead_.extract(name);
+    if (ahead && ahead.mapped().serial == *serial && ahead.mapped().record &&
+        holdings_.at(name).phase == Phase::held)
+      return then(context, restored(context, name, part, *serial, *ahead.mapped().record));
+  }
+  const store::Key key = postgres::record_key(name, part);
+  const auto conclude = [=, this](ProcessContext& in, const Outcome& outcome) {
+    return restored(in, name, part, *serial, postgres::read_result(key, outcome.results));
   };
-  sql::Statement statement{postgres::kRestore,
-                           {row_key(name).parameter(), sql::bytea(external_form(part)),
-                            sql::boolean(role == Role::candidate)}};
-  session_.submit(context, {{std::move(statement)}, conclude, std::move(then)});
+  session_.submit(context, {postgres::read(key, asker_for(role)), conclude, std::move(then)});
+}
+
+Term DatabaseStore::restored(ProcessContext& context, const Term& name, const Term& part,
+                             Serial serial, const postgres::Record& record) {
+  if (record.status == postgres::Status::superseded) return superseded(context, name, serial);
+  if (record.status == postgres::Status::damaged) return report_damaged_row(context, name, part);
+  return ok_answer(record.state ? tuple(Term::binary(*record.state->bytes)) : Term());
 }
 
 void DatabaseStore::save(ProcessContext& context, const ChildKey& child, Role role,
@@ -113,13 +142,12 @@ void DatabaseStore::save(ProcessContext& context, const ChildKey& child, Role ro
   Holding& own = holdings_.at(name);
   own.has_state = true;
   ++own.writes;
+  read_ahead_.erase(name);
   postgres::Request request{
       .answer = std::move(then), .timeout = postgres::kWriteTimeout, .by_arrays = true};
-  auto& parameters = request.statements.emplace_back(postgres::kSave).parameters;
-  parameters = {row_key(name).parameter(), sql::bytea(external_form(part))};
-  parameters.push_back(sql::bytea(*state.bytes));
+  request.statements.push_back(postgres::batched_commit(postgres::record_key(name, part), state));
   request.conclude = [this, name, serial](ProcessContext& in, const Outcome& outcome) {
-    if (outcome.row()) return atom("ok");
+    if (postgres::is_committed(outcome.results)) return atom("ok");
     const Term refused = superseded(in, name, *serial);
     // The first attempt may have committed before the claim was lost.
     const bool is_known = outcome.attempt == postgres::Attempt::first;
@@ -135,8 +163,9 @@ void DatabaseStore::claim_epoch(ProcessContext& context, const ChildKey& child, 
   const Term name = name_of(child);
   if (role == Role::candidate) serial = candidates_[name].serial = next_serial();
   const auto conclude = [this, name, serial = *serial](ProcessContext& in, const Outcome& outcome) {
-    if (!outcome.row()) return superseded(in, name, serial);
-    const Epoch epoch{outcome.row()->bigint(0)};
+    const auto [status, epoch] = postgres::next_epoch_result(outcome.results);
+    if (status == postgres::Status::superseded) return superseded(in, name, serial);
+    if (status == postgres::Status::damaged) return report_damaged_row(in, name, integer(0));
     const auto next = candidates_.find(name);
     if (next != candidates_.end() && next->second.serial == serial) next->second.epoch = epoch;
     if (const auto found = holdings_.find(name); found != holdings_.end()) {
@@ -146,22 +175,22 @@ void DatabaseStore::claim_epoch(ProcessContext& context, const ChildKey& child, 
     }
     return ok_answer(to_term(epoch));
   };
-  sql::Statement statement{postgres::kNextEpoch,
-                           {row_key(name).parameter(), sql::boolean(role == Role::candidate)}};
-  session_.submit(context, {{std::move(statement)}, conclude, std::move(then)});
+  session_.submit(context, {postgres::next_epoch(row_key(name).digest, asker_for(role)), conclude,
+                            std::move(then)});
 }
 
 // A deletion that is not confirmed in time still takes place, since the child has ended already.
 void DatabaseStore::remove(ProcessContext& context, const ChildKey& child, Answer then) {
   const Term name = name_of(child);
   erase(name);
+  read_ahead_.erase(name);
   const auto conclude = [this, name](ProcessContext& in, const Outcome& outcome) {
-    if (!outcome.row()) return lists_.stored(in, name, {}), atom("ok");
+    if (postgres::is_removed(outcome.results)) return lists_.stored(in, name, {}), atom("ok");
     const bool is_known = outcome.attempt == postgres::Attempt::first;
     return error_answer(atom(is_known ? "running" : "not_replicated"));
   };
   session_.submit(
-      context, {.statements = {{postgres::kDelete, takeover_parameters(name, context.time().now)}},
+      context, {.statements = postgres::remove(row_key(name).digest, takeover(context.time().now)),
                 .conclude = conclude,
                 .answer = std::move(then),
                 .timeout = postgres::kWriteTimeout,
@@ -220,6 +249,7 @@ class DatabaseStore::OfSupervisor final : public SavedStates {
     if (found == store_.holdings_.end()) return {};
     Holding& own = found->second;
     if (own.phase != Phase::lost) own.phase = Phase::offered;
+    own.was_offered = true;
     store_.review_later(name, {});
     return tuple(integer(own.claim), integer(own.hop + 1), Term::boolean(own.has_state));
   }

@@ -2,8 +2,8 @@
 //
 // A member claims a child before it starts an instance, and every write is conditional on that
 // claim. The database grants a claim if the holder has released the child or is dead
-// (postgres/schema.h). A handoff does not wait for the database: its commit carries the next hop of
-// the source's claim, which the target presents before its first write.
+// (store/postgres/schema.h). A handoff does not wait for the database: its commit carries the next
+// hop of the source's claim, which the target presents before its first write.
 //
 // Invariants:
 //   - A claim that has been offered is renewed before its member writes or offers it again. That
@@ -19,8 +19,12 @@
 #include "cluster/database_lists.h"
 #include "cluster/store.h"
 #include "ownership/view.h"
+#include "store/postgres/records.h"
 
 namespace supervisorring {
+
+// Says that this part of {Supervisor, Id} is damaged, and what to do. The part 0 is the epoch.
+std::string damage_in_database(const Term& name, const Term& part);
 
 class DatabaseStore final : public Store {
  public:
@@ -75,7 +79,14 @@ class DatabaseStore final : public Store {
     bool has_state = false;
     Epoch epoch = Epoch::none, highest = Epoch::none;  // of this instance, and of any
     std::uint64_t writes = 0;
-    Serial as_candidate{};  // The instance may have asked for its epoch before it was adopted.
+    Serial as_candidate{};     // The instance may have asked for its epoch before it was adopted.
+    bool was_offered = false;  // Another member may yet present a hop, and needs the row for it.
+  };
+  // The whole state as a claim has read it, for the first restore(). Any write discards it.
+  struct ReadAhead {
+    Serial serial{};
+    Instant until;
+    std::optional<postgres::Record> record;  // nullopt: the claim is under way
   };
   struct Candidate {
     Serial serial{};  // of its last request for an epoch
@@ -100,19 +111,23 @@ class DatabaseStore final : public Store {
   std::optional<Serial> begin_request(ProcessContext&, const ChildKey&, Role, Answer&);
   Term superseded(ProcessContext&, const Term& name, Serial);
   void set_epoch(const Term& name, Holding&, Epoch);
-  std::vector<sql::Parameter> takeover_parameters(const Term& name, Instant now) const;
+  Term restored(ProcessContext&, const Term& name, const Term& part, Serial,
+                const postgres::Record&);
+  postgres::Takeover takeover(Instant now) const {
+    return {session_.may_take_over(now), postgres::kLease};
+  }
 
   void claim(ProcessContext&, Contended);
   bool is_about_to_release(BytesView holder, const ChildKey&, Instant now) const;
   void take_hop(ProcessContext&, const Term& name, const Term& offered);
   void renew(ProcessContext&, const Term& name, Holding&);
   void submit_claim(ProcessContext&, const Term& name, sql::Statement);
-  void describe(ProcessContext&, const Term& name, Holding*, const sql::Row*);
+  void describe(ProcessContext&, const Term& name, Holding*, const postgres::Description&);
   void raise_highest(ProcessContext&, const Term& name, Holding&, Epoch);
   void lose(ProcessContext&, const Term& name, Holding&);
   void review_later(const Term& name, Instant when);
-  void review(ProcessContext&, const Term& name, std::vector<Bytes>& released);
-  void release(ProcessContext&, const std::vector<Bytes>& digests);
+  void review(ProcessContext&, const Term& name, std::vector<postgres::Released>& released);
+  void release(ProcessContext&, const std::vector<postgres::Released>&);
   void erase(const Term& name);
   bool is_in_table(const Term& name) const;
   bool moves(const Term& name) const;
@@ -122,6 +137,7 @@ class DatabaseStore final : public Store {
   DatabaseLists& lists_;
   std::unordered_map<Term, Holding> holdings_;  // by {Supervisor, Id}
   std::unordered_map<Term, Candidate> candidates_;
+  std::unordered_map<Term, ReadAhead> read_ahead_;
   std::unordered_map<Term, Instant>
       to_review_;  // claims that are to be renewed or released, and when
   std::vector<Contended> contended_;

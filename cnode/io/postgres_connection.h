@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "postgres/sql.h"
+#include "store/postgres/sql.h"
 #include "supervisorring/result.h"
 
 namespace supervisorring {

@@ -21,6 +21,10 @@ RowKey row_key(const Term& name) {
   return key;
 }
 
+store::Key record_key(const Term& name, const Term& part) {
+  return {row_key(name).digest, external_form(part)};
+}
+
 std::optional<RowKey> notified_key(std::string_view payload) {
   if (payload.size() != 2 * SHA256_DIGEST_LENGTH) return std::nullopt;
   RowKey key;

@@ -1,7 +1,9 @@
 // How Erlang terms become keys of the tables. This is part of their format.
 #pragma once
 
-#include "postgres/sql.h"
+#include "store/postgres/sql.h"
+#include "store/types.h"
+#include "supervisorring/term.h"
 
 namespace supervisorring::postgres {
 
@@ -12,6 +14,8 @@ struct RowKey {
   sql::Parameter parameter() const { return sql::bytea(digest); }
 };
 RowKey row_key(const Term& name);
+// `part` is an atom, or [] for the whole state.
+store::Key record_key(const Term& name, const Term& part);
 
 // Reads the payload of a notification, which is a key in hexadecimal.
 std::optional<RowKey> notified_key(std::string_view payload);

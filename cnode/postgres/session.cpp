@@ -4,7 +4,7 @@
 #include <array>
 #include <set>
 
-#include "postgres/schema.h"
+#include "store/postgres/schema.h"
 #include "term/answer.h"
 
 namespace supervisorring::postgres {
@@ -74,7 +74,8 @@ void Session::open(Instant now) {
   phase_ = Phase::opening;
   renewing_ = now;
   connection_.open({bound({kConfigure, {sql::text(schema_)}}), bound({kCreateTables}),
-                    bound({kEndSessions, {sql::boolean(true)}}), bound({kLockMember}), renewal()});
+                    bound({kEndSessions, {sql::boolean(true)}}), bound({kLockMember}),
+                    bound({kReviseTables}), renewal()});
 }
 
 void Session::send(Instant now) {

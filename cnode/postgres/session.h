@@ -17,7 +17,7 @@
 #include <span>
 
 #include "node/process.h"
-#include "postgres/sql.h"
+#include "store/postgres/sql.h"
 
 namespace supervisorring::postgres {
 

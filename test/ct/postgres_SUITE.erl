@@ -19,7 +19,7 @@ all() ->
      an_outage_loses_nothing_and_escalates_nothing, a_commit_whose_reply_was_lost_is_resolved,
      two_sides_never_both_hold_a_child, members_with_other_stores_are_refused,
      a_backup_moves_a_cluster_between_stores, a_newer_schema_is_left_alone,
-     a_wrong_url_is_refused_without_its_password, the_first_schema_opens,
+     a_wrong_url_is_refused_without_its_password, the_first_schema_opens, revision_1_opens,
      an_epoch_that_arrives_after_the_handoff_counts].
 
 init_per_suite(Config) -> postgres_kit:if_installed(Config).
@@ -206,6 +206,12 @@ the_first_schema_opens(Config) ->
     Ids = ?IDS ++ [#{<<"b">> => 1.5, a => [x | y]}, binary:copy(<<"'; --">>, 10)],
     ?assertEqual([1 || _ <- Ids], [call(One, Id, get) || Id <- Ids]),
     ?assertEqual(binary:copy(<<"picture">>, 100), call(One, 2, {restored, picture})).
+
+%% Its checksums have to be those that this release computes. Child 1 has a side row.
+revision_1_opens(Config) ->
+    Fixture = store_SUITE:fixture("store-1/postgres-revision-1.sql"),
+    "" = postgres_kit:psql_file(server(Config), Fixture),
+    ?assertEqual([1 || _ <- ?IDS], counts(start("store1", env(Config, #{})))).
 
 %% The store forgot an epoch that a candidate had asked for and got only as the holder. So the
 %% holder was not replaced when another candidate took a higher epoch and failed.

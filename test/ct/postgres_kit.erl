@@ -2,7 +2,7 @@
 -module(postgres_kit).
 
 -export([if_installed/1, start/1, restart/1, kill/1, url/1, psql/2, psql_file/2]).
--export([start_proxy/1, lose_next_commit/1]).
+-export([start_proxy/1, start_proxy/2, lose_next_commit/1, marked_requests/1]).
 
 %% For init_per_suite/1 or init_per_testcase/2. CI installs the server, so there it is required.
 if_installed(Config) ->
@@ -51,40 +51,47 @@ script() -> filename:join([ring_cluster:root(), "test", "postgres.sh"]).
 %% The proxy
 
 %% Returns a server for url/1. The proxy ends with the calling process.
-start_proxy(#{port := Target}) ->
-    {ok, Listener} = gen_tcp:listen(0, [binary, {ip, loopback}, {active, false}]),
-    {ok, Port} = inet:port(Listener),
-    Losses = atomics:new(1, []),
-    spawn(fun() -> accept(Listener, Target, Losses) end),
-    #{port => Port, losses => Losses}.
+start_proxy(Server) -> start_proxy(Server, <<"unanswered">>).
 
-%% The server commits the next transaction that contains the atom `unanswered', and the client's
-%% connection closes in place of the reply.
+%% A request is marked if it contains these bytes.
+start_proxy(#{port := Target}, Mark) ->
+    {ok, Listener} = gen_tcp:listen(0, [binary, {ip, loopback}, {active, false}, {buffer, 65536}]),
+    {ok, Port} = inet:port(Listener),
+    Proxy = #{port => Port, mark => Mark, marked => atomics:new(1, []),
+              losses => atomics:new(1, [])},
+    spawn(fun() -> accept(Listener, Target, Proxy) end),
+    Proxy.
+
+marked_requests(#{marked := Marked}) -> atomics:get(Marked, 1).
+
+%% The server commits the next marked transaction, and the client's connection closes in place of
+%% the reply.
 lose_next_commit(#{losses := Losses}) -> atomics:put(Losses, 1, 1).
 
-accept(Listener, Target, Losses) ->
+accept(Listener, Target, Proxy) ->
     case gen_tcp:accept(Listener) of
         {ok, Client} ->
-            spawn(fun() -> accept(Listener, Target, Losses) end),
+            spawn(fun() -> accept(Listener, Target, Proxy) end),
             {ok, Server} = gen_tcp:connect({127, 0, 0, 1}, Target, [binary]),
             ok = inet:setopts(Client, [{active, true}]),
-            relay(Client, Server, Losses);
+            relay(Client, Server, Proxy);
         {error, closed} ->
             ok
     end.
 
-relay(Client, Server, Losses) ->
+relay(Client, Server, #{mark := Mark, marked := Marked, losses := Losses} = Proxy) ->
     receive
         {tcp, Client, Bytes} ->
+            IsMarked = binary:match(Bytes, Mark) =/= nomatch,
+            IsMarked andalso atomics:add(Marked, 1, 1),
             ok = gen_tcp:send(Server, Bytes),
-            case binary:match(Bytes, <<"unanswered">>) =/= nomatch
-                     andalso atomics:exchange(Losses, 1, 0) =:= 1 of
+            case IsMarked andalso atomics:exchange(Losses, 1, 0) =:= 1 of
                 true -> lose_reply(Client, Server);
-                false -> relay(Client, Server, Losses)
+                false -> relay(Client, Server, Proxy)
             end;
         {tcp, Server, Bytes} ->
             _ = gen_tcp:send(Client, Bytes),
-            relay(Client, Server, Losses);
+            relay(Client, Server, Proxy);
         {tcp_closed, _} ->
             ok
     end.

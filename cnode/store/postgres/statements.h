@@ -1,4 +1,4 @@
-// The statements on the tables of schema.h. $1 is the member's id, and $2 usually a RowKey.
+// The statements on the tables of schema.h. $1 is the member's id, and $2 usually a child's key.
 //
 // Each may run twice, if the reply to its commit was lost. A notification names a child whose spec,
 // epoch or holder others have to read again.
@@ -16,6 +16,11 @@
   "  from children c left join members m on m.id = c.holder where c.key = $2)"
 
 #define SUPERVISORRING_NOTIFY "pg_notify(current_schema(), encode(key, 'hex'))"
+
+// The server draws the epochs, so it also computes their checksums. `e` is a row of `epochs`.
+#define SUPERVISORRING_EPOCH_SUM(epoch) "substr(sha256(e.key || int8send(" epoch ")), 1, 8)"
+#define SUPERVISORRING_EPOCH_IS_INTACT \
+  "coalesce(e.checksum = " SUPERVISORRING_EPOCH_SUM("e.epoch") ", true)"
 
 namespace supervisorring::postgres {
 
@@ -54,11 +59,16 @@ inline constexpr const char* kRenewClaim = R"(
 // Follows a claim as a statement of its own, so that it sees the previous holder's last write.
 inline constexpr const char* kDescribe = R"(
   select spec, exists (select from states s where s.key = $2),
-         (select epoch from epochs e where e.key = $2)
+         (select epoch from epochs e where e.key = $2 and )" SUPERVISORRING_EPOCH_IS_INTACT R"()
   from children where key = $2)";
 
 inline constexpr const char* kRelease = R"(
   update children set holder = null where key = any($2) and holder = $1)";
+
+// Later claims and epochs are higher all the same, since they come from sequences.
+inline constexpr const char* kDropEmpty = R"(
+  delete from children c where key = any($2) and holder = $1 and spec is null
+    and not exists (select from states s where s.key = c.key offset 0))";
 
 inline constexpr const char* kHeldNames = "select name from children where holder = $1";
 
@@ -72,28 +82,54 @@ inline constexpr const char* kDelete = SUPERVISORRING_SEEN R"(,
 
 // ---- states and epochs -----------------------------------------------------------------------
 
-// Returns a row if this member holds the child, or if $4 says that it need not. $3 is the part.
-inline constexpr const char* kRestore = R"(
-  select (select state from states s where s.key = $2 and s.part = $3)
-  from children where key = $2 and (holder = $1 or $4))";
+// Returns nothing unless this member holds the child, or $4 says that it need not. Otherwise it
+// returns a row without a name for the state of the part $3, and the side rows.
+inline constexpr const char* kRead = R"(
+  with held as materialized (select from children where key = $2 and (holder = $1 or $4))
+  select state, checksum, null::bytea, null::bigint
+  from held left join states on key = $2 and part = $3
+  union all
+  select bytes, checksum, name, due from held, side_rows where key = $2 and part = $3)";
 
 // The lock makes a takeover wait for the commit, and a write that has waited for one fail.
 inline constexpr const char* kSave = R"(
   with held as materialized (
-    select r.* from unnest($2, $3, $4) with ordinality r (key, part, state, position)
+    select r.* from unnest($2, $3, $4, $5) with ordinality r (key, part, state, checksum, position)
     join children c using (key) where c.holder = $1 for share of c),
   written as (
-    insert into states select key, part, state from held
-    on conflict (key, part) do update set state = excluded.state)
+    insert into states select key, part, state, checksum from held
+    on conflict (key, part) do update set state = excluded.state, checksum = excluded.checksum)
   select position from held)";
 
-// $3 is true for a candidate, whose epoch the holder has to hear of.
+// These follow kSave, whose lock keeps the holder the same. $3 is the part, and $4 the row's name.
+inline constexpr const char* kEraseSideRow = R"(
+  delete from side_rows where key = $2 and part = $3 and name = $4
+    and exists (select from children where key = $2 and holder = $1))";
+inline constexpr const char* kPutSideRow = R"(
+  insert into side_rows select $2, $3, $4, $5, $6, $7 from children where key = $2 and holder = $1
+  on conflict (key, part, name) do update set due = $5, bytes = $6, checksum = $7)";
+
+// Returns at most $7 side rows that follow ($2, $3, $4, $5) and are due by $6.
+inline constexpr const char* kDue = R"(
+  select due, key, part, name, (select c.name from children c where c.key = r.key) as label
+  from side_rows r where due <> 0 and (due, key, part, name) > ($2, $3, $4, $5) and due <= $6
+  order by due, key, part, name limit $7)";
+
+// $3 is true for a candidate, whose epoch the holder has to hear of. Returns no row if another
+// member holds the child, and NULL if its last epoch is damaged.
 inline constexpr const char* kNextEpoch = R"(
   with held as materialized (
-    select key from children where key = $2 and (holder = $1 or $3) for share)
-  insert into epochs select key, nextval('next_epoch') from held
-  on conflict (key) do update set epoch = nextval('next_epoch')
-  returning epoch, case when $3 then )" SUPERVISORRING_NOTIFY " end";
+    select key from children where key = $2 and (holder = $1 or $3) for share),
+  written as (
+    insert into epochs as e
+    select key, n, )" SUPERVISORRING_EPOCH_SUM("n") R"(
+    from (select key, nextval('next_epoch') as n from held) e
+    on conflict (key) do update set (epoch, checksum) = (
+      select n, )" SUPERVISORRING_EPOCH_SUM("n") R"(
+      from (select greatest(nextval('next_epoch'), e.epoch + 1) as n) drawn)
+    where )" SUPERVISORRING_EPOCH_IS_INTACT R"(
+    returning epoch, case when $3 then )" SUPERVISORRING_NOTIFY R"( end)
+  select (select epoch from written) from held)";
 
 // Returns the children after the key $2, and whether each has a state for the part $3.
 inline constexpr const char* kListChildren = R"(
@@ -124,7 +160,8 @@ inline constexpr const char* kVoidAttempts = R"(
 inline constexpr const char* kAllSpecs = "select name, spec from children where spec is not null";
 
 inline constexpr const char* kReadChildren = R"(
-  select key, name, spec, holder = $1, (select epoch from epochs e where e.key = c.key)
+  select key, name, spec, holder = $1,
+    (select epoch from epochs e where e.key = c.key and )" SUPERVISORRING_EPOCH_IS_INTACT R"()
   from children c where key = any($2))";
 
 // ---- backups ---------------------------------------------------------------------------------
@@ -134,12 +171,12 @@ inline constexpr const char* kCountRecords = R"(
 
 // These return what follows the key $2 and the part $3: at most $4 rows, of about $5 bytes.
 inline constexpr const char* kExportStates = R"(
-  select key, part, (select name from children c where c.key = page.key), state from (
+  select state, checksum, key, part, (select name from children c where c.key = page.key) from (
     select *, sum(length(state)) over (order by key, part) - length(state) as before
     from states where (key, part) > ($2, $3) order by key, part limit $4) page
   where before < $5 order by key, part)";
 inline constexpr const char* kExportSpecs = R"(
-  select key, $3, name, spec from (
+  select key, name, spec from (
     select *, sum(length(spec)) over (order by key) - length(spec) as before
     from children where key > $2 and spec is not null order by key limit $4) page
   where before < $5 order by key)";
@@ -152,15 +189,20 @@ inline constexpr const char* kLockEpochs =
 inline constexpr const char* kReserveEpochs = R"(
   select setval('next_epoch', greatest($2, last_value)) from next_epoch)";
 
-inline constexpr const char* kMakeChild = R"(
-  insert into children (key, name) values ($2, $3) on conflict do nothing)";
+// Makes or locks the child's row, whose name is $3. $4 allows mending its name and its epoch.
+inline constexpr const char* kPrepareImport = R"(
+  with mended as (
+    delete from epochs e where key = $2 and $4 and not )" SUPERVISORRING_EPOCH_IS_INTACT R"()
+  insert into children as c (key, name) values ($2, $3)
+  on conflict (key) do update set name = $3 where $4 and c.name <> $3)";
 
-// $3 is the part, $4 the state, and $5 allows overwriting. Returns a row if it wrote, and then has
-// fenced the holder.
+// $3 is the part, $4 the state, $5 its checksum, and $6 allows overwriting. Returns a row if it
+// wrote, and then has fenced the holder.
 inline constexpr const char* kImportState = R"(
   with written as (
-    insert into states values ($2, $3, $4)
-    on conflict (key, part) do update set state = excluded.state where $5 returning 1)
+    insert into states values ($2, $3, $4, $5)
+    on conflict (key, part) do update set state = $4, checksum = $5 where $6 returning 1),
+  erased as (delete from side_rows where key = $2 and part = $3 and $6)
   update children set holder = null, claim = nextval('next_claim'), hop = 0
   where key = $2 and exists (select from written) returning )" SUPERVISORRING_NOTIFY;
 
@@ -170,5 +212,7 @@ inline constexpr const char* kImportSpec = R"(
 
 }  // namespace supervisorring::postgres
 
+#undef SUPERVISORRING_EPOCH_IS_INTACT
+#undef SUPERVISORRING_EPOCH_SUM
 #undef SUPERVISORRING_NOTIFY
 #undef SUPERVISORRING_SEEN

@@ -9,7 +9,7 @@ namespace supervisorring::postgres {
 // $2 is the schema. Plans are made once, often while the tables are empty, so they must use the
 // indexes. An acknowledged write has to be on the server's disk.
 inline constexpr const char* kConfigure = R"(
-  select set_config('supervisorring.schema', $2, false),
+  select set_config('supervisorring.opening', $2, true),
          set_config('search_path', quote_ident($2), false),
          set_config('default_transaction_isolation', 'read committed', false),
          set_config('lock_timeout', '3s', false),
@@ -27,7 +27,7 @@ inline constexpr const char* kConfigure = R"(
 inline constexpr const char* kCreateTables = R"(
   do $$
   declare
-    wanted text := current_setting('supervisorring.schema');
+    wanted text := current_setting('supervisorring.opening');
     found_version integer;
   begin
     if to_regclass('supervisorring_store') is null then
@@ -63,6 +63,48 @@ inline constexpr const char* kCreateTables = R"(
             wanted, found_version;
     end if;
     execute format('listen %I', wanted);
+  end $$)";
+
+// Brings the tables from revision 0, which kCreateTables makes, to revision 1. Members refuse
+// another version of the schema, and work with any later revision.
+//
+// A checksum is NULL if a member of revision 0 has written the row last. Only those members set
+// `supervisorring.schema`, so the triggers do not excuse a change by anybody else. They run after
+// the update, since a trigger before it would lock each row first.
+inline constexpr const char* kReviseTables = R"(
+  do $$
+  begin
+    if to_regclass('supervisorring_revision') is not null then return; end if;
+    perform pg_advisory_xact_lock(hashtext('supervisorring'), hashtext(current_schema()));
+    if exists (select from pg_tables
+               where schemaname = current_schema() and tablename = 'supervisorring_revision') then
+      return;
+    end if;
+    lock table children, states, epochs;
+    create table supervisorring_revision (revision integer not null);
+    insert into supervisorring_revision values (1);
+    alter table states add checksum bytea;
+    alter table epochs add checksum bytea;
+    create table side_rows (
+      key bytea, part bytea, name bytea, due bigint not null, bytes bytea not null,
+      checksum bytea not null,
+      primary key (key, part, name), foreign key (key, part) references states on delete cascade);
+    create index side_rows_by_due on side_rows (due, key, part, name) where due <> 0;
+    create function forget_checksum() returns trigger language plpgsql as $body$
+    begin
+      if tg_table_name = 'states' then
+        update states set checksum = null where key = new.key and part = new.part;
+      else
+        update epochs set checksum = null where key = new.key;
+      end if;
+      return null;
+    end $body$;
+    create trigger written_by_revision_0 after update of state on states for each row
+      when (new.checksum = old.checksum and current_setting('supervisorring.schema', true) <> '')
+      execute function forget_checksum();
+    create trigger written_by_revision_0 after update of epoch on epochs for each row
+      when (new.checksum = old.checksum and current_setting('supervisorring.schema', true) <> '')
+      execute function forget_checksum();
   end $$)";
 
 // Ends the member's previous session, whose transaction might otherwise commit later, and the

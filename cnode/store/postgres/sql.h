@@ -6,10 +6,9 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
-
-#include "supervisorring/term.h"
 
 namespace supervisorring::sql {
 
@@ -24,14 +23,14 @@ enum class Type : std::uint16_t {
 
 struct Parameter {
   Type type;
-  Bytes value;
+  std::string value;
 };
 
 Parameter boolean(bool);
 Parameter bigint(std::int64_t);
-Parameter bytea(Bytes);
+Parameter bytea(std::string);
 Parameter text(std::string);
-Parameter bytea_array(const std::vector<BytesView>&);
+Parameter bytea_array(const std::vector<std::string_view>&);
 
 struct Statement {
   const char* text;  // a constant, since its address names the prepared statement
@@ -41,10 +40,12 @@ using Transaction = std::vector<Statement>;
 
 // A missing column reads as NULL, and NULL as false, 0 or no bytes.
 struct Row {
-  std::vector<std::optional<Bytes>> columns;
+  std::vector<std::optional<std::string>> columns;
 
   bool is_null(std::size_t i) const { return i >= columns.size() || !columns[i]; }
-  BytesView bytes(std::size_t i) const { return is_null(i) ? BytesView() : *columns[i]; }
+  std::string_view bytes(std::size_t i) const {
+    return is_null(i) ? std::string_view() : *columns[i];
+  }
   bool boolean(std::size_t i) const { return bytes(i) == "\1"; }
   std::int64_t bigint(std::size_t i) const;
 };

@@ -1,0 +1,219 @@
+// The operations of store/postgres/records.h, on a real server.
+#include <gtest/gtest.h>
+
+#include <future>
+
+#include "io/postgres_connection.h"
+#include "program.h"
+#include "store/postgres/records.h"
+#include "store/postgres/schema.h"
+#include "temporary_directory.h"
+
+namespace supervisorring::postgres {
+namespace {
+
+using store::DueTime;
+using store::Value;
+using SideRows = std::vector<store::SideRow>;
+
+// A member's session, which waits for each transaction.
+class BlockingSession {
+ public:
+  BlockingSession(const std::string& url, std::int64_t member)
+      : member_(member), connection_(make_postgres_connection(url, [this](sql::Event event) {
+          if (!std::holds_alternative<sql::Notified>(event) && is_waiting_.exchange(false))
+            std::exchange(outcome_, {}).set_value(std::move(event));
+        })) {}
+
+  sql::Event attempt(sql::Transaction statements) {
+    for (sql::Statement& each : statements)
+      each.parameters.insert(each.parameters.begin(), sql::bigint(member_));
+    std::future<sql::Event> outcome = outcome_.get_future();
+    is_waiting_ = true;
+    if (is_open_) connection_->execute(std::move(statements));
+    else connection_->open(std::move(statements));
+    sql::Event event = outcome.get();
+    is_open_ = !std::holds_alternative<sql::Lost>(event);
+    return event;
+  }
+
+  sql::Results run(sql::Transaction statements) {
+    const sql::Event event = attempt(std::move(statements));
+    if (const auto* abort = std::get_if<sql::Aborted>(&event)) throw std::runtime_error(abort->why);
+    return std::get<sql::Committed>(event).results;
+  }
+
+ private:
+  std::int64_t member_;
+  bool is_open_ = false;
+  std::atomic<bool> is_waiting_ = false;
+  std::promise<sql::Event> outcome_;
+  std::unique_ptr<sql::Connection> connection_;
+};
+
+// The tests share a server, and each has a schema of its own.
+class PostgresRecords : public ::testing::Test {
+ protected:
+  static constexpr const char* kScript = SR_TEST_DIR "/postgres.sh";
+  struct Server {
+    testing::TemporaryDirectory directory;
+    std::string port = std::to_string(testing::free_port());
+    testing::Program program{{kScript, directory.path("database"), port}};
+  };
+
+  void SetUp() override {
+    if (const auto found = testing::run_program({kScript, "--bin"}); found.status != 0) {
+      ASSERT_FALSE(std::getenv("REQUIRE_TEST_TOOLS")) << found.errors;
+      if (const char* const report = std::getenv("SKIP_REPORT"))
+        std::ofstream(report, std::ios::app) << "PostgresRecords\t" << found.errors;
+      GTEST_SKIP() << found.errors;
+    }
+    if (!server) server = std::make_unique<Server>();
+    const std::string url = "postgres://ring:sesame@127.0.0.1:" + server->port + "/postgres";
+    const std::string schema = ::testing::UnitTest::GetInstance()->current_test_info()->name();
+    one = std::make_unique<BlockingSession>(url, 1);
+    two = std::make_unique<BlockingSession>(url, 2);
+    ASSERT_TRUE(testing::eventually(
+        [&] { return std::holds_alternative<sql::Committed>(one->attempt({{"select 1"}})); },
+        std::chrono::seconds(60)))
+        << server->program.errors_so_far();
+    for (BlockingSession* each : {one.get(), two.get()})
+      each->run({{kConfigure, {sql::text(schema)}}, {kCreateTables}, {kReviseTables}});
+    ASSERT_TRUE(take(*one, key).claim);
+  }
+  static void TearDownTestSuite() { server.reset(); }
+
+  // Neither member has a lease, so each counts as dead if a takeover is allowed.
+  static Claimed take(BlockingSession& member, const store::Key& key, Takeover takeover = {}) {
+    return claim_result(key, member.run(claim(key, "label " + key.name, takeover, NeedsSpec::no)));
+  }
+  bool write(const std::string& state, const store::SideRowEdits& edits = {}) {
+    return is_committed(one->run(commit(key, Value::of(state), edits)));
+  }
+  Record stored() { return read_result(key, two->run(read(key, Asker::candidate))); }
+  NextEpoch draw() { return next_epoch_result(one->run(next_epoch(key.name, Asker::holder))); }
+  std::vector<Scanned> all() { return scan_result(one->run(scan({}, {100, 1000}))); }
+  void overwrite(const std::string& state) {
+    EXPECT_TRUE(is_imported(two->run(import_state(key, "", Value::of(state), Overwrite::yes))));
+    EXPECT_TRUE(take(*one, key).claim);
+  }
+  std::size_t rows(const char* query) { return one->run({{query}})[0].size(); }
+
+  static inline std::unique_ptr<Server> server;
+  std::unique_ptr<BlockingSession> one, two;
+  const store::Key key{"name", "part"};
+  const store::SideRow a{"a", DueTime{30}, "1"}, b{"b", DueTime::never, ""},
+      c{"c", DueTime{10}, "3"};
+};
+
+TEST_F(PostgresRecords, AClaimReadsTheRecordAndFencesTheHolder) {
+  EXPECT_FALSE(stored().state);
+  ASSERT_TRUE(write("first", {{}, {b, a}}));
+  EXPECT_FALSE(take(*two, key).claim);
+  EXPECT_EQ(take(*two, key).record.status, Status::superseded);
+  const Record taken = take(*two, key, {true}).record;
+  EXPECT_FALSE(write("late", {{"a"}, {c}}));
+  EXPECT_EQ(draw().status, Status::superseded);
+  for (const Record& record : {taken, stored()}) {
+    EXPECT_EQ(record.state, Value::of("first"));
+    EXPECT_EQ(record.side_rows, (SideRows{a, b}));
+  }
+}
+
+TEST_F(PostgresRecords, EditsEraseFirstAndThenPutInOrder) {
+  write("first", {{}, {a, b}});
+  write("second", {{"a", "b", "unknown"}, {{"c", DueTime{1}, "replaced"}, a, c}});
+  write("third");
+  EXPECT_EQ(stored().side_rows, (SideRows{a, c}));
+}
+
+TEST_F(PostgresRecords, ACommitWhoseLastRowFailsWritesNothing) {
+  write("first", {{}, {a}});
+  one->run({{"alter table side_rows add check (name <> 'c')"}});
+  EXPECT_THROW(write("second", {{"a"}, {b, c}}), std::runtime_error);
+  EXPECT_EQ(stored().state, Value::of("first"));
+  EXPECT_EQ(stored().side_rows, SideRows{a});
+}
+
+TEST_F(PostgresRecords, SideRowsArePagedByDueTimeAndGoWithTheirChild) {
+  write("state", {{}, {a, b, c, {"d", DueTime{10}, ""}, {"e", DueTime{31}, ""}}});
+  store::DueRow after;
+  const auto next_page = [&] { return due_result(two->run(due(DueTime{30}, after, 1))); };
+  for (const char* name : {"c", "d", "a"}) {
+    const std::vector<Due> page = next_page();
+    ASSERT_EQ(page.size(), 1u);
+    after = page[0].row;
+    EXPECT_EQ(after.name, name);
+    EXPECT_EQ(after.key, key);
+    EXPECT_EQ(page[0].label, "label name");
+  }
+  EXPECT_TRUE(next_page().empty());
+  EXPECT_FALSE(is_removed(two->run(remove(key.name, {}))));
+  EXPECT_TRUE(is_removed(one->run(remove(key.name, {}))));
+  EXPECT_EQ(rows("table side_rows"), 0u);
+}
+
+TEST_F(PostgresRecords, DamageIsFoundAndOverwritingMendsIt) {
+  for (const char* damage : {"update states set state = 'stale'", "update states set checksum = ''",
+                             "update side_rows set bytes = '2'", "update side_rows set due = 31",
+                             "update side_rows set name = 'z'"}) {
+    write("state", {{}, {a}});
+    two->run({{damage}});
+    EXPECT_EQ(take(*one, key).record.status, Status::damaged) << damage;
+    overwrite("mended");
+    EXPECT_EQ(stored().state, Value::of("mended"));
+  }
+}
+
+TEST_F(PostgresRecords, AStateUnderAnotherKeyIsDamaged) {
+  write("state");
+  take(*one, {"other", "part"});
+  one->run(
+      {{"insert into states select 'other'::bytea, part, state, checksum from states "
+        "union select key, 'piece', state, checksum from states"}});
+  ASSERT_EQ(all().size(), 3u);
+  for (const Scanned& each : all()) EXPECT_EQ(each.state.has_value(), each.key == key);
+}
+
+TEST_F(PostgresRecords, EpochsGrowInSpiteOfDamage) {
+  draw();
+  const Epoch before = draw().epoch;
+  two->run({{"update epochs set epoch = epoch + 64"}});
+  EXPECT_EQ(draw().status, Status::damaged);
+  EXPECT_EQ(take(*one, key).description.highest, Epoch::none);
+  overwrite("state");
+  const Epoch after = draw().epoch;
+  EXPECT_GT(after, before);
+  two->run({{"select setval('next_epoch', 1)"}});
+  EXPECT_GT(draw().epoch, after);
+}
+
+TEST_F(PostgresRecords, AWriteByRevisionZeroIsNoDamage) {
+  write("new");
+  draw();
+  two->run({{"select set_config('supervisorring.schema', current_schema(), false)"},
+            {"insert into states values ('name', 'part', 'old') "
+             "on conflict (key, part) do update set state = excluded.state"},
+            {"insert into epochs values ('name', 0) "
+             "on conflict (key) do update set epoch = nextval('next_epoch')"}});
+  EXPECT_EQ(stored().state, Value::of("old"));
+  EXPECT_EQ(draw().status, Status::ok);
+  write("same");
+  write("same");
+  EXPECT_EQ(rows("select from states where checksum is not null"), 1u);
+}
+
+TEST_F(PostgresRecords, AReleaseDropsOnlyItsOwnEmptyChildren) {
+  write("state");
+  for (const char* name : {"empty", "offered", "listed"}) take(*one, {name});
+  take(*two, {"foreign"});
+  one->run(import_spec("listed", "", "spec", Overwrite::no));
+  one->run(next_epoch("empty", Asker::holder));
+  one->run(
+      release({{"name", true}, {"empty", true}, {"offered"}, {"listed", true}, {"foreign", true}}));
+  EXPECT_EQ(rows("select from children where key <> 'empty'"), 4u);
+  EXPECT_EQ(rows("select from children where key = 'empty' or holder = 1"), 0u);
+}
+
+}  // namespace
+}  // namespace supervisorring::postgres

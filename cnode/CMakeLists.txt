@@ -36,14 +36,16 @@ sr_module(ring sr_term sr_crdt crypto)
 sr_module(store)
 sr_module(ownership sr_crdt sr_store)
 sr_module(handoff sr_ownership)
-sr_module(persistence sr_handoff)
-sr_module(compat sr_persistence sr_replica)
 sr_module(rules sr_ring sr_handoff)
 sr_module(node sr_dist)
 sr_module(worker sr_node sr_serverring Threads::Threads)
 sr_module(postgres sr_node sr_store crypto)
-sr_module(cluster sr_rules sr_worker sr_postgres sr_compat)
-sr_module(beam sr_cluster)
+sr_module(member sr_rules sr_node)
+sr_module(compat sr_member sr_replica)
+sr_module(persistence sr_compat sr_postgres)
+sr_module(placement sr_persistence)
+sr_module(supervision sr_placement sr_worker)
+sr_module(beam sr_supervision)
 sr_module(api sr_beam)
 
 # For people and their tools: a page, health probes, metrics, status.
@@ -67,7 +69,7 @@ set_source_files_properties(${CMAKE_CURRENT_SOURCE_DIR}/io/http_server.cpp
   PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # Its using-directive must not reach other sources.
-set_source_files_properties(${CMAKE_CURRENT_SOURCE_DIR}/cluster/older_members.cpp
+set_source_files_properties(${CMAKE_CURRENT_SOURCE_DIR}/compat/older_members.cpp
   PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # Compiled for the program alone, all rooms share one precompiled header. A build of one source at
@@ -77,7 +79,7 @@ if(SUPERVISORRING_UNITY)
     <optional> <string> <unordered_map> <variant> <vector> <supervisorring/term.h>)
 endif()
 foreach(room term dist crdt replica serverring ring ownership store handoff rules node worker
-    persistence compat postgres cluster beam api http io)
+    postgres member compat persistence placement supervision beam api http io)
   sr_unity(sr_${room})
   set_target_properties(sr_${room} PROPERTIES UNITY_BUILD_BATCH_SIZE 20)
   if(SUPERVISORRING_UNITY AND NOT room STREQUAL "term")
@@ -102,7 +104,8 @@ target_link_libraries(worker INTERFACE sr_headers)
 add_library(supervisorring::worker ALIAS worker)
 
 install(TARGETS cnode worker sr_headers
-  sr_term sr_dist sr_crdt sr_replica sr_serverring sr_ring sr_rules sr_node sr_worker sr_cluster sr_beam
+  sr_term sr_dist sr_crdt sr_replica sr_serverring sr_ring sr_rules sr_node sr_worker
+  sr_member sr_placement sr_supervision sr_beam
   sr_ownership sr_store sr_handoff sr_persistence sr_compat sr_postgres sr_api sr_http sr_io EXPORT supervisorring ARCHIVE)
 install(EXPORT supervisorring NAMESPACE supervisorring:: DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/supervisorring FILE supervisorringTargets.cmake)
 install(DIRECTORY include/supervisorring ${CMAKE_CURRENT_BINARY_DIR}/include/supervisorring DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} FILES_MATCHING PATTERN "*.h")

@@ -6,13 +6,13 @@
 #include "api/explain.h"
 #include "api/make_change.h"
 #include "api/resolve_id.h"
-#include "cluster/change_request.h"
-#include "cluster/failing_children.h"
-#include "cluster/keep_child.h"
-#include "cluster/manager_process.h"
 #include "rules/peer_messages.h"
 #include "rules/start_answer.h"
 #include "rules/start_attempt.h"
+#include "supervision/change_request.h"
+#include "supervision/failing_children.h"
+#include "supervision/keep_child.h"
+#include "supervision/manager_process.h"
 #include "term/answer.h"
 
 namespace supervisorring {
@@ -61,13 +61,16 @@ void change_at(ProcessContext& context, const SupervisionState& state,
                ApiAnswer then) {
   if (const Term* why = why_nobody(owner)) return then(context, error_answer(*why));
   if (auto* none = std::get_if<RpcError>(&owner)) return then(context, *none);
-  request_change(context, state, sup, std::get<Term>(owner), request, std::move(then));
+  request_change(context, state.peers, state.views.view(), sup, std::get<Term>(owner), request,
+                 std::move(then));
 }
 
 void change(ProcessContext& context, const State& state, const Term& sup, const Term& id,
             const Term& request, ApiAnswer then) {
   SupervisorState* const of = state->find(sup);
-  if (of && change_without_owner(context, *state, *of, request, then)) return;
+  if (of && change_without_owner(context, state->who_owns, state->views, state->faults,
+                                 state->stores.store, *of, request, then))
+    return;
   change_at(context, *state, owner_of(*state, sup, id), sup, request, std::move(then));
 }
 
@@ -191,7 +194,7 @@ void api_copy_list(ProcessContext& context, SupervisionState& state, const Super
   if (children.empty()) return then(context, tuple(atom("ok"), integer(0)));
   const auto copy = std::make_shared<Copy>(Copy{children.size(), children.size()});
   for (const SharedSpec& child : children)
-    state.children.write(
+    state.stores.children.write(
         context, sup.name, child->id, to_wire(*child),
         [copy, then](ProcessContext& later, const Term& result) {
           if (!result.is_atom("ok")) copy->error = result;
@@ -240,7 +243,7 @@ void define_supervisorring(Node& node, const State& state) {
   });
   define("stored_page", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->find(a[0])) return done(noproc(a[0], a[1]));
-    state->store.list_ids(ctx, a[0], a[1], to_store_answer(std::move(done)));
+    state->stores.store.list_ids(ctx, a[0], a[1], to_store_answer(std::move(done)));
   });
   const auto define_change = [&](const char* name, Change change) {
     define(name, 2, make_change(name, std::move(change)));
@@ -291,22 +294,26 @@ void define_supervisorring(Node& node, const State& state) {
   });
   // For a child on the BEAM (supervisorring_checkpoint): Sup, Id, Role, and what else each needs.
   define("restore_bytes", 4, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
-    state->store.restore(ctx, {a[0], a[1]}, role_of(a[2]), a[3], to_store_answer(std::move(done)));
+    state->stores.store.restore(ctx, {a[0], a[1]}, role_of(a[2]), a[3],
+                                to_store_answer(std::move(done)));
   });
   define("claim_epoch", 3, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
-    state->store.claim_epoch(ctx, {a[0], a[1]}, role_of(a[2]), to_store_answer(std::move(done)));
+    state->stores.store.claim_epoch(ctx, {a[0], a[1]}, role_of(a[2]),
+                                    to_store_answer(std::move(done)));
   });
   define("save_bytes", 5, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!a[4].is_binary()) return done(RpcError{atom("error"), atom("badarg")});
-    state->store.save(ctx, {a[0], a[1]}, role_of(a[2]), a[3], store::Value::of(Bytes(a[4].bytes())),
-                      to_store_answer(std::move(done)));
+    state->stores.store.save(ctx, {a[0], a[1]}, role_of(a[2]), a[3],
+                             store::Value::of(Bytes(a[4].bytes())),
+                             to_store_answer(std::move(done)));
   });
   define("which_children", 1, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!a[0].is_atom()) return done(RpcError{atom("error"), atom("badarg")});
     ask_everybody(ctx, state, a[0], atom("which_children"),
                   [state, sup = a[0], done](ProcessContext&, std::vector<Term> lists) {
                     if (SupervisorState* const known = state->find(sup))
-                      lists.push_back(Term::list(children_without_owner(*state, *known, lists)));
+                      lists.push_back(Term::list(
+                          children_without_owner(state->who_owns, state->views, *known, lists)));
                     done(concatenated(lists));
                   });
   });
@@ -412,11 +419,11 @@ void api_start_child(ProcessContext& context, std::shared_ptr<SupervisionState> 
 void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
   define_supervisorring(node, state);
   define_elixir_supervisor(node, state);
-  define_call(node, state);
+  define_call(node, state->supervisors, state->who_owns, state->ambiguous_exits);
   define_explain(node, state);
-  define_resolve_id(node, state);
-  define_exec(node, state);
-  define_drain(node, state);
+  define_resolve_id(node, state->supervisors);
+  define_exec(node, state->supervisors);
+  define_drain(node, state->draining);
 }
 
 }  // namespace supervisorring

@@ -1,7 +1,7 @@
 #include "api/backup.h"
 
 #include "api/backup_database.h"
-#include "cluster/nano_ring.h"
+#include "member/nano_ring.h"
 #include "ring/ring_message.h"
 
 namespace supervisorring {
@@ -21,7 +21,7 @@ std::optional<Term> not_ready(const SupervisionState& all) {
 
 Term exported(const SupervisionState& all, const Term& records, const Term& next,
               std::size_t done) {
-  const std::size_t total = all.records.replica().header().records + all.lists.size();
+  const std::size_t total = all.stores.records.replica().header().records + all.stores.lists.size();
   return tuple(atom("ok"), records, next, Term::unsigned_integer(done),
                Term::unsigned_integer(std::max(done, total)));
 }
@@ -30,19 +30,20 @@ Term exported(const SupervisionState& all, const Term& records, const Term& next
 // so none is missed. The cursor is {children, {Life, Left}, Done}, where Life tells a restart.
 Term children_cursor(const SupervisionState& all, std::size_t left, std::size_t done) {
   if (left == 0) return tuple(atom("done"), to_term(first_epoch(all.views.promised() + 1)));
-  return tuple(atom("children"), tuple(integer(all.lists.life()), Term::unsigned_integer(left)),
+  return tuple(atom("children"),
+               tuple(integer(all.stores.lists.life()), Term::unsigned_integer(left)),
                Term::unsigned_integer(done));
 }
 
 Term export_children(const SupervisionState& all, const Term& cursor, std::size_t done) {
-  if (!cursor.is_tuple(2) || cursor[0] != integer(all.lists.life()))
+  if (!cursor.is_tuple(2) || cursor[0] != integer(all.stores.lists.life()))
     return not_done("the node has restarted during the backup");
   std::size_t left =
-      std::min(static_cast<std::size_t>(cursor[1].as_int64().value_or(0)), all.lists.size());
+      std::min(static_cast<std::size_t>(cursor[1].as_int64().value_or(0)), all.stores.lists.size());
   std::vector<Term> records;
   for (std::size_t bytes = 0;
        left > 0 && bytes < kExportBytes && records.size() < kExportRecords;) {
-    const Term record = all.lists.record_at(--left);
+    const Term record = all.stores.lists.record_at(--left);
     if (!record.is_nil()) bytes += replica::external_size(records.emplace_back(record));
   }
   done += records.size();
@@ -56,13 +57,13 @@ void export_records(ProcessContext& context, SupervisionState& all, const Term& 
   const bool goes_on = position.is_tuple(3);
   const auto before = static_cast<std::size_t>(goes_on ? position[2].as_int64().value_or(0) : 0);
   if (position.is_tagged("children", 3)) return done(export_children(all, position[1], before));
-  all.checkpoints.export_states(
+  all.stores.checkpoints.export_states(
       context, goes_on ? position[1] : position,
       [&all, before, done](ProcessContext&, const Term& page) {
         if (!page.is_tagged("ok", 3)) return done(page);
         const std::size_t count = before + page[1].size();
         const Term next = page[2].is_atom("done")
-                              ? children_cursor(all, all.lists.size(), count)
+                              ? children_cursor(all, all.stores.lists.size(), count)
                               : tuple(atom("states"), page[2], Term::unsigned_integer(count));
         done(exported(all, page[1], next, count));
       });
@@ -71,7 +72,7 @@ void export_records(ProcessContext& context, SupervisionState& all, const Term& 
 Term reserve_in_views(ProcessContext& context, SupervisionState& all, Epoch epoch) {
   if (const auto why = not_ready(all)) return *why;
   if (all.views.view()->number > view_of(epoch)) return atom(all.views.is_active() ? "ok" : "wait");
-  all.checkpoints.raise_highest(epoch);
+  all.stores.checkpoints.raise_highest(epoch);
   all.views.renew(context);
   return atom("wait");
 }
@@ -81,7 +82,7 @@ void reserve_epochs(ProcessContext& context, SupervisionState& all, const Term& 
   const Epoch epoch{number.as_int64().value_or(-1)};
   if (epoch < Epoch::none || view_of(epoch) >= ViewNumber{kMaxViewNumber / 2})
     return done(not_done("expected an epoch, got " + to_text(number, 100)));
-  if (all.database) reserve_in_database(context, *all.database, epoch, done);
+  if (all.stores.database) reserve_in_database(context, *all.stores.database, epoch, done);
   else done(reserve_in_views(context, all, epoch));
 }
 
@@ -98,7 +99,8 @@ void import_records(ProcessContext& context, SupervisionState& all, const Term& 
   if (const auto why = not_ready(all)) return done(*why);
   for (const Term& record : records.elements())
     if (!is_record(record)) return done(not_done("no record: " + to_text(record, 200)));
-  if (all.database) return import_into_database(context, *all.database, records, overwrite, done);
+  if (all.stores.database)
+    return import_into_database(context, *all.stores.database, records, overwrite, done);
   struct Import {
     std::size_t open = 1, skipped = 0;
     Term failure = {};
@@ -114,12 +116,12 @@ void import_records(ProcessContext& context, SupervisionState& all, const Term& 
   for (const Term& record : records.elements()) {
     ++import->open;
     if (record.is_tuple(3))
-      all.checkpoints.import(context, *stored_key(record[1]),
-                             store::Value::of(external_form(record[2])),
-                             Checkpoints::Overwrite{overwrite}, written);
+      all.stores.checkpoints.import(context, *stored_key(record[1]),
+                                    store::Value::of(external_form(record[2])),
+                                    Checkpoints::Overwrite{overwrite}, written);
     // The spec of a child that exists stays, since its instance runs by it.
-    else if (all.lists.keeps(record[1], record[2])) written(context, atom("skipped"));
-    else all.lists.write(context, record[1], record[2], record[3], written);
+    else if (all.stores.lists.keeps(record[1], record[2])) written(context, atom("skipped"));
+    else all.stores.lists.write(context, record[1], record[2], record[3], written);
   }
   written(context, atom("ok"));
 }
@@ -128,7 +130,7 @@ Term remove_by_force(ProcessContext& context, SupervisionState& all, const Term&
   if (!is_member_name(node)) return not_done("expected a node, got " + to_text(node, 100));
   if (all.ring.is_up(node)) return not_done(to_text(node) + " is up");
   all.views.remove_voter(context, node);
-  all.nano_ring->remove_by_force(context, node);
+  all.settings.nano_ring->remove_by_force(context, node);
   return atom("ok");
 }
 
@@ -138,8 +140,8 @@ void define_backup(Node& node, const std::shared_ptr<SupervisionState>& state) {
   const auto store = [state](ProcessContext& context, const std::vector<Term>& arguments,
                              const RpcDone& done) {
     const Term& request = arguments[0];
-    if (request.is_tagged("export", 2) && state->database)
-      return export_from_database(context, *state->database, request[1], done);
+    if (request.is_tagged("export", 2) && state->stores.database)
+      return export_from_database(context, *state->stores.database, request[1], done);
     if (request.is_tagged("export", 2)) return export_records(context, *state, request[1], done);
     if (request.is_tagged("reserve", 2)) return reserve_epochs(context, *state, request[1], done);
     if (request.is_tagged("import", 3) && request[1].is_proper_list())

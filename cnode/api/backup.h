@@ -12,8 +12,8 @@
 
 #include <memory>
 
-#include "cluster/shared_state.h"
 #include "node/node.h"
+#include "supervision/shared_state.h"
 
 namespace supervisorring {
 

@@ -1,6 +1,7 @@
 #include "api/backup_database.h"
 
-#include "cluster/child_faults.h"
+#include "persistence/child_lists.h"
+#include "placement/child_faults.h"
 #include "store/postgres/statements.h"
 #include "supervisorring/external_format.h"
 #include "term/answer.h"

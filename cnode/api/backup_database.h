@@ -1,8 +1,8 @@
 // The requests of backup.h that read or write the store, when that is PostgreSQL.
 #pragma once
 
-#include "cluster/database.h"
 #include "node/node.h"
+#include "persistence/database.h"
 
 namespace supervisorring {
 

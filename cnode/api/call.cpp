@@ -98,28 +98,33 @@ class ChildCall final : public RetriedCall {
   std::optional<Ended> undecided_;  // its supervisor has yet to hear of the exit
 };
 
-Term may_repeat(const SupervisionState& state, const Term& name, const Term& pid) {
-  const SupervisorState* const sup = state.find(name);
+Term may_repeat(const Supervisors& supervisors, const AmbiguousExits& ambiguous_exits,
+                const Term& name, const Term& pid) {
+  const SupervisorState* const sup = supervisors.find(name);
   if (sup && sup->local && sup->local->id_of(pid)) return atom("not_yet");
-  return Term::boolean(!state.ambiguous_exits.contains(pid));
+  return Term::boolean(!ambiguous_exits.contains(pid));
 }
 
 }  // namespace
 
-void define_call(Node& node, const std::shared_ptr<SupervisionState>& state) {
-  node.define_function("supervisorring", "may_repeat", 2,
-                       [state](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
-                         done(may_repeat(*state, arguments[0], arguments[1]));
-                       });
+void define_call(Node& node, const Supervisors& supervisors, WhoOwns& who_owns,
+                 const AmbiguousExits& ambiguous_exits) {
+  node.define_function(
+      "supervisorring", "may_repeat", 2,
+      [&supervisors, &ambiguous_exits](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
+        done(may_repeat(supervisors, ambiguous_exits, arguments[0], arguments[1]));
+      });
   node.define_function("supervisorring", "call", 4,
-                       [state](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
+                       [&supervisors, &who_owns](ProcessContext& context,
+                                                 std::vector<Term> arguments, RpcDone done) {
                          const auto ms = arguments[3].as_int64();
                          if (!ms || *ms < 0) return done(RpcError{atom("error"), atom("badarg")});
                          const std::chrono::milliseconds timeout(*ms);
-                         const SupervisorState* const sup = state->find(arguments[0]);
+                         const SupervisorState* const sup = supervisors.find(arguments[0]);
                          std::unique_ptr<Process> call =
                              sup && sup->flags.on_demand
-                                 ? make_server_call(state, std::move(arguments), timeout, done)
+                                 ? make_server_call(supervisors, who_owns, std::move(arguments),
+                                                    timeout, done)
                                  : std::make_unique<ChildCall>(std::move(arguments), timeout, done);
                          if (!context.spawn(std::move(call), {}))
                            done(RpcError{atom("error"), atom("system_limit")});

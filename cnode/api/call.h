@@ -8,11 +8,12 @@
 // ended the child (node/ambiguous_exits.h). The answer is true, false or not_yet.
 #pragma once
 
-#include "cluster/shared_state.h"
+#include "node/ambiguous_exits.h"
 #include "node/node.h"
+#include "placement/supervisors.h"
 
 namespace supervisorring {
 
-void define_call(Node&, const std::shared_ptr<SupervisionState>&);
+void define_call(Node&, const Supervisors&, WhoOwns&, const AmbiguousExits&);
 
 }  // namespace supervisorring

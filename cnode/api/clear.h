@@ -8,11 +8,13 @@
 
 #include <memory>
 
-#include "cluster/shared_state.h"
 #include "node/node.h"
+#include "persistence/stores.h"
+#include "placement/connected_nodes.h"
 
 namespace supervisorring {
 
-void define_clear(Node&, const std::shared_ptr<SupervisionState>&);
+void define_clear(Node&, const MemberSettings&, const RingView&, const CurrentView&,
+                  ConnectedNodes&, Stores&);
 
 }  // namespace supervisorring

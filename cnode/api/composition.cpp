@@ -8,11 +8,11 @@
 #include "api/overview.h"
 #include "api/status.h"
 #include "beam/port_supervision.h"
-#include "cluster/nano_ring.h"
-#include "cluster/serverrings.h"
-#include "cluster/shared_state.h"
-#include "cluster/supervision.h"
+#include "member/nano_ring.h"
 #include "rules/peer_messages.h"
+#include "supervision/serverrings.h"
+#include "supervision/shared_state.h"
+#include "supervision/supervision.h"
 #include "supervisorring/exit_status.h"
 
 namespace supervisorring {
@@ -61,16 +61,16 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
       nano_ring(config.ring, view, hooks()),
       serverrings(runtime, std::move(config.serverrings)) {
   if (config.max_concurrent_starts > 0)
-    supervision.state()->max_starts = config.max_concurrent_starts;
-  if (config.max_paused) supervision.state()->max_paused = *config.max_paused;
+    supervision.state()->settings.max_starts = config.max_concurrent_starts;
+  if (config.max_paused) supervision.state()->settings.max_paused = *config.max_paused;
   nano_ring.add_to(node);
-  supervision.state()->migrate_timeout = config.migrate_timeout;
+  supervision.state()->settings.migrate_timeout = config.migrate_timeout;
   supervision.state()->leave_timeout = config.leave_timeout;
   supervision.state()->weights.set_own(config.weight);
-  supervision.state()->partitions = config.ring.partitions;
-  supervision.state()->cluster_size = config.cluster_size;
+  supervision.state()->settings.partitions = config.ring.partitions;
+  supervision.state()->settings.cluster_size = config.cluster_size;
   supervision.state()->connected.set_mode(config.join_mode);
-  supervision.state()->nano_ring = &nano_ring;
+  supervision.state()->settings.nano_ring = &nano_ring;
   ViewRecord views = config.views.value_or(ViewRecord{});
   // A member without a ring file is new to whichever ring it joins. Its epochs still grow.
   if (!config.ring.ring_file) views.voters = {}, views.installed = ViewNumber::none;
@@ -95,19 +95,19 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
 
 void Composition::Impl::start_maps() {
   SupervisionState& all = *supervision.state();
-  all.lists.set_copies(config.list_copies);
-  if (config.list_sync) all.lists.set_sync(config.list_copies);
-  const auto list = all.lists.start(std::exchange(config.children, {}), config.children_disk,
-                                    config.ring.seed + 1);
+  all.stores.lists.set_copies(config.list_copies);
+  if (config.list_sync) all.stores.lists.set_sync(config.list_copies);
+  const auto list = all.stores.lists.start(std::exchange(config.children, {}), config.children_disk,
+                                           config.ring.seed + 1);
   if (!list) node.log(LogLevel::error, "the list of children on disk is not used: " + list.error());
-  all.records.start(
+  all.stores.records.start(
       {config.states_disk, config.states_sync ? config.list_copies : 0, config.store_limits},
       config.ring.seed + 2);
 }
 
 void Composition::Impl::flush() const {
-  supervision.state()->lists.flush();
-  supervision.state()->records.replica().flush();
+  supervision.state()->stores.lists.flush();
+  supervision.state()->stores.records.replica().flush();
 }
 
 Supervision::Top Composition::Impl::top() {
@@ -182,9 +182,10 @@ void Composition::Impl::guard_said(ProcessContext& context, const Result<bool>& 
 }
 
 void Composition::Impl::define_functions() {
+  SupervisionState& all = *supervision.state();
   define_api(node, supervision.state());
   define_backup(node, supervision.state());
-  define_clear(node, supervision.state());
+  define_clear(node, all.settings, all.ring, all.views, all.connected, all.stores);
   node.define_function(
       "supervisorring", "join_connected", 0,
       [this](ProcessContext& context, std::vector<Term>, RpcDone done) {
@@ -198,7 +199,7 @@ void Composition::Impl::define_functions() {
           done(with_serverrings(status, std::move(rings)));
         });
       });
-  define_overview(node, supervision.state(),
+  define_overview(node, all.ring, all.supervisors, all.who_owns,
                   [this](ProcessContext& context) { return status(context); });
   node.define_function("supervisorring", "leave", 0, answer_leave(), Callers::operators);
   node.define_function("supervisorring", "leave", 1, answer_leave(), Callers::operators);
@@ -256,16 +257,16 @@ void Composition::looked_up(ProcessContext& context, std::vector<Term> members) 
   impl_->nano_ring.looked_up(context, std::move(members));
 }
 void Composition::list_written(ProcessContext& context, std::int64_t number) {
-  impl_->supervision.state()->lists.persisted(context, number);
+  impl_->supervision.state()->stores.lists.persisted(context, number);
 }
 void Composition::states_written(ProcessContext& context,
                                  const std::optional<store::DiskError>& error) {
-  impl_->supervision.state()->records.written(context, error);
+  impl_->supervision.state()->stores.records.written(context, error);
 }
 void Composition::flush() { impl_->flush(); }
 
 void Composition::from_database(ProcessContext& context, const sql::Event& event) {
-  impl_->supervision.state()->database->handle_event(context, event);
+  impl_->supervision.state()->stores.database->handle_event(context, event);
 }
 
 void Composition::record_fault(ProcessContext& context, const ChildFault& fault,
@@ -273,7 +274,7 @@ void Composition::record_fault(ProcessContext& context, const ChildFault& fault,
   SupervisionState& all = *impl_->supervision.state();
   all.faults.record(context, fault,
                     [&all, then = std::move(then)](ProcessContext&, const Term& result) {
-                      all.lists.flush();
+                      all.stores.lists.flush();
                       then(result.is_atom("ok"));
                     });
 }

@@ -10,16 +10,16 @@
 #include <vector>
 
 #include "beam/port_attach.h"
-#include "cluster/child_faults.h"
-#include "cluster/connected_nodes.h"
-#include "cluster/database.h"
-#include "cluster/replicated_lists.h"
-#include "cluster/supervisor_definition.h"
-#include "cluster/top_sup.h"
+#include "member/supervisor_definition.h"
 #include "node/node.h"
+#include "persistence/database.h"
+#include "persistence/replicated_lists.h"
+#include "placement/child_faults.h"
+#include "placement/connected_nodes.h"
 #include "ring/membership.h"
 #include "store/embedded/disk.h"
 #include "store/embedded/limits.h"
+#include "supervision/top_sup.h"
 #include "supervisorring/worker.h"
 #include "worker/native_process.h"
 

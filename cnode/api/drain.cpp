@@ -17,19 +17,20 @@ std::optional<std::optional<std::int64_t>> read_rate(const Term& options) {
 
 }  // namespace
 
-void define_drain(Node& node, std::shared_ptr<SupervisionState> state) {
-  const auto drain = [state](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
+void define_drain(Node& node, Draining& draining) {
+  const auto drain = [&draining](ProcessContext& context, std::vector<Term> arguments,
+                                 RpcDone done) {
     const auto rate = read_rate(arguments.empty() ? Term::nil() : arguments[0]);
     if (!rate) return done(RpcError{atom("error"), atom("badarg")});
-    done(state->draining.drain(context, *rate));
+    done(draining.drain(context, *rate));
   };
   node.define_function("supervisorring", "drain", 0, drain, Callers::operators);
   node.define_function("supervisorring", "drain", 1, drain, Callers::operators);
-  const auto cordon = [state](ProcessContext& context, std::vector<Term>, RpcDone done) {
-    done(state->draining.cordon(context));
+  const auto cordon = [&draining](ProcessContext& context, std::vector<Term>, RpcDone done) {
+    done(draining.cordon(context));
   };
-  const auto undrain = [state](ProcessContext& context, std::vector<Term>, RpcDone done) {
-    done(state->draining.undrain(context));
+  const auto undrain = [&draining](ProcessContext& context, std::vector<Term>, RpcDone done) {
+    done(draining.undrain(context));
   };
   node.define_function("supervisorring", "cordon", 0, cordon, Callers::operators);
   node.define_function("supervisorring", "undrain", 0, undrain, Callers::operators);

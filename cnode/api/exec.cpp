@@ -1,4 +1,5 @@
 #include "api/exec.h"
+#include "member/requests.h"
 
 namespace supervisorring {
 
@@ -48,10 +49,10 @@ class ExecProcess final : public Process {
   const RpcDone done_;
 };
 
-void exec(ProcessContext& context, const SupervisionState& state,
+void exec(ProcessContext& context, const Supervisors& supervisors,
           const std::vector<Term>& arguments, RpcDone done) {
   const Term& sup = arguments[0];
-  if (!state.find(sup))
+  if (!supervisors.find(sup))
     return done(RpcError{
         atom("exit"),
         tuple(atom("noproc"), tuple(atom("supervisorring"), atom("exec"), Term::list(arguments)))});
@@ -69,12 +70,12 @@ void exec(ProcessContext& context, const SupervisionState& state,
 
 }  // namespace
 
-void define_exec(Node& node, std::shared_ptr<SupervisionState> state) {
+void define_exec(Node& node, const Supervisors& supervisors) {
   for (const std::size_t arity : {3u, 4u, 5u}) {
     node.define_function(
         "supervisorring", "exec", arity,
-        [state](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
-          exec(context, *state, arguments, std::move(done));
+        [&supervisors](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
+          exec(context, supervisors, arguments, std::move(done));
         });
   }
 }

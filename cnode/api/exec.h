@@ -8,8 +8,8 @@
 
 #include <memory>
 
-#include "cluster/shared_state.h"
 #include "node/node.h"
+#include "placement/supervisors.h"
 
 namespace supervisorring {
 
@@ -17,6 +17,6 @@ inline constexpr std::int64_t kExecTimeoutMs = 30'000;
 inline constexpr std::int64_t kExecRetries = 3;
 inline constexpr std::int64_t kMaxExecTimeoutMs = 4'294'967'295;  // as in OTP's receive
 
-void define_exec(Node&, std::shared_ptr<SupervisionState>);
+void define_exec(Node&, const Supervisors&);
 
 }  // namespace supervisorring

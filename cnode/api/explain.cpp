@@ -5,9 +5,9 @@
 #include <unordered_set>
 
 #include "api/api.h"
-#include "cluster/failing_children.h"
-#include "cluster/node_names.h"
+#include "member/node_names.h"
 #include "rules/ring_plan.h"
+#include "supervision/failing_children.h"
 
 namespace supervisorring {
 
@@ -52,7 +52,7 @@ const char* why_not(const SupervisionState& state, const SupervisorState& sup, c
     return state.draining.is_cordoned(node) ? "cordoned" : "drained";
   if (!eligible.has(node))
     return state.who_owns.kind_of(node) == MemberKind::unknown ? "kind_unknown" : "members";
-  if (!state.other_store(node).empty()) return "other_store";
+  if (!state.stores.other_store(node).empty()) return "other_store";
   const bool is_self = node == state.ring.self();
   const PeerInfo* const peer = is_self ? nullptr : state.peer(node);
   if (is_self ? state.ring.leaving() : peer && peer->leaving) return "leaving";
@@ -90,7 +90,7 @@ std::variant<Term, RpcError> explain(ProcessContext& context, SupervisionState& 
   if (!sup->manager)
     return error_text(to_text(name, 200) + " has not started here yet" +
                       (sup->why.empty() ? "" : ": " + sup->why));
-  const Term failure = failure_of(state, *sup, id, context.time().now);
+  const Term failure = failure_of(state.faults, *sup, id, context.time().now);
   const Term node = sup->manager->waits_for(id, *state.who_owns.ring_of(*sup));
   if (node.is_atom())
     return error_text("child " + to_text(id, 200) + " of " + to_text(name, 200) + " waits for " +

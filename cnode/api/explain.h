@@ -15,7 +15,7 @@
 //     here => running | starting | restarting | stopping | terminated | none,
 //     pid => pid() | undefined, by => native | beam | none,
 //     doing => binary(), next_try_ms => integer() | none,
-//     failure => none | map()}                     see cluster/failing_children.h
+//     failure => none | map()}                     see supervision/failing_children.h
 //
 // plan([{with | without, Node}]) answers {error, Text} for a change that cannot be, else
 //
@@ -31,8 +31,8 @@
 
 #include <memory>
 
-#include "cluster/shared_state.h"
 #include "node/node.h"
+#include "supervision/shared_state.h"
 
 namespace supervisorring {
 

@@ -27,14 +27,18 @@ struct Owned {
 
 class Overview {
  public:
-  Overview(const Node& node, std::shared_ptr<SupervisionState> state,
-           std::function<Term(ProcessContext&)> status)
-      : node_(node), state_(std::move(state)), status_(std::move(status)) {}
+  Overview(const Node& node, const RingView& ring, const Supervisors& supervisors,
+           const WhoOwns& who_owns, std::function<Term(ProcessContext&)> status)
+      : node_(node),
+        ring_(ring),
+        supervisors_(supervisors),
+        who_owns_(who_owns),
+        status_(std::move(status)) {}
 
   Term look(ProcessContext& context) {
     Counts owned, moving;
     std::size_t failing = 0;
-    for (const auto& [name, sup] : state_->supervisors) {
+    for (const auto& [name, sup] : supervisors_) {
       if (!sup->manager) continue;
       for (const auto& [node, count] : owned_of(name, *sup->manager, context.time().now))
         owned[node] += count;
@@ -62,9 +66,9 @@ class Overview {
 
   Term kinds() const {
     std::vector<Term::Pair> kinds;
-    for (const Term& node : state_->ring.nodes()) {
+    for (const Term& node : ring_.nodes()) {
       const char* name = "unknown";
-      switch (state_->who_owns.kind_of(node)) {
+      switch (who_owns_.kind_of(node)) {
         case MemberKind::native: name = "native"; break;
         case MemberKind::beam: name = "beam"; break;
         case MemberKind::foreign: name = "foreign"; break;
@@ -86,7 +90,9 @@ class Overview {
   }
 
   const Node& node_;
-  const std::shared_ptr<SupervisionState> state_;
+  const RingView& ring_;
+  const Supervisors& supervisors_;
+  const WhoOwns& who_owns_;
   const std::function<Term(ProcessContext&)> status_;
   std::unordered_map<std::string, Owned> owned_;
 };
@@ -97,11 +103,11 @@ bool has_text(const Term& id, std::string_view text) {
   return to_text(id, 300).find(text) != std::string::npos;
 }
 
-Term find_children(const SupervisionState& state, const std::string& text) {
+Term find_children(const Supervisors& supervisors, const std::string& text) {
   std::vector<Term> found;
   std::size_t total = 0;
   const IdReadings typed = read_id_both_ways(text);
-  for (const auto& [name, sup] : state.supervisors) {
+  for (const auto& [name, sup] : supervisors) {
     if (!sup->manager) continue;
     for (const Term& id : sup->manager->known_ids(kMaxPlanned)) {
       if (!(id == typed.erlang || id == typed.elixir || has_text(id, text)) || ++total > kMaxFound)
@@ -116,18 +122,19 @@ Term find_children(const SupervisionState& state, const std::string& text) {
 
 }  // namespace
 
-void define_overview(Node& node, std::shared_ptr<SupervisionState> state,
-                     std::function<Term(ProcessContext&)> status) {
-  const auto overview = std::make_shared<Overview>(node, state, std::move(status));
+void define_overview(Node& node, const RingView& ring, const Supervisors& supervisors,
+                     const WhoOwns& who_owns, std::function<Term(ProcessContext&)> status) {
+  const auto overview =
+      std::make_shared<Overview>(node, ring, supervisors, who_owns, std::move(status));
   node.define_function("supervisorring", "overview", 0,
                        [overview](ProcessContext& context, std::vector<Term>, RpcDone done) {
                          done(overview->look(context));
                        });
   node.define_function("supervisorring", "find_children", 1,
-                       [state](ProcessContext&, std::vector<Term> a, RpcDone done) {
+                       [&supervisors](ProcessContext&, std::vector<Term> a, RpcDone done) {
                          const auto text = a[0].as_text();
                          if (!text) return done(RpcError{atom("error"), atom("badarg")});
-                         done(find_children(*state, *text));
+                         done(find_children(supervisors, *text));
                        });
 }
 

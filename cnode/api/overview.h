@@ -16,8 +16,8 @@
 #include <functional>
 #include <memory>
 
-#include "cluster/shared_state.h"
 #include "node/node.h"
+#include "placement/supervisors.h"
 
 namespace supervisorring {
 
@@ -25,7 +25,7 @@ inline constexpr std::size_t kMaxFound = 50;
 // Who owns the children is counted anew when the ring changes, and else so many children a second.
 inline constexpr std::size_t kCountedASecond = 10'000;
 
-void define_overview(Node&, std::shared_ptr<SupervisionState>,
+void define_overview(Node&, const RingView&, const Supervisors&, const WhoOwns&,
                      std::function<Term(ProcessContext&)> status);
 
 }  // namespace supervisorring

@@ -1,6 +1,7 @@
 #include "api/resolve_id.h"
 
 #include "api/explain.h"
+#include "term/answer.h"
 #include "term/typed_id.h"
 
 namespace supervisorring {
@@ -48,11 +49,11 @@ Term resolve_typed_id(const SupervisorState* sup, const std::string& text) {
 
 }  // namespace
 
-void define_resolve_id(Node& node, const std::shared_ptr<SupervisionState>& state) {
-  const auto resolve = [state](ProcessContext&, const std::vector<Term>& arguments,
-                               const RpcDone& done) {
+void define_resolve_id(Node& node, const Supervisors& supervisors) {
+  const auto resolve = [&supervisors](ProcessContext&, const std::vector<Term>& arguments,
+                                      const RpcDone& done) {
     if (!arguments[1].is_binary()) return done(RpcError{atom("error"), atom("badarg")});
-    done(resolve_typed_id(state->find(arguments[0]), std::string(arguments[1].bytes())));
+    done(resolve_typed_id(supervisors.find(arguments[0]), std::string(arguments[1].bytes())));
   };
   node.define_function("supervisorring", "resolve_id", 2, resolve);
 }

@@ -7,11 +7,11 @@
 
 #include <memory>
 
-#include "cluster/shared_state.h"
 #include "node/node.h"
+#include "placement/supervisors.h"
 
 namespace supervisorring {
 
-void define_resolve_id(Node&, const std::shared_ptr<SupervisionState>&);
+void define_resolve_id(Node&, const Supervisors&);
 
 }  // namespace supervisorring

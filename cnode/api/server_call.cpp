@@ -9,11 +9,12 @@ namespace {
 
 class ServerCall final : public RetriedCall {
  public:
-  ServerCall(std::shared_ptr<SupervisionState> all, std::vector<Term> arguments,
+  ServerCall(const Supervisors& supervisors, WhoOwns& who_owns, std::vector<Term> arguments,
              std::chrono::milliseconds timeout, RpcDone done)
       : RetriedCall(std::move(arguments), std::min(timeout, kLongestTimeout), kFirstPause,
                     std::move(done)),
-        all_(std::move(all)) {}
+        supervisors_(supervisors),
+        who_owns_(who_owns) {}
 
   void started(ProcessContext& context) override {
     key_ = context.make_ref();
@@ -28,7 +29,7 @@ class ServerCall final : public RetriedCall {
   static constexpr Duration kFirstPause = std::chrono::milliseconds(2);
 
   void attempt(ProcessContext& context) override {
-    const auto owner = all_->who_owns.owner_of(*all_->find(arguments_[0]), arguments_[1]);
+    const auto owner = who_owns_.owner_of(*supervisors_.find(arguments_[0]), arguments_[1]);
     if (!owner.node) return again(context);
     context.call(tuple(arguments_[0], *owner.node), tuple(atom("activate"), arguments_[1]),
                  {left(context)}, [this](ProcessContext& own, const CallResult& answer) {
@@ -61,17 +62,18 @@ class ServerCall final : public RetriedCall {
                  });
   }
 
-  const std::shared_ptr<SupervisionState> all_;
+  const Supervisors& supervisors_;
+  WhoOwns& who_owns_;
   Term key_, expires_;
   bool was_sent_ = false;
 };
 
 }  // namespace
 
-std::unique_ptr<Process> make_server_call(std::shared_ptr<SupervisionState> all,
+std::unique_ptr<Process> make_server_call(const Supervisors& supervisors, WhoOwns& who_owns,
                                           std::vector<Term> arguments,
                                           std::chrono::milliseconds timeout, RpcDone done) {
-  return std::make_unique<ServerCall>(std::move(all), std::move(arguments), timeout,
+  return std::make_unique<ServerCall>(supervisors, who_owns, std::move(arguments), timeout,
                                       std::move(done));
 }
 

@@ -5,15 +5,14 @@
 #include <memory>
 #include <vector>
 
-#include "cluster/shared_state.h"
 #include "node/node.h"
+#include "placement/supervisors.h"
 
 namespace supervisorring {
 
 // The process activates the child, and repeats the request under one id until it has an answer.
 // `arguments` are those of supervisorring:call/4.
-std::unique_ptr<Process> make_server_call(std::shared_ptr<SupervisionState>,
-                                          std::vector<Term> arguments,
+std::unique_ptr<Process> make_server_call(const Supervisors&, WhoOwns&, std::vector<Term> arguments,
                                           std::chrono::milliseconds timeout, RpcDone done);
 
 }  // namespace supervisorring

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
-#include "cluster/failing_children.h"
+#include "supervision/failing_children.h"
 #include "supervisorring/version.h"
 
 namespace supervisorring {
@@ -50,7 +50,7 @@ Term history_of(const ChildManager::History& history) {
 Term status_of(const SupervisionState& state, const SupervisorState& sup, Instant now) {
   const auto count = [](std::size_t n) { return Term::unsigned_integer(n); };
   const ChildManager::Status moves = sup.manager ? sup.manager->status() : ChildManager::Status{};
-  Failures failures = failures_of(state, sup, kMaxPendingInStatus, now);
+  Failures failures = failures_of(state.faults, sup, kMaxPendingInStatus, now);
   return Term::map(
       {{atom("name"), sup.name},
        {atom("state"), atom(phase_name(sup.phase))},
@@ -100,7 +100,7 @@ Term other_partitions(const SupervisionState& state) {
     const PeerInfo* peer = state.peer(node);
     if (!peer || (!peer->hello && !peer->legacy)) continue;
     const Term policy = peer->hello ? peer->hello->partitions : atom("keep_all");
-    if (policy != atom(name_of(state.partitions))) out.push_back(node);
+    if (policy != atom(name_of(state.settings.partitions))) out.push_back(node);
   }
   return Term::list(std::move(out));
 }
@@ -120,7 +120,7 @@ Term saved_of(const store::Replica& replica) {
 
 Term catching_up(const SupervisionState& state) {
   if (!state.views.is_catching_up()) return atom("false");
-  const auto progress = state.records.progress();
+  const auto progress = state.stores.records.progress();
   const auto [source, copied, total] = progress.value_or(store::CopyProgress{});
   const std::string note = !progress        ? "it compares its data with that of the other members"
                            : source.empty() ? kNoSourceRemedy
@@ -138,12 +138,12 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
   for (const auto& [name, sup] : state.supervisors)
     supervisors.push_back(status_of(state, *sup, context.time().now));
   std::vector<Term::Pair> peers;
-  for (const auto& [node, peer] : state.peers)
+  for (const auto& [node, peer] : state.peers.connected)
     peers.emplace_back(node,
                        peer.hello ? peer.hello->kind : atom(peer.legacy ? "legacy" : "unknown"));
   std::vector<Term> left;
   std::ranges::copy_if(state.ring.nodes(), std::back_inserter(left),
-                       [&](const Term& node) { return state.has_left(node); });
+                       [&](const Term& node) { return state.peers.has_left(node); });
   std::vector<Term> drained, cordoned;
   for (const Term& node : state.draining.in_effect())
     (state.draining.is_cordoned(node) ? cordoned : drained).push_back(node);
@@ -168,7 +168,7 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
                    {atom("rate"), state.move_rate.limited() ? integer(*state.move_rate.a_second())
                                                             : atom("none")},
                    {atom("note"), Term::binary(state.draining.note())}})},
-       {atom("partitions"), atom(name_of(state.partitions))},
+       {atom("partitions"), atom(name_of(state.settings.partitions))},
        {atom("minority"), Term::boolean(state.ring.minority())},
        {atom("other_partitions"), other_partitions(state)},
        {atom("guarantees"), atom(state.views.view()                ? "fenced"
@@ -177,13 +177,13 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
        {atom("view"), to_term(state.views.view() ? state.views.view()->number : ViewNumber::none)},
        {atom("voters"), to_term(state.views.voters().changing() ? state.views.voters().previous
                                                                 : state.views.voters().current)},
-       {atom("store"), atom(state.database             ? "postgres"
-                            : state.records.has_disk() ? "embedded"
-                                                       : "memory")},
+       {atom("store"), atom(state.stores.database             ? "postgres"
+                            : state.stores.records.has_disk() ? "embedded"
+                                                              : "memory")},
        {atom("states_dropped"), Term::unsigned_integer(state.dropped.count())},
        {atom("otp"), integer(otp_of_hash_format(state.ring.format()))},
        {atom("supervisors"), Term::list(std::move(supervisors))},
-       {atom("saved"), saved_of(state.records.replica())},
+       {atom("saved"), saved_of(state.stores.records.replica())},
        {atom("catching_up"), catching_up(state)},
        {atom("stuck"), stuck_of(state, context.time().now)},
        {atom("calls"), durations_term(state.native.calls())},
@@ -227,11 +227,12 @@ Term unwritten(const Node& node, const ProgramStatus& program) {
 
 std::vector<UnwrittenFile> unwritten_maps(const SupervisionState& state) {
   std::vector<UnwrittenFile> files;
-  if (const auto& failure = state.lists.disk_failure())
+  if (const auto& failure = state.stores.lists.disk_failure())
     files.push_back({"children.db", failure->why, failure->since});
-  if (const auto& failure = state.records.replica().disk().failure())
+  if (const auto& failure = state.stores.records.replica().disk().failure())
     files.push_back({"states.db", failure->error.text, failure->since});
-  if (const auto& outage = state.database ? state.database->session.outage() : std::nullopt)
+  if (const auto& outage =
+          state.stores.database ? state.stores.database->session.outage() : std::nullopt)
     files.push_back({"PostgreSQL", "PostgreSQL is not available: " + outage->why, outage->since});
   return files;
 }

@@ -4,9 +4,9 @@
 
 #include <string>
 
-#include "cluster/shared_state.h"
 #include "node/node.h"
 #include "ring/consistent_hash.h"
+#include "supervision/shared_state.h"
 
 namespace supervisorring {
 
@@ -22,7 +22,7 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 //                       members => all | native | beam | [Node], members_note => binary(),
 //                       progress => binary(), pending => [{Id, Text}],
 //                       restarting, quarantined,  how many children cannot start
-//                       failures => [map()]}],    see cluster/failing_children.h
+//                       failures => [map()]}],    see supervision/failing_children.h
 //     store => embedded | memory | postgres,
 //     saved => #{states, bytes, damaged, repaired, damage},  the embedded store
 //     catching_up => false | #{copied, total, note},

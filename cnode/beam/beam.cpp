@@ -12,9 +12,9 @@ Beam::Beam(Node& node, const PortAttach& attach)
   for (const auto& [key, value] : attach.kept) kept_.insert_or_assign(key, value);
 }
 
-std::unique_ptr<ChildHost> Beam::children_of(LocalSup& local, std::shared_ptr<SupervisionState> all,
+std::unique_ptr<ChildHost> Beam::children_of(LocalSup& local, const WorkerRegistry& workers,
                                              std::shared_ptr<SupervisorState> sup) {
-  return std::make_unique<BeamChildren>(*this, local, std::move(all), std::move(sup));
+  return std::make_unique<BeamChildren>(*this, local, workers, std::move(sup));
 }
 
 std::unique_ptr<JoinGuard> Beam::join_guard(std::shared_ptr<SupervisionState> all, const Term& from,

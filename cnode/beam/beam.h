@@ -1,4 +1,4 @@
-// Beam: the host of a program that runs beside a BEAM (cluster/host.h).
+// Beam: the host of a program that runs beside a BEAM (member/host.h).
 //
 // The BEAM starts the children. It also keeps the *estate*: what a successor of this program takes
 // over when it attaches (port_attach.h). An entry of the estate changes in the same frame as the
@@ -16,7 +16,7 @@
 //   {sent, Tag}           the member that was asked for the change of the request Tag
 //   view                  the last view that was installed
 //   {handoff, Sup, Id}    stopping, or a commit that has no answer yet (handoff/source.h)
-//   {offered, Sup, Id}    the older member that may run a blank instance (cluster/older_members.h)
+//   {offered, Sup, Id}    the older member that may run a blank instance (compat/older_members.h)
 //   {lineage, Sup, Id}    the checkpoints that the instance here has read or merged
 //   checkpoint_lives      the lives of the map in which this member has written, the newest first
 #pragma once
@@ -25,15 +25,16 @@
 #include <vector>
 
 #include "beam/port_attach.h"
-#include "cluster/host.h"
+#include "member/host.h"
 #include "node/node.h"
 #include "rules/supervisor.h"
+#include "supervision/child_host.h"
 
 namespace supervisorring {
 
 class BeamChildren;
 
-class Beam : public Host {
+class Beam : public Host, public HostFactory {
  public:
   Beam(Node& node, const PortAttach& attach);
 
@@ -61,7 +62,7 @@ class Beam : public Host {
 
   // ---- as a Host ----------------------------------------------------------------------------
   MemberKind kind() const override { return MemberKind::beam; }
-  std::unique_ptr<ChildHost> children_of(LocalSup&, std::shared_ptr<SupervisionState>,
+  std::unique_ptr<ChildHost> children_of(LocalSup&, const WorkerRegistry&,
                                          std::shared_ptr<SupervisorState>) override;
   std::unique_ptr<JoinGuard> join_guard(std::shared_ptr<SupervisionState>, const Term& from,
                                         std::vector<Term> members) override;

@@ -19,9 +19,9 @@ std::chrono::seconds wall_second(Instant at, const Time& time) {
 
 // ---- taking over ----------------------------------------------------------------------------
 
-BeamChildren::BeamChildren(Beam& beam, LocalSup& local, std::shared_ptr<SupervisionState> all,
+BeamChildren::BeamChildren(Beam& beam, LocalSup& local, const WorkerRegistry& workers,
                            std::shared_ptr<SupervisorState> sup)
-    : ChildHost(local), beam_(beam), all_(std::move(all)), sup_(std::move(sup)) {
+    : ChildHost(local), beam_(beam), workers_(workers), sup_(std::move(sup)) {
   beam_.children.insert_or_assign(sup_->name, this);
 }
 
@@ -146,7 +146,7 @@ void BeamChildren::changed(ProcessContext& context) {
 // ---- starting -------------------------------------------------------------------------------
 
 bool BeamChildren::start(ProcessContext&, const SupStart& start, Role role) {
-  if (all_->can_start(*start.spec)) return false;
+  if (has_class_for(workers_, *start.spec)) return false;
   if (role == Role::candidate) {
     beam_.order(tuple(atom("start_candidate"), sup_->name, Term::unsigned_integer(start.token),
                       start.spec->id, atom("keeper"), to_wire(*start.spec)));

@@ -1,4 +1,4 @@
-// BeamChildren: the children of one local supervisor beside a BEAM (cluster/host.h).
+// BeamChildren: the children of one local supervisor beside a BEAM (supervision/child_host.h).
 //
 // A BEAM child runs on the BEAM, held by a keeper. A C++ child runs here, and a proxy on the BEAM
 // stands for it. A local supervisor that starts takes over what this program's predecessor left.
@@ -7,14 +7,13 @@
 #include <unordered_map>
 
 #include "beam/beam.h"
-#include "cluster/local_sup.h"
+#include "supervision/local_sup.h"
 
 namespace supervisorring {
 
 class BeamChildren : public ChildHost {
  public:
-  BeamChildren(Beam&, LocalSup&, std::shared_ptr<SupervisionState>,
-               std::shared_ptr<SupervisorState>);
+  BeamChildren(Beam&, LocalSup&, const WorkerRegistry&, std::shared_ptr<SupervisorState>);
   ~BeamChildren() override;
 
   void started(ProcessContext&) override;
@@ -41,7 +40,7 @@ class BeamChildren : public ChildHost {
   void end_proxy(const Term& started);
 
   Beam& beam_;
-  const std::shared_ptr<SupervisionState> all_;
+  const WorkerRegistry& workers_;
   const std::shared_ptr<SupervisorState> sup_;
   std::unordered_map<StartToken, NativeStart> awaiting_proxy_;
   std::unordered_map<Term, Term> proxies_;  // the last proxy of each registered name

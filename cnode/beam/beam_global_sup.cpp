@@ -1,8 +1,8 @@
 #include "beam/beam_global_sup.h"
 
 #include "beam/beam.h"
-#include "cluster/local_sup.h"
-#include "cluster/manager_process.h"
+#include "supervision/local_sup.h"
+#include "supervision/manager_process.h"
 
 namespace supervisorring {
 

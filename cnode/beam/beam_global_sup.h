@@ -9,8 +9,8 @@
 #include <optional>
 
 #include "beam/beam.h"
-#include "cluster/shared_state.h"
 #include "node/process.h"
+#include "supervision/shared_state.h"
 
 namespace supervisorring {
 

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "beam/beam.h"
-#include "cluster/join_guard.h"
+#include "supervision/join_guard.h"
 
 namespace supervisorring {
 

@@ -1,8 +1,8 @@
 #include "beam/port_requests.h"
 
-#include "cluster/change_request.h"
-#include "cluster/failing_children.h"
-#include "cluster/local_sup.h"
+#include "supervision/change_request.h"
+#include "supervision/failing_children.h"
+#include "supervision/local_sup.h"
 #include "term/answer.h"
 
 namespace supervisorring {
@@ -89,7 +89,9 @@ void PortRequests::handle_change(ProcessContext& context, const Term& id, const 
   const auto changed = [this, id](ProcessContext&, const Term& result) {
     answer(id, ok_answer(result));
   };
-  if (change_without_owner(context, *state_, *sup, change.request, changed)) return;
+  if (change_without_owner(context, state_->who_owns, state_->views, state_->faults,
+                           state_->stores.store, *sup, change.request, changed))
+    return;
   if (!owner.node)
     return answer(
         id, owner.why.is_tuple() ? ok_answer(error_answer(owner.why)) : error_answer(owner.why));
@@ -114,7 +116,7 @@ void PortRequests::change_there(ProcessContext& context, const Change& change, c
   const bool again = beam_.kept(sent_key(change.id)) != nullptr;
   beam_.keep(sent_key(change.id), owner);
   const Term request = state_->asked_by_user(owner, change.request);
-  request_change(context, *state_, change.sup, owner, request,
+  request_change(context, state_->peers, state_->views.view(), change.sup, owner, request,
                  [this, id = change.id, again](ProcessContext&, const Term& result) {
                    answer(id, tuple(atom(again ? "again" : "ok"), result));
                    beam_.unkeep(sent_key(id));

@@ -10,8 +10,8 @@
 #include <memory>
 
 #include "beam/beam.h"
-#include "cluster/shared_state.h"
-#include "cluster/supervision.h"
+#include "supervision/shared_state.h"
+#include "supervision/supervision.h"
 
 namespace supervisorring {
 

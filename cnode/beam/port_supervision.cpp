@@ -4,9 +4,9 @@
 
 #include "beam/beam_children.h"
 #include "beam/beam_global_sup.h"
-#include "cluster/local_sup.h"
-#include "cluster/manager_process.h"
-#include "cluster/native_gate.h"
+#include "supervision/local_sup.h"
+#include "supervision/manager_process.h"
+#include "supervision/native_gate.h"
 
 namespace supervisorring {
 
@@ -53,7 +53,7 @@ PortSupervision::PortSupervision(Node& node, Supervision& supervision,
       leave_(std::move(leave)),
       beam_(node, *attach_),
       requests_(node, beam_, supervision.state(), leave_) {
-  supervision_.state()->host = &beam_;
+  supervision_.state()->set_host(beam_, beam_);
   before_ = kept_sets(*attach_);
   node.stand_in(atom("Elixir.NanoRing"), attach_->nano_ring);
   node.stand_in(kSuperSupName, attach_->super_sup);
@@ -131,7 +131,8 @@ void PortSupervision::define(ProcessContext& context, PortSupervisor given, bool
   sup->flags = good->flags;
   sup->static_children = std::move(good->children);
   sup->handlers = std::move(good->handlers);
-  sup->list = make_child_list(*sup, *state);
+  sup->list = make_child_list(sup->definition, sup->handlers, *state->settings.host,
+                              state->stores.children);
   beam_.takeover.insert_or_assign(name, std::move(given.children));
   if (taken_over) {
     sup->owners.told_kind = Owners::Told::unknown;  // what the predecessor has told the BEAM
@@ -139,7 +140,7 @@ void PortSupervision::define(ProcessContext& context, PortSupervisor given, bool
       sup->owners.previous =
           kept->is_atom("all") ? OwnerSet{} : OwnerSet{OwnerSet::Kind::listed, sorted(*kept)};
   }
-  state->supervisors.insert_or_assign(std::string(name.atom_name()), sup);
+  state->supervisors.by_name.insert_or_assign(std::string(name.atom_name()), sup);
   beam_.stand_in(name_of_global_sup(name), given.global);
   beam_.stand_in(name, given.local);
   beam_.stand_in(name_of_child_manager(name), given.manager);
@@ -242,7 +243,7 @@ void PortSupervision::handle_input(ProcessContext& context, const Term& input) {
   if (input.is_tagged("leave", 3)) return handle_leave(context, input);
   if (input.is_tagged("handoff_done", 4)) return handle_handoff_done(context, input);
   if (input.is_tagged("older", 2))
-    return void(pass_to_adapter(context, *supervision_.state(), input[1]));
+    return void(pass_to_adapter(context, supervision_.state()->supervisors, input[1]));
   context.log(LogLevel::error, "the port: expected an input, got " + to_text(input, 300));
 }
 

@@ -12,9 +12,9 @@
 
 #include "beam/beam.h"
 #include "beam/port_requests.h"
-#include "cluster/supervision.h"
 #include "node/node.h"
 #include "ring/membership.h"
+#include "supervision/supervision.h"
 
 namespace supervisorring {
 

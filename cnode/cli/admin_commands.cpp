@@ -9,8 +9,8 @@
 #include "cli/explain_view.h"
 #include "cli/fields.h"
 #include "cli/status_view.h"
-#include "cluster/supervisor_definition.h"
 #include "http/site.h"
+#include "member/supervisor_definition.h"
 #include "term/typed_id.h"
 
 namespace supervisorring {

@@ -5,7 +5,7 @@
 #include <ostream>
 
 #include "cli/admin_client.h"
-#include "cluster/supervisor_definition.h"
+#include "member/supervisor_definition.h"
 
 namespace supervisorring {
 namespace {

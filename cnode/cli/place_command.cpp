@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/supervisor_definition.h"
 #include "io/node_name.h"
+#include "member/supervisor_definition.h"
 #include "ring/consistent_hash.h"
 #include "term/typed_id.h"
 

@@ -9,8 +9,8 @@
 #include <cstdlib>
 #include <iostream>
 
-#include "cluster/supervisor_definition.h"
 #include "io/file_descriptor.h"
+#include "member/supervisor_definition.h"
 
 namespace supervisorring {
 namespace {

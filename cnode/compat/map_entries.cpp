@@ -2,8 +2,8 @@
 
 #include <cstring>
 
+#include "member/keys.h"
 #include "ownership/view.h"
-#include "persistence/keys.h"
 #include "replica/limits.h"
 #include "supervisorring/external_format.h"
 

@@ -1,6 +1,6 @@
 // How members of 38723a3 and 6ea0628 fetch from this one: recent changes, or else the whole map.
 #include "compat/map_protocol.h"
-#include "persistence/keys.h"
+#include "member/keys.h"
 #include "replica/limits.h"
 
 namespace supervisorring::compat {

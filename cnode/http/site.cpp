@@ -3,9 +3,9 @@
 #include <charconv>
 #include <span>
 
-#include "cluster/supervisor_definition.h"
 #include "http/json.h"
 #include "http/page.h"
+#include "member/supervisor_definition.h"
 
 namespace supervisorring {
 namespace {

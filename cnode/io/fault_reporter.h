@@ -1,8 +1,8 @@
 // FaultReporter: what a node does, at best effort, between the fault of a C++ child and its end.
 //
 // It writes the file `crash`. Then the node's thread logs the child's last lines and the crash
-// line, and records the fault in the store (cluster/child_faults.h). If the store acknowledges that
-// in time, the file is removed again.
+// line, and records the fault in the store (placement/child_faults.h). If the store acknowledges
+// that in time, the file is removed again.
 #pragma once
 
 #include <mutex>

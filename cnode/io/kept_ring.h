@@ -10,11 +10,11 @@
 #include <string>
 #include <vector>
 
-#include "cluster/child_faults.h"
 #include "io/data_directory.h"
 #include "io/map_file.h"
 #include "io/state_file.h"
 #include "ownership/view.h"
+#include "placement/child_faults.h"
 #include "ring/ring_file.h"
 #include "supervisorring/worker.h"
 

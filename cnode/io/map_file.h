@@ -12,8 +12,8 @@
 #include <thread>
 #include <variant>
 
-#include "cluster/shared_map.h"
 #include "io/sqlite.h"
+#include "persistence/shared_map.h"
 
 namespace supervisorring {
 

@@ -46,7 +46,7 @@ struct PeerHello {
   // could send one in its name.
   Term key = {};
   // The map with all of this as it came, or what else is to be in it: entries of topics, which the
-  // peer process does not read (cluster/peer_topic.h).
+  // peer process does not read (member/peer_topic.h).
   Term entries = Term::map({});
   bool is_of_first_release = false;  // bc717d0, which knows no keys
 

@@ -7,7 +7,7 @@
 #include <csignal>
 
 #include "io/kept_ring.h"
-#include "persistence/keys.h"
+#include "member/keys.h"
 #include "ring_of_two.h"
 #include "store/embedded/replica.h"
 

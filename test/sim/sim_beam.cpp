@@ -5,8 +5,8 @@
 
 #include "beam/port_supervision.h"
 #include "beam_shim.h"
-#include "cluster/shared_state.h"
 #include "dist/frame.h"
+#include "supervision/shared_state.h"
 #include "worker/inline_worker_pool.h"
 
 namespace supervisorring::sim {

@@ -10,7 +10,7 @@
 #include <optional>
 #include <vector>
 
-#include "cluster/replicated_lists.h"
+#include "persistence/replicated_lists.h"
 
 namespace supervisorring::sim {
 

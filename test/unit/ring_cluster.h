@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-#include "cluster/nano_ring.h"
+#include "member/nano_ring.h"
 #include "ring_test_kit.h"
 #include "sim_legacy.h"
 #include "sim_network.h"

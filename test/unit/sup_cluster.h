@@ -10,8 +10,8 @@
 
 #include "api/api.h"
 #include "api/status.h"
-#include "cluster/supervision.h"
 #include "sim_network.h"
+#include "supervision/supervision.h"
 #include "worker/inline_worker_pool.h"
 
 namespace supervisorring::sup_test {
@@ -96,8 +96,8 @@ class SupCluster : public testing::Test {
                            gave_up.push_back(name);
                          }});
     const std::uint64_t seed = 2 * (members.size() + retired.size());
-    m.supervision->state()->records.start({}, seed);
-    EXPECT_TRUE(m.supervision->state()->lists.start({}, nullptr, seed + 1));
+    m.supervision->state()->stores.records.start({}, seed);
+    EXPECT_TRUE(m.supervision->state()->stores.lists.start({}, nullptr, seed + 1));
     define_api(node, m.supervision->state());
     if (define) define(m);
     net.start(name);

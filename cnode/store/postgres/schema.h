@@ -23,7 +23,8 @@ inline constexpr const char* kConfigure = R"(
                     coalesce(nullif(current_setting('synchronous_commit'), 'off'), 'on'), false))";
 
 // `name` is {Supervisor, Id}. It, `spec`, `part` and `state` are in the external term format.
-// `claim` and `hop` are described in cluster/database_store.h, `repeats` in rules/start_attempt.h.
+// `claim` and `hop` are described in persistence/database_store.h, `repeats` in
+// rules/start_attempt.h.
 inline constexpr const char* kCreateTables = R"(
   do $$
   declare

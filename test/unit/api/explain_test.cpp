@@ -111,7 +111,8 @@ TEST_F(Explained, AMemberWithAnotherStoreIsNotJoining) {
   add_with("d@h", counters(30));
   for (const auto& name : {"a@h", "b@h", "c@h"}) set_ring(name, {"a@h", "b@h", "c@h", "d@h"});
   wait(std::chrono::seconds(1));
-  members.at("a@h")->supervision->state()->peers.at(atom("d@h")).store = binary("another");
+  members.at("a@h")->supervision->state()->peers.connected.at(atom("d@h")).store =
+      binary("another");
   EXPECT_EQ(at(explain("a@h", T("c1")), "excluded"), T("[{'d@h', other_store}]"));
 }
 

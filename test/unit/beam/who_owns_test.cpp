@@ -1,4 +1,4 @@
-// What a BEAM is told of a supervisor whose children belong to some members (cluster/who_owns.h),
+// What a BEAM is told of a supervisor whose children belong to some members (placement/who_owns.h),
 // and which of its starts are refused.
 #include "port_fixture.h"
 

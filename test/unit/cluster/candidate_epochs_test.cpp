@@ -16,7 +16,7 @@ TEST_F(CandidateEpochs, OneThatIsGrantedAfterTheAdoptionBelongsToTheHolder) {
     if (owner("a@h", spec.id) == "a@h") child.id = spec.id;
   std::vector<Term> epochs;
   const auto claim = [&](ProcessContext& context) {
-    state->checkpoints.claim_epoch(
+    state->stores.checkpoints.claim_epoch(
         context, child, Role::candidate,
         [&](ProcessContext&, const Term& answer) { epochs.push_back(answer); });
   };
@@ -25,10 +25,10 @@ TEST_F(CandidateEpochs, OneThatIsGrantedAfterTheAdoptionBelongsToTheHolder) {
   ASSERT_TRUE(net.run_until([&] { return !state->views.is_active(); }, std::chrono::seconds(1)));
   net.run("a@h", [&](ProcessContext& context) {
     claim(context);
-    state->checkpoints.adopt(context, child, Term(), Term());
+    state->stores.checkpoints.adopt(context, child, Term(), Term());
   });
   wait(std::chrono::seconds(1));
-  const auto saved = state->checkpoints.states_of(child.supervisor);
+  const auto saved = state->stores.checkpoints.states_of(child.supervisor);
   ASSERT_EQ(epochs.size(), 1u);
   EXPECT_FALSE(saved->is_outranked(child.id));
 

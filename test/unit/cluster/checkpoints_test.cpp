@@ -1,6 +1,6 @@
-// What children save (cluster/checkpoints.h), on whole members. Lives with kills: ringsim --class
-// killed.
-#include "cluster/checkpoints.h"
+// What children save (persistence/checkpoints.h), on whole members. Lives with kills: ringsim
+// --class killed.
+#include "persistence/checkpoints.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "cluster/child_faults.h"
+#include "placement/child_faults.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // What a node asks the other members before it joins their ring.
-#include "cluster/local_sup.h"
 #include "sup_cluster.h"
+#include "supervision/local_sup.h"
 
 namespace supervisorring {
 namespace {
@@ -10,7 +10,7 @@ using sup_test::kB;
 class JoinGuardOverErpc : public SupCluster {
  protected:
   // It executes the verbs of a handoff by saying that they are done.
-  struct Beam : Host {
+  struct Beam : Host, HostFactory {
     struct Children : ChildHost {
       Children(LocalSup& local, Beam& of, std::shared_ptr<SupervisorState> state)
           : ChildHost(local), beam(of), sup(std::move(state)) {}
@@ -27,7 +27,7 @@ class JoinGuardOverErpc : public SupCluster {
       const std::shared_ptr<SupervisorState> sup;
     };
     MemberKind kind() const override { return says; }
-    std::unique_ptr<ChildHost> children_of(LocalSup& local, std::shared_ptr<SupervisionState>,
+    std::unique_ptr<ChildHost> children_of(LocalSup& local, const WorkerRegistry&,
                                            std::shared_ptr<SupervisorState> sup) override {
       return std::make_unique<Children>(local, *this, std::move(sup));
     }
@@ -160,7 +160,7 @@ TEST_F(JoinGuardOverErpc, LeavesASupervisorToBeamsWhoseChildHasNoClassHere) {
           m.supervision->define({atom(name), LocalDefinition{SupervisorFlags{3, 5}, specs, {}}}));
   };
   beam.says = MemberKind::native;  // so that it starts its supervisors by itself
-  add("b@h", [&](Member& m) { m.supervision->state()->host = &beam, define(m); });
+  add("b@h", [&](Member& m) { m.supervision->state()->set_host(beam, beam), define(m); });
   beam.says = MemberKind::beam;
   add("a@h", define);
   ring(kTwo);
@@ -178,7 +178,7 @@ TEST_F(JoinGuardOverErpc, LeavesASupervisorToBeamsWhoseChildHasNoClassHere) {
 }
 
 TEST_F(JoinGuardOverErpc, SaysThatOthersRunTheShareOfAMemberThatDoesNotRunASupervisor) {
-  add("b@h").supervision->state()->host = &beam;
+  add("b@h").supervision->state()->set_host(beam, beam);
   add_with("a@h", counters(20));
   ring(kTwo);
   wait(std::chrono::seconds(30));

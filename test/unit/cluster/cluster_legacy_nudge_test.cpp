@@ -1,6 +1,6 @@
 // Whom of the legacy members ours have look at their children once more after a change of the ring.
-#include "cluster/peer_process.h"
 #include "sup_cluster.h"
+#include "supervision/peer_process.h"
 
 namespace supervisorring {
 namespace {

@@ -1,4 +1,4 @@
-#include "cluster/supervisor_definition.h"
+#include "member/supervisor_definition.h"
 
 #include <gtest/gtest.h>
 

@@ -3,7 +3,7 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 
-#include "cluster/legacy_closures.h"
+#include "compat/legacy_closures.h"
 #include "sup_cluster.h"
 #include "supervisorring/external_format.h"
 

@@ -1,5 +1,6 @@
-// The list of added children that the members keep (cluster/replicated_lists.h), on whole members.
-#include "cluster/replicated_lists.h"
+// The list of added children that the members keep (persistence/replicated_lists.h), on whole
+// members.
+#include "persistence/replicated_lists.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// The parent of the supervisors of a standalone node (cluster/top_sup.h).
+// The parent of the supervisors of a standalone node (supervision/top_sup.h).
 #include "sup_cluster.h"
 
 namespace supervisorring {

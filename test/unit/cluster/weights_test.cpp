@@ -1,4 +1,4 @@
-// Members of different weights (cluster/weights.h), and what moves when one comes.
+// Members of different weights (placement/weights.h), and what moves when one comes.
 #include "sup_cluster.h"
 
 namespace supervisorring {

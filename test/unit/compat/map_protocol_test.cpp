@@ -6,7 +6,7 @@
 
 #include <random>
 
-#include "persistence/keys.h"
+#include "member/keys.h"
 #include "replica/replica.h"
 #include "store/embedded/memory_disk.h"
 #include "supervisorring/external_format.h"

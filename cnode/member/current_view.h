@@ -1,0 +1,28 @@
+// CurrentView: the agreement on views, as the stores and the adapters for older members see it.
+//
+// placement/view_driver.h implements it.
+#pragma once
+
+#include "node/process.h"
+#include "ownership/view.h"
+
+namespace supervisorring {
+
+class CurrentView {
+ public:
+  virtual ~CurrentView() = default;
+
+  // Returns null before the first view, and while older members are up.
+  virtual const View* view() const = 0;
+  virtual bool is_active() const = 0;
+  // A legacy member is up, or one of a release that knows no views.
+  virtual bool has_older_members() const = 0;
+  virtual bool knows_views(const Term& node) const = 0;
+
+  // Asks for a view with a higher number. Any process of the node may call it.
+  virtual void renew(ProcessContext&) = 0;
+  // A replica may have caught up, or reached the disk.
+  virtual void check_replicas(ProcessContext&) = 0;
+};
+
+}  // namespace supervisorring

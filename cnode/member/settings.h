@@ -1,0 +1,25 @@
+// MemberSettings: what a member is given before its node starts. Nothing changes it afterwards.
+#pragma once
+
+#include <cstddef>
+#include "member/host.h"
+#include "ring/partition.h"
+#include "rules/child_manager.h"
+#include "rules/supervisor.h"
+
+namespace supervisorring {
+
+class NanoRing;
+
+struct MemberSettings {
+  bool has_database = false;
+  std::size_t max_starts = kMaxStartsInFlight;   // of one supervisor
+  std::size_t max_paused = handoff::kMaxPaused;  // likewise
+  Duration migrate_timeout = kMigrateTimeout;
+  PartitionPolicy partitions = PartitionPolicy::keep_all;
+  std::size_t cluster_size = 0;   // as expected by the user; 0: unknown
+  Host* host = &c_node_host();    // not owned
+  NanoRing* nano_ring = nullptr;  // not owned. Null: the node has no ring of its own
+};
+
+}  // namespace supervisorring

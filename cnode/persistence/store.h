@@ -1,0 +1,90 @@
+// Store: where the children's checkpoints and epochs are kept, whatever the backend.
+//
+// An instance claims a part of its child's state by restore(), or by its first save(). A save is
+// conditional: it is refused once another instance has replaced this one. Errors tell "not written"
+// from "unknown":
+//
+//   superseded          not written, since this instance is not the holder
+//   no_quorum           not written, since this member is in no active view
+//   store_unavailable   not written, since the database could not be reached in time
+//   a binary            not written, for the reason that it gives
+//   not_replicated      unknown
+//
+// A state is bytes in the external term format, which its instance has encoded.
+//
+// It is used on the node's thread only. An answer comes in any process, at once or later.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "handoff/saved_states.h"
+#include "member/keys.h"
+#include "node/process.h"
+
+namespace supervisorring {
+
+// What an instance is to its child.
+enum class Role : std::uint8_t {
+  holder,
+  candidate,  // its saves are written when it becomes the holder
+  retired,    // it has been handed off
+};
+
+// The child is started because the list of dynamic children names it.
+enum class Listed : bool { no, yes };
+
+class Store {
+ public:
+  using Answer = std::function<void(ProcessContext&, const Term&)>;
+  virtual ~Store() = default;
+
+  // ---- for a child's instance. `part` is an atom, or [] for the whole state --------------------
+  // Waits until may_have() can be sure, and answers {ok, Boolean}. It claims nothing.
+  virtual void look(ProcessContext&, const ChildKey&, Role, Answer) = 0;
+  // Answers {ok, {Bytes}}, {ok, []} if nothing was saved, or {error, Why}.
+  virtual void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) = 0;
+  // Answers ok or {error, Why}.
+  virtual void save(ProcessContext&, const ChildKey&, Role, const Term& part, store::Value,
+                    Answer) = 0;
+  // Answers {ok, Epoch} with an epoch above all of the child's, or {error, Why}.
+  virtual void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) = 0;
+
+  // ---- for the supervisor --------------------------------------------------------------------
+  // False: a start has to wait for admit(), which answers ok or {error, Why}.
+  virtual bool may_start(const ChildKey&) const { return true; }
+  virtual void admit(ProcessContext& context, const ChildKey&, Listed, Answer then) {
+    then(context, atom("ok"));
+  }
+  // The supervisor's table has changed after that count of its recent_changes(), or is gone.
+  virtual void follow(ProcessContext&, const Term& /*supervisor*/, std::uint64_t /*since*/) {}
+  // Tells whether a new instance has to wait for restore(), since something may have been saved.
+  virtual bool may_have(const ChildKey&) const = 0;
+  // A new instance starts. A shadow is a candidate that restores a state that has diverged.
+  virtual void begin(const ChildKey&, Role, bool shadow = false) = 0;
+  virtual void end(const ChildKey&, Role) = 0;
+  // The candidate becomes the holder. `lineage` and `claim` are as SavedStates gives them. The
+  // former is [] if the candidate has only what it has restored.
+  virtual void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) = 0;
+  // The child is deleted, or has ended for good. Answers ok or {error, Why}.
+  virtual void remove(ProcessContext&, const ChildKey&, Answer) = 0;
+  // Lists the supervisor's children that have a saved state. The first cursor is `start`. Answers
+  // {ok, Ids, NextCursor | done} or {error, Why}.
+  virtual void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) = 0;
+
+  // ---- for a store in which states can diverge -------------------------------------------------
+  // The holder has merged the states that `lineage` names.
+  virtual void absorb(const ChildKey&, const Term& /*lineage*/) {}
+  // Removes the states that `lineage` names, where another one has diverged from them.
+  virtual void discard(ProcessContext&, const ChildKey&, const Term& /*lineage*/) {}
+  // Returns the whole state that a shadow would restore, as {State}, or [] if there is none.
+  virtual Result<Term> diverged_state(const ChildKey&) { return Term(); }
+
+  // Returns the store as the child manager of that supervisor sees it.
+  virtual std::unique_ptr<SavedStates> states_of(const Term& supervisor) = 0;
+};
+
+Result<Term> decode_state(BytesView);
+
+}  // namespace supervisorring

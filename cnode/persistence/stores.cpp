@@ -1,0 +1,30 @@
+#include "persistence/stores.h"
+
+namespace supervisorring {
+
+Stores::Stores(const RingView& ring, const MemberSettings& settings, const Peers& peers,
+               PostBox& peer_box, CurrentView& views, const ChildTables& tables,
+               ChildHolders& holders, FaultListener& fault_listener, const DatabaseOptions& options)
+    : lists(ring, settings, peers, views, tables, fault_listener, *this),
+      records(ring, settings, peers, peer_box, views, *this),
+      checkpoints(ring, settings, views, tables, holders, records),
+      database(options.connection
+                   ? std::make_unique<Database>(settings, peers, peer_box, views, tables, holders,
+                                                fault_listener, options)
+                   : nullptr),
+      peers_(peers) {}
+
+std::string Stores::other_store(const Term& node) const {
+  const PeerInfo* const there = peers_.find(node);
+  if (!there || !(there->hello || there->has_no_such_process)) return "";
+  const Term own = database ? database->name() : Term();
+  if (own.is_nil() != there->store.is_nil())
+    return to_text(node) + (database ? " does not use PostgreSQL, and this node does"
+                                     : " uses PostgreSQL, and this node does not");
+  if (records.is_older_peer(node) && records.replica().header().has_had_side_rows)
+    return to_text(node) + " runs an older release, which cannot keep the records of this ring";
+  const bool differs = own.is_binary() && there->store.is_binary() && own != there->store;
+  return differs ? to_text(node) + " uses another PostgreSQL database or schema" : "";
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,130 @@
+// ViewDriver: connects Views (ownership/views.h) to the other members, the disk and the replicas.
+//
+// There is one for each node. It runs in the peer process, which calls look() when the ring, a peer
+// or a supervisor has changed, and check_replicas() after each message.
+#pragma once
+
+#include <optional>
+#include <unordered_map>
+
+#include "member/current_view.h"
+#include "member/peer_topic.h"
+#include "member/peers.h"
+#include "member/settings.h"
+#include "node/post_box.h"
+#include "ownership/views.h"
+#include "ring/ring_view.h"
+#include "store/embedded/clock.h"
+
+namespace supervisorring {
+
+class Draining;
+class Stores;
+class WhoOwns;
+struct Supervisors;
+struct SupervisorState;
+
+// A member that knows views may seem to be a legacy member for this long while its BEAM boots.
+inline constexpr Duration kBootingIsNotLegacy = std::chrono::seconds(5);
+
+class ViewDriver final : public PeerTopic, public CurrentView {
+ public:
+  ViewDriver(const RingView& ring, const MemberSettings& settings, const Peers& peers,
+             PostBox& peer_box, const Supervisors& supervisors, Stores& stores, Draining& draining,
+             WhoOwns& who_owns)
+      : ring_(ring),
+        settings_(settings),
+        peers_(peers),
+        peer_box_(peer_box),
+        supervisors_(supervisors),
+        stores_(stores),
+        draining_(draining),
+        who_owns_(who_owns) {}
+
+  // Before the node starts: what its file holds.
+  void set_record(ViewRecord record) { record_ = std::move(record); }
+
+  // ---- asking --------------------------------------------------------------------------------
+  const View* view() const override { return core_ ? core_->view() : nullptr; }
+  bool is_active() const override { return core_ && core_->phase() == Views::Phase::active; }
+  ViewNumber promised() const { return core_ ? core_->promised() : ViewNumber::none; }
+  const Voters& voters() const { return core_ ? core_->voters() : record_.voters; }
+  bool has_quorum() const { return !core_ || core_->has_quorum(); }
+  // This member leaves for good, and the voters still need it to agree on that.
+  bool is_needed_as_voter() const;
+  // Counts the times at which a view has passed without this member.
+  std::uint64_t times_fenced() const { return times_fenced_; }
+  bool has_older_members() const override { return !older_up_.empty(); }
+  bool knows_views(const Term& node) const override { return incarnations_.contains(node); }
+  // The member is up and stays out of the views: until it has fetched the replicated maps, or
+  // because it uses another store.
+  bool stays_out(const Term& node) const { return is_filling(node) || apart_.contains(node); }
+
+  // This member lacks data that it needs before it may hold children.
+  bool is_catching_up() const;
+
+  // ---- from any process of the node ----------------------------------------------------------
+  void renew(ProcessContext&) override;
+  void remove_voter(ProcessContext&, const Term& node);
+  void say_goodbye(ProcessContext&);
+
+  // ---- from the peer process -----------------------------------------------------------------
+  void started(ProcessContext&);
+  void look(ProcessContext&);
+  void check_replicas(ProcessContext&) override;
+  bool handle_tick(ProcessContext&, const Term& message);  // false: it is another message
+
+  std::optional<Term::Pair> entry() const override;
+  Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
+  std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
+  void gone(ProcessContext&, const Term& node) override {
+    incarnations_.erase(node), filling_.erase(node);
+  }
+
+ private:
+  views::Surroundings surroundings();
+  std::optional<Seats> seats_of(SupervisorState&) const;
+  bool has_promised() const;
+  bool is_new() const;
+  bool is_outside() const;
+  void check_synced(ProcessContext&);
+  bool is_filling(const Term& node) const { return filling_.contains(node); }
+  void look_at_stores(ProcessContext&);
+  bool awaits_maps() const;
+  void announce_filling(ProcessContext&);
+  void tell_filling(ProcessContext&, const Term& node) const;
+  bool is_older(const Term& node, Instant now) const;
+  void perform(ProcessContext&);
+  void installed(ProcessContext&, bool fenced);
+  void tell_everybody(ProcessContext&);
+
+  const RingView& ring_;
+  const MemberSettings& settings_;
+  const Peers& peers_;
+  PostBox& peer_box_;
+  const Supervisors& supervisors_;
+  Stores& stores_;
+  Draining& draining_;
+  WhoOwns& who_owns_;
+  ViewRecord record_;
+  std::optional<Views> core_;  // from started() on
+  Term incarnation_;
+  NodeSet knew_views_;                               // the nodes that have ever said so
+  std::unordered_map<Term, Instant> unheard_since_;  // up members that have not said so
+  std::unordered_map<Term, Term> incarnations_;      // of the connected members that know views
+  NodeSet older_up_;
+  NodeSet filling_;  // this member among them, if it has said so
+  NodeSet apart_;    // the up members with another store
+  bool awaited_maps_ = false;
+  bool began_without_data_ = false;
+  // What this member had when it became active, until that is on its disk.
+  struct Unsynced {
+    store::Clock records;
+    std::int64_t list;
+  };
+  std::optional<Unsynced> unsynced_;
+  std::uint64_t times_fenced_ = 0;
+  bool tick_is_due_ = false;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,38 @@
+// request_change: asks a member's supervisor to change a child.
+//
+// The supervisor may end before the caller hears of that, as it does after its member has left. The
+// answer is then one on which callers ask the child's next owner (api/make_change.h).
+#pragma once
+
+#include <functional>
+#include <utility>
+
+#include "member/peers.h"
+#include "member/requests.h"
+#include "term/answer.h"
+
+namespace supervisorring {
+
+// A legacy member owns children whether or not it runs their supervisor, so its errors are final.
+inline bool has_next_owner(const Peers& peers, const View* view, const Term& node) {
+  return node != peers.ring.self() && peers.is_ours(node, view);
+}
+
+inline Term answer_of_member(const CallResult& result, bool may_retry) {
+  if (result.ok || !may_retry) return answer_to_change(result);
+  if (result.value.is_atom("noproc")) return error_answer(tuple(atom("no_program"), atom("left")));
+  if (result.value.is_atom("shutdown")) return error_answer(atom("noconnection"));
+  return answer_to_change(result);
+}
+
+inline void request_change(ProcessContext& context, const Peers& peers, const View* view,
+                           const Term& sup, const Term& node, const Term& request,
+                           std::function<void(ProcessContext&, const Term& answer)> then) {
+  context.call(tuple(sup, node), request, CallOptions{kChangeTimeout},
+               [then = std::move(then), may_retry = has_next_owner(peers, view, node)](
+                   ProcessContext& own, const CallResult& result) {
+                 then(own, answer_of_member(result, may_retry));
+               });
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,54 @@
+// GlobalSup: the process `<Sup>.GlobalSup`. Restarts the local supervisor and the child manager,
+// both when one ends.
+//
+// spawn_global_sup() starts it. First it reads the supervisor's definition, and tries again until
+// the definition's node answers. After too many restarts it ends, and SuperSup ends the supervisor
+// on the other members. After an auto_shutdown it ends on this member only.
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "node/process.h"
+#include "rules/intensity.h"
+#include "supervision/shared_state.h"
+
+namespace supervisorring {
+
+class GlobalSup : public Process {
+ public:
+  GlobalSup(std::shared_ptr<SupervisionState> all, std::shared_ptr<SupervisorState> sup)
+      : all_(std::move(all)), sup_(std::move(sup)) {}
+
+  void started(ProcessContext&) override;
+  void handle_message(ProcessContext&, const Term& message) override;
+  void ended(ProcessContext&, const Term& reason) override;
+
+ private:
+  std::optional<Term> next_source();  // nullopt: none was named, and none is known yet
+  void read_definition(ProcessContext&);
+  void wait_for_source(ProcessContext&);
+  void call_init(ProcessContext&);
+  void definition_answered(ProcessContext&, const CallResult&);
+  void learn_format(ProcessContext&, SupervisorInit);
+  void take_definition(ProcessContext&, SupervisorInit);
+  void start_both(ProcessContext&);
+  void handle_exit(ProcessContext&, const Term& pid, const Term& reason);
+  void announce(ProcessContext&);
+
+  std::shared_ptr<SupervisionState> all_;
+  std::shared_ptr<SupervisorState> sup_;
+  std::optional<RestartIntensity> intensity_;
+  std::optional<SupervisorInit> read_;  // while its node is asked for the hash format
+  Duration back_off_{};
+  std::size_t tries_ = 0;  // to read the definition
+  Term local_, manager_;   // pids; [] while not running
+  bool restarting_ = false;
+};
+
+// Linked to the caller. REQUIRES: no process bears one of the supervisor's names. nullopt: there is
+// no room for a process, and the supervisor is down.
+std::optional<Term> spawn_global_sup(ProcessContext&, const std::shared_ptr<SupervisionState>&,
+                                     const std::shared_ptr<SupervisorState>&);
+
+}  // namespace supervisorring

@@ -1,0 +1,89 @@
+// ManagerProcess: the process `<Sup>.ChildManager`. Drives a ChildManager (rules/child_manager.h),
+// which decides what runs on this member.
+//
+// GlobalSup starts it. It answers what the original's child manager answers: the call {get_node,
+// Id}, and the casts onnode, get_handler and sync_children. The calls {whereis, Id} and
+// {locate, Id} are new.
+#pragma once
+
+#include <memory>
+
+#include "compat/legacy_closures.h"
+#include "compat/older_members.h"
+#include "node/process.h"
+#include "supervision/exec_forwarder.h"
+#include "supervision/shared_state.h"
+
+namespace supervisorring {
+
+inline constexpr Duration kHandlerInterval = std::chrono::seconds(10);
+// Beside a BEAM, start_link returns when the first children run, or after so long.
+inline constexpr Duration kFirstSyncTimeout = std::chrono::seconds(5);
+
+class ManagerProcess : public Process {
+ public:
+  ManagerProcess(std::shared_ptr<SupervisionState> all, std::shared_ptr<SupervisorState> sup)
+      : all_(std::move(all)), sup_(std::move(sup)) {}
+
+  void started(ProcessContext&) override;
+  void handle_message(ProcessContext&, const Term& message) override;
+  void ended(ProcessContext&, const Term& reason) override;
+  Term state_for_sys() const override;  // as that of a legacy child manager
+
+ private:
+  void handle_call(ProcessContext&, const Term& from, const Term& request);
+  void handle_cast(ProcessContext&, const Term& request);
+  void handle_lookup(ProcessContext&, const Term& from, const Router::Routed&);
+  // Carries the request out if this member owns the child, else passes it on to the owner. If the
+  // same request comes back under the same ring, members disagree about the owner.
+  void handle_onnode(ProcessContext&, const Term& request);
+  void send_onnode(ProcessContext&, const Term& request, const Term& node, ExecForwarder::Basis);
+  void handle_get_handler(ProcessContext&, const Term& id, const Term& from);
+  bool keeps_children() const;
+  bool ring_is_new() const;
+  void handle_ring(ProcessContext&);
+  void follow_views(ProcessContext&);
+  void take_ring(ProcessContext&);
+  void activate_view(ProcessContext&);
+  std::shared_ptr<const Ring> owners() const;
+  void look_at_peers(ProcessContext&);
+  void read_list(ProcessContext&);
+  void take_up_list(Instant now);
+  void perform(ProcessContext&);
+  void perform_one(ProcessContext&, MgrEffect&);
+  void queue_step(ProcessContext&, const handoff::Send&);
+  void flush(ProcessContext&);
+  void pinned(const MgrPinned&);
+  void start(ProcessContext&, std::vector<MgrStart>);
+  void stop(ProcessContext&, const Term& id);
+  void in_local(ProcessContext&, std::function<void(LocalSup&, ProcessContext&)>);
+  void set_timer(ProcessContext&);
+  void tell_up(ProcessContext&);
+
+  std::shared_ptr<SupervisionState> all_;
+  std::shared_ptr<SupervisorState> sup_;
+  // The ring of all up members, and of those that own the children (who_owns.h).
+  std::shared_ptr<const Ring> last_ring_, last_owners_;
+  HashFormat last_format_ = HashFormat::minor_version_1;
+  bool last_settled_ = false, last_leaving_ = false, last_minority_ = false;
+  ExecForwarder forwarder_{
+      name_of_child_manager(sup_->name),
+      [this](ProcessContext& context, const Term& request) { handle_onnode(context, request); }};
+  LegacyClosures closures_{
+      sup_->name,
+      [this](ProcessContext& context, const Term& request) { handle_onnode(context, request); },
+      all_->settings.host->kind() == MemberKind::beam};
+  std::optional<Instant> timer_at_;
+
+  OlderMembers older_{all_->settings, all_->peers,   all_->views,
+                      sup_->name,     sup_->manager, sup_->manager_box};
+  // This manager's declarations begin with the first view that was promised after it started.
+  ViewNumber promised_before_ = ViewNumber::none;
+  ViewNumber followed_ = ViewNumber::none, activated_ = ViewNumber::none;
+  bool inferring_ = false;
+  // What is batched until flush().
+  OrderedTable<Term, std::vector<Term>> steps_;  // by member
+  std::vector<handoff::Command> commands_;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,47 @@
+#include "supervision/native_gate.h"
+
+#include "compat/older_members.h"
+#include "term/answer.h"
+
+namespace supervisorring {
+
+bool pass_to_adapter(ProcessContext& context, const Supervisors& supervisors, const Term& message) {
+  const bool is_call = message.is_tagged("$gen_call", 3);
+  if (!is_call && !message.is_tagged("$gen_cast", 2)) return false;
+  const Term from = is_call ? message[1] : Term();
+  const Term& request = message[is_call ? 2 : 1];
+  if (!request.is_tagged("arriving", 5) && !request.is_tagged("arrived", 4) &&
+      !request.is_tagged("arriving_not", 3))
+    return false;
+  SupervisorState* const sup = request[1].is_tuple(2) ? supervisors.find(request[1][0]) : nullptr;
+  if (!sup || !sup->manager_box.is_open()) context.reply(from, error_answer(atom("noproc")));
+  else
+    sup->manager_box.put(context, [sup, from, request](ProcessContext& own) {
+      sup->older->handle_gate(own, from, request);
+    });
+  return true;
+}
+
+// Answers of other gates and {leave, _, _} come too, and need nothing.
+void NativeGate::handle_message(ProcessContext& context, const Term& message) {
+  if (!pass_to_adapter(context, supervisors_, message) && message.is_tagged("$gen_call", 3))
+    handle_call(context, message[1], message[2]);
+}
+
+void NativeGate::handle_call(ProcessContext& context, const Term& from, const Term& request) {
+  const bool is_cast = request.is_tagged("cast", 4);
+  if (!is_cast && !request.is_tagged("enter", 3))
+    return context.reply(from, error_answer(tuple(atom("unknown_call"), request)));
+  SupervisorState* const sup = request[1].is_tuple(2) ? supervisors_.find(request[1][0]) : nullptr;
+  if (!sup) return context.reply(from, atom("again"));
+  const Term id = request[1][1];
+  sup->router.route(context, id, Need::process, [=](ProcessContext& own, const Route&) {
+    const auto view = sup->local ? sup->local->find(id) : std::nullopt;
+    if (!view || view->state != Supervisor::ChildState::running)
+      return own.reply(from, atom("again"));
+    if (is_cast) own.cast(view->pid, request[2]);
+    own.reply(from, is_cast ? atom("ok") : tuple(atom("pid"), view->pid));
+  });
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,31 @@
+// NativeGate: the process `supervisorring_gate` of a node without a BEAM, which other gates and
+// their callers speak to. Grammar: docs/internals/protocol.md.
+//
+// A gate on a BEAM sends the callers that it has held to the child's new member. This process
+// answers {enter, {Sup, Id}, Ticket} with {pid, Pid}, and {cast, {Sup, Id}, Request, _} with ok.
+// The answer is `again` if the child does not run here.
+#pragma once
+
+#include <memory>
+
+#include "node/process.h"
+#include "placement/supervisors.h"
+
+namespace supervisorring {
+
+class NativeGate : public Process {
+ public:
+  explicit NativeGate(const Supervisors& supervisors) : supervisors_(supervisors) {}
+
+  void handle_message(ProcessContext&, const Term& message) override;
+
+ private:
+  void handle_call(ProcessContext&, const Term& from, const Term& request);
+
+  const Supervisors& supervisors_;
+};
+
+// Passes on a message to a gate that is about a handoff from an older member. False: it is none.
+bool pass_to_adapter(ProcessContext&, const Supervisors&, const Term& message);
+
+}  // namespace supervisorring

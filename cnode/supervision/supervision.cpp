@@ -1,0 +1,150 @@
+#include "supervision/supervision.h"
+
+#include "compat/older_members.h"
+#include "supervision/local_sup.h"
+#include "supervision/native_gate.h"
+#include "supervision/peer_process.h"
+#include "supervision/super_sup.h"
+#include "supervision/top_sup.h"
+#include "term/answer.h"
+
+namespace supervisorring {
+
+namespace {
+
+// Beside a BEAM that one comes first. Otherwise the children are spread over the members.
+std::vector<Term> beams_for(const SupervisionState& all, const Term& id) {
+  std::vector<Term> beams;
+  for (const Term& node : all.ring.up())
+    if (const PeerInfo* const peer = all.peer(node);
+        peer && peer->is_beam() && node != all.ring.self())
+      beams.push_back(node);
+  if (!beams.empty())
+    std::ranges::rotate(beams,
+                        beams.begin() + static_cast<std::ptrdiff_t>(id.hash() % beams.size()));
+  if (all.settings.host->kind() == MemberKind::beam) beams.insert(beams.begin(), all.ring.self());
+  return beams;
+}
+
+}  // namespace
+
+Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& workers,
+                         NativeRuntime& native, Top top, const DatabaseOptions& database)
+    : state_(std::make_shared<SupervisionState>(view, workers, native, database)) {
+  native.set_beams([all = state_.get()](const Term& id) { return beams_for(*all, id); });
+  native.set_checkpoint([this](ProcessContext& context, std::optional<Term> state,
+                               std::function<void(ProcessContext&, const Term&)> then) {
+    save(context, std::move(state), std::move(then));
+  });
+  node.at_start([this, top = std::move(top)](ProcessContext& context) {
+    const auto spawn = [&](std::unique_ptr<Process> process, const Term& name, TrapExit trap) {
+      SpawnOptions options{name, trap};
+      options.of_the_node = true;
+      context.spawn(std::move(process), options);
+    };
+    spawn(std::make_unique<SuperSup>(state_), kSuperSupName, TrapExit::no);
+    spawn(std::make_unique<PeerProcess>(state_), kPeerName, TrapExit::no);
+    if (state_->settings.host->kind() == MemberKind::beam) return;
+    spawn(std::make_unique<TopSup>(state_, top.intensity, top.give_up), Term(), TrapExit::yes);
+    spawn(std::make_unique<NativeGate>(state_->supervisors), kGateName, TrapExit::no);
+  });
+}
+
+Supervision::~Supervision() {
+  state_->stores.lists.forget_callers();
+  state_->stores.checkpoints.forget_callers();
+  if (state_->stores.database) state_->stores.database->forget_callers();
+  for (const auto& [name, sup] : state_->supervisors) sup->router.forget_callers();
+}
+
+Result<bool> Supervision::define(SupervisorDefinition definition) {
+  const Term name = definition.name;
+  if (!name.is_atom())
+    return Error{"expected an atom as a supervisor's name, got " + to_text(name, 100)};
+  const auto sup =
+      std::shared_ptr<SupervisorState>(new SupervisorState{std::move(definition), name});
+  sup->list = make_child_list(sup->definition, sup->handlers, *state_->settings.host,
+                              state_->stores.children);
+  if (!state_->supervisors.by_name.emplace(std::string(name.atom_name()), sup).second)
+    return Error{"the supervisor " + to_text(name) + " is defined twice"};
+  return true;
+}
+
+Result<bool> Supervision::define(ProcessContext& context, SupervisorDefinition definition) {
+  const Term name = definition.name;
+  auto defined = define(std::move(definition));
+  if (defined)
+    start_supervisor(context, state_,
+                     state_->supervisors.by_name.at(std::string(name.atom_name())));
+  return defined;
+}
+
+// For the C++ child that calls it.
+void Supervision::save(ProcessContext& context, std::optional<Term> state,
+                       std::function<void(ProcessContext&, const Term&)> then) {
+  const Term child = context.self();
+  for (const auto& [name, sup] : state_->supervisors) {
+    const auto instance = sup->local_process ? sup->local_process->identify(child) : std::nullopt;
+    if (!instance) continue;
+    const auto tell = [child, then = std::move(then)](ProcessContext& in, const Term& result) {
+      in.run_in(child, [then, result](ProcessContext& own) { then(own, result); });
+    };
+    const ChildKey key{sup->name, instance->first};
+    if (!state) return state_->stores.store.claim_epoch(context, key, instance->second, tell);
+    const store::Value value = store::Value::of(external_form(*state));
+    // A candidate that has its state serves the callers that have found it by its registered name.
+    // Their replies must wait for a real write.
+    const auto as_holder = [all = state_.get(), key, value, tell](ProcessContext& in) {
+      all->stores.store.save(in, key, Role::holder, Term(), value, tell);
+    };
+    if (instance->second == Role::candidate &&
+        sup->local_process->instances().run_when_adopted(key.id, as_holder))
+      return;
+    return state_->stores.store.save(context, key, instance->second, Term(), value, tell);
+  }
+  then(context, error_answer(atom("no_supervisor")));
+}
+
+void Supervision::ring_changed(ProcessContext& context) {
+  // These processes look at the ring after every message. The peer process comes first: it
+  // announces a leave before the moves begin.
+  state_->peer_box.put(context, [](ProcessContext&) {});
+  for (const auto& [name, sup] : state_->supervisors)
+    sup->manager_box.put(context, [](ProcessContext&) {});
+}
+
+void Supervision::may_join(ProcessContext& context, std::vector<Term> members,
+                           std::function<void(ProcessContext&, Result<bool>)> then) {
+  context.call(kPeerName, tuple(atom("may_join"), Term::list(std::move(members))),
+               CallOptions{std::chrono::seconds(30)},
+               [then = std::move(then)](ProcessContext& later, CallResult answer) {
+                 if (!answer.ok)
+                   return then(later, Error{"the members could not be asked what they run: " +
+                                            to_text(answer.value, 200)});
+                 if (answer.value.is_tagged("error", 2))
+                   return then(later,
+                               Error{answer.value[1].as_text().value_or(to_text(answer.value[1]))});
+                 then(later, true);
+               });
+}
+
+void Supervision::prepare_leave(ProcessContext& context,
+                                std::function<void(ProcessContext&)> then) {
+  state_->move_rate.limit(std::nullopt, context.time().now);
+  ring_changed(context);
+  // SuperSup minds the leave timeout. A second one here could overtake its report of dropped state.
+  context.call(kSuperSupName, atom("prepare_leave"), CallOptions{Duration::max()},
+               [state = state_, then = std::move(then)](ProcessContext& later, CallResult) {
+                 state->views.say_goodbye(later);
+                 if (state->stores.database) state->stores.database->flush(later, then);
+                 else then(later);
+               });
+}
+
+bool Supervision::any_child_runs() const {
+  for (const auto& [name, sup] : state_->supervisors)
+    if (sup->local && sup->local->active() > 0) return true;
+  return false;
+}
+
+}  // namespace supervisorring

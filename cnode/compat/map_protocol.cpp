@@ -1,5 +1,7 @@
 #include "compat/map_protocol.h"
 
+#include "ownership/view.h"
+
 namespace supervisorring::compat {
 
 namespace {

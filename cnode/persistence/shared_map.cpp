@@ -5,6 +5,7 @@
 
 #include "member/requests.h"
 #include "rules/peer_messages.h"
+#include "store/embedded/limits.h"
 #include "term/answer.h"
 
 namespace supervisorring {

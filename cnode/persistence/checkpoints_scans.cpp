@@ -84,7 +84,7 @@ void Checkpoints::export_now(ProcessContext& context, const store::Key& first, c
     const Result<Term> state = state_of(version);
     if (!state)
       return then(context, error_answer(binary(describe_key(record.key) + ": " + state.error())));
-    if (state->is_nil()) continue;
+    if (!version || state->is_nil()) continue;
     states.push_back(tuple(atom("state"), key_term(record.key), (*state)[0]));
     bytes += record.key.name.size() + version->value->size;
   }

@@ -94,7 +94,6 @@ Result<Sequence> Replica::write(Write write, Instant now) {
   if (auto error = attempt([&] { change = copy_.write(next_dot(), std::move(write)); }))
     return *error;
   if (!change) return Error{change.error()};
-  recent_.raise(change->dot);
   attempt([&] { repairs_.changed(change->key); });
   if (observer_) observer_(*change);
   outbox_.add(std::move(*change), now);
@@ -286,6 +285,8 @@ void Replica::acknowledge(const Member& member, Peer& peer) {
     return;
   ack.recent = recent_.meet(clock());
   ack.recent.raise(Dot{writer, clock().of(writer)});
+  // If this member hangs next, a barrier would wait in vain for a write that it has not sent.
+  ack.recent.raise(Dot{writer_, outbox_.committed()});
   peers_.send(member, peer.last_ack = std::move(ack));
 }
 

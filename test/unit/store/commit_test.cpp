@@ -73,6 +73,18 @@ TEST_F(Commits, AreSeenByALaggardOnceItsBarrierHasPassed) {
   EXPECT_EQ(get("c", "k"), "1");
 }
 
+TEST_F(Commits, ThatAHungMemberHasNotSentHoldUpNoBarrier) {
+  stalled.insert({"b", "c"});
+  put("c", "k", "sent"), put("a", "j", "answered by c");
+  advance(kTurn);
+  put("c", "k", "gathered");
+  advance(kTurn);
+  nodes["c"].hangs = true;
+  const Round barrier = at("a").barrier(now);
+  EXPECT_TRUE(run_until([&] { return at("a").outbox().passed() >= barrier; }, seconds(1)));
+  EXPECT_EQ(get("a", "k"), "sent");
+}
+
 TEST_F(Commits, QueueABoundedAmountForAMemberThatHangs) {
   limits.window_bytes = limits.outbox_bytes = 20'000;
   form({"a", "b", "c"});

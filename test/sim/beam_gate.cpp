@@ -88,6 +88,14 @@ class BeamGate : public Process {
       const bool adopted = adopt(context, verb[1], verb[2]);
       if (adopted && !child.pause) child.pause = Pause{verb[1]};
       report(context, command, atom(adopted ? "adopted" : "gone"));
+    } else if (verb.is_tagged("passivate_paused", 2)) {
+      const bool is_idle = child.pause && child.pause->pid == verb[1] && child.held.empty();
+      if (is_idle) {
+        mark_retired(context, verb[1]);
+        context.send(guard(context, child, verb[1]), atom("passivate"));
+        child.pause.reset();
+      }
+      report(context, command, tuple(atom(is_idle ? "passivated" : "busy"), verb[1]));
     } else if (verb.is_tagged("retire", 4)) {
       retire(context, child, verb[1], verb[2]);
       report(context, command, atom("retired"));

@@ -15,6 +15,7 @@ class BeamGuard : public Process {
     if (order.is_tagged("retire", 3) && order[1] == pid_ && suspended_)
       return forward_mailbox(context, order[2], Term());
     if (order.is_tagged("retire", 3)) return finish(context, order[1]);
+    if (order.is_atom("passivate")) return finish(context, pid_);
     if (!order.is_atom("resume")) return;
     if (suspended_) tell(context, "resume");
     finish(context, pid_);
@@ -38,9 +39,11 @@ class BeamGuard : public Process {
     suspended_ = true;
     context.call(pid_, system("suspend"), {limit},
                  [this, command](ProcessContext& own, const CallResult& result) {
-                   report(own, command,
-                          timed_out(result) ? tuple(atom("raised"), atom("suspend"), result.value)
-                                            : tuple(atom("paused"), pid_));
+                   report(
+                       own, command,
+                       timed_out(result)
+                           ? tuple(atom("raised"), atom("suspend"), result.value)
+                           : tuple(atom(shim_->config.is_on_demand() ? "idle" : "paused"), pid_));
                  });
   }
 

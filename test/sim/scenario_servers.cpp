@@ -128,6 +128,8 @@ void Scenario::operate() {
   if (what < 80 && options_.sync && options_.quorum) return cut_power();
   if (what < 88 && options_.beams > 0) return kill_program();
   restart_member(name, Files::kept);
+  note("a bit flips on the disk of " + short_name(name));
+  cluster_.flip_bit(name);
 }
 
 void Scenario::add_empty_member() {

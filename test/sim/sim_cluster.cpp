@@ -222,6 +222,10 @@ void SimCluster::for_disks_of(const std::string& name, void (SlowDisk::*what)())
   }
 }
 
+void SimCluster::flip_bit(const std::string& name) {
+  static_cast<SimStateDisk&>(*disks_.at({name, StoredMap::states})).flip_bit(net_.random());
+}
+
 bool SimCluster::anybody_knows(const std::string& id, SimDisk::Knows what) const {
   return std::ranges::any_of(disks_, [&](const auto& disk) {
     return disk.first.second == StoredMap::children &&

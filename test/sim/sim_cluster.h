@@ -128,6 +128,7 @@ class SimCluster {
     return static_cast<const SimDisk&>(*disks_.at({name, StoredMap::children}));
   }
   void lose_list(const std::string& name) { for_disks_of(name, &SlowDisk::lose); }
+  void flip_bit(const std::string& name);  // on its disk of checkpoints
   bool anybody_knows(const std::string& id, SimDisk::Knows what) const;
 
   void advance(Duration by);

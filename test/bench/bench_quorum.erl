@@ -52,8 +52,9 @@ move(Dir, Release, Ids) ->
     Active = fun() -> lists:sum([on(Member, active, []) || Member <- Members]) end,
     Call = fun(Some) -> ms(fun() -> on(First, each, [Some, has_been_updated]) end) end,
     on(First, each, [Ids, update]),
-    _ = [on(Member, passivate, []) || Member <- Members],
-    await(fun() -> Active() =:= 0 end),
+    %% A server that is busy or moving ignores the request.
+    bench:await(fun() -> _ = [on(Member, passivate, []) || Member <- Members], Active() =:= 0 end,
+                1000, 60000),
     Activation = Call(Ids),
     {_, Node} = New = beam(Release),
     {JoinUs, Moved} = timer:tc(fun() ->

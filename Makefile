@@ -82,7 +82,9 @@ test: setup
 	@.ci/with-skip-report $(MAKE) --no-print-directory test-in-stages
 
 # Tests that mostly wait run beside work that mostly computes. No stage builds anything again.
+# The rolling upgrade starts from the last release, and `make test-upgrade` also from older ones.
 STAGE = $(MAKE) --no-print-directory -o setup -o erl -o priv
+test-in-stages: export FROM ?= 6ea0628
 test-in-stages: erl test-cpp
 	@.ci/beside "$(STAGE) test-erl" "nice -n 19 $(STAGE) earlier-release release"
 	@.ci/beside "$(STAGE) test-chaos test-upgrade test-elixir" \

@@ -106,7 +106,8 @@ add_library(supervisorring::worker ALIAS worker)
 install(TARGETS cnode worker sr_headers
   sr_term sr_dist sr_crdt sr_replica sr_serverring sr_ring sr_rules sr_node sr_worker
   sr_member sr_placement sr_supervision sr_beam
-  sr_ownership sr_store sr_handoff sr_persistence sr_compat sr_postgres sr_api sr_http sr_io EXPORT supervisorring ARCHIVE)
+  sr_ownership sr_store sr_handoff sr_persistence sr_compat sr_postgres sr_api sr_http sr_io
+  EXPORT supervisorring ARCHIVE)
 install(EXPORT supervisorring NAMESPACE supervisorring:: DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/supervisorring FILE supervisorringTargets.cmake)
 install(DIRECTORY include/supervisorring ${CMAKE_CURRENT_BINARY_DIR}/include/supervisorring DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} FILES_MATCHING PATTERN "*.h")
 include(CMakePackageConfigHelpers)

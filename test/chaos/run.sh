@@ -68,12 +68,11 @@ build_earlier() {
   echo "Building $2 in $1, which takes some minutes the first time."
   mkdir -p "$1"
   git -C "$root" archive "$2" | tar -x -C "$1"
-  # The upgrade from 38723a3 lets calls time out, so that build needs no optimisation, which halves
-  # its time. Variables that are meant for this tree's build must not reach either build.
-  type=
-  [ "$2" != 38723a3 ] || type=-DCMAKE_BUILD_TYPE=None
+  # Light optimisation is enough for the test's load, and shortens the build. Variables
+  # that are meant for this tree's build must not reach it.
   if ! (cd "$1" && unset MAKEFLAGS BUILD SUPERVISORRING_NO_BUILD SUPERVISORRING_RINGNODE &&
-    cmake --preset release ${type:+"$type"} -DSUPERVISORRING_TESTS=OFF &&
+    cmake --preset release -DCMAKE_BUILD_TYPE=None -DCMAKE_CXX_FLAGS=-Og \
+      -DSUPERVISORRING_TESTS=OFF &&
     make erl) >"$1/build.log" 2>&1; then
     cat "$1/build.log" >&2
     exit 2

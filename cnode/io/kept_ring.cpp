@@ -46,12 +46,21 @@ Result<std::string> set_map_aside(const DataDirectory& directory, const std::str
   return aside;
 }
 
-Result<KeptMap> read_map(const DataDirectory& directory, std::vector<std::string>& warnings) {
+// A corrupt file is replaced only if another member can have its data.
+std::optional<Error> refuse_if_alone(const KeptRing& kept, const std::string& name,
+                                     const std::string& why) {
+  if (kept.ring && kept.ring->nodes.members().size() > 1) return std::nullopt;
+  return Error{why + ". No other member has a copy. Put back a copy of the file, or delete " +
+               name + "* and use ringnode restore"};
+}
+
+Result<KeptMap> read_map(const DataDirectory& directory, KeptRing& kept) {
   auto map = open_map(directory);
   if (const auto* failure = std::get_if<MapFile::Failure>(&map); failure && failure->is_corrupt) {
+    if (const auto refusal = refuse_if_alone(kept, MapFile::kName, failure->text)) return *refusal;
     const auto aside = set_map_aside(directory, MapFile::kName);
     if (!aside) return Error{aside.error()};
-    warnings.push_back(failure->text + "; it is kept as " + *aside);
+    kept.warnings.push_back(failure->text + "; it is kept as " + *aside);
     map = open_map(directory);
   }
   if (const auto* failure = std::get_if<MapFile::Failure>(&map)) return Error{failure->text};
@@ -62,10 +71,7 @@ Result<KeptMap> read_map(const DataDirectory& directory, std::vector<std::string
 // leave a store that seems new.
 Result<bool> replace_states(const DataDirectory& directory, const std::string& why,
                             KeptRing& kept) {
-  if (!kept.ring || kept.ring->nodes.members().size() < 2)
-    return Error{why +
-                 ". No other member has a copy. Put back a copy of the file, or delete states.db* "
-                 "and use ringnode restore"};
+  if (const auto refusal = refuse_if_alone(kept, StateFile::kName, why)) return *refusal;
   if (const auto failed = directory.write(StateFile::kCondemnedName, "")) return *failed;
   std::error_code ignored;
   if (std::filesystem::exists(directory.path() + "/" + StateFile::kName, ignored)) {
@@ -119,7 +125,7 @@ Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps,
   if (!crashes) return Error{crashes.error()};
   if (*crashes) kept.crashes = std::move(**crashes);
   if (maps == KeptMaps::none) return kept;
-  auto children = read_map(directory, kept.warnings);
+  auto children = read_map(directory, kept);
   if (!children) return Error{children.error()};
   kept.children = std::move(*children);
   if (maps == KeptMaps::children) return kept;

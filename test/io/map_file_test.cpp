@@ -129,6 +129,17 @@ TEST_F(MapFileTest, ACorruptFileIsSetAsideWithItsLog) {
             std::string::npos);
 }
 
+TEST_F(MapFileTest, ACorruptFileStopsEveryStartOfALoneMember) {
+  const std::string noise(5000, 'x');
+  directory.file("children.db", noise);
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    const auto kept = read_directory();
+    ASSERT_FALSE(kept);
+    EXPECT_NE(kept.error().find("or delete children.db* and use"), std::string::npos);
+  }
+  EXPECT_EQ(bytes_of("children.db"), noise);
+}
+
 TEST_F(MapFileTest, ALaterVersionIsRefusedAndLeftAlone) {
   open();
   execute("PRAGMA user_version = 2");

@@ -60,6 +60,12 @@ void Scenario::live_servers() {
   await("converged", [this] { return check_converged(cluster_); });
   await_ready();
   result_.converged = network.time().now - healed;
+  await("repair", [this]() -> Why {
+    for (const auto& [name, status] : statuses())
+      if (*status.find("saved")->find("damaged") != integer(0))
+        return short_name(name) + " still has a damaged record";
+    return std::nullopt;
+  });
   const std::uint64_t writes = result_.writes;
   pass(seconds(6));  // for calls that are under way
   await("passivation", [this]() -> Why {

@@ -33,6 +33,8 @@ add_test(NAME ringsim_deletion_of_a_lost_spec COMMAND ringsim
 # The ring goes on when a voter that has left for good in a minority is removed by force.
 add_test(NAME ringsim_lost_voter COMMAND ringsim
   --seed 4791518 --nodes 6 --legacy 0 --beams 0 --steps 40 --class stateful --policy quorum)
+# A member was ready before it was in a view, and the loss of the next disk stalled the ring.
+add_test(NAME ringsim_ready_without_a_view COMMAND ringsim --class servers --seed 5000028)
 add_test(NAME ringsim_replays COMMAND ringsim --seed 3 --seeds 2 --steps 15 --twice)
 add_test(NAME ringsim_servers_replay COMMAND ringsim --class servers --seed 2 --twice)
 

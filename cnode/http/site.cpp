@@ -98,6 +98,13 @@ std::string why_not_ready(const Term& status) {
                                          : "the node does not know the ring yet";
   if (const auto copy = status.find(atom("catching_up")); copy && copy->is_map())
     return "the node is catching up: " + text_of(copy->at("note"));
+  const auto is = [&](const char* key, const char* value) {
+    const auto found = status.find(atom(key));
+    return found && found->is_atom(value);
+  };
+  // Until then its copy does not count, so the ring cannot do without another voter.
+  if (is("partitions", "quorum") && is("guarantees", "pending"))
+    return "the voters have not admitted the node to a view yet";
   const auto supervisors = status.find(atom("supervisors"));
   for (const Term& sup : supervisors ? supervisors->elements() : std::span<const Term>())
     if (const auto state = sup.find(atom("state")); state && !state->is_atom("running"))

@@ -31,6 +31,7 @@ TEST(HttpSite, ANodeIsReadyWhenItRunsWhatItOwns) {
   EXPECT_EQ(answer_get("/health/ready", status()).status, 200u);
   for (const char* changed :
        {"leaving => true", "minority => true", "settled => false", "drain => #{self => true}",
+        "partitions => quorum, guarantees => pending",
         "supervisors => [#{name => a, state => reading}]"}) {
     const auto answer = answer_get("/health/ready?x=1", status(changed));
     EXPECT_EQ(answer.status, 503u) << changed;

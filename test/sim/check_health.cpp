@@ -13,9 +13,9 @@ std::optional<std::string> check_logs(const SimNetwork& network, std::size_t& fr
     if (faults == Faults::no && (has("state dropped: ") || has(" ran twice: ")))
       return short_name(line.node) + " logged, although nothing has failed: " + line.text;
     if (line.level != LogLevel::error || has(kStartRefused)) continue;
-    // That is true of a member that is cut off. The checker "repair" demands a later repair.
-    if (faults == Faults::yes && has("is damaged, and no member that is up has a good copy"))
-      continue;
+    // A member that is cut off reaches no copy. The checkers "repair" and "ready" demand that it
+    // gets one later.
+    if (faults == Faults::yes && has("no member that is up has ")) continue;
     if (faults == Faults::yes &&
         (line.text.starts_with("shutdown_error: ") || line.text.starts_with("child_terminated: ") ||
          (line.text.starts_with("start_error: ") &&

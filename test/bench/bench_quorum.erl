@@ -57,13 +57,15 @@ move(Dir, Release, Ids) ->
                 1000, 60000),
     Activation = Call(Ids),
     {_, Node} = New = beam(Release),
-    {JoinUs, Moved} = timer:tc(fun() ->
+    Owned = fun() -> on(First, owned_by, [Node, Ids]) end,
+    {JoinUs, _} = timer:tc(fun() ->
         start(New, Dir, Release, [{join, [element(2, First)]}], infinity),
-        await_owners([First], 4),
-        Owned = on(First, owned_by, [Node, Ids]),
-        await(fun() -> Active() =:= length(Ids) - length(Owned) end),
-        Owned
+        await(fun() ->
+            Gone = length(Ids) - Active(),
+            Gone > 0 andalso Gone =:= length(Owned())
+        end)
     end),
+    Moved = Owned(),
     AfterJoin = Call(Moved),
     await_ready(New, Dir, Release),
     Stop = ms(fun() -> ok = erpc:call(Node, supervisorring, leave, []) end),

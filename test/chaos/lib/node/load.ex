@@ -24,9 +24,10 @@ defmodule Chaos.Load do
     for {child, false} <- Enum.zip(children, Task.await_many(tasks, :infinity)), do: child.id
   end
 
-  defp retry(child, name, deadline) do
+  # The timeout grows, since a call can take seconds while it needs the syncs of a slow disk.
+  defp retry(child, name, deadline, timeout_ms \\ 1000) do
     cond do
-      perform(child, name, 1000) ->
+      perform(child, name, timeout_ms) ->
         true
 
       Journal.now() > deadline ->
@@ -34,7 +35,7 @@ defmodule Chaos.Load do
 
       true ->
         Process.sleep(300)
-        retry(child, name, deadline)
+        retry(child, name, deadline, min(timeout_ms + 1000, @timeout_ms - 1000))
     end
   end
 

@@ -24,10 +24,9 @@ defmodule Chaos.Load do
     for {child, false} <- Enum.zip(children, Task.await_many(tasks, :infinity)), do: child.id
   end
 
-  # The timeout grows, since a call can take seconds while it needs the syncs of a slow disk.
-  defp retry(child, name, deadline, timeout_ms \\ 1000) do
+  defp retry(child, name, deadline) do
     cond do
-      perform(child, name, timeout_ms) ->
+      perform(child, name, 1000) ->
         true
 
       Journal.now() > deadline ->
@@ -35,7 +34,7 @@ defmodule Chaos.Load do
 
       true ->
         Process.sleep(300)
-        retry(child, name, deadline, min(timeout_ms + 1000, @timeout_ms - 1000))
+        retry(child, name, deadline)
     end
   end
 

@@ -13,6 +13,7 @@
 #include "supervision/failing_children.h"
 #include "supervision/keep_child.h"
 #include "supervision/manager_process.h"
+#include "supervision/shared_state.h"
 #include "term/answer.h"
 
 namespace supervisorring {
@@ -83,7 +84,7 @@ void api_delete_child(ProcessContext& context, const State& state, const Term& s
            if (state->find(sup)->is_unlisted(id)) return then(ctx, answer);
            state->find(sup)->list->remove(ctx, id,
                                           [state, sup, then](ProcessContext& in, Term result) {
-                                            list_changed(in, *state, sup);
+                                            state->keeper.list_changed(in, sup);
                                             then(in, result);
                                           });
          });
@@ -279,8 +280,8 @@ void define_supervisorring(Node& node, const State& state) {
   // For a BEAM, which has started or deleted the child, and has no handler for it.
   define("keep_child", 3, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->find(a[0])) return done(noproc(a[0], a[1]));
-    keep_child(ctx, state, a[0], a[2],
-               [done](ProcessContext&, Term result) { done(std::move(result)); });
+    state->keeper.keep(ctx, a[0], a[2],
+                       [done](ProcessContext&, Term result) { done(std::move(result)); });
   });
   define("forget_child", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->find(a[0])) return done(noproc(a[0], a[1]));
@@ -309,7 +310,7 @@ void define_supervisorring(Node& node, const State& state) {
   });
   define("which_children", 1, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!a[0].is_atom()) return done(RpcError{atom("error"), atom("badarg")});
-    ask_everybody(ctx, state, a[0], atom("which_children"),
+    ask_everybody(ctx, state->ring, a[0], atom("which_children"),
                   [state, sup = a[0], done](ProcessContext&, std::vector<Term> lists) {
                     if (SupervisorState* const known = state->find(sup))
                       lists.push_back(Term::list(
@@ -319,7 +320,7 @@ void define_supervisorring(Node& node, const State& state) {
   });
   define("count_children", 1, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!a[0].is_atom()) return done(RpcError{atom("error"), atom("badarg")});
-    ask_everybody(ctx, state, a[0], atom("count_children"),
+    ask_everybody(ctx, state->ring, a[0], atom("count_children"),
                   [done](ProcessContext&, std::vector<Term> lists) { done(summed(lists)); });
   });
 }
@@ -350,14 +351,14 @@ void define_elixir_supervisor(Node& node, const State& state) {
 
 }  // namespace
 
-void ask_everybody(ProcessContext& context, std::shared_ptr<SupervisionState> state,
-                   const Term& sup, const Term& request,
+void ask_everybody(ProcessContext& context, const RingView& ring, const Term& sup,
+                   const Term& request,
                    std::function<void(ProcessContext&, std::vector<Term>)> then) {
   struct Answers {
     std::size_t open;
     std::vector<Term> values;
   };
-  const std::vector<Term> up = state->ring.up();
+  const std::vector<Term> up = ring.up();
   if (up.empty()) return then(context, {});
   const auto answers = std::make_shared<Answers>(Answers{up.size(), {}});
   for (const Term& node : up) {
@@ -398,21 +399,22 @@ void api_start_child(ProcessContext& context, std::shared_ptr<SupervisionState> 
     return change_at(context, *state, owner, sup, tuple(atom("add_child"), spec), std::move(then));
   const Term* const node = std::get_if<Term>(&owner);
   const Term request = tuple(atom("start_child"), spec);
-  change_at(context, *state, owner, sup, node ? state->asked_by_user(*node, request) : request,
+  change_at(context, *state, owner, sup,
+            node ? asked_by_user(state->peers, state->views.view(), *node, request) : request,
             [state, sup, spec, then](ProcessContext& ctx, std::variant<Term, RpcError> answer) {
               const Term* value = std::get_if<Term>(&answer);
               if (value && is_repeat(spec) &&
                   read_start_answer(*value).kind == StartAnswer::Kind::ran_already)
                 answer = ok_answer((*value)[1][1]);
               if (!value || !is_started(*value)) return then(ctx, answer);
-              keep_child(ctx, state, sup, spec,
-                         [then, started = *value](ProcessContext& in, const Term& result) {
-                           if (result.is_tagged("error", 2)) return then(in, result);
-                           const auto pid_and_info = started.elements().subspan(1);
-                           std::vector<Term> told{result};
-                           told.insert(told.end(), pid_and_info.begin(), pid_and_info.end());
-                           then(in, Term::tuple(std::move(told)));
-                         });
+              state->keeper.keep(
+                  ctx, sup, spec, [then, started = *value](ProcessContext& in, const Term& result) {
+                    if (result.is_tagged("error", 2)) return then(in, result);
+                    const auto pid_and_info = started.elements().subspan(1);
+                    std::vector<Term> told{result};
+                    told.insert(told.end(), pid_and_info.begin(), pid_and_info.end());
+                    then(in, Term::tuple(std::move(told)));
+                  });
             });
 }
 
@@ -420,7 +422,8 @@ void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
   define_supervisorring(node, state);
   define_elixir_supervisor(node, state);
   define_call(node, state->supervisors, state->who_owns, state->ambiguous_exits);
-  define_explain(node, state);
+  define_explain(node, {state->ring, state->peers, state->supervisors, state->who_owns,
+                        state->draining, state->faults, state->stores, state->workers});
   define_resolve_id(node, state->supervisors);
   define_exec(node, state->supervisors);
   define_drain(node, state->draining);

@@ -14,9 +14,11 @@
 #include <memory>
 
 #include "node/node.h"
-#include "supervision/shared_state.h"
+#include "ring/ring_view.h"
 
 namespace supervisorring {
+
+struct SupervisionState;
 
 // Before the node starts.
 void define_api(Node&, std::shared_ptr<SupervisionState>);
@@ -26,8 +28,7 @@ void define_api(Node&, std::shared_ptr<SupervisionState>);
 using ApiAnswer = std::function<void(ProcessContext&, std::variant<Term, RpcError>)>;
 void api_find(ProcessContext&, SupervisionState&, const Term& sup, const Term& id, ApiAnswer then);
 // Asks the local supervisors of all up members at once. `then` gets the lists that came in time.
-void ask_everybody(ProcessContext&, std::shared_ptr<SupervisionState> state, const Term& sup,
-                   const Term& request,
+void ask_everybody(ProcessContext&, const RingView&, const Term& sup, const Term& request,
                    std::function<void(ProcessContext&, std::vector<Term>)> then);
 void api_start_child(ProcessContext&, std::shared_ptr<SupervisionState>, const Term& sup,
                      const Term& spec, ApiAnswer then);

@@ -10,13 +10,20 @@
 // may come twice, and the later one is then the newer. Any answer may be {error, Text}.
 #pragma once
 
-#include <memory>
-
+#include "member/settings.h"
 #include "node/node.h"
-#include "supervision/shared_state.h"
+#include "persistence/stores.h"
+#include "placement/view_driver.h"
+#include "ring/ring_view.h"
 
 namespace supervisorring {
 
-void define_backup(Node&, const std::shared_ptr<SupervisionState>&);
+struct BackupParts {
+  const RingView& ring;
+  const MemberSettings& settings;
+  ViewDriver& views;
+  Stores& stores;
+};
+void define_backup(Node&, const BackupParts&);
 
 }  // namespace supervisorring

@@ -65,7 +65,7 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
   if (config.max_paused) supervision.state()->settings.max_paused = *config.max_paused;
   nano_ring.add_to(node);
   supervision.state()->settings.migrate_timeout = config.migrate_timeout;
-  supervision.state()->leave_timeout = config.leave_timeout;
+  supervision.state()->leave.timeout = config.leave_timeout;
   supervision.state()->weights.set_own(config.weight);
   supervision.state()->settings.partitions = config.ring.partitions;
   supervision.state()->settings.cluster_size = config.cluster_size;
@@ -132,12 +132,12 @@ NanoRingHooks Composition::Impl::hooks() {
   hooks.left = [this]() -> std::optional<NodeEnd> {
     // A BEAM may end, and its program with it, as soon as it hears of this.
     flush();
-    if (!gave_up && supervision.state()->data_left == DataLeft::not_copied)
+    if (!gave_up && supervision.state()->leave.data_left == DataLeft::not_copied)
       return NodeEnd{ExitStatus::handoff_failed,
                      "left the ring before any member that stays had all checkpoints. They are "
                      "still in this node's data directory: start it again, joining the others"};
     // A BEAM stops by itself, and takes any other status of its program for a fault.
-    if (gave_up || config.port || !supervision.state()->handoff_failed) return gave_up;
+    if (gave_up || config.port || !supervision.state()->leave.handoff_failed) return gave_up;
     return NodeEnd{ExitStatus::handoff_failed,
                    "left the ring with children that were not handed off"};
   };
@@ -184,7 +184,7 @@ void Composition::Impl::guard_said(ProcessContext& context, const Result<bool>& 
 void Composition::Impl::define_functions() {
   SupervisionState& all = *supervision.state();
   define_api(node, supervision.state());
-  define_backup(node, supervision.state());
+  define_backup(node, {all.ring, all.settings, all.views, all.stores});
   define_clear(node, all.settings, all.ring, all.views, all.connected, all.stores);
   node.define_function(
       "supervisorring", "join_connected", 0,
@@ -211,7 +211,7 @@ RpcFunction Composition::Impl::answer_leave() {
   return [this](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
     const Term options = arguments.empty() ? Term::nil() : arguments[0];
     bool forget = false;
-    Duration timeout = supervision.state()->leave_timeout;
+    Duration timeout = supervision.state()->leave.timeout;
     if (!options.is_proper_list() || options.size() > kMaxLeaveOptions)
       return done(RpcError{atom("error"), atom("badarg")});
     for (const Term& option : options.elements()) {
@@ -222,7 +222,7 @@ RpcFunction Composition::Impl::answer_leave() {
         timeout = std::chrono::milliseconds(*milliseconds);
       else return done(RpcError{atom("error"), atom("badarg")});
     }
-    supervision.state()->leave_timeout = timeout;
+    supervision.state()->leave.timeout = timeout;
     context.log(LogLevel::notice,
                 forget ? "asked to leave and to forget the ring" : "asked to leave");
     done(atom("ok"));
@@ -281,7 +281,7 @@ void Composition::record_fault(ProcessContext& context, const ChildFault& fault,
 
 bool Composition::has_left_its_data() const {
   const SupervisionState& all = *impl_->supervision.state();
-  return impl_->nano_ring.forgets() && all.data_left == DataLeft::with_others;
+  return impl_->nano_ring.forgets() && all.leave.data_left == DataLeft::with_others;
 }
 
 }  // namespace supervisorring

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "beam/port_attach.h"
+#include "member/requests.h"
 #include "member/supervisor_definition.h"
 #include "node/node.h"
 #include "persistence/database.h"

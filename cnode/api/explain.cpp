@@ -7,13 +7,12 @@
 #include "api/api.h"
 #include "member/node_names.h"
 #include "rules/ring_plan.h"
+#include "supervision/child_host.h"
 #include "supervision/failing_children.h"
 
 namespace supervisorring {
 
 namespace {
-
-using State = std::shared_ptr<SupervisionState>;
 
 Term error_text(const std::string& text) { return tuple(atom("error"), Term::binary(text)); }
 
@@ -37,66 +36,66 @@ const char* name_of(const std::optional<Supervisor::View>& view) {
 }
 
 // The member should run the supervisor, and does not.
-bool lacks_supervisor(const SupervisionState& state, const SupervisorState& sup, const Term& node) {
-  if (node == state.ring.self()) return !sup.runs();
-  const PeerInfo* const peer = state.peer(node);
+bool lacks_supervisor(const ExplainParts& parts, const SupervisorState& sup, const Term& node) {
+  if (node == parts.ring.self()) return !sup.runs();
+  const PeerInfo* const peer = parts.peers.find(node);
   return peer && peer->hello && peer->hello->is_to_run(sup.name) && !peer->hello->runs(sup.name);
 }
 
 // Why an up member owns none of a supervisor's children. One that is `eligible` owns them only when
 // it has seats in the view.
-const char* why_not(const SupervisionState& state, const SupervisorState& sup, const Ring& eligible,
+const char* why_not(const ExplainParts& parts, const SupervisorState& sup, const Ring& eligible,
                     const Term& node) {
-  if (!state.who_owns.is_to_run(node, sup)) return "no_supervisor";
-  if (state.draining.in_effect(node))
-    return state.draining.is_cordoned(node) ? "cordoned" : "drained";
+  if (!parts.who_owns.is_to_run(node, sup)) return "no_supervisor";
+  if (parts.draining.in_effect(node))
+    return parts.draining.is_cordoned(node) ? "cordoned" : "drained";
   if (!eligible.has(node))
-    return state.who_owns.kind_of(node) == MemberKind::unknown ? "kind_unknown" : "members";
-  if (!state.stores.other_store(node).empty()) return "other_store";
-  const bool is_self = node == state.ring.self();
-  const PeerInfo* const peer = is_self ? nullptr : state.peer(node);
-  if (is_self ? state.ring.leaving() : peer && peer->leaving) return "leaving";
-  return lacks_supervisor(state, sup, node) ? "not_started" : "joining";
+    return parts.who_owns.kind_of(node) == MemberKind::unknown ? "kind_unknown" : "members";
+  if (!parts.stores.other_store(node).empty()) return "other_store";
+  const bool is_self = node == parts.ring.self();
+  const PeerInfo* const peer = is_self ? nullptr : parts.peers.find(node);
+  if (is_self ? parts.ring.leaving() : peer && peer->leaving) return "leaving";
+  return lacks_supervisor(parts, sup, node) ? "not_started" : "joining";
 }
 
 // Members that own none of the children, and why.
-Term excluded(SupervisionState& state, SupervisorState& sup, const std::vector<Term>& leaving,
+Term excluded(const ExplainParts& parts, SupervisorState& sup, const std::vector<Term>& leaving,
               const std::vector<Term>& not_in_set) {
-  const auto eligible = state.who_owns.eligible_ring(sup);
+  const auto eligible = parts.who_owns.eligible_ring(sup);
   std::vector<Term> out;
   for (const Term& node : not_in_set)
     if (std::ranges::count(leaving, node) == 0)
-      out.push_back(tuple(node, atom(why_not(state, sup, *eligible, node))));
-  for (const Term& node : state.ring.nodes())
-    if (!state.ring.is_up(node) && std::ranges::count(leaving, node) == 0)
+      out.push_back(tuple(node, atom(why_not(parts, sup, *eligible, node))));
+  for (const Term& node : parts.ring.nodes())
+    if (!parts.ring.is_up(node) && std::ranges::count(leaving, node) == 0)
       out.push_back(tuple(node, atom("not_up")));
   for (const Term& node : leaving) out.push_back(tuple(node, atom("leaving")));
   return Term::list(std::move(out));
 }
 
-Term without_supervisor(const SupervisionState& state, const SupervisorState& sup) {
+Term without_supervisor(const ExplainParts& parts, const SupervisorState& sup) {
   std::vector<Term> out;
-  for (const Term& node : state.ring.up())
-    if (lacks_supervisor(state, sup, node)) out.push_back(node);
+  for (const Term& node : parts.ring.up())
+    if (lacks_supervisor(parts, sup, node)) out.push_back(node);
   return Term::list(std::move(out));
 }
 
-std::variant<Term, RpcError> explain(ProcessContext& context, SupervisionState& state,
+std::variant<Term, RpcError> explain(ProcessContext& context, const ExplainParts& parts,
                                      const Term& name, const Term& id) {
-  SupervisorState* const sup = state.find(name);
+  SupervisorState* const sup = parts.supervisors.find(name);
   if (!sup)
     return RpcError{atom("exit"), tuple(atom("noproc"), tuple(atom("supervisorring"),
                                                               atom("explain"), list({name, id})))};
   if (!sup->manager)
     return error_text(to_text(name, 200) + " has not started here yet" +
                       (sup->why.empty() ? "" : ": " + sup->why));
-  const Term failure = failure_of(state.faults, *sup, id, context.time().now);
-  const Term node = sup->manager->waits_for(id, *state.who_owns.ring_of(*sup));
+  const Term failure = failure_of(parts.faults, *sup, id, context.time().now);
+  const Term node = sup->manager->waits_for(id, *parts.who_owns.ring_of(*sup));
   if (node.is_atom())
     return error_text("child " + to_text(id, 200) + " of " + to_text(name, 200) + " waits for " +
                       to_text(node) + ", which " +
-                      (state.ring.is_up(node) ? "owns no children now" : "is not up"));
-  if (const auto owner = state.who_owns.owner_of(*sup, id); owner.why.is_tagged("no_member_up", 2))
+                      (parts.ring.is_up(node) ? "owns no children now" : "is not up"));
+  if (const auto owner = parts.who_owns.owner_of(*sup, id); owner.why.is_tagged("no_member_up", 2))
     return error_text(to_text(name, 200) + ": no member of " + to_text(owner.why[1], 300) +
                       " is up: its children run nowhere" +
                       (failure.is_map() ? "; this one is " + describe_failure(failure) : ""));
@@ -104,10 +103,10 @@ std::variant<Term, RpcError> explain(ProcessContext& context, SupervisionState& 
   if (!explained) return error_text(explained.error());
   const auto view = sup->local ? sup->local->find(id) : std::nullopt;
   const bool runs = view && view->pid.is_pid();
-  const char* by = !runs ? "none" : state.can_start(view->spec) ? "native" : "beam";
+  const char* by = !runs ? "none" : has_class_for(parts.workers, view->spec) ? "native" : "beam";
   const Route route = sup->manager->route(id, Need::process, context.time().now);
   const Term holder = view ? context.node_name() : route.node;
-  const bool kept = holder.is_atom() && state.draining.is_cordoned(holder);
+  const bool kept = holder.is_atom() && parts.draining.is_cordoned(holder);
   Term next_try = atom("none");
   if (failure.is_map()) next_try = failure.at("next_attempt_ms");
   else if (explained->next_try)
@@ -119,14 +118,14 @@ std::variant<Term, RpcError> explain(ProcessContext& context, SupervisionState& 
        {atom("node"), context.node_name()},
        {atom("key"), tuple(name, id)},
        {atom("digest"), hex(explained->key)},
-       {atom("otp"), integer(otp_of_hash_format(state.ring.format()))},
+       {atom("otp"), integer(otp_of_hash_format(parts.ring.format()))},
        {atom("point"), Term::map({{atom("digest"), hex(explained->point)},
                                   {atom("member"), explained->point_member},
                                   {atom("number"), integer(explained->point_number)}})},
        {atom("owner"), kept ? holder : explained->point_member},
        {atom("kept"), Term::boolean(kept)},
-       {atom("excluded"), excluded(state, *sup, explained->leaving, explained->not_in_set)},
-       {atom("without_supervisor"), without_supervisor(state, *sup)},
+       {atom("excluded"), excluded(parts, *sup, explained->leaving, explained->not_in_set)},
+       {atom("without_supervisor"), without_supervisor(parts, *sup)},
        {atom("members"), to_term(sup->flags.members)},
        {atom("members_note"), Term::binary(sup->owners.note)},
        {atom("named"), Term::boolean(explained->named)},
@@ -153,12 +152,12 @@ Result<std::vector<MemberChange>> read_changes(const Term& changes) {
 }
 
 // Members that would be up and own none of the children.
-Term excluded_then(const SupervisionState& state, const SupervisorState& sup,
+Term excluded_then(const ExplainParts& parts, const SupervisorState& sup,
                    const std::shared_ptr<const Ring>& up, const Ring& owners) {
-  const auto eligible = state.who_owns.would_be(sup, up);
+  const auto eligible = parts.who_owns.would_be(sup, up);
   std::vector<Term> out;
   for (const Term& node : sorted_members(*up))
-    if (!owners.has(node)) out.push_back(tuple(node, atom(why_not(state, sup, *eligible, node))));
+    if (!owners.has(node)) out.push_back(tuple(node, atom(why_not(parts, sup, *eligible, node))));
   return Term::list(std::move(out));
 }
 
@@ -166,13 +165,13 @@ Term excluded_then(const SupervisionState& state, const SupervisorState& sup,
 // looked at in pieces, between which the node does its other work.
 class Planner final : public Process {
  public:
-  Planner(State state, std::shared_ptr<const Ring> after, RpcDone done)
-      : state_(std::move(state)),
-        up_(state_->ring.ring()),
+  Planner(const ExplainParts& parts, std::shared_ptr<const Ring> after, RpcDone done)
+      : parts_(parts),
+        up_(parts_.ring.ring()),
         up_then_(std::move(after)),
-        format_(state_->ring.format()),
+        format_(parts_.ring.format()),
         done_(std::move(done)) {
-    for (const auto& [name, sup] : state_->supervisors) names_.push_back(sup->name);
+    for (const auto& [name, sup] : parts_.supervisors) names_.push_back(sup->name);
   }
 
   void started(ProcessContext& context) override { next_supervisor(context); }
@@ -198,7 +197,7 @@ class Planner final : public Process {
   void look_at(const SupervisorState&, const Term& id);
   Term planned(const SupervisorState&);
 
-  const State state_;
+  const ExplainParts parts_;
   const std::shared_ptr<const Ring> up_, up_then_;
   const HashFormat format_;
   const RpcDone done_;
@@ -217,9 +216,9 @@ void Planner::next_supervisor(ProcessContext& context) {
   }
   const Term name = names_.front();
   names_.erase(names_.begin());
-  ask_everybody(context, state_, name, atom("which_children"),
+  ask_everybody(context, parts_.ring, name, atom("which_children"),
                 [this, name](ProcessContext& later, const std::vector<Term>& lists) {
-                  SupervisorState* const sup = state_->find(name);
+                  SupervisorState* const sup = parts_.supervisors.find(name);
                   if (sup == nullptr) return next_supervisor(later);
                   begin(*sup, lists);
                   next_piece(later);
@@ -227,8 +226,8 @@ void Planner::next_supervisor(ProcessContext& context) {
 }
 
 void Planner::begin(SupervisorState& sup, const std::vector<Term>& lists) {
-  const auto before = state_->who_owns.ring_of(sup);
-  const auto after = up_then_ == up_ ? before : state_->who_owns.would_be(sup, up_then_);
+  const auto before = parts_.who_owns.ring_of(sup);
+  const auto after = up_then_ == up_ ? before : parts_.who_owns.would_be(sup, up_then_);
   children_.emplace(
       Children{sup.name,
                MovesPlan(before, after, kMaxPlannedIds),
@@ -241,7 +240,7 @@ void Planner::begin(SupervisorState& sup, const std::vector<Term>& lists) {
 
 void Planner::next_piece(ProcessContext& context) {
   Children& all = *children_;
-  const SupervisorState* const sup = state_->find(all.name);
+  const SupervisorState* const sup = parts_.supervisors.find(all.name);
   if (sup == nullptr) return next_supervisor(context);
   const std::size_t known = all.ids.size(), count = known + all.running.size();
   for (const std::size_t end = std::min(all.next + kPlannedAtOnce, count); all.next < end;
@@ -276,30 +275,31 @@ Term Planner::planned(const SupervisorState& sup) {
        {atom("moves"), Term::unsigned_integer(plan.moves)},
        {atom("complete"), Term::boolean(children_->seen.size() < kMaxPlanned)},
        {atom("members"), to_term(sup.owners.who.set)},
-       {atom("excluded"), excluded_then(*state_, sup, up_then_, children_->plan.after())},
+       {atom("excluded"), excluded_then(parts_, sup, up_then_, children_->plan.after())},
        {atom("moves_between"), Term::list(std::move(between))}});
 }
 
-void plan(ProcessContext& context, const State& state, const Term& changes, const RpcDone& done) {
+void plan(ProcessContext& context, const ExplainParts& parts, const Term& changes,
+          const RpcDone& done) {
   const auto wanted = read_changes(changes);
   if (!wanted) return done(error_text(wanted.error()));
-  const auto after = changed_ring(state->ring.ring(), *wanted);
+  const auto after = changed_ring(parts.ring.ring(), *wanted);
   if (!after) return done(error_text(after.error()));
-  if (state->ring.ring()->empty()) return done(error_text("no member is up"));
-  if (!context.spawn(std::make_unique<Planner>(state, *after, done), {}))
+  if (parts.ring.ring()->empty()) return done(error_text("no member is up"));
+  if (!context.spawn(std::make_unique<Planner>(parts, *after, done), {}))
     done(error_text("this node has too many processes"));
 }
 
 }  // namespace
 
-void define_explain(Node& node, std::shared_ptr<SupervisionState> state) {
+void define_explain(Node& node, const ExplainParts& parts) {
   node.define_function("supervisorring", "explain", 2,
-                       [state](ProcessContext& context, std::vector<Term> a, RpcDone done) {
-                         done(explain(context, *state, a[0], a[1]));
+                       [parts](ProcessContext& context, std::vector<Term> a, RpcDone done) {
+                         done(explain(context, parts, a[0], a[1]));
                        });
   node.define_function("supervisorring", "plan", 1,
-                       [state](ProcessContext& context, std::vector<Term> a, RpcDone done) {
-                         plan(context, state, a[0], done);
+                       [parts](ProcessContext& context, std::vector<Term> a, RpcDone done) {
+                         plan(context, parts, a[0], done);
                        });
 }
 

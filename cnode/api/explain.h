@@ -29,10 +29,17 @@
 // `from` and `to` are none where nobody may own the child.
 #pragma once
 
-#include <memory>
+#include <cstddef>
 
+#include "member/peers.h"
 #include "node/node.h"
-#include "supervision/shared_state.h"
+#include "persistence/stores.h"
+#include "placement/child_faults.h"
+#include "placement/draining.h"
+#include "placement/supervisors.h"
+#include "placement/who_owns.h"
+#include "ring/ring_view.h"
+#include "supervisorring/worker.h"
 
 namespace supervisorring {
 
@@ -42,6 +49,16 @@ inline constexpr std::size_t kPlannedAtOnce = 2'000;  // then the node's thread 
 inline constexpr std::size_t kMaxPlannedIds = 20;     // listed for each pair of members
 inline constexpr std::size_t kMaxMemberChanges = 1'000;
 
-void define_explain(Node&, std::shared_ptr<SupervisionState>);
+struct ExplainParts {
+  const RingView& ring;
+  const Peers& peers;
+  const Supervisors& supervisors;
+  WhoOwns& who_owns;
+  Draining& draining;
+  ChildFaults& faults;
+  const Stores& stores;
+  const WorkerRegistry& workers;
+};
+void define_explain(Node&, const ExplainParts&);
 
 }  // namespace supervisorring

@@ -1,5 +1,6 @@
 #include "api/make_change.h"
 
+#include "member/requests.h"
 #include "rules/start_attempt.h"
 #include "term/answer.h"
 

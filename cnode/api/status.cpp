@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "supervision/failing_children.h"
+#include "supervision/shared_state.h"
 #include "supervisorring/version.h"
 
 namespace supervisorring {

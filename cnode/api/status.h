@@ -6,9 +6,10 @@
 
 #include "node/node.h"
 #include "ring/consistent_hash.h"
-#include "supervision/shared_state.h"
 
 namespace supervisorring {
+
+struct SupervisionState;
 
 // Pending children listed of one supervisor. The counts are complete.
 inline constexpr std::size_t kMaxPendingInStatus = 100;

@@ -17,9 +17,9 @@ std::unique_ptr<ChildHost> Beam::children_of(LocalSup& local, const WorkerRegist
   return std::make_unique<BeamChildren>(*this, local, workers, std::move(sup));
 }
 
-std::unique_ptr<JoinGuard> Beam::join_guard(std::shared_ptr<SupervisionState> all, const Term& from,
+std::unique_ptr<JoinGuard> Beam::join_guard(const JoinGuardParts& parts, const Term& from,
                                             std::vector<Term> members) {
-  return std::make_unique<BeamJoinGuard>(*this, std::move(all), from, std::move(members));
+  return std::make_unique<BeamJoinGuard>(*this, parts, from, std::move(members));
 }
 
 std::vector<Term::Pair> Beam::kept_for(const char* kind, const Term& supervisor) const {

@@ -64,7 +64,7 @@ class Beam : public Host, public HostFactory {
   MemberKind kind() const override { return MemberKind::beam; }
   std::unique_ptr<ChildHost> children_of(LocalSup&, const WorkerRegistry&,
                                          std::shared_ptr<SupervisorState>) override;
-  std::unique_ptr<JoinGuard> join_guard(std::shared_ptr<SupervisionState>, const Term& from,
+  std::unique_ptr<JoinGuard> join_guard(const JoinGuardParts&, const Term& from,
                                         std::vector<Term> members) override;
   void owners_are(const Term& supervisor, const Term& members) override {
     order(tuple(atom("owners"), supervisor, members));

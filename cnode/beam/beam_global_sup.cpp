@@ -1,8 +1,7 @@
 #include "beam/beam_global_sup.h"
 
 #include "beam/beam.h"
-#include "supervision/local_sup.h"
-#include "supervision/manager_process.h"
+#include "member/requests.h"
 
 namespace supervisorring {
 
@@ -14,17 +13,17 @@ const Term kEndBothMessage = atom("$end_both");
 
 void BeamGlobalSup::started(ProcessContext& context) {
   sup_->ended_by_intensity = false;
-  all_->faults.supervisor_started(sup_->name);
+  parts_.faults.supervisor_started(sup_->name);
   context.cast(kSuperSupName, tuple(atom("monitor"), name_of_global_sup(sup_->name)));
   start_both(context);
 }
 
 void BeamGlobalSup::start_both(ProcessContext& context) {
   gave_up_ = ending_ = false;
-  const auto local = context.spawn(std::make_unique<LocalSup>(all_, sup_, context.self()),
+  const auto local = context.spawn(parts_.processes.local_sup(sup_, context.self()),
                                    SpawnOptions{sup_->name, TrapExit::yes, context.self()});
   const auto manager =
-      context.spawn(std::make_unique<ManagerProcess>(all_, sup_),
+      context.spawn(parts_.processes.manager(sup_),
                     SpawnOptions{name_of_child_manager(sup_->name), TrapExit::no, context.self()});
   if (!local || !manager) {
     sup_->why = "its names are taken in the program";
@@ -107,7 +106,7 @@ void BeamGlobalSup::ended(ProcessContext& context, const Term& reason) {
   sup_->down_since = context.time().now;
   sup_->why = "it ended: " + to_text(reason, 200);
   beam_.forget(sup_->name);
-  all_->who_owns.ended(*sup_);
+  parts_.who_owns.ended(*sup_);
   context.send(kPeerName, atom("$announce"));
 }
 

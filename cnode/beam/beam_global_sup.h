@@ -10,15 +10,21 @@
 
 #include "beam/beam.h"
 #include "node/process.h"
-#include "supervision/shared_state.h"
+#include "placement/child_faults.h"
+#include "placement/who_owns.h"
+#include "supervision/process_factory.h"
 
 namespace supervisorring {
 
 class BeamGlobalSup : public Process {
  public:
-  BeamGlobalSup(Beam& beam, std::shared_ptr<SupervisionState> all,
-                std::shared_ptr<SupervisorState> sup)
-      : beam_(beam), all_(std::move(all)), sup_(std::move(sup)) {}
+  struct Parts {
+    WhoOwns& who_owns;
+    ChildFaults& faults;
+    ProcessFactory& processes;
+  };
+  BeamGlobalSup(Beam& beam, const Parts& parts, std::shared_ptr<SupervisorState> sup)
+      : beam_(beam), parts_(parts), sup_(std::move(sup)) {}
 
   void started(ProcessContext&) override;
   void handle_message(ProcessContext&, const Term& message) override;
@@ -40,7 +46,7 @@ class BeamGlobalSup : public Process {
   void go_on(ProcessContext&);  // when neither runs any more
 
   Beam& beam_;
-  std::shared_ptr<SupervisionState> all_;
+  const Parts parts_;
   std::shared_ptr<SupervisorState> sup_;
   Term local_, manager_;         // pids; [] while not running
   bool gave_up_ = false;         // the local supervisor gave up and was not restarted

@@ -4,7 +4,7 @@ namespace supervisorring {
 
 void BeamJoinGuard::started(ProcessContext& context) {
   begun_ = context.time().now;
-  if (beam_.elixir && all_->ring.settled()) return answer_for_beam(context);  // it is in already
+  if (beam_.elixir && parts_.ring.settled()) return answer_for_beam(context);  // it is in already
   JoinGuard::started(context);
 }
 
@@ -25,7 +25,7 @@ void BeamJoinGuard::ask_for_supervisors(ProcessContext& context) {
   if (!beam_.supervisors_start_by) beam_.supervisors_start_by = begun_ + kSupervisorsStart;
   open_ = 1;
   for (const Term& node : members_) {
-    if (const PeerInfo* peer = all_->peer(node); peer && peer->hello) continue;
+    if (const PeerInfo* peer = parts_.peers.find(node); peer && peer->hello) continue;
     ++open_;
     context.erpc(node, atom("erlang"), atom("registered"), {}, kAnswer,
                  [this, node, one_less](ProcessContext& later, CallResult answer) {
@@ -43,7 +43,7 @@ void BeamJoinGuard::ask_for_supervisors(ProcessContext& context) {
 
 void BeamJoinGuard::await_supervisors(ProcessContext& context) {
   std::erase_if(awaited_, [this](const auto& each) {
-    const SupervisorState* const sup = all_->find(each.first);
+    const SupervisorState* const sup = parts_.supervisors.find(each.first);
     return sup && sup->runs();
   });
   if (!awaited_.empty() && context.time().now < *beam_.supervisors_start_by)
@@ -60,7 +60,7 @@ void BeamJoinGuard::await_supervisors(ProcessContext& context) {
 void BeamJoinGuard::answer_for_beam(ProcessContext& context) {
   Term answer = tuple(atom("ok"), atom("true"));
   for (const Term& node : members_) {
-    const PeerInfo* const peer = all_->peer(node);
+    const PeerInfo* const peer = parts_.peers.find(node);
     if (beam_.elixir || (peer && peer->hello) || !context.is_connected(node)) continue;
     answer = tuple(
         atom("error"),

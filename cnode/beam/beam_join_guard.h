@@ -15,9 +15,8 @@ inline constexpr Duration kSupervisorsStart = std::chrono::seconds(10);
 
 class BeamJoinGuard : public JoinGuard {
  public:
-  BeamJoinGuard(Beam& beam, std::shared_ptr<SupervisionState> all, Term from,
-                std::vector<Term> members)
-      : JoinGuard(std::move(all), std::move(from), std::move(members)), beam_(beam) {}
+  BeamJoinGuard(Beam& beam, const JoinGuardParts& parts, Term from, std::vector<Term> members)
+      : JoinGuard(parts, std::move(from), std::move(members)), beam_(beam) {}
 
   void started(ProcessContext&) override;
   void handle_message(ProcessContext&, const Term& message) override;

@@ -80,17 +80,17 @@ void PortRequests::handle_change(ProcessContext& context, const Term& id, const 
       return answer(id, ok_answer(error_answer(*reason)));
     started = std::get<ChildSpec>(std::move(checked));
   }
-  SupervisorState* const sup = state_->find(change.sup);
+  SupervisorState* const sup = parts_.supervisors.find(change.sup);
   if (!sup) return answer(id, noproc(function, arguments));
   const Term* const sent = beam_.kept(sent_key(id));
   if (sent) return change_there(context, change, *sent);
-  const auto owner = started ? state_->who_owns.owner_of(*sup, *started)
-                             : state_->who_owns.owner_of(*sup, arguments[1]);
+  const auto owner = started ? parts_.who_owns.owner_of(*sup, *started)
+                             : parts_.who_owns.owner_of(*sup, arguments[1]);
   const auto changed = [this, id](ProcessContext&, const Term& result) {
     answer(id, ok_answer(result));
   };
-  if (change_without_owner(context, state_->who_owns, state_->views, state_->faults,
-                           state_->stores.store, *sup, change.request, changed))
+  if (change_without_owner(context, parts_.who_owns, parts_.views, parts_.faults, parts_.store,
+                           *sup, change.request, changed))
     return;
   if (!owner.node)
     return answer(
@@ -100,10 +100,11 @@ void PortRequests::handle_change(ProcessContext& context, const Term& id, const 
 }
 
 void PortRequests::change_here(ProcessContext& context, const Change& change) {
-  SupervisorState* sup = state_->find(change.sup);
+  SupervisorState* sup = parts_.supervisors.find(change.sup);
   if (!sup->local_box.is_open()) return answer(change.id, ok_answer(error_answer(atom("noproc"))));
   sup->local_box.put(context, [this, sup, change](ProcessContext& own) {
-    const Term request = state_->asked_by_user(own.node_name(), change.request);
+    const Term request =
+        asked_by_user(parts_.peers, parts_.views.view(), own.node_name(), change.request);
     sup->local_process->request(own, change.id, request,
                                 [this, id = change.id](ProcessContext&, const Term& result) {
                                   answer(id, ok_answer(result));
@@ -115,8 +116,8 @@ void PortRequests::change_there(ProcessContext& context, const Change& change, c
   // Then a predecessor has asked before, and the change may have been made.
   const bool again = beam_.kept(sent_key(change.id)) != nullptr;
   beam_.keep(sent_key(change.id), owner);
-  const Term request = state_->asked_by_user(owner, change.request);
-  request_change(context, state_->peers, state_->views.view(), change.sup, owner, request,
+  const Term request = asked_by_user(parts_.peers, parts_.views.view(), owner, change.request);
+  request_change(context, parts_.peers, parts_.views.view(), change.sup, owner, request,
                  [this, id = change.id, again](ProcessContext&, const Term& result) {
                    answer(id, tuple(atom(again ? "again" : "ok"), result));
                    beam_.unkeep(sent_key(id));

@@ -10,16 +10,28 @@
 #include <memory>
 
 #include "beam/beam.h"
-#include "supervision/shared_state.h"
-#include "supervision/supervision.h"
+#include "member/peers.h"
+#include "persistence/store.h"
+#include "placement/child_faults.h"
+#include "placement/supervisors.h"
+#include "placement/view_driver.h"
+#include "placement/who_owns.h"
 
 namespace supervisorring {
 
 class PortRequests {
  public:
+  struct Parts {
+    const Peers& peers;
+    const Supervisors& supervisors;
+    ViewDriver& views;
+    WhoOwns& who_owns;
+    ChildFaults& faults;
+    Store& store;
+  };
   using Leave = std::function<void(ProcessContext&, bool forget)>;
-  PortRequests(Node& node, Beam& beam, std::shared_ptr<SupervisionState> state, Leave leave)
-      : node_(node), beam_(beam), state_(std::move(state)), leave_(std::move(leave)) {}
+  PortRequests(Node& node, Beam& beam, const Parts& parts, Leave leave)
+      : node_(node), beam_(beam), parts_(parts), leave_(std::move(leave)) {}
 
   void handle(ProcessContext&, const Term& id, const Term& function, const Term& arguments);
 
@@ -39,7 +51,7 @@ class PortRequests {
 
   Node& node_;
   Beam& beam_;
-  const std::shared_ptr<SupervisionState> state_;
+  const Parts parts_;
   const Leave leave_;
 };
 

@@ -7,12 +7,17 @@
 #include "supervision/local_sup.h"
 #include "supervision/manager_process.h"
 #include "supervision/native_gate.h"
+#include "supervision/shared_state.h"
 
 namespace supervisorring {
 
 namespace {
 
 const Term kSetsKey = tuple(atom("nano_ring"), atom("sets"));
+
+PortRequests::Parts request_parts(SupervisionState& all) {
+  return {all.peers, all.supervisors, all.views, all.who_owns, all.faults, all.stores.store};
+}
 
 Result<LwwSet> read_set(const Term& term) {
   auto received = LwwStruct::from_term(term);
@@ -52,7 +57,7 @@ PortSupervision::PortSupervision(Node& node, Supervision& supervision,
       attach_(std::move(attach)),
       leave_(std::move(leave)),
       beam_(node, *attach_),
-      requests_(node, beam_, supervision.state(), leave_) {
+      requests_(node, beam_, request_parts(*supervision.state()), leave_) {
   supervision_.state()->set_host(beam_, beam_);
   before_ = kept_sets(*attach_);
   node.stand_in(atom("Elixir.NanoRing"), attach_->nano_ring);
@@ -145,7 +150,8 @@ void PortSupervision::define(ProcessContext& context, PortSupervisor given, bool
   beam_.stand_in(name, given.local);
   beam_.stand_in(name_of_child_manager(name), given.manager);
   const SpawnOptions options{name_of_global_sup(name), TrapExit::yes, Term()};
-  if (!context.spawn(std::make_unique<BeamGlobalSup>(beam_, state, sup), options)) {
+  const BeamGlobalSup::Parts parts{state->who_owns, state->faults, supervision_};
+  if (!context.spawn(std::make_unique<BeamGlobalSup>(beam_, parts, sup), options)) {
     sup->phase = SupervisorPhase::down;
     return beam_.order(tuple(atom("supervisor_refused"), name, atom("already_running")));
   }
@@ -227,7 +233,7 @@ void PortSupervision::handle_end_native(ProcessContext& context, const Term& inp
 
 void PortSupervision::handle_leave(ProcessContext& context, const Term& input) {
   if (const auto milliseconds = input[2].as_int64())
-    supervision_.state()->leave_timeout = std::chrono::milliseconds(*milliseconds);
+    supervision_.state()->leave.timeout = std::chrono::milliseconds(*milliseconds);
   leave_(context, input[1].is_atom("true"));
 }
 

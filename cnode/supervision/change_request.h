@@ -18,6 +18,15 @@ inline bool has_next_owner(const Peers& peers, const View* view, const Term& nod
   return node != peers.ring.self() && peers.is_ours(node, view);
 }
 
+// What a user asks of a supervisor on `node`. `max_children` holds for what users start, not for
+// what members hand over: they send {start_child, Spec}, as legacy members do.
+inline Term asked_by_user(const Peers& peers, const View* view, const Term& node,
+                          const Term& request) {
+  return peers.is_ours(node, view) && request.is_tagged("start_child", 2)
+             ? tuple(atom("start_new_child"), request[1])
+             : request;
+}
+
 inline Term answer_of_member(const CallResult& result, bool may_retry) {
   if (result.ok || !may_retry) return answer_to_change(result);
   if (result.value.is_atom("noproc")) return error_answer(tuple(atom("no_program"), atom("left")));

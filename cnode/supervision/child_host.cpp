@@ -15,9 +15,9 @@ std::unique_ptr<ChildHost> HostFactory::children_of(LocalSup& local, const Worke
   return std::make_unique<ChildHost>(local);
 }
 
-std::unique_ptr<JoinGuard> HostFactory::join_guard(std::shared_ptr<SupervisionState> all,
-                                                   const Term& from, std::vector<Term> members) {
-  return std::make_unique<JoinGuard>(std::move(all), from, std::move(members));
+std::unique_ptr<JoinGuard> HostFactory::join_guard(const JoinGuardParts& parts, const Term& from,
+                                                   std::vector<Term> members) {
+  return std::make_unique<JoinGuard>(parts, from, std::move(members));
 }
 
 }  // namespace supervisorring

@@ -15,7 +15,7 @@ namespace supervisorring {
 
 class JoinGuard;
 class LocalSup;
-struct SupervisionState;
+struct JoinGuardParts;
 struct SupervisorState;
 
 inline bool has_class_for(const WorkerRegistry& workers, const ChildSpec& spec) {
@@ -65,7 +65,7 @@ class HostFactory {
 
   virtual std::unique_ptr<ChildHost> children_of(LocalSup&, const WorkerRegistry&,
                                                  std::shared_ptr<SupervisorState>);
-  virtual std::unique_ptr<JoinGuard> join_guard(std::shared_ptr<SupervisionState>, const Term& from,
+  virtual std::unique_ptr<JoinGuard> join_guard(const JoinGuardParts&, const Term& from,
                                                 std::vector<Term> members);
 };
 

@@ -80,6 +80,12 @@ std::string describe_failure(const Term& failure) {
   return (failure.at("state").is_atom("backoff") ? "in a crash loop: " : "start failed: ") + text;
 }
 
+void report_failure(Host& host, const ChildFaults& faults, const ChildKey& child,
+                    const Term& reason, Duration delay) {
+  host.child_failed(child.supervisor, child.id, reason,
+                    faults.quarantine(child) ? std::nullopt : std::optional(delay));
+}
+
 Term which_children_here(const SupervisorState& sup) {
   Term in_table = sup.local->which_children();
   const std::vector<SharedSpec> failing = specs_of_failing_starts(sup);

@@ -4,6 +4,7 @@
 // by the child manager, or is quarantined (child_faults.h). Only its owner knows of the first two.
 #pragma once
 
+#include "member/host.h"
 #include "placement/child_faults.h"
 #include "placement/supervisors.h"
 #include "placement/view_driver.h"
@@ -27,6 +28,9 @@ Failures failures_of(const ChildFaults&, const SupervisorState&, std::size_t mos
 
 // Returns one line for a result of failure_of().
 std::string describe_failure(const Term& failure);
+
+// Tells the host that the child has failed, and is tried again after `delay` unless quarantined.
+void report_failure(Host&, const ChildFaults&, const ChildKey&, const Term& reason, Duration delay);
 
 // These add the children whose start the manager tries again to the local supervisor's answers.
 Term which_children_here(const SupervisorState&);

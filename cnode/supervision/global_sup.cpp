@@ -5,8 +5,7 @@
 
 #include "member/nano_ring.h"
 #include "member/node_names.h"
-#include "supervision/local_sup.h"
-#include "supervision/manager_process.h"
+#include "member/requests.h"
 
 namespace supervisorring {
 
@@ -21,12 +20,10 @@ const Term kReadAgain = atom("$read_definition");
 
 }  // namespace
 
-std::optional<Term> spawn_global_sup(ProcessContext& context,
-                                     const std::shared_ptr<SupervisionState>& all,
+std::optional<Term> spawn_global_sup(ProcessContext& context, ProcessFactory& processes,
                                      const std::shared_ptr<SupervisorState>& sup) {
-  auto pid =
-      context.spawn(std::make_unique<GlobalSup>(all, sup),
-                    SpawnOptions{name_of_global_sup(sup->name), TrapExit::yes, context.self()});
+  auto pid = context.spawn(processes.global_sup(sup), SpawnOptions{name_of_global_sup(sup->name),
+                                                                   TrapExit::yes, context.self()});
   if (pid) return pid;
   sup->phase = SupervisorPhase::down;
   sup->why = "there is no room for its global supervisor";
@@ -36,7 +33,7 @@ std::optional<Term> spawn_global_sup(ProcessContext& context,
 
 void GlobalSup::started(ProcessContext& context) {
   sup_->ended_by_intensity = false;
-  all_->faults.supervisor_started(sup_->name);
+  parts_.faults.supervisor_started(sup_->name);
   context.cast(kSuperSupName, tuple(atom("monitor"), name_of_global_sup(sup_->name)));
   if (const auto* local = std::get_if<LocalDefinition>(&sup_->definition.source))
     return take_definition(context, SupervisorInit{local->flags, local->children, {}});
@@ -48,15 +45,16 @@ std::optional<Term> GlobalSup::next_source() {
   std::vector<Term> nodes;
   const Term& named = std::get<RemoteDefinition>(sup_->definition.source).node;
   if (named.is_atom()) nodes.push_back(named);
-  for (const Term& node : all_->ring.up())
-    if (const PeerInfo* const peer = all_->peer(node);
+  for (const Term& node : parts_.ring.up())
+    if (const PeerInfo* const peer = parts_.peers.find(node);
         peer != nullptr && peer->hello && node != named && peer->hello->runs(sup_->name))
       nodes.push_back(node);
   if (nodes.empty()) return std::nullopt;
   // A BEAM also has the handlers that a definition may name.
   if (!named.is_atom())
-    std::ranges::stable_partition(
-        nodes, [this](const Term& node) { return all_->peer(node)->hello->kind.is_atom("beam"); });
+    std::ranges::stable_partition(nodes, [this](const Term& node) {
+      return parts_.peers.find(node)->hello->kind.is_atom("beam");
+    });
   return nodes[tries_++ % nodes.size()];
 }
 
@@ -80,8 +78,8 @@ void GlobalSup::read_definition(ProcessContext& context) {
 // sees those that there are.
 void GlobalSup::wait_for_source(ProcessContext& context) {
   std::set<Term, Precedes> others;
-  for (const Term& node : all_->ring.up())
-    if (const PeerInfo* const peer = all_->peer(node); peer != nullptr && peer->hello)
+  for (const Term& node : parts_.ring.up())
+    if (const PeerInfo* const peer = parts_.peers.find(node); peer != nullptr && peer->hello)
       others.insert(peer->hello->supervisors.begin(), peer->hello->supervisors.end());
   std::string why = "no member that runs it has said how it is defined";
   if (!others.empty() && !others.contains(sup_->name)) {
@@ -126,14 +124,14 @@ void GlobalSup::definition_answered(ProcessContext& context, const CallResult& a
 // format before $take_definition arrives here, so before the first child starts.
 void GlobalSup::learn_format(ProcessContext& context, SupervisorInit init) {
   const Membership* const ring =
-      all_->settings.nano_ring ? all_->settings.nano_ring->membership() : nullptr;
+      parts_.settings.nano_ring ? parts_.settings.nano_ring->membership() : nullptr;
   if (!ring || ring->format_source() != FormatSource::none)
     return take_definition(context, std::move(init));
   read_ = std::move(init);
   context.erpc(std::get<RemoteDefinition>(sup_->definition.source).node, atom("erlang"),
                atom("term_to_binary"), {atom("a")}, kAskTimeout,
                [this](ProcessContext& later, CallResult answer) {
-                 all_->settings.nano_ring->hint_format(later, answer);
+                 parts_.settings.nano_ring->hint_format(later, answer);
                  later.send(later.self(), kTakeIt);
                });
 }
@@ -143,8 +141,8 @@ void GlobalSup::take_definition(ProcessContext& context, SupervisorInit init) {
   sup_->static_children = std::move(init.children);
   if (sup_->handlers != init.handlers) {
     sup_->handlers = std::move(init.handlers);
-    sup_->list = make_child_list(sup_->definition, sup_->handlers, *all_->settings.host,
-                                 all_->stores.children);
+    sup_->list =
+        make_child_list(sup_->definition, sup_->handlers, *parts_.settings.host, parts_.children);
   }
   sup_->why.clear();
   const std::int64_t period = std::min<std::int64_t>(init.flags.period, INT64_MAX / 2) * 2;
@@ -154,7 +152,7 @@ void GlobalSup::take_definition(ProcessContext& context, SupervisorInit init) {
 
 void GlobalSup::start_both(ProcessContext& context) {
   restarting_ = false;
-  const auto local = context.spawn(std::make_unique<LocalSup>(all_, sup_, context.self()),
+  const auto local = context.spawn(parts_.processes.local_sup(sup_, context.self()),
                                    SpawnOptions{sup_->name, TrapExit::yes, context.self()});
   if (!local) {
     context.log(LogLevel::error,
@@ -165,7 +163,7 @@ void GlobalSup::start_both(ProcessContext& context) {
   local_ = *local;
   sup_->phase = SupervisorPhase::running;
   const auto manager =
-      context.spawn(std::make_unique<ManagerProcess>(all_, sup_),
+      context.spawn(parts_.processes.manager(sup_),
                     SpawnOptions{name_of_child_manager(sup_->name), TrapExit::no, context.self()});
   if (!manager) {
     context.log(LogLevel::error, "the name " + to_text(name_of_child_manager(sup_->name)) +

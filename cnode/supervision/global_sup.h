@@ -9,16 +9,29 @@
 #include <memory>
 #include <optional>
 
+#include "member/peers.h"
+#include "member/settings.h"
 #include "node/process.h"
+#include "persistence/child_lists.h"
+#include "placement/child_faults.h"
+#include "ring/ring_view.h"
 #include "rules/intensity.h"
-#include "supervision/shared_state.h"
+#include "supervision/process_factory.h"
 
 namespace supervisorring {
 
 class GlobalSup : public Process {
  public:
-  GlobalSup(std::shared_ptr<SupervisionState> all, std::shared_ptr<SupervisorState> sup)
-      : all_(std::move(all)), sup_(std::move(sup)) {}
+  struct Parts {
+    const RingView& ring;
+    const MemberSettings& settings;
+    const Peers& peers;
+    ChildFaults& faults;
+    ChildLists& children;
+    ProcessFactory& processes;
+  };
+  GlobalSup(const Parts& parts, std::shared_ptr<SupervisorState> sup)
+      : parts_(parts), sup_(std::move(sup)) {}
 
   void started(ProcessContext&) override;
   void handle_message(ProcessContext&, const Term& message) override;
@@ -36,7 +49,7 @@ class GlobalSup : public Process {
   void handle_exit(ProcessContext&, const Term& pid, const Term& reason);
   void announce(ProcessContext&);
 
-  std::shared_ptr<SupervisionState> all_;
+  const Parts parts_;
   std::shared_ptr<SupervisorState> sup_;
   std::optional<RestartIntensity> intensity_;
   std::optional<SupervisorInit> read_;  // while its node is asked for the hash format
@@ -48,7 +61,7 @@ class GlobalSup : public Process {
 
 // Linked to the caller. REQUIRES: no process bears one of the supervisor's names. nullopt: there is
 // no room for a process, and the supervisor is down.
-std::optional<Term> spawn_global_sup(ProcessContext&, const std::shared_ptr<SupervisionState>&,
+std::optional<Term> spawn_global_sup(ProcessContext&, ProcessFactory&,
                                      const std::shared_ptr<SupervisorState>&);
 
 }  // namespace supervisorring

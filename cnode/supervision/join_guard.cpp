@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <unordered_map>
 
+#include "member/requests.h"
+#include "supervision/child_host.h"
 #include "supervision/peer_process.h"
 #include "supervision/top_sup.h"
 
@@ -35,19 +37,19 @@ void JoinGuard::handle_message(ProcessContext& context, const Term&) {
 
 bool JoinGuard::all_known() const {
   for (const Term& node : members_)
-    if (const PeerInfo* peer = all_->peer(node); !peer || !(peer->hello || peer->legacy))
+    if (const PeerInfo* peer = parts_.peers.find(node); !peer || !(peer->hello || peer->legacy))
       return false;
   return true;
 }
 
 bool JoinGuard::reading() const {
-  const Database* const database = all_->stores.database.get();
-  if (database && !all_->ring.settled() && database->session.identity().empty()) return true;
+  const Database* const database = parts_.stores.database.get();
+  if (database && !parts_.ring.settled() && database->session.identity().empty()) return true;
   for (const Term& node : members_) {
-    const PeerInfo* peer = all_->peer(node);
+    const PeerInfo* peer = parts_.peers.find(node);
     if (!peer || !peer->hello) continue;
     for (const Term& name : peer->hello->supervisors)
-      if (const SupervisorState* sup = all_->find(name);
+      if (const SupervisorState* sup = parts_.supervisors.find(name);
           sup && sup->phase == SupervisorPhase::reading)
         return true;
   }
@@ -56,16 +58,16 @@ bool JoinGuard::reading() const {
 
 // A member that is in the ring stays. It forms no view with the other one (view_driver.cpp).
 std::string JoinGuard::other_store() const {
-  if (all_->ring.settled()) return "";
+  if (parts_.ring.settled()) return "";
   for (const Term& node : members_)
-    if (std::string why = all_->stores.other_store(node); !why.empty()) return why;
+    if (std::string why = parts_.stores.other_store(node); !why.empty()) return why;
   return "";
 }
 
 void JoinGuard::ask_all(ProcessContext& context) {
   open_ = 1;
   for (const Term& node : members_) {
-    const PeerInfo* peer = all_->peer(node);
+    const PeerInfo* peer = parts_.peers.find(node);
     if (!peer || !peer->hello) {
       ask_beam(context, node);
       continue;
@@ -82,7 +84,7 @@ void JoinGuard::ask_all(ProcessContext& context) {
 void JoinGuard::ask_for_added(ProcessContext& context) {
   std::unordered_set<Term> seen;
   for (std::size_t i = 0; i < found_.size(); ++i) {
-    const PeerInfo* const peer = all_->peer(found_[i].member);
+    const PeerInfo* const peer = parts_.peers.find(found_[i].member);
     if (!peer || !peer->hello || !found_[i].owned_here || !seen.insert(found_[i].name).second)
       continue;
     ++open_;
@@ -110,7 +112,7 @@ void JoinGuard::look_at_children() {
 
 // Members of ours read the same definition, so the children known here are those that run there.
 std::vector<ChildSpec> JoinGuard::known_children(const Term& supervisor) const {
-  const SupervisorState* sup = all_->find(supervisor);
+  const SupervisorState* sup = parts_.supervisors.find(supervisor);
   if (!sup) return {};
   std::vector<ChildSpec> children;
   for (const SharedSpec& spec : sup->static_children) children.push_back(*spec);
@@ -121,20 +123,20 @@ std::vector<ChildSpec> JoinGuard::known_children(const Term& supervisor) const {
 
 // Goes by the `members` that the other member announced. who_owns.h reports a disagreement.
 bool JoinGuard::owned_here(const PeerHello& hello, const Term& supervisor) const {
-  const SupervisorState* const sup = all_->find(supervisor);
+  const SupervisorState* const sup = parts_.supervisors.find(supervisor);
   if (!sup) return false;
   const auto set = std::ranges::find(hello.members, supervisor, &std::pair<Term, OwnerSet>::first);
   if (set == hello.members.end() || set->second.kind == OwnerSet::Kind::native) return true;
   // Here all members own the children, whatever the other member announced.
   if (sup->runs() && sup->owners.who.set.is_all()) return true;
   return set->second.kind == OwnerSet::Kind::listed &&
-         std::ranges::count(set->second.nodes, all_->ring.self()) > 0;
+         std::ranges::count(set->second.nodes, parts_.ring.self()) > 0;
 }
 
 // Only before this node is up: later its supervisors are placed by all members (who_owns.h).
 std::string JoinGuard::refused(const Term& legacy, const Term& supervisor) const {
-  const SupervisorState* const sup = all_->find(supervisor);
-  if (all_->ring.is_up(all_->ring.self()) || !sup || sup->flags.members.is_all()) return "";
+  const SupervisorState* const sup = parts_.supervisors.find(supervisor);
+  if (parts_.ring.is_up(parts_.ring.self()) || !sup || sup->flags.members.is_all()) return "";
   return to_text(legacy) + " runs the supervisor " + to_text(supervisor) +
          " and places its children by all members; here it is defined with members => " +
          to_text(to_term(sup->flags.members), 200);
@@ -198,12 +200,12 @@ void JoinGuard::ask_handler(ProcessContext& context, const Term& node, std::size
 
 // This node would own children of a supervisor that is down here: they would run nowhere.
 void JoinGuard::start_again(ProcessContext& context) {
-  if (all_->ring.leaving()) return;
+  if (parts_.ring.leaving()) return;
   for (const RemoteSupervisor& found : found_) {
     const auto it = found.name.is_atom()
-                        ? all_->supervisors.by_name.find(std::string(found.name.atom_name()))
-                        : all_->supervisors.by_name.end();
-    if (it == all_->supervisors.by_name.end() || !it->second->down_since ||
+                        ? parts_.supervisors.by_name.find(std::string(found.name.atom_name()))
+                        : parts_.supervisors.by_name.end();
+    if (it == parts_.supervisors.by_name.end() || !it->second->down_since ||
         *it->second->down_since + kEndReachesAll > begun_)
       continue;
     // It ended on purpose, and only here.
@@ -211,7 +213,7 @@ void JoinGuard::start_again(ProcessContext& context) {
     context.log(LogLevel::notice, "supervisor " + to_text(found.name) + " ended here (" +
                                       it->second->why + ") and runs on " + to_text(found.member) +
                                       ": starting it again");
-    start_supervisor(context, all_, it->second);
+    parts_.top.start(context, it->second);
   }
 }
 
@@ -221,22 +223,23 @@ void JoinGuard::leave_to_beams(ProcessContext& context) {
   std::unordered_map<Term, std::string> missing;
   std::unordered_set<Term> on_beams, on_legacy;
   for (const RemoteSupervisor& found : found_) {
-    const PeerInfo* const peer = all_->peer(found.member);
+    const PeerInfo* const peer = parts_.peers.find(found.member);
     if (!peer || !peer->hello) on_legacy.insert(found.name);
     else if (peer->is_beam()) on_beams.insert(found.name);
     if (!found.owned_here) continue;
-    missing[found.name] += without_class(
-        found.children, [this](const ChildSpec& spec) { return all_->can_start(spec); });
+    missing[found.name] += without_class(found.children, [this](const ChildSpec& spec) {
+      return has_class_for(parts_.workers, spec);
+    });
   }
   std::erase_if(missing, [&](const auto& each) {
     return each.second.empty() || !on_beams.contains(each.first) || on_legacy.contains(each.first);
   });
-  if (missing.size() == all_->supervisors.by_name.size() && !all_->ring.is_up(all_->ring.self()))
+  if (missing.size() == parts_.supervisors.by_name.size() && !parts_.ring.is_up(parts_.ring.self()))
     missing.clear();
-  for (const auto& [name, sup] : all_->supervisors)
-    all_->who_owns.leave_to_beams(context, *sup, std::move(missing[sup->name]));
+  for (const auto& [name, sup] : parts_.supervisors)
+    parts_.who_owns.leave_to_beams(context, *sup, std::move(missing[sup->name]));
   std::erase_if(found_, [&](const RemoteSupervisor& found) {
-    const SupervisorState* const sup = all_->find(found.name);
+    const SupervisorState* const sup = parts_.supervisors.find(found.name);
     return sup && !sup->without_class.empty();
   });
 }
@@ -249,16 +252,19 @@ void JoinGuard::answered(ProcessContext& context) {
     return void(context.send_after(kLook, context.self(), atom("look")));
   }
   for (RemoteSupervisor& found : found_)
-    if (const SupervisorState* const sup = all_->find(found.name); sup && sup->flags.on_demand)
+    if (const SupervisorState* const sup = parts_.supervisors.find(found.name);
+        sup && sup->flags.on_demand)
       found.children.push_back(sup->flags.on_demand->spec_for(atom("on_demand")));
   start_again(context);
   leave_to_beams(context);
   const std::string store = other_store();
   const auto verdict =
-      !store.empty() ? Error{store}
-                     : check_join(
-                           found_, [this](const Term& name) { return all_->find(name) != nullptr; },
-                           [this](const ChildSpec& spec) { return all_->can_start(spec); });
+      !store.empty()
+          ? Error{store}
+          : check_join(
+                found_,
+                [this](const Term& name) { return parts_.supervisors.find(name) != nullptr; },
+                [this](const ChildSpec& spec) { return has_class_for(parts_.workers, spec); });
   context.reply(from_, verdict ? tuple(atom("ok"), atom("true"))
                                : tuple(atom("error"), Term::binary(verdict.error())));
   context.exit(atom("normal"));

@@ -12,16 +12,32 @@
 #include <unordered_set>
 #include <vector>
 
+#include "member/peers.h"
 #include "node/process.h"
+#include "persistence/stores.h"
+#include "placement/supervisors.h"
+#include "placement/who_owns.h"
+#include "ring/ring_view.h"
 #include "rules/join_check.h"
-#include "supervision/shared_state.h"
+#include "supervision/top_sup.h"
+#include "supervisorring/worker.h"
 
 namespace supervisorring {
 
+struct JoinGuardParts {
+  const RingView& ring;
+  const Peers& peers;
+  const Supervisors& supervisors;
+  WhoOwns& who_owns;
+  Stores& stores;
+  const WorkerRegistry& workers;
+  TopSupHandle& top;
+};
+
 class JoinGuard : public Process {
  public:
-  JoinGuard(std::shared_ptr<SupervisionState> all, Term from, std::vector<Term> members)
-      : all_(std::move(all)), from_(std::move(from)), members_(std::move(members)) {}
+  JoinGuard(const JoinGuardParts& parts, Term from, std::vector<Term> members)
+      : parts_(parts), from_(std::move(from)), members_(std::move(members)) {}
 
   void started(ProcessContext&) override;
   void handle_message(ProcessContext&, const Term& message) override;
@@ -36,7 +52,7 @@ class JoinGuard : public Process {
   // Says why this node, which is joining, cannot share the members' store. Empty: it can.
   std::string other_store() const;
 
-  std::shared_ptr<SupervisionState> all_;
+  const JoinGuardParts parts_;
   const Term from_;
   const std::vector<Term> members_;
   std::size_t open_ = 0;

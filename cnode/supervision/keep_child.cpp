@@ -1,18 +1,17 @@
 #include "supervision/keep_child.h"
 
+#include "member/requests.h"
 #include "rules/start_answer.h"
 #include "rules/start_attempt.h"
 #include "term/answer.h"
 
 namespace supervisorring {
 
-namespace {
-
-void stop_again(ProcessContext& context, const std::shared_ptr<SupervisionState>& state,
-                const Term& sup, const SharedSpec& child, ChildList::Then then) {
-  const auto owner = state->who_owns.owner_of(*state->find(sup), *child);
-  const auto retract = [=](ProcessContext& in) {
-    state->find(sup)->list->retract(in, child->id, [](ProcessContext&, const Term&) {});
+void ChildKeeper::stop_again(ProcessContext& context, const Term& sup, const SharedSpec& child,
+                             ChildList::Then then) {
+  const auto owner = who_owns_.owner_of(*supervisors_.find(sup), *child);
+  const auto retract = [=, this](ProcessContext& in) {
+    supervisors_.find(sup)->list->retract(in, child->id, [](ProcessContext&, const Term&) {});
   };
   // A pinned child has its owner only while it is on the list.
   if (!child->is_pinned() || !owner.node) retract(context);
@@ -28,44 +27,42 @@ void stop_again(ProcessContext& context, const std::shared_ptr<SupervisionState>
                });
 }
 
-}  // namespace
-
-void keep_child(ProcessContext& context, std::shared_ptr<SupervisionState> state, const Term& sup,
-                const Term& spec, ChildList::Answer then) {
+void ChildKeeper::keep(ProcessContext& context, const Term& sup, const Term& spec,
+                       ChildList::Answer then) {
   auto checked = check_child_spec(spec, std::nullopt);
   if (const Term* reason = std::get_if<Term>(&checked)) return then(context, error_answer(*reason));
   const SharedSpec child(std::get<ChildSpec>(std::move(checked)));
   // A child that was on the list before stays, and so does its saved state.
-  const SupervisorState& before = *state->find(sup);
+  const SupervisorState& before = *supervisors_.find(sup);
   const bool is_new = !before.list->keeps(child->id);
   const bool repeats = is_repeat(spec);
   if (repeats && before.is_static(child->id)) return then(context, atom("ok"));
   // A repeat may have found the child running under the spec of another request.
   const SharedSpec listed = repeats ? before.list->find(child->id) : SharedSpec();
   const Term to_list = listed ? with_attempt(to_wire(*listed), attempt_in(spec)) : spec;
-  const ViewNumber promised = state->views.promised();
-  const auto kept = [=](ProcessContext& in, const Term& result) {
-    list_changed(in, *state, sup);
-    SupervisorState& of = *state->find(sup);
+  const ViewNumber promised = views_.promised();
+  const auto kept = [=, this](ProcessContext& in, const Term& result) {
+    list_changed(in, sup);
+    SupervisorState& of = *supervisors_.find(sup);
     const bool is_kept = !result.is_tagged("error", 2);
     // Who calls a pinned child next is to find it: the child manager hears of the pin first.
     if (is_kept && child->is_pinned() && of.manager_box.is_open())
       return of.manager_box.put(in, [=](ProcessContext& later) { then(later, result); });
     if (is_kept || !is_new || !of.list->spreads_itself()) return then(in, result);
     // In another view, a repeat of the request may have been acknowledged by another member.
-    const bool in_doubt = state->views.promised() != promised || state->ring.minority() ||
-                          (state->views.view() && !state->views.is_active());
+    const bool in_doubt =
+        views_.promised() != promised || ring_.minority() || (views_.view() && !views_.is_active());
     if ((in_doubt && !result[1].is_binary()) || result[1].is_atom("superseded"))
       return then(in, result);
-    stop_again(in, state, sup, child, [=](ProcessContext& end) { then(end, result); });
+    stop_again(in, sup, child, [=](ProcessContext& end) { then(end, result); });
   };
-  state->closures.check(context, sup, *child);
+  closures_.check(context, sup, *child);
   before.list->add(context, child->id, to_list, kept);
 }
 
 void AddedChild::keep(ProcessContext& context) {
   keeps_ = true;
-  keep_child(context, all_, sup_->name, spec_, when_kept());
+  keeper_.keep(context, sup_->name, spec_, when_kept());
 }
 
 ChildList::Answer AddedChild::when_kept() {
@@ -87,7 +84,7 @@ void AddedChild::started(ProcessContext& context, const Term& answer) {
   const bool is_early =
       kind == StartAnswer::Kind::ran_already && is_listed && !sup_->list->is_confirmed(*id);
   if (kind == StartAnswer::Kind::ran_already && is_repeat(spec_))
-    keep_child(context, all_, sup_->name, spec_, when_kept());
+    keeper_.keep(context, sup_->name, spec_, when_kept());
   else if (was_begun || is_early) sup_->list->confirm(context, *id, when_kept());
   else if (kind == StartAnswer::Kind::started) keep(context);
   else context.reply(from_, answer);
@@ -107,11 +104,11 @@ void AddedChild::answer(ProcessContext& context) {
       context, id, [=, from = from_](ProcessContext& in, const Term&) { in.reply(from, result); });
 }
 
-void list_changed(ProcessContext& context, const SupervisionState& state, const Term& sup) {
-  if (state.find(sup)->list->spreads_itself()) return;
+void ChildKeeper::list_changed(ProcessContext& context, const Term& sup) const {
+  if (supervisors_.find(sup)->list->spreads_itself()) return;
   context.cast(name_of_child_manager(sup), atom("sync_children"));
-  for (const Term& node : state.ring.up())
-    if (const PeerInfo* peer = state.peer(node); peer && peer->hello)
+  for (const Term& node : ring_.up())
+    if (const PeerInfo* peer = peers_.find(node); peer && peer->hello)
       context.cast(tuple(name_of_child_manager(sup), node), atom("sync_children"));
 }
 

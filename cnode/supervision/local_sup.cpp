@@ -17,19 +17,20 @@ const Term kSupervisorTimeout = atom("$supervisor_timeout");
 
 void LocalSup::started(ProcessContext& context) {
   sup_->local = std::make_unique<Supervisor>(sup_->name, sup_->flags);
-  sup_->local->limit_starts(all_->settings.max_starts);
+  sup_->local->limit_starts(parts_.settings.max_starts);
   // Plain pointers, because both own the supervisor.
-  sup_->local->set_backs_off([all = all_.get(), sup = sup_.get()](const Term& id, Instant now) {
-    return all->faults.backs_off(*sup, id, now);
-  });
+  sup_->local->set_backs_off(
+      [&faults = parts_.faults, sup = sup_.get()](const Term& id, Instant now) {
+        return faults.backs_off(*sup, id, now);
+      });
   sup_->local_process = this;
   sup_->local_end = SupEndCause::stopped;
   sup_->local_box.open(context.self());
   sup_->manager_is_starting = !sup_->manager_box.is_open();
-  host_ = all_->factory->children_of(*this, all_->workers, sup_);
-  instances_ = std::make_unique<Instances>(*this, *host_, *sup_, all_->settings, all_->peers,
-                                           all_->stores.store, all_->faults, all_->dropped,
-                                           all_->workers, all_->native);
+  host_ = parts_.factory.children_of(*this, parts_.workers, sup_);
+  instances_ =
+      std::make_unique<Instances>(*this, *host_, *sup_, parts_.settings, parts_.peers, parts_.store,
+                                  parts_.faults, parts_.dropped, parts_.workers, parts_.native);
   host_->started(context);
 }
 
@@ -38,7 +39,7 @@ void LocalSup::ended(ProcessContext& context, const Term&) {
   sup_->local_process = nullptr;
   if (sup_->manager) sup_->manager->attach(nullptr, context.time().now);
   sup_->local.reset();
-  all_->stores.store.follow(context, sup_->name, 0);
+  parts_.store.follow(context, sup_->name, 0);
 }
 
 void LocalSup::handle_message(ProcessContext& context, const Term& message) {
@@ -69,7 +70,7 @@ void LocalSup::handle_exit(ProcessContext& context, const Term& pid, const Term&
 
 void LocalSup::exited(ProcessContext& context, const Term& pid, const Term& reason) {
   if (instances_->exited(context, pid, reason)) return;
-  if (sup_->local->id_of(pid)) all_->ambiguous_exits.note(pid, reason);
+  if (sup_->local->id_of(pid)) parts_.ambiguous_exits.note(pid, reason);
   sup_->local->exited(pid, reason, context.time().now);
 }
 
@@ -134,7 +135,7 @@ void LocalSup::perform(ProcessContext& context) {
 void LocalSup::tell_of_table(ProcessContext& context) {
   const std::uint64_t changes = sup_->local->recent_changes().count();
   if (changes_told_ == changes) return;
-  all_->stores.store.follow(context, sup_->name, std::exchange(changes_told_, changes));
+  parts_.store.follow(context, sup_->name, std::exchange(changes_told_, changes));
   if (!sup_->manager) return;
   if (sup_->manager->watches_table() || sup_->router.has_waiting())
     to_manager(context, [](ChildManager& manager, Instant now) { manager.table_changed(now); });
@@ -158,7 +159,7 @@ void LocalSup::set_timer(ProcessContext& context) {
 
 void LocalSup::start(ProcessContext& context, const SupStart& start) {
   const ChildKey child{sup_->name, start.spec->id};
-  if (all_->stores.store.may_start(child) || all_->faults.quarantine(child))
+  if (parts_.store.may_start(child) || parts_.faults.quarantine(child))
     return start_admitted(context, start);
   unadmitted_.insert(start.token);
   const auto admitted = [this, start, self = context.self()](ProcessContext& in,
@@ -170,22 +171,22 @@ void LocalSup::start(ProcessContext& context, const SupStart& start) {
       perform(own);
     });
   };
-  all_->stores.store.admit(context, child, Listed{start.spec->in_list}, admitted);
+  parts_.store.admit(context, child, Listed{start.spec->in_list}, admitted);
 }
 
 void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
   const ChildKey child{sup_->name, start.spec->id};
-  if (const auto quarantine = all_->faults.quarantine(child))
+  if (const auto quarantine = parts_.faults.quarantine(child))
     return sup_->local->start_failed(start.token, *quarantine, context.time().now);
-  all_->stores.store.begin(child, Role::holder);
+  parts_.store.begin(child, Role::holder);
   if (host_->start(context, start, Role::holder)) return;
-  auto worker = all_->workers.resolve(start.spec->start);
+  auto worker = parts_.workers.resolve(start.spec->start);
   const Instant now = context.time().now;
   if (!worker) {
     context.log(LogLevel::error, "child " + to_text(start.spec->id, 200) + " of " +
                                      to_text(sup_->name) + ": " + worker.error());
     const auto [module, function] = start_target(*start.spec);
-    const bool has_class = all_->workers.has(module.atom_name()) &&
+    const bool has_class = parts_.workers.has(module.atom_name()) &&
                            (function.is_atom("start_link") || function.is_atom("start"));
     return sup_->local->start_failed(start.token,
                                      has_class
@@ -199,14 +200,14 @@ void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
   native.server = server_options(start.spec->start);
   // One that a legacy member has started here gets its state by migrate/3. One that has run here
   // is started again by restart_child.
-  const bool restores = (!callers_.contains(start.call) || start.replaces.is_pid()) &&
-                        all_->stores.store.may_have(child);
+  const bool restores =
+      (!callers_.contains(start.call) || start.replaces.is_pid()) && parts_.store.may_have(child);
   if (restores) native.held = NativeHeld::yes;
   native_starts_.emplace(start.token, NativeStarting{start.spec->id, restores});
-  if (!all_->native.stuck(start.replaces))
+  if (!parts_.native.stuck(start.replaces))
     return host_->start_native(context, start, std::move(native), Role::holder);
   waiting_.insert(start.token);
-  when_released(context, all_->native, start.replaces, [this, start, native](ProcessContext& own) {
+  when_released(context, parts_.native, start.replaces, [this, start, native](ProcessContext& own) {
     if (waiting_.erase(start.token) > 0) host_->start_native(own, start, native, Role::holder);
   });
 }
@@ -221,7 +222,7 @@ bool LocalSup::is_first_start(const SupStart& start) const {
 }
 
 void LocalSup::start_here(ProcessContext& context, StartToken token, NativeStart native) {
-  Term pid = start_native(context, all_->native, std::move(native),
+  Term pid = start_native(context, parts_.native, std::move(native),
                           [this, token](ProcessContext& ctx, NativeStartResult result) {
                             start_answered(ctx, token, result);
                             perform(ctx);
@@ -243,7 +244,7 @@ void LocalSup::start_answered(ProcessContext& context, StartToken token,
     const Result<Term> pid = started ? Result<Term>(started->pid)
                                      : Error{failed ? to_text(failed->reason, 200) : "ignore"};
     if (!instances_->started(context, token, pid) && started)
-      stop_native(context, all_->native, started->pid, NativeKill{}, [](auto&, const auto&) {});
+      stop_native(context, parts_.native, started->pid, NativeKill{}, [](auto&, const auto&) {});
     return;
   }
   if (started && starting.mapped().restores)
@@ -262,7 +263,7 @@ void LocalSup::native_started(ProcessContext& context, StartToken token, const T
 }
 
 void LocalSup::restore(ProcessContext& context, const Term& id, Role role, Restored then) {
-  if (!all_->stores.store.may_have({sup_->name, id})) return then(context, std::optional<Term>());
+  if (!parts_.store.may_have({sup_->name, id})) return then(context, std::optional<Term>());
   const Store::Answer restored = [self = context.self(), then = std::move(then)](
                                      ProcessContext& in, const Term& result) {
     in.run_in(self, [then, result](ProcessContext& own) {
@@ -275,19 +276,19 @@ void LocalSup::restore(ProcessContext& context, const Term& id, Role role, Resto
     });
   };
   const ChildKey child{sup_->name, id};
-  all_->stores.store.look(context, child, role,
-                          [=, all = all_](ProcessContext& in, const Term& found) {
-                            if (found.is_tagged("ok", 2) && found[1].is_atom("true"))
-                              all->stores.store.restore(in, child, role, Term(), restored);
-                            else restored(in, found);
-                          });
+  parts_.store.look(context, child, role,
+                    [=, &store = parts_.store](ProcessContext& in, const Term& found) {
+                      if (found.is_tagged("ok", 2) && found[1].is_atom("true"))
+                        store.restore(in, child, role, Term(), restored);
+                      else restored(in, found);
+                    });
 }
 
 void LocalSup::give_state(ProcessContext& context, StartToken token, const Term& id,
                           const Term& pid) {
   // The next attempt needs the instance's registered name.
   const auto fail = [this, token, pid](ProcessContext& own, const Term& why) {
-    stop_native(own, all_->native, pid, NativeKill{},
+    stop_native(own, parts_.native, pid, NativeKill{},
                 [this, token, why](ProcessContext& in, const Term&) {
                   native_started(in, token, Term(), why);
                   perform(in);
@@ -303,7 +304,7 @@ void LocalSup::give_state(ProcessContext& context, StartToken token, const Term&
   };
   restore(context, id, Role::holder,
           [=, this](ProcessContext& own, const Result<std::optional<Term>>& state) {
-            if (state) load_native(own, all_->native, pid, *state, kForever, loaded);
+            if (state) load_native(own, parts_.native, pid, *state, kForever, loaded);
             else fail(own, binary(state.error()));
           });
 }
@@ -319,7 +320,7 @@ void LocalSup::end_start(ProcessContext& context, const SupAbandon& start) {
                                : spec.shutdown == ShutdownKind::infinity
                                    ? kForever
                                    : NativeShutdown(std::min(spec.shutdown_ms, kMostShutdownMs));
-    stop_native(context, all_->native, child->second, how, [](ProcessContext&, Term) {});
+    stop_native(context, parts_.native, child->second, how, [](ProcessContext&, Term) {});
   }
   if (waiting_.erase(start.token) == 0) return host_->end_start(start.token);
   start_answered(context, start.token, NativeStartFailed{atom("abandoned")});
@@ -333,10 +334,10 @@ void LocalSup::exit_child(ProcessContext& context, const SupExitChild& exit) {
     return;
   }
   const NativeShutdown how = kill ? NativeShutdown(NativeKill{}) : NativeShutdown(kForever);
-  stop_native(context, all_->native, exit.pid, how,
+  stop_native(context, parts_.native, exit.pid, how,
               [this, pid = exit.pid](ProcessContext& ctx, Term reason) {
                 stopping_.erase(pid);
-                if (sup_->local->id_of(pid)) all_->ambiguous_exits.note(pid, reason);
+                if (sup_->local->id_of(pid)) parts_.ambiguous_exits.note(pid, reason);
                 sup_->local->exited(pid, reason, ctx.time().now);
                 perform(ctx);
               });
@@ -347,8 +348,8 @@ void LocalSup::exit_child(ProcessContext& context, const SupExitChild& exit) {
 // added: the list may not name yet what ended at once.
 void LocalSup::forget(ProcessContext& context, const Term& id) {
   if (sup_->is_unlisted(id)) return forget_passivated(context, id);
-  all_->stores.store.remove(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
-  all_->faults.release(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
+  parts_.store.remove(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
+  parts_.faults.release(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
   // A temporary child is in no list, and in the table no more.
   if (!sup_->list->spreads_itself() || !sup_->local->find(id)) return;
   const bool has_no_module = sup_->module.is_atom("supervisorring_plain") && !sup_->is_static(id);

@@ -13,17 +13,43 @@
 #include <unordered_set>
 #include <variant>
 
+#include "member/peers.h"
+#include "member/settings.h"
+#include "node/ambiguous_exits.h"
 #include "node/process.h"
+#include "persistence/dropped_states.h"
+#include "persistence/store.h"
+#include "placement/child_faults.h"
+#include "placement/view_driver.h"
+#include "placement/who_owns.h"
+#include "ring/ring_view.h"
+#include "supervision/child_host.h"
 #include "supervision/instances.h"
-#include "supervision/shared_state.h"
+#include "supervision/keep_child.h"
+#include "supervisorring/worker.h"
 #include "worker/native_process.h"
 
 namespace supervisorring {
 
 class LocalSup : public Process {
  public:
-  LocalSup(std::shared_ptr<SupervisionState> all, std::shared_ptr<SupervisorState> sup, Term parent)
-      : all_(std::move(all)), sup_(std::move(sup)), parent_(std::move(parent)) {}
+  struct Parts {
+    const RingView& ring;
+    const MemberSettings& settings;
+    const Peers& peers;
+    ViewDriver& views;
+    WhoOwns& who_owns;
+    ChildFaults& faults;
+    Store& store;
+    DroppedStates& dropped;
+    const WorkerRegistry& workers;
+    NativeRuntime& native;
+    AmbiguousExits& ambiguous_exits;
+    HostFactory& factory;
+    ChildKeeper& keeper;
+  };
+  LocalSup(const Parts& parts, std::shared_ptr<SupervisorState> sup, Term parent)
+      : parts_(parts), sup_(std::move(sup)), parent_(std::move(parent)) {}
 
   void started(ProcessContext&) override;
   void handle_message(ProcessContext&, const Term& message) override;
@@ -48,7 +74,7 @@ class LocalSup : public Process {
   // Each start is answered by ChildManager::start_done().
   void start_children(ProcessContext&, const std::vector<MgrStart>&);
   void execute(ProcessContext&, const std::vector<handoff::Command>&);
-  void forget_holding(const Term& id) { all_->stores.store.end({sup_->name, id}, Role::holder); }
+  void forget_holding(const Term& id) { parts_.store.end({sup_->name, id}, Role::holder); }
   void passivate(ProcessContext&, const Term& id, const Term& pid);
 
   // For Instances, in this process's context.
@@ -101,7 +127,7 @@ class LocalSup : public Process {
   void note_end_requested(ProcessContext&, const Term& request);
   std::optional<Term> answered_at_once(const Term& request) const;
 
-  std::shared_ptr<SupervisionState> all_;
+  const Parts parts_;
   std::shared_ptr<SupervisorState> sup_;
   const Term parent_;
   CallId next_call_ = 1;

@@ -49,8 +49,8 @@ void LocalSup::route(ProcessContext& context, const Term& request, Here here, An
         if (route.kind == Route::Kind::wait)
           return elsewhere(own, error_answer(atom("child_server_timeout")));
         sup_->router.forward(
-            own, all_->ring, all_->views, sup_->name, route.node, routed,
-            [elsewhere, may_retry = has_next_owner(all_->peers, all_->views.view(), route.node)](
+            own, parts_.ring, parts_.views, sup_->name, route.node, routed,
+            [elsewhere, may_retry = has_next_owner(parts_.peers, parts_.views.view(), route.node)](
                 ProcessContext& last, const CallResult& answer) {
               elsewhere(last, answer_of_member(answer, may_retry));
             });
@@ -99,7 +99,8 @@ void LocalSup::add_child(ProcessContext& context, const Term& from, const Term& 
   const Term* const id = id_in(spec);
   const bool was_there = id && sup_->local->find(*id);
   const bool is_new = id && !was_there && !sup_->list->keeps(*id);
-  const auto added = std::make_shared<AddedChild>(all_, sup_, from, to_keep(spec), was_there);
+  const auto added =
+      std::make_shared<AddedChild>(parts_.keeper, sup_, from, to_keep(spec), was_there);
   request_here(context, from[1], tuple(atom("start_new_child"), spec),
                [added](ProcessContext& own, const Term& answer) { added->started(own, answer); });
   if (is_new && !added->is_started() && sup_->local->find(*id) && sup_->list->adds_while_starting())
@@ -109,23 +110,23 @@ void LocalSup::add_child(ProcessContext& context, const Term& from, const Term& 
 // A child that has no C++ class here is started by a BEAM that may own it. Its supervisor's other
 // children then go there, too.
 bool LocalSup::add_on_beam(ProcessContext& context, const Term& from, const Term& spec) {
-  if (all_->settings.host->kind() != MemberKind::native) return false;
+  if (parts_.settings.host->kind() != MemberKind::native) return false;
   const auto checked = check_child_spec(spec, std::nullopt);
   const auto* const child = std::get_if<ChildSpec>(&checked);
-  if (!child || all_->can_start(*child)) return false;
-  const auto owners = all_->who_owns.ring_of(*sup_);
-  const auto beam = std::ranges::find_if(all_->peers.connected, [&](const auto& each) {
+  if (!child || has_class_for(parts_.workers, *child)) return false;
+  const auto owners = parts_.who_owns.ring_of(*sup_);
+  const auto beam = std::ranges::find_if(parts_.peers.connected, [&](const auto& each) {
     return each.second.is_beam() && each.second.hello->runs(sup_->name) && owners->has(each.first);
   });
-  if (beam == all_->peers.connected.end()) return false;
+  if (beam == parts_.peers.connected.end()) return false;
   context.call(
       tuple(sup_->name, beam->first),
-      tuple(atom(all_->views.knows_views(beam->first) ? "add_child_here" : "add_child"), spec),
+      tuple(atom(parts_.views.knows_views(beam->first) ? "add_child_here" : "add_child"), spec),
       {kChangeTimeout}, [this, from, lacks = without_class({*child}, [](const auto&) {
                                        return false;
                                      })](ProcessContext& own, const CallResult& answer) {
         if (answer.ok && read_start_answer(answer.value).kind == StartAnswer::Kind::started)
-          all_->who_owns.leave_to_beams(own, *sup_, lacks);
+          parts_.who_owns.leave_to_beams(own, *sup_, lacks);
         own.answer(from, answer);
       });
   return true;
@@ -139,7 +140,7 @@ Term LocalSup::to_keep(const Term& spec) const {
   if (sup_->flags.rebalance == Rebalance::join || !child ||
       child->restart == RestartType::temporary)
     return spec;
-  child->node = all_->ring.self();
+  child->node = parts_.ring.self();
   return with_attempt(to_map(*child), attempt_in(spec));
 }
 
@@ -148,7 +149,7 @@ std::optional<Term> LocalSup::answered_at_once(const Term& request) const {
     return which_children_here(*sup_);
   if (request.is_atom("count_children") && !sup_->local->stopping())
     return count_children_here(*sup_);
-  const bool minority = all_->ring.minority() || (sup_->manager && sup_->manager->stands_down());
+  const bool minority = parts_.ring.minority() || (sup_->manager && sup_->manager->stands_down());
   const bool deletes = request.is_tagged("delete_child", 2);
   // A child on demand that is not active has nothing but its saved state.
   if ((deletes || request.is_tagged("terminate_child", 2)) && is_passive(request[1]))
@@ -157,7 +158,7 @@ std::optional<Term> LocalSup::answered_at_once(const Term& request) const {
   if (deletes && !minority && !sup_->local->find(request[1]) && sup_->list->spreads_itself() &&
       sup_->list->keeps(request[1])) {
     // A member that leaves starts nothing, so the child may only be waiting for an owner.
-    if (all_->ring.leaving())
+    if (parts_.ring.leaving())
       return error_answer(tuple(atom("no_member_up"), to_term(sup_->flags.members)));
     const bool is_gone = sup_->manager && sup_->manager->is_gone_for_good(request[1]);
     return is_gone ? atom("ok") : error_answer(atom("restarting"));
@@ -167,7 +168,7 @@ std::optional<Term> LocalSup::answered_at_once(const Term& request) const {
                       request.is_tagged("start_new_child", 2) ||
                       request.is_tagged("restart_child", 2);
   if (!minority || !(starts || deletes)) return std::nullopt;
-  return tuple(atom("error"), minority_term(all_->ring.nodes(), all_->ring.up()));
+  return tuple(atom("error"), minority_term(parts_.ring.nodes(), parts_.ring.up()));
 }
 
 void LocalSup::note_end_requested(ProcessContext& context, const Term& request) {
@@ -193,7 +194,7 @@ LocalSup::Answer LocalSup::after_forgetting(const Term& id, Answer then) {
     const auto removed = [=, self = context.self()](ProcessContext& in, const Term& result) {
       in.run_in(self, [=](ProcessContext& own) { then(own, result); });
     };
-    all_->stores.store.remove(context, {sup_->name, id}, removed);
+    parts_.store.remove(context, {sup_->name, id}, removed);
   };
 }
 

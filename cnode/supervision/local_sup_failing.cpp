@@ -1,4 +1,5 @@
 // terminate_child, restart_child and delete_child for children that cannot start.
+#include "supervision/failing_children.h"
 #include "supervision/local_sup.h"
 
 namespace supervisorring {
@@ -18,8 +19,8 @@ void LocalSup::release_first(ProcessContext& context, const Term& request, Here 
   const bool releases =
       request.is_tagged("restart_child", 2) || request.is_tagged("delete_child", 2);
   const auto view = releases ? sup_->local->find(request[1]) : std::nullopt;
-  if (!releases || !all_->faults.has({sup_->name, request[1]}) || (view && view->pid.is_pid()) ||
-      all_->ring.minority())
+  if (!releases || !parts_.faults.has({sup_->name, request[1]}) || (view && view->pid.is_pid()) ||
+      parts_.ring.minority())
     return here(context, request);
   take_up_failing(context, request);
   // Otherwise its next attempt could come between the release and the request.
@@ -35,7 +36,7 @@ void LocalSup::release_first(ProcessContext& context, const Term& request, Here 
       perform(own);
     });
   };
-  all_->faults.release(context, {sup_->name, request[1]}, released);
+  parts_.faults.release(context, {sup_->name, request[1]}, released);
 }
 
 // The supervisor's table takes over a child whose start the manager tries again.
@@ -68,8 +69,10 @@ void LocalSup::prepare_failing(ProcessContext& context, const Term& request) {
 }
 
 void LocalSup::tell_of_failure(ProcessContext& context, const SupFailing& child) {
-  if (child.delay) all_->tell_of_failure({sup_->name, child.id}, child.reason, *child.delay);
-  else all_->faults.gave_up(context, *sup_, child.id, child.reason);
+  if (child.delay)
+    report_failure(*parts_.settings.host, parts_.faults, {sup_->name, child.id}, child.reason,
+                   *child.delay);
+  else parts_.faults.gave_up(context, *sup_, child.id, child.reason);
 }
 
 }  // namespace supervisorring

@@ -38,8 +38,8 @@ Term activation_answer(const Term& started) {
 }  // namespace
 
 bool LocalSup::is_passive(const Term& id) const {
-  return sup_->is_unlisted(id) && !sup_->local->find(id) && !all_->ring.minority() &&
-         !all_->ring.leaving() && sup_->manager && sup_->manager->knows_holders();
+  return sup_->is_unlisted(id) && !sup_->local->find(id) && !parts_.ring.minority() &&
+         !parts_.ring.leaving() && sup_->manager && sup_->manager->knows_holders();
 }
 
 void LocalSup::activate(ProcessContext& context, const Term& from, const Term& id) {
@@ -52,7 +52,7 @@ void LocalSup::activate(ProcessContext& context, const Term& from, const Term& i
     return context.reply(from, tuple(atom("failed"), tuple(atom("backoff"), failing->reason)));
   // Only the owner in a view knows that nobody else holds the child.
   const auto owner = sup_->manager ? sup_->manager->owner_of(id) : Error{"there is no manager"};
-  if (!owner || *owner != context.node_name() || !all_->views.view() ||
+  if (!owner || *owner != context.node_name() || !parts_.views.view() ||
       !sup_->manager->knows_holders())
     return context.reply(from, error_answer(atom("not_ready")));
   const bool is_new = !view || view->state == Supervisor::ChildState::down;
@@ -120,8 +120,8 @@ bool LocalSup::handle_on_demand_message(ProcessContext& context, const Term& mes
 // gate sends it, when no other request is on its way.
 void LocalSup::passivate(ProcessContext& context, const Term& id, const Term& pid) {
   const auto patience =
-      std::chrono::duration_cast<std::chrono::milliseconds>(all_->settings.migrate_timeout);
-  if (all_->settings.host->kind() == MemberKind::native) context.cast(pid, atom("$passivate"));
+      std::chrono::duration_cast<std::chrono::milliseconds>(parts_.settings.migrate_timeout);
+  if (parts_.settings.host->kind() == MemberKind::native) context.cast(pid, atom("$passivate"));
   else host_->instruct(id, atom("none"), tuple(atom("passivate"), pid, integer(patience.count())));
   context.send_after(patience + kLastWords, context.self(),
                      tuple(atom("$passivation_is_late"), pid));

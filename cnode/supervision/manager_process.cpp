@@ -2,7 +2,10 @@
 
 #include <algorithm>
 
+#include "member/requests.h"
 #include "rules/join_check.h"
+#include "supervision/child_host.h"
+#include "supervision/failing_children.h"
 #include "supervision/local_sup.h"
 
 namespace supervisorring {
@@ -17,35 +20,36 @@ const Term kReadListAgain = atom("$read_list");
 
 void ManagerProcess::started(ProcessContext& context) {
   const bool first = !sup_->manager;
-  if (first) sup_->times_fenced = all_->views.times_fenced();
+  if (first) sup_->times_fenced = parts_.views.times_fenced();
   if (first)
     sup_->manager =
         std::make_unique<ChildManager>(sup_->name, context.node_name(), context.random() >> 2);
-  sup_->manager->set_migrate_timeout(all_->settings.migrate_timeout);
-  sup_->manager->limit_starts(all_->settings.max_starts);
-  sup_->manager->limit_paused(all_->settings.max_paused);
-  sup_->manager->set_move_rate(&all_->move_rate);
-  sup_->manager->share_rings(all_->ring.rings());
-  if (first) sup_->saved = all_->stores.store.states_of(sup_->name);
+  sup_->manager->set_migrate_timeout(parts_.settings.migrate_timeout);
+  sup_->manager->limit_starts(parts_.settings.max_starts);
+  sup_->manager->limit_paused(parts_.settings.max_paused);
+  sup_->manager->set_move_rate(&parts_.move_rate);
+  sup_->manager->share_rings(parts_.ring.rings());
+  if (first) sup_->saved = parts_.store.states_of(sup_->name);
   sup_->manager->set_saved_states(sup_->saved.get());
-  sup_->manager->set_older([all = all_.get()](const Term& node) {
-    return node != all->ring.self() && !all->views.knows_views(node);
+  sup_->manager->set_older([&ring = parts_.ring, &views = parts_.views](const Term& node) {
+    return node != ring.self() && !views.knows_views(node);
   });
   sup_->older = &older_;
-  promised_before_ = all_->views.promised();
-  all_->views.renew(context);
+  promised_before_ = parts_.views.promised();
+  parts_.views.renew(context);
   sup_->manager->await_view(context.time().now);
   // A plain pointer, because the supervisor owns its manager.
   sup_->manager->set_list([sup = sup_.get()](const Term& id) { return sup->list->find(id); });
   sup_->manager_box.open(context.self());
   sup_->manager_is_starting = false;
   sup_->list->started();
-  all_->who_owns.decide(context, *sup_);
-  // A plain pointer, because `all` owns the manager.
-  if (all_->settings.host->kind() == MemberKind::beam)
-    sup_->manager->set_native(
-        [all = all_.get()](const ChildSpec& spec) { return all->can_start(spec); });
-  for (const auto& [id, record] : all_->settings.host->kept_for("handoff", sup_->name))
+  parts_.who_owns.decide(context, *sup_);
+  // The manager outlives this process.
+  if (parts_.settings.host->kind() == MemberKind::beam)
+    sup_->manager->set_native([&workers = parts_.workers](const ChildSpec& spec) {
+      return has_class_for(workers, spec);
+    });
+  for (const auto& [id, record] : parts_.settings.host->kept_for("handoff", sup_->name))
     sup_->manager->take_over_handoff(id, record, context.time().now);
   look_at_peers(context);
   sup_->manager->attach(sup_->local.get(), context.time().now);
@@ -58,7 +62,7 @@ void ManagerProcess::started(ProcessContext& context) {
 
 void ManagerProcess::look_at_peers(ProcessContext& context) {
   const Instant now = context.time().now;
-  for (const auto& [node, peer] : all_->peers.connected) {
+  for (const auto& [node, peer] : parts_.peers.connected) {
     if (peer.hello || peer.legacy) sup_->manager->peer_is(node, peer.kind_for(sup_->name), now);
   }
 }
@@ -79,7 +83,7 @@ void ManagerProcess::handle_message(ProcessContext& context, const Term& message
   // What came with the new ring may wait in the box: no move may begin by the old ring. What came
   // with a new view has to find that view.
   if (ring_is_new()) sup_->manager->ring_will_change(true);
-  if (all_->views.view()) handle_ring(context);
+  if (parts_.views.view()) handle_ring(context);
   if (sup_->manager_box.handle(context, message) || forwarder_.handle(context, message)) {
   } else if (message.is_tagged("$gen_call", 3)) {
     handle_call(context, message[1], message[2]);
@@ -100,7 +104,7 @@ void ManagerProcess::handle_message(ProcessContext& context, const Term& message
 
 void ManagerProcess::handle_call(ProcessContext& context, const Term& from, const Term& request) {
   if (request.is_tagged("get_node", 2)) {
-    const auto owner = all_->who_owns.owner_of(*sup_, request[1]);
+    const auto owner = parts_.who_owns.owner_of(*sup_, request[1]);
     return context.reply(from, owner.node ? *owner.node : tuple(atom("error"), owner.why));
   }
   const Router::Routed routed = Router::unwrap(request);
@@ -120,8 +124,8 @@ void ManagerProcess::handle_lookup(ProcessContext& context, const Term& from,
       return own.reply(from, view && view->pid.is_pid() ? view->pid : atom("undefined"));
     }
     const Router::Routed asked =
-        all_->views.knows_views(route.node) ? routed : Router::Routed{tuple(atom("whereis"), id)};
-    sup_->router.forward(own, all_->ring, all_->views, name_of_child_manager(sup_->name),
+        parts_.views.knows_views(route.node) ? routed : Router::Routed{tuple(atom("whereis"), id)};
+    sup_->router.forward(own, parts_.ring, parts_.views, name_of_child_manager(sup_->name),
                          route.node, asked, [from](ProcessContext& last, const CallResult& answer) {
                            last.reply(from,
                                       answer.value.is_pid() ? answer.value : atom("undefined"));
@@ -146,10 +150,10 @@ void ManagerProcess::handle_onnode(ProcessContext& context, const Term& request)
   const auto executed = [&](Term error) {
     context.send(from[0], tuple(from[1], atom("executed"), tuple(atom("error"), std::move(error))));
   };
-  if (all_->ring.minority()) return executed(minority_term(all_->ring.nodes(), all_->ring.up()));
-  const auto owner = all_->who_owns.owner_of(*sup_, request[1]);
+  if (parts_.ring.minority()) return executed(minority_term(parts_.ring.nodes(), parts_.ring.up()));
+  const auto owner = parts_.who_owns.owner_of(*sup_, request[1]);
   if (!owner.node) return executed(owner.why);
-  if (*owner.node != context.node_name() && !all_->views.view())
+  if (*owner.node != context.node_name() && !parts_.views.view())
     return send_onnode(context, request, *owner.node, ExecForwarder::Basis::ring);
   sup_->router.route(
       context, request[1], Need::exec, [=, this](ProcessContext& own, const Route& route) {
@@ -169,7 +173,7 @@ void ManagerProcess::send_onnode(ProcessContext& context, const Term& request, c
   context.send(
       from[0],
       tuple(from[1], atom("executed"),
-            error_answer(tuple(atom("placement_disagreement"), Term::list(all_->ring.up())))));
+            error_answer(tuple(atom("placement_disagreement"), Term::list(parts_.ring.up())))));
 }
 
 void ManagerProcess::handle_get_handler(ProcessContext& context, const Term& id, const Term& from) {
@@ -192,36 +196,36 @@ Term ManagerProcess::state_for_sys() const {
        {atom("sup_ref"), sup_->name},
        {atom("child_specs"), Term::list(std::move(specs))},
        {atom("callback"), atom("nil")},
-       {atom("ring"), Term::list(all_->ring.up())}});
+       {atom("ring"), Term::list(parts_.ring.up())}});
 }
 
 // ---- ring and children ----------------------------------------------------------------------
 
 std::shared_ptr<const Ring> ManagerProcess::owners() const {
-  const auto agreed = all_->ring.minority() ? nullptr : all_->who_owns.agreed_ring(*sup_);
-  return agreed ? agreed : all_->who_owns.eligible_ring(*sup_);
+  const auto agreed = parts_.ring.minority() ? nullptr : parts_.who_owns.agreed_ring(*sup_);
+  return agreed ? agreed : parts_.who_owns.eligible_ring(*sup_);
 }
 
 void ManagerProcess::follow_views(ProcessContext& context) {
   const Instant now = context.time().now;
-  const View* const view = all_->views.view();
+  const View* const view = parts_.views.view();
   const ViewNumber number = view ? view->number : ViewNumber::none;
-  const bool inferring = all_->views.has_older_members();
+  const bool inferring = parts_.views.has_older_members();
   // A minority has no use for its view, whose directory it forgets.
-  const bool stands_down = all_->ring.minority() && !last_minority_;
+  const bool stands_down = parts_.ring.minority() && !last_minority_;
   if (number != followed_ || inferring != inferring_ || stands_down) {
     followed_ = number, inferring_ = inferring;
     if (inferring) sup_->manager->infer_ownership(now);
     else sup_->manager->await_view(now);
   }
-  if (std::exchange(sup_->times_fenced, all_->views.times_fenced()) != all_->views.times_fenced())
+  if (std::exchange(sup_->times_fenced, parts_.views.times_fenced()) != parts_.views.times_fenced())
     sup_->manager->fence(now);
 }
 
 void ManagerProcess::activate_view(ProcessContext& context) {
-  if (!all_->views.is_active() || activated_ == followed_ || followed_ <= promised_before_) return;
+  if (!parts_.views.is_active() || activated_ == followed_ || followed_ <= promised_before_) return;
   activated_ = followed_;
-  NodeSet runners = all_->views.view()->runners(sup_->name);
+  NodeSet runners = parts_.views.view()->runners(sup_->name);
   if (!runners.contains(context.node_name())) return;
   // The view has brought the members' list up to date, and with it the pins.
   if (sup_->list->spreads_itself()) read_list(context);
@@ -229,17 +233,17 @@ void ManagerProcess::activate_view(ProcessContext& context) {
 }
 
 bool ManagerProcess::ring_is_new() const {
-  const RingView& view = all_->ring;
+  const RingView& view = parts_.ring;
   return view.ring() != last_ring_ || owners() != last_owners_ || view.format() != last_format_ ||
-         all_->who_owns.settled(*sup_) != last_settled_ || view.leaving() != last_leaving_ ||
+         parts_.who_owns.settled(*sup_) != last_settled_ || view.leaving() != last_leaving_ ||
          view.minority() != last_minority_;
 }
 
 bool ManagerProcess::keeps_children() const {
-  const Term& self = all_->ring.self();
-  const bool is_cordoned = all_->draining.is_cordoned(self);
+  const Term& self = parts_.ring.self();
+  const bool is_cordoned = parts_.draining.is_cordoned(self);
   if (!is_cordoned && !sup_->manager->keeps_children()) return false;
-  if (all_->ring.leaving() || !all_->ring.is_up(self) || all_->draining.self_drained())
+  if (parts_.ring.leaving() || !parts_.ring.is_up(self) || parts_.draining.self_drained())
     return false;
   return is_cordoned || !owners()->has(self);
 }
@@ -259,9 +263,9 @@ void ManagerProcess::handle_ring(ProcessContext& context) {
 }
 
 void ManagerProcess::take_ring(ProcessContext& context) {
-  const RingView& view = all_->ring;
+  const RingView& view = parts_.ring;
   last_ring_ = view.ring(), last_owners_ = owners(), last_format_ = view.format(),
-  last_settled_ = all_->who_owns.settled(*sup_), last_leaving_ = view.leaving();
+  last_settled_ = parts_.who_owns.settled(*sup_), last_leaving_ = view.leaving();
   if (view.minority() != last_minority_)
     sup_->manager->stand_down(last_minority_ = view.minority(), context.time().now);
   forwarder_.ring_changed();
@@ -281,8 +285,8 @@ void ManagerProcess::read_list(ProcessContext& context) {
 }
 
 void ManagerProcess::take_up_list(Instant now) {
-  if (all_->ring.settled() && all_->stores.children.is_complete())
-    all_->faults.children_known(sup_->name, now);
+  if (parts_.ring.settled() && parts_.children.is_complete())
+    parts_.faults.children_known(sup_->name, now);
   const auto changes = sup_->list->changes();
   if (!changes || !sup_->manager->change_children(*changes, now)) {
     SharedSpecs all = sup_->static_children;
@@ -328,17 +332,17 @@ void ManagerProcess::set_timer(ProcessContext& context) {
 void ManagerProcess::tell_up(ProcessContext& context) {
   const ChildManager::Status status = sup_->manager->status();
   const bool busy = sup_->list->reading() || !sup_->manager->knows_holders() ||
-                    !all_->who_owns.settled(*sup_) || status.waiting_to_start > 0 ||
+                    !parts_.who_owns.settled(*sup_) || status.waiting_to_start > 0 ||
                     status.starting > 0 || status.asked_for > 0;
-  const bool ends_soon = all_->ring.settled() || all_->connected.joins_connected();
+  const bool ends_soon = parts_.ring.settled() || parts_.connected.joins_connected();
   if (busy && ends_soon && context.time().now < *sup_->up_until) return;
   sup_->up_until.reset();
-  all_->settings.host->is_up(sup_->name);
+  parts_.settings.host->is_up(sup_->name);
 }
 
 void ManagerProcess::queue_step(ProcessContext& context, const handoff::Send& send) {
   if (older_.takes(send)) return older_.send(context, send);
-  if (!all_->views.knows_views(send.node)) return;
+  if (!parts_.views.knows_views(send.node)) return;
   // A state may fill a frame by itself.
   const auto* const commit = std::get_if<handoff::Commit>(&send.message.step);
   const bool alone = commit && !commit->state.is_nil();
@@ -377,16 +381,18 @@ void ManagerProcess::perform_one(ProcessContext& context, MgrEffect& effect) {
   if (auto* e = std::get_if<handoff::Send>(&effect)) return queue_step(context, *e);
   if (auto* e = std::get_if<handoff::Command>(&effect)) return commands_.push_back(std::move(*e));
   if (auto* e = std::get_if<handoff::Dropped>(&effect)) {
-    all_->stores.store.discard(context, {sup_->name, e->id}, e->lineage);
-    return all_->dropped.report(context, *all_->settings.host, {sup_->name, e->id}, e->cause);
+    parts_.store.discard(context, {sup_->name, e->id}, e->lineage);
+    return parts_.dropped.report(context, *parts_.settings.host, {sup_->name, e->id}, e->cause);
   }
   if (auto* e = std::get_if<handoff::Record>(&effect)) {
     const Term key = tuple(atom("handoff"), sup_->name, e->id);
-    return e->value ? all_->settings.host->keep(key, *e->value) : all_->settings.host->unkeep(key);
+    return e->value ? parts_.settings.host->keep(key, *e->value)
+                    : parts_.settings.host->unkeep(key);
   }
   if (auto* e = std::get_if<MgrPinned>(&effect)) return pinned(*e);
   if (auto* e = std::get_if<MgrFailing>(&effect))
-    return all_->tell_of_failure({sup_->name, e->id}, e->reason, e->delay);
+    return report_failure(*parts_.settings.host, parts_.faults, {sup_->name, e->id}, e->reason,
+                          e->delay);
   if (auto* e = std::get_if<MgrDelete>(&effect))
     return in_local(context, [id = e->id](LocalSup& local, ProcessContext& ctx) {
       local.call(ctx, tuple(atom("delete_child"), id), [](ProcessContext&, const Term&) {});
@@ -402,10 +408,10 @@ void ManagerProcess::perform_one(ProcessContext& context, MgrEffect& effect) {
 
 void ManagerProcess::pinned(const MgrPinned& child) {
   const Term key = tuple(atom("pinned"), sup_->name, child.id);
-  if (!child.place) return all_->settings.host->unkeep(key);
-  if (child.only_on.is_atom()) return all_->settings.host->keep(key, child.only_on);
+  if (!child.place) return parts_.settings.host->unkeep(key);
+  if (child.only_on.is_atom()) return parts_.settings.host->keep(key, child.only_on);
   const auto* const bytes = reinterpret_cast<const char*>(child.place->data());
-  all_->settings.host->keep(key, Term::binary({bytes, child.place->size()}));
+  parts_.settings.host->keep(key, Term::binary({bytes, child.place->size()}));
 }
 
 void ManagerProcess::start(ProcessContext& context, std::vector<MgrStart> starts) {

@@ -10,9 +10,21 @@
 
 #include "compat/legacy_closures.h"
 #include "compat/older_members.h"
+#include "member/peers.h"
+#include "member/settings.h"
 #include "node/process.h"
+#include "persistence/child_lists.h"
+#include "persistence/dropped_states.h"
+#include "persistence/store.h"
+#include "placement/child_faults.h"
+#include "placement/connected_nodes.h"
+#include "placement/draining.h"
+#include "placement/view_driver.h"
+#include "placement/who_owns.h"
+#include "ring/ring_view.h"
+#include "rules/move_rate.h"
 #include "supervision/exec_forwarder.h"
-#include "supervision/shared_state.h"
+#include "supervisorring/worker.h"
 
 namespace supervisorring {
 
@@ -22,8 +34,23 @@ inline constexpr Duration kFirstSyncTimeout = std::chrono::seconds(5);
 
 class ManagerProcess : public Process {
  public:
-  ManagerProcess(std::shared_ptr<SupervisionState> all, std::shared_ptr<SupervisorState> sup)
-      : all_(std::move(all)), sup_(std::move(sup)) {}
+  struct Parts {
+    const RingView& ring;
+    const MemberSettings& settings;
+    const Peers& peers;
+    ViewDriver& views;
+    WhoOwns& who_owns;
+    Draining& draining;
+    ConnectedNodes& connected;
+    ChildFaults& faults;
+    Store& store;
+    ChildLists& children;
+    DroppedStates& dropped;
+    const WorkerRegistry& workers;
+    MoveRate& move_rate;
+  };
+  ManagerProcess(const Parts& parts, std::shared_ptr<SupervisorState> sup)
+      : parts_(parts), sup_(std::move(sup)) {}
 
   void started(ProcessContext&) override;
   void handle_message(ProcessContext&, const Term& message) override;
@@ -60,7 +87,7 @@ class ManagerProcess : public Process {
   void set_timer(ProcessContext&);
   void tell_up(ProcessContext&);
 
-  std::shared_ptr<SupervisionState> all_;
+  const Parts parts_;
   std::shared_ptr<SupervisorState> sup_;
   // The ring of all up members, and of those that own the children (who_owns.h).
   std::shared_ptr<const Ring> last_ring_, last_owners_;
@@ -72,11 +99,11 @@ class ManagerProcess : public Process {
   LegacyClosures closures_{
       sup_->name,
       [this](ProcessContext& context, const Term& request) { handle_onnode(context, request); },
-      all_->settings.host->kind() == MemberKind::beam};
+      parts_.settings.host->kind() == MemberKind::beam};
   std::optional<Instant> timer_at_;
 
-  OlderMembers older_{all_->settings, all_->peers,   all_->views,
-                      sup_->name,     sup_->manager, sup_->manager_box};
+  OlderMembers older_{parts_.settings, parts_.peers,  parts_.views,
+                      sup_->name,      sup_->manager, sup_->manager_box};
   // This manager's declarations begin with the first view that was promised after it started.
   ViewNumber promised_before_ = ViewNumber::none;
   ViewNumber followed_ = ViewNumber::none, activated_ = ViewNumber::none;

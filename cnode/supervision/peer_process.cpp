@@ -4,6 +4,7 @@
 
 #include "compat/older_members.h"
 #include "member/nano_ring.h"
+#include "member/requests.h"
 #include "supervision/join_guard.h"
 
 namespace supervisorring {
@@ -16,25 +17,25 @@ const Term kSweepMessage = atom("$peer_sweep");
 }  // namespace
 
 void PeerProcess::started(ProcessContext& context) {
-  all_->peer_box.open(context.self());
-  all_->who_owns.started(context);
-  all_->draining.started(context);
-  all_->weights.started();
-  all_->connected.started(context);
-  all_->views.started(context);
-  if (all_->stores.database) all_->stores.database->started(context);
-  all_->peer_box.put(context, [](ProcessContext&) {});
-  if (all_->supervisors.by_name.empty() && all_->settings.host->kind() == MemberKind::native)
+  parts_.peer_box.open(context.self());
+  parts_.who_owns.started(context);
+  parts_.draining.started(context);
+  parts_.weights.started();
+  parts_.connected.started(context);
+  parts_.views.started(context);
+  if (parts_.stores.database) parts_.stores.database->started(context);
+  parts_.peer_box.put(context, [](ProcessContext&) {});
+  if (parts_.supervisors.by_name.empty() && parts_.settings.host->kind() == MemberKind::native)
     context.log(LogLevel::notice, "this node runs no children: it was given no --supervisor");
   context.monitor_nodes();
   context.send_after(kSweep, context.self(), kSweepMessage);
 }
 
 void PeerProcess::handle_message(ProcessContext& context, const Term& message) {
-  if (all_->views.handle_tick(context, message) ||
-      all_->stores.records.handle_timer(context, message))
+  if (parts_.views.handle_tick(context, message) ||
+      parts_.stores.records.handle_timer(context, message))
     return;
-  if (all_->peer_box.handle(context, message)) {
+  if (parts_.peer_box.handle(context, message)) {
     all_known_ = false;
   } else if (message.is_tagged("supervisorring_peer", 3)) {
     handle_peer_message(context, message);
@@ -58,30 +59,30 @@ void PeerProcess::handle_message(ProcessContext& context, const Term& message) {
   const bool is_news = !message.is_tagged("supervisorring_peer", 3) ||
                        message[2].is_tagged("hello", 3) || message[2].is_tagged("hello_back", 3) ||
                        message[2].is_tagged("leaving", 2) || message[2].is_tagged("leaving", 1);
-  if (is_news) all_->views.look(context);
-  else all_->views.check_replicas(context);
+  if (is_news) parts_.views.look(context);
+  else parts_.views.check_replicas(context);
 }
 
 // ---- nodes ----------------------------------------------------------------------------------
 
 void PeerProcess::handle_nodeup(ProcessContext& context, const Term& node) {
-  if (all_->peers.connected.size() >= kMaxPeers && !all_->peers.connected.contains(node)) return;
+  if (parts_.peers.connected.size() >= kMaxPeers && !parts_.peers.connected.contains(node)) return;
   all_known_ = false;
-  all_->peers.left.erase(node);
-  all_->peers.connected[node] =
+  parts_.peers.left.erase(node);
+  parts_.peers.connected[node] =
       PeerInfo{std::nullopt, context.time().now, false, context.monitor(tuple(kPeerName, node))};
   send_hello(context, node, false);
 }
 
 void PeerProcess::handle_nodedown(ProcessContext& context, const Term& node) {
   all_known_ = false;
-  if (const PeerInfo* const peer = all_->peer(node); peer && peer->leaving)
-    all_->peers.left.insert(node);
-  all_->peers.connected.erase(node);
-  for (PeerTopic* topic : all_->topics) topic->gone(context, node);
-  all_->settings.host->unkeep(tuple(atom("gate"), node));
+  if (const PeerInfo* const peer = parts_.peers.find(node); peer && peer->leaving)
+    parts_.peers.left.insert(node);
+  parts_.peers.connected.erase(node);
+  for (PeerTopic* topic : parts_.topics) topic->gone(context, node);
+  parts_.settings.host->unkeep(tuple(atom("gate"), node));
   std::erase_if(early_asks_, [&](const auto& early) { return early.first == node; });
-  for (const auto& [name, sup] : all_->supervisors) {
+  for (const auto& [name, sup] : parts_.supervisors) {
     sup->manager_box.put(context, [sup = sup, node](ProcessContext& ctx) {
       sup->manager->peer_gone(node, ctx.time().now);
     });
@@ -91,7 +92,7 @@ void PeerProcess::handle_nodedown(ProcessContext& context, const Term& node) {
 // A node without a peer process is a legacy member: no need to wait for the time-out.
 void PeerProcess::handle_down(ProcessContext& context, const Term& monitor, const Term& reason) {
   if (!reason.is_atom("noproc")) return;
-  for (auto& [node, peer] : all_->peers.connected) {
+  for (auto& [node, peer] : parts_.peers.connected) {
     if (peer.monitor != monitor || peer.hello) continue;
     peer.has_no_such_process = true;
     if (std::exchange(peer.legacy, true)) return;
@@ -102,16 +103,16 @@ void PeerProcess::handle_down(ProcessContext& context, const Term& monitor, cons
 
 // Tells the BEAM beside this program whether `node` has a gate, which callers there then use.
 void PeerProcess::tell_gate(const Term& node) {
-  all_->settings.host->keep(tuple(atom("gate"), node),
-                            atom(all_->peers.connected.at(node).has_gate() ? "true" : "false"));
+  parts_.settings.host->keep(tuple(atom("gate"), node),
+                             atom(parts_.peers.connected.at(node).has_gate() ? "true" : "false"));
 }
 
 void PeerProcess::sweep(ProcessContext& context) {
   if (!all_known_) look_at_all(context);
-  for (PeerTopic* topic : all_->topics) topic->sweep(context);
-  all_->native.look_at_callbacks(context);
-  all_->who_owns.forget_strangers(context);
-  all_->who_owns.ask_legacy(context);
+  for (PeerTopic* topic : parts_.topics) topic->sweep(context);
+  parts_.native.look_at_callbacks(context);
+  parts_.who_owns.forget_strangers(context);
+  parts_.who_owns.ask_legacy(context);
   if (nudge_at_ && *nudge_at_ <= context.time().now) nudge_legacy(context);
   context.send_after(kSweep, context.self(), kSweepMessage);
 }
@@ -120,37 +121,37 @@ void PeerProcess::sweep(ProcessContext& context) {
 void PeerProcess::look_at_all(ProcessContext& context) {
   const Instant now = context.time().now;
   all_known_ = true;
-  for (auto& [node, peer] : all_->peers.connected) {
+  for (auto& [node, peer] : parts_.peers.connected) {
     all_known_ = all_known_ && (peer.hello || (peer.legacy && peer.has_no_such_process));
     if (peer.hello || peer.legacy || now - peer.since < kHelloTimeout) continue;
     peer.legacy = true;
     tell_gate(node);
     became_legacy(context, node);
   }
-  for (const Term& node : all_->ring.up()) {
+  for (const Term& node : parts_.ring.up()) {
     if (node == context.node_name() || context.is_connected(node)) continue;
     all_known_ = false;
     context.connect(node);
   }
-  all_->who_owns.sweep(context);
+  parts_.who_owns.sweep(context);
   tell_of_partitions(context);
 }
 
 // Logs one line when members begin to disagree, and one when they agree again.
 void PeerProcess::tell_of_partitions(ProcessContext& context) {
   std::string others, legacy;
-  for (const Term& node : all_->ring.up()) {
-    const PeerInfo* peer = all_->peer(node);
+  for (const Term& node : parts_.ring.up()) {
+    const PeerInfo* peer = parts_.peers.find(node);
     if (!peer || node == context.node_name()) continue;
-    if (peer->hello && peer->hello->partitions != atom(name_of(all_->settings.partitions)))
+    if (peer->hello && peer->hello->partitions != atom(name_of(parts_.settings.partitions)))
       others += " " + to_text(node) + " (" + to_text(peer->hello->partitions) + ")";
-    if (peer->legacy && all_->settings.partitions == PartitionPolicy::quorum)
+    if (peer->legacy && parts_.settings.partitions == PartitionPolicy::quorum)
       legacy += " " + to_text(node);
   }
   std::string text;
   if (!others.empty())
     text = "members disagree on what a partition does: here " +
-           std::string(name_of(all_->settings.partitions)) + "," + others;
+           std::string(name_of(parts_.settings.partitions)) + "," + others;
   if (!legacy.empty())
     text +=
         (text.empty() ? "" : "; ") +
@@ -170,14 +171,14 @@ void PeerProcess::nudge_legacy(ProcessContext& context) {
   if (std::exchange(nudge_again_, false)) nudge_at_ = context.time().now + kNudgeAgain;
   const bool first_time = !std::exchange(nudged_, true);
   std::vector<Term> legacy;
-  for (const Term& node : all_->ring.up()) {
-    const PeerInfo* peer = all_->peer(node);
+  for (const Term& node : parts_.ring.up()) {
+    const PeerInfo* peer = parts_.peers.find(node);
     if (peer && peer->legacy) legacy.push_back(node);
     // That member does it.
     else if (!first_time && compare(node, context.node_name()) < 0) return;
   }
   for (const Term& node : legacy)
-    for (const auto& [name, sup] : all_->supervisors)
+    for (const auto& [name, sup] : parts_.supervisors)
       if (sup->runs()) nudge_if_needed(context, node, sup);
 }
 
@@ -190,7 +191,7 @@ void PeerProcess::nudge_if_needed(ProcessContext& context, const Term& node,
                  if (!answer.ok || !answer.value.is_proper_list() || !sup->runs()) return;
                  const auto is_anothers = [&](const Term& child) {
                    if (!child.is_tuple(4) || !child[1].is_pid()) return false;
-                   const auto owner = all_->who_owns.owner_of(*sup, child[0]);
+                   const auto owner = parts_.who_owns.owner_of(*sup, child[0]);
                    return owner.node && *owner.node != node;
                  };
                  if (std::ranges::any_of(answer.value.elements(), is_anothers))
@@ -199,25 +200,25 @@ void PeerProcess::nudge_if_needed(ProcessContext& context, const Term& node,
 }
 
 void PeerProcess::handle_ring(ProcessContext& context) {
-  if (all_->ring.leaving() && !told_leaving_) {
+  if (parts_.ring.leaving() && !told_leaving_) {
     told_leaving_ = true;
-    for (const auto& [node, peer] : all_->peers.connected)
+    for (const auto& [node, peer] : parts_.peers.connected)
       if (peer.hello) tell_leaving(context, node, peer);
   }
-  if (all_->ring.format() != last_format_) {
-    last_format_ = all_->ring.format();
+  if (parts_.ring.format() != last_format_) {
+    last_format_ = parts_.ring.format();
     handle_announce(context);
   }
-  if (all_->ring.ring() == last_ring_) return;
+  if (parts_.ring.ring() == last_ring_) return;
   all_known_ = false;
-  last_ring_ = all_->ring.ring();
-  for (PeerTopic* topic : all_->topics) topic->ring_changed(context);
-  all_->who_owns.sweep(context);
+  last_ring_ = parts_.ring.ring();
+  for (PeerTopic* topic : parts_.topics) topic->ring_changed(context);
+  parts_.who_owns.sweep(context);
   nudge_at_ = context.time().now + kNudgeAfter;
   nudge_again_ = true;
-  for (const Term& node : all_->ring.up())
+  for (const Term& node : parts_.ring.up())
     if (node != context.node_name() && !context.is_connected(node)) context.connect(node);
-  for (const auto& [name, sup] : all_->supervisors)
+  for (const auto& [name, sup] : parts_.supervisors)
     // The child manager looks at the ring after every message.
     sup->manager_box.put(context, [](ProcessContext&) {});
   answer_early_asks(context);
@@ -228,17 +229,17 @@ void PeerProcess::handle_ring(ProcessContext& context) {
 void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool answer) {
   PeerHello hello;
   hello.answer = answer;
-  hello.kind = atom(all_->settings.host->kind() == MemberKind::beam ? "beam" : "cnode");
-  if (all_->settings.host->kind() == MemberKind::native) hello.named.emplace();
-  for (const auto& [name, sup] : all_->supervisors) {
+  hello.kind = atom(parts_.settings.host->kind() == MemberKind::beam ? "beam" : "cnode");
+  if (parts_.settings.host->kind() == MemberKind::native) hello.named.emplace();
+  for (const auto& [name, sup] : parts_.supervisors) {
     if (hello.named && sup->without_class.empty()) hello.named->push_back(sup->name);
     if (!sup->runs()) continue;
     hello.supervisors.push_back(sup->name);
     if (!sup->flags.members.is_all()) hello.members.emplace_back(sup->name, sup->flags.members);
   }
-  hello.otp = otp_of_hash_format(all_->ring.format());
-  hello.partitions = atom(name_of(all_->settings.partitions));
-  if (const auto peer = all_->peers.connected.find(node); peer != all_->peers.connected.end()) {
+  hello.otp = otp_of_hash_format(parts_.ring.format());
+  hello.partitions = atom(name_of(parts_.settings.partitions));
+  if (const auto peer = parts_.peers.connected.find(node); peer != parts_.peers.connected.end()) {
     if (!peer->second.key.is_reference()) peer->second.key = context.make_ref();
     hello.key = peer->second.key;
   }
@@ -247,7 +248,7 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
   std::vector<Term> features{atom("ask"), atom("members"), atom("drain")};
   if (hello.named) features.push_back(atom("move"));
   entries.emplace_back(atom("features"), Term::list(std::move(features)));
-  for (const PeerTopic* topic : all_->topics)
+  for (const PeerTopic* topic : parts_.topics)
     if (auto entry = topic->entry()) entries.push_back(std::move(*entry));
   hello.entries = Term::map(std::move(entries));
   context.send(tuple(kPeerName, node), encode_peer_message({context.self(), std::move(hello)}));
@@ -261,14 +262,14 @@ void PeerProcess::tell_leaving(ProcessContext& context, const Term& node, const 
 
 void PeerProcess::handle_announce(ProcessContext& context) {
   all_known_ = false;
-  for (const auto& [node, peer] : all_->peers.connected) send_hello(context, node, false);
-  all_->who_owns.look(context);
+  for (const auto& [node, peer] : parts_.peers.connected) send_hello(context, node, false);
+  parts_.who_owns.look(context);
 }
 
 void PeerProcess::became_legacy(ProcessContext& context, const Term& node) {
-  all_->who_owns.is_legacy(node);
-  all_->who_owns.look(context);
-  all_->who_owns.ask_legacy(context);
+  parts_.who_owns.is_legacy(node);
+  parts_.who_owns.look(context);
+  parts_.who_owns.ask_legacy(context);
   tell_managers(context, node);
 }
 
@@ -279,7 +280,7 @@ void PeerProcess::handle_peer_message(ProcessContext& context, const Term& messa
   if (node == context.node_name()) return;
   const PeerBody& body = decoded->body;
   if (auto* hello = std::get_if<PeerHello>(&body)) return handle_hello(context, node, *hello);
-  if (const PeerInfo* peer = all_->peer(node); !peer || !peer->hello)
+  if (const PeerInfo* peer = parts_.peers.find(node); !peer || !peer->hello)
     send_hello(context, node, false);
   if (auto* leaving = std::get_if<PeerLeaving>(&body))
     return handle_leaving(context, node, *leaving);
@@ -292,7 +293,7 @@ void PeerProcess::handle_peer_message(ProcessContext& context, const Term& messa
   if (auto* released = std::get_if<PeerReleased>(&body))
     return pass_on(context, node, released->supervisor, body);
   const auto& move = std::get<PeerMove>(body);
-  SupervisorState* sup = all_->find(move.supervisor);
+  SupervisorState* sup = parts_.supervisors.find(move.supervisor);
   if (sup && sup->manager_box.is_open())
     return sup->manager_box.put(context, [sup, node, move](ProcessContext& own) {
       sup->older->handle_move(own, node, move);
@@ -307,12 +308,12 @@ void PeerProcess::handle_peer_message(ProcessContext& context, const Term& messa
 }
 
 void PeerProcess::handle_ask(ProcessContext& context, const Term& node, const PeerAsk& ask) {
-  if (!all_->ring.ring()->has(node)) {
+  if (!parts_.ring.ring()->has(node)) {
     if (early_asks_.size() >= kMaxEarlyAsks) early_asks_.pop_front();
     early_asks_.emplace_back(node, ask);
     return;
   }
-  SupervisorState* sup = all_->find(ask.supervisor);
+  SupervisorState* sup = parts_.supervisors.find(ask.supervisor);
   if (sup && sup->manager_box.is_open()) return pass_on(context, node, ask.supervisor, ask);
   context.send(tuple(kPeerName, node),
                encode_peer_message({context.self(), PeerAnswer{ask.supervisor, {}, ask.ids}}));
@@ -325,25 +326,25 @@ void PeerProcess::answer_early_asks(ProcessContext& context) {
 
 void PeerProcess::pass_on(ProcessContext& context, const Term& node, const Term& supervisor,
                           const PeerBody& body) {
-  const auto it = all_->supervisors.by_name.find(std::string(supervisor.atom_name()));
-  if (it == all_->supervisors.by_name.end()) return;
+  const auto it = parts_.supervisors.by_name.find(std::string(supervisor.atom_name()));
+  if (it == parts_.supervisors.by_name.end()) return;
   it->second->manager_box.put(context, [sup = it->second, node, body](ProcessContext& ctx) {
     sup->manager->received(node, body, ctx.time().now);
   });
 }
 
 void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const PeerHello& hello) {
-  if (all_->peers.connected.size() >= kMaxPeers && !all_->peers.connected.contains(node)) return;
+  if (parts_.peers.connected.size() >= kMaxPeers && !parts_.peers.connected.contains(node)) return;
   PeerInfo& peer =
-      all_->peers.connected.try_emplace(node, PeerInfo{.since = context.time().now}).first->second;
+      parts_.peers.connected.try_emplace(node, PeerInfo{.since = context.time().now}).first->second;
   const bool first = !peer.hello;
-  const bool other_format = hello.otp != otp_of_hash_format(all_->ring.format());
+  const bool other_format = hello.otp != otp_of_hash_format(parts_.ring.format());
   // A member that is not up yet may still have to learn the format.
-  if (other_format && all_->ring.settled() && all_->ring.is_up(node) &&
+  if (other_format && parts_.ring.settled() && parts_.ring.is_up(node) &&
       (first || peer.hello->otp != hello.otp))
     context.log(LogLevel::error, to_text(node) + " places by the format of OTP " +
                                      std::to_string(hello.otp) + ", this node by that of " +
-                                     std::to_string(otp_of_hash_format(all_->ring.format())) +
+                                     std::to_string(otp_of_hash_format(parts_.ring.format())) +
                                      ": they disagree about owners");
   all_known_ = false;
   peer.hello = hello;
@@ -355,17 +356,17 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
   if (!hello.answer) send_hello(context, node, true);
   // A hello on a new connection cancels what was said on the one before.
   if (told_leaving_) tell_leaving(context, node, peer);
-  all_->who_owns.heard(node, *peer.hello);
-  for (PeerTopic* topic : all_->topics)
+  parts_.who_owns.heard(node, *peer.hello);
+  for (PeerTopic* topic : parts_.topics)
     if (const auto heard = topic->heard(context, node, hello.entries); !heard)
       context.log(LogLevel::warning, "hello of " + to_text(node) + ": " + heard.error());
-  all_->who_owns.look(context);
+  parts_.who_owns.look(context);
   tell_managers(context, node);
 }
 
 void PeerProcess::tell_managers(ProcessContext& context, const Term& node) {
-  const PeerInfo& peer = all_->peers.connected.at(node);
-  for (const auto& [name, sup] : all_->supervisors) {
+  const PeerInfo& peer = parts_.peers.connected.at(node);
+  for (const auto& [name, sup] : parts_.supervisors) {
     const PeerKind kind = peer.kind_for(sup->name);
     sup->manager_box.put(context, [sup = sup, node, kind](ProcessContext& ctx) {
       sup->manager->peer_is(node, kind, ctx.time().now);
@@ -381,7 +382,7 @@ void PeerProcess::handle_handoffs(ProcessContext& context, const Term& node, con
   } catch (const BadTerm& error) {
     return context.log(LogLevel::warning, "handoffs from " + to_text(node) + ": " + error.what());
   }
-  SupervisorState* const sup = all_->find(supervisor);
+  SupervisorState* const sup = parts_.supervisors.find(supervisor);
   if (!sup || !sup->manager_box.is_open()) return;
   sup->manager_box.put(context, [sup, node, messages = std::move(messages)](ProcessContext& own) {
     sup->manager->received(node, messages, own.time().now);
@@ -390,7 +391,7 @@ void PeerProcess::handle_handoffs(ProcessContext& context, const Term& node, con
 
 void PeerProcess::handle_other(ProcessContext& context, const Term& node, const Term& body) {
   if (body.is_tagged("handoff", 3)) return handle_handoffs(context, node, body[1], body[2]);
-  for (PeerTopic* topic : all_->topics)
+  for (PeerTopic* topic : parts_.topics)
     if (const auto handled = topic->handle(context, node, body)) {
       if (!*handled) context.log(LogLevel::warning, to_text(kPeerName) + ": " + handled->error());
       return;
@@ -401,15 +402,15 @@ void PeerProcess::handle_other(ProcessContext& context, const Term& node, const 
 
 void PeerProcess::handle_leaving(ProcessContext& context, const Term& node,
                                  const PeerLeaving& leaving) {
-  const auto peer = all_->peers.connected.find(node);
-  if (peer == all_->peers.connected.end() || !peer->second.is_own_key(leaving.key))
+  const auto peer = parts_.peers.connected.find(node);
+  if (peer == parts_.peers.connected.end() || !peer->second.is_own_key(leaving.key))
     return context.log(LogLevel::warning, "somebody else says that " + to_text(node) +
                                               " leaves: expected the key that it was told, got " +
                                               to_text(leaving.key, 100));
   all_known_ = false;
   peer->second.leaving = true;
-  all_->who_owns.look(context);  // those that are drained may be the only ones that stay
-  for (const auto& [name, sup] : all_->supervisors)
+  parts_.who_owns.look(context);  // those that are drained may be the only ones that stay
+  for (const auto& [name, sup] : parts_.supervisors)
     sup->manager_box.put(context, [sup = sup, node](ProcessContext& ctx) {
       sup->manager->peer_is_leaving(node, ctx.time().now);
     });
@@ -418,7 +419,7 @@ void PeerProcess::handle_leaving(ProcessContext& context, const Term& node,
 // A node that may join wants to know what it would have to run.
 void PeerProcess::handle_added(ProcessContext& context, const Term& from, const Term& supervisor) {
   std::vector<Term> specs;
-  for (const SharedSpec& spec : all_->stores.children.one_of_each_module(supervisor))
+  for (const SharedSpec& spec : parts_.stores.children.one_of_each_module(supervisor))
     specs.push_back(to_tuple(*spec));
   context.reply(from, Term::list(std::move(specs)));
 }
@@ -431,9 +432,9 @@ void PeerProcess::handle_may_join(ProcessContext& context, const Term& from, con
   for (const Term& each : members.elements())
     if (each.is_atom() && each != context.node_name()) nodes.push_back(each);
   for (const Term& node : nodes)
-    if (const PeerInfo* peer = all_->peer(node); !peer || !peer->hello)
+    if (const PeerInfo* peer = parts_.peers.find(node); !peer || !peer->hello)
       send_hello(context, node, false);
-  context.spawn(all_->factory->join_guard(all_, from, std::move(nodes)), SpawnOptions{});
+  context.spawn(parts_.processes.join_guard(from, std::move(nodes)), SpawnOptions{});
 }
 
 }  // namespace supervisorring

@@ -11,8 +11,21 @@
 #include <memory>
 #include <utility>
 
+#include "member/peer_topic.h"
+#include "member/peers.h"
+#include "member/settings.h"
+#include "node/post_box.h"
 #include "node/process.h"
-#include "supervision/shared_state.h"
+#include "persistence/stores.h"
+#include "placement/connected_nodes.h"
+#include "placement/draining.h"
+#include "placement/supervisors.h"
+#include "placement/view_driver.h"
+#include "placement/weights.h"
+#include "placement/who_owns.h"
+#include "ring/ring_view.h"
+#include "supervision/process_factory.h"
+#include "worker/native_process.h"
 
 namespace supervisorring {
 
@@ -26,11 +39,27 @@ inline constexpr std::size_t kMaxEarlyAsks = 256;
 
 class PeerProcess : public Process {
  public:
-  explicit PeerProcess(std::shared_ptr<SupervisionState> all) : all_(std::move(all)) {}
+  struct Parts {
+    const RingView& ring;
+    const MemberSettings& settings;
+    Peers& peers;
+    const Supervisors& supervisors;
+    ViewDriver& views;
+    WhoOwns& who_owns;
+    Draining& draining;
+    Weights& weights;
+    ConnectedNodes& connected;
+    Stores& stores;
+    NativeRuntime& native;
+    PostBox& peer_box;
+    const std::vector<PeerTopic*>& topics;
+    ProcessFactory& processes;
+  };
+  explicit PeerProcess(const Parts& parts) : parts_(parts) {}
 
   void started(ProcessContext&) override;
   void handle_message(ProcessContext&, const Term& message) override;
-  void ended(ProcessContext&, const Term&) override { all_->peer_box.close(); }
+  void ended(ProcessContext&, const Term&) override { parts_.peer_box.close(); }
 
  private:
   void handle_nodeup(ProcessContext&, const Term& node);
@@ -65,7 +94,7 @@ class PeerProcess : public Process {
   void tell_managers(ProcessContext&, const Term& node);
   void tell_gate(const Term& node);
 
-  std::shared_ptr<SupervisionState> all_;
+  const Parts parts_;
   std::shared_ptr<const Ring> last_ring_;
   HashFormat last_format_ = HashFormat::minor_version_1;
   bool told_leaving_ = false;

@@ -18,10 +18,7 @@ const Term kCheckLeaveMessage = atom("$check_leave");
 
 }  // namespace
 
-void SuperSup::started(ProcessContext& context) { all_->super_sup_box.open(context.self()); }
-
 void SuperSup::handle_message(ProcessContext& context, const Term& message) {
-  if (all_->super_sup_box.handle(context, message)) return;
   if (message.is_tagged("$gen_cast", 2)) return handle_cast(context, message[1]);
   if (message.is_tagged("DOWN", 5)) return handle_down(context, message);
   if (message == kCheckLeaveMessage) {
@@ -43,7 +40,7 @@ SupervisorState* SuperSup::by_global_name(const Term& global_sup) const {
   constexpr std::string_view kSuffix = ".GlobalSup";
   const std::string_view name = global_sup.atom_name();
   if (!name.ends_with(kSuffix)) return nullptr;
-  return all_->find(atom(name.substr(0, name.size() - kSuffix.size())));
+  return parts_.supervisors.find(atom(name.substr(0, name.size() - kSuffix.size())));
 }
 
 void SuperSup::handle_monitor(ProcessContext& context, const Term& global_sup) {
@@ -69,27 +66,27 @@ void SuperSup::handle_down(ProcessContext& context, const Term& message) {
   monitors_.erase(it);
   const SupervisorState* sup = by_global_name(global_sup);
   if (!sup || !sup->ended_by_intensity) return;
-  for (const Term& node : all_->ring.up())
+  for (const Term& node : parts_.ring.up())
     if (node != context.node_name())
       context.cast(tuple(kSuperSupName, node), tuple(atom("terminate"), global_sup));
 }
 
 void SuperSup::handle_prepare_leave(ProcessContext& context, const Term& from) {
-  if (!all_->ring.leaving() || leavers_.size() >= kMaxLeavers)
+  if (!parts_.ring.leaving() || leavers_.size() >= kMaxLeavers)
     return context.reply(from, tuple(atom("error"), atom("not_leaving")));
   skip_pause(context.time().now);
-  leavers_.push_back({from, context.time().now + all_->leave_timeout});
+  leavers_.push_back({from, context.time().now + parts_.leave.timeout});
   check_leave(context);
 }
 
 // A member that is up and stays may still be starting the supervisor, and gets a moment for that.
 bool SuperSup::may_be_taken(SupervisorState& sup, Instant now) const {
-  if (all_->ring.minority() || !all_->views.has_quorum() || sup.manager->nobody_takes(now))
+  if (parts_.ring.minority() || !parts_.views.has_quorum() || sup.manager->nobody_takes(now))
     return false;
-  const auto eligible = all_->who_owns.eligible_ring(sup);
+  const auto eligible = parts_.who_owns.eligible_ring(sup);
   return !sup.manager->nobody_owns() ||
          std::ranges::any_of(eligible->members(), [&](const Term& node) {
-           const PeerInfo* const peer = all_->peer(node);
+           const PeerInfo* const peer = parts_.peers.find(node);
            return !peer || !peer->leaving;
          });
 }
@@ -97,30 +94,30 @@ bool SuperSup::may_be_taken(SupervisorState& sup, Instant now) const {
 // Returns true once those that stay have the records.
 bool SuperSup::await_heirs(ProcessContext& context) {
   if (!data_)
-    data_.emplace(all_->stores.records,
-                  all_->settings.nano_ring && all_->settings.nano_ring->forgets());
+    data_.emplace(parts_.stores.records,
+                  parts_.settings.nano_ring && parts_.settings.nano_ring->forgets());
   return data_->is_over(context);
 }
 
 // A member of the view also has the list of children.
 DataLeft SuperSup::data_left() const {
   if (data_->has_failed()) return DataLeft::not_copied;
-  const View* const view = all_->views.view();
+  const View* const view = parts_.views.view();
   const bool has_heir = std::ranges::any_of(data_->with_data(), [&](const Term& node) {
-    return view ? view->find(node) != nullptr : all_->views.has_older_members();
+    return view ? view->find(node) != nullptr : parts_.views.has_older_members();
   });
-  return has_heir && !all_->views.is_needed_as_voter() ? DataLeft::with_others : DataLeft::here;
+  return has_heir && !parts_.views.is_needed_as_voter() ? DataLeft::with_others : DataLeft::here;
 }
 
 // A child's checkpoints outlive it on the disk, or while another member stays.
 void SuperSup::drop_left(ProcessContext& context, bool successor) const {
   const bool states_stay =
-      all_->stores.database || !data_->with_data().empty() ||
-      all_->stores.records.replica().disk().state() == store::DiskState::working;
+      parts_.stores.database || !data_->with_data().empty() ||
+      parts_.stores.records.replica().disk().state() == store::DiskState::working;
   const std::string cause = successor
                                 ? "this member leaves, and its handoff did not succeed in time"
                                 : "this member leaves, and no other one can take it";
-  for (const auto& [name, sup] : all_->supervisors) {
+  for (const auto& [name, sup] : parts_.supervisors) {
     if (!sup->local || !sup->manager) continue;
     std::vector<Term> ids = sup->manager->stopped_for_handoff();
     sup->local->for_each([&](const Supervisor::View& view) {
@@ -128,7 +125,7 @@ void SuperSup::drop_left(ProcessContext& context, bool successor) const {
     });
     for (const Term& id : ids)
       if (!(states_stay && sup->saved->has_state(id)))
-        all_->dropped.report(context, *all_->settings.host, {sup->name, id}, cause);
+        parts_.dropped.report(context, *parts_.settings.host, {sup->name, id}, cause);
   }
 }
 
@@ -145,12 +142,12 @@ bool SuperSup::await_last_calls(ProcessContext& context) {
   if (last_calls_) return last_calls_->are_over(context.time().now);
   using enum LastCalls::Kind;
   std::vector<LastCalls::Asked> nodes;
-  if (all_->settings.host->kind() == MemberKind::beam)
+  if (parts_.settings.host->kind() == MemberKind::beam)
     nodes.push_back({context.node_name(), beam_member});
-  for (const auto& [node, peer] : all_->peers.connected) {
-    if (all_->ring.is_up(node))
+  for (const auto& [node, peer] : parts_.peers.connected) {
+    if (parts_.ring.is_up(node))
       nodes.push_back({node, peer.hello && !peer.is_beam() ? c_node : beam_member});
-    else if (std::ranges::count(all_->ring.nodes(), node) == 0) nodes.push_back({node, other});
+    else if (std::ranges::count(parts_.ring.nodes(), node) == 0) nodes.push_back({node, other});
   }
   last_calls_ = std::make_shared<LastCalls>([this](ProcessContext& own) { check_leave(own); });
   last_calls_->ask(context, nodes);
@@ -164,14 +161,14 @@ void SuperSup::check_leave(ProcessContext& context) {
   std::size_t left = 0;
   bool hope = false;
   bool passing_on = false;
-  for (const auto& [name, sup] : all_->supervisors) {
+  for (const auto& [name, sup] : parts_.supervisors) {
     passing_on = passing_on || sup->router.open() > 0 ||
                  (sup->local_process && sup->local_process->passing_on() > 0);
     if (!sup->manager || !sup->local || sup->manager->drained()) continue;
     left += std::max<std::size_t>(1, sup->local->active());
     hope = hope || may_be_taken(*sup, now);
   }
-  const bool is_needed = hope || passing_on || all_->views.is_needed_as_voter();
+  const bool is_needed = hope || passing_on || parts_.views.is_needed_as_voter();
   if (is_needed) {
     has_handed_over_ = true;
     last_calls_.reset();
@@ -182,10 +179,10 @@ void SuperSup::check_leave(ProcessContext& context) {
   std::erase_if(leavers_, [&](const Leaver& leaver) {
     if (!may_go && now < leaver.until) return false;
     if (!data_) await_heirs(context);
-    all_->data_left = data_left();
+    parts_.leave.data_left = data_left();
     drop_left(context, hope);
-    all_->handoff_failed = hope;
-    if (left > 0 && !all_->ring.up().empty()) {
+    parts_.leave.handoff_failed = hope;
+    if (left > 0 && !parts_.ring.up().empty()) {
       context.log(LogLevel::error, "leaving without having handed over " + std::to_string(left) +
                                        " children" + (hope ? " in time" : ": no member took them"));
       report_left(context);
@@ -199,7 +196,7 @@ void SuperSup::check_leave(ProcessContext& context) {
 
 void SuperSup::report_left(ProcessContext& context) const {
   std::size_t named = 0, left = 0;
-  for (const auto& [name, sup] : all_->supervisors) {
+  for (const auto& [name, sup] : parts_.supervisors) {
     if (!sup->manager || !sup->local || sup->manager->drained()) continue;
     left += sup->local->active();
     for (const auto& [id, why] : sup->manager->left_here(kMaxLeftNamed - named)) {

@@ -9,10 +9,18 @@
 #include <memory>
 #include <vector>
 
+#include "member/peers.h"
+#include "member/settings.h"
 #include "node/process.h"
 #include "persistence/data_handover.h"
+#include "persistence/dropped_states.h"
+#include "persistence/stores.h"
+#include "placement/supervisors.h"
+#include "placement/view_driver.h"
+#include "placement/who_owns.h"
+#include "ring/ring_view.h"
 #include "supervision/last_calls.h"
-#include "supervision/shared_state.h"
+#include "supervision/leave_state.h"
 
 namespace supervisorring {
 
@@ -21,11 +29,20 @@ inline constexpr std::size_t kMaxLeftNamed = 20;
 
 class SuperSup : public Process {
  public:
-  explicit SuperSup(std::shared_ptr<SupervisionState> all) : all_(std::move(all)) {}
+  struct Parts {
+    const RingView& ring;
+    const MemberSettings& settings;
+    const Peers& peers;
+    const Supervisors& supervisors;
+    ViewDriver& views;
+    WhoOwns& who_owns;
+    Stores& stores;
+    DroppedStates& dropped;
+    LeaveState& leave;
+  };
+  explicit SuperSup(const Parts& parts) : parts_(parts) {}
 
-  void started(ProcessContext&) override;
   void handle_message(ProcessContext&, const Term& message) override;
-  void ended(ProcessContext&, const Term&) override { all_->super_sup_box.close(); }
 
  private:
   void handle_cast(ProcessContext&, const Term& request);
@@ -48,7 +65,7 @@ class SuperSup : public Process {
     Instant until;
     int pauses = 0;  // of this node, by which `until` was put off
   };
-  std::shared_ptr<SupervisionState> all_;
+  const Parts parts_;
   std::vector<std::pair<Term, Term>> monitors_;  // reference, name of the global supervisor
   std::vector<Leaver> leavers_;
   std::shared_ptr<LastCalls> last_calls_;  // null until the children are gone

@@ -1,9 +1,13 @@
 #include "supervision/supervision.h"
 
 #include "compat/older_members.h"
+#include "supervision/global_sup.h"
+#include "supervision/join_guard.h"
 #include "supervision/local_sup.h"
+#include "supervision/manager_process.h"
 #include "supervision/native_gate.h"
 #include "supervision/peer_process.h"
+#include "supervision/shared_state.h"
 #include "supervision/super_sup.h"
 #include "supervision/top_sup.h"
 #include "term/answer.h"
@@ -42,10 +46,20 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
       options.of_the_node = true;
       context.spawn(std::move(process), options);
     };
-    spawn(std::make_unique<SuperSup>(state_), kSuperSupName, TrapExit::no);
-    spawn(std::make_unique<PeerProcess>(state_), kPeerName, TrapExit::no);
+    SupervisionState& all = *state_;
+    const SuperSup::Parts super_sup{all.ring,        all.settings, all.peers,
+                                    all.supervisors, all.views,    all.who_owns,
+                                    all.stores,      all.dropped,  all.leave};
+    const PeerProcess::Parts peer{all.ring,      all.settings, all.peers,    all.supervisors,
+                                  all.views,     all.who_owns, all.draining, all.weights,
+                                  all.connected, all.stores,   all.native,   all.peer_box,
+                                  all.topics,    *this};
+    spawn(std::make_unique<SuperSup>(super_sup), kSuperSupName, TrapExit::no);
+    spawn(std::make_unique<PeerProcess>(peer), kPeerName, TrapExit::no);
     if (state_->settings.host->kind() == MemberKind::beam) return;
-    spawn(std::make_unique<TopSup>(state_, top.intensity, top.give_up), Term(), TrapExit::yes);
+    spawn(std::make_unique<TopSup>(all.ring, all.supervisors, *this, all.top, top.intensity,
+                                   top.give_up),
+          Term(), TrapExit::yes);
     spawn(std::make_unique<NativeGate>(state_->supervisors), kGateName, TrapExit::no);
   });
 }
@@ -74,9 +88,40 @@ Result<bool> Supervision::define(ProcessContext& context, SupervisorDefinition d
   const Term name = definition.name;
   auto defined = define(std::move(definition));
   if (defined)
-    start_supervisor(context, state_,
-                     state_->supervisors.by_name.at(std::string(name.atom_name())));
+    state_->top.start(context, state_->supervisors.by_name.at(std::string(name.atom_name())));
   return defined;
+}
+
+std::unique_ptr<Process> Supervision::global_sup(std::shared_ptr<SupervisorState> sup) {
+  SupervisionState& all = *state_;
+  const GlobalSup::Parts parts{all.ring,   all.settings,        all.peers,
+                               all.faults, all.stores.children, *this};
+  return std::make_unique<GlobalSup>(parts, std::move(sup));
+}
+
+std::unique_ptr<Process> Supervision::local_sup(std::shared_ptr<SupervisorState> sup, Term parent) {
+  SupervisionState& all = *state_;
+  const LocalSup::Parts parts{all.ring,     all.settings, all.peers,           all.views,
+                              all.who_owns, all.faults,   all.stores.store,    all.dropped,
+                              all.workers,  all.native,   all.ambiguous_exits, *all.factory,
+                              all.keeper};
+  return std::make_unique<LocalSup>(parts, std::move(sup), std::move(parent));
+}
+
+std::unique_ptr<Process> Supervision::manager(std::shared_ptr<SupervisorState> sup) {
+  SupervisionState& all = *state_;
+  const ManagerProcess::Parts parts{
+      all.ring,     all.settings,  all.peers,    all.views,        all.who_owns,
+      all.draining, all.connected, all.faults,   all.stores.store, all.stores.children,
+      all.dropped,  all.workers,   all.move_rate};
+  return std::make_unique<ManagerProcess>(parts, std::move(sup));
+}
+
+std::unique_ptr<Process> Supervision::join_guard(const Term& from, std::vector<Term> members) {
+  SupervisionState& all = *state_;
+  const JoinGuardParts parts{all.ring,   all.peers,   all.supervisors, all.who_owns,
+                             all.stores, all.workers, all.top};
+  return all.factory->join_guard(parts, from, std::move(members));
 }
 
 // For the C++ child that calls it.

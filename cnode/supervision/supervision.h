@@ -11,12 +11,16 @@
 #include <vector>
 
 #include "node/node.h"
-#include "supervision/shared_state.h"
+#include "persistence/database.h"
+#include "supervision/process_factory.h"
 #include "supervision/top_sup.h"
+#include "worker/native_process.h"
 
 namespace supervisorring {
 
-class Supervision {
+struct SupervisionState;
+
+class Supervision final : public ProcessFactory {
  public:
   // For the parent of the supervisors (top_sup.h). Unused beside a BEAM.
   struct Top {
@@ -26,7 +30,7 @@ class Supervision {
   // The references outlive this object and the node's processes.
   Supervision(Node&, RingView&, const WorkerRegistry&, NativeRuntime&, Top = {},
               const DatabaseOptions& = {});
-  ~Supervision();
+  ~Supervision() override;
   Supervision(const Supervision&) = delete;
 
   // Before the node starts, or later from a process of the node. Error: the name is taken.
@@ -41,6 +45,11 @@ class Supervision {
   // While a child runs here, the ring's hash format must not change.
   bool any_child_runs() const;
   const std::shared_ptr<SupervisionState>& state() const { return state_; }
+
+  std::unique_ptr<Process> global_sup(std::shared_ptr<SupervisorState>) override;
+  std::unique_ptr<Process> local_sup(std::shared_ptr<SupervisorState>, Term parent) override;
+  std::unique_ptr<Process> manager(std::shared_ptr<SupervisorState>) override;
+  std::unique_ptr<Process> join_guard(const Term& from, std::vector<Term> members) override;
 
  private:
   void save(ProcessContext&, std::optional<Term> state,

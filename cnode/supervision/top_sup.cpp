@@ -1,23 +1,29 @@
 #include "supervision/top_sup.h"
 
+#include "member/requests.h"
 #include "supervision/global_sup.h"
 
 namespace supervisorring {
 
-TopSup::TopSup(std::shared_ptr<SupervisionState> all, std::optional<TopIntensity> intensity,
-               GiveUp give_up)
-    : all_(std::move(all)), limit_(intensity), give_up_(std::move(give_up)) {
+TopSup::TopSup(const RingView& ring, const Supervisors& supervisors, ProcessFactory& processes,
+               TopSupHandle& handle, std::optional<TopIntensity> intensity, GiveUp give_up)
+    : ring_(ring),
+      supervisors_(supervisors),
+      processes_(processes),
+      handle_(handle),
+      limit_(intensity),
+      give_up_(std::move(give_up)) {
   if (limit_) intensity_.emplace(limit_->restarts, limit_->period_s);
 }
 
 void TopSup::started(ProcessContext& context) {
-  all_->top_sup_box.open(context.self());
-  all_->top_sup = this;
-  for (const auto& [name, sup] : all_->supervisors) start(context, sup);
+  handle_.box.open(context.self());
+  handle_.process = this;
+  for (const auto& [name, sup] : supervisors_) start(context, sup);
 }
 
 void TopSup::handle_message(ProcessContext& context, const Term& message) {
-  if (all_->top_sup_box.handle(context, message)) return;
+  if (handle_.box.handle(context, message)) return;
   if (message.is_tagged("EXIT", 3)) return handle_exit(context, message[1]);
   if (!message.is_tagged("DOWN", 5)) return;
   const auto free = waiting_.extract(message[1]);
@@ -32,12 +38,12 @@ void TopSup::start(ProcessContext& context, const std::shared_ptr<SupervisorStat
        {name_of_global_sup(sup->name), sup->name, name_of_child_manager(sup->name)}) {
     if (context.whereis(name)) return void(waiting_.emplace(context.monitor(name), sup));
   }
-  if (const auto pid = spawn_global_sup(context, all_, sup)) running_.emplace(*pid, sup);
+  if (const auto pid = spawn_global_sup(context, processes_, sup)) running_.emplace(*pid, sup);
 }
 
 void TopSup::handle_exit(ProcessContext& context, const Term& pid) {
   const auto ended = running_.extract(pid);
-  if (ended.empty() || !intensity_ || gave_up_ || all_->ring.leaving()) return;
+  if (ended.empty() || !intensity_ || gave_up_ || ring_.leaving()) return;
   const auto& sup = ended.mapped();
   // It is not started again, like a transient child in OTP.
   if (sup->local_end == SupEndCause::auto_shutdown) return;
@@ -54,13 +60,10 @@ void TopSup::handle_exit(ProcessContext& context, const Term& pid) {
   give_up_(context, why);
 }
 
-void start_supervisor(ProcessContext& context, const std::shared_ptr<SupervisionState>& all,
-                      const std::shared_ptr<SupervisorState>& sup) {
+void TopSupHandle::start(ProcessContext& context, const std::shared_ptr<SupervisorState>& sup) {
   sup->phase = SupervisorPhase::reading;
   sup->down_since.reset();
-  // A plain pointer, because `all` owns the box.
-  all->top_sup_box.put(
-      context, [of = all.get(), sup](ProcessContext& top) { of->top_sup->start(top, sup); });
+  box.put(context, [this, sup](ProcessContext& top) { process->start(top, sup); });
 }
 
 }  // namespace supervisorring

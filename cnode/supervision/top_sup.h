@@ -1,7 +1,7 @@
 // TopSup: the parent of all global supervisors on a node without a BEAM. A process without a name.
 //
 // It starts each global supervisor, and starts it again when it has ended, but not after an
-// auto_shutdown. start_supervisor() adds one later. After too many ends it calls GiveUp: the node
+// auto_shutdown. TopSupHandle adds one later. After too many ends it calls GiveUp: the node
 // is to leave the ring, which hands over the other children, and to end.
 #pragma once
 
@@ -11,9 +11,12 @@
 #include <string>
 #include <unordered_map>
 
+#include "node/post_box.h"
 #include "node/process.h"
+#include "placement/supervisors.h"
+#include "ring/ring_view.h"
 #include "rules/intensity.h"
-#include "supervision/shared_state.h"
+#include "supervision/process_factory.h"
 
 namespace supervisorring {
 
@@ -22,23 +25,37 @@ struct TopIntensity {
   std::int64_t restarts, period_s;
 };
 
+class TopSup;
+
+// Lets the other processes of a node without a BEAM reach its TopSup.
+struct TopSupHandle {
+  // REQUIRES: the supervisor does not run.
+  void start(ProcessContext&, const std::shared_ptr<SupervisorState>&);
+
+  PostBox box;
+  TopSup* process = nullptr;  // while the box is open
+};
+
 class TopSup : public Process {
  public:
   using GiveUp = std::function<void(ProcessContext&, const std::string& why)>;  // once
   // Without `intensity`, what has ended stays down until other members run it (join_guard.h).
-  TopSup(std::shared_ptr<SupervisionState> all, std::optional<TopIntensity> intensity,
-         GiveUp give_up);
+  TopSup(const RingView&, const Supervisors&, ProcessFactory&, TopSupHandle&,
+         std::optional<TopIntensity> intensity, GiveUp give_up);
 
   void started(ProcessContext&) override;
   void handle_message(ProcessContext&, const Term& message) override;
-  void ended(ProcessContext&, const Term&) override { all_->top_sup_box.close(); }
+  void ended(ProcessContext&, const Term&) override { handle_.box.close(); }
   // In this process's context.
   void start(ProcessContext&, const std::shared_ptr<SupervisorState>&);
 
  private:
   void handle_exit(ProcessContext&, const Term& pid);
 
-  const std::shared_ptr<SupervisionState> all_;
+  const RingView& ring_;
+  const Supervisors& supervisors_;
+  ProcessFactory& processes_;
+  TopSupHandle& handle_;
   const std::optional<TopIntensity> limit_;
   std::optional<RestartIntensity> intensity_;
   const GiveUp give_up_;
@@ -48,9 +65,5 @@ class TopSup : public Process {
   // By the monitor of a process that still bears one of its names.
   std::unordered_map<Term, std::shared_ptr<SupervisorState>> waiting_;
 };
-
-// From any process of a node without a BEAM. REQUIRES: the supervisor does not run.
-void start_supervisor(ProcessContext&, const std::shared_ptr<SupervisionState>&,
-                      const std::shared_ptr<SupervisorState>&);
 
 }  // namespace supervisorring

@@ -81,6 +81,21 @@ TEST(Rooms, IncludeOnlyWhatTheyMayUse) {
   EXPECT_GT(files, 250);
 }
 
+TEST(Rooms, OnlyAssemblyAndReportsSeeTheWholeMember) {
+  const Names sources = {"api/api.cpp", "api/composition.cpp", "api/status.cpp",
+                         "beam/port_supervision.cpp", "supervision/supervision.cpp"};
+  const Names headers = {"api/api.h", "api/status.h", "supervision/shared_state.h",
+                         "supervision/supervision.h"};
+  const std::regex use("(SupervisionState|shared_state\\.h\")");
+  for (const auto& entry : fs::recursive_directory_iterator(kRooms)) {
+    const std::string file = entry.path().lexically_relative(kRooms).string();
+    if (!entry.is_regular_file() || sources.contains(file)) continue;
+    // A header may name the struct, but must not pass its definition on.
+    for (const std::string& found : lines_with(entry.path(), use))
+      EXPECT_TRUE(headers.contains(file) && found == "SupervisionState") << file << ": " << found;
+  }
+}
+
 TEST(Rooms, EveryFileThatTheArchitectureNamesIsThere) {
   const fs::path root = kRooms / "..";
   const std::regex path("`((cnode|erl|test)/[^`]*)`");

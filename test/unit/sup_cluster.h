@@ -11,6 +11,7 @@
 #include "api/api.h"
 #include "api/status.h"
 #include "sim_network.h"
+#include "supervision/shared_state.h"
 #include "supervision/supervision.h"
 #include "worker/inline_worker_pool.h"
 

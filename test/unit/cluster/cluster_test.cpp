@@ -105,7 +105,7 @@ TEST_F(SupCluster, AMemberWhoseTimeForLeavingIsOverNamesTwentyOfTheChildrenThatI
   add_beam_without_supervisors("b@h");
   ring({"a@h"});
   set_ring("a@h", kTwo);
-  members.at("a@h")->supervision->state()->leave_timeout = std::chrono::seconds(1);
+  members.at("a@h")->supervision->state()->leave.timeout = std::chrono::seconds(1);
   bool left = false;
   set_ring("a@h", {"b@h"}, true, true);
   net.run("a@h", [&](ProcessContext& context) {

@@ -1,7 +1,7 @@
 %% @doc Elixir's `NanoRing': who is a member of the ring, and who is up.
 %%
 %% The answers are those of the member that runs on this node; a node that runs none exits with
-%% `noproc', as with the original library.
+%% `noproc', as with the original library. With `join: :connected' it asks a connected member.
 -module('Elixir.NanoRing').
 
 -export([all/0, up/0, add_node/1, del_node/1]).
@@ -15,12 +15,21 @@
 %% @doc All members, up or not.
 -spec all() -> 'Elixir.LWWElemSet':t().
 all() ->
-    gen_server:call(?MODULE, get_all).
+    ask(get_all).
 
 %% @doc The members that are up.
 -spec up() -> 'Elixir.LWWElemSet':t().
 up() ->
-    gen_server:call(?MODULE, get_up).
+    ask(get_up).
+
+ask(Request) ->
+    case whereis(?MODULE) =:= undefined andalso not supervisorring_member:is_here() andalso
+             supervisorring_config:joins_connected() andalso
+             supervisorring_discovery:find(any, [], infinity) of
+        false -> gen_server:call(?MODULE, Request);
+        {ok, Member} -> gen_server:call({?MODULE, Member}, Request);
+        none -> 'Elixir.LWWElemSet':new()
+    end.
 
 %% @doc Adds a node to the ring. It need not run yet; it learns of the ring by gossip.
 -spec add_node(node() | binary()) -> ok.
@@ -36,7 +45,7 @@ del_node(Node) when is_atom(Node) -> change(del_node, Node).
 %% The original's cast, which has no answer. Where there can be a refusal the program is asked, and
 %% for both, so that they keep their order.
 change(Function, Node) ->
-    case supervisorring_config:has_quorum() andalso supervisorring_member:is_here() of
+    case supervisorring_app:ensure_member() andalso supervisorring_config:has_quorum() of
         true -> supervisorring_inputs:request(Function, [Node]);
         false -> gen_server:cast(?MODULE, {Function, Node})
     end.

@@ -1,8 +1,8 @@
 %% @doc A distributed supervisor: the behaviour, and the functions that manage and call its
 %% children on any node.
 %%
-%% The functions work on members and on clients. A client is a node without a port program, which
-%% sends each request to one of its configured `members'.
+%% The functions work on members and on clients. A node that does not run the supervisor sends each
+%% request to a connected member that does, or to one of its configured `members'.
 %%
 %% `{via, supervisorring, {Sup, Id}}' names a running child in `gen_server:call/2,3' and the like.
 %% Prefer {@link call/3}, which also waits during a handoff.
@@ -103,13 +103,12 @@
 
 %% @doc Starts the supervisor on this member, linked to the caller. `Module:init(Args)' returns its
 %% flags and children. The error is `no_program' on a client, and `{members_refused, Members,
-%% Nodes}' if the flags have `members' while legacy nodes run the supervisor.
+%% Nodes}' if the flags have `members' while legacy nodes run the supervisor. A client with
+%% `join: :connected' returns `ignore'.
 -spec start_link({local, sup()}, module(), term()) -> {ok, pid()} | ignore | {error, term()}.
 start_link({local, Sup}, Module, Args) when is_atom(Sup), is_atom(Module) ->
-    case supervisorring_member:is_here() of
-        true -> supervisorring_global:start_link(Sup, Module, Args);
-        false -> {error, no_program}
-    end.
+    Start = fun() -> supervisorring_global:start_link(Sup, Module, Args) end,
+    supervisorring_member:start_supervisor(Start).
 
 %% @doc Returns the member that owns the id, whether or not such a child exists. Exits with
 %% `{{no_member_up, Members}, _}' if no eligible member is up.
@@ -144,7 +143,7 @@ exec(Sup, Id, Fun, Timeout) ->
 %% a C node, `{no_member_up, Members}', and `{minority, Up, Members}' without a quorum.
 -spec exec(sup(), id(), fun(() -> term()), timeout(), Retries :: non_neg_integer()) -> term().
 exec(Sup, Id, Fun, Timeout, Retries) when is_function(Fun, 0) ->
-    case supervisorring_member:is_here() of
+    case supervisorring_member:runs(Sup) of
         true -> supervisorring_member:exec(Sup, Id, Fun, Timeout, Retries);
         false -> supervisorring_client:exec(Sup, Id, Fun, Timeout, Retries)
     end.
@@ -156,7 +155,7 @@ call(Sup, Id, Request) ->
 
 %% @doc Calls the child on any node, like `gen_server:call/3' and at most once. It waits while the
 %% child starts, restarts or is handed off, and exits with `{noproc, _}' if the child does not
-%% exist.
+%% exist. In an outage, the options in the exit have `{unavailable, CauseAndRemedy}'.
 %%
 %% A child on demand is activated, and the call is repeated until `timeout' and counts once. With
 %% `{consistent, true}' it is confirmed by the store even if it changes nothing. Calls with the same
@@ -164,9 +163,13 @@ call(Sup, Id, Request) ->
 -spec call(sup(), id(), Request :: term(), timeout() | [supervisorring_on_demand:option()]) ->
           Reply :: term().
 call(Sup, Id, Request, Options) ->
-    case is_list(Options) orelse supervisorring_on_demand:may_be(Sup) of
-        true -> supervisorring_on_demand:call(Sup, Id, Request, Options);
-        false -> supervisorring_call:call(Sup, Id, Request, Options)
+    try
+        case is_list(Options) orelse supervisorring_on_demand:may_be(Sup) of
+            true -> supervisorring_on_demand:call(Sup, Id, Request, Options);
+            false -> supervisorring_call:call(Sup, Id, Request, Options)
+        end
+    catch
+        exit:Reason -> exit(supervisorring_diagnosis:annotate(Reason))
     end.
 
 %% @doc Folds over the ids of the children that have a saved state. If children are deleted
@@ -205,7 +208,7 @@ fold(Sup, Id, Request, Fun, Acc, Options) ->
           {ok, pid()} | {term(), pid()} | {term(), pid(), Info :: term()} | {error, term()}.
 start_child(Sup, Given) ->
     Spec = supervisorring_specs:complete(Given),
-    case supervisorring_member:is_here() of
+    case supervisorring_member:runs(Sup) of
         true -> supervisorring_member:start_child(Sup, Spec);
         false -> supervisorring_client:change(start_child, [Sup, Spec])
     end.
@@ -248,7 +251,7 @@ copy_list(Sup) ->
 %% @private The supervisor's module on this member, and what its init/1 returned.
 -spec definition(sup()) -> {ok, module(), {term(), [term()]}} | undefined.
 definition(Sup) ->
-    case supervisorring_member:is_here() andalso supervisorring_estate:definition(Sup) of
+    case not supervisorring_member:has_left() andalso supervisorring_estate:definition(Sup) of
         #{module := Module, flags := Flags, specs := Specs} -> {ok, Module, {Flags, Specs}};
         _ -> undefined
     end.
@@ -262,7 +265,7 @@ terminate_child(Sup, Id) ->
 %% @doc Deletes a terminated child and its checkpoints on all members.
 -spec delete_child(sup(), id()) -> ok | {error, term()} | term().
 delete_child(Sup, Id) ->
-    case supervisorring_member:is_here() of
+    case supervisorring_member:runs(Sup) of
         true -> supervisorring_member:delete_child(Sup, Id);
         false -> supervisorring_client:change(delete_child, [Sup, Id])
     end.
@@ -403,7 +406,7 @@ whereis_name({Sup, Id} = Name) ->
     case supervisorring_keeper:starts(Name) orelse supervisorring_places:pid(Name) of
         true -> undefined;
         undefined ->
-            case supervisorring_member:is_here() of
+            case supervisorring_member:runs(Sup) of
                 true -> supervisorring_member:whereis_child(Sup, Id);
                 false -> supervisorring_client:whereis_child(Sup, Id)
             end;
@@ -448,13 +451,19 @@ unregister_name({_Sup, _Id}) ->
 send(Name, Message) -> supervisorring_call:send(Name, Message).
 
 ask(Function, Args) ->
-    case supervisorring_member:is_here() of
+    case is_answered_here(Function, Args) of
         true -> supervisorring_member:request(Function, Args);
         false -> supervisorring_client:ask(Function, Args)
     end.
 
+%% An explanation describes the member that gives it.
+is_answered_here(Function, [Sup | _]) when is_atom(Sup), Function =/= explain ->
+    supervisorring_member:runs(Sup);
+is_answered_here(_Function, _Args) ->
+    supervisorring_member:is_here().
+
 change(Function, Args) ->
-    case supervisorring_member:is_here() of
+    case is_answered_here(Function, Args) of
         true -> supervisorring_member:request(Function, Args);
         false -> supervisorring_client:change(Function, Args)
     end.

@@ -1,23 +1,29 @@
-%% The application: starts what a member of the ring needs, or nothing for a client of its members
-%% (supervisorring_config:role/0).
+%% The application and its supervision tree. The users' supervisors are in the users' own trees.
 %%
-%% What a process needs starts before it and takes it along when it ends (rest_for_one). The owner
-%% of the program comes last, so that its end takes nothing along. The users' supervisors are in
-%% the users' own trees.
+%%   supervisorring_sup             one_for_one; owns the tables of supervisorring_estate
+%%     places, delegates, events
+%%     supervisorring_member_sup    rest_for_one; runs only on a member
+%%       gate, estate, relays, port
+%%
+%% The tables outlive every other process, so a restarted one recovers from them. Any restart below
+%% supervisorring_member_sup replaces the port program, which adopts the running children.
 -module(supervisorring_app).
 -behaviour(application).
 -behaviour(supervisor).
 
--export([start/2, prep_stop/1, stop/1]).
--export([start_relays/0, init/1]).
+-export([start/2, prep_stop/1, stop/1, ensure_member/0]).
+-export([start_named/2, start_gate/0, init/1]).
 
-%% Starts the tree of processes.
+-type tree() :: {top, supervisorring_config:role()} | member | relays.
+
 -spec start(application:start_type(), term()) -> {ok, pid()} | {error, term()}.
 start(_Type, _Args) ->
     case supervisorring_settings:check() of
         ok ->
             Role = supervisorring_config:role(),
-            supervisor:start_link({local, supervisorring_sup}, ?MODULE, Role);
+            _ = Role =:= client andalso supervisorring_config:joins_connected()
+                andalso supervisorring_job:start_distribution(),
+            supervisor:start_link({local, supervisorring_sup}, ?MODULE, {top, Role});
         {error, _} = Error ->
             Error
     end.
@@ -30,35 +36,75 @@ prep_stop(State) ->
         end,
     State.
 
-%% The ring is of no use any more.
 -spec stop(term()) -> ok.
 stop(_State) ->
-    _ = is_alive() orelse file:del_dir_r(supervisorring_data_dir:nameless()),
+    supervisorring_data_dir:release(),
     supervisorring_ring:clear().
 
-%% Starts the processes with registered names that the program speaks by.
--spec start_relays() -> {ok, pid()} | {error, term()}.
-start_relays() ->
-    supervisor:start_link({local, supervisorring_relays}, ?MODULE, relays).
+%% Makes a node on standby a member. Returns false on a client, and without the application.
+-spec ensure_member() -> boolean().
+ensure_member() ->
+    try supervisorring_estate:exists() andalso
+            supervisor:start_child(supervisorring_sup, member()) of
+        {ok, _Pid} -> true;
+        {error, {already_started, _Pid}} -> true;
+        _ -> false
+    catch
+        exit:_ApplicationHasStopped -> false
+    end.
 
-%% Called by OTP's supervisor.
--spec init(member | client | relays) -> {ok, {supervisor:sup_flags(), [supervisor:child_spec()]}}.
-init(client) ->
-    {ok, {#{}, [places()]}};
+%% The child of a killed supervisor may still have its name when the next one starts.
+-spec start_named(Name :: atom(), {module(), atom(), [term()]}) -> {ok, pid()} | {error, term()}.
+start_named(Name, {Module, Function, Args}) ->
+    await_exit(Name),
+    apply(Module, Function, Args).
+
+%% A name that a foreign process holds makes the start fail.
+await_exit(Name) ->
+    Monitor = monitor(process, Name),
+    receive {'DOWN', Monitor, process, _, _} -> true
+    after 2000 -> demonitor(Monitor, [flush])
+    end.
+
+%% Only the last gate knew which children were paused, and who had cached their locations. So they
+%% are terminated, and the next port program restarts them.
+-spec start_gate() -> {ok, pid()} | {error, term()}.
+start_gate() ->
+    await_exit(supervisorring_port),
+    _ = supervisorring_local:stop_all_children(),
+    supervisorring_gate:start_link().
+
+-spec init(tree()) -> {ok, {supervisor:sup_flags(), [supervisor:child_spec()]}}.
+init({top, client}) ->
+    tree(one_for_one, [places()]);
+init({top, Role}) ->
+    supervisorring_estate:new(),
+    tree(one_for_one,
+         [places(), supervisorring_delegate:child_spec(), events('Elixir.NanoRing.Events'),
+          events('Elixir.Supervisorring.Events') | [member() || Role =:= member]]);
 init(member) ->
-    {ok, {#{strategy => rest_for_one, intensity => 3, period => 5},
-          [supervisorring_delegate:child_spec(),
-           #{id => estate, start => {supervisorring_estate, start_link, []}},
-           #{id => gate, start => {supervisorring_gate, start_link, []}},
-           places(),
-           events('Elixir.NanoRing.Events'),
-           events('Elixir.Supervisorring.Events'),
-           #{id => relays, start => {?MODULE, start_relays, []}, type => supervisor},
-           #{id => port, start => {supervisorring_port, start_link, []}}]}};
+    tree(rest_for_one,
+         [worker(gate, supervisorring_gate, {?MODULE, start_gate, []}),
+          worker(estate, supervisorring_estate, {supervisorring_estate, start_link, []}),
+          subtree(relays, supervisorring_relays),
+          worker(port, supervisorring_port, {supervisorring_port, start_link, []})]);
 init(relays) ->
-    {ok, {#{strategy => one_for_one, intensity => 3, period => 5},
-          [#{id => Role, start => {supervisorring_relay, start_link, [Role]}}
-           || Role <- [nano_ring, super_sup, peer]]}}.
+    tree(one_for_one,
+         [named(Role, supervisorring_relay:name(Role), {supervisorring_relay, start_link, [Role]})
+          || Role <- [nano_ring, super_sup, peer]]).
+
+tree(Strategy, Children) -> {ok, {#{strategy => Strategy, intensity => 3, period => 5}, Children}}.
+
+member() -> subtree(member, supervisorring_member_sup).
+
+subtree(Id, Name) ->
+    Spec = named(Id, Name, {supervisor, start_link, [{local, Name}, ?MODULE, Id]}),
+    Spec#{type => supervisor, modules := [?MODULE]}.
+
+worker(Id, Module, Start) -> (named(Id, Module, Start))#{modules := [Module]}.
+
+named(Id, Name, {Module, _, _} = Start) ->
+    #{id => Id, start => {?MODULE, start_named, [Name, Start]}, modules => [Module]}.
 
 places() ->
     #{id => places, start => {supervisorring_places, start_link, []}}.

@@ -1,9 +1,10 @@
-%% Asks a member of the ring, for a BEAM that is none itself.
+%% Asks a member of the ring, for a BEAM that does not run the supervisor.
 %%
 %% The members are the application's environment `members', a list of node names and of "dns:NAME"
 %% for all at the addresses of that host, as `join' has them; they are tried in turn, the one that
 %% answered last first, each by erpc to its functions of the same name in module `supervisorring'. A
-%% member that cannot be reached or does not run the supervisor is passed over.
+%% member that cannot be reached or does not run the supervisor is passed over. After them come the
+%% connected members that supervisorring_discovery finds.
 %%
 %% A question (ask/2) also moves on when a member does not answer in time. A change (change/2) only
 %% does when the member is lost.
@@ -15,9 +16,8 @@
 %%   timeout             no answer to a change, which may have been made
 -module(supervisorring_client).
 
--export([ask/2, ask/3, change/2, exec/5, whereis_child/2]).
+-export([ask/2, ask/3, change/2, exec/5, whereis_child/2, contact/1]).
 
--define(APP, supervisorring).
 %% A question is answered from what the member knows, or from one round of its peers.
 -define(ASK_TIMEOUT_MS, 5000).
 %% The owner may take 10 s for the start of a child, and the handler's add/1 follows.
@@ -32,13 +32,13 @@ ask(Function, Args) ->
 %% No member is waited for longer than that.
 -spec ask(Function :: atom(), Args :: [term()], timeout()) -> term().
 ask(Function, Args, Timeout) ->
-    try_members(candidates(), {ask, min(Timeout, ?ASK_TIMEOUT_MS)}, Function, Args, []).
+    try_members(candidates(Args), {ask, min(Timeout, ?ASK_TIMEOUT_MS)}, Function, Args, []).
 
 -spec change(Function :: atom(), Args :: [term()]) -> term().
 change(start_child, [Sup, #{} = Spec]) when not is_map_key('$attempt', Spec) ->
     change(start_child, [Sup, supervisorring_change:first_attempt(Spec)]);
 change(Function, Args) ->
-    try_members(candidates(), {change, ?CHANGE_TIMEOUT_MS}, Function, Args, []).
+    try_members(candidates(Args), {change, ?CHANGE_TIMEOUT_MS}, Function, Args, []).
 
 %% Of a child that is not known yet (supervisorring_places).
 -spec whereis_child(supervisorring:sup(), supervisorring:id()) -> pid() | undefined.
@@ -67,13 +67,32 @@ exec_at(Owner, Sup, Id, Fun, Timeout, Retries) ->
         exit:{exception, ring_unable_to_exec_fun} -> exec(Sup, Id, Fun, Timeout, Retries - 1);
         %% The owner's supervisor has just ended. Any other member routes the function.
         exit:{exception, {noproc, {supervisorring, exec, _}}} ->
-            try_members(candidates() -- [Owner], {change, infinity}, exec,
+            try_members(candidates([Sup]) -- [Owner], {change, infinity}, exec,
                         [Sup, Id, Fun, Timeout, Retries], [{Owner, noproc}]);
         exit:{exception, Reason} -> exit(Reason);
         error:{erpc, notsup} -> {error, {no_beam, Owner}};
         error:{erpc, noconnection} -> exec(Sup, Id, Fun, Timeout, Retries - 1)
     end.
 
+%% Returns the connected member that would be asked first about the supervisor.
+-spec contact(supervisorring:sup()) -> {ok, node()} | none.
+contact(Sup) ->
+    case [Node || Node <- candidates([Sup]), lists:member(Node, nodes(connected))] of
+        [First | _] -> {ok, First};
+        [] -> none
+    end.
+
+try_members([{discover, Target}] = Last, {_, Timeout} = Kind, Function, Args, Tried) ->
+    case supervisorring_discovery:find(Target, [Member || {Member, _} <- Tried], Timeout) of
+        {ok, Host} ->
+            supervisorring_discovery:remember(Target, Host),
+            try_members([Host | Last], Kind, Function, Args, Tried);
+        none ->
+            supervisorring_discovery:forget(Target),
+            Tried =:= [] andalso Target =/= any andalso not supervisorring_member:has_left()
+                andalso exit({noproc, {supervisorring, Function, Args}}),
+            try_members([], Kind, Function, Args, Tried)
+    end;
 try_members([], _Kind, Function, Args, Tried) ->
     Reason = case lists:keymember(noproc, 2, Tried) of
                  true -> noproc;
@@ -91,7 +110,7 @@ try_members([Name | Rest], Kind, Function, Args, Tried) when not is_atom(Name) -
 try_members([Member | Rest], Kind, Function, Args, Tried) ->
     case call(Member, Kind, Function, Args) of
         {answer, Answer} ->
-            remember(Member),
+            _ = supervisorring_settings:get(members) =:= [] orelse remember(Member),
             case lists:keymember(may_have_done_it, 2, Tried) of
                 true -> supervisorring_change:again(Function, Args, Answer);
                 false -> Answer
@@ -116,6 +135,7 @@ call(Member, Kind, Function, Args) ->
 call_connected(Member, {Kind, Timeout}, Function, Args) ->
     try erpc:call(Member, supervisorring, Function, Args, Timeout) of
         {error, {no_program, left}} -> {next, left};
+        undefined when Function =:= definition -> {next, noproc};
         Answer -> {answer, Answer}
     catch
         error:{erpc, Why} -> unanswered(Kind, Why);
@@ -125,6 +145,9 @@ call_connected(Member, {Kind, Timeout}, Function, Args) ->
         exit:{exception, {{no_member, _}, {supervisorring, _, _}}} -> {next, no_member};
         exit:{exception, {{no_program, _}, {supervisorring, _, _}}} when Kind =:= ask ->
             {next, no_program};
+        exit:{exception, {Stopped, {supervisorring, _, _}}}
+          when Stopped =:= shutdown; Stopped =:= killed -> unanswered(Kind, noconnection);
+        exit:{signal, _Killed} -> unanswered(Kind, noconnection);
         error:{exception, undef, [{supervisorring, Function, _, _} | _]} -> {next, undef};
         %% A member that is about to join.
         exit:{exception, {{no_member_up, all}, _}} when Kind =:= ask -> {next, not_up};
@@ -139,16 +162,27 @@ unanswered(ask, Why) -> {next, Why};
 unanswered(change, noconnection) -> {next, may_have_done_it};
 unanswered(change, Why) -> {no_answer, Why}.
 
+%% A member asks only hosts, since any other member would forward the request again. A node on
+%% standby does not pass off the status of another as its own, for it may be about to join.
+candidates(Args) ->
+    supervisorring_job:start_distribution(),
+    Configured = case supervisorring_member:is_here() of true -> []; false -> configured() end,
+    Targets = case supervisorring_discovery:is_enabled() andalso Args of
+                  false -> [];
+                  [Sup | _] when is_atom(Sup) -> [{supervisor, Sup}];
+                  _ -> [any || supervisorring_config:role() =:= client]
+              end,
+    lists:uniq(lists:flatmap(fun supervisorring_discovery:cached/1, Targets) ++ Configured)
+        ++ [{discover, Target} || Target <- Targets].
+
 %% The member that answered last, then the others in the order configured; first those that are
 %% connected. The address of one that is gone may answer nothing at all, and that takes 7 s. This
-%% node itself is left out: it would only ask itself again. One that has left the ring still knows
-%% its members.
-candidates() ->
-    Members = lists:uniq(supervisorring_settings:get(members) ++ supervisorring_ring:nodes())
-                  -- [node()],
+%% node itself is left out: it would only ask itself again.
+configured() ->
+    Members = lists:uniq(supervisorring_settings:get(members)) -- [node()],
     Nodes = nodes(connected),
     Connected = [Node || Member <- Members, Node <- Nodes, stands_for(Member, Node)],
-    Last = application:get_env(?APP, last_member, undefined),
+    Last = persistent_term:get(?MODULE, undefined),
     First = [Last || lists:member(Last, Connected)] ++ lists:delete(Last, Connected),
     First ++ (Members -- First).
 
@@ -176,11 +210,8 @@ parts(Name) ->
     "dns:" ++ Rest = unicode:characters_to_list(Name),
     case string:split(Rest, "@") of
         [Called, Host] -> {Called, Host};
-        [Host] -> {element(1, parts(node())), Host}
+        [Host] -> {element(1, parts(supervisorring_job:release_node())), Host}
     end.
 
 remember(Member) ->
-    case application:get_env(?APP, last_member) of
-        {ok, Member} -> ok;
-        _ -> application:set_env(?APP, last_member, Member)
-    end.
+    persistent_term:put(?MODULE, Member).

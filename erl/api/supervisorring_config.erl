@@ -3,18 +3,37 @@
 -module(supervisorring_config).
 
 -export([role/0, version/0, program/0, program_args/0, program_env/0, join/0, may_join_connected/0,
-         log_level/0, lease_ms/0, leave_timeout_ms/0, has_quorum/0]).
+         log_level/0, lease_ms/0, leave_timeout_ms/0, has_quorum/0, joins_connected/0]).
 
 -define(APP, supervisorring).
 
-%% A member has a program beside it; a client asks configured members.
--spec role() -> member | client.
+%% A member has a program beside it, and a client asks members. A node on standby is a client until
+%% its first supervisor starts, and a member from then on.
+-type role() :: member | standby | client.
+-export_type([role/0]).
+
+-spec role() -> role().
 role() ->
     case {setting(program), setting(members)} of
         {false, _} -> client;
         {undefined, [_ | _]} -> client;
-        _ -> member
+        {true, _} -> member;
+        {_, [_ | _]} -> member;
+        {_, []} -> default_role(joins_connected(), supervisorring_job:is_job())
     end.
+
+default_role(JoinsConnected, _IsJob = true) ->
+    case JoinsConnected orelse is_alive() of true -> client; false -> member end;
+default_role(JoinsConnected, _IsJob = false) ->
+    %% A former member may be needed for a quorum, even if it runs no supervisor.
+    case JoinsConnected andalso is_alive() andalso not supervisorring_data_dir:was_member() of
+        true -> standby;
+        false -> member
+    end.
+
+-spec joins_connected() -> boolean().
+joins_connected() ->
+    setting(join) =:= connected.
 
 %% Of this application. Its program has the same one, or refuses to start.
 -spec version() -> binary().

@@ -1,24 +1,49 @@
 %% Where this node keeps its files.
 %%
 %% Without `data_dir' that is data/NAME, by the part of the node's name before the @, so that
-%% several nodes can start from one folder. A directory that was used earlier comes first.
+%% several nodes can start from one folder. An existing directory comes first, in this order:
+%%
+%%   1. this name's, below the working directory or the root of the release;
+%%   2. the one that this node used last, to which a link in the user's state directory leads.
 -module(supervisorring_data_dir).
 
--export([path/0, nameless/0, of_serverring/0, of_original/2]).
+-export([path/0, was_member/0, release/0, of_serverring/0, of_original/2]).
 
--define(SHARED, "./data").
-
-%% A node without a name, as in `mix test', gets a new directory, which goes with the application.
+%% The path is absolute, and stays the same when the working directory changes. A node without a
+%% name, as in `mix test', gets a new directory, which goes with the application.
 -spec path() -> binary().
 path() ->
-    Dir = case is_alive() andalso supervisorring_settings:get(data_dir) of
-              false -> nameless();
-              undefined -> of_original(nano_ring, default());
-              Own -> Own
-          end,
-    unicode:characters_to_binary(Dir).
+    Configured = configured(),
+    case persistent_term:get(?MODULE, none) of
+        {Node, Configured, Path} when Node =:= node() ->
+            Path;
+        _ ->
+            Dir = case Configured of default -> default(); _ -> filename:absname(Configured) end,
+            Path = unicode:characters_to_binary(Dir),
+            persistent_term:put(?MODULE, {node(), Configured, Path}),
+            Path
+    end.
 
--spec nameless() -> file:filename().
+configured() ->
+    case is_alive() andalso supervisorring_settings:get(data_dir) of
+        false -> nameless();
+        undefined -> of_original(nano_ring, default);
+        Own -> Own
+    end.
+
+%% Tells whether this node has been a member under its present name. It changes no file.
+-spec was_member() -> boolean().
+was_member() ->
+    Dirs = case configured() of default -> own() ++ last_used(); Dir -> [Dir] end,
+    lists:member(node(), lists:flatmap(fun members/1, Dirs)).
+
+%% Called when the application has stopped.
+-spec release() -> ok.
+release() ->
+    _ = is_alive() orelse file:del_dir_r(nameless()),
+    _ = persistent_term:erase(?MODULE),
+    ok.
+
 nameless() ->
     filename:join(os:getenv("TMPDIR", "/tmp"), "supervisorring-" ++ os:getpid()).
 
@@ -26,10 +51,13 @@ nameless() ->
 %% configured.
 -spec of_serverring() -> file:filename_all().
 of_serverring() ->
-    of_original(gen_serverring, path()).
+    case of_original(gen_serverring, default) of
+        default -> path();
+        Dir -> Dir
+    end.
 
 %% The configuration of a legacy library shows only once an application of that name is loaded.
--spec of_original(nano_ring | gen_serverring, file:filename_all()) -> file:filename_all().
+-spec of_original(nano_ring | gen_serverring, Default) -> file:filename_all() | Default.
 of_original(Original, Default) ->
     _ = application:get_env(Original, data_dir) =:= undefined andalso
         application:load({application, Original, [{vsn, "0"}, {applications, [kernel, stdlib]}]}),
@@ -37,28 +65,67 @@ of_original(Original, Default) ->
 
 -spec default() -> file:filename().
 default() ->
-    Own = filename:join(?SHARED, hd(parts(node()))),
-    case [Dir || Dir <- [filename:join(?SHARED, atom_to_list(node())), Own], has_files(Dir)] of
-        [Used | _] -> Used;
-        [] ->
-            case has_files(?SHARED) andalso not is_of_neighbour(?SHARED) of
-                true -> ?SHARED;
-                false -> Own
-            end
-    end.
+    Dir = case own() of
+              [Own | _] -> Own;
+              [] -> other(last_used())
+          end,
+    _ = [{filelib:ensure_dir(Link), file:delete(Link), file:make_symlink(Dir, Link)}
+         || Link <- links(), file:read_link(Link) =/= {ok, Dir}],
+    Dir.
+
+other([Last]) ->
+    log(warning, "uses ~ts, where it last kept its data", Last),
+    Last;
+other([]) ->
+    New = named(hd(roots())),
+    log(case is_mix() of true -> info; false -> warning end,
+        "starts with the empty data directory ~ts", New),
+    New.
+
+log(Level, What, Dir) ->
+    logger:log(Level, "supervisorring: this node " ++ What ++ "; set data_dir to choose another",
+               [Dir]).
+
+roots() ->
+    [filename:absname("data") | [filename:join(Root, "data") || Root <- env("RELEASE_ROOT")]].
+
+named(Root) -> filename:join(Root, hd(parts(node()))).
+
+own() ->
+    [Dir || Root <- roots(),
+            Dir <- [filename:join(Root, node()), named(Root) | [Root || not is_of_neighbour(Root)]],
+            has_files(Dir)].
+
+last_used() ->
+    [Dir || Link <- links(), {ok, Dir} <- [file:read_link(Link)], has_files(Dir)].
+
+%% Mix always runs in the project's folder, and two projects may use one node name.
+links() ->
+    Homes = env("XDG_STATE_HOME") ++ [filename:join(Home, ".local/state") || Home <- env("HOME")],
+    [filename:join([Home, "supervisorring", node()])
+     || not is_mix(), Home <- lists:sublist(Homes, 1)].
+
+is_mix() -> whereis('Elixir.Mix.ProjectStack') =/= undefined.
+
+env(Name) -> [Value || [_ | _] = Value <- [os:getenv(Name)]].
 
 has_files(Dir) ->
     filelib:wildcard("{ring,lock,children.db,*.ring}", Dir) =/= [].
 
 %% A ring file that names nobody of this host may be this node's, from before its address changed.
 is_of_neighbour(Dir) ->
+    Members = members(Dir),
+    not lists:member(node(), Members) andalso has_this_host(Members).
+
+has_this_host(Members) ->
+    lists:any(fun(Member) -> tl(parts(Member)) =:= tl(parts(node())) end, Members).
+
+members(Dir) ->
     try
         {ok, Content} = file:read_file(filename:join(Dir, "ring")),
-        Members = 'Elixir.LWWElemSet':to_list(binary_to_term(Content)),
-        not lists:member(node(), Members) andalso
-            lists:any(fun(Member) -> tl(parts(Member)) =:= tl(parts(node())) end, Members)
+        lists:filter(fun is_atom/1, 'Elixir.LWWElemSet':to_list(binary_to_term(Content)))
     catch
-        error:_ -> false
+        error:_ -> []
     end.
 
 parts(Node) ->

@@ -5,7 +5,7 @@
 -include("../supervisorring.hrl").
 
 -export([is_here/0, request/2, operate/2, exec/5, start_child/2, delete_child/2, whereis_child/2,
-         child_of/1, is_starting/1]).
+         child_of/1, is_starting/1, runs/1, has_left/0, start_supervisor/1]).
 
 -define(OPERATE_TIMEOUT_MS, 5000).
 %% Of a change that another member makes.
@@ -14,7 +14,29 @@
 %% Whether this node is a member.
 -spec is_here() -> boolean().
 is_here() ->
-    whereis(supervisorring_estate) =/= undefined.
+    whereis(supervisorring_member_sup) =/= undefined.
+
+%% Whether this node is a member that runs the supervisor. For any other one it is a client.
+-spec runs(supervisorring:sup()) -> boolean().
+runs(Sup) ->
+    runs_here(Sup) andalso is_here().
+
+-spec has_left() -> boolean().
+has_left() ->
+    is_here() andalso supervisorring_estate:get(has_left, false).
+
+%% Runs the start function on a member. A client with `join: :connected' shares the members'
+%% supervision tree, and leaves their supervisors out.
+-spec start_supervisor(fun(() -> Started)) -> Started | ignore | {error, no_program}.
+start_supervisor(Start) ->
+    case supervisorring_app:ensure_member() of
+        true -> Start();
+        false ->
+            case supervisorring_config:joins_connected() andalso supervisorring_config:role() of
+                client -> ignore;
+                _ -> {error, no_program}
+            end
+    end.
 
 %% Asks the program. Exits with noproc when the supervisor does not run here. A member that has left
 %% the ring is a client of those that have not.

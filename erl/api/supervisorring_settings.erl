@@ -17,8 +17,8 @@
 -export_type([key/0, error/0]).
 
 -define(APP, supervisorring).
-%% Mix reads the first while it compiles, and a client keeps the second for itself.
--define(OTHER_KEYS, [prebuilt, last_member, included_applications]).
+%% Mix reads the first while it compiles.
+-define(OTHER_KEYS, [prebuilt, included_applications]).
 
 %% guides/reference.md says what each key does.
 -spec table() -> #{key() => {kind(), Default :: term()}}.

@@ -124,14 +124,14 @@ send(Name, Message) ->
     end.
 
 send_uncached({Sup, Id} = Name, Message) ->
-    Found = case {Message, supervisorring_member:is_here()} of
+    Found = case {Message, supervisorring_member:runs(Sup)} of
                 {{'$gen_cast', _}, true} -> supervisorring:locate(Sup, Id);
                 _ -> supervisorring:whereis_name(Name)
             end,
     is_pid(Found) orelse exit({badarg, {Name, Message}}),
     _ = case Message of
             {'$gen_cast', Request} ->
-                supervisorring_member:is_here() andalso
+                supervisorring_member:runs(Sup) andalso
                     supervisorring_places:learn(Name, place_of(Found)),
                 cast_by_gate(Sup, Id, Request);
             _ -> Found ! Message
@@ -188,7 +188,7 @@ find(#request{sup = Sup, id = Id} = Request) ->
 activated(undefined, Request) ->
     again(Request);
 activated(Pid, #request{sup = Sup, id = Id} = Request) ->
-    Place = case supervisorring_member:is_here() of
+    Place = case supervisorring_member:runs(Sup) of
                 true -> place_of(Pid);
                 false -> supervisorring_client:ask(place, [Sup, Id], left(Request))
             end,
@@ -196,7 +196,7 @@ activated(Pid, #request{sup = Sup, id = Id} = Request) ->
     case Place of undefined -> again(Request); _ -> go(Place, Request) end.
 
 find_at_owner(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
-    Owner = supervisorring_member:is_here() andalso supervisorring:find(Sup, Id),
+    Owner = supervisorring_member:runs(Sup) andalso supervisorring:find(Sup, Id),
     Place = place_at(Owner, Sup, Id, left(Request)),
     (How =:= call orelse Owner =:= node())
         andalso supervisorring_places:learn({Sup, Id}, Place),
@@ -237,7 +237,7 @@ go({unknown, Pid}, #request{since = Since} = Request) ->
         false -> again(Request)
     end;
 go(undefined, #request{what = {cast, Message}, sup = Sup, id = Id} = Request) ->
-    wait_at_owner(supervisorring_member:is_here() andalso supervisorring:find(Sup, Id),
+    wait_at_owner(supervisorring_member:runs(Sup) andalso supervisorring:find(Sup, Id),
                   Message, Request);
 go(undefined, Request) ->
     not_running(Request).
@@ -274,7 +274,7 @@ sent_on(full, _Request) ->
 
 %% It does not run at its owner: it may run elsewhere.
 look(#request{sup = Sup, id = Id} = Request) ->
-    case supervisorring_member:is_here() of
+    case supervisorring_member:runs(Sup) of
         true -> go(place(Sup, Id), Request);
         false -> not_running(Request)
     end.

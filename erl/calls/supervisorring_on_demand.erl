@@ -43,14 +43,13 @@ may_be(Sup) -> persistent_term:get({?MODULE, Sup}, true).
 -spec is(supervisorring:sup(), timeout()) -> boolean().
 is(Sup, Timeout) ->
     case persistent_term:get({?MODULE, Sup}, unknown) of
-        unknown -> not supervisorring_member:is_here() andalso ask_member(Sup, Timeout);
+        unknown -> not supervisorring_member:runs(Sup) andalso ask_member(Sup, Timeout);
         Is -> Is
     end.
 
 ask_member(Sup, Timeout) ->
     try supervisorring_client:ask(definition, [Sup], Timeout) of
-        {ok, _Module, {Flags, _Specs}} -> declare(Sup, Flags);
-        undefined -> false
+        {ok, _Module, {Flags, _Specs}} -> declare(Sup, Flags)
     catch
         exit:{{no_member, Tried}, _} = Reason ->
             lists:keymember(undef, 2, Tried) orelse exit(Reason),
@@ -74,7 +73,7 @@ activate(Sup, Id, Timeout) ->
           Reply :: term().
 call(Sup, Id, Request, Given) ->
     Options = options(Given),
-    Timeout = maps:get(timeout, Options, ?TIMEOUT_MS),
+    Timeout = supervisorring_discovery:await(Sup, maps:get(timeout, Options, ?TIMEOUT_MS)),
     try
         case is(Sup, Timeout) of
             true -> attempt(new_call(Sup, Id, Request, min(Timeout, ?LONGEST_TIMEOUT_MS), Options));
@@ -134,7 +133,8 @@ attempt(#call{sup = Sup, id = Id, key = Key, pause = Pause} = Call) ->
 
 %% A request that crashes the child is answered, so an exit is never the fault of this request.
 is_final(noproc, #call{sup = Sup}) ->
-    supervisorring_member:is_here() andalso whereis(Sup) =:= undefined;
+    supervisorring_member:is_here() andalso whereis(Sup) =:= undefined
+        andalso supervisorring_client:contact(Sup) =:= none;
 is_final({Tag, _}, _Call) -> lists:member(Tag, [not_started, message_too_large, mailbox_full]);
 is_final(Reason, _Call) -> Reason =:= too_many_waiting_calls orelse Reason =:= calling_self.
 

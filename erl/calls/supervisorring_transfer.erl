@@ -26,10 +26,11 @@
 %% The shutdown time of a server on demand.
 -define(TERMINATE_MS, 5000).
 
-%% Starts the guard of that instance. It ends after resume/1, retire/3 or passivate/1.
+%% Starts the guard of that instance. It ends after resume/1, retire/3 or passivate/1. It is linked
+%% to the gate, since an instance without its guard would stay suspended.
 -spec start(supervisorring_estate:key(), pid()) -> pid().
 start(Key, Pid) ->
-    spawn(fun() ->
+    spawn_link(fun() ->
         loop(#guard{key = Key, pid = Pid, monitor = monitor(process, Pid), is_otp = is_otp(Pid)})
     end).
 

@@ -36,7 +36,7 @@ start_link() ->
 
 %% @doc Starts an instance on this member. Each node that may own children needs it. Options that
 %% are none, or have no such value, are named by `{error, {invalid_options, Options}}'.
--spec start_link([option()]) -> {ok, pid()} | {error, term()}.
+-spec start_link([option()]) -> {ok, pid()} | ignore | {error, term()}.
 start_link(Options) ->
     supervisorring_instance:start_link(Options).
 

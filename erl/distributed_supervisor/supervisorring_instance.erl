@@ -31,11 +31,11 @@
 -define(JOIN_MS, 2000).
 
 %% Starts the instance; raises `badkey', Elixir's KeyError, where it has no name.
--spec start_link([option()]) -> {ok, pid()} | {error, term()}.
+-spec start_link([option()]) -> {ok, pid()} | ignore | {error, term()}.
 start_link(Options) ->
     lists:keymember(name, 1, Options) orelse error({badkey, name, Options}),
     case [Option || Option <- Options, not is_option(Option)] of
-        [] -> start(maps:from_list(Options));
+        [] -> supervisorring_member:start_supervisor(fun() -> start(maps:from_list(Options)) end);
         Refused -> {error, {invalid_options, Refused}}
     end.
 
@@ -63,7 +63,7 @@ start(#{name := Sup} = Options) ->
 %% It waits for the nodes that are connected by now, so that a child that runs there is not started
 %% here again.
 join_connected() ->
-    case supervisorring_member:is_here() andalso supervisorring_config:may_join_connected() of
+    case supervisorring_config:may_join_connected() of
         true ->
             _ = supervisorring_member:request(join_connected, []),
             Found = erpc:multicall(nodes(), erlang, whereis, [supervisorring_peer], ?JOIN_MS),

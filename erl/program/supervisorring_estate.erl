@@ -1,6 +1,6 @@
 %% What outlives the program and its owner: the estate that a successor takes over.
 %%
-%% Tables, owned by this process, written by whoever the row is about:
+%% Tables, owned by the application's top supervisor, written by whoever the row is about:
 %%   kept values     what the program asked to be kept for its successor
 %%   requests        what has come for the program and is not answered yet, oldest first.
 %%                   The message that answers a request begins with its tag. A row of tag
@@ -16,7 +16,7 @@
 
 -include("../supervisorring.hrl").
 
--export([start_link/0, in_turn/1]).
+-export([new/0, exists/0, start_link/0, in_turn/1]).
 -export([keep/2, unkeep/1, kept/0, get/2, set/2, unset/2, forget_children/1]).
 -export([add_request/2, request/1, requests/0, requests/1, mark_sent/2, end_request/1,
          drop_request/1, finish_run/2]).
@@ -46,7 +46,25 @@
 %% More than 100 for each of 1,000 members.
 -define(MAX_REQUESTS, 100000).
 
-%% Starts the process that owns the tables.
+%% Creates the tables, for the calling process.
+-spec new() -> ok.
+new() ->
+    %% Compressed rows of children take 95 bytes less each, and no child starts later.
+    [Table = ets:new(Table, [named_table, public, Type | Options])
+     || {Table, Type, Options} <- [{?VALUES, set, [{read_concurrency, true}]},
+                                   {?REQUESTS, ordered_set, []},
+                                   {?TAGS, set, []},
+                                   {?CHILDREN, set,
+                                    [{keypos, #child.key}, {write_concurrency, true}, compressed]},
+                                   {?PIDS, set, [{write_concurrency, true}]},
+                                   {?SUPERVISORS, set, []}]],
+    %% Loaded when it is needed first, it would hold up calls for 50 ms.
+    {module, crypto} = code:ensure_loaded(crypto),
+    supervisorring_ring:new().
+
+-spec exists() -> boolean().
+exists() -> ets:whereis(?VALUES) =/= undefined.
+
 -spec start_link() -> {ok, pid()} | {error, term()}.
 start_link() ->
     gen_server:start_link({local, ?MODULE}, ?MODULE, [], []).
@@ -388,19 +406,8 @@ update_supervisor(Sup, Changes) ->
 
 -spec init([]) -> {ok, watched()}.
 init([]) ->
-    %% Compressed rows of children take 95 bytes less each, and no child starts later.
-    [Table = ets:new(Table, [named_table, public, Type | Options])
-     || {Table, Type, Options} <- [{?VALUES, set, [{read_concurrency, true}]},
-                                   {?REQUESTS, ordered_set, []},
-                                   {?TAGS, set, []},
-                                   {?CHILDREN, set,
-                                    [{keypos, #child.key}, {write_concurrency, true}, compressed]},
-                                   {?PIDS, set, [{write_concurrency, true}]},
-                                   {?SUPERVISORS, set, []}]],
-    %% Loaded when it is needed first, it would hold up calls for 50 ms.
-    {module, crypto} = code:ensure_loaded(crypto),
-    supervisorring_ring:new(),
-    {ok, #{}}.
+    {ok, maps:from_list([{erlang:monitor(process, Global), {Sup, Global, running}}
+                         || #{name := Sup, global := Global} <- supervisors()])}.
 
 -spec handle_call({add, pid(), tuple()} | term(), gen_server:from(), watched()) ->
           {reply, ok, watched()} | {noreply, watched()}.

@@ -55,7 +55,7 @@ handoff_done({Sup, _Id}, Command, Result) ->
 %% Asks the program, and raises what it answers.
 -spec request(Function :: atom(), Args :: [term()]) -> term().
 request(Function, Args) ->
-    ReqId = erlang:monitor(process, supervisorring_estate, [{alias, reply_demonitor}]),
+    ReqId = erlang:monitor(process, supervisorring_member_sup, [{alias, reply_demonitor}]),
     request_message(ReqId, {request, ReqId, Function, Args}),
     receive
         {ReqId, {ok, Value}} -> Value;

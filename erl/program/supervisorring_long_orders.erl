@@ -65,11 +65,15 @@ outcome(Call) ->
 %% No answer is wanted any more.
 -spec forget(pid()) -> ok.
 forget(Pid) ->
-    true = exit(Pid, kill),
+    true = kill(Pid),
     ok.
 
+kill(Helper) ->
+    unlink(Helper),
+    exit(Helper, kill).
+
 answering(Owner, {Generation, Id}, Fun) ->
-    spawn(fun() -> Owner ! {called, Generation, Id, Fun()} end).
+    spawn_link(fun() -> Owner ! {called, Generation, Id, Fun()} end).
 
 %% Functions
 
@@ -184,12 +188,14 @@ watch(Target) ->
     Owner = self(),
     case node_of(Target) =:= node() of
         true -> erlang:monitor(process, Target);
-        false -> await_blocked(spawn_opt(fun() -> watching(Owner, Target) end, [{priority, high}]))
+        false ->
+            Watch = fun() -> watching(Owner, Target) end,
+            await_blocked(spawn_opt(Watch, [link, {priority, high}]))
     end.
 
 %% The caller may still get the 'DOWN' of another node's process.
 -spec unwatch(watch()) -> true.
-unwatch(Watcher) when is_pid(Watcher) -> exit(Watcher, kill);
+unwatch(Watcher) when is_pid(Watcher) -> kill(Watcher);
 unwatch(Monitor) -> erlang:demonitor(Monitor, [flush]).
 
 watching(Owner, Target) ->
@@ -232,7 +238,7 @@ send(To, Message, Options, Lanes) ->
 -spec lane_idle(pid(), Sent :: non_neg_integer(), lanes()) -> lanes().
 lane_idle(Lane, Sent, Lanes) ->
     case [Node || {Node, {L, S}} <- maps:to_list(Lanes), L =:= Lane, S =:= Sent] of
-        [Node] -> exit(Lane, kill), maps:remove(Node, Lanes);
+        [Node] -> kill(Lane), maps:remove(Node, Lanes);
         [] -> Lanes
     end.
 

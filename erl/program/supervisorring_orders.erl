@@ -7,7 +7,7 @@
 -include("../supervisorring.hrl").
 
 -export([new/1, next_life/2, perform/2, refuse_supervisor/2]).
--export([down/4, called/3, lane_idle/3]).
+-export([down/4, called/3, lane_idle/3, helper_failed/3]).
 
 -record(orders, {generation :: non_neg_integer(),
                  monitors = #{} :: #{supervisorring_long_orders:watch() => Ref :: term()},
@@ -88,9 +88,9 @@ carry_out({owners, Sup, Owners}, _) ->
     in_turn(fun() -> supervisorring_ring:restrict(Sup, Owners) end);
 carry_out({notify, nano_ring, {What, Before, Now}}, _) ->
     Event = {What, supervisorring_elixir:map_set(Before), supervisorring_elixir:map_set(Now)},
-    in_turn(fun() -> gen_event:notify('Elixir.NanoRing.Events', Event) end);
+    in_turn(fun() -> gen_event:notify({'Elixir.NanoRing.Events', node()}, Event) end);
 carry_out({notify, supervisorring, Event}, _) ->
-    in_turn(fun() -> gen_event:notify('Elixir.Supervisorring.Events', Event) end);
+    in_turn(fun() -> gen_event:notify({'Elixir.Supervisorring.Events', node()}, Event) end);
 carry_out({start_child, Sup, Token, Id, Spec, Request, Place}, Orders) ->
     start(#child{key = {Sup, Id}, kind = keeper, spec = Spec, token = Token, request = Request,
                  seq = Place, generation = Orders#orders.generation});
@@ -167,6 +167,17 @@ answered(_Message) ->
 -spec lane_idle(pid(), non_neg_integer(), orders()) -> orders().
 lane_idle(Lane, Sent, #orders{lanes = Lanes} = Orders) ->
     Orders#orders{lanes = supervisorring_long_orders:lane_idle(Lane, Sent, Lanes)}.
+
+%% A linked process has failed. A call gets an error. After a lane or a watcher, the program has
+%% missed something that only its replacement makes up for.
+-spec helper_failed(pid(), Reason :: term(), orders()) -> {ok | replace_program, orders()}.
+helper_failed(Pid, Reason, #orders{monitors = Monitors, calls = Calls, lanes = Lanes} = Orders) ->
+    _ = [self() ! {called, Orders#orders.generation, Id, {error, {exit, Reason}}}
+         || {Id, Caller} <- maps:to_list(Calls), Caller =:= Pid],
+    case maps:filter(fun(_Node, {Lane, _Sent}) -> Lane =/= Pid end, Lanes) of
+        Lanes when not is_map_key(Pid, Monitors) -> {ok, Orders};
+        Alive -> {replace_program, Orders#orders{lanes = Alive}}
+    end.
 
 %% Monitors
 

@@ -84,6 +84,7 @@ init([]) ->
     _ = process_flag(priority, high),
     _ = net_kernel:monitor_nodes(true, [{node_type, all}, nodedown_reason]),
     erlang:send_after(?TICK_MS, self(), tick),
+    supervisorring_estate:set(has_left, false),
     %% An owner before this one may have left a program that is stopped.
     supervisorring_program:kill(supervisorring_estate:get(os_pid, undefined)),
     {ok, #state{generation = supervisorring_estate:get(generation, 0), sign_of_life = now_ms(),
@@ -166,8 +167,18 @@ handle({Port, {exit_status, Status}}, #state{port = Port} = State) ->
     program_ended({exit_status, Status}, State);
 handle({'EXIT', Port, Reason}, #state{port = Port} = State) ->
     program_ended(Reason, State);
+handle({'EXIT', Pid, killed}, #state{lease = ending} = State) when is_pid(Pid) ->
+    end_lease(helper_failed(Pid, killed, State));
+handle({'EXIT', Pid, Reason}, State) when is_pid(Pid), Reason =/= normal ->
+    helper_failed(Pid, Reason, State);
 handle(_Late, State) ->
     State.
+
+helper_failed(Pid, Reason, #state{orders = Before} = State) ->
+    case supervisorring_orders:helper_failed(Pid, Reason, Before) of
+        {ok, Orders} -> State#state{orders = Orders};
+        {replace_program, Orders} -> kill(State#state{orders = Orders})
+    end.
 
 -spec terminate(term(), #state{}) -> ok.
 terminate(_Reason, #state{port = Port, os_pid = OsPid}) ->
@@ -244,6 +255,7 @@ program_left(State) ->
 
 program_left(Result, #state{leaving = Leaving} = State) ->
     supervisorring_estate:end_request(leave),
+    supervisorring_estate:set(has_left, true),
     [gen_server:reply(From, Result) || From <- Leaving],
     supervisorring_program:close(State#state.port, undefined),
     supervisorring_estate:set(acks, false),
@@ -315,15 +327,9 @@ give_up_early(State) ->
 
 end_lease(State) ->
     Owner = self(),
-    spawn_link(fun() -> Owner ! {children_stopped, stop_children()} end),
+    spawn_link(fun() -> Owner ! {children_stopped, supervisorring_local:stop_all_children()} end),
     %% One that is silent must not come back to children that are gone.
     kill(State#state{lease = ending}).
-
-stop_children() ->
-    Count = length(supervisorring_estate:children()),
-    [supervisorring_local:stop_children(Sup)
-     || #{name := Sup} <- supervisorring_estate:supervisors()],
-    Count.
 
 lease_ended(Count, State) ->
     supervisorring_estate:set(acks, false),

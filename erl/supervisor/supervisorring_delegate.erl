@@ -24,6 +24,7 @@
 -define(SCOPE, supervisorring_delegates).
 -define(TAG, '$delegate').
 -define(PATIENCE_MS, 5000).
+-define(RETRY_MS, 100).
 
 -spec child_spec() -> supervisor:child_spec().
 child_spec() -> #{id => delegates, start => {pg, start_link, [?SCOPE]}}.
@@ -50,12 +51,19 @@ attach([Delegate | Others], Child, Membership, Instance, Role) ->
 init(Parent, Child, Membership, Instance) ->
     case acquire(Membership) of
         ok ->
-            ok = pg:join(?SCOPE, {Child, Membership}, self()),
+            advertise({Child, Membership}),
             proc_lib:init_ack(Parent, {ok, self()}),
             loop(#delegate{membership = Membership, target = Instance,
                            instances = #{Instance => watch(Instance)}});
         {error, _} = Error ->
             proc_lib:init_ack(Parent, Error)
+    end.
+
+%% A scope that has been restarted has forgotten its members.
+advertise(Group) ->
+    _ = monitor(process, ?SCOPE, [{tag, {?TAG, Group}}]),
+    try pg:join(?SCOPE, Group, self())
+    catch exit:_ScopeIsDown -> ok
     end.
 
 acquire({global, Name}) ->
@@ -87,6 +95,10 @@ loop(#delegate{target = Target} = Delegate) ->
         {?TAG, _Monitor, process, Instance, Reason} -> remove(Instance, Reason, Delegate);
         {?TAG, Target, {moved, Successor}} -> pass_to(Successor, Delegate);
         {?TAG, Instance, {moved, _Successor}} -> release(Instance, none), loop(Delegate);
+        {{?TAG, Group}, _Monitor, process, _Scope, _Reason} ->
+            _ = erlang:send_after(?RETRY_MS, self(), {?TAG, advertise, Group}),
+            loop(Delegate);
+        {?TAG, advertise, Group} -> advertise(Group), loop(Delegate);
         Message ->
             Target ! Message,
             loop(Delegate)

@@ -9,7 +9,7 @@
 
 -include("../supervisorring.hrl").
 
--export([start_link/1, stop_children/1]).
+-export([start_link/1, stop_all_children/0]).
 -export([init/2]).
 -export([handle/2, finish/2, shown/1]).
 
@@ -20,8 +20,13 @@
 start_link(Sup) ->
     proc_lib:start_link(?MODULE, init, [self(), Sup]).
 
-%% Has the supervisor Sup end its children without the program, and waits for it.
--spec stop_children(supervisorring:sup()) -> ok.
+%% Has all supervisors terminate their children without the program. Returns how many there were.
+-spec stop_all_children() -> non_neg_integer().
+stop_all_children() ->
+    Count = length(supervisorring_estate:children()),
+    [stop_children(Sup) || #{name := Sup} <- supervisorring_estate:supervisors()],
+    Count.
+
 stop_children(Sup) ->
     Monitor = erlang:monitor(process, Sup, [{alias, reply_demonitor}]),
     _ = [Pid ! {?ORDER, {stop_children, Monitor}} || Pid <- [whereis(Sup)], is_pid(Pid)],
@@ -34,8 +39,12 @@ stop_children(Sup) ->
 -spec init(pid(), supervisorring:sup()) -> no_return().
 init(Parent, Sup) ->
     process_flag(trap_exit, true),
-    case take_name(Sup) of
+    _ = erlang:monitor(process, supervisorring_sup, [{tag, ?ORDER}]),
+    case supervisorring_estate:exists() andalso take_name(Sup) of
+        false ->
+            proc_lib:init_ack({error, no_program});
         ok ->
+            supervisorring_discovery:forget({supervisor, Sup}),
             await_orphans(Sup),
             ok = proc_lib:init_ack({ok, self()}),
             supervisorring_process:enter(?MODULE, Parent, #local{sup = Sup, parent = Parent});
@@ -80,6 +89,9 @@ handle({'EXIT', Parent, Reason}, #local{parent = Parent} = Local) ->
 handle({'EXIT', From, Reason}, #local{sup = Sup} = Local) ->
     ended(Sup, From, Reason),
     Local;
+%% The tables have gone with the application. The children terminate through their keepers' links.
+handle({?ORDER, _Monitor, process, _Application, _Reason}, _Local) ->
+    exit({shutdown, no_program});
 handle({?ORDER, {ended, Reason}}, Local) ->
     finish(Reason, Local);
 handle({?ORDER, {stop_children, Alias}}, #local{sup = Sup} = Local) ->

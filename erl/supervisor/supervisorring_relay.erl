@@ -9,7 +9,7 @@
 
 -include("../supervisorring.hrl").
 
--export([start_link/1, pids/0, start_manager/4]).
+-export([start_link/1, pids/0, name/1, start_manager/4]).
 -export([init/1, init_manager/5]).
 -export([handle/2, finish/2, shown/1]).
 
@@ -31,6 +31,7 @@ pids() ->
                                    Pid <- [whereis(name(Role))], is_pid(Pid)]).
 
 %% The registered name of a role.
+-spec name(nano_ring | super_sup | peer) -> atom().
 name(nano_ring) -> 'Elixir.NanoRing';
 name(super_sup) -> 'Elixir.Supervisorring.App.Sup.SuperSup';
 name(peer) -> supervisorring_peer.

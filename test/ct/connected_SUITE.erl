@@ -43,6 +43,7 @@ a_new_node_starts_no_second_instance(_Config) ->
 other_nodes_are_left_alone(_Config) ->
     [A, B] = [member(Name, #{}) || Name <- ["a", "b"]],
     Hidden = ring_cluster:start_dropin("hidden", #{join => connected}, ["-hidden"]),
+    in(Hidden, fun() -> count_child:supervise([]) end),
     Others = [ring_cluster:start_beam("shell"), ring_cluster:start_client("client", names([A])),
               Hidden],
     [connect(Other, A) || Other <- Others ++ [B]],

@@ -102,6 +102,12 @@ a_lost_delegate_is_replaced(Config) ->
         add(1, [{pg, pg, news}]),
         [] = call(1, heard),
         [First] = pg:get_members(news),
+        exit(whereis(supervisorring_delegates), kill),
+        Advertised = fun() ->
+            _ = sys:get_state(supervisorring_delegates),
+            pg:get_members(supervisorring_delegates, {{?SUP, 1}, {pg, pg, news}})
+        end,
+        eventually(Advertised, [First], 5000),
         ok = gen_server:stop(pg),
         exit(First, kill),
         timer:sleep(200),

@@ -23,12 +23,11 @@ all() ->
 init_per_testcase(no_ring_is_no_answer, Config) ->
     Config;
 init_per_testcase(_Case, Config) ->
-    {ok, _} = supervisorring_estate:start_link(),
+    ok = supervisorring_estate:new(),
     Config.
 
 end_per_testcase(_Case, _Config) ->
-    supervisorring_ring:clear(),
-    gen_server:stop(supervisorring_estate).
+    supervisorring_ring:clear().
 
 %% The ring
 
@@ -116,7 +115,7 @@ what_only_the_program_may_place_is_left_to_it(_Config) ->
 no_ring_is_no_answer(_Config) ->
     ?assertEqual(undecided, supervisorring_ring:owner(?SUP, c1)),
     ?assertEqual([], supervisorring_ring:up()),
-    {ok, _} = supervisorring_estate:start_link(),
+    ok = supervisorring_estate:new(),
     ?assertEqual(undecided, supervisorring_ring:owner(?SUP, c1)),
     put_ring([n1, n2], 25),
     ?assert(is_atom(supervisorring_ring:owner(?SUP, c1))),

@@ -8,7 +8,9 @@
 
 suite() -> [{timetrap, {seconds, 60}}].
 
-all() -> [a_monitor_precedes_the_next_message, a_hung_node_does_not_block_the_owner].
+all() ->
+    [a_monitor_precedes_the_next_message, a_hung_node_does_not_block_the_owner,
+     killed_helpers_are_noticed].
 
 %% A late monitor would report `noproc'.
 a_monitor_precedes_the_next_message(_Config) ->
@@ -37,6 +39,34 @@ a_hung_node_does_not_block_the_owner(_Config) ->
         "" = os:cmd("kill -KILL " ++ OsPid),
         down(During)
     end)).
+
+%% All later messages to a node were lost once its send queue had been killed.
+killed_helpers_are_noticed(_Config) ->
+    #{node := Node} = Hung = ring_cluster:start_beam("hung"),
+    OsPid = in(Hung, fun os:getpid/0),
+    in(ring_cluster:start_beam("owner"), fun() ->
+        process_flag(trap_exit, true),
+        pong = net_adm:ping(Node),
+        {ok, _} = kill_helper({erpc, id, node(), timer, sleep, [infinity], infinity}),
+        receive {called, 1, id, Result} -> ?assertEqual({error, {exit, killed}}, Result) end,
+        {replace_program, _} = kill_helper({monitor, ref, {init, Node}}),
+        Self = self(),
+        Echo = spawn(Node, fun() -> receive again -> Self ! echo end end),
+        ring_cluster:freeze(OsPid),
+        [begin timer:sleep(50), congest(Node) end || _ <- lists:seq(1, 10)],
+        {replace_program, State} = try kill_helper({send, Echo, lost})
+                                   after os:cmd("kill -CONT " ++ OsPid)
+                                   end,
+        perform([{send, Echo, again}], State),
+        receive echo -> ok end
+    end).
+
+kill_helper(Order) ->
+    {links, Before} = process_info(self(), links),
+    State = perform([Order]),
+    [Helper] = element(2, process_info(self(), links)) -- Before,
+    exit(Helper, kill),
+    receive {'EXIT', Helper, Why} -> supervisorring_orders:helper_failed(Helper, Why, State) end.
 
 congest(Node) ->
     case erlang:send({nobody, Node}, binary:copy(<<0>>, 50000), [nosuspend]) of

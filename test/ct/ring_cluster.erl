@@ -457,6 +457,7 @@ init(Dir) ->
     ok = file:write_file(Cookie, ?COOKIE),
     ok = file:change_mode(Cookie, 8#600),
     os:putenv("ERL_EPMD_PORT", integer_to_list(free_port())),
+    os:putenv("XDG_STATE_HOME", filename:join(Dir, "state")),
     {ok, #{dir => Dir, programs => [], ended => #{}, peers => []}}.
 
 free_port() ->

@@ -78,7 +78,7 @@ defmodule Notebook do
   defp evaluate("elixir config", part, state) do
     # `import` on the line before the first one
     code = String.duplicate("\n", part.line - 2) <> "import Config\n" <> part.code
-    {Config.Reader.eval!(part.file, code), state}
+    {Config.Reader.eval!(part.file, code, env: :prod), state}
   end
 
   defp evaluate("elixir" <> _parsed_only, part, state),

@@ -1,0 +1,47 @@
+%% The default data directory of a BEAM member. test/io/default_directory_test.cpp has a C node's.
+-module(data_dir_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2]).
+
+suite() -> [{timetrap, {seconds, 60}}].
+
+all() -> [another_working_directory_finds_the_data].
+
+another_working_directory_finds_the_data(Config) ->
+    [Home, Other] = [folder(Name, Config) || Name <- ["home", "other"]],
+    First = start("a", Home, []),
+    ?assertEqual(1, add(First)),
+    ?assertMatch([_], dropin_kit:lines(First, "the empty data directory " ++ Home ++ "/data/a")),
+    in(First, fun() ->
+        ok = file:set_cwd(Other),
+        os:cmd("kill -KILL " ++ ring_cluster:program_pid())
+    end),
+    ?assertEqual(2, add(First)),
+    stop(First, Home),
+    ?assertEqual(1, add(start("neighbour", Home, []))),
+    Second = start("a", Other, []),
+    ?assertEqual(3, add(Second)),
+    ?assertMatch([_], dropin_kit:lines(Second, "uses " ++ Home ++ "/data/a")),
+    ?assertEqual([], filelib:wildcard("*", Other)).
+
+folder(Name, Config) ->
+    Folder = filename:join(proplists:get_value(priv_dir, Config), Name),
+    ok = filelib:ensure_path(Folder),
+    Folder.
+
+start(Name, Folder, Args) ->
+    Beam = ring_cluster:start_beam(Name, Args),
+    ok = in(Beam, fun() -> log_lines:start(), file:set_cwd(Folder) end),
+    {ok, _} = dropin_kit:start(Beam, ring_cluster:executable(), #{data_dir => nil, sync => true}),
+    server_kit:supervise(Beam, [{name, tallies}, {on_demand, tally_server}]),
+    Beam.
+
+stop(Beam, Folder) ->
+    ok = in(Beam, fun() -> application:stop(supervisorring) end),
+    ring_cluster:stop_beam(Beam),
+    "" = os:cmd("flock \"" ++ Folder ++ "\"/data/*/lock true").
+
+add(Beam) -> in(Beam, fun() -> supervisorring:call(tallies, 1, {add, 1}, 20000) end).

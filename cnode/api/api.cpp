@@ -308,6 +308,12 @@ void define_supervisorring(Node& node, const State& state) {
                              store::Value::of(Bytes(a[4].bytes())),
                              to_store_answer(std::move(done)));
   });
+  define("commit_bytes", 6, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+    auto commit = commit_in(a[4], a[5]);
+    if (!commit) return done(RpcError{atom("error"), atom("badarg")});
+    state->stores.store.commit(ctx, {a[0], a[1]}, role_of(a[2]), a[3], *std::move(commit),
+                               to_store_answer(std::move(done)));
+  });
   define("which_children", 1, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!a[0].is_atom()) return done(RpcError{atom("error"), atom("badarg")});
     ask_everybody(ctx, state->ring, a[0], atom("which_children"),

@@ -6,7 +6,7 @@
 //   restart_stale                  ok. Instances whose state was imported start again from it
 //   {remove, Node}                 ok. The node is no member and no voter, without a quorum
 //
-// A Record is {state, Key, State} or {child, Supervisor, Id, Spec}. All states come first. A record
+// persistence/backup_record.h has the formats of a Record. All states come first. A record
 // may come twice, and the later one is then the newer. Any answer may be {error, Text}.
 #pragma once
 

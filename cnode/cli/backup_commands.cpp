@@ -39,10 +39,13 @@ class StoreCommand {
   static void check(const std::optional<Error>& error) {
     if (error) throw Refusal{ExitStatus::data_dir, error->text};
   }
+  static bool is_child(const Term& record) {
+    return record.is_tagged("child", 4) || record.is_tagged("child", 5);
+  }
   static Term name_of(const Term& record) {
-    if (!record.is_tuple(3) && !record.is_tuple(4))
+    if (!record.is_tuple() || record.size() < 3)
       throw Refusal{ExitStatus::bad_input, "expected a record, got " + to_text(record, 200)};
-    return tuple(record[0], record[1], record.is_tuple(4) ? record[2] : Term());
+    return tuple(record[0], record[1], is_child(record) ? record[2] : Term());
   }
   Term ask(const Term& request, std::chrono::milliseconds timeout);
   void reserve_epochs(std::int64_t epoch);
@@ -85,7 +88,7 @@ void StoreCommand::backup(const std::string& path) {
     const Term page = ask(tuple(atom("export"), cursor), options_.timeout);
     if (!page.is_tagged("ok", 5) || !page[1].is_proper_list())
       throw Refusal{ExitStatus::no_answer, admin::why_not_done(page)};
-    for (const Term& record : page[1].elements()) ++(record.is_tuple(4) ? children : states);
+    for (const Term& record : page[1].elements()) ++(is_child(record) ? children : states);
     check(file.add(page[1]));
     cursor = page[2];
     tell_progress(to_text(page[3]), to_text(page[4]));
@@ -127,7 +130,7 @@ void StoreCommand::restore(const std::string& path, Overwrite overwrite) {
     std::vector<Term> states, children;
     for (const Term& record : records->elements())
       if (last[name_of(record)] == ++position)
-        (record.is_tuple(4) ? children : states).push_back(record);
+        (is_child(record) ? children : states).push_back(record);
     import(std::move(states));
     import(std::move(children));
     tell_progress(std::to_string(position), std::to_string(total));

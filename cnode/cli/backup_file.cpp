@@ -13,8 +13,8 @@
 namespace supervisorring {
 namespace {
 
-constexpr std::int64_t kBackupVersion = 1;
-constexpr std::uint32_t kMaxBackupTerm = 64u << 20;
+constexpr std::int64_t kBackupVersion = 2;
+constexpr std::uint32_t kMaxBackupTerm = 256u << 20;
 
 }  // namespace
 
@@ -85,9 +85,9 @@ Result<BackupReader> BackupReader::open(const std::string& path) {
   const Result<Term> header = reader.read_term();
   if (!header || !header->is_tagged("supervisorring_backup", 2))
     return Error{path + " is not a file of ringnode backup"};
-  if ((*header)[1] != integer(kBackupVersion))
+  if ((*header)[1] != integer(1) && (*header)[1] != integer(kBackupVersion))
     return Error{path + " has version " + to_text((*header)[1], 20) +
-                 ", and this program knows version " + std::to_string(kBackupVersion)};
+                 ", and this program knows versions 1 to " + std::to_string(kBackupVersion)};
   return reader;
 }
 

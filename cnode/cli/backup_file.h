@@ -1,7 +1,7 @@
 // The file of `ringnode backup`: a sequence of external terms, each behind its length in 4 bytes.
 //
-//   {supervisorring_backup, 1}
-//   [Record], any number of times. api/backup.h has the records
+//   {supervisorring_backup, Version}
+//   [Record], any number of times. persistence/backup_record.h has the records
 //   {'end', Epoch, Sha256}, with the digest of all bytes before it
 #pragma once
 

@@ -137,7 +137,9 @@ void Checkpoints::restore_now(ProcessContext& context, const Child& child, Role 
       else then(in, result);
     });
   const auto bytes = version && version->value ? version->value->bytes : nullptr;
-  const Term restored = ok_answer(bytes ? tuple(Term::binary_view(*bytes, bytes)) : Term());
+  const Term rows =
+      bytes && version->side_rows.all ? side_rows_term(*version->side_rows.all) : Term();
+  const Term restored = ok_answer(bytes ? tuple(Term::binary_view(*bytes, bytes), rows) : Term());
   own.bases[part] = {basis_of_new(record.versions, preferred, consistency())};
   if (role != Role::holder) return then(context, restored);
   if (consistency() != Consistency::branching)
@@ -258,23 +260,34 @@ void Checkpoints::claim_epoch_now(ProcessContext& context, const Child& child, C
 
 // ---- writes ----------------------------------------------------------------------------------
 
-void Checkpoints::save(ProcessContext& context, const ChildKey& key, Role role, const Term& part,
-                       store::Value value, Answer then) {
+// The first side row keeps members of 6ea0628 out, so one that is only restarting counts too.
+bool Checkpoints::takes_side_rows() const {
+  if (records_.has_older_peers()) return false;
+  const auto is_older = [this](const Term& node) { return records_.is_older_peer(node); };
+  return replica().header().has_had_side_rows ||
+         (records_.has_heard_all() && std::ranges::none_of(ring_.nodes(), is_older));
+}
+
+void Checkpoints::commit(ProcessContext& context, const ChildKey& key, Role role, const Term& part,
+                         Commit value, Answer then) {
   const Child child(key);
   const Part stored = stored_part(part);
-  if (const auto error = store::check_size(value)) return then(context, not_written(*error));
+  if (const auto error = store::check_size(value.state)) return then(context, not_written(*error));
+  if (!value.edits.empty() && !takes_side_rows())
+    return then(context, error_answer(atom("no_side_rows")));
   if (role == Role::retired)
     return then(context, error_answer(child_holders_.store_refusal(child, role)));
   if (role == Role::holder)
     return save_value(context, child, stored, std::move(value), std::move(then));
   auto& unwritten = holding(child, role).unwritten;
-  std::erase_if(unwritten, [&](const auto& each) { return each.first == stored; });
-  unwritten.emplace_back(stored, std::move(value));
+  const auto earlier = std::ranges::find(unwritten, stored, &std::pair<Part, Commit>::first);
+  if (earlier != unwritten.end()) earlier->second.append(std::move(value));
+  else unwritten.emplace_back(stored, std::move(value));
   then(context, atom("ok"));
 }
 
 void Checkpoints::save_value(ProcessContext& context, const Child& child, const Part& part,
-                             store::Value value, Answer then) {
+                             Commit value, Answer then) {
   for_instance(context, child, Role::holder, kStoreTimeout,
                child_holders_.excusing(child, Role::holder, std::move(then)),
                [=, this, value = std::move(value)](ProcessContext& in, const Answer& answer) {
@@ -283,7 +296,7 @@ void Checkpoints::save_value(ProcessContext& context, const Child& child, const 
 }
 
 void Checkpoints::write(ProcessContext& context, const Child& child, const Part& part,
-                        const store::Value& value, const Answer& then) {
+                        const Commit& value, const Answer& then) {
   const Consistency how = consistency();
   const store::RecordPtr record = replica().find({child.name, part});
   const store::Versions& versions = record->versions;
@@ -297,7 +310,8 @@ void Checkpoints::write(ProcessContext& context, const Child& child, const Part&
   Epoch epoch = least_epoch(*record);
   if (how != Consistency::older) epoch = std::max(epoch, epoch_of_writes(views_.view()->number));
   else if (own.writes == 0 || epoch == Epoch::none) epoch = next(epoch);
-  store::Write write{record->key, {{epoch, next_number(versions, epoch), value}}};
+  store::Write write{record->key, {{epoch, next_number(versions, epoch), value.state}}};
+  write.edits = value.edits;
   if (how == Consistency::branching) write.replaces = basis;
   const store::Version* const base = to_restore(versions, basis, how);
   if (base && std::ranges::count(basis, base->dot) > 0) write.base = base->dot;

@@ -26,16 +26,20 @@
 
 namespace supervisorring {
 
+class ReplicatedLists;
+
 class Checkpoints final : public Store, private EmbeddedStore::Listener {
  public:
   Checkpoints(const RingView& ring, const MemberSettings& settings, CurrentView& views,
-              const ChildTables& tables, ChildHolders& holders, EmbeddedStore& records)
+              const ChildTables& tables, ChildHolders& holders, EmbeddedStore& records,
+              ReplicatedLists& lists)
       : ring_(ring),
         settings_(settings),
         views_(views),
         tables_(tables),
         child_holders_(holders),
-        records_(records) {
+        records_(records),
+        lists_(lists) {
     records.set_listener(*this);
   }
 
@@ -43,18 +47,13 @@ class Checkpoints final : public Store, private EmbeddedStore::Listener {
   // Returns the children of the supervisor that have saved anything.
   std::unordered_set<Term> ids_of(const Term& supervisor) const;
 
-  // ---- for backups (api/backup.h) --------------------------------------------------------------
-  // The first cursor is `start`. Answers {ok, [Record], Cursor | done} or {error, Why}.
-  void export_states(ProcessContext&, const Term& cursor, Answer);
-  void raise_highest(Epoch epoch) { highest_ = std::max(highest_, epoch); }
-  enum class Overwrite : bool { no, yes };
-  // Saves a state, whoever holds the child. Answers ok, skipped or {error, Why}.
-  void import(ProcessContext&, const store::Key&, store::Value, Overwrite, Answer);
+  void export_page(ProcessContext&, const Term& cursor, Answer) override;
+  void reserve_epochs(ProcessContext&, Epoch, Answer) override;
+  void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer) override;
 
   void look(ProcessContext&, const ChildKey&, Role, Answer) override;
   void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) override;
-  void save(ProcessContext&, const ChildKey&, Role, const Term& part, store::Value,
-            Answer) override;
+  void commit(ProcessContext&, const ChildKey&, Role, const Term& part, Commit, Answer) override;
   void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) override;
 
   void follow(ProcessContext&, const Term& supervisor, std::uint64_t since) override;
@@ -96,7 +95,7 @@ class Checkpoints final : public Store, private EmbeddedStore::Listener {
     bool shadow = false;
     bool is_current = false;  // its barrier has passed
     Claimant claimant = Claimant::none;
-    std::vector<std::pair<Part, store::Value>> unwritten;  // a candidate's states
+    std::vector<std::pair<Part, Commit>> unwritten;  // a candidate's states
     // The diverged versions that are being merged into this instance.
     std::vector<std::pair<Part, store::Dot>> merging;
 
@@ -118,6 +117,8 @@ class Checkpoints final : public Store, private EmbeddedStore::Listener {
   store::Records records_of(const Child&) const;  // without tombstones
   Consistency consistency() const;
   bool is_available() const;
+  bool takes_side_rows() const;
+  void raise_highest(Epoch epoch) { highest_ = std::max(highest_, epoch); }
   bool runs_here(const ChildKey&) const;
   Holding& holding(const Child&, Role);
   const Holding& holder(const Child&) const;
@@ -146,8 +147,8 @@ class Checkpoints final : public Store, private EmbeddedStore::Listener {
   void claim_epoch_of(ProcessContext&, const Child&, Claimant, Answer);
   void claim_epoch_now(ProcessContext&, const Child&, Claimant, const Answer&);
   Epoch least_epoch(const store::Record&) const;
-  void save_value(ProcessContext&, const Child&, const Part&, store::Value, Answer);
-  void write(ProcessContext&, const Child&, const Part&, const store::Value&, const Answer&);
+  void save_value(ProcessContext&, const Child&, const Part&, Commit, Answer);
+  void write(ProcessContext&, const Child&, const Part&, const Commit&, const Answer&);
   Result<store::Sequence> erase(ProcessContext&, const store::Records&, Epoch below);
 
   // checkpoints_lineage.cpp
@@ -160,7 +161,11 @@ class Checkpoints final : public Store, private EmbeddedStore::Listener {
   void changed(const store::Key&) override;
 
   // checkpoints_scans.cpp
-  void export_now(ProcessContext&, const store::Key& first, const Answer&);
+  void export_states(ProcessContext&, const store::Key& first, std::size_t done, const Answer&);
+  Term export_specs(const Term& position, std::size_t done) const;
+  Term specs_cursor(std::size_t left, std::size_t done) const;
+  Term exported(std::vector<Term> records, const Term& next, std::size_t done) const;
+  void import_state(ProcessContext&, const BackupRecord&, Overwrite, Answer);
 
   const RingView& ring_;
   const MemberSettings& settings_;
@@ -168,6 +173,7 @@ class Checkpoints final : public Store, private EmbeddedStore::Listener {
   const ChildTables& tables_;
   ChildHolders& child_holders_;
   EmbeddedStore& records_;
+  ReplicatedLists& lists_;
   std::unordered_map<std::string, Holding> holders_, candidates_;           // by name
   std::unordered_map<Term, OrderedTable<Term, std::monostate>> contested_;  // ids, by supervisor
   std::deque<Waiting> waiting_;

@@ -1,5 +1,8 @@
 // The requests to Checkpoints that are about many children: lists of ids, and backups.
+#include "persistence/backup_record.h"
 #include "persistence/checkpoints.h"
+#include "persistence/replicated_lists.h"
+#include "supervisorring/external_format.h"
 #include "term/answer.h"
 
 namespace supervisorring {
@@ -58,16 +61,31 @@ void Checkpoints::list_ids(ProcessContext& context, const Term& supervisor, cons
   when_readable(context, {}, Barrier::yes, kScanPatience, std::move(then), list);
 }
 
-void Checkpoints::export_states(ProcessContext& context, const Term& cursor, Answer then) {
-  const auto first = key_at(cursor);
+// ---- backups ---------------------------------------------------------------------------------
+
+// After `start`, the cursor is {states, Key, Done} and then {children, {Life, Left}, Done}.
+void Checkpoints::export_page(ProcessContext& context, const Term& cursor, Answer then) {
+  if (const auto why = why_no_backup(ring_, views_)) return then(context, *why);
+  const bool goes_on = cursor.is_tuple(3);
+  const auto done = static_cast<std::size_t>(goes_on ? cursor[2].as_int64().value_or(0) : 0);
+  if (cursor.is_tagged("children", 3)) return then(context, export_specs(cursor[1], done));
+  const auto first = key_at(goes_on ? cursor[1] : cursor);
   if (!first) return then(context, error_answer(binary("no cursor: " + to_text(cursor, 100))));
-  when_readable(
-      context, {}, Barrier::yes, kScanPatience, std::move(then),
-      [this, first](ProcessContext& in, const Answer& answer) { export_now(in, *first, answer); });
+  when_readable(context, {}, Barrier::yes, kScanPatience, std::move(then),
+                [=, this](ProcessContext& in, const Answer& answer) {
+                  export_states(in, *first, done, answer);
+                });
+}
+
+Term Checkpoints::exported(std::vector<Term> records, const Term& next, std::size_t done) const {
+  const std::size_t total = replica().header().records + lists_.size();
+  return tuple(atom("ok"), Term::list(std::move(records)), next, Term::unsigned_integer(done),
+               Term::unsigned_integer(std::max(done, total)));
 }
 
 // Of states that have diverged, a backup has the one from which a new instance would start.
-void Checkpoints::export_now(ProcessContext& context, const store::Key& first, const Answer& then) {
+void Checkpoints::export_states(ProcessContext& context, const store::Key& first,
+                                std::size_t before, const Answer& then) {
   const auto records = replica().scan(first, kScannedRecords + 1);
   if (!records) return then(context, error_answer(binary(records.error())));
   std::vector<Term> states;
@@ -78,24 +96,96 @@ void Checkpoints::export_now(ProcessContext& context, const store::Key& first, c
     const store::Version* const version = to_restore(record.versions, {}, consistency());
     if (record.lost || (version && version->damaged))
       return records_.repair(context, record.key, [=, this](ProcessContext& in, const Term& done) {
-        if (done.is_atom("ok")) export_now(in, first, then);
+        if (done.is_atom("ok")) export_states(in, first, before, then);
         else then(in, done);
       });
-    const Result<Term> state = state_of(version);
-    if (!state)
-      return then(context, error_answer(binary(describe_key(record.key) + ": " + state.error())));
-    if (!version || state->is_nil()) continue;
-    states.push_back(tuple(atom("state"), key_term(record.key), (*state)[0]));
-    bytes += record.key.name.size() + version->value->size;
+    if (!version || !version->value) continue;
+    const Term key = key_term(record.key);
+    if (key.is_nil()) return then(context, error_answer(binary("a stored key cannot be read")));
+    BackupRecord state{BackupRecord::Kind::state,
+                       {key[0], key[1]},
+                       key.is_tuple(3) ? key[2] : Term(),
+                       *version->value};
+    if (version->side_rows.all) state.side_rows = *version->side_rows.all;
+    states.push_back(to_term(state));
+    bytes += record.key.name.size() + version->value->size + version->side_rows.bytes;
   }
-  const Term next = looked < records->size() ? cursor_at((*records)[looked]->key) : atom("done");
-  then(context, tuple(atom("ok"), Term::list(std::move(states)), next));
+  const std::size_t done = before + states.size();
+  const Term next =
+      looked < records->size()
+          ? tuple(atom("states"), cursor_at((*records)[looked]->key), Term::unsigned_integer(done))
+          : specs_cursor(lists_.size(), done);
+  then(context, exported(std::move(states), next, done));
+}
+
+Term Checkpoints::specs_cursor(std::size_t left, std::size_t done) const {
+  if (left == 0) return tuple(atom("done"), to_term(highest()));
+  return tuple(atom("children"), tuple(integer(lists_.life()), Term::unsigned_integer(left)),
+               Term::unsigned_integer(done));
+}
+
+// The list is read from its last entry to the first. When one is erased the last takes its place,
+// so none is missed.
+Term Checkpoints::export_specs(const Term& position, std::size_t done) const {
+  if (!position.is_tuple(2) || position[0] != integer(lists_.life()))
+    return error_answer(binary("the node has restarted during the backup"));
+  std::size_t left =
+      std::min(static_cast<std::size_t>(position[1].as_int64().value_or(0)), lists_.size());
+  std::vector<Term> specs;
+  for (std::size_t bytes = 0;
+       left > 0 && bytes < kExportedBytes && specs.size() < kScannedRecords;) {
+    const Term entry = lists_.record_at(--left);
+    if (entry.is_nil()) continue;
+    const BackupRecord spec{BackupRecord::Kind::spec,
+                            {entry[1], entry[2]},
+                            Term(),
+                            store::Value::of(external_form(entry[3]))};
+    specs.push_back(to_term(spec));
+    bytes += spec.value.size;
+  }
+  done += specs.size();
+  return exported(std::move(specs), specs_cursor(left, done), done);
+}
+
+void Checkpoints::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {
+  if (const auto why = why_no_backup(ring_, views_)) return then(context, *why);
+  if (views_.view()->number > view_of(epoch))
+    return then(context, atom(views_.is_active() ? "ok" : "wait"));
+  raise_highest(epoch);
+  views_.renew(context);
+  then(context, atom("wait"));
+}
+
+void Checkpoints::import(ProcessContext& context, std::span<const BackupRecord> records,
+                         Overwrite overwrite, Answer then) {
+  if (has_side_rows(records) && !takes_side_rows())
+    return then(context, error_answer(binary(kBackupNeedsUpgrade)));
+  struct Progress {
+    std::size_t open, skipped = 0;
+    Term failure = {};
+  };
+  const auto progress = std::make_shared<Progress>(Progress{records.size() + 1});
+  const auto written = [progress, then = std::move(then)](ProcessContext& in, const Term& result) {
+    auto& [open, skipped, failure] = *progress;
+    if (result.is_tagged("error", 2)) failure = result;
+    if (result.is_atom("skipped")) ++skipped;
+    if (--open == 0)
+      then(in, failure.is_nil() ? ok_answer(Term::unsigned_integer(skipped)) : failure);
+  };
+  for (const BackupRecord& record : records) {
+    const auto& [supervisor, id] = record.child;
+    if (record.kind == BackupRecord::Kind::state) import_state(context, record, overwrite, written);
+    else if (lists_.keeps(supervisor, id)) written(context, atom("skipped"));
+    else lists_.write(context, supervisor, id, *decode_whole(*record.value.bytes), written);
+  }
+  written(context, atom("ok"));
 }
 
 // The floor voids what the holder writes at the same time.
-void Checkpoints::import(ProcessContext& context, const store::Key& key, store::Value value,
-                         Overwrite overwrite, Answer then) {
-  const auto write = [=, this, value = std::move(value)](ProcessContext& in, const Answer& answer) {
+void Checkpoints::import_state(ProcessContext& context, const BackupRecord& state,
+                               Overwrite overwrite, Answer then) {
+  const store::Key key = state.key();
+  const auto write = [=, this](ProcessContext& in, const Answer& answer) {
     const View* const view = views_.view();
     if (!view) return answer(in, error_answer(atom("no_quorum")));
     const store::RecordPtr record = replica().find(key);
@@ -107,8 +197,9 @@ void Checkpoints::import(ProcessContext& context, const store::Key& key, store::
           epoch, next(std::max(highest_epoch(record->versions), epoch_of_writes(view->number))));
     const auto dot =
         records_.write(in, {.key = key,
-                            .state = {{epoch, next_number(record->versions, epoch), value}},
-                            .floor = overwrite == Overwrite::yes ? epoch : Epoch::none});
+                            .state = {{epoch, next_number(record->versions, epoch), state.value}},
+                            .floor = overwrite == Overwrite::yes ? epoch : Epoch::none,
+                            .edits = {.put = state.side_rows}});
     if (!dot) return answer(in, error_answer(binary(describe_key(key) + ": " + dot.error())));
     changed(key);
     records_.await(in, dot->sequence, answer);

@@ -1,10 +1,6 @@
 #include "persistence/database.h"
 
-#include <unordered_set>
-
 #include "member/requests.h"
-#include "store/postgres/statements.h"
-#include "supervisorring/external_format.h"
 
 namespace supervisorring {
 
@@ -54,31 +50,7 @@ void Database::notified(ProcessContext& context, const std::vector<std::string>&
   std::vector<postgres::RowKey> keys;
   for (const std::string& payload : payloads)
     if (auto key = postgres::notified_key(payload)) keys.push_back(*std::move(key));
-  refresh(context, keys);
-}
-
-void Database::refresh(ProcessContext& context, const std::vector<postgres::RowKey>& keys) {
-  std::vector<BytesView> digests;
-  for (const postgres::RowKey& key : keys) digests.push_back(key.digest);
-  const auto conclude = [this, keys](ProcessContext& in, const postgres::Outcome& outcome) {
-    std::unordered_set<BytesView> found;
-    for (const sql::Row& row : outcome.results[0]) {
-      found.insert(row.bytes(0));
-      const Result<Term> name = decode_whole(row.bytes(1));
-      if (!name || !name->is_tuple(2)) continue;
-      lists.stored(in, *name, row.bytes(2));
-      store.row_changed(in, *name, {row.boolean(3), Epoch{row.bigint(4)}});
-    }
-    for (const postgres::RowKey& key : keys) {
-      const auto name = found.contains(key.digest) ? std::nullopt : lists.name_of(key);
-      if (!name) continue;
-      lists.stored(in, *name, {});
-      store.row_changed(in, *name, {});
-    }
-    return Term();
-  };
-  if (!keys.empty())
-    session.submit(context, {{{postgres::kReadChildren, {sql::bytea_array(digests)}}}, conclude});
+  store.refresh(context, keys);
 }
 
 void Database::flush(ProcessContext& context, ProcessWork then) {

@@ -24,8 +24,6 @@ class Database final : public PeerTopic, private postgres::Session::Listener {
 
   void started(ProcessContext&);
   void handle_event(ProcessContext&, const sql::Event&);
-  // Reads the rows of these children again.
-  void refresh(ProcessContext&, const std::vector<postgres::RowKey>&);
   // Runs `then` in the calling process when all requests have been executed, or cannot be.
   void flush(ProcessContext&, ProcessWork then);
   void forget_callers();

@@ -1,4 +1,6 @@
 // The life of a claim in PostgreSQL: how it is taken, handed on, renewed, lost and released.
+#include <unordered_set>
+
 #include "persistence/database_store.h"
 #include "store/postgres/statements.h"
 #include "supervisorring/external_format.h"
@@ -101,7 +103,7 @@ void DatabaseStore::adopt(ProcessContext& context, const ChildKey& child, const 
   set_epoch(name, holdings_.at(name), candidate.epoch);
   holdings_.at(name).as_candidate = candidate.serial;
   for (const auto& [part, state] : candidate.unwritten)
-    save(context, child, Role::holder, part, state, [](ProcessContext&, const Term&) {});
+    commit(context, child, Role::holder, part, state, [](ProcessContext&, const Term&) {});
 }
 
 // `offered` is {Claim, Hop, HasState}. A BEAM keeps it until the database has it.
@@ -175,6 +177,30 @@ void DatabaseStore::inherit(ProcessContext& context) {
 void DatabaseStore::doubt_claims() {
   for (auto& [name, own] : holdings_)
     if (own.phase == Phase::held) own.phase = Phase::doubted, review_later(name, {});
+}
+
+void DatabaseStore::refresh(ProcessContext& context, const std::vector<postgres::RowKey>& keys) {
+  std::vector<BytesView> digests;
+  for (const postgres::RowKey& key : keys) digests.push_back(key.digest);
+  const auto conclude = [this, keys](ProcessContext& in, const postgres::Outcome& outcome) {
+    std::unordered_set<BytesView> found;
+    for (const sql::Row& row : outcome.results[0]) {
+      found.insert(row.bytes(0));
+      const Result<Term> name = decode_whole(row.bytes(1));
+      if (!name || !name->is_tuple(2)) continue;
+      lists_.stored(in, *name, row.bytes(2));
+      row_changed(in, *name, {row.boolean(3), Epoch{row.bigint(4)}});
+    }
+    for (const postgres::RowKey& key : keys) {
+      const auto name = found.contains(key.digest) ? std::nullopt : lists_.name_of(key);
+      if (!name) continue;
+      lists_.stored(in, *name, {});
+      row_changed(in, *name, {});
+    }
+    return Term();
+  };
+  if (!keys.empty())
+    session_.submit(context, {{{postgres::kReadChildren, {sql::bytea_array(digests)}}}, conclude});
 }
 
 void DatabaseStore::row_changed(ProcessContext& context, const Term& name, RowFacts facts) {

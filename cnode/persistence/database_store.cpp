@@ -1,5 +1,6 @@
 #include "persistence/database_store.h"
 
+#include "store/postgres/schema.h"
 #include "store/postgres/statements.h"
 #include "supervisorring/external_format.h"
 #include "term/answer.h"
@@ -60,7 +61,7 @@ void DatabaseStore::begin(const ChildKey& child, Role role, bool /*shadow*/) {
   const Term name = name_of(child);
   if (role == Role::candidate) candidates_.erase(name);
   else if (const auto own = holdings_.find(name); own != holdings_.end())
-    set_epoch(name, own->second, Epoch::none);
+    ++own->second.uses, set_epoch(name, own->second, Epoch::none);
 }
 
 // follow() sees when a holder has ended.
@@ -85,6 +86,7 @@ std::optional<DatabaseStore::Serial> DatabaseStore::begin_request(ProcessContext
   if (why.is_nil()) {
     const Term name = name_of(child);
     Holding& own = holding(context, name);
+    ++own.uses;
     if (own.phase == Phase::offered) renew(context, name, own);
     if (own.phase != Phase::lost && own.phase != Phase::ended) return own.serial;
     why = atom("superseded");
@@ -124,16 +126,46 @@ Term DatabaseStore::restored(ProcessContext& context, const Term& name, const Te
                              Serial serial, const postgres::Record& record) {
   if (record.status == postgres::Status::superseded) return superseded(context, name, serial);
   if (record.status == postgres::Status::damaged) return report_damaged_row(context, name, part);
-  return ok_answer(record.state ? tuple(Term::binary(*record.state->bytes)) : Term());
+  return ok_answer(record.state
+                       ? tuple(Term::binary(*record.state->bytes), side_rows_term(record.side_rows))
+                       : Term());
 }
 
-void DatabaseStore::save(ProcessContext& context, const ChildKey& child, Role role,
-                         const Term& part, store::Value state, Answer then) {
+void DatabaseStore::enable_side_rows(ProcessContext& context, Answer then) {
+  const auto conclude = [this](ProcessContext&, const Outcome& outcome) {
+    takes_side_rows_ = outcome.results[1].at(0).boolean(0);
+    return takes_side_rows_ ? atom("ok") : error_answer(atom("no_side_rows"));
+  };
+  session_.submit(context, {{{postgres::kEnableSideRows}, {postgres::kTakesSideRows}},
+                            conclude,
+                            std::move(then),
+                            postgres::kWriteTimeout});
+}
+
+// The commit is given up if a later request or instance has overtaken it meanwhile.
+void DatabaseStore::commit_first_side_rows(ProcessContext& context, const ChildKey& child,
+                                           Role role, const Term& part, Commit change,
+                                           Answer then) {
+  if (role != Role::holder) return then(context, error_answer(atom("no_side_rows")));
+  const Holding before = holding(context, name_of(child));
+  enable_side_rows(context, [=, this, change = std::move(change), then = std::move(then)](
+                                ProcessContext& in, const Term& result) {
+    const Holding* const own = find(name_of(child), before.serial);
+    if (!result.is_atom("ok")) then(in, result);
+    else if (!own || own->uses != before.uses) then(in, error_answer(atom("store_unavailable")));
+    else commit(in, child, role, part, change, then);
+  });
+}
+
+void DatabaseStore::commit(ProcessContext& context, const ChildKey& child, Role role,
+                           const Term& part, Commit change, Answer then) {
   const Term name = name_of(child);
-  if (const auto error = store::check_size(state))
+  if (const auto error = store::check_size(change.state))
     return then(context, error_answer(Term::binary(*error)));
+  if (!change.edits.empty() && !takes_side_rows_)
+    return commit_first_side_rows(context, child, role, part, std::move(change), std::move(then));
   if (role == Role::candidate) {
-    candidates_[name].unwritten[part] = std::move(state);
+    candidates_[name].unwritten[part].append(std::move(change));
     return then(context, atom("ok"));
   }
   const auto serial = begin_request(context, child, role, then);
@@ -142,9 +174,12 @@ void DatabaseStore::save(ProcessContext& context, const ChildKey& child, Role ro
   own.has_state = true;
   ++own.writes;
   read_ahead_.erase(name);
-  postgres::Request request{
-      .answer = std::move(then), .timeout = postgres::kWriteTimeout, .by_arrays = true};
-  request.statements.push_back(postgres::batched_commit(postgres::record_key(name, part), state));
+  postgres::Request request{.answer = std::move(then),
+                            .timeout = postgres::kWriteTimeout,
+                            .by_arrays = change.edits.empty()};
+  const store::Key key = postgres::record_key(name, part);
+  if (request.by_arrays) request.statements.push_back(postgres::batched_commit(key, change.state));
+  else request.statements = postgres::commit(key, change.state, change.edits);
   request.conclude = [this, name, serial](ProcessContext& in, const Outcome& outcome) {
     if (postgres::is_committed(outcome.results)) return atom("ok");
     const Term refused = superseded(in, name, *serial);

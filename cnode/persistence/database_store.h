@@ -11,7 +11,8 @@
 //   - A child that has left the supervisor's table is released.
 //   - An instance whose claim is lost is terminated.
 //
-// database_store.cpp has the requests of instances, and database_claims.cpp the life of a claim.
+// database_store.cpp has the requests of instances, database_claims.cpp the life of a claim, and
+// database_backups.cpp the backups.
 #pragma once
 
 #include <unordered_map>
@@ -49,6 +50,8 @@ class DatabaseStore final : public Store {
     Epoch highest = Epoch::none;
   };
   void row_changed(ProcessContext&, const Term& name, RowFacts);
+  // Reads the rows of these children again.
+  void refresh(ProcessContext&, const std::vector<postgres::RowKey>&);
   void sweep(ProcessContext&);
   void forget_callers() { contended_.clear(); }
 
@@ -57,8 +60,7 @@ class DatabaseStore final : public Store {
   void follow(ProcessContext&, const Term& supervisor, std::uint64_t since) override;
   void look(ProcessContext&, const ChildKey&, Role, Answer) override;
   void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) override;
-  void save(ProcessContext&, const ChildKey&, Role, const Term& part, store::Value,
-            Answer) override;
+  void commit(ProcessContext&, const ChildKey&, Role, const Term& part, Commit, Answer) override;
   void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) override;
   bool may_have(const ChildKey&) const override;
   void begin(const ChildKey&, Role, bool shadow) override;
@@ -66,6 +68,9 @@ class DatabaseStore final : public Store {
   void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) override;
   void remove(ProcessContext&, const ChildKey&, Answer) override;
   void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) override;
+  void export_page(ProcessContext&, const Term& cursor, Answer) override;
+  void reserve_epochs(ProcessContext&, Epoch, Answer) override;
+  void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer) override;
   std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
 
  private:
@@ -90,6 +95,7 @@ class DatabaseStore final : public Store {
     std::uint64_t writes = 0;
     Serial as_candidate{};     // The instance may have asked for its epoch before it was adopted.
     bool was_offered = false;  // Another member may yet present a hop, and needs the row for it.
+    std::uint32_t uses = 0;    // It counts the instances and their requests.
   };
   // The whole state as a claim has read it, for the first restore(). Any write discards it.
   struct ReadAhead {
@@ -100,7 +106,7 @@ class DatabaseStore final : public Store {
   struct Candidate {
     Serial serial{};  // of its last request for an epoch
     Epoch epoch = Epoch::none;
-    std::unordered_map<Term, store::Value> unwritten;  // states, by part
+    std::unordered_map<Term, Commit> unwritten;  // states, by part
   };
   // A start that waits for a member of the view to release the child.
   struct Contended {
@@ -119,6 +125,11 @@ class DatabaseStore final : public Store {
   Holding& holding(ProcessContext&, const Term& name);
   std::optional<Serial> begin_request(ProcessContext&, const ChildKey&, Role, Answer&);
   Term superseded(ProcessContext&, const Term& name, Serial);
+  // Answers ok, {error, no_side_rows} or another error.
+  void enable_side_rows(ProcessContext&, Answer);
+  void commit_first_side_rows(ProcessContext&, const ChildKey&, Role, const Term& part, Commit,
+                              Answer);
+  void submit_for_backup(ProcessContext&, postgres::Request, Answer);
   void set_epoch(const Term& name, Holding&, Epoch);
   Term restored(ProcessContext&, const Term& name, const Term& part, Serial,
                 const postgres::Record&);
@@ -154,6 +165,7 @@ class DatabaseStore final : public Store {
       to_review_;  // claims that are to be renewed or released, and when
   std::vector<Contended> contended_;
   std::uint64_t serials_ = 0;
+  bool takes_side_rows_ = false;
 };
 
 }  // namespace supervisorring

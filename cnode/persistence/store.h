@@ -7,10 +7,12 @@
 //   superseded          not written, since this instance is not the holder
 //   no_quorum           not written, since this member is in no active view
 //   store_unavailable   not written, since the database could not be reached in time
+//   no_side_rows        not written, since a member of 6ea0628 would not keep its side rows
 //   a binary            not written, for the reason that it gives
 //   not_replicated      unknown
 //
-// A state is bytes in the external term format, which its instance has encoded.
+// A state is bytes in the external term format, which its instance has encoded. Its side rows
+// (store/types.h) are written, restored, backed up and deleted together with it.
 //
 // It is used on the node's thread only. An answer comes in any process, at once or later.
 #pragma once
@@ -18,6 +20,9 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
+#include <utility>
+#include <vector>
 
 #include "handoff/saved_states.h"
 #include "member/keys.h"
@@ -35,6 +40,17 @@ enum class Role : std::uint8_t {
 // The child is started because the list of dynamic children names it.
 enum class Listed : bool { no, yes };
 
+struct BackupRecord;
+
+// What one write changes, all of it or nothing.
+struct Commit {
+  store::Value state;
+  store::SideRowEdits edits = {};
+
+  // Makes this one stand for both.
+  void append(Commit later);
+};
+
 class Store {
  public:
   using Answer = std::function<void(ProcessContext&, const Term&)>;
@@ -43,11 +59,15 @@ class Store {
   // ---- for a child's instance. `part` is an atom, or [] for the whole state --------------------
   // Waits until may_have() can be sure, and answers {ok, Boolean}. It claims nothing.
   virtual void look(ProcessContext&, const ChildKey&, Role, Answer) = 0;
-  // Answers {ok, {Bytes}}, {ok, []} if nothing was saved, or {error, Why}.
+  // Answers {ok, {Bytes, [SideRow]}}, {ok, []} if nothing was saved, or {error, Why}.
   virtual void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) = 0;
   // Answers ok or {error, Why}.
-  virtual void save(ProcessContext&, const ChildKey&, Role, const Term& part, store::Value,
-                    Answer) = 0;
+  virtual void commit(ProcessContext&, const ChildKey&, Role, const Term& part, Commit, Answer) = 0;
+  // The same, and the side rows stay as they are.
+  void save(ProcessContext& context, const ChildKey& child, Role role, const Term& part,
+            store::Value state, Answer then) {
+    commit(context, child, role, part, {std::move(state)}, std::move(then));
+  }
   // Answers {ok, Epoch} with an epoch above all of the child's, or {error, Why}.
   virtual void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) = 0;
 
@@ -73,6 +93,13 @@ class Store {
   // {ok, Ids, NextCursor | done} or {error, Why}.
   virtual void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) = 0;
 
+  // ---- for backups. api/backup.h has the answers -----------------------------------------------
+  enum class Overwrite : bool { no, yes };
+  virtual void export_page(ProcessContext&, const Term& cursor, Answer) = 0;
+  virtual void reserve_epochs(ProcessContext&, Epoch, Answer) = 0;
+  // Writes them, whoever holds their children. The spec of a child that exists stays.
+  virtual void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer) = 0;
+
   // ---- for a store in which states can diverge -------------------------------------------------
   // The holder has merged the states that `lineage` names.
   virtual void absorb(const ChildKey&, const Term& /*lineage*/) {}
@@ -86,5 +113,11 @@ class Store {
 };
 
 Result<Term> decode_state(BytesView);
+
+// A SideRow is {Name, Due, Bytes}, and Edits are {Erase :: [Name], Put :: [SideRow]}. The readers
+// return nullopt for anything else.
+Term side_rows_term(std::span<const store::SideRow>);
+std::optional<std::vector<store::SideRow>> side_rows_in(const Term&);
+std::optional<Commit> commit_in(const Term& bytes, const Term& edits);
 
 }  // namespace supervisorring

@@ -7,7 +7,7 @@ Stores::Stores(const RingView& ring, const MemberSettings& settings, const Peers
                ChildHolders& holders, FaultListener& fault_listener, const DatabaseOptions& options)
     : lists(ring, settings, peers, views, tables, fault_listener, *this),
       records(ring, settings, peers, peer_box, views, *this),
-      checkpoints(ring, settings, views, tables, holders, records),
+      checkpoints(ring, settings, views, tables, holders, records, lists),
       database(options.connection
                    ? std::make_unique<Database>(settings, peers, peer_box, views, tables, holders,
                                                 fault_listener, options)

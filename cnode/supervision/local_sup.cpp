@@ -269,7 +269,7 @@ void LocalSup::restore(ProcessContext& context, const Term& id, Role role, Resto
     in.run_in(self, [then, result](ProcessContext& own) {
       if (result.is_tagged("error", 2))
         return then(own, Error{result[1].as_text().value_or(to_text(result[1], 200))});
-      if (!result[1].is_tuple(1)) return then(own, std::optional<Term>());
+      if (!result[1].is_tuple(2)) return then(own, std::optional<Term>());
       const Result<Term> state = decode_state(result[1][0].bytes());
       if (state) then(own, std::optional(*state));
       else then(own, Error{state.error()});

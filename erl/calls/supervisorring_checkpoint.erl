@@ -16,7 +16,7 @@
 -spec restored(Part :: term(), Default) -> Default | term().
 restored(Part, Default) ->
     case granted(ask(restore_bytes, [Part])) of
-        {Bytes} -> binary_to_term(Bytes);
+        {Bytes, _SideRows} -> binary_to_term(Bytes);
         [] -> Default
     end.
 

@@ -50,7 +50,7 @@ answer(claim_epoch, [], _Table) ->
     {ok, erlang:unique_integer([positive, monotonic])};
 answer(restore_bytes, [Part], Table) ->
     {ok, case ets:lookup(Table, {part, Part}) of
-             [{_, State}] -> {term_to_binary(State)};
+             [{_, State}] -> {term_to_binary(State), []};
              [] -> []
          end};
 answer(save_bytes, [Part, Bytes], Table) ->

@@ -173,11 +173,11 @@ a_backup_moves_a_cluster_between_stores(Config) ->
 a_newer_schema_is_left_alone(Config) ->
     load_fixture(Config),
     Psql = fun(Query) -> postgres_kit:psql(server(Config), Query) end,
-    "" = Psql("update supervisorring.supervisorring_store set version = 2"),
+    "" = Psql("update supervisorring.supervisorring_store set version = 3"),
     Rows = "select c::text from supervisorring.children c order by key",
     Before = Psql(Rows),
     #{node := Node} = One = ring_cluster:start_dropin("store1", env(Config, #{})),
-    eventually(fun() -> has(ring_cluster:status(Node), "has version 2") end, true, 10000),
+    eventually(fun() -> has(ring_cluster:status(Node), "has version 3") end, true, 10000),
     store_SUITE:supervise(One),
     ?assertEqual([], holders(One)),
     ?assertEqual(Before, Psql(Rows)).

@@ -13,7 +13,7 @@ class BeamCounter : public BeamChild {
     if (!home_.saves) return finish_init(context);
     ask_store(context, "restore_bytes", {Term()}, [this](ProcessContext& own, const Term& result) {
       if (!result.is_tagged("ok", 2)) return own.exit(result[1]);
-      if (result[1].is_tuple(1)) state_.load(decode_whole(result[1][0].bytes()).value());
+      if (result[1].is_tuple(2)) state_.load(decode_whole(result[1][0].bytes()).value());
       finish_init(own);
     });
   }

@@ -26,7 +26,7 @@ class BeamServer : public BeamChild {
   void init(ProcessContext& context) override {
     ask_store(context, "restore_bytes", {Term()}, [this](ProcessContext& own, const Term& result) {
       if (!result.is_tagged("ok", 2)) return stop(own, result[1]);
-      if (result[1].is_tuple(1)) {
+      if (result[1].is_tuple(2)) {
         const Term record = decode_whole(result[1][0].bytes()).value();
         state_.load(record[3]);
         requests_ = RequestTable(record[4], record[5]);

@@ -1,6 +1,7 @@
 #include "store/postgres/records.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "store/postgres/statements.h"
 
@@ -29,10 +30,18 @@ std::vector<sql::Parameter> takeover_parameters(const std::string& name, Takeove
           sql::bigint(takeover.after_server_start.count())};
 }
 
-sql::Statement prepare_import(const std::string& name, std::string label, Overwrite overwrite) {
-  return {
-      kPrepareImport,
-      {sql::bytea(name), sql::bytea(std::move(label)), sql::boolean(overwrite == Overwrite::yes)}};
+sql::Statement prepare_import(const std::string& name, std::string label, Overwrite overwrite,
+                              std::string part = {}) {
+  return {kPrepareImport,
+          {sql::bytea(name), sql::bytea(std::move(label)),
+           sql::boolean(overwrite == Overwrite::yes), sql::bytea(std::move(part))}};
+}
+
+template <class Field>
+sql::Parameter column_of(std::span<const store::SideRow> rows, Field field) {
+  std::vector<std::string> values;
+  for (const store::SideRow& row : rows) values.push_back(std::invoke(field, row));
+  return sql::bytea_array({values.begin(), values.end()});
 }
 
 }  // namespace
@@ -72,7 +81,14 @@ std::vector<Scanned> scan_result(Replies replies) {
   std::vector<Scanned> page;
   for (const sql::Row& row : replies[0]) {
     const store::Key key{std::string(row.bytes(2)), std::string(row.bytes(3))};
-    page.push_back({key, std::string(row.bytes(4)), verified_state(key, row)});
+    if (row.is_null(5)) {
+      page.push_back({key, std::string(row.bytes(4)), verified_state(key, row)});
+      continue;
+    }
+    store::SideRow side{std::string(row.bytes(5)), store::DueTime{row.bigint(6)},
+                        std::string(row.bytes(0))};
+    if (row.bytes(1) != sealed(key, store::checksum_of(side))) page.back().state.reset();
+    page.back().side_rows.push_back(std::move(side));
   }
   return page;
 }
@@ -167,11 +183,15 @@ sql::Transaction remove(const std::string& name, Takeover takeover) {
 }
 
 sql::Transaction import_state(const store::Key& key, std::string label, const store::Value& state,
-                              Overwrite overwrite) {
-  return {prepare_import(key.name, std::move(label), overwrite),
+                              Overwrite overwrite, std::span<const store::SideRow> rows) {
+  const auto due = [](const store::SideRow& row) { return as_bigint(row.due).value; };
+  const auto sum = [&](const store::SideRow& row) { return sealed(key, store::checksum_of(row)); };
+  return {prepare_import(key.name, std::move(label), overwrite, key.part),
           {kImportState,
            {sql::bytea(key.name), sql::bytea(key.part), sql::bytea(*state.bytes),
-            sql::bytea(sealed(key, state.checksum)), sql::boolean(overwrite == Overwrite::yes)}}};
+            sql::bytea(sealed(key, state.checksum)), sql::boolean(overwrite == Overwrite::yes),
+            column_of(rows, &store::SideRow::name), column_of(rows, due),
+            column_of(rows, &store::SideRow::bytes), column_of(rows, sum)}}};
 }
 
 sql::Transaction import_spec(const std::string& name, std::string label, std::string spec,

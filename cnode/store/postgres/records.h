@@ -37,7 +37,8 @@ struct PageLimits {
 struct Scanned {
   store::Key key;
   std::string label;
-  std::optional<store::Value> state;  // nullopt: it is damaged
+  std::optional<store::Value> state;  // nullopt: it or a side row is damaged
+  std::vector<store::SideRow> side_rows = {};
 };
 // Pages through the states in the order of their keys. An empty page is the last.
 sql::Transaction scan(const store::Key& after, PageLimits);
@@ -108,7 +109,8 @@ inline bool is_removed(Replies replies) { return replies[0].empty(); }
 // and fences the holder. A spec is never replaced.
 enum class Overwrite : bool { no, yes };
 inline constexpr std::size_t kStatementsOfAnImport = 2;
-sql::Transaction import_state(const store::Key&, std::string label, const store::Value&, Overwrite);
+sql::Transaction import_state(const store::Key&, std::string label, const store::Value&, Overwrite,
+                              std::span<const store::SideRow> = {});
 sql::Transaction import_spec(const std::string& name, std::string label, std::string spec,
                              Overwrite);
 inline bool is_imported(Replies replies) { return !replies[1].empty(); }

@@ -59,8 +59,8 @@ inline constexpr const char* kCreateTables = R"(
       end if;
     end if;
     select version into strict found_version from supervisorring_store;
-    if found_version <> 1 then
-      raise 'the schema % has version %, and this release knows only version 1',
+    if found_version not in (1, 2) then
+      raise 'the schema % has version %, and this release knows only versions 1 and 2',
             wanted, found_version;
     end if;
     execute format('listen %I', wanted);
@@ -121,8 +121,29 @@ inline constexpr const char* kEndSessions = R"(
       and usename = session_user and datname = current_database() and pid <> pg_backend_pid()
     offset 0) l)";
 
+// The second lock says that this member knows side rows.
 inline constexpr const char* kLockMember = R"(
-  select pg_advisory_lock($1), identity::text from supervisorring_store)";
+  select pg_advisory_lock($1), identity::text, pg_advisory_lock_shared(~$1)
+  from supervisorring_store)";
+
+// Version 2 has the same tables, and may have side rows. Members of 6ea0628 would ignore those, and
+// they refuse this version when they connect. So it is set only while none of them has a lease or a
+// session. One that is connecting has read the version, and thereby denies the table's lock.
+inline constexpr const char* kEnableSideRows = R"(
+  do $$
+  begin
+    if (select version from supervisorring_store) = 2 then return; end if;
+    lock table supervisorring_store nowait;
+    with held as materialized (
+      select classid::bigint << 32 | objid::bigint as id from pg_locks
+      where locktype = 'advisory' and granted and objsubid = 1)
+    update supervisorring_store set version = 2 where not exists (
+      select from members
+      where (expires > now() or id in (table held)) and (~id) not in (table held));
+  exception when lock_not_available then
+    return;
+  end $$)";
+inline constexpr const char* kTakesSideRows = "select version = 2 from supervisorring_store";
 
 // $2 is the node's name, and $3 the lease in milliseconds.
 inline constexpr const char* kRenewLease = R"(

@@ -170,11 +170,20 @@ inline constexpr const char* kCountRecords = R"(
   select (select count(*) from states) + (select count(spec) from children))";
 
 // These return what follows the key $2 and the part $3: at most $4 rows, of about $5 bytes.
+// The side rows of a state follow it, and come from the same snapshot.
 inline constexpr const char* kExportStates = R"(
-  select state, checksum, key, part, (select name from children c where c.key = page.key) from (
-    select *, sum(length(state)) over (order by key, part) - length(state) as before
-    from states where (key, part) > ($2, $3) order by key, part limit $4) page
-  where before < $5 order by key, part)";
+  with page as materialized (
+    select * from (
+      select *, sum(size) over (order by key, part) - size as before from (
+        select *, length(state) + (select coalesce(sum(length(bytes)), 0) from side_rows r
+                                   where r.key = s.key and r.part = s.part) as size
+        from states s where (key, part) > ($2, $3) order by key, part limit $4) sized) summed
+    where before < $5)
+  select state, checksum, key, part, (select name from children c where c.key = page.key),
+         null::bytea, null::bigint from page
+  union all
+  select bytes, r.checksum, key, part, null, name, due from page join side_rows r using (key, part)
+  order by 3, 4, 6 nulls first)";
 inline constexpr const char* kExportSpecs = R"(
   select key, name, spec from (
     select *, sum(length(spec)) over (order by key) - length(spec) as before
@@ -189,20 +198,25 @@ inline constexpr const char* kLockEpochs =
 inline constexpr const char* kReserveEpochs = R"(
   select setval('next_epoch', greatest($2, last_value)) from next_epoch)";
 
-// Makes or locks the child's row, whose name is $3. $4 allows mending its name and its epoch.
+// Makes or locks the child's row, whose name is $3. $4 allows mending its name and its epoch, and
+// erasing the side rows of the part $5.
 inline constexpr const char* kPrepareImport = R"(
-  with mended as (
+  with erased as (delete from side_rows where key = $2 and part = $5 and $4),
+  mended as (
     delete from epochs e where key = $2 and $4 and not )" SUPERVISORRING_EPOCH_IS_INTACT R"()
   insert into children as c (key, name) values ($2, $3)
   on conflict (key) do update set name = $3 where $4 and c.name <> $3)";
 
 // $3 is the part, $4 the state, $5 its checksum, and $6 allows overwriting. Returns a row if it
-// wrote, and then has fenced the holder.
+// wrote, and then has fenced the holder. $7 to $10 are the columns of the side rows.
 inline constexpr const char* kImportState = R"(
   with written as (
     insert into states values ($2, $3, $4, $5)
     on conflict (key, part) do update set state = $4, checksum = $5 where $6 returning 1),
-  erased as (delete from side_rows where key = $2 and part = $3 and $6)
+  beside as (
+    insert into side_rows
+    select $2, $3, name, ('x' || encode(due, 'hex'))::bit(64)::bigint, bytes, checksum
+    from written, unnest($7, $8, $9, $10) r (name, due, bytes, checksum))
   update children set holder = null, claim = nextval('next_claim'), hop = 0
   where key = $2 and exists (select from written) returning )" SUPERVISORRING_NOTIFY;
 

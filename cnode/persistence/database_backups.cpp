@@ -1,7 +1,6 @@
-#include "api/backup_database.h"
-
-#include "persistence/child_lists.h"
-#include "placement/child_faults.h"
+// The backups of DatabaseStore.
+#include "persistence/backup_record.h"
+#include "persistence/database_store.h"
 #include "store/postgres/statements.h"
 #include "supervisorring/external_format.h"
 #include "term/answer.h"
@@ -12,15 +11,6 @@ namespace {
 using postgres::Outcome;
 
 constexpr std::int64_t kPageRows = 2'000, kPageBytes = 1 << 20;
-
-void submit_for_backup(ProcessContext& context, Database& database, postgres::Request request,
-                       const RpcDone& done) {
-  request.timeout = 4 * postgres::kWriteTimeout;
-  request.answer = [done](ProcessContext&, const Term& result) { done(result); };
-  if (const auto& outage = database.session.outage())
-    return done(error_answer(Term::binary("PostgreSQL is not available: " + outage->why)));
-  database.session.submit(context, std::move(request));
-}
 
 // It is {states | specs, Key, Part, Done, Total}, and names the last row that was read.
 struct PageCursor {
@@ -65,11 +55,8 @@ Result<Term> record_of(const postgres::Scanned& row, bool is_spec) {
                  "). Use ringnode restore --overwrite"};
   const Result<Term> part = is_spec ? Term() : decode_whole(row.key.part);
   if (!part || !row.state) return Error{damage_in_database(*name, part ? *part : Term())};
-  const Result<Term> value = decode_whole(*row.state->bytes);
-  if (!value) return Error{"a row cannot be read: " + to_text(*name, 200)};
-  if (is_spec) return tuple(atom("child"), (*name)[0], (*name)[1], *value);
-  return tuple(atom("state"), part->is_nil() ? *name : tuple((*name)[0], (*name)[1], *part),
-               *value);
+  return to_term(BackupRecord{
+      BackupRecord::Kind{is_spec}, {(*name)[0], (*name)[1]}, *part, *row.state, row.side_rows});
 }
 
 Term page_of(PageCursor cursor, const Outcome& outcome) {
@@ -92,52 +79,65 @@ Term page_of(PageCursor cursor, const Outcome& outcome) {
 
 }  // namespace
 
-void export_from_database(ProcessContext& context, Database& database, const Term& position,
-                          const RpcDone& done) {
+void DatabaseStore::submit_for_backup(ProcessContext& context, postgres::Request request,
+                                      Answer then) {
+  if (const auto& outage = session_.outage())
+    return then(context, error_answer(Term::binary("PostgreSQL is not available: " + outage->why)));
+  request.timeout = 4 * postgres::kWriteTimeout;
+  request.answer = std::move(then);
+  session_.submit(context, std::move(request));
+}
+
+void DatabaseStore::export_page(ProcessContext& context, const Term& position, Answer then) {
   const auto cursor = read_page_cursor(position);
-  if (!cursor) return done(error_answer(Term::binary("no cursor: " + to_text(position, 100))));
+  if (!cursor)
+    return then(context, error_answer(Term::binary("no cursor: " + to_text(position, 100))));
   postgres::Request request{read_page(*cursor)};
   request.statements.push_back({postgres::kLastEpoch});
   if (position.is_atom()) request.statements.push_back({postgres::kCountRecords});
   request.conclude = [cursor](ProcessContext&, const Outcome& outcome) {
     return page_of(*cursor, outcome);
   };
-  submit_for_backup(context, database, std::move(request), done);
+  submit_for_backup(context, std::move(request), std::move(then));
 }
 
-void reserve_in_database(ProcessContext& context, Database& database, Epoch epoch,
-                         const RpcDone& done) {
+void DatabaseStore::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {
   const sql::Parameter above = sql::bigint(static_cast<std::int64_t>(epoch));
-  submit_for_backup(context, database,
-                    {{{postgres::kLockEpochs}, {postgres::kReserveEpochs, {above}}}}, done);
+  submit_for_backup(context, {{{postgres::kLockEpochs}, {postgres::kReserveEpochs, {above}}}},
+                    std::move(then));
 }
 
-void import_into_database(ProcessContext& context, Database& database, const Term& records,
-                          bool overwrite, const RpcDone& done) {
+void DatabaseStore::import(ProcessContext& context, std::span<const BackupRecord> records,
+                           Overwrite overwrite, Answer then) {
+  if (!takes_side_rows_ && has_side_rows(records))
+    return enable_side_rows(context, [=, this, kept = std::vector(records.begin(), records.end())](
+                                         ProcessContext& in, const Term& result) {
+      if (result.is_atom("ok")) this->import(in, kept, overwrite, then);
+      else if (result[1].is_atom("no_side_rows"))
+        then(in, error_answer(binary(kBackupNeedsUpgrade)));
+      else then(in, result);
+    });
   postgres::Request request;
   std::vector<postgres::RowKey> keys;
-  for (const Term& record : records.elements()) {
-    const bool is_state = record.is_tuple(3);
-    const Term name = is_state ? tuple(record[1][0], record[1][1]) : tuple(record[1], record[2]);
-    const Term part = is_state && record[1].is_tuple(3) ? record[1][2] : Term();
-    const store::Key key = postgres::record_key(name, part);
+  for (const BackupRecord& record : records) {
+    const Term name = name_of(record.child);
+    const store::Key key = postgres::record_key(name, record.part);
     keys.push_back({key.name});
-    const postgres::Overwrite mode{overwrite};
+    const postgres::Overwrite mode{overwrite == Overwrite::yes};
     sql::Transaction statements =
-        is_state
-            ? postgres::import_state(key, external_form(name),
-                                     store::Value::of(external_form(record[2])), mode)
-            : postgres::import_spec(key.name, external_form(name), external_form(record[3]), mode);
+        record.kind == BackupRecord::Kind::state
+            ? postgres::import_state(key, external_form(name), record.value, mode, record.side_rows)
+            : postgres::import_spec(key.name, external_form(name), *record.value.bytes, mode);
     for (sql::Statement& each : statements) request.statements.push_back(std::move(each));
   }
-  request.conclude = [&database, keys](ProcessContext& in, const Outcome& outcome) {
-    database.refresh(in, keys);
+  request.conclude = [this, keys](ProcessContext& in, const Outcome& outcome) {
+    refresh(in, keys);
     std::size_t skipped = 0;
     for (std::size_t i = 0; i < outcome.results.size(); i += postgres::kStatementsOfAnImport)
       if (!postgres::is_imported(outcome.results.subspan(i))) ++skipped;
     return ok_answer(Term::unsigned_integer(skipped));
   };
-  submit_for_backup(context, database, std::move(request), done);
+  submit_for_backup(context, std::move(request), std::move(then));
 }
 
 }  // namespace supervisorring

@@ -1,0 +1,99 @@
+%% Side rows and backups, through the interface of cnode/persistence/store.h on both backends.
+-module(side_rows_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2, command/2]).
+-import(eventually, [eventually/3]).
+
+-define(ROWS, [{<<"b">>, 1798000000000, <<"changed">>}, {<<"c">>, -1, <<>>}]).
+
+suite() -> [{timetrap, {seconds, 60}}].
+
+all() -> [{group, embedded}, {group, postgres}].
+
+groups() ->
+    Cases = [rows_follow_their_state, a_backup_of_version_2_restores],
+    [{embedded, Cases}, {postgres, [postgres_waits_for_older_members | Cases]}].
+
+init_per_group(embedded, Config) -> start(embedded, [{mark, ring_cluster:mark()} | Config]);
+init_per_group(postgres, Config) ->
+    case postgres_kit:if_installed(Config) of
+        {skip, _} = Skip -> Skip;
+        _ ->
+            Mark = ring_cluster:mark(),
+            Server = postgres_kit:start("database"),
+            start(postgres_kit:url(Server), [{mark, Mark}, {server, Server} | Config])
+    end.
+
+end_per_group(_Group, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+
+start(Store, Config) ->
+    [Member] = dropin_kit:members(["a"], #{store => Store}),
+    server_kit:supervise(Member, [{name, pool}]),
+    [{member, Member} | Config].
+
+init_per_testcase(_Case, Config) ->
+    {ok, _} = on(Config, fun() -> supervisorring:start_child(pool, saving_child:spec(1)) end),
+    Config.
+
+end_per_testcase(_Case, Config) -> remove(Config).
+
+rows_follow_their_state(Config) ->
+    ok = commit(Config, {[], [{<<"a">>, 0, <<"erased">>}, {<<"b">>, 0, <<"first">>}]}),
+    ok = commit(Config, {[<<"a">>], ?ROWS}),
+    ok = ask(Config, save_bytes, [deep_state()]),
+    await_rows(Config),
+    File = store_SUITE:file(Config, "rows.backup"),
+    {0, _} = ringnode(Config, ["backup", File]),
+    ok = commit(Config, {[<<"b">>], [{<<"d">>, 0, <<"later">>}]}),
+    {0, _} = ringnode(Config, ["restore", File]),
+    ?assertMatch({ok, {_, [{<<"c">>, _, _}, {<<"d">>, _, _}]}}, ask(Config, restore_bytes, [])),
+    {0, _} = ringnode(Config, ["restore", "--overwrite", File]),
+    await_rows(Config),
+    on(Config, fun() ->
+        {ok, [Record], _, _, _} = supervisorring:store({export, start}),
+        [begin
+             {error, Text} = supervisorring:store({import, [setelement(N, Record, Other)], true}),
+             ?assertMatch({_, _}, binary:match(Text, <<"wrong checksum">>))
+         end || {N, Other} <- [{2, {pool, 2}}, {3, term_to_binary(1)}, {4, tl(?ROWS)}]]
+    end).
+
+a_backup_of_version_2_restores(Config) ->
+    remove(Config),
+    ?assertMatch({0, _}, ringnode(Config, ["restore", store_SUITE:fixture("backup-2")])),
+    await_rows(Config).
+
+%% A member of 6ea0628 has a lease, and lacks the lock by which newer ones announce themselves.
+postgres_waits_for_older_members(Config) ->
+    Psql = fun(Query) -> postgres_servers_SUITE:psql(Config, Query) end,
+    "" = Psql("insert into members values (7, 'older', now() + interval '1 hour')"),
+    ?assertEqual({error, no_side_rows}, commit(Config, {[], ?ROWS})),
+    ?assertMatch({9, _}, ringnode(Config, ["restore", store_SUITE:fixture("backup-2")])),
+    ?assertEqual({ok, []}, ask(Config, restore_bytes, [])),
+    ?assertEqual(ok, commit(Config, {[], []})),
+    ?assertEqual("1", Psql("select version from supervisorring_store")),
+    "" = Psql("update members set expires = now() where id = 7"),
+    ?assertEqual(ok, commit(Config, {[], ?ROWS})),
+    ?assertEqual("2", Psql("select version from supervisorring_store")).
+
+%% The port program cannot decode it, which used to fail the backup.
+deep_state() -> <<131, (binary:copy(<<104, 1>>, 10100))/binary, 106>>.
+
+await_rows(Config) ->
+    eventually(fun() -> ask(Config, restore_bytes, []) end, {ok, {deep_state(), ?ROWS}}, 15000).
+
+commit(Config, Edits) -> ask(Config, commit_bytes, [term_to_binary(0), Edits]).
+
+ask(Config, Function, Args) ->
+    on(Config, fun() ->
+        eventually(fun() -> is_pid(supervisorring:whereis(pool, 1)) end, true, 15000),
+        supervisorring_member:request(Function, [pool, 1, holder, part | Args])
+    end).
+
+remove(Config) -> ok = on(Config, fun() -> supervisorring:remove_child(pool, 1) end).
+
+ringnode(Config, Args) -> command(maps:get(node, proplists:get_value(member, Config)), Args).
+
+on(Config, Fun) -> in(proplists:get_value(member, Config), Fun).

@@ -22,6 +22,7 @@ target_link_libraries(ringsim PRIVATE sr_sim)
 add_test(NAME ringsim COMMAND ringsim --seed 1 --seeds 200 --fresh)
 add_test(NAME ringsim_killed COMMAND ringsim --class killed --seeds 40)
 add_test(NAME ringsim_servers COMMAND ringsim --class servers --seed 1 --seeds 30 --fresh)
+add_test(NAME ringsim_deploys COMMAND ringsim --class deploys --seed 1 --seeds 30 --fresh)
 add_test(NAME ringsim_membership COMMAND ringsim --membership --nodes 40 --seeds 5)
 add_test(NAME ringsim_serverring COMMAND ringsim --serverring --seeds 100 --fresh)
 # A member that was not up yet acknowledged the deletion of a child that it had not heard of.

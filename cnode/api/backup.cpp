@@ -47,7 +47,7 @@ void import_records(ProcessContext& context, const BackupParts& parts, const Ter
 Term remove_by_force(ProcessContext& context, const BackupParts& parts, const Term& node) {
   if (!is_member_name(node)) return not_done("expected a node, got " + to_text(node, 100));
   if (parts.ring.is_up(node)) return not_done(to_text(node) + " is up");
-  parts.views.remove_voter(context, node);
+  if (const auto error = parts.views.remove_voter(context, node)) return not_done(error->text);
   parts.settings.nano_ring->remove_by_force(context, node);
   return atom("ok");
 }

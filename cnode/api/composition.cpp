@@ -5,6 +5,7 @@
 #include "api/api.h"
 #include "api/backup.h"
 #include "api/clear.h"
+#include "api/cluster_requests.h"
 #include "api/overview.h"
 #include "api/status.h"
 #include "beam/port_supervision.h"
@@ -21,6 +22,12 @@ namespace {
 
 constexpr std::size_t kMaxLeaveOptions = 8;
 constexpr std::chrono::milliseconds kLongestLeave = std::chrono::hours(24);
+
+// The children that a restarted port program adopts must not stop before the views have spoken.
+MembershipConfig with_first_majority(MembershipConfig ring) {
+  if (ring.resume) ring.majority = Majority::present;
+  return ring;
+}
 
 }  // namespace
 
@@ -58,7 +65,7 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
       config(std::move(given)),
       view(config.ring.self, config.rings),
       supervision(node, view, registry, runtime, top(), config.database),
-      nano_ring(config.ring, view, hooks()),
+      nano_ring(with_first_majority(config.ring), view, hooks()),
       serverrings(runtime, std::move(config.serverrings)) {
   if (config.max_concurrent_starts > 0)
     supervision.state()->settings.max_starts = config.max_concurrent_starts;
@@ -69,12 +76,13 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
   supervision.state()->weights.set_own(config.weight);
   supervision.state()->settings.partitions = config.ring.partitions;
   supervision.state()->settings.cluster_size = config.cluster_size;
+  supervision.state()->settings.awaits_bootstrap = config.awaits_bootstrap;
   supervision.state()->connected.set_mode(config.join_mode);
   supervision.state()->settings.nano_ring = &nano_ring;
   ViewRecord views = config.views.value_or(ViewRecord{});
   // A member without a ring file is new to whichever ring it joins. Its epochs still grow.
   if (!config.ring.ring_file) views.voters = {}, views.installed = ViewNumber::none;
-  supervision.state()->views.set_record(std::move(views));
+  supervision.state()->views.set_record(std::move(views), config.directory);
   start_maps();
   supervision.state()->faults.start(std::move(config.crashes));
   supervision.state()->topics.push_back(&nano_ring);
@@ -185,6 +193,7 @@ void Composition::Impl::define_functions() {
   SupervisionState& all = *supervision.state();
   define_api(node, supervision.state());
   define_backup(node, {all.ring, all.settings, all.views, all.stores});
+  define_cluster_requests(node, all.views, nano_ring, all.merge.states());
   define_clear(node, all.settings, all.ring, all.views, all.connected, all.stores);
   node.define_function(
       "supervisorring", "join_connected", 0,

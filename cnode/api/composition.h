@@ -13,6 +13,7 @@
 #include "member/requests.h"
 #include "member/supervisor_definition.h"
 #include "node/node.h"
+#include "ownership/view_record.h"
 #include "persistence/database.h"
 #include "persistence/replicated_lists.h"
 #include "placement/child_faults.h"
@@ -30,6 +31,7 @@ struct CompositionConfig {
   MembershipConfig ring;
   JoinMode join_mode = JoinMode::listed;
   std::size_t cluster_size = 0;  // as expected by the user; 0: unknown
+  bool awaits_bootstrap = false;
   bool force = false;
   bool published = false;
   std::vector<std::function<void(const RingChange&)>> on_ring_change;
@@ -58,6 +60,7 @@ struct CompositionConfig {
   DatabaseOptions database;  // it takes the place of both maps
   // What the file `views` holds.
   std::optional<ViewRecord> views;
+  DirectoryId directory = DirectoryId::unknown;
   std::vector<ChildFault> crashes;  // what the file `crash` holds
   // Members of GenServerrings, as Serverrings has them.
   std::vector<Worker> serverrings;

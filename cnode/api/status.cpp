@@ -119,6 +119,11 @@ Term saved_of(const store::Replica& replica) {
                     {atom("damage"), binary(replica.corruption().value_or(damage))}});
 }
 
+// It is text, since JSON numbers have only 53 bits.
+std::string cluster_text(ClusterId cluster) {
+  return cluster == ClusterId::none ? "" : std::to_string(static_cast<std::int64_t>(cluster));
+}
+
 Term catching_up(const SupervisionState& state) {
   if (!state.views.is_catching_up()) return atom("false");
   const auto progress = state.stores.records.progress();
@@ -178,6 +183,11 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
        {atom("view"), to_term(state.views.view() ? state.views.view()->number : ViewNumber::none)},
        {atom("voters"), to_term(state.views.voters().changing() ? state.views.voters().previous
                                                                 : state.views.voters().current)},
+       {atom("cluster"), binary(cluster_text(state.views.claim().cluster))},
+       {atom("awaits_vote"), Term::boolean(state.views.view() && state.views.voters().exist() &&
+                                           !state.views.core()->is_admitted())},
+       {atom("displaced"), Term::boolean(state.merge.states().has_displaced())},
+       {atom("unavailable"), binary(state.availability.why_not(context.time().now))},
        {atom("store"), atom(state.stores.database             ? "postgres"
                             : state.stores.records.has_disk() ? "embedded"
                                                               : "memory")},

@@ -24,6 +24,9 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 //                       progress => binary(), pending => [{Id, Text}],
 //                       restarting, quarantined,  how many children cannot start
 //                       failures => [map()]}],    see supervision/failing_children.h
+//     unavailable => binary(),     why no call is served, see placement/availability.h
+//     awaits_vote => boolean(),    see Views::is_admitted()
+//     cluster => binary(), displaced => boolean(),  see persistence/foreign_states.h
 //     store => embedded | memory | postgres,
 //     saved => #{states, bytes, damaged, repaired, damage},  the embedded store
 //     catching_up => false | #{copied, total, note},

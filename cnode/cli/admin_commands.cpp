@@ -212,8 +212,14 @@ ExitStatus remove(const AdminOptions& options, const std::string& member, Force 
     const Term* const nodes = field(*status, key);
     return nodes && nodes->is_list() && std::ranges::count(nodes->elements(), atom(member)) > 0;
   };
-  if (!lists("members") && !(force == Force::yes && lists("voters")))
-    return fail({ExitStatus::usage, member + " is no member of the ring of " + options.name});
+  if (!lists("members") && !(force == Force::yes && lists("voters"))) {
+    const auto departed = client.rpc("supervisorring", "cluster",
+                                     {tuple(atom("has_departed"), atom(member))}, options.timeout);
+    if (!departed || !departed->is_atom("true"))
+      return fail({ExitStatus::usage, member + " is no member of the ring of " + options.name});
+    out << member << " is removed from the ring already\n";
+    return ExitStatus::ok;
+  }
   if (lists("up"))
     return fail({ExitStatus::usage, member + " is up: ringnode leave --forget --name " + member +
                                         " takes it out, and its children move"});

@@ -12,6 +12,7 @@
 #include "cli/admin_commands.h"
 #include "cli/backup_commands.h"
 #include "cli/child_commands.h"
+#include "cli/cluster_commands.h"
 #include "cli/place_command.h"
 #include "cli/run_command.h"
 #include "io/port_program.h"
@@ -123,12 +124,21 @@ CLI::Option* add_leave_timeout(CLI::App& command, std::chrono::milliseconds& tim
       ->check(CLI::Range(0, 86'400'000));
 }
 
-void add_partitions(CLI::App& command, std::string& partitions) {
+void add_partitions(CLI::App& command, CNodeOptions& options) {
   command
-      .add_option("--partitions", partitions,
+      .add_option("--partitions", options.partitions,
                   "network partition policy, the same on all members: with keep-all (the default) "
                   "each side runs all children, and with quorum a minority stops")
       ->check(CLI::IsMember({"keep-all", "quorum"}));
+  command
+      .add_option("--cluster-size", options.cluster_size,
+                  "under quorum, the least number of voters (default: as other members say, or 3)")
+      ->check(CLI::Range(1, 4096));
+  command
+      .add_option(
+          "--bootstrap", options.bootstrap,
+          "with manual, empty nodes found a cluster only by ringnode bootstrap (default: auto)")
+      ->check(CLI::IsMember({"auto", "manual"}));
 }
 
 void add_store(CLI::App& command, CNodeOptions& options) {
@@ -222,7 +232,7 @@ CLI::App* add_run(CLI::App& app, RunOptions& options) {
   add_leave_timeout(*run, node.leave_timeout);
   add_forget_names(*run, node.forget_names_after);
   add_max_concurrent_starts(*run, node.max_concurrent_starts);
-  add_partitions(*run, node.partitions);
+  add_partitions(*run, node);
   add_store(*run, node);
   add_weight(*run, node.weight);
   add_http(*run, node.http);
@@ -251,12 +261,11 @@ CLI::App* add_port(CLI::App& app, PortOptions& options) {
   port->add_flag("--join-connected", options.join_connected, "join the connected nodes");
   port->add_flag("--hidden", options.hidden,
                  "the BEAM is hidden, so connected nodes do not join it");
-  port->add_option("--cluster-size", options.cluster_size, "the expected number of nodes");
   add_migrate_timeout(*port, options.migrate_timeout);
   add_leave_timeout(*port, options.leave_timeout);
   add_forget_names(*port, options.forget_names_after);
   add_max_concurrent_starts(*port, options.max_concurrent_starts);
-  add_partitions(*port, options.partitions);
+  add_partitions(*port, options);
   add_store(*port, options);
   add_weight(*port, options.weight);
   add_http(*port, options.http);
@@ -364,6 +373,18 @@ CLI::App* add_restore(CLI::App& app, BackupOptions& options) {
   return restore;
 }
 
+CLI::App* add_displaced(CLI::App& app, DisplacedOptions& options) {
+  CLI::App* command = app.add_subcommand(
+      "displaced", "list the states that a younger cluster held for ids of this one");
+  add_admin_flags(*command, options.node);
+  CLI::Option* const swap =
+      command->add_flag("--swap", options.swap, "exchange them with the states that are in use");
+  command->add_flag("--drop", options.drop, "delete them")->excludes(swap);
+  CLI::Option* const sup = command->add_option("Sup", options.supervisor, "only for one child");
+  sup->needs(command->add_option("Id", options.id, "its id, as the list shows it"));
+  return command;
+}
+
 int main_with(int argc, char** argv) {
   CLI::App app{"A C++ node of an Erlang cluster: joins the ring, runs its share of the children.",
                "ringnode"};
@@ -433,6 +454,12 @@ int main_with(int argc, char** argv) {
   remove_command->add_flag("--force", by_force,
                            "also without a quorum. Updates that only the removed members have are "
                            "lost, and if they still run, children run twice");
+  AdminOptions bootstrap_options;
+  CLI::App* bootstrap_command =
+      app.add_subcommand("bootstrap", "found a cluster with this node and those connected to it");
+  add_admin_flags(*bootstrap_command, bootstrap_options);
+  DisplacedOptions displaced_options;
+  const CLI::App* displaced_command = add_displaced(app, displaced_options);
   BackupOptions backup_options;
   const CLI::App* backup_command = add_backup(app, backup_options);
   const CLI::App* restore_command = add_restore(app, backup_options);
@@ -479,6 +506,8 @@ int main_with(int argc, char** argv) {
                        plan_options.as_term, std::cout, std::cerr));
   if (*remove_command)
     return to_int(remove(remove_options, removed, Force{by_force}, std::cout, std::cerr));
+  if (*bootstrap_command) return to_int(bootstrap(bootstrap_options, std::cout, std::cerr));
+  if (*displaced_command) return to_int(displaced(displaced_options, std::cout, std::cerr));
   if (*backup_command)
     return to_int(backup(backup_options.node, backup_options.path, std::cout, std::cerr));
   if (*restore_command)

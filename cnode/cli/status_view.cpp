@@ -93,7 +93,11 @@ std::string head(const Term& status) {
   if (minority) text += ", IN A MINORITY: nothing runs here";
   else if (unsettled && cannot_run.empty()) text += ", NOT SETTLED: no child is started yet";
   text += "\n";
+  if (const std::string why = text_of(status, "unavailable", ""); !why.empty())
+    text += "NO CALL IS SERVED: " + why + "\n";
   text += guarantees(status);
+  if (is_true(status, "displaced"))
+    text += "DISPLACED STATES of another cluster are kept: see ringnode displaced\n";
   const Term* drain = field(status, "drain");
   if (drain != nullptr && is_true(*drain, "self")) {
     const std::string rate = text_of(*drain, "rate", "none");

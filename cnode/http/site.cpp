@@ -16,9 +16,17 @@ constexpr const char* kPaths =
     "there are /, /health/live, /health/ready, /metrics, /status, /state, /child, /children and "
     "/plan\n";
 
-bool is_true(const Term& map, const char* key) {
+bool has_atom(const Term& map, const char* key, const char* name) {
   const auto value = map.find(atom(key));
-  return value && value->is_atom("true");
+  return value && value->is_atom(name);
+}
+
+bool is_true(const Term& map, const char* key) { return has_atom(map, key, "true"); }
+
+// Until then its copy does not count, so the ring cannot do without another voter.
+bool awaits_vote(const Term& status) {
+  return is_true(status, "awaits_vote") ||
+         (has_atom(status, "partitions", "quorum") && has_atom(status, "guarantees", "pending"));
 }
 
 std::string decode(std::string_view text) {
@@ -92,19 +100,18 @@ std::string why_not_ready(const Term& status) {
   if (is_true(status, "leaving")) return "the node leaves the ring";
   if (const auto drain = status.find(atom("drain")); drain && is_true(*drain, "self"))
     return "the node is drained";
-  if (is_true(status, "minority")) return "the node is in a minority, and runs no children";
-  if (const auto why = status.find(atom("cannot_run")); !is_true(status, "settled"))
-    return why && !text_of(*why).empty() ? "the node stands aside: " + text_of(*why)
-                                         : "the node does not know the ring yet";
+  const Term* const cause = status.find("unavailable");
+  const std::string unavailable = cause ? text_of(*cause) : "";
+  if (is_true(status, "minority"))
+    return "the node is in a minority, and runs no children" + (cause ? ": " + unavailable : "");
+  if (const auto why = status.find(atom("cannot_run")); !is_true(status, "settled")) {
+    if (why && !text_of(*why).empty()) return "the node stands aside: " + text_of(*why);
+    return unavailable.empty() ? "the node does not know the ring yet" : unavailable;
+  }
   if (const auto copy = status.find(atom("catching_up")); copy && copy->is_map())
     return "the node is catching up: " + text_of(copy->at("note"));
-  const auto is = [&](const char* key, const char* value) {
-    const auto found = status.find(atom(key));
-    return found && found->is_atom(value);
-  };
-  // Until then its copy does not count, so the ring cannot do without another voter.
-  if (is("partitions", "quorum") && is("guarantees", "pending"))
-    return "the voters have not admitted the node to a view yet";
+  if (!unavailable.empty()) return unavailable;
+  if (awaits_vote(status)) return "the voters have not admitted the node yet";
   const auto supervisors = status.find(atom("supervisors"));
   for (const Term& sup : supervisors ? supervisors->elements() : std::span<const Term>())
     if (const auto state = sup.find(atom("state")); state && !state->is_atom("running"))

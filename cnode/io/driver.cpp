@@ -18,7 +18,7 @@
 #include "io/listener.h"
 #include "io/port_stream.h"
 #include "io/tcp_connection.h"
-#include "ownership/view.h"
+#include "ownership/view_record.h"
 
 namespace supervisorring {
 namespace {

@@ -1,5 +1,8 @@
 #include "io/kept_ring.h"
 
+#include <fcntl.h>
+#include <sys/stat.h>
+
 #include <cstdio>
 #include <filesystem>
 
@@ -24,6 +27,19 @@ Result<std::optional<Parsed>> read_one(const DataDirectory& directory, const std
   warnings.push_back(directory.path() + "/" + name + " cannot be understood and is kept as " +
                      *aside + ": " + parsed.error());
   return std::optional<Parsed>();
+}
+
+// The lock file is never replaced, so its inode and birth time stay while it is on its file system.
+DirectoryId identity_of(const DataDirectory& directory) {
+  struct statx lock {};
+  const std::string path = directory.path() + "/lock";
+  if (::statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_BTIME, &lock) != 0)
+    return DirectoryId::unknown;
+  std::string text = std::to_string(lock.stx_ino);
+  if ((lock.stx_mask & STATX_BTIME) != 0)
+    text +=
+        " " + std::to_string(lock.stx_btime.tv_sec) + " " + std::to_string(lock.stx_btime.tv_nsec);
+  return DirectoryId{static_cast<std::int64_t>(store::checksum_of(text))};
 }
 
 MapFile::OrFailure<KeptMap> open_map(const DataDirectory& directory) {
@@ -120,6 +136,7 @@ Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps,
   auto views = read_one<ViewRecord>(directory, kViewFileName, read_view_file, kept.warnings);
   if (!views) return Error{views.error()};
   kept.views = std::move(*views);
+  kept.directory = identity_of(directory);
   auto crashes =
       read_one<std::vector<ChildFault>>(directory, kCrashFileName, read_crash_file, kept.warnings);
   if (!crashes) return Error{crashes.error()};

@@ -13,7 +13,7 @@
 #include "io/data_directory.h"
 #include "io/map_file.h"
 #include "io/state_file.h"
-#include "ownership/view.h"
+#include "ownership/view_record.h"
 #include "placement/child_faults.h"
 #include "ring/ring_file.h"
 #include "supervisorring/worker.h"
@@ -29,6 +29,7 @@ struct KeptRing {
   std::optional<RingFile> ring;
   std::optional<RingFacts> facts;
   std::optional<ViewRecord> views;
+  DirectoryId directory = DirectoryId::unknown;
   std::vector<ChildFault> crashes;
   KeptMap children;
   std::unique_ptr<StateFile> states;  // null: they are not kept here

@@ -30,6 +30,11 @@ std::uint64_t system_random() {
 }
 
 std::optional<Error> check_store(const CNodeOptions& options) {
+  if (options.bootstrap != "auto" && options.bootstrap != "manual")
+    return Error{"bootstrap: expected auto or manual, got " + options.bootstrap};
+  if (options.bootstrap == "manual" && options.partitions != "quorum")
+    return Error{
+        "bootstrap manual needs partitions quorum, since any node may run alone otherwise"};
   if (options.store == "embedded" || options.store == "memory") return std::nullopt;
   if (!is_postgres_url(options.store)) {
     const bool is_word = options.store.find_first_of(":=@/ ") == std::string::npos;
@@ -69,6 +74,9 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.children_disk = list_.get();
   composition.states_disk = states_.get();
   composition.views = std::move(kept.views);
+  composition.directory = kept.directory;
+  if (options.partitions == "quorum") composition.cluster_size = options.cluster_size;
+  composition.awaits_bootstrap = options.bootstrap == "manual";
   composition.crashes = std::move(kept.crashes);
   composition.migrate_timeout = options.migrate_timeout;
   composition.leave_timeout = options.leave_timeout;

@@ -96,7 +96,6 @@ CompositionConfig composition_config(std::shared_ptr<const PortAttach> attach,
   CompositionConfig config;
   if (options.join_connected) config.join_mode = JoinMode::connected;
   if (options.hidden) config.join_mode = JoinMode::hidden;
-  if (options.partitions == "quorum") config.cluster_size = options.cluster_size;
   config.ring.looks_up = config.join_mode == JoinMode::connected;
   config.ring.self = attach->node;
   config.ring.join = attach->join;

@@ -18,7 +18,6 @@ struct PortOptions : CNodeOptions {
   std::vector<std::string> workers;  // shared objects with native children
   bool join_connected = false;
   bool hidden = false;  // the BEAM is a hidden node
-  unsigned cluster_size = 0;
 };
 
 // Blocks until the node has ended.

@@ -8,6 +8,13 @@
 
 namespace supervisorring {
 
+// Whether another member's data belongs to the cluster of this one.
+enum class Kinship : std::uint8_t {
+  same,
+  undecided,  // this member has no cluster yet
+  foreign,
+};
+
 class CurrentView {
  public:
   virtual ~CurrentView() = default;
@@ -18,6 +25,7 @@ class CurrentView {
   // A legacy member is up, or one of a release that knows no views.
   virtual bool has_older_members() const = 0;
   virtual bool knows_views(const Term& node) const = 0;
+  virtual Kinship kinship_of(const Term& node) const = 0;
 
   // Asks for a view with a higher number. Any process of the node may call it.
   virtual void renew(ProcessContext&) = 0;

@@ -237,6 +237,22 @@ void NanoRing::remove_by_force(ProcessContext& from, const Term& node) {
   input(from, [node](Membership& core, Time now) { core.remove_member(node, now); });
 }
 
+void NanoRing::forget_departed(ProcessContext& from, std::vector<Term> names) {
+  input(from, [names = std::move(names)](Membership& core, Time now) {
+    core.forget_departed(names, now);
+  });
+}
+
+void NanoRing::majority_is(ProcessContext& from, Majority majority) {
+  input(from, [majority](Membership& core, Time) { core.majority_is(majority); });
+}
+
+void NanoRing::found(ProcessContext& from) {
+  input(from, [](Membership& core, Time now) { core.found(now); });
+}
+
+bool NanoRing::looks_up() const { return shared_->config.looks_up; }
+
 void NanoRing::looked_up(ProcessContext& from, std::vector<Term> members) {
   std::ranges::copy(shared_->config.join, std::back_inserter(members));
   input(from, [members = std::move(members)](Membership& core, Time now) {
@@ -271,6 +287,10 @@ std::optional<Result<bool>> NanoRing::handle(ProcessContext& from, const Term& n
     const auto news = parse_news(body, latest_at(from.time().wall));
     if (!news) return Error{news.error()};
     input(from, [=](Membership& core, Time now) { core.handle_news(node, *news, now); });
+    return true;
+  }
+  if (body.is_tagged("departed", 2) && body[1].is_proper_list()) {
+    forget_departed(from, {body[1].elements().begin(), body[1].elements().end()});
     return true;
   }
   if (body.is_tagged("digest", 4)) {

@@ -66,12 +66,18 @@ class NanoRing : public PeerTopic {
   void leave(ProcessContext&, Membership::Forget);
   // As del_node, but also in a minority.
   void remove_by_force(ProcessContext&, const Term& node);
+  // These are inputs of Membership.
+  void forget_departed(ProcessContext&, std::vector<Term> names);
+  void majority_is(ProcessContext&, Majority);
+  void found(ProcessContext&);
+  // It finds the others by DNS or by their connections.
+  bool looks_up() const;
   // --join dns: as Membership has it. The node has started.
   void looked_up(ProcessContext&, std::vector<Term> members);
   // `answer`: what the node of a supervisor's definition says to erlang:term_to_binary(a). Its hash
   // format counts while nothing better is known and no child runs.
   void hint_format(ProcessContext&, const CallResult&);
-  // Members of ours exchange {news, ...} and {digest, ...}.
+  // Members of ours exchange {news, ...}, {digest, ...} and {departed, ...}.
   Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   // This member leaves for good.

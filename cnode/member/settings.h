@@ -18,6 +18,7 @@ struct MemberSettings {
   Duration migrate_timeout = kMigrateTimeout;
   PartitionPolicy partitions = PartitionPolicy::keep_all;
   std::size_t cluster_size = 0;   // as expected by the user; 0: unknown
+  bool awaits_bootstrap = false;  // only an operator founds a cluster
   Host* host = &c_node_host();    // not owned
   NanoRing* nano_ring = nullptr;  // not owned. Null: the node has no ring of its own
 };

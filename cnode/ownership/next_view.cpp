@@ -1,20 +1,26 @@
 #include "ownership/next_view.h"
 
 #include <algorithm>
-#include <tuple>
+#include <utility>
 
 #include "crdt/mutation.h"
+#include "ownership/autopilot.h"
 
 namespace supervisorring {
 
 namespace {
 
-template <class Predicate>
-NodeSet members_where(const Promises& promises, Predicate holds) {
-  NodeSet nodes;
-  for (const auto& [node, promise] : promises)
-    if (holds(promise)) nodes.insert(nodes.end(), node);
-  return nodes;
+constexpr const char* kStartOrRemove =
+    ", or use ringnode remove --force on those that are lost for good";
+
+std::string listing(const NodeSet& nodes) { return to_text(to_term(nodes), 300); }
+
+NodeSet absent_voters(const Voters& voters, const NodeSet& members) {
+  NodeSet absent;
+  for (const NodeSet* set : {&voters.current, &voters.previous})
+    for (const Term& voter : *set)
+      if (!members.contains(voter)) absent.insert(voter);
+  return absent;
 }
 
 // Where rings have merged, the one with the most voters goes on.
@@ -33,8 +39,7 @@ Voters latest_voters(const Promises& promises) {
 // members of a view, which has a member in every quorum, or on the disks of a majority.
 bool has_all_writes(const Promises& promises, const Voters& voters, const NodeSet& unsure) {
   // A change may begin before its members have caught up with what the previous set acknowledged.
-  const Voters previous{voters.ring, voters.stamp, voters.previous, {}};
-  if (!voters.has_quorum(unsure) && !previous.has_quorum(unsure)) return true;
+  if (!voters.has_quorum(unsure) && !voters.has_previous_quorum(unsure)) return true;
   const auto recorded = [&](const Promise& promise) { return promise.voters.ring == voters.ring; };
   ViewNumber last = ViewNumber::none, complete = ViewNumber::none;
   for (const auto& [node, promise] : promises) {
@@ -45,20 +50,17 @@ bool has_all_writes(const Promises& promises, const Voters& voters, const NodeSe
   return complete >= last && voters.has_quorum(members_where(promises, recorded));
 }
 
-std::optional<Error> check_quorum(const Promises& promises, const Voters& voters,
+// A doubtful member vouches for as little as one that has lost its disk.
+std::optional<Error> check_quorum(Promises promises, const NodeSet& doubtful, const Voters& voters,
                                   std::vector<std::string>& warnings) {
-  const NodeSet members = members_where(promises, [](const Promise&) { return true; });
+  for (const Term& node : doubtful) promises.at(node) = {};
+  const NodeSet members = members_of(promises);
   if (!voters.has_quorum(members) && mutated(Mutation::no_quorum)) return std::nullopt;
-  if (!voters.has_quorum(members))
-    return Error{to_text(to_term(members), 300) + " are no quorum of the voters " +
-                 to_text(to_term(voters.current), 300)};
+  if (!voters.has_quorum(members)) return Error{too_few_voters(voters, members)};
   const NodeSet wiped = members_where(promises, [&](const Promise& promise) {
     return promise.complete == ViewNumber::none || promise.voters.ring != voters.ring;
   });
-  NodeSet absent;
-  for (const NodeSet* set : {&voters.current, &voters.previous})
-    for (const Term& voter : *set)
-      if (!members.contains(voter)) absent.insert(voter);
+  const NodeSet absent = absent_voters(voters, members);
   NodeSet unsure = absent;
   unsure.insert(wiped.begin(), wiped.end());
   if (has_all_writes(promises, voters, unsure)) return std::nullopt;
@@ -66,30 +68,92 @@ std::optional<Error> check_quorum(const Promises& promises, const Voters& voters
   const NodeSet intact = members_where(
       promises, [&](const Promise& promise) { return promise.voters.ring == voters.ring; });
   if (!absent.empty() && (!voters.has_quorum(wiped) || !voters.has_quorum(intact)))
-    return Error{"the latest checkpoints may be only on " + to_text(to_term(absent), 300)};
-  warnings.push_back("a quorum of the voters has restarted (" + to_text(to_term(wiped), 300) +
+    return Error{"the latest checkpoints may be only on " + listing(absent) + "; start them" +
+                 kStartOrRemove};
+  warnings.push_back("a quorum of the voters has restarted (" + listing(wiped) +
                      "): children go on from the newest checkpoints that the members have");
   return std::nullopt;
 }
 
+// If the last voter is removed, the members vote from now on.
+void force_out(Voters& voters, const Promises& promises, std::vector<std::string>& warnings) {
+  for (const auto& [member, promise] : promises)
+    for (const Term& node : promise.forced_out) {
+      if (promises.contains(node) || !voters.includes(node)) continue;
+      voters.current.erase(node), voters.previous.erase(node);
+      voters.tie_breaker = voters.previous_tie_breaker = Term();
+      warnings.push_back(to_text(node, 100) +
+                         " is no voter any more, by force: the guarantees of quorum do not "
+                         "cover what it has acknowledged, or does if it still runs");
+    }
+  if (voters.current.empty()) voters.current = members_of(promises);
+}
+
 // A change is over when the members have caught up and synced in a view that had both sets.
-Voters changed_voters(Voters voters, ViewNumber number, const Promises& promises,
-                      const ViewRules& rules) {
-  if (voters.changing()) {
-    NodeSet caught_up = members_where(promises, [&](const Promise& promise) {
-      return promise.voters == voters && promise.complete >= voters.stamp;
-    });
-    std::erase_if(caught_up, [&](const Term& node) { return !rules.synced.contains(node); });
-    if (rules.last == voters.stamp && voters.has_quorum(caught_up)) voters.previous.clear();
-    voters.stamp = number;
-    return voters;
-  }
-  const NodeSet staying = members_where(promises, [](const Promise& p) { return !p.retires; });
-  const NodeSet retiring = members_where(promises, [](const Promise& p) { return p.retires; });
-  const Voters joint{voters.ring, number,
-                     next_voters(voters.current, staying, retiring, rules.nodes), voters.current};
-  const NodeSet members = members_where(promises, [](const Promise&) { return true; });
-  return joint.current != voters.current && joint.has_quorum(members) ? joint : voters;
+bool is_change_over(const Voters& voters, const Promises& promises, const ViewRules& rules) {
+  NodeSet caught_up = members_where(promises, [&](const Promise& promise) {
+    return promise.voters.names_only() == voters.names_only() && promise.complete >= voters.stamp;
+  });
+  std::erase_if(caught_up, [&](const Term& node) { return !rules.synced.contains(node); });
+  return rules.last == voters.stamp && voters.has_quorum(caught_up);
+}
+
+// The view that ends a change begins the next. So voters that are not changing are as wanted.
+Result<Voters> continued_voters(Voters voters, const Promises& promises, const ViewRules& rules,
+                                std::vector<std::string>& warnings) {
+  const NodeSet doubtful = follow_renames(voters, promises);
+  force_out(voters, promises, warnings);
+  if (auto error = check_quorum(promises, doubtful, voters, warnings)) return *error;
+  const NodeSet foreign = members_where(promises, [&](const Promise& promise) {
+    return promise.voters.exist() && promise.voters.ring != voters.ring;
+  });
+  if (!foreign.empty())
+    warnings.push_back(listing(foreign) +
+                       " come from another ring: the guarantees of quorum do "
+                       "not cover children that ran in both");
+  if (voters.changing() && !is_change_over(voters, promises, rules)) return voters;
+  voters.previous.clear();
+  voters.previous_tie_breaker = Term();
+  record_replicas(voters, promises);
+  return next_change(voters, intentions_of(promises), rules.removed).value_or(voters);
+}
+
+Result<Voters> founded_voters(Founding founding, const Promises& promises, const ViewRules& rules) {
+  if (founding == Founding::manual)
+    return Error{
+        "no cluster has been founded; connect this node to one, or run ringnode bootstrap"};
+  if (founding == Founding::forbidden)
+    return Error{
+        "no voter of this cluster is up; start the voters, or run ringnode bootstrap if "
+        "all are lost for good"};
+  const NodeSet members = members_of(promises);
+  const Voters voters{rules.new_ring, {}, founding == Founding::ordered ? members : rules.nodes};
+  if (voters.has_quorum(members)) return voters;
+  return Error{"a quorum of " + listing(rules.nodes) +
+               " has to found the ring; start more of "
+               "them, or run ringnode bootstrap"};
+}
+
+Result<Voters> next_voters(const Voters& before, ViewNumber number, const Promises& promises,
+                           const ViewRules& rules, std::vector<std::string>& warnings) {
+  const auto any = [&](const auto& holds) { return !members_where(promises, holds).empty(); };
+  Founding founding = Founding::allowed;
+  for (const auto& [node, promise] : promises) founding = std::max(founding, promise.founding);
+  auto voters = before.exist() ? continued_voters(before, promises, rules, warnings)
+                               : founded_voters(founding, promises, rules);
+  if (!voters) return voters;
+  // Until a view has been active, the voters may be those of a founding that did not complete.
+  const bool is_trusted = founding == Founding::ordered || any([](const Promise& each) {
+                            return each.complete != ViewNumber::none || !each.forced_out.empty();
+                          });
+  if (const std::size_t size = cluster_size_of(promises);
+      !is_trusted && 2 * promises.size() <= size)
+    return Error{too_few_nodes(promises.size(), size)};
+  record_replicas(*voters, promises);
+  if (any([](const Promise& each) { return each.replica == ReplicaId::none; }))
+    *voters = voters->names_only();
+  voters->stamp = number;
+  return voters;
 }
 
 // Returns null if those who installed the last view have all forgotten who was in it.
@@ -106,43 +170,27 @@ const View* last_view(const Promises& promises, std::int64_t ring) {
 
 }  // namespace
 
-NodeSet next_voters(const NodeSet& voters, const NodeSet& staying, const NodeSet& retiring,
-                    const NodeSet& nodes) {
-  NodeSet next = voters;
-  for (const Term& node : staying)
-    if (nodes.contains(node) && next.insert(node).second) return next;
-  for (const Term& voter : voters) {
-    const bool removed = !nodes.contains(voter) && !staying.contains(voter);
-    if (voters.size() == 1 || !(removed || retiring.contains(voter))) continue;
-    next.erase(voter);
-    break;
-  }
-  return next;
+std::string too_few_nodes(std::size_t up, std::size_t cluster_size) {
+  return std::to_string(up) + " of " + std::to_string(cluster_size) + " nodes " +
+         (up == 1 ? "is" : "are") + " up, which is no quorum; connect " +
+         std::to_string(cluster_size / 2 + 1 - up) + " more or set cluster_size";
+}
+
+std::string too_few_voters(const Voters& voters, const NodeSet& up) {
+  const NodeSet absent = absent_voters(voters, up);
+  const std::size_t all = absent_voters(voters, {}).size(), present = all - absent.size();
+  return std::to_string(present) + " of " + std::to_string(all) + " voters " +
+         (present == 1 ? "is" : "are") + " up, which is no quorum; start or reconnect " +
+         listing(absent) + kStartOrRemove;
 }
 
 Result<NextView> next_view(ViewNumber number, const Promises& promises, const ViewRules& rules) {
   NextView next{{number}, {}};
-  // Until a view has been active, the voters may be those of a founding that did not complete.
-  const bool was_active = std::ranges::any_of(
-      promises, [](const auto& each) { return each.second.complete != ViewNumber::none; });
-  if (rules.quorum && !was_active && 2 * promises.size() <= rules.cluster_size)
-    return Error{"more than half of the " + std::to_string(rules.cluster_size) +
-                 " nodes of cluster_size have to be up"};
-  Voters before = rules.quorum ? latest_voters(promises) : Voters{};
-  if (before.exist()) {
-    if (auto error = check_quorum(promises, before, next.warnings)) return *error;
-    next.view.voters = changed_voters(before, number, promises, rules);
-    const NodeSet foreign = members_where(promises, [&](const Promise& promise) {
-      return promise.voters.exist() && promise.voters.ring != before.ring;
-    });
-    if (!foreign.empty())
-      next.warnings.push_back(to_text(to_term(foreign), 300) +
-                              " come from another ring: the guarantees of quorum do not cover "
-                              "children that ran in both");
-  } else if (rules.quorum) {
-    next.view.voters = {rules.new_ring, number, rules.nodes, {}};
-    if (!next.view.voters.has_quorum(members_where(promises, [](const auto&) { return true; })))
-      return Error{"a quorum of " + to_text(to_term(rules.nodes), 300) + " has to found the ring"};
+  const Voters before = rules.quorum ? latest_voters(promises) : Voters{};
+  if (rules.quorum) {
+    auto voters = next_voters(before, number, promises, rules, next.warnings);
+    if (!voters) return Error{voters.error()};
+    next.view.voters = std::move(*voters);
   }
   const View* const last = last_view(promises, before.ring);
   for (const auto& [node, promise] : promises) {
@@ -150,22 +198,6 @@ Result<NextView> next_view(ViewNumber number, const Promises& promises, const Vi
     next.view.members.push_back({node, was ? was->since : number, promise.seats});
   }
   return next;
-}
-
-Term to_term(const Promise& promise) {
-  return tuple(to_term(promise.installed), to_term(promise.complete),
-               promise.view ? to_term(*promise.view) : atom("none"), to_term(promise.voters),
-               to_term(promise.seats), Term::boolean(promise.retires));
-}
-
-Promise read_promise(const Term& term) {
-  if (!term.is_tuple(6)) throw BadTerm("expected a promise of six elements");
-  return {read_view_number(term[0]),
-          read_view_number(term[1]),
-          term[2].is_atom("none") ? std::nullopt : std::optional(read_view(term[2])),
-          read_voters(term[3]),
-          read_seats(term[4]),
-          term[5].is_atom("true")};
 }
 
 }  // namespace supervisorring

@@ -2,25 +2,22 @@
 
 #include <algorithm>
 
-#include "supervisorring/external_format.h"
-
 namespace supervisorring {
 
 namespace {
 
-constexpr std::int64_t kViewFileVersion = 1;
 constexpr std::int64_t kMaxSeats = 16;
 
 void expect_shape(bool holds, const char* what) {
   if (!holds) throw BadTerm(std::string("expected ") + what);
 }
 
-bool is_quorum_of(const NodeSet& voters, const NodeSet& members) {
+bool is_quorum_of(const NodeSet& voters, const Term& tie_breaker, const NodeSet& members) {
   const auto present =
       std::ranges::count_if(voters, [&](const Term& voter) { return members.contains(voter); });
   const auto twice = 2 * static_cast<std::size_t>(present);
   if (twice != voters.size()) return twice > voters.size();
-  return !voters.empty() && members.contains(*voters.begin());
+  return !voters.empty() && members.contains(tie_breaker.is_nil() ? *voters.begin() : tie_breaker);
 }
 
 const Seats* seats_of(const View::Member& member, const Term& supervisor) {
@@ -31,7 +28,18 @@ const Seats* seats_of(const View::Member& member, const Term& supervisor) {
 }  // namespace
 
 bool Voters::has_quorum(const NodeSet& members) const {
-  return is_quorum_of(current, members) && (!changing() || is_quorum_of(previous, members));
+  return is_quorum_of(current, tie_breaker, members) &&
+         (!changing() || has_previous_quorum(members));
+}
+
+bool Voters::has_previous_quorum(const NodeSet& members) const {
+  return is_quorum_of(previous, previous_tie_breaker, members);
+}
+
+Term Voters::name_of(ReplicaId replica) const {
+  for (const auto& [name, each] : replicas)
+    if (each == replica) return name;
+  return {};
 }
 
 const View::Member* View::find(const Term& node) const {
@@ -71,8 +79,17 @@ Term to_term(const NodeSet& nodes) {
 }
 
 Term to_term(const Voters& voters) {
-  return tuple(integer(voters.ring), to_term(voters.stamp), to_term(voters.current),
-               to_term(voters.previous));
+  std::vector<Term> elements{integer(voters.ring), to_term(voters.stamp), to_term(voters.current),
+                             to_term(voters.previous)};
+  std::vector<Term> replicas;
+  replicas.reserve(voters.replicas.size());
+  for (const auto& [name, replica] : voters.replicas)
+    replicas.push_back(tuple(name, integer(static_cast<std::int64_t>(replica))));
+  if (!replicas.empty())
+    elements.push_back(tuple(Term::list(std::move(replicas)), voters.tie_breaker,
+                             voters.previous_tie_breaker,
+                             Term::unsigned_integer(voters.cluster_size)));
+  return Term::tuple(std::move(elements));
 }
 
 Term to_term(const std::vector<Seats>& all) {
@@ -106,9 +123,25 @@ NodeSet read_nodes(const Term& term) {
   return nodes;
 }
 
+std::size_t read_cluster_size(const Term& term) {
+  expect_shape(term.to_int64() >= 0, "a cluster size");
+  return static_cast<std::size_t>(term.to_int64());
+}
+
 Voters read_voters(const Term& term) {
-  expect_shape(term.is_tuple(4), "{Ring, Stamp, Voters, Previous}");
-  return {term[0].to_int64(), read_view_number(term[1]), read_nodes(term[2]), read_nodes(term[3])};
+  expect_shape(term.is_tuple(4) || (term.is_tuple(5) && term[4].is_tuple(4)),
+               "{Ring, Stamp, Voters, Previous, ...}");
+  Voters voters{term[0].to_int64(), read_view_number(term[1]), read_nodes(term[2]),
+                read_nodes(term[3])};
+  if (term.is_tuple(4)) return voters;
+  for (const Term& each : term[4][0].elements()) {
+    expect_shape(each.is_tuple(2) && each[0].is_atom(), "{Node, Replica}");
+    voters.replicas.emplace(each[0], ReplicaId{each[1].to_int64()});
+  }
+  voters.tie_breaker = term[4][1];
+  voters.previous_tie_breaker = term[4][2];
+  voters.cluster_size = read_cluster_size(term[4][3]);
+  return voters;
 }
 
 std::vector<Seats> read_seats(const Term& term) {
@@ -132,29 +165,6 @@ View read_view(const Term& term) {
     view.members.push_back({member[0], read_view_number(member[1]), read_seats(member[2])});
   }
   return view;
-}
-
-// ---- the file --------------------------------------------------------------------------------
-
-Bytes write_view_file(const ViewRecord& record) {
-  return external_form(tuple(atom("supervisorring_views"), integer(kViewFileVersion),
-                             to_term(record.reserved), to_term(record.installed),
-                             to_term(record.voters)));
-}
-
-Result<ViewRecord> read_view_file(const Bytes& content) {
-  const Result<Term> term = decode_whole(content);
-  if (!term) return Error{term.error()};
-  try {
-    expect_shape(term->is_tuple() && term->size() > 1 && (*term)[0].is_atom("supervisorring_views"),
-                 "{supervisorring_views, ...}");
-    expect_shape((*term)[1] == integer(kViewFileVersion), "version 1");
-    expect_shape(term->is_tuple(5), "five elements");
-    return ViewRecord{read_view_number((*term)[2]), read_view_number((*term)[3]),
-                      read_voters((*term)[4])};
-  } catch (const BadTerm& error) {
-    return Error{std::string(error.what()) + ", got " + to_text(*term, 200)};
-  }
 }
 
 }  // namespace supervisorring

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <set>
 #include <vector>
 
@@ -34,17 +35,35 @@ constexpr ViewNumber view_of(Epoch epoch) {
   return ViewNumber{static_cast<std::int64_t>(epoch) / kEpochsInView};
 }
 
+// Names a member's data, whatever the node is called. It is drawn at random.
+enum class ReplicaId : std::int64_t { none = 0 };
+
+// Without `cluster_size`, the voters shrink to the smallest number that tolerates a failure.
+inline constexpr std::size_t kDefaultLeastVoters = 3;
+
 // The members of which a quorum has to be in a view, under the policy `quorum`.
 struct Voters {
-  std::int64_t ring = 0;                // drawn at random by the founder; 0: there are no voters
+  std::int64_t ring = 0;                // chosen by the founder; 0: there are no voters
   ViewNumber stamp = ViewNumber::none;  // the view that last wrote this record
   NodeSet current;
   NodeSet previous;  // not empty during a change, which needs a quorum of both sets
 
+  // A view with a member of 6ea0628 lacks what follows.
+  std::map<Term, ReplicaId, Precedes> replicas;
+  Term tie_breaker, previous_tie_breaker;  // []: the first name. A rename does not move it
+  std::size_t cluster_size = 0;            // as the members last gave it; 0: unknown
+
   bool exist() const { return ring != 0; }
   bool changing() const { return !previous.empty(); }
-  // Tells whether `members` has a majority of each set, or half of it with its first name.
+  bool includes(const Term& node) const {
+    return current.contains(node) || previous.contains(node);
+  }
+  std::size_t least() const { return cluster_size > 0 ? cluster_size : kDefaultLeastVoters; }
+  Term name_of(ReplicaId) const;  // [] if it has no vote
+  // Tells whether `members` has a majority of each set, or half of it with its tie-breaker.
   bool has_quorum(const NodeSet& members) const;
+  bool has_previous_quorum(const NodeSet& members) const;
+  Voters names_only() const { return {ring, stamp, current, previous}; }
   bool operator==(const Voters&) const = default;
 };
 
@@ -75,17 +94,6 @@ struct View {
   std::vector<Term> owners(const Term& supervisor) const;
 };
 
-// What a member keeps in the file `views`.
-struct ViewRecord {
-  ViewNumber reserved = ViewNumber::none;   // it has promised no higher number
-  ViewNumber installed = ViewNumber::none;  // its last view with voters
-  Voters voters;
-};
-
-inline constexpr const char* kViewFileName = "views";
-Bytes write_view_file(const ViewRecord&);
-Result<ViewRecord> read_view_file(const Bytes& content);
-
 Term to_term(ViewNumber);
 Term to_term(Epoch);
 Term to_term(const NodeSet&);
@@ -95,6 +103,7 @@ Term to_term(const View&);
 
 // These throw BadTerm for a term of another shape.
 ViewNumber read_view_number(const Term&);
+std::size_t read_cluster_size(const Term&);
 NodeSet read_nodes(const Term&);
 Voters read_voters(const Term&);
 std::vector<Seats> read_seats(const Term&);

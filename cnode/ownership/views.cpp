@@ -13,23 +13,26 @@ namespace {
 constexpr std::int64_t kReservedViews = 16;
 // A request for a view is repeated after this many ticks without one.
 constexpr int kTicksUntilAskedAgain = 4;
+// Each refusal lengthens that pause, up to this factor, since every attempt uses up a number.
+constexpr int kMaxBackOff = 30;
 
 }  // namespace
 
-Views::Views(Term self, bool quorum, std::int64_t new_ring, ViewRecord record,
+Views::Views(Term self, bool quorum, views::Birth birth, ViewRecord record,
              std::optional<View> last)
     : self_(std::move(self)),
       quorum_(quorum),
-      new_ring_(new_ring),
+      birth_(birth),
       record_(std::move(record)),
       view_(std::move(last)),
       promised_(std::max(record_.reserved, view_ ? view_->number : ViewNumber::none)),
       highest_(promised_) {
   if (view_ && !view_->find(self_)) view_.reset();
-  if (!quorum_ && std::exchange(record_.voters, {}).exist()) {
+  if (record_.replica == ReplicaId::none) record_.replica = birth_.replica;
+  if (!quorum_ && voters().exist()) {
     effects_.emplace_back(views::Warn{
         "this member ran under quorum before: its voters and their guarantees are dropped"});
-    effects_.emplace_back(views::Persist{record_});
+    dissolve_voters();
   }
 }
 
@@ -37,15 +40,17 @@ Views::Views(Term self, bool quorum, std::int64_t new_ring, ViewRecord record,
 
 void Views::observe(views::Surroundings around) {
   if (around.seats != around_.seats || around.retires != around_.retires ||
-      around.takes_part != around_.takes_part)
+      around.takes_part != around_.takes_part || around.stands_down != around_.stands_down ||
+      (quorum_ && around.stops != around_.stops))
     outdated_ = true;
+  if (around.up != around_.up || around.nodes != around_.nodes) refusals_ = 0;
   around_ = std::move(around);
   if (around_.older_members) {
     phase_ = Phase::none;
     view_.reset();
     outdated_ = true;
-    // Members come and go without the voters' consent from here on.
-    if (std::exchange(record_.voters, {}).exist()) effects_.emplace_back(views::Persist{record_});
+    refusal_.clear();
+    dissolve_voters();
   }
   update_candidates();
   advance();
@@ -58,6 +63,7 @@ void Views::update_candidates() {
 
 void Views::reconnected(const Term& node) {
   candidates_.reconnected(node);
+  refusals_ = 0;
   tell_if_excluded(node);
   if (proposal_ && proposal_->members.contains(node)) proposal_.reset(), renewal_asked_ = true;
   if ((view_ && view_->find(node)) || node == asked_) outdated_ = true, asked_ = Term();
@@ -68,22 +74,6 @@ void Views::renew() {
   advance();
 }
 
-void Views::remove_voter(const Term& node) {
-  Voters& voters = record_.voters;
-  if (voters.current.erase(node) + voters.previous.erase(node) == 0) return;
-  if (voters.current.empty()) voters.current = candidates_.nodes();
-  // The record has to outrank those of the other members.
-  voters.stamp = highest_ = std::max({floor(), record_.reserved, voters.stamp}) + 1;
-  record_.reserved = highest_ + kReservedViews;
-  effects_.emplace_back(views::Persist{record_});
-  effects_.emplace_back(
-      views::Warn{to_text(node, 100) +
-                  " is no voter any more, by force: the guarantees of quorum do not "
-                  "cover what it has acknowledged, or does if it still runs"});
-  asked_ = Term();
-  renew();
-}
-
 void Views::say_goodbye() {
   if (std::exchange(gone_, true)) return;
   for (const Term& node : around_.reachable) send(node, atom("goodbye"));
@@ -92,7 +82,8 @@ void Views::say_goodbye() {
 void Views::tick() {
   for (const Term& node : candidates_.tick()) send(node, atom("probe"));
   // The pause is longer for each member, so that a large ring is not flooded with requests.
-  const auto patience = kTicksUntilAskedAgain + static_cast<int>(candidates_.nodes().size() / 8);
+  const auto patience = kTicksUntilAskedAgain * std::max(refusals_, 1) +
+                        static_cast<int>(candidates_.nodes().size() / 8);
   if (wants_view() && ++ticks_waited_ >= patience) {
     ticks_waited_ = 0;
     asked_ = Term();
@@ -109,6 +100,16 @@ void Views::tick() {
 void Views::caught_up() {
   phase_ = Phase::active;
   complete_ = view_->number;
+  is_ordered_to_found_ = false;
+  if (!voters().changing()) is_admitted_ = voters().includes(self_);
+  std::erase_if(forced_out_, [this](const Term& node) {
+    return !voters().includes(node) || view_->find(node) != nullptr;
+  });
+  // All members have installed these voters, so the founding is complete.
+  if (voters().exist() && record_.cluster == ClusterId::none) {
+    record_.cluster = cluster_of_ring(voters().ring);
+    effects_.emplace_back(views::Persist{record_});
+  }
   advance();
 }
 
@@ -143,6 +144,8 @@ void Views::dispatch(const Term& node, const Term& message) {
       prepare_ = std::move(prepare);
   } else if (message.is_tagged("promise", 3)) {
     handle_promise(node, read_view_number(message[1]), read_promise(message[2]));
+  } else if (message.is_tagged("refused", 3) && message[2].is_binary()) {
+    if (read_view_number(message[1]) == promised_) refused(std::string(message[2].bytes()));
   } else if (message.is_tagged("install", 2)) {
     handle_install(read_view(message[1]));
   } else if (message.is_tagged("installed", 2)) {
@@ -203,13 +206,14 @@ void Views::answer_prepare() {
   const Prepare prepare = *std::exchange(prepare_, std::nullopt);
   const ViewNumber taken = std::max(promised_, view_of(around_.highest_epoch));
   if (prepare.number <= taken) return send(prepare.leader, tuple(atom("renew"), to_term(taken)));
-  const Promise given = promise(prepare.number, prepare.known);
+  Promise given = promise(prepare.number, prepare.known);
+  if (!quorum_ || around_.of_6ea0628.contains(prepare.leader)) given.replica = ReplicaId::none;
   send(prepare.leader, tuple(atom("promise"), to_term(prepare.number), to_term(given)));
 }
 
 Promise Views::promise(ViewNumber number, ViewNumber leader_knows) {
   promised_ = number;
-  outdated_ = false;
+  outdated_ = is_promise_void_ = false;
   asked_ = Term();
   ticks_waited_ = 0;
   if (number > record_.reserved) {
@@ -217,27 +221,42 @@ Promise Views::promise(ViewNumber number, ViewNumber leader_knows) {
     effects_.emplace_back(views::Persist{record_});
   }
   const ViewNumber installed = view_ ? view_->number : record_.installed;
-  return {installed,      complete_,     installed != leader_knows ? view_ : std::nullopt,
-          record_.voters, around_.seats, around_.retires};
+  return {.installed = installed,
+          .complete = complete_,
+          .view = installed != leader_knows ? view_ : std::nullopt,
+          .voters = record_.voters,
+          .seats = around_.seats,
+          .retires = around_.retires,
+          .replica = record_.replica,
+          .is_copy = record_.directory != birth_.directory,
+          .stops = around_.stops,
+          .cluster_size = around_.cluster_size,
+          .founding = founding(),
+          .forced_out = forced_out_};
+}
+
+void Views::refused(std::string why) {
+  refusals_ = why == refusal_ ? std::min(refusals_ + 1, kMaxBackOff) : 0;
+  refusal_ = std::move(why);
 }
 
 void Views::handle_install(View view) {
   const View::Member* const own = view.find(self_);
-  if (!own || !takes_part() || view.number != promised_ || (view_ && view_->number == promised_))
+  if (!own || !takes_part() || is_promise_void_ || view.number != promised_ ||
+      (view_ && view_->number == promised_))
     return;
   const bool continues = view_ && view_->find(self_)->since == own->since;
   const bool same_ring = view_ && view.voters.exist() && view_->voters.ring == view.voters.ring;
   // Every write that is acknowledged from memory reaches all members of its view.
   if (continues && complete_ == view_->number) complete_ = view.number;
+  is_admitted_ = is_admitted_ && continues;
   view_ = std::move(view);
   phase_ = Phase::installed;
   ticks_waited_ = 0;
   synced_.clear();
-  if (view_->voters.exist() || record_.voters.exist()) {
-    record_.installed = view_->number;
-    record_.voters = view_->voters;
-    effects_.emplace_back(views::Persist{record_});
-  }
+  refusal_.clear();
+  refusals_ = 0;
+  if (view_->voters.exist() || record_.voters.exist()) record_view();
   for (const Term& node : around_.reachable) tell_if_excluded(node);
   const bool fenced = same_ring && !continues && !mutated(Mutation::no_fencing);
   effects_.emplace_back(views::Installed{fenced});

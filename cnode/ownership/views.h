@@ -11,6 +11,7 @@
 //   - A member that installs a view tells those outside it before it acknowledges anything else.
 //     So under `quorum`, a member outside the latest view gets no write acknowledged.
 //   - A change of the voters ends only when a quorum of them has synced all earlier writes.
+//   - A member that has heard of voters founds no cluster, unless an operator orders it.
 //   - Nothing is retransmitted. After a connection was lost, the members form a new view.
 //
 // This is a sans-IO state machine: call take_effects() after each input.
@@ -18,14 +19,33 @@
 
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
+#include "ownership/autopilot.h"
 #include "ownership/candidates.h"
 #include "ownership/next_view.h"
+#include "ownership/view_record.h"
 #include "supervisorring/time.h"
 
 namespace supervisorring {
+
+// What a member tells the others about its cluster.
+struct ClusterClaim {
+  enum class Stage : std::uint8_t {
+    unfounded,
+    learns,      // it has heard of voters, and has not been in their view
+    has_voters,  // and cannot serve at the moment
+    serves,
+    yields,  // it hands its states to an older cluster
+  };
+  ClusterId cluster = ClusterId::none;
+  Stage stage = Stage::unfounded;
+  bool operator==(const ClusterClaim&) const = default;
+};
+Term to_term(const ClusterClaim&);
+ClusterClaim read_cluster_claim(const Term&);  // throws BadTerm
 
 namespace views {
 
@@ -33,7 +53,7 @@ inline constexpr Duration kTick = std::chrono::milliseconds(250);
 
 // What the rest of the member knows.
 struct Surroundings {
-  bool takes_part = false;     // it has joined, and gossip does not see it in a minority
+  bool takes_part = false;     // it has joined, and has the data
   bool older_members = false;  // a member is up that knows no views, so there are none
   bool departing = false;      // it is not up, but has children to hand off
   bool retires = false;
@@ -41,7 +61,19 @@ struct Surroundings {
   NodeSet reachable;  // the connected members that know views
   std::vector<Seats> seats;
   Epoch highest_epoch = Epoch::none;  // in the store
-  std::size_t cluster_size = 0;       // see ViewRules
+  std::size_t cluster_size = 0;       // as expected by the user; 0: unknown
+  std::int64_t new_ring = 1;          // see ViewRules
+  NodeSet removed;                    // likewise
+  NodeSet of_6ea0628;                 // among those that are reachable
+  bool stops = false;
+  bool stands_down = false;  // it is in a minority, and has forgotten who holds which child
+  bool awaits_bootstrap = false;
+};
+
+// What is particular to this start of the member.
+struct Birth {
+  ReplicaId replica;  // a new one, in case it needs that
+  DirectoryId directory = DirectoryId::unknown;
 };
 
 struct Send {
@@ -73,7 +105,7 @@ class Views {
   };
 
   // `last`: the view that the previous port program beside this BEAM had installed.
-  Views(Term self, bool quorum, std::int64_t new_ring, ViewRecord record, std::optional<View> last);
+  Views(Term self, bool quorum, views::Birth, ViewRecord record, std::optional<View> last);
 
   // ---- inputs --------------------------------------------------------------------------------
   void observe(views::Surroundings);
@@ -87,9 +119,14 @@ class Views {
   void synced();
   // Asks for a view that is newer than promised().
   void renew();
-  // Takes the node out of the voters without their consent. If it was the last, those that are
-  // alive vote from now on.
+  // Takes the node out of the voters of the next view, without their consent.
   void remove_voter(const Term& node);
+  // Lets the members that are up found a cluster, however few they are, unless one has voters.
+  void bootstrap();
+  // A member of the ring says this. Without a cluster of its own, this member joins that one.
+  void meet(const ClusterClaim&);
+  // Gives up the view and the voters.
+  void become_learner_of(ClusterId);
   // This member has left, and takes part in no more views.
   void say_goodbye();
   void tick();
@@ -104,6 +141,16 @@ class Views {
   const Voters& voters() const { return record_.voters; }
   // False: this member and those that it can count on are too few to form a view.
   bool has_quorum() const { return !voters().exist() || voters().has_quorum(candidates_.nodes()); }
+  const NodeSet& candidates() const { return candidates_.nodes(); }
+  const Term& leader() const { return *candidates_.nodes().begin(); }
+  bool has_been_active() const { return view() != nullptr && complete_ != ViewNumber::none; }
+  // It has a vote, and the changes that came with it are over, so another voter may go.
+  bool is_admitted() const { return is_admitted_ && voters().includes(self_); }
+  // The view is active, and reflects all that this member has to say.
+  bool is_stable() const { return phase_ == Phase::active && !wants_view(); }
+  // Returns why the last proposal did not become a view, or "" if it did.
+  const std::string& refusal() const { return refusal_; }
+  ClusterClaim claim() const;
 
  private:
   struct Prepare {
@@ -133,18 +180,22 @@ class Views {
   void send_prepare(const Term& node);
   void conclude();
   void change_voters();
+  void refused(std::string why);
+  void leave_voters();
+  void dissolve_voters();
+  void record_view();
+  Founding founding() const;
   void update_candidates();
   void tell_if_excluded(const Term& node);
   void send(const Term& node, Term message);
 
   bool takes_part() const { return around_.takes_part && !around_.older_members && !gone_; }
   bool wants_view() const;
-  const Term& leader() const { return *candidates_.nodes().begin(); }
   ViewNumber floor() const { return std::max(highest_, view_of(around_.highest_epoch)); }
 
   const Term self_;
   const bool quorum_;
-  const std::int64_t new_ring_;
+  const views::Birth birth_;
   ViewRecord record_;
   views::Surroundings around_;
   ViewCandidates candidates_{self_};
@@ -160,12 +211,20 @@ class Views {
   Term asked_;            // the leader that was asked for a view since then
   int ticks_waited_ = 0;
   bool gone_ = false;
+  bool is_admitted_ = false;
+  bool is_promise_void_ = false;
+  std::string refusal_;
+  int refusals_ = 0;  // in a row, with that text
+
+  // What an operator has ordered, until a view is active.
+  NodeSet forced_out_;
+  bool is_ordered_to_found_ = false;
 
   // As the leader.
   std::optional<Proposal> proposal_;
   bool renewal_asked_ = false;
-  NodeSet synced_, retiring_;  // of the current view
-  std::string refusal_;        // the last one that was logged
+  NodeSet synced_;         // in the current view
+  Intentions intentions_;  // likewise
 
   std::vector<views::Effect> effects_;
 };

@@ -18,14 +18,11 @@ void Views::handle_renew(const Term& node, ViewNumber above) {
 // A member whose disk is slow or fails holds up no change, as long as a quorum has synced.
 void Views::change_voters() {
   if (phase_ != Phase::active || proposal_ || !voters().exist()) return;
-  NodeSet staying = view_->nodes();
-  for (const Term& node : retiring_) staying.erase(node);
-  const Voters joint{voters().ring, view_->number,
-                     next_voters(voters().current, staying, retiring_, around_.nodes),
-                     voters().current};
-  const Voters& next = voters().changing() ? voters() : joint;
-  if ((voters().changing() || joint.current != joint.previous) && next.has_quorum(synced_))
-    renewal_asked_ = true;
+  if (view_->members.front().node != self_) return;
+  Voters now = voters();
+  if (now.cluster_size == 0) now.cluster_size = intentions_.cluster_size;
+  const auto joint = now.changing() ? now : next_change(now, intentions_, around_.removed);
+  if (joint && joint->has_quorum(synced_)) renewal_asked_ = true;
 }
 
 void Views::propose() {
@@ -69,18 +66,16 @@ void Views::conclude() {
   Promises& promises = proposal_->promises;
   promises.insert_or_assign(self_, promise(proposal_->number, ViewNumber::none));
   auto next = next_view(proposal_->number, promises,
-                        {quorum_, around_.nodes, new_ring_, around_.cluster_size,
-                         view_ ? view_->number : ViewNumber::none, synced_});
+                        {quorum_, around_.nodes, around_.new_ring,
+                         view_ ? view_->number : ViewNumber::none, synced_, around_.removed});
   if (!next) {
     proposal_->refused = true;
-    if (std::exchange(refusal_, next.error()) != next.error())
-      effects_.emplace_back(views::Warn{"no child starts or is handed off: " + refusal_});
-    return;
+    for (const auto& [node, promise] : promises)
+      if (node != self_ && promise.replica != ReplicaId::none)
+        send(node, tuple(atom("refused"), to_term(proposal_->number), binary(next.error())));
+    return refused(next.error());
   }
-  refusal_.clear();
-  retiring_.clear();
-  for (const auto& [node, promise] : promises)
-    if (promise.retires) retiring_.insert(node);
+  intentions_ = intentions_of(promises);
   proposal_.reset();
   for (std::string& warning : next->warnings)
     effects_.emplace_back(views::Warn{std::move(warning)});

@@ -52,6 +52,13 @@ Result<store::Dot> EmbeddedStore::write(ProcessContext& context, store::Write wr
   return written ? Result<store::Dot>(dot) : Error{written.error()};
 }
 
+Result<store::Dot> EmbeddedStore::write_for_holder(ProcessContext& context, store::Write change) {
+  const store::Key key = change.key;
+  auto dot = write(context, std::move(change));
+  if (dot) listener_->changed(key);
+  return dot;
+}
+
 void EmbeddedStore::await(ProcessContext& context, store::Sequence write, Answer then) {
   if (write <= replica_->outbox().committed() && may_acknowledge())
     return then(context, atom("ok"));
@@ -62,6 +69,17 @@ void EmbeddedStore::await(ProcessContext& context, store::Sequence write, Answer
 store::Round EmbeddedStore::barrier(ProcessContext& context) {
   step_soon(context);
   return replica_->barrier(context.time().now);
+}
+
+void EmbeddedStore::after_barrier(ProcessContext& context, Answer then) {
+  reading_.emplace(may_lag() ? barrier(context) : 0,
+                   Waiting{context.time().now + kStoreTimeout, std::move(then)});
+  step_soon(context);
+}
+
+void EmbeddedStore::erase_all(ProcessContext& context, ProcessWork then) {
+  erased_ = std::move(then);
+  step_soon(context);
 }
 
 void EmbeddedStore::repair(ProcessContext& context, const store::Key& key, Answer then) {
@@ -162,7 +180,7 @@ void EmbeddedStore::sweep(ProcessContext& context) {
 
 // A corrupt file is given up only when another member has all that was in it.
 void EmbeddedStore::look_at_damage(ProcessContext& context) {
-  sweeps_without_source_ = lacks_source() ? sweeps_without_source_ + 1 : 0;
+  sweeps_without_source_ = lacks_source() && !erased_ ? sweeps_without_source_ + 1 : 0;
   if (sweeps_without_source_ == kSweepsUntilComplaint)
     context.log(LogLevel::error, kNoSourceRemedy);
   const auto& corruption = replica_->corruption();
@@ -186,6 +204,7 @@ void EmbeddedStore::step_soon(ProcessContext& context) {
   if (!peer_box_.is_open() || std::exchange(step_is_due_, true)) return;
   context.run_in(peer_box_.pid(), [this](ProcessContext& own) {
     step_is_due_ = false;
+    if (erased_) go_on_erasing(own);
     step(own);
     views_.check_replicas(own);
   });
@@ -198,7 +217,28 @@ void EmbeddedStore::step(ProcessContext& context) {
   for (const store::RepairEnded& ended : effects.repairs) conclude(context, ended);
   if (may_acknowledge()) answer(context, replica_->outbox().committed(), atom("ok"));
   listener_->stepped(context);
+  answer_readers(context);
   set_timer(context);
+}
+
+void EmbeddedStore::answer_readers(ProcessContext& context) {
+  while (!reading_.empty()) {
+    const auto& [round, first] = *reading_.begin();
+    const bool may_read = views_.is_active() && round <= replica_->outbox().passed();
+    if (!may_read && context.time().now < first.until) return;
+    reading_.extract(reading_.begin())
+        .mapped()
+        .then(context, may_read ? atom("ok") : error_answer(atom("no_quorum")));
+  }
+}
+
+void EmbeddedStore::go_on_erasing(ProcessContext& context) {
+  if (!replica_->erase_some()) return;
+  fence(context);
+  group_ = {};
+  older_.reset();
+  start(options_, context.random());
+  std::exchange(erased_, nullptr)(context);
 }
 
 void EmbeddedStore::send(ProcessContext& context, const std::vector<store::Send>& sends) {
@@ -244,7 +284,7 @@ void EmbeddedStore::conclude(ProcessContext& context, const store::RepairEnded& 
 
 void EmbeddedStore::set_timer(ProcessContext& context) {
   const Instant soon = context.time().now + std::chrono::milliseconds(1);
-  const auto at = older_->has_work() ? soon : replica_->next_timeout();
+  const auto at = older_->has_work() || erased_ ? soon : replica_->next_timeout();
   if (!at || (timer_at_ && *timer_at_ <= std::max(*at, soon))) return;
   if (timer_at_) context.cancel_timer(timer_);
   timer_at_ = std::max(*at, soon);

@@ -63,13 +63,19 @@ class EmbeddedStore final : public PeerTopic {
   // ---- requests --------------------------------------------------------------------------------
   // Error: it is not written.
   Result<store::Dot> write(ProcessContext&, store::Write);
+  // The same for a key that an instance here may hold, which then finds its state replaced.
+  Result<store::Dot> write_for_holder(ProcessContext&, store::Write);
   // Answers when that write of this member has committed.
   void await(ProcessContext&, store::Sequence, Answer);
   store::Round barrier(ProcessContext&);
+  // Answers ok when this member is active and has all that has committed.
+  void after_barrier(ProcessContext&, Answer);
+  // Makes this a new, empty replica. REQUIRES: it shares its records with nobody until `then`.
+  void erase_all(ProcessContext&, ProcessWork then);
   // Answers ok when the record is good, and otherwise with a text that says what to do.
   void repair(ProcessContext&, const store::Key&, Answer);
   void announce_writes(ProcessContext&);
-  void forget_callers() { waiting_.clear(), repairing_.clear(); }
+  void forget_callers() { waiting_.clear(), repairing_.clear(), reading_.clear(); }
 
   // ---- who has the data (embedded_store_members.cpp) -------------------------------------------
   // This member lacks some of what the members that are up had when it met them.
@@ -119,6 +125,8 @@ class EmbeddedStore final : public PeerTopic {
   bool may_acknowledge() const;
   void answer(ProcessContext&, store::Sequence up_to, const Term& result);
   void conclude(ProcessContext&, const store::RepairEnded&);
+  void answer_readers(ProcessContext&);
+  void go_on_erasing(ProcessContext&);
   void set_timer(ProcessContext&);
   void look_at_damage(ProcessContext&);
 
@@ -139,6 +147,8 @@ class EmbeddedStore final : public PeerTopic {
 
   std::multimap<store::Sequence, Waiting> waiting_;
   std::multimap<store::Key, Answer> repairing_;
+  std::multimap<store::Round, Waiting> reading_;
+  ProcessWork erased_;  // while erase_all() is under way
   bool step_is_due_ = false;
   std::optional<Instant> timer_at_;
   Term timer_;

@@ -25,7 +25,7 @@ void EmbeddedStore::look_at_members() {
   };
   for (auto& [node, known] : connected_) {
     if (known.is_peer || !belongs(node) || !(belongs(ring_.self()) || ring_.leaving()) ||
-        !check_.other_store(node).empty())
+        !check_.other_store(node).empty() || views_.kinship_of(node) != Kinship::same)
       continue;
     known.is_peer = true;
     if (known.writer.is_nil()) older_->connected(member_of(node));
@@ -34,7 +34,9 @@ void EmbeddedStore::look_at_members() {
   for (auto& [node, known] : connected_) {
     const PeerInfo* const peer = peers_.find(node);
     const bool hands_over = peer && peer->leaving && replica_->catch_up().is_fetching();
-    if (known.is_peer && !belongs(node) && !hands_over) drop_peer(node, known);
+    if (known.is_peer &&
+        ((!belongs(node) && !hands_over) || views_.kinship_of(node) == Kinship::foreign))
+      drop_peer(node, known);
   }
   if (store::Group group = wanted_group(); group != group_) replica_->set_group(group_ = group);
 }

@@ -198,12 +198,17 @@ void SharedMap::perform_one(ProcessContext& context, replica::Effect& effect) {
 // ---- from the peer process and the disk -----------------------------------------------------
 
 Result<bool> SharedMap::heard(ProcessContext& context, const Term& node, const Term&) {
+  look_at(context, node);
+  return true;
+}
+
+void SharedMap::look_at(ProcessContext& context, const Term& node) {
   // The maps of a member with a database are empty, and nothing is to be stored there.
   const bool shares = !settings_.has_database && check_.other_store(node).empty();
-  if (shares && !map_.is_connected(node)) map_.connected(node);
+  if (views_.kinship_of(node) == Kinship::foreign) map_.disconnected(node);
+  else if (shares && !map_.is_connected(node)) map_.connected(node);
   look_at_ring();
   perform(context);
-  return true;
 }
 
 void SharedMap::gone(ProcessContext& context, const Term& node) {
@@ -215,6 +220,7 @@ void SharedMap::gone(ProcessContext& context, const Term& node) {
 std::optional<Result<bool>> SharedMap::handle(ProcessContext& context, const Term& node,
                                               const Term& body) {
   if (!body.is_tuple(2) || body[0] != topic_) return std::nullopt;
+  if (views_.kinship_of(node) == Kinship::foreign) return Result<bool>(true);
   const auto taken = map_.received(node, body[1]);
   perform(context);
   return taken;

@@ -83,6 +83,8 @@ class SharedMap : public PeerTopic {
   virtual void forget_callers() { waiting_.clear(), not_ready_.clear(); }
 
   // ---- from the peer process ----------------------------------------------------------------
+  // The member, which has said hello, or this one may belong to another cluster now.
+  void look_at(ProcessContext&, const Term& node);
   Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void gone(ProcessContext&, const Term& node) override;

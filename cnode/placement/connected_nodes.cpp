@@ -46,8 +46,13 @@ Result<bool> ConnectedNodes::heard(ProcessContext& context, const Term& node, co
   const PeerHello& hello = *peer->hello;
   const bool agrees = hello.otp == otp_of_hash_format(ring_.format()) &&
                       hello.partitions == atom(name_of(settings_.partitions));
-  strangers_.try_emplace(node, Stranger{context.time().now}).first->second.may_be_joined =
+  Stranger& stranger = strangers_.try_emplace(node, Stranger{context.time().now}).first->second;
+  stranger.may_be_joined =
       agrees && hello.kind.is_atom("beam") && entries.find("hidden") == nullptr;
+  // A C node learns the placement format only when it joins.
+  stranger.may_found =
+      stranger.may_be_joined ||
+      (!hello.kind.is_atom("beam") && hello.partitions == atom(name_of(settings_.partitions)));
   propose_targets(context);
   return true;
 }
@@ -70,11 +75,16 @@ std::vector<Term> ConnectedNodes::targets() const {
   return nodes;
 }
 
+std::size_t ConnectedNodes::founders() const {
+  const auto counts = [](const auto& each) { return each.second.may_found; };
+  return 1 + static_cast<std::size_t>(std::ranges::count_if(strangers_, counts));
+}
+
 // A member may found a ring only if it is among its own targets.
 void ConnectedNodes::propose_targets(ProcessContext& context) {
   if (mode_ != JoinMode::connected || settings_.nano_ring == nullptr) return;
   std::vector<Term> nodes = targets();
-  if (context.time().now >= may_found_at_ && 2 * (nodes.size() + 1) > settings_.cluster_size)
+  if (context.time().now >= may_found_at_ && 2 * founders() > settings_.cluster_size)
     nodes.push_back(ring_.self());
   if (std::exchange(proposed_, nodes) != nodes) settings_.nano_ring->looked_up(context, nodes);
 }

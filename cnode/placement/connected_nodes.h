@@ -49,6 +49,8 @@ class ConnectedNodes : public PeerTopic {
   void supervisor_starts(Instant now);
   // A supervisor's start waits for such a member to settle, which it soon does by itself.
   bool joins_connected() const { return mode_ == JoinMode::connected; }
+  // Counts this node and the strangers that would be in a ring with it.
+  std::size_t founders() const;
 
   std::optional<Term::Pair> entry() const override;
   Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
@@ -59,6 +61,7 @@ class ConnectedNodes : public PeerTopic {
   struct Stranger {
     Instant since;
     bool may_be_joined = false;
+    bool may_found = false;  // it counts towards the majority of cluster_size
     bool warned = false;
   };
 

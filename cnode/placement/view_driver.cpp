@@ -32,21 +32,29 @@ std::optional<View> kept_view(const Host& host) {
 void ViewDriver::started(ProcessContext& context) {
   const auto random = [&] { return static_cast<std::int64_t>(context.random() >> 6) | 1; };
   incarnation_ = integer(random());
-  // A database takes the place of the voters.
-  const bool has_voters = settings_.partitions == PartitionPolicy::quorum && !stores_.database;
   // A voter that has lost its checkpoints must not vouch for them.
-  began_without_data_ =
-      stores_.records.has_disk() && stores_.records.replica().header().fill != store::Fill::whole;
-  if (began_without_data_ && std::exchange(record_.voters, {}).exist())
+  const store::Fill fill = stores_.records.replica().header().fill;
+  began_without_data_ = stores_.records.has_disk() && fill != store::Fill::whole;
+  if (began_without_data_ && (record_.voters.exist() || record_.cluster != ClusterId::none)) {
+    record_.voters = {};
+    record_.origin = fill == store::Fill::empty ? Origin::fresh : Origin::learner;
+    if (fill == store::Fill::empty) record_.cluster = ClusterId::none;
     context.persist(kViewFileName, write_view_file(record_));
-  core_.emplace(context.node_name(), has_voters, random(), record_, kept_view(*settings_.host));
+  }
+  core_ = std::make_unique<Views>(context.node_name(), uses_voters(),
+                                  views::Birth{ReplicaId{random()}, directory_}, record_,
+                                  kept_view(*settings_.host));
+  told_claim_ = claim();
 }
 
 bool ViewDriver::is_needed_as_voter() const {
-  if (!view() || !voters().exist() || !settings_.nano_ring || !settings_.nano_ring->forgets())
-    return false;
+  if (!view() || !voters().exist() || !ring_.leaving() || !core_->refusal().empty()) return false;
   if (view()->members.size() == 1 || !has_quorum() || ring_.minority()) return false;
-  return voters().current.contains(ring_.self()) || voters().changing();
+  const bool votes = voters().includes(ring_.self());
+  if (settings_.nano_ring && settings_.nano_ring->forgets()) return votes || voters().changing();
+  // Whether it keeps its vote is settled by a view that knows of its stop.
+  if (!votes) return core_->phase() == Views::Phase::installed;
+  return voters().changing() || (voters().current.size() > voters().least() && !core_->is_stable());
 }
 
 // ---- what this member knows ------------------------------------------------------------------
@@ -126,29 +134,40 @@ void ViewDriver::tell_filling(ProcessContext& context, const Term& node) const {
                          peer_message(context.self(), tuple(kFillingTopic, filling)));
 }
 
-views::Surroundings ViewDriver::surroundings() {
+views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   const RingView& ring = ring_;
   views::Surroundings around;
   around.up.insert(ring.up().begin(), ring.up().end());
   for (const Term& node : filling_) around.up.erase(node);
-  for (const Term& node : apart_) around.up.erase(node);
+  std::erase_if(around.up, [this](const Term& node) { return is_apart(node); });
   around.nodes.insert(ring.nodes().begin(), ring.nodes().end());
-  for (const auto& [node, incarnation] : incarnations_)
-    if (!apart_.contains(node)) around.reachable.insert(node);
+  for (const auto& [node, incarnation] : incarnations_) {
+    if (!is_apart(node)) around.reachable.insert(node);
+    if (uses_voters() && is_of_6ea0628(node)) around.of_6ea0628.insert(node);
+  }
   around.departing = ring.leaving();
   for (const auto& [name, sup] : supervisors_) {
     if (const auto seats = seats_of(*sup)) around.seats.push_back(*seats);
     around.departing = around.departing || (sup->local && sup->local->active() > 0);
   }
   const bool hands_off = has_promised() && around.departing && !ring.is_up(ring.self());
-  around.takes_part = !ring.minority() && (ring.is_up(ring.self()) ? ring.settled() : hands_off);
-  if (awaited_maps_) around.takes_part = false;
+  // Only next_view() knows the latest voters, so a member takes part whatever its own record says.
+  around.stands_down = ring.minority();
+  around.takes_part = ring.is_up(ring.self()) ? ring.settled() || ring.minority() : hands_off;
+  if (!uses_voters() && (ring.minority() || majority() == Majority::absent))
+    around.takes_part = false;
+  if (awaited_maps_ || is_yielding_) around.takes_part = false;
   // The others would wait for the promise of a member that answers their probes.
   if (is_filling(ring.self()) || !has_promised()) around.departing = false;
   around.older_members = has_older_members();
   around.retires = settings_.nano_ring && settings_.nano_ring->forgets();
   around.highest_epoch = stores_.checkpoints.highest();
   around.cluster_size = settings_.cluster_size;
+  around.new_ring =
+      new_ring_at(context.time().wall, static_cast<std::uint64_t>(incarnation_.to_int64()));
+  around.removed = removed_members();
+  around.stops = ring.leaving();
+  around.awaits_bootstrap = settings_.awaits_bootstrap;
   return around;
 }
 
@@ -178,13 +197,17 @@ void ViewDriver::look(ProcessContext& context) {
   if (switches && has_older_members()) {
     context.log(LogLevel::notice, "ownership is not recorded while older members are up: " +
                                       names({older_up_.begin(), older_up_.end()}));
-    settings_.host->unkeep(kKeptView);
+    forget_kept_view();
   } else if (switches) {
     context.log(LogLevel::notice, "no older member is up: ownership is recorded from here on");
   }
+  look_at_clusters(context);
+  look_at_departures(context.time().now);
+  // A member that has just joined a cluster meets its replicas before it promises anything.
+  if (claim() != told_claim_) perform_effects(context);
   awaited_maps_ = awaits_maps();
   announce_filling(context);
-  core_->observe(surroundings());
+  core_->observe(surroundings(context));
   if (switches) tell_everybody(context);
   perform(context);
 }
@@ -193,15 +216,8 @@ void ViewDriver::look(ProcessContext& context) {
 
 void ViewDriver::renew(ProcessContext& context) {
   peer_box_.put(context, [this](ProcessContext& own) {
-    core_->observe(surroundings());
+    core_->observe(surroundings(own));
     core_->renew();
-    perform(own);
-  });
-}
-
-void ViewDriver::remove_voter(ProcessContext& context, const Term& node) {
-  peer_box_.put(context, [this, node](ProcessContext& own) {
-    core_->remove_voter(node);
     perform(own);
   });
 }
@@ -218,6 +234,9 @@ std::optional<Term::Pair> ViewDriver::entry() const {
 
 Result<bool> ViewDriver::heard(ProcessContext& context, const Term& node, const Term& entries) {
   const Term* const incarnation = entries.find("views");
+  const Term* const theirs = entries.find("cluster");
+  if (!theirs) claims_.erase(node);
+  else if (auto noted = note_claim(node, *theirs); !noted) return noted;
   if (!incarnation) return incarnations_.erase(node), true;
   if (knew_views_.size() < kMaxRemembered) knew_views_.insert(node);
   const auto [known, first] = incarnations_.try_emplace(node, *incarnation);
@@ -228,6 +247,8 @@ Result<bool> ViewDriver::heard(ProcessContext& context, const Term& node, const 
     });
   filling_.erase(node);
   if (is_filling(ring_.self())) tell_filling(context, node);
+  // It may have changed since this member's hello.
+  if (theirs && told_claim_ != ClusterClaim{}) tell_claim(context, node);
   core_->reconnected(node);
   perform(context);
   return true;
@@ -241,10 +262,19 @@ std::optional<Result<bool>> ViewDriver::handle(ProcessContext& context, const Te
     who_owns_.look(context);
     return look(context), Result<bool>(true);
   }
+  if (body.is_tagged("cluster", 2)) {
+    if (!knows_views(node)) return Result<bool>(true);
+    Result<bool> noted = note_claim(node, body[1]);
+    look(context);
+    stores_.lists.look_at(context, node);
+    stores_.records.ring_changed(context);
+    who_owns_.look(context);
+    return noted;
+  }
   if (!body.is_tuple(2) || body[0] != kViewsTopic) return std::nullopt;
-  if (!knows_views(node)) return Result<bool>(true);
+  if (!knows_views(node) || kinship_of(node) == Kinship::foreign) return Result<bool>(true);
   // A promise has to be above every epoch that has been seen.
-  if (body[1].is_tagged("prepare", 4)) core_->observe(surroundings());
+  if (body[1].is_tagged("prepare", 4)) core_->observe(surroundings(context));
   // Without fencing, the children have run twice, and only a handoff merges them.
   if (body[1].is_tagged("excluded", 2) && !voters().exist())
     draining_.end_cordon(context, to_text(node, 100) + " has run children without this member");
@@ -291,7 +321,7 @@ void ViewDriver::check_synced(ProcessContext& context) {
 
 // ---- effects ---------------------------------------------------------------------------------
 
-void ViewDriver::perform(ProcessContext& context) {
+void ViewDriver::perform_effects(ProcessContext& context) {
   for (const views::Effect& effect : core_->take_effects()) {
     if (const auto* send = std::get_if<views::Send>(&effect))
       context.send_noconnect(tuple(kPeerName, send->node),
@@ -302,6 +332,12 @@ void ViewDriver::perform(ProcessContext& context) {
       installed(context, news->fenced);
     else context.log(LogLevel::warning, std::get<views::Warn>(effect).text);
   }
+  announce_claim(context);
+}
+
+void ViewDriver::perform(ProcessContext& context) {
+  perform_effects(context);
+  announce_majority(context);
   if (core_->needs_tick() && !std::exchange(tick_is_due_, true))
     context.send_after(views::kTick, kPeerName, kViewTick);
   check_replicas(context);
@@ -312,15 +348,19 @@ void ViewDriver::installed(ProcessContext& context, bool fenced) {
   if (!view()) return;
   settings_.host->keep(kKeptView, to_term(*view()));
   settings_.host->view_is(to_term(view()->nodes()));
-  if (fenced) {
-    ++times_fenced_;
-    stores_.lists.fence(context);
-    stores_.checkpoints.fence(context);
-  }
+  if (fenced) fence(context);
   stores_.lists.synchronize(context);
   stores_.records.ring_changed(context);
   tell_everybody(context);
 }
+
+void ViewDriver::fence(ProcessContext& context) {
+  ++times_fenced_;
+  stores_.lists.fence(context);
+  stores_.checkpoints.fence(context);
+}
+
+void ViewDriver::forget_kept_view() { settings_.host->unkeep(kKeptView); }
 
 // A child manager looks at the view after every message.
 void ViewDriver::tell_everybody(ProcessContext& context) {

@@ -4,6 +4,7 @@
 // or a supervisor has changed, and check_replicas() after each message.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <unordered_map>
 
@@ -12,6 +13,7 @@
 #include "member/peers.h"
 #include "member/settings.h"
 #include "node/post_box.h"
+#include "ownership/departures.h"
 #include "ownership/views.h"
 #include "ring/ring_view.h"
 #include "store/embedded/clock.h"
@@ -42,30 +44,56 @@ class ViewDriver final : public PeerTopic, public CurrentView {
         who_owns_(who_owns) {}
 
   // Before the node starts: what its file holds.
-  void set_record(ViewRecord record) { record_ = std::move(record); }
+  void set_record(ViewRecord record, DirectoryId directory) {
+    record_ = std::move(record), directory_ = directory;
+  }
 
   // ---- asking --------------------------------------------------------------------------------
   const View* view() const override { return core_ ? core_->view() : nullptr; }
-  bool is_active() const override { return core_ && core_->phase() == Views::Phase::active; }
+  bool is_active() const override {
+    return core_ && core_->phase() == Views::Phase::active && !is_yielding_;
+  }
   ViewNumber promised() const { return core_ ? core_->promised() : ViewNumber::none; }
   const Voters& voters() const { return core_ ? core_->voters() : record_.voters; }
   bool has_quorum() const { return !core_ || core_->has_quorum(); }
-  // This member leaves for good, and the voters still need it to agree on that.
+  const Views* core() const { return core_.get(); }  // null before started()
+  // A database takes the place of the voters.
+  bool uses_voters() const {
+    return settings_.partitions == PartitionPolicy::quorum && !settings_.has_database;
+  }
+  std::size_t cluster_size() const;  // 0: unknown
+  NodeSet present() const;           // the members that count towards a quorum
+  // This member leaves, and the voters still need it to agree on that.
   bool is_needed_as_voter() const;
   // Counts the times at which a view has passed without this member.
   std::uint64_t times_fenced() const { return times_fenced_; }
   bool has_older_members() const override { return !older_up_.empty(); }
   bool knows_views(const Term& node) const override { return incarnations_.contains(node); }
   // The member is up and stays out of the views: until it has fetched the replicated maps, or
-  // because it uses another store.
-  bool stays_out(const Term& node) const { return is_filling(node) || apart_.contains(node); }
+  // because it uses another store or belongs to another cluster.
+  bool stays_out(const Term& node) const { return is_filling(node) || is_apart(node); }
 
   // This member lacks data that it needs before it may hold children.
   bool is_catching_up() const;
 
+  // ---- other clusters (view_driver_clusters.cpp) ---------------------------------------------
+  struct OtherCluster {
+    ClusterId cluster;
+    Term member;
+  };
+  ClusterClaim claim() const;
+  Kinship kinship_of(const Term& node) const override;
+  const NodeSet& foreign() const { return foreign_; }  // the up members of other clusters
+  std::optional<OtherCluster> older_cluster() const;   // one to which this member has to yield
+  bool is_yielding() const { return is_yielding_; }
+  // These are for ClusterMerge.
+  void set_yielding(ProcessContext&, bool yields);
+  void become_learner_of(ProcessContext&, ClusterId);
+
   // ---- from any process of the node ----------------------------------------------------------
   void renew(ProcessContext&) override;
-  void remove_voter(ProcessContext&, const Term& node);
+  std::optional<Error> remove_voter(ProcessContext&, const Term& node);
+  void bootstrap(ProcessContext&);
   void say_goodbye(ProcessContext&);
 
   // ---- from the peer process -----------------------------------------------------------------
@@ -78,11 +106,12 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void gone(ProcessContext&, const Term& node) override {
-    incarnations_.erase(node), filling_.erase(node);
+    incarnations_.erase(node), filling_.erase(node), claims_.erase(node);
   }
+  void sweep(ProcessContext&) override;
 
  private:
-  views::Surroundings surroundings();
+  views::Surroundings surroundings(const ProcessContext&);
   std::optional<Seats> seats_of(SupervisorState&) const;
   bool has_promised() const;
   bool is_new() const;
@@ -94,9 +123,30 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   void announce_filling(ProcessContext&);
   void tell_filling(ProcessContext&, const Term& node) const;
   bool is_older(const Term& node, Instant now) const;
+  void perform_effects(ProcessContext&);
   void perform(ProcessContext&);
   void installed(ProcessContext&, bool fenced);
   void tell_everybody(ProcessContext&);
+  void fence(ProcessContext&);
+  void forget_kept_view();
+
+  // view_driver_clusters.cpp
+  bool is_apart(const Term& node) const { return apart_.contains(node) || foreign_.contains(node); }
+  bool is_of_6ea0628(const Term& node) const {
+    return knows_views(node) && !claims_.contains(node);
+  }
+  std::optional<OtherCluster> oldest_that_serves() const;
+  void look_at_clusters(ProcessContext&);
+  Result<bool> note_claim(const Term& node, const Term& term);
+  void announce_claim(ProcessContext&);
+  void tell_claim(ProcessContext&, const Term& node) const;
+
+  // view_driver_membership.cpp
+  Majority majority() const;
+  void announce_majority(ProcessContext&);
+  void look_at_departures(Instant now);
+  NodeSet removed_members() const;
+  void remove_stopped_member(ProcessContext&);
 
   const RingView& ring_;
   const MemberSettings& settings_;
@@ -107,14 +157,22 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   Draining& draining_;
   WhoOwns& who_owns_;
   ViewRecord record_;
-  std::optional<Views> core_;  // from started() on
+  DirectoryId directory_ = DirectoryId::unknown;
+  std::unique_ptr<Views> core_;  // from started() on
   Term incarnation_;
   NodeSet knew_views_;                               // the nodes that have ever said so
   std::unordered_map<Term, Instant> unheard_since_;  // up members that have not said so
   std::unordered_map<Term, Term> incarnations_;      // of the connected members that know views
   NodeSet older_up_;
-  NodeSet filling_;  // this member among them, if it has said so
-  NodeSet apart_;    // the up members with another store
+  NodeSet filling_;                                // this member among them, if it has said so
+  NodeSet apart_;                                  // the up members with another store
+  std::map<Term, ClusterClaim, Precedes> claims_;  // of the connected members
+  ClusterClaim told_claim_;
+  NodeSet foreign_;
+  bool is_mixed_ = false;  // a member of an earlier release is up
+  bool is_yielding_ = false;
+  Departures departures_;
+  std::optional<Majority> told_majority_;
   bool awaited_maps_ = false;
   bool began_without_data_ = false;
   // What this member had when it became active, until that is on its disk.

@@ -4,6 +4,22 @@
 
 namespace supervisorring {
 
+void Forgetting::departed(const Term& name, Instant now) {
+  departed_.emplace_front(name, now);
+  if (departed_.size() > kMaxDeparted) departed_.pop_back();
+}
+
+bool Forgetting::has_departed(const Term& name) const {
+  return std::ranges::any_of(departed_, [&](const auto& each) { return each.first == name; });
+}
+
+void Forgetting::refuse_departed(RingSets& theirs, const RingSets& ours, Instant now) const {
+  for (const auto& [name, at] : departed_) {
+    if (now - at >= kDepartedIsRefused) return;
+    if (!ours.knows(name) && !theirs.up.is_member(name)) theirs.forget(name);
+  }
+}
+
 std::vector<Term> Forgetting::old_names(const RingSets& sets, Time time) const {
   const Stamp limit = Timestamp::of_wall(time.wall - *limit_);
   const auto is_old = [&](const LwwSet::Stamps* stamps) {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <chrono>
+#include <deque>
 #include <optional>
 #include <vector>
 
@@ -16,6 +17,9 @@
 namespace supervisorring {
 
 inline constexpr Duration kForgetInterval = std::chrono::minutes(1);
+// All members forget a departed name at once, so only gossip that is under way has to be refused.
+inline constexpr Duration kDepartedIsRefused = std::chrono::seconds(10);
+inline constexpr std::size_t kMaxDeparted = 256;
 
 class Forgetting {
  public:
@@ -28,6 +32,11 @@ class Forgetting {
   bool is_due(Instant now) const {
     return is_on() && (!looked_at_ || now - *looked_at_ >= kForgetInterval);
   }
+
+  // The name of a member that was down has been forgotten (ownership/departures.h).
+  void departed(const Term& name, Instant now);
+  bool has_departed(const Term& name) const;
+  void refuse_departed(RingSets& theirs, const RingSets& ours, Instant now) const;
 
   // The functions below REQUIRE is_on().
   // The names to be forgotten now.
@@ -43,6 +52,7 @@ class Forgetting {
   std::optional<std::chrono::seconds> limit_;
   bool all_ours_ = false;
   std::optional<Instant> looked_at_;
+  std::deque<std::pair<Term, Instant>> departed_;  // the latest first
 };
 
 }  // namespace supervisorring

@@ -43,6 +43,7 @@ void Membership::handle_message(const Term& message, Time time) {
 void Membership::handle(Reconcile& gossip, Time time) {
   const Term sender = gossip.from.node();
   if (forgetting_.is_on() && me_.takes_part()) drop_forgotten(gossip, time);
+  forgetting_.refuse_departed(gossip, me_, time.now);
   // A leaving member writes the receiver's own pid as the sender; that one needs no ack.
   const bool is_own = sender == me_.self;
   if (!is_own) me_.emit(Send{gossip.from, ack_message(gossip.reference)});
@@ -131,6 +132,7 @@ void Membership::handle(const Ack& ack, Time time) {
 void Membership::handle_news(const Term& sender, RingSets news, Time time) {
   if (me_.phase == Phase::gone || sender == me_.self || !is_member_name(sender)) return;
   if (forgetting_.is_on() && me_.takes_part()) forgetting_.refuse_old(news, me_, time);
+  forgetting_.refuse_departed(news, me_, time.now);
   if (!may_merge(news, "news of " + to_text(sender), time)) return;
   const bool was_away = me_.is_away(sender);
   me_.nodes.merge(news.nodes);
@@ -276,6 +278,16 @@ void Membership::note_put_back(Time time) {
 void Membership::forget(const Term& name) {
   me_.RingSets::forget(name);
   evidence_.forget(name);
+}
+
+void Membership::forget_departed(const std::vector<Term>& names, Time time) {
+  if (!me_.takes_part()) return;
+  for (const Term& name : names) {
+    if (name == me_.self || !me_.is_away(name)) continue;
+    forget(name);
+    forgetting_.departed(name, time.now);
+  }
+  sets_changed("departed", time);
 }
 
 void Membership::forget_old_names(Time time) {

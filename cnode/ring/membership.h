@@ -70,6 +70,13 @@ class Membership {
   void looked_up(std::vector<Term> members, Time);
   // As del_node, but also in a minority.
   void remove_member(const Term& node, Time);
+  // Drops the names of members that are down. Their nodes may join again.
+  void forget_departed(const std::vector<Term>& names, Time);
+  void majority_is(Majority majority) {
+    if (me_.phase != Phase::gone) records_.majority_is(majority);
+  }
+  // Starts a ring of its own, unless it has found one.
+  void found(Time);
   // Whether every up member is one of ours, and no other member is known for a legacy one.
   void all_are_ours(bool yes) { forgetting_.all_are_ours(yes); }
   // The view no longer holds this member, the others still do: hand children over. finish_leave()
@@ -87,6 +94,7 @@ class Membership {
   using Phase = MemberPhase;
   Phase phase() const { return me_.phase; }
   bool takes_part() const { return me_.takes_part(); }
+  bool has_departed(const Term& name) const { return forgetting_.has_departed(name); }
   const LwwSet& node_set() const { return me_.nodes; }
   const LwwSet& up_set() const { return me_.up; }
   HashFormat format() const { return hashing_.format(); }
@@ -124,6 +132,7 @@ class Membership {
   // membership_join.cpp: asking, guarding, entering
   bool joins() const { return config_.looks_up || !config_.join.empty(); }
   bool knows_others() const;
+  bool is_removed() const { return me_.nodes.contains(me_.self) && !me_.nodes.is_member(me_.self); }
   void begin_asking(Time);
   void ask_candidates(Time);
   void ask_sets(const Term& node);

@@ -27,6 +27,7 @@ struct MembershipConfig {
   std::optional<std::chrono::seconds> forget_after;  // see forgetting.h
   PartitionPolicy partitions = PartitionPolicy::keep_all;
   std::uint64_t seed = 1;
+  Majority majority = Majority::by_gossip;  // until Membership::majority_is()
 };
 
 }  // namespace supervisorring

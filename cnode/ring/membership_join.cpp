@@ -18,7 +18,7 @@ void Membership::start(Time time) {
     records_.resume();
     return become_member("goes on for a program that died", time);
   }
-  if (config_.ring_file && !me_.nodes.is_member(me_.self) && !joins()) {
+  if (is_removed() && !joins()) {
     sets_changed("ring file", time);
     return tell_removed("the ring file says that it was removed");
   }
@@ -42,6 +42,10 @@ void Membership::looked_up(std::vector<Term> members, Time time) {
   if (me_.phase != Phase::asking) return;
   candidates_.wait_for_ever(!can_be_found_ && !knows_others());
   begin_asking(time);
+}
+
+void Membership::found(Time time) {
+  if (me_.phase == Phase::asking) start_alone("an operator has asked for it", time);
 }
 
 void Membership::begin_asking(Time time) {
@@ -81,6 +85,7 @@ void Membership::set_answered(const Term& node, RingSet set, const Term& answer,
   RingSets theirs;
   LwwSet& said = set == RingSet::nodes ? theirs.nodes : theirs.up;
   said = *std::move(parsed);
+  forgetting_.refuse_departed(theirs, me_, time.now);
   if (!may_merge(theirs, "answer of " + to_text(node), time)) return;
   if (aside) return merge_aside(theirs, time);
   if (confirms) return confirmed(&said, time);
@@ -228,7 +233,7 @@ void Membership::enter_when_allowed(Time time) {
 }
 
 void Membership::enter(Time time) {
-  if (!me_.nodes.is_member(me_.self) && !joins())
+  if (is_removed() && !joins())
     return tell_removed("another member removed it (del_node) while it was away");
   me_.phase = Phase::entering;
   confirming_ = false;

@@ -2,12 +2,9 @@
 
 #include <algorithm>
 
-#include "crdt/mutation.h"
-
 namespace supervisorring {
 
 bool in_minority(const std::vector<Term>& nodes, const std::vector<Term>& up) {
-  if (mutated(Mutation::no_quorum)) return false;
   const auto is_up = [&](const Term& node) {
     return std::binary_search(up.begin(), up.end(), node, precedes);
   };

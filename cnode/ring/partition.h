@@ -1,8 +1,8 @@
 // What a partition does to the members of one side, by the cluster's policy (--partitions).
 //
-// keep_all: each side runs all children, as with the original library. quorum: a side that counts
-// less than half of node_set up runs nothing. Of two equal halves the one with the member whose
-// name sorts first goes on. A member that left and was not forgotten counts for neither side.
+// keep_all: each side runs all children, as with the original library. quorum: a minority runs
+// nothing. The views decide who is one. Without them it is a side that counts less than half of
+// node_set up, or half without the member whose name sorts first.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +14,9 @@
 namespace supervisorring {
 
 enum class PartitionPolicy : std::uint8_t { keep_all, quorum };
+
+// What the views say about this side.
+enum class Majority : std::uint8_t { by_gossip, present, absent };
 
 inline std::string_view name_of(PartitionPolicy policy) {
   return policy == PartitionPolicy::quorum ? "quorum" : "keep_all";

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "crdt/mutation.h"
+
 namespace supervisorring {
 
 using namespace membership;
@@ -34,7 +36,11 @@ std::string difference(const std::vector<Term>& before, const std::vector<Term>&
 
 RingRecords::RingRecords(MemberState& me, const HashAgreement& hashing,
                          const MembershipConfig& config)
-    : me_(me), hashing_(hashing), partitions_(config.partitions), format_(hashing.format()) {
+    : me_(me),
+      hashing_(hashing),
+      partitions_(config.partitions),
+      majority_(config.majority),
+      format_(hashing.format()) {
   if (config.ring_file) {
     nodes_in_file_ = config.ring_file->nodes.version();
     file_form_ = config.ring_file->form;
@@ -99,8 +105,11 @@ void RingRecords::persist_format() {
 }
 
 void RingRecords::publish() {
-  const bool quorum = partitions_ == PartitionPolicy::quorum && me_.takes_part();
-  const bool minority = quorum && in_minority(me_.recorded_nodes, me_.recorded_up);
+  const bool quorum =
+      partitions_ == PartitionPolicy::quorum && me_.takes_part() && !mutated(Mutation::no_quorum);
+  const bool minority =
+      quorum && (majority_ == Majority::by_gossip ? in_minority(me_.recorded_nodes, me_.recorded_up)
+                                                  : majority_ == Majority::absent);
   if (std::exchange(minority_, minority) != minority) tell_of_minority();
   const bool leaving = me_.phase == MemberPhase::leaving || me_.phase == MemberPhase::gone;
   const Shown shown{recorded_members_,

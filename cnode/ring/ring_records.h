@@ -24,6 +24,7 @@ class RingRecords {
 
   void format_changed();
   void persist_format();
+  void majority_is(Majority majority) { majority_ = majority, publish(); }
   // --partitions quorum: nothing may run here.
   bool is_minority() const { return minority_; }
 
@@ -43,6 +44,7 @@ class RingRecords {
   MemberState& me_;
   const HashAgreement& hashing_;
   const PartitionPolicy partitions_;
+  Majority majority_;
 
   RingSets::Versions recorded_;
   std::optional<RingSets::Versions> recorded_members_;  // membership_versions()

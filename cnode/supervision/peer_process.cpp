@@ -109,6 +109,9 @@ void PeerProcess::tell_gate(const Term& node) {
 
 void PeerProcess::sweep(ProcessContext& context) {
   if (!all_known_) look_at_all(context);
+  std::erase_if(parts_.peers.left, [this](const Term& node) {
+    return !std::ranges::binary_search(parts_.ring.nodes(), node, precedes);
+  });
   for (PeerTopic* topic : parts_.topics) topic->sweep(context);
   parts_.native.look_at_callbacks(context);
   parts_.who_owns.forget_strangers(context);

@@ -14,7 +14,9 @@
 #include "node/post_box.h"
 #include "persistence/dropped_states.h"
 #include "persistence/stores.h"
+#include "placement/availability.h"
 #include "placement/child_faults.h"
+#include "placement/cluster_merge.h"
 #include "placement/connected_nodes.h"
 #include "placement/draining.h"
 #include "placement/local_children.h"
@@ -64,9 +66,11 @@ struct SupervisionState {
   AmbiguousExits ambiguous_exits;
   ChildFaults faults{ring, supervisors, stores};
   Stores stores;
+  ClusterMerge merge{views, stores.records, peer_box};
+  Availability availability{ring, views, connected, stores};
   // They are not owned. A member has to hear of the views before it hears of the maps.
-  std::vector<PeerTopic*> topics{&views,          &draining, &weights,  &stores.lists,
-                                 &stores.records, &faults,   &connected};
+  std::vector<PeerTopic*> topics{&views,  &draining,  &weights, &stores.lists, &stores.records,
+                                 &faults, &connected, &merge,   &availability};
   WhoOwns who_owns{ring, settings, peers, views, supervisors, draining, weights, faults};
   ChildKeeper keeper{ring, peers, supervisors, views, who_owns};
 

@@ -22,7 +22,7 @@
 -export([which_children/1, count_children/1]).
 -export([call/3, call/4, cast/3, stream/3, stream/4, explain/2, plan/1]).
 -export([stored_ids/1]).
--export([status/0, drain/0, drain/1, undrain/0, undrain/1, leave/0, leave/1]).
+-export([status/0, bootstrap/0, drain/0, drain/1, undrain/0, undrain/1, leave/0, leave/1]).
 -export([cordon/0, cordon/1, uncordon/0, uncordon/1]).
 -export([global_sup_ref/1, local_sup_ref/1, child_manager_ref/1]).
 -export(['MACRO-__using__'/2, '__info__'/1]).
@@ -294,6 +294,11 @@ plan(Changes) -> supervisorring:plan(Changes).
 %% @doc Returns this member's view of the members, the children and the handoffs.
 -spec status() -> term().
 status() -> supervisorring:status().
+
+%% @doc Founds a cluster with this member and those connected to it, unless they know of one. With
+%% `bootstrap: :manual', empty nodes wait for this.
+-spec bootstrap() -> ok.
+bootstrap() -> supervisorring:bootstrap().
 
 %% @doc Hands off all children of this member. It stays up, and gets no children until `undrain/0'
 %% or a restart. Returns `:ok' at once, or an error: `:no_other_member', `:not_up',

@@ -14,11 +14,12 @@
 -export([ensure_started/2, remove_child/2, whereis/2, copy_list/1]).
 -export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, is_handoff/0]).
 -export([which_children/1, count_children/1, fold_stored/3]).
--export([status/0, explain/2, plan/1, leave/0, leave/1]).
+-export([status/0, explain/2, plan/1, bootstrap/0, leave/0, leave/1]).
 -export([drain/0, drain/1, undrain/0, undrain/1, cordon/0, cordon/1, uncordon/0, uncordon/1]).
 -export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
 %% Asked of members by clients and C++ nodes.
 -export([locate/2, place/2, definition/1, store/1, resolve_id/2, stored_page/2, may_repeat/2]).
+-export([cluster/1]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
               explained/0, plan/0]).
@@ -368,6 +369,12 @@ drain() ->
 drain(Options) ->
     supervisorring_member:operate(drain, Options).
 
+%% @doc Founds a cluster with this member and those connected to it, unless they know of one.
+-spec bootstrap() -> ok.
+bootstrap() ->
+    _ = cluster(bootstrap),
+    ok.
+
 %% @doc The same as `undrain([])'.
 -spec undrain() -> ok.
 undrain() ->
@@ -473,6 +480,12 @@ change(Function, Args) ->
 store(Request) ->
     supervisorring_member:is_here() orelse exit({no_member, {?MODULE, store, []}}),
     supervisorring_inputs:request(store, [Request]).
+
+%% @private For `ringnode bootstrap', `displaced' and `remove' (cnode/api/cluster_requests.h).
+-spec cluster(Request :: bootstrap | tuple()) -> ok | already_founded | boolean() | tuple().
+cluster(Request) ->
+    supervisorring_member:is_here() orelse exit({no_member, {?MODULE, cluster, []}}),
+    supervisorring_inputs:request(cluster, [Request]).
 
 %% @private For the commands of `ringnode' (cnode/api/resolve_id.h).
 -spec resolve_id(sup(), Text :: binary()) -> {ok, id()} | {error, binary()}.

@@ -61,6 +61,7 @@ program_args() ->
         ++ ["--join-connected" || is_alive(), setting(join) =:= connected]
         ++ ["--hidden" || is_hidden()]
         ++ ["--partitions=quorum" || has_quorum()]
+        ++ ["--bootstrap=manual" || is_alive(), setting(bootstrap) =:= manual]
         ++ ["--list-sync" || setting(list_sync)]
         ++ ["--sync" || setting(sync)]
         ++ ["--store-schema", setting(store_schema),

@@ -10,7 +10,7 @@
 -type key() :: join | cluster_size | members | program | data_dir | workers | partitions | store
              | store_schema | sync | list_sync | list_copies | weight | http | log_level
              | max_concurrent_starts | migrate_timeout_ms | leave_timeout_ms
-             | forget_names_after_days | lease_ms.
+             | forget_names_after_days | lease_ms | bootstrap.
 -type kind() :: join | nodes | program | path | paths | store | text | address | boolean
               | {integer, Min :: integer(), Max :: integer()} | {one_of, [atom()]}.
 -type error() :: {invalid_config, key(), Value :: term(), Expected :: binary()}.
@@ -25,6 +25,7 @@
 table() ->
     #{join => {join, undefined},
       cluster_size => {{integer, 1, 4096}, undefined},
+      bootstrap => {{one_of, [auto, manual]}, auto},
       members => {nodes, []},
       program => {program, undefined},
       data_dir => {path, undefined},
@@ -52,7 +53,7 @@ check() ->
                     "the nearest is ~p", [Key, nearest(Key, Keys)])
      || {Key, _} <- application:get_all_env(?APP), not lists:member(Key, Keys ++ ?OTHER_KEYS)],
     Errors = case [Error || Key <- Keys, {error, Error} <- [read(Key)]] of
-                 [] -> missing_cluster_size();
+                 [] -> missing_cluster_size() ++ missing_quorum();
                  Wrong -> Wrong
              end,
     [logger:error("supervisorring: the configuration key ~p is ~0tP: expected ~ts",
@@ -61,6 +62,10 @@ check() ->
         [] -> ok;
         [First | _] -> {error, First}
     end.
+
+missing_quorum() ->
+    [{invalid_config, bootstrap, manual, <<":auto, since :manual needs partitions: :quorum">>}
+     || {get(bootstrap), get(partitions)} =:= {manual, keep_all}].
 
 missing_cluster_size() ->
     [{invalid_config, cluster_size, nil,

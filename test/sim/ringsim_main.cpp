@@ -2,7 +2,7 @@
 //
 //   ringsim [--seed N] [--seeds COUNT]   lives with these seeds; --fresh adds one of a new seed
 //     [--nodes M|M-N] [--legacy L] [--beams B] [--steps K]
-//     [--class calm|killed|wild|stateful|parted|servers]
+//     [--class calm|killed|wild|stateful|parted|servers|deploys]
 //                                        else these follow from the seed
 //     [--policy keep-all|quorum]         what members do in a partition
 //     [--split]                          great clusters are split in two as well
@@ -68,7 +68,8 @@ std::string text(const char* format, Values... values) {
   std::fputs(
       "usage: ringsim [--seed N] [--seeds COUNT] [--nodes M|M-N] [--legacy L] [--beams B] [--steps "
       "K] [--class "
-      "calm|killed|wild|stateful|parted|servers] [--policy keep-all|quorum] [--split] [--fresh] "
+      "calm|killed|wild|stateful|parted|servers|deploys] [--policy keep-all|quorum] [--split] "
+      "[--fresh] "
       "[--twice] "
       "[--jobs J] [--trace] [--membership [--kills K] [--cut C] [--loss L]] [--serverring] "
       "[--convergence N,N,... [--plot FILE]]\n",
@@ -119,7 +120,7 @@ Options read(int count, char** arguments) {
   if (options.nodes < 0 || options.nodes == 1 || options.most_nodes < options.nodes ||
       (!options.kind.empty() && options.kind != "calm" && options.kind != "wild" &&
        options.kind != "killed" && options.kind != "stateful" && options.kind != "parted" &&
-       options.kind != "servers"))
+       options.kind != "servers" && options.kind != "deploys"))
     usage();
   return options;
 }
@@ -131,7 +132,7 @@ const char* checkpoints_of(const ScenarioOptions& scenario) {
 }
 
 const char* kind_of(const ScenarioOptions& scenario) {
-  if (scenario.servers) return "servers";
+  if (scenario.servers) return scenario.deploys ? "deploys" : "servers";
   if (scenario.stateful) return "stateful";
   return scenario.killed ? "killed" : scenario.calm ? "calm" : scenario.parted ? "parted" : "wild";
 }
@@ -168,6 +169,7 @@ void vary_servers(ScenarioOptions& scenario, const Options& options) {
   const auto beams = static_cast<int>(random.below(static_cast<std::uint64_t>(scenario.nodes) + 1));
   scenario.beams = options.beams >= 0 ? std::min(options.beams, scenario.nodes) : beams;
   if (options.policy.empty()) scenario.quorum = scenario.seed % 8 != 0;
+  scenario.quorum = scenario.quorum || scenario.deploys;
   scenario.registered = scenario.migrates = false;
   scenario.states_on_disk = true;
   scenario.sync = random.percent(30);
@@ -202,7 +204,8 @@ ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {
   scenario.legacy = options.legacy >= 0                 ? options.legacy
                     : kind != "wild" || scenario.formed ? 0
                                                         : static_cast<int>(seed / 4 % 3);
-  scenario.servers = kind == "servers";
+  scenario.deploys = kind == "deploys";
+  scenario.servers = kind == "servers" || scenario.deploys;
   if (scenario.servers) vary_servers(scenario, options);
   else vary(scenario, options);
   if (options.trace) scenario.trace = [](const std::string& line) { std::puts(line.c_str()); };

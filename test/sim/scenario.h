@@ -1,6 +1,6 @@
 // Scenario: a cluster's life from one seed: faults, an end of all faults, and then the checks.
 //
-// run() lives it. There are six classes of lives:
+// run() lives it. There are seven classes of lives:
 //
 //   calm      members join, leave and start again, starts fail, and all members pause at once; no
 //             counter may lose an answered increment
@@ -11,6 +11,7 @@
 //   parted    all members are up, and the network is split in two and healed, again and again
 //   servers   the counters are servers on demand in a large store. Members are replaced, killed and
 //             wiped while networks and disks fail; every answered call must count exactly once
+//   deploys   the same under quorum, with new names for all new members and no operator
 //
 // Counters are incremented in all but parted lives. Without legacy members, some are drained too,
 // and users add and delete children that the members keep a list of. The first member keeps its
@@ -58,7 +59,8 @@ struct ScenarioOptions {
   bool stateful = false;
   bool parted = false;
   bool servers = false;
-  bool quorum = false;  // what a partition does
+  bool deploys = false;  // REQUIRES: `servers`
+  bool quorum = false;   // what a partition does
   // As in SimClusterOptions.
   bool saves = false, registered = true, stop_first = false, migrates = true;
   bool states_on_disk = false;
@@ -137,7 +139,9 @@ class Scenario {
   void import_states();
   void disturb_servers();
   void operate();
+  std::string new_name();
   void add_empty_member();
+  void stop_gracefully(const std::vector<std::string>& names, bool forget);
   void replace_members(std::size_t count);
   void retire(std::vector<std::string> names);
   void replace_dead_member();
@@ -145,6 +149,17 @@ class Scenario {
   void await(const std::string& checker, const Obstacle& obstacle);
   void await_ready();
   std::map<std::string, Term> statuses();
+
+  // scenario_deploys.cpp
+  void deploy();
+  void scale_up(std::size_t count);
+  void scale_down();
+  void kill_member(const std::string& name);
+  void stop_members(const std::vector<std::string>& names);
+  void move_volumes(std::vector<std::string> names);
+  void start_copy_of(const std::string& name);
+  void meet_younger_cluster();
+  std::optional<std::string> find_departed_names();
 
   // faults.cpp
   void slow_disk();
@@ -210,7 +225,8 @@ class Scenario {
   std::size_t logs_checked_ = 0;
   std::map<std::string, Instant> memory_lost_;  // the last time, by member
   Instant next_removal_{};
-  bool disturbances_paused_ = false;
+  bool is_disturbed_ = false, disturbances_paused_ = false;
+  std::vector<std::string> replaced_;  // they still have their directories
   std::vector<std::string> called_ids_ = cluster_.ids();
   bool faults_ = true;
   Instant next_kill_{};

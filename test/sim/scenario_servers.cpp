@@ -44,14 +44,15 @@ void Scenario::live_servers() {
   for (int i = 0; i < kCalledServers; ++i)
     ids.push_back((i % 2 == 0 ? "s" : "c") + std::to_string(i));
   increments();
-  if (random_.percent(75)) disturb_servers();
+  is_disturbed_ = random_.percent(75);
+  if (is_disturbed_) disturb_servers();
   for (int step = 0; step < options_.steps && !result_.failure; step += kStepsPerOperation) {
     called_ids_ = ids;
     pass(random_.between(milliseconds(1), seconds(3)));
     // Without active servers, no handoff makes a leaver wait for its successors.
     if (random_.percent(40)) called_ids_.clear(), pass(*options_.passivate_after + seconds(2));
     await_ready();
-    if (!result_.failure) operate();
+    if (!result_.failure) options_.deploys ? deploy() : operate();
   }
   if (result_.failure) return;
   end_faults();
@@ -60,6 +61,7 @@ void Scenario::live_servers() {
   await("converged", [this] { return check_converged(cluster_); });
   await_ready();
   result_.converged = network.time().now - healed;
+  if (options_.deploys) await("names", [this] { return find_departed_names(); });
   await("repair", [this]() -> Why {
     for (const auto& [name, status] : statuses())
       if (*status.find("saved")->find("damaged") != integer(0))
@@ -138,11 +140,15 @@ void Scenario::operate() {
   cluster_.flip_bit(name);
 }
 
-void Scenario::add_empty_member() {
+std::string Scenario::new_name() {
   const std::string number = std::to_string(ever_.size() + 1);
   const bool is_beam =
       std::cmp_less(random_.below(static_cast<std::uint64_t>(options_.nodes)), options_.beams);
-  names_.push_back((is_beam ? "b" : "n") + number + "@h" + number);
+  return *ever_.insert((is_beam ? "b" : "n") + number + "@h" + number).first;
+}
+
+void Scenario::add_empty_member() {
+  names_.push_back(new_name());
   start(names_.back(), Files::kept);
 }
 
@@ -163,23 +169,27 @@ void Scenario::replace_members(std::size_t count) {
   }
 }
 
+void Scenario::stop_gracefully(const std::vector<std::string>& names, bool forget) {
+  if (result_.failure) return;
+  for (const std::string& name : names) {
+    resume(name);
+    note(short_name(name) + (forget ? " leaves for good" : " stops"));
+    leaving_.insert(name);
+    cluster_.leave(name, forget);
+  }
+  burst_of_increments();
+  await("leave", [this] {
+    return leaving_.empty() ? Why() : short_name(*leaving_.begin()) + " is still leaving";
+  });
+}
+
 // A member whose leave has not succeeded keeps its files, starts again, and is asked once more.
 void Scenario::retire(std::vector<std::string> names) {
   const bool were_paused = disturbances_paused_;
   for (int attempt = 0; !names.empty(); ++attempt) {
     if (attempt == 3) fail("leave", short_name(names.front()) + " cannot leave its data");
     await_ready();
-    if (result_.failure) return;
-    for (const std::string& name : names) {
-      resume(name);
-      note(short_name(name) + " leaves for good");
-      leaving_.insert(name);
-      cluster_.leave(name, true);
-    }
-    burst_of_increments();
-    await("leave", [this] {
-      return leaving_.empty() ? Why() : short_name(*leaving_.begin()) + " is still leaving";
-    });
+    stop_gracefully(names, true);
     if (result_.failure) return;
     for (const std::string& name : std::exchange(names, {})) {
       if (!cluster_.has_left_its_data(name)) {

@@ -13,7 +13,6 @@ namespace {
 
 // How long the worker threads take for their work.
 constexpr Duration kTurn = std::chrono::microseconds(200);
-constexpr const char* kSupervisor = "counters";
 constexpr const char* kSource = "dev@h";
 
 // A counter. Its argument is its id, by which it is among its member's copies from init to its end.
@@ -177,75 +176,6 @@ void SimCluster::answer_definitions() {
 
 void SimCluster::start(const std::string& name, const std::string& join, const Starting& how) {
   start(name, join.empty() ? std::vector<std::string>() : std::vector<std::string>{join}, how);
-}
-
-// As io/kept_ring.h does.
-void SimCluster::read_files(const std::string& name, CompositionConfig& config) {
-  auto& files = net_.files(name);
-  const auto read = [&](const char* file, auto parse, auto& into) {
-    const auto found = files.find(file);
-    if (found == files.end()) return;
-    auto parsed = parse(found->second);
-    if (parsed) return void(into = std::move(*parsed));
-    files[std::string(file) + ".damaged"] = std::move(found->second);
-    files.erase(file);
-  };
-  read(
-      kRingFileName, [](const Bytes& content) { return read_ring_file(content); },
-      config.ring.ring_file);
-  read(
-      kRingFactsFileName, [](const Bytes& content) { return read_ring_facts(content); },
-      config.ring.facts);
-  read(kViewFileName, read_view_file, config.views);
-}
-
-SlowDisk* SimCluster::disk_of(const DiskName& name) {
-  if (!options_.keeps_list || (name.second == StoredMap::states && !options_.states_on_disk))
-    return nullptr;
-  const auto written_at = [this, name] {
-    writing_.insert(name);
-    if (options_.list_sync) return net_.time().now + *options_.list_sync;
-    const auto most = static_cast<std::uint64_t>(kLongestWrite.count());
-    return net_.time().now + disk_delays_[name.first] +
-           Duration(static_cast<std::int64_t>(net_.random() % most));
-  };
-  auto& disk = disks_[name];
-  if (!disk && name.second == StoredMap::children) disk = std::make_unique<SimDisk>(written_at);
-  if (!disk) disk = std::make_unique<SimStateDisk>(written_at);
-  return disk.get();
-}
-
-void SimCluster::for_disks_of(const std::string& name, void (SlowDisk::*what)()) {
-  for (const StoredMap map : {StoredMap::children, StoredMap::states}) {
-    if (const auto disk = disks_.find({name, map}); disk != disks_.end()) (*disk->second.*what)();
-    writing_.erase({name, map});
-  }
-}
-
-void SimCluster::flip_bit(const std::string& name) {
-  static_cast<SimStateDisk&>(*disks_.at({name, StoredMap::states})).flip_bit(net_.random());
-}
-
-bool SimCluster::anybody_knows(const std::string& id, SimDisk::Knows what) const {
-  return std::ranges::any_of(disks_, [&](const auto& disk) {
-    return disk.first.second == StoredMap::children &&
-           this->disk(disk.first.first).knows(atom(kSupervisor), atom(id)) == what;
-  });
-}
-
-void SimCluster::write_disks() {
-  for (const DiskName& each : std::set<DiskName>(writing_)) {
-    const auto& [name, map] = each;
-    SlowDisk& disk = *disks_.at(each);
-    if (net_.stalled(name) || !net_.exists(name) || *disk.next() > net_.time().now) continue;
-    const std::int64_t number = disk.finish_next();
-    if (!disk.next()) writing_.erase(each);
-    net_.run(name, [composition = members_.at(name)->composition.get(), map = map,
-                    number](ProcessContext& context) {
-      if (composition) tell_written(*composition, context, map, number);
-      else beam_written(context, map, number);
-    });
-  }
 }
 
 SimCluster::Member& SimCluster::add_member(const std::string& name) {

@@ -52,6 +52,8 @@ struct SimClusterOptions {
   std::size_t cluster_size = 0;
 };
 
+inline constexpr const char* kSupervisor = "counters";
+
 class SimCluster {
  public:
   explicit SimCluster(SimClusterOptions options = {});
@@ -129,6 +131,9 @@ class SimCluster {
   }
   void lose_list(const std::string& name) { for_disks_of(name, &SlowDisk::lose); }
   void flip_bit(const std::string& name);  // on its disk of checkpoints
+  // Gives a new member the files of another. Only a volume that is moved stays the same directory.
+  enum class Volume : bool { moved, copied };
+  void copy_directory(const std::string& from, const std::string& to, Volume);
   bool anybody_knows(const std::string& id, SimDisk::Knows what) const;
 
   void advance(Duration by);
@@ -214,6 +219,7 @@ class SimCluster {
   SimNetwork net_;
   std::map<DiskName, std::unique_ptr<SlowDisk>> disks_;
   std::map<std::string, Duration> disk_delays_;
+  std::map<std::string, DirectoryId> directories_;
   std::set<std::string> left_data_;
   std::set<DiskName> writing_;  // the disks that have writes under way
   std::map<std::string, std::unique_ptr<Member>> members_;

@@ -55,6 +55,7 @@ class SimDisk : public SlowDisk, public ReplicatedLists::Disk {
   std::string failure() const override { return {}; }
   void flush() override {}  // SimCluster calls finish() when a node has halted
   std::vector<replica::Row> rows() const;
+  void copy_from(const SimDisk& other) { on_disk_ = in_memory_ = other.on_disk_; }
   void crash() override;
   void lose() override;
 

@@ -105,6 +105,11 @@ struct CNodeOptions {
   // The largest message from another node, in bytes, and the memory for all that are incomplete.
   // At least 64 MiB
   std::size_t max_message = std::size_t{1} << 30;
+  // Under "quorum", the least number of voters. More than half of it found a cluster. 0: as the
+  // other members say
+  unsigned cluster_size = 0;
+  // "manual": an empty node founds no cluster until `ringnode bootstrap` tells it to
+  std::string bootstrap = "auto";
 };
 
 class CNode {

@@ -31,6 +31,7 @@ class GroupCommit {
   // Without a durable disk, everything counts as synced.
   const Clock& synced() const { return disk_.is_durable() ? synced_ : table_.header().clock; }
   const std::optional<DiskFailure>& failure() const { return failure_; }
+  bool is_idle() const { return under_way_.empty() && !table_.is_changed(); }
   DiskState state() const;
   bool is_behind_by(std::size_t bytes) const {
     return table_.backlog() > (failure_ ? limits_.backlog_while_failing : bytes);

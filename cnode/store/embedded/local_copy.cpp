@@ -143,6 +143,17 @@ void LocalCopy::age() {
   if (!scrub_from_) scrub_from_ = Key{};
 }
 
+// Positions and epochs keep growing.
+void LocalCopy::erase_page() {
+  const Records records = table_.from(Key{}, limits_.page_records);
+  Header& header = table_.change_header();
+  header = {.fill = records.empty() ? Fill::empty : Fill::partial,
+            .history = {.open = {header.history.last()}},
+            .highest_epoch = header.highest_epoch,
+            .records = records.empty() ? 0 : header.records};
+  for (const RecordPtr& record : records) table_.put(*record, Record{record->key});
+}
+
 // It reads more while much is deleted, so that tombstones cannot pile up.
 void LocalCopy::scrub() {
   const std::size_t deleted = std::min(std::exchange(new_tombstones_, 0), 8 * limits_.page_records);

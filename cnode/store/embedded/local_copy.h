@@ -64,6 +64,8 @@ class LocalCopy {
   // at the start, and after each age().
   void scrub();
   void age();
+  // Forgets the clock and some records. The copy is partial until it is empty.
+  void erase_page();
 
   // Returns the keys that have changed, other than by write().
   std::vector<Key> take_changed() { return std::exchange(changed_, {}); }

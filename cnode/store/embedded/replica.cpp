@@ -116,6 +116,14 @@ std::vector<Send> Replica::announce_writes() {
   return std::exchange(peers_.sends, {});
 }
 
+bool Replica::erase_some() {
+  if (!disk_writes_.is_idle()) return false;
+  if (header().fill == Fill::empty) return true;
+  attempt([&] { copy_.erase_page(); });
+  disk_writes_.hurry();
+  return false;
+}
+
 void Replica::ask_for_status(const Member& member) {
   if (const auto peer = peers_.all.find(member); peer != peers_.all.end())
     send_status(member, peer->second, Asks::yes);

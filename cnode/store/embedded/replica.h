@@ -51,6 +51,9 @@ class Replica {
   // Returns the messages by which all members hear of the writes so far.
   std::vector<Send> announce_writes();
   void ask_for_status(const Member&);
+  // Erases a page without tombstones. Returns true when the disk is as new, and this object is then
+  // of no further use. REQUIRES: it has no peers.
+  bool erase_some();
   // Blocks until the disk has attempted all writes.
   void flush() { disk_writes_.flush(); }
   void hurry() { disk_writes_.hurry(); }

@@ -30,6 +30,7 @@ class RandomViews : public ViewMembers {
     else if (dice < 20) gossip(one);
     else if (dice < 21) boot(one), isolate(std::string(1, one));
     else if (dice < 23) at(one).around.retires = !at(one).around.retires, observe(one);
+    else if (dice < 25) at(one).around.stops = !at(one).around.stops, observe(one);
     else if (dice < 33) tick(one);
     else if (dice < 45) write(one);
     else if (dice < 60) catch_up(one);

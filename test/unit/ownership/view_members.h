@@ -32,6 +32,7 @@ class ViewMembers {
     std::optional<Views> core;
     views::Surroundings around;
     Bytes file;
+    DirectoryId directory = DirectoryId::unknown;
     ViewRecord stored;
     std::vector<View> installed;
     std::vector<std::string> warnings;
@@ -51,13 +52,19 @@ class ViewMembers {
     return std::ranges::any_of(at(name).warnings,
                                [&](const auto& each) { return each.find(text) != each.npos; });
   }
+  bool refused(char name, const char* text) {
+    return core(name).refusal().find(text) != std::string::npos;
+  }
 
   void boot(char name) {
     Member& m = at(name);
     for (auto& [other, each] : members) disconnect(name, other);
     m.stored = m.file.empty() ? ViewRecord{} : read_view_file(m.file).value();
-    m.core.emplace(name_of(name), quorum, ++last_ring, m.stored, std::nullopt);
-    m.around = {.takes_part = true, .up = {name_of(name)}, .nodes = set_of(ring)};
+    if (m.directory == DirectoryId::unknown) m.directory = DirectoryId{++last_ring};
+    m.core.emplace(name_of(name), quorum, views::Birth{ReplicaId{++last_ring}, m.directory},
+                   m.stored, std::nullopt);
+    m.around = {
+        .takes_part = true, .up = {name_of(name)}, .nodes = set_of(ring), .new_ring = last_ring};
     m.writes.clear();
   }
   void wipe(char name) { at(name).file.clear(), at(name).installed.clear(), boot(name); }
@@ -83,7 +90,10 @@ class ViewMembers {
         else connect(one, other);
     for (const char one : side)
       at(one).around.up = set_of(side), at(one).around.nodes = set_of(ring);
-    for (const char one : side) observe(one);
+    NodeSet removed;
+    for (const auto& [name, m] : members)
+      if (ring.find(name) == std::string::npos) removed.insert(name_of(name));
+    for (const char one : side) at(one).around.removed = removed, observe(one);
   }
   void form(std::string_view side) { isolate(side), settle(); }
   void found(std::string_view names) {

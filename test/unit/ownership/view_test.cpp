@@ -2,6 +2,7 @@
 #include "ownership/view.h"
 
 #include "ownership/next_view.h"
+#include "ownership/view_record.h"
 #include "term_test_kit.h"
 
 namespace supervisorring::view_test {
@@ -39,8 +40,8 @@ TEST(QuorumOfVoters, IsAMajorityOrHalfWithTheFirstName) {
 }
 
 TEST(QuorumOfVoters, IsNotFoundedByHalfOfTheClusterSize) {
-  const ViewRules rules{true, nodes("[a,b]"), 7, 4};
-  Promises promises{{T("a"), {}}, {T("b"), {}}};
+  const ViewRules rules{true, nodes("[a,b]"), 7};
+  Promises promises{{T("a"), {}}, {T("b"), {.cluster_size = 4}}};
   EXPECT_FALSE(next_view(ViewNumber{1}, promises, rules));
   // The founder has installed a view that never became active.
   promises[T("a")].voters = {7, ViewNumber{1}, nodes("[a,b]")};
@@ -98,7 +99,23 @@ TEST(ViewFile, OfVersion1Loads) {
   EXPECT_EQ(record->installed, ViewNumber{4});
   EXPECT_EQ(record->voters,
             (Voters{77, ViewNumber{3}, nodes("['a@h','b@h','c@h']"), nodes("['a@h','b@h']")}));
-  EXPECT_EQ(decode_whole(write_view_file(*record)).value(), decode_whole(kVersion1).value());
+  EXPECT_EQ(record->cluster, ClusterId::of_6ea0628);
+}
+
+// From OTP 25, likewise: {supervisorring_views, 2, 19, 4, {77, 3, [a@h, b@h], [],
+// {[{a@h, 5}, {b@h, 6}], b@h, [], 2}}, 5, 8, 9, learner}.
+TEST(ViewFile, OfVersion2Loads) {
+  const Bytes file = test::from_hex(
+      "836809771473757065727669736f7272696e675f76696577736102611361046805614d61036c0000000277036140"
+      "6877036240686a6a68046c000000026802770361406861056802770362406861066a77036240686a610261056108"
+      "610977076c6561726e6572");
+  const ViewRecord record = read_view_file(file).value();
+  EXPECT_EQ(record.voters.name_of(record.replica), atom("a@h"));
+  EXPECT_TRUE(record.voters.has_quorum(nodes("['b@h']")));
+  EXPECT_EQ(record.voters.least(), 2U);
+  EXPECT_EQ(std::tuple(record.directory, record.cluster, record.origin),
+            std::tuple(DirectoryId{8}, ClusterId{9}, Origin::learner));
+  EXPECT_EQ(decode_whole(write_view_file(record)).value(), decode_whole(file).value());
 }
 
 TEST(ViewFile, ThatIsCutShortOrTooLongIsAnError) {
@@ -114,9 +131,10 @@ TEST(ViewFile, ThatIsDamagedSaysWhatWasExpected) {
 }
 
 TEST(ViewFile, OfANewerVersionSaysSoWhateverItsShape) {
-  for (const char* text : {"{supervisorring_views, 2, 19, 4, {0,0,[],[]}}",
-                           "{supervisorring_views, 2, 19, 4, {0,0,[],[]}, more}"})
-    EXPECT_TRUE(error_of_file(text).starts_with("expected version 1, got {supervisorring_views,2,"))
+  for (const char* text : {"{supervisorring_views, 3, 19, 4, {0,0,[],[]}}",
+                           "{supervisorring_views, 3, 19, 4, {0,0,[],[]}, more}"})
+    EXPECT_TRUE(
+        error_of_file(text).starts_with("expected version 1 or 2, got {supervisorring_views,3,"))
         << error_of_file(text);
 }
 

@@ -12,14 +12,13 @@ TEST_F(AgreedViews, ThreeMembersFoundARingAndAllVote) {
   EXPECT_EQ(voters_at('c'), "abc");
 }
 
-TEST_F(AgreedViews, AMinorityFoundsNoRingAndSaysWhyOnce) {
+TEST_F(AgreedViews, AMinorityFoundsNoRingAndSaysWhy) {
   ring = "abc";
   boot('a');
   form("a");
   ticks(20);
   EXPECT_EQ(view_at('a'), "none");
-  EXPECT_EQ(at('a').warnings, std::vector<std::string>{"no child starts or is handed off: a quorum "
-                                                       "of [a,b,c] has to found the ring"});
+  EXPECT_TRUE(refused('a', "a quorum of [a,b,c] has to found the ring"));
 }
 
 TEST_F(AgreedViews, OnlyTheSideWithAQuorumInstallsAView) {
@@ -30,7 +29,7 @@ TEST_F(AgreedViews, OnlyTheSideWithAQuorumInstallsAView) {
   expect_active("bc");
   EXPECT_EQ(at('a').installed.size(), before);
   EXPECT_FALSE(core('a').has_quorum());
-  EXPECT_TRUE(warned('a', "[a] are no quorum of the voters [a,b,c]"));
+  EXPECT_TRUE(refused('a', "1 of 3 voters is up, which is no quorum"));
   EXPECT_EQ(voters_at('b'), "abc") << "a member that is down still votes";
 }
 
@@ -136,7 +135,7 @@ TEST_F(AgreedViews, VotersChangeOneAtATimeThroughAViewWithBothSets) {
         " " + letters_of(view.voters.previous) + ">" + letters_of(view.voters.current);
     if (!history.ends_with(now)) history += now;
   }
-  EXPECT_EQ(history, " >a a>ab >ab ab>abc >abc abc>abcd >abcd");
+  EXPECT_EQ(history, " >a a>ab ab>abc abc>abcd >abcd");
 }
 
 TEST_F(AgreedViews, AChangeOfTheVotersDoesNotEndBeforeItsQuorumHasCaughtUp) {
@@ -200,7 +199,7 @@ TEST_F(AgreedViews, AWipedMemberAndAStaleOneWaitForTheMemberWithTheWrites) {
   form("ab");
   ticks(20);
   EXPECT_EQ(view_at('b'), "none");
-  EXPECT_TRUE(warned('a', "the latest checkpoints may be only on [c]"));
+  EXPECT_TRUE(refused('a', "the latest checkpoints may be only on [c]"));
   form("abc");
   expect_active("abc");
 }
@@ -211,7 +210,7 @@ TEST_F(AgreedViews, AWipedMemberAndARestartedOneWaitForTheThird) {
   boot('a'), wipe('b');
   form("ab");
   EXPECT_EQ(view_at('b'), "none");
-  EXPECT_TRUE(warned('a', "the latest checkpoints may be only on [c]"));
+  EXPECT_TRUE(refused('a', "the latest checkpoints may be only on [c]"));
 }
 
 TEST_F(AgreedViews, AVoterRetiresOnlyWhenAQuorumOfThoseThatStayHasSynced) {

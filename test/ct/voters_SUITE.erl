@@ -1,0 +1,121 @@
+%% The voters and the identity of a cluster, with the README's configuration. `make deploys' has the
+%% replacements under load.
+-module(voters_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2, node_name/1, command/2, data_dir/1]).
+-import(eventually, [eventually/2, eventually/3]).
+-import(embedded_SUITE, [ring/2, boot/3, start/3, await_ready/1, call/3]).
+
+-define(README, #{join => connected, partitions => quorum, cluster_size => 3}).
+
+suite() -> [{timetrap, {seconds, 120}}].
+
+all() ->
+    [a_lost_quorum_is_explained_and_forced_through_a_new_node,
+     a_moved_directory_votes_and_its_copy_does_not, the_older_cluster_keeps_its_states,
+     empty_nodes_wait_for_the_bootstrap, a_lone_node_keeps_its_data_under_a_new_name].
+
+a_lost_quorum_is_explained_and_forced_through_a_new_node(_Config) ->
+    [A, B, C] = ring(["a", "b", "c"], ?README),
+    5 = call(C, 1, {add, 5}),
+    lists:foreach(fun ring_cluster:stop_beam/1, [A, B]),
+    D = begin_start("d", [C], ?README),
+    #{node := Last} = E = begin_start("e", [C, D], ?README),
+    [await_cause(Member, "1 of 3 voters is up.*remove --force") || Member <- [C, D, E]],
+    await_log(E, "no call is served: 1 of 3 voters is up"),
+    [?assertMatch({0, _}, command(Last, ["remove", "--force", atom_to_list(Node)]))
+     || #{node := Node} <- [A, B]],
+    await_ready(E),
+    ?assertEqual(6, call(E, 1, {add, 1})).
+
+a_moved_directory_votes_and_its_copy_does_not(_Config) ->
+    [A | _] = Old = ring(["a", "b", "c"], ?README),
+    5 = call(A, 1, {add, 5}),
+    lists:foreach(fun stop/1, Old),
+    [ok = file:rename(data_dir(From), data_dir(To)) || {From, To} <- [{"a", "x"}, {"b", "z"}]],
+    "" = os:cmd(lists:concat(["cp -a '", data_dir("x"), "' '", data_dir("y"), "'"])),
+    X = begin_start("x", [], ?README),
+    Y = begin_start("y", [X], ?README),
+    eventually(fun() -> length(status(Y, up)) end, 2, 20000),
+    await_cause(Y, "1 of 3 voters is up"),
+    Z = begin_start("z", [X, Y], ?README),
+    server_kit:await_owners(Z, pool, ["x", "y", "z"]),
+    ?assertEqual(6, call(Y, 1, {add, 1})),
+    Names = [Node || #{node := Node} <- [X, Y, Z]],
+    eventually(fun() -> {status(X, voters), status(X, members)} end, {Names, Names}, 20000),
+    ?assertMatch({0, _}, command(hd(Names), ["remove", atom_to_list(node_name("c"))])).
+
+the_older_cluster_keeps_its_states(_Config) ->
+    [#{node := Node} = Old, _] = ring(["x", "y"], ?README),
+    [1000 = call(Old, Id, {add, 1000}) || Id <- [1, 2]],
+    [New | _] = Younger = ring(["a", "b", "c"], ?README),
+    [Id = call(New, Id, {add, Id}) || Id <- [1, 2, 3]],
+    true = in(New, fun() -> net_kernel:connect_node(Node) end),
+    [eventually(fun() -> status(Each, cluster) end, status(Old, cluster), 30000)
+     || Each <- Younger],
+    server_kit:await_owners(New, pool, ["a", "b", "c", "x", "y"]),
+    Values = fun() -> [call(New, Id, get) || Id <- [1, 2, 3]] end,
+    ?assertEqual([1000, 1000, 3], Values()),
+    await_log(Old, "another cluster has also held 2 states"),
+    ?assert(has(ring_cluster:status(Node), "DISPLACED")),
+    {0, List} = command(Node, ["displaced"]),
+    ?assert(has(List, "pool 1: .*count => 1.*\npool 2: .*\ndisplaced states found: 2")),
+    ?assertMatch({0, _}, command(Node, ["displaced", "--swap", "pool", "2"])),
+    eventually(Values, [1000, 2, 3], 10000),
+    ?assertMatch({1, _}, command(Node, ["displaced", "--drop", "pool", "3"])),
+    {0, Dropped} = command(Node, ["displaced", "--drop"]),
+    ?assert(has(Dropped, "pool 2: .*count => 1000")),
+    ?assertEqual({false, [1000, 2, 3]}, {status(Old, displaced), Values()}).
+
+empty_nodes_wait_for_the_bootstrap(_Config) ->
+    Env = (?README)#{bootstrap => manual},
+    A = begin_start("a", [], Env),
+    await_cause(A, "1 of 3 nodes is up.*connect 1 more or set cluster_size"),
+    #{node := Node} = B = begin_start("b", [A], Env),
+    await_cause(B, "run ringnode bootstrap"),
+    ?assertMatch({0, _}, command(Node, ["bootstrap"])),
+    ?assertEqual(1, call(A, 1, {add, 1})),
+    %% Where discovery lists only ready nodes, the first one finds nobody.
+    Lone = begin_start("c", [], Env),
+    await_cause(Lone, "1 of 3 nodes is up"),
+    ok = in(Lone, fun 'Elixir.Supervisorring':bootstrap/0),
+    await_ready(Lone),
+    ?assertEqual(1, call(start("d", [Lone], Env), 1, {add, 1})).
+
+a_lone_node_keeps_its_data_under_a_new_name(_Config) ->
+    [begin
+         Env = #{partitions => Policy, data_dir => data_dir(Old)},
+         [First] = ring([Old], Env),
+         5 = call(First, 1, {add, 5}),
+         stop(First),
+         ?assertEqual(6, call(start(New, [], Env), 1, {add, 1}))
+     end || {Policy, Old, New} <- [{keep_all, "a", "b"}, {quorum, "c", "d"}]].
+
+%% A supervisor's start waits for some seconds where the member cannot settle.
+begin_start(Name, Others, Env) ->
+    Member = boot(Name, Others, Env),
+    spawn(fun() -> catch embedded_SUITE:supervise(Member) end),
+    eventually(fun() -> in(Member, fun() -> is_pid(whereis(pool)) end) end, 20000),
+    Member.
+
+stop(Member) ->
+    ok = in(Member, fun supervisorring:leave/0),
+    ring_cluster:stop_beam(Member).
+
+await_cause(#{node := Node}, Pattern) ->
+    eventually(fun() ->
+        {Status, Text} = command(Node, ["ready"]),
+        Status =/= 0 andalso has(Text, Pattern) orelse Text
+    end, true, 20000),
+    ?assert(has(ring_cluster:status(Node), "NO CALL IS SERVED: .*" ++ Pattern)).
+
+await_log(Member, Pattern) ->
+    Warnings = fun() -> [Text || {warning, Text, _} <- log_lines:events()] end,
+    eventually(fun() -> has(in(Member, Warnings), Pattern) end, 20000).
+
+status(Member, Key) -> in(Member, fun() -> maps:get(Key, supervisorring:status()) end).
+
+has(Text, Pattern) -> re:run(Text, Pattern) =/= nomatch.

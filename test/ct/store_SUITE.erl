@@ -19,7 +19,7 @@ suite() -> [{timetrap, {seconds, 120}}].
 all() ->
     [a_graceful_stop_of_all_members_loses_nothing, with_sync_a_kill_of_all_members_loses_nothing,
      a_store_in_memory_keeps_states_off_the_disk, a_new_member_gets_large_states,
-     the_last_member_to_leave_for_good_keeps_its_data, force_frees_members_with_new_names,
+     the_last_member_to_leave_for_good_keeps_its_data, renamed_members_keep_their_votes,
      a_backup_is_restored_into_another_cluster, a_restore_replaces_states_only_if_it_is_told_to,
      a_damaged_backup_changes_nothing, the_data_of_38723a3_opens,
      the_data_of_38723a3_opens_after_a_kill, the_first_formats_open].
@@ -96,7 +96,7 @@ the_last_member_to_leave_for_good_keeps_its_data(_Config) ->
     Next = start("store3", #{partitions => quorum, data_dir => ring_cluster:data_dir("store2")}),
     ?assertEqual([1 || _ <- ?IDS], counts(Next)).
 
-force_frees_members_with_new_names(_Config) ->
+renamed_members_keep_their_votes(_Config) ->
     Env = #{partitions => quorum, sync => true},
     [First | _] = Members = with_children(?THREE, Env),
     [1 = call(First, Id, increment) || Id <- ?IDS],
@@ -107,10 +107,12 @@ force_frees_members_with_new_names(_Config) ->
         [start(Name, Env#{data_dir => ring_cluster:data_dir(Old), join => nodes_of(Names)})
          || {Name, Old} <- lists:zip(Names, ?THREE)],
     dropin_kit:await_up(Renamed),
+    ?assertEqual([1 || _ <- ?IDS], counts(New)),
+    %% A script that removes the former names still works.
     ?assertMatch({1, _}, command(Node, ["remove", "--force", atom_to_list(Node)])),
     [{0, _} = command(Node, ["remove", "--force", atom_to_list(Old)]) || Old <- nodes_of(?THREE)],
     ?assertEqual([1 || _ <- ?IDS], counts(New)),
-    ?assertMatch([_, _, _], dropin_kit:lines(New, "is no voter any more, by force")).
+    ?assertEqual([], dropin_kit:lines(New, "is no voter any more, by force")).
 
 %% Backups
 

@@ -88,7 +88,7 @@ test-in-stages: export FROM ?= 6ea0628
 test-in-stages: erl test-cpp
 	@.ci/beside "$(STAGE) test-erl" "nice -n 19 $(STAGE) earlier-release release"
 	@.ci/beside "$(STAGE) test-chaos test-upgrade test-elixir" \
-	  "$(STAGE) -o release -o static test-releases test-packages test-dependency"
+	  "$(STAGE) -o release -o static test-releases test-packages test-dependency test-deploys"
 
 # PostgreSQL, Chromium, Node.js and promtool. The tests that need a missing one are skipped.
 test-tools:

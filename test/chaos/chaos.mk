@@ -1,9 +1,9 @@
 # Real nodes under faults, with a checker of their history. test/chaos/README.md lists the options.
 
-.PHONY: chaos chaos-kills test-chaos test-upgrade earlier-release
+.PHONY: chaos chaos-kills deploys test-chaos test-deploys test-upgrade earlier-release
 
 # A checkout that BUILT names is tested as it is.
-chaos chaos-kills test-chaos test-upgrade: $(if $(BUILT),,erl)
+chaos chaos-kills deploys test-chaos test-deploys test-upgrade: $(if $(BUILT),,erl)
 
 chaos:
 	@JOBS=$(JOBS) test/chaos/run.sh chaos
@@ -12,7 +12,16 @@ chaos:
 chaos-kills:
 	@KILLS=$(or $(KILLS),100) test/ct/run.sh server_kills_SUITE
 
-# These seeds include every event. The last one replaces all members of a large store.
+# A year of deploys with each store: make deploys REPLACEMENTS=365 STATES=100000.
+deploys:
+	@test/chaos/run.sh deploys
+
+# Every kind of deploy once with each store. Then chaos seeds with deploys and with damage.
+test-deploys:
+	@SEED=1 REPLACEMENTS=14 STATES=2000 test/chaos/run.sh deploys
+	@JOBS=$(JOBS) SEED=1824 SEEDS=2 test/chaos/run.sh chaos
+
+# These seeds include most faults. The last one replaces all members of a large store.
 test-chaos:
 	@test/chaos/run.sh unit
 	@JOBS=$(JOBS) SEED=428 SEEDS=14 test/chaos/run.sh chaos

@@ -2,6 +2,7 @@
 # Compiles what has changed and runs one of these commands. README.md lists the options.
 #
 #   run.sh chaos                    runs seeded random schedules
+#   run.sh deploys                  takes the README's release through many deploys
 #   run.sh upgrade                  runs a rolling upgrade from each earlier release
 #   run.sh earlier                  only builds those releases
 #   run.sh unit                     tests the checker and the schedules
@@ -111,6 +112,13 @@ case ${1:-} in
     workers=$(compile_workers "$built")
     cli chaos "$built" "$workers"
     ;;
+  deploys)
+    for STORE in ${STORE:-embedded postgres}; do
+      export STORE
+      require_store deploys
+      cli deploys "$built"
+    done
+    ;;
   upgrade)
     require_store test-upgrade
     if [ -n "${EARLIER:-}" ]; then
@@ -133,7 +141,7 @@ case ${1:-} in
     ;;
   show) cli "$@" ;;
   *)
-    echo "usage: $0 chaos | upgrade | earlier | unit | show DIRECTORY [CHILD]" >&2
+    echo "usage: $0 chaos | deploys | upgrade | earlier | unit | show DIRECTORY [CHILD]" >&2
     exit 2
     ;;
 esac

@@ -1,6 +1,7 @@
 defmodule Chaos.CLI do
   @moduledoc "Runs seeds in parallel and reports on them. README.md lists the options."
   alias Chaos.{Checker, Child, Coverage, History, Journal, Operation, Report, Schedule, Upgrade}
+  alias Chaos.Deploys.{Platform, Release}
 
   def main(["chaos", checkout, workers]) do
     build = %{checkout: checkout, workers: workers}
@@ -28,6 +29,34 @@ defmodule Chaos.CLI do
     |> finish()
   end
 
+  def main(["deploys", checkout]) do
+    plan = %{
+      checkout: checkout,
+      release: Path.join(option("CHAOS_OUT"), "shop-#{:erlang.phash2(checkout)}"),
+      seed: number("SEED", :rand.uniform(1_000_000)),
+      store: hd(choose("STORE", [:embedded, :postgres])),
+      kinds: choose("EVENTS", Platform.kinds()),
+      replacements: number("REPLACEMENTS", 365),
+      states: number("STATES", 100_000),
+      size: number("MEMBERS", 3, 3)
+    }
+
+    title = "deploys seed #{plan.seed} (#{plan.store}, #{plan.states} servers)"
+    IO.puts("Running #{title} through #{plan.replacements} replacements.")
+    Release.build(checkout, plan.release)
+    directory = prepare("deploys-#{plan.seed}-#{plan.store}", plan)
+
+    case isolate(directory, Chaos.Deploys, 600 + 60 * plan.replacements, IO.stream()) do
+      {_output, 0} ->
+        unless option("KEEP"), do: File.rm_rf!(directory)
+        IO.puts("ok #{title}")
+
+      _failed ->
+        IO.puts("FAILED #{title}\nThe logs are in #{directory}.")
+        System.halt(1)
+    end
+  end
+
   def main(["show", directory]), do: finish([judge(directory)])
 
   def main(["show", directory, id]),
@@ -41,14 +70,24 @@ defmodule Chaos.CLI do
     |> Enum.map(fn {:ok, result} -> result end)
   end
 
-  defp run(plan) do
-    directory = Path.join(option("CHAOS_OUT"), "runs/#{plan.test}-#{plan.seed}-#{plan.policy}")
+  defp prepare(run, plan) do
+    directory = Path.join(option("CHAOS_OUT"), "runs/#{run}")
     File.rm_rf!(directory)
-    for name <- ["journal", "data"], do: File.mkdir_p!(Path.join(directory, name))
+    for name <- ["journal", "data", "dns"], do: File.mkdir_p!(Path.join(directory, name))
     File.write!(Path.join(directory, "plan"), :erlang.term_to_binary(plan))
-    ebin = Path.dirname(:code.which(__MODULE__))
+    directory
+  end
 
-    case System.cmd(option("CHAOS_ISOLATE"), [ebin], cd: directory, stderr_to_stdout: true) do
+  defp isolate(directory, driver, seconds, output) do
+    arguments = [Path.dirname(:code.which(__MODULE__)), inspect(driver), "#{seconds}"]
+    options = [cd: directory, stderr_to_stdout: true, into: output]
+    System.cmd(option("CHAOS_ISOLATE"), arguments, options)
+  end
+
+  defp run(plan) do
+    directory = prepare("#{plan.test}-#{plan.seed}-#{plan.policy}", plan)
+
+    case isolate(directory, Chaos.Driver, 600, "") do
       {_output, 0} ->
         result = judge(directory)
         if result.headings == [] and !option("KEEP"), do: File.rm_rf!(directory)

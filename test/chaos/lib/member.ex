@@ -1,12 +1,14 @@
 defmodule Chaos.Member do
   @moduledoc """
-  Names the members: `:a` to `:d` are BEAM nodes, and `:x` to `:z` are C nodes. Their successors in
-  a replacement are `:e` to `:h`, and `:u` to `:w`.
+  Names the members: `:a` to `:t` are BEAM nodes, and `:u` to `:z` are C nodes. A deploy draws from
+  all `names/0`. Other events use the members of `all/0` and their successors.
   """
 
   @successors [a: :e, b: :f, c: :g, d: :h, x: :u, y: :v, z: :w]
-  @numbers Enum.with_index(Keyword.keys(@successors) ++ Keyword.values(@successors), 1)
+  @names Keyword.keys(@successors) ++ Keyword.values(@successors) ++ ~w(i j k l m n o p q r s t)a
+  @numbers Enum.with_index(@names, 1)
 
+  def names, do: @names
   def all, do: Keyword.keys(@successors)
   def successor(member), do: Keyword.fetch!(@successors, member)
   def beam?(member), do: member < :u

@@ -9,7 +9,8 @@ defmodule Chaos.Report do
   def title(plan) do
     rounds = Enum.map_join(plan.rounds, ", ", &events/1)
     states = if plan.states > 0, do: ", #{plan.states} states"
-    setup = "#{plan.policy}, members #{Enum.join(plan.members)}#{states}"
+    join = if plan.connected, do: ", connected", else: ""
+    setup = "#{plan.policy}#{join}, members #{Enum.join(plan.members)}#{states}"
     "#{plan.test} seed #{plan.seed} (#{setup}): #{rounds}"
   end
 
@@ -39,7 +40,12 @@ defmodule Chaos.Report do
   def child(history, id),
     do: [schedule(history), lines(history, Enum.filter(history.all, &(&1[:id] == id)), [])]
 
-  defp events(round), do: Enum.map_join(round.events, " + ", &"#{&1.type} #{Enum.join(&1.members)}")
+  defp events(round), do: Enum.map_join(round.events, " + ", &event/1)
+
+  defp event(%{newcomers: [_ | _] = new} = event),
+    do: "#{event.type} #{Enum.join(event.members)}>#{Enum.join(new)}"
+
+  defp event(event), do: "#{event.type} #{Enum.join(event.members)}"
 
   defp schedule(history) do
     phases =
@@ -48,7 +54,10 @@ defmodule Chaos.Report do
           do: %{type: phase, at: Map.fetch!(round, phase)}
 
     records =
-      Enum.flat_map([:event, :boot, :halt, :drain_refused, :slow_syncs], &History.all(history, &1))
+      Enum.flat_map(
+        [:event, :boot, :halt, :drain_refused, :slow_syncs, :flips],
+        &History.all(history, &1)
+      )
 
     ["  schedule:\n", lines(history, records ++ phases, [])]
   end

@@ -11,7 +11,19 @@ defmodule Chaos.Round do
   """
   alias Chaos.{Child, Member}
 
-  @variants [stop_all: :stop, kill_all: :kill, lose_disk: :kill, cut_from: :cut, cut_to: :cut]
+  @graceful_deploys [:roll, :rename, :blue_green, :scale_up, :scale_down, :job]
+  @abrupt_deploys [:spot, :reschedule, :comeback]
+  @deploys @graceful_deploys ++ @abrupt_deploys
+  @healthy [:join, :drain, :stop, :upgrade, :replace | @graceful_deploys]
+
+  @variants Map.new(
+              Enum.map([:stop_all, :damage | @graceful_deploys], &{&1, :stop}) ++
+                Enum.map([:kill_all, :lose_disk | @abrupt_deploys], &{&1, :kill}) ++
+                [cut_from: :cut, cut_to: :cut]
+            )
+
+  # The voters never shrink below this by themselves.
+  @least_voters 3
 
   defstruct [
     :policy,
@@ -28,6 +40,12 @@ defmodule Chaos.Round do
     crashed: [],
     outdated: []
   ]
+
+  def deploys, do: @deploys
+  def deploy?(round), do: has?(round, @deploys)
+
+  @doc "Returns the round without its deploy. The remaining events are undone."
+  def faults(round), do: %{round | events: Enum.reject(round.events, &(&1.type in @deploys))}
 
   def types(round), do: Enum.map(round.events, & &1.type)
   def has?(round, types), do: Enum.any?(round.events, &one_of?(&1.type, types))
@@ -46,11 +64,16 @@ defmodule Chaos.Round do
   def one_of?(type, types), do: type in types or @variants[type] in types
 
   def newcomers(round),
-    do: targets(round, [:join]) ++ Enum.map(targets(round, [:replace]), &Member.successor/1)
+    do:
+      targets(round, [:join]) ++
+        Enum.map(targets(round, [:replace]), &Member.successor/1) ++ deployed(round)
 
   @doc "Returns the members that the ring has after the round, BEAM nodes first."
   def members_after(round),
-    do: Enum.sort((round.members -- targets(round, [:replace])) ++ newcomers(round))
+    do:
+      Enum.sort(
+        (round.members ++ newcomers(round)) -- targets(round, [:replace | @deploys -- [:comeback]])
+      )
 
   def overlaps?(round, from, to), do: from <= round.ended and to >= round.began
 
@@ -62,7 +85,7 @@ defmodule Chaos.Round do
 
   @doc "Tells whether the round consists of handoffs that nothing hinders."
   def healthy?(round, child) do
-    Enum.all?(types(round), &(&1 in [:join, :drain, :stop, :upgrade, :replace])) and
+    Enum.all?(types(round), &(&1 in @healthy)) and
       Enum.all?(sides(round), &must_serve?(round, &1, child))
   end
 
@@ -79,11 +102,13 @@ defmodule Chaos.Round do
   def side(round, member), do: Enum.find(sides(round), [], &(member in &1))
 
   @doc "Returns the members of a side that run throughout the round."
-  def running(round, side), do: side -- targets(round, [:join, :stop, :upgrade, :kill, :pause])
+  def running(round, side),
+    do: side -- (deployed(round) ++ targets(round, [:join, :stop, :upgrade, :kill, :pause]))
 
   @doc "Tells whether the side has the right to run the child, and a member to run it on."
   def must_serve?(round, side, child) do
-    hosts = running(round, side) -- targets(round, [:drain])
+    successors = if types(round) in [[:roll], [:blue_green]], do: deployed(round), else: []
+    hosts = successors ++ (running(round, side) -- targets(round, [:drain]))
 
     keeps_authority?(round, side) and Enum.any?(hosts, &Child.runs_on?(child, &1)) and
       not claimed_elsewhere?(round, side, child)
@@ -100,7 +125,7 @@ defmodule Chaos.Round do
     reachable = side(round, member) -- targets(round, [:kill, :pause])
 
     round.policy == :quorum and round.store == :embedded and
-      not Enum.any?(voter_sets(round), &quorum?(reachable, &1))
+      not may_have_quorum?(round, reachable)
   end
 
   @doc "Tells whether the member stops without a successor for the child."
@@ -143,12 +168,34 @@ defmodule Chaos.Round do
   # A restarted port program does not count until it has caught up, which takes a quorum.
   defp keeps_authority?(round, side) do
     voting = side -- targets(round, [:stop, :upgrade, :kill, :pause, :kill_port])
-    Enum.all?(voter_sets(round), &quorum?(voting, &1))
+
+    cond do
+      not deploy?(round) -> Enum.all?(voter_sets(round), &quorum?(voting, &1))
+      faults(round).events == [] -> true
+      true -> outnumber?(voting -- deployed(round), (round.members ++ deployed(round)) -- voting)
+    end
   end
 
+  # In a deploy, any member that comes or goes may have a vote or none, and any may break a tie.
+  defp may_have_quorum?(round, members) do
+    if deploy?(round),
+      do: not outnumber?(running(round, round.members) -- members, members),
+      else: Enum.any?(voter_sets(round), &quorum?(members, &1))
+  end
+
+  defp outnumber?(members, others), do: length(members) > length(others)
+
+  defp deployed(round), do: Enum.flat_map(round.events, &Map.get(&1, :newcomers, []))
+
+  # A joiner may have got its vote, and an absent member may have lost its own.
   defp voter_sets(round) do
-    Enum.reduce(targets(round, [:join]), [round.members], fn joiner, sets ->
-      sets ++ Enum.map(sets, &[joiner | &1])
+    grown =
+      Enum.reduce(targets(round, [:join]), [round.members], fn joiner, sets ->
+        sets ++ Enum.map(sets, &[joiner | &1])
+      end)
+
+    Enum.reduce(targets(round, [:stop, :upgrade, :kill, :pause]), grown, fn absent, sets ->
+      sets ++ for set <- sets, absent in set, length(set) > @least_voters, do: set -- [absent]
     end)
   end
 

@@ -1,6 +1,6 @@
 defmodule Chaos.ScheduleTest do
   use ExUnit.Case, async: true
-  alias Chaos.{Fixture, Round, Schedule}
+  alias Chaos.{Fixture, Member, Round, Schedule}
 
   @choices %{
     store: :embedded,
@@ -18,9 +18,9 @@ defmodule Chaos.ScheduleTest do
     assert hd(full.children) in restricted.children
   end
 
-  test "400 seeds pair every event but stop_all and replace with another one under both policies" do
+  test "800 seeds pair every event but stop_all and replace with another one under both policies" do
     drawn =
-      for seed <- 1..400,
+      for seed <- 1..800,
           %{events: [_, _]} = round <- Schedule.plan(seed, @choices).rounds,
           type <- Round.types(round),
           uniq: true,
@@ -32,6 +32,27 @@ defmodule Chaos.ScheduleTest do
   test "seed 105 keeps its drain during an outage of the database" do
     plan = Schedule.plan(105, %{@choices | store: :postgres, events: Schedule.events(:postgres)})
     assert Enum.map(plan.rounds, &Round.types/1) == [[:kill_database, :drain], [:drain]]
+  end
+
+  test "a deploy brings new names, and leaves two BEAM nodes and a C node" do
+    for seed <- 1..200 do
+      plan = Schedule.plan(seed, %{@choices | events: [:kill, :cut | Round.deploys()]})
+      names = plan.members ++ Enum.flat_map(plan.rounds, &Round.newcomers/1)
+      assert names -- Member.names() == []
+
+      for round <- plan.rounds do
+        assert {[_, _ | _], [_ | _]} = Enum.split_with(Round.members_after(round), &Member.beam?/1)
+      end
+    end
+  end
+
+  test "a member that stops may have given up its vote, unless only three have one" do
+    refute Round.minority?(
+             Fixture.round(:quorum, [stop: [:a], cut: [:b, :x]], [:a, :b, :x, :y]),
+             :b
+           )
+
+    assert Round.minority?(Fixture.round(:quorum, stop: [:a], cut: [:b]), :b)
   end
 
   test "of two equal halves, the one with the first name has the quorum" do

@@ -55,6 +55,22 @@ defmodule Chaos.ServersTest do
     assert check.(%{audit | wrong: [{17, []}]}) == [7]
   end
 
+  test "no deploy or damage excuses a loss, or the return of a deleted state" do
+    audit = %{type: :audit, at: 900, missing: 0, wrong: [], returned: [2001]}
+
+    for type <- [:damage | Chaos.Round.deploys()], fault <- [[], [cut: [:b]]] do
+      assert [_] = judged([{type, [:c]} | fault], [write(50, @old, [1]), read(400, @new, [])])
+      assert [3] = judged([{type, [:c]} | fault], audit)
+    end
+  end
+
+  test "a call through a staying member succeeds in a graceful deploy" do
+    failure = operation(150, :call, {:exit, :timeout}, 1)
+    assert judged([roll: [:c]], failure) == [:progress]
+    assert judged([roll: [:a]], failure) == []
+    assert judged([spot: [:c]], failure) == []
+  end
+
   test "a run with servers has to passivate one" do
     assert violated(:quorum, :mixed_on_demand, [kill: [:c]], []) == [:coverage]
   end

@@ -32,7 +32,7 @@ defmodule Chaos.Check.Holder do
   end
 
   defp may_replace?(history, round, holder) do
-    Round.has?(round, [:join, :replace]) or history.child.id in round.crashed or
+    Round.has?(round, [:join, :replace | Round.deploys()]) or history.child.id in round.crashed or
       holder in Round.targets(round, [:drain, :stop, :upgrade, :kill]) or
       Round.may_be_fenced?(round, holder) or
       (Round.branches?(round) and Round.has?(round, [:cut, :reset])) or

@@ -16,10 +16,12 @@ defmodule Chaos.Check.Members do
       restarts ++ Enum.flat_map(all(history, :halt), &judge_exit(history, &1)) ++ drops(history)
   end
 
+  # A deploy records each of its signals as an event of its own.
   defp judge_exit(history, halt) do
     cause =
       history
       |> since_boot(:event, halt)
+      |> Enum.reject(&(&1.event in Round.deploys()))
       |> Enum.find(&Round.one_of?(&1.event, [:kill, :stop, :upgrade, :replace]))
 
     hindered? = Enum.any?(rounds(history, halt.at, halt.at), &hinders_leave?/1)

@@ -2,9 +2,9 @@ defmodule Chaos.Archive do
   @moduledoc """
   The passivated servers that make a store large. Their ids go from 1 to the plan's `states`, and
   each has its id as its only value. Nobody calls them until the end of the run, so no write can
-  repair a member's copy.
+  repair a member's copy. One more is stored for each `comeback`, which deletes it.
   """
-  alias Chaos.{Await, Cluster, Journal}
+  alias Chaos.{Await, Cluster, Journal, Round}
 
   @supervisor DemandOnAll
   @sample 100
@@ -12,20 +12,38 @@ defmodule Chaos.Archive do
   @spec supervisors(map()) :: [atom()]
   def supervisors(plan), do: if(plan.states > 0, do: [@supervisor], else: [])
 
-  @doc "Stores the states by restoring a backup of version 1."
+  @doc "Stores the states by restoring a backup."
   @spec fill(map(), atom()) :: :ok
   def fill(%{states: 0}, _member), do: :ok
 
   def fill(plan, member) do
-    pages = for ids <- Stream.chunk_every(1..plan.states, 2000), do: Enum.map(ids, &entry/1)
-    body = Enum.map([{:supervisorring_backup, 1} | pages], &frame/1)
-    File.write!("backup", [body, frame({:end, 1, :crypto.hash(:sha256, body)})])
+    ids = Stream.concat(1..plan.states, doomed(plan, plan.rounds))
+    write_backup("backup", @supervisor, Stream.map(ids, &{&1, %{values: [&1]}}))
 
     Await.copied(plan, "the backup is restored", fn ->
       Cluster.command(plan.initial_build, member, ~w(restore backup))
     end)
 
     File.rm!("backup")
+  end
+
+  @doc "Writes a backup of version 1 with the servers, which are pairs of an id and a state."
+  @spec write_backup(Path.t(), atom(), Enumerable.t()) :: :ok
+  def write_backup(path, supervisor, servers) do
+    pages = servers |> Stream.map(&entry(supervisor, &1)) |> Enum.chunk_every(2000)
+    body = Enum.map([{:supervisorring_backup, 1} | pages], &frame/1)
+    File.write!(path, [body, frame({:end, 1, :crypto.hash(:sha256, body)})])
+  end
+
+  @doc "Deletes the state that was stored for the round. Returns `:ok`, or what went wrong."
+  @spec delete(map(), struct(), atom()) :: term()
+  def delete(%{states: 0}, _round, _member), do: :ok
+
+  def delete(plan, round, member) do
+    arguments = [@supervisor | doomed(plan, [round])]
+
+    with {:error, :not_found} <- Cluster.call(member, Supervisorring, :remove_child, arguments),
+         do: :ok
   end
 
   @doc "Records how many ids the member does not list, and which of a sample have another state."
@@ -42,7 +60,8 @@ defmodule Chaos.Archive do
   end
 
   @doc "Runs on the member."
-  @spec findings(pos_integer()) :: {:ok, [missing: non_neg_integer(), wrong: [tuple()]]}
+  @spec findings(pos_integer()) ::
+          {:ok, [missing: non_neg_integer(), wrong: [tuple()], returned: [integer()]]}
   def findings(count) do
     listed = MapSet.new(Supervisorring.stored_ids(@supervisor))
 
@@ -52,10 +71,18 @@ defmodule Chaos.Archive do
           values != [id],
           do: {id, values}
 
-    {:ok, missing: Enum.count(1..count, &(&1 not in listed)), wrong: wrong}
+    returned = Enum.filter(listed, &(is_integer(&1) and &1 > count))
+    {:ok, missing: Enum.count(1..count, &(&1 not in listed)), wrong: wrong, returned: returned}
   end
 
-  defp entry(id), do: {:state, {@supervisor, id}, {:"$server", 1, 1, %{values: [id]}, 0, %{}}}
+  defp doomed(plan, rounds) do
+    for {planned, id} <- Enum.with_index(plan.rounds, plan.states + 1),
+        Round.has?(planned, [:comeback]) and Enum.any?(rounds, &(&1.events == planned.events)),
+        do: id
+  end
+
+  defp entry(supervisor, {id, state}),
+    do: {:state, {supervisor, id}, {:"$server", 1, 1, state, 0, %{}}}
 
   defp frame(term) do
     bytes = :erlang.term_to_binary(term)

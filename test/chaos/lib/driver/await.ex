@@ -12,7 +12,9 @@ defmodule Chaos.Await do
   def until(what, check, rule \\ :progress), do: poll(what, check, rule, deadline())
 
   @doc "The same for a wait that may include a copy of the store, which gets more time."
-  def copied(plan, what, check), do: poll(what, check, :progress, deadline(copy_limit_ms(plan)))
+  def copied(plan, what, check), do: within(copy_limit_ms(plan), what, check)
+
+  def within(limit_ms, what, check), do: poll(what, check, :progress, deadline(limit_ms))
 
   def copy_limit_ms(plan), do: @limit_ms + div(plan.states, @states_per_ms)
 
@@ -24,11 +26,21 @@ defmodule Chaos.Await do
           end)
   end
 
-  def exited(members) do
-    until(
+  def booted(member),
+    do: until("#{member} boots", fn -> with %{} <- Cluster.status(member), do: :ok end)
+
+  def repaired(plan, member) do
+    copied(plan, "#{member} has repaired its states", fn ->
+      with %{saved: saved} <- Cluster.status(member), %{damaged: 0} <- saved, do: :ok
+    end)
+  end
+
+  def exited(members, limit_ms \\ @limit_ms) do
+    poll(
       "the stopped members exit",
       fn -> with [] <- Enum.filter(members, &Cluster.running?/1), do: :ok end,
-      6
+      6,
+      deadline(limit_ms)
     )
   end
 

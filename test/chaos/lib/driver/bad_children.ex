@@ -28,24 +28,27 @@ defmodule Chaos.BadChildren do
   end
 
   @doc "Returns a child that the member would own and that kills it, or nil."
-  def killer(%{bad_children: false}, _member), do: nil
+  def killer(%{bad_children: false}, _member, _caller), do: nil
 
-  def killer(plan, member) do
+  def killer(plan, member, caller) do
     template = Enum.find(plan.children, &(&1.supervisor == OnNative))
 
     if template && not Member.beam?(member) do
+      node = Member.node_name(member)
+
       fn -> %{bad(template, "killer_#{System.unique_integer([:positive])}") | fault: :abort} end
       |> Stream.repeatedly()
       |> Stream.take(100)
-      |> Enum.find(
-        &(Cluster.call(:a, Supervisorring, :find, [OnNative, &1.id]) == Member.node_name(member))
-      )
+      |> Enum.find(&(Cluster.call(caller, Supervisorring, :find, [OnNative, &1.id]) == node))
     end
   end
 
   @doc "Starts the killer, and waits for the end of its member."
-  def kill(killer, member) do
-    spawn(fn -> Cluster.call(:a, Supervisorring, :start_child, [OnNative, Child.spec(killer)]) end)
+  def kill(killer, member, caller) do
+    spawn(fn ->
+      Cluster.call(caller, Supervisorring, :start_child, [OnNative, Child.spec(killer)])
+    end)
+
     Await.exited([member])
   end
 

@@ -1,6 +1,6 @@
 defmodule Chaos.Cluster do
   @moduledoc "Starts and asks the members, and records their logs and exits."
-  alias Chaos.{Archive, Database, Disk, Journal, Member, Report}
+  alias Chaos.{Archive, Database, Disk, Journal, Member, Readme, Report}
 
   @doc "Starts the member from a build, which is a built checkout and its compiled C++ child."
   def start(plan, member, build, join) do
@@ -33,7 +33,13 @@ defmodule Chaos.Cluster do
   end
 
   defp beam(plan, member, build, join) do
-    File.write!("data/#{member}.boot", :erlang.term_to_binary({plan, join}))
+    settings =
+      if plan.connected,
+        do: Readme.settings(build.checkout),
+        else: [join: join, partitions: plan.policy]
+
+    File.write!("data/#{member}.boot", :erlang.term_to_binary({plan, settings}))
+    File.touch!("dns/#{Member.node_name(member)}")
 
     paths = [
       "#{build.checkout}/_build/default/lib/supervisorring/ebin",
@@ -91,6 +97,7 @@ defmodule Chaos.Cluster do
         follow(plan, member, port, log)
 
       {^port, {:exit_status, status}} ->
+        File.rm("dns/#{Member.node_name(member)}")
         Journal.record(:halt, member: member, status: status)
     end
   end

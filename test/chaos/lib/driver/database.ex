@@ -9,6 +9,8 @@ defmodule Chaos.Database do
   def store(%{store: :postgres}, member), do: url(Member.gateway(member))
   def store(_plan, _member), do: "embedded"
 
+  def url(host \\ "127.0.0.1"), do: "postgres://ring:sesame@#{host}:5432/postgres"
+
   def start do
     script = System.fetch_env!("CHAOS_POSTGRES")
     command = ~s(exec "$0" database 5432 0.0.0.0 >>database.log 2>&1)
@@ -43,8 +45,6 @@ defmodule Chaos.Database do
 
   defp ask_server do
     {bin, 0} = System.cmd(System.fetch_env!("CHAOS_POSTGRES"), ["--bin"])
-    System.cmd(Path.join(String.trim(bin), "pg_isready"), ["-d", url("127.0.0.1")])
+    System.cmd(Path.join(String.trim(bin), "pg_isready"), ["-d", url()])
   end
-
-  defp url(host), do: "postgres://ring:sesame@#{host}:5432/postgres"
 end

@@ -1,6 +1,10 @@
 defmodule Chaos.Disk do
-  @moduledoc "Fills, slows down and wipes the data directory of a member."
+  @moduledoc "Fills, slows down, damages, moves and wipes the data directory of a member."
   alias Chaos.Journal
+
+  # In the external term format, this is a list up to a byte of its first element, an integer.
+  @list_of_values ~r/l\x00\x00..[bn]..../s
+  @most_flips 500
 
   @doc "Gives the member a file system that is small enough to fill."
   def create(plan, member) do
@@ -18,6 +22,26 @@ defmodule Chaos.Disk do
 
   def wipe(member),
     do: Enum.each(Path.wildcard("data/#{member}/*", match_dot: true), &File.rm_rf!/1)
+
+  def move(from, to), do: File.rename!("data/#{from}", "data/#{to}")
+
+  @doc """
+  Flips a bit in the stored states of a stopped member. They remain valid terms, so only a checksum
+  can tell that a value has changed.
+  """
+  def damage(member) do
+    path = "data/#{member}/states.db"
+    bytes = File.read!(path)
+    lists = Regex.scan(@list_of_values, bytes, return: :index)
+
+    flips =
+      for [{start, size}] <- Enum.take_random(lists, @most_flips),
+          offset = start + size - 1,
+          do: {offset, <<Bitwise.bxor(:binary.at(bytes, offset), 0x40)>>}
+
+    :ok = File.open!(path, [:read, :write, :raw], &:file.pwrite(&1, flips))
+    Journal.record(:flips, member: member, count: length(flips))
+  end
 
   @doc "Returns the environment in which `slow_down/1` affects the member. See `slow_disk.cpp`."
   def environment(member),

@@ -33,9 +33,10 @@ defmodule Chaos.Driver do
     Journal.record(:end, [])
   end
 
-  defp boot(%{members: [first | others] = members} = plan) do
-    Cluster.start(plan, first, plan.initial_build, [])
-    load([first], false)
+  defp boot(%{members: [first | _] = members} = plan) do
+    {founders, others} = Enum.split(members, if(plan.connected, do: 2, else: 1))
+    for member <- founders, do: Cluster.start(plan, member, plan.initial_build, [])
+    load(founders, false)
     for member <- others, do: Cluster.start(plan, member, plan.initial_build, [first])
     load(others, false)
     Await.membership(plan, members, false)
@@ -72,6 +73,7 @@ defmodule Chaos.Driver do
     Event.undo(plan, round)
     members = Round.members_after(round)
     holders = settle(plan, members, plan.guarantees == :older and round.outdated != [])
+    for member <- Round.targets(round, [:damage]), do: Await.repaired(plan, member)
     mark(round, :ended)
     # These reads belong to no round, so the next round cannot excuse what this one has lost.
     Await.replies(hd(members), plan.children, :read)

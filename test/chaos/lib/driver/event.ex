@@ -1,7 +1,7 @@
 defmodule Chaos.Event do
   @moduledoc "Injects the events of a round and undoes them."
-  alias Chaos.{Await, BadChildren, Child, Cluster, Database, Disk, Journal, Member, Network}
-  alias Chaos.{Replacement, Round}
+  alias Chaos.{Await, BadChildren, Child, Cluster, Database, Disk, Journal, Network}
+  alias Chaos.{Deploy, Replacement, Round}
 
   @doc "Injects the event and returns the round, with the ids of any children that it crashed."
   def inject(plan, round, event) do
@@ -15,6 +15,8 @@ defmodule Chaos.Event do
       round
     end
   end
+
+  defp apply_event(plan, round, %{newcomers: _} = deploy), do: Deploy.begin(plan, round, deploy)
 
   defp apply_event(plan, round, %{type: type, members: [member | _] = members}) do
     case type do
@@ -57,9 +59,8 @@ defmodule Chaos.Event do
       :reset ->
         round |> Round.sides() |> tap(&Network.cut/1) |> Network.reset()
 
-      _ when type in [:stop, :stop_all, :upgrade] ->
-        for {program, alike} <- Enum.group_by(members, &program/1),
-            do: Network.signal(alike, "TERM", [program])
+      _ when type in [:stop, :stop_all, :upgrade, :damage] ->
+        Network.terminate(members)
 
       _ when type in [:pause, :pause_all] ->
         Network.signal(members, "STOP")
@@ -69,10 +70,19 @@ defmodule Chaos.Event do
     end
   end
 
-  @doc "Ends the faults, and then brings back the members that were stopped, killed or drained."
+  @doc """
+  Ends the faults, brings back the members that they stopped, killed or drained, and lets a deploy
+  finish.
+  """
   def undo(plan, round) do
+    known = if Round.deploy?(round), do: Round.members_after(round), else: []
+    undo_faults(plan, Round.faults(round), Enum.uniq(round.members ++ known))
+    Deploy.finish()
+  end
+
+  defp undo_faults(plan, round, members) do
     if Round.has?(round, [:cut, :reset]), do: Network.heal()
-    if Round.has?(round, [:pause, :pause_all]), do: Network.signal(round.members, "CONT")
+    if Round.has?(round, [:pause, :pause_all]), do: Network.signal(members, "CONT")
     Enum.each(Path.wildcard("fail_*"), &File.rm!/1)
     Enum.each(Round.targets(round, [:full_disk]), &Disk.free/1)
     Enum.each(Round.targets(round, [:slow_disk]), &Disk.speed_up/1)
@@ -80,10 +90,11 @@ defmodule Chaos.Event do
     gone = Round.targets(round, [:stop, :upgrade, :kill])
     Await.exited(gone)
     Enum.each(Round.targets(round, [:lose_disk]), &Disk.wipe/1)
+    Enum.each(Round.targets(round, [:damage]), &Disk.damage/1)
 
     for member <- gone do
       build = if member in round.outdated, do: plan.initial_build, else: plan.build
-      Cluster.start(plan, member, build, round.members)
+      Cluster.start(plan, member, build, members)
     end
 
     for member <- Round.targets(round, [:drain]) -- gone do
@@ -98,13 +109,14 @@ defmodule Chaos.Event do
   # Waiting for the node to boot lets a second event hit the handoffs of the join.
   defp join(plan, round, member) do
     Cluster.start(plan, member, plan.build, round.members)
-    Await.until("#{member} boots", fn -> with %{} <- Cluster.status(member), do: :ok end)
+    Await.booted(member)
   end
 
   # Only in a settled ring is it known which member a new child starts on.
-  defp kill(plan, %{events: [first | _]}, member) do
-    case first.type == :kill and first.members == [member] and BadChildren.killer(plan, member) do
-      %{} = killer -> BadChildren.kill(killer, member)
+  defp kill(plan, %{events: [first | _], members: [caller | _]}, member) do
+    case first.type == :kill and first.members == [member] and
+           BadChildren.killer(plan, member, caller) do
+      %{} = killer -> BadChildren.kill(killer, member, caller)
       _ -> Network.signal([member], "KILL")
     end
   end
@@ -114,8 +126,6 @@ defmodule Chaos.Event do
       Journal.record(:drain_refused, member: member, result: error)
     end
   end
-
-  defp program(member), do: if(Member.beam?(member), do: "beam.smp", else: "ringnode")
 
   # One child of each supervisor stays within the restart intensity. Slow children come first,
   # since they are the most likely to be in a handoff.

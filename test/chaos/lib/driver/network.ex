@@ -65,6 +65,12 @@ defmodule Chaos.Network do
     shell("kill -#{signal} #{Enum.join(pids, " ")} || true")
   end
 
+  @doc "Sends SIGTERM to the main process of each member."
+  def terminate(members) do
+    for {beam?, alike} <- Enum.group_by(members, &Chaos.Member.beam?/1),
+        do: signal(alike, "TERM", [if(beam?, do: "beam.smp", else: "ringnode")])
+  end
+
   defp pairs(senders, receivers), do: for(from <- senders, to <- receivers, do: {from, to})
 
   defp add_rules(pairs, action) do

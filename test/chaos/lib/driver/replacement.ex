@@ -14,7 +14,7 @@ defmodule Chaos.Replacement do
     Await.copied(plan, "#{old} leaves", fn -> leave(plan, old) end)
 
     if Member.beam?(old) do
-      Network.signal([old], "TERM", ["beam.smp"])
+      Network.terminate([old])
       # An application that is still starting gets its load when the ring settles.
       Cluster.call(new, Load, :enable, [true])
     end

@@ -1,6 +1,6 @@
 defmodule Chaos.Schedule do
   @moduledoc "Draws the plan of a chaos run from a seed: policy, members, children and rounds."
-  alias Chaos.{Child, Member, Round}
+  alias Chaos.{Child, DeploySchedule, Member, Round}
 
   @handoffs [:join, :drain, :stop]
   @failures [:fail_init, :fail_migrate]
@@ -10,18 +10,21 @@ defmodule Chaos.Schedule do
   @storage [:full_disk | @restarts] ++ [:replace]
   @budget_seconds 9
   @large_store 200_000
+  @small_store 2000
 
-  # These seeds are regression tests. They keep their schedules, so by default they draw from
-  # fewer events and have no large store.
-  @pinned_seeds Enum.concat(104..107, 428..441)
-  @not_in_pinned [:cut_from, :cut_to, :lose_disk, :slow_disk, :replace]
+  # These seeds are regression tests. They keep their schedules, so by default they have neither
+  # deploys nor damage. The basic ones draw from still fewer events, and have no large store.
+  @basic_seeds Enum.concat(104..107, 428..441)
+  @pinned_seeds @basic_seeds ++ [83, 2964, 2965, 5_100_012]
+  @not_in_basic [:cut_from, :cut_to, :lose_disk, :slow_disk, :replace]
 
-  def events(:postgres), do: (events(:embedded) -- [:slow_disk]) ++ [:kill_database]
+  def events(:postgres), do: (events(:embedded) -- [:slow_disk, :damage]) ++ [:kill_database]
 
   def events(:embedded),
     do:
       @handoffs ++
-        [:kill, :kill_port, :crash, :lose_disk, :slow_disk] ++ @silences ++ @failures ++ @storage
+        [:kill, :kill_port, :crash, :lose_disk, :slow_disk] ++
+        @silences ++ @failures ++ @storage ++ [:damage | Round.deploys()]
 
   @doc """
   `choices` holds the store, the number of archived states or nil, and the policies, events, kinds
@@ -38,20 +41,22 @@ defmodule Chaos.Schedule do
     sync = rem(div(seed, 2), 3) == 0
     empty = %Round{policy: policy, store: choices.store, sync: sync, members: members}
     pinned? = seed in @pinned_seeds and choices.events == events(choices.store)
-    events = if pinned?, do: choices.events -- @not_in_pinned, else: choices.events
-    {storage, others} = Enum.split_with(events, &(&1 in @storage))
-    rounds = rounds(empty, others, @budget_seconds)
-    joined = Enum.sort(members ++ Enum.flat_map(rounds, &Round.targets(&1, [:join])))
-    ends_in_storage? = storage != [] and (rounds == [] or :rand.uniform(2) == 1)
-    last = if ends_in_storage?, do: [storage_round(%{empty | members: joined}, storage)], else: []
-    rounds = rounds ++ last
+    events = if pinned?, do: pinned_events(seed, choices.events), else: choices.events
+    deploys? = deploys?(seed, policy, events, choices)
+
+    rounds =
+      if deploys?,
+        do: DeploySchedule.rounds(%{empty | members: Enum.random([[:a, :b, :x], members])}, events),
+        else: fault_rounds(empty, events -- Round.deploys())
+
     if rounds == [], do: raise("fail_init and fail_migrate need join, drain or stop in EVENTS")
 
     copies? =
       choices.store == :embedded and
-        Enum.any?(rounds, &Round.has?(&1, [:join, :lose_disk, :replace]))
+        Enum.any?(rounds, &Round.has?(&1, [:join, :lose_disk, :replace | Round.deploys()]))
 
-    large? = copies? and not pinned? and :rand.uniform(3) == 1
+    large? = copies? and not (pinned? and seed in @basic_seeds) and :rand.uniform(3) == 1
+    least_states = if deploys?, do: @small_store, else: 0
     per_kind = max(3, div(24, length(choices.kinds)))
 
     children =
@@ -64,16 +69,41 @@ defmodule Chaos.Schedule do
       guarantees: :fenced,
       seed: seed,
       policy: policy,
-      members: members,
+      members: hd(rounds).members,
       rounds: rounds,
       store: choices.store,
       sync: sync,
+      connected: policy == :quorum and seed not in @pinned_seeds and chance?(seed, :connected, 2),
       bad_children: rem(div(seed, 2), 2) == 1,
       otp_defaults: rem(div(seed, 4), 2) == 1,
-      states: choices.states || if(large?, do: @large_store, else: 0),
+      states: choices.states || if(large?, do: @large_store, else: least_states),
       children: children,
       operations: choices.operations
     }
+  end
+
+  defp pinned_events(seed, events) do
+    events = events -- [:damage | Round.deploys()]
+    if seed in @basic_seeds, do: events -- @not_in_basic, else: events
+  end
+
+  defp deploys?(seed, policy, events, choices) do
+    Enum.any?(events, &(&1 in Round.deploys())) and
+      (events != events(choices.store) or
+         chance?(seed, :deploys, if(policy == :quorum, do: 2, else: 4)))
+  end
+
+  # This leaves the random generator alone, and so the rounds of the seed.
+  defp chance?(seed, topic, one_in), do: :erlang.phash2({topic, seed}, one_in) == 0
+
+  defp fault_rounds(empty, events) do
+    {storage, others} = Enum.split_with(events, &(&1 in @storage))
+    rounds = rounds(empty, others, @budget_seconds)
+    joined = Enum.sort(empty.members ++ Enum.flat_map(rounds, &Round.targets(&1, [:join])))
+
+    if storage != [] and (rounds == [] or :rand.uniform(2) == 1),
+      do: rounds ++ [storage_round(%{empty | members: joined}, storage)],
+      else: rounds
   end
 
   defp child(kind, suffix) do
@@ -125,6 +155,9 @@ defmodule Chaos.Schedule do
 
   defp combines?(first, second) when second in @failures, do: first in @handoffs
   defp combines?(first, :pause_all), do: first in [:drain, :stop, :kill]
+  # The damaged copy must not be the only one.
+  defp combines?(:damage, second), do: second in [:join, :drain, :kill, :crash, :slow_disk]
+  defp combines?(first, :damage), do: combines?(:damage, first)
   defp combines?(:pause_all, _second), do: false
   defp combines?(same, same) when same in [:crash, :kill_database, :lose_disk], do: false
   defp combines?(first, second), do: not (first in @cuts and second in @cuts)

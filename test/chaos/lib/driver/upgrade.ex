@@ -36,6 +36,7 @@ defmodule Chaos.Upgrade do
       members: @members,
       store: choices.store,
       sync: false,
+      connected: false,
       bad_children: false,
       otp_defaults: fenced?,
       states: if(fenced?, do: choices.states || @states, else: 0),

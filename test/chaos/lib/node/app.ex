@@ -17,10 +17,10 @@ defmodule Chaos.App do
   @doc "Starts the member from the command line, with the file that the driver has written."
   def boot do
     member = Member.of(node())
-    {plan, join} = :erlang.binary_to_term(File.read!("data/#{member}.boot"))
+    {plan, settings} = :erlang.binary_to_term(File.read!("data/#{member}.boot"))
     configure_logger()
     Code.ensure_loaded!(:telemetry)
-    config = [join: join, data_dir: "data/#{member}", partitions: plan.policy, sync: plan.sync]
+    config = Keyword.merge(settings, data_dir: "data/#{member}", sync: plan.sync)
 
     Application.put_all_env([supervisorring: [{:store, Database.store(plan, member)} | config]],
       persistent: true
@@ -43,7 +43,8 @@ defmodule Chaos.App do
         {Supervisorring, options ++ @supervisors[name]}
       end
 
-    Supervisor.start_link(supervisors ++ [{Chaos.Load, plan}], strategy: :one_for_one)
+    discovery = if plan.connected, do: [{Chaos.Discovery, "dns"}], else: []
+    Supervisor.start_link(discovery ++ supervisors ++ [{Chaos.Load, plan}], strategy: :one_for_one)
   end
 
   @doc "Returns `{id, owner, pids}` for each child, as this member sees it."

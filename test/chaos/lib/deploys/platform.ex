@@ -1,0 +1,112 @@
+defmodule Chaos.Deploys.Platform do
+  @moduledoc """
+  Replaces pods with nothing but signals and the readiness probe. It never sleeps to let the ring
+  settle. A pod that does not get ready or stop cleanly throws `{:failed, text}`.
+  """
+  alias Chaos.Deploys.{Pod, Traffic}
+
+  @graceful [:roll, :rename, :blue_green, :scale, :job, :recreate]
+  @ready_limit_ms 60_000
+  @probe_period_ms 50
+
+  @spec kinds() :: [atom()]
+  def kinds, do: @graceful ++ [:spot, :reschedule, :comeback]
+
+  @spec graceful?(atom()) :: boolean()
+  def graceful?(kind), do: kind in @graceful
+
+  @doc "Returns how many nodes a deploy replaces in a ring of that size."
+  @spec replacements(atom(), pos_integer()) :: pos_integer()
+  def replacements(kind, size) when kind in [:blue_green, :recreate], do: size
+  def replacements(:scale, _size), do: 2
+  def replacements(_kind, _size), do: 1
+
+  @doc "Returns the pods that run after the deploy. One that replaces a single pod takes the first."
+  @spec deploy(atom(), [Pod.t()], map()) :: [Pod.t()]
+  def deploy(:roll, [old | others], plan), do: others ++ deploy(:blue_green, [old], plan)
+  def deploy(:rename, [old | others], plan), do: others ++ deploy(:recreate, [old], plan)
+
+  def deploy(:blue_green, blue, plan) do
+    green = start(Enum.map(blue, &Pod.new(&1.kind)), plan)
+    blue |> stop(:TERM) |> delete_volumes()
+    green
+  end
+
+  def deploy(:recreate, pods, plan), do: pods |> stop(:TERM) |> rename() |> start(plan)
+
+  def deploy(:scale, pods, plan) do
+    all = pods ++ start([Pod.new(:beam), Pod.new(:beam)], plan)
+    surplus = all |> Enum.filter(&(&1.kind == :beam)) |> Enum.take_random(2)
+    surplus |> stop(:TERM) |> delete_volumes()
+    all -- surplus
+  end
+
+  def deploy(:job, pods, plan) do
+    visit(Pod.new(:beam), plan)
+    pods
+  end
+
+  def deploy(:spot, [old | others], plan) do
+    [old] |> stop(:KILL) |> delete_volumes()
+    others ++ start([Pod.new(old.kind)], plan)
+  end
+
+  def deploy(:reschedule, [old | others], plan),
+    do: others ++ ([old] |> stop(:KILL) |> rename() |> start(plan))
+
+  def deploy(:comeback, [old | others], plan) do
+    stop([old], :KILL)
+    new = start([Pod.new(old.kind)], plan)
+    visit(old, plan)
+    others ++ new
+  end
+
+  @doc "Starts the pods at once, and waits until they are ready."
+  @spec start([Pod.t()], map()) :: [Pod.t()]
+  def start(pods, plan),
+    do: pods |> Enum.sort_by(& &1.kind) |> Enum.map(&Pod.start(&1, plan)) |> await_ready(plan)
+
+  @doc "Each BEAM node gets traffic from the moment at which it is ready."
+  @spec await_ready([Pod.t()], map()) :: [Pod.t()]
+  def await_ready(pods, plan) do
+    probe(pods, System.monotonic_time(:millisecond) + @ready_limit_ms + div(plan.states, 2))
+    pods
+  end
+
+  defp probe(pods, deadline) do
+    {ready, waiting} =
+      pods |> Enum.map(&{&1, Pod.readiness(&1)}) |> Enum.split_with(&match?({_, :ok}, &1))
+
+    for {%{kind: :beam, node: node}, :ok} <- ready, do: Traffic.add(node)
+
+    with [{pod, {:error, why}} | _] <- waiting do
+      if System.monotonic_time(:millisecond) > deadline,
+        do: throw({:failed, "#{pod.node} did not get ready: #{inspect(why)}"})
+
+      Process.sleep(@probe_period_ms)
+      probe(Enum.map(waiting, &elem(&1, 0)), deadline)
+    end
+  end
+
+  # The pod serves some calls and stops for good.
+  defp visit(pod, plan) do
+    started = start([pod], plan)
+    Process.sleep(200)
+    started |> stop(:TERM) |> delete_volumes()
+  end
+
+  defp stop(pods, signal) do
+    Enum.each(pods, &Traffic.remove(&1.node))
+    Pod.signal(pods, signal)
+
+    for pod <- pods,
+        status = Pod.await_exit(pod),
+        signal == :TERM and status != 0,
+        do: throw({:failed, "#{pod.node} exited with status #{status} after SIGTERM."})
+
+    pods
+  end
+
+  defp rename(pods), do: Enum.map(pods, &%{Pod.new(&1.kind) | volume: &1.volume})
+  defp delete_volumes(pods), do: Enum.each(pods, &File.rm_rf!(&1.volume))
+end

@@ -1,0 +1,29 @@
+defmodule Chaos.Readme do
+  @moduledoc "Reads the examples of a checkout's README, so that the tests run what it shows."
+
+  @doc "Returns the first code block with the language tag that contains the text."
+  @spec block(Path.t(), String.t(), String.t()) :: String.t()
+  def block(checkout, tag, text) do
+    ~r/^```#{tag}\n(.*?)^```/ms
+    |> Regex.scan(File.read!("#{checkout}/README.md"), capture: :all_but_first)
+    |> Enum.concat()
+    |> Enum.find(&(&1 =~ text)) || raise "README.md has no #{tag} block with #{text}"
+  end
+
+  @spec config(Path.t()) :: String.t()
+  def config(checkout),
+    do: "import Config\n" <> block(checkout, "elixir config", "config :supervisorring")
+
+  @doc "Returns the application's settings in production."
+  @spec settings(Path.t()) :: keyword()
+  def settings(checkout),
+    do: Config.Reader.eval!("README.md", config(checkout), env: :prod)[:supervisorring]
+
+  @doc "Returns the arguments of a shell command."
+  @spec arguments(Path.t(), String.t()) :: [String.t()]
+  def arguments(checkout, command) do
+    script = checkout |> block("sh", command) |> String.replace("\\\n", " ")
+    [_, line] = Regex.run(~r/^#{Regex.escape(command)} ([^#&\n]*)/m, script)
+    OptionParser.split(line)
+  end
+end

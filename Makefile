@@ -22,7 +22,7 @@ setup:
 # The program and the demo's workers, into priv/: what the OTP application ships.
 priv: $(BUILD)/build.ninja
 	@[ -x $(BUILD)/cnode/cli/ringnode ] || \
-	  echo "building the C++ program, once: about 2 minutes on 2 processors, 30 s on 8"
+	  echo "building the C++ program, once: about 4 minutes on 2 processors"
 	@cmake --build $(BUILD) -j $(JOBS) --target ringnode counter visits
 	@cmake -E copy_if_different $(BUILD)/cnode/cli/ringnode priv/ringnode
 	@cmake -E copy_if_different $(BUILD)/cnode/examples/libcounter.so \
@@ -188,7 +188,7 @@ fuzz: setup
 sim: setup $(BUILD)/build.ninja
 	@cmake --build $(BUILD) -j $(JOBS) --target ringsim
 	@for lives in "--seed 1 $(NODES:%=--nodes %)" "--class killed $(NODES:%=--nodes %)" \
-	  "--class servers" --serverring; \
+	  "--class servers" "--class deploys" --serverring; \
 	do $(BUILD)/test/ringsim $$lives --seeds $(or $(SEEDS),1000) --fresh || exit 1; done
 
 -include test/chaos/chaos.mk

@@ -42,7 +42,7 @@ check_commands() {
   done < <(grep -ozP 'add_(option|flag)\(\s*"\K--[a-z-]+' cnode/cli/main.cpp | tr '\0' '\n')
 }
 
-for release in bc717d0 38723a3; do
+for release in bc717d0 38723a3 6ea0628; do
   if ! git -C "$root" cat-file -e "$release^{commit}" 2>/dev/null; then
     printf 'test-releases\tThis checkout lacks commit %s.\n' "$release" \
       >>"${SKIP_REPORT:-/dev/stdout}"

@@ -57,6 +57,7 @@ bool SharedMap::ready() const {
 
 // A member that is cut off stays connected for a minute. Nobody is to wait for it.
 void SharedMap::look_at_ring() {
+  map_.set_fenced(settings_.partitions == PartitionPolicy::quorum && !views_.has_older_members());
   if (const View* const view = views_.view()) {
     // A member that has been removed from the ring still hands its children off.
     std::vector<Term> members = view_members(), all;

@@ -62,6 +62,7 @@ Result<bool> Replica::start(const std::vector<Row>& rows) {
 
 void Replica::new_life() {
   before_ += map_.life(life_).number;
+  with_all_ = 0;
   for (auto& [member, peer] : peers_) peer.saved = 0;
   life_ = static_cast<std::int64_t>(random_() & kMaxNumber) | 1;
   if (left_out(Rule::new_life)) life_ = static_cast<std::int64_t>(self_.hash() & kMaxNumber) | 1;
@@ -358,9 +359,20 @@ Effects Replica::take_effects(Sending sending) {
   if (sending == Sending::now) send_changes();
   std::ranges::move(effects_, std::back_inserter(effects));
   effects_.clear();
+  note_what_all_have();
   acknowledge(false, told_, effects);
   acknowledge(true, told_on_disk_, effects);
   return effects;
+}
+
+void Replica::note_what_all_have() {
+  if (peers_.empty() || peers_.size() + 1 < members_.size()) return;
+  std::int64_t least = map_.life(life_).number;
+  for (const auto& [member, peer] : peers_) {
+    const auto known = peer.said.clock.find(life_);
+    least = std::min(least, known == peer.said.clock.end() ? 0 : known->second.number);
+  }
+  with_all_ = std::max(with_all_, least);
 }
 
 // Before whatever else is said, so that nobody asks for what is on its way.

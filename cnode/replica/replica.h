@@ -85,6 +85,8 @@ class Replica {
   void set_copies(std::size_t copies, std::vector<Term> among);
   // The same for their disks. Unless this is said, it is `copies`.
   void set_disk_copies(std::size_t copies) { disk_copies_ = copies; }
+  // Only a quorum acknowledges, so the others know every change of this member that counts.
+  void set_fenced(bool is_fenced) { is_fenced_ = is_fenced; }
   // All members of the ring, up or not, this one included. Who is none is not spoken to.
   void members(std::vector<Term>);
   void connected(const Term& member);
@@ -167,6 +169,7 @@ class Replica {
   enum class Kills { known, in_order };
   Result<bool> take(const replica::Change&, Kills);
   void meet_members();
+  void note_what_all_have();
   void store_changes(replica::Effects&);
   void send_changes();
   void acknowledge(bool on_disk, std::int64_t& told, replica::Effects&) const;
@@ -203,6 +206,8 @@ class Replica {
   replica::DottedMap map_;
   std::int64_t life_ = 0;
   std::int64_t before_ = 0;  // changes of earlier lives of this object; write() counts on from them
+  std::int64_t with_all_ = 0;  // Every member has had the changes of this life up to this one.
+  bool is_fenced_ = false;
   std::vector<Term> members_;  // sorted
   std::unordered_set<Term> connected_;
   Peers peers_;  // members that are connected

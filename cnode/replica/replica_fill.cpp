@@ -114,13 +114,17 @@ Result<bool> Replica::take_fill(const Term& member, Peer& peer, const Standing& 
 }
 
 // What the others cannot know is written again. That is what this life wrote, and all where they
-// never were in one cluster with this member.
+// never were in one cluster with this member. They may have forgotten this life as well, after
+// removing all that they knew of it.
 void Replica::start_anew(const Entries& theirs, const Standing& standing) {
   const bool related = map_.rounds().cluster == standing.rounds.cluster;
+  const auto is_news = [&](const Dot& dot) {
+    return !related || (!is_fenced_ && dot.life == life_ && dot.number > with_all_);
+  };
   std::vector<Term::Pair> again;
   for (const auto& [key, versions] : entries())
     for (const Version& version : versions) {
-      if (standing.covers(version.dot) || (version.dot.life != life_ && related)) continue;
+      if (standing.covers(version.dot) || !is_news(version.dot)) continue;
       again.emplace_back(key, version.value);
     }
   new_life();

@@ -276,6 +276,40 @@ TEST_F(ReplicaGroup, WhatWasRemovedDoesNotComeBackWithADiskOfYesterday) {
   for (const char name : {'a', 'b', 'c'}) EXPECT_EQ(get(name, "room") + get(name, "hall"), "2 ");
 }
 
+// It wrote its entries again, because the others had forgotten that they ever knew them.
+TEST_F(ReplicaGroup, WhatWasRemovedDoesNotComeBackWithAMemberThatKeptRunning) {
+  for (const bool is_fenced : {false, true}) {
+    members_.clear();
+    start("abc");
+    at('c').set_fenced(is_fenced);
+    for (const auto& [x, y] : {std::pair{'a', 'b'}, {'a', 'c'}, {'b', 'c'}}) connect(x, y);
+    put('c', "room", "1");
+    tick();
+    for (const char other : {'a', 'b'}) disconnect('c', other), at(other).members({T("a"), T("b")});
+    put('c', "hall", "2");
+    ASSERT_TRUE(at('a').write(T("room"), std::nullopt).ok());
+    for (int i = 0; i < 5; ++i) tick();
+    for (const char other : {'a', 'b'})
+      at(other).members({T("a"), T("b"), T("c")}), connect('c', other);
+    for (const char name : {'a', 'b', 'c'})
+      EXPECT_EQ(get(name, "room") + get(name, "hall"), is_fenced ? "" : "2 ");
+  }
+}
+
+TEST_F(ReplicaGroup, AYearOfReplacementsLeavesFewLives) {
+  start("abc");
+  for (int day = 0; day < 365; ++day) {
+    const std::string order = std::string("abcab").substr(static_cast<std::size_t>(day % 3), 3);
+    for (const char other : order.substr(1)) disconnect(order[0], other);
+    members_[order[0]].disk.clear();
+    start(order.substr(0, 1));
+    for (const char other : order.substr(1)) connect(order[0], other);
+    put(order[0], "room", "1");
+    for (int i = 0; i < 4; ++i) tick();
+    ASSERT_LE(at('a').map().lives().size(), 6u) << day;
+  }
+}
+
 TEST_F(ReplicaGroup, WhoIsNoMemberIsNotSpokenTo) {
   start("ab");
   at('a').members({T("a"), T("c")});

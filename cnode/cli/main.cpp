@@ -532,8 +532,9 @@ int main(int argc, char** argv) {
   if (!supervisorring::can_load_shared_objects()) ::__nss_configure_lookup("hosts", "files dns");
   // The C library raises these limits when large blocks are freed, and then keeps that memory.
   // After a burst of large messages the program would stay twice as large. Fixed values prevent
-  // that, and these are large enough to start thousands of children quickly.
-  ::mallopt(M_MMAP_THRESHOLD, 1 << 20);
+  // that, and these are large enough to start thousands of children quickly, and to reuse the
+  // buffers of the largest states.
+  ::mallopt(M_MMAP_THRESHOLD, 4 << 20);
   ::mallopt(M_TRIM_THRESHOLD, 64 << 20);
   ::mallopt(M_TOP_PAD, 1 << 20);
   return supervisorring::main_with(argc, argv);

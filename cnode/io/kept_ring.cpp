@@ -164,6 +164,7 @@ void forget_store(const DataDirectory& directory) {
   for (const char* const name : {MapFile::kName, StateFile::kName})
     for (const char* part : {"-wal", "-shm", ""}) directory.remove(std::string(name) + part);
   directory.remove(kViewFileName);
+  directory.remove(StateFile::kCondemnedName);
 }
 
 }  // namespace supervisorring

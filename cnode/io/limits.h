@@ -8,6 +8,9 @@ namespace supervisorring::io_limits {
 
 // One buffer for all connections. It holds some 2,000 calls; a larger one gains nothing.
 inline constexpr std::size_t kReadBuffer = 256 * 1024;
+// Each pipe to the BEAM. With Linux's 64 KiB, a large state takes 16 turns of both processes.
+// Larger pipes would soon use up the 64 MiB that Linux grants to all pipes of a user.
+inline constexpr int kPipeBytes = 256 * 1024;
 // Full buffers taken from one connection before the others have their turn.
 inline constexpr int kReadsPerTurn = 4;
 // More handlers before their output is sent mean fewer writes, but a later first answer.

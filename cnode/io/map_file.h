@@ -2,17 +2,18 @@
 //
 // open() and read() it before the node starts, then give it to the node. Writes go to a thread of
 // its own, which puts what comes within kGather into one transaction, and syncs it before `written`
-// is called. A transaction that fails is repeated until it succeeds.
+// is called. A transaction that fails is repeated until it succeeds. Each row has a checksum, and
+// one that fails it makes the file corrupt.
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
 #include <memory>
 #include <mutex>
-#include <thread>
+#include <unordered_map>
 #include <variant>
 
-#include "io/sqlite.h"
+#include "io/sqlite_query.h"
+#include "io/writer_thread.h"
 #include "persistence/shared_map.h"
 
 namespace supervisorring {
@@ -24,10 +25,8 @@ class MapFile : public SharedMap::Disk {
 
   static constexpr const char* kName = "children.db";
 
-  struct Failure {
-    std::string text;
-    bool is_corrupt;  // false: the file may be whole, and has to stay where it is
-  };
+  // Unless the file is corrupt, it may be whole and has to stay where it is.
+  using Failure = store::DiskError;
   template <class T>
   using OrFailure = std::variant<T, Failure>;
 
@@ -35,7 +34,6 @@ class MapFile : public SharedMap::Disk {
   static OrFailure<std::unique_ptr<MapFile>> open(const std::string& directory);
   MapFile(const MapFile&) = delete;
   MapFile& operator=(const MapFile&) = delete;
-  ~MapFile() override;  // writes what still waits
 
   OrFailure<std::vector<replica::Row>> read_all();
   // Both run on the writing thread. `log` gets a line when writing fails and when it works again.
@@ -45,34 +43,31 @@ class MapFile : public SharedMap::Disk {
 
   void write(std::int64_t number, std::vector<replica::Row> rows) override;
   std::string failure() const override;
-  void flush() override;
+  void flush() override { thread_.flush(); }
 
  private:
   using Rows = std::unordered_map<Term, replica::Row>;
 
-  MapFile(std::string path, sqlite::Database database)
-      : path_(std::move(path)), database_(std::move(database)) {}
-  std::optional<Failure> set_up();
-  Failure failure_of(sqlite3*) const;
-  void run();
-  void take_waiting();
-  std::string commit();  // returns why not, or nothing if `writing_` is on disk
+  explicit MapFile(const std::string& path);
+  void upgrade();
+  void schedule();  // REQUIRES: the mutex is held.
+  void write_waiting();
+  void put(const Bytes& key, const Bytes& value);
 
-  const std::string path_;
-  const sqlite::Database database_;
+  const std::string name_;
+  sqlite::Connection database_;
   std::function<void(std::int64_t)> written_;
   std::function<void(const std::string&)> log_;
   std::chrono::milliseconds gather_{};
 
-  mutable std::mutex mutex_;  // guards all that follows
-  std::condition_variable wake_, attempted_;
+  mutable std::mutex mutex_;  // guards the fields of this paragraph
   Rows waiting_;
-  Rows writing_;             // only the writing thread changes it, and may read it without the lock
   std::int64_t number_ = 0;  // of the last rows that were given
-  std::int64_t attempted_number_ = 0;
+  bool is_scheduled_ = false;
+  Duration pause_{};  // before the next transaction
   std::string failure_;
-  bool hurries_ = false, ends_ = false;
-  std::thread thread_;
+
+  WriterThread thread_;  // It is destroyed first, and writes what still waits.
 };
 
 }  // namespace supervisorring

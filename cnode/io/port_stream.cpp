@@ -1,5 +1,6 @@
 #include "io/port_stream.h"
 
+#include <fcntl.h>
 #include <poll.h>
 
 #include "io/limits.h"
@@ -12,6 +13,8 @@ PortStream::PortStream(asio::io_context& io, int in, int out, std::span<char> bu
     : in_(io, in), out_(io, out), buffer_(buffer), handlers_(std::move(handlers)) {
   in_.non_blocking(true);
   out_.non_blocking(true);
+  // If the system refuses, the pipes keep their default size.
+  for (const int pipe : {in, out}) ::fcntl(pipe, F_SETPIPE_SZ, io_limits::kPipeBytes);
 }
 
 void PortStream::start() { wait_readable(); }

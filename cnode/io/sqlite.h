@@ -9,6 +9,7 @@
 #include <string>
 
 #include "io/file_descriptor.h"
+#include "io/sqlite_buffered_log.h"
 
 namespace supervisorring::sqlite {
 
@@ -31,7 +32,7 @@ inline Database open(const std::string& path, int flags) {
   constexpr int kBusyMilliseconds = 200;
   if ((flags & SQLITE_OPEN_CREATE) != 0) create_private(path);
   sqlite3* opened = nullptr;
-  if (sqlite3_open_v2(path.c_str(), &opened, flags, nullptr) == SQLITE_OK)
+  if (sqlite3_open_v2(path.c_str(), &opened, flags, buffered_log_vfs()) == SQLITE_OK)
     sqlite3_busy_timeout(opened, kBusyMilliseconds);
   return Database(opened);
 }

@@ -1,6 +1,8 @@
 // A connection to SQLite that caches its statements. Every error is thrown as a store::DiskError.
 #pragma once
 
+#include <optional>
+#include <string>
 #include <unordered_map>
 
 #include "io/sqlite.h"
@@ -82,5 +84,31 @@ class Query {
   Connection& connection_;
   sqlite3_stmt* const statement_;
 };
+
+// Makes commits durable and returns the file's version, which is 0 for a new one. A file of a later
+// version than `known` is an error, and is left alone.
+inline int open_for_writing(Connection& file, const std::string& name, int known) {
+  int found = 0;
+  if (Query version(file, "PRAGMA user_version"); version.next()) found = version.number<int>(0);
+  if (found > known)
+    throw store::DiskError{name + " has version " + std::to_string(found) +
+                           ", and this program knows version " + std::to_string(known) +
+                           ": start the release that wrote it"};
+  file.execute("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL");
+  return found;
+}
+
+// Runs `work` in a transaction. Returns the error after which it was rolled back, if any.
+std::optional<store::DiskError> transact(Connection& file, const auto& work) {
+  try {
+    Query(file, "BEGIN IMMEDIATE").next();
+    work();
+    Query(file, "COMMIT").next();
+    return std::nullopt;
+  } catch (const store::DiskError& error) {
+    execute(file.get(), "ROLLBACK");
+    return error;
+  }
+}
 
 }  // namespace supervisorring::sqlite

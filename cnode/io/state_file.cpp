@@ -6,8 +6,7 @@ namespace {
 
 using sqlite::Query;
 
-constexpr int kStateFileVersion = 2;
-constexpr std::chrono::seconds kLongestStateFlush{30};
+constexpr int kStateFileVersion = 3;
 
 constexpr const char* kStateTables = R"(
   CREATE TABLE header (id INTEGER PRIMARY KEY, sealed BLOB);
@@ -17,7 +16,7 @@ constexpr const char* kStateTables = R"(
   CREATE TABLE side_rows (name BLOB, part BLOB, branch BLOB, row BLOB, due INTEGER, sealed BLOB);
   CREATE UNIQUE INDEX side_rows_by_key ON side_rows (name, part, branch, row);
   CREATE INDEX side_rows_by_due ON side_rows (due, name, part, row) WHERE due <> 0;
-  PRAGMA user_version = 2)";
+  INSERT INTO header VALUES (1, NULL))";
 
 std::uint64_t checksum_of_place(const store::Key& key, store::Position position) {
   return static_cast<std::uint64_t>(checksum_of(key)) + static_cast<std::uint64_t>(position);
@@ -47,35 +46,25 @@ StateFile::StateFile(const std::string& directory, store::Fill if_new,
 }
 
 void StateFile::set_up(store::Fill if_new) {
-  int found = 0;
-  if (Query version(writer_, "PRAGMA user_version"); version.next()) found = version.number<int>(0);
-  if (found > kStateFileVersion)
-    throw store::DiskError{about_states(path_, "has version ") + std::to_string(found) +
-                           ", and this program knows version " + std::to_string(kStateFileVersion) +
-                           ": start the release that wrote it"};
-  // Debian's SQLite would otherwise overwrite each replaced state with zeros.
+  const int found =
+      sqlite::open_for_writing(writer_, "the store of checkpoints " + path_, kStateFileVersion);
+  // Debian's SQLite would otherwise overwrite each replaced state with zeros. A checkpoint costs
+  // three syncs, and a longer log has more rewrites of a page, of which it copies only the last.
   writer_.execute(
-      "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA secure_delete = FAST;"
-      "PRAGMA journal_size_limit = 67108864");
+      "PRAGMA secure_delete = FAST; PRAGMA journal_size_limit = 67108864;"
+      "PRAGMA wal_autocheckpoint = 4000");
   if (found == kStateFileVersion) return;
   writer_.execute("BEGIN IMMEDIATE");
-  writer_.execute(kStateTables);
-  write_rows({.header = store::encode_header({.fill = if_new})});
-  writer_.execute("COMMIT");
+  if (found < 2) {
+    writer_.execute(kStateTables);
+    write_rows({.header = store::encode_header({.fill = if_new})});
+  }
+  writer_.execute("PRAGMA user_version = 3; COMMIT");
 }
 
 void StateFile::start(Written written) {
   written_ = std::move(written);
-  thread_ = std::thread([this] { run(); });
-}
-
-StateFile::~StateFile() {
-  {
-    const std::lock_guard lock(mutex_);
-    ends_ = true;
-  }
-  wake_.notify_one();
-  if (thread_.joinable()) thread_.join();
+  thread_.start();
 }
 
 void StateFile::condemn() { sqlite::create_private(directory_ + "/" + kCondemnedName); }
@@ -153,16 +142,9 @@ void StateFile::due_after(const store::DueRow& cursor, const Visit<store::DueRow
 // ---- writing ---------------------------------------------------------------------------------
 
 void StateFile::write(store::Transaction transaction) {
-  {
-    const std::lock_guard lock(mutex_);
-    queue_.push_back(std::move(transaction));
-  }
-  wake_.notify_one();
-}
-
-void StateFile::wait() {
-  std::unique_lock lock(mutex_);
-  idle_.wait_for(lock, kLongestStateFlush, [this] { return queue_.empty(); });
+  thread_.post([this, transaction = std::move(transaction)] {
+    written_(sqlite::transact(writer_, [&] { write_rows(transaction); }));
+  });
 }
 
 void StateFile::write_rows(const store::Transaction& transaction) {
@@ -183,31 +165,8 @@ void StateFile::write_rows(const store::Transaction& transaction) {
       run("REPLACE INTO side_rows VALUES (?, ?, ?, ?, ?, ?)", id.key.name, id.key.part, id.branch,
           id.name, due, sealed);
   }
-  run("REPLACE INTO header VALUES (1, ?)", transaction.header);
-}
-
-void StateFile::run() {
-  std::unique_lock lock(mutex_);
-  for (;;) {
-    wake_.wait(lock, [this] { return ends_ || !queue_.empty(); });
-    if (queue_.empty()) return;
-    store::Transaction transaction = std::move(queue_.front());
-    lock.unlock();
-    std::optional<store::DiskError> failure;
-    try {
-      Query(writer_, "BEGIN IMMEDIATE").next();
-      write_rows(transaction);
-      Query(writer_, "COMMIT").next();
-    } catch (const store::DiskError& error) {
-      failure = error;
-      sqlite::execute(writer_.get(), "ROLLBACK");
-    }
-    written_(std::move(failure));
-    transaction = {};
-    lock.lock();
-    queue_.pop_front();
-    idle_.notify_all();
-  }
+  // While its size stays the same, SQLite writes only those of its pages that change.
+  run("UPDATE header SET sealed = ? WHERE id = 1", transaction.header);
 }
 
 }  // namespace supervisorring

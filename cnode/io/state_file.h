@@ -4,12 +4,12 @@
 // another. Each row has a checksum of its key and position, which shows damage to the index.
 #pragma once
 
-#include <condition_variable>
-#include <deque>
-#include <mutex>
-#include <thread>
+#include <functional>
+#include <optional>
+#include <string>
 
 #include "io/sqlite_query.h"
+#include "io/writer_thread.h"
 #include "store/embedded/rows.h"
 
 namespace supervisorring {
@@ -26,7 +26,6 @@ class StateFile final : public store::Disk {
   StateFile(const std::string& directory, store::Fill if_new, const std::function<void()>& busy);
   StateFile(const StateFile&) = delete;
   StateFile& operator=(const StateFile&) = delete;
-  ~StateFile() override;
 
   // `written` runs on the writing thread after each transaction.
   void start(Written);
@@ -39,7 +38,7 @@ class StateFile final : public store::Disk {
   void side_rows_from(const store::SideRowId&, const Visit<store::StoredSideRow>&) override;
   void due_after(const store::DueRow&, const Visit<store::DueRow>&) override;
   void write(store::Transaction) override;
-  void wait() override;
+  void wait() override { thread_.flush(); }
   void condemn() override;
 
  private:
@@ -47,7 +46,6 @@ class StateFile final : public store::Disk {
   store::Key checked_key(const sqlite::Query&) const;
   store::Row row_of(const sqlite::Query&) const;
   void write_rows(const store::Transaction&);
-  void run();
   // state_file_migration.cpp
   void migrate(const std::function<void()>& busy);
 
@@ -55,12 +53,7 @@ class StateFile final : public store::Disk {
   sqlite::Connection writer_;
   std::optional<sqlite::Connection> reader_;
   Written written_;
-
-  std::mutex mutex_;                      // guards the next two
-  std::deque<store::Transaction> queue_;  // the first one is being written
-  bool ends_ = false;
-  std::condition_variable wake_, idle_;
-  std::thread thread_;
+  WriterThread thread_;  // It is destroyed first, and writes what still waits.
 };
 
 }  // namespace supervisorring

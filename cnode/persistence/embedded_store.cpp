@@ -161,7 +161,7 @@ bool EmbeddedStore::handle_timer(ProcessContext& context, const Term& message) {
 void EmbeddedStore::sweep(ProcessContext& context) {
   if (settings_.has_database) return;
   const Instant now = context.time().now;
-  replica_->tick(now);
+  replica_->tick(now, store::Replica::Serves{may_acknowledge()});
   older_->work(now);
   ring_changed(context);
   look_at_damage(context);
@@ -211,6 +211,8 @@ void EmbeddedStore::step_soon(ProcessContext& context) {
 }
 
 void EmbeddedStore::step(ProcessContext& context) {
+  if (const View* const view = views_.view(); view && view->voters.exist() && views_.is_active())
+    replica_->activated(first_epoch(view->number));
   const store::Effects effects = replica_->step(context.time().now);
   send(context, effects.sends);
   for (const store::Key& key : effects.changed) listener_->changed(key);

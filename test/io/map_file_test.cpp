@@ -124,7 +124,7 @@ TEST_F(MapFileTest, ACorruptFileIsSetAsideWithItsLog) {
     EXPECT_NE(kept->warnings[0].find("file is not a database; it is kept as "), std::string::npos);
     EXPECT_EQ(bytes_of(name + ".damaged-wal"), "the latest rows");
   }
-  execute("INSERT INTO rows VALUES (x'00', x'00')");
+  execute("INSERT INTO rows VALUES (x'00', x'00', 0)");
   EXPECT_NE(read_directory()->warnings.at(0).find("holds a row that is no term"),
             std::string::npos);
 }
@@ -140,13 +140,45 @@ TEST_F(MapFileTest, ACorruptFileStopsEveryStartOfALoneMember) {
   EXPECT_EQ(bytes_of("children.db"), noise);
 }
 
+TEST_F(MapFileTest, ADamagedKeyOrValueIsNeverRead) {
+  auto file = open();
+  ASSERT_EQ(file->read_all().index(), 0u);
+  start(*file);
+  file->write(1, {{atom("some_key"), atom("some_value")}});
+  file.reset();
+  const std::string intact = bytes_of("children.db");
+  for (const char* const text : {"some_key", "some_value"}) {
+    directory.file("children.db", std::string(intact).replace(intact.find(text), 1, "r"));
+    const auto kept = read_directory();
+    ASSERT_FALSE(kept);
+    EXPECT_NE(kept.error().find("holds a row with a wrong checksum"), std::string::npos);
+  }
+  testing::write_ring_of_two(directory);
+  EXPECT_TRUE(read_directory()->children.rows.empty()) << "it is copied from the other member";
+}
+
+TEST_F(MapFileTest, BothVersionsHaveTheSameRows) {
+  const auto rows_of = [](const char* fixture) {
+    const TemporaryDirectory copy;
+    std::filesystem::copy_file(
+        std::filesystem::path(SR_TEST_DIR) / "golden" / fixture / "children.db",
+        copy.path("children.db"));
+    const auto kept = read_ring_files(DataDirectory::open(copy.path()).value(), KeptMaps::children);
+    std::vector<Term> all;
+    for (const auto& [key, value] : kept.value().children.rows) all.push_back(tuple(key, *value));
+    return all;
+  };
+  EXPECT_GT(rows_of("data-38723a3").size(), 2u);
+  EXPECT_EQ(rows_of("data-38723a3"), rows_of("children-2"));
+}
+
 TEST_F(MapFileTest, ALaterVersionIsRefusedAndLeftAlone) {
   open();
-  execute("PRAGMA user_version = 2");
+  execute("PRAGMA user_version = 3");
   const std::string before = bytes_of("children.db");
   const auto kept = read_directory();
   ASSERT_FALSE(kept);
-  EXPECT_NE(kept.error().find("has version 2, and this program knows version 1"),
+  EXPECT_NE(kept.error().find("has version 3, and this program knows version 2"),
             std::string::npos);
   EXPECT_EQ(bytes_of("children.db"), before);
 }

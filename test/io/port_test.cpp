@@ -1,4 +1,6 @@
 // The built program beside a BEAM that the test plays: attaching, working, and how it ends.
+#include <gtest/gtest.h>
+
 #include <algorithm>
 
 #include "port_pipe.h"

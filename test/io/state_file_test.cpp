@@ -142,6 +142,48 @@ TEST_F(StatesOnDisk, ThatAreCondemnedLeaveAPartialReplicaAtEveryStart) {
   EXPECT_FALSE(fs::exists(directory.path("states.db.damaged.1")));
 }
 
+TEST_F(StatesOnDisk, ThatAreCondemnedAndForgottenLeaveANewStore) {
+  open();
+  file->condemn();
+  close();
+  forget_store(DataDirectory::open(directory.path()).value());
+  open();
+  EXPECT_EQ(replica->header().fill, store::Fill::empty);
+}
+
+TEST_F(StatesOnDisk, AreReadFromTheLogAfterATransactionLargerThanTheCache) {
+  const auto state = [](int id) { return binary(std::string(900'000, static_cast<char>(id))); };
+  open();
+  for (int id = 0; id < 6; ++id) put(integer(id), state(id));
+  replica->flush();
+  replica.emplace("a@h", store::Writer{++writers}, *file);
+  for (int id = 0; id < 6; ++id) EXPECT_TRUE(get(integer(id)) == state(id)) << id;
+}
+
+TEST_F(StatesOnDisk, TakeNoMoreBytesPerSaveAfterManyWritersHaveLeft) {
+  open();
+  const auto bytes_of_a_save = [&](std::int64_t departed) {
+    store::Header header = replica->header();
+    for (std::int64_t i = 1; i <= departed; ++i) header.clock.raise({store::Writer{i << 40}, 99});
+    header.history.raise_horizon(header.clock);
+    file->write({.header = store::encode_header(header)});
+    file->wait();
+    replica.emplace("a@h", store::Writer{++writers}, *file);
+    const auto before = fs::file_size(directory.path("states.db-wal"));
+    put(integer(1), atom("state"));
+    replica->flush();
+    return fs::file_size(directory.path("states.db-wal")) - before;
+  };
+  const auto at_first = bytes_of_a_save(0);
+  EXPECT_EQ(bytes_of_a_save(3'650), at_first);
+}
+
+TEST_F(StatesOnDisk, OfVersion3Open) {
+  copy_fixture("states-3");
+  open();
+  expect_fixture();
+}
+
 TEST_F(StatesOnDisk, OfVersion2Open) {
   copy_fixture("states-2");
   open();

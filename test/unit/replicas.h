@@ -17,6 +17,7 @@ using std::chrono::seconds;
 struct SlowDisk : MemoryDisk {
   std::deque<Transaction> under_way;
   bool hangs = false, fails = false;
+  Duration takes{}, spent{};
 
   bool is_durable() const override { return true; }
   void write(Transaction transaction) override { under_way.push_back(std::move(transaction)); }
@@ -43,6 +44,7 @@ class Replicas {
   std::map<Member, Node> nodes;
   std::map<Link, std::deque<std::string>> links;
   std::set<Link> stalled;
+  std::size_t sync_disks = 0;
   Instant now{};
 
   Replica& at(const Member& name) { return *nodes.at(name).replica; }
@@ -76,7 +78,7 @@ class Replicas {
   void install(const std::vector<Member>& members, const std::vector<std::vector<Member>>& voters) {
     ++views_;
     for (const Member& name : members) {
-      Group group{ViewId{views_}, members, voters};
+      Group group{ViewId{views_}, members, voters, sync_disks};
       std::erase(group.others, name);
       at(name).set_group(group);
     }
@@ -160,7 +162,8 @@ class Replicas {
   }
   void finish_transaction(Node& node) const {
     SlowDisk& disk = node.disk;
-    if (disk.under_way.empty() || disk.hangs) return;
+    if (disk.under_way.empty() || disk.hangs || (disk.spent += kTurn) < disk.takes) return;
+    disk.spent = {};
     if (!disk.fails) disk.MemoryDisk::write(std::move(disk.under_way.front()));
     disk.under_way.pop_front();
     node.replica->written(disk.fails ? std::optional(DiskError{"full"}) : std::nullopt, now);

@@ -85,7 +85,8 @@ void CatchUp::received(const Member& member, Peer& peer, const Page& page, Insta
   peer.overdue = {};
   peer.has_more_pages = false;
   peer.has(page.clock);
-  if (!copy_.take(page) || (page.is_last && copy_.clock().covers(page.clock))) return;
+  if (!copy_.take(page, peer.status->fence) || (page.is_last && copy_.clock().covers(page.clock)))
+    return;
 
   // A snapshot of several pages is followed by a delta.
   for (auto& [name, other] : peers_.all) other.has_more_pages = false;

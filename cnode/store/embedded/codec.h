@@ -29,6 +29,7 @@ class Encoder {
   explicit Encoder(std::size_t expected_bytes = 96) { bytes_.reserve(expected_bytes); }
   void operator()(const auto&... values) { (put(values), ...); }
 
+  void pad(std::size_t unit) { bytes_.resize((bytes_.size() + unit - 1) / unit * unit); }
   std::string take() { return std::move(bytes_); }
   std::string seal(Checksum seed = {}) {
     const auto checksum = static_cast<std::uint64_t>(checksum_of(bytes_, seed));
@@ -82,6 +83,9 @@ class Decoder {
   }
   void operator()(auto&... values) { (get(values), ...); }
 
+  void skip_padding() {
+    rest_.remove_prefix(std::min(rest_.find_first_not_of('\0'), rest_.size()));
+  }
   bool is_done() const { return !failed_ && rest_.empty(); }
   void fail() { failed_ = true, rest_ = {}; }
 

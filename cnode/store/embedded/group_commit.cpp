@@ -1,5 +1,7 @@
 #include "store/embedded/group_commit.h"
 
+#include <utility>
+
 namespace supervisorring::store {
 
 DiskState GroupCommit::state() const {
@@ -10,8 +12,11 @@ DiskState GroupCommit::state() const {
 void GroupCommit::step(Instant now) {
   if (!table_.is_changed()) return;
   if (!due_) due_ = now + kGatherWrites;
-  const bool is_urgent = !failure_ && (hurries_ || table_.backlog() > limits_.backlog_of_pages / 2);
-  if (under_way_.empty() && (is_urgent || *due_ <= now)) begin();
+  if (!under_way_.empty()) return;
+  if (!failure_ && hurries_) due_ = pauses_until_;
+  if (*due_ > now && (failure_ || table_.backlog() <= limits_.backlog_of_pages / 2)) return;
+  began_ = now;
+  begin();
 }
 
 void GroupCommit::begin() {
@@ -26,6 +31,8 @@ void GroupCommit::begin() {
 void GroupCommit::written(const std::optional<DiskError>& error, Instant now) {
   UnderWay done = std::move(under_way_.front());
   under_way_.pop_front();
+  took_ = now - std::exchange(began_, std::nullopt).value_or(now);
+  pauses_until_ = now + pause_after(took_);
   if (error) {
     failure_ = DiskFailure{*error, failure_ ? failure_->since : now};
     table_.change_header();

@@ -33,6 +33,7 @@ class GroupCommit {
   const std::optional<DiskFailure>& failure() const { return failure_; }
   bool is_idle() const { return under_way_.empty() && !table_.is_changed(); }
   DiskState state() const;
+  bool is_quick() const { return !failure_ && took_ < kAwaitSync; }
   bool is_behind_by(std::size_t bytes) const {
     return table_.backlog() > (failure_ ? limits_.backlog_while_failing : bytes);
   }
@@ -50,6 +51,9 @@ class GroupCommit {
   Clock synced_;
   std::deque<UnderWay> under_way_;  // several only after flush()
   std::optional<Instant> due_;
+  std::optional<Instant> began_;
+  Duration took_{};  // by the last transaction
+  Instant pauses_until_{};
   bool hurries_ = false;
   std::optional<DiskFailure> failure_;
 };

@@ -57,9 +57,13 @@ std::optional<Position> History::known_to(const Clock& theirs, const Clock& own)
   return theirs.covers(open.changes.meet(own)) ? open.last : known;
 }
 
-void History::age(const Clock& own) {
-  horizon.raise(std::exchange(next_horizon, own));
+void History::age(const Clock& own) { raise_horizon(std::exchange(next_horizon, own)); }
+
+void History::raise_horizon(const Clock& changes) {
+  horizon.raise(changes);
   for (Segment& segment : segments) segment.changes.erase_covered_by(horizon);
+  open.changes.erase_covered_by(horizon);
+  next_horizon.erase_covered_by(horizon);
 }
 
 }  // namespace supervisorring::store

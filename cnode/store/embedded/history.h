@@ -32,6 +32,7 @@ struct History {
   std::optional<Position> known_to(const Clock& theirs, const Clock& own) const;
   // Moves the horizon to the clock of the previous call.
   void age(const Clock& own);
+  void raise_horizon(const Clock&);
 };
 
 }  // namespace supervisorring::store

@@ -1,6 +1,7 @@
 // The limits of the embedded store, each with its reason.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -19,6 +20,8 @@ inline constexpr Duration kRetryDisk = std::chrono::seconds(1);
 inline constexpr Duration kLagTime = std::chrono::milliseconds(100);
 // Writes wait for the previous message to be confirmed, so that they share one, but no longer.
 inline constexpr Duration kGatherChanges = std::chrono::milliseconds(10);
+// A writer that waits for the disks gets one answer instead of two, if the sync ends this soon.
+inline constexpr Duration kAwaitSync = std::chrono::milliseconds(5);
 // Changes that another member has are probably on their way, and are fetched only after this.
 inline constexpr Duration kAwaitChanges = std::chrono::milliseconds(100);
 // A source that is silent for so long may hang, so another one is asked as well.
@@ -30,6 +33,13 @@ inline constexpr Duration kPageIsLost = std::chrono::seconds(20);
 inline constexpr Duration kAwaitRepair = std::chrono::seconds(3);
 // Replica::tick() is called this often.
 inline constexpr Duration kTick = std::chrono::milliseconds(500);
+
+// The writers that a transaction has released often write again at once. If the next one began
+// without them, each of their writes would wait for two syncs. So a slow disk pauses briefly.
+constexpr Duration pause_after(Duration transaction) {
+  if (transaction < std::chrono::milliseconds(8)) return Duration::zero();
+  return std::min<Duration>(transaction / 8, std::chrono::milliseconds(50));
+}
 
 // Tests make these small.
 struct Limits {

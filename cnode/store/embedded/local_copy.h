@@ -55,7 +55,11 @@ class LocalCopy {
   // ---- catching up -----------------------------------------------------------------------------
   Page page_for(const Fetch&);
   // False: it does not continue the snapshot, and was ignored.
-  bool take(const Page&);
+  bool take(const Page&, const Fence& of_source);
+  // Tells whether the tombstones may be gone that would void the late writes of that replica.
+  bool has_left_behind(const Fence&, const Clock&) const;
+  // Returns the deletions of such writes, which take() has found here or in its page.
+  std::vector<Write> take_late_writes() { return std::exchange(late_writes_, {}); }
   // Returns false if this record has to wait for a later copy.
   bool take(const Copy&);
 
@@ -66,6 +70,8 @@ class LocalCopy {
   void age();
   // Forgets the clock and some records. The copy is partial until it is empty.
   void erase_page();
+  // Moves the horizon past these changes, so that records and the history drop their writers.
+  void retire(const Clock& changes) { table_.change_header().history.raise_horizon(changes); }
 
   // Returns the keys that have changed, other than by write().
   std::vector<Key> take_changed() { return std::exchange(changed_, {}); }
@@ -73,15 +79,22 @@ class LocalCopy {
   std::vector<Key> take_suspects() { return std::exchange(suspects_, {}); }
 
  private:
+  // A version below this epoch is void if its key is absent here, or at the source.
+  struct AbsentFloors {
+    Epoch here, there;
+  };
+
+  AbsentFloors absent_floors(const Page&, const Fence& of_source) const;
   bool has_seen(const Key&, const Dot&) const;
   Clock needed_by(const Record& lost) const;
   bool is_forgettable(const Dot&) const;
   bool apply_to(const Record& old, const Change&);
   void put(const Record& old, Record);
-  void merge_into(const Record& old, const Record& theirs, const Clock& their_clock);
+  void merge_into(const Record& old, const Record& theirs, const Clock& their_clock,
+                  AbsentFloors = {});
   void fill_snapshot(Page&, const Fetch&);
   void fill_delta(Page&, const Fetch&, Position start);
-  void take_snapshot(const Page&);
+  void take_snapshot(const Page&, AbsentFloors);
   void adopt(const Clock&);
 
   Table table_;
@@ -90,6 +103,7 @@ class LocalCopy {
   std::size_t new_tombstones_ = 0;
   std::vector<Key> changed_;
   std::vector<Key> suspects_;
+  std::vector<Write> late_writes_;
 };
 
 }  // namespace supervisorring::store

@@ -51,21 +51,36 @@ void LocalCopy::fill_delta(Page& page, const Fetch& fetch, Position start) {
 
 // ---- taking ----------------------------------------------------------------------------------
 
-bool LocalCopy::take(const Page& page) {
+bool LocalCopy::has_left_behind(const Fence& fence, const Clock& theirs) const {
+  return fence.ring == header().fence.ring &&
+         !theirs.covers(header().history.horizon.meet(clock()));
+}
+
+// If each is behind the other's horizon, then both have served, and neither voids anything.
+LocalCopy::AbsentFloors LocalCopy::absent_floors(const Page& page, const Fence& of_source) const {
+  if (of_source.ring != header().fence.ring) return {};
+  const bool is_ahead = has_left_behind(of_source, page.clock);
+  const bool is_behind = !clock().covers(page.horizon.meet(page.clock));
+  if (is_ahead == is_behind) return {};
+  return {is_ahead ? header().fence.epoch : Epoch::none, is_behind ? of_source.epoch : Epoch::none};
+}
+
+bool LocalCopy::take(const Page& page, const Fence& of_source) {
   const auto& snapshot = header().snapshot;
   if (page.is_snapshot && page.from != (snapshot ? snapshot->next : Key{})) return false;
-  table_.change_header().history.horizon.raise(page.horizon);
+  const AbsentFloors floors = absent_floors(page, of_source);
+  table_.change_header().history.raise_horizon(page.horizon);
   if (!page.is_last && clock().empty()) table_.change_header().fill = Fill::partial;
-  if (page.is_snapshot) return take_snapshot(page), true;
+  if (page.is_snapshot) return take_snapshot(page, floors), true;
   for (const Record& record : page.records)
-    merge_into(*table_.find(record.key), record, page.clock);
+    merge_into(*table_.find(record.key), record, page.clock, floors);
   if (page.is_last) adopt(page.clock);
   return true;
 }
 
 // A record here that the page lacks is merged with an absent one. If there are too many of them,
 // only the first part of the page is taken.
-void LocalCopy::take_snapshot(const Page& page) {
+void LocalCopy::take_snapshot(const Page& page, AbsentFloors floors) {
   std::optional<Key> end = page.is_last ? std::nullopt : std::optional(page.next);
   const std::size_t most = 2 * limits_.page_records + 2;
   const Records own = table_.from(page.from, most);
@@ -74,14 +89,15 @@ void LocalCopy::take_snapshot(const Page& page) {
   auto mine = own.begin();
   const auto merge_own_before = [&](const Key* key) {
     for (; mine != own.end() && (!key || (*mine)->key < *key); ++mine)
-      merge_into(**mine, Record{(*mine)->key}, page.clock);
+      merge_into(**mine, Record{(*mine)->key}, page.clock, floors);
   };
   Snapshot next = header().snapshot.value_or(Snapshot{{}, page.clock});
   for (const Record& record : page.records) {
     if (end && record.key >= *end) break;
     merge_own_before(&record.key);
-    if (mine != own.end() && (*mine)->key == record.key) merge_into(**mine++, record, page.clock);
-    else merge_into(Record{record.key}, record, page.clock);
+    if (mine != own.end() && (*mine)->key == record.key)
+      merge_into(**mine++, record, page.clock, floors);
+    else merge_into(Record{record.key}, record, page.clock, floors);
     ++next.records;
   }
   merge_own_before(end ? &*end : nullptr);
@@ -115,7 +131,8 @@ bool LocalCopy::take(const Copy& copy) {
 }
 
 // A copy that may be older than a lost one must not take its place, so it is lost too.
-void LocalCopy::merge_into(const Record& old, const Record& theirs, const Clock& their_clock) {
+void LocalCopy::merge_into(const Record& old, const Record& theirs, const Clock& their_clock,
+                           AbsentFloors floors) {
   const HasSeen by_me = [&](const Dot& dot) { return !old.lost && has_seen(old.key, dot); };
   if (theirs.lost && !old.lost && std::ranges::all_of(theirs.seen.dots(), by_me)) return;
   if (theirs.lost || (old.lost && !their_clock.covers(needed_by(old)))) {
@@ -127,7 +144,15 @@ void LocalCopy::merge_into(const Record& old, const Record& theirs, const Clock&
     return;
   }
   Record record = old.lost ? Record{old.key} : old;
-  if (merge(record, by_me, theirs, their_clock) || old.lost) put(old, std::move(record));
+  const bool changed = merge(record, by_me, theirs, their_clock);
+  const Epoch floor = old.is_absent()      ? floors.here
+                      : theirs.is_absent() ? floors.there
+                                           : Epoch::none;
+  std::vector<Dot> late;
+  for (const Version& version : record.versions)
+    if (version.epoch < floor) late.push_back(version.dot);
+  if (!late.empty()) late_writes_.push_back({.key = old.key, .replaces = late, .floor = floor});
+  if (changed || old.lost) put(old, std::move(record));
 }
 
 }  // namespace supervisorring::store

@@ -24,6 +24,7 @@ struct Status {
   Clock clock;
   Clock synced;
   bool asks = false;  // for the receiver's Status
+  Fence fence;
 };
 
 // The sender's own writes. Without any, it only asks for an Ack.

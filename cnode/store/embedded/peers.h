@@ -46,6 +46,7 @@ struct Peer {
   std::size_t inbox_bytes = 0;
   Round received = 0;
   Ack last_ack;
+  std::optional<Instant> ack_by;  // Until then, the next Ack waits for the disk.
 
   // For CatchUp.
   struct Request {

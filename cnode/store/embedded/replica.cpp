@@ -7,6 +7,9 @@ namespace {
 // A member that has missed the last changes of a writer learns of them within this time.
 constexpr std::int64_t kTicksPerStatus = 20;
 
+// So few departed writers cost little, and a member that was removed can return with a delta.
+constexpr std::size_t kRetiredAtOnce = 4;
+
 RecordPtr lost_record(const Key& key) {
   return std::make_shared<const Record>(Record{.key = key, .lost = true});
 }
@@ -143,6 +146,19 @@ void Replica::set_group(Group group) {
   announced_ = {header().fill, disk_writes_.state()};
 }
 
+// A ring is named after the first writer among its founders. Rings that merge keep the first name.
+void Replica::activated(Epoch epoch) {
+  if (epoch == header().fence.epoch || header().fill != Fill::whole) return;
+  const auto proposal = [](const Fence& fence, Writer writer) {
+    return fence.ring == Writer::none ? std::pair(true, writer) : std::pair(false, fence.ring);
+  };
+  auto first = proposal(header().fence, writer_);
+  for (const Member& member : group_.others)
+    if (const Peer* const peer = peers_.heard(member))
+      first = std::min(first, proposal(peer->status->fence, peer->writer()));
+  copy_.table().change_header().fence = {first.second, epoch};
+}
+
 void Replica::connected(const Member& member) {
   send_status(member, peers_.all[member] = {}, Asks::yes);
 }
@@ -151,7 +167,7 @@ void Replica::send_status(const Member& member, Peer& peer, Asks asks) {
   outbox_.send_now();
   peer.told = outbox_.last();
   peers_.send(member, Status{writer_, group_.view, header().fill, disk_writes_.state(), clock(),
-                             disk_writes_.synced(), asks == Asks::yes});
+                             disk_writes_.synced(), asks == Asks::yes, header().fence});
 }
 
 bool Replica::has_all_of(std::string_view member) const {
@@ -196,10 +212,12 @@ void Replica::handle(const Member& member, Peer& peer, Status& status, Instant n
   peer.status = std::move(status);
 }
 
-void Replica::handle(const Member&, Peer& peer, Changes& message, Instant) {
+void Replica::handle(const Member&, Peer& peer, Changes& message, Instant now) {
   if (message.writer != peer.writer()) return;
   peer.received = message.round;
   is_hurried_ = is_hurried_ || message.hurries;
+  if (message.hurries && !message.changes.empty() && !peer.ack_by && disk_writes_.is_quick())
+    peer.ack_by = now + kAwaitSync;
   for (Change& change : message.changes) {
     if (change.dot.writer != message.writer) return;
     peer.has(change.dot);
@@ -226,6 +244,7 @@ void Replica::handle(const Member& member, Peer& peer, const Page& page, Instant
   for (const Dot& dot : page.clock.dots())
     if (!clock().covers(dot)) recent_.raise(dot);
   catch_up_.received(member, peer, page, now);
+  for (Write& deletion : copy_.take_late_writes()) (void)write(std::move(deletion), now);
   for (auto& [name, each] : peers_.all)
     for (; !each.inbox.empty() && page.clock.covers(each.inbox.front().dot); each.inbox.pop_front())
       each.inbox_bytes -= each.inbox.front().size();
@@ -254,6 +273,12 @@ bool Replica::apply(const Change& change) {
   return true;
 }
 
+// Such a change is fetched instead, because pages are checked for late writes.
+bool Replica::may_be_late(const Peer& peer, const Change& change) const {
+  return change.version && change.version->epoch < header().fence.epoch &&
+         copy_.has_left_behind(peer.status->fence, peer.clock);
+}
+
 // Returns true if it has applied a change, for which that of another member may have waited.
 bool Replica::apply_inbox(Peer& peer, Instant now) {
   // A first copy begins with a snapshot, and the clock stays empty until that is complete.
@@ -265,7 +290,7 @@ bool Replica::apply_inbox(Peer& peer, Instant now) {
     if (!clock().covers(change.dot)) {
       const bool is_ready = may_apply && copy_.is_ready(change);
       bool is_applied = false;
-      if (is_ready) attempt([&] { is_applied = apply(change); });
+      if (is_ready && !may_be_late(peer, change)) attempt([&] { is_applied = apply(change); });
       if (!is_applied && (is_ready || clock().of(change.dot.writer) < change.dot.sequence - 1))
         fetch_now(peer, now);
       if (!is_applied && peer.inbox_bytes <= limits_.inbox_bytes) break;
@@ -283,11 +308,13 @@ void Replica::apply_inboxes(Instant now) {
 }
 
 // A congested member confirms no message, which stops its sender.
-void Replica::acknowledge(const Member& member, Peer& peer) {
+void Replica::acknowledge(const Member& member, Peer& peer, Instant now) {
   const Writer writer = peer.writer();
   const Ack& last = peer.last_ack;
   Ack ack{writer, group_.view, is_congested() ? last.round : peer.received,
           disk_writes_.synced().of(writer)};
+  if (peer.ack_by && now < *peer.ack_by && ack.synced == last.synced) return;
+  peer.ack_by.reset();
   if (ack.round == last.round && ack.synced == last.synced &&
       clock().of(writer) == last.recent.of(writer))
     return;
@@ -305,7 +332,26 @@ void Replica::written(const std::optional<DiskError>& error, Instant now) {
   disk_writes_.written(error, now);
 }
 
-void Replica::tick(Instant now) {
+// Once every member has synced the changes of a departed writer, no delta needs them any more.
+void Replica::move_horizon() {
+  copy_.table().count_tick();
+  if (header().ticks_since_aging >=
+      (group_.has_absentees ? limits_.ticks_per_age_with_absentees : limits_.ticks_per_age))
+    copy_.age();
+  const auto is_heard = [this](const Member& member) { return peers_.heard(member) != nullptr; };
+  if (group_.view == ViewId::none || group_.has_absentees ||
+      !std::ranges::all_of(group_.others, is_heard))
+    return;
+  Clock departed = disk_writes_.synced();
+  departed.erase_covered_by(header().history.horizon);
+  departed.erase_if([this](const Dot& dot) { return dot.writer == writer_ || is_on_its_way(dot); });
+  if (departed.dots().size() < kRetiredAtOnce) return;
+  for (const auto& [member, peer] : peers_.all)
+    departed = peer.status ? departed.meet(peer.status->synced) : Clock{};
+  if (!header().history.horizon.covers(departed)) copy_.retire(departed);
+}
+
+void Replica::tick(Instant now, Serves serves) {
   ++ticks_;
   const bool is_stuck = std::exchange(written_at_tick_, outbox_.last()) > outbox_.committed();
   for (auto& [member, peer] : peers_.all)
@@ -313,10 +359,7 @@ void Replica::tick(Instant now) {
       send_status(member, peer, Asks{!peer.status || is_stuck});
   outbox_.remind(now);
   if (header().fill != Fill::whole) return;
-  copy_.table().count_tick();
-  if (header().ticks_since_aging >=
-      (group_.has_absentees ? limits_.ticks_per_age_with_absentees : limits_.ticks_per_age))
-    copy_.age();
+  if (serves == Serves::yes) move_horizon();
   attempt([&] { copy_.scrub(); });
   attempt([&] { repairs_.tick(now); });
 }
@@ -335,7 +378,7 @@ Effects Replica::step(Instant now) {
   outbox_.step(clock(), now);
   disk_writes_.step(now);
   for (auto& [member, peer] : peers_.all)
-    if (peer.status) acknowledge(member, peer);
+    if (peer.status) acknowledge(member, peer, now);
   effects.sends = std::exchange(peers_.sends, {});
   effects.repairs = repairs_.take_ended();
   return effects;
@@ -346,6 +389,8 @@ std::optional<Instant> Replica::next_timeout() const {
   for (const auto& each :
        {outbox_.next_timeout(), catch_up_.next_timeout(), disk_writes_.next_timeout()})
     if (each && (!next || *each < *next)) next = each;
+  for (const auto& [member, peer] : peers_.all)
+    if (peer.ack_by && (!next || *peer.ack_by < *next)) next = peer.ack_by;
   return next;
 }
 

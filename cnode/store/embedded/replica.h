@@ -60,13 +60,17 @@ class Replica {
 
   // ---- inputs ----------------------------------------------------------------------------------
   void set_group(Group);
+  // The member is active in its view, which has voters and begins with that epoch.
+  void activated(Epoch);
   void connected(const Member&);
   void disconnected(const Member& member) { peers_.all.erase(member); }
   void received(const Member&, Message, Instant now);
   // Applies a change that another member has relayed, if it is its writer's next one.
   void replay(const Change&);
   void written(const std::optional<DiskError>&, Instant now);
-  void tick(Instant now);
+  // The horizon stands still while the member cannot acknowledge writes.
+  enum class Serves : bool { no, yes };
+  void tick(Instant now, Serves = Serves::yes);
   // The observer sees each change as it is applied.
   void observe(std::function<void(const Change&)> observer) { observer_ = std::move(observer); }
 
@@ -108,7 +112,9 @@ class Replica {
   bool apply(const Change&);
   void apply_inboxes(Instant now);
   bool apply_inbox(Peer&, Instant now);
-  void acknowledge(const Member&, Peer&);
+  void acknowledge(const Member&, Peer&, Instant now);
+  bool may_be_late(const Peer&, const Change&) const;
+  void move_horizon();
 
   const Writer writer_;
   const Limits limits_;

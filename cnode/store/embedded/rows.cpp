@@ -1,5 +1,7 @@
 #include "store/embedded/rows.h"
 
+#include <utility>
+
 #include "store/embedded/codec.h"
 
 namespace supervisorring::store {
@@ -19,6 +21,11 @@ void fields(auto& io, Is<Header> auto& header) {
 
 namespace {
 
+// A header of version 2 begins with its fill, which is less.
+constexpr char kHeaderVersion = 3;
+// Padding keeps the size of the header steady, so that a disk can overwrite it in place.
+constexpr std::size_t kHeaderUnit = 512;
+
 void head_fields(auto& io, Is<Version> auto& version) {
   bool has_value = version.value.has_value();
   io(version.dot, version.epoch, version.number, version.damaged, has_value,
@@ -37,16 +44,33 @@ Checksum seed_of(const SideRowId& id, DueTime due) {
 
 }  // namespace
 
+// The clock is stored as its difference from the horizon.
 std::string encode_header(const Header& header) {
-  Encoder out;
-  out(header);
+  Header rest = header;
+  const Clock horizon = std::exchange(rest.history.horizon, {});
+  Clock unreached = horizon;
+  unreached.erase_covered_by(header.clock);
+  rest.clock.erase_if([&](const Dot& dot) { return dot.sequence == horizon.of(dot.writer); });
+  Encoder out(kHeaderUnit);
+  out(kHeaderVersion, horizon, unreached, rest, header.fence.ring, header.fence.epoch);
+  out.pad(kHeaderUnit);
   return out.seal();
 }
 
 std::optional<Header> decode_header(std::string_view bytes) {
   Decoder in = Decoder::unseal(bytes);
   Header header;
-  in(header);
+  if (bytes.starts_with(kHeaderVersion)) {
+    char version = 0;
+    Clock horizon, unreached;
+    in(version, horizon, unreached, header, header.fence.ring, header.fence.epoch);
+    in.skip_padding();
+    header.history.horizon = horizon;
+    horizon.erase_covered_by(unreached);
+    header.clock.raise(horizon);
+  } else {
+    in(header);
+  }
   return in.is_done() ? std::optional(std::move(header)) : std::nullopt;
 }
 

@@ -23,6 +23,12 @@ struct Snapshot {
   std::size_t records = 0;
 };
 
+// What a replica knows from the last view with voters in which it was active.
+struct Fence {
+  Writer ring = Writer::none;  // Replicas that were active in one view have the same.
+  Epoch epoch = Epoch::none;   // The replica has every write of that ring that committed below it.
+};
+
 // It is written in the same transaction as the records that it describes.
 struct Header {
   Fill fill = Fill::empty;
@@ -34,8 +40,10 @@ struct Header {
   Epoch highest_floor = Epoch::none;
   std::size_t records = 0, bytes = 0;  // without tombstones
   bool has_had_side_rows = false;
+  Fence fence;
 };
 
+// Departed writers stand only at the beginning of the bytes, which seldom changes.
 std::string encode_header(const Header&);
 std::optional<Header> decode_header(std::string_view);
 

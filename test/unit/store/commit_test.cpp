@@ -27,6 +27,29 @@ TEST_F(Commits, OnTheDisksOfAMajorityWhileAMemberHangs) {
   EXPECT_EQ(get("a", "k") + get("b", "k"), "22");
 }
 
+// The next transaction began just before a released writer wrote again, so each write took two.
+TEST_F(Commits, OfOneWriterTakeOneSyncEachOnASlowAndBusyDisk) {
+  sync_disks = 2;
+  kill("c");
+  install({"a", "b"}, {});
+  nodes["b"].disk.takes = milliseconds(400);
+  const Instant began = now;
+  for (int i = 0; i < 10; ++i) {
+    const Sequence write = put("a", "k", std::to_string(i));
+    advance(milliseconds(100));
+    put("a", "other", "1");
+    ASSERT_TRUE(commits("a", write, seconds(1)));
+  }
+  EXPECT_LT(now - began, 10 * milliseconds(500));
+}
+
+TEST_F(Commits, WithSyncDoNotWaitForTheDiskOfAMinority) {
+  sync_disks = 2;
+  nodes["c"].disk.hangs = true;
+  form({"a", "b", "c"});
+  EXPECT_TRUE(commits("a", put("a", "k", "1"), 5 * kTurn));
+}
+
 TEST_F(Commits, NotFromTheMemoryOfAMajority) {
   nodes["c"].hangs = nodes["b"].disk.hangs = true;
   EXPECT_FALSE(commits("a", put("a", "k", "1"), seconds(3)));

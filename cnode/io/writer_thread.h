@@ -1,0 +1,45 @@
+// WriterThread: runs the jobs that write one file, one at a time and in their order.
+#pragma once
+
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <mutex>
+#include <thread>
+
+#include "supervisorring/time.h"
+
+namespace supervisorring {
+
+class WriterThread {
+ public:
+  WriterThread() = default;
+  WriterThread(const WriterThread&) = delete;
+  WriterThread& operator=(const WriterThread&) = delete;
+  // Runs the jobs that wait, without their delays. It drops any that they post.
+  ~WriterThread();
+
+  void start();
+  // The delay begins when the job before has ended. Any thread may call it.
+  void post(std::function<void()> job, Duration delay = {});
+  // Skips the delays of the jobs so far, and returns when they have run, or after 30 s.
+  void flush();
+
+ private:
+  struct Job {
+    std::function<void()> run;
+    Duration delay;
+  };
+  void run();
+
+  std::mutex mutex_;  // It guards the jobs, the counts and `ends_`.
+  std::deque<Job> jobs_;
+  std::uint64_t posted_ = 0, awaited_ = 0, done_ = 0;
+  bool ends_ = false;
+  std::condition_variable wake_, progress_;
+  std::thread thread_;
+};
+
+}  // namespace supervisorring

@@ -83,12 +83,16 @@ std::optional<Seats> ViewDriver::seats_of(SupervisorState& sup) const {
   return Seats{sup.name, static_cast<unsigned>(count), runs};
 }
 
-// The others may have installed a view with this member, and wait for it.
-bool ViewDriver::has_promised() const { return view() || core_->promised() > record_.reserved; }
+// The others may have installed a view with this member, and wait for it. The promise of a port
+// program binds the one that replaces it.
+bool ViewDriver::has_promised() const {
+  return view() || core_->promised() > record_.reserved ||
+         settings_.host->kept(kKeptView) != nullptr;
+}
 
 // It has promised no view, and holds no child.
 bool ViewDriver::is_new() const {
-  return !has_promised() && !has_older_members() && !settings_.host->kept(kKeptView) &&
+  return !has_promised() && !has_older_members() &&
          std::ranges::none_of(supervisors_, [](const auto& each) {
            return each.second->local && each.second->local->size() > 0;
          });

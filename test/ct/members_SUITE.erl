@@ -275,6 +275,7 @@ the_program_dies_while_its_member_leaves(_Config) ->
         spawn(fun() -> timer:sleep(200), os:cmd("kill -KILL " ++ Program) end),
         supervisorring:leave()
     end),
+    ?assertEqual([], lines(One, "state dropped")),
     ?assertEqual([], pids(Two, [One])),
     await_one_of_each(Two, [Two]).
 
@@ -293,7 +294,7 @@ the_program_dies_in_the_middle_of_a_leave(_Config) ->
         os:cmd("kill -KILL " ++ Program ++ "; kill -CONT " ++ Other),
         receive {left, Result} -> Result end
     end),
-    ?assertEqual([], lines(One, "no other one can take it")),
+    ?assertEqual([], lines(One, "state dropped")),
     ?assertEqual([], pids(Two, [One])),
     eventually(Two, fun() -> ring_view:up(N2) end, [N2], 5000),
     await_one_of_each(Two, [Two]).

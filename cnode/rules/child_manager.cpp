@@ -129,10 +129,12 @@ void ChildManager::drop_all(const std::string& why, Instant now) {
   out_.abandon_all(why, now);
   in_.abandon_all(atom("not_ready"));
   if (!local_) return;
-  // An instance that is starting may serve a request before it is terminated.
+  // An instance that is starting may serve a request before it is terminated. A server on demand
+  // has saved all that it has acknowledged.
   const auto drop = [&](const Term& id, bool may_have_state) {
     if (!ending_.insert(id).second) return;
-    if (may_have_state && !saved_->has_state(id)) effects_.add(handoff::Dropped{id, why});
+    if (may_have_state && !local_->flags().on_demand && !saved_->has_state(id))
+      effects_.add(handoff::Dropped{id, why});
     effects_.add(MgrStop{id});
   };
   local_->for_each([&](const Supervisor::View& view) {

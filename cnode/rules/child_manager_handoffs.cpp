@@ -322,7 +322,8 @@ void ChildManager::review_instance(const Term& id, Instant now) {
 
 void ChildManager::claim_lost(const Term& id, Instant now) {
   if (saved_->standing(id) != Standing::stale) return;
-  if (children_.is_busy(id) && !ending_.contains(id) && !saved_->has_state(id))
+  if (children_.is_busy(id) && !ending_.contains(id) && !saved_->has_state(id) &&
+      !(local_ && local_->flags().on_demand))
     effects_.add(handoff::Dropped{id, "another member has claimed it"});
   if (out_.contains(id)) out_.cancel(id, "another member has claimed it", now);
   else if (!in_.contains(id)) depose(id);

@@ -91,6 +91,15 @@ bool SuperSup::may_be_taken(SupervisorState& sup, Instant now) const {
          });
 }
 
+// Returns false if all members are leaving, or so many that the rest has no quorum.
+bool SuperSup::ring_goes_on() const {
+  return !parts_.ring.minority() && parts_.views.has_quorum() &&
+         std::ranges::any_of(parts_.ring.up(), [&](const Term& node) {
+           const PeerInfo* const peer = parts_.peers.find(node);
+           return !peer || !peer->leaving;
+         });
+}
+
 // Returns true once those that stay have the records.
 bool SuperSup::await_heirs(ProcessContext& context) {
   if (!data_)
@@ -109,7 +118,8 @@ DataLeft SuperSup::data_left() const {
   return has_heir && !parts_.views.is_needed_as_voter() ? DataLeft::with_others : DataLeft::here;
 }
 
-// A child's checkpoints outlive it on the disk, or while another member stays.
+// A child's checkpoints outlive it on the disk, or while another member stays. A server on demand
+// without one still has its initial state.
 void SuperSup::drop_left(ProcessContext& context, bool successor) const {
   const bool states_stay =
       parts_.stores.database || !data_->with_data().empty() ||
@@ -124,7 +134,7 @@ void SuperSup::drop_left(ProcessContext& context, bool successor) const {
       if (view.state == Supervisor::ChildState::running) ids.push_back(view.spec.id);
     });
     for (const Term& id : ids)
-      if (!(states_stay && sup->saved->has_state(id)))
+      if (sup->saved->has_state(id) ? !states_stay : !sup->flags.on_demand)
         parts_.dropped.report(context, *parts_.settings.host, {sup->name, id}, cause);
   }
 }
@@ -182,7 +192,10 @@ void SuperSup::check_leave(ProcessContext& context) {
     parts_.leave.data_left = data_left();
     drop_left(context, hope);
     parts_.leave.handoff_failed = hope;
-    if (left > 0 && !parts_.ring.up().empty()) {
+    if (left > 0 && !hope && !ring_goes_on()) {
+      context.log(LogLevel::info,
+                  std::to_string(left) + " children stop with this member, since the ring stops");
+    } else if (left > 0) {
       context.log(LogLevel::error, "leaving without having handed over " + std::to_string(left) +
                                        " children" + (hope ? " in time" : ": no member took them"));
       report_left(context);

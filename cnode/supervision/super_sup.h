@@ -55,6 +55,7 @@ class SuperSup : public Process {
   void skip_pause(Instant now);
   void report_left(ProcessContext&) const;
   bool may_be_taken(SupervisorState&, Instant now) const;
+  bool ring_goes_on() const;
   bool await_heirs(ProcessContext&);
   DataLeft data_left() const;
   void drop_left(ProcessContext&, bool successor) const;

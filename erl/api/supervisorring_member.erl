@@ -54,6 +54,10 @@ request(Function, [Sup | _] = Args, Then) ->
     try supervisorring_change:make(Function, Args) of
         Answer -> Then(Answer)
     catch
+        %% Only a child's own member has its state, and the child is about to be terminated.
+        exit:{{no_program, left} = Left, _}
+          when Function =:= restore_bytes; Function =:= save_bytes; Function =:= claim_epoch ->
+            exit({shutdown, Left});
         exit:{{no_program, left}, _} ->
             Answer = supervisorring_client:change(Function, Args),
             supervisorring_change:again(Function, Args, Answer)

@@ -3,6 +3,7 @@
 #include <iostream>
 
 #include "io/cookie.h"
+#include "io/default_directory.h"
 #include "io/epmd_port.h"
 #include "io/listen_address.h"
 #include "io/log.h"
@@ -155,8 +156,10 @@ struct CNode::Impl {
 
 int CNode::Impl::run(const Settings& settings) {
   if (malformed) return refuse({ExitStatus::usage, malformed->text});
-  const std::string path =
-      options.data_dir.empty() ? "data/" + settings.name.whole() : options.data_dir;
+  const auto [path, warning] =
+      options.data_dir.empty()
+          ? choose_default_directory(settings.name.whole(), "data", directory_links())
+          : ChosenDirectory{options.data_dir, ""};
   auto files = DataDirectory::open(path);
   if (!files) return refuse({ExitStatus::data_dir, files.error()});
   auto kept = read_ring_files(*files, kept_maps(options));
@@ -172,6 +175,7 @@ int CNode::Impl::run(const Settings& settings) {
   write_log(LogLevel::info, settings.name.whole() + " listens on " + settings.listen.address + ":" +
                                 std::to_string(*port) + (settings.tls ? " with TLS" : "") +
                                 ", keeps its files in " + path);
+  if (!warning.empty()) write_log(LogLevel::warning, warning);
   NodeConfig node = settings.node;
   node.listen_port = *port;
   complete(composition_config);

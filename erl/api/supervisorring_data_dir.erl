@@ -4,7 +4,10 @@
 %% several nodes can start from one folder. An existing directory comes first, in this order:
 %%
 %%   1. this name's, below the working directory or the root of the release;
-%%   2. the one that this node used last, to which a link in the user's state directory leads.
+%%   2. the one that this node used last, to which a link in the user's state directory leads;
+%%   3. the only one in data/, if the node has been renamed.
+%%
+%% cnode/io/default_directory.h does the same for a C node, whose directories have other names.
 -module(supervisorring_data_dir).
 
 -export([path/0, was_member/0, release/0, of_serverring/0, of_original/2]).
@@ -18,20 +21,26 @@ path() ->
         {Node, Configured, Path} when Node =:= node() ->
             Path;
         _ ->
-            Dir = case Configured of default -> default(); _ -> filename:absname(Configured) end,
-            Path = unicode:characters_to_binary(Dir),
+            Path = unicode:characters_to_binary(choose(Configured)),
             persistent_term:put(?MODULE, {node(), Configured, Path}),
             Path
     end.
 
 configured() ->
     case is_alive() andalso supervisorring_settings:get(data_dir) of
-        false -> nameless();
+        false -> temporary;
         undefined -> of_original(nano_ring, default);
         Own -> Own
     end.
 
-%% Tells whether this node has been a member under its present name. It changes no file.
+%% A VM that halts leaves its directory behind, and a later one may have the same process id.
+choose(temporary) ->
+    Name = lists:concat(["supervisorring-", os:getpid(), "-", os:system_time()]),
+    filename:absname(filename:join(os:getenv("TMPDIR", "/tmp"), Name));
+choose(default) -> default();
+choose(Dir) -> filename:absname(Dir).
+
+%% Tells whether this named node has been a member under its present name. It changes no file.
 -spec was_member() -> boolean().
 was_member() ->
     Dirs = case configured() of default -> own() ++ last_used(); Dir -> [Dir] end,
@@ -40,12 +49,9 @@ was_member() ->
 %% Called when the application has stopped.
 -spec release() -> ok.
 release() ->
-    _ = is_alive() orelse file:del_dir_r(nameless()),
+    _ = [file:del_dir_r(Path) || {_, temporary, Path} <- [persistent_term:get(?MODULE, none)]],
     _ = persistent_term:erase(?MODULE),
     ok.
-
-nameless() ->
-    filename:join(os:getenv("TMPDIR", "/tmp"), "supervisorring-" ++ os:getpid()).
 
 %% The members of a GenServerring are kept beside the ring file, unless the library of that name was
 %% configured.
@@ -67,16 +73,23 @@ of_original(Original, Default) ->
 default() ->
     Dir = case own() of
               [Own | _] -> Own;
-              [] -> other(last_used())
+              [] -> other(last_used(), lists:flatmap(fun of_former_name/1, roots()))
           end,
     _ = [{filelib:ensure_dir(Link), file:delete(Link), file:make_symlink(Dir, Link)}
          || Link <- links(), file:read_link(Link) =/= {ok, Dir}],
     Dir.
 
-other([Last]) ->
+other([Last], _OfFormerName) ->
     log(warning, "uses ~ts, where it last kept its data", Last),
     Last;
-other([]) ->
+other([], [Former | _]) ->
+    log(warning, "takes over ~ts, the data directory of a former node name", Former),
+    Own = named(filename:dirname(Former)),
+    case file:rename(Former, Own) of
+        ok -> Own;
+        {error, _IsAMountPoint} -> Former
+    end;
+other([], []) ->
     New = named(hd(roots())),
     log(case is_mix() of true -> info; false -> warning end,
         "starts with the empty data directory ~ts", New),
@@ -108,6 +121,20 @@ links() ->
 is_mix() -> whereis('Elixir.Mix.ProjectStack') =/= undefined.
 
 env(Name) -> [Value || [_ | _] = Value <- [os:getenv(Name)]].
+
+%% Outside a release, another name on the same host is another node, as dev1 is for dev2. A
+%% directory with an @ and another name belongs to a C node.
+of_former_name(Root) ->
+    Names = [Name || File <- filelib:wildcard("*/ring", Root), Name <- [filename:dirname(File)],
+                     not lists:member($@, Name) orelse
+                         lists:prefix(hd(parts(node())) ++ "@", Name)],
+    [Dir || [Only] <- [Names], Dir <- [filename:join(Root, Only)],
+            env("RELEASE_ROOT") =/= [] orelse not has_this_host(members(Dir)), is_unlocked(Dir)].
+
+%% OTP has no flock(2).
+is_unlocked(Dir) ->
+    Lock = string:replace(filename:join(Dir, "lock"), "'", "'\\''", all),
+    os:cmd(lists:flatten(["flock -n '", Lock, "' echo free"])) =:= "free\n".
 
 has_files(Dir) ->
     filelib:wildcard("{ring,lock,children.db,*.ring}", Dir) =/= [].

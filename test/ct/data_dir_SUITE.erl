@@ -8,7 +8,7 @@
 
 suite() -> [{timetrap, {seconds, 60}}].
 
-all() -> [another_working_directory_finds_the_data].
+all() -> [another_working_directory_finds_the_data, a_renamed_release_finds_its_volume].
 
 another_working_directory_finds_the_data(Config) ->
     [Home, Other] = [folder(Name, Config) || Name <- ["home", "other"]],
@@ -26,6 +26,17 @@ another_working_directory_finds_the_data(Config) ->
     ?assertEqual(3, add(Second)),
     ?assertMatch([_], dropin_kit:lines(Second, "uses " ++ Home ++ "/data/a")),
     ?assertEqual([], filelib:wildcard("*", Other)).
+
+a_renamed_release_finds_its_volume(Config) ->
+    Root = folder("it's a release", Config),
+    Release = ["-env", "RELEASE_ROOT", Root],
+    First = start("app-1", Root, Release),
+    ?assertEqual(1, add(First)),
+    stop(First, Root),
+    Second = start("app-2", folder("elsewhere", Config), Release),
+    ?assertEqual(2, add(Second)),
+    ?assertEqual(1, add(start("beside", Root, Release))),
+    ?assertEqual(["data/app-2", "data/beside"], filelib:wildcard("data/*", Root)).
 
 folder(Name, Config) ->
     Folder = filename:join(proplists:get_value(priv_dir, Config), Name),

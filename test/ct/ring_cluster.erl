@@ -141,14 +141,17 @@ run(Name, Executable, Args) ->
 odd_workers() ->
     compile_workers("test/ct/odd_worker.cpp", []).
 
-%% A shared object of the classes in that file of the repository, compiled as a user would.
+%% A shared object of the classes in that file of the repository, compiled as a user would. The
+%% suites of one run share it.
 -spec compile_workers(file:filename(), Flags :: [string()]) -> file:filename().
 compile_workers(Source, Flags) ->
-    Object = filename:join(call(dir), "lib" ++ filename:basename(Source, ".cpp") ++ ".so"),
-    Include = filename:join([root(), "cnode", "include"]),
-    Built = os:cmd(lists:join(" ", ["g++ -std=c++20 -shared -fPIC -I", Include,
-                                    filename:join(root(), Source), "-o", Object | Flags]
-                                   ++ ["2>&1"])),
+    Dir = filename:join(os:getenv("COMPILED_WORKERS", call(dir)),
+                        "workers_" ++ integer_to_list(erlang:phash2(Flags))),
+    Object = filename:join(Dir, "lib" ++ filename:basename(Source, ".cpp") ++ ".so"),
+    ok = filelib:ensure_dir(Object),
+    Compile = lists:join(" ", ["g++ -std=c++20 -shared -fPIC -I", root() ++ "/cnode/include",
+                               filename:join(root(), Source), "-o", Object | Flags]),
+    Built = os:cmd(["(flock 9; [ -f ", Object, " ] || ", Compile, ") 2>&1 9>", Object, ".lock"]),
     filelib:is_regular(Object) orelse error({not_built, Built}),
     Object.
 

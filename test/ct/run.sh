@@ -21,8 +21,9 @@ run_suite() {
 }
 export -f run_suite
 FAILED=$(mktemp)
-export FAILED
-trap 'rm -f "$FAILED"' EXIT
+COMPILED_WORKERS=$(mktemp -d -p "$PWD/_build/test")
+export FAILED COMPILED_WORKERS
+trap 'rm -rf "$FAILED" "$COMPILED_WORKERS"' EXIT
 [ $# -gt 0 ] || set -- test/ct/*_SUITE.erl
 basename -a -s .erl "$@" | xargs -P "${SUITES_AT_ONCE:-3}" -n 1 bash -c 'run_suite "$@"' _
 while read -r suite; do

@@ -147,6 +147,8 @@ call_connected(Member, {Kind, Timeout}, Function, Args) ->
             {next, no_program};
         exit:{exception, {Stopped, {supervisorring, _, _}}}
           when Stopped =:= shutdown; Stopped =:= killed -> unanswered(Kind, noconnection);
+        %% Its tables have gone with its application.
+        error:{exception, badarg, [{ets, _, _, _} | _]} -> unanswered(Kind, noconnection);
         exit:{signal, _Killed} -> unanswered(Kind, noconnection);
         error:{exception, undef, [{supervisorring, Function, _, _} | _]} -> {next, undef};
         %% A member that is about to join.

@@ -7,7 +7,7 @@
 
 -export([annotate/1]).
 
-%% A failing call takes at most this much longer.
+%% A failing call waits at most this long for the status, and on a client also for a host.
 -define(WAIT_MS, 250).
 -define(SHARE_MS, 200).
 -define(STATUS_MS, 5000).
@@ -29,7 +29,7 @@ may_be_outage({Tag, _}) -> Tag =:= no_member_up orelse Tag =:= no_member;
 may_be_outage(Reason) -> Reason =:= timeout.
 
 cause(Sup) ->
-    case supervisorring_member:is_here() orelse supervisorring_client:contact(Sup) of
+    case supervisorring_member:is_here() orelse host(Sup) of
         true ->
             shared_cause(node());
         {ok, Host} ->
@@ -40,6 +40,12 @@ cause(Sup) ->
         none ->
             text("neither this node nor a connected one runs the supervisor ~tp; start it here, or "
                  "connect this node to a member and set join: :connected or members", [Sup])
+    end.
+
+host(Sup) ->
+    case {supervisorring_client:contact(Sup), supervisorring_discovery:is_enabled()} of
+        {none, true} -> supervisorring_discovery:find({supervisor, Sup}, [], ?WAIT_MS);
+        {Contact, _} -> Contact
     end.
 
 shared_cause(Node) ->

@@ -14,7 +14,7 @@ suite() -> [{timetrap, {seconds, 60}}].
 
 all() ->
     [a_web_node_neither_stores_nor_votes, a_web_node_follows_new_names,
-     members_forward_without_cycles].
+     members_forward_without_cycles, an_outage_is_explained].
 
 a_web_node_neither_stores_nor_votes(_Config) ->
     [#{node := First} = A, B, Web] = [boot(Name, [], ?README) || Name <- ["a", "b", "web"]],
@@ -70,6 +70,14 @@ members_forward_without_cycles(_Config) ->
      end || {#{node := Node} = Host, Caller} <- [{A, B}, {B, A}]],
     [?assertExit({noproc, _}, in(Each, fun() -> supervisorring:find(counters, 1) end))
      || Each <- [A, B]].
+
+an_outage_is_explained(_Config) ->
+    Lone = host("a", [], ?README),
+    #{unavailable := Cause} = in(Lone, fun supervisorring:status/0),
+    ?assertNotEqual(nomatch, string:find(Cause, "cluster_size")),
+    [eventually:eventually(fun() -> server_kit:in_parallel(20, fun(_) -> outage(Caller) end) end,
+                           lists:duplicate(20, {timeout, Cause}), 2000)
+     || Caller <- [Lone, boot("web", [Lone], ?README)]].
 
 uses_counters() ->
     {ok, Pid} = supervisorring:start_child(counters, count_child:spec(1)),

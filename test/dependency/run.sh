@@ -10,10 +10,10 @@ build="${BUILD:-$root/_build/release}"
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 
-export HEX_OFFLINE=1 MIX_ENV=prod
+export HEX_OFFLINE=1 MIX_ENV=prod XDG_STATE_HOME="$dir/state"
 export SUPERVISORRING_RINGNODE="$root/priv/ringnode"
 unset SUPERVISORRING_NO_BUILD
-export SUPERVISORRING_URL="file://$dir/supervisorring" SUPERVISORRING_PATH="$root"
+export SUPERVISORRING_URL="file://$dir/supervisorring"
 
 # What git has of the working tree, as it is now, as a repository of one commit.
 make_repository() {
@@ -75,10 +75,22 @@ mix_release() {
   check _build/prod/rel/mix_user/bin/mix_user eval 'MixUser.check()'
 }
 
-mix_path() {
-  cp -r "$here/mix_user" "$dir/mix_path" && cd "$dir/mix_path"
-  unset SUPERVISORRING_URL
-  mix_release
+# The README has a path dependency. Its node names and `make install` stay within the namespaces.
+readme() {
+  set -- --net --mount --pid --fork --kill-child --mount-proc
+  [ "$(id -u)" = 0 ] || set -- --map-root-user "$@"
+  if ! unshare "$@" true 2>"$dir/log"; then
+    printf 'readme\t%s\n' "$(cat "$dir/log")" >>"${SKIP_REPORT:-/dev/stdout}"
+    [ -z "${REQUIRE_TEST_TOOLS:-}" ]
+    return
+  fi
+  mkdir "$dir/readme" && cd "$dir/readme" && ln -s "$root" supervisorring
+  # shellcheck disable=SC2016
+  env -i HOME="$PWD" TMPDIR="$PWD" PATH="/usr/local/bin:$PATH:/usr/sbin" LANG=C.UTF-8 \
+    ERL_FLAGS="${ERL_FLAGS:-}" timeout --signal KILL 500 unshare "$@" sh -ec '
+      ip link set lo up
+      for folder in bin include lib share; do mount -t tmpfs none "/usr/local/$folder"; done
+      elixir "$0"; exit' "$here/readme.exs"
 }
 
 # The program for every Linux, from an address that the project's configuration names. With another
@@ -194,7 +206,7 @@ static_postgres() {
 }
 
 [ $# -gt 0 ] ||
-  set -- rebar_checkouts mix_path rebar_git mix_git mix_prebuilt rebar_prebuilt cmake_user \
+  set -- rebar_checkouts readme rebar_git mix_git mix_prebuilt rebar_prebuilt cmake_user \
     zstd_example static_postgres
 for way in "$@"; do
   start=$(date +%s)

@@ -114,6 +114,7 @@ defmodule DocumentsTest do
   defp wrong(["make" | words]) do
     makefiles = [Path.join(@root, "Makefile") | Path.wildcard(Path.join(@root, "test/*/*.mk"))]
     makefile = Enum.map_join(makefiles, &File.read!/1)
+    words = Enum.reject(words, &(&1 =~ "/"))
     unknown = Enum.reject(words, &(&1 =~ ~r/^-|=/ or makefile =~ ~r/^([\w -]* )?#{&1}( [^=]*)?:/m))
     if unknown != [], do: "the Makefile has no #{Enum.join(unknown, ", ")}"
   end

@@ -12,6 +12,7 @@
 #include "supervision/change_request.h"
 #include "supervision/failing_children.h"
 #include "supervision/keep_child.h"
+#include "supervision/local_sup.h"
 #include "supervision/manager_process.h"
 #include "supervision/shared_state.h"
 #include "term/answer.h"
@@ -311,8 +312,11 @@ void define_supervisorring(Node& node, const State& state) {
   define("commit_bytes", 6, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     auto commit = commit_in(a[4], a[5]);
     if (!commit) return done(RpcError{atom("error"), atom("badarg")});
+    Store::Answer then = to_store_answer(std::move(done));
+    if (const SupervisorState* const sup = state->find(a[0]))
+      then = counting_save(ctx, *sup, a[1], *commit, std::move(then));
     state->stores.store.commit(ctx, {a[0], a[1]}, role_of(a[2]), a[3], *std::move(commit),
-                               to_store_answer(std::move(done)));
+                               std::move(then));
   });
   define("which_children", 1, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!a[0].is_atom()) return done(RpcError{atom("error"), atom("badarg")});
@@ -430,7 +434,7 @@ void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
   define_call(node, state->supervisors, state->who_owns, state->ambiguous_exits);
   define_explain(node, {state->ring, state->peers, state->supervisors, state->who_owns,
                         state->draining, state->faults, state->stores, state->workers});
-  define_resolve_id(node, state->supervisors);
+  define_resolve_id(node, state->supervisors, state->stores.store);
   define_exec(node, state->supervisors);
   define_drain(node, state->draining);
 }

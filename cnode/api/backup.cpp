@@ -62,6 +62,8 @@ void define_backup(Node& node, const BackupParts& parts) {
     if (request.is_tagged("reserve", 2)) return reserve_epochs(context, parts, request[1], done);
     if (request.is_tagged("import", 3) && request[1].is_proper_list())
       return import_records(context, parts, request[1], request[2].is_atom("true"), done);
+    if (request.is_tagged("read", 3))
+      return parts.stores.store.read(context, {request[1], request[2]}, to_operator(done));
     if (request.is_atom("restart_stale")) return parts.views.renew(context), done(atom("ok"));
     if (request.is_tagged("remove", 2)) return done(remove_by_force(context, parts, request[1]));
     done(RpcError{atom("error"), atom("badarg")});

@@ -3,6 +3,7 @@
 //   {export, start | Cursor}       {ok, [Record], Cursor | {done, Epoch}, Done, Total}
 //   {reserve, Epoch}               ok once all later epochs are above it, and until then `wait`
 //   {import, [Record], Overwrite}  {ok, Skipped} once the members have acknowledged the others
+//   {read, Supervisor, Id}         as Store::read(), for `ringnode show`
 //   restart_stale                  ok. Instances whose state was imported start again from it
 //   {remove, Node}                 ok. The node is no member and no voter, without a quorum
 //

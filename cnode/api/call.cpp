@@ -98,6 +98,58 @@ class ChildCall final : public RetriedCall {
   std::optional<Ended> undecided_;  // its supervisor has yet to hear of the exit
 };
 
+struct CallParts {
+  const Supervisors& supervisors;
+  WhoOwns& who_owns;
+};
+
+void begin_call(ProcessContext&, CallParts, std::vector<Term> arguments, const Term& inner,
+                const RpcDone&);
+
+// Only the supervisor's definition tells whether the call needs an id.
+class CallAfterDefinition final : public RetriedCall {
+ public:
+  CallAfterDefinition(CallParts parts, std::vector<Term> arguments, Duration timeout, Term inner,
+                      const RpcDone& done)
+      : RetriedCall(std::move(arguments), timeout, kFirstPause, done),
+        parts_(parts),
+        inner_(std::move(inner)),
+        answer_(done) {}
+
+  static bool is_needed(const SupervisorState* sup) {
+    return sup != nullptr && sup->phase == SupervisorPhase::reading;
+  }
+
+ private:
+  void attempt(ProcessContext& context) override {
+    if (is_needed(parts_.supervisors.find(arguments_[0]))) return again(context);
+    auto arguments = arguments_;
+    arguments[3] = integer(left(context) / std::chrono::milliseconds(1));
+    begin_call(context, parts_, std::move(arguments), inner_, answer_);
+    context.exit(atom("normal"));
+  }
+
+  const CallParts parts_;
+  const Term inner_;
+  const RpcDone answer_;
+};
+
+void begin_call(ProcessContext& context, CallParts parts, std::vector<Term> arguments,
+                const Term& inner, const RpcDone& done) {
+  const auto ms = arguments[3].as_int64();
+  if (!ms || *ms < 0) return done(RpcError{atom("error"), atom("badarg")});
+  const std::chrono::milliseconds timeout(*ms);
+  const SupervisorState* const sup = parts.supervisors.find(arguments[0]);
+  std::unique_ptr<Process> call;
+  if (CallAfterDefinition::is_needed(sup))
+    call = std::make_unique<CallAfterDefinition>(parts, std::move(arguments), timeout, inner, done);
+  else if (sup && sup->flags.on_demand)
+    call = make_server_call(parts.supervisors, parts.who_owns, std::move(arguments), timeout, inner,
+                            done);
+  else call = std::make_unique<ChildCall>(std::move(arguments), timeout, done);
+  if (!context.spawn(std::move(call), {})) done(RpcError{atom("error"), atom("system_limit")});
+}
+
 Term may_repeat(const Supervisors& supervisors, const AmbiguousExits& ambiguous_exits,
                 const Term& name, const Term& pid) {
   const SupervisorState* const sup = supervisors.find(name);
@@ -114,21 +166,17 @@ void define_call(Node& node, const Supervisors& supervisors, WhoOwns& who_owns,
       [&supervisors, &ambiguous_exits](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
         done(may_repeat(supervisors, ambiguous_exits, arguments[0], arguments[1]));
       });
-  node.define_function("supervisorring", "call", 4,
-                       [&supervisors, &who_owns](ProcessContext& context,
-                                                 std::vector<Term> arguments, RpcDone done) {
-                         const auto ms = arguments[3].as_int64();
-                         if (!ms || *ms < 0) return done(RpcError{atom("error"), atom("badarg")});
-                         const std::chrono::milliseconds timeout(*ms);
-                         const SupervisorState* const sup = supervisors.find(arguments[0]);
-                         std::unique_ptr<Process> call =
-                             sup && sup->flags.on_demand
-                                 ? make_server_call(supervisors, who_owns, std::move(arguments),
-                                                    timeout, done)
-                                 : std::make_unique<ChildCall>(std::move(arguments), timeout, done);
-                         if (!context.spawn(std::move(call), {}))
-                           done(RpcError{atom("error"), atom("system_limit")});
-                       });
+  // A C++ server passes [{timeout, Ms}, {'$inner', {Key, KeepUntil}}] in place of the timeout.
+  const auto call = [&supervisors, &who_owns](ProcessContext& context, std::vector<Term> arguments,
+                                              const RpcDone& done) {
+    const Term options = arguments[3];
+    const bool is_inner = options.is_proper_list() && options.size() == 2 &&
+                          options[0].is_tagged("timeout", 2) && options[1].is_tagged("$inner", 2);
+    if (is_inner) arguments[3] = options[0][1];
+    begin_call(context, {supervisors, who_owns}, std::move(arguments),
+               is_inner ? options[1][1] : Term(), done);
+  };
+  node.define_function("supervisorring", "call", 4, call);
 }
 
 }  // namespace supervisorring

@@ -129,6 +129,7 @@ std::variant<Term, RpcError> explain(ProcessContext& context, const ExplainParts
        {atom("members"), to_term(sup->flags.members)},
        {atom("members_note"), Term::binary(sup->owners.note)},
        {atom("named"), Term::boolean(explained->named)},
+       {atom("on_demand"), Term::boolean(sup->is_unlisted(id))},
        {atom("here"), atom(name_of(view))},
        {atom("pid"), runs ? view->pid : atom("undefined")},
        {atom("by"), atom(by)},

@@ -2,16 +2,18 @@
 //
 // The text is an id in the spelling of Erlang or Elixir, or as a command or the dashboard has
 // printed it. The result is {ok, Id}, also for a literal that is no child's id, or {error, Why} if
-// the text fits several children or is no id.
+// the text fits several children or is no id. A server on demand counts as a child if it has a
+// saved state.
 #pragma once
 
 #include <memory>
 
 #include "node/node.h"
+#include "persistence/store.h"
 #include "placement/supervisors.h"
 
 namespace supervisorring {
 
-void define_resolve_id(Node&, const Supervisors&);
+void define_resolve_id(Node&, const Supervisors&, Store&);
 
 }  // namespace supervisorring

@@ -3,29 +3,42 @@
 #include <algorithm>
 
 #include "api/retried_call.h"
+#include "worker/server_protocol.h"
 
 namespace supervisorring {
 namespace {
 
+// Returns the servers that would wait for each other, from the target back to it, or [].
+Term call_cycle(const Term& key, const Term& target) {
+  std::vector<Term> cycle{target};
+  for (const Term* link = &key; server::is_inner(*link) && (*link)[3].is_atom("true");
+       link = &(*link)[1]) {
+    cycle.insert(cycle.begin(), (*link)[2]);
+    if (cycle.front() == target) return Term::list(std::move(cycle));
+  }
+  return {};
+}
+
 class ServerCall final : public RetriedCall {
  public:
   ServerCall(const Supervisors& supervisors, WhoOwns& who_owns, std::vector<Term> arguments,
-             std::chrono::milliseconds timeout, RpcDone done)
-      : RetriedCall(std::move(arguments), std::min(timeout, kLongestTimeout), kFirstPause,
+             std::chrono::milliseconds timeout, Term inner, RpcDone done)
+      : RetriedCall(std::move(arguments), std::min(timeout, server::kLongestTimeout), kFirstPause,
                     std::move(done)),
         supervisors_(supervisors),
-        who_owns_(who_owns) {}
+        who_owns_(who_owns),
+        inner_(std::move(inner)) {}
 
   void started(ProcessContext& context) override {
-    key_ = context.make_ref();
-    const auto expires = context.time().wall + timeout_ + kClockSkew;
-    expires_ = integer(std::chrono::duration_cast<std::chrono::milliseconds>(expires).count());
+    key_ = inner_.is_tuple(2) ? inner_[0] : context.make_ref();
+    if (inner_.is_tuple(2)) keep_ = WallMs{inner_[1].as_int64().value_or(0)};
+    expires_ = WallMs{} + (context.time().wall + timeout_ + server::kClockSkew);
+    if (const Term cycle = call_cycle(key_, tuple(arguments_[0], arguments_[1])); !cycle.is_nil())
+      return fail(context, tuple(atom("call_cycle"), cycle));
     RetriedCall::started(context);
   }
 
  private:
-  static constexpr std::chrono::milliseconds kLongestTimeout = std::chrono::hours(24);
-  static constexpr std::chrono::milliseconds kClockSkew = std::chrono::seconds(30);
   static constexpr Duration kFirstPause = std::chrono::milliseconds(2);
 
   void attempt(ProcessContext& context) override {
@@ -44,7 +57,8 @@ class ServerCall final : public RetriedCall {
   void call(ProcessContext& context, const Term& pid) {
     const bool is_repeat = std::exchange(was_sent_, true);
     const Term request =
-        tuple(atom("$request"), key_, expires_, expires_, Term::boolean(is_repeat), arguments_[2]);
+        tuple(atom("$request"), key_, to_term(expires_), to_term(std::max(expires_, keep_)),
+              Term::boolean(is_repeat), arguments_[2]);
     context.call(pid, request, {left(context)},
                  [this, is_repeat](ProcessContext& own, const CallResult& answer) {
                    const Term& value = answer.value;
@@ -55,7 +69,8 @@ class ServerCall final : public RetriedCall {
                    }
                    if (!value.is_tagged("$served", 3) || !value[2].is_tuple(2))
                      return finish(own, value);
-                   if (value[1].is_pid() && !is_repeat)
+                   if (value[1].is_atom("late")) return again(own);
+                   if (value[1].is_pid() && !is_repeat && keep_ == WallMs{})
                      own.send(value[1], tuple(atom("$forget"), key_));
                    if (value[2][0].is_atom("ok")) finish(own, value[2][1]);
                    else fail(own, value[2][1]);
@@ -64,7 +79,9 @@ class ServerCall final : public RetriedCall {
 
   const Supervisors& supervisors_;
   WhoOwns& who_owns_;
-  Term key_, expires_;
+  const Term inner_;
+  Term key_;
+  WallMs expires_{}, keep_{};
   bool was_sent_ = false;
 };
 
@@ -72,9 +89,10 @@ class ServerCall final : public RetriedCall {
 
 std::unique_ptr<Process> make_server_call(const Supervisors& supervisors, WhoOwns& who_owns,
                                           std::vector<Term> arguments,
-                                          std::chrono::milliseconds timeout, RpcDone done) {
+                                          std::chrono::milliseconds timeout, Term inner,
+                                          RpcDone done) {
   return std::make_unique<ServerCall>(supervisors, who_owns, std::move(arguments), timeout,
-                                      std::move(done));
+                                      std::move(inner), std::move(done));
 }
 
 }  // namespace supervisorring

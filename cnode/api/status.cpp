@@ -48,6 +48,13 @@ Term history_of(const ChildManager::History& history) {
                     {atom("moves"), durations_term(history.moves)}});
 }
 
+Term servers_of(const SupervisorState& sup, Instant now) {
+  if (!sup.flags.on_demand) return atom("false");
+  std::vector<Term::Pair> figures = sup.servers->figures(now);
+  figures.emplace_back(atom("saves"), durations_term(sup.servers->saves()));
+  return Term::map(std::move(figures));
+}
+
 Term status_of(const SupervisionState& state, const SupervisorState& sup, Instant now) {
   const auto count = [](std::size_t n) { return Term::unsigned_integer(n); };
   const ChildManager::Status moves = sup.manager ? sup.manager->status() : ChildManager::Status{};
@@ -71,6 +78,7 @@ Term status_of(const SupervisionState& state, const SupervisorState& sup, Instan
        {atom("progress"), Term::binary(sup.progress.now_left(now))},
        {atom("history"),
         history_of(sup.manager ? sup.manager->history() : ChildManager::History{})},
+       {atom("servers"), servers_of(sup, now)},
        {atom("restarting"), count(failures.restarting)},
        {atom("quarantined"), count(failures.quarantined)},
        {atom("failures"), Term::list(std::move(failures.listed))},

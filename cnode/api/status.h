@@ -36,6 +36,9 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 //
 // A supervisor also has history => #{failed_starts, starts => Durations, moves => Durations}, since
 // the program has started; Durations are #{count, seconds, within => [{Microseconds, Count}]}.
+// Its `servers` is false, or with on_demand #{activations, passivations, retries, refusals,
+// crashes, open_calls, saved_bytes, saves => Durations, busiest => [{IdText, Saves}], largest =>
+// [{IdText, Bytes}]}.
 Term status_term(ProcessContext&, const SupervisionState&);
 
 std::vector<UnwrittenFile> unwritten_maps(const SupervisionState&);

@@ -46,6 +46,20 @@ std::variant<Term, admin::Refusal> call_change(EiClient& client, const AdminOpti
       "child " + to_text(child[1], 200) + ": " + why_not_changed((*answer)[1])};
 }
 
+// Every id of a server on demand exists, so the deletion of a mistyped one would succeed.
+bool is_unused_server(EiClient& client, const AdminOptions& options, const Term& supervisor,
+                      const Term& id) {
+  const auto ask = [&](const char* function, const std::vector<Term>& arguments) {
+    const auto answer = client.rpc("supervisorring", function, arguments, options.timeout);
+    return answer ? *answer : Term();
+  };
+  const Term explained = ask("explain", {supervisor, id});
+  const Term* const on_demand = explained.is_map() ? explained.find("on_demand") : nullptr;
+  return on_demand != nullptr && on_demand->is_atom("true") && !explained.at("failure").is_map() &&
+         ask("whereis", {supervisor, id}).is_atom("undefined") &&
+         ask("store", {tuple(atom("read"), supervisor, id)}) == tuple(atom("ok"), Term());
+}
+
 }  // namespace
 
 ExitStatus change_child(const AdminOptions& options, ChildCommand command,
@@ -64,12 +78,16 @@ ExitStatus change_child(const AdminOptions& options, ChildCommand command,
   const auto term = admin::resolve_id(client, options, *name, id);
   if (!term) return fail({ExitStatus::usage, term.error()});
 
+  const bool is_unused =
+      command == ChildCommand::remove && is_unused_server(client, options, *name, *term);
   // Whatever this fails for, the deletion says so too.
   if (command == ChildCommand::remove)
     call_change(client, options, "terminate_child", {*name, *term});
   const auto answer =
       call_change(client, options, std::string(words.name) + "_child", {*name, *term});
   if (const auto* refusal = std::get_if<admin::Refusal>(&answer)) return fail(*refusal);
+  if (is_unused)
+    return fail({ExitStatus::usage, "child " + to_text(*term, 200) + " has no saved state"});
   const Term& result = std::get<Term>(answer);
   const bool waits = result.is_tuple(2) && !result[1].is_pid();
   out << "child " << to_text(*term, 200) << ' '

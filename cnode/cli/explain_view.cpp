@@ -77,6 +77,8 @@ std::string explain_text(const Term& explained) {
   if (const std::string who = joined(value(explained, "without_supervisor")); !who.empty())
     line("not there", "the supervisor does not run on " + who);
   line("known", value(explained, "named").is_atom("true") ? "yes"
+                : value(explained, "on_demand").is_atom("true")
+                    ? "it is a server on demand; ringnode show prints its saved state"
                 : id.is_atom() ? "no, there is no such child; a string is written '<<\"lobby\">>'"
                 : id.is_list() && id.as_text()
                     ? "no, there is no such child, neither by this charlist nor by that string"

@@ -15,6 +15,7 @@
 #include "cli/cluster_commands.h"
 #include "cli/place_command.h"
 #include "cli/run_command.h"
+#include "cli/state_commands.h"
 #include "io/port_program.h"
 #include "io/shared_object.h"
 #include "rules/eligible.h"
@@ -316,6 +317,13 @@ CLI::App* add_child_command(CLI::App& app, const char* name, const char* what,
   return command;
 }
 
+CLI::App* add_list(CLI::App& app, ExplainOptions& options) {
+  CLI::App* command = app.add_subcommand("list", "print the ids that have a saved state");
+  add_admin_flags(*command, options.node);
+  command->add_option("Sup", options.supervisor, "the supervisor, as MySup or my_sup")->required();
+  return command;
+}
+
 struct PlanOptions {
   AdminOptions node;
   std::vector<std::string> without, with;
@@ -432,6 +440,9 @@ int main_with(int argc, char** argv) {
       {add_child_command(app, "delete", "terminate a child, and delete it with its checkpoints",
                          explain_options),
        ChildCommand::remove}};
+  const CLI::App* list_command = add_list(app, explain_options);
+  const CLI::App* show_command =
+      add_child_command(app, "show", "print the saved state of a child", explain_options);
   const CLI::App* plan_command = add_plan(app, plan_options);
   CLI::App* leave_command = app.add_subcommand(
       "leave", "make a node hand off its children and leave; a C node then exits");
@@ -501,6 +512,12 @@ int main_with(int argc, char** argv) {
     if (*command)
       return to_int(change_child(explain_options.node, change, explain_options.supervisor,
                                  explain_options.id, std::cout, std::cerr));
+  if (*list_command)
+    return to_int(
+        list_states(explain_options.node, explain_options.supervisor, std::cout, std::cerr));
+  if (*show_command)
+    return to_int(show_state(explain_options.node, explain_options.supervisor, explain_options.id,
+                             std::cout, std::cerr));
   if (*plan_command)
     return to_int(plan(plan_options.node, plan_options.without, plan_options.with,
                        plan_options.as_term, std::cout, std::cerr));

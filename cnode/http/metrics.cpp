@@ -109,6 +109,33 @@ ClientMetric next_attempt(ClientMetric::Label supervisor, const Term& failure) {
                 ms ? static_cast<double>(*ms) / 1e3 : std::numeric_limits<double>::infinity());
 }
 
+constexpr OfNode kOfServers[] = {
+    {"activations", "supervisorring_server_activations_total", "Activations of servers on demand"},
+    {"passivations", "supervisorring_server_passivations_total", "Passivations of servers"},
+    {"retries", "supervisorring_server_retries_total", "Repeated calls that were deduplicated"},
+    {"refusals", "supervisorring_server_refusals_total", "Calls that were late or refused"},
+    {"crashes", "supervisorring_server_crashes_total", "Crashes of the callbacks of servers"},
+    {"saved_bytes", "supervisorring_server_saved_bytes_total", "Bytes of the records saved"},
+    {"open_calls", "supervisorring_server_open_calls", "Unanswered calls at servers with a queue"},
+    {"saves", "supervisorring_server_save_duration_seconds", "How long the saves of servers took"}};
+
+MetricFamily server_family(const OfNode& figure, std::span<const Term> supervisors) {
+  const std::string_view name = figure.name;
+  const MetricType type = name.ends_with("_total")     ? MetricType::Counter
+                          : name.ends_with("_seconds") ? MetricType::Histogram
+                                                       : MetricType::Gauge;
+  MetricFamily family{figure.name, figure.help, type, {}};
+  for (const Term& sup : supervisors) {
+    const Term* const servers = sup.find("servers");
+    if (servers == nullptr || !servers->is_map()) continue;
+    const Labels labels{{"supervisor", std::string(sup.at("name").atom_name())}};
+    family.metric.push_back(type == MetricType::Histogram
+                                ? histogram(labels, servers->at(figure.key))
+                                : metric(labels, type, number(*servers, figure.key)));
+  }
+  return family;
+}
+
 }  // namespace
 
 std::string metrics_text(const Term& status) {
@@ -175,6 +202,9 @@ std::string metrics_text(const Term& status) {
         if (const Term* const durations = history->find(atom(each.key)))
           family.metric.push_back(histogram({name_of(sup)}, *durations));
   }
+  for (const OfNode& each : kOfServers)
+    if (MetricFamily family = server_family(each, supervisors); !family.metric.empty())
+      families.push_back(std::move(family));
   MetricFamily& calls = add("supervisorring_call_duration_seconds",
                             "How long C++ children took for a call", MetricType::Histogram);
   if (const Term* const durations = status.find(atom("calls")))

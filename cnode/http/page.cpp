@@ -180,11 +180,14 @@ std::string state_text(const Term& term) {
   const json& status = overview["status"];
   const json members = members_of(overview), moves = moves_of(overview);
   json supervisors = json::array(), events = json::array();
-  for (const json& sup : status["supervisors"])
+  for (const json& sup : status["supervisors"]) {
     supervisors.push_back({{"name", sup["name"]},
                            {"members", sup["members"]},
                            {"children", sup["known"]},
                            {"state", sup["state"]}});
+    if (const json servers = sup.value("servers", json()); servers.is_object())
+      for (const char* key : {"busiest", "largest"}) supervisors.back()[key] = servers[key];
+  }
   for (const json& line : overview["log"])
     events.push_back({{"at", line[0]}, {"level", line[1]}, {"text", line[2]}});
   return text_of(json{{"seen_by", status["node"]},

@@ -17,6 +17,13 @@ bool has_rival(const store::Versions& versions, Epoch epoch) {
 
 Term not_written(const std::string& why) { return error_answer(binary(why)); }
 
+Term restore_answer(const store::Version* version) {
+  const auto bytes = version && version->value ? version->value->bytes : nullptr;
+  if (!bytes) return ok_answer(Term());
+  const auto& rows = version->side_rows.all;
+  return ok_answer(tuple(Term::binary_view(*bytes, bytes), rows ? side_rows_term(*rows) : Term()));
+}
+
 }  // namespace
 
 Result<Term> state_of(const store::Version* version) {
@@ -115,6 +122,16 @@ void Checkpoints::restore(ProcessContext& context, const ChildKey& key, Role rol
                child_holders_.excusing(child, role, std::move(then)));
 }
 
+void Checkpoints::read(ProcessContext& context, const ChildKey& child, Answer then) {
+  const store::Key key{stored_name(child), {}};
+  const auto read_now = [this, key](ProcessContext& in, const Answer& answer) {
+    const store::Record record = replica().load(*replica().find(key));
+    if (record.is_damaged()) answer(in, error_answer(binary(describe_key(key) + " is damaged")));
+    else answer(in, restore_answer(to_restore(record.versions, {}, consistency())));
+  };
+  when_readable(context, key.name, Barrier::yes, kReadTimeout, std::move(then), read_now);
+}
+
 void Checkpoints::restore_part(ProcessContext& context, const Child& child, Role role,
                                const Part& part, Answer then) {
   for_instance(context, child, role, std::nullopt, std::move(then),
@@ -136,10 +153,7 @@ void Checkpoints::restore_now(ProcessContext& context, const Child& child, Role 
       if (result.is_atom("ok")) restore_again(in, child, role, part, then);
       else then(in, result);
     });
-  const auto bytes = version && version->value ? version->value->bytes : nullptr;
-  const Term rows =
-      bytes && version->side_rows.all ? side_rows_term(*version->side_rows.all) : Term();
-  const Term restored = ok_answer(bytes ? tuple(Term::binary_view(*bytes, bytes), rows) : Term());
+  const Term restored = restore_answer(version);
   own.bases[part] = {basis_of_new(record.versions, preferred, consistency())};
   if (role != Role::holder) return then(context, restored);
   if (consistency() != Consistency::branching)

@@ -65,6 +65,7 @@ class Checkpoints final : public Store, private EmbeddedStore::Listener {
   void discard(ProcessContext&, const ChildKey&, const Term& lineage) override;
   Result<Term> diverged_state(const ChildKey&) override;
   void remove(ProcessContext&, const ChildKey&, Answer) override;
+  void read(ProcessContext&, const ChildKey&, Answer) override;
   void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) override;
   std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
 

@@ -122,6 +122,17 @@ void DatabaseStore::restore(ProcessContext& context, const ChildKey& child, Role
   session_.submit(context, {postgres::read(key, asker_for(role)), conclude, std::move(then)});
 }
 
+void DatabaseStore::read(ProcessContext& context, const ChildKey& child, Answer then) {
+  const Term name = name_of(child);
+  const store::Key key = postgres::record_key(name, Term());
+  const auto conclude = [=, this](ProcessContext& in, const Outcome& outcome) {
+    if (outcome.results[0].empty()) return ok_answer(Term());
+    return restored(in, name, Term(), Serial{}, postgres::read_result(key, outcome.results));
+  };
+  session_.submit(context, {postgres::read(key, postgres::Asker::candidate), conclude,
+                            std::move(then), kReadTimeout});
+}
+
 Term DatabaseStore::restored(ProcessContext& context, const Term& name, const Term& part,
                              Serial serial, const postgres::Record& record) {
   if (record.status == postgres::Status::superseded) return superseded(context, name, serial);

@@ -67,6 +67,7 @@ class DatabaseStore final : public Store {
   void end(const ChildKey&, Role) override;
   void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) override;
   void remove(ProcessContext&, const ChildKey&, Answer) override;
+  void read(ProcessContext&, const ChildKey&, Answer) override;
   void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) override;
   void export_page(ProcessContext&, const Term& cursor, Answer) override;
   void reserve_epochs(ProcessContext&, Epoch, Answer) override;

@@ -40,6 +40,9 @@ enum class Role : std::uint8_t {
 // The child is started because the list of dynamic children names it.
 enum class Listed : bool { no, yes };
 
+// It is below the timeouts of the commands that read a state.
+inline constexpr Duration kReadTimeout = std::chrono::seconds(2);
+
 struct BackupRecord;
 
 // What one write changes, all of it or nothing.
@@ -92,6 +95,8 @@ class Store {
   // Lists the supervisor's children that have a saved state. The first cursor is `start`. Answers
   // {ok, Ids, NextCursor | done} or {error, Why}.
   virtual void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) = 0;
+  // Reads the whole state on any member, and claims nothing. It answers as restore() does.
+  virtual void read(ProcessContext&, const ChildKey&, Answer) = 0;
 
   // ---- for backups. api/backup.h has the answers -----------------------------------------------
   enum class Overwrite : bool { no, yes };

@@ -16,6 +16,7 @@
 #include "placement/who_owns.h"
 #include "rules/child_manager.h"
 #include "rules/progress.h"
+#include "rules/server_stats.h"
 #include "rules/supervisor.h"
 
 namespace supervisorring {
@@ -47,6 +48,8 @@ struct SupervisorState {
   std::unique_ptr<Supervisor> local;  // null while the process does not run
   LocalSup* local_process = nullptr;  // the same
   PostBox local_box;
+  // A save that is under way may outlive the supervisor.
+  const std::shared_ptr<ServerStats> servers = std::make_shared<ServerStats>();
   // Written by the store: children that have restored one of several diverged states.
   std::vector<Term> diverged;
 

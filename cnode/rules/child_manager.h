@@ -156,8 +156,13 @@ class ChildManager {
   void passivated_for_move(const handoff::Ticket& ticket, Instant now) {
     out_.done(ticket, {.idle = true}, now);
   }
-  // Passivates the oldest instances, until at most `most` are left.
-  void evict_down_to(std::size_t most, Instant now);
+  std::size_t passivating() const { return passivating_.size(); }
+  // The owner of a server that nobody holds records another member as its holder, and then asks
+  // that one to activate it. Returns the view in which that counts, or nullopt if it may not.
+  std::optional<ViewNumber> delegate(const Term& id, const Term& node);
+  void delegation_declined(const Term& id, const Term& node, ViewNumber);
+  // If it returns true, the start has to follow at once. The server is released when it has ended.
+  bool accept_delegation(const Term& id, const Term& owner, ViewNumber);
 
   // ---- outputs ----------------------------------------------------------------------------------
   std::vector<MgrEffect> take_effects() { return effects_.take(); }

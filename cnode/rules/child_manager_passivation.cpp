@@ -10,13 +10,25 @@ void ChildManager::passivate(const Term& id, const Term& pid, Instant) {
   if (passivating_.try_emplace(id, pid).second) effects_.add(MgrPassivate{id, pid});
 }
 
-void ChildManager::evict_down_to(std::size_t most, Instant now) {
-  if (!local_) return;
-  local_->for_oldest([&](const Supervisor::View& view) {
-    if (local_->active() + local_->starting() <= most + passivating_.size()) return false;
-    passivate(view.spec.id, view.pid, now);
-    return true;
-  });
+std::optional<ViewNumber> ChildManager::delegate(const Term& id, const Term& node) {
+  const auto owner = owner_of(id);
+  if (ownership_ != Ownership::recorded || !knows_holders() || !owner ||
+      *owner != members_.self() || !others_.contains(node) || directory_.holder(id) ||
+      children_.view(id) || moves(id))
+    return std::nullopt;
+  directory_.add(node, id);
+  return directory_.view();
+}
+
+void ChildManager::delegation_declined(const Term& id, const Term& node, ViewNumber view) {
+  if (view == directory_.view()) directory_.release(node, id);
+}
+
+bool ChildManager::accept_delegation(const Term& id, const Term& owner, ViewNumber view) {
+  if (declaration_ != Declaration::sent || view != directory_.view() || !others_.contains(owner) ||
+      stood_down_ || leaving_ || children_.view(id) || moves(id))
+    return false;
+  return declared_to_.try_emplace(id, owner).second;
 }
 
 // States that have diverged are merged by a handoff.

@@ -428,11 +428,6 @@ std::optional<Term> Supervisor::id_of(const Term& pid) const {
   return item->second.spec->id;
 }
 
-void Supervisor::for_oldest(const std::function<bool(const View&)>& goes_on) const {
-  for (const auto& item : children_)
-    if (!goes_on(view_of(item))) return;
-}
-
 void Supervisor::for_each(const std::function<void(const View&)>& visit) const {
   for (auto it = children_.rbegin(); it != children_.rend(); ++it) visit(view_of(*it));
 }

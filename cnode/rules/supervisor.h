@@ -214,7 +214,6 @@ class Supervisor {
   std::size_t starting() const { return by_token_.size(); }  // or restarting
   // Newest first, as which_children lists them.
   void for_each(const std::function<void(const View&)>&) const;
-  void for_oldest(const std::function<bool(const View&)>& goes_on) const;
   Term which_children() const;
   Term count_children() const;  // OTP's proplist
 

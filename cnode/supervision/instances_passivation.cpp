@@ -38,6 +38,7 @@ void Instances::passivated(ProcessContext& context, const Ticket& ticket, const 
           tuple(atom("shutdown"), atom("passivated")));
     }
     sup_.local->moved_away(ticket.id, now);
+    sup_.servers->passivated();
     local_.forget_holding(ticket.id);
   }
   // The store keeps the claim of a child that moves, so the move ends before it sees the table.

@@ -12,7 +12,7 @@ namespace supervisorring {
 
 namespace {
 
-constexpr Duration kReadTimeout = std::chrono::seconds(5);
+constexpr Duration kDefinitionsTimeout = std::chrono::seconds(5);
 constexpr Duration kLateHello = std::chrono::seconds(10);
 // A supervisor that one member ended everywhere has ended on all members by then.
 constexpr Duration kEndReachesAll = std::chrono::seconds(2);
@@ -22,7 +22,7 @@ constexpr Duration kEndReachesAll = std::chrono::seconds(2);
 void JoinGuard::started(ProcessContext& context) {
   begun_ = context.time().now;
   until_ = begun_ + kHelloTimeout;
-  reading_until_ = begun_ + kReadTimeout;
+  reading_until_ = begun_ + kDefinitionsTimeout;
   handle_message(context, Term());
 }
 

@@ -6,6 +6,7 @@
 #include "ring/partition.h"
 #include "rules/start_answer.h"
 #include "supervision/keep_child.h"
+#include "worker/server_protocol.h"
 
 namespace supervisorring {
 
@@ -71,6 +72,8 @@ void LocalSup::handle_exit(ProcessContext& context, const Term& pid, const Term&
 void LocalSup::exited(ProcessContext& context, const Term& pid, const Term& reason) {
   if (instances_->exited(context, pid, reason)) return;
   if (sup_->local->id_of(pid)) parts_.ambiguous_exits.note(pid, reason);
+  if (const auto id = sup_->flags.on_demand ? sup_->local->id_of(pid) : std::nullopt)
+    server_exited(*id, reason);
   sup_->local->exited(pid, reason, context.time().now);
 }
 
@@ -271,7 +274,7 @@ void LocalSup::restore(ProcessContext& context, const Term& id, Role role, Resto
         return then(own, Error{result[1].as_text().value_or(to_text(result[1], 200))});
       if (!result[1].is_tuple(2)) return then(own, std::optional<Term>());
       const Result<Term> state = decode_state(result[1][0].bytes());
-      if (state) then(own, std::optional(*state));
+      if (state) then(own, std::optional(server::with_side_rows(*state, result[1][1])));
       else then(own, Error{state.error()});
     });
   };

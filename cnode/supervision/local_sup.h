@@ -23,6 +23,7 @@
 #include "placement/view_driver.h"
 #include "placement/who_owns.h"
 #include "ring/ring_view.h"
+#include "rules/evictions.h"
 #include "supervision/child_host.h"
 #include "supervision/instances.h"
 #include "supervision/keep_child.h"
@@ -102,7 +103,13 @@ class LocalSup : public Process {
   // local_sup_on_demand.cpp
   void activate(ProcessContext&, const Term& from, const Term& id);
   bool handle_on_demand_message(ProcessContext&, const Term& message);
+  void start_server(ProcessContext&, const Term& id, Answer then);
+  bool delegate(ProcessContext&, const Term& from, const Term& id);
+  void activate_for(ProcessContext&, const Term& from, const Term& request);
   void make_room(ProcessContext&);
+  void evict(ProcessContext&, std::size_t count);
+  void check_late_passivation(ProcessContext&, const Term& pid);
+  void server_exited(const Term& id, const Term& reason);
   void forget_passivated(ProcessContext&, const Term& id);
   bool is_passive(const Term& id) const;
   // local_sup_failing.cpp
@@ -157,9 +164,17 @@ class LocalSup : public Process {
   };
   std::deque<Activation> awaiting_room_;
   bool room_timer_is_set_ = false;
+  Evictions evictions_;
+  std::unordered_set<Term> erased_;  // servers that have deleted themselves, and have just ended
+  std::unordered_map<Term, NodeSet> cannot_load_;  // the members that have been tried, by id
+  Term last_delegate_;
 
   std::unique_ptr<ChildHost> host_;
   std::unique_ptr<Instances> instances_;
 };
+
+// Returns `then`, and has the save counted if it is that of a server on demand.
+Store::Answer counting_save(ProcessContext&, const SupervisorState&, const Term& id, const Commit&,
+                            Store::Answer then);
 
 }  // namespace supervisorring

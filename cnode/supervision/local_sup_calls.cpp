@@ -71,6 +71,7 @@ void LocalSup::handle_call(ProcessContext& context, const Term& from, const Term
 
 void LocalSup::call_here(ProcessContext& context, const Term& from, const Term& request) {
   if (request.is_tagged("activate", 2)) return activate(context, from, request[1]);
+  if (request.is_tagged("activate_for", 4)) return activate_for(context, from, request);
   if ((request.is_tagged("add_child", 2) || request.is_tagged("add_child_here", 2)) &&
       from.is_tuple(2))
     return add_child(context, from, request[1]);

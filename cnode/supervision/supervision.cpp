@@ -38,8 +38,13 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
   native.set_beams([all = state_.get()](const Term& id) { return beams_for(*all, id); });
   native.set_checkpoint([this](ProcessContext& context, std::optional<Term> state,
                                std::function<void(ProcessContext&, const Term&)> then) {
-    save(context, std::move(state), std::move(then));
+    if (state) save(context, Commit{store::Value::of(external_form(*state))}, std::move(then));
+    else save(context, std::nullopt, std::move(then));
   });
+  native.set_commit(
+      [this](ProcessContext& context, const Term& record, const Term& edits, Store::Answer then) {
+        save(context, commit_in(record, edits), std::move(then));
+      });
   node.at_start([this, top = std::move(top)](ProcessContext& context) {
     const auto spawn = [&](std::unique_ptr<Process> process, const Term& name, TrapExit trap) {
       SpawnOptions options{name, trap};
@@ -125,7 +130,7 @@ std::unique_ptr<Process> Supervision::join_guard(const Term& from, std::vector<T
 }
 
 // For the C++ child that calls it.
-void Supervision::save(ProcessContext& context, std::optional<Term> state,
+void Supervision::save(ProcessContext& context, std::optional<Commit> commit,
                        std::function<void(ProcessContext&, const Term&)> then) {
   const Term child = context.self();
   for (const auto& [name, sup] : state_->supervisors) {
@@ -135,17 +140,18 @@ void Supervision::save(ProcessContext& context, std::optional<Term> state,
       in.run_in(child, [then, result](ProcessContext& own) { then(own, result); });
     };
     const ChildKey key{sup->name, instance->first};
-    if (!state) return state_->stores.store.claim_epoch(context, key, instance->second, tell);
-    const store::Value value = store::Value::of(external_form(*state));
+    if (!commit) return state_->stores.store.claim_epoch(context, key, instance->second, tell);
+    const Store::Answer saved = counting_save(context, *sup, key.id, *commit, tell);
     // A candidate that has its state serves the callers that have found it by its registered name.
     // Their replies must wait for a real write.
-    const auto as_holder = [all = state_.get(), key, value, tell](ProcessContext& in) {
-      all->stores.store.save(in, key, Role::holder, Term(), value, tell);
+    const auto as_holder = [all = state_.get(), key, commit, saved](ProcessContext& in) {
+      all->stores.store.commit(in, key, Role::holder, Term(), *commit, saved);
     };
     if (instance->second == Role::candidate &&
         sup->local_process->instances().run_when_adopted(key.id, as_holder))
       return;
-    return state_->stores.store.save(context, key, instance->second, Term(), value, tell);
+    return state_->stores.store.commit(context, key, instance->second, Term(), *std::move(commit),
+                                       saved);
   }
   then(context, error_answer(atom("no_supervisor")));
 }

@@ -12,6 +12,7 @@
 
 #include "node/node.h"
 #include "persistence/database.h"
+#include "persistence/store.h"
 #include "supervision/process_factory.h"
 #include "supervision/top_sup.h"
 #include "worker/native_process.h"
@@ -52,7 +53,7 @@ class Supervision final : public ProcessFactory {
   std::unique_ptr<Process> join_guard(const Term& from, std::vector<Term> members) override;
 
  private:
-  void save(ProcessContext&, std::optional<Term> state,
+  void save(ProcessContext&, std::optional<Commit> commit,
             std::function<void(ProcessContext&, const Term&)> then);
 
   std::shared_ptr<SupervisionState> state_;

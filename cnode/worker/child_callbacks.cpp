@@ -22,6 +22,17 @@ const Term kOk = atom("ok");
 
 Term cpp_exception(const char* what) { return tuple(atom("cpp_exception"), binary(what)); }
 
+// REQUIRES: an exception is being handled.
+Term reason_of_exception() {
+  try {
+    throw;
+  } catch (const GenServer::Exit& exit) {
+    return exit.reason;
+  } catch (const std::exception& exception) {
+    return cpp_exception(exception.what());
+  } catch (...) { return cpp_exception("not a std::exception"); }
+}
+
 constexpr int kMentionDepth = 3;
 bool mentions(const Term& term, const Term& part, int depth) {
   return term == part || (depth > 0 && term.is_tuple() &&
@@ -43,33 +54,52 @@ void ChildStrand::guarded(const char* name, Callback&& callback) {
   try {
     const RunningChild::Callback running(name);
     callback();
-  } catch (const GenServer::Exit& exit) {
-    crash(exit.reason);
-  } catch (const std::exception& exception) {
-    crash(cpp_exception(exception.what()));
-  } catch (...) { crash(cpp_exception("not a std::exception")); }
+  } catch (...) { crash(reason_of_exception()); }
+}
+
+std::optional<Term> ChildStrand::try_callback(const char* name,
+                                              const std::function<void()>& callback) {
+  try {
+    const RunningChild::Callback running(name);
+    callback();
+    return std::nullopt;
+  } catch (...) { return reason_of_exception(); }
 }
 
 void ChildStrand::crash(Term reason) {
-  if (server_) server_->blame_last_call(reason);
-  end(std::move(reason), CallTerminate::yes);
+  if (server_ && state_ == State::running && !server_->is_stopping()) recover_server(reason);
+  else end(std::move(reason), CallTerminate::yes);
 }
 
 void ChildStrand::dispatch(ChildEvent& event) {
   switch (event.kind) {
-    case Event::message: return handle_message(event.term);
+    case Event::message:
+      return handle_message(event.term, WallMs{static_cast<std::int64_t>(event.number)});
     case Event::timer_fired: return handle_timer(event.number);
     case Event::answer_ok: return handle_answer(event.number, true, event.term);
     case Event::answer_error: return handle_answer(event.number, false, event.term);
     case Event::flush:
-      save_checkpoint(), save_server();
+      save_checkpoint();
       return act({Action::flushed, {}, Term::boolean(is_idle_server()), event.number});
     case Event::stop: return handed_off_ = event.number == 1, handle_stop(event.term);
+    case Event::stop_when_saved: return server_->stop(event.term);
     case Event::freeze: return handle_freeze(event.number, !event.term.is_atom("no_state"));
     case Event::unfreeze: return handle_unfreeze();
+    case Event::crash: return crash(event.term);
+    case Event::abort: return end(event.term, CallTerminate::yes);
     case Event::release: return handle_release(event.term);
     case Event::conflict: return handle_conflict(event.term);
   }
+}
+
+GenServer::InitResult ChildStrand::make_object() {
+  object_ = (*worker_.make)();
+  if (!object_) throw GenServer::Exit{cpp_exception("the factory gave no object")};
+  object_->strand_ = this;
+  const GenServer& object = *object_;
+  class_ = &typeid(object);
+  if (state_ == State::fresh) is_actor_ = dynamic_cast<const ActorBase*>(&object) != nullptr;
+  return object_->init(worker_.argument);
 }
 
 void ChildStrand::handle_init() {
@@ -79,29 +109,17 @@ void ChildStrand::handle_init() {
   };
   try {
     const RunningChild::Callback running("init");
-    object_ = (*worker_.make)();
-    if (!object_) return failed(cpp_exception("the factory gave no object"));
-    object_->strand_ = this;
-    const GenServer& object = *object_;
-    class_ = &typeid(object);
-    is_actor_ = dynamic_cast<const ActorBase*>(&object) != nullptr;
-    GenServer::InitResult result = object_->init(worker_.argument);
+    GenServer::InitResult result = make_object();
     if (auto* stop = std::get_if<GenServer::Stop>(&result)) return failed(std::move(stop->reason));
     if (std::holds_alternative<GenServer::Ignore>(result)) {
       act({Action::init_done, {}, atom("ignore")});
       return end(atom("normal"), CallTerminate::no);
     }
-    if (identity_.server) {
-      server_ = std::make_unique<ServerLayer>(*this, *object_, *identity_.server);
-      server_->begin();
-    }
+    if (identity_.is_server) server_ = std::make_unique<ServerLayer>(*this);
+    if (server_ && !identity_.held) server_->activate(*object_, Term()), report_server();
     state_ = identity_.held ? State::held : State::running;
     act({Action::init_done, {}, kOk});
-  } catch (const GenServer::Exit& exit) {
-    failed(exit.reason);
-  } catch (const std::exception& exception) {
-    failed(cpp_exception(exception.what()));
-  } catch (...) { failed(cpp_exception("not a std::exception")); }
+  } catch (...) { failed(reason_of_exception()); }
 }
 
 // As a gen_server, a child that traps exits first handles the messages that came before the stop.
@@ -111,7 +129,7 @@ void ChildStrand::handle_stop(const Term& reason) {
   std::lock_guard lock(mutex_);
   blocks_ = 0;
   ++mailbox_count_;
-  mailbox_.push_back({Event::stop, 0, 0, reason});
+  mailbox_.push_back({server_ ? Event::stop_when_saved : Event::stop, 0, 0, reason});
   trapping_ = false;  // the second time it ends
 }
 
@@ -120,26 +138,8 @@ void ChildStrand::reply(const Term& from, Term value) {
   else act({Action::reply, from, std::move(value)});
 }
 
-void ChildStrand::save_server() {
-  if (server_ && state_ == State::running && !is_suspended())
-    guarded("save_state", [&] { server_->settle(); });
-}
-
-// One continuation is that of the timer for `passivate_after`.
-bool ChildStrand::is_idle_server() {
-  return server_ && !holds_messages() && !has_contacts_ && work().timers.empty() &&
-         work().monitors.empty() &&
-         work().continuations.size() == (identity_.server->passivate_after ? 1U : 0U);
-}
-
-void ChildStrand::note_server_change() {
-  if (state_ == State::running && !is_suspended())
-    guarded("save_state", [&] { server_->note_change(); });
-}
-
 void ChildStrand::before_coroutine() {
-  if (server_) server_->settle_earlier();
-  else if (wants_checkpoint()) act(take_checkpoint());
+  if (wants_checkpoint()) act(take_checkpoint());
 }
 
 void ChildStrand::checkpoint(std::optional<Term> reply) {
@@ -153,8 +153,13 @@ void ChildStrand::checkpoint(std::optional<Term> reply) {
 }
 
 ChildAction ChildStrand::take_checkpoint() {
+  if (server_) {
+    server_->force_save();
+    server_->step(*object_);
+    return {Action::server_report, {}, server_->take_report()};
+  }
   std::vector<Term> replies = std::exchange(work().checkpoint, {}).value_or(std::vector<Term>());
-  std::optional<Term> state = server_ ? server_->record() : object_->save_state();
+  std::optional<Term> state = object_->save_state();
   if (!state) throw std::logic_error("a checkpoint needs save_state()");
   return {Action::checkpoint, {}, tuple(std::move(*state), Term::list(std::move(replies)))};
 }
@@ -165,13 +170,12 @@ void ChildStrand::save_checkpoint() {
 }
 
 void ChildStrand::handle_freeze(std::uint64_t request, bool with_state) {
-  if (with_state) save_server();
   if (with_state && holds_messages()) return void(work().freeze = request);
   save_checkpoint();
   if (state_ != State::running) return;
   guarded("save_state", [&] {
     std::optional<Term> state = !with_state ? std::nullopt
-                                : server_   ? server_->record()
+                                : server_   ? server_->last_good()
                                             : object_->save_state();
     state_ = State::frozen;
     put_back_batch();
@@ -191,9 +195,16 @@ void ChildStrand::handle_unfreeze() {
 }
 
 void ChildStrand::handle_release(const Term& state) {
-  if (state_ != State::held && state_ != State::running) return;
+  if ((state_ != State::held && state_ != State::running) || !object_) return;
   guarded("load_state", [&] {
-    if (state.is_tuple(1) && server_) server_->load(state[0]);
+    // A candidate may get a second state, and no object is activated twice.
+    if (server_ && std::exchange(state_, State::held) == State::running &&
+        dynamic_cast<Activated*>(object_.get()) != nullptr) {
+      discard_server_object(atom("shutdown"));
+      if (!std::holds_alternative<GenServer::Ok>(make_object()))
+        throw GenServer::Exit{atom("init_failed")};
+    }
+    if (server_) server_->activate(*object_, state), report_server();
     else if (state.is_tuple(1)) object_->load_state(state[0]);
     state_ = State::running;
     act({Action::done, {}, Term::boolean(true)});
@@ -201,18 +212,24 @@ void ChildStrand::handle_release(const Term& state) {
 }
 
 void ChildStrand::handle_conflict(const Term& state) {
-  if (state_ != State::running) return;
-  guarded("conflict", [&] {
+  if (state_ != State::running || !object_) return;
+  const auto failure = try_callback("conflict", [&] {
     merged_ = true;
     object_->conflict(server_ ? ServerLayer::state_in(state[0]) : state[0]);
     act({Action::done, {}, Term::boolean(merged_)});
   });
-  save_server();
+  if (failure) end(*failure, CallTerminate::yes);
+  else if (server_) finish_server_job();
 }
 
-void ChildStrand::handle_message(const Term& message) {
-  if (message.is_tagged("$gen_call", 3) && message[1].is_tuple(2)) return handle_call(message);
-  if (server_ && server_->take(message)) return;
+void ChildStrand::handle_message(const Term& message, WallMs deadline) {
+  if (message.is_tagged("$gen_call", 3) && message[1].is_tuple(2))
+    return handle_call(message, deadline);
+  if (server_ && message.is_tagged("$gen_cast", 2)) {
+    if (message[1].is_atom("$passivate"))
+      return server_->stop(tuple(atom("shutdown"), atom("passivated")));
+    server_->begin_cast();
+  }
   if (message.is_tagged("$gen_cast", 2))
     return guarded("handle_cast", [&] { react(object_->handle_cast(message[1])); });
   if (message.is_tagged("system", 3))
@@ -223,12 +240,12 @@ void ChildStrand::handle_message(const Term& message) {
   guarded("handle_info", [&] { react(object_->handle_info(message)); });
 }
 
-void ChildStrand::handle_call(const Term& message) {
+void ChildStrand::handle_call(const Term& message, WallMs deadline) {
   guarded("handle_call", [&] {
     GenServer::From from{message[1]};
     ++work().calls;
     const std::size_t first_action = work_->actions.size();
-    if (server_) return serve(from, message[2]);
+    if (server_) return serve(from, message[2], deadline);
     GenServer::CallReaction reaction = object_->handle_call(message[2], from);
     if (auto* reply = std::get_if<GenServer::Reply>(&reaction)) {
       if (reply->waits) return checkpoint(tuple(std::move(from.term), std::move(reply->value)));
@@ -242,23 +259,10 @@ void ChildStrand::handle_call(const Term& message) {
   });
 }
 
-// A handoff waits for each of these calls, also for one whose reply only waits for a save.
-void ChildStrand::serve(const GenServer::From& from, const Term& request) {
-  act({Action::deferred, from.term});
-  const std::optional<Term> admitted = server_->admit(from.term, request);
-  if (!admitted) return;
-  GenServer::CallReaction reaction = object_->handle_call(*admitted, from);
-  if (auto* reply = std::get_if<GenServer::Reply>(&reaction)) {
-    server_->reply(from.term, std::move(reply->value));
-  } else if (auto* stop = std::get_if<GenServer::Stop>(&reaction)) {
-    if (stop->reply) server_->reply(from.term, std::move(*stop->reply));
-    server_->stop(std::move(stop->reason));
-  }
-}
-
 void ChildStrand::show_state(const Term& from) {
   guarded("save_state", [&] {
-    act({Action::show_state, from, object_->save_state().value_or(atom("nil"))});
+    act({Action::show_state, from,
+         object_ ? object_->save_state().value_or(atom("nil")) : atom("nil")});
   });
 }
 
@@ -323,11 +327,7 @@ void ChildStrand::end(Term reason, CallTerminate call_terminate,
       const RunningChild::Callback running("terminate");
       if (is_actor_) actor()->cancel();
       object_->terminate(reason);
-    } catch (const GenServer::Exit& exit) {
-      reason = exit.reason;
-    } catch (const std::exception& exception) {
-      reason = cpp_exception(exception.what());
-    } catch (...) { reason = cpp_exception("not a std::exception"); }
+    } catch (...) { reason = reason_of_exception(); }
   }
   if (last_reply) act(std::move(*last_reply));
   act({Action::end, {}, std::move(reason)});

@@ -61,7 +61,7 @@ ActorBase* ChildStrand::actor() const {
 bool ChildStrand::is_suspended() const { return actor() != nullptr && actor()->is_suspended(); }
 
 bool ChildStrand::holds_messages() const {
-  return is_suspended() || (server_ && server_->holds_messages());
+  return is_suspended() || (server_ && server_->is_stopping());
 }
 
 void StrandHome::add_done(Done what) {
@@ -170,9 +170,8 @@ Strand::Next ChildStrand::run_turn() {
     if (urgent_pending_.load(std::memory_order_acquire)) handle_urgent();
     handled = handle_mailbox();
     save_checkpoint();
-    if (handled > 0) save_server();
   }
-  if (state_ == State::ended && object_) {
+  if (state_ == State::ended && (object_ || server_)) {
     destroy_object();  // outside of its callbacks, and before the node hears of the end
     released_.store(true, std::memory_order_release);
   }
@@ -193,19 +192,11 @@ int ChildStrand::handle_mailbox() {
     if (is_blocked(congested | suspended)) break;
     std::optional<ChildEvent> event = next_event();
     if (!event) break;
-    if (server_ && handled > 0) {
-      note_server_change();
-      // That has begun a save if the state is large.
-      if (holds_messages() && !is_answer(*event)) {
-        work_->postponed.push_front(*std::move(event));
-        continue;
-      }
-    }
+    if (server_ && handled > 0) hand_over_actions();
     work_->handled_bytes += event->size;
     if (handled++ == 0) began = std::chrono::steady_clock::now();
-    if (state_ == State::ended) break;
     dispatch(*event);
-    if (server_ && !is_suspended()) server_->note_handler_done();
+    if (server_ && event->kind != ChildEvent::Kind::flush) finish_server_job();
     if (work_->freeze && !holds_messages()) handle_freeze(*std::exchange(work_->freeze, {}), true);
   }
   if (work_ && work_->calls > 0)
@@ -223,7 +214,7 @@ std::optional<ChildEvent> ChildStrand::next_event() {
   }
   while ((work_ && work_->batch_next < work_->batch.size()) || take_batch()) {
     ChildEvent& event = work_->batch[work_->batch_next++];
-    if (!holds || is_answer(event)) return std::move(event);
+    if (!holds || (is_suspended() && is_answer(event))) return std::move(event);
     work_->postponed.push_back(std::move(event));
   }
   return std::nullopt;
@@ -325,7 +316,6 @@ Strand::Next ChildStrand::finish_turn(int handled) {
 void ChildStrand::destroy_object() {
   const RunningChild::Callback callback("its destructor");
   if (actor() != nullptr) actor()->cancel();
-  server_.reset();
   object_.reset();
 }
 
@@ -334,6 +324,7 @@ void ChildStrand::clean_up() {
   std::vector<ChildEvent> dropped_urgent;
   std::vector<ChildAction> dropped_actions;
   destroy_object();
+  server_.reset();
   work_.reset();
   state_ = State::ended;
   {

@@ -44,15 +44,18 @@ std::size_t approximate_size(const Term& term);
 
 struct ChildEvent {
   enum class Kind : std::uint8_t {
-    message,       // term
-    timer_fired,   // number
-    answer_ok,     // number, term: the reply
-    answer_error,  // number, term: the reason
-    flush,         // number: the request
+    message,          // term. number: the deadline of a call to a server on demand, or 0
+    timer_fired,      // number
+    answer_ok,        // number, term: the reply
+    answer_error,     // number, term: the reason
+    flush,            // number: the request
+    stop_when_saved,  // term: the reason
     // urgent:
     stop,    // term: the reason. The parent wants it. number: 1 in a handoff
     freeze,  // number: the request. Calls save_state(), unless term is `no_state`
     unfreeze,
+    crash,     // term: the reason. A link of a server on demand has broken
+    abort,     // term: the reason. Its front has it end, whatever waits
     release,   // term: {State} or []
     conflict,  // term: {State}, of another copy that ends
   };
@@ -64,36 +67,37 @@ struct ChildEvent {
 
 struct ChildAction {
   enum class Kind : std::uint8_t {
-    send,          // to, term
-    reply,         // to: From, term
-    fail_call,     // to: From, term: the reason
-    cast,          // to, term
-    call,          // to, term, number: the request, delay
-    erpc,          // to: node, term: {Module, Function, Arguments}, number, delay
-    start_timer,   // number, delay
-    cancel_timer,  // number
-    monitor,       // to, term: the child's reference
-    demonitor,     // term
-    link,          // to
-    unlink,        // to
-    trap_exit,     // number: 0 or 1
-    exit_signal,   // to, term
-    keep_file,     // to: its name, term: the content, both binaries; without content: delete it
-    epoch,         // term: the atom epoch, number: the request
-    checkpoint,    // term: {State, [{From, Reply}]}: replies that wait until the state is saved.
-                   // number: the request, or 0
-    show_state,    // to: From of sys:get_state/1, term
-    log,           // term: text as a binary, number: GenServer::Severity
-    init_done,     // term: ok | ignore | {error, Reason}
-    frozen,        // term: {State}, [] or why it cannot be sent; number: the request
-    done,          // release or conflict. term: false if the child has no conflict()
-    deferred,      // to: From of a call without a reply. number: 1 if it has been passed on
-    open_stream,   // to: its alias, term: the consumer's process
-    end_stream,    // to: its alias, term: the last event, or []
-    join,          // term: the membership (memberships.h), number: the request
-    leave,         // term: the membership
-    flushed,       // number: the request. term: true for an idle server on demand
-    end,           // term: the exit reason
+    send,           // to, term
+    reply,          // to: From, term
+    fail_call,      // to: From, term: the reason
+    cast,           // to, term
+    call,           // to, term, number: the request, delay
+    erpc,           // to: node, term: {Module, Function, Arguments}, number, delay
+    start_timer,    // number, delay
+    cancel_timer,   // number
+    monitor,        // to, term: the child's reference
+    demonitor,      // term
+    link,           // to
+    unlink,         // to
+    trap_exit,      // number: 0 or 1
+    exit_signal,    // to, term
+    keep_file,      // to: its name, term: the content, both binaries; without content: delete it
+    epoch,          // term: the atom epoch, number: the request
+    checkpoint,     // term: {State, [{From, Reply}]}: replies that wait until the state is saved.
+                    // number: the request, or 0
+    show_state,     // to: From of sys:get_state/1, term
+    log,            // term: text as a binary, number: GenServer::Severity
+    init_done,      // term: ok | ignore | {error, Reason}
+    frozen,         // term: {State}, [] or why it cannot be sent; number: the request
+    done,           // release or conflict. term: false if the child has no conflict()
+    deferred,       // to: From of a call without a reply. number: 1 if it has been passed on
+    open_stream,    // to: its alias, term: the consumer's process
+    end_stream,     // to: its alias, term: the last event, or []
+    join,           // term: the membership (memberships.h), number: the request
+    leave,          // term: the membership
+    flushed,        // number: the request. term: true for an idle server on demand
+    server_report,  // term: see server_layer.h. number: a request that waits for the write, or 0
+    end,            // term: the exit reason
   };
   Kind kind;
   Term to;
@@ -144,7 +148,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
     bool held = false;
     bool is_first = false;
     SupervisedChild child = {};
-    std::optional<ServerOptions> server = {};
+    bool is_server = false;
   };
 
   ChildStrand(std::shared_ptr<StrandHome> home, Worker worker, Identity identity);
@@ -168,6 +172,8 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   std::vector<ChildAction> take_actions(std::vector<ChildAction> room = {});
   // What waits, oldest first. REQUIRES: a `frozen` was taken and no unfreeze pushed.
   std::vector<ChildEvent> take_mailbox();
+  // A callback runs, or an event or an answer is awaited.
+  bool is_busy();
   const Worker& worker() const { return worker_; }
   std::string class_name() const;  // empty until the object has been made
   // It answers sys:get_state/1 itself. REQUIRES: an `init_done` was taken.
@@ -218,7 +224,9 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
                                           std::int64_t window);
   // The child whose code the calling thread runs. Throws std::logic_error if there is none.
   static ChildStrand& running();
-  ActorBase* actor() const;  // null for other workers
+  ActorBase* actor() const;                              // null for other workers
+  ServerLayer* server() const { return server_.get(); }  // null for other children, and in init()
+  bool is_suspended() const;
   // The calling thread runs this child's code.
   bool runs_here() const { return running_ == this; }
   GenServer::Timer start_timer(Duration delay, std::optional<Term> to, Term message);
@@ -265,7 +273,6 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   int handle_mailbox();
   std::optional<ChildEvent> next_event();
   bool has_event() const;
-  bool is_suspended() const;
   bool is_answer(const ChildEvent&) const;
   bool holds_messages() const;  // all but answers
   void handle_urgent();
@@ -277,8 +284,8 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void handle_unfreeze();
   void handle_release(const Term& state);
   void handle_conflict(const Term& state);
-  void handle_message(const Term& message);
-  void handle_call(const Term& message);
+  void handle_message(const Term& message, WallMs deadline);
+  void handle_call(const Term& message, WallMs deadline);
   void show_state(const Term& from);
   void handle_suspend(const Term& from);
   void note_deferred(const Term& from, std::size_t first_action);
@@ -286,13 +293,12 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void handle_answer(std::uint64_t number, bool ok, const Term& value);
   template <class Callback>
   void guarded(const char* name, Callback&& callback);
+  // Returns the reason of the exception that user code has thrown, if any.
+  static std::optional<Term> try_callback(const char* name, const std::function<void()>&);
+  GenServer::InitResult make_object();
   void destroy_object();
   void react(GenServer::Reaction reaction);
   void crash(Term reason);
-  void serve(const GenServer::From& from, const Term& request);
-  void save_server();
-  bool is_idle_server();
-  void note_server_change();
   bool wants_checkpoint() const { return work_ && work_->checkpoint; }
   enum class CallTerminate : bool { no, yes };
   void end(Term reason, CallTerminate, std::optional<ChildAction> last_reply = std::nullopt);
@@ -300,6 +306,16 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   bool take_batch();
   Next finish_turn(int handled);
   void clean_up();
+
+  // child_strand_server.cpp
+  void serve(const GenServer::From& from, const Term& request, WallMs deadline);
+  void finish_server_job();
+  void recover_server(const Term& reason);
+  void discard_server_object(const Term& reason);
+  void replace_server_object(const Term& reason);
+  void report_server();
+  void hand_over_actions();
+  bool is_idle_server();
 
   std::atomic<bool> dead_{false};      // set by the node's thread
   std::atomic<bool> released_{false};  // set by the strand

@@ -68,9 +68,13 @@ void GenServer::Process::call(const Term& to, Term request, Duration timeout, Co
 void GenServer::Process::call_child(const Term& supervisor, const Term& id, Term request,
                                     Duration timeout, Continuation then) {
   const auto ms = std::chrono::ceil<std::chrono::milliseconds>(timeout);
-  erpc(node_name(), "supervisorring", "call",
-       {supervisor, id, std::move(request), integer(ms.count())}, kForever,
-       [then = std::move(then)](const Answer& answer) {
+  Term options = integer(ms.count());
+  if (ServerLayer* const server = strand_.server())
+    options = list({tuple(atom("timeout"), options),
+                    tuple(atom("$inner"), server->inner_call(tuple(supervisor, id), timeout,
+                                                             strand_.is_suspended()))});
+  erpc(node_name(), "supervisorring", "call", {supervisor, id, std::move(request), options},
+       kForever, [then = std::move(then)](const Answer& answer) {
          then({answer.ok, answer.ok ? answer.value : exit_reason(answer.value)});
        });
 }
@@ -98,6 +102,12 @@ void GenServer::Process::leave(const Term& membership) {
 
 void GenServer::Process::ask(std::string_view function, const Term& supervisor, const Term& what,
                              Continuation then) {
+  const SupervisedChild& own = strand_.child();
+  if (strand_.server() && function == "delete_child" && supervisor == own.supervisor &&
+      what == own.id) {
+    strand_.server()->delete_itself();
+    return when_done(std::move(then))(atom("ok"));
+  }
   erpc(node_name(), "supervisorring", function, {supervisor, what}, kAskTimeout, std::move(then));
 }
 

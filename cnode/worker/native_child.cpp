@@ -34,7 +34,8 @@ void NativeChild::started(ProcessContext& context) {
   strand_ = std::make_shared<ChildStrand>(
       runtime_.home, std::move(start.worker),
       ChildStrand::Identity{context.self(), stem, start.held == NativeHeld::yes, start.is_first,
-                            std::move(start.child), start.server});
+                            std::move(start.child), start.server.has_value()});
+  if (start.server) rare().server = std::make_unique<ServerFront>(context, *this, *start.server);
   if (strand_->worker().name.is_tagged("global", 2)) begin_with_global_name(context);
   else strand_->begin();
 }
@@ -67,6 +68,7 @@ void NativeChild::ended(ProcessContext& context, const Term& reason) {
 // A call is moved to the strand, so that the other thread holds the only reference to it.
 void NativeChild::take_message(ProcessContext& context, Term&& message) {
   if (!is_call(message)) return handle_message(context, message);
+  if (server() && server()->handle_at_once(context, message)) return;
   const Term& request = message[2];
   if (request.is_tuple() && request.size() >= 2 && request[0] == runtime_.control) {
     return handle_control(context, message[1], request);
@@ -75,7 +77,8 @@ void NativeChild::take_message(ProcessContext& context, Term&& message) {
 }
 
 void NativeChild::handle_message(ProcessContext& context, const Term& message) {
-  if (handle_stream_message(message)) return;
+  if (handle_stream_message(message) || (server() && server()->handle_at_once(context, message)))
+    return;
   const bool has_memberships =
       (rare_ && rare_->memberships) || message.is_tagged("$delegate_barrier", 3);
   if (has_memberships && memberships().handle_message(context, message)) return finish_end(context);
@@ -116,6 +119,7 @@ void NativeChild::deliver(ProcessContext& context, Term&& message) {
 }
 
 void NativeChild::enqueue(ProcessContext& context, Term&& message) {
+  if (server() && server()->take(context, message)) return;
   ChildEvent event{Event::message, 0, 0, std::move(message)};
   // push() takes it only where there is room. NOLINTNEXTLINE(bugprone-use-after-move)
   if (!strand_->push(std::move(event))) refuse(context, event.term);
@@ -171,7 +175,8 @@ void NativeChild::handle_system(ProcessContext& context, const Term& message) {
                                        Suspended{strand_->is_blocked(ChildStrand::suspended)}));
   }
   const bool can_answer = phase_ != Phase::starting && from.is_tuple(2) && from[0].is_pid();
-  const bool shows_state = can_answer && request.is_atom("get_state") && strand_->is_actor();
+  const bool shows_state =
+      can_answer && request.is_atom("get_state") && (strand_->is_actor() || server());
   const bool suspends = can_answer && request.is_atom("suspend");
   if (suspends && phase_ == Phase::running) strand_->block(ChildStrand::suspend_asked);
   if ((shows_state || suspends) && strand_->is_blocked(ChildStrand::suspended))
@@ -200,7 +205,8 @@ void NativeChild::handle_control(ProcessContext& context, const Term& from, cons
   if (what == "forward") return handle_control_forward(context, from, request[2]);
   if (what == "release") {
     rare().asker = from;
-    return strand_->push_urgent({Event::release, 0, 0, request[2]});
+    return strand_->push_urgent(
+        {Event::release, 0, 0, server() ? server()->load(request[2]) : request[2]});
   }
   if (what != "seal" && what != "conflict") return;
   if (phase_ != Phase::paused && phase_ != Phase::frozen)
@@ -240,7 +246,9 @@ void NativeChild::perform(ProcessContext& context, ChildAction& action) {
   if (action.to.is_tagged("global", 2) &&
       (action.kind == Action::send || action.kind == Action::cast || action.kind == Action::call))
     return send_to_global(context, std::move(action));
+  if (server() && server()->perform(context, action)) return;
   switch (action.kind) {
+    case Action::server_report: return;
     case Action::open_stream:
     case Action::end_stream: return perform_stream(context, action);
     case Action::join:

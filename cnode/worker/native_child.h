@@ -14,6 +14,7 @@
 #include "worker/child_strand.h"
 #include "worker/memberships.h"
 #include "worker/native_process.h"
+#include "worker/server_front.h"
 #include "worker/stuck_callbacks.h"
 
 namespace supervisorring {
@@ -26,6 +27,7 @@ struct NativeRuntime::Impl {
   const std::shared_ptr<StrandHome> home;
   Term control;  // a reference, once there is a janitor
   Checkpoint checkpoint;
+  CommitServer commit;
   Beams beams = [](const Term&) { return std::vector<Term>(); };
   StuckCallbacks callbacks;
   std::size_t running = 0;
@@ -64,6 +66,8 @@ class NativeChild : public Process {
   void ended(ProcessContext&, const Term& reason) override;
 
  private:
+  friend class ServerFront;
+
   // The phases after `running` are those of a handoff, in their order.
   enum class Phase : std::uint8_t {
     starting,
@@ -165,11 +169,13 @@ class NativeChild : public Process {
     Instant next_full_warning{};
     std::uint64_t dropped = 0;
     std::unique_ptr<Handing> handing;
+    std::unique_ptr<ServerFront> server;
     std::vector<ChildAction> unperformed;  // they wait while the port is full
     std::unordered_map<Term, Term> stream_monitors, streams_by_monitor;  // of the open streams
     std::unique_ptr<Memberships> memberships;
     std::list<ChildAction> to_global;  // the name of the first is being looked up
   };
+  ServerFront* server() const { return rare_ ? rare_->server.get() : nullptr; }
   Rare& rare() {
     if (!rare_) rare_ = std::make_unique<Rare>();
     return *rare_;

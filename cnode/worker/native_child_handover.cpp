@@ -48,6 +48,7 @@ void NativeChild::note_deferred(ProcessContext& context, const ChildAction& acti
 
 bool NativeChild::has_open_calls(Instant now) const {
   return rare_->open_forwards > 0 || !rare_->stream_monitors.empty() ||
+         (server() && !server()->is_settled()) ||
          std::ranges::any_of(rare_->deferred,
                              [now](const auto& call) { return call.second > now; });
 }

@@ -93,6 +93,8 @@ void NativeRuntime::set_checkpoint(Checkpoint checkpoint) {
   impl_->checkpoint = std::move(checkpoint);
 }
 
+void NativeRuntime::set_commit(CommitServer commit) { impl_->commit = std::move(commit); }
+
 void NativeRuntime::set_beams(Beams beams) { impl_->beams = std::move(beams); }
 
 bool NativeRuntime::stuck(const Term& pid) const { return impl_->dying.contains(pid); }
@@ -115,6 +117,14 @@ void NativeRuntime::set_on_fault(std::function<void(const StrandFault&)> on_faul
 
 std::size_t NativeRuntime::running() const { return impl_->running; }
 Durations NativeRuntime::calls() const { return impl_->home->calls.read(); }
+
+std::optional<ServerOptions> server_options(const Term& start) {
+  if (!start[0].is_atom("supervisorring_server") || start[2].size() != 3) return std::nullopt;
+  const auto milliseconds = start[2][2].as_int64();
+  if (!milliseconds) return ServerOptions{};
+  constexpr std::int64_t kLongest = 4'294'967'295;
+  return ServerOptions{std::chrono::milliseconds(std::min(*milliseconds, kLongest))};
+}
 
 Term start_native(ProcessContext& context, NativeRuntime& runtime, NativeStart start,
                   NativeStartContinuation then) {

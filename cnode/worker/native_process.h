@@ -55,6 +55,10 @@ class NativeRuntime {
   using Checkpoint = std::function<void(ProcessContext&, std::optional<Term> state,
                                         std::function<void(ProcessContext&, const Term&)> then)>;
   void set_checkpoint(Checkpoint);  // before the first child starts
+  // The same. It saves the encoded record of a server on demand, with the edits of its side rows.
+  using CommitServer = std::function<void(ProcessContext&, const Term& record, const Term& edits,
+                                          std::function<void(ProcessContext&, const Term&)> then)>;
+  void set_commit(CommitServer);
   // The same. Returns the BEAM members that are up, in the order in which this child asks them.
   using Beams = std::function<std::vector<Term>(const Term& id)>;
   void set_beams(Beams);

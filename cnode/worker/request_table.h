@@ -1,78 +1,75 @@
-// RequestTable: the requests that a child on demand has served, so that a repeat gets the same
-// reply. It is saved with the state. docs/internals/protocol.md has the formats, and
-// erl/calls/supervisorring_requests.erl is the same table on a BEAM.
+// RequestTable: the requests that a server on demand has served, so that a repeat gets the same
+// reply. erl/calls/supervisorring_requests.erl is the same table on a BEAM.
 //
-// Invariant: a request whose entry has been pruned expires at or before the horizon, so it is
-// refused, whatever the clock of this member says.
+// Most entries are forgotten a moment after their reply, so new ones are inline, which is in the
+// state's record. Once they add up they move to side rows, and cost later writes nothing.
+//
+// Invariants:
+//   - An entry is either inline or in one side row.
+//   - A request whose entry has been pruned expires at or before the horizon, so it is refused,
+//     whatever the clock of this member says.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
-#include <optional>
+#include <map>
 #include <unordered_map>
+#include <utility>
+#include <vector>
 
 #include "supervisorring/term.h"
+#include "worker/server_protocol.h"
 
 namespace supervisorring {
 
-// Milliseconds since 1970.
-enum class WallMs : std::int64_t {};
+enum class Admission : std::uint8_t { fresh, retry, refusal };
 
 class RequestTable {
  public:
-  static constexpr std::size_t kMaxRequests = 4'096;
-
   RequestTable() = default;
-  // Throws BadTerm unless the terms are those of horizon() and to_term().
-  RequestTable(const Term& horizon, const Term& entries) : horizon_{horizon.to_int64()} {
-    for (const auto& [key, entry] : entries.pairs())
-      entries_.emplace(key, Entry{WallMs{entry[0].to_int64()}, entry[1]});
-  }
+  // Throws BadTerm unless the terms are like those of horizon(), to_term() and side_rows().
+  RequestTable(const Term& horizon, const Term& entries, const Term& side_rows);
 
-  // Returns the result of a request that must not run: its earlier one, or a refusal.
-  std::optional<Term> check(const Term& key, WallMs expires, WallMs now) {
-    const auto known = entries_.find(key);
-    if (known != entries_.end() && known->second.until > now) return known->second.result;
-    if (expires <= std::max(now, horizon_)) return failed("expired");
-    if (entries_.size() >= kMaxRequests) prune(now);
-    if (entries_.size() >= kMaxRequests) return failed("too_many_requests");
-    return std::nullopt;
-  }
-  // Until it has been answered, a repeat learns only that it has run.
-  void begin(const Term& key, WallMs until) {
-    entries_.insert_or_assign(key, Entry{until, failed("reply_lost")});
-  }
-  void answer(const Term& key, const Term& result) {
-    if (const auto entry = entries_.find(key); entry != entries_.end())
-      entry->second.result = result;
-  }
-  void forget(const Term& key) { entries_.erase(key); }
-  WallMs until(const Term& key) const { return entries_.at(key).until; }
-  bool has(const Term& key) const { return entries_.contains(key); }
+  // Unless the request is fresh it must not run, and gets that result.
+  std::pair<Admission, Term> check(const Term& key, WallMs expires, WallMs now);
+  void add(const Term& key, WallMs until, const Term& result);
+  void forget(const Term& key);
+  bool has(const Term& key) const { return inline_.contains(key) || rows_.contains(key); }
+  bool is_empty(WallMs now) const;  // but for expired entries
 
-  void prune(WallMs now) {
-    std::erase_if(entries_, [&](const auto& each) {
-      if (each.second.until <= now) horizon_ = std::max(horizon_, each.second.until);
-      return each.second.until <= now;
-    });
-  }
-  Term horizon() const { return integer(static_cast<std::int64_t>(horizon_)); }
-  Term to_term() const {
-    std::vector<Term::Pair> pairs;
-    for (const auto& [key, entry] : entries_)
-      pairs.emplace_back(key, tuple(integer(static_cast<std::int64_t>(entry.until)), entry.result));
-    return Term::map(std::move(pairs));
-  }
+  // Returns the encoded horizon and inline entries, and the edits (persistence/store.h) that have
+  // to commit with them. `room` is what the state leaves of the record.
+  std::pair<Bytes, Term> take_write(WallMs now, std::size_t room);
+  // The store has refused these edits, so the entries stay inline for a while.
+  void rows_refused(const Term& edits, WallMs now);
+
+  Term horizon() const { return supervisorring::to_term(horizon_); }
+  Term to_term() const;  // the inline entries
+  Term side_rows() const;
 
  private:
   struct Entry {
     WallMs until;
     Term result;  // {ok, Reply} or {failed, Reason}
   };
-  static Term failed(const char* why) { return tuple(atom("failed"), atom(why)); }
+  struct Row {
+    Entry entry;
+    std::uint64_t number;
+    std::size_t bytes;
+  };
 
-  WallMs horizon_{};
-  std::unordered_map<Term, Entry> entries_;
+  static Term row_term(const Term& key, const Entry&, std::uint64_t number);
+  void add_row(const Term& key, Row);
+  bool is_full(WallMs now) const;
+  void prune(WallMs now);
+  Bytes encoded() const;
+
+  WallMs horizon_{}, no_rows_until_{};
+  std::unordered_map<Term, Entry> inline_;
+  std::unordered_map<Term, Row> rows_;
+  std::map<std::pair<WallMs, std::uint64_t>, Term> by_expiry_;  // the keys of `rows_`
+  std::size_t row_bytes_ = 0;
+  std::uint64_t next_row_ = 0;
+  std::vector<Term> erased_;  // names, for the next write
 };
 
 }  // namespace supervisorring

@@ -72,7 +72,7 @@
                        owner := node(), kept := boolean(), failure := term(),
                        members := members(), members_note := binary(),
                        excluded := [{node(), not_up | why_excluded()}],
-                       without_supervisor := [node()], named := boolean(),
+                       without_supervisor := [node()], named := boolean(), on_demand => boolean(),
                        here := running | starting | restarting | stopping | terminated | none,
                        pid := pid() | undefined, by := native | beam | none,
                        doing := binary(), next_try_ms := non_neg_integer() | none}.

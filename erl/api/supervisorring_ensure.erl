@@ -45,7 +45,10 @@ id_of(Tuple) -> element(1, Tuple).
 
 -spec removed(supervisorring:sup(), supervisorring:id()) -> ok | {error, term()}.
 removed(Sup, Id) ->
-    repeat(fun() -> remove(Sup, Id) end, ?ATTEMPTS).
+    case supervisorring_handler:delete_if_own({Sup, Id}) of
+        true -> ok;
+        false -> repeat(fun() -> remove(Sup, Id) end, ?ATTEMPTS)
+    end.
 
 %% A change of membership starts a terminated child again. A temporary one is gone when it ends.
 remove(Sup, Id) ->

@@ -5,27 +5,51 @@
 -module(supervisorring_checkpoint).
 
 -export([restored/2, save/2, epoch/0, is_handoff/0]).
+-export([restore/1, begin_commit/2, commit_result/2]).
 
 %% Above those of all copies before, also when this one has been replaced without knowing.
 -type epoch() :: pos_integer().
 %% Nothing was written, except after `not_replicated', when that is unknown.
 -type error() :: superseded | no_quorum | store_unavailable | not_replicated | binary().
--export_type([epoch/0, error/0]).
+-type side_row() :: {Name :: binary(), Due :: integer(), binary()}.
+-type edits() :: {Erase :: [Name :: binary()], Put :: [side_row()]}.
+-export_type([epoch/0, error/0, side_row/0, edits/0]).
 
 %% What the last instance has saved, or Default.
 -spec restored(Part :: term(), Default) -> Default | term().
 restored(Part, Default) ->
-    case granted(ask(restore_bytes, [Part])) of
+    case restore(Part) of
         {Bytes, _SideRows} -> binary_to_term(Bytes);
         [] -> Default
     end.
+
+-spec restore(Part :: term()) -> [] | {Encoded :: binary(), [side_row()]}.
+restore(Part) -> granted(ask(restore_bytes, [Part])).
 
 %% Returns when the store has the state.
 -spec save(Part :: term(), State :: term()) -> ok | {error, error()}.
 save(Part, State) ->
     Generation = generation(),
-    case {ask(save_bytes, [Part, term_to_binary(State, [{minor_version, 2}])]),
-          generation()} of
+    outcome(ask(save_bytes, [Part, term_to_binary(State, [{minor_version, 2}])]), Generation).
+
+%% Begins to write the whole state. Pass the message that answers the request to commit_result/2.
+-spec begin_commit(Encoded :: binary(), edits()) -> {Request :: reference(), Generation :: term()}.
+begin_commit(Bytes, Edits) ->
+    Generation = generation(),
+    Child = case supervisorring_keeper:own_child() of
+                {Sup, Id} -> [Sup, Id, holder];
+                {Sup, Id, {Role, _}} -> [Sup, Id, Role];
+                undefined -> exit({shutdown, {not_saved, superseded}})
+            end,
+    {supervisorring_inputs:send_request(commit_bytes, Child ++ [[], Bytes, Edits]), Generation}.
+
+-spec commit_result(Message :: tuple(), Generation :: term()) ->
+          ok | {error, no_side_rows | error()}.
+commit_result({_Request, {ok, Result}}, Generation) -> outcome(Result, Generation);
+commit_result(_NoProgram, _Generation) -> {error, not_replicated}.
+
+outcome(Answer, Generation) ->
+    case {Answer, generation()} of
         {Result, Generation} -> Result;
         %% The program that has died may have written what the next one refuses.
         {{error, Why}, _} when is_atom(Why) -> {error, not_replicated};

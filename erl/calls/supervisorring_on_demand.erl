@@ -77,7 +77,8 @@ call(Sup, Id, Request, Given) ->
     try
         case is(Sup, Timeout) of
             true -> attempt(new_call(Sup, Id, Request, min(Timeout, ?LONGEST_TIMEOUT_MS), Options));
-            false when map_size(Options) =:= 1, is_map_key(timeout, Options); Given =:= [] ->
+            false when map_size(Options) =:= 1, is_map_key(timeout, Options); Given =:= [];
+                       is_map_key('$inner', Options) ->
                 supervisorring_call:call(Sup, Id, Request, Timeout);
             false -> error({supervisorring, {not_on_demand, Sup}, {options, Given}})
         end
@@ -98,6 +99,7 @@ is_option({timeout, Ms}) -> Ms =:= infinity orelse is_integer(Ms) andalso Ms >= 
 is_option({consistent, Is}) -> is_boolean(Is);
 is_option({idempotency_key, _}) -> true;
 is_option({keep_key, Ms}) -> is_integer(Ms) andalso Ms > 0;
+is_option({'$inner', _OfCppServer}) -> true;
 is_option(_) -> false.
 
 new_call(Sup, Id, Request, Timeout, Options) ->
@@ -110,13 +112,28 @@ new_call(Sup, Id, Request, Timeout, Options) ->
         #{idempotency_key := Key} when Key =/= nil ->
             Call#call{key = {key, Key}, save = true, is_alone = false,
                       keep = max(Expires, Now + maps:get(keep_key, Options, ?KEEP_KEY_MS))};
-        #{} -> Call
+        #{'$inner' := Inner} -> inner(Inner, Call);
+        #{} -> inner(supervisorring_handler:inner_call({Sup, Id}, Expires), Call)
     end.
 
-attempt(#call{sup = Sup, id = Id, key = Key, pause = Pause} = Call) ->
+%% A call inside a handler is remembered for as long as that handler can be repeated.
+inner(none, Call) ->
+    Call;
+inner({Key, Keep}, #call{sup = Sup, id = Id, expires = Expires} = Call) ->
+    check_cycle(Key, {Sup, Id}, [{Sup, Id}]),
+    Call#call{key = Key, keep = max(Keep, Expires), is_alone = Keep =:= 0}.
+
+check_cycle({'$inner', _, Target, true, _}, Target, Path) -> fail({call_cycle, [Target | Path]});
+check_cycle({'$inner', Outer, Caller, true, _}, Target, Path) ->
+    check_cycle(Outer, Target, [Caller | Path]);
+check_cycle(_NobodyIsBlocked, _Target, _Path) -> ok.
+
+attempt(#call{sup = Sup, id = Id, key = Key} = Call) ->
     #call{expires = Expires, keep = Keep, save = Save} = Call,
     Request = {'$request', Key, Expires, Keep, Save, Call#call.request},
     try supervisorring_call:call(Sup, Id, Request, left(Call)) of
+        %% Only this clock says when the time is over.
+        {'$served', late, _} -> again(Call);
         {'$served', Holder, Result} ->
             is_pid(Holder) andalso Call#call.is_alone andalso
                 erlang:send(Holder, {'$forget', Key}, [noconnect]),
@@ -125,11 +142,13 @@ attempt(#call{sup = Sup, id = Id, key = Key, pause = Pause} = Call) ->
     catch
         exit:{Reason, {supervisorring, call, _}} ->
             is_final(Reason, Call) andalso fail(without_wrapper(Reason)),
-            left(Call) =:= 0 andalso fail(timeout),
-            timer:sleep(min(Pause, left(Call))),
-            attempt(Call#call{save = true, is_alone = false,
-                              pause = min(4 * Pause, ?LAST_PAUSE_MS)})
+            again(Call)
     end.
+
+again(#call{pause = Pause} = Call) ->
+    timer:sleep(min(Pause, left(Call))),
+    left(Call) =:= 0 andalso fail(timeout),
+    attempt(Call#call{save = true, is_alone = false, pause = min(4 * Pause, ?LAST_PAUSE_MS)}).
 
 %% A request that crashes the child is answered, so an exit is never the fault of this request.
 is_final(noproc, #call{sup = Sup}) ->

@@ -1,51 +1,144 @@
-%% The requests that a child on demand has served, so that a repeat gets the same reply. The table
-%% is saved with the state. cnode/worker/request_table.h is the same for a C++ child.
+%% The requests that a server on demand has served, so that a repeat gets the same reply.
+%% cnode/worker/request_table.h is the same for a C++ server, and gives the reasons for the limits.
 %%
-%% Invariant: a request whose entry has been pruned expires at or before the horizon, so it is
-%% refused, whatever the clock of this member says.
+%% Invariants:
+%%   - An entry is either inline, which is in the state's record, or in one side row.
+%%   - A request whose entry has been pruned expires at or before the horizon, so it is refused,
+%%     whatever the clock of this member says.
 -module(supervisorring_requests).
 
--export([new/0, check/4, add/4, forget/2, has/2, prune/2]).
+-export([load/3, check/4, add/4, forget/2, has/2, is_empty/2, take_write/3, rows_refused/3]).
 
 -type key() :: term().
 %% Milliseconds since 1970.
 -type time() :: integer().
 -type result() :: {ok, Reply :: term()} | {failed, Reason :: term()}.
--type table() :: {Horizon :: time(), #{key() => {Until :: time(), result()}}}.
+-type entry() :: {Until :: time(), result()}.
+
+-record(table, {horizon :: time(),
+                inline = #{} :: #{key() => entry()},
+                rows = #{} :: #{key() => {entry(), Number :: integer(), Bytes :: integer()}},
+                by_expiry = gb_trees:empty() :: gb_trees:tree({time(), integer()}, key()),
+                row_bytes = 0 :: integer(),
+                next_row = 0 :: integer(),
+                erased = [] :: [Name :: binary()],
+                no_rows_until = 0 :: time()}).
+-opaque table() :: #table{}.
 -export_type([key/0, time/0, result/0, table/0]).
 
--define(MAX_REQUESTS, 4096).
+-define(MAX_INLINE, 4096).
+-define(MAX_LASTING_INLINE, 8).
+-define(MAX_INLINE_BYTES, 65536).
+-define(MAX_ROW_BYTES, (32 * 1024 * 1024)).
+-define(PRUNED_ROWS, 64).
+-define(NO_ROWS_MS, 5000).
 
--spec new() -> table().
-new() -> {0, #{}}.
+-spec load(Horizon :: time(), #{key() => entry()}, [supervisorring_checkpoint:side_row()]) ->
+          table().
+load(Horizon, Inline, Rows) ->
+    maps:fold(fun(Key, {Until, Result}, Table) -> add(Key, Until, Result, Table) end,
+              lists:foldl(fun load_row/2, #table{horizon = Horizon}, Rows), Inline).
+
+load_row({<<"r", Number:64>>, _Due, Bytes}, Table) ->
+    {Key, Entry} = binary_to_term(Bytes),
+    add_row(Key, Entry, Number, Bytes, forget(Key, Table));
+load_row(_OfAnotherKind, Table) ->
+    Table.
 
 %% Returns the result of a request that must not run: its earlier one, or a refusal.
--spec check(key(), Expires :: time(), Now :: time(), table()) -> new | result().
-check(Key, Expires, Now, {Horizon, Entries} = Table) ->
-    case Entries of
-        #{Key := {Until, Result}} when Until > Now -> Result;
-        _ when Expires =< Now; Expires =< Horizon -> {failed, expired};
-        _ when map_size(Entries) < ?MAX_REQUESTS -> new;
+-spec check(key(), Expires :: time(), Now :: time(), table()) ->
+          new | {retry | refusal, result()}.
+check(Key, Expires, Now, #table{horizon = Horizon} = Table) ->
+    case Table of
+        #table{inline = #{Key := {Until, Result}}} when Until > Now -> {retry, Result};
+        #table{rows = #{Key := {{Until, Result}, _, _}}} when Until > Now -> {retry, Result};
+        _ when Expires =< Now; Expires =< Horizon -> {refusal, {failed, expired}};
+        _ when is_reference(Key) -> new;
         _ ->
-            case map_size(element(2, prune(Now, Table))) < ?MAX_REQUESTS of
-                true -> new;
-                false -> {failed, too_many_requests}
+            case is_full(Now, Table) andalso is_full(Now, prune(Now, Table)) of
+                true -> {refusal, {failed, too_many_requests}};
+                false -> new
             end
     end.
 
+is_full(Now, #table{inline = Inline, row_bytes = Bytes, no_rows_until = NoRowsUntil}) ->
+    Bytes >= ?MAX_ROW_BYTES orelse Now < NoRowsUntil andalso map_size(Inline) >= ?MAX_INLINE.
+
 -spec add(key(), Until :: time(), result(), table()) -> table().
-add(Key, Until, Result, {Horizon, Entries}) -> {Horizon, Entries#{Key => {Until, Result}}}.
+add(Key, Until, Result, #table{rows = Rows} = Table) when is_map_key(Key, Rows) ->
+    add(Key, Until, Result, forget(Key, Table));
+add(Key, Until, Result, #table{inline = Inline} = Table) ->
+    Table#table{inline = Inline#{Key => {Until, Result}}}.
 
 -spec forget(key(), table()) -> table().
-forget(Key, {Horizon, Entries}) -> {Horizon, maps:remove(Key, Entries)}.
+forget(Key, #table{inline = Inline, rows = Rows} = Table) ->
+    case maps:take(Key, Rows) of
+        error -> Table#table{inline = maps:remove(Key, Inline)};
+        {{{Until, _}, Number, Bytes}, Rest} ->
+            Table#table{rows = Rest, row_bytes = Table#table.row_bytes - Bytes,
+                        by_expiry = gb_trees:delete({Until, Number}, Table#table.by_expiry),
+                        erased = [<<"r", Number:64>> | Table#table.erased]}
+    end.
 
 -spec has(key(), table()) -> boolean().
-has(Key, {_Horizon, Entries}) -> is_map_key(Key, Entries).
+has(Key, #table{inline = Inline, rows = Rows}) ->
+    is_map_key(Key, Inline) orelse is_map_key(Key, Rows).
 
--spec prune(Now :: time(), table()) -> table().
-prune(Now, {_Horizon, Entries} = Table) ->
-    Prune = fun(Key, {Until, _}, {Horizon, Left}) when Until =< Now ->
-                    {max(Horizon, Until), maps:remove(Key, Left)};
+%% Tells whether all entries have expired.
+-spec is_empty(Now :: time(), table()) -> boolean().
+is_empty(Now, #table{inline = Inline, by_expiry = Tree}) ->
+    Last = [element(1, gb_trees:largest(Tree)) || not gb_trees:is_empty(Tree)],
+    lists:all(fun({Until, _}) -> Until =< Now end, Last ++ maps:values(Inline)).
+
+%% Returns the encoded horizon and inline entries, and the edits that have to commit with them.
+-spec take_write(Now :: time(), RoomInRecord :: integer(), table()) ->
+          {binary(), supervisorring_checkpoint:edits(), table()}.
+take_write(Now, Room, Before) ->
+    #table{horizon = Horizon, inline = Inline, erased = Erased} = Table = prune(Now, Before),
+    Bytes = encode(Horizon, Inline),
+    Spills = byte_size(Bytes) > min(Room, ?MAX_INLINE_BYTES) orelse
+        length([Key || Key <- maps:keys(Inline), not is_reference(Key)]) > ?MAX_LASTING_INLINE,
+    if
+        Now < Table#table.no_rows_until -> {Bytes, {[], []}, Table};
+        Spills ->
+            {Rows, Next} = maps:fold(fun spill/3, {[], Table}, Inline),
+            {encode(Horizon, #{}), {Erased, Rows}, Next#table{inline = #{}, erased = []}};
+        true -> {Bytes, {Erased, []}, Table#table{erased = []}}
+    end.
+
+%% The store has refused these edits, so the entries stay inline for a while.
+-spec rows_refused(supervisorring_checkpoint:edits(), Now :: time(), table()) -> table().
+rows_refused({Erased, Rows}, Now, Table) ->
+    Keys = [element(1, binary_to_term(Bytes)) || {_, _, Bytes} <- Rows],
+    Inlined = maps:fold(fun(Key, {{Until, Result}, _, _}, Acc) -> add(Key, Until, Result, Acc) end,
+                        Table, maps:with(Keys, Table#table.rows)),
+    Inlined#table{erased = Erased, no_rows_until = Now + ?NO_ROWS_MS}.
+
+encode(Horizon, Inline) ->
+    <<131, 104, 2, Elements/binary>> = term_to_binary({Horizon, Inline}, [{minor_version, 2}]),
+    Elements.
+
+spill(Key, Entry, {Rows, #table{next_row = Number} = Table}) ->
+    Bytes = term_to_binary({Key, Entry}, [{minor_version, 2}]),
+    {[{<<"r", Number:64>>, 0, Bytes} | Rows], add_row(Key, Entry, Number, Bytes, Table)}.
+
+add_row(Key, {Until, _} = Entry, Number, Bytes, #table{rows = Rows} = Table) ->
+    Table#table{rows = Rows#{Key => {Entry, Number, byte_size(Bytes)}},
+                by_expiry = gb_trees:insert({Until, Number}, Key, Table#table.by_expiry),
+                row_bytes = Table#table.row_bytes + byte_size(Bytes),
+                next_row = max(Table#table.next_row, Number + 1)}.
+
+prune(Now, #table{inline = Inline} = Table) ->
+    Prune = fun(Key, {Until, _}, Acc) when Until =< Now -> expire(Key, Until, Acc);
                (_Key, _Entry, Acc) -> Acc
             end,
-    maps:fold(Prune, Table, Entries).
+    prune_rows(Now, ?PRUNED_ROWS + map_size(Inline), maps:fold(Prune, Table, Inline)).
+
+prune_rows(Now, Left, #table{by_expiry = Tree} = Table) ->
+    case Left > 0 andalso not gb_trees:is_empty(Tree) andalso gb_trees:smallest(Tree) of
+        {{Until, _}, Key} when Until =< Now -> prune_rows(Now, Left - 1, expire(Key, Until, Table));
+        _ -> Table
+    end.
+
+expire(Key, Until, #table{horizon = Horizon} = Table) ->
+    forget(Key, Table#table{horizon = max(Horizon, Until)}).

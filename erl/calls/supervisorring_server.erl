@@ -2,68 +2,86 @@
 %% saved before each reply, and that is passivated when it is idle.
 %%
 %% Name the module as `on_demand' of a supervisor, and use `supervisorring:call/3,4' and `cast/3'.
-%% In Elixir, `use Supervisorring.Server'. `handle_call', `handle_cast' and `handle_info' return
-%% what those of a `gen_server' do, without a timeout, `hibernate' or `continue'.
+%% In Elixir, `use Supervisorring.Server'. The callbacks return what those of a `gen_server' do.
 -module(supervisorring_server).
--behaviour(gen_server).
 
-%% The invariants are those of cnode/worker/server_layer.h. One callback of the gen_server handles
-%% all messages that wait, and then saves, so a handoff never finds an unsaved state.
+%% This process is the front of docs/internals/servers.md: it has the queue and the ledger, and runs
+%% no code of the user. supervisorring_handler does that.
 
--export([start_link/3, only_serves/1]).
--export([init/1, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
+-export([start_link/3, only_serves/1, init/1]).
+-export([system_continue/3, system_terminate/4, system_get_state/1, system_replace_state/2,
+         system_code_change/4]).
 
 -type id() :: supervisorring:id().
--type noreply() :: {noreply, State :: term()} | {stop, Reason :: term(), State :: term()}.
+-type action() :: timeout() | hibernate | {continue, term()}.
+-type started() :: {ok, State :: term()} | {ok, State :: term(), action()}
+                 | {stop, Reason :: term()}.
+-type noreply() :: {noreply, State :: term()} | {noreply, State :: term(), action()}
+                 | {stop, Reason :: term(), State :: term()}.
 
 %% Returns the state of a child that has none saved. That state is not saved until it changes.
--callback init(id()) -> {ok, State :: term()} | {stop, Reason :: term()}.
+-callback init(id()) -> started().
 -callback handle_call(Request :: term(), gen_server:from(), State :: term()) ->
-    {reply, Reply :: term(), State :: term()}
+    {reply, Reply :: term(), State :: term()} | {reply, Reply :: term(), State :: term(), action()}
     | {stop, Reason :: term(), Reply :: term(), State :: term()} | noreply().
 -callback handle_cast(Request :: term(), State :: term()) -> noreply().
 -callback handle_info(Message :: term(), State :: term()) -> noreply().
-%% Runs at each activation, after the state has been loaded.
--callback activate(id(), State :: term()) -> {ok, State :: term()} | {stop, Reason :: term()}.
+-callback handle_continue(Argument :: term(), State :: term()) -> noreply().
+%% Runs at each activation, after the state has been loaded, and again after a crash.
+-callback activate(id(), State :: term()) -> started().
 %% Returns what is saved of the state. activate/2 gets that.
 -callback dump(State :: term()) -> Saved :: term().
 %% Returns the version of what is saved. The default is 1.
 -callback version() -> pos_integer().
 -callback upgrade(OldVersion :: pos_integer(), Old :: term()) -> Saved :: term().
 -callback terminate(Reason :: term(), State :: term()) -> term().
--optional_callbacks([handle_cast/2, handle_info/2, activate/2, dump/1, version/0, upgrade/2,
-                     terminate/2]).
+-optional_callbacks([handle_cast/2, handle_info/2, handle_continue/2, activate/2, dump/1,
+                     version/0, upgrade/2, terminate/2]).
 
--type reply() :: {gen_server:from(), plain, Reply :: term()}
-               | {gen_server:from(), {id, supervisorring_requests:key()},
-                  supervisorring_requests:result()}.
+-type from() :: {pid(), Tag :: term()}.
+-type microseconds() :: integer().
+%% An `own' message was sent to that handler, and is void once it has died.
+-type item() :: {call, from(), Request :: term(), Deadline :: integer() | none}
+              | {cast | info, term()} | {own, Handler :: pid(), term()}.
+-type phase() :: idle | activating | deleting
+               | {request | other, from() | none, Began :: microseconds()}.
 
 -record(server, {module :: module(),
-                 id :: id(),
-                 state :: term(),
-                 saved :: term(),
-                 requests :: supervisorring_requests:table(),
+                 child :: {supervisorring:sup(), id()},
+                 parent :: pid(),
+                 debug = [] :: [sys:dbg_opt()],
+                 handler :: pid(),
+                 phase = activating :: phase(),
+                 queue = queue:new() :: queue:queue(item()),
+                 ledger :: supervisorring_ledger:ledger(),
+                 write = none :: none | reference(),
+                 written = {0, 0, false} :: {Began :: microseconds(), Bytes :: integer(), term()},
+                 %% Deferred replies come to this alias. They are held while a callback runs.
+                 alias :: reference(),
+                 held = [] :: [{from(), Reply :: term()}],
+                 %% No request is taken until the queue is empty and saved, and this is done.
+                 closing = none :: none | passivate | {system, from(), term()} | {stop, term()},
+                 idle_crashes = 0 :: non_neg_integer(),
+                 handler_us = 0 :: microseconds(),
+                 write_us = 0 :: microseconds(),
                  passivate_after :: timeout(),
-                 used_at :: integer(),
-                 replies = [] :: [reply()], % the newest first
-                 %% At least the size of the id and of `requests', once a batch has needed it.
-                 overhead = unknown :: unknown | non_neg_integer(),
-                 must_save = false :: boolean()}).
+                 used_at :: microseconds(),
+                 load = none :: none | #{retry | refusal | crash => pos_integer()}}).
 -type server() :: #server{}.
--type step() :: {noreply, server()} | {stop, Reason :: term(), server()}.
 
--define(FORMAT, 1).
--define(MAX_BATCH, 256).
-%% The store takes 1 MiB, which includes the supervisor's name and its own fields.
--define(SURELY_FITS_BYTES, (1024 * 1024 - 4096)).
-%% The request that has activated a server may take longer to arrive than `passivate_after'.
--define(FIRST_REQUEST_MS, 1000).
+-define(HANDLER, supervisorring_handler).
+%% cnode/worker/server_protocol.h gives the reasons for these.
+-define(FIRST_REQUEST_US, 1000000).
+-define(CLOCK_SKEW_MS, 30000).
+-define(TRUSTED_LATENESS_MS, 1000).
+-define(MAX_IDLE_CRASHES, 3).
+-define(REPORT_MS, 1000).
 -define(LONGEST_TIMER_MS, 4294967295).
 
 %% @private
--spec start_link(module(), id(), PassivateAfter :: timeout()) -> gen_server:start_ret().
+-spec start_link(module(), id(), PassivateAfter :: timeout()) -> {ok, pid()} | {error, term()}.
 start_link(Module, Id, PassivateAfter) ->
-    gen_server:start_link(?MODULE, {Module, Id, PassivateAfter}, []).
+    proc_lib:start_link(?MODULE, init, [{self(), Module, Id, PassivateAfter}]).
 
 %% @private
 %% Tells whether this starts a server that need not run between requests. Timers and subscriptions
@@ -76,229 +94,315 @@ only_serves(_Start) ->
     false.
 
 %% @private
--spec init({module(), id(), timeout()}) -> {ok, server()} | {stop, Reason :: term()}.
-init({Module, Id, PassivateAfter}) ->
-    _ = code:ensure_loaded(Module),
-    try
-        {Loaded, Requests} = load(Module, Id, supervisorring:restored(none)),
-        State = started(optional(Module, activate, [Id, Loaded], {ok, Loaded})),
-        await_idleness(PassivateAfter),
-        {ok, #server{module = Module, id = Id, state = State, saved = dump(Module, State),
-                     requests = Requests, passivate_after = PassivateAfter,
-                     used_at = now_ms() + ?FIRST_REQUEST_MS}}
-    catch
-        throw:{?MODULE, Reason} -> {stop, Reason}
-    end.
+-spec init({Parent :: pid(), module(), id(), timeout()}) -> no_return().
+init({Parent, Module, Id, PassivateAfter}) ->
+    Began = now_us(),
+    {Start, Ledger} = case supervisorring_ledger:load(supervisorring_checkpoint:restore([])) of
+                          unknown_format -> exit({bad_state, unknown_format});
+                          Loaded -> Loaded
+                      end,
+    Child = {element(1, supervisorring_keeper:own_child()), Id},
+    Handler = ?HANDLER:start_link(Module, Child, Start),
+    Monitor = monitor(process, Handler),
+    Event = receive
+                {?HANDLER, Handler, {activated, _, _, _} = Activated} -> Activated;
+                {'DOWN', Monitor, _, _, Reason} -> exit(Reason)
+            end,
+    demonitor(Monitor, [flush]),
+    process_flag(trap_exit, true),
+    proc_lib:init_ack({ok, self()}),
+    supervisorring_telemetry:server(activation, #{duration_us => now_us() - Began}, Child),
+    remind(idle, PassivateAfter),
+    advance(event(Event, #server{module = Module, child = Child, parent = Parent, handler = Handler,
+                                 ledger = Ledger, alias = alias(), passivate_after = PassivateAfter,
+                                 used_at = now_us() + ?FIRST_REQUEST_US})).
 
-load(Module, Id, none) ->
-    {started(Module:init(Id)), supervisorring_requests:new()};
-load(Module, _Id, {'$server', ?FORMAT, Version, Saved, Horizon, Entries}) ->
-    Upgrades = erlang:function_exported(Module, upgrade, 2),
-    case version(Module) of
-        Version -> {Saved, {Horizon, Entries}};
-        Own when Version < Own, Upgrades -> {Module:upgrade(Version, Saved), {Horizon, Entries}};
-        _ -> throw({?MODULE, {bad_state, {version, Version}}})
-    end;
-load(_Module, _Id, _Other) ->
-    throw({?MODULE, {bad_state, unknown_format}}).
+%% The loop
 
-started({ok, State}) -> State;
-started({stop, Reason}) -> throw({?MODULE, Reason});
-started(Other) -> throw({?MODULE, {bad_return_value, Other}}).
-
-version(Module) -> optional(Module, version, [], 1).
-
-dump(Module, State) -> optional(Module, dump, [State], State).
-
-optional(Module, Function, Args, Default) ->
-    case erlang:function_exported(Module, Function, length(Args)) of
-        true -> apply(Module, Function, Args);
-        false -> Default
-    end.
-
-%% @private
--spec handle_call(term(), gen_server:from(), server()) -> step().
-handle_call(Request, From, Server) -> batch({'$gen_call', From, Request}, Server, ?MAX_BATCH).
-
-%% @private
--spec handle_cast(term(), server()) -> step().
-handle_cast(Request, Server) -> batch({'$gen_cast', Request}, Server, ?MAX_BATCH).
-
-%% @private
--spec handle_info(term(), server()) -> step().
-handle_info(Message, Server) -> batch(Message, Server, ?MAX_BATCH).
-
-%% @private
--spec terminate(Reason :: term(), server()) -> term().
-terminate(Reason, #server{module = Module, state = State}) ->
-    optional(Module, terminate, [Reason, State], ok).
-
-%% A state that may be too large ends the batch, so only its last message can be to blame.
-batch(Message, Server, Room) ->
-    try handle(Message, Server) of
-        {noreply, Next} when Room > 1 ->
-            receive
-                More when not is_tuple(More); tuple_size(More) =/= 3;
-                          element(1, More) =/= system, element(1, More) =/= 'EXIT' ->
-                    case settle_if_large(Next, Message, Server) of
-                        {noreply, Fitting} -> batch(More, Fitting, Room - 1);
-                        Stop -> Stop
-                    end
-            after 0 -> settle({noreply, Next}, {Message, Server})
-            end;
-        Step -> settle(Step, {Message, Server})
-    catch
-        Class:Reason:Stack ->
-            _ = settle({noreply, blame(Message, Class, Reason, Stack, Server)}, none),
-            erlang:raise(Class, Reason, Stack)
-    end.
-
-settle_if_large(#server{state = State, must_save = MustSave, overhead = Overhead} = Next, _Message,
-                #server{state = State, must_save = MustSave, overhead = Overhead}) ->
-    {noreply, Next};
-settle_if_large(#server{module = Module, id = Id, state = State} = Next, Message, Before) ->
-    Overhead = case Next#server.overhead of
-                   unknown -> erlang:external_size({Id, Next#server.requests});
-                   Known -> Known
-               end,
-    case Overhead + erlang:external_size(dump(Module, State)) =< ?SURELY_FITS_BYTES of
-        true -> {noreply, Next#server{overhead = Overhead}};
-        false -> settle({noreply, Next}, {Message, Before})
-    end.
-
-%% The caller whose request has crashed the server must not repeat it.
-blame({'$gen_call', From, {'$request', Key, _, _, _, _}}, Class, Reason, Stack, Server) ->
-    Why = case Class of error -> {Reason, Stack}; _ -> Reason end,
-    reply({From, {id, Key}, {failed, Why}}, Server);
-blame(_Message, _Class, _Reason, _Stack, Server) ->
-    Server.
-
-handle({'$gen_call', From, {'$request', Key, Expires, Keep, Save, Request}}, Server) ->
-    #server{requests = Requests} = Used = Server#server{used_at = now_ms()},
-    case supervisorring_requests:check(Key, Expires, wall_ms(), Requests) of
-        new -> serve(From, Key, Keep, Save, Request, Used);
-        Result -> {noreply, reply({From, {id, Key}, Result}, Used)}
-    end;
-handle({'$gen_call', From, Request}, #server{module = Module, state = State} = Server) ->
-    {Replies, Step} = called(run(Module, handle_call, [Request, From, State]),
-                             Server#server{used_at = now_ms()}),
-    Plain = [{From, plain, Reply} || Reply <- Replies],
-    update(Step, fun(Next) -> lists:foldl(fun reply/2, Next, Plain) end);
-handle({'$gen_cast', '$passivate'}, Server) ->
-    {stop, {shutdown, passivated}, Server};
-handle({'$gen_cast', Request}, #server{module = Module, state = State} = Server) ->
-    step(run(Module, handle_cast, [Request, State]), Server#server{used_at = now_ms()});
-handle({'$forget', Key}, #server{requests = Requests} = Server) ->
-    {noreply, Server#server{requests = supervisorring_requests:forget(Key, Requests)}};
-handle({?MODULE, idle}, #server{id = Id, passivate_after = After, used_at = UsedAt} = Server) ->
-    case UsedAt + After - now_ms() of
-        Left when Left > 0 -> await_idleness(min(Left, After));
-        _ ->
-            element(1, supervisorring_keeper:own_child()) ! {passivate, Id, self()},
-            await_idleness(After)
-    end,
-    {noreply, Server};
-handle(Message, #server{module = Module, id = Id, state = State} = Server) ->
-    case erlang:function_exported(Module, handle_info, 2) of
-        true -> step(run(Module, handle_info, [Message, State]), Server);
-        false ->
-            logger:warning("~tp ~tP has no handle_info/2 for ~tP", [Module, Id, 10, Message, 20]),
-            {noreply, Server}
-    end.
-
-%% A request that has changed nothing may run again, so it needs no entry. Any other is saved, even
-%% if a later one of the batch undoes its change.
-serve(From, Key, Keep, Save, Request, #server{module = Module, state = State} = Server) ->
-    {Replies, Step} = called(run(Module, handle_call, [Request, From, State]), Server),
-    update(Step, fun(Next) ->
-        Result = case Replies of [Reply] -> {ok, Reply}; [] -> {failed, reply_lost} end,
-        After = Next#server.state,
-        Saves = Save orelse After =/= State andalso dump(Module, After) =/= dump(Module, State),
-        Noted = case Saves of true -> remember(Key, Keep, Result, Next); false -> Next end,
-        lists:foldl(fun reply/2, Noted, [{From, {id, Key}, Result} || _ <- Replies])
+loop(#server{handler = Handler, write = Write, closing = Closing, parent = Parent} = Server) ->
+    advance(receive
+        {?HANDLER, Handler, Event} when Closing =:= none; element(1, Event) =/= message ->
+            event(Event, Server);
+        {[[alias | Alias] | From], Reply} when Alias =:= Server#server.alias ->
+            deferred(From, Reply, Server);
+        {Write, _} = Answer when Write =/= none -> written(Answer, Server);
+        {'DOWN', Write, _, _, _} = Down -> written(Down, Server);
+        {'EXIT', Handler, Reason} -> crashed(Reason, Server);
+        {'EXIT', Parent, Reason} ->
+            ?HANDLER:traps_exits(Handler) orelse abort(Reason, Server),
+            Server#server{closing = {stop, Reason}};
+        {'$gen_call', From, '$last_use'} -> gen_server:reply(From, last_use(Server)), Server;
+        Message when Closing =:= none -> take(Message, debug(Message, Server))
     end).
 
-remember(Key, Keep, Result, #server{requests = Requests, overhead = Overhead} = Server) ->
-    Grown = case Overhead of
-                unknown -> unknown;
-                _ -> Overhead + erlang:external_size({Key, Keep, Result})
-            end,
-    Server#server{requests = supervisorring_requests:add(Key, Keep, Result, Requests),
-                  overhead = Grown, must_save = true}.
-
-run(Module, Function, Args) ->
-    try apply(Module, Function, Args)
-    catch throw:Result -> Result
+advance(Before) ->
+    #server{phase = Phase, closing = Closing, ledger = Ledger} = Server = write(dispatch(Before)),
+    case Closing =/= none andalso Phase =:= idle andalso supervisorring_ledger:is_settled(Ledger) of
+        true -> close(Closing, Server#server{closing = none});
+        false -> loop(Server)
     end.
 
-called({reply, Reply, State}, Server) -> {[Reply], step({noreply, State}, Server)};
-called({stop, Reason, Reply, State}, Server) -> {[Reply], step({stop, Reason, State}, Server)};
-called(Result, Server) -> {[], step(Result, Server)}.
-
-step({noreply, State}, Server) -> {noreply, Server#server{state = State}};
-step({stop, Reason, State}, Server) -> {stop, Reason, Server#server{state = State}};
-step(Other, _Server) -> exit({bad_return_value, Other}).
-
-update({noreply, Server}, Fun) -> {noreply, Fun(Server)};
-update({stop, Reason, Server}, Fun) -> {stop, Reason, Fun(Server)}.
-
-reply(Reply, #server{replies = Replies} = Server) -> Server#server{replies = [Reply | Replies]}.
-
-%% Callers repeat their requests at the next instance, unless the store has refused this very state.
-%% Then the last message is undone, if `Last' has it and the server as it was before.
-settle(Step, Last) ->
-    #server{replies = Replies} = Server = element(tuple_size(Step), Step),
-    case {save(Server), Last} of
-        {{ok, Saved}, _} ->
-            [send(Reply, Saved) || Reply <- lists:reverse(Replies)],
-            Settled = Saved#server{replies = [], overhead = unknown, must_save = false},
-            update(Step, fun(_) -> Settled end);
-        {{error, Why}, {Message, Before}} when is_binary(Why) ->
-            settle(update(Step, fun(_) -> refuse(Message, Why, Before) end), none);
-        {{error, Why}, _} ->
-            [send({From, Id, {failed, {not_saved, Why}}}, Server)
-             || is_binary(Why), {From, {id, _} = Id, _} <- Replies],
-            {stop, {shutdown, {not_saved, Why}}, Server}
-    end.
-
-refuse({'$gen_call', From, {'$request', Key, _, _, _, _}}, Why, Server) ->
-    reply({From, {id, Key}, {failed, {not_saved, Why}}}, Server);
-refuse({'$gen_call', {_, [alias | Alias]}, _Request}, Why, Server) ->
-    Alias ! {'DOWN', Alias, process, self(), {not_saved, Why}},
+debug(_Message, #server{debug = []} = Server) ->
     Server;
-%% Only an exit reaches a caller without an alias.
-refuse({'$gen_call', _From, _Request}, Why, Server) ->
-    _ = settle({noreply, Server}, none),
-    exit({shutdown, {not_saved, Why}});
-refuse(Message, Why, #server{module = Module, id = Id} = Server) ->
-    logger:warning("~tp ~tP has undone ~tP, since its state was not saved: ~ts",
-                   [Module, Id, 10, Message, 10, Why]),
+debug(Message, #server{debug = Debug, child = Child} = Server) ->
+    Print = fun(Device, {in, In}, Name) -> io:format(Device, "*DBG* ~tp got ~tp~n", [Name, In]) end,
+    Server#server{debug = sys:handle_debug(Debug, Print, Child, {in, Message})}.
+
+take({'$gen_call', {_, _} = From, Request}, #server{ledger = Before} = Server) ->
+    Now = wall_ms(),
+    {Verdict, Ledger} = supervisorring_ledger:admit(From, Request, Now, Before),
+    Used = Server#server{ledger = Ledger, used_at = now_us()},
+    case {Verdict, Server#server.phase} of
+        {new, idle} -> enqueue({call, From, Request, none}, Used);
+        {new, _} -> enqueue({call, From, Request, deadline(Request, Now)}, report_soon(Used));
+        _ -> count(Verdict, Used)
+    end;
+take({'$forget', Key}, #server{ledger = Ledger} = Server) ->
+    Server#server{ledger = supervisorring_ledger:forget(Key, Ledger)};
+take({'$gen_cast', '$passivate'}, Server) -> Server#server{closing = passivate};
+take({'$gen_cast', Request}, Server) -> enqueue({cast, Request}, Server#server{used_at = now_us()});
+take({system, _, _} = System, Server) -> Server#server{closing = System};
+take({?MODULE, Reminder}, Server) -> reminded(Reminder, Server);
+take({?HANDLER, _Dead, _Event}, Server) -> Server;
+take({'EXIT', _, Reason} = Exit, #server{handler = Handler} = Server) ->
+    case ?HANDLER:traps_exits(Handler) of
+        true -> enqueue({info, Exit}, Server);
+        false when Reason =:= normal -> Server;
+        false -> abort(Reason, Server)
+    end;
+take(Message, Server) -> enqueue({info, Message}, Server).
+
+%% The queue
+
+deadline({'$request', _, Expires, _, _, _}, Now)
+  when Expires - ?CLOCK_SKEW_MS > Now - ?TRUSTED_LATENESS_MS -> Expires - ?CLOCK_SKEW_MS;
+deadline(_Request, _Now) -> none.
+
+enqueue(Item, #server{queue = Queue} = Server) -> Server#server{queue = queue:in(Item, Queue)}.
+
+dispatch(#server{phase = idle, queue = Queue} = Server) ->
+    case queue:out(Queue) of
+        {{value, Item}, Rest} -> dispatch(start(Item, Server#server{queue = Rest}));
+        {empty, _} -> Server
+    end;
+dispatch(Server) ->
     Server.
 
-save(#server{module = Module, state = State, saved = Before, must_save = MustSave} = Server) ->
-    case dump(Module, State) of
-        Before when not MustSave ->
-            {ok, Server};
-        Dumped ->
-            {Horizon, Entries} = supervisorring_requests:prune(wall_ms(), Server#server.requests),
-            Record = {'$server', ?FORMAT, version(Module), Dumped, Horizon, Entries},
-            case supervisorring:checkpoint(Record) of
-                ok -> {ok, Server#server{saved = Dumped, requests = {Horizon, Entries}}};
-                {error, _} = Error -> Error
-            end
+-dialyzer({no_improper_lists, start/2}).
+start({call, {Caller, _} = From, Request, Deadline}, #server{alias = Alias} = Server) ->
+    NeededMs = 2 * (Server#server.handler_us + Server#server.write_us) div 1000,
+    case Deadline =/= none andalso wall_ms() + NeededMs >= Deadline of
+        true -> count(refusal, answer(From, late, Server));
+        false -> run(request, From, {call, {Caller, [[alias | Alias] | From]}, Request}, Server)
+    end;
+start({cast, _} = Job, Server) -> run(request, none, Job, Server);
+start({info, _} = Job, Server) -> run(other, none, Job, Server);
+start({own, Pid, Message}, #server{handler = Pid} = Server) -> start({info, Message}, Server);
+start({own, _Dead, _Message}, Server) -> Server.
+
+run(Kind, From, Job, #server{handler = Handler} = Server) ->
+    ?HANDLER:run(Handler, Job),
+    Server#server{phase = {Kind, From, now_us()}}.
+
+%% The handler
+
+event({step, {_, KeptUntil}, Replies, deleted}, #server{phase = {_, From, _}} = Server) ->
+    #server{handler = Handler, ledger = Ledger, held = Held} = Server,
+    unlink(Handler),
+    ?HANDLER:stop(Handler, {shutdown, deleted}),
+    Noted = supervisorring_ledger:step(From, {unchanged, KeptUntil}, Ledger),
+    restart(deleting, initial,
+            Server#server{ledger = Noted, held = [{From, Reply} || Reply <- Replies] ++ Held});
+event({step, Step, Replies, Next}, #server{phase = {_, From, _}, held = Held} = Server) ->
+    Ledger = supervisorring_ledger:step(From, Step, Server#server.ledger),
+    next(Next, release([{From, Reply} || Reply <- Replies] ++ Held, Ledger, Server));
+event({activated, How, Snapshot, Next}, #server{phase = Phase, held = Held} = Server) ->
+    Change = case Phase of
+                 deleting -> remind(deletion, ?REPORT_MS), deleted;
+                 activating -> How
+             end,
+    Ledger = supervisorring_ledger:activated(Change, Snapshot, Server#server.ledger),
+    next(Next, release(Held, Ledger, Server#server{phase = {other, none, now_us()}}));
+event({message, Message}, Server) -> enqueue({own, Server#server.handler, Message}, Server);
+event(timed_out, #server{phase = idle} = Server) -> enqueue({info, timeout}, Server);
+event(timed_out, Server) -> Server.
+
+next(continue, Server) ->
+    Server;
+next(idle, #server{phase = {request, _, Began}, handler_us = Mean} = Server) ->
+    Now = now_us(),
+    Server#server{phase = idle, idle_crashes = 0, used_at = Now,
+                  handler_us = average(Mean, Now - Began)};
+next(idle, Server) ->
+    Server#server{phase = idle};
+next({stop, Reason}, Server) ->
+    stop_when_saved(Reason, fail_current(Reason, Server)).
+
+deferred(From, Reply, #server{phase = idle} = Server) -> answer(From, {ok, Reply}, Server);
+deferred(From, Reply, Server) -> Server#server{held = [{From, Reply} | Server#server.held]}.
+
+release(Replies, Ledger, Server) ->
+    Answer = fun({From, Reply}, Acc) -> supervisorring_ledger:answer(From, {ok, Reply}, Acc) end,
+    Server#server{held = [], ledger = lists:foldr(Answer, Ledger, Replies)}.
+
+answer(From, Result, #server{ledger = Ledger} = Server) ->
+    Server#server{ledger = supervisorring_ledger:answer(From, Result, Ledger)}.
+
+%% A reply that is held may show a state that is lost now.
+fail_current(Reason, #server{phase = Phase, held = Held, ledger = Ledger} = Server) ->
+    Callers = lists:usort([From || {_, From, _} <- [Phase]] ++ [From || {From, _} <- Held]),
+    lists:foldl(fun(From, Acc) -> answer(From, {failed, Reason}, Acc) end, Server#server{held = []},
+                [From || From <- Callers, supervisorring_ledger:is_open(From, Ledger)]).
+
+crashed(Reason, #server{phase = Phase, child = {Sup, Id}, idle_crashes = Before} = Server) ->
+    logger:error("supervisorring: server ~tP of ~tp has crashed: ~tP", [Id, 10, Sup, Reason, 40]),
+    Crashes = case Phase of {request, _, _} -> 0; _ -> Before + 1 end,
+    Failed = count(crash, fail_current(Reason, Server#server{idle_crashes = Crashes})),
+    if
+        Phase =:= deleting -> exit(Reason);
+        Phase =:= activating; Crashes > ?MAX_IDLE_CRASHES -> stop_when_saved(Reason, Failed);
+        true -> restart(activating, supervisorring_ledger:snapshot(Failed#server.ledger), Failed)
     end.
 
-send({From, plain, Reply}, _Server) ->
-    gen_server:reply(From, Reply);
-send({From, {id, Key}, Result}, #server{requests = Requests}) ->
-    Holder = case supervisorring_requests:has(Key, Requests) of true -> self(); false -> none end,
-    gen_server:reply(From, {'$served', Holder, Result}).
+restart(Phase, Start, #server{module = Module, child = Child} = Server) ->
+    Server#server{phase = Phase, handler = ?HANDLER:start_link(Module, Child, Start)}.
 
-await_idleness(infinity) -> ok;
-await_idleness(Ms) ->
-    _ = erlang:send_after(min(Ms, ?LONGEST_TIMER_MS), self(), {?MODULE, idle}),
+%% Writes
+
+%% The entry of a request that deletes the server must not be saved before its effect.
+write(#server{phase = deleting} = Server) ->
+    Server;
+write(#server{ledger = Before} = Server) ->
+    case supervisorring_ledger:take_write(fun wall_ms/0, Before) of
+        none -> Server;
+        {Record, Edits, Ledger} ->
+            {Write, Generation} = supervisorring_checkpoint:begin_commit(Record, Edits),
+            Server#server{ledger = Ledger, write = Write,
+                          written = {now_us(), byte_size(Record), Generation}}
+    end.
+
+written(Answer, #server{written = {Began, Bytes, Generation}, ledger = Before} = Server) ->
+    Result = supervisorring_checkpoint:commit_result(Answer, Generation),
+    case supervisorring_ledger:written(Result, wall_ms(), Before) of
+        {ok, Ledger} ->
+            Took = now_us() - Began,
+            Measured = #{duration_us => Took, bytes => Bytes,
+                         open_calls => supervisorring_ledger:open_calls(Ledger)},
+            supervisorring_telemetry:server(save, Measured, Server#server.child),
+            Server#server{ledger = Ledger, write = none,
+                          write_us = average(Server#server.write_us, Took)};
+        NotSaved when Server#server.phase =:= idle -> stop({shutdown, NotSaved}, Server);
+        NotSaved -> abort({shutdown, NotSaved}, Server)
+    end.
+
+average(Mean, Sample) -> Mean + (Sample - Mean) div 4.
+
+%% What the supervisor is told
+
+idle_for(#server{phase = Phase, ledger = Ledger, used_at = UsedAt}) ->
+    Idle = now_us() - UsedAt,
+    case Idle >= 0 andalso Phase =:= idle andalso supervisorring_ledger:is_settled(Ledger) andalso
+        supervisorring_ledger:open_calls(supervisorring_ledger:sweep(wall_ms(), Ledger)) of
+        0 -> Idle;
+        _ -> busy
+    end.
+
+last_use(#server{used_at = UsedAt} = Server) ->
+    case idle_for(Server) of busy -> busy; _ -> UsedAt end.
+
+reminded(idle, #server{passivate_after = After} = Server) ->
+    case {idle_for(Server), deletion(Server)} of
+        {busy, _} -> remind(idle, After);
+        {Idle, _} when Idle < 1000 * After -> remind(idle, After - Idle div 1000);
+        {_, none} -> tell(passivate, self(), Server), remind(idle, After);
+        _ -> remind(idle, After)
+    end,
+    Server;
+reminded(deletion, Server) ->
+    Deletion = deletion(Server),
+    Deletion =:= due andalso idle_for(Server) =/= busy andalso tell(passivate, self(), Server),
+    Deletion =:= none orelse remind(deletion, ?REPORT_MS),
+    Server;
+reminded(load, #server{load = Load} = Server) ->
+    Ledger = supervisorring_ledger:sweep(wall_ms(), Server#server.ledger),
+    Open = supervisorring_ledger:open_calls(Ledger),
+    tell(server_load, Load#{open_calls => Open}, Server),
+    Reported = Server#server{load = none, ledger = Ledger},
+    case Open of 0 -> Reported; _ -> report_soon(Reported) end.
+
+deletion(#server{ledger = Ledger}) -> supervisorring_ledger:deletion(wall_ms(), Ledger).
+
+count(What, #server{child = Child} = Server) ->
+    supervisorring_telemetry:server(What, #{count => 1}, Child),
+    #server{load = Load} = report_soon(Server),
+    Server#server{load = Load#{What => maps:get(What, Load, 0) + 1}}.
+
+report_soon(#server{load = none} = Server) -> remind(load, ?REPORT_MS), Server#server{load = #{}};
+report_soon(Server) -> Server.
+
+tell(Tag, Value, #server{child = {Sup, Id}}) ->
+    {Sup, node()} ! {Tag, Id, Value},
     ok.
 
-now_ms() -> erlang:monotonic_time(millisecond).
+remind(_What, infinity) -> ok;
+remind(What, Ms) ->
+    _ = erlang:send_after(min(Ms, ?LONGEST_TIMER_MS), self(), {?MODULE, What}),
+    ok.
+
+%% Ending, and system messages
+
+stop_when_saved(Reason, Server) ->
+    Server#server{phase = idle, queue = queue:new(), closing = {stop, Reason}}.
+
+-spec close(passivate | {system, from(), term()} | {stop, term()}, server()) -> no_return().
+close({system, From, Request}, #server{parent = Parent, debug = Debug} = Server) ->
+    sys:handle_system_msg(Request, From, Parent, ?MODULE, Debug, Server);
+close(passivate, Server) ->
+    Why = case deletion(Server) of due -> erased; _ -> passivated end,
+    stop({shutdown, Why}, Server);
+close({stop, Reason}, Server) ->
+    stop(Reason, Server).
+
+-spec stop(Reason :: term(), server()) -> no_return().
+stop(Reason, #server{handler = Handler, child = Child, load = Load} = Server) ->
+    ?HANDLER:stop(Handler, Reason),
+    Load =:= none orelse tell(server_load, Load, Server),
+    Reason =:= {shutdown, passivated} andalso
+        supervisorring_telemetry:server(passivation, #{count => 1}, Child),
+    exit(Reason).
+
+%% Ends without terminate/2. The handler's names are free before a successor can start.
+-spec abort(Reason :: term(), server()) -> no_return().
+abort(Reason, #server{handler = Handler}) ->
+    Monitor = monitor(process, Handler),
+    [exit(Handler, Signal) || Signal <- [Reason, kill]],
+    receive {'DOWN', Monitor, _, _, _} -> exit(Reason) end.
+
+%% @private
+-spec system_continue(pid(), [sys:dbg_opt()], server()) -> no_return().
+system_continue(_Parent, Debug, Server) -> loop(Server#server{debug = Debug}).
+
+%% @private
+-spec system_terminate(Reason :: term(), pid(), [sys:dbg_opt()], server()) -> no_return().
+system_terminate(Reason, _Parent, _Debug, #server{handler = Handler} = Server) ->
+    Reason =/= shutdown orelse ?HANDLER:traps_exits(Handler) orelse abort(Reason, Server),
+    stop(Reason, Server).
+
+%% @private
+-spec system_get_state(server()) -> {ok, State :: term()}.
+system_get_state(#server{handler = Handler}) -> {ok, ?HANDLER:get_state(Handler)}.
+
+%% @private
+-spec system_replace_state(fun((term()) -> term()), server()) -> {ok, State :: term(), server()}.
+system_replace_state(Fun, #server{handler = Handler} = Server) ->
+    State = Fun(?HANDLER:get_state(Handler)),
+    ?HANDLER:set_state(Handler, State),
+    {ok, State, Server}.
+
+%% @private
+-spec system_code_change(server(), module(), term(), term()) -> {ok, server()}.
+system_code_change(Server, _Module, _OldVersion, _Extra) -> {ok, Server}.
+
+now_us() -> erlang:monotonic_time(microsecond).
 
 wall_ms() -> os:system_time(millisecond).

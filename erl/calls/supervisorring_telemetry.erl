@@ -7,10 +7,13 @@
 %%       #{count => 1}, #{supervisor, id, cause}
 %%   [supervisorring, child, failed]  a child of this member waits for its next attempt to start:
 %%       #{count => 1}, #{supervisor, id, reason, next_attempt_ms}
+%%   [supervisorring, server, Event]  of a module on demand on this BEAM, with #{supervisor, id}.
+%%       guides/monitoring.md lists the events
 %%   [supervisorring, status]  what status/0 finds
 -module(supervisorring_telemetry).
 
 -export([status/0, span/1, handoff/2, handoff_killed/2, state_dropped/3, child_failed/4]).
+-export([server/3]).
 
 %% Tells how many children and members there are. For telemetry_poller:
 %% `{supervisorring_telemetry, status, []}'. That drops a measurement that fails, so this one only
@@ -72,6 +75,11 @@ state_dropped(Sup, Id, Cause) ->
 child_failed(Sup, Id, Reason, DelayMs) ->
     execute([supervisorring, child, failed], #{count => 1},
             #{supervisor => Sup, id => Id, reason => Reason, next_attempt_ms => DelayMs}).
+
+-spec server(activation | passivation | save | retry | refusal | crash, Measurements :: map(),
+             {supervisorring:sup(), supervisorring:id()}) -> ok.
+server(Event, Measurements, {Sup, Id}) ->
+    execute([supervisorring, server, Event], Measurements, #{supervisor => Sup, id => Id}).
 
 failed(Class, Why, Stack, Metadata) ->
     Metadata#{kind => Class, reason => Why, stacktrace => Stack}.

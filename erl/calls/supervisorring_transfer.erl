@@ -233,6 +233,7 @@ is_otp(Pid) ->
         undefined -> false
     end.
 
+has_behaviour({supervisorring_server, init, 1}) -> true;
 has_behaviour({Module, init, 1}) ->
     erlang:module_loaded(Module) andalso
         lists:any(fun is_behaviour/1,

@@ -10,6 +10,7 @@
 
 -include("../supervisorring.hrl").
 
+-export([send_request/2]).
 -export([input/1, report/1, handoff_done/3, request/2, request_message/2, request_supervisor/1]).
 -export([started/3, child_started/4, child_exited/2, relay_started/0, end_native/1]).
 -export([none/1, open/2, attached/1, take/2, input/2, report/2, ordered/2]).
@@ -55,8 +56,7 @@ handoff_done({Sup, _Id}, Command, Result) ->
 %% Asks the program, and raises what it answers.
 -spec request(Function :: atom(), Args :: [term()]) -> term().
 request(Function, Args) ->
-    ReqId = erlang:monitor(process, supervisorring_member_sup, [{alias, reply_demonitor}]),
-    request_message(ReqId, {request, ReqId, Function, Args}),
+    ReqId = send_request(Function, Args),
     receive
         {ReqId, {ok, Value}} -> Value;
         {ReqId, {again, Value}} -> supervisorring_change:again(Function, Args, Value);
@@ -65,6 +65,13 @@ request(Function, Args) ->
         {ReqId, {throw, Thrown}} -> throw(Thrown);
         {'DOWN', ReqId, process, _, Reason} -> exit({Reason, {supervisorring, Function, Args}})
     end.
+
+%% The same without waiting. The answer is {ReqId, Result}, or the 'DOWN' of that monitor.
+-spec send_request(Function :: atom(), Args :: [term()]) -> ReqId :: reference().
+send_request(Function, Args) ->
+    ReqId = erlang:monitor(process, supervisorring_member_sup, [{alias, reply_demonitor}]),
+    request_message(ReqId, {request, ReqId, Function, Args}),
+    ReqId.
 
 %% A message that somebody waits for the answer of: it is in the estate until that comes.
 -spec request_message(supervisorring_estate:tag(), tuple()) -> ok.

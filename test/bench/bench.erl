@@ -46,7 +46,7 @@ main() ->
         ++ bench_member:rows() ++ bench_added:rows() ++ bench_gossip:rows()
         ++ bench_join:rows() ++ bench_shared:rows() ++ bench_store:rows()
         ++ bench_bad_child:rows() ++ bench_workers:rows() ++ bench_servers:rows()
-        ++ bench_quorum:rows(),
+        ++ bench_quorum:rows() ++ bench_handlers:rows(),
     Wanted = string:lexemes(os:getenv("BENCH_ROWS", ""), " "),
     try
         [Row(Dir) || {Name, Row} <- Rows, Wanted =:= [] orelse lists:member(Name, Wanted)]

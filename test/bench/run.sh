@@ -13,7 +13,7 @@ shift
 rows="$*"
 beam_rows="find calls tls startup takeover neighbour start crash adopt memory added gossip join"
 beam_rows="$beam_rows shared checkpoints postgres capacity crashloop blocked typed stream large"
-beam_rows="$beam_rows servers passive saves synced megabyte moves bystander fill"
+beam_rows="$beam_rows servers handlers passive saves synced megabyte moves bystander fill"
 wanted() { [ -z "$rows" ] || case " $rows " in *" $1 "*) ;; *) return 1 ;; esac; }
 cd "$(dirname "$0")"
 dir=$(mktemp -d)

@@ -15,7 +15,8 @@ suite() -> [{timetrap, {seconds, 90}}].
 all() ->
     [{group, beam}, {group, c_node}, {group, beside_a_beam}, {group, postgres},
      queued_requests_share_one_write, a_module_and_a_class_take_over_from_each_other,
-     stored_records_load_or_are_left_alone, wrong_options_are_named].
+     stored_records_load_or_are_left_alone, a_newer_state_runs_where_it_loads,
+     wrong_options_are_named].
 
 groups() ->
     Cases = [the_first_request_activates, a_passivated_child_is_only_its_state,
@@ -23,7 +24,7 @@ groups() ->
              a_new_instance_waits_for_its_first_request,
              a_key_counts_once, requests_that_cancel_each_other_are_saved,
              a_request_that_crashes_is_not_repeated, a_client_calls],
-    WithFullTable = Cases ++ [expired_requests_and_a_full_table_are_refused],
+    WithFullTable = Cases ++ [expired_requests_are_refused_and_many_are_remembered],
     [{beam, WithFullTable}, {c_node, WithFullTable ++ [a_c_node_calls]}, {beside_a_beam, Cases},
      {postgres, [a_passivated_child_is_only_its_state, a_key_counts_once]}].
 
@@ -192,7 +193,7 @@ a_c_node_calls(Config) ->
     end).
 
 %% Plain calls of the protocol's requests fill the table, since nobody lets the child forget them.
-expired_requests_and_a_full_table_are_refused(Config) ->
+expired_requests_are_refused_and_many_are_remembered(Config) ->
     on(Config, fun() ->
         0 = call(lasting, full, get),
         Pid = supervisorring:whereis(lasting, full),
@@ -208,7 +209,7 @@ expired_requests_and_a_full_table_are_refused(Config) ->
         Keys = lists:seq(1, 4096),
         ?assertEqual([{ok, Key} || Key <- Keys],
                      lists:map(Result, [Send(Key, Now + 600000) || Key <- Keys])),
-        ?assertExit({too_many_requests, _}, call(lasting, full, {add, 1})),
+        ?assertEqual(4097, call(lasting, full, {add, 1})),
         ?assertEqual({ok, 1}, Result(Send(1, Now + 600000)))
     end).
 
@@ -216,7 +217,8 @@ queued_requests_share_one_write(_Config) ->
     [Beam] = dropin_kit:members(["a"]),
     supervise(Beam, [{name, lasting}, {on_demand, tally_server}]),
     in(Beam, fun() ->
-        Checkpoint = {supervisorring, checkpoint, 1},
+        Checkpoint = {supervisorring_checkpoint, begin_commit, 2},
+        {module, _} = code:ensure_loaded(supervisorring_checkpoint),
         erlang:trace_pattern(Checkpoint, true, [call_count]),
         0 = call(lasting, 1, get),
         ?assertEqual({call_count, 0}, erlang:trace_info(Checkpoint, call_count)),
@@ -224,9 +226,17 @@ queued_requests_share_one_write(_Config) ->
         erlang:suspend_process(Pid),
         Callers = server_kit:spawn_callers(50, fun(_) -> call(lasting, 1, {add, 1}) end),
         eventually(fun() -> element(2, process_info(Pid, message_queue_len)) end, 50, 9000),
+        %% The first write does not wait for the others, and lasts until they have all run.
+        Port = whereis(supervisorring_port),
+        erlang:suspend_process(Port),
+        Handler = {tally_server, handle_call, 3},
+        erlang:trace_pattern(Handler, true, [call_count]),
+        gen_server:send_request(Pid, get),
         erlang:resume_process(Pid),
+        eventually(fun() -> erlang:trace_info(Handler, call_count) end, {call_count, 51}, 9000),
+        erlang:resume_process(Port),
         ?assertEqual(lists:seq(1, 50), lists:sort(server_kit:await(Callers))),
-        ?assertEqual({call_count, 1}, erlang:trace_info(Checkpoint, call_count))
+        ?assertEqual({call_count, 2}, erlang:trace_info(Checkpoint, call_count))
     end).
 
 a_module_and_a_class_take_over_from_each_other(Config) ->
@@ -234,7 +244,13 @@ a_module_and_a_class_take_over_from_each_other(Config) ->
     supervise(Beam, [{name, lasting}, {on_demand, tally_server}]),
     Ids = lists:seq(1, 32),
     Keyed = fun() ->
-        [supervisorring:call(lasting, Id, {add, 1}, [{idempotency_key, first}]) || Id <- Ids]
+        Call = fun(Id, Request, Key) ->
+            supervisorring:call(lasting, Id, Request, [{idempotency_key, Key}])
+        end,
+        Counts = [Call(Id, {add, 1}, first) || Id <- Ids],
+        %% These move the replies of half of the servers to side rows.
+        [1 = Call(Id, get, Key) || Id <- Ids, Id rem 2 =:= 0, Key <- lists:seq(1, 10)],
+        Counts
     end,
     First = [{Id, 1} || Id <- Ids],
     ?assertEqual([1 || _ <- Ids], in(Beam, Keyed)),
@@ -289,6 +305,24 @@ stored_records_load_or_are_left_alone(Config) ->
     [in(hd(dropin_kit:members([atom_to_list(Sup)], #{workers => Workers})), fun() -> Check(Sup) end)
      || {Sup, Workers} <- [{tally_server, []},
                            {native_tally, [proplists:get_value(workers, Config)]}]].
+
+a_newer_state_runs_where_it_loads(_Config) ->
+    [A, B, C] = Members = dropin_kit:members(["a", "b", "c"]),
+    Options = [{name, idle}, {on_demand, plain_server}, {passivate_after, 20}],
+    [supervise(Member, Options) || Member <- Members],
+    server_kit:await_owners(A, idle, ["a", "b", "c"]),
+    RollBack = fun(Member) -> in(Member, fun() -> persistent_term:put(plain_server, 1) end) end,
+    Add = fun() ->
+        Replies = in_parallel(48, fun(N) -> {N rem 12, call(idle, N rem 12, {add, 1})} end),
+        await_passivation(),
+        Replies
+    end,
+    Before = in(A, Add),
+    lists:foreach(RollBack, [A, B]),
+    ?assertEqual([], in(A, fun() -> miscounted(idle, Before ++ Add() ++ Add()) end)),
+    in(A, fun await_passivation/0),
+    RollBack(C),
+    in(A, fun() -> ?assertExit({{bad_state, {version, 2}}, _}, call(idle, 1, get)) end).
 
 with_supervisor(Sup, Option, Fun) ->
     {ok, Pid} = 'Elixir.Supervisorring':start_link([{name, Sup}, Option]),

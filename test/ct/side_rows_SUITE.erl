@@ -73,6 +73,16 @@ postgres_waits_for_older_members(Config) ->
     ?assertMatch({9, _}, ringnode(Config, ["restore", store_SUITE:fixture("backup-2")])),
     ?assertEqual({ok, []}, ask(Config, restore_bytes, [])),
     ?assertEqual(ok, commit(Config, {[], []})),
+    server_kit:supervise(proplists:get_value(member, Config),
+                         [{name, tallies}, {on_demand, tally_server}]),
+    on(Config, fun() ->
+        Add = fun(Key) -> supervisorring:call(tallies, 1, {add, 1}, [{idempotency_key, Key}]) end,
+        Keys = lists:seq(1, 30),
+        Keys = lists:map(Add, Keys),
+        server_SUITE:kill(tallies, 1),
+        ?assertEqual(Keys, lists:map(Add, Keys)),
+        ok = supervisorring:remove_child(tallies, 1)
+    end),
     ?assertEqual("1", Psql("select version from supervisorring_store")),
     "" = Psql("update members set expires = now() where id = 7"),
     ?assertEqual(ok, commit(Config, {[], ?ROWS})),

@@ -95,7 +95,7 @@ class CallById : public Process {
     context.call(pid, request, {left(context)},
                  [this, leave, is_repeat](ProcessContext& own, const CallResult& served) {
                    leave(own);
-                   if (!served.ok) return again(own);
+                   if (!served.ok || served.value[1].is_atom("late")) return again(own);
                    const Term &holder = served.value[1], &result = served.value[2];
                    if (holder.is_pid() && !is_repeat)
                      own.send_noconnect(holder, tuple(atom("$forget"), request_id_));

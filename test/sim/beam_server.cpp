@@ -3,7 +3,7 @@
 
 #include "beam_child.h"
 #include "term/answer.h"
-#include "worker/request_table.h"
+#include "worker/server_ledger.h"
 
 namespace supervisorring::sim {
 namespace {
@@ -13,12 +13,6 @@ class BeamServer : public BeamChild {
   using BeamChild::BeamChild;
 
  private:
-  static constexpr Duration kFirstRequest = std::chrono::seconds(1);
-
-  struct Reply {
-    Term from, key, result;  // the key is [] for a plain call
-  };
-
   static WallMs wall(ProcessContext& context) {
     return WallMs{context.time().wall / std::chrono::milliseconds(1)};
   }
@@ -29,71 +23,51 @@ class BeamServer : public BeamChild {
       if (result[1].is_tuple(2)) {
         const Term record = decode_whole(result[1][0].bytes()).value();
         state_.load(record[3]);
-        requests_ = RequestTable(record[4], record[5]);
+        ledger_.load(server::with_side_rows(record, result[1][1]));
       }
-      used_at_ = own.time().now + kFirstRequest;
+      ledger_.activated(ServerLedger::Activation::unchanged, snapshot());
+      used_at_ = own.time().now + server::kFirstRequest;
       await_idleness(own);
       finish_init(own);
     });
   }
 
-  // Handles all messages that wait, and then saves once.
+  // Handlers take no time here, so all messages that wait share the next write.
   void handle(ProcessContext& context, const Term& first) override {
     for (std::optional<Term> next = first; next; next = stop_reason_ ? std::nullopt : receive()) {
       const Term& message = *next;
       if (message.is_tagged("$gen_call", 3)) serve(context, message[1], message[2]);
-      else if (message.is_tagged("$forget", 2)) requests_.forget(message[1]);
+      else if (message.is_tagged("$forget", 2)) ledger_.forget(message[1]);
       else if (message.is_atom("idle")) await_idleness(context);
       else if (message == tuple(atom("$gen_cast"), atom("$passivate")))
         stop_reason_ = tuple(atom("shutdown"), atom("passivated"));
     }
-    if (std::exchange(must_save_, false)) save(context);
-    else finish_batch(context);
+    advance(context);
   }
 
-  // `request` is {'$request', Key, Expires, Keep, Save, Request}, or a plain one.
-  void serve(ProcessContext& context, const Term& from, const Term& request) {
+  Term snapshot() const { return tuple(integer(1), binary(external_form(state_.save()))); }
+
+  void serve(ProcessContext& context, const Term& from, const Term& call) {
+    if (call.is_atom("$last_use")) return context.reply(from, atom("busy"));
     used_at_ = context.time().now;
-    if (!request.is_tagged("$request", 6)) {
-      must_save_ = must_save_ || CounterState::is_increment(request);
-      return replies_.push_back({from, Term(), state_.handle(request)});
-    }
-    const Term& key = request[1];
-    if (const auto earlier = requests_.check(key, WallMs{request[2].to_int64()}, wall(context)))
-      return replies_.push_back({from, key, *earlier});
-    const Term result = ok_answer(state_.handle(request[5]));
-    replies_.push_back({from, key, result});
-    if (!request[4].is_atom("true") && !CounterState::is_increment(request[5])) return;
-    requests_.begin(key, WallMs{request[3].to_int64()});
-    requests_.answer(key, result);
-    must_save_ = true;
+    if (ledger_.admit(from, call, wall(context)) != Admission::fresh) return;
+    const Term& request = server::has_id(call) ? call[5] : call;
+    const Term reply = state_.handle(request);
+    ledger_.step(from, CounterState::is_increment(request) ? snapshot() : Term(), {});
+    ledger_.answer(from, ok_answer(reply));
   }
 
-  void save(ProcessContext& context) {
-    requests_.prune(wall(context));
-    const Term record = server_record(state_.save(), requests_);
-    ask_store(context, "save_bytes", {Term(), binary(external_form(record))},
-              [this](ProcessContext& own, const Term& result) {
-                if (!result.is_atom("ok")) {
-                  // Callers repeat their requests, unless the store has refused this very state.
-                  const Term reason = tuple(atom("not_saved"), result[1]);
-                  std::erase_if(replies_, [&](const Reply& each) {
-                    return each.key.is_nil() || !result[1].is_binary();
-                  });
-                  for (Reply& reply : replies_) reply.result = tuple(atom("failed"), reason);
-                  stop_reason_ = tuple(atom("shutdown"), reason);
-                }
-                finish_batch(own);
-              });
-  }
-
-  void finish_batch(ProcessContext& context) {
-    for (const Reply& reply : std::exchange(replies_, {})) {
-      const Term holder = requests_.has(reply.key) ? context.self() : atom("none");
-      if (reply.key.is_nil()) context.reply(reply.from, reply.result);
-      else context.reply(reply.from, tuple(atom("$served"), holder, reply.result));
-    }
-    if (stop_reason_) stop(context, *stop_reason_);
+  void advance(ProcessContext& context) {
+    for (const ServerLedger::Reply& reply : ledger_.take_replies())
+      context.reply(reply.from,
+                    reply.key ? ledger_.served(reply, context.self()) : reply.result[1]);
+    const auto written = [this](ProcessContext& own, const Term& result) {
+      if (const auto reason = ledger_.written(result, wall(own))) stop_reason_ = reason;
+      advance(own);
+    };
+    if (const auto write = ledger_.take_write(wall(context)))
+      ask_store(context, "commit_bytes", {Term(), write->record, write->edits}, written);
+    else if (stop_reason_) stop(context, *stop_reason_);
   }
 
   void await_idleness(ProcessContext& context) {
@@ -106,11 +80,9 @@ class BeamServer : public BeamChild {
     context.send_after(is_idle ? period : std::min(left, period), context.self(), atom("idle"));
   }
 
-  RequestTable requests_;
-  std::vector<Reply> replies_;
+  ServerLedger ledger_;
   std::optional<Term> stop_reason_;
   Instant used_at_;
-  bool must_save_ = false;
 };
 
 }  // namespace

@@ -15,6 +15,15 @@
 
 namespace supervisorring {
 
+// A further base for the class of a server on demand. activate() runs in each new object, when it
+// has its saved state and before its first message. A change that it makes is saved before any
+// reply.
+class __attribute__((visibility("default"))) Activated {
+ public:
+  virtual ~Activated() = default;
+  virtual void activate() = 0;
+};
+
 class ActorBase : public GenServer {
  public:
   // The actor whose handler runs on this thread. Throws std::logic_error anywhere else.

@@ -1,0 +1,58 @@
+// The requests to servers on demand, and the limits that callers and servers share.
+// docs/internals/servers.md has the formats.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+#include "supervisorring/term.h"
+#include "supervisorring/time.h"
+
+namespace supervisorring {
+
+// Milliseconds since 1970.
+enum class WallMs : std::int64_t {};
+constexpr WallMs operator+(WallMs time, Duration more) {
+  return WallMs{static_cast<std::int64_t>(time) + more / std::chrono::milliseconds(1)};
+}
+inline Term to_term(WallMs time) { return integer(static_cast<std::int64_t>(time)); }
+
+namespace server {
+
+// A request expires this long after its caller's deadline, since a server's clock may be ahead.
+inline constexpr Duration kClockSkew = std::chrono::seconds(30);
+inline constexpr std::chrono::milliseconds kLongestTimeout = std::chrono::hours(24);
+// If a request arrives later than this after its deadline, the clocks differ, and it is run.
+inline constexpr Duration kTrustedLateness = std::chrono::seconds(1);
+// The request that has activated a server may take longer to arrive than `passivate_after`.
+inline constexpr Duration kFirstRequest = std::chrono::seconds(1);
+// It is the number of calls that a handoff holds for a child.
+inline constexpr std::size_t kMaxOpenCalls = 10'000;
+// A server that keeps crashing without a request has not really activated.
+inline constexpr int kMaxIdleCrashes = 3;
+// A report crosses the port, so a server sends one only so often, and only if it has news.
+inline constexpr Duration kReportInterval = std::chrono::seconds(1);
+// The store takes 1 MiB, which includes the other fields of the record.
+inline constexpr std::size_t kMaxStateBytes = (1U << 20) - 64;
+
+// {'$request', Key, Expires, KeepUntil, MustSave, Request}
+inline bool has_id(const Term& request) {
+  return request.is_tagged("$request", 6) && request[2].is_int64() && request[3].is_int64();
+}
+// {'$inner', OuterKey, {Supervisor, Id}, CallerIsBlocked, Number}
+inline bool is_inner(const Term& key) { return key.is_tagged("$inner", 5); }
+
+// On its way to a C++ instance, a record has its side rows as a seventh element.
+inline bool is_record(const Term& term) {
+  return (term.is_tagged("$server", 6) || term.is_tagged("$server", 7)) && term[1] == integer(1);
+}
+inline Term with_side_rows(const Term& record, const Term& rows) {
+  if (rows.is_nil() || !is_record(record)) return record;
+  return tuple(record[0], record[1], record[2], record[3], record[4], record[5], rows);
+}
+
+inline Term failed(const Term& reason) { return tuple(atom("failed"), reason); }
+
+}  // namespace server
+}  // namespace supervisorring

@@ -1,0 +1,225 @@
+%% What a server on demand owes its callers and the store: the open calls, the next write, and the
+%% replies that wait for a write. docs/internals/servers.md has the states and the invariants, and
+%% cnode/worker/server_ledger.h is the same for a C++ server.
+-module(supervisorring_ledger).
+
+-export([load/1, snapshot/1, admit/4, activated/3, step/3, answer/3, forget/2]).
+-export([take_write/2, written/3, sweep/2, is_open/2, open_calls/1, is_settled/1, deletion/2]).
+
+-type from() :: gen_server:from().
+-type time() :: supervisorring_requests:time().
+%% `late' answers a request that has not run, since its caller was about to give up.
+-type result() :: supervisorring_requests:result() | late.
+-type snapshot() :: {Version :: pos_integer(), Encoded :: binary()}.
+-type step() :: {snapshot() | unchanged, InnerCallsKeptUntil :: time()}.
+-type key() :: plain | {id, supervisorring_requests:key()}.
+-type reply() :: {from(), key(), result()}.
+
+-record(call, {key :: key(),
+               keep :: time(),
+               must_save = false :: boolean(),
+               retries = [] :: [from()],
+               %% The count of changes before its handler ran.
+               since = queued :: queued | non_neg_integer()}).
+
+-record(ledger, {requests :: supervisorring_requests:table(),
+                 snapshot = {1, <<>>} :: snapshot(),
+                 is_deleted = false :: boolean(),
+                 changes = 0 :: non_neg_integer(),
+                 unsaved = nothing :: nothing | activation | change,
+                 open = #{} :: #{from() => #call{}},
+                 by_key = #{} :: #{supervisorring_requests:key() => from()},
+                 swept_at = 0 :: time(),
+                 %% In both, the newest reply is the first.
+                 waiting = [] :: [reply()],
+                 writing = none :: none | {supervisorring_checkpoint:edits(), [reply()]}}).
+-opaque ledger() :: #ledger{}.
+-export_type([ledger/0, result/0, snapshot/0, step/0]).
+
+-define(FORMAT, 1).
+-define(MAX_OPEN_CALLS, 10000).
+-define(MAX_RECORD_BYTES, (1024 * 1024 - 32)).
+%% A call without an id has no known deadline.
+-define(PLAIN_CALL_MS, 60000).
+-define(SWEEP_MS, 1000).
+
+%% Returns the saved state and the ledger, from what the store has.
+-spec load([] | {binary(), [supervisorring_checkpoint:side_row()]}) ->
+          {supervisorring_handler:start(), ledger()} | unknown_format.
+load([]) ->
+    {initial, #ledger{requests = supervisorring_requests:load(0, #{}, [])}};
+load({Bytes, Rows}) ->
+    case binary_to_term(Bytes) of
+        {'$server', ?FORMAT, Version, Saved, Horizon, #{} = Inline} ->
+            Requests = supervisorring_requests:load(Horizon, Inline, Rows),
+            {{Version, Saved}, #ledger{requests = Requests}};
+        _ -> unknown_format
+    end.
+
+%% Returns the last good state.
+-spec snapshot(ledger()) -> supervisorring_handler:start().
+snapshot(#ledger{snapshot = {Version, Bytes}}) -> {Version, binary_to_term(Bytes)}.
+
+%% Calls
+
+%% Only a new call is to be run.
+-spec admit(from(), Request :: term(), time(), ledger()) -> {new | retry | refusal, ledger()}.
+admit(From, {'$request', Key, _, Keep, _, _}, _Now, #ledger{by_key = ByKey, open = Open} = Ledger)
+  when is_map_key(Key, ByKey) ->
+    First = map_get(Key, ByKey),
+    #call{retries = Retries, keep = Before} = Call = map_get(First, Open),
+    Joined = Call#call{retries = [From | Retries], keep = max(Keep, Before), must_save = true},
+    {retry, Ledger#ledger{open = Open#{First := Joined}}};
+admit(From, {'$request', Key, Expires, Keep, MustSave, _}, Now, Ledger) ->
+    case supervisorring_requests:check(Key, Expires, Now, Ledger#ledger.requests) of
+        new -> open(From, #call{key = {id, Key}, keep = Keep, must_save = MustSave}, Now, Ledger);
+        {Verdict, Result} -> {Verdict, release({From, {id, Key}, Result}, Ledger)}
+    end;
+admit(From, _Request, Now, Ledger) ->
+    open(From, #call{key = plain, keep = Now + ?PLAIN_CALL_MS}, Now, Ledger).
+
+open(From, #call{key = Key} = Call, _Now, #ledger{open = Open, by_key = ByKey} = Ledger)
+  when map_size(Open) < ?MAX_OPEN_CALLS ->
+    {new, Ledger#ledger{open = Open#{From => Call},
+                        by_key = case Key of {id, Id} -> ByKey#{Id => From}; plain -> ByKey end}};
+open(From, Call, Now, #ledger{swept_at = At} = Ledger) when abs(Now - At) > ?SWEEP_MS ->
+    open(From, Call, Now, sweep(Now, Ledger));
+open(From, #call{key = Key}, _Now, Ledger) ->
+    send({From, Key, {failed, overloaded}}, Ledger),
+    {refusal, Ledger}.
+
+close(From, #call{key = Key}, #ledger{open = Open, by_key = ByKey} = Ledger) ->
+    Ledger#ledger{open = maps:remove(From, Open),
+                  by_key = case Key of {id, Id} -> maps:remove(Id, ByKey); plain -> ByKey end}.
+
+%% Closes the deferred calls that nobody waits for any more.
+-spec sweep(time(), ledger()) -> ledger().
+sweep(Now, #ledger{open = Open} = Ledger) ->
+    IsOver = fun(_, #call{since = Since, keep = Keep}) -> Since =/= queued andalso Keep =< Now end,
+    maps:fold(fun close/3, Ledger#ledger{swept_at = Now}, maps:filter(IsOver, Open)).
+
+-spec forget(supervisorring_requests:key(), ledger()) -> ledger().
+forget(Key, #ledger{requests = Requests} = Ledger) ->
+    Ledger#ledger{requests = supervisorring_requests:forget(Key, Requests)}.
+
+%% What the callbacks have done
+
+%% A change by activate/2 is written with the first step, since a candidate cannot write yet.
+-spec activated(unchanged | changed | deleted, snapshot(), ledger()) -> ledger().
+activated(deleted, Snapshot, Ledger) ->
+    (change(Snapshot, Ledger))#ledger{is_deleted = true};
+activated(changed, Snapshot, #ledger{unsaved = nothing} = Ledger) ->
+    Ledger#ledger{snapshot = Snapshot, unsaved = activation};
+activated(_How, Snapshot, Ledger) ->
+    Ledger#ledger{snapshot = Snapshot}.
+
+%% A callback has returned. Until its call is answered, a successor knows only that it has run.
+-spec step(from() | none, step(), ledger()) -> ledger().
+step(From, {Snapshot, InnerKeep}, #ledger{open = Open, changes = Changes} = Ledger) ->
+    case Open of
+        #{From := #call{since = Since, keep = Keep} = Call} ->
+            Begun = Call#call{since = case Since of queued -> Changes; _ -> Since end,
+                              keep = max(Keep, InnerKeep)},
+            Noted = remember(Begun, {failed, reply_lost}, Ledger),
+            change(Snapshot, Noted#ledger{open = Open#{From := Begun}});
+        #{} -> change(Snapshot, Ledger)
+    end.
+
+change(unchanged, #ledger{unsaved = activation} = Ledger) ->
+    Ledger#ledger{unsaved = change, is_deleted = false};
+change(unchanged, Ledger) ->
+    Ledger;
+change(Snapshot, #ledger{changes = Changes} = Ledger) ->
+    Ledger#ledger{snapshot = Snapshot, changes = Changes + 1, unsaved = change,
+                  is_deleted = false}.
+
+remember(#call{key = plain}, _Result, Ledger) ->
+    Ledger;
+remember(#call{key = {id, Key}, keep = Keep}, Result, #ledger{requests = Requests} = Ledger) ->
+    Ledger#ledger{requests = supervisorring_requests:add(Key, Keep, Result, Requests)}.
+
+-spec answer(from(), result(), ledger()) -> ledger().
+answer(From, Result, #ledger{open = Open} = Ledger) ->
+    case Open of
+        #{From := #call{key = Key, retries = Retries} = Call} ->
+            lists:foldl(fun(Caller, Acc) -> release({Caller, Key, Result}, Acc) end,
+                        conclude(Call, Result, close(From, Call, Ledger)), [From | Retries]);
+        #{} -> release({From, plain, Result}, Ledger)
+    end.
+
+%% A request during which nothing has changed may run again, so it needs no entry.
+conclude(#call{key = Key, since = Since}, _Result, Ledger) when Key =:= plain; Since =:= queued ->
+    Ledger;
+conclude(#call{since = Since, must_save = MustSave} = Call, {Tag, _} = Result, Ledger)
+  when Since < Ledger#ledger.changes; MustSave, Tag =:= ok ->
+    remember(Call, Result, Ledger#ledger{unsaved = change});
+conclude(#call{key = {id, Key}}, _Result, Ledger) ->
+    forget(Key, Ledger).
+
+release(Reply, #ledger{unsaved = change, waiting = Waiting} = Ledger) ->
+    Ledger#ledger{waiting = [Reply | Waiting]};
+release(Reply, #ledger{writing = {Edits, Replies}} = Ledger) ->
+    Ledger#ledger{writing = {Edits, [Reply | Replies]}};
+release(Reply, Ledger) ->
+    send(Reply, Ledger),
+    Ledger.
+
+send({From, {id, _}, late}, _Ledger) ->
+    gen_server:reply(From, {'$served', late, {failed, timeout}});
+send({From, {id, Key}, Result}, #ledger{requests = Requests}) ->
+    Holder = case supervisorring_requests:has(Key, Requests) of true -> self(); false -> none end,
+    gen_server:reply(From, {'$served', Holder, Result});
+send({From, plain, {ok, Reply}}, _Ledger) ->
+    gen_server:reply(From, Reply);
+send({{Caller, Tag}, plain, {failed, Reason}}, _Ledger) ->
+    {To, Monitor} = case Tag of [alias | Alias] -> {Alias, Alias}; _ -> {Caller, Tag} end,
+    To ! {'DOWN', Monitor, process, self(), Reason},
+    ok.
+
+%% Writes
+
+%% The record is put together from its encoded elements, so the state is not encoded again.
+-spec take_write(Clock :: fun(() -> time()), ledger()) ->
+          none | {Record :: binary(), supervisorring_checkpoint:edits(), ledger()}.
+take_write(Clock, #ledger{unsaved = change, writing = none, requests = Before} = Ledger) ->
+    {Version, <<131, State/binary>>} = Ledger#ledger.snapshot,
+    <<131, 104, 3, Head/binary>> = term_to_binary({'$server', ?FORMAT, Version}),
+    {Tail, Edits, Requests} =
+        supervisorring_requests:take_write(Clock(), ?MAX_RECORD_BYTES - byte_size(State), Before),
+    {<<131, 104, 6, Head/binary, State/binary, Tail/binary>>, Edits,
+     Ledger#ledger{unsaved = nothing, requests = Requests, waiting = [],
+                   writing = {Edits, Ledger#ledger.waiting}}};
+take_write(_Clock, #ledger{}) ->
+    none.
+
+%% After an error the server has to end. Its callers repeat their requests at the next instance,
+%% unless the store has refused this very record.
+-spec written(ok | {error, term()}, time(), ledger()) -> {ok, ledger()} | {not_saved, term()}.
+written(ok, _Now, #ledger{writing = {_, Replies}} = Ledger) ->
+    [send(Reply, Ledger) || Reply <- lists:reverse(Replies)],
+    {ok, Ledger#ledger{writing = none}};
+written({error, no_side_rows}, Now, #ledger{writing = {Edits, Replies}} = Ledger) ->
+    Requests = supervisorring_requests:rows_refused(Edits, Now, Ledger#ledger.requests),
+    {ok, Ledger#ledger{writing = none, unsaved = change, requests = Requests,
+                       waiting = Ledger#ledger.waiting ++ Replies}};
+written({error, Why}, _Now, #ledger{writing = {_, Replies}} = Ledger) ->
+    [send({From, Key, {failed, {not_saved, Why}}}, Ledger)
+     || is_binary(Why), {From, {id, _} = Key, _} <- Replies],
+    {not_saved, Why}.
+
+-spec is_open(from() | none, ledger()) -> boolean().
+is_open(From, #ledger{open = Open}) -> is_map_key(From, Open).
+
+-spec open_calls(ledger()) -> non_neg_integer().
+open_calls(#ledger{open = Open}) -> map_size(Open).
+
+-spec is_settled(ledger()) -> boolean().
+is_settled(#ledger{unsaved = Unsaved, writing = Writing}) ->
+    Unsaved =/= change andalso Writing =:= none.
+
+%% The record of a server that has deleted itself stays for as long as it has replies.
+-spec deletion(time(), ledger()) -> none | pending | due.
+deletion(Now, #ledger{is_deleted = true, requests = Requests}) ->
+    case supervisorring_requests:is_empty(Now, Requests) of true -> due; false -> pending end;
+deletion(_Now, #ledger{}) ->
+    none.

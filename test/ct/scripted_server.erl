@@ -1,0 +1,44 @@
+%% A server on demand that carries out lists of steps, for server_conformance_SUITE. Its id is
+%% {Supervisor, Name}. scripted_server.exs and scripted_worker.cpp are the same in Elixir and C++.
+-module(scripted_server).
+-behaviour(supervisorring_server).
+
+-export([init/1, activate/2, dump/1, handle_call/3, handle_cast/2, handle_info/2,
+         handle_continue/2]).
+
+init(_Id) -> {ok, #{count => 0}}.
+
+activate({_, counts_activations} = Id, State) -> {ok, step({add, 1}, State#{id => Id})};
+activate(Id, State) -> {ok, State#{id => Id}}.
+
+dump(State) -> maps:with([count], State).
+
+handle_call({run, Steps}, _From, Before) ->
+    #{count := Count} = State = lists:foldl(fun step/2, Before, Steps),
+    {reply, Count, State};
+handle_call({large, Bytes}, _From, State) ->
+    {reply, binary:copy(<<"x">>, Bytes), step({add, 1}, State)};
+handle_call(defer, From, State) -> {noreply, step({add, 1}, State#{from => From})};
+handle_call({return, Action}, _From, State) -> {reply, self(), State, Action}.
+
+handle_cast({run, Steps}, State) -> handle_continue(Steps, State).
+
+handle_info(timeout, State) -> {noreply, step({add, 100}, State)}.
+
+handle_continue(Steps, State) -> {noreply, lists:foldl(fun step/2, State, Steps)}.
+
+step({add, Amount}, #{count := Count} = State) -> State#{count := Count + Amount};
+step(Step, State) -> _ = effect(Step, State), State.
+
+effect({note, Path}, _) -> ok = file:write_file(Path, ".", [append, raw]);
+effect({Wait, Path}, _) when Wait =:= block; Wait =:= await ->
+    eventually:eventually(fun() -> filelib:is_file(Path) end, true, 60000);
+effect({call, {Sup, _} = Id, Steps}, _) ->
+    try supervisorring:call(Sup, Id, {run, Steps}, 20000)
+    catch exit:{Reason, _} -> exit(Reason)
+    end;
+effect({link, Pid}, _) -> link(Pid);
+effect(raise, _) -> error(asked);
+effect(exit, _) -> exit({shutdown, asked});
+effect(answer, #{from := From, count := Count}) -> gen_server:reply(From, Count);
+effect(delete, #{id := {Sup, _} = Id}) -> ok = supervisorring:remove_child(Sup, Id).

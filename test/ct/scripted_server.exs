@@ -1,0 +1,47 @@
+defmodule ScriptedServer do
+  @moduledoc "The Elixir twin of scripted_server.erl."
+  use Supervisorring.Server
+
+  def init(_id), do: {:ok, %{count: 0}}
+
+  def activate(id, %{count: count}) do
+    more = if elem(id, 1) == :counts_activations, do: 1, else: 0
+    {:ok, %{id: id, from: nil, count: count + more}}
+  end
+
+  def dump(state), do: Map.take(state, [:count])
+
+  def handle_call({:run, steps}, _from, state) do
+    state = Enum.reduce(steps, state, &step/2)
+    {:reply, state.count, state}
+  end
+
+  def handle_call({:large, bytes}, _from, state),
+    do: {:reply, String.duplicate("x", bytes), step({:add, 1}, state)}
+
+  def handle_call(:defer, from, state), do: {:noreply, step({:add, 1}, %{state | from: from})}
+  def handle_call({:return, action}, _from, state), do: {:reply, self(), state, action}
+  def handle_cast({:run, steps}, state), do: handle_continue(steps, state)
+  def handle_info(:timeout, state), do: {:noreply, step({:add, 100}, state)}
+  def handle_continue(steps, state), do: {:noreply, Enum.reduce(steps, state, &step/2)}
+
+  defp step({:add, amount}, state), do: %{state | count: state.count + amount}
+  defp step(step, state), do: tap(state, &effect(step, &1))
+
+  defp effect({:note, path}, _), do: File.write!(path, ".", [:append, :raw])
+  defp effect({:block, path}, _), do: wait_for(path)
+  defp effect({:await, path}, _), do: Task.await(Task.async(fn -> wait_for(path) end), :infinity)
+  defp effect({:link, pid}, _), do: Process.link(pid)
+  defp effect(:raise, _), do: raise("asked")
+  defp effect(:exit, _), do: exit({:shutdown, :asked})
+  defp effect(:answer, state), do: GenServer.reply(state.from, state.count)
+  defp effect(:delete, %{id: id}), do: :ok = Supervisorring.remove_child(elem(id, 0), id)
+
+  defp effect({:call, id, steps}, _) do
+    Supervisorring.call(elem(id, 0), id, {:run, steps}, 20_000)
+  catch
+    :exit, {reason, _} -> exit(reason)
+  end
+
+  defp wait_for(path), do: Enum.find(Stream.interval(5), fn _ -> File.exists?(path) end)
+end

@@ -1,0 +1,74 @@
+// The C++ twin of scripted_server.erl. `block` keeps its thread, and `await` suspends the handler.
+#include <filesystem>
+#include <fstream>
+#include <thread>
+
+#include "supervisorring/actor.h"
+
+using namespace supervisorring;
+
+struct ScriptedCount {
+  std::int64_t count = 0;
+};
+SR_STATE(ScriptedCount, 1, count);
+
+class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
+ public:
+  void setup(Term id) { id_ = std::move(id); }
+  void activate() override {
+    if (id_[1].is_atom("counts_activations")) ++state.count;
+  }
+  CallReaction handle_call(const Term& request, const From& from) override;
+
+  Term large(std::size_t bytes) {
+    ++state.count;
+    return binary(std::string(bytes, 'x'));
+  }
+
+  Task<std::int64_t> run(Term steps) {
+    for (const Term& step : steps.elements()) {
+      while (is_waiting("await", step)) co_await delay(kPoll);
+      if (step.is_tagged("call", 3)) co_await call_other(step[1], step[2]);
+      else carry_out(step);
+    }
+    co_return state.count;
+  }
+
+ private:
+  static constexpr std::chrono::milliseconds kPoll{5};
+
+  static bool is_waiting(const char* how, const Term& step) {
+    return step.is_tagged(how, 2) && !std::filesystem::exists(step[1].bytes());
+  }
+
+  static Task<> call_other(Term id, Term steps) {
+    try {
+      co_await call_child(id[0].atom_name(), id, "run", steps).within(std::chrono::seconds(20));
+    } catch (const RequestFailed& failure) { throw Exit{failure.reason()}; }
+  }
+
+  void carry_out(const Term& step) {
+    while (is_waiting("block", step)) std::this_thread::sleep_for(kPoll);
+    if (step.is_tagged("add", 2)) state.count += step[1].to_int64();
+    if (step.is_tagged("note", 2))
+      std::ofstream(std::string(step[1].bytes()), std::ios::app) << '.';
+    if (step.is_tagged("link", 2)) process().link(step[1]);
+    if (step.is_atom("raise")) throw std::runtime_error("asked");
+    if (step.is_atom("exit")) throw Exit{tuple(atom("shutdown"), atom("asked"))};
+    if (step.is_atom("answer")) reply(deferred_, integer(state.count));
+    if (step.is_atom("delete")) process().delete_child(id_[0], id_, [](const Answer&) {});
+  }
+
+  Term id_;
+  From deferred_;
+};
+SR_HANDLERS(Scripted, run, large);
+
+GenServer::CallReaction Scripted::handle_call(const Term& request, const From& from) {
+  if (!request.is_atom("defer")) return Actor::handle_call(request, from);
+  deferred_ = from;
+  ++state.count;
+  return noreply();
+}
+
+SUPERVISORRING_WORKERS(registry) { registry.add<Scripted>("scripted_worker"); }

@@ -1,0 +1,331 @@
+%% The behaviour of docs/internals/servers.md. On each backend, every case runs against an Erlang
+%% module, an Elixir module, a C++ class beside a BEAM and the same class on a C node.
+-module(server_conformance_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2, node_name/1]).
+-import(server_kit, [in_parallel/2]).
+
+-define(KINDS, [{erlang, scripted_server, "a"}, {elixir, 'Elixir.ScriptedServer', "a"},
+                {beside, scripted_worker, "a"}, {c_node, scripted_worker, "x"}]).
+-define(FLAVOURS, [{lasting, []}, {idle, [{passivate_after, 20}]}, {bounded, [{max_active, 3}]}]).
+-define(MS, 30000).
+
+suite() -> [{timetrap, {seconds, 90}}].
+
+all() -> [{group, embedded}, {group, postgres}].
+
+groups() ->
+    Cases = [a_reply_does_not_wait_for_a_later_handler, a_cycle_names_its_ids,
+             an_inner_call_counts_once, replies_move_to_side_rows_and_expire,
+             a_late_request_does_not_run, a_bad_request_fails_alone,
+             a_broken_link_fails_one_request, a_deferred_reply_counts_once,
+             a_busy_server_stays, the_least_recently_used_makes_room, a_server_deletes_itself,
+             a_change_in_activate_is_saved, modules_return_what_a_gen_server_does,
+             operators_see_servers],
+    [{embedded, Cases ++ [a_long_queue_refuses_at_once]}, {postgres, Cases}].
+
+init_per_suite(Config) ->
+    [{workers, ring_cluster:compile_workers("test/ct/scripted_worker.cpp", [])} | Config].
+
+end_per_suite(_Config) -> ok.
+
+init_per_group(embedded, Config) -> ring(#{}, [], [{mark, ring_cluster:mark()} | Config]);
+init_per_group(postgres, Config) ->
+    case postgres_kit:if_installed(Config) of
+        {skip, _} = Skip -> Skip;
+        _ ->
+            Mark = ring_cluster:mark(),
+            Url = postgres_kit:url(postgres_kit:start("database")),
+            ring(#{store => Url}, ["--store", Url], [{mark, Mark} | Config])
+    end.
+
+end_per_group(_Backend, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+
+ring(Env, Flags, Config) ->
+    [Beam] = dropin_kit:members(["a"], Env#{workers => [proplists:get_value(workers, Config)]}),
+    Source = filename:join(ring_cluster:root(), <<"test/ct/scripted_server.exs">>),
+    in(Beam, fun() ->
+        {ok, _} = application:ensure_all_started(elixir),
+        'Elixir.Code':require_file(Source)
+    end),
+    [server_kit:supervise(Beam, [{name, sup(Kind, Flavour)}, {on_demand, Module},
+                                 {members, [node_name(Host)]} | Options])
+     || {Kind, Module, Host} <- ?KINDS, {Flavour, Options} <- ?FLAVOURS],
+    Native = [sup(c_node, Flavour) || {Flavour, _} <- ?FLAVOURS],
+    server_kit:c_node("x", ["a"], Native, Flags, Config),
+    [server_kit:await_owners(Beam, Sup, ["x"]) || Sup <- Native],
+    [{member, Beam} | Config].
+
+a_reply_does_not_wait_for_a_later_handler(Config) ->
+    each(Config, lasting, fun(Id) ->
+        [First, Last] = [flag(), flag()],
+        Sent = [send(Id, Steps) || Steps <- [[{block, First}], [{add, 1}], [{add, 1}]]],
+        Blocked = send(Id, [{block, Last}]),
+        set(First),
+        ?assertEqual([{ok, 0}, {ok, 1}, {ok, 2}], lists:map(fun result/1, Sent)),
+        set(Last),
+        ?assertEqual({ok, 2}, result(Blocked))
+    end).
+
+a_cycle_names_its_ids(Config) ->
+    each(Config, lasting, fun({Sup, _} = A) ->
+        B = new_id(Sup),
+        ?assertExit({{call_cycle, [{Sup, A}, {Sup, B}, {Sup, A}]}, _},
+                    run(A, [{call, B, [{call, A, []}]}])),
+        ?assertExit({{call_cycle, [{Sup, A}, {Sup, A}]}, _}, run(A, [{call, A, []}]))
+    end).
+
+an_inner_call_counts_once(Config) ->
+    each(Config, lasting, fun({Sup, _} = Payer) ->
+        [Payee, Runs, Go] = [new_id(Sup), flag(), flag()],
+        Credit = {call, Payee, [{add, 5}]},
+        Steps = [Credit, Credit, {note, Runs}, {await, Go}, {add, -10}],
+        Payment = async(fun() -> run(Payer, Steps) end),
+        await_notes(Runs, 1),
+        kill(Payer),
+        await_notes(Runs, 2),
+        set(Go),
+        ?assertEqual([-10], server_kit:await(Payment)),
+        ?assertEqual(10, run(Payee, [])),
+        ?assertEqual([-20, 20], [run(Payer, Steps), run(Payee, [])])
+    end).
+
+replies_move_to_side_rows_and_expire(Config) ->
+    each(Config, lasting, fun({Sup, _} = Id) ->
+        Add = fun(Key) -> keyed(Id, {run, [{add, 1}]}, Key) end,
+        Replies = in_parallel(60, Add),
+        Large = keyed(Id, {large, 1500000}, large),
+        ?assertMatch({Record, Rows} when byte_size(Record) < 100 andalso length(Rows) =:= 61,
+                     stored(Id)),
+        kill(Id),
+        ?assertEqual(Replies, in_parallel(60, Add)),
+        ?assert(Large =:= keyed(Id, {large, 1}, large)),
+        ?assertEqual(61, run(Id, [])),
+        Brief = new_id(Sup),
+        Pid = pid(Brief),
+        Until = os:system_time(millisecond) + 2000,
+        Request = {'$request', brief, Until, Until, false, {large, 70000}},
+        {'$served', _, {ok, _}} = gen_server:call(Pid, Request),
+        ?assertMatch({_, [_]}, stored(Brief)),
+        eventually(fun() -> run(Brief, [{add, 1}]), element(2, stored(Brief)) end, []),
+        ?assertMatch({'$served', _, {failed, expired}}, gen_server:call(Pid, Request))
+    end).
+
+%% The second request comes from a caller whose clock is behind, so it only seems late.
+a_late_request_does_not_run(Config) ->
+    each(Config, lasting, fun({Sup, _} = Id) ->
+        Go = occupy(Id, block),
+        ?assertExit({timeout, _}, supervisorring:call(Sup, Id, {run, [{add, 100}]}, 200)),
+        Skewed = send(Id, [{add, 1}], -15000),
+        set(Go),
+        ?assertEqual({ok, 1}, result(Skewed))
+    end).
+
+a_long_queue_refuses_at_once(Config) ->
+    each(Config, lasting, fun(Id) ->
+        occupy(Id, await),
+        Pid = pid(Id),
+        _ = [gen_server:send_request(Pid, {run, []}) || _ <- lists:seq(1, 10000)],
+        ?assertEqual({failed, overloaded}, result(send(Id, []))),
+        kill(Id)
+    end).
+
+a_bad_request_fails_alone(Config) ->
+    each(Config, lasting, fun({Sup, _} = Id) ->
+        [Pid, Runs, Go] = [pid(Id), flag(), occupy(Id, block)],
+        Bad = fun(How) -> [{add, 1000}, {note, Runs}, How] end,
+        Sent = [begin
+                    [gen_server:cast(Pid, {run, Steps}) || Steps <- [Bad(How), [{add, 1}]]],
+                    {N, send(Id, Bad(How)), send(Id, [{add, 1}])}
+                end || {N, How} <- lists:enumerate([raise, exit, raise, exit])],
+        set(Go),
+        [?assertMatch({{failed, _}, {ok, Count}} when Count =:= 2 * N, {result(A), result(B)})
+         || {N, A, B} <- Sent],
+        ?assertExit({{shutdown, asked}, _}, run(Id, Bad(exit))),
+        ?assertExit({{shutdown, asked}, _}, gen_server:call(Pid, {run, Bad(exit)}, infinity)),
+        ?assertEqual({8, 10, Pid}, {run(Id, []), filelib:file_size(Runs), pid(Id)}),
+        eventually(fun() -> maps:get(crashes, figures(Sup)) >= 10 end, true)
+    end).
+
+a_broken_link_fails_one_request(Config) ->
+    each(Config, lasting, fun(Id) ->
+        Linked = spawn(timer, sleep, [infinity]),
+        Bad = send(Id, [{add, 1000}, {link, Linked}, {await, flag()}]),
+        Good = send(Id, [{add, 1}]),
+        eventually(fun() -> process_info(Linked, links) =/= {links, []} end, true),
+        exit(Linked, broken),
+        ?assertEqual([{failed, broken}, {ok, 1}], [result(Bad), result(Good)])
+    end).
+
+a_deferred_reply_counts_once(Config) ->
+    each(Config, lasting, fun({Sup, _} = Id) ->
+        Callers = server_kit:spawn_callers(3, fun(_) -> keyed(Id, defer, key) end),
+        eventually(fun() -> run(Id, []) end, 1),
+        supervisorring:cast(Sup, Id, {run, [{add, 10}, answer, {add, 100}]}),
+        ?assertEqual([11, 11, 11], server_kit:await(Callers)),
+        kill(Id),
+        ?assertEqual([11, 111], [keyed(Id, defer, key), run(Id, [])])
+    end).
+
+a_busy_server_stays(Config) ->
+    each(Config, idle, fun({Sup, _} = Deferring) ->
+        [Working, Idle] = [new_id(Sup), new_id(Sup)],
+        Caller = async(fun() -> keyed(Deferring, defer, key) end),
+        eventually(fun() -> run(Deferring, []) end, 1),
+        Go = occupy(Working, await),
+        Pids = [pid(Deferring), pid(Working)],
+        [begin run(Idle, []), await_passivation(Idle) end || _ <- [1, 2, 3]],
+        ?assertEqual(Pids, [pid(Deferring), pid(Working)]),
+        set(Go),
+        run(Deferring, [answer]),
+        ?assertEqual([1], server_kit:await(Caller)),
+        lists:foreach(fun await_passivation/1, [Deferring, Working])
+    end).
+
+the_least_recently_used_makes_room(Config) ->
+    each(Config, bounded, fun({Sup, _} = Busy) ->
+        Go = occupy(Busy, block),
+        Hot = new_id(Sup),
+        Pids = [pid(Busy), pid(Hot)],
+        [0 = run(Id, []) || _ <- lists:seq(1, 6), Id <- [new_id(Sup), Hot]],
+        ?assertEqual(Pids, [pid(Busy), pid(Hot)]),
+        set(Go)
+    end).
+
+a_server_deletes_itself(Config) ->
+    each(Config, lasting, fun({Sup, _} = Id) ->
+        [Keyed, Reused] = [new_id(Sup), new_id(Sup)],
+        [7 = run(Each, [{add, 7}]) || Each <- [Id, Keyed, Reused]],
+        ?assertEqual([7, 1], [run(Reused, [delete]), run(Reused, [{add, 1}])]),
+        ?assertEqual(7, keyed(Keyed, {run, [delete]}, key)),
+        ?assertEqual([7, 0], [run(Id, [delete]), run(Id, [])]),
+        eventually(fun() -> stored(Id) end, []),
+        lists:foreach(fun kill/1, [Keyed, Reused]),
+        ?assertEqual([7, 0, 1], [keyed(Keyed, {run, []}, key), run(Keyed, []), run(Reused, [])])
+    end).
+
+a_change_in_activate_is_saved(Config) ->
+    each(Config, idle, fun({Sup, _} = Unchanged) ->
+        Id = {Sup, counts_activations},
+        ?assertEqual([1, 2, 3], [begin await_passivation(Id), run(Id, []) end || _ <- [1, 2, 3]]),
+        ?assertMatch(#{count := 0}, sys:get_state(pid(Unchanged))),
+        0 = run(Unchanged, []),
+        ?assertEqual([], stored(Unchanged))
+    end).
+
+modules_return_what_a_gen_server_does(Config) ->
+    each(Config, [erlang, elixir], lasting, fun({Sup, _} = Id) ->
+        Return = fun(Action) -> supervisorring:call(Sup, Id, {return, Action}, ?MS) end,
+        Go = flag(),
+        Handler = Return({continue, [{block, Go}, {add, 1}]}),
+        Next = send(Id, []),
+        set(Go),
+        ?assertEqual({ok, 1}, result(Next)),
+        Return(0),
+        eventually(fun() -> element(4, binary_to_term(element(1, stored(Id)))) end,
+                   #{count => 101}),
+        Return(hibernate),
+        eventually(fun() -> process_info(Handler, current_function) end,
+                   {current_function, {erlang, hibernate, 3}}),
+        ?assertEqual(101, gen_server:call(Handler, {run, []})),
+        ?assertExit({{bad_return_value, _}, _}, Return(soon))
+    end).
+
+%% The member that is asked does not own these servers, and the typed id has two readings.
+operators_see_servers(Config) ->
+    Sup = sup(c_node, idle),
+    Id = {Sup, <<"page">>},
+    in(proplists:get_value(member, Config), fun() ->
+        41 = run(Id, [{add, 41}]),
+        await_passivation(Id),
+        #{activations := Started, passivations := Ended, busiest := [_ | _], largest := [_ | _],
+          saves := #{count := Saves}} = figures(Sup),
+        ?assert(lists:min([Started, Ended, Saves]) > 0)
+    end),
+    Typed = ["{:c_node_idle, \"page\"}"],
+    Ambiguous = ["\"page\""],
+    Record = {state, {Sup, <<"page">>}, {'$server', 1, 1, #{count => 42}, 0, #{}}},
+    {ok, 0} = in(proplists:get_value(member, Config),
+                 fun() -> supervisorring:store({import, [Record], false}) end),
+    [begin
+         {Exit, Text} = ring_cluster:command(node_name("a"), [Command, "c_node_idle" | Args]),
+         ?assertEqual({Status, true}, {Exit, string:find(Text, Part) =/= nomatch}, Text)
+     end || {Command, Args, Status, Part} <- [{"list", [], 0, "{c_node_idle,<<\"page\">>}"},
+                                              {"show", Typed, 0, "count => 41"},
+                                              {"show", Ambiguous, 0, "count => 42"},
+                                              {"explain", Ambiguous, 0, "server on demand"},
+                                              {"delete", Ambiguous, 0, "<<\"page\">> is deleted"},
+                                              {"delete", Ambiguous, 1, "has no saved state"}]].
+
+%% Runs the function on the member for all kinds at once, each with a new id.
+each(Config, Flavour, Fun) -> each(Config, [Kind || {Kind, _, _} <- ?KINDS], Flavour, Fun).
+
+each(Config, Kinds, Flavour, Fun) ->
+    Check = fun(Kind) ->
+        put(directory, proplists:get_value(priv_dir, Config)),
+        try Fun(new_id(sup(Kind, Flavour))) of _ -> []
+        catch _:Reason:Stack -> [{Kind, Reason, lists:sublist(Stack, 3)}]
+        end
+    end,
+    ?assertEqual([], in(proplists:get_value(member, Config), fun() ->
+        lists:append(in_parallel(length(Kinds), fun(N) -> Check(lists:nth(N, Kinds)) end))
+    end)).
+
+sup(Kind, Flavour) -> list_to_atom(lists:concat([Kind, "_", Flavour])).
+
+new_id(Sup) -> {Sup, erlang:unique_integer([positive])}.
+
+run({Sup, _} = Id, Steps) -> supervisorring:call(Sup, Id, {run, Steps}, ?MS).
+
+keyed({Sup, _} = Id, Request, Key) ->
+    supervisorring:call(Sup, Id, Request, [{idempotency_key, Key}, {timeout, ?MS}]).
+
+%% The requests of one process are queued in their order.
+send(Id, Steps) -> send(Id, Steps, ?MS).
+
+send(Id, Steps, Timeout) ->
+    Until = os:system_time(millisecond) + Timeout + 30000,
+    gen_server:send_request(pid(Id), {'$request', make_ref(), Until, Until, false, {run, Steps}}).
+
+result(Sent) ->
+    {reply, {'$served', _, Result}} = gen_server:receive_response(Sent, ?MS),
+    Result.
+
+async(Fun) -> server_kit:spawn_callers(1, fun(_) -> Fun() end).
+
+%% Keeps the server in the handler of a cast until the returned flag is set.
+occupy({Sup, _} = Id, How) ->
+    [Begun, Go] = [flag(), flag()],
+    supervisorring:cast(Sup, Id, {run, [{note, Begun}, {How, Go}]}),
+    await_notes(Begun, 1),
+    Go.
+
+pid({Sup, _} = Id) ->
+    case supervisorring_on_demand:activate(Sup, Id, ?MS) of
+        undefined -> pid(Id);
+        Pid -> Pid
+    end.
+
+kill({Sup, _} = Id) -> server_SUITE:kill(Sup, Id).
+
+stored({Sup, _} = Id) ->
+    {ok, Stored} = supervisorring:store({read, Sup, Id}),
+    Stored.
+
+figures(Sup) ->
+    #{supervisors := All} = erpc:call(supervisorring:find(Sup, any), supervisorring, status, []),
+    hd([Figures || #{name := Name, servers := Figures} <- All, Name =:= Sup]).
+
+flag() -> filename:join(get(directory), binary:encode_hex(rand:bytes(8))).
+
+set(Flag) -> ok = file:write_file(Flag, "").
+
+await_notes(Flag, Count) -> eventually(fun() -> filelib:file_size(Flag) end, Count).
+
+await_passivation({Sup, _} = Id) ->
+    eventually(fun() -> supervisorring:whereis(Sup, Id) end, undefined).
+
+eventually(Fun, Expected) -> eventually:eventually(Fun, Expected, ?MS).

@@ -2,6 +2,9 @@
 // records.
 #pragma once
 
+#include <chrono>
+#include <stdexcept>
+
 #include "journal.h"
 #include "supervisorring/actor.h"
 
@@ -26,6 +29,25 @@ class Account : public Actor<Account, Entries> {
     return read();
   }
 
+  Task<Term> slow_append(std::int64_t value) {
+    co_await delay(kSlow);
+    co_return append(value);
+  }
+
+  Task<Term> relay(Term supervisor, Term id, std::int64_t value) {
+    Term reply = co_await call_child(supervisor.atom_name(), id, "append", value);
+    co_await delay(kSlow);
+    co_return reply;
+  }
+
+  // The change must not outlive the request.
+  Term crash(std::int64_t value) {
+    journal::record("crash", id_, instance_, {{atom("value"), integer(value)}});
+    state.values.insert(state.values.begin(), value);
+    if (value % 2 == 0) throw std::runtime_error("poison");
+    throw Exit{atom("poison")};
+  }
+
   Term read() const {
     const Term stamp = journal::now();
     journal::record("snapshot", id_, instance_,
@@ -45,8 +67,10 @@ class Account : public Actor<Account, Entries> {
   }
 
  private:
+  static constexpr std::chrono::milliseconds kSlow{50};
+
   Term id_, instance_;
 };
-SR_HANDLERS(Account, append, read, values);
+SR_HANDLERS(Account, append, slow_append, relay, crash, read, values);
 
 }  // namespace supervisorring::chaos

@@ -17,6 +17,19 @@ defmodule Chaos.ServersTest do
     assert judged([cut: [:c]], write(150, @new, [1, 1]), :keep_all) == [5]
   end
 
+  test "a request that crashes runs once, changes nothing and fails alone" do
+    crash = [
+      record(:crash, 110, @old, value: 1),
+      operation(111, :crashing_call, {:exit, :poison}, 1)
+    ]
+
+    again = record(:crash, 130, @new, value: 1)
+    assert judged([kill: [:c]], [crash, again, read(400, @new, [])]) == []
+    assert judged([kill: [:c]], [crash, read(400, @new, [1])]) == [5]
+    assert judged([drain: [:c]], [crash, again]) == [5]
+    assert judged([drain: [:c]], [crash, operation(112, :call, {:exit, :poison}, 2)]) == [:progress]
+  end
+
   test "a cast runs at most once" do
     runs = [record(:apply, 110, @old, value: 1), record(:apply, 130, @new, value: 1)]
     assert judged([kill: [:c]], [operation(105, :cast, :ok, 1), runs]) == [5]

@@ -7,7 +7,24 @@ defmodule Chaos.Check.Once do
   alias Chaos.Round
 
   @spec check(struct()) :: [map()]
-  def check(history), do: duplicates(history) ++ false_replies(history)
+  def check(history), do: duplicates(history) ++ false_replies(history) ++ crashes(history)
+
+  # A caller repeats a request that crashes only if it has not heard of the crash.
+  defp crashes(history) do
+    runs = Enum.group_by(own(history, :crash), & &1.value)
+
+    repeats =
+      for {_value, [first, second | _]} <- runs,
+          healthy?(history, history.child, first.at, second.at),
+          do: violation(5, "A request that crashed ran again.", [first, second])
+
+    traces =
+      for {value, [run | _]} <- runs,
+          reply = Enum.find(history.replies, &(value in &1.values)),
+          do: violation(5, "A request that crashed has changed the state.", [run, reply])
+
+    repeats ++ traces
+  end
 
   # No fault excuses this, because a state is saved together with the requests that it reflects.
   defp duplicates(history) do

@@ -5,11 +5,11 @@ defmodule Chaos.Upgrade do
   their one checkpoint was written by the earlier release.
 
   `guarantees` is what `status` reports while the ring is mixed. With `:older`, the load keeps to
-  calls by id with immediate replies. With `:fenced` every rule applies, so the plan also has all
+  calls by id with immediate replies. With `:fenced` every rule applies, so the plan also has most
   operations, servers on demand, an archive, and a kill of a member of each release in the mixed
   ring. It ends with a restart of all members from their disks.
   """
-  alias Chaos.{Child, Round}
+  alias Chaos.{Child, Operation, Round}
 
   @members [:a, :b, :c, :x, :y]
   @idle ~w(server_checkpoint server_both cpp_both mixed_both)a
@@ -42,7 +42,7 @@ defmodule Chaos.Upgrade do
       states: if(fenced?, do: choices.states || @states, else: 0),
       rounds: rounds,
       children: if(fenced?, do: children() ++ servers(), else: children()),
-      operations: if(fenced?, do: choices.operations, else: [:call, :read])
+      operations: if(fenced?, do: choices.operations -- Operation.demanding(), else: [:call, :read])
     }
   end
 

@@ -6,6 +6,8 @@ defmodule Chaos.Account do
   use Supervisorring.Server
   alias Chaos.{Journal, Member}
 
+  @slow_ms 50
+
   def init(_id), do: {:ok, %{values: []}}
 
   def activate(id, %{values: values}) do
@@ -19,6 +21,28 @@ defmodule Chaos.Account do
 
   def handle_call({:append, value}, from, account),
     do: handle_call(:read, from, append(account, value))
+
+  def handle_call({:slow_append, value}, from, account) do
+    Process.sleep(@slow_ms)
+    handle_call({:append, value}, from, account)
+  end
+
+  # The delay lets a kill fall between the inner reply and the outer one.
+  def handle_call({:relay, supervisor, id, value}, _from, account) do
+    reply = Supervisorring.call(supervisor, id, {:append, value})
+    Process.sleep(@slow_ms)
+    {:reply, reply, account}
+  end
+
+  def handle_call({:crash, value}, _from, account) do
+    record(account, :crash, value: value)
+
+    case rem(value, 3) do
+      0 -> :erlang.error(:poison)
+      1 -> exit(:poison)
+      2 -> spawn_link(:erlang, :exit, [:poison]) && Process.sleep(:infinity)
+    end
+  end
 
   # The replies to retried calls are saved with the state, which whole lists would take beyond its
   # size limit. So the reply names a snapshot in the journal, and `Chaos.History` looks it up.

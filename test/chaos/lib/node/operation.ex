@@ -2,11 +2,16 @@ defmodule Chaos.Operation do
   @moduledoc "The operations that callers perform on a child, and the results that they expect."
   alias Chaos.{Child, Ledger}
 
-  @writes [:call, :cast, :via_call, :via_cast, :exec, :keyed_call]
+  @demanding [:slow_call, :nested_call, :crashing_call]
+  @writes [:call, :cast, :via_call, :via_cast, :exec, :keyed_call | @demanding]
   @queries [:read, :find, :explain, :start_child, :start_children, :restart_child, :delete_child]
-  @only_on_demand [:keyed_call, :consistent_read]
+  @only_on_demand [:keyed_call, :consistent_read | @demanding]
 
   def all, do: Enum.uniq(@writes ++ @queries ++ @only_on_demand)
+
+  @doc "Returns the operations that servers of 6ea0628 do not handle safely."
+  def demanding, do: @demanding
+
   def write?(name), do: name in @writes
   def applies?(name, %{on_demand: true}), do: name in [:call, :cast, :read | @only_on_demand]
   def applies?(name, _child) when name in @only_on_demand, do: false
@@ -25,12 +30,17 @@ defmodule Chaos.Operation do
   end
 
   defp perform(name, %{on_demand: true, supervisor: sup, id: id} = child, append, timeout) do
+    {:append, value} = append
+
     case name do
       :call -> Supervisorring.call(sup, id, append, timeout)
       :cast -> Supervisorring.cast(sup, id, append)
       :read -> Supervisorring.call(sup, id, :read, timeout)
       :consistent_read -> Supervisorring.call(sup, id, :read, timeout: timeout, consistent: true)
       :keyed_call -> call_twice(child, append, timeout)
+      :slow_call -> Supervisorring.call(sup, id, {:slow_append, value}, timeout)
+      :nested_call -> Supervisorring.call(sup, :"relay_#{id}", {:relay, sup, id, value}, timeout)
+      :crashing_call -> Supervisorring.call(sup, id, {:crash, value}, timeout)
     end
   end
 
@@ -97,6 +107,9 @@ defmodule Chaos.Operation do
   @doc "Tells whether the operation returned what it returns in a ring where nothing happens."
   def expected?(name, result) do
     cond do
+      name == :crashing_call ->
+        match?({:exit, _}, result) and inspect(result) =~ "poison"
+
       name in [:call, :read, :via_call, :exec | @only_on_demand] ->
         match?({:state, _, _}, result)
 

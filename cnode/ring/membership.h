@@ -70,6 +70,8 @@ class Membership {
   void looked_up(std::vector<Term> members, Time);
   // As del_node, but also in a minority.
   void remove_member(const Term& node, Time);
+  // Says of a member that is down what it would have said when leaving for good.
+  void remove_departed(const Term& node, Time);
   // Drops the names of members that are down. Their nodes may join again.
   void forget_departed(const std::vector<Term>& names, Time);
   void majority_is(Majority majority) {
@@ -94,7 +96,9 @@ class Membership {
   using Phase = MemberPhase;
   Phase phase() const { return me_.phase; }
   bool takes_part() const { return me_.takes_part(); }
-  bool has_departed(const Term& name) const { return forgetting_.has_departed(name); }
+  bool has_departed(const Term& name) const {
+    return forgetting_.has_departed(name) || me_.has_departed(name);
+  }
   const LwwSet& node_set() const { return me_.nodes; }
   const LwwSet& up_set() const { return me_.up; }
   HashFormat format() const { return hashing_.format(); }
@@ -132,7 +136,10 @@ class Membership {
   // membership_join.cpp: asking, guarding, entering
   bool joins() const { return config_.looks_up || !config_.join.empty(); }
   bool knows_others() const;
-  bool is_removed() const { return me_.nodes.contains(me_.self) && !me_.nodes.is_member(me_.self); }
+  bool is_removed() const {
+    return me_.nodes.contains(me_.self) && !me_.nodes.is_member(me_.self) &&
+           !me_.has_departed(me_.self);
+  }
   void begin_asking(Time);
   void ask_candidates(Time);
   void ask_sets(const Term& node);

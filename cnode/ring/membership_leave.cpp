@@ -67,7 +67,7 @@ void Membership::merge_aside(const RingSets& theirs, Time time) {
   me_.nodes.merge(theirs.nodes);
   me_.up.merge(theirs.up);
   sets_changed("asked while standing aside", time);
-  if (!me_.nodes.is_member(me_.self)) tell_removed("another member removed it (del_node)");
+  if (is_removed()) tell_removed("another member removed it (del_node)");
 }
 
 void Membership::begin_leave(Forget forget, Time time) {
@@ -85,9 +85,8 @@ void Membership::finish_leave(Time time) {
   const std::vector<Term> others = me_.others_up();
   me_.phase = Phase::gone;  // from here on nothing is answered, and nothing else is sent
   const bool was_up = me_.up.is_member(me_.self);
-  if (was_up) me_.up.remove(me_.self, time.wall);
-  if (forget_ == Forget::yes && me_.nodes.is_member(me_.self))
-    me_.nodes.remove(me_.self, time.wall);
+  if (forget_ == Forget::yes) me_.depart(me_.self, time.wall);
+  else if (was_up) me_.up.remove(me_.self, time.wall);
   if (was_up || forget_ == Forget::yes) gossip_.tell_own_removal(others);
   if (forget_ == Forget::yes) {
     me_.emit(RemoveFile{kRingFileName});
@@ -98,6 +97,11 @@ void Membership::finish_leave(Time time) {
 
 void Membership::check_removed(Time time) {
   if (me_.phase != Phase::member) return;
+  if (me_.has_departed(me_.self)) {
+    me_.nodes.put(me_.self, time.wall);
+    sets_changed("an earlier incarnation had left", time);
+    gossip_.announce({me_.self}, time);
+  }
   if (me_.nodes.is_member(me_.self)) {
     if (removed_at_) me_.log(Level::notice, "a member of the ring again");
     removed_at_.reset();

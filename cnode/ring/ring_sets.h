@@ -28,6 +28,10 @@ struct RingSets {
   RingSets lacking_in(const RingSets& other) const {
     return {nodes.lacking_in(other.nodes), up.lacking_in(other.up)};
   }
+  // Removes the name from both sets with one timestamp, which tells it from a del_node. A node that
+  // reads this of itself knows that an earlier incarnation is meant.
+  void depart(const Term& name, std::chrono::microseconds wall);
+  bool has_departed(const Term& name) const;
   void forget(const Term& name) { nodes.forget(name), up.forget(name); }
 
   // Another pair after each change of either set, or only when a name has come or gone.

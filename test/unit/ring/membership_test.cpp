@@ -235,6 +235,24 @@ TEST_F(RingMembership, AMemberThatForgetsIsNoMemberAfterwards) {
   EXPECT_FALSE(net.files(kB).contains("ring"));
 }
 
+// A member took its own earlier leave, which was dated in the future, for a del_node and halted.
+TEST_F(RingMembership, AMemberStaysWhenItHearsOfTheLeaveOfItsEarlierIncarnation) {
+  start_ring({kA, kB, kC});
+  part(kA, kB), part(kA, kC);
+  EXPECT_TRUE(agree({kB, kC}, seconds(3))) << state();
+  net.skew_wall_clock(kB, std::chrono::hours(1));
+  leave(kB, Membership::Forget::yes);
+  EXPECT_TRUE(agree({kC}, seconds(1))) << state();
+  part(kA, kB, false), part(kB, kC);
+  net.skew_wall_clock(kB, {});
+  start(kB, {kA});
+  EXPECT_TRUE(agree({kA, kB}, seconds(5))) << state();
+  part(kA, kC, false), part(kB, kC, false);
+  net.advance(seconds(20));
+  EXPECT_TRUE(net.logged(kB, "an earlier incarnation had left"));
+  EXPECT_TRUE(agree({kA, kB, kC}, seconds(1))) << state();
+}
+
 TEST_F(RingMembership, AWholeClusterThatRestartsFindsItselfWithoutWaiting) {
   start_ring({kA, kB, kC});
   for (const auto& name : {kA, kB, kC}) net.crash(name);

@@ -192,8 +192,7 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
        {atom("voters"), to_term(state.views.voters().changing() ? state.views.voters().previous
                                                                 : state.views.voters().current)},
        {atom("cluster"), binary(cluster_text(state.views.claim().cluster))},
-       {atom("awaits_vote"), Term::boolean(state.views.view() && state.views.voters().exist() &&
-                                           !state.views.core()->is_admitted())},
+       {atom("awaits_vote"), Term::boolean(state.views.awaits_vote())},
        {atom("displaced"), Term::boolean(state.merge.states().has_displaced())},
        {atom("unavailable"), binary(state.availability.why_not(context.time().now))},
        {atom("store"), atom(state.stores.database             ? "postgres"

@@ -25,7 +25,7 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 //                       restarting, quarantined,  how many children cannot start
 //                       failures => [map()]}],    see supervision/failing_children.h
 //     unavailable => binary(),     why no call is served, see placement/availability.h
-//     awaits_vote => boolean(),    see Views::is_admitted()
+//     awaits_vote => boolean(),    see placement/view_driver.h
 //     cluster => binary(), displaced => boolean(),  see persistence/foreign_states.h
 //     store => embedded | memory | postgres,
 //     saved => #{states, bytes, damaged, repaired, damage},  the embedded store

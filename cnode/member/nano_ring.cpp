@@ -243,6 +243,15 @@ void NanoRing::forget_departed(ProcessContext& from, std::vector<Term> names) {
   });
 }
 
+void NanoRing::remove_departed(ProcessContext& from, const Term& node) {
+  input(from, [node](Membership& core, Time now) { core.remove_departed(node, now); });
+}
+
+bool NanoRing::has_new_name() const {
+  const MembershipConfig& config = shared_->config;
+  return !config.ring_file || !config.ring_file->nodes.contains(config.self);
+}
+
 void NanoRing::majority_is(ProcessContext& from, Majority majority) {
   input(from, [majority](Membership& core, Time) { core.majority_is(majority); });
 }

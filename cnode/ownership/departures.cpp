@@ -6,6 +6,14 @@ namespace supervisorring {
 
 void Departures::observe(const NodeSet& nodes, const NodeSet& up, const NodeSet& left,
                          Instant now) {
+  const auto lacks_successor = [](const auto& each) {
+    return each.second.cause == Cause::failed_lately && !each.second.is_replaced;
+  };
+  for (const Term& node : up) {
+    if (down_.empty() || up_.contains(node) || down_.contains(node)) continue;
+    if (const auto failed = std::ranges::find_if(down_, lacks_successor); failed != down_.end())
+      failed->second.is_replaced = true;
+  }
   std::erase_if(down_, [&](const auto& each) {
     return up.contains(each.first) || !nodes.contains(each.first);
   });
@@ -20,7 +28,8 @@ void Departures::observe(const NodeSet& nodes, const NodeSet& up, const NodeSet&
 
 void Departures::confirm_majority(Instant now) {
   for (auto& [node, down] : down_)
-    if (down.cause == Cause::failed_lately && now - down.since >= kPartitionShows)
+    if (down.cause == Cause::failed_lately &&
+        (down.is_replaced || now - down.since >= kPartitionShows))
       down.cause = Cause::failed;
 }
 

@@ -38,6 +38,7 @@ class Departures {
   struct Down {
     Instant since;
     Cause cause;
+    bool is_replaced = false;  // a new member has joined since
   };
 
   NodeSet up_;

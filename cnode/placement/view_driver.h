@@ -63,6 +63,8 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   }
   std::size_t cluster_size() const;  // 0: unknown
   NodeSet present() const;           // the members that count towards a quorum
+  // It is in a view, but the ring could not do without another voter yet.
+  bool awaits_vote() const;
   // This member leaves, and the voters still need it to agree on that.
   bool is_needed_as_voter() const;
   // Counts the times at which a view has passed without this member.
@@ -146,7 +148,8 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   void announce_majority(ProcessContext&);
   void look_at_departures(Instant now);
   NodeSet removed_members() const;
-  void remove_stopped_member(ProcessContext&);
+  Term replaced_member() const;  // []: none
+  void remove_replaced_member(ProcessContext&);
 
   const RingView& ring_;
   const MemberSettings& settings_;
@@ -170,6 +173,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   ClusterClaim told_claim_;
   NodeSet foreign_;
   bool is_mixed_ = false;  // a member of an earlier release is up
+  bool has_replaced_one_ = false;
   bool is_yielding_ = false;
   Departures departures_;
   std::optional<Majority> told_majority_;

@@ -62,20 +62,41 @@ NodeSet ViewDriver::removed_members() const {
 }
 
 // Members of 6ea0628 count every name towards their quorum, and can only be told of a removal.
-void ViewDriver::remove_stopped_member(ProcessContext& context) {
-  const auto upgraded = std::ranges::find_if_not(
-      ring_.up(), [this](const Term& node) { return is_of_6ea0628(node); });
-  if (upgraded == ring_.up().end() || *upgraded != ring_.self() || settings_.cluster_size == 0 ||
-      !settings_.nano_ring->looks_up() || !core_->is_stable() || voters().changing())
-    return;
-  const auto counted = std::ranges::count_if(ring_.nodes(), [this](const Term& node) {
-    return !voters().exist() || voters().includes(node);
-  });
+// A member that does not know the cluster's size takes the place of at most one.
+Term ViewDriver::replaced_member() const {
+  if (!is_mixed_ || settings_.partitions != PartitionPolicy::quorum || view() == nullptr ||
+      settings_.nano_ring == nullptr)
+    return {};
+  const bool knows_size = settings_.cluster_size > 0 && settings_.nano_ring->looks_up();
+  if (!knows_size && (has_replaced_one_ || !settings_.nano_ring->has_new_name())) return {};
+  const auto counts = [this](const Term& node) {
+    return !uses_voters() || voters().includes(node);
+  };
+  const bool has_surplus = std::cmp_greater(std::ranges::count_if(ring_.nodes(), counts),
+                                            Voters{.cluster_size = cluster_size()}.least());
   for (const Term& node : departures_.stopped())
     if (view()->find(node) == nullptr && peers_.find(node) == nullptr &&
-        (std::cmp_greater(counted, cluster_size()) ||
-         (voters().exist() && !voters().includes(node))))
-      return settings_.nano_ring->remove_by_force(context, node);
+        (has_surplus || !counts(node)))
+      return node;
+  return {};
+}
+
+void ViewDriver::remove_replaced_member(ProcessContext& context) {
+  const Term node = replaced_member();
+  if (node.is_nil() || !ring_.settled() || !core_->is_stable() || voters().changing()) return;
+  has_replaced_one_ = true;
+  settings_.nano_ring->remove_departed(context, node);
+}
+
+// Beside members of 6ea0628, the replaced voter goes in a change of its own.
+bool ViewDriver::awaits_vote() const {
+  if (view() == nullptr || !voters().exist()) return false;
+  if (!core_->is_admitted()) return true;
+  if (!is_mixed_ || settings_.nano_ring == nullptr || !settings_.nano_ring->has_new_name())
+    return false;
+  return !replaced_member().is_nil() ||
+         std::ranges::any_of(removed_members(),
+                             [this](const Term& node) { return voters().includes(node); });
 }
 
 void ViewDriver::sweep(ProcessContext& context) {
@@ -87,7 +108,7 @@ void ViewDriver::sweep(ProcessContext& context) {
     return;
   departures_.confirm_majority(context.time().now);
   if (ring_.up() == ring_.nodes()) return;
-  if (is_mixed_) return remove_stopped_member(context);
+  if (is_mixed_) return remove_replaced_member(context);
   // A C node beside a database may not have been told the cluster's size.
   if (cluster_size() == 0 && core_->leader() != ring_.self()) return;
   NodeSet kept = view()->nodes();

@@ -200,5 +200,15 @@ TEST(DepartedNames, CountAgainstAMajorityOnlyIfTheyHaveJustFailed) {
   EXPECT_EQ(letters_of(departures.electorate()), "a");
 }
 
+TEST(DepartedNames, DoNotCountOnceAMajorityHasReplacedThem) {
+  Departures departures;
+  departures.observe(set_of("abcde"), set_of("abcde"), {}, {});
+  departures.observe(set_of("abcde"), set_of("cde"), {}, {});
+  departures.observe(set_of("abcdef"), set_of("cdef"), {}, {});
+  EXPECT_EQ(letters_of(departures.electorate()), "abcdef");
+  departures.confirm_majority({});
+  EXPECT_EQ(letters_of(departures.electorate()), "bcdef");
+}
+
 }  // namespace
 }  // namespace supervisorring::views_test

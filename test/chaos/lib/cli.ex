@@ -22,6 +22,7 @@ defmodule Chaos.CLI do
 
     seeds(1, length(choices.policies))
     |> Enum.map(&Upgrade.plan(&1, choices, guarantees))
+    |> then(&(&1 ++ Enum.flat_map(&1, fn plan -> Upgrade.with_new_names(plan) end)))
     |> run_all(%{checkout: earlier, workers: earlier_workers}, %{
       checkout: checkout,
       workers: workers

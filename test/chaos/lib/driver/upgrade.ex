@@ -9,7 +9,7 @@ defmodule Chaos.Upgrade do
   operations, servers on demand, an archive, and a kill of a member of each release in the mixed
   ring. It ends with a restart of all members from their disks.
   """
-  alias Chaos.{Child, Operation, Round}
+  alias Chaos.{Child, Member, Operation, Round}
 
   @members [:a, :b, :c, :x, :y]
   @idle ~w(server_checkpoint server_both cpp_both mixed_both)a
@@ -45,6 +45,32 @@ defmodule Chaos.Upgrade do
       operations: if(fenced?, do: choices.operations -- Operation.demanding(), else: [:call, :read])
     }
   end
+
+  @doc """
+  Returns the variants of a plan in which each release has the settings of its README, and the new
+  nodes have new names. In one they start before the old ones stop, and in the other on their disks.
+  """
+  def with_new_names(%{guarantees: :fenced, policy: :quorum} = plan) do
+    :rand.seed(:exsss, plan.seed)
+
+    for type <- [:roll, :rename] do
+      {[a, b, c, d | _], [x, y | _]} =
+        Member.names() |> Enum.shuffle() |> Enum.split_with(&Member.beam?/1)
+
+      members = Enum.sort([a, b, x])
+
+      {rounds, _members} =
+        Enum.map_reduce(Enum.shuffle([{a, c}, {b, d}, {x, y}]), members, fn {old, new}, members ->
+          event = %{type: type, members: [old], newcomers: [new], delay_ms: 0}
+          round = %Round{policy: :quorum, store: plan.store, members: members, events: [event]}
+          {round, Round.members_after(round)}
+        end)
+
+      %{plan | test: :"upgrade_by_#{type}", connected: true, members: members, rounds: rounds}
+    end
+  end
+
+  def with_new_names(_plan), do: []
 
   defp steps(order, :older), do: Enum.map(order, &{:upgrade, [&1]}) ++ [kill: [:b], kill: [:x]]
 

@@ -179,11 +179,25 @@ place_of(Pid) ->
 
 search(Request) -> supervisorring_last_calls:searching(fun() -> find(Request) end).
 
-find(#request{sup = Sup, id = Id} = Request) ->
+find(#request{sup = Sup} = Request) ->
     case supervisorring_on_demand:is(Sup, left(Request)) of
-        true -> activated(supervisorring_on_demand:activate(Sup, Id, left(Request)), Request);
+        true -> find_on_demand(Request);
         false -> find_at_owner(Request)
     end.
+
+%% The owner's gate activates the server and admits the call in one exchange.
+find_on_demand(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
+    Owner = try How =:= call andalso supervisorring_member:runs(Sup)
+                    andalso supervisorring:find(Sup, Id)
+            catch exit:_NoOwner -> false
+            end,
+    case Owner =/= false andalso supervisorring_gate:is_at(Owner) of
+        true -> enter(Owner, {activate, make_ref(), supervisorring_places:borrower()}, Request);
+        _ -> activate(Request)
+    end.
+
+activate(#request{sup = Sup, id = Id} = Request) ->
+    activated(supervisorring_on_demand:activate(Sup, Id, left(Request)), Request).
 
 activated(undefined, Request) ->
     again(Request);
@@ -211,17 +225,8 @@ place_at(Owner, Sup, Id, _Timeout) ->
         _ -> place(Sup, Id)
     end.
 
-go({gate, Node}, #request{sup = Sup, id = Id, what = {call, _}} = Request) ->
-    Gate = {supervisorring_gate, Node},
-    Ticket = make_ref(),
-    Leave = fun() -> gen_server:cast(Gate, {leave, {Sup, Id}, Ticket}) end,
-    try gen_server:call(Gate, {enter, {Sup, Id}, Ticket}, left(Request)) of
-        {go, Pid} -> to_process(Pid, Request, Leave);
-        Other -> sent_on(Other, Request)
-    catch
-        exit:{timeout, {gen_server, call, [Gate | _]} = Where} -> Leave(), exit({timeout, Where});
-        exit:{_GateIsGone, {gen_server, call, [Gate | _]}} -> again(Request)
-    end;
+go({gate, Node}, #request{what = {call, _}} = Request) ->
+    enter(Node, make_ref(), Request);
 go({gate, Node}, Request) ->
     cast_at_gate(Node, Request, fun again/1);
 go({pid, Pid}, #request{what = {call, _}} = Request) ->
@@ -241,6 +246,20 @@ go(undefined, #request{what = {cast, Message}, sup = Sup, id = Id} = Request) ->
                   Message, Request);
 go(undefined, Request) ->
     not_running(Request).
+
+enter(Node, Ticket, #request{sup = Sup, id = Id} = Request) ->
+    Gate = {supervisorring_gate, Node},
+    Leave = fun() -> gen_server:cast(Gate, {leave, {Sup, Id}, Ticket}) end,
+    try gen_server:call(Gate, {enter, {Sup, Id}, Ticket}, left(Request)) of
+        {go, Pid} -> to_process(Pid, Request, Leave);
+        %% The gate of 6ea0628 activates nothing.
+        none when is_tuple(Ticket) -> activate(Request);
+        {failed, Reason} -> exit({{not_started, Reason}, {supervisorring, call, []}});
+        Other -> sent_on(Other, Request)
+    catch
+        exit:{timeout, {gen_server, call, [Gate | _]} = Where} -> Leave(), exit({timeout, Where});
+        exit:{_GateIsGone, {gen_server, call, [Gate | _]}} -> again(Request)
+    end.
 
 cast_at_gate(Node, #request{sup = Sup, id = Id, what = {_, Message}} = Request, WithoutGate) ->
     Gate = {supervisorring_gate, Node},

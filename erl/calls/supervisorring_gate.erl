@@ -41,6 +41,8 @@
                waiting = supervisorring_waiting:new() :: supervisorring_waiting:waiting(),
                watched = supervisorring_tickets:nobody_watched()
                    :: supervisorring_tickets:watched(),
+               activating = #{} :: #{supervisorring_tickets:ticket() =>
+                                         {key(), gen_server:from(), Monitor :: reference()}},
                telling = #{} :: #{Monitor :: reference() => []}}).
 
 -define(SWEEP_MS, 1000).
@@ -107,16 +109,14 @@ init([]) ->
 
 -spec handle_call(term(), gen_server:from(), #gate{}) ->
           {reply, term(), #gate{}} | {noreply, #gate{}}.
-handle_call({enter, Key, Ticket}, {Caller, _} = From, #gate{waiting = Waiting} = State) ->
+%% A server is lent at its second call, because many are called only once while they are active.
+handle_call({enter, Key, {activate, _, Borrower} = Ticket}, From, State) ->
     case way(Key, State) of
-        {go, Pid} ->
-            supervisorring_tickets:add(Ticket, Caller, Key),
-            {reply, {go, Pid}, State};
-        hold ->
-            Held = supervisorring_waiting:enter(From, Ticket, Key, Waiting),
-            {noreply, set_waiting(Key, Held, State)};
-        Other -> {reply, Other, State}
+        none -> {noreply, activate(Key, Ticket, From, State)};
+        Way -> {noreply, enter(Way, Key, Ticket, From, lend(Way, Key, Borrower, State))}
     end;
+handle_call({enter, Key, Ticket}, From, State) ->
+    {noreply, enter(way(Key, State), Key, Ticket, From, State)};
 handle_call({cast, Key, Request, Where}, _From, State) ->
     case way(Key, State) of
         {go, Pid} -> gen_server:cast(Pid, Request), {reply, ok, State};
@@ -143,6 +143,8 @@ handle_call(is_settled, _From, State) ->
 handle_call(Request, From, State) -> {noreply, from_older({'$gen_call', From, Request}, State)}.
 
 -spec handle_cast(term(), #gate{}) -> {noreply, #gate{}}.
+handle_cast({leave, _Key, Ticket}, State) when is_map_key(Ticket, State#gate.activating) ->
+    {noreply, activated(Ticket, abandoned, State)};
 handle_cast({leave, Key, Ticket}, State) -> {noreply, left(Key, Ticket, State)};
 handle_cast({lend, Key, Borrower}, State) -> {noreply, lend(way(Key, State), Key, Borrower, State)};
 handle_cast({started, Key}, State) -> {noreply, deliver(Key, State)};
@@ -156,6 +158,10 @@ handle_cast(Request, State) -> {noreply, from_older({'$gen_cast', Request}, Stat
 
 -spec handle_info(term(), #gate{}) -> {noreply, #gate{}}.
 handle_info({'DOWN', Monitor, process, _, _}, State) -> {noreply, caller_gone(Monitor, State)};
+handle_info({{activate, _, _} = Ticket, Answer}, State) ->
+    {noreply, activated(Ticket, Answer, State)};
+handle_info({{activate, _, _} = Ticket, _, process, _Sup, _}, State) ->
+    {noreply, activated(Ticket, no_supervisor, State)};
 handle_info({borrower_gone, _, process, Borrower, _}, #gate{watched = Before} = State) ->
     {Tickets, Watched} = supervisorring_tickets:borrower_gone(Borrower, Before),
     {noreply, all_left(Tickets, State#gate{watched = Watched})};
@@ -183,6 +189,34 @@ handle_info(_Late, State) -> {noreply, State}.
 from_older(Message, State) ->
     supervisorring_inputs:report({older, Message}),
     State.
+
+%% Calls
+
+enter(hold, Key, Ticket, From, #gate{waiting = Waiting} = State) ->
+    set_waiting(Key, supervisorring_waiting:enter(From, Ticket, Key, Waiting), State);
+enter(Way, Key, Ticket, {Caller, _} = From, State) ->
+    _ = [supervisorring_tickets:add(Ticket, Caller, Key) || {go, _} <- [Way]],
+    gen_server:reply(From, Way),
+    State.
+
+activate({Sup, Id} = Key, Ticket, From, #gate{activating = Activating} = State) ->
+    Monitor = erlang:monitor(process, Sup, [{tag, Ticket}]),
+    {Sup, node()} ! {'$gen_call', {self(), Ticket}, {activate, Id}},
+    State#gate{activating = Activating#{Ticket => {Key, From, Monitor}}}.
+
+%% If the server runs on another member, the answer is `none', and the caller looks for it.
+activated(Ticket, Answer, #gate{activating = Activating} = State) ->
+    case maps:take(Ticket, Activating) of
+        {{Key, From, Monitor}, Rest} ->
+            erlang:demonitor(Monitor),
+            Way = case Answer of
+                      {ok, _Pid} -> way(Key, State);
+                      {failed, _Reason} -> Answer;
+                      _NotNow -> again
+                  end,
+            enter(Way, Key, Ticket, From, State#gate{activating = Rest});
+        error -> State
+    end.
 
 %% Verbs
 

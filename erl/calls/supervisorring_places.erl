@@ -13,7 +13,7 @@
 -behaviour(gen_server).
 
 -export([start_link/0, find/2, learn/2, pid/1, enter/1, leave/1, callers/1, forget/1,
-         members_gone/1, forget_member/1, has_ticket/1]).
+         members_gone/1, forget_member/1, has_ticket/1, borrower/0]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
 -type key() :: supervisorring_tickets:key().
@@ -46,15 +46,19 @@ start_link() ->
 %% it. `undefined': ask the program, which knows more.
 -spec find(node() | undecided, key()) -> pid() | undefined.
 find(Owner, Key) ->
-    Borrower = case has_room() of true -> whereis(?MODULE); false -> nobody end,
     Gate = {supervisorring_gate, Owner},
     try supervisorring_gate:is_at(Owner) =:= true
-             andalso gen_server:call(Gate, {way, Key, Borrower}, ?FIND_MS) of
+             andalso gen_server:call(Gate, {way, Key, borrower()}, ?FIND_MS) of
         {go, Pid} -> Pid;
         _ -> undefined
     catch
         exit:_ -> undefined
     end.
+
+%% Returns the process to which a gate may lend children for this node.
+-spec borrower() -> pid() | nobody.
+borrower() ->
+    case has_room() andalso whereis(?MODULE) of Pid when is_pid(Pid) -> Pid; _ -> nobody end.
 
 %% The child was found there.
 -spec learn(key(), supervisorring_call:place()) -> ok.

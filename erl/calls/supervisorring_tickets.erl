@@ -13,7 +13,8 @@
 -export([caller_gone/2, borrower_gone/2, sweep/1]).
 
 -type key() :: supervisorring_estate:key().
--type ticket() :: reference().
+%% The second form asks the gate to activate a server on demand, or to lend it if it is active.
+-type ticket() :: reference() | {activate, reference(), Borrower :: pid() | nobody}.
 -record(watched,
         {monitors = #{} :: #{reference() => {key(), ticket()}},
          tickets = #{} :: #{ticket() => reference()},

@@ -12,7 +12,7 @@
 -type reason() :: {exit_status, integer()} | {cannot_start, file:filename_all(), term()}
                 | {refused, Why :: term()} | {halt, Status :: integer(), Why :: term()} | term().
 %% What a program that does not read has left: frames, and their length.
--type unread() :: {queue:queue(binary()), Bytes :: non_neg_integer()}.
+-type unread() :: {queue:queue(erlang:iovec()), Bytes :: non_neg_integer()}.
 -export_type([reason/0, unread/0]).
 
 -define(SHORT_LIFE_MS, 1000).
@@ -89,8 +89,9 @@ nothing_unread() ->
 write(Port, [Input], Unread) ->
     write_frame(Port, encode(Input), Unread);
 write(Port, Inputs, Unread) ->
-    case encode(Inputs) of
-        Frame when byte_size(Frame) =< ?MAX_FRAME ->
+    Frame = encode(Inputs),
+    case iolist_size(Frame) of
+        Bytes when Bytes =< ?MAX_FRAME ->
             write_frame(Port, Frame, Unread);
         _TooLong ->
             lists:foldl(fun(_Input, {over, _} = Over) -> Over;
@@ -98,11 +99,12 @@ write(Port, Inputs, Unread) ->
                         end, Unread, Inputs)
     end.
 
+%% Large binaries, such as saved states, are not copied.
 encode(Term) ->
-    term_to_binary(Term, [{minor_version, 2}]).
+    erlang:term_to_iovec(Term, [{minor_version, 2}]).
 
 write_frame(Port, Frame, {Frames, Bytes}) ->
-    Sum = Bytes + byte_size(Frame),
+    Sum = Bytes + iolist_size(Frame),
     case Bytes =:= 0 andalso command(Port, Frame) of
         true -> {Frames, Bytes};
         false when Sum > ?MAX_UNREAD -> {over, Sum};
@@ -115,7 +117,7 @@ write_again(Port, {Frames, Bytes} = Unread) ->
     case queue:peek(Frames) of
         {value, Frame} ->
             case command(Port, Frame) of
-                true -> write_again(Port, {queue:drop(Frames), Bytes - byte_size(Frame)});
+                true -> write_again(Port, {queue:drop(Frames), Bytes - iolist_size(Frame)});
                 false -> again(), Unread
             end;
         empty ->

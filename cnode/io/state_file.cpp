@@ -46,13 +46,15 @@ StateFile::StateFile(const std::string& directory, store::Fill if_new,
 }
 
 void StateFile::set_up(store::Fill if_new) {
+  // Large states cost a third less than with 4 KiB, and small ones no more. Old files keep theirs.
+  writer_.execute("PRAGMA page_size = 8192");
   const int found =
       sqlite::open_for_writing(writer_, "the store of checkpoints " + path_, kStateFileVersion);
   // Debian's SQLite would otherwise overwrite each replaced state with zeros. A checkpoint costs
   // three syncs, and a longer log has more rewrites of a page, of which it copies only the last.
   writer_.execute(
       "PRAGMA secure_delete = FAST; PRAGMA journal_size_limit = 67108864;"
-      "PRAGMA wal_autocheckpoint = 4000");
+      "PRAGMA wal_autocheckpoint = 2000");
   if (found == kStateFileVersion) return;
   writer_.execute("BEGIN IMMEDIATE");
   if (found < 2) {

@@ -28,6 +28,7 @@ test-chaos:
 	@JOBS=$(JOBS) SEED=2964 SEEDS=2 POLICY=quorum test/chaos/run.sh chaos
 	@JOBS=$(JOBS) SEED=104 SEEDS=4 STORE=postgres test/chaos/run.sh chaos
 	@SEED=83 EVENTS=replace STATES=200000 KINDS=mixed_on_demand test/chaos/run.sh chaos
+	@SEED=5100012 STATES=0 test/chaos/run.sh chaos
 
 test-upgrade:
 	@JOBS=$(JOBS) test/chaos/run.sh upgrade

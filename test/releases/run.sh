@@ -20,7 +20,7 @@ check_cpp() {
     [ -f "$root/$header" ] || { echo "$header is gone"; return 1; }
   done
   readme_example >readme.cpp
-  grep -q handle_call readme.cpp
+  grep -q SUPERVISORRING_WORKERS readme.cpp
   printf '%s\n' readme.cpp cnode/examples/{counter,embedded}.cpp |
     xargs -n 1 -P 2 "${CXX:-g++}" -std=c++20 -fsyntax-only -Wno-deprecated-declarations \
       -I "$root/cnode/include" -I "$build/cnode/include"

@@ -7,6 +7,7 @@
 #include "api/retried_call.h"
 #include "api/server_call.h"
 #include "crdt/mutation.h"
+#include "placement/availability.h"
 
 namespace supervisorring {
 
@@ -150,6 +151,25 @@ void begin_call(ProcessContext& context, CallParts parts, std::vector<Term> argu
   if (!context.spawn(std::move(call), {})) done(RpcError{atom("error"), atom("system_limit")});
 }
 
+// In an outage, the exit has [{timeout, Ms}, {unavailable, Text}] for the timeout, as on a BEAM.
+RpcDone naming_outage(const Availability& availability, Instant began, RpcDone done) {
+  return [&availability, began, done = std::move(done)](std::variant<Term, RpcError> result) {
+    auto* const error = std::get_if<RpcError>(&result);
+    const Term exit = error ? error->reason : Term();
+    if (!exit.is_tuple(2) || !exit[1].is_tagged("supervisorring", 3))
+      return done(std::move(result));
+    const Term& call = exit[1][2];
+    const std::string cause = availability.why_not(began);
+    if (!cause.empty() && call.is_proper_list() && call.size() == 4 && call[3].is_int64()) {
+      const Term options =
+          list({tuple(atom("timeout"), call[3]), tuple(atom("unavailable"), binary(cause))});
+      error->reason =
+          tuple(exit[0], tuple(exit[1][0], exit[1][1], list({call[0], call[1], call[2], options})));
+    }
+    done(std::move(result));
+  };
+}
+
 Term may_repeat(const Supervisors& supervisors, const AmbiguousExits& ambiguous_exits,
                 const Term& name, const Term& pid) {
   const SupervisorState* const sup = supervisors.find(name);
@@ -160,21 +180,22 @@ Term may_repeat(const Supervisors& supervisors, const AmbiguousExits& ambiguous_
 }  // namespace
 
 void define_call(Node& node, const Supervisors& supervisors, WhoOwns& who_owns,
-                 const AmbiguousExits& ambiguous_exits) {
+                 const AmbiguousExits& ambiguous_exits, const Availability& availability) {
   node.define_function(
       "supervisorring", "may_repeat", 2,
       [&supervisors, &ambiguous_exits](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
         done(may_repeat(supervisors, ambiguous_exits, arguments[0], arguments[1]));
       });
   // A C++ server passes [{timeout, Ms}, {'$inner', {Key, KeepUntil}}] in place of the timeout.
-  const auto call = [&supervisors, &who_owns](ProcessContext& context, std::vector<Term> arguments,
-                                              const RpcDone& done) {
+  const auto call = [&supervisors, &who_owns, &availability](
+                        ProcessContext& context, std::vector<Term> arguments, const RpcDone& done) {
     const Term options = arguments[3];
     const bool is_inner = options.is_proper_list() && options.size() == 2 &&
                           options[0].is_tagged("timeout", 2) && options[1].is_tagged("$inner", 2);
     if (is_inner) arguments[3] = options[0][1];
     begin_call(context, {supervisors, who_owns}, std::move(arguments),
-               is_inner ? options[1][1] : Term(), done);
+               is_inner ? options[1][1] : Term(),
+               naming_outage(availability, context.time().now, done));
   };
   node.define_function("supervisorring", "call", 4, call);
 }

@@ -14,6 +14,8 @@
 
 namespace supervisorring {
 
-void define_call(Node&, const Supervisors&, WhoOwns&, const AmbiguousExits&);
+class Availability;
+
+void define_call(Node&, const Supervisors&, WhoOwns&, const AmbiguousExits&, const Availability&);
 
 }  // namespace supervisorring

@@ -16,7 +16,8 @@ suite() -> [{timetrap, {seconds, 120}}].
 all() ->
     [a_lost_quorum_is_explained_and_forced_through_a_new_node,
      a_moved_directory_votes_and_its_copy_does_not, the_older_cluster_keeps_its_states,
-     empty_nodes_wait_for_the_bootstrap, a_lone_node_keeps_its_data_under_a_new_name].
+     empty_nodes_wait_for_the_bootstrap, a_lone_node_keeps_its_data_under_a_new_name,
+     a_c_node_names_the_cause_to_its_callers].
 
 a_lost_quorum_is_explained_and_forced_through_a_new_node(_Config) ->
     [A, B, C] = ring(["a", "b", "c"], ?README),
@@ -93,6 +94,19 @@ a_lone_node_keeps_its_data_under_a_new_name(_Config) ->
          stop(First),
          ?assertEqual(6, call(start(New, [], Env), 1, {add, 1}))
      end || {Policy, Old, New} <- [{keep_all, "a", "b"}, {quorum, "c", "d"}]].
+
+a_c_node_names_the_cause_to_its_callers(Config) ->
+    A = begin_start("a", [], (?README)#{bootstrap => manual}),
+    #{node := Node} = server_kit:c_node("x", ["a"], [pool], ["--partitions", "quorum"],
+                                        server_kit:init_per_suite(Config)),
+    await_cause(#{node => Node}, "run ringnode bootstrap"),
+    Call = fun(Ms) ->
+        in(A, fun() -> catch erpc:call(Node, supervisorring, call, [pool, 1, {add, 1}, Ms]) end)
+    end,
+    {'EXIT', {exception, {timeout, {supervisorring, call, [_, _, _, Options]}}}} = Call(300),
+    ?assert(has(proplists:get_value(unavailable, Options), "run ringnode bootstrap")),
+    ?assertMatch({0, _}, command(Node, ["bootstrap"])),
+    ?assertEqual(1, Call(15000)).
 
 %% A supervisor's start waits for some seconds where the member cannot settle.
 begin_start(Name, Others, Env) ->

@@ -18,7 +18,7 @@ using fuzz::hold;
 
 // Behind it is a simulated member, which the server's thread asks. It is never destroyed: its
 // thread would end after OpenSSL, and leak what that keeps for it.
-static const HttpServer& server() {
+static const HttpServer& shared_server() {
   static const auto& started =
       *new auto(HttpServer::start("127.0.0.1", 0, [](const NodeCall& call, auto then) {
         static sim::SimCluster cluster;
@@ -36,7 +36,7 @@ static std::string ask(BytesView request) {
   const int socket = ::socket(AF_INET, SOCK_STREAM, 0);
   sockaddr_in to{};
   to.sin_family = AF_INET;
-  to.sin_port = htons(server().port());
+  to.sin_port = htons(shared_server().port());
   to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   hold(::connect(socket, reinterpret_cast<sockaddr*>(&to), sizeof to) == 0, "it accepts");
   (void)::send(socket, request.data(), request.size(), MSG_NOSIGNAL);

@@ -14,7 +14,7 @@ suite() -> [{timetrap, {seconds, 60}}].
 all() -> [{group, embedded}, {group, postgres}].
 
 groups() ->
-    Cases = [rows_follow_their_state, a_backup_of_version_2_restores],
+    Cases = [rows_follow_their_state, a_backup_of_version_2_restores, saved_replies_load],
     [{embedded, Cases}, {postgres, [postgres_waits_for_older_members | Cases]}].
 
 init_per_group(embedded, Config) -> start(embedded, [{mark, ring_cluster:mark()} | Config]);
@@ -64,6 +64,15 @@ a_backup_of_version_2_restores(Config) ->
     remove(Config),
     ?assertMatch({0, _}, ringnode(Config, ["restore", store_SUITE:fixture("backup-2")])),
     await_rows(Config).
+
+%% The fixture has 20 calls that have each added 1, under the keys 1 to 20.
+saved_replies_load(Config) ->
+    server_kit:supervise(proplists:get_value(member, Config),
+                         [{name, replies}, {on_demand, tally_server}]),
+    ?assertMatch({0, _}, ringnode(Config, ["restore", store_SUITE:fixture("replies-1")])),
+    Add = fun(Key) -> supervisorring:call(replies, 1, {add, 100}, [{idempotency_key, Key}]) end,
+    ?assertEqual(lists:seq(1, 20) ++ [120],
+                 on(Config, fun() -> lists:map(Add, lists:seq(1, 21)) end)).
 
 %% A member of 6ea0628 has a lease, and lacks the lock by which newer ones announce themselves.
 postgres_waits_for_older_members(Config) ->

@@ -17,7 +17,7 @@ all() ->
     [a_lost_quorum_is_explained_and_forced_through_a_new_node,
      a_moved_directory_votes_and_its_copy_does_not, the_older_cluster_keeps_its_states,
      empty_nodes_wait_for_the_bootstrap, a_lone_node_keeps_its_data_under_a_new_name,
-     a_c_node_names_the_cause_to_its_callers].
+     a_c_node_names_the_cause_to_its_callers, displaced_states_are_restored].
 
 a_lost_quorum_is_explained_and_forced_through_a_new_node(_Config) ->
     [A, B, C] = ring(["a", "b", "c"], ?README),
@@ -70,6 +70,12 @@ the_older_cluster_keeps_its_states(_Config) ->
     {0, Dropped} = command(Node, ["displaced", "--drop"]),
     ?assert(has(Dropped, "pool 2: .*count => 1000")),
     ?assertEqual({false, [1000, 2, 3]}, {status(Old, displaced), Values()}).
+
+displaced_states_are_restored(_Config) ->
+    [#{node := Node} = Lone] = ring(["a"], (?README)#{cluster_size := 1}),
+    ?assertMatch({0, _}, command(Node, ["restore", store_SUITE:fixture("displaced-1")])),
+    ?assertMatch({0, _}, command(Node, ["displaced", "--swap"])),
+    ?assertEqual([1, 2, 3], [call(Lone, Id, get) || Id <- [1, 2, 3]]).
 
 empty_nodes_wait_for_the_bootstrap(_Config) ->
     Env = (?README)#{bootstrap => manual},

@@ -31,9 +31,9 @@ defmodule Chaos.Deploys.Release do
   end
 
   defp sources(checkout) do
-    example = Readme.block(checkout, "elixir", "defmodule Counter")
-    [server] = Regex.run(~r/^defmodule.*?^end\n/ms, example)
-    [children] = Regex.run(~r/^children = .*?\]$/ms, example)
+    server = Readme.block(checkout, "elixir", "defmodule Counter")
+    tree = Readme.block(checkout, "elixir", "children = ")
+    [children] = Regex.run(~r/^children = .*?\]$/ms, tree)
 
     %{
       "Makefile" => makefile(checkout),

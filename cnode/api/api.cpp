@@ -368,7 +368,7 @@ void ask_everybody(ProcessContext& context, const RingView& ring, const Term& su
     std::size_t open;
     std::vector<Term> values;
   };
-  const std::vector<Term> up = ring.up();
+  const std::vector<Term>& up = ring.up();
   if (up.empty()) return then(context, {});
   const auto answers = std::make_shared<Answers>(Answers{up.size(), {}});
   for (const Term& node : up) {

@@ -3,6 +3,7 @@
 #include "member/nano_ring.h"
 #include "persistence/backup_record.h"
 #include "ring/ring_message.h"
+#include "term/answer.h"
 
 namespace supervisorring {
 namespace {

@@ -21,9 +21,9 @@ constexpr int kMaxBackOff = 30;
 Views::Views(Term self, bool quorum, views::Birth birth, ViewRecord record,
              std::optional<View> last)
     : self_(std::move(self)),
-      quorum_(quorum),
       birth_(birth),
       record_(std::move(record)),
+      quorum_(quorum),
       view_(std::move(last)),
       promised_(std::max(record_.reserved, view_ ? view_->number : ViewNumber::none)),
       highest_(promised_) {

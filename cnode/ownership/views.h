@@ -194,11 +194,11 @@ class Views {
   ViewNumber floor() const { return std::max(highest_, view_of(around_.highest_epoch)); }
 
   const Term self_;
-  const bool quorum_;
   const views::Birth birth_;
   ViewRecord record_;
   views::Surroundings around_;
   ViewCandidates candidates_{self_};
+  const bool quorum_;
 
   Phase phase_ = Phase::none;
   std::optional<View> view_;
@@ -207,12 +207,12 @@ class Views {
   ViewNumber complete_ = ViewNumber::none;          // see Promise
   std::map<Term, ViewNumber, Precedes> confirmed_;  // the last `installed` of each member
   std::optional<Prepare> prepare_;                  // not answered yet
-  bool outdated_ = true;  // something has changed since this member's last promise
-  Term asked_;            // the leader that was asked for a view since then
   int ticks_waited_ = 0;
   bool gone_ = false;
   bool is_admitted_ = false;
   bool is_promise_void_ = false;
+  bool outdated_ = true;  // something has changed since this member's last promise
+  Term asked_;            // the leader that was asked for a view since then
   std::string refusal_;
   int refusals_ = 0;  // in a row, with that text
 

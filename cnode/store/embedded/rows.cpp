@@ -22,7 +22,7 @@ void fields(auto& io, Is<Header> auto& header) {
 namespace {
 
 // A header of version 2 begins with its fill, which is less.
-constexpr char kHeaderVersion = 3;
+constexpr std::uint8_t kHeaderVersion = 3;
 // Padding keeps the size of the header steady, so that a disk can overwrite it in place.
 constexpr std::size_t kHeaderUnit = 512;
 
@@ -60,8 +60,8 @@ std::string encode_header(const Header& header) {
 std::optional<Header> decode_header(std::string_view bytes) {
   Decoder in = Decoder::unseal(bytes);
   Header header;
-  if (bytes.starts_with(kHeaderVersion)) {
-    char version = 0;
+  if (bytes.starts_with(static_cast<char>(kHeaderVersion))) {
+    std::uint8_t version = 0;
     Clock horizon, unreached;
     in(version, horizon, unreached, header, header.fence.ring, header.fence.epoch);
     in.skip_padding();

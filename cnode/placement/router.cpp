@@ -10,6 +10,10 @@ namespace {
 // Two members name each other only for as long as a message is on its way between them.
 constexpr std::int64_t kMaxHops = 100;
 
+Duration patience_for(Need need) {
+  return need == Need::process || need == Need::name ? kLookupTimeout : kRouteTimeout;
+}
+
 }  // namespace
 
 Router::Routed Router::unwrap(const Term& request) {
@@ -20,13 +24,22 @@ Router::Routed Router::unwrap(const Term& request) {
 Route Router::route_now(const Waiting& request, Instant now) const {
   if (sup_.manager_is_starting) return {Route::Kind::wait};
   if (!sup_.manager || !sup_.manager_box.is_open()) return {Route::Kind::here};
-  return sup_.manager->route(request.id, request.need, now);
+  Route route = sup_.manager->route(request.id, request.need, now);
+  if (route.kind == Route::Kind::wait && request.may_go_to_deputy && !deputy_.is_nil())
+    route = {Route::Kind::there, deputy_};
+  return route;
 }
 
 void Router::route(ProcessContext& context, const Term& id, Need need, Then then) {
-  const bool looks = need == Need::process || need == Need::name;
-  const Instant until = context.time().now + (looks ? kLookupTimeout : kRouteTimeout);
-  decide(context, {context.self(), id, need, until, std::move(then)});
+  decide(context,
+         {context.self(), id, need, context.time().now + patience_for(need), std::move(then)});
+}
+
+void Router::route(ProcessContext& context, const Routed& routed, const Term& id, Need need,
+                   Then then) {
+  const bool is_for_here = need == Need::start_here || need == Need::start_placed;
+  decide(context, {context.self(), id, need, context.time().now + patience_for(need),
+                   std::move(then), routed.hops == 0 && !is_for_here});
 }
 
 void Router::decide(ProcessContext& context, Waiting request) {

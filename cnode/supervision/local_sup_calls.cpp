@@ -41,7 +41,7 @@ void LocalSup::route(ProcessContext& context, const Term& request, Here here, An
   const auto need = need_of(routed.request);
   if (!need) return here(context, routed.request);
   sup_->router.route(
-      context, need->first, need->second,
+      context, routed, need->first, need->second,
       [this, routed, here = std::move(here), elsewhere = std::move(elsewhere)](ProcessContext& own,
                                                                                const Route& route) {
         if (route.kind == Route::Kind::here)

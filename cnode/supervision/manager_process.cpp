@@ -118,7 +118,7 @@ void ManagerProcess::handle_lookup(ProcessContext& context, const Term& from,
                                    const Router::Routed& routed) {
   const Term id = routed.request[1];
   const Need need = routed.request[0].is_atom("whereis") ? Need::name : Need::process;
-  sup_->router.route(context, id, need, [=, this](ProcessContext& own, const Route& route) {
+  sup_->router.route(context, routed, id, need, [=, this](ProcessContext& own, const Route& route) {
     if (route.kind != Route::Kind::there) {
       const auto view = sup_->local ? sup_->local->find(id) : std::nullopt;
       return own.reply(from, view && view->pid.is_pid() ? view->pid : atom("undefined"));
@@ -204,6 +204,20 @@ Term ManagerProcess::state_for_sys() const {
 std::shared_ptr<const Ring> ManagerProcess::owners() const {
   const auto agreed = parts_.ring.minority() ? nullptr : parts_.who_owns.agreed_ring(*sup_);
   return agreed ? agreed : parts_.who_owns.eligible_ring(*sup_);
+}
+
+Term ManagerProcess::deputy() const {
+  const ViewDriver& views = parts_.views;
+  if (!views.stays_out(parts_.ring.self()) || views.is_active() ||
+      (sup_->local && sup_->local->size() > 0))
+    return {};
+  for (const Term& node : parts_.ring.up()) {
+    const PeerInfo* const peer = parts_.peers.find(node);
+    if (peer && peer->hello && peer->hello->runs(sup_->name) && !peer->leaving &&
+        views.knows_views(node) && !views.stays_out(node))
+      return node;
+  }
+  return {};
 }
 
 void ManagerProcess::follow_views(ProcessContext& context) {
@@ -314,6 +328,7 @@ void ManagerProcess::perform(ProcessContext& context) {
     if (!starts.empty()) start(context, std::move(starts));
   }
   flush(context);
+  sup_->router.set_deputy(deputy());
   if (sup_->router.has_waiting()) sup_->router.retry(context);
   if (const auto line = sup_->progress.look(sup_->manager->status().all(), context.time().now))
     context.log(LogLevel::notice, to_text(sup_->name, 200) + ": " + *line);

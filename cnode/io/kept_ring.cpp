@@ -5,6 +5,7 @@
 
 #include <cstdio>
 #include <filesystem>
+#include <fstream>
 
 #include "io/driver.h"
 #include "io/file_descriptor.h"
@@ -42,7 +43,18 @@ DirectoryId identity_of(const DataDirectory& directory) {
   return DirectoryId{static_cast<std::int64_t>(store::checksum_of(text))};
 }
 
+// SQLite silently drops a write-ahead log without its magic number. It syncs the 32 bytes of the
+// header before any frame, so no crash leaves a longer log like that.
+bool has_damaged_log(const std::string& path) {
+  std::string start(33, '\0');
+  return std::ifstream(path + "-wal", std::ios::binary).read(start.data(), std::ssize(start)) &&
+         !start.starts_with("\x37\x7f\x06");
+}
+
 MapFile::OrFailure<KeptMap> open_map(const DataDirectory& directory) {
+  if (const std::string path = directory.path() + "/" + MapFile::kName;
+      std::ifstream(path) && has_damaged_log(path))
+    return MapFile::Failure{path + "-wal has a damaged header", true};
   auto opened = MapFile::open(directory.path());
   if (auto* failure = std::get_if<MapFile::Failure>(&opened)) return std::move(*failure);
   auto& file = std::get<std::unique_ptr<MapFile>>(opened);
@@ -108,6 +120,8 @@ Result<bool> open_states(const DataDirectory& directory, const std::function<voi
   std::error_code ignored;
   if (std::filesystem::exists(directory.path() + "/" + StateFile::kCondemnedName, ignored))
     return replace_states(directory, path + " was found corrupt", kept);
+  if (std::filesystem::exists(path, ignored) && has_damaged_log(path))
+    return replace_states(directory, path + "-wal has a damaged header", kept);
   // SQLite takes an empty file for a new one, but a member makes it before its first view.
   if (kept.views && std::filesystem::file_size(path, ignored) == 0)
     return replace_states(directory, path + " is empty", kept);

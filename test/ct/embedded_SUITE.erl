@@ -20,7 +20,8 @@ all() ->
     [members_are_replaced_without_a_loss, a_leave_fails_while_nobody_has_the_data,
      a_hung_bystander_holds_up_no_save, reading_an_unknown_id_stores_nothing,
      a_damaged_state_is_repaired, a_damaged_key_replaces_the_file,
-     without_a_good_copy_only_that_id_fails, an_overwrite_reaches_busy_servers].
+     without_a_good_copy_only_that_id_fails, an_overwrite_reaches_busy_servers,
+     a_lone_member_refuses_a_damaged_log].
 
 members_are_replaced_without_a_loss(Config) ->
     [First | _] = Old = ring(?THREE, ?README),
@@ -114,6 +115,20 @@ an_overwrite_reaches_busy_servers(Config) ->
          server_kit:await(Callers),
          ?assertEqual([?BALANCE + 1], lists:usort([call(First, Id, get) || Id <- Ids]))
      end || {Names, Policy} <- [{?THREE, quorum}, {["d", "e", "f"], keep_all}]].
+
+%% SQLite ignored such a log, and the member started without the records in it.
+a_lone_member_refuses_a_damaged_log(_Config) ->
+    [begin
+         #{node := Node} = Program = ring_cluster:start_ringnode(Name),
+         await_ready(#{node => Node}),
+         ring_cluster:kill(Program),
+         Log = filename:join(ring_cluster:data_dir(Name), Name ++ ".db-wal"),
+         {ok, <<_:32, Rest/binary>>} = file:read_file(Log),
+         ok = file:write_file(Log, [<<0:32>>, Rest]),
+         {Status, Text} = ring_cluster:command(ring_cluster:run_args(Name)),
+         ?assertNotEqual(0, Status),
+         ?assertMatch({_, _}, binary:match(Text, <<"-wal has a damaged header">>))
+     end || Name <- ["states", "children"]].
 
 add_until(Id, Least) ->
     supervisorring:call(?SUP, Id, {add, 1}, 30000) > Least orelse add_until(Id, Least).

@@ -12,7 +12,7 @@
 -behaviour(supervisor).
 
 -export([start/2, prep_stop/1, stop/1, ensure_member/0]).
--export([start_named/2, start_gate/0, init/1]).
+-export([start_gate/0, init/1]).
 
 -type tree() :: {top, supervisorring_config:role()} | member | relays.
 
@@ -53,24 +53,10 @@ ensure_member() ->
         exit:_ApplicationHasStopped -> false
     end.
 
-%% The child of a killed supervisor may still have its name when the next one starts.
--spec start_named(Name :: atom(), {module(), atom(), [term()]}) -> {ok, pid()} | {error, term()}.
-start_named(Name, {Module, Function, Args}) ->
-    await_exit(Name),
-    apply(Module, Function, Args).
-
-%% A name that a foreign process holds makes the start fail.
-await_exit(Name) ->
-    Monitor = monitor(process, Name),
-    receive {'DOWN', Monitor, process, _, _} -> true
-    after 2000 -> demonitor(Monitor, [flush])
-    end.
-
 %% Only the last gate knew which children were paused, and who had cached their locations. So they
 %% are terminated, and the next port program restarts them.
 -spec start_gate() -> {ok, pid()} | {error, term()}.
 start_gate() ->
-    await_exit(supervisorring_port),
     _ = supervisorring_local:stop_all_children(),
     supervisorring_gate:start_link().
 
@@ -78,33 +64,34 @@ start_gate() ->
 init({top, client}) ->
     tree(one_for_one, [places()]);
 init({top, Role}) ->
+    supervisorring_names:await_orphans([supervisorring_member_sup]),
     supervisorring_estate:new(),
     tree(one_for_one,
          [places(), supervisorring_delegate:child_spec(), events('Elixir.NanoRing.Events'),
           events('Elixir.Supervisorring.Events') | [member() || Role =:= member]]);
 init(member) ->
+    supervisorring_names:await_orphans([supervisorring_gate, supervisorring_estate,
+                                        supervisorring_relays, supervisorring_port]),
     tree(rest_for_one,
          [worker(gate, supervisorring_gate, {?MODULE, start_gate, []}),
           worker(estate, supervisorring_estate, {supervisorring_estate, start_link, []}),
           subtree(relays, supervisorring_relays),
           worker(port, supervisorring_port, {supervisorring_port, start_link, []})]);
 init(relays) ->
+    Roles = [nano_ring, super_sup, peer],
+    supervisorring_names:await_orphans(lists:map(fun supervisorring_relay:name/1, Roles)),
     tree(one_for_one,
-         [named(Role, supervisorring_relay:name(Role), {supervisorring_relay, start_link, [Role]})
-          || Role <- [nano_ring, super_sup, peer]]).
+         [#{id => Role, start => {supervisorring_relay, start_link, [Role]}} || Role <- Roles]).
 
 tree(Strategy, Children) -> {ok, {#{strategy => Strategy, intensity => 3, period => 5}, Children}}.
 
 member() -> subtree(member, supervisorring_member_sup).
 
 subtree(Id, Name) ->
-    Spec = named(Id, Name, {supervisor, start_link, [{local, Name}, ?MODULE, Id]}),
-    Spec#{type => supervisor, modules := [?MODULE]}.
+    #{id => Id, start => {supervisor, start_link, [{local, Name}, ?MODULE, Id]},
+      type => supervisor, modules => [?MODULE]}.
 
-worker(Id, Module, Start) -> (named(Id, Module, Start))#{modules := [Module]}.
-
-named(Id, Name, {Module, _, _} = Start) ->
-    #{id => Id, start => {?MODULE, start_named, [Name, Start]}, modules => [Module]}.
+worker(Id, Module, Start) -> #{id => Id, start => Start, modules => [Module]}.
 
 places() ->
     #{id => places, start => {supervisorring_places, start_link, []}}.

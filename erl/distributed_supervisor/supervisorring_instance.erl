@@ -81,6 +81,8 @@ await_up(Nodes, LeftMs) ->
 -spec init(#{name := supervisorring:sup(), _ => _}) ->
           {ok, {supervisor:sup_flags(), [supervisor:child_spec()]}}.
 init(#{name := Sup} = Options) ->
+    supervisorring_names:await_orphans([supervisorring_listeners:name(Sup),
+                                        supervisorring_global:global_name(Sup)]),
     Members = case Options of
                   #{nodes := [_ | _] = Nodes} -> Nodes;
                   _ -> all
@@ -111,7 +113,7 @@ farewell(Sup, Parent) ->
             Children = children(Sup),
             {Status, _} = init:get_status(),
             case supervisorring_ring:nodes() of
-                [_Alone] when Status =/= stopping ->
+                [_Alone] when Status =/= stopping, Reason =/= killed ->
                     [supervisorring:remove_child(Sup, Id) || {Id, _, _, _} <- Children],
                     ok;
                 Members ->

@@ -4,7 +4,7 @@
 -module(supervisorring_listeners).
 -behaviour(gen_server).
 
--export([start_link/2, started/2, terminating/4]).
+-export([name/1, start_link/2, started/2, terminating/4]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
 -record(state, {sup :: supervisorring:sup(), listeners :: [module()],
@@ -18,6 +18,8 @@
 started({Sup, Id}, Pid) ->
     gen_server:cast(name(Sup), {started, Id, Pid}).
 
+%% The registered name of the process that calls the listeners.
+-spec name(supervisorring:sup()) -> atom().
 name(Sup) ->
     binary_to_atom(<<(atom_to_binary(Sup))/binary, ".Notifier">>).
 

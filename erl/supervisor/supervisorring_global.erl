@@ -44,6 +44,7 @@ manager_name(Sup) ->
 init([Flags]) ->
     {ok, {Flags, []}};
 init({Sup, Module, Args}) ->
+    supervisorring_names:await_orphans([Sup, manager_name(Sup)]),
     case Module:init(Args) of
         {ok, {Flags, Given}} ->
             Specs = complete(Given),

@@ -40,7 +40,7 @@ stop_children(Sup) ->
 init(Parent, Sup) ->
     process_flag(trap_exit, true),
     _ = erlang:monitor(process, supervisorring_sup, [{tag, ?ORDER}]),
-    case supervisorring_estate:exists() andalso take_name(Sup) of
+    case supervisorring_estate:exists() andalso supervisorring_names:take(Sup) of
         false ->
             proc_lib:init_ack({error, no_program});
         ok ->
@@ -51,30 +51,6 @@ init(Parent, Sup) ->
         {error, _} = Error ->
             proc_lib:init_ack(Error)
     end.
-
-%% One whose global supervisor was killed may still be ending its children.
-take_name(Sup) ->
-    try register(Sup, self()) of
-        true -> ok
-    catch
-        error:badarg ->
-            Other = whereis(Sup),
-            case supervisorring_estate:supervisor(Sup) of
-                #{local := Other, global := Global} when is_pid(Other) ->
-                    case is_process_alive(Global) of
-                        true -> {error, {already_started, Other}};
-                        false -> await_end(Other), take_name(Sup)
-                    end;
-                _ when Other =:= undefined ->
-                    take_name(Sup);
-                _ ->
-                    {error, {already_started, Other}}
-            end
-    end.
-
-await_end(Pid) ->
-    Monitor = erlang:monitor(process, Pid),
-    receive {'DOWN', Monitor, process, Pid, _} -> ok end.
 
 %% The keepers of one that was killed end by themselves.
 await_orphans(Sup) ->

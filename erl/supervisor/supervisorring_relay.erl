@@ -76,11 +76,9 @@ init_manager(Parent, Sup, Module, Args, {Flags, Specs}) ->
     supervisorring_process:enter(?MODULE, Parent, #relay{role = {manager, Sup}, parent = Parent}).
 
 take_name(Name) ->
-    try register(Name, self())
-    catch
-        error:badarg ->
-            proc_lib:init_ack({error, {already_started, whereis(Name)}}),
-            exit(normal)
+    case supervisorring_names:take(Name) of
+        ok -> ok;
+        Error -> proc_lib:init_ack(Error), exit(normal)
     end.
 
 %% A supervisor that the program does not take on does not start.

@@ -14,7 +14,7 @@
 
 suite() -> [{timetrap, {seconds, 90}}].
 
-all() -> [the_member_heals, supervisors_stop_with_the_application].
+all() -> [the_member_heals, a_restart_waits_for_orphans, supervisors_stop_with_the_application].
 
 the_member_heals(_Config) ->
     Env = #{join => connected, partitions => quorum, cluster_size => 3},
@@ -81,6 +81,29 @@ victim(guard) ->
     Guard;
 victim(Name) ->
     whereis(Name).
+
+%% A child of a killed supervisor keeps its name until it gets to run.
+a_restart_waits_for_orphans(_Config) ->
+    in(ring_cluster:start_dropin("a", #{}), fun() ->
+        Top = start_tree(),
+        Start = {supervisorring_instance, start_link, [[{name, rooms}, {listeners, ?MODULE}]]},
+        {ok, Other} = 'Elixir.Supervisor':start_link([#{id => rooms, start => Start}],
+                                                     [{strategy, one_for_one}]),
+        unlink(Other),
+        {ok, _} = supervisorring:start_child(rooms, count_child:spec(1)),
+        [begin
+             Orphan = whereis(Name),
+             true = erlang:suspend_process(Orphan),
+             exit(element(2, process_info(Orphan, parent)), kill),
+             timer:sleep(100),
+             true = erlang:resume_process(Orphan),
+             eventually(fun() -> lists:member(whereis(Name), [Orphan, undefined]) end, false, 5000),
+             [[_ | _] = supervisor:which_children(Tree) || Tree <- [Top, Other]],
+             eventually(fun() -> [supervisorring:call(Sup, 1, get) || Sup <- [counters, rooms]] end,
+                        [0, 0], 10000)
+         end || Name <- [counters, 'counters.ChildManager', 'rooms.GlobalSup', 'rooms.Notifier',
+                         supervisorring_peer, supervisorring_port]]
+    end).
 
 supervisors_stop_with_the_application(_Config) ->
     in(ring_cluster:start_dropin("a", #{sync => true}), fun() ->

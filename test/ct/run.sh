@@ -28,5 +28,8 @@ trap 'rm -rf "$FAILED" "$COMPILED_WORKERS"' EXIT
 basename -a -s .erl "$@" | xargs -P "${SUITES_AT_ONCE:-3}" -n 1 bash -c 'run_suite "$@"' _
 while read -r suite; do
   tail -n 60 "_build/test/logs/$suite/output" | grep -avE '^(Updating|$)' | cut -c 1-400
+  grep -rahE -A 8 '^=result +failed' --include=suite.log "_build/test/logs/$suite" |
+    grep -avE '^=(elapsed|ended|=|case|logfile|started)' | cut -c 1-400 || true
+  echo "FAILED: $suite. Its logs are in _build/test/logs/$suite."
 done <"$FAILED"
 [ ! -s "$FAILED" ]

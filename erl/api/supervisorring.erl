@@ -408,7 +408,9 @@ uncordon(Options) ->
 
 %% @doc Returns the pid of a running child, for `{via, supervisorring, {Sup, Id}}'.
 -spec whereis_name(child_name()) -> pid() | undefined.
-whereis_name({Sup, Id} = Name) ->
+whereis_name(Name) -> supervisorring_handler:self_if_own(look_up(Name)).
+
+look_up({Sup, Id} = Name) ->
     %% The name is free for a new instance, although the old one still runs.
     case supervisorring_keeper:starts(Name) orelse supervisorring_places:pid(Name) of
         true -> undefined;

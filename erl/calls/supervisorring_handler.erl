@@ -1,21 +1,23 @@
 %% The process that runs the callbacks of a server on demand, one job of supervisorring_server at a
 %% time. It dies with a bad request, and the server starts another one.
 %%
-%% What others send to this process is passed on to the server, so that there is only one queue.
+%% What others send to this process takes its turn in the server's queue. Requests are passed on,
+%% and other messages stay in supervisorring_mailbox.
 -module(supervisorring_handler).
 
 -export([start_link/3, run/2, get_state/1, set_state/2, stop/2, traps_exits/1]).
--export([inner_call/2, delete_if_own/1]).
+-export([inner_call/2, delete_if_own/1, self_if_own/1]).
 -export([init/4, loop/2]).
 
 -type child() :: {supervisorring:sup(), supervisorring:id()}.
 -type start() :: initial | {Version :: pos_integer(), Saved :: term()}.
--type job() :: {call, From :: {pid(), term()}, Request :: term()} | {cast | info, term()}.
+-type job() :: {call, From :: {pid(), term()}, Request :: term()} | {cast | info, term()}
+             | {message, Number :: non_neg_integer()}.
 -type next() :: idle | continue | deleted | {stop, Reason :: term()}.
 %% The server gets these as {?MODULE, Handler, Event}.
 -type event() :: {activated, changed | unchanged, supervisorring_ledger:snapshot(), next()}
                | {step, supervisorring_ledger:step(), [Reply :: term()], next()}
-               | {message, term()} | timed_out.
+               | {message, Number :: non_neg_integer()} | skipped | timed_out.
 -export_type([start/0, job/0, event/0]).
 
 -record(handler, {server :: pid(),
@@ -23,6 +25,7 @@
                   child :: child(),
                   state :: term(),
                   reported :: term(), % the dump that the server has
+                  mailbox = supervisorring_mailbox:new() :: supervisorring_mailbox:mailbox(),
                   is_watched = false :: boolean()}).
 
 %% The process dictionary has this for the functions that a callback calls.
@@ -96,6 +99,14 @@ delete_if_own(Child) ->
         _ -> false
     end.
 
+%% A callback that looks up its own server finds self(), as it would in a gen_server.
+-spec self_if_own(Found) -> Found when Found :: pid() | undefined.
+self_if_own(Found) ->
+    case get(?MODULE) =/= undefined andalso process_info(self(), parent) of
+        {parent, Found} -> self();
+        _ -> Found
+    end.
+
 %% Activation
 
 -spec init(Server :: pid(), module(), child(), start()) -> no_return().
@@ -142,15 +153,23 @@ loop(hibernate, Handler) ->
     proc_lib:hibernate(?MODULE, loop, [infinity, Handler]);
 loop(Timeout, #handler{state = State} = Handler) ->
     receive
-        {?MODULE, {run, Job}} -> handle(Job, Handler);
+        {?MODULE, {run, {message, Number}}} ->
+            case supervisorring_mailbox:take(Number, Handler#handler.mailbox) of
+                {Message, Rest} -> handle({info, Message}, expose(Handler#handler{mailbox = Rest}));
+                received -> report(skipped, Handler), loop(Timeout, Handler)
+            end;
+        {?MODULE, {run, Job}} -> handle(Job, expose(Handler));
         {?MODULE, {get_state, Alias}} -> Alias ! {Alias, State}, loop(Timeout, Handler);
         {?MODULE, {set_state, New}} -> loop(Timeout, Handler#handler{state = New});
-        {?MODULE, {stop, Reason}} -> terminate(Reason, Handler), exit(Reason);
-        Message -> pass_on(Message, Handler), loop(infinity, Handler)
+        {?MODULE, {stop, Reason}} -> terminate(Reason, expose(Handler)), exit(Reason);
+        Message -> loop(infinity, pass_on(Message, Handler))
     after Timeout ->
         report(timed_out, Handler),
         loop(infinity, Handler)
     end.
+
+expose(#handler{mailbox = Mailbox} = Handler) ->
+    Handler#handler{mailbox = supervisorring_mailbox:expose(Mailbox)}.
 
 handle({call, From, {'$request', Key, _, Keep, _, Request}}, #handler{child = Child} = Handler) ->
     put(?MODULE, #context{child = Child, request = {Key, Keep}}),
@@ -218,18 +237,22 @@ next(_Timeout) -> idle.
 go_on({continue, Argument}, Event, Handler) ->
     report(Event, Handler),
     callback(handle_continue, [Argument], watched(Handler));
-go_on(Action, Event, Handler) ->
-    {message_queue_len, Length} = process_info(self(), message_queue_len),
-    _ = [receive Message -> pass_on(Message, Handler) after 0 -> ok end
-         || _ <- lists:seq(1, Length)],
+go_on(Action, Event, Before) ->
+    {New, Mailbox} = supervisorring_mailbox:collect(Before#handler.mailbox),
+    Handler = lists:foldl(fun pass_on/2, Before#handler{mailbox = Mailbox}, New),
     report(Event, Handler),
     loop(case next(Action) of idle -> Action; _ -> infinity end, watched(Handler)).
 
 pass_on({Tag, _, _} = Request, Handler) when Tag =:= '$gen_call'; Tag =:= system ->
     Handler#handler.server ! Request,
-    ok;
-pass_on({'$gen_cast', Request}, #handler{server = Server}) -> gen_server:cast(Server, Request);
-pass_on(Message, Handler) -> report({message, Message}, Handler).
+    Handler;
+pass_on({'$gen_cast', Request}, Handler) ->
+    gen_server:cast(Handler#handler.server, Request),
+    Handler;
+pass_on(Message, Handler) ->
+    {Number, Mailbox} = supervisorring_mailbox:add(Message, Handler#handler.mailbox),
+    report({message, Number}, Handler),
+    Handler#handler{mailbox = Mailbox}.
 
 report(Event, #handler{server = Server}) ->
     Server ! {?MODULE, self(), Event},

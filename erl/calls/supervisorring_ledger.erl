@@ -24,6 +24,7 @@
 
 -record(ledger, {requests :: supervisorring_requests:table(),
                  snapshot = {1, <<>>} :: snapshot(),
+                 is_stored = false :: boolean(),
                  is_deleted = false :: boolean(),
                  changes = 0 :: non_neg_integer(),
                  unsaved = nothing :: nothing | activation | change,
@@ -52,12 +53,13 @@ load({Bytes, Rows}) ->
     case binary_to_term(Bytes) of
         {'$server', ?FORMAT, Version, Saved, Horizon, #{} = Inline} ->
             Requests = supervisorring_requests:load(Horizon, Inline, Rows),
-            {{Version, Saved}, #ledger{requests = Requests}};
+            {{Version, Saved}, #ledger{requests = Requests, is_stored = true}};
         _ -> unknown_format
     end.
 
-%% Returns the last good state.
+%% Returns the last good state. While none is saved, init/1 runs again, since it may subscribe.
 -spec snapshot(ledger()) -> supervisorring_handler:start().
+snapshot(#ledger{is_stored = false, unsaved = Unsaved}) when Unsaved =/= change -> initial;
 snapshot(#ledger{snapshot = {Version, Bytes}}) -> {Version, binary_to_term(Bytes)}.
 
 %% Calls
@@ -187,7 +189,7 @@ take_write(Clock, #ledger{unsaved = change, writing = none, requests = Before} =
     {Tail, Edits, Requests} =
         supervisorring_requests:take_write(Clock(), ?MAX_RECORD_BYTES - byte_size(State), Before),
     {<<131, 104, 6, Head/binary, State/binary, Tail/binary>>, Edits,
-     Ledger#ledger{unsaved = nothing, requests = Requests, waiting = [],
+     Ledger#ledger{unsaved = nothing, requests = Requests, waiting = [], is_stored = true,
                    writing = {Edits, Ledger#ledger.waiting}}};
 take_write(_Clock, #ledger{}) ->
     none.

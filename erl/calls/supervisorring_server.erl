@@ -42,7 +42,7 @@
 -type microseconds() :: integer().
 %% An `own' message was sent to that handler, and is void once it has died.
 -type item() :: {call, from(), Request :: term(), Deadline :: integer() | none}
-              | {cast | info, term()} | {own, Handler :: pid(), term()}.
+              | {cast | info, term()} | {own, Handler :: pid(), Number :: non_neg_integer()}.
 -type phase() :: idle | activating | deleting
                | {request | other, from() | none, Began :: microseconds()}.
 
@@ -121,7 +121,8 @@ init({Parent, Module, Id, PassivateAfter}) ->
 
 loop(#server{handler = Handler, write = Write, closing = Closing, parent = Parent} = Server) ->
     advance(receive
-        {?HANDLER, Handler, Event} when Closing =:= none; element(1, Event) =/= message ->
+        {?HANDLER, Handler, Event}
+          when Closing =:= none; Event =:= skipped; element(1, Event) =/= message ->
             event(Event, Server);
         {[[alias | Alias] | From], Reply} when Alias =:= Server#server.alias ->
             deferred(From, Reply, Server);
@@ -197,8 +198,9 @@ start({call, {Caller, _} = From, Request, Deadline}, #server{alias = Alias} = Se
     end;
 start({cast, _} = Job, Server) -> run(request, none, Job, Server);
 start({info, _} = Job, Server) -> run(other, none, Job, Server);
-start({own, Pid, Message}, #server{handler = Pid} = Server) -> start({info, Message}, Server);
-start({own, _Dead, _Message}, Server) -> Server.
+start({own, Pid, Number}, #server{handler = Pid} = Server) ->
+    run(other, none, {message, Number}, Server);
+start({own, _Dead, _Number}, Server) -> Server.
 
 run(Kind, From, Job, #server{handler = Handler} = Server) ->
     ?HANDLER:run(Handler, Job),
@@ -223,7 +225,9 @@ event({activated, How, Snapshot, Next}, #server{phase = Phase, held = Held} = Se
              end,
     Ledger = supervisorring_ledger:activated(Change, Snapshot, Server#server.ledger),
     next(Next, release(Held, Ledger, Server#server{phase = {other, none, now_us()}}));
-event({message, Message}, Server) -> enqueue({own, Server#server.handler, Message}, Server);
+event({message, Number}, Server) -> enqueue({own, Server#server.handler, Number}, Server);
+event(skipped, #server{held = Held, ledger = Ledger} = Server) ->
+    next(idle, release(Held, Ledger, Server));
 event(timed_out, #server{phase = idle} = Server) -> enqueue({info, timeout}, Server);
 event(timed_out, Server) -> Server.
 

@@ -273,12 +273,16 @@ terminate(Reason, #handler{module = Module, state = State}) ->
     _ = optional(Module, terminate, [Reason, State], ok),
     ok.
 
-snapshot(Module, Dump) -> {version(Module), term_to_binary(Dump, [{minor_version, 2}])}.
+%% Large binaries of the state are copied only once, into the record.
+snapshot(Module, Dump) -> {version(Module), term_to_iovec(Dump, [{minor_version, 2}])}.
 
-fitting({_, Bytes} = Snapshot) when byte_size(Bytes) =< ?MAX_STATE_BYTES -> Snapshot;
-fitting({_, Bytes}) ->
-    exit({not_saved, <<"the state has ", (integer_to_binary(byte_size(Bytes)))/binary,
-                       " bytes, and the limit is 1 MiB">>}).
+fitting({_, Encoded} = Snapshot) ->
+    case iolist_size(Encoded) of
+        Size when Size =< ?MAX_STATE_BYTES -> Snapshot;
+        Size ->
+            exit({not_saved, <<"the state has ", (integer_to_binary(Size))/binary,
+                               " bytes, and the limit is 1 MiB">>})
+    end.
 
 version(Module) -> optional(Module, version, [], 1).
 

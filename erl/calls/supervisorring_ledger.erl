@@ -3,14 +3,14 @@
 %% cnode/worker/server_ledger.h is the same for a C++ server.
 -module(supervisorring_ledger).
 
--export([load/1, snapshot/1, admit/4, activated/3, step/3, answer/3, forget/2]).
+-export([load/1, snapshot/1, admit/4, activated/3, step/3, step/4, answer/3, forget/2]).
 -export([take_write/2, written/3, sweep/2, is_open/2, open_calls/1, is_settled/1, deletion/2]).
 
 -type from() :: gen_server:from().
 -type time() :: supervisorring_requests:time().
 %% `late' answers a request that has not run, since its caller was about to give up.
 -type result() :: supervisorring_requests:result() | late.
--type snapshot() :: {Version :: pos_integer(), Encoded :: binary()}.
+-type snapshot() :: {Version :: pos_integer(), Encoded :: erlang:iovec()}.
 -type step() :: {snapshot() | unchanged, InnerCallsKeptUntil :: time()}.
 -type key() :: plain | {id, supervisorring_requests:key()}.
 -type reply() :: {from(), key(), result()}.
@@ -23,7 +23,7 @@
                since = queued :: queued | non_neg_integer()}).
 
 -record(ledger, {requests :: supervisorring_requests:table(),
-                 snapshot = {1, <<>>} :: snapshot(),
+                 snapshot = {1, []} :: snapshot(),
                  is_stored = false :: boolean(),
                  is_deleted = false :: boolean(),
                  changes = 0 :: non_neg_integer(),
@@ -60,7 +60,8 @@ load({Bytes, Rows}) ->
 %% Returns the last good state. While none is saved, init/1 runs again, since it may subscribe.
 -spec snapshot(ledger()) -> supervisorring_handler:start().
 snapshot(#ledger{is_stored = false, unsaved = Unsaved}) when Unsaved =/= change -> initial;
-snapshot(#ledger{snapshot = {Version, Bytes}}) -> {Version, binary_to_term(Bytes)}.
+snapshot(#ledger{snapshot = {Version, Encoded}}) ->
+    {Version, binary_to_term(iolist_to_binary(Encoded))}.
 
 %% Calls
 
@@ -117,15 +118,26 @@ activated(_How, Snapshot, Ledger) ->
 
 %% A callback has returned. Until its call is answered, a successor knows only that it has run.
 -spec step(from() | none, step(), ledger()) -> ledger().
-step(From, {Snapshot, InnerKeep}, #ledger{open = Open, changes = Changes} = Ledger) ->
+step(From, {Snapshot, InnerKeep}, #ledger{open = Open} = Ledger) ->
     case Open of
-        #{From := #call{since = Since, keep = Keep} = Call} ->
-            Begun = Call#call{since = case Since of queued -> Changes; _ -> Since end,
-                              keep = max(Keep, InnerKeep)},
+        #{From := Call} ->
+            Begun = begun(Call, InnerKeep, Ledger),
             Noted = remember(Begun, {failed, reply_lost}, Ledger),
             change(Snapshot, Noted#ledger{open = Open#{From := Begun}});
         #{} -> change(Snapshot, Ledger)
     end.
+
+%% The same for a callback that has returned the reply to its call.
+-spec step(from(), step(), Reply :: term(), ledger()) -> ledger().
+step(From, {Snapshot, InnerKeep}, Reply, #ledger{open = Open} = Ledger) ->
+    Changed = change(Snapshot, Ledger),
+    case Open of
+        #{From := Call} -> answer(From, begun(Call, InnerKeep, Ledger), {ok, Reply}, Changed);
+        #{} -> answer(From, {ok, Reply}, Changed)
+    end.
+
+begun(#call{since = Since, keep = Keep} = Call, InnerKeep, #ledger{changes = Changes}) ->
+    Call#call{since = case Since of queued -> Changes; _ -> Since end, keep = max(Keep, InnerKeep)}.
 
 change(unchanged, #ledger{unsaved = activation} = Ledger) ->
     Ledger#ledger{unsaved = change, is_deleted = false};
@@ -143,11 +155,13 @@ remember(#call{key = {id, Key}, keep = Keep}, Result, #ledger{requests = Request
 -spec answer(from(), result(), ledger()) -> ledger().
 answer(From, Result, #ledger{open = Open} = Ledger) ->
     case Open of
-        #{From := #call{key = Key, retries = Retries} = Call} ->
-            lists:foldl(fun(Caller, Acc) -> release({Caller, Key, Result}, Acc) end,
-                        conclude(Call, Result, close(From, Call, Ledger)), [From | Retries]);
+        #{From := Call} -> answer(From, Call, Result, Ledger);
         #{} -> release({From, plain, Result}, Ledger)
     end.
+
+answer(From, #call{key = Key, retries = Retries} = Call, Result, Ledger) ->
+    lists:foldl(fun(Caller, Acc) -> release({Caller, Key, Result}, Acc) end,
+                conclude(Call, Result, close(From, Call, Ledger)), [From | Retries]).
 
 %% A request during which nothing has changed may run again, so it needs no entry.
 conclude(#call{key = Key, since = Since}, _Result, Ledger) when Key =:= plain; Since =:= queued ->
@@ -184,11 +198,12 @@ send({{Caller, Tag}, plain, {failed, Reason}}, _Ledger) ->
 -spec take_write(Clock :: fun(() -> time()), ledger()) ->
           none | {Record :: binary(), supervisorring_checkpoint:edits(), ledger()}.
 take_write(Clock, #ledger{unsaved = change, writing = none, requests = Before} = Ledger) ->
-    {Version, <<131, State/binary>>} = Ledger#ledger.snapshot,
+    {Version, [<<131, First/binary>> | More]} = Ledger#ledger.snapshot,
+    State = [First | More],
+    Room = ?MAX_RECORD_BYTES - iolist_size(State),
     <<131, 104, 3, Head/binary>> = term_to_binary({'$server', ?FORMAT, Version}),
-    {Tail, Edits, Requests} =
-        supervisorring_requests:take_write(Clock(), ?MAX_RECORD_BYTES - byte_size(State), Before),
-    {<<131, 104, 6, Head/binary, State/binary, Tail/binary>>, Edits,
+    {Tail, Edits, Requests} = supervisorring_requests:take_write(Clock(), Room, Before),
+    {iolist_to_binary([131, 104, 6, Head, State, Tail]), Edits,
      Ledger#ledger{unsaved = nothing, requests = Requests, waiting = [], is_stored = true,
                    writing = {Edits, Ledger#ledger.waiting}}};
 take_write(_Clock, #ledger{}) ->

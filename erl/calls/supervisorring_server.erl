@@ -52,6 +52,7 @@
                  debug = [] :: [sys:dbg_opt()],
                  handler :: pid(),
                  phase = activating :: phase(),
+                 %% It is empty whenever an idle server waits for a message.
                  queue = queue:new() :: queue:queue(item()),
                  ledger :: supervisorring_ledger:ledger(),
                  write = none :: none | reference(),
@@ -152,16 +153,16 @@ debug(Message, #server{debug = Debug, child = Child} = Server) ->
 take({'$gen_call', {_, _} = From, Request}, #server{ledger = Before} = Server) ->
     Now = wall_ms(),
     {Verdict, Ledger} = supervisorring_ledger:admit(From, Request, Now, Before),
-    Used = Server#server{ledger = Ledger, used_at = now_us()},
+    Admitted = Server#server{ledger = Ledger},
     case {Verdict, Server#server.phase} of
-        {new, idle} -> enqueue({call, From, Request, none}, Used);
-        {new, _} -> enqueue({call, From, Request, deadline(Request, Now)}, report_soon(Used));
-        _ -> count(Verdict, Used)
+        {new, idle} -> start({call, From, Request, none}, Admitted);
+        {new, _} -> enqueue({call, From, Request, deadline(Request, Now)}, report_soon(Admitted));
+        _ -> count(Verdict, Admitted#server{used_at = now_us()})
     end;
 take({'$forget', Key}, #server{ledger = Ledger} = Server) ->
     Server#server{ledger = supervisorring_ledger:forget(Key, Ledger)};
 take({'$gen_cast', '$passivate'}, Server) -> Server#server{closing = passivate};
-take({'$gen_cast', Request}, Server) -> enqueue({cast, Request}, Server#server{used_at = now_us()});
+take({'$gen_cast', Request}, Server) -> enqueue({cast, Request}, Server);
 take({system, _, _} = System, Server) -> Server#server{closing = System};
 take({?MODULE, Reminder}, Server) -> reminded(Reminder, Server);
 take({?HANDLER, _Dead, _Event}, Server) -> Server;
@@ -202,9 +203,11 @@ start({own, Pid, Number}, #server{handler = Pid} = Server) ->
     run(other, none, {message, Number}, Server);
 start({own, _Dead, _Number}, Server) -> Server.
 
-run(Kind, From, Job, #server{handler = Handler} = Server) ->
+run(Kind, From, Job, #server{handler = Handler, used_at = UsedAt} = Server) ->
     ?HANDLER:run(Handler, Job),
-    Server#server{phase = {Kind, From, now_us()}}.
+    Now = now_us(),
+    Server#server{phase = {Kind, From, Now},
+                  used_at = case Kind of request -> Now; other -> UsedAt end}.
 
 %% The handler
 
@@ -215,6 +218,9 @@ event({step, {_, KeptUntil}, Replies, deleted}, #server{phase = {_, From, _}} = 
     Noted = supervisorring_ledger:step(From, {unchanged, KeptUntil}, Ledger),
     restart(deleting, initial,
             Server#server{ledger = Noted, held = [{From, Reply} || Reply <- Replies] ++ Held});
+event({step, Step, [Reply], Next}, #server{phase = {_, From, _}, held = []} = Server) ->
+    Ledger = supervisorring_ledger:step(From, Step, Reply, Server#server.ledger),
+    next(Next, Server#server{ledger = Ledger});
 event({step, Step, Replies, Next}, #server{phase = {_, From, _}, held = Held} = Server) ->
     Ledger = supervisorring_ledger:step(From, Step, Server#server.ledger),
     next(Next, release([{From, Reply} || Reply <- Replies] ++ Held, Ledger, Server));

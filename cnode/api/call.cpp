@@ -186,7 +186,7 @@ void define_call(Node& node, const Supervisors& supervisors, WhoOwns& who_owns,
       [&supervisors, &ambiguous_exits](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
         done(may_repeat(supervisors, ambiguous_exits, arguments[0], arguments[1]));
       });
-  // A C++ server passes [{timeout, Ms}, {'$inner', {Key, KeepUntil}}] in place of the timeout.
+  // A C++ server passes [{timeout, Ms}, {'$inner', Inner}] in place of the timeout.
   const auto call = [&supervisors, &who_owns, &availability](
                         ProcessContext& context, std::vector<Term> arguments, const RpcDone& done) {
     const Term options = arguments[3];

@@ -9,14 +9,11 @@ namespace supervisorring {
 namespace {
 
 // Returns the servers that would wait for each other, from the target back to it, or [].
-Term call_cycle(const Term& key, const Term& target) {
-  std::vector<Term> cycle{target};
-  for (const Term* link = &key; server::is_inner(*link) && (*link)[3].is_atom("true");
-       link = &(*link)[1]) {
-    cycle.insert(cycle.begin(), (*link)[2]);
-    if (cycle.front() == target) return Term::list(std::move(cycle));
-  }
-  return {};
+Term call_cycle(const Term& blocked, const Term& target) {
+  const auto servers = blocked.elements();
+  std::vector<Term> cycle(std::ranges::find(servers, target), servers.end());
+  if (!cycle.empty()) cycle.push_back(target);
+  return Term::list(std::move(cycle));
 }
 
 class ServerCall final : public RetriedCall {
@@ -30,10 +27,15 @@ class ServerCall final : public RetriedCall {
         inner_(std::move(inner)) {}
 
   void started(ProcessContext& context) override {
-    key_ = inner_.is_tuple(2) ? inner_[0] : context.make_ref();
-    if (inner_.is_tuple(2)) keep_ = WallMs{inner_[1].as_int64().value_or(0)};
+    const bool is_inner = inner_.is_tuple(3) && inner_[2].is_proper_list();
+    key_ = is_inner ? inner_[0] : context.make_ref();
+    if (is_inner) {
+      keep_ = WallMs{inner_[1].as_int64().value_or(0)};
+      blocked_ = inner_[2];
+    }
     expires_ = WallMs{} + (context.time().wall + timeout_ + server::kClockSkew);
-    if (const Term cycle = call_cycle(key_, tuple(arguments_[0], arguments_[1])); !cycle.is_nil())
+    if (const Term cycle = call_cycle(blocked_, tuple(arguments_[0], arguments_[1]));
+        !cycle.is_nil())
       return fail(context, tuple(atom("call_cycle"), cycle));
     RetriedCall::started(context);
   }
@@ -59,8 +61,8 @@ class ServerCall final : public RetriedCall {
     const Term request =
         tuple(atom("$request"), key_, to_term(expires_), to_term(std::max(expires_, keep_)),
               Term::boolean(is_repeat), arguments_[2]);
-    context.call(pid, request, {left(context)},
-                 [this, is_repeat](ProcessContext& own, const CallResult& answer) {
+    context.call(pid, server::wrap(blocked_, request), {left(context)},
+                 [this, pid, is_repeat](ProcessContext& own, const CallResult& answer) {
                    const Term& value = answer.value;
                    if (!answer.ok) {
                      const bool is_final = value.is_tagged("message_too_large", 2) ||
@@ -70,6 +72,11 @@ class ServerCall final : public RetriedCall {
                    if (!value.is_tagged("$served", 3) || !value[2].is_tuple(2))
                      return finish(own, value);
                    if (value[1].is_atom("late")) return again(own);
+                   if (!blocked_.is_nil() && !value[1].is_pid() && server::is_expired(value[2])) {
+                     blocked_ = Term();
+                     was_sent_ = is_repeat;
+                     return call(own, pid);
+                   }
                    if (value[1].is_pid() && !is_repeat && keep_ == WallMs{})
                      own.send(value[1], tuple(atom("$forget"), key_));
                    if (value[2][0].is_atom("ok")) finish(own, value[2][1]);
@@ -80,7 +87,7 @@ class ServerCall final : public RetriedCall {
   const Supervisors& supervisors_;
   WhoOwns& who_owns_;
   const Term inner_;
-  Term key_;
+  Term key_, blocked_;
   WallMs expires_{}, keep_{};
   bool was_sent_ = false;
 };

@@ -57,7 +57,8 @@ bool ServerFront::take(ProcessContext& context, const Term& message) {
 
 // Only a call that has to wait gets a deadline. A handoff waits for each call until its reply.
 void ServerFront::admit(ProcessContext& context, const Term& call) {
-  const Term &from = call[1], &request = call[2];
+  const Term& from = call[1];
+  const Term request = server::unwrap(call[2]).call;
   const WallMs now = wall_now(context);
   const Admission admission = ledger_.admit(from, request, now);
   if (admission != Admission::refusal)

@@ -106,7 +106,7 @@ Term ServerLayer::last_good() const { return version_and_state(state_); }
 
 // ---- one message -----------------------------------------------------------------------------
 
-std::optional<Term> ServerLayer::begin_call(const Term& from, const Term& request,
+std::optional<Term> ServerLayer::begin_call(const Term& from, const Term& message,
                                             WallMs deadline) {
   if (deadline != WallMs{} && wall_time(strand_) + 2 * handler_time_ >= deadline) {
     report_.push_back(tuple(atom("answer"), from, atom("late")));
@@ -114,6 +114,8 @@ std::optional<Term> ServerLayer::begin_call(const Term& from, const Term& reques
   }
   job_.began = steady_time(strand_);
   job_.from = from;
+  const auto [callers, request] = server::unwrap(message);
+  job_.callers = callers;
   if (!server::has_id(request)) return request;
   job_.key = request[1];
   job_.keep = WallMs{request[3].to_int64()};
@@ -127,11 +129,15 @@ Term ServerLayer::inner_call(const Term& target, Duration timeout, bool blocks) 
       std::min<Duration>(timeout, server::kLongestTimeout) + server::kClockSkew + kInnerCallStarts;
   job_.inner_calls_kept_until = std::max(job_.inner_calls_kept_until, wall_time(strand_) + lasts);
   const bool derives = job_.key && (blocks || inner_depth(*job_.key) < kMaxInnerDepth);
-  const SupervisedChild& own = strand_.child();
-  const Term key =
-      tuple(atom("$inner"), derives ? *job_.key : strand_.make_ref(), tuple(own.supervisor, own.id),
-            Term::boolean(blocks), integer(job_.inner_calls[target]++));
-  return tuple(key, to_term(derives ? job_.keep : WallMs{}));
+  const Term own = tuple(strand_.child().supervisor, strand_.child().id);
+  const Term key = tuple(atom("$inner"), derives ? *job_.key : strand_.make_ref(), own,
+                         integer(job_.inner_calls[target]++));
+  std::vector<Term> blocked;
+  if (blocks) {
+    blocked.assign(job_.callers.elements().begin(), job_.callers.elements().end());
+    blocked.push_back(own);
+  }
+  return tuple(key, to_term(derives ? job_.keep : WallMs{}), Term::list(std::move(blocked)));
 }
 
 void ServerLayer::step(GenServer& worker) {

@@ -35,13 +35,13 @@ class ServerLayer {
 
   // ---- one message -----------------------------------------------------------------------------
   // Returns the request for the worker, or nullopt if the call is too late. 0 is no deadline.
-  std::optional<Term> begin_call(const Term& from, const Term& request, WallMs deadline);
+  std::optional<Term> begin_call(const Term& from, const Term& message, WallMs deadline);
   void begin_cast();
   void reply(const Term& from, Term value) { job_.replies.emplace_back(from, std::move(value)); }
   void force_save() { job_.must_save = true; }
   void delete_itself() { job_.deletes = true; }
   void stop(Term reason) { stop_reason_ = std::move(reason); }
-  // Returns {Key, KeepUntil} for a call to that {Supervisor, Id}.
+  // Returns {Key, KeepUntil, BlockedServers} for a call to that {Supervisor, Id}.
   Term inner_call(const Term& target, Duration timeout, bool blocks);
   // Notes the state and the replies so far. Throws Exit if the state is too large.
   void step(GenServer&);
@@ -58,6 +58,7 @@ class ServerLayer {
   struct Job {
     std::optional<Instant> began;  // of a request
     Term from;
+    Term callers;  // the servers that wait for the request
     std::optional<Term> key;
     WallMs keep{}, inner_calls_kept_until{};
     std::unordered_map<Term, std::int64_t> inner_calls;  // how many, by target

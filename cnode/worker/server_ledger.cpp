@@ -121,8 +121,9 @@ void ServerLedger::release(Reply reply) {
 Term ServerLedger::served(const Reply& reply, const Term& self) const {
   if (reply.result.is_atom("late"))
     return tuple(atom("$served"), reply.result, server::failed(atom("timeout")));
-  return tuple(atom("$served"), reply.key && requests_.has(*reply.key) ? self : atom("none"),
-               reply.result);
+  // Without a holder, this result would read as a refusal of the envelope by 6ea0628.
+  const bool holds = (reply.key && requests_.has(*reply.key)) || server::is_expired(reply.result);
+  return tuple(atom("$served"), holds ? self : atom("none"), reply.result);
 }
 
 // ---- writes ----------------------------------------------------------------------------------

@@ -40,8 +40,27 @@ inline constexpr std::size_t kMaxStateBytes = (1U << 20) - 64;
 inline bool has_id(const Term& request) {
   return request.is_tagged("$request", 6) && request[2].is_int64() && request[3].is_int64();
 }
-// {'$inner', OuterKey, {Supervisor, Id}, CallerIsBlocked, Number}
-inline bool is_inner(const Term& key) { return key.is_tagged("$inner", 5); }
+// {'$inner', OuterKey, {Supervisor, Id}, Number}
+inline bool is_inner(const Term& key) { return key.is_tagged("$inner", 4); }
+
+// The envelope of a call names the servers that wait for it, the outermost first. A server of
+// 6ea0628 takes it for an expired request, and then gets the call without it.
+inline Term wrap(const Term& blocked, const Term& call) {
+  if (blocked.is_nil()) return call;
+  return tuple(atom("$request"), tuple(atom("$blocked"), blocked), integer(0), integer(0),
+               atom("false"), call);
+}
+struct Unwrapped {
+  Term blocked, call;
+};
+inline Unwrapped unwrap(const Term& message) {
+  if (has_id(message) && message[1].is_tagged("$blocked", 2) && message[1][1].is_proper_list())
+    return {message[1][1], message[5]};
+  return {Term(), message};
+}
+inline bool is_expired(const Term& result) {
+  return result.is_tagged("failed", 2) && result[1].is_atom("expired");
+}
 
 // On its way to a C++ instance, a record has its side rows as a seventh element.
 inline bool is_record(const Term& term) {

@@ -6,7 +6,7 @@
 -module(supervisorring_handler).
 
 -export([start_link/3, run/2, get_state/1, set_state/2, stop/2, traps_exits/1]).
--export([inner_call/2, delete_if_own/1, self_if_own/1]).
+-export([inner_call/2, blocked/0, delete_if_own/1, self_if_own/1]).
 -export([init/4, loop/2]).
 
 -type child() :: {supervisorring:sup(), supervisorring:id()}.
@@ -31,6 +31,7 @@
 %% The process dictionary has this for the functions that a callback calls.
 -record(context, {child :: child(),
                   request = none :: none | {supervisorring_requests:key(), Keep :: integer()},
+                  callers = [] :: [child()], % the servers that wait for the request
                   calls = #{} :: #{child() => pos_integer()},
                   kept_until = 0 :: supervisorring_requests:time(),
                   deletes = false :: boolean()}).
@@ -88,7 +89,15 @@ inner_call(Target, Expires) ->
             put(?MODULE, Context#context{calls = Calls#{Target => Number + 1},
                                          kept_until = max(Until, Expires)}),
             {Outer, Keep} = case Request of none -> {make_ref(), 0}; _ -> Request end,
-            {{'$inner', Outer, Child, true, Number}, Keep}
+            {{'$inner', Outer, Child, Number}, Keep}
+    end.
+
+%% Returns the servers that would wait for a call of this process, the outermost first.
+-spec blocked() -> [child()].
+blocked() ->
+    case get(?MODULE) of
+        undefined -> [];
+        #context{child = Child, callers = Callers} -> Callers ++ [Child]
     end.
 
 %% If that is the server whose callback runs, it is deleted when the callback returns.
@@ -171,16 +180,17 @@ loop(Timeout, #handler{state = State} = Handler) ->
 expose(#handler{mailbox = Mailbox} = Handler) ->
     Handler#handler{mailbox = supervisorring_mailbox:expose(Mailbox)}.
 
-handle({call, From, {'$request', Key, _, Keep, _, Request}}, #handler{child = Child} = Handler) ->
-    put(?MODULE, #context{child = Child, request = {Key, Keep}}),
+handle({call, From, Message}, #handler{child = Child} = Handler) ->
+    {Callers, Call} = supervisorring_on_demand:unwrap(Message),
+    {Id, Request} = case Call of
+                        {'$request', Key, _, Keep, _, Inner} -> {{Key, Keep}, Inner};
+                        _ -> {none, Call}
+                    end,
+    put(?MODULE, #context{child = Child, request = Id, callers = Callers}),
     callback(handle_call, [Request, From], Handler);
-handle(Job, #handler{child = Child} = Handler) ->
+handle({Kind, Message}, #handler{child = Child} = Handler) ->
     put(?MODULE, #context{child = Child}),
-    case Job of
-        {call, From, Request} -> callback(handle_call, [Request, From], Handler);
-        {cast, Request} -> callback(handle_cast, [Request], Handler);
-        {info, Message} -> callback(handle_info, [Message], Handler)
-    end.
+    callback(case Kind of cast -> handle_cast; info -> handle_info end, [Message], Handler).
 
 callback(Function, Args, #handler{module = Module, child = Child} = Handler) ->
     try

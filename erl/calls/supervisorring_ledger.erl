@@ -183,7 +183,9 @@ release(Reply, Ledger) ->
 send({From, {id, _}, late}, _Ledger) ->
     gen_server:reply(From, {'$served', late, {failed, timeout}});
 send({From, {id, Key}, Result}, #ledger{requests = Requests}) ->
-    Holder = case supervisorring_requests:has(Key, Requests) of true -> self(); false -> none end,
+    %% Without a holder, this result would read as a refusal of the envelope by 6ea0628.
+    Holds = supervisorring_requests:has(Key, Requests) orelse Result =:= {failed, expired},
+    Holder = case Holds of true -> self(); false -> none end,
     gen_server:reply(From, {'$served', Holder, Result});
 send({From, plain, {ok, Reply}}, _Ledger) ->
     gen_server:reply(From, Reply);

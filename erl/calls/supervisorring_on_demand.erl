@@ -5,7 +5,7 @@
 %% forget it at once. Any other is remembered until it has expired.
 -module(supervisorring_on_demand).
 
--export([declare/2, may_be/1, is/2, activate/3, call/4, fold_ids/3, stream_ids/1]).
+-export([declare/2, may_be/1, is/2, activate/3, call/4, unwrap/1, fold_ids/3, stream_ids/1]).
 
 -type option() :: {timeout, timeout()} | {consistent, boolean()} | {idempotency_key, term()}
                 | {keep_key, Ms :: pos_integer()}.
@@ -18,6 +18,7 @@
                keep :: supervisorring_requests:time(),
                save :: boolean(),
                is_alone :: boolean(),
+               blocked :: [supervisorring:child_name()],
                request :: term(),
                until :: integer(),
                pause = 1 :: pos_integer()}).
@@ -105,35 +106,49 @@ is_option(_) -> false.
 new_call(Sup, Id, Request, Timeout, Options) ->
     Now = os:system_time(millisecond),
     Expires = Now + Timeout + ?CLOCK_SKEW_MS,
+    Blocked = case Options of
+                  #{'$inner' := {_, _, OfCppServer}} -> OfCppServer;
+                  #{} -> supervisorring_handler:blocked()
+              end,
+    check_cycle(Blocked, {Sup, Id}),
     Call = #call{sup = Sup, id = Id, key = make_ref(), expires = Expires, keep = Expires,
                  save = maps:get(consistent, Options, false), is_alone = true, request = Request,
-                 until = now_ms() + Timeout},
+                 blocked = Blocked, until = now_ms() + Timeout},
     case Options of
         #{idempotency_key := Key} when Key =/= nil ->
             Call#call{key = {key, Key}, save = true, is_alone = false,
                       keep = max(Expires, Now + maps:get(keep_key, Options, ?KEEP_KEY_MS))};
-        #{'$inner' := Inner} -> inner(Inner, Call);
+        #{'$inner' := {Key, Keep, _}} -> inner({Key, Keep}, Call);
         #{} -> inner(supervisorring_handler:inner_call({Sup, Id}, Expires), Call)
     end.
 
 %% A call inside a handler is remembered for as long as that handler can be repeated.
 inner(none, Call) ->
     Call;
-inner({Key, Keep}, #call{sup = Sup, id = Id, expires = Expires} = Call) ->
-    check_cycle(Key, {Sup, Id}, [{Sup, Id}]),
+inner({Key, Keep}, #call{expires = Expires} = Call) ->
     Call#call{key = Key, keep = max(Keep, Expires), is_alone = Keep =:= 0}.
 
-check_cycle({'$inner', _, Target, true, _}, Target, Path) -> fail({call_cycle, [Target | Path]});
-check_cycle({'$inner', Outer, Caller, true, _}, Target, Path) ->
-    check_cycle(Outer, Target, [Caller | Path]);
-check_cycle(_NobodyIsBlocked, _Target, _Path) -> ok.
+check_cycle([Target | _] = Cycle, Target) -> fail({call_cycle, Cycle ++ [Target]});
+check_cycle([_ | Blocked], Target) -> check_cycle(Blocked, Target);
+check_cycle([], _Target) -> ok.
 
-attempt(#call{sup = Sup, id = Id, key = Key} = Call) ->
+%% A server of 6ea0628 takes the envelope for an expired request, and then gets the call without it.
+wrap([], Call) -> Call;
+wrap(Blocked, Call) -> {'$request', {'$blocked', Blocked}, 0, 0, false, Call}.
+
+%% Returns the servers that wait for a call, and the call itself.
+-spec unwrap(Message :: term()) -> {[supervisorring:child_name()], Call :: term()}.
+unwrap({'$request', {'$blocked', Blocked}, _, _, _, Call}) -> {Blocked, Call};
+unwrap(Call) -> {[], Call}.
+
+attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
     #call{expires = Expires, keep = Keep, save = Save} = Call,
-    Request = {'$request', Key, Expires, Keep, Save, Call#call.request},
+    Request = wrap(Blocked, {'$request', Key, Expires, Keep, Save, Call#call.request}),
     try supervisorring_call:call(Sup, Id, Request, left(Call)) of
         %% Only this clock says when the time is over.
         {'$served', late, _} -> again(Call);
+        {'$served', none, {failed, expired}} when Blocked =/= [] ->
+            attempt(Call#call{blocked = []});
         {'$served', Holder, Result} ->
             is_pid(Holder) andalso Call#call.is_alone andalso
                 erlang:send(Holder, {'$forget', Key}, [noconnect]),

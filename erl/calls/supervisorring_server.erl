@@ -152,11 +152,12 @@ debug(Message, #server{debug = Debug, child = Child} = Server) ->
 
 take({'$gen_call', {_, _} = From, Request}, #server{ledger = Before} = Server) ->
     Now = wall_ms(),
-    {Verdict, Ledger} = supervisorring_ledger:admit(From, Request, Now, Before),
+    {_Callers, Call} = supervisorring_on_demand:unwrap(Request),
+    {Verdict, Ledger} = supervisorring_ledger:admit(From, Call, Now, Before),
     Admitted = Server#server{ledger = Ledger},
     case {Verdict, Server#server.phase} of
         {new, idle} -> start({call, From, Request, none}, Admitted);
-        {new, _} -> enqueue({call, From, Request, deadline(Request, Now)}, report_soon(Admitted));
+        {new, _} -> enqueue({call, From, Request, deadline(Call, Now)}, report_soon(Admitted));
         _ -> count(Verdict, Admitted#server{used_at = now_us()})
     end;
 take({'$forget', Key}, #server{ledger = Ledger} = Server) ->

@@ -33,8 +33,9 @@ step(Step, State) -> _ = effect(Step, State), State.
 effect({note, Path}, _) -> ok = file:write_file(Path, ".", [append, raw]);
 effect({Wait, Path}, _) when Wait =:= block; Wait =:= await ->
     eventually:eventually(fun() -> filelib:is_file(Path) end, true, 60000);
-effect({call, {Sup, _} = Id, Steps}, _) ->
-    try supervisorring:call(Sup, Id, {run, Steps}, 20000)
+effect({call, Id, Steps}, State) -> effect({call, Id, Steps, []}, State);
+effect({call, {Sup, _} = Id, Steps, Options}, _) ->
+    try supervisorring:call(Sup, Id, {run, Steps}, [{timeout, 20000} | Options])
     catch exit:{Reason, _} -> exit(Reason)
     end;
 effect({link, Pid}, _) -> link(Pid);

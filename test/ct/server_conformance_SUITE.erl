@@ -55,7 +55,7 @@ ring(Env, Flags, Config) ->
                                  {members, [node_name(Host)]} | Options])
      || {Kind, Module, Host} <- ?KINDS, {Flavour, Options} <- ?FLAVOURS],
     Native = [sup(c_node, Flavour) || {Flavour, _} <- ?FLAVOURS],
-    server_kit:c_node("x", ["a"], Native, Flags, Config),
+    server_kit:c_node("x", ["a"], [sup(erlang, lasting) | Native], Flags, Config),
     [server_kit:await_owners(Beam, Sup, ["x"]) || Sup <- Native],
     [{member, Beam} | Config].
 
@@ -75,7 +75,13 @@ a_cycle_names_its_ids(Config) ->
         B = new_id(Sup),
         ?assertExit({{call_cycle, [{Sup, A}, {Sup, B}, {Sup, A}]}, _},
                     run(A, [{call, B, [{call, A, []}]}])),
-        ?assertExit({{call_cycle, [{Sup, A}, {Sup, A}]}, _}, run(A, [{call, A, []}]))
+        ?assertExit({{call_cycle, [{Sup, A}, {Sup, A}]}, _}, run(A, [{call, A, []}])),
+        {KeyedSup, _} = Keyed = new_id(sup(erlang, lasting)),
+        Call = fun(Id, Steps) -> [{call, Id, Steps, [{idempotency_key, key}]}] end,
+        ?assertExit({{call_cycle, [{Sup, A}, {KeyedSup, Keyed}, {Sup, A}]}, _},
+                    run(A, [{call, Keyed, Call(A, [])}])),
+        ?assertExit({{call_cycle, [{KeyedSup, Keyed}, {Sup, A}, {Sup, B}, {KeyedSup, Keyed}]}, _},
+                    run(Keyed, Call(A, [{call, B, [{call, Keyed, []}]}])))
     end).
 
 an_inner_call_counts_once(Config) ->

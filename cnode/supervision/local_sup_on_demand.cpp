@@ -1,8 +1,11 @@
 // Activation and passivation of children on demand.
 //
 // The call {activate, Id} is answered with {ok, Pid}, with {failed, Reason}, or with anything else
-// if the caller should try again. An idle instance sends {passivate, Id, Pid}.
+// if the caller should try again. An idle instance sends {passivate, Id, Pid}. One that has deleted
+// itself, and is evicted before it can erase its record, sends {activate_after, Id, Ms}.
 #include <algorithm>
+#include <cstdint>
+#include <optional>
 
 #include "rules/start_answer.h"
 #include "supervision/local_sup.h"
@@ -19,6 +22,8 @@ constexpr Duration kLastWords = std::chrono::seconds(5);
 // Only a suspended server takes longer to say whether it is idle.
 constexpr Duration kIdleAnswerTimeout = std::chrono::milliseconds(500);
 constexpr Duration kDelegationTimeout = std::chrono::seconds(60);
+// The evicted instance has to be gone before the next one is activated.
+constexpr Duration kReactivationMargin = std::chrono::seconds(1);
 
 // The start of a C++ child gives the store's errors as text.
 bool is_no_fault_of_the_child(const Term& reason) {
@@ -36,6 +41,20 @@ Term activation_answer(const Term& started) {
   if (why.is_tagged("already_started", 2)) return ok_answer(why[1]);
   const bool has_failed = why.is_tuple(2) && why[1].is_tagged("child", 9);
   return has_failed && !is_no_fault_of_the_child(why[0]) ? tuple(atom("failed"), why[0]) : started;
+}
+
+// It tries again while the owner is unknown, not ready or full.
+void reactivate(ProcessContext& context, const Term& supervisor, const std::optional<Term>& owner,
+                const Term& id) {
+  const auto answered = [id](ProcessContext& own, const CallResult& result) {
+    const Term& answer = result.value;
+    const bool cannot_start = answer.is_tagged("failed", 2) && !answer[1].is_atom("max_active");
+    if (!answer.is_tagged("ok", 2) && !cannot_start)
+      own.send_after(kRoomPatience, own.self(), tuple(atom("$reactivate"), id));
+  };
+  if (!owner) return answered(context, {false, Term()});
+  context.call(tuple(supervisor, *owner), tuple(atom("activate"), id), {kDelegationTimeout},
+               answered);
 }
 
 }  // namespace
@@ -210,6 +229,13 @@ bool LocalSup::handle_on_demand_message(ProcessContext& context, const Term& mes
     });
   } else if (message.is_tagged("$passivation_is_late", 2)) {
     check_late_passivation(context, message[1]);
+  } else if (message.is_tagged("activate_after", 3)) {
+    const std::chrono::milliseconds delay(
+        std::clamp<std::int64_t>(message[2].as_int64().value_or(0), 0, UINT32_MAX));
+    context.send_after(delay + kReactivationMargin, context.self(),
+                       tuple(atom("$reactivate"), message[1]));
+  } else if (message.is_tagged("$reactivate", 2)) {
+    reactivate(context, sup_->name, parts_.who_owns.owner_of(*sup_, message[1]).node, message[1]);
   } else if (message.is_tagged("server_load", 3)) {
     sup_->servers->reported(message[1], message[2], context.time().now);
   } else {

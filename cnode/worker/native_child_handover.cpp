@@ -73,7 +73,8 @@ void NativeChild::handle_control_pause(ProcessContext& context, const Term& from
 // The messages from before the pause have been handled. Open calls may need other messages.
 void NativeChild::flushed(ProcessContext& context, const ChildAction& action) {
   if (phase_ != Phase::flushing || action.number != rare_->request) return;
-  rare_->handing->was_idle = action.term.is_atom("true") && !has_open_calls(context.time().now);
+  rare_->handing->was_idle =
+      action.term.is_atom("true") && !server()->is_deleted() && !has_open_calls(context.time().now);
   phase_ = Phase::draining;
   check_drained(context);
   if (phase_ != Phase::draining) return;

@@ -18,6 +18,7 @@ constexpr std::size_t kMaxReplyRowBytes = 32U << 20;
 // A write erases at most so many more rows than it can add.
 constexpr std::size_t kPrunedRows = 64;
 constexpr Duration kNoRowsFor = std::chrono::seconds(5);
+constexpr const char* kDeletedMark = "$deleted";
 
 Term reply_row_name(std::uint64_t number) {
   Bytes name = "r";
@@ -49,7 +50,10 @@ RequestTable::RequestTable(const Term& horizon, const Term& entries, const Term&
                        reply_row_number(row[0].bytes()),
                        row[2].bytes().size()});
   }
-  for (const auto& [key, entry] : entries.pairs()) add(key, WallMs{entry[0].to_int64()}, entry[1]);
+  for (const auto& [key, entry] : entries.pairs()) {
+    if (key.is_atom(kDeletedMark)) is_deleted_ = true;
+    else add(key, WallMs{entry[0].to_int64()}, entry[1]);
+  }
 }
 
 std::pair<Admission, Term> RequestTable::check(const Term& key, WallMs expires, WallMs now) {
@@ -70,9 +74,10 @@ bool RequestTable::is_full(WallMs now) const {
   return row_bytes_ >= kMaxReplyRowBytes || (now < no_rows_until_ && inline_.size() >= kMaxInline);
 }
 
-bool RequestTable::is_empty(WallMs now) const {
-  return (by_expiry_.empty() || by_expiry_.rbegin()->first.first <= now) &&
-         std::ranges::all_of(inline_, [now](const auto& each) { return each.second.until <= now; });
+WallMs RequestTable::last_expiry() const {
+  WallMs last = by_expiry_.empty() ? WallMs{} : by_expiry_.rbegin()->first.first;
+  for (const auto& [key, entry] : inline_) last = std::max(last, entry.until);
+  return last;
 }
 
 void RequestTable::add(const Term& key, WallMs until, const Term& result) {
@@ -149,6 +154,8 @@ Term RequestTable::to_term() const {
   std::vector<Term::Pair> pairs;
   for (const auto& [key, entry] : inline_)
     pairs.emplace_back(key, tuple(supervisorring::to_term(entry.until), entry.result));
+  if (is_deleted_)
+    pairs.emplace_back(atom(kDeletedMark), tuple(integer(0), tuple(atom("ok"), Term())));
   return Term::map(std::move(pairs));
 }
 

@@ -34,7 +34,12 @@ class RequestTable {
   void add(const Term& key, WallMs until, const Term& result);
   void forget(const Term& key);
   bool has(const Term& key) const { return inline_.contains(key) || rows_.contains(key); }
-  bool is_empty(WallMs now) const;  // but for expired entries
+  WallMs last_expiry() const;  // when all entries will have expired
+
+  // The record of a server that has deleted itself is marked by an inline entry. It has expired, so
+  // a server of 6ea0628 drops it with its next write.
+  bool is_deleted() const { return is_deleted_; }
+  void set_deleted(bool is_deleted) { is_deleted_ = is_deleted; }
 
   // Returns the encoded horizon and inline entries, and the edits (persistence/store.h) that have
   // to commit with them. `room` is what the state leaves of the record.
@@ -63,6 +68,7 @@ class RequestTable {
   void prune(WallMs now);
   Bytes encoded() const;
 
+  bool is_deleted_ = false;
   WallMs horizon_{}, no_rows_until_{};
   std::unordered_map<Term, Entry> inline_;
   std::unordered_map<Term, Row> rows_;

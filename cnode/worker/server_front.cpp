@@ -115,16 +115,22 @@ void ServerFront::apply(ProcessContext& context, const Term& event) {
   } else if (what.is_atom("fail")) {
     if (ledger_.is_open(event[1])) ledger_.answer(event[1], server::failed(event[2]));
   } else if (what.is_atom("activated")) {
-    const auto how = static_cast<ServerLedger::Activation>(event[1].to_int64());
-    if (!std::exchange(is_active_, true)) used_at_ = context.time().now + server::kFirstRequest;
-    ledger_.activated(how, event[2]);
-    if (how == ServerLedger::Activation::deleted)
-      remind(context, "deletion", server::kReportInterval);
+    activated(context, static_cast<ServerLedger::Activation>(event[1].to_int64()), event[2]);
   } else if (what.is_atom("crashed")) {
     ++load_report(context).crashes;
   } else {
     stop_reason_ = event[1];
   }
+}
+
+void ServerFront::activated(ProcessContext& context, ServerLedger::Activation how,
+                            const Term& snapshot) {
+  ledger_.activated(how, snapshot);
+  await_erasure(context);
+  if (std::exchange(is_active_, true)) return;
+  used_at_ = context.time().now;
+  if (ledger_.deletion(wall_now(context)) != ServerLedger::Deletion::due)
+    used_at_ += server::kFirstRequest;
 }
 
 void ServerFront::advance(ProcessContext& context) {
@@ -168,9 +174,8 @@ void ServerFront::settled(ProcessContext& context) {
     child_.perform_frozen(context, *frozen);
   }
   if (auto reason = std::exchange(stop_reason_, std::nullopt)) {
-    if (*reason == tuple(atom("shutdown"), atom("passivated")) &&
-        ledger_.deletion(wall_now(context)) == ServerLedger::Deletion::due)
-      reason = tuple(atom("shutdown"), atom("erased"));
+    if (*reason == tuple(atom("shutdown"), atom("passivated")))
+      reason = passivation_reason(context);
     report_load(context);
     is_terminating_ = true;
     child_.strand_->push_urgent({ChildEvent::Kind::abort, 0, 0, *reason});
@@ -179,6 +184,22 @@ void ServerFront::settled(ProcessContext& context) {
 }
 
 // ---- what the supervisor is told -------------------------------------------------------------
+
+Term ServerFront::passivation_reason(ProcessContext& context) {
+  using enum ServerLedger::Deletion;
+  const WallMs now = wall_now(context);
+  const auto deletion = ledger_.deletion(now);
+  if (deletion == pending)
+    tell(
+        context, "activate_after",
+        integer(static_cast<std::int64_t>(ledger_.last_expiry()) - static_cast<std::int64_t>(now)));
+  return tuple(atom("shutdown"), atom(deletion == due ? "erased" : "passivated"));
+}
+
+void ServerFront::await_erasure(ProcessContext& context) {
+  if (is_deleted() && !std::exchange(awaits_erasure_, true))
+    remind(context, "deletion", server::kReportInterval);
+}
 
 std::optional<Duration> ServerFront::idle_for(ProcessContext& context) {
   ledger_.sweep(wall_now(context));
@@ -201,7 +222,8 @@ void ServerFront::reminded(ProcessContext& context, const Term& what) {
     if (ledger_.open_calls() > 0) load_report(context);
   } else if (what.is_atom("deletion")) {
     if (deletion == due && idle) tell(context, "passivate", context.self());
-    if (deletion != none) remind(context, "deletion", server::kReportInterval);
+    awaits_erasure_ = false;
+    await_erasure(context);
   } else if (const auto& period = options_.passivate_after) {
     if (idle && *idle < *period) return remind(context, "idle", *period - *idle);
     if (idle && deletion == none) tell(context, "passivate", context.self());

@@ -27,6 +27,7 @@ class ServerFront {
   // Takes the requests out of {Record} or [], and returns what the worker is to load.
   Term load(const Term& state);
   bool is_settled() const { return ledger_.is_settled(); }
+  bool is_deleted() const { return ledger_.is_deleted(); }
 
  private:
   struct Load {
@@ -35,10 +36,13 @@ class ServerFront {
 
   void admit(ProcessContext&, const Term& call);
   void apply(ProcessContext&, const Term& event);
+  void activated(ProcessContext&, ServerLedger::Activation, const Term& snapshot);
   void advance(ProcessContext&);
   void send_replies(ProcessContext&);
   void written(ProcessContext&, const Term& answer);
   void settled(ProcessContext&);
+  Term passivation_reason(ProcessContext&);
+  void await_erasure(ProcessContext&);
   std::optional<Duration> idle_for(ProcessContext&);
   void remind(ProcessContext&, const char* what, Duration);
   void reminded(ProcessContext&, const Term& what);
@@ -55,6 +59,7 @@ class ServerFront {
   // No call is admitted before the saved requests have been loaded.
   std::vector<Term> before_activation_;
   bool is_active_ = false, is_terminating_ = false, worker_traps_exits_ = false;
+  bool awaits_erasure_ = false;  // its reminder runs
   // These wait until everything is saved.
   std::vector<std::uint64_t> checkpoints_;
   std::optional<ChildAction> frozen_;

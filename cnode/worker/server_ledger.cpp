@@ -74,7 +74,7 @@ void ServerLedger::activated(Activation how, const Term& snapshot) {
   if (how == Activation::changed && unsaved_ == Unsaved::nothing) unsaved_ = Unsaved::activation;
   if (how != Activation::deleted) return;
   step(Term(), snapshot, {});
-  is_deleted_ = true;
+  requests_.set_deleted(true);
 }
 
 // Until its call is answered, a successor knows only that it has run.
@@ -87,7 +87,7 @@ void ServerLedger::step(const Term& from, const Term& snapshot, WallMs inner_cal
   }
   if (snapshot.is_nil() && unsaved_ != Unsaved::activation) return;
   unsaved_ = Unsaved::change;
-  is_deleted_ = false;
+  requests_.set_deleted(false);
   if (snapshot.is_nil()) return;
   snapshot_ = snapshot;
   ++changes_;
@@ -166,8 +166,8 @@ std::optional<Term> ServerLedger::written(const Term& answer, WallMs now) {
 }
 
 ServerLedger::Deletion ServerLedger::deletion(WallMs now) const {
-  if (!is_deleted_) return Deletion::none;
-  return requests_.is_empty(now) ? Deletion::due : Deletion::pending;
+  if (!is_deleted()) return Deletion::none;
+  return last_expiry() <= now ? Deletion::due : Deletion::pending;
 }
 
 }  // namespace supervisorring

@@ -60,6 +60,8 @@ class ServerLedger {
   bool is_settled() const { return unsaved_ != Unsaved::change && !writing_; }
   // The record of a server that has deleted itself stays for as long as it has replies.
   Deletion deletion(WallMs now) const;
+  bool is_deleted() const { return requests_.is_deleted(); }
+  WallMs last_expiry() const { return requests_.last_expiry(); }
 
  private:
   enum class Unsaved : std::uint8_t { nothing, activation, change };
@@ -83,7 +85,6 @@ class ServerLedger {
   Term snapshot_;
   std::uint64_t changes_ = 0;
   Unsaved unsaved_ = Unsaved::nothing;
-  bool is_deleted_ = false;
   WallMs swept_at_{};
   std::unordered_map<Term, Call> open_;    // by From
   std::unordered_map<Term, Term> by_key_;  // their Froms

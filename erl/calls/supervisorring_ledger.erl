@@ -43,6 +43,8 @@
 %% A call without an id has no known deadline.
 -define(PLAIN_CALL_MS, 60000).
 -define(SWEEP_MS, 1000).
+%% The key of an expired entry that marks the record of a server that has deleted itself.
+-define(DELETED, '$deleted').
 
 %% Returns the saved state and the ledger, from what the store has.
 -spec load([] | {binary(), [supervisorring_checkpoint:side_row()]}) ->
@@ -52,8 +54,9 @@ load([]) ->
 load({Bytes, Rows}) ->
     case binary_to_term(Bytes) of
         {'$server', ?FORMAT, Version, Saved, Horizon, #{} = Inline} ->
-            Requests = supervisorring_requests:load(Horizon, Inline, Rows),
-            {{Version, Saved}, #ledger{requests = Requests, is_stored = true}};
+            Requests = supervisorring_requests:load(Horizon, maps:remove(?DELETED, Inline), Rows),
+            {{Version, Saved}, #ledger{requests = Requests, is_stored = true,
+                                       is_deleted = is_map_key(?DELETED, Inline)}};
         _ -> unknown_format
     end.
 
@@ -204,7 +207,8 @@ take_write(Clock, #ledger{unsaved = change, writing = none, requests = Before} =
     State = [First | More],
     Room = ?MAX_RECORD_BYTES - iolist_size(State),
     <<131, 104, 3, Head/binary>> = term_to_binary({'$server', ?FORMAT, Version}),
-    {Tail, Edits, Requests} = supervisorring_requests:take_write(Clock(), Room, Before),
+    Marks = case Ledger#ledger.is_deleted of true -> #{?DELETED => {0, {ok, []}}}; false -> #{} end,
+    {Tail, Edits, Requests} = supervisorring_requests:take_write(Clock(), Room, Marks, Before),
     {iolist_to_binary([131, 104, 6, Head, State, Tail]), Edits,
      Ledger#ledger{unsaved = nothing, requests = Requests, waiting = [], is_stored = true,
                    writing = {Edits, Ledger#ledger.waiting}}};
@@ -237,8 +241,11 @@ is_settled(#ledger{unsaved = Unsaved, writing = Writing}) ->
     Unsaved =/= change andalso Writing =:= none.
 
 %% The record of a server that has deleted itself stays for as long as it has replies.
--spec deletion(time(), ledger()) -> none | pending | due.
+-spec deletion(time(), ledger()) -> none | {pending, Ms :: pos_integer()} | due.
 deletion(Now, #ledger{is_deleted = true, requests = Requests}) ->
-    case supervisorring_requests:is_empty(Now, Requests) of true -> due; false -> pending end;
+    case supervisorring_requests:last_expiry(Requests) - Now of
+        Ms when Ms > 0 -> {pending, Ms};
+        _ -> due
+    end;
 deletion(_Now, #ledger{}) ->
     none.

@@ -7,7 +7,7 @@
 %%     whatever the clock of this member says.
 -module(supervisorring_requests).
 
--export([load/3, check/4, add/4, forget/2, has/2, is_empty/2, take_write/3, rows_refused/3]).
+-export([load/3, check/4, add/4, forget/2, has/2, last_expiry/1, take_write/4, rows_refused/3]).
 
 -type key() :: term().
 %% Milliseconds since 1970.
@@ -84,25 +84,26 @@ forget(Key, #table{inline = Inline, rows = Rows} = Table) ->
 has(Key, #table{inline = Inline, rows = Rows}) ->
     is_map_key(Key, Inline) orelse is_map_key(Key, Rows).
 
-%% Tells whether all entries have expired.
--spec is_empty(Now :: time(), table()) -> boolean().
-is_empty(Now, #table{inline = Inline, by_expiry = Tree}) ->
+%% Returns when all entries will have expired.
+-spec last_expiry(table()) -> time().
+last_expiry(#table{inline = Inline, by_expiry = Tree}) ->
     Last = [element(1, gb_trees:largest(Tree)) || not gb_trees:is_empty(Tree)],
-    lists:all(fun({Until, _}) -> Until =< Now end, Last ++ maps:values(Inline)).
+    lists:max([0 | [Until || {Until, _} <- Last ++ maps:values(Inline)]]).
 
 %% Returns the encoded horizon and inline entries, and the edits that have to commit with them.
--spec take_write(Now :: time(), RoomInRecord :: integer(), table()) ->
+%% The marks are further inline entries of this record only.
+-spec take_write(Now :: time(), RoomInRecord :: integer(), Marks :: #{key() => entry()}, table()) ->
           {binary(), supervisorring_checkpoint:edits(), table()}.
-take_write(Now, Room, Before) ->
+take_write(Now, Room, Marks, Before) ->
     #table{horizon = Horizon, inline = Inline, erased = Erased} = Table = prune(Now, Before),
-    Bytes = encode(Horizon, Inline),
+    Bytes = encode(Horizon, maps:merge(Inline, Marks)),
     Spills = byte_size(Bytes) > min(Room, ?MAX_INLINE_BYTES) orelse
         length([Key || Key <- maps:keys(Inline), not is_reference(Key)]) > ?MAX_LASTING_INLINE,
     if
         Now < Table#table.no_rows_until -> {Bytes, {[], []}, Table};
         Spills ->
             {Rows, Next} = maps:fold(fun spill/3, {[], Table}, Inline),
-            {encode(Horizon, #{}), {Erased, Rows}, Next#table{inline = #{}, erased = []}};
+            {encode(Horizon, Marks), {Erased, Rows}, Next#table{inline = #{}, erased = []}};
         true -> {Bytes, {Erased, []}, Table#table{erased = []}}
     end.
 

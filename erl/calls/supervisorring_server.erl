@@ -8,7 +8,7 @@
 %% This process is the front of docs/internals/servers.md: it has the queue and the ledger, and runs
 %% no code of the user. supervisorring_handler does that.
 
--export([start_link/3, only_serves/1, init/1]).
+-export([start_link/3, only_serves/2, init/1]).
 -export([system_continue/3, system_terminate/4, system_get_state/1, system_replace_state/2,
          system_code_change/4]).
 
@@ -85,13 +85,17 @@ start_link(Module, Id, PassivateAfter) ->
     proc_lib:start_link(?MODULE, init, [{self(), Module, Id, PassivateAfter}]).
 
 %% @private
-%% Tells whether this starts a server that need not run between requests. Timers and subscriptions
-%% are set up in activate/2, or arrive in handle_info/2.
--spec only_serves(Start :: {module(), atom(), [term()]} | module()) -> boolean().
-only_serves({?MODULE, start_link, [Module | _]}) ->
+%% Tells whether this is a server that need not run between requests. Timers and subscriptions are
+%% set up in activate/2, or arrive in handle_info/2. A deleted one has yet to erase its record.
+-spec only_serves(Start :: {module(), atom(), [term()]} | module(), pid()) -> boolean().
+only_serves({?MODULE, start_link, [Module | _]}, Pid) ->
     not lists:any(fun(Callback) -> erlang:function_exported(Module, Callback, 2) end,
-                  [activate, handle_info, migrate]);
-only_serves(_Start) ->
+                  [activate, handle_info, migrate]) andalso
+        case process_info(Pid, dictionary) of
+            {dictionary, Dictionary} -> not lists:member({?MODULE, deleted}, Dictionary);
+            undefined -> true
+        end;
+only_serves(_Start, _Pid) ->
     false.
 
 %% @private
@@ -114,9 +118,12 @@ init({Parent, Module, Id, PassivateAfter}) ->
     proc_lib:init_ack({ok, self()}),
     supervisorring_telemetry:server(activation, #{duration_us => now_us() - Began}, Child),
     remind(idle, PassivateAfter),
+    Deletion = supervisorring_ledger:deletion(wall_ms(), Ledger),
+    Deletion =:= none orelse await_erasure(),
+    Grace = case Deletion of due -> 0; _ -> ?FIRST_REQUEST_US end,
     advance(event(Event, #server{module = Module, child = Child, parent = Parent, handler = Handler,
                                  ledger = Ledger, alias = alias(), passivate_after = PassivateAfter,
-                                 used_at = now_us() + ?FIRST_REQUEST_US})).
+                                 used_at = now_us() + Grace})).
 
 %% The loop
 
@@ -227,7 +234,7 @@ event({step, Step, Replies, Next}, #server{phase = {_, From, _}, held = Held} = 
     next(Next, release([{From, Reply} || Reply <- Replies] ++ Held, Ledger, Server));
 event({activated, How, Snapshot, Next}, #server{phase = Phase, held = Held} = Server) ->
     Change = case Phase of
-                 deleting -> remind(deletion, ?REPORT_MS), deleted;
+                 deleting -> await_erasure(), deleted;
                  activating -> How
              end,
     Ledger = supervisorring_ledger:activated(Change, Snapshot, Server#server.ledger),
@@ -332,7 +339,8 @@ reminded(idle, #server{passivate_after = After} = Server) ->
 reminded(deletion, Server) ->
     Deletion = deletion(Server),
     Deletion =:= due andalso idle_for(Server) =/= busy andalso tell(passivate, self(), Server),
-    Deletion =:= none orelse remind(deletion, ?REPORT_MS),
+    erase(?MODULE),
+    Deletion =:= none orelse await_erasure(),
     Server;
 reminded(load, #server{load = Load} = Server) ->
     Ledger = supervisorring_ledger:sweep(wall_ms(), Server#server.ledger),
@@ -340,6 +348,9 @@ reminded(load, #server{load = Load} = Server) ->
     tell(server_load, Load#{open_calls => Open}, Server),
     Reported = Server#server{load = none, ledger = Ledger},
     case Open of 0 -> Reported; _ -> report_soon(Reported) end.
+
+%% The process dictionary has this while the reminder runs.
+await_erasure() -> put(?MODULE, deleted) =:= deleted orelse remind(deletion, ?REPORT_MS).
 
 deletion(#server{ledger = Ledger}) -> supervisorring_ledger:deletion(wall_ms(), Ledger).
 
@@ -369,7 +380,11 @@ stop_when_saved(Reason, Server) ->
 close({system, From, Request}, #server{parent = Parent, debug = Debug} = Server) ->
     sys:handle_system_msg(Request, From, Parent, ?MODULE, Debug, Server);
 close(passivate, Server) ->
-    Why = case deletion(Server) of due -> erased; _ -> passivated end,
+    Why = case deletion(Server) of
+              none -> passivated;
+              {pending, Ms} -> tell(activate_after, Ms, Server), passivated;
+              due -> erased
+          end,
     stop({shutdown, Why}, Server);
 close({stop, Reason}, Server) ->
     stop(Reason, Server).

@@ -87,8 +87,9 @@ paused_or_idle(#guard{key = {Sup, _}, pid = Pid} = Guard, Ms) ->
     IsIdle = case supervisorring_on_demand:is(Sup, 0) andalso supervisorring_estate:child_of(Pid) of
                  #child{kind = proxy} ->
                      system({debug, {remove, ?MODULE}}, Guard#guard{is_otp = true}, Ms) =:= ok;
-                 #child{spec = #{start := Start}} -> supervisorring_server:only_serves(Start);
-                 #child{spec = {_, Start, _, _, _, _}} -> supervisorring_server:only_serves(Start);
+                 #child{spec = #{start := Start}} -> supervisorring_server:only_serves(Start, Pid);
+                 #child{spec = {_, Start, _, _, _, _}} ->
+                     supervisorring_server:only_serves(Start, Pid);
                  _ -> false
              end,
     case IsIdle of true -> idle; false -> paused end.

@@ -23,6 +23,7 @@ groups() ->
              a_late_request_does_not_run, a_bad_request_fails_alone,
              a_broken_link_fails_one_request, a_deferred_reply_counts_once,
              a_busy_server_stays, the_least_recently_used_makes_room, a_server_deletes_itself,
+             a_deletion_outlasts_its_instance,
              a_change_in_activate_is_saved, modules_return_what_a_gen_server_does,
              operators_see_servers],
     [{embedded, Cases ++ [a_long_queue_refuses_at_once]}, {postgres, Cases}].
@@ -212,6 +213,25 @@ a_server_deletes_itself(Config) ->
         lists:foreach(fun kill/1, [Keyed, Reused]),
         ?assertEqual([7, 0, 1], [keyed(Keyed, {run, []}, key), run(Keyed, []), run(Reused, [])])
     end).
+
+%% The initial state stayed stored if the server ended while it had a reply to remember.
+a_deletion_outlasts_its_instance(Config) ->
+    each(Config, lasting, fun({Sup, _} = Evicted) ->
+        [Killed, Reused] = [new_id(Sup), new_id(Sup)],
+        [begin
+             Pid = server_kit:call_briefly(Sup, Id, {run, [delete]}),
+             Monitor = monitor(process, Pid),
+             End(Pid),
+             receive {'DOWN', Monitor, _, _, _} -> ok end
+         end || {Id, End} <- [{Reused, fun evict/1}, {Evicted, fun evict/1},
+                              {Killed, fun(Pid) -> exit(Pid, kill) end}]],
+        ?assertEqual([0, 1], [run(Killed, []), run(Reused, [{add, 1}])]),
+        eventually(fun() -> [stored(Evicted), stored(Killed)] end, [[], []]),
+        kill(Reused),
+        ?assertEqual(1, run(Reused, []))
+    end).
+
+evict(Pid) -> gen_server:cast(Pid, '$passivate').
 
 a_change_in_activate_is_saved(Config) ->
     each(Config, idle, fun({Sup, _} = Unchanged) ->

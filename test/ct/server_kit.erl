@@ -27,6 +27,17 @@ await_owners(Beam, Sup, Names) ->
     [eventually(fun() -> element(1, ring_cluster:command(node_name(Name), ["ready"])) end, 0, 30000)
      || Name <- Names].
 
+%% Makes a call whose reply is remembered for only a second, and returns the server's pid.
+call_briefly(Sup, Id, Request) ->
+    case supervisorring_on_demand:activate(Sup, Id, 30000) of
+        undefined -> call_briefly(Sup, Id, Request);
+        Pid ->
+            Now = os:system_time(millisecond),
+            Call = {'$request', make_ref(), Now + 60000, Now + 1000, false, Request},
+            {'$served', _, {ok, _}} = gen_server:call(Pid, Call, 30000),
+            Pid
+    end.
+
 %% Runs Fun(Number) in Count processes, and returns their results.
 in_parallel(Count, Fun) -> await(spawn_callers(Count, Fun)).
 

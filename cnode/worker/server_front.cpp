@@ -11,12 +11,15 @@ namespace {
 
 WallMs wall_now(ProcessContext& context) { return WallMs{} + context.time().wall; }
 
-Term in_microseconds(Duration time) { return integer(time / std::chrono::microseconds(1)); }
+std::int64_t in_microseconds(Duration time) { return time / std::chrono::microseconds(1); }
 
 }  // namespace
 
 ServerFront::ServerFront(ProcessContext& context, NativeChild& child, ServerOptions options)
-    : child_(child), options_(options), used_at_(context.time().now + server::kFirstRequest) {
+    : child_(child),
+      options_(options),
+      started_at_(context.time().now),
+      used_at_(context.time().now + server::kFirstRequest) {
   if (options_.passivate_after) remind(context, "idle", *options_.passivate_after);
 }
 
@@ -35,7 +38,7 @@ bool ServerFront::handle_at_once(ProcessContext& context, const Term& message) {
   } else if (message.is_tagged("$gen_call", 3) && message[2].is_atom("$last_use")) {
     // The supervisor waits for a busy handler, but not for terminate().
     if (is_terminating_) return context.reply(message[1], atom("terminating")), true;
-    const Term last_use = in_microseconds(used_at_.time_since_epoch());
+    const Term last_use = integer(in_microseconds(used_at_.time_since_epoch()));
     context.reply(message[1], idle_for(context) ? last_use : atom("busy"));
   } else if (message.is_tagged("EXIT", 3) && message[1] != child_.parent_ && !worker_traps_exits_) {
     if (!message[2].is_atom("normal"))
@@ -64,8 +67,8 @@ void ServerFront::admit(ProcessContext& context, const Term& call) {
   if (admission != Admission::refusal)
     child_.note_deferred(context, {ChildAction::Kind::deferred, from});
   if (admission != Admission::fresh) {
-    Load& load = load_report(context);
-    ++(admission == Admission::retry ? load.retries : load.refusals);
+    if (admission == Admission::retry) count(context, "retry", &Load::retries);
+    else count(context, "refusal", &Load::refusals);
     return advance(context);
   }
   WallMs deadline{};
@@ -110,14 +113,14 @@ void ServerFront::apply(ProcessContext& context, const Term& event) {
     ledger_.step(event[1], event[2], WallMs{event[3].to_int64()});
   } else if (what.is_atom("answer")) {
     used_at_ = context.time().now;
-    if (event[2].is_atom("late")) ++load_report(context).refusals;
+    if (event[2].is_atom("late")) count(context, "refusal", &Load::refusals);
     ledger_.answer(event[1], event[2]);
   } else if (what.is_atom("fail")) {
     if (ledger_.is_open(event[1])) ledger_.answer(event[1], server::failed(event[2]));
   } else if (what.is_atom("activated")) {
     activated(context, static_cast<ServerLedger::Activation>(event[1].to_int64()), event[2]);
   } else if (what.is_atom("crashed")) {
-    ++load_report(context).crashes;
+    count(context, "crash", &Load::crashes);
   } else {
     stop_reason_ = event[1];
   }
@@ -128,6 +131,7 @@ void ServerFront::activated(ProcessContext& context, ServerLedger::Activation ho
   ledger_.activated(how, snapshot);
   await_erasure(context);
   if (std::exchange(is_active_, true)) return;
+  emit(context, "activation", {{"duration_us", in_microseconds(context.time().now - started_at_)}});
   used_at_ = context.time().now;
   if (ledger_.deletion(wall_now(context)) != ServerLedger::Deletion::due)
     used_at_ += server::kFirstRequest;
@@ -138,9 +142,15 @@ void ServerFront::advance(ProcessContext& context) {
   if (const auto write = ledger_.take_write(wall_now(context)))
     child_.runtime_.commit(
         context, write->record, write->edits,
-        [this, began = context.time().now](ProcessContext& own, const Term& answer) {
-          write_time_ += (own.time().now - began - write_time_) / 4;
+        [this, began = context.time().now, bytes = std::ssize(write->record.bytes())](
+            ProcessContext& own, const Term& answer) {
+          const Duration took = own.time().now - began;
+          write_time_ += (took - write_time_) / 4;
+          const auto open = static_cast<std::int64_t>(ledger_.open_calls());
           written(own, answer);
+          if (answer.is_atom("ok"))
+            emit(own, "save",
+                 {{"duration_us", in_microseconds(took)}, {"bytes", bytes}, {"open_calls", open}});
         });
   if (ledger_.is_settled()) settled(context);
 }
@@ -235,6 +245,22 @@ ServerFront::Load& ServerFront::load_report(ProcessContext& context) {
   if (load_) return *load_;
   remind(context, "load", server::kReportInterval);
   return load_.emplace();
+}
+
+void ServerFront::count(ProcessContext& context, const char* event, std::int64_t Load::*counter) {
+  ++(load_report(context).*counter);
+  emit(context, event, {{"count", 1}});
+}
+
+// The child's proxy on the BEAM emits the telemetry event. It sees a passivation itself.
+void ServerFront::emit(ProcessContext& context, const char* event,
+                       std::initializer_list<std::pair<const char*, std::int64_t>> measurements) {
+  if (!child_.has_proxy_) return;
+  std::vector<Term::Pair> pairs;
+  pairs.reserve(measurements.size());
+  for (const auto& [name, value] : measurements) pairs.emplace_back(atom(name), integer(value));
+  context.send(atom("supervisorring_telemetry"),
+               tuple(context.self(), atom(event), Term::map(std::move(pairs))));
 }
 
 void ServerFront::report_load(ProcessContext& context) {

@@ -4,7 +4,9 @@
 #pragma once
 
 #include <cstdint>
+#include <initializer_list>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "node/process.h"
@@ -47,12 +49,16 @@ class ServerFront {
   void remind(ProcessContext&, const char* what, Duration);
   void reminded(ProcessContext&, const Term& what);
   Load& load_report(ProcessContext&);
+  void count(ProcessContext&, const char* event, std::int64_t Load::*);
+  void emit(ProcessContext&, const char* event,
+            std::initializer_list<std::pair<const char*, std::int64_t>> measurements);
   void report_load(ProcessContext&);
   void tell(ProcessContext&, const char* tag, const Term& value);
 
   NativeChild& child_;
   const ServerOptions options_;
   ServerLedger ledger_;
+  const Instant started_at_;
   Instant used_at_;
   Duration write_time_{};  // a moving average
   std::optional<Load> load_;

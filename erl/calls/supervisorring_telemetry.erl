@@ -7,13 +7,13 @@
 %%       #{count => 1}, #{supervisor, id, cause}
 %%   [supervisorring, child, failed]  a child of this member waits for its next attempt to start:
 %%       #{count => 1}, #{supervisor, id, reason, next_attempt_ms}
-%%   [supervisorring, server, Event]  of a module on demand on this BEAM, with #{supervisor, id}.
+%%   [supervisorring, server, Event]  of a server on demand on this BEAM, with #{supervisor, id}.
 %%       guides/monitoring.md lists the events
 %%   [supervisorring, status]  what status/0 finds
 -module(supervisorring_telemetry).
 
 -export([status/0, span/1, handoff/2, handoff_killed/2, state_dropped/3, child_failed/4]).
--export([server/3]).
+-export([server/3, is_loaded/0]).
 
 %% Tells how many children and members there are. For telemetry_poller:
 %% `{supervisorring_telemetry, status, []}'. That drops a measurement that fails, so this one only
@@ -93,8 +93,10 @@ event(What, Measurements, Metadata) ->
 
 execute(Event, Measurements, Metadata) ->
     Library = library(),
-    _ = erlang:function_exported(Library, execute, 3)
-        andalso Library:execute(Event, Measurements, Metadata),
+    _ = is_loaded() andalso Library:execute(Event, Measurements, Metadata),
     ok.
+
+-spec is_loaded() -> boolean().
+is_loaded() -> erlang:function_exported(library(), execute, 3).
 
 library() -> telemetry.

@@ -148,6 +148,10 @@ in_turn(Fun) ->
 
 %% Sending. What is sent may be the answer that a request waits for.
 
+send(supervisorring_telemetry, {Proxy, Event, Measurements}, _Options, Orders) when is_pid(Proxy) ->
+    _ = supervisorring_telemetry:is_loaded() andalso
+        (Proxy ! {?ORDER, {telemetry, Event, Measurements}}),
+    Orders;
 send(To, Message, Options, #orders{lanes = Lanes} = Orders) ->
     answered(Message),
     try

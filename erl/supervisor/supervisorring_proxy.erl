@@ -50,8 +50,13 @@ named(Name) ->
     end.
 
 -spec handle(Message :: term(), #proxy{}) -> #proxy{}.
-handle({?ORDER, {end_proxy, Reason}}, Proxy) ->
+handle({?ORDER, {end_proxy, Reason}}, #proxy{key = Key} = Proxy) ->
+    Reason =:= {shutdown, passivated} andalso supervisorring_on_demand:may_be(element(1, Key))
+        andalso emit(passivation, #{count => 1}, Proxy),
     finish(Reason, Proxy);
+handle({?ORDER, {telemetry, Event, Measurements}}, Proxy) ->
+    emit(Event, Measurements, Proxy),
+    Proxy;
 handle({?ORDER, {stop, _Key, _Spec}}, Proxy) ->
     stop(Proxy);
 handle({'DOWN', Ending, process, _, _}, #proxy{ending = Ending} = Proxy) ->
@@ -69,6 +74,9 @@ handle(Message, Proxy) ->
         false -> pass_on(Message)
     end,
     Proxy.
+
+emit(Event, Measurements, #proxy{key = Key}) ->
+    supervisorring_telemetry:server(Event, Measurements, {element(1, Key), element(2, Key)}).
 
 pass_on(Message) -> supervisorring_inputs:report({message, self(), Message}).
 

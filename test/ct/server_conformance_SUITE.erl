@@ -26,7 +26,8 @@ groups() ->
              a_deletion_outlasts_its_instance,
              a_change_in_activate_is_saved, modules_return_what_a_gen_server_does,
              operators_see_servers],
-    [{embedded, Cases ++ [a_long_queue_refuses_at_once]}, {postgres, Cases}].
+    [{embedded, Cases ++ [a_long_queue_refuses_at_once, telemetry_has_every_event]},
+     {postgres, Cases}].
 
 init_per_suite(Config) ->
     [{workers, ring_cluster:compile_workers("test/ct/scripted_worker.cpp", [])} | Config].
@@ -285,6 +286,23 @@ operators_see_servers(Config) ->
                                               {"explain", Ambiguous, 0, "server on demand"},
                                               {"delete", Ambiguous, 0, "<<\"page\">> is deleted"},
                                               {"delete", Ambiguous, 1, "has no saved state"}]].
+
+telemetry_has_every_event(Config) ->
+    in(proplists:get_value(member, Config), fun() ->
+        dropin_kit:define(telemetry, "execute([_, server, E], M, #{id := {_, To}}) when is_pid(To)"
+                                     " -> To ! {E, lists:sort(maps:keys(M))};"
+                                     "execute(_, _, _) -> ok.")
+    end),
+    each(Config, [erlang, elixir, beside], lasting, fun({Sup, _}) ->
+        Id = {Sup, self()},
+        [1 = keyed(Id, {run, [{add, 1}]}, key) || _ <- [1, 2]],
+        ?assertExit(_, run(Id, [exit])),
+        {failed, expired} = result(send(Id, [], -60000)),
+        evict(pid(Id)),
+        [receive Event -> ok after ?MS -> error({missing, Event}) end
+         || Event <- [{activation, [duration_us]}, {save, [bytes, duration_us, open_calls]}
+                      | [{Name, [count]} || Name <- [retry, crash, refusal, passivation]]]]
+    end).
 
 %% Runs the function on the member for all kinds at once, each with a new id.
 each(Config, Flavour, Fun) -> each(Config, [Kind || {Kind, _, _} <- ?KINDS], Flavour, Fun).

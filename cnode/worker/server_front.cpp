@@ -119,6 +119,8 @@ void ServerFront::apply(ProcessContext& context, const Term& event) {
     if (ledger_.is_open(event[1])) ledger_.answer(event[1], server::failed(event[2]));
   } else if (what.is_atom("activated")) {
     activated(context, static_cast<ServerLedger::Activation>(event[1].to_int64()), event[2]);
+  } else if (what.is_atom("used")) {
+    used_at_ = context.time().now;
   } else if (what.is_atom("crashed")) {
     count(context, "crash", &Load::crashes);
   } else {

@@ -169,6 +169,7 @@ bool ServerLayer::finish(GenServer& worker) {
   if (job_.began) {
     handler_time_ += (steady_time(strand_) - *job_.began - handler_time_) / 4;
     idle_crashes_ = 0;
+    if (job_.from.is_nil()) report_.push_back(tuple(atom("used")));
   }
   if (stop_reason_) give_up(*stop_reason_);
   job_ = {};

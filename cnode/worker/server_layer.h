@@ -8,6 +8,7 @@
 //   {step, From | [], Snapshot | [], InnerCallsKeptUntil}
 //   {answer, From, Result}      {fail, From, Reason}, if that call is still open
 //   {crashed}                   {stop, Reason}, once everything is saved
+//   {used}, at the end of a cast
 #pragma once
 
 #include <cstdint>

@@ -23,7 +23,7 @@ groups() ->
              a_late_request_does_not_run, a_bad_request_fails_alone,
              a_broken_link_fails_one_request, a_deferred_reply_counts_once,
              a_busy_server_stays, the_least_recently_used_makes_room, a_server_deletes_itself,
-             a_deletion_outlasts_its_instance,
+             a_deletion_outlasts_its_instance, idleness_begins_when_a_cast_ends,
              a_change_in_activate_is_saved, modules_return_what_a_gen_server_does,
              operators_see_servers],
     [{embedded, Cases ++ [a_long_queue_refuses_at_once, telemetry_has_every_event]},
@@ -201,6 +201,17 @@ the_least_recently_used_makes_room(Config) ->
         [0 = run(Id, []) || _ <- lists:seq(1, 6), Id <- [new_id(Sup), Hot]],
         ?assertEqual(Pids, [pid(Busy), pid(Hot)]),
         set(Go)
+    end).
+
+idleness_begins_when_a_cast_ends(Config) ->
+    each(Config, lasting, fun({Sup, _} = Slow) ->
+        Go = occupy(Slow, await),
+        Quick = new_id(Sup),
+        0 = run(Quick, []),
+        set(Go),
+        LastUse = fun(Id) -> gen_server:call(pid(Id), '$last_use', ?MS) end,
+        [eventually(fun() -> is_integer(LastUse(Id)) end, true) || Id <- [Slow, Quick]],
+        ?assert(LastUse(Slow) >= LastUse(Quick))
     end).
 
 a_server_deletes_itself(Config) ->

@@ -27,6 +27,11 @@ await_owners(Beam, Sup, Names) ->
     [eventually(fun() -> element(1, ring_cluster:command(node_name(Name), ["ready"])) end, 0, 30000)
      || Name <- Names].
 
+%% Stores that record for each id. The store refuses while a view changes.
+import(Sup, Ids, Record) ->
+    Import = {import, [{state, {Sup, Id}, Record} || Id <- Ids], false},
+    eventually(fun() -> element(1, supervisorring:store(Import)) end, ok, 30000).
+
 %% Makes a call whose reply is remembered for only a second, and returns the server's pid.
 call_briefly(Sup, Id, Request) ->
     case supervisorring_on_demand:activate(Sup, Id, 30000) of

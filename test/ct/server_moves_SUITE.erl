@@ -21,9 +21,11 @@ groups() ->
     Moves = [idle_servers_are_passivated, servers_with_timers_stay_active,
              requests_count_once_and_in_order],
     [{Name, Moves ++ [an_oversized_state_fails_one_call]
+            ++ [deleted_servers_stay_active || Name =:= Kind]
             ++ [servers_stay_while_no_target_can_load_them || Kind =:= beam]}
      || {Name, Kind, _} <- ?RINGS]
-        ++ [{earlier, Moves} || os:getenv("EARLIER_STORE", "") =/= ""].
+        ++ [{earlier, Moves ++ [an_earlier_server_takes_an_inner_call]}
+            || os:getenv("EARLIER_STORE", "") =/= ""].
 
 init_per_suite(Config) ->
     [{workers, ring_cluster:compile_workers("test/ct/plain_worker.cpp", [])} | Config].
@@ -101,6 +103,27 @@ servers_with_timers_stay_active(Config) ->
         drain([]),
         ?assertEqual([], [Id || Id <- Ids, supervisorring:whereis(timed, Id) =:= undefined]),
         ?assertEqual([1], lists:usort([call(timed, Id, get) || Id <- Ids]))
+    end).
+
+%% They have a reply to remember, and only an active server erases its record afterwards.
+deleted_servers_stay_active(Config) ->
+    Golden = filename:join(ring_cluster:root(), "test/golden/server-1-deleted.term"),
+    {ok, [Record]} = file:consult(Golden),
+    on(Config, fun() ->
+        Ids = [{deleted, N} || N <- lists:seq(1, 30)],
+        server_kit:import(plain, Ids, Record),
+        [0 = call(plain, Id, get) || Id <- Ids],
+        drain([{rate, 50}]),
+        ?assertEqual([], [Id || Id <- Ids, supervisorring:whereis(plain, Id) =:= undefined]),
+        [ok = supervisorring:remove_child(plain, Id) || Id <- Ids]
+    end).
+
+an_earlier_server_takes_an_inner_call(Config) ->
+    on(Config, fun() ->
+        Options = [{timeout, 30000}, {'$inner', {make_ref(), 0, [{plain, outer}]}}],
+        [?assertEqual(1, erpc:call(node_name("b"), supervisorring, call,
+                                   [plain, {inner, N}, {add, 1}, Options]))
+         || N <- lists:seq(1, 20)]
     end).
 
 %% The senders' pauses differ, so that requests meet every step of a passivation.

@@ -25,7 +25,19 @@ struct TallyServer : Actor<TallyServer, Total> {
 };
 SR_HANDLERS(TallyServer, get, add, add_later, add_and_crash);
 
+// Version 1 of the class in plain_worker.cpp.
+struct Unpadded {
+  std::int64_t count = 0;
+};
+SR_STATE(Unpadded, 1, count);
+
+struct OldPlainServer : Actor<OldPlainServer, Unpadded> {
+  std::int64_t add(std::int64_t amount) { return state.count += amount; }
+};
+SR_HANDLERS(OldPlainServer, add);
+
 SUPERVISORRING_WORKERS(registry) {
+  registry.add<OldPlainServer>("native_plain");
   registry.add<TallyServer>("tally_server");
   registry.add<TallyServer>("native_tally");
 }

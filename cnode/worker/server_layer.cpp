@@ -55,6 +55,11 @@ Term snapshot_of(const Term& state) {
   return tuple(parts[0], Term::binary_view(*bytes, bytes));
 }
 
+bool is_abnormal_stop(const Term& reason) {
+  return !reason.is_atom("normal") && !reason.is_atom("shutdown") &&
+         !reason.is_tagged("shutdown", 2);
+}
+
 int inner_depth(const Term& key) {
   int depth = 0;
   for (const Term* link = &key; server::is_inner(*link); link = &(*link)[1]) ++depth;
@@ -167,6 +172,7 @@ bool ServerLayer::finish(GenServer& worker) {
   }
   step(worker);
   if (job_.began) {
+    if (stop_reason_ && is_abnormal_stop(*stop_reason_)) throw GenServer::Exit{*stop_reason_};
     handler_time_ += (steady_time(strand_) - *job_.began - handler_time_) / 4;
     idle_crashes_ = 0;
     if (job_.from.is_nil()) report_.push_back(tuple(atom("used")));

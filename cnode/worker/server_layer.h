@@ -47,6 +47,7 @@ class ServerLayer {
   // Notes the state and the replies so far. Throws Exit if the state is too large.
   void step(GenServer&);
   // The handler is done. Returns false if the server has deleted itself, and needs a new object.
+  // Throws Exit if a request has returned an abnormal stop, which then counts as a crash.
   bool finish(GenServer&);
   // Returns false if the server gives up, instead of going on with a new object.
   bool crashed(const Term& reason);

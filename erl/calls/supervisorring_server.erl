@@ -43,7 +43,7 @@
 %% An `own' message was sent to that handler, and is void once it has died.
 -type item() :: {call, from(), Request :: term(), Deadline :: integer() | none}
               | {cast | info, term()} | {own, Handler :: pid(), Number :: non_neg_integer()}.
--type phase() :: idle | activating | deleting
+-type phase() :: idle | activating | deleting | {stopping, Reason :: term()}
                | {request | other, from() | none, Began :: microseconds()}.
 
 -record(server, {module :: module(),
@@ -146,9 +146,12 @@ loop(#server{handler = Handler, write = Write, closing = Closing, parent = Paren
 
 advance(Before) ->
     #server{phase = Phase, closing = Closing, ledger = Ledger} = Server = write(dispatch(Before)),
-    case Closing =/= none andalso Phase =:= idle andalso supervisorring_ledger:is_settled(Ledger) of
-        true -> close(Closing, Server#server{closing = none});
-        false -> loop(Server)
+    case {Phase, supervisorring_ledger:is_settled(Ledger)} of
+        {idle, true} when Closing =/= none -> close(Closing, Server#server{closing = none});
+        {{stopping, Reason}, true} ->
+            ?HANDLER:stop(Server#server.handler, Reason),
+            loop(Server#server{phase = {request, none, now_us()}});
+        _ -> loop(Server)
     end.
 
 debug(_Message, #server{debug = []} = Server) ->
@@ -253,8 +256,15 @@ next(idle, #server{phase = {request, _, Began}, handler_us = Mean} = Server) ->
                   handler_us = average(Mean, Now - Began)};
 next(idle, Server) ->
     Server#server{phase = idle};
-next({stop, Reason}, Server) ->
-    stop_when_saved(Reason, fail_current(Reason, Server)).
+next({stop, Reason}, #server{phase = {Kind, _, _}} = Server) ->
+    Failed = fail_current(Reason, Server),
+    case Kind =:= request andalso is_abnormal(Reason) of
+        true -> Failed#server{phase = {stopping, Reason}};
+        false -> stop_when_saved(Reason, Failed)
+    end.
+
+is_abnormal({shutdown, _}) -> false;
+is_abnormal(Reason) -> Reason =/= normal andalso Reason =/= shutdown.
 
 deferred(From, Reply, #server{phase = idle} = Server) -> answer(From, {ok, Reply}, Server);
 deferred(From, Reply, Server) -> Server#server{held = [{From, Reply} | Server#server.held]}.

@@ -18,6 +18,8 @@ handle_call({run, Steps}, _From, Before) ->
     {reply, Count, State};
 handle_call({large, Bytes}, _From, State) ->
     {reply, binary:copy(<<"x">>, Bytes), step({add, 1}, State)};
+handle_call({stop, Reason}, _From, #{count := Count} = State) ->
+    {stop, Reason, Count + 1, step({add, 1}, State)};
 handle_call(defer, From, State) -> {noreply, step({add, 1}, State#{from => From})};
 handle_call({return, Action}, _From, State) -> {reply, self(), State, Action}.
 

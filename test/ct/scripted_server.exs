@@ -19,6 +19,9 @@ defmodule ScriptedServer do
   def handle_call({:large, bytes}, _from, state),
     do: {:reply, String.duplicate("x", bytes), step({:add, 1}, state)}
 
+  def handle_call({:stop, reason}, _from, state),
+    do: {:stop, reason, state.count + 1, step({:add, 1}, state)}
+
   def handle_call(:defer, from, state), do: {:noreply, step({:add, 1}, %{state | from: from})}
   def handle_call({:return, action}, _from, state), do: {:reply, self(), state, action}
   def handle_cast({:run, steps}, state), do: handle_continue(steps, state)

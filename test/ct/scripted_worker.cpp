@@ -65,6 +65,7 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
 SR_HANDLERS(Scripted, run, large);
 
 GenServer::CallReaction Scripted::handle_call(const Term& request, const From& from) {
+  if (request.is_tagged("stop", 2)) return Stop{request[1], integer(++state.count)};
   if (!request.is_atom("defer")) return Actor::handle_call(request, from);
   deferred_ = from;
   ++state.count;

@@ -21,6 +21,7 @@ groups() ->
     Cases = [a_reply_does_not_wait_for_a_later_handler, a_cycle_names_its_ids,
              an_inner_call_counts_once, replies_move_to_side_rows_and_expire,
              a_late_request_does_not_run, a_bad_request_fails_alone,
+             a_stop_causes_no_back_off,
              a_broken_link_fails_one_request, a_deferred_reply_counts_once,
              a_busy_server_stays, the_least_recently_used_makes_room, a_server_deletes_itself,
              a_deletion_outlasts_its_instance, idleness_begins_when_a_cast_ends,
@@ -156,6 +157,17 @@ a_bad_request_fails_alone(Config) ->
         ?assertExit({{shutdown, asked}, _}, gen_server:call(Pid, {run, Bad(exit)}, infinity)),
         ?assertEqual({8, 10, Pid}, {run(Id, []), filelib:file_size(Runs), pid(Id)}),
         eventually(fun() -> maps:get(crashes, figures(Sup)) >= 10 end, true)
+    end).
+
+a_stop_causes_no_back_off(Config) ->
+    each(Config, lasting, fun({Sup, _} = Id) ->
+        Pid = pid(Id),
+        Stop = fun(Reason) -> supervisorring:call(Sup, Id, {stop, Reason}, ?MS) end,
+        ?assertEqual(lists:seq(1, 8), lists:sort(in_parallel(8, fun(_) -> Stop(bad) end))),
+        ?assertEqual({8, Pid}, {run(Id, []), pid(Id)}),
+        [?assertEqual(Count, Stop(normal)) || Count <- lists:seq(9, 14)],
+        ?assertEqual(14, run(Id, [])),
+        ?assertNotEqual(Pid, pid(Id))
     end).
 
 a_broken_link_fails_one_request(Config) ->

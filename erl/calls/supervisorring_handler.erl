@@ -12,7 +12,7 @@
 -type child() :: {supervisorring:sup(), supervisorring:id()}.
 -type start() :: initial | {Version :: pos_integer(), Saved :: term()}.
 -type job() :: {call, From :: {pid(), term()}, Request :: term()} | {cast | info, term()}
-             | {message, Number :: non_neg_integer()}.
+             | {message, Number :: non_neg_integer()} | save.
 -type next() :: idle | continue | deleted | {stop, Reason :: term()}.
 %% The server gets these as {?MODULE, Handler, Event}.
 -type event() :: {activated, changed | unchanged, supervisorring_ledger:snapshot(), next()}
@@ -188,6 +188,8 @@ handle({call, From, Message}, #handler{child = Child} = Handler) ->
                     end,
     put(?MODULE, #context{child = Child, request = Id, callers = Callers}),
     callback(handle_call, [Request, From], Handler);
+handle(save, Handler) ->
+    callback(none, [], Handler);
 handle({Kind, Message}, #handler{child = Child} = Handler) ->
     put(?MODULE, #context{child = Child}),
     callback(case Kind of cast -> handle_cast; info -> handle_info end, [Message], Handler).
@@ -214,6 +216,8 @@ callback(Function, Args, #handler{module = Module, child = Child} = Handler) ->
             exit(Why)
     end.
 
+invoke(none, [], #handler{state = State}) ->
+    {noreply, State};
 invoke(Function, Args, #handler{module = Module, child = {_, Id}, state = State}) ->
     case Function =/= handle_info orelse erlang:function_exported(Module, handle_info, 2) of
         true ->

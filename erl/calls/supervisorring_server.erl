@@ -42,7 +42,7 @@
 -type microseconds() :: integer().
 %% An `own' message was sent to that handler, and is void once it has died.
 -type item() :: {call, from(), Request :: term(), Deadline :: integer() | none}
-              | {cast | info, term()} | {own, Handler :: pid(), Number :: non_neg_integer()}.
+              | {cast | info, term()} | {own, Handler :: pid(), Number :: non_neg_integer()} | save.
 -type phase() :: idle | activating | deleting | {stopping, Reason :: term()}
                | {request | other, from() | none, Began :: microseconds()}.
 
@@ -62,6 +62,7 @@
                  held = [] :: [{from(), Reply :: term()}],
                  %% No request is taken until the queue is empty and saved, and this is done.
                  closing = none :: none | passivate | {system, from(), term()} | {stop, term()},
+                 was_replaced = false :: boolean(), % by sys:replace_state/2, which saves nothing
                  idle_crashes = 0 :: non_neg_integer(),
                  handler_us = 0 :: microseconds(),
                  write_us = 0 :: microseconds(),
@@ -172,6 +173,8 @@ take({'$gen_call', {_, _} = From, Request}, #server{ledger = Before} = Server) -
     end;
 take({'$forget', Key}, #server{ledger = Ledger} = Server) ->
     Server#server{ledger = supervisorring_ledger:forget(Key, Ledger)};
+take({'$gen_cast', '$passivate'}, #server{was_replaced = true} = Server) ->
+    enqueue(save, Server#server{closing = passivate});
 take({'$gen_cast', '$passivate'}, Server) -> Server#server{closing = passivate};
 take({'$gen_cast', Request}, Server) -> enqueue({cast, Request}, Server);
 take({system, _, _} = System, Server) -> Server#server{closing = System};
@@ -209,6 +212,7 @@ start({call, {Caller, _} = From, Request, Deadline}, #server{alias = Alias} = Se
         false -> run(request, From, {call, {Caller, [[alias | Alias] | From]}, Request}, Server)
     end;
 start({cast, _} = Job, Server) -> run(request, none, Job, Server);
+start(save, Server) -> run(other, none, save, Server);
 start({info, _} = Job, Server) -> run(other, none, Job, Server);
 start({own, Pid, Number}, #server{handler = Pid} = Server) ->
     run(other, none, {message, Number}, Server);
@@ -433,7 +437,7 @@ system_get_state(#server{handler = Handler}) -> {ok, ?HANDLER:get_state(Handler)
 system_replace_state(Fun, #server{handler = Handler} = Server) ->
     State = Fun(?HANDLER:get_state(Handler)),
     ?HANDLER:set_state(Handler, State),
-    {ok, State, Server}.
+    {ok, State, Server#server{was_replaced = true}}.
 
 %% @private
 -spec system_code_change(server(), module(), term(), term()) -> {ok, server()}.

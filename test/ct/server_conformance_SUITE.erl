@@ -281,7 +281,11 @@ modules_return_what_a_gen_server_does(Config) ->
         eventually(fun() -> process_info(Handler, current_function) end,
                    {current_function, {erlang, hibernate, 3}}),
         ?assertEqual(101, gen_server:call(Handler, {run, []})),
-        ?assertExit({{bad_return_value, _}, _}, Return(soon))
+        ?assertExit({{bad_return_value, _}, _}, Return(soon)),
+        sys:replace_state(pid(Id), fun(State) -> State#{count := 5} end, ?MS),
+        evict(pid(Id)),
+        await_passivation(Id),
+        ?assertEqual(5, run(Id, []))
     end).
 
 %% The member that is asked does not own these servers, and the typed id has two readings.

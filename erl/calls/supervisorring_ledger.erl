@@ -206,14 +206,20 @@ take_write(Clock, #ledger{unsaved = change, writing = none, requests = Before} =
     {Version, [<<131, First/binary>> | More]} = Ledger#ledger.snapshot,
     State = [First | More],
     Room = ?MAX_RECORD_BYTES - iolist_size(State),
-    <<131, 104, 3, Head/binary>> = term_to_binary({'$server', ?FORMAT, Version}),
     Marks = case Ledger#ledger.is_deleted of true -> #{?DELETED => {0, {ok, []}}}; false -> #{} end,
     {Tail, Edits, Requests} = supervisorring_requests:take_write(Clock(), Room, Marks, Before),
-    {iolist_to_binary([131, 104, 6, Head, State, Tail]), Edits,
+    {iolist_to_binary([head(Version), State, Tail]), Edits,
      Ledger#ledger{unsaved = nothing, requests = Requests, waiting = [], is_stored = true,
                    writing = {Edits, Ledger#ledger.waiting}}};
 take_write(_Clock, #ledger{}) ->
     none.
+
+%% Returns the external format of a record up to its state.
+head(Version) when is_integer(Version), Version >= 0, Version < 256 ->
+    [<<131, 104, 6, 119, 7, "$server", 97, ?FORMAT, 97>>, Version];
+head(Version) ->
+    <<131, 104, 3, Head/binary>> = term_to_binary({'$server', ?FORMAT, Version}),
+    [131, 104, 6, Head].
 
 %% After an error the server has to end. Its callers repeat their requests at the next instance,
 %% unless the store has refused this very record.

@@ -19,7 +19,7 @@
 -export_type([mailbox/0]).
 
 %% Each callback pays for this many, so that a long backlog does not take quadratic time.
--define(MAX_EXPOSED, 100).
+-define(MAX_EXPOSED, 32).
 
 -spec new() -> mailbox().
 new() -> #mailbox{}.
@@ -39,8 +39,10 @@ take(Number, #mailbox{waiting = Waiting} = Mailbox) ->
 %% Precedes a callback.
 -spec expose(mailbox()) -> mailbox().
 expose(#mailbox{exposed = [], waiting = Waiting} = Mailbox) ->
-    {Exposed, Rest} = expose(?MAX_EXPOSED, Waiting, []),
-    Mailbox#mailbox{exposed = Exposed, waiting = Rest}.
+    case expose(?MAX_EXPOSED, Waiting, []) of
+        {[], _} -> Mailbox;
+        {Exposed, Rest} -> Mailbox#mailbox{exposed = Exposed, waiting = Rest}
+    end.
 
 expose(Room, Waiting, Exposed) ->
     case Room > 0 andalso queue:out(Waiting) of
@@ -52,15 +54,22 @@ expose(Room, Waiting, Exposed) ->
 
 %% Follows a callback. Empties the process's mailbox, and returns the messages that are new.
 -spec collect(mailbox()) -> {[Message :: term()], mailbox()}.
+collect(#mailbox{exposed = []} = Mailbox) ->
+    {drain(), Mailbox};
 collect(#mailbox{exposed = Exposed, waiting = Waiting} = Mailbox) ->
-    {message_queue_len, Length} = process_info(self(), message_queue_len),
-    {New, Left} = lists:foldl(fun find/2, {drain(Length), []}, Exposed),
+    {New, Left} = lists:foldl(fun find/2, {drain(), []}, Exposed),
     {New, Mailbox#mailbox{exposed = [], waiting = lists:foldl(fun queue:in_r/2, Waiting, Left)}}.
 
 find({_, Message} = Entry, {Messages, Left}) ->
     case lists:member(Message, Messages) of
         true -> {lists:delete(Message, Messages), [Entry | Left]};
         false -> {Messages, Left}
+    end.
+
+%% The length bounds the loop while others keep sending.
+drain() ->
+    receive First -> [First | drain(element(2, process_info(self(), message_queue_len)))]
+    after 0 -> []
     end.
 
 drain(0) -> [];

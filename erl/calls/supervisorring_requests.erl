@@ -98,6 +98,7 @@ take_write(Now, Room, Marks, Before) ->
     #table{horizon = Horizon, inline = Inline, erased = Erased} = Table = prune(Now, Before),
     Bytes = encode(Horizon, maps:merge(Inline, Marks)),
     Spills = byte_size(Bytes) > min(Room, ?MAX_INLINE_BYTES) orelse
+        map_size(Inline) > ?MAX_LASTING_INLINE andalso
         length([Key || Key <- maps:keys(Inline), not is_reference(Key)]) > ?MAX_LASTING_INLINE,
     if
         Now < Table#table.no_rows_until -> {Bytes, {[], []}, Table};

@@ -59,10 +59,10 @@ older_states_without_upgrade() ->
     [begin
          Id = import(Sup, Canary, 1, #{count => 7}),
          ?assertEqual(8, call(Sup, Id, {add, 1})),
-         ?assertEqual(case Module of
-                          plain_server -> {1, #{count => 8}};
-                          native_plain -> {2, #{count => 8, padding => <<>>}}
-                      end, stored(Sup, Id))
+         case Module of
+             plain_server -> await_stored(Sup, Id, 1, #{count => 8});
+             native_plain -> await_stored(Sup, Id, 2, #{count => 8, padding => <<>>})
+         end
      end || {Sup, Module, _, Canary} <- ?SUPS].
 
 newer_state_counts(Sup, Stable) ->
@@ -77,7 +77,7 @@ newer_state_counts(Sup, Stable) ->
 
 newer_state_is_left_alone({Sup, Id}) ->
     ?assertExit({{bad_state, _}, _}, call(Sup, Id, {add, 1})),
-    ?assertEqual({2, #{count => 8, padding => <<"new">>}}, stored(Sup, Id)).
+    await_stored(Sup, Id, 2, #{count => 8, padding => <<"new">>}).
 
 %% Stores the state under an id of that owner.
 import(Sup, Owner, Version, State) ->
@@ -86,9 +86,13 @@ import(Sup, Owner, Version, State) ->
     server_kit:import(Sup, [Id], {'$server', 1, Version, State, 0, #{}}),
     Id.
 
-stored(Sup, Id) ->
-    {ok, {Record, _Rows}} = supervisorring:store({read, Sup, Id}),
-    {'$server', 1, Version, State, _, _} = binary_to_term(Record),
-    {Version, State}.
+%% The store refuses a read while a view changes.
+await_stored(Sup, Id, Version, State) ->
+    eventually:eventually(fun() ->
+        case supervisorring:store({read, Sup, Id}) of
+            {ok, {Record, _Rows}} -> lists:sublist(tuple_to_list(binary_to_term(Record)), 3, 2);
+            Other -> Other
+        end
+    end, [Version, State], ?MS).
 
 call(Sup, Id, Request) -> supervisorring:call(Sup, Id, Request, ?MS).

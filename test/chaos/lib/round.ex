@@ -114,6 +114,14 @@ defmodule Chaos.Round do
       not claimed_elsewhere?(round, side, child)
   end
 
+  @doc "Tells whether the side's saves may have to wait for a slow disk."
+  def needs_slow_disk?(round, side) do
+    {slow, fast} = Enum.split_with(running(round, side), &(&1 in targets(round, [:slow_disk])))
+    majority = div(length(round.members ++ newcomers(round)), 2) + 1
+    with_sync = if round.policy == :quorum, do: majority, else: 2
+    slow != [] and length(fast) < if(round.sync, do: with_sync, else: 1)
+  end
+
   @doc "Tells whether the member's instances may be fenced, or stopped for lack of a quorum."
   def may_be_fenced?(round, member) do
     member in targets(round, [:pause]) or not keeps_authority?(round, side(round, member)) or

@@ -65,4 +65,18 @@ defmodule Chaos.ScheduleTest do
     refute Enum.any?(round.members, &Round.minority?(round, &1))
     assert Enum.all?(round.members, &Round.may_be_fenced?(round, &1))
   end
+
+  test "a slow disk excuses a queue only if a save cannot do without it" do
+    needs? = fn policy, sync, events ->
+      round = %{Fixture.round(policy, events, [:a, :b, :x]) | sync: sync}
+      Round.needs_slow_disk?(round, Round.side(round, :a))
+    end
+
+    for policy <- [:quorum, :keep_all] do
+      refute needs?.(policy, true, slow_disk: [:a])
+      refute needs?.(policy, false, slow_disk: [:a], cut: [:x])
+      assert needs?.(policy, true, slow_disk: [:a], cut: [:x])
+      assert needs?.(policy, false, slow_disk: [:a, :b], cut: [:x])
+    end
+  end
 end

@@ -87,10 +87,11 @@ defmodule Chaos.Await do
   end
 
   @doc "Waits until each child has answered a `:call` or `:read` from the member."
-  def replies(member, children, operation) do
+  def replies(member, children, operation, timeouts \\ :short) do
     what = "the child replies to #{member}"
+    arguments = [children, operation, deadline(), timeouts]
 
-    case Cluster.call(member, Load, :probe, [children, operation, deadline()], 2 * @limit_ms) do
+    case Cluster.call(member, Load, :probe, arguments, 2 * @limit_ms) do
       {:error, reason} ->
         Journal.record(:stall, rule: :progress, what: what, seen: reason)
 

@@ -91,7 +91,8 @@ defmodule Chaos.Driver do
       for side <- Round.sides(round),
           caller = Enum.find(Round.running(round, side), &Member.beam?/1) do
         children = Enum.filter(plan.children, &Round.must_serve?(round, side, &1))
-        Task.async(fn -> Await.replies(caller, children, :call) end)
+        timeouts = if Round.needs_slow_disk?(round, side), do: :doubling, else: :short
+        Task.async(fn -> Await.replies(caller, children, :call, timeouts) end)
       end
 
     # A silence lasts long enough to be noticed even if no side has to make progress, and a

@@ -17,25 +17,29 @@ defmodule Chaos.Load do
 
   @doc """
   Repeats an operation on each child until it succeeds, and returns the ids of the children for
-  which it has not succeeded by the deadline.
+  which it has not succeeded by the deadline. With `:short` timeouts each attempt gets a second.
+  `:doubling` ones are for a child that saves more slowly than the load arrives, and so has a queue.
   """
-  def probe(children, name, deadline) do
-    tasks = for child <- children, do: Task.async(fn -> retry(child, name, deadline) end)
-    for {child, false} <- Enum.zip(children, Task.await_many(tasks, :infinity)), do: child.id
+  def probe(children, name, deadline, timeouts) do
+    factor = Map.fetch!(%{short: 1, doubling: 2}, timeouts)
+    attempts = Stream.iterate(1000, &(&1 * factor))
+
+    children
+    |> Enum.map(fn child -> Task.async(fn -> retry(child, name, deadline, attempts) end) end)
+    |> Task.await_many(:infinity)
+    |> Enum.concat()
   end
 
-  defp retry(child, name, deadline) do
-    cond do
-      perform(child, name, 1000) ->
-        true
+  defp retry(child, name, deadline, attempts) do
+    Enum.find_value(attempts, fn timeout ->
+      left_ms = max(1000, div(deadline - Journal.now(), 1000))
 
-      Journal.now() > deadline ->
-        false
-
-      true ->
-        Process.sleep(300)
-        retry(child, name, deadline)
-    end
+      cond do
+        perform(child, name, min(timeout, left_ms)) -> []
+        Journal.now() > deadline -> [child.id]
+        true -> with :ok <- Process.sleep(300), do: nil
+      end
+    end)
   end
 
   @impl true

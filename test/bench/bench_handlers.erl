@@ -1,5 +1,6 @@
 %% The row `handlers' of bench.erl: servers on demand with slow handlers, many idempotency keys, too
-%% many callers and bad requests, on three BEAM members under `quorum'.
+%% many callers and bad requests, on three BEAM members under `quorum'. Each figure is the median
+%% of five rounds on new members, except for the counts of the last line, which are sums.
 -module(bench_handlers).
 -behaviour(supervisorring_server).
 
@@ -13,8 +14,12 @@
 rows() -> [{"handlers", fun handlers/1}].
 
 handlers(Dir) ->
-    [{_, Node} | _] = Members = bench_store:members(Dir, 3, [{partitions, quorum}], ?MODULE),
-    Print = fun(Function, Format) -> io:format(Format, erpc:call(Node, ?MODULE, Function, [])) end,
+    Rounds = lists:append([measure(Dir) || _ <- lists:seq(1, 5)]),
+    Print = fun(Function, Format) ->
+        Combine = case Function of crashes -> fun lists:sum/1; _ -> fun bench:median/1 end,
+        Columns = bench_quorum:transpose(proplists:get_all_values(Function, Rounds)),
+        io:format(Format, lists:map(Combine, Columns))
+    end,
     Print(slow, "120 calls of 50 ms answered in time: ~b, by a GenServer ~b, ratio ~.2f"
                 "   (target: 0.9)~n"),
     Print(keys, "a saving call with 100,000 keys: ~b us, with none ~b us, ratio ~.2f"
@@ -22,8 +27,14 @@ handlers(Dir) ->
     Print(overload, "useful replies a second at ten times the capacity: ~.1f, at the peak ~.1f, "
                     "ratio ~.2f   (target: 0.8)~n"
                     "    a call takes ~.1f ms a second after that load, and ~.1f ms before it~n"),
-    Print(crashes, "good calls beside ~b crashes in 5 s: ~b, of which ~b fail   (target: 0)~n"),
-    [peer:stop(Peer) || {Peer, _} <- Members].
+    Print(crashes, "good calls beside ~b crashes in 25 s: ~b, of which ~b fail   (target: 0)~n").
+
+measure(Dir) ->
+    [{_, Node} | _] = Members = bench_store:members(Dir, 3, [{partitions, quorum}], ?MODULE),
+    Figures = [{Function, erpc:call(Node, ?MODULE, Function, [])}
+               || Function <- [slow, keys, overload, crashes]],
+    [peer:stop(Peer) || {Peer, _} <- Members],
+    Figures.
 
 %% On a member
 

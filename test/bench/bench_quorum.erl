@@ -13,7 +13,7 @@
 %% takes part in all rows but `fill'.
 -module(bench_quorum).
 
--export([rows/0]).
+-export([rows/0, transpose/1]).
 
 -type member() :: {Peer :: pid(), node()}.
 
@@ -143,6 +143,7 @@ compare(Title, Labels, Contenders, Measure) ->
 
 print(Label, Cells) -> io:format("    ~-40s~s~n", [Label, bench:each("~16s", Cells)]).
 
+-spec transpose([[Cell], ...]) -> [[Cell]].
 transpose([[] | _]) -> [];
 transpose(Rows) -> [[hd(Row) || Row <- Rows] | transpose([tl(Row) || Row <- Rows])].
 

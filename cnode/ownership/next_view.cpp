@@ -173,7 +173,10 @@ const View* last_view(const Promises& promises, std::int64_t ring) {
 std::string too_few_nodes(std::size_t up, std::size_t cluster_size) {
   return std::to_string(up) + " of " + std::to_string(cluster_size) + " nodes " +
          (up == 1 ? "is" : "are") + " up, which is no quorum; connect " +
-         std::to_string(cluster_size / 2 + 1 - up) + " more or set cluster_size";
+         std::to_string(cluster_size / 2 + 1 - up) + " more or set cluster_size" +
+         (up == 1 ? ". If discovery lists only ready nodes, found a new cluster by running "
+                    "ringnode bootstrap on one node"
+                  : "");
 }
 
 std::string too_few_voters(const Voters& voters, const NodeSet& up) {

@@ -87,7 +87,7 @@ empty_nodes_wait_for_the_bootstrap(_Config) ->
     ?assertEqual(1, call(A, 1, {add, 1})),
     %% Where discovery lists only ready nodes, the first one finds nobody.
     Lone = begin_start("c", [], Env),
-    await_cause(Lone, "1 of 3 nodes is up"),
+    await_cause(Lone, "1 of 3 nodes is up.*only ready nodes.*ringnode bootstrap"),
     ok = in(Lone, fun 'Elixir.Supervisorring':bootstrap/0),
     await_ready(Lone),
     ?assertEqual(1, call(start("d", [Lone], Env), 1, {add, 1})).

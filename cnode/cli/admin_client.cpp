@@ -1,5 +1,7 @@
 #include "cli/admin_client.h"
 
+#include <ostream>
+
 #include "io/cookie.h"
 #include "io/epmd_port.h"
 #include "term/typed_id.h"
@@ -23,6 +25,36 @@ std::variant<EiClient, Refusal> connect(const AdminOptions& options) {
                                   options.timeout);
   if (!client) return Refusal{ExitStatus::no_answer, client.error()};
   return std::move(*client);
+}
+
+ExitStatus run_command(const char* name, std::ostream& errors, const std::function<void()>& run) {
+  try {
+    run();
+    return ExitStatus::ok;
+  } catch (const Refusal& refusal) {
+    errors << "ringnode " << name << ": " << refusal.why << '\n';
+    return refusal.status;
+  }
+}
+
+EiClient client_for(const AdminOptions& options) {
+  auto connected = connect(options);
+  if (const auto* refusal = std::get_if<Refusal>(&connected)) throw Refusal(*refusal);
+  return std::get<EiClient>(std::move(connected));
+}
+
+Term ask_node(EiClient& client, const AdminOptions& options, const std::string& function,
+              const std::vector<Term>& arguments) {
+  const auto answer = client.rpc("supervisorring", function, arguments, options.timeout);
+  if (!answer) throw Refusal{ExitStatus::no_answer, answer.error()};
+  // A function with several arguments takes the supervisor first.
+  if (arguments.size() > 1 && exit_reason(*answer).is_atom("noproc"))
+    throw Refusal{ExitStatus::usage,
+                  options.name + " runs no supervisor " + to_text(arguments[0], 200)};
+  if (const auto why = refused(*answer, function + "/" + std::to_string(arguments.size())))
+    throw Refusal{ExitStatus::no_answer, *why};
+  if (answer->is_tagged("error", 2)) throw Refusal{ExitStatus::no_answer, why_not_done(*answer)};
+  return *answer;
 }
 
 Term exit_reason(const Term& answer) {

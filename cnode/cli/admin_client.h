@@ -1,9 +1,12 @@
 // What the commands that ask a running node share: connecting, and the texts for its refusals.
 #pragma once
 
+#include <functional>
+#include <iosfwd>
 #include <optional>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "cli/admin_commands.h"
 #include "cli/ei_client.h"
@@ -16,6 +19,13 @@ struct Refusal {
 };
 
 std::variant<EiClient, Refusal> connect(const AdminOptions&);
+
+// Runs a command that may throw Refusal. Prints the refusal and returns its status.
+ExitStatus run_command(const char* name, std::ostream& errors, const std::function<void()>& run);
+// These throw Refusal, unless the node has answered and not with an error.
+EiClient client_for(const AdminOptions&);
+Term ask_node(EiClient&, const AdminOptions&, const std::string& function,
+              const std::vector<Term>& arguments);
 
 // Returns why the application of a BEAM exits, or [] if it does not.
 Term exit_reason(const Term& answer);

@@ -58,18 +58,10 @@ class StoreCommand {
 };
 
 Term StoreCommand::ask(const Term& request, std::chrono::milliseconds timeout) {
-  if (!client_) {
-    auto connected = admin::connect(options_);
-    if (const auto* refusal = std::get_if<Refusal>(&connected)) throw Refusal(*refusal);
-    client_.emplace(std::get<EiClient>(std::move(connected)));
-  }
-  const auto answer = client_->rpc("supervisorring", "store", {request}, timeout);
-  if (!answer) throw Refusal{ExitStatus::no_answer, answer.error()};
-  if (const auto why = admin::refused(*answer, "store/1"))
-    throw Refusal{ExitStatus::no_answer, *why};
-  if (answer->is_tagged("error", 2))
-    throw Refusal{ExitStatus::no_answer, admin::why_not_done(*answer)};
-  return *answer;
+  if (!client_) client_.emplace(admin::client_for(options_));
+  AdminOptions options = options_;
+  options.timeout = timeout;
+  return admin::ask_node(*client_, options, "store", {request});
 }
 
 void StoreCommand::tell_progress(const std::string& done, const std::string& total) {
@@ -143,28 +135,17 @@ void StoreCommand::restore(const std::string& path, Overwrite overwrite) {
   out_ << '\n';
 }
 
-template <class Run>
-ExitStatus run_store_command(const char* name, std::ostream& errors, Run run) {
-  try {
-    run();
-    return ExitStatus::ok;
-  } catch (const Refusal& refusal) {
-    errors << "ringnode " << name << ": " << refusal.why << '\n';
-    return refusal.status;
-  }
-}
-
 }  // namespace
 
 ExitStatus backup(const AdminOptions& options, const std::string& path, std::ostream& out,
                   std::ostream& errors) {
-  return run_store_command("backup", errors, [&] { StoreCommand(options, out).backup(path); });
+  return admin::run_command("backup", errors, [&] { StoreCommand(options, out).backup(path); });
 }
 
 ExitStatus restore(const AdminOptions& options, const std::string& path, Overwrite overwrite,
                    std::ostream& out, std::ostream& errors) {
-  return run_store_command("restore", errors,
-                           [&] { StoreCommand(options, out).restore(path, overwrite); });
+  return admin::run_command("restore", errors,
+                            [&] { StoreCommand(options, out).restore(path, overwrite); });
 }
 
 }  // namespace supervisorring

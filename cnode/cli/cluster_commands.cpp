@@ -8,31 +8,6 @@
 namespace supervisorring {
 namespace {
 
-// Throws admin::Refusal.
-Term ask_cluster(EiClient& client, const AdminOptions& options, const Term& request) {
-  const auto answer = client.rpc("supervisorring", "cluster", {request}, options.timeout);
-  if (!answer) throw admin::Refusal{ExitStatus::no_answer, answer.error()};
-  if (const auto why = admin::refused(*answer, "cluster/1"))
-    throw admin::Refusal{ExitStatus::no_answer, *why};
-  if (answer->is_tagged("error", 2))
-    throw admin::Refusal{ExitStatus::no_answer, admin::why_not_done(*answer)};
-  return *answer;
-}
-
-ExitStatus with_client(const char* command, const AdminOptions& options, std::ostream& errors,
-                       const auto& run) {
-  try {
-    auto connected = admin::connect(options);
-    if (const auto* refusal = std::get_if<admin::Refusal>(&connected))
-      throw admin::Refusal(*refusal);
-    run(std::get<EiClient>(connected));
-    return ExitStatus::ok;
-  } catch (const admin::Refusal& refusal) {
-    errors << "ringnode " << command << ": " << refusal.why << '\n';
-    return refusal.status;
-  }
-}
-
 Term chosen_children(EiClient& client, const DisplacedOptions& options) {
   if (options.supervisor.empty()) return atom("all");
   const auto name = parse_name(options.supervisor);
@@ -44,8 +19,10 @@ Term chosen_children(EiClient& client, const DisplacedOptions& options) {
 }  // namespace
 
 ExitStatus bootstrap(const AdminOptions& options, std::ostream& out, std::ostream& errors) {
-  return with_client("bootstrap", options, errors, [&](EiClient& client) {
-    const bool is_new = ask_cluster(client, options, atom("bootstrap")).is_atom("ok");
+  return admin::run_command("bootstrap", errors, [&] {
+    EiClient client = admin::client_for(options);
+    const bool is_new =
+        admin::ask_node(client, options, "cluster", {atom("bootstrap")}).is_atom("ok");
     out << options.name << (is_new ? " founds a cluster\n" : " belongs to a cluster already\n");
   });
 }
@@ -54,12 +31,14 @@ ExitStatus displaced(const DisplacedOptions& options, std::ostream& out, std::os
   std::pair<const char*, const char*> action{"list", "found"};
   if (options.swap) action = {"swap", "swapped"};
   if (options.drop) action = {"drop", "dropped"};
-  return with_client("displaced", options.node, errors, [&](EiClient& client) {
+  return admin::run_command("displaced", errors, [&] {
+    EiClient client = admin::client_for(options.node);
     const Term children = chosen_children(client, options);
     std::size_t count = 0;
     for (Term cursor = binary(""); cursor.is_binary();) {
-      const Term page = ask_cluster(client, options.node,
-                                    tuple(atom("displaced"), atom(action.first), children, cursor));
+      const Term page =
+          admin::ask_node(client, options.node, "cluster",
+                          {tuple(atom("displaced"), atom(action.first), children, cursor)});
       if (!page.is_tagged("ok", 3))
         throw admin::Refusal{ExitStatus::no_answer, admin::why_not_done(page)};
       for (const Term& each : page[1].elements())

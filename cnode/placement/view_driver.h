@@ -8,6 +8,7 @@
 #include <optional>
 #include <unordered_map>
 
+#include "compat/replaced_members.h"
 #include "member/current_view.h"
 #include "member/peer_topic.h"
 #include "member/peers.h"
@@ -148,8 +149,6 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   void announce_majority(ProcessContext&);
   void look_at_departures(Instant now);
   NodeSet removed_members() const;
-  Term replaced_member() const;  // []: none
-  void remove_replaced_member(ProcessContext&);
 
   const RingView& ring_;
   const MemberSettings& settings_;
@@ -173,9 +172,9 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   ClusterClaim told_claim_;
   NodeSet foreign_;
   bool is_mixed_ = false;  // a member of an earlier release is up
-  bool has_replaced_one_ = false;
   bool is_yielding_ = false;
   Departures departures_;
+  compat::ReplacedMembers replaced_{ring_, settings_, peers_, departures_};
   std::optional<Majority> told_majority_;
   bool awaited_maps_ = false;
   bool began_without_data_ = false;

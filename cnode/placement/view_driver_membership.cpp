@@ -61,42 +61,10 @@ NodeSet ViewDriver::removed_members() const {
   return removed;
 }
 
-// Members of 6ea0628 count every name towards their quorum, and can only be told of a removal.
-// A member that does not know the cluster's size takes the place of at most one.
-Term ViewDriver::replaced_member() const {
-  if (!is_mixed_ || settings_.partitions != PartitionPolicy::quorum || view() == nullptr ||
-      settings_.nano_ring == nullptr)
-    return {};
-  const bool knows_size = settings_.cluster_size > 0 && settings_.nano_ring->looks_up();
-  if (!knows_size && (has_replaced_one_ || !settings_.nano_ring->has_new_name())) return {};
-  const auto counts = [this](const Term& node) {
-    return !uses_voters() || voters().includes(node);
-  };
-  const bool has_surplus = std::cmp_greater(std::ranges::count_if(ring_.nodes(), counts),
-                                            Voters{.cluster_size = cluster_size()}.least());
-  for (const Term& node : departures_.stopped())
-    if (view()->find(node) == nullptr && peers_.find(node) == nullptr &&
-        (has_surplus || !counts(node)))
-      return node;
-  return {};
-}
-
-void ViewDriver::remove_replaced_member(ProcessContext& context) {
-  const Term node = replaced_member();
-  if (node.is_nil() || !ring_.settled() || !core_->is_stable() || voters().changing()) return;
-  has_replaced_one_ = true;
-  settings_.nano_ring->remove_departed(context, node);
-}
-
-// Beside members of 6ea0628, the replaced voter goes in a change of its own.
 bool ViewDriver::awaits_vote() const {
   if (view() == nullptr || !voters().exist()) return false;
-  if (!core_->is_admitted()) return true;
-  if (!is_mixed_ || settings_.nano_ring == nullptr || !settings_.nano_ring->has_new_name())
-    return false;
-  return !replaced_member().is_nil() ||
-         std::ranges::any_of(removed_members(),
-                             [this](const Term& node) { return voters().includes(node); });
+  return !core_->is_admitted() ||
+         (is_mixed_ && replaced_.awaits_removal(*core_, cluster_size(), removed_members()));
 }
 
 void ViewDriver::sweep(ProcessContext& context) {
@@ -108,7 +76,7 @@ void ViewDriver::sweep(ProcessContext& context) {
     return;
   departures_.confirm_majority(context.time().now);
   if (ring_.up() == ring_.nodes()) return;
-  if (is_mixed_) return remove_replaced_member(context);
+  if (is_mixed_) return replaced_.remove_next(context, *core_, cluster_size());
   // A C node beside a database may not have been told the cluster's size.
   if (cluster_size() == 0 && core_->leader() != ring_.self()) return;
   NodeSet kept = view()->nodes();

@@ -138,6 +138,21 @@ void ViewDriver::tell_filling(ProcessContext& context, const Term& node) const {
                          peer_message(context.self(), tuple(kFillingTopic, filling)));
 }
 
+// Tells whether this member still needs views when the ring no longer counts it as up.
+bool ViewDriver::has_to_hand_off() const {
+  const auto has_children = [](const auto& each) {
+    return each.second->local && each.second->local->active() > 0;
+  };
+  return has_promised() && (ring_.leaving() || std::ranges::any_of(supervisors_, has_children));
+}
+
+// Only next_view() knows the latest voters, so a member takes part whatever its own record says.
+bool ViewDriver::takes_part() const {
+  if (awaited_maps_ || is_yielding_) return false;
+  if (!uses_voters() && (ring_.minority() || majority() == Majority::absent)) return false;
+  return ring_.is_up(ring_.self()) ? ring_.settled() || ring_.minority() : has_to_hand_off();
+}
+
 views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   const RingView& ring = ring_;
   views::Surroundings around;
@@ -149,20 +164,12 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
     if (!is_apart(node)) around.reachable.insert(node);
     if (uses_voters() && is_of_6ea0628(node)) around.of_6ea0628.insert(node);
   }
-  around.departing = ring.leaving();
-  for (const auto& [name, sup] : supervisors_) {
+  for (const auto& [name, sup] : supervisors_)
     if (const auto seats = seats_of(*sup)) around.seats.push_back(*seats);
-    around.departing = around.departing || (sup->local && sup->local->active() > 0);
-  }
-  const bool hands_off = has_promised() && around.departing && !ring.is_up(ring.self());
-  // Only next_view() knows the latest voters, so a member takes part whatever its own record says.
   around.stands_down = ring.minority();
-  around.takes_part = ring.is_up(ring.self()) ? ring.settled() || ring.minority() : hands_off;
-  if (!uses_voters() && (ring.minority() || majority() == Majority::absent))
-    around.takes_part = false;
-  if (awaited_maps_ || is_yielding_) around.takes_part = false;
+  around.takes_part = takes_part();
   // The others would wait for the promise of a member that answers their probes.
-  if (is_filling(ring.self()) || !has_promised()) around.departing = false;
+  around.departing = has_to_hand_off() && !is_filling(ring.self());
   around.older_members = has_older_members();
   around.retires = settings_.nano_ring && settings_.nano_ring->forgets();
   around.highest_epoch = stores_.checkpoints.highest();

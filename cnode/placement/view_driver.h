@@ -117,6 +117,8 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   views::Surroundings surroundings(const ProcessContext&);
   std::optional<Seats> seats_of(SupervisorState&) const;
   bool has_promised() const;
+  bool has_to_hand_off() const;
+  bool takes_part() const;
   bool is_new() const;
   bool is_outside() const;
   void check_synced(ProcessContext&);

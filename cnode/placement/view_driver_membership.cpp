@@ -6,6 +6,7 @@
 #include "persistence/stores.h"
 #include "placement/view_driver.h"
 #include "placement/who_owns.h"
+#include "ring/partition.h"
 
 namespace supervisorring {
 
@@ -25,9 +26,11 @@ Majority ViewDriver::majority() const {
   if (voters().exist()) return voters().has_quorum(up) ? Majority::present : Majority::absent;
   if (uses_voters()) return oldest_that_serves() ? Majority::present : Majority::by_gossip;
   const Voters electorate{.current = departures_.electorate(), .cluster_size = cluster_size()};
-  const Voters all{.current = {ring_.nodes().begin(), ring_.nodes().end()}};
   const bool suffices = electorate.has_quorum(up) && 2 * up.size() > electorate.least();
-  return suffices || all.has_quorum(up) ? Majority::present : Majority::absent;
+  if (suffices) return Majority::present;
+  return ring_.nodes().empty() || in_minority(ring_.nodes(), {up.begin(), up.end()})
+             ? Majority::absent
+             : Majority::present;
 }
 
 std::size_t ViewDriver::cluster_size() const {
@@ -94,7 +97,7 @@ std::optional<Error> ViewDriver::remove_voter(ProcessContext& context, const Ter
   if (!uses_voters() || has_older_members()) return std::nullopt;
   if (is_of_6ea0628(core_->leader()))
     return Error{"the leader runs an earlier release: ask " + to_text(core_->leader(), 100)};
-  if (!surroundings(context).takes_part)
+  if (!takes_part())
     return Error{"this node has not joined the ring with all of its data: ask a member that has"};
   peer_box_.put(context, [this, node](ProcessContext& own) {
     core_->remove_voter(node);

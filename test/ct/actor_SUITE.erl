@@ -17,7 +17,7 @@ all() ->
      checkpoints_survive_a_kill].
 
 init_per_suite(Config) ->
-    [{workers, ring_cluster:compile_workers("test/ct/actor_worker.cpp", [])} | Config].
+    [{workers, cpp_workers:compile("test/ct/actor_worker.cpp", [])} | Config].
 
 end_per_suite(_Config) -> ok.
 

@@ -16,7 +16,7 @@ suite() -> [{timetrap, {seconds, 90}}].
 all() -> [a_call_that_ends_its_child_is_not_repeated, a_call_to_a_stale_pid_is_repeated].
 
 init_per_suite(Config) ->
-    [{workers, ring_cluster:compile_workers("test/ct/handoff_worker.cpp", [])} | Config].
+    [{workers, cpp_workers:compile("test/ct/handoff_worker.cpp", [])} | Config].
 
 end_per_suite(_Config) -> ok.
 

@@ -108,7 +108,7 @@ crash_child(Config) ->
 nothing_that_was_answered_is_lost(_Config) ->
     Kills = list_to_integer(os:getenv("KILLS", "4")),
     ct:timetrap({seconds, 60 + 30 * Kills}),
-    Workers = ring_cluster:compile_workers("test/ct/saving_worker.cpp", []),
+    Workers = cpp_workers:compile("test/ct/saving_worker.cpp", []),
     [First | _] = Beams = dropin_kit:members(?BEAMS),
     [run(Beam) || Beam <- Beams],
     Cpp = start_cpp(Workers),

@@ -23,7 +23,7 @@ all() ->
      the_successor_of_a_stuck_child_waits_for_it, a_start_that_waits_can_be_ended].
 
 init_per_suite(Config) ->
-    [{beam, ring_cluster:start_beam("dev")}, {workers, ring_cluster:odd_workers()} | Config].
+    [{beam, ring_cluster:start_beam("dev")}, {workers, cpp_workers:odd()} | Config].
 
 end_per_suite(_Config) -> ok.
 

@@ -9,7 +9,7 @@
 -define(SUP, engines).
 
 init_per_suite(Config) ->
-    [{workers, ring_cluster:compile_workers("test/ct/engine_worker.cpp", [])} | Config].
+    [{workers, cpp_workers:compile("test/ct/engine_worker.cpp", [])} | Config].
 
 %% Returns a BEAM member, and the members that hold children.
 ring(Config, Count, Args) ->

@@ -20,7 +20,7 @@ all() ->
      a_leaver_that_was_paused_reports_what_it_drops].
 
 init_per_suite(Config) ->
-    [{workers, ring_cluster:compile_workers("test/ct/handoff_worker.cpp", [])} | Config].
+    [{workers, cpp_workers:compile("test/ct/handoff_worker.cpp", [])} | Config].
 
 end_per_suite(_Config) -> ok.
 

@@ -21,7 +21,7 @@ all() ->
      what_a_c_node_refuses_harms_nobody].
 
 init_per_suite(Config) ->
-    [{workers, ring_cluster:compile_workers("cnode/examples/visits.cpp", [])} | Config].
+    [{workers, cpp_workers:compile("cnode/examples/visits.cpp", [])} | Config].
 
 end_per_suite(_Config) -> ok.
 

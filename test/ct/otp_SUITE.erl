@@ -363,7 +363,7 @@ watcher(Name, Args, DevNode) ->
     Argument =
         "={specs,[{w1,{gen_server,start_link,[{local,w1},watcher,[],[]]},"
         "permanent,2000,worker,[watcher]}]}",
-    ring_cluster:start_ringnode(Name, Args ++ ["--workers", ring_cluster:odd_workers(),
+    ring_cluster:start_ringnode(Name, Args ++ ["--workers", cpp_workers:odd(),
                                                "--supervisor", "watchers=my_sup@"
                                                    ++ atom_to_list(DevNode) ++ Argument]).
 

@@ -40,7 +40,7 @@ members_need_no_volumes(Config) ->
     ?assert(call(New, 1, epoch) > Epoch).
 
 a_c_node_uses_it_and_shows_no_password(Config) ->
-    Workers = ring_cluster:compile_workers("test/ct/saving_worker.cpp", []),
+    Workers = cpp_workers:compile("test/ct/saving_worker.cpp", []),
     [Beam] = with_children(["store1"], env(Config, #{})),
     [1 = call(Beam, Id, increment) || Id <- ?IDS],
     #{os_pid := OsPid} = Program =

@@ -20,7 +20,7 @@ all() ->
      blocked_children_hold_up_nobody].
 
 init_per_suite(Config) ->
-    [{workers, ring_cluster:compile_workers("test/ct/faulty_worker.cpp", [])} | Config].
+    [{workers, cpp_workers:compile("test/ct/faulty_worker.cpp", [])} | Config].
 
 end_per_suite(_Config) -> ok.
 

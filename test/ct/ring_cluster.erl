@@ -10,13 +10,13 @@
 -export([start/1, stop/0, mark/0, stop_since/1]).
 -export([start_epmd/0, stop_epmd/0, epmd_names/0, epmd_port/0]).
 -export([start_ringnode/1, start_ringnode/2, run_ringnode/2, run/3, run_args/1,
-         odd_workers/0, compile_workers/2, kill/1, freeze/1,
+         kill/1, freeze/1,
          signal/2, exit_status/1, await_exit/2, log/1, command/1, command/2, status/1]).
 -export([start_beam/1, start_beam/2, start_legacy/1, start_legacy/2, start_legacy/3, start_dropin/2,
          start_dropin/3,
          start_application/2, start_client/2, configure/1, stop_beam/1, in/2, in/3]).
 -export([program_pid/0, is_ready/0, legacy_has/1, legacy_modules/1, outcome/1]).
--export([root/0, executable/0, node_name/1, cookie_file/0, data_dir/1,
+-export([root/0, dir/0, executable/0, node_name/1, cookie_file/0, data_dir/1,
          children_file/0]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
 
@@ -136,24 +136,10 @@ run_ringnode(Name, Args) ->
 run(Name, Executable, Args) ->
     call({start, Name, Executable, Args}).
 
-%% A shared object of the classes in odd_worker.cpp.
--spec odd_workers() -> file:filename().
-odd_workers() ->
-    compile_workers("test/ct/odd_worker.cpp", []).
-
-%% A shared object of the classes in that file of the repository, compiled as a user would. The
-%% suites of one run share it.
--spec compile_workers(file:filename(), Flags :: [string()]) -> file:filename().
-compile_workers(Source, Flags) ->
-    Dir = filename:join(os:getenv("COMPILED_WORKERS", call(dir)),
-                        "workers_" ++ integer_to_list(erlang:phash2(Flags))),
-    Object = filename:join(Dir, "lib" ++ filename:basename(Source, ".cpp") ++ ".so"),
-    ok = filelib:ensure_dir(Object),
-    Compile = lists:join(" ", ["g++ -std=c++20 -shared -fPIC -I", root() ++ "/cnode/include",
-                               filename:join(root(), Source), "-o", Object | Flags]),
-    Built = os:cmd(["(flock 9; [ -f ", Object, " ] || ", Compile, ") 2>&1 9>", Object, ".lock"]),
-    filelib:is_regular(Object) orelse error({not_built, Built}),
-    Object.
+%% The directory of the suite's files.
+-spec dir() -> file:filename().
+dir() ->
+    call(dir).
 
 %% RINGNODE: another one than the application ships.
 -spec executable() -> file:filename().

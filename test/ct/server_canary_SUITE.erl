@@ -16,8 +16,8 @@ suite() -> [{timetrap, {seconds, 90}}].
 all() -> [on_the_embedded_store, on_postgres].
 
 init_per_suite(Config) ->
-    [{old, ring_cluster:compile_workers("test/ct/server_worker.cpp", [])},
-     {new, ring_cluster:compile_workers("test/ct/plain_worker.cpp", [])} | Config].
+    [{old, cpp_workers:compile("test/ct/server_worker.cpp", [])},
+     {new, cpp_workers:compile("test/ct/plain_worker.cpp", [])} | Config].
 
 end_per_suite(_Config) -> ok.
 

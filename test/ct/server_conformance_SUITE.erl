@@ -31,7 +31,7 @@ groups() ->
      {postgres, Cases}].
 
 init_per_suite(Config) ->
-    [{workers, ring_cluster:compile_workers("test/ct/scripted_worker.cpp", [])} | Config].
+    [{workers, cpp_workers:compile("test/ct/scripted_worker.cpp", [])} | Config].
 
 end_per_suite(_Config) -> ok.
 

@@ -7,7 +7,7 @@
 -import(eventually, [eventually/3, eventually/4]).
 
 init_per_suite(Config) ->
-    [{workers, ring_cluster:compile_workers("test/ct/server_worker.cpp", [])} | Config].
+    [{workers, cpp_workers:compile("test/ct/server_worker.cpp", [])} | Config].
 
 supervise(Member, Options) ->
     in(Member, fun() ->

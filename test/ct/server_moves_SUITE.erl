@@ -28,7 +28,7 @@ groups() ->
             || os:getenv("EARLIER_STORE", "") =/= ""].
 
 init_per_suite(Config) ->
-    [{workers, ring_cluster:compile_workers("test/ct/plain_worker.cpp", [])} | Config].
+    [{workers, cpp_workers:compile("test/ct/plain_worker.cpp", [])} | Config].
 end_per_suite(_Config) -> ok.
 
 init_per_group(Name, Config) ->

@@ -26,7 +26,7 @@ all() -> [no_rest].
 init_per_suite(Config) ->
     Reports = filename:join(proplists:get_value(priv_dir, Config), "sanitizer"),
     Flags = sanitize(os:getenv("SANITIZER", ""), Reports),
-    Workers = ring_cluster:compile_workers("test/ct/saving_worker.cpp", Flags),
+    Workers = cpp_workers:compile("test/ct/saving_worker.cpp", Flags),
     partition_SUITE:with_hosts(4, [{workers, Workers}, {reports, Reports} | Config]).
 
 %% Every report is a file.

@@ -27,7 +27,7 @@ all() ->
      a_successor_finishes_a_group_restart, a_slow_crash_report_keeps_no_name].
 
 init_per_suite(Config) ->
-    Beam = ring_cluster:start_dropin("strategies", #{workers => [ring_cluster:odd_workers()]}),
+    Beam = ring_cluster:start_dropin("strategies", #{workers => [cpp_workers:odd()]}),
     File = filename:join(proplists:get_value(priv_dir, Config), "do_not_start"),
     [{beam, Beam}, {file, File} | Config].
 

@@ -18,7 +18,7 @@ suite() -> [{timetrap, {seconds, 90}}].
 all() -> [databases_move_with_their_data_while_they_are_queried].
 
 init_per_suite(Config) ->
-    [{workers, ring_cluster:compile_workers("cnode/examples/tenant_db.cpp", ["-lsqlite3"])}
+    [{workers, cpp_workers:compile("cnode/examples/tenant_db.cpp", ["-lsqlite3"])}
      | Config].
 
 end_per_suite(_Config) -> ok.

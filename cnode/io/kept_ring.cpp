@@ -5,10 +5,10 @@
 
 #include <cstdio>
 #include <filesystem>
-#include <fstream>
 
 #include "io/driver.h"
 #include "io/file_descriptor.h"
+#include "io/sqlite_log_check.h"
 #include "worker/ring_process.h"
 
 namespace supervisorring {
@@ -43,18 +43,19 @@ DirectoryId identity_of(const DataDirectory& directory) {
   return DirectoryId{static_cast<std::int64_t>(store::checksum_of(text))};
 }
 
-// SQLite silently drops a write-ahead log without its magic number. It syncs the 32 bytes of the
-// header before any frame, so no crash leaves a longer log like that.
-bool has_damaged_log(const std::string& path) {
-  std::string start(33, '\0');
-  return std::ifstream(path + "-wal", std::ios::binary).read(start.data(), std::ssize(start)) &&
-         !start.starts_with("\x37\x7f\x06");
+// Finds the damage that SQLite would pass over. It takes a file of at most one byte for a new one,
+// and deletes its log, but a member makes its files before its first view.
+std::optional<std::string> hidden_damage(const std::string& path, const KeptRing& kept) {
+  std::error_code missing;
+  const auto size = std::filesystem::file_size(path, missing);
+  if (missing) return std::nullopt;
+  if (kept.views && size <= 1) return path + " is empty";
+  return sqlite::damage_in_log(path);
 }
 
-MapFile::OrFailure<KeptMap> open_map(const DataDirectory& directory) {
-  if (const std::string path = directory.path() + "/" + MapFile::kName;
-      std::ifstream(path) && has_damaged_log(path))
-    return MapFile::Failure{path + "-wal has a damaged header", true};
+MapFile::OrFailure<KeptMap> open_map(const DataDirectory& directory, const KeptRing& kept) {
+  if (const auto why = hidden_damage(directory.path() + "/" + MapFile::kName, kept))
+    return MapFile::Failure{*why, true};
   auto opened = MapFile::open(directory.path());
   if (auto* failure = std::get_if<MapFile::Failure>(&opened)) return std::move(*failure);
   auto& file = std::get<std::unique_ptr<MapFile>>(opened);
@@ -83,13 +84,13 @@ std::optional<Error> refuse_if_alone(const KeptRing& kept, const std::string& na
 }
 
 Result<KeptMap> read_map(const DataDirectory& directory, KeptRing& kept) {
-  auto map = open_map(directory);
+  auto map = open_map(directory, kept);
   if (const auto* failure = std::get_if<MapFile::Failure>(&map); failure && failure->is_corrupt) {
     if (const auto refusal = refuse_if_alone(kept, MapFile::kName, failure->text)) return *refusal;
     const auto aside = set_map_aside(directory, MapFile::kName);
     if (!aside) return Error{aside.error()};
     kept.warnings.push_back(failure->text + "; it is kept as " + *aside);
-    map = open_map(directory);
+    map = open_map(directory, kept);
   }
   if (const auto* failure = std::get_if<MapFile::Failure>(&map)) return Error{failure->text};
   return std::get<KeptMap>(std::move(map));
@@ -120,11 +121,7 @@ Result<bool> open_states(const DataDirectory& directory, const std::function<voi
   std::error_code ignored;
   if (std::filesystem::exists(directory.path() + "/" + StateFile::kCondemnedName, ignored))
     return replace_states(directory, path + " was found corrupt", kept);
-  if (std::filesystem::exists(path, ignored) && has_damaged_log(path))
-    return replace_states(directory, path + "-wal has a damaged header", kept);
-  // SQLite takes an empty file for a new one, but a member makes it before its first view.
-  if (kept.views && std::filesystem::file_size(path, ignored) == 0)
-    return replace_states(directory, path + " is empty", kept);
+  if (const auto why = hidden_damage(path, kept)) return replace_states(directory, *why, kept);
   try {
     kept.states = std::make_unique<StateFile>(directory.path(), store::Fill::empty, busy);
   } catch (const store::DiskError& error) {

@@ -136,7 +136,8 @@ Term catching_up(const SupervisionState& state) {
   if (!state.views.is_catching_up()) return atom("false");
   const auto progress = state.stores.records.progress();
   const auto [source, copied, total] = progress.value_or(store::CopyProgress{});
-  const std::string note = !progress        ? "it compares its data with that of the other members"
+  const std::string note = state.stores.lists.lacks_source() ? kNoListRemedy
+                           : !progress      ? "it compares its data with that of the other members"
                            : source.empty() ? kNoSourceRemedy
                                             : "it has copied " + std::to_string(copied) + " of " +
                                                   std::to_string(total) + " records from " + source;

@@ -45,20 +45,26 @@ DirectoryId identity_of(const DataDirectory& directory) {
 
 // Finds the damage that SQLite would pass over. It takes a file of at most one byte for a new one,
 // and deletes its log, but a member makes its files before its first view.
-std::optional<std::string> hidden_damage(const std::string& path, const KeptRing& kept) {
+template <class File>
+std::optional<std::string> hidden_damage(const DataDirectory& directory, const KeptRing& kept) {
+  const std::string path = directory.path() + "/" + File::kName;
   std::error_code missing;
+  if (std::filesystem::exists(directory.path() + "/" + File::kCondemnedName, missing))
+    return path + " was found corrupt";
   const auto size = std::filesystem::file_size(path, missing);
   if (missing) return std::nullopt;
   if (kept.views && size <= 1) return path + " is empty";
   return sqlite::damage_in_log(path);
 }
 
-MapFile::OrFailure<KeptMap> open_map(const DataDirectory& directory, const KeptRing& kept) {
-  if (const auto why = hidden_damage(directory.path() + "/" + MapFile::kName, kept))
-    return MapFile::Failure{*why, true};
+enum class IsLost : bool { no, yes };
+
+MapFile::OrFailure<KeptMap> open_map(const DataDirectory& directory, IsLost is_lost) {
   auto opened = MapFile::open(directory.path());
   if (auto* failure = std::get_if<MapFile::Failure>(&opened)) return std::move(*failure);
   auto& file = std::get<std::unique_ptr<MapFile>>(opened);
+  if (is_lost == IsLost::yes)
+    if (auto failure = file->mark_as_lost()) return *std::move(failure);
   auto rows = file->read_all();
   if (auto* failure = std::get_if<MapFile::Failure>(&rows)) return std::move(*failure);
   return KeptMap{std::move(file), std::get<std::vector<replica::Row>>(std::move(rows))};
@@ -75,39 +81,44 @@ Result<std::string> set_map_aside(const DataDirectory& directory, const std::str
   return aside;
 }
 
-// A corrupt file is replaced only if another member can have its data.
-std::optional<Error> refuse_if_alone(const KeptRing& kept, const std::string& name,
-                                     const std::string& why) {
-  if (kept.ring && kept.ring->nodes.members().size() > 1) return std::nullopt;
-  return Error{why + ". No other member has a copy. Put back a copy of the file, or delete " +
-               name + "* and use ringnode restore"};
+// A corrupt file is replaced only if another member can have its data. The marker has to stay until
+// the new file says that it lacks the data, so that a kill cannot leave one that seems new.
+template <class File>
+std::optional<Error> condemn(const DataDirectory& directory, const std::string& why,
+                             KeptRing& kept) {
+  if (!kept.ring || kept.ring->nodes.members().size() <= 1)
+    return Error{why + ". No other member has a copy. Put back a copy of the file, or delete " +
+                 File::kName + "* and use ringnode restore"};
+  if (auto failed = directory.write(File::kCondemnedName, "")) return failed;
+  std::error_code ignored;
+  if (!std::filesystem::exists(directory.path() + "/" + File::kName, ignored)) return std::nullopt;
+  const auto aside = set_map_aside(directory, File::kName);
+  if (!aside) return Error{aside.error()};
+  kept.warnings.push_back(why + "; it is kept as " + *aside);
+  return std::nullopt;
 }
 
-Result<KeptMap> read_map(const DataDirectory& directory, KeptRing& kept) {
-  auto map = open_map(directory, kept);
-  if (const auto* failure = std::get_if<MapFile::Failure>(&map); failure && failure->is_corrupt) {
-    if (const auto refusal = refuse_if_alone(kept, MapFile::kName, failure->text)) return *refusal;
-    const auto aside = set_map_aside(directory, MapFile::kName);
-    if (!aside) return Error{aside.error()};
-    kept.warnings.push_back(failure->text + "; it is kept as " + *aside);
-    map = open_map(directory, kept);
-  }
+Result<KeptMap> replace_map(const DataDirectory& directory, const std::string& why,
+                            KeptRing& kept) {
+  if (const auto failed = condemn<MapFile>(directory, why, kept)) return *failed;
+  auto map = open_map(directory, IsLost::yes);
   if (const auto* failure = std::get_if<MapFile::Failure>(&map)) return Error{failure->text};
+  if (const auto failed = directory.remove(MapFile::kCondemnedName)) return *failed;
   return std::get<KeptMap>(std::move(map));
 }
 
-// The marker stays until the new file says that it lacks the data, so that a kill in between cannot
-// leave a store that seems new.
+Result<KeptMap> read_map(const DataDirectory& directory, KeptRing& kept) {
+  if (const auto why = hidden_damage<MapFile>(directory, kept))
+    return replace_map(directory, *why, kept);
+  auto map = open_map(directory, IsLost::no);
+  if (const auto* failure = std::get_if<MapFile::Failure>(&map))
+    return failure->is_corrupt ? replace_map(directory, failure->text, kept) : Error{failure->text};
+  return std::get<KeptMap>(std::move(map));
+}
+
 Result<bool> replace_states(const DataDirectory& directory, const std::string& why,
                             KeptRing& kept) {
-  if (const auto refusal = refuse_if_alone(kept, StateFile::kName, why)) return *refusal;
-  if (const auto failed = directory.write(StateFile::kCondemnedName, "")) return *failed;
-  std::error_code ignored;
-  if (std::filesystem::exists(directory.path() + "/" + StateFile::kName, ignored)) {
-    const auto aside = set_map_aside(directory, StateFile::kName);
-    if (!aside) return Error{aside.error()};
-    kept.warnings.push_back(why + "; it is kept as " + *aside);
-  }
+  if (const auto failed = condemn<StateFile>(directory, why, kept)) return *failed;
   try {
     kept.states = std::make_unique<StateFile>(directory.path(), store::Fill::partial, nullptr);
   } catch (const store::DiskError& error) { return Error{error.text}; }
@@ -117,11 +128,8 @@ Result<bool> replace_states(const DataDirectory& directory, const std::string& w
 
 Result<bool> open_states(const DataDirectory& directory, const std::function<void()>& busy,
                          KeptRing& kept) {
-  const std::string path = directory.path() + "/" + StateFile::kName;
-  std::error_code ignored;
-  if (std::filesystem::exists(directory.path() + "/" + StateFile::kCondemnedName, ignored))
-    return replace_states(directory, path + " was found corrupt", kept);
-  if (const auto why = hidden_damage(path, kept)) return replace_states(directory, *why, kept);
+  if (const auto why = hidden_damage<StateFile>(directory, kept))
+    return replace_states(directory, *why, kept);
   try {
     kept.states = std::make_unique<StateFile>(directory.path(), store::Fill::empty, busy);
   } catch (const store::DiskError& error) {
@@ -175,6 +183,7 @@ void forget_store(const DataDirectory& directory) {
   for (const char* const name : {MapFile::kName, StateFile::kName})
     for (const char* part : {"-wal", "-shm", ""}) directory.remove(std::string(name) + part);
   directory.remove(kViewFileName);
+  directory.remove(MapFile::kCondemnedName);
   directory.remove(StateFile::kCondemnedName);
 }
 

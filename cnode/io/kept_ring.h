@@ -2,7 +2,8 @@
 //
 // A missing file is no error. A damaged one is kept under another name, with a warning, and the
 // node starts as if there were none. One that cannot be read now, or that a later release has
-// written, is an error and stays as it is. Damaged checkpoints have to come from another member.
+// written, is an error and stays as it is. Damaged checkpoints and children have to come from
+// another member.
 #pragma once
 
 #include <memory>

@@ -46,6 +46,12 @@ void MapFile::upgrade() {
   database_.execute("PRAGMA user_version = 2; COMMIT");
 }
 
+std::optional<MapFile::Failure> MapFile::mark_as_lost() {
+  return sqlite::transact(database_, [this] {
+    put(external_form(atom(kLostRow)), external_form(Term::boolean(true)));
+  });
+}
+
 MapFile::OrFailure<std::vector<replica::Row>> MapFile::read_all() {
   std::vector<replica::Row> rows;
   try {

@@ -24,6 +24,8 @@ class MapFile : public SharedMap::Disk {
   static constexpr std::chrono::milliseconds kGather{25};
 
   static constexpr const char* kName = "children.db";
+  // While a file of this name exists, the database is not to be used.
+  static constexpr const char* kCondemnedName = "children.db.condemned";
 
   // Unless the file is corrupt, it may be whole and has to stay where it is.
   using Failure = store::DiskError;
@@ -35,6 +37,8 @@ class MapFile : public SharedMap::Disk {
   MapFile(const MapFile&) = delete;
   MapFile& operator=(const MapFile&) = delete;
 
+  // Stores the row kLostRow at once. REQUIRES: start() has not been called.
+  std::optional<Failure> mark_as_lost();
   OrFailure<std::vector<replica::Row>> read_all();
   // Both run on the writing thread. `log` gets a line when writing fails and when it works again.
   // `gather`: kGather, or nothing when somebody waits for the disk.

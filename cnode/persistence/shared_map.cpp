@@ -37,7 +37,11 @@ Result<bool> SharedMap::start(const std::vector<replica::Row>& rows, Disk* disk,
                               std::uint64_t seed) {
   disk_ = disk;
   random_.seed(seed);
-  auto started = map_.start(rows);
+  const auto is_mark = [](const replica::Row& row) { return row.key.is_atom(kLostRow); };
+  is_lost_ = std::ranges::any_of(rows, is_mark);
+  std::vector<replica::Row> unmarked;
+  if (is_lost_) std::ranges::remove_copy_if(rows, std::back_inserter(unmarked), is_mark);
+  auto started = map_.start(is_lost_ ? unmarked : rows);
   if (started) return started;
   disk_ = nullptr;  // what it holds is left as it is
   failure_ = DiskFailure{name_ + " on disk is not used: " + started.error(), {}};
@@ -52,7 +56,7 @@ bool SharedMap::has_spoken(const Term& node) const {
 bool SharedMap::ready() const {
   if (views_.is_active()) return true;
   return std::ranges::all_of(ring_.up(), [&](const Term& node) { return has_spoken(node); }) &&
-         map_.up_to_date();
+         map_.up_to_date() && !awaits_copy();
 }
 
 // A member that is cut off stays connected for a minute. Nobody is to wait for it.
@@ -87,6 +91,7 @@ std::vector<Term> SharedMap::view_members() const {
 
 void SharedMap::synchronize(ProcessContext& context) {
   if (settings_.has_database) return;
+  has_had_view_ = true;
   look_at_ring();
   map_.synchronize(view_members());
   perform(context);
@@ -198,8 +203,9 @@ void SharedMap::perform_one(ProcessContext& context, replica::Effect& effect) {
 
 // ---- from the peer process and the disk -----------------------------------------------------
 
-Result<bool> SharedMap::heard(ProcessContext& context, const Term& node, const Term&) {
+Result<bool> SharedMap::heard(ProcessContext& context, const Term& node, const Term& entries) {
   look_at(context, node);
+  note_loss(context, node, entries);
   return true;
 }
 
@@ -213,6 +219,7 @@ void SharedMap::look_at(ProcessContext& context, const Term& node) {
 }
 
 void SharedMap::gone(ProcessContext& context, const Term& node) {
+  lost_peers_.erase(node), intact_peers_.erase(node);
   map_.disconnected(node);
   look_at_ring();
   perform(context);
@@ -222,8 +229,11 @@ std::optional<Result<bool>> SharedMap::handle(ProcessContext& context, const Ter
                                               const Term& body) {
   if (!body.is_tuple(2) || body[0] != topic_) return std::nullopt;
   if (views_.kinship_of(node) == Kinship::foreign) return Result<bool>(true);
-  const auto taken = map_.received(node, body[1]);
+  Result<bool> taken = true;
+  if (body[1].is_atom("intact")) intact_peers_.insert(node);
+  else taken = map_.received(node, body[1]);
   perform(context);
+  accept_copy(context);
   return taken;
 }
 
@@ -249,6 +259,7 @@ void SharedMap::sweep(ProcessContext& context) {
   }
   if (!waiting_.empty()) map_.remind();
   perform(context);
+  look_at_losses(context);
   if (!waiting_.empty() && waiting_.front().until <= now) {
     context.log(LogLevel::warning, name_ + ": a change was not confirmed in time by " +
                                        to_text(Term::list(map_.awaited()), 500));

@@ -25,6 +25,13 @@ namespace supervisorring {
 // A member that is connected and does not answer holds up no change for longer.
 inline constexpr Duration kSharedChangeTimeout = std::chrono::seconds(5);
 
+// The key of the row that marks a file which has replaced a corrupt one, until it has the data.
+inline constexpr const char* kLostRow = "lost";
+inline constexpr const char* kNoListRemedy =
+    "children.db was corrupt, and no member that is up has the list of children. Start one that "
+    "has it. If none is left, stop a node, and put back a copy of its children.db, or delete "
+    "children.db* and use ringnode restore";
+
 class SharedMap : public PeerTopic {
  public:
   // Keeps the rows of the map, and calls persisted() for each number in their order.
@@ -69,6 +76,13 @@ class SharedMap : public PeerTopic {
   bool is_fetching() const { return map_.is_fetching(); }
   bool is_filling() const { return map_.is_filling(); }  // it gets the whole map, in many parts
 
+  // The map here is lost from a corrupt file until it has been copied (shared_map_loss.cpp).
+  bool is_lost() const { return is_lost_; }
+  // It is lost, or this member is new and would take a lost one for an empty one.
+  bool awaits_copy() const;
+  bool lacks_source() const;  // and no copy has begun for a while
+  void note_earlier_view() { has_had_view_ = true; }
+
   // This member knows what the members know that are up.
   bool ready() const;
   // Runs `then` when it does.
@@ -85,6 +99,7 @@ class SharedMap : public PeerTopic {
   // ---- from the peer process ----------------------------------------------------------------
   // The member, which has said hello, or this one may belong to another cluster now.
   void look_at(ProcessContext&, const Term& node);
+  std::optional<Term::Pair> entry() const override;
   Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void gone(ProcessContext&, const Term& node) override;
@@ -130,6 +145,13 @@ class SharedMap : public PeerTopic {
   void perform_one(ProcessContext&, replica::Effect&);
   void answer(ProcessContext&, std::int64_t up_to, const Term& result);
 
+  // shared_map_loss.cpp
+  bool is_new() const;
+  void note_loss(ProcessContext&, const Term& node, const Term& entries);
+  void offer_copy(ProcessContext&, const Term& node);
+  void accept_copy(ProcessContext&);
+  void look_at_losses(ProcessContext&);
+
   const Term topic_;
   const std::string name_;
   std::mt19937_64 random_;
@@ -146,6 +168,9 @@ class SharedMap : public PeerTopic {
   std::vector<Then> not_ready_;
   Instant waiting_since_{};  // the first of them
   std::optional<Instant> next_tick_;
+  bool is_lost_ = false, has_had_view_ = false;
+  NodeSet lost_peers_, intact_peers_;  // the connected members that are known to be so
+  int sweeps_without_source_ = 0;
 };
 
 }  // namespace supervisorring

@@ -41,6 +41,10 @@ void ViewDriver::started(ProcessContext& context) {
     if (fill == store::Fill::empty) record_.cluster = ClusterId::none;
     context.persist(kViewFileName, write_view_file(record_));
   }
+  // Nor may it vouch for a lost list. Its file keeps the voters, in case a copy is put back.
+  if (stores_.lists.is_lost() && record_.voters.exist())
+    record_.voters = {}, record_.origin = Origin::learner;
+  if (record_.reserved != ViewNumber::none) stores_.lists.note_earlier_view();
   core_ = std::make_unique<Views>(context.node_name(), uses_voters(),
                                   views::Birth{ReplicaId{random()}, directory_}, record_,
                                   kept_view(*settings_.host));
@@ -108,12 +112,13 @@ bool ViewDriver::is_outside() const {
 // A member joins a view only with the data, since it may become a voter there.
 bool ViewDriver::awaits_maps() const {
   if (stores_.database) return is_new() && !stores_.database->lists.is_loaded();
-  return (is_new() && stores_.lists.is_fetching()) ||
+  return stores_.lists.awaits_copy() || (is_new() && stores_.lists.is_fetching()) ||
          (is_outside() && stores_.records.is_learner());
 }
 
 bool ViewDriver::is_catching_up() const {
   if (stores_.database || !core_) return false;
+  if (stores_.lists.awaits_copy()) return true;
   if (stores_.records.progress()) return awaited_maps_ || !is_active();
   return !view() && is_outside() && (awaits_maps() || !stores_.records.has_heard_all());
 }
@@ -121,7 +126,8 @@ bool ViewDriver::is_catching_up() const {
 // The others wait for its promise while that takes a moment, and otherwise go on without it.
 void ViewDriver::announce_filling(ProcessContext& context) {
   const Term& self = ring_.self();
-  const bool takes_long = stores_.lists.is_filling() || stores_.records.progress() ||
+  const bool takes_long = stores_.lists.is_filling() || stores_.lists.lacks_source() ||
+                          stores_.records.progress() ||
                           (stores_.database && stores_.database->session.outage());
   const bool filling = awaited_maps_ && (takes_long || is_filling(self));
   if (filling == is_filling(self)) return;

@@ -154,7 +154,11 @@ TEST_F(MapFileTest, ADamagedKeyOrValueIsNeverRead) {
     EXPECT_NE(kept.error().find("holds a row with a wrong checksum"), std::string::npos);
   }
   testing::write_ring_of_two(directory);
-  EXPECT_TRUE(read_directory()->children.rows.empty()) << "it is copied from the other member";
+  for (int start = 0; start < 2; ++start) {
+    const auto kept = read_directory();
+    ASSERT_EQ(kept->children.rows.size(), 1u);
+    EXPECT_EQ(kept->children.rows[0].key, atom(kLostRow)) << "it is copied from the other member";
+  }
 }
 
 TEST_F(MapFileTest, BothVersionsHaveTheSameRows) {

@@ -1,6 +1,7 @@
 #include "api/api.h"
 
 #include "api/call.h"
+#include "api/deputy.h"
 #include "api/drain.h"
 #include "api/exec.h"
 #include "api/explain.h"
@@ -22,6 +23,10 @@ namespace supervisorring {
 namespace {
 
 using State = std::shared_ptr<SupervisionState>;
+
+Deputy deputy_of(const SupervisionState& state) {
+  return {state.supervisors, state.views, state.stores};
+}
 
 // What gen_server:call of a name that is not registered exits with.
 RpcError noproc(const Term& name, const Term& request) {
@@ -83,6 +88,9 @@ void api_delete_child(ProcessContext& context, const State& state, const Term& s
            const Term* value = std::get_if<Term>(&answer);
            if (!value || !value->is_atom("ok")) return then(ctx, answer);
            if (state->find(sup)->is_unlisted(id)) return then(ctx, answer);
+           if (state->find(sup)->list->spreads_itself() &&
+               deputy_of(*state).ask(ctx, sup, "forget_child", {sup, id}, then))
+             return;
            state->find(sup)->list->remove(ctx, id,
                                           [state, sup, then](ProcessContext& in, Term result) {
                                             state->keeper.list_changed(in, sup);
@@ -225,6 +233,9 @@ void define_supervisorring(Node& node, const State& state) {
   const auto define = [&](const char* name, std::size_t arity, RpcFunction function) {
     node.define_function("supervisorring", name, arity, std::move(function));
   };
+  const auto define_stored = [&](const char* name, std::size_t arity, RpcFunction function) {
+    define(name, arity, deputy_of(*state).or_else(name, std::move(function)));
+  };
   define("find", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->draining.any_cordoned())
       return api_find(ctx, *state, a[0], a[1], to_done(std::move(done)));
@@ -243,7 +254,7 @@ void define_supervisorring(Node& node, const State& state) {
   define("place", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     api_place(ctx, state, a[0], a[1], to_done(std::move(done)));
   });
-  define("stored_page", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+  define_stored("stored_page", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->find(a[0])) return done(noproc(a[0], a[1]));
     state->stores.store.list_ids(ctx, a[0], a[1], to_store_answer(std::move(done)));
   });
@@ -279,18 +290,18 @@ void define_supervisorring(Node& node, const State& state) {
     done(tuple(atom("ok"), sup->module, tuple(to_term(sup->flags), Term::list(std::move(specs)))));
   });
   // For a BEAM, which has started or deleted the child, and has no handler for it.
-  define("keep_child", 3, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+  define_stored("keep_child", 3, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->find(a[0])) return done(noproc(a[0], a[1]));
     state->keeper.keep(ctx, a[0], a[2],
                        [done](ProcessContext&, Term result) { done(std::move(result)); });
   });
-  define("forget_child", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+  define_stored("forget_child", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->find(a[0])) return done(noproc(a[0], a[1]));
     if (state->find(a[0])->is_unlisted(a[1])) return done(atom("ok"));
     state->find(a[0])->list->remove(
         ctx, a[1], [done](ProcessContext&, Term result) { done(std::move(result)); });
   });
-  define("copy_list", 1, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+  define_stored("copy_list", 1, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->find(a[0])) return done(noproc(a[0], atom("copy_list")));
     api_copy_list(ctx, *state, *state->find(a[0]), to_done(std::move(done)));
   });
@@ -411,20 +422,23 @@ void api_start_child(ProcessContext& context, std::shared_ptr<SupervisionState> 
   const Term request = tuple(atom("start_child"), spec);
   change_at(context, *state, owner, sup,
             node ? asked_by_user(state->peers, state->views.view(), *node, request) : request,
-            [state, sup, spec, then](ProcessContext& ctx, std::variant<Term, RpcError> answer) {
+            [state, sup, id = child.id, spec, then](ProcessContext& ctx,
+                                                    std::variant<Term, RpcError> answer) {
               const Term* value = std::get_if<Term>(&answer);
               if (value && is_repeat(spec) &&
                   read_start_answer(*value).kind == StartAnswer::Kind::ran_already)
                 answer = ok_answer((*value)[1][1]);
               if (!value || !is_started(*value)) return then(ctx, answer);
-              state->keeper.keep(
-                  ctx, sup, spec, [then, started = *value](ProcessContext& in, const Term& result) {
-                    if (result.is_tagged("error", 2)) return then(in, result);
-                    const auto pid_and_info = started.elements().subspan(1);
-                    std::vector<Term> told{result};
-                    told.insert(told.end(), pid_and_info.begin(), pid_and_info.end());
-                    then(in, Term::tuple(std::move(told)));
-                  });
+              const auto kept = [then, started = *value](ProcessContext& in, const Term& result) {
+                if (result.is_tagged("error", 2)) return then(in, result);
+                const auto pid_and_info = started.elements().subspan(1);
+                std::vector<Term> told{result};
+                told.insert(told.end(), pid_and_info.begin(), pid_and_info.end());
+                then(in, Term::tuple(std::move(told)));
+              };
+              if (!state->find(sup)->list->spreads_itself() ||
+                  !deputy_of(*state).ask(ctx, sup, "keep_child", {sup, id, spec}, kept))
+                state->keeper.keep(ctx, sup, spec, kept);
             });
 }
 
@@ -435,7 +449,7 @@ void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
               state->availability);
   define_explain(node, {state->ring, state->peers, state->supervisors, state->who_owns,
                         state->draining, state->faults, state->stores, state->workers});
-  define_resolve_id(node, state->supervisors, state->stores.store);
+  define_resolve_id(node, state->supervisors, state->stores.store, deputy_of(*state));
   define_exec(node, state->supervisors);
   define_drain(node, state->draining);
 }

@@ -1,5 +1,6 @@
 #include "api/backup.h"
 
+#include "api/deputy.h"
 #include "member/nano_ring.h"
 #include "persistence/backup_record.h"
 #include "ring/ring_message.h"
@@ -45,6 +46,13 @@ void import_records(ProcessContext& context, const BackupParts& parts, const Ter
   parts.stores.store.import(context, records, Store::Overwrite{overwrite}, to_operator(done));
 }
 
+void read_state(ProcessContext& context, const BackupParts& parts, const Term& request,
+                const RpcDone& done) {
+  const Deputy deputy{parts.supervisors, parts.views, parts.stores};
+  if (!deputy.ask(context, request[1], "store", {request}, to_operator(done)))
+    parts.stores.store.read(context, {request[1], request[2]}, to_operator(done));
+}
+
 Term remove_by_force(ProcessContext& context, const BackupParts& parts, const Term& node) {
   if (!is_member_name(node)) return not_done("expected a node, got " + to_text(node, 100));
   if (parts.ring.is_up(node)) return not_done(to_text(node) + " is up");
@@ -63,8 +71,7 @@ void define_backup(Node& node, const BackupParts& parts) {
     if (request.is_tagged("reserve", 2)) return reserve_epochs(context, parts, request[1], done);
     if (request.is_tagged("import", 3) && request[1].is_proper_list())
       return import_records(context, parts, request[1], request[2].is_atom("true"), done);
-    if (request.is_tagged("read", 3))
-      return parts.stores.store.read(context, {request[1], request[2]}, to_operator(done));
+    if (request.is_tagged("read", 3)) return read_state(context, parts, request, done);
     if (request.is_atom("restart_stale")) return parts.views.renew(context), done(atom("ok"));
     if (request.is_tagged("remove", 2)) return done(remove_by_force(context, parts, request[1]));
     done(RpcError{atom("error"), atom("badarg")});

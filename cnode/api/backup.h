@@ -24,6 +24,7 @@ struct BackupParts {
   const MemberSettings& settings;
   ViewDriver& views;
   Stores& stores;
+  const Supervisors& supervisors;
 };
 void define_backup(Node&, const BackupParts&);
 

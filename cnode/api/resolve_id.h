@@ -8,12 +8,13 @@
 
 #include <memory>
 
+#include "api/deputy.h"
 #include "node/node.h"
 #include "persistence/store.h"
 #include "placement/supervisors.h"
 
 namespace supervisorring {
 
-void define_resolve_id(Node&, const Supervisors&, Store&);
+void define_resolve_id(Node&, const Supervisors&, Store&, const Deputy&);
 
 }  // namespace supervisorring

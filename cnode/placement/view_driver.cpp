@@ -123,6 +123,17 @@ bool ViewDriver::is_catching_up() const {
   return !view() && is_outside() && (awaits_maps() || !stores_.records.has_heard_all());
 }
 
+Term ViewDriver::deputy(const SupervisorState& sup) const {
+  if (!stays_out(ring_.self()) || is_active() || (sup.local && sup.local->size() > 0)) return {};
+  for (const Term& node : ring_.up()) {
+    const PeerInfo* const peer = peers_.find(node);
+    if (peer && peer->hello && peer->hello->runs(sup.name) && !peer->leaving && knows_views(node) &&
+        !stays_out(node))
+      return node;
+  }
+  return {};
+}
+
 // The others wait for its promise while that takes a moment, and otherwise go on without it.
 void ViewDriver::announce_filling(ProcessContext& context) {
   const Term& self = ring_.self();

@@ -78,6 +78,8 @@ class ViewDriver final : public PeerTopic, public CurrentView {
 
   // This member lacks data that it needs before it may hold children.
   bool is_catching_up() const;
+  // Returns the member that serves the supervisor's requests while this one copies, or [].
+  Term deputy(const SupervisorState&) const;
 
   // ---- other clusters (view_driver_clusters.cpp) ---------------------------------------------
   struct OtherCluster {

@@ -153,17 +153,20 @@ void ManagerProcess::handle_onnode(ProcessContext& context, const Term& request)
   if (parts_.ring.minority()) return executed(minority_term(parts_.ring.nodes(), parts_.ring.up()));
   const auto owner = parts_.who_owns.owner_of(*sup_, request[1]);
   if (!owner.node) return executed(owner.why);
-  if (*owner.node != context.node_name() && !parts_.views.view())
+  // An owner that copies the store would only send the request back.
+  const bool owner_copies = parts_.views.stays_out(*owner.node) && parts_.ring.settled() &&
+                            !parts_.views.has_older_members();
+  if (*owner.node != context.node_name() && !parts_.views.view() && !owner_copies)
     return send_onnode(context, request, *owner.node, ExecForwarder::Basis::ring);
-  sup_->router.route(
-      context, request[1], Need::exec, [=, this](ProcessContext& own, const Route& route) {
-        if (route.kind == Route::Kind::here) closures_.run(own, request);
-        else if (route.kind == Route::Kind::there)
-          send_onnode(own, request, route.node, ExecForwarder::Basis::directory);
-        else
-          own.send(from[0],
-                   tuple(from[1], atom("executed"), error_answer(atom("child_server_timeout"))));
-      });
+  sup_->router.route(context, Router::Routed{request}, request[1], Need::exec,
+                     [=, this](ProcessContext& own, const Route& route) {
+                       if (route.kind == Route::Kind::here) closures_.run(own, request);
+                       else if (route.kind == Route::Kind::there)
+                         send_onnode(own, request, route.node, ExecForwarder::Basis::directory);
+                       else
+                         own.send(from[0], tuple(from[1], atom("executed"),
+                                                 error_answer(atom("child_server_timeout"))));
+                     });
 }
 
 void ManagerProcess::send_onnode(ProcessContext& context, const Term& request, const Term& node,
@@ -204,20 +207,6 @@ Term ManagerProcess::state_for_sys() const {
 std::shared_ptr<const Ring> ManagerProcess::owners() const {
   const auto agreed = parts_.ring.minority() ? nullptr : parts_.who_owns.agreed_ring(*sup_);
   return agreed ? agreed : parts_.who_owns.eligible_ring(*sup_);
-}
-
-Term ManagerProcess::deputy() const {
-  const ViewDriver& views = parts_.views;
-  if (!views.stays_out(parts_.ring.self()) || views.is_active() ||
-      (sup_->local && sup_->local->size() > 0))
-    return {};
-  for (const Term& node : parts_.ring.up()) {
-    const PeerInfo* const peer = parts_.peers.find(node);
-    if (peer && peer->hello && peer->hello->runs(sup_->name) && !peer->leaving &&
-        views.knows_views(node) && !views.stays_out(node))
-      return node;
-  }
-  return {};
 }
 
 void ManagerProcess::follow_views(ProcessContext& context) {
@@ -328,7 +317,7 @@ void ManagerProcess::perform(ProcessContext& context) {
     if (!starts.empty()) start(context, std::move(starts));
   }
   flush(context);
-  sup_->router.set_deputy(deputy());
+  sup_->router.set_deputy(parts_.views.deputy(*sup_));
   if (sup_->router.has_waiting()) sup_->router.retry(context);
   if (const auto line = sup_->progress.look(sup_->manager->status().all(), context.time().now))
     context.log(LogLevel::notice, to_text(sup_->name, 200) + ": " + *line);

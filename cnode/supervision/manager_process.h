@@ -69,7 +69,6 @@ class ManagerProcess : public Process {
   bool keeps_children() const;
   bool ring_is_new() const;
   void handle_ring(ProcessContext&);
-  Term deputy() const;  // see Router
   void follow_views(ProcessContext&);
   void take_ring(ProcessContext&);
   void activate_view(ProcessContext&);

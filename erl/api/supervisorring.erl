@@ -19,7 +19,7 @@
 -export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
 %% Asked of members by clients and C++ nodes.
 -export([locate/2, place/2, definition/1, store/1, resolve_id/2, stored_page/2, may_repeat/2]).
--export([cluster/1]).
+-export([cluster/1, keep_child/3, forget_child/2]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
               explained/0, plan/0]).
@@ -489,7 +489,14 @@ cluster(Request) ->
     supervisorring_member:is_here() orelse exit({no_member, {?MODULE, cluster, []}}),
     supervisorring_inputs:request(cluster, [Request]).
 
+%% @private For a member that copies the store (cnode/api/deputy.h).
+-spec keep_child(sup(), id(), child_spec()) -> ok | {error, term()}.
+keep_child(Sup, Id, Spec) -> supervisorring_member:request(keep_child, [Sup, Id, Spec]).
+
+%% @private The same.
+-spec forget_child(sup(), id()) -> ok | {error, term()}.
+forget_child(Sup, Id) -> supervisorring_member:request(forget_child, [Sup, Id]).
+
 %% @private For the commands of `ringnode' (cnode/api/resolve_id.h).
 -spec resolve_id(sup(), Text :: binary()) -> {ok, id()} | {error, binary()}.
-resolve_id(Sup, Text) ->
-    ask(resolve_id, [Sup, Text]).
+resolve_id(Sup, Text) -> ask(resolve_id, [Sup, Text]).

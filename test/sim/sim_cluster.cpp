@@ -308,6 +308,14 @@ void SimCluster::order(const std::string& name, const std::string& function,
   });
 }
 
+Term SimCluster::rpc(const std::string& from, const char* function, std::vector<Term> arguments) {
+  const auto answer = std::make_shared<std::optional<Term>>();
+  order(from, function, std::move(arguments),
+        [answer](ProcessContext&, const Term& given) { *answer = given; });
+  run_until([&] { return answer->has_value(); }, std::chrono::seconds(6));
+  return answer->value_or(Term());
+}
+
 void SimCluster::run_workers() {
   bury_halted();
   for (auto it = busy_.begin(); it != busy_.end();) {

@@ -142,6 +142,8 @@ class SimCluster {
   // ---- asking, from the member `from`; time goes on until the answer is there ---------------
   // `to`: a local name, {Name, Node}, or another term that a call can go to. nullopt: no answer.
   std::optional<Term> call(const std::string& from, const Term& to, const Term& request);
+  Term rpc(const std::string& from, const char* function,
+           std::vector<Term> arguments);  // as order()
   std::vector<std::string> up(const std::string& name);
   // The owner of a counter as `from` sees it. The functions below it call the counter there.
   std::optional<std::string> owner(const std::string& from, const std::string& id);

@@ -1,0 +1,33 @@
+#include "api/deputy.h"
+
+#include <utility>
+
+#include "member/requests.h"
+#include "term/answer.h"
+
+namespace supervisorring {
+
+bool Deputy::ask(ProcessContext& context, const Term& supervisor, const char* function,
+                 const std::vector<Term>& arguments, const Store::Answer& then) const {
+  const SupervisorState* const sup = supervisors.find(supervisor);
+  if (sup == nullptr || stores.database || views.has_older_members()) return false;
+  const Term node = views.deputy(*sup);
+  // A member of 6ea0628 lacks most of these functions.
+  if (node.is_nil() || stores.records.is_older_peer(node)) return false;
+  context.erpc(node, atom("supervisorring"), atom(function), arguments, kChangeTimeout,
+               [then](ProcessContext& own, const CallResult& answer) {
+                 then(own, answer.ok ? answer.value : error_answer(answer.value));
+               });
+  return true;
+}
+
+RpcFunction Deputy::or_else(const char* function, RpcFunction here) const {
+  return [*this, function, here = std::move(here)](ProcessContext& context,
+                                                   std::vector<Term> arguments, RpcDone done) {
+    const auto answer = [done](ProcessContext&, const Term& result) { done(result); };
+    if (!ask(context, arguments[0], function, arguments, answer))
+      here(context, std::move(arguments), std::move(done));
+  };
+}
+
+}  // namespace supervisorring

@@ -130,6 +130,10 @@ class SimCluster {
     return static_cast<const SimDisk&>(*disks_.at({name, StoredMap::children}));
   }
   void lose_list(const std::string& name) { for_disks_of(name, &SlowDisk::lose); }
+  // Gives a stopped member another children.db.
+  void replace_list(const std::string& name, const std::vector<replica::Row>& rows) {
+    static_cast<SimDisk&>(*disks_.at({name, StoredMap::children})).replace(rows);
+  }
   void flip_bit(const std::string& name);  // on its disk of checkpoints
   // Gives a new member the files of another. Only a volume that is moved stays the same directory.
   enum class Volume : bool { moved, copied };

@@ -56,6 +56,7 @@ class SimDisk : public SlowDisk, public ReplicatedLists::Disk {
   void flush() override {}  // SimCluster calls finish() when a node has halted
   std::vector<replica::Row> rows() const;
   void copy_from(const SimDisk& other) { on_disk_ = in_memory_ = other.on_disk_; }
+  void replace(const std::vector<replica::Row>& rows) { lose(), put(on_disk_, rows), crash(); }
   void crash() override;
   void lose() override;
 

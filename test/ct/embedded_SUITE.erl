@@ -21,7 +21,7 @@ all() ->
      a_hung_bystander_holds_up_no_save, reading_an_unknown_id_stores_nothing,
      a_damaged_state_is_repaired, a_damaged_key_replaces_the_file,
      without_a_good_copy_only_that_id_fails, an_overwrite_reaches_busy_servers,
-     a_lone_member_refuses_a_damaged_log].
+     a_lone_member_refuses_a_damaged_log, a_damaged_list_is_repaired].
 
 members_are_replaced_without_a_loss(Config) ->
     [First | _] = Old = ring(?THREE, ?README),
@@ -130,6 +130,22 @@ a_lone_member_refuses_a_damaged_log(_Config) ->
          ?assertMatch({_, _}, binary:match(Text, <<"-wal has a damaged header">>))
      end || Name <- ["states", "children"]].
 
+a_damaged_list_is_repaired(_Config) ->
+    Env = #{join => connected},
+    [First, Second] = ring(["a", "b"], Env),
+    Spec = #{id => 1, start => {gen_event, start_link, []}},
+    server_kit:supervise(Second, [{name, plain}]),
+    ok = in(Second, fun() -> supervisorring:keep_child(plain, 1, Spec) end),
+    stop_first(First),
+    File = filename:join(ring_cluster:data_dir("a"), "children.db"),
+    ok = file:write_file(File, <<>>),
+    Again = start("a", [Second], Env),
+    await_ready(Again),
+    ?assert(filelib:is_file(File ++ ".damaged")),
+    ring_cluster:stop_beam(Second),
+    server_kit:supervise(Again, [{name, plain}]),
+    eventually(Again, fun() -> is_pid(catch supervisorring:whereis(plain, 1)) end, true, 30000).
+
 add_until(Id, Least) ->
     supervisorring:call(?SUP, Id, {add, 1}, 30000) > Least orelse add_until(Id, Least).
 
@@ -162,11 +178,15 @@ while_hung(Member, Fun) ->
     "" = os:cmd("kill -STOP " ++ Pids),
     try Fun() after os:cmd("kill -CONT " ++ Pids) end.
 
-%% Flips one bit wherever the files of member "a" have these bytes.
-restart_damaged(Member, Others, <<Byte, Rest/binary>> = Bytes, Env) ->
+%% Stops member "a", and waits until it has closed its files.
+stop_first(Member) ->
     ok = in(Member, fun supervisorring:leave/0),
     eventually(fun() -> filelib:wildcard(states_file("a") ++ "-*") end, [], 10000),
-    ring_cluster:stop_beam(Member),
+    ring_cluster:stop_beam(Member).
+
+%% Flips one bit wherever the files of member "a" have these bytes.
+restart_damaged(Member, Others, <<Byte, Rest/binary>> = Bytes, Env) ->
+    stop_first(Member),
     {ok, Intact} = file:read_file(states_file("a")),
     Damaged = binary:replace(Intact, Bytes, <<(Byte bxor 1), Rest/binary>>, [global]),
     ?assertNotEqual(Intact, Damaged),

@@ -42,7 +42,7 @@ std::optional<Error> read_serverring_files(const DataDirectory& directory,
                                            std::vector<Worker>& rings);
 
 enum class KeptMaps : std::uint8_t { none, children, both };
-// `busy` is called several times a second while a file is migrated.
+// `busy` is called several times a second while a file is migrated or checked.
 Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps,
                                  const std::function<void()>& busy = {});
 // When the node has left for good, and other members have its data.

@@ -55,6 +55,14 @@ std::optional<MapFile::Failure> MapFile::mark_as_lost() {
 MapFile::OrFailure<std::vector<replica::Row>> MapFile::read_all() {
   std::vector<replica::Row> rows;
   try {
+    // A row that a damaged page hides would count as deleted, on the other members too.
+    if (Query check(database_, "PRAGMA quick_check(1)"); !check.next() || check.bytes(0) != "ok")
+      database_.fail_as_corrupt("a page is damaged");
+    if (!Query(database_,
+               "SELECT 1 WHERE 'key,value,checksum' = (SELECT group_concat(name) FROM "
+               "pragma_table_info('rows'))")
+             .next())
+      database_.fail_as_corrupt("the definition of its table is damaged");
     for (Query all(database_, "SELECT key, value, checksum FROM rows"); all.next();) {
       const Bytes key_bytes = all.bytes(0), value_bytes = all.bytes(1);
       const auto key = decode_whole(key_bytes), value = decode_whole(value_bytes);

@@ -1,5 +1,7 @@
 #include "io/state_file.h"
 
+#include <string_view>
+
 namespace supervisorring {
 
 namespace {
@@ -26,6 +28,30 @@ std::string about_states(const std::string& path, const char* what) {
   return "the store of checkpoints " + path + " " + what;
 }
 
+// A damaged name would otherwise fail each statement with an error that is not one of corruption.
+void check_tables(sqlite::Connection& file) {
+  const std::string_view all = kStateTables;
+  for (auto at = all.find("CREATE"); at != std::string_view::npos;
+       at = all.find("CREATE", at + 1)) {
+    const std::string sql(all.substr(at, all.find(';', at) - at));
+    if (!Query(file, "SELECT 1 FROM sqlite_master WHERE CAST(sql AS BLOB) = ?", sql).next())
+      file.fail_as_corrupt("the definition of a table is damaged");
+  }
+}
+
+// No checksum shows that a damaged page hides a key, whose child would then start from nothing.
+void check_index(sqlite::Connection& file, std::function<void()> busy) {
+  constexpr int kStepsPerCall = 20'000;
+  const auto report = [](void* call) { return (*static_cast<std::function<void()>*>(call))(), 0; };
+  Query same(file,
+             "SELECT (SELECT sum(position & 0x7fffffff) FROM records NOT INDEXED) IS "
+             "(SELECT sum(position & 0x7fffffff) FROM records INDEXED BY records_by_key)");
+  if (busy) sqlite3_progress_handler(file.get(), kStepsPerCall, report, &busy);
+  same.next();  // An error closes the connection.
+  sqlite3_progress_handler(file.get(), 0, nullptr, nullptr);
+  if (!same.number<bool>(0)) file.fail_as_corrupt("its index does not match its records");
+}
+
 }  // namespace
 
 // ---- opening ---------------------------------------------------------------------------------
@@ -38,9 +64,11 @@ StateFile::StateFile(const std::string& directory, store::Fill if_new,
               about_states(path_, "cannot be used")) {
   sqlite::leave_alone_on_close(writer_.get(), true);
   set_up(if_new);
+  check_tables(writer_);
   reader_.emplace(path_, SQLITE_OPEN_READONLY, about_states(path_, "cannot be read"));
   if (!store::decode_header(header())) writer_.fail_as_corrupt("its header has a wrong checksum");
   if (Query(writer_, "SELECT 1 FROM sqlite_master WHERE name = 'rows'").next()) migrate(busy);
+  check_index(writer_, busy);
   sqlite::leave_alone_on_close(writer_.get(), false);
   writer_.set_subject(about_states(path_, "is not written"));
 }

@@ -21,8 +21,8 @@ class StateFile final : public store::Disk {
   static constexpr const char* kCondemnedName = "states.db.condemned";
   using Written = std::function<void(std::optional<store::DiskError>)>;
 
-  // A missing file is created with that fill. One of version 1 is migrated, and `busy` is called
-  // several times a second meanwhile. Throws store::DiskError.
+  // A missing file is created with that fill. One of version 1 is migrated. `busy` is called
+  // several times a second while the file is migrated or checked. Throws store::DiskError.
   StateFile(const std::string& directory, store::Fill if_new, const std::function<void()>& busy);
   StateFile(const StateFile&) = delete;
   StateFile& operator=(const StateFile&) = delete;

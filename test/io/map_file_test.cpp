@@ -161,6 +161,24 @@ TEST_F(MapFileTest, ADamagedKeyOrValueIsNeverRead) {
   }
 }
 
+TEST_F(MapFileTest, AHiddenRowOrADamagedColumnNameIsCorruption) {
+  auto file = open();
+  ASSERT_EQ(file->read_all().index(), 0u);
+  start(*file);
+  file->write(1, rows(1, 3, 10));
+  file.reset();
+  const std::string intact = bytes_of("children.db");
+  const std::size_t cells_of_second_page = intact.size() / 2 + 4;
+  for (const std::size_t at : {cells_of_second_page, intact.rfind("checksum")}) {
+    std::string bytes = intact;
+    --bytes.at(at);
+    directory.file("children.db", bytes);
+    const auto kept = read_directory();
+    ASSERT_FALSE(kept);
+    EXPECT_NE(kept.error().find("No other member has a copy"), std::string::npos) << kept.error();
+  }
+}
+
 TEST_F(MapFileTest, BothVersionsHaveTheSameRows) {
   const auto rows_of = [](const char* fixture) {
     const TemporaryDirectory copy;

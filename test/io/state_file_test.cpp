@@ -113,6 +113,23 @@ TEST_F(StatesOnDisk, AreNeverAbsentBecauseAKeyIsDamaged) {
     }
 }
 
+TEST_F(StatesOnDisk, AreCorruptWithAHiddenKeyOrADamagedColumnName) {
+  open();
+  for (int id = 0; id < 3; ++id) put(integer(id), atom("state"));
+  close();
+  const std::string intact = directory.read("states.db");
+  // The third page is the table, and the fourth its index.
+  constexpr std::size_t kPage = 8'192, kCells = 4;
+  for (const std::size_t at : {2 * kPage + kCells, 3 * kPage + kCells, intact.find("body BLOB")}) {
+    std::string bytes = intact;
+    --bytes.at(at);
+    directory.file("states.db", bytes);
+    const auto kept = read_directory();
+    ASSERT_FALSE(kept) << at;
+    EXPECT_NE(kept.error().find("No other member has a copy"), std::string::npos) << kept.error();
+  }
+}
+
 TEST_F(StatesOnDisk, OfALoneMemberStopEveryStartWhileTheyAreCorrupt) {
   open();
   put(integer(1), atom("state"));

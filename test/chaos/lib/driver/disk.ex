@@ -27,10 +27,15 @@ defmodule Chaos.Disk do
 
   @doc """
   Flips a bit in the stored states of a stopped member. They remain valid terms, so only a checksum
-  can tell that a value has changed.
+  can tell that a value has changed. If they are all still in the write-ahead log, it damages that.
   """
   def damage(member) do
     path = "data/#{member}/states.db"
+    count = with 0 <- flip(path), do: flip(path <> "-wal")
+    Journal.record(:flips, member: member, count: count)
+  end
+
+  defp flip(path) do
     bytes = File.read!(path)
     lists = Regex.scan(@list_of_values, bytes, return: :index)
 
@@ -40,7 +45,7 @@ defmodule Chaos.Disk do
           do: {offset, <<Bitwise.bxor(:binary.at(bytes, offset), 0x40)>>}
 
     :ok = File.open!(path, [:read, :write, :raw], &:file.pwrite(&1, flips))
-    Journal.record(:flips, member: member, count: length(flips))
+    length(flips)
   end
 
   @doc "Returns the environment in which `slow_down/1` affects the member. See `slow_disk.cpp`."

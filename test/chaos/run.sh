@@ -74,7 +74,7 @@ build_earlier() {
   if ! (cd "$1" && unset MAKEFLAGS BUILD SUPERVISORRING_NO_BUILD SUPERVISORRING_RINGNODE &&
     cmake --preset release -DCMAKE_BUILD_TYPE=None -DCMAKE_CXX_FLAGS=-Og \
       -DSUPERVISORRING_TESTS=OFF &&
-    make erl) >"$1/build.log" 2>&1; then
+    GLIBC_TUNABLES=glibc.malloc.hugetlb=1 make erl) >"$1/build.log" 2>&1; then
     cat "$1/build.log" >&2
     exit 2
   fi

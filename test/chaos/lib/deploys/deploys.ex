@@ -56,13 +56,13 @@ defmodule Chaos.Deploys do
   end
 
   defp deploy({kind, total}, pods, plan, callers) do
-    [first | _] = pods = Enum.shuffle(pods)
+    [first | _] = before = Enum.shuffle(pods)
     single? = kind != :job and Platform.replacements(kind, plan.size) == 1
     label = if single?, do: "#{kind} #{first.kind}", else: "#{kind}"
     IO.write("#{Time.truncate(Time.utc_now(), :millisecond)} #{total} #{label}: ")
 
     {us, pods} =
-      :timer.tc(fn -> kind |> Platform.deploy(pods, plan) |> Platform.await_ready(plan) end)
+      :timer.tc(fn -> kind |> Platform.deploy(before, plan) |> Platform.await_ready(plan) end)
 
     during = Traffic.outcomes(callers, :open)
     times = for {:ok, ms} <- during, do: ms
@@ -78,9 +78,20 @@ defmodule Chaos.Deploys do
     memory =
       for pod <- pods,
           {program, kib} <- Pod.memory(pod),
-          do: {"KiB of #{program} on a #{pod.kind} node", kib}
+          do: {"KiB of #{program} on a #{describe(pod, before)}", kib}
+
+    File.write!("memory.tsv", for({what, kib} <- memory, do: "#{total}\t#{kib}\t#{what}\n"), [
+      :append
+    ])
 
     {%{kind: label, ms: div(us, 1000), memory: memory}, pods}
+  end
+
+  # A node that has copied the store keeps more memory than one that found it on its volume. A
+  # median over both kinds would only tell which of them a quarter has more of.
+  defp describe(pod, before) do
+    age = if pod in before, do: "staying", else: "new"
+    "#{age} #{pod.kind} node that started #{if pod.inherits?, do: "with data", else: "empty"}"
   end
 
   defp check(outcomes, forbidden) do

@@ -107,6 +107,6 @@ defmodule Chaos.Deploys.Platform do
     pods
   end
 
-  defp rename(pods), do: Enum.map(pods, &%{Pod.new(&1.kind) | volume: &1.volume})
+  defp rename(pods), do: Enum.map(pods, &%{Pod.new(&1.kind) | volume: &1.volume, inherits?: true})
   defp delete_volumes(pods), do: Enum.each(pods, &File.rm_rf!(&1.volume))
 end

@@ -5,7 +5,7 @@ defmodule Chaos.Deploys.Pod do
   """
   alias Chaos.{Database, Readme}
 
-  defstruct [:kind, :node, :volume, :probe, :port]
+  defstruct [:kind, :node, :volume, :probe, :port, inherits?: false]
 
   @type kind :: :beam | :cpp
   @type t :: %__MODULE__{
@@ -13,7 +13,8 @@ defmodule Chaos.Deploys.Pod do
           node: node(),
           volume: Path.t(),
           probe: :inet.port_number(),
-          port: port() | nil
+          port: port() | nil,
+          inherits?: boolean()
         }
 
   # This is longer than the default leave timeout.

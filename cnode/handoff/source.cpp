@@ -134,6 +134,8 @@ void Source::transferred(Handoff& handoff, const Done& done, Instant now) {
   handoff.callback = done.callback;
   handoff.state = done.state;
   if (plan.purpose == Purpose::replay) {
+    if (saved_->standing(plan.id) == Standing::stale)
+      return fail(handoff, "its own saved state has been replaced", true, now);
     send(handoff, Abort{});
     resume(handoff);
     if (done.callback != Callback::conflict)

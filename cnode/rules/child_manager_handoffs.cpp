@@ -13,6 +13,11 @@ bool is_any_of(const handoff::Step& step) {
   return (std::holds_alternative<Steps>(step) || ...);
 }
 
+// For an instance that has terminated, and may have been paused.
+handoff::Command release_held_requests(const Term& id) {
+  return {{handoff::Side::source, id, {}}, handoff::Resume{}};
+}
+
 }  // namespace
 
 // ---- inputs ----------------------------------------------------------------------------------
@@ -147,6 +152,8 @@ void ChildManager::begin_handoff(const Term& id, const Term& target, handoff::Pu
 void ChildManager::conclude(const handoff::Outcome& outcome, Instant now) {
   const Term& id = outcome.id;
   const bool local = outcome.target == members_.self();
+  // The source has left such an instance paused. The end of a replay may change its standing.
+  const bool is_stale = outcome.failure && saved_->standing(id) == Standing::stale;
   trials_.conclude(outcome);
   if (local) {
     conclude_local(outcome);
@@ -169,10 +176,13 @@ void ChildManager::conclude(const handoff::Outcome& outcome, Instant now) {
                    now);
     if (mutated(Mutation::stop_after_failure)) depose(id);
   }
-  if (outcome.failure && saved_->standing(id) == Standing::stale) depose(id);
-  else if (!local || !outcome.failure || outcome.transient ||
-           outcome.purpose == handoff::Purpose::replay)
+  if (is_stale) {
+    depose(id);
+    if (local_ && !ending_.contains(id)) effects_.add(release_held_requests(id));
+  } else if (!local || !outcome.failure || outcome.transient ||
+             outcome.purpose == handoff::Purpose::replay) {
     to_review_.try_emplace(id);
+  }
   release_if_gone(id, now);
 
   KnownChild* const child = children_.find(id);
@@ -336,9 +346,7 @@ void ChildManager::depose(const Term& id) {
 
 // After a deposition, or because nobody named it; then it may have been named again meanwhile.
 void ChildManager::stopped(const Term& id, Instant now) {
-  // Requests may still be held for it.
-  if (ending_.erase(id) > 0 && !moves(id))
-    effects_.add(handoff::Command{{handoff::Side::source, id, {}}, handoff::Resume{}});
+  if (ending_.erase(id) > 0 && !moves(id)) effects_.add(release_held_requests(id));
   release_if_gone(id, now);
   if (KnownChild* const child = children_.find(id); child && !child->wanted) {
     if (!moves(id)) children_.forget(id);

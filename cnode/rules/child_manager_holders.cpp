@@ -57,7 +57,8 @@ void ChildManager::infer_ownership(Instant now) {
   for (const Term& node : out_.undecided())
     if (members_.is_up(node)) out_.repeat_commits(node);
     else out_.lost(node, now);
-  in_.open_all();
+  for (const Term& node : in_.sources())
+    if (node != members_.self()) in_.open_all(node);
   // Nobody has been asked for these yet.
   std::vector<Term> ids;
   for (const auto& [id, nothing] : awaited_) ids.push_back(id);

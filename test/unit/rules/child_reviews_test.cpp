@@ -6,11 +6,13 @@ namespace {
 
 struct OvertakenInstances : SavedStates {
   Standing standing(const Term& id) const override {
-    return id == stale ? Standing::stale : Standing::unsaved;
+    if (id == stale) return Standing::stale;
+    return id == diverged ? Standing::diverged : Standing::unsaved;
   }
+  void settle(const Term&) override { stale = diverged = Term(); }
   bool is_outranked(const Term& id) const override { return id == outranked; }
 
-  Term stale, outranked;
+  Term stale, diverged, outranked;
 };
 
 class ReviewDuringHandoffs : public sup_test::ChildManagerCluster {
@@ -48,6 +50,48 @@ TEST_F(ReviewDuringHandoffs, AnOutrankedInstanceIsHandedOffOnItsMemberOnceThereI
   kill("b");
   down("b", {"a"});
   EXPECT_EQ(at("a").manager->explain(id, now)->doing, "being handed to a");
+}
+
+// Its own saved state is discarded while a replay has it paused.
+class StaleWhilePaused : public sup_test::ChildManagerCluster {
+ protected:
+  void SetUp() override {
+    with_views = true;
+    start(1, {"a"});
+    at("a").manager->set_saved_states(&saved);
+    first = at("a").sup->find(id).value().pid;
+    saved.diverged = id;
+    at("a").withheld = handoff::Transfer{};
+    at("a").manager->review(id, now), drive();
+    ASSERT_EQ(at("a").paused.size(), 1u);
+    saved.stale = id;
+  }
+  void expect_that_a_new_instance_serves() {
+    EXPECT_TRUE(at("a").paused.empty());
+    EXPECT_NE(at("a").sup->find(id).value().pid, first);
+  }
+
+  OvertakenInstances saved;
+  const Term id = atom("c0");
+  Term first;
+};
+
+TEST_F(StaleWhilePaused, AnInstanceIsReplacedWhenTheReplayEnds) {
+  run_withheld(at("a"));
+  expect_that_a_new_instance_serves();
+  EXPECT_TRUE(at("a").dropped.empty());
+}
+
+TEST_F(StaleWhilePaused, AnInstanceThatCrashesLeavesNoRequestsHeld) {
+  at("a").sup->exited(first, atom("superseded"), now);
+  run_withheld(at("a"));
+  expect_that_a_new_instance_serves();
+}
+
+TEST_F(StaleWhilePaused, AnInstanceIsReplacedWhenTheReplayFails) {
+  at("a").manager->command_done(at("a").commands.at(0).ticket, {.error = "conflict raised"}, now);
+  drive();
+  expect_that_a_new_instance_serves();
 }
 
 }  // namespace

@@ -229,8 +229,23 @@ forward({'$gen_cast', Request}, Successor) -> gen_server:cast(Successor, Request
 is_otp(Pid) ->
     case process_info(Pid, [current_stacktrace, dictionary]) of
         [{_, Stack}, {_, Dictionary}] ->
-            lists:any(fun(Frame) -> is_behaviour(element(1, Frame)) end, Stack) orelse
-                has_behaviour(proplists:get_value('$initial_call', Dictionary));
+            InitialCall = proplists:get_value('$initial_call', Dictionary),
+            lists:any(fun is_server_frame/1, Stack) orelse has_behaviour(InitialCall) orelse
+                (InitialCall =/= undefined andalso is_in_loop(Pid));
+        undefined -> false
+    end.
+
+is_server_frame({Module, Function, _Arity, _Location}) ->
+    is_behaviour(Module) andalso not lists:member(Function, [call, call_clean, call_dirty]).
+
+%% A stack trace has only the innermost frames, and the initial call of an Agent is the user's
+%% function. The backtrace is complete, but costly, since it prints the terms on the stack.
+is_in_loop(Pid) ->
+    case process_info(Pid, backtrace) of
+        {backtrace, Text} ->
+            Frames = [<<" (gen_server:", Name/binary>>
+                      || Name <- [<<"try_">>, <<"handle_">>, <<"loop/">>, <<"decode_msg/">>]],
+            binary:match(Text, [<<" (gen_statem:loop">> | Frames]) =/= nomatch;
         undefined -> false
     end.
 

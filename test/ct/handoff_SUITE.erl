@@ -18,6 +18,7 @@ all() ->
      a_crash_of_the_new_instance_leaves_the_child_at_its_source,
      a_leaver_retries_until_the_target_recovers, a_leave_that_loses_state_says_so,
      checkpoints_are_read_after_the_last_update, calls_by_pid_are_not_lost,
+     only_otp_processes_are_suspended_whatever_they_are_doing,
      stop_first_terminates_before_it_starts, stop_first_restarts_at_the_source_after_a_failure,
      a_pause_counts_toward_no_shutdown_timeout, stop_first_reports_a_killed_instance,
      a_member_that_boots_fails_no_start, a_pause_counts_toward_no_leave_timeout].
@@ -86,6 +87,38 @@ calls_by_pid_are_not_lost(_Config) ->
                end
            end,
     assert_counts(A, while_draining(A, B, Call)).
+
+%% Like an Agent, the server has an initial call that names no behaviour. It is deep in a callback,
+%% and a plain process waits for it in gen_server:call/3.
+only_otp_processes_are_suspended_whatever_they_are_doing(_Config) ->
+    [A] = ring(["a"], migrate, []),
+    in(A, fun() ->
+        {ok, Server} = gen_server:start(handoff_child, {0, migrate}, []),
+        Work = fun() -> put('$initial_call', {?MODULE, deep, 1}), deep(50) end,
+        gen_server:cast(Server, {run, Work}),
+        Mailbox = fun(Pid) -> [element(1, M) || M <- element(2, process_info(Pid, messages))] end,
+        Plain = proc_lib:spawn(gen_server, call, [Server, get, infinity]),
+        eventually(fun() -> process_info(Server, current_function) end,
+                   {current_function, {?MODULE, deep, 1}}, 5000),
+        eventually(fun() -> Mailbox(Server) end, ['$gen_call'], 5000),
+        Suspend = fun(Pid) ->
+                      Guard = supervisorring_transfer:start({?SUP, 0}, Pid),
+                      supervisorring_transfer:suspend(Guard, none, 60000),
+                      Guard
+                  end,
+        Suspend(Server),
+        eventually(fun() -> Mailbox(Server) end, ['$gen_call', system], 5000),
+        Guard = Suspend(Plain),
+        supervisorring_transfer:resume(Guard),
+        eventually(fun() -> is_process_alive(Guard) end, false, 5000),
+        ?assertEqual([], Mailbox(Plain))
+    end).
+
+%% A stack trace collapses repeated frames, so two functions take turns.
+deep(0) -> receive stop -> [] end;
+deep(Depth) -> [Depth | deeper(Depth)].
+
+deeper(Depth) -> [Depth | deep(Depth - 1)].
 
 stop_first_terminates_before_it_starts(Config) ->
     Dir = directory(Config, "saved"),

@@ -58,6 +58,7 @@ handle_call({take, Count}, _From, {Id, Way, _}) ->
     fault() =:= take_crashes andalso error(no_state_today),
     {reply, ok, {Id, Way, Count}}.
 
+handle_cast({run, Fun}, State) -> Fun(), {noreply, State};
 handle_cast(_Request, State) -> {noreply, State}.
 
 terminate(_Reason, {Id, {file, Dir}, Count}) ->

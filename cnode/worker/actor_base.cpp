@@ -19,12 +19,17 @@ void ActorBase::after_delay(Duration delay, Continuation then) {
 
 void ActorBase::after_checkpoint(Continuation then) {
   ChildStrand& strand = ChildStrand::running();
+  strand.before_awaited_checkpoint();
   strand.request(strand.take_checkpoint(), std::move(then));
 }
 
 void ActorBase::reply_after_checkpoint(const std::optional<From>& from, Term value) {
   if (!from) return checkpoint();
   ChildStrand::running().checkpoint(tuple(from->term, std::move(value)));
+}
+
+void ActorBase::note_handler(bool only_reads, bool is_coroutine) {
+  if (ChildStrand::runs_any()) ChildStrand::running().note_handler(only_reads, is_coroutine);
 }
 
 void ActorBase::run(Task<> handler) {

@@ -67,6 +67,7 @@ std::optional<Term> ChildStrand::try_callback(const char* name,
 }
 
 void ChildStrand::crash(Term reason) {
+  if (unanswered_ != Unanswered::nothing) return end(std::move(reason), CallTerminate::no);
   if (server_ && state_ == State::running && !server_->is_stopping()) recover_server(reason);
   else end(std::move(reason), CallTerminate::yes);
 }
@@ -118,8 +119,30 @@ void ChildStrand::handle_init() {
     if (identity_.is_server) server_ = std::make_unique<ServerLayer>(*this);
     if (server_ && !identity_.held) server_->activate(*object_, Term()), report_server();
     state_ = identity_.held ? State::held : State::running;
-    act({Action::init_done, {}, kOk});
+    unanswered_ = Unanswered::init;
+    // A held child needs its state before setup() goes on, so its release waits instead.
+    if (identity_.held || !is_suspended()) answer_start();
   } catch (...) { failed(reason_of_exception()); }
+}
+
+void ChildStrand::answer_start() {
+  if (unanswered_ == Unanswered::init) act({Action::init_done, {}, kOk});
+  if (unanswered_ == Unanswered::release) act({Action::done, {}, Term::boolean(true)});
+  unanswered_ = Unanswered::nothing;
+}
+
+// A candidate cannot write yet, so a change by its setup() counts as one by activate().
+void ChildStrand::continue_start() {
+  if (is_suspended()) return;
+  if (server_ && identity_.is_candidate)
+    guarded("save_state", [&] { server_->finish_setup(*object_), report_server(); });
+  answer_start();
+  if (server_ && !identity_.is_candidate) finish_server_job();
+}
+
+// Only the holder can write, and a candidate does not become that before its start is answered.
+void ChildStrand::before_awaited_checkpoint() {
+  if (identity_.is_candidate) answer_start();
 }
 
 // As a gen_server, a child that traps exits first handles the messages that came before the stop.
@@ -207,7 +230,8 @@ void ChildStrand::handle_release(const Term& state) {
     if (server_) server_->activate(*object_, state), report_server();
     else if (state.is_tuple(1)) object_->load_state(state[0]);
     state_ = State::running;
-    act({Action::done, {}, Term::boolean(true)});
+    unanswered_ = Unanswered::release;
+    if (!is_suspended()) answer_start();
   });
 }
 
@@ -215,6 +239,7 @@ void ChildStrand::handle_conflict(const Term& state) {
   if (state_ != State::running || !object_) return;
   const auto failure = try_callback("conflict", [&] {
     merged_ = true;
+    if (server_) server_->may_change();
     object_->conflict(server_ ? ServerLayer::state_in(state[0]) : state[0]);
     act({Action::done, {}, Term::boolean(merged_)});
   });
@@ -309,6 +334,7 @@ void ChildStrand::handle_answer(std::uint64_t number, bool ok, const Term& value
   if (found == work().continuations.end()) return;
   const GenServer::Continuation then = std::move(found->second);
   work().continuations.erase(found);
+  if (server_ && !is_suspended()) server_->may_change();
   guarded("a continuation", [&] {
     then({ok, value});
     object_->continued();
@@ -320,6 +346,8 @@ void ChildStrand::end(Term reason, CallTerminate call_terminate,
                       std::optional<ChildAction> last_reply) {
   if (state_ == State::ended) return;
   state_ = State::ended;
+  if (unanswered_ == Unanswered::init) act({Action::init_done, {}, tuple(atom("error"), reason)});
+  unanswered_ = Unanswered::nothing;
   cancel_streams();
   if (dead_.load(std::memory_order_acquire)) return;  // a kill gives no time to terminate
   if (object_ && call_terminate == CallTerminate::yes) {

@@ -196,7 +196,8 @@ int ChildStrand::handle_mailbox() {
     work_->handled_bytes += event->size;
     if (handled++ == 0) began = std::chrono::steady_clock::now();
     dispatch(*event);
-    if (server_ && event->kind != ChildEvent::Kind::flush) finish_server_job();
+    if (unanswered_ != Unanswered::nothing) continue_start();
+    else if (server_ && event->kind != ChildEvent::Kind::flush) finish_server_job();
     if (work_->freeze && !holds_messages()) handle_freeze(*std::exchange(work_->freeze, {}), true);
   }
   if (work_ && work_->calls > 0)

@@ -149,6 +149,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
     bool is_first = false;
     SupervisedChild child = {};
     bool is_server = false;
+    bool is_candidate = false;
   };
 
   ChildStrand(std::shared_ptr<StrandHome> home, Worker worker, Identity identity);
@@ -216,6 +217,8 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void checkpoint(std::optional<Term> reply);  // {From, Reply}
   // Earlier replies may wait for a checkpoint, which must not show half of the next handler.
   void before_coroutine();
+  void before_awaited_checkpoint();
+  void note_handler(bool only_reads, bool is_coroutine);
   ChildAction take_checkpoint();  // calls save_state()
   void request(ChildAction action, GenServer::Continuation then);
   std::function<void(Term)> when_done(GenServer::Continuation then);
@@ -224,6 +227,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
                                           std::int64_t window);
   // The child whose code the calling thread runs. Throws std::logic_error if there is none.
   static ChildStrand& running();
+  static bool runs_any() { return running_ != nullptr; }
   ActorBase* actor() const;                              // null for other workers
   ServerLayer* server() const { return server_.get(); }  // null for other children, and in init()
   bool is_suspended() const;
@@ -241,6 +245,9 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   static thread_local ChildStrand* running_;
 
   enum class State : std::uint8_t { fresh, held, running, frozen, ended };
+  // The answer that waits for a suspended setup(). Meanwhile the child is `running`, so that it
+  // gets its own answers, but any end of it is a failed start.
+  enum class Unanswered : std::uint8_t { nothing, init, release };
   struct PendingTimer {
     std::optional<Term> to;
     Term message;
@@ -278,6 +285,8 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void handle_urgent();
   void dispatch(ChildEvent& event);
   void handle_init();
+  void answer_start();
+  void continue_start();
   void save_checkpoint();
   void handle_stop(const Term& reason);
   void handle_freeze(std::uint64_t request, bool with_state);
@@ -321,16 +330,17 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   std::atomic<bool> released_{false};  // set by the strand
   std::atomic<bool> urgent_pending_{false};
   std::atomic<std::uint8_t> blocks_{0};
-  bool trapping_ = false;            // the strand only
-  bool is_actor_ = false;            // set before `init_done`
-  bool handed_off_ : 1 = false;      // the strand only
-  bool merged_ : 1 = false;          // the strand only
-  bool has_contacts_ : 1 = false;    // the strand only. It may have subscribed to something
-  State state_ = State::fresh;       // the strand only
-  bool scheduled_ = false;           // guarded by mutex_
-  SmallMutex mutex_;                 // guards the next block
-  std::uint32_t mailbox_count_ = 0;  // of mailbox_ and what is left of the batch
-  std::size_t mailbox_bytes_ = 0;    // the same
+  bool trapping_ = false;          // the strand only
+  bool is_actor_ = false;          // set before `init_done`
+  bool handed_off_ : 1 = false;    // the strand only
+  bool merged_ : 1 = false;        // the strand only
+  bool has_contacts_ : 1 = false;  // the strand only. It may have subscribed to something
+  Unanswered unanswered_ : 2 = Unanswered::nothing;  // the strand only
+  State state_ = State::fresh;                       // the strand only
+  bool scheduled_ = false;                           // guarded by mutex_
+  SmallMutex mutex_;                                 // guards the next block
+  std::uint32_t mailbox_count_ = 0;                  // of mailbox_ and what is left of the batch
+  std::size_t mailbox_bytes_ = 0;                    // the same
   std::vector<ChildEvent> mailbox_;
   std::vector<ChildEvent> urgent_;
   std::vector<ChildAction> outbox_;

@@ -20,6 +20,13 @@ void ChildStrand::serve(const GenServer::From& from, const Term& request, WallMs
   }
 }
 
+// Continuations of earlier handlers can run while this one is suspended.
+void ChildStrand::note_handler(bool only_reads, bool is_coroutine) {
+  if (!server_) return;
+  if (only_reads && (!is_coroutine || work().continuations.empty())) server_->only_reads();
+  else server_->may_change();
+}
+
 void ChildStrand::finish_server_job() {
   if (state_ != State::running || is_suspended() || !object_) return;
   bool goes_on = true;

@@ -34,7 +34,7 @@ void NativeChild::started(ProcessContext& context) {
   strand_ = std::make_shared<ChildStrand>(
       runtime_.home, std::move(start.worker),
       ChildStrand::Identity{context.self(), stem, start.held == NativeHeld::yes, start.is_first,
-                            std::move(start.child), start.server.has_value()});
+                            std::move(start.child), start.server.has_value(), is_candidate_});
   if (start.server) rare().server = std::make_unique<ServerFront>(context, *this, *start.server);
   if (strand_->worker().name.is_tagged("global", 2)) begin_with_global_name(context);
   else strand_->begin();

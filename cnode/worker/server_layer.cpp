@@ -6,6 +6,7 @@
 
 #include "supervisorring/actor_base.h"
 #include "supervisorring/external_format.h"
+#include "supervisorring/stored_form.h"
 #include "term/answer.h"
 #include "worker/child_strand.h"
 #include "worker/server_ledger.h"
@@ -28,8 +29,6 @@ WallMs wall_time(const ChildStrand& strand) {
   const auto& clock = strand.home().clock;
   return WallMs{} + (clock ? clock().wall : std::chrono::system_clock::now().time_since_epoch());
 }
-
-Term current_state(GenServer& worker) { return worker.save_state().value_or(atom("nil")); }
 
 const Term* version_in(const Term& state) {
   return state.is_map() ? state.find(kStateVersion) : nullptr;
@@ -70,6 +69,13 @@ int inner_depth(const Term& key) {
 
 // ---- activation ------------------------------------------------------------------------------
 
+Term ServerLayer::current_state(GenServer& worker) {
+  std::optional<Term> state = worker.save_state();
+  if (!state) return unclaimed_;
+  if (!unclaimed_.is_atom("nil")) unclaimed_ = atom("nil");
+  return *std::move(state);
+}
+
 void ServerLayer::activate(GenServer& worker, const Term& record) {
   if (record.is_tuple(1)) {
     if (!server::is_record(record[0]))
@@ -78,23 +84,37 @@ void ServerLayer::activate(GenServer& worker, const Term& record) {
     const bool has_version = version_in(current_state(worker)) != nullptr && state.is_map();
     if (!has_version && version != integer(1))
       throw GenServer::Exit{tuple(atom("bad_state"), tuple(atom("version"), version))};
+    if (version_in(state) != nullptr)
+      throw GenServer::Exit{tuple(atom("bad_state"), binary("__version__: the key is reserved"))};
+    unclaimed_ = state;
     worker.load_state(has_version ? with_version(state, version) : state);
   }
   run_activate(worker);
 }
 
 void ServerLayer::reactivate(GenServer& worker) {
-  if (!job_.deletes) worker.load_state(state_);
+  if (job_.deletes) unclaimed_ = atom("nil");
+  else worker.load_state(state_);
   run_activate(worker);
 }
 
 void ServerLayer::run_activate(GenServer& worker) {
-  using enum ServerLedger::Activation;
   const Term loaded = current_state(worker);
   auto* const activated = dynamic_cast<Activated*>(&worker);
   if (activated != nullptr) activated->activate();
   state_ = activated != nullptr ? current_state(worker) : loaded;
-  const auto how = job_.deletes ? deleted : state_ == loaded ? unchanged : changed;
+  report_activation(loaded);
+}
+
+void ServerLayer::finish_setup(GenServer& worker) {
+  report_activation(std::exchange(state_, current_state(worker)));
+}
+
+void ServerLayer::report_activation(const Term& loaded) {
+  using enum ServerLedger::Activation;
+  const auto how = job_.deletes                           ? deleted
+                   : detail::is_identical(state_, loaded) ? unchanged
+                                                          : changed;
   if (job_.deletes)
     report_.push_back(tuple(atom("step"), job_.from, Term(), to_term(job_.inner_calls_kept_until)));
   report_.push_back(tuple(atom("activated"), integer(static_cast<int>(how)), snapshot_of(state_)));
@@ -146,9 +166,10 @@ Term ServerLayer::inner_call(const Term& target, Duration timeout, bool blocks) 
 }
 
 void ServerLayer::step(GenServer& worker) {
-  Term state = current_state(worker);
+  const bool only_read = job_.reads && !job_.may_change && !job_.must_save;
+  Term state = only_read ? state_ : current_state(worker);
   Term snapshot;
-  if (std::exchange(job_.must_save, false) || state != state_) {
+  if (std::exchange(job_.must_save, false) || !detail::is_identical(state, state_)) {
     snapshot = snapshot_of(state);
     if (const std::size_t size = snapshot[1].bytes().size(); size > server::kMaxStateBytes)
       throw GenServer::Exit{tuple(

@@ -31,6 +31,8 @@ class ServerLayer {
   void activate(GenServer&, const Term& record);
   // For the object that replaces one that has crashed or was deleted.
   void reactivate(GenServer&);
+  // For a setup() that was still suspended at the activation.
+  void finish_setup(GenServer&);
   static Term state_in(const Term& record);
   Term last_good() const;  // {Version, State}
 
@@ -38,6 +40,9 @@ class ServerLayer {
   // Returns the request for the worker, or nullopt if the call is too late. 0 is no deadline.
   std::optional<Term> begin_call(const Term& from, const Term& message, WallMs deadline);
   void begin_cast();
+  // The state is not encoded after a message for which only the first of these was called.
+  void only_reads() { job_.reads = true; }
+  void may_change() { job_.may_change = true; }
   void reply(const Term& from, Term value) { job_.replies.emplace_back(from, std::move(value)); }
   void force_save() { job_.must_save = true; }
   void delete_itself() { job_.deletes = true; }
@@ -59,6 +64,7 @@ class ServerLayer {
  private:
   struct Job {
     std::optional<Instant> began;  // of a request
+    bool reads = false, may_change = false;
     Term from;
     Term callers;  // the servers that wait for the request
     std::optional<Term> key;
@@ -68,11 +74,14 @@ class ServerLayer {
     bool must_save = false, deletes = false;
   };
 
+  Term current_state(GenServer&);
   void run_activate(GenServer&);
+  void report_activation(const Term& loaded);
   void report_replies();
 
   ChildStrand& strand_;
-  Term state_;  // the last good one, as save_state() gives it
+  Term state_;                    // the last good one, as save_state() gives it
+  Term unclaimed_ = atom("nil");  // the stored state, for as long as save_state() gives none
   Job job_;
   std::vector<Term> report_;
   std::optional<Term> stop_reason_;

@@ -15,48 +15,38 @@
 // is a call, a cast or a plain message; a handler without parameters handles the atom of its name.
 // Trailing parameters that are a std::optional or SR_KEYWORDS may be left out. The result is the
 // reply to a call, and void is :ok. A handler that returns a Task is a coroutine (awaitables.h).
-// One whose first parameter is a Stream answers with many values (stream.h).
+// One whose first parameter is a Stream answers with many values (stream.h). A const handler must
+// not change the state through a mutable member or a pointer, since nothing is saved after it.
 //
 // A call that matches no handler is answered with {:error, {:bad_request, text}}. Other messages of
 // that kind are logged. Either way, the worker goes on. An exception terminates it.
 //
-// The class may also have these public functions:
+// The class may also have these functions. One that is not public, or has another signature, is a
+// compile error.
 //   - `void setup(Argument)` or `Task<> setup(Argument)`, with or without the parameter, runs first
-//     in each instance. Messages wait until it has finished. A saved state replaces `state` when it
-//     returns or is first suspended.
+//     in each instance. The start lasts until it has finished, and fails if it throws. A saved
+//     state replaces `state` when it returns or is first suspended.
 //   - `State upgrade(std::int64_t version, const Term& old)` converts a state of an older version.
 //     Without it, fields that have been added keep their defaults.
+//
+// A saved state that the class could not save again without a loss is refused (stored_form.h).
 #pragma once
+
+#include <typeinfo>
 
 #include "supervisorring/actor_base.h"
 #include "supervisorring/awaitables.h"
 #include "supervisorring/described.h"
+#include "supervisorring/handlers.h"
+#include "supervisorring/stored_form.h"
 #include "supervisorring/stream.h"
 #include "supervisorring/worker.h"
-
-// Follows the class, in the same namespace.
-#define SR_HANDLERS(Type, ...) BOOST_DESCRIBE_STRUCT(Type, (), (__VA_ARGS__)) static_assert(true)
 
 namespace supervisorring {
 
 struct NoState {};
 
 namespace detail {
-
-template <class Method>
-struct Signature;
-template <class Class, class R, bool Noexcept, class... P>
-struct Signature<R (Class::*)(P...) noexcept(Noexcept)> {
-  using Returns = R;
-  using Arguments = std::tuple<std::remove_cvref_t<P>...>;
-};
-template <class Class, class R, bool Noexcept, class... P>
-struct Signature<R (Class::*)(P...) const noexcept(Noexcept)> : Signature<R (Class::*)(P...)> {};
-
-template <class T>
-inline constexpr bool kIsTask = false;
-template <class T>
-inline constexpr bool kIsTask<Task<T>> = true;
 
 // What stands for an argument of this type that is left out, if it may be.
 template <class T>
@@ -95,8 +85,12 @@ Result<std::tuple<P...>> decode_arguments(std::span<const Term> given,
 template <class Self, class State = NoState>
 class Actor : public ActorBase {
  public:
+  static void setup(detail::NoHook) {}
+  static void upgrade(detail::NoHook) {}
+
   InitResult init(const Term& argument) override {
-    if constexpr (requires { &Self::setup; }) {
+    check_hooks();
+    if constexpr (detail::SetupIsValid<Self>) {
       using Arguments = typename detail::Signature<decltype(&Self::setup)>::Arguments;
       const auto started =
           invoke(&Self::setup, std::span(&argument, std::tuple_size_v<Arguments>), nullptr);
@@ -114,11 +108,12 @@ class Actor : public ActorBase {
   Reaction handle_info(const Term& message) override { return handle_without_reply(message); }
 
   std::optional<Term> save_state() override {
-    if constexpr (std::is_same_v<State, NoState>) return std::nullopt;
-    else return as_term(state);
+    if constexpr (std::is_same_v<State, NoState>) return stored_;
+    else return stored_.restore(as_term(state));
   }
-  void load_state([[maybe_unused]] const Term& saved) override {
-    if constexpr (!std::is_same_v<State, NoState>) state = state_from(saved);
+  void load_state(const Term& saved) override {
+    if constexpr (std::is_same_v<State, NoState>) stored_ = saved;
+    else state = decode_saved(saved, stored_);
   }
 
  protected:
@@ -127,20 +122,51 @@ class Actor : public ActorBase {
 
   // Converts a saved state, such as the one that conflict() receives. Throws Exit if it cannot.
   State state_from(const Term& saved) {
-    if constexpr (requires { &Self::upgrade; }) {
-      const std::int64_t version = detail::version_of(saved);
-      if (version < Codec<State>::kVersion)
-        return static_cast<Self&>(*this).upgrade(version, saved);
-    }
-    Result<State> loaded = from_term<State>(saved);
-    if (!loaded) throw Exit{tuple(atom("bad_state"), binary(loaded.error()))};
-    return std::move(loaded).value();
+    detail::StoredForm unused;
+    return decode_saved(saved, unused);
   }
 
   [[no_unique_address]] State state{};
 
  private:
   using Outcome = Result<CallReaction>;
+
+  void check_hooks() {
+    static_assert(!detail::HasSetup<Self> || detail::SetupIsValid<Self>,
+                  "setup must be one public member function with at most one parameter; "
+                  "for that of another base, add `using Base::setup;`");
+    static_assert(
+        !detail::HasUpgrade<Self> || detail::UpgradeIsValid<Self, State> ||
+            std::is_same_v<State, NoState>,
+        "upgrade must be a public `State upgrade(std::int64_t version, const Term& old)`; "
+        "for that of another base, add `using Base::upgrade;`");
+    detail::check_callbacks<Self>();
+    // It is no error, since a class may have used that name before there was such a hook.
+    if constexpr (detail::has_stray_activate<Self>()) {
+      static std::atomic_flag has_warned;
+      if (!has_warned.test_and_set())
+        process().log(Severity::warning,
+                      "activate() is not called, since the class does not derive from Activated");
+    }
+  }
+
+  State decode_saved(const Term& saved, detail::StoredForm& form) {
+    if constexpr (detail::UpgradeIsValid<Self, State>) {
+      const std::int64_t version = detail::version_of(saved);
+      if (version < Codec<State>::kVersion) {
+        form = {};
+        return static_cast<Self&>(*this).upgrade(version, saved);
+      }
+    }
+    Mismatch mismatch;
+    mismatch.exactness = Mismatch::Exactness::preferred;
+    std::optional<State> loaded = Codec<State>::decode(saved, mismatch);
+    auto checked =
+        loaded ? detail::StoredForm::of(saved, as_term(*loaded)) : Error{mismatch.text()};
+    if (!checked) throw Exit{tuple(atom("bad_state"), binary(checked.error()))};
+    form = std::move(checked).value();
+    return *std::move(loaded);
+  }
 
   Reaction handle_without_reply(const Term& message) {
     const Outcome outcome = dispatch(message, nullptr);
@@ -150,9 +176,7 @@ class Actor : public ActorBase {
 
   template <class Visitor>
   static void for_each_handler(Visitor&& visit) {
-    using namespace boost::describe;
-    boost::mp11::mp_for_each<describe_members<Self, mod_public | mod_function>>(
-        std::forward<Visitor>(visit));
+    boost::mp11::mp_for_each<detail::Handlers<Self>>(std::forward<Visitor>(visit));
   }
 
   // `from` is null unless the message is a call.
@@ -162,12 +186,24 @@ class Actor : public ActorBase {
     const auto arguments = is_tagged ? message.elements().subspan(1) : std::span<const Term>();
     std::optional<Outcome> outcome;
     for_each_handler([&](auto handler) {
-      if (!outcome && name.is_atom(handler.name))
-        outcome.emplace(invoke(handler.pointer, arguments, from));
+      if (outcome || !name.is_atom(handler.name)) return;
+      using Handler = detail::Signature<std::remove_const_t<decltype(handler.pointer)>>;
+      note_handler(Handler::kIsConst && only_has_handlers(),
+                   detail::kIsTask<typename Handler::Returns>);
+      outcome.emplace(invoke(handler.pointer, arguments, from));
     });
     if (!outcome) return unknown(message);
     if (!*outcome) return Error{std::string(name.atom_name()) + ": " + outcome->error()};
     return *std::move(outcome);
+  }
+
+  // A class that is derived from Self may override a callback too.
+  bool only_has_handlers() const {
+#ifdef __cpp_rtti
+    return detail::OnlyHasHandlers<Self, Actor> && typeid(*this) == typeid(Self);
+#else
+    return detail::OnlyHasHandlers<Self, Actor> && std::is_final_v<Self>;
+#endif
   }
 
   static Error unknown(const Term& message) {
@@ -223,6 +259,9 @@ class Actor : public ActorBase {
     else if (from) reply(*from, std::move(value));
   }
 
+  // A class without a state passes on the one that it was given.
+  std::conditional_t<std::is_same_v<State, NoState>, std::optional<Term>, detail::StoredForm>
+      stored_;
   bool wants_checkpoint_ = false;
 };
 

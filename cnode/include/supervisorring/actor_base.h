@@ -39,6 +39,8 @@ class ActorBase : public GenServer {
   void run(Task<> handler);
   // As Reply::after_checkpoint(), for a call that was not answered at once, or for no call.
   void reply_after_checkpoint(const std::optional<From>& from, Term value);
+  // Precedes each handler. A server on demand does not encode its state after one that only reads.
+  static void note_handler(bool only_reads, bool is_coroutine);
 
  private:
   friend class ChildStrand;

@@ -1,5 +1,6 @@
 // Conversions between C++ values and Erlang terms: as_term(value) and from_term<T>(term).
-// described.h adds the user's own structs and enums. Specialize Codec for other types.
+// described.h adds the user's own structs and enums, and elixir_types.h sets and times. Specialize
+// Codec for other types.
 //
 // | C++                                 | Erlang                                              |
 // |-------------------------------------|-----------------------------------------------------|
@@ -9,14 +10,17 @@
 // | std::string, Binary                 | a binary; Binary shares the bytes of the term       |
 // | Atom, Pid, Term                     | an atom, a pid, any term                            |
 // | std::optional                       | nil or the value; undefined is accepted             |
-// | std::vector                         | a list                                              |
+// | std::monostate                      | nil                                                 |
+// | std::vector, deque, list, array     | a list                                              |
 // | std::map, std::unordered_map        | a map                                               |
 // | std::tuple, std::pair               | a tuple                                             |
 // | std::variant                        | the first alternative that matches                  |
 #pragma once
 
+#include <array>
 #include <boost/mp11/algorithm.hpp>
 #include <concepts>
+#include <deque>
 #include <limits>
 #include <map>
 #include <optional>
@@ -58,6 +62,11 @@ class Mismatch {
     if (path_.empty()) return cause_;
     return path_.substr(path_.front() == '.' ? 1 : 0) + ": " + cause_;
   }
+
+  // A state is decoded with `preferred`, so that a variant first looks for an alternative that
+  // holds the term exactly. It tries them with `required`.
+  enum class Exactness : std::uint8_t { ignored, preferred, required };
+  Exactness exactness = Exactness::ignored;
 
  private:
   std::nullopt_t in(const std::string& step) {
@@ -218,12 +227,15 @@ template <std::floating_point T>
 struct Codec<T> {
   static Term encode(T value) { return Term::real(static_cast<double>(value)); }
   static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
-    if (term.is_int64()) return static_cast<T>(term.to_int64());
+    const bool is_strict = mismatch.exactness == Mismatch::Exactness::required;
+    if (term.is_int64() && !is_strict) return static_cast<T>(term.to_int64());
     if (term.is_integer()) return mismatch.expected("a float or an integer of 64 bits", term);
     if (!term.is_real()) return mismatch.expected("a number", term);
     const double value = term.to_double();
     if (value > std::numeric_limits<T>::max() || value < std::numeric_limits<T>::lowest())
       return mismatch.expected("a number in the range of a 32-bit float", term);
+    if (is_strict && static_cast<T>(value) != value)
+      return mismatch.expected("a 32-bit float", term);
     return static_cast<T>(value);
   }
 };
@@ -237,6 +249,15 @@ struct Codec<std::string> {
   }
 };
 
+template <std::same_as<std::monostate> T>
+struct Codec<T> {
+  static Term encode(T) { return atom("nil"); }
+  static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
+    if (!term.is_atom("nil")) return mismatch.expected("nil", term);
+    return T{};
+  }
+};
+
 // ---- standard containers --------------------------------------------------------------------
 
 template <class T>
@@ -246,25 +267,40 @@ struct Codec<std::optional<T>> {
   }
   static std::optional<std::optional<T>> decode(const Term& term, Mismatch& mismatch) {
     using Decoded = std::optional<std::optional<T>>;
-    if (term.is_atom("nil") || term.is_atom("undefined")) return Decoded(std::in_place);
+    const bool is_undefined = term.is_atom("undefined");
+    if (term.is_atom("nil") || (is_undefined && mismatch.exactness == Mismatch::Exactness::ignored))
+      return Decoded(std::in_place);
     std::optional<T> value = Codec<T>::decode(term, mismatch);
-    if (!value) return std::nullopt;
+    if (!value && !is_undefined) return std::nullopt;
     return Decoded(std::in_place, std::move(value));
   }
 };
 
+namespace detail {
+
 template <class T>
-struct Codec<std::vector<T>> {
-  static Term encode(const std::vector<T>& values) {
+concept DoubleEnded = requires(T& list) {
+  typename T::allocator_type;
+  list.pop_front();
+  list.pop_back();
+};
+template <class T>
+concept FixedArray = std::same_as<T, std::array<typename T::value_type, std::tuple_size<T>::value>>;
+
+template <class List>
+struct ListCodec {
+  using T = typename List::value_type;
+
+  static Term encode(const List& values) {
     std::vector<Term> terms;
     terms.reserve(values.size());
     for (const auto& value : values) terms.push_back(Codec<T>::encode(value));
     return Term::list(std::move(terms));
   }
-  static std::optional<std::vector<T>> decode(const Term& term, Mismatch& mismatch) {
+  static std::optional<List> decode(const Term& term, Mismatch& mismatch) {
     if (!term.is_proper_list()) return mismatch.expected("a list", term);
-    std::vector<T> values;
-    values.reserve(term.size());
+    List values;
+    if constexpr (!DoubleEnded<List>) values.reserve(term.size());
     for (const Term& element : term.elements()) {
       std::optional<T> value = Codec<T>::decode(element, mismatch);
       if (!value) return mismatch.at_index(values.size());
@@ -273,8 +309,6 @@ struct Codec<std::vector<T>> {
     return values;
   }
 };
-
-namespace detail {
 
 template <class Map>
 struct MapCodec {
@@ -338,6 +372,26 @@ struct TupleCodec {
 
 }  // namespace detail
 
+template <class T>
+struct Codec<std::vector<T>> : detail::ListCodec<std::vector<T>> {};
+// These two are constrained, so a specialization of the user's takes precedence.
+template <detail::DoubleEnded T>
+struct Codec<T> : detail::ListCodec<T> {};
+template <detail::FixedArray T>
+struct Codec<T> {
+  static Term encode(const T& values) { return detail::ListCodec<T>::encode(values); }
+  static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
+    T values{};
+    if (!term.is_proper_list() || term.size() != values.size())
+      return mismatch.expected("a list of length " + std::to_string(values.size()), term);
+    for (std::size_t i = 0; i < values.size(); ++i) {
+      auto value = Codec<typename T::value_type>::decode(term[i], mismatch);
+      if (!value) return mismatch.at_index(i);
+      values[i] = *std::move(value);
+    }
+    return values;
+  }
+};
 template <class... P>
 struct Codec<std::map<P...>> : detail::MapCodec<std::map<P...>> {};
 template <class... P>
@@ -355,6 +409,11 @@ struct Codec<std::variant<T...>> {
     return std::visit([](const auto& held) { return as_term(held); }, value);
   }
   static std::optional<Variant> decode(const Term& term, Mismatch& mismatch) {
+    if (mismatch.exactness == Mismatch::Exactness::preferred) {
+      Mismatch strict;
+      strict.exactness = Mismatch::Exactness::required;
+      if (auto exact = decode(term, strict)) return exact;
+    }
     std::optional<Variant> found;
     std::string causes;
     boost::mp11::mp_for_each<boost::mp11::mp_iota_c<sizeof...(T)>>([&](auto index) {

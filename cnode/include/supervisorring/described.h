@@ -15,12 +15,13 @@
 #include <boost/describe/members.hpp>
 
 #include "supervisorring/codec.h"
+#include "supervisorring/elixir_types.h"
 
 // The enumerators are atoms of the same names.
 #define SR_ENUM(Type, ...) BOOST_DESCRIBE_ENUM(Type, __VA_ARGS__) static_assert(true)
 
 // An Elixir struct; `module` is its name in Erlang, such as "Elixir.Job". A field that is a
-// std::optional may be absent. Other keys of the term are ignored.
+// std::optional may be absent. Other keys are ignored in a request, and refuse a state.
 #define SR_STRUCT(Type, module, ...) \
   SR_DESCRIBED(Type, ::supervisorring::detail::AsStruct{module}, __VA_ARGS__)
 
@@ -33,9 +34,22 @@
 
 // The state of an Actor: a map with atom keys and '__version__'. An absent key keeps the default of
 // its field. An unknown key or a newer version is an error, so that no data is dropped. A map
-// without '__version__' has version 1.
+// without '__version__' has version 1. An Actor that loads an Elixir struct saves it as one.
 #define SR_STATE(Type, version, ...) \
   SR_DESCRIBED(Type, ::supervisorring::detail::AsState{version}, __VA_ARGS__)
+
+// The same for a state that is always this Elixir struct, also when it is new or upgraded.
+#define SR_STRUCT_STATE(Type, module, version, ...) \
+  SR_DESCRIBED(Type, (::supervisorring::detail::AsState{version, module}), __VA_ARGS__)
+
+// Gives a field or an enumerator an atom that is no C++ name: SR_RENAME(&Cart::is_paid, "paid?") or
+// SR_RENAME(Phase::fresh, "new").
+#define SR_RENAME(what, name)                                 \
+  [[maybe_unused]] constexpr const char* supervisorring_name( \
+      ::supervisorring::detail::Constant<what>) {             \
+    return name;                                              \
+  }                                                           \
+  static_assert(true)
 
 #define SR_DESCRIBED(Type, form, ...)                                         \
   BOOST_DESCRIBE_STRUCT(Type, (), (__VA_ARGS__))                              \
@@ -52,7 +66,25 @@ struct AsMap {};
 struct AsKeywords {};
 struct AsState {
   std::int64_t version;
+  std::string_view module = {};  // It is empty for a plain map.
 };
+
+template <auto Value>
+using Constant = std::integral_constant<std::remove_const_t<decltype(Value)>, Value>;
+
+template <class Named>
+constexpr const char* name_or(Named named, const char* declared) {
+  if constexpr (requires { supervisorring_name(named); }) return supervisorring_name(named);
+  else return declared;
+}
+template <class Field>
+constexpr const char* key_of(Field) {
+  return name_or(Constant<Field::pointer>(), Field::name);
+}
+template <class Enumerator>
+constexpr const char* atom_of(Enumerator) {
+  return name_or(Constant<Enumerator::value>(), Enumerator::name);
+}
 
 template <class T, class Form>
 concept Described = std::same_as<decltype(supervisorring_form(static_cast<T*>(nullptr))), Form>;
@@ -77,7 +109,7 @@ template <class T>
 std::vector<Term::Pair> encode_fields(const T& value) {
   std::vector<Term::Pair> pairs;
   for_each_field<T>([&](auto field) {
-    static const Term kName = atom(field.name);
+    static const Term kName = atom(key_of(field));
     pairs.emplace_back(kName, as_term(value.*field.pointer));
   });
   return pairs;
@@ -95,16 +127,20 @@ bool decode_field(Field& field, std::string_view name, const Term& term, Mismatc
 template <class T>
 std::optional<T> decode_fields(const Term& map, Mismatch& mismatch) {
   std::optional<T> value(std::in_place);
+  std::size_t keys = Described<T, AsStruct> ? 1 : 0;
   for_each_field<T>([&](auto field) {
     if (!value) return;
     auto& member = (*value).*field.pointer;
-    if (const Term* found = map.find(std::string_view(field.name))) {
-      if (!decode_field(member, field.name, *found, mismatch)) value.reset();
+    if (const Term* found = map.find(std::string_view(key_of(field)))) {
+      ++keys;
+      if (!decode_field(member, key_of(field), *found, mismatch)) value.reset();
     } else if (!kIsOptional<std::remove_reference_t<decltype(member)>>) {
       mismatch.because("the key is missing");
-      value = mismatch.in_field(field.name);
+      value = mismatch.in_field(key_of(field));
     }
   });
+  if (value && keys != map.size() && mismatch.exactness == Mismatch::Exactness::required)
+    return mismatch.because("the map has other keys");
   return value;
 }
 
@@ -113,12 +149,12 @@ template <class T>
 bool decode_entry(T& value, const Term& key, const Term& term, Mismatch& mismatch) {
   std::optional<bool> decoded;
   for_each_field<T>([&](auto field) {
-    if (key.is_atom(field.name))
-      decoded = decode_field(value.*field.pointer, field.name, term, mismatch);
+    if (key.is_atom(key_of(field)))
+      decoded = decode_field(value.*field.pointer, key_of(field), term, mismatch);
   });
   if (decoded) return *decoded;
   std::string names;
-  for_each_field<T>([&](auto field) { (names += names.empty() ? "" : ", ") += field.name; });
+  for_each_field<T>([&](auto field) { (names += names.empty() ? "" : ", ") += key_of(field); });
   mismatch.expected("one of the keys " + names, key);
   return false;
 }
@@ -138,7 +174,7 @@ requires boost::describe::has_describe_enumerators<T>::value struct Codec<T> {
   static Term encode(T value) {
     const char* name = nullptr;
     boost::mp11::mp_for_each<Enumerators>([&](auto each) {
-      if (name == nullptr && each.value == value) name = each.name;
+      if (name == nullptr && each.value == value) name = detail::atom_of(each);
     });
     if (name == nullptr) throw BadTerm("an enum value that SR_ENUM does not list");
     return atom(name);
@@ -146,12 +182,12 @@ requires boost::describe::has_describe_enumerators<T>::value struct Codec<T> {
   static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
     std::optional<T> value;
     boost::mp11::mp_for_each<Enumerators>([&](auto each) {
-      if (term.is_atom(each.name)) value = each.value;
+      if (term.is_atom(detail::atom_of(each))) value = each.value;
     });
     if (value) return value;
     std::string names;
     boost::mp11::mp_for_each<Enumerators>(
-        [&](auto each) { (names += names.empty() ? "" : ", ") += each.name; });
+        [&](auto each) { (names += names.empty() ? "" : ", ") += detail::atom_of(each); });
     return mismatch.expected("one of " + names, term);
   }
 };
@@ -167,8 +203,7 @@ struct Codec<T> {
     return Term::map(std::move(pairs));
   }
   static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
-    const Term* module = term.is_map() ? term.find(detail::kStructKey) : nullptr;
-    if (module == nullptr || !module->is_atom(kModule))
+    if (!detail::is_struct(term, kModule))
       return mismatch.expected("the struct " + std::string(kModule), term);
     return detail::decode_fields<T>(term, mismatch);
   }
@@ -206,11 +241,13 @@ struct Codec<T> {
 template <detail::Described<detail::AsState> T>
 struct Codec<T> {
   static constexpr std::int64_t kVersion = detail::kFormOf<T>.version;
+  static constexpr std::string_view kModule = detail::kFormOf<T>.module;
 
   static Term encode(const T& value) {
     static const Term kKey = atom(detail::kVersionKey);
     std::vector<Term::Pair> pairs = detail::encode_fields(value);
     pairs.emplace_back(kKey, integer(kVersion));
+    if (!kModule.empty()) pairs.emplace_back(atom(detail::kStructKey), atom(kModule));
     return Term::map(std::move(pairs));
   }
   static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
@@ -218,9 +255,12 @@ struct Codec<T> {
     const Term* version = term.find(detail::kVersionKey);
     if (version != nullptr && (!version->is_int64() || version->to_int64() > kVersion))
       return mismatch.expected("a version up to " + std::to_string(kVersion), *version);
+    if (!kModule.empty() && !detail::is_struct(term, kModule))
+      return mismatch.expected("the struct " + std::string(kModule), term);
     T value{};
     for (const auto& [key, entry] : term.pairs())
-      if (!key.is_atom(detail::kVersionKey) && !detail::decode_entry(value, key, entry, mismatch))
+      if (!key.is_atom(detail::kVersionKey) && !key.is_atom(detail::kStructKey) &&
+          !detail::decode_entry(value, key, entry, mismatch))
         return std::nullopt;
     return value;
   }

@@ -1,0 +1,44 @@
+// StoredForm: lets an Actor (actor.h) save what it has loaded and not changed as the same term.
+//
+// It compares a stored state with the encoding of the C++ value that was decoded from it, so it
+// also covers the user's own codecs. A difference is either a loss, which refuses the state, or
+// another spelling of the same value, which is put back at each save until that value changes.
+//
+// | stored                              | encoded           | inside a list |
+// |-------------------------------------|-------------------|---------------|
+// | no such key                         | nil               | kept          |
+// | a MapSet of another Elixir release  | a MapSet          | kept          |
+// | a struct                            | an SR_STATE       | refused       |
+// | 2                                   | 2.0               | refused       |
+// | undefined                           | nil               | refused       |
+// | some keywords, in any order         | all, as declared  | refused       |
+// | a DateTime of another precision     | a DateTime        | refused       |
+//
+// Lists are stricter because an element that both moves and changes cannot be recognized.
+#pragma once
+
+#include <memory>
+
+#include "supervisorring/result.h"
+#include "supervisorring/term.h"
+
+namespace supervisorring::detail {
+
+class StoredForm {
+ public:
+  // The error has the path of the first field that would be lost or changed.
+  static Result<StoredForm> of(const Term& stored, const Term& encoded);
+  // Returns the term to save, given the encoding of the state as it is now.
+  Term restore(Term current) const;
+
+ private:
+  struct Loaded {
+    Term stored, encoded;
+  };
+  std::unique_ptr<const Loaded> loaded_;  // It is null if the two are identical.
+};
+
+// As ==, except that 0.0 and -0.0 differ.
+bool is_identical(const Term& a, const Term& b);
+
+}  // namespace supervisorring::detail

@@ -11,6 +11,7 @@
 
 #include "cli/admin_commands.h"
 #include "cli/backup_commands.h"
+#include "cli/check_command.h"
 #include "cli/child_commands.h"
 #include "cli/cluster_commands.h"
 #include "cli/node_flags.h"
@@ -96,6 +97,19 @@ CLI::App* add_child_command(CLI::App& app, const char* name, const char* what,
 CLI::App* add_list(CLI::App& app, ExplainOptions& options) {
   CLI::App* command = app.add_subcommand("list", "print the ids that have a saved state");
   add_admin_flags(*command, options.node);
+  command->add_option("Sup", options.supervisor, "the supervisor, as MySup or my_sup")->required();
+  return command;
+}
+
+CLI::App* add_check(CLI::App& app, CheckOptions& options) {
+  CLI::App* command = app.add_subcommand(
+      "check", "list the saved states that C++ workers would refuse (a dry run)");
+  add_admin_flags(*command, options.node);
+  command
+      ->add_option("--workers", options.workers, "shared object with C++ children; may be repeated")
+      ->required()
+      ->take_all()
+      ->allow_extra_args(false);
   command->add_option("Sup", options.supervisor, "the supervisor, as MySup or my_sup")->required();
   return command;
 }
@@ -219,6 +233,8 @@ int main_with(int argc, char** argv) {
   const CLI::App* list_command = add_list(app, explain_options);
   const CLI::App* show_command =
       add_child_command(app, "show", "print the saved state of a child", explain_options);
+  CheckOptions check_options;
+  const CLI::App* check_command = add_check(app, check_options);
   const CLI::App* plan_command = add_plan(app, plan_options);
   CLI::App* leave_command = app.add_subcommand(
       "leave", "make a node hand off its children and leave; a C node then exits");
@@ -294,6 +310,7 @@ int main_with(int argc, char** argv) {
   if (*show_command)
     return to_int(show_state(explain_options.node, explain_options.supervisor, explain_options.id,
                              std::cout, std::cerr));
+  if (*check_command) return to_int(check_states(check_options, std::cout, std::cerr));
   if (*plan_command)
     return to_int(plan(plan_options.node, plan_options.without, plan_options.with,
                        plan_options.as_term, std::cout, std::cerr));

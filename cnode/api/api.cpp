@@ -446,7 +446,7 @@ void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
   define_supervisorring(node, state);
   define_elixir_supervisor(node, state);
   define_call(node, state->supervisors, state->who_owns, state->ambiguous_exits,
-              state->availability);
+              state->availability, state->ring);
   define_explain(node, {state->ring, state->peers, state->supervisors, state->who_owns,
                         state->draining, state->faults, state->stores, state->workers});
   define_resolve_id(node, state->supervisors, state->stores.store, deputy_of(*state));

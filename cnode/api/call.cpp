@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "api/remote_requests.h"
 #include "api/retried_call.h"
 #include "api/server_call.h"
 #include "crdt/mutation.h"
@@ -16,6 +17,8 @@ namespace {
 constexpr Duration kFirstPause = std::chrono::milliseconds(10);
 // A child that does not run for so long is not about to be started.
 constexpr Duration kNoSignOfLife = std::chrono::seconds(2);
+// The owner may take 10 s for a start, and the list of children is written after that.
+constexpr std::chrono::seconds kAtHostTimeout{25};
 
 class ChildCall final : public RetriedCall {
  public:
@@ -102,19 +105,20 @@ class ChildCall final : public RetriedCall {
 struct CallParts {
   const Supervisors& supervisors;
   WhoOwns& who_owns;
+  RemoteSupervisors& remote;
 };
 
-void begin_call(ProcessContext&, CallParts, std::vector<Term> arguments, const Term& inner,
+void begin_call(ProcessContext&, CallParts, std::vector<Term> arguments, const CallSettings&,
                 const RpcDone&);
 
 // Only the supervisor's definition tells whether the call needs an id.
 class CallAfterDefinition final : public RetriedCall {
  public:
-  CallAfterDefinition(CallParts parts, std::vector<Term> arguments, Duration timeout, Term inner,
+  CallAfterDefinition(CallParts parts, std::vector<Term> arguments, const CallSettings& settings,
                       const RpcDone& done)
-      : RetriedCall(std::move(arguments), timeout, kFirstPause, done),
+      : RetriedCall(std::move(arguments), settings.timeout, kFirstPause, done),
         parts_(parts),
-        inner_(std::move(inner)),
+        settings_(settings),
         answer_(done) {}
 
   static bool is_needed(const SupervisorState* sup) {
@@ -124,30 +128,31 @@ class CallAfterDefinition final : public RetriedCall {
  private:
   void attempt(ProcessContext& context) override {
     if (is_needed(parts_.supervisors.find(arguments_[0]))) return again(context);
-    auto arguments = arguments_;
-    arguments[3] = integer(left(context) / std::chrono::milliseconds(1));
-    begin_call(context, parts_, std::move(arguments), inner_, answer_);
+    settings_.timeout = std::chrono::floor<std::chrono::milliseconds>(left(context));
+    begin_call(context, parts_, arguments_, settings_, answer_);
     context.exit(atom("normal"));
   }
 
   const CallParts parts_;
-  const Term inner_;
+  CallSettings settings_;
   const RpcDone answer_;
 };
 
 void begin_call(ProcessContext& context, CallParts parts, std::vector<Term> arguments,
-                const Term& inner, const RpcDone& done) {
-  const auto ms = arguments[3].as_int64();
-  if (!ms || *ms < 0) return done(RpcError{atom("error"), atom("badarg")});
-  const std::chrono::milliseconds timeout(*ms);
+                const CallSettings& settings, const RpcDone& done) {
+  arguments[3] = integer(settings.timeout.count());
   const SupervisorState* const sup = parts.supervisors.find(arguments[0]);
   std::unique_ptr<Process> call;
-  if (CallAfterDefinition::is_needed(sup))
-    call = std::make_unique<CallAfterDefinition>(parts, std::move(arguments), timeout, inner, done);
+  if (!sup && arguments[0].is_atom())
+    call = make_remote_call(
+        {parts.remote, arguments[0], arguments[1], arguments[2], settings, false, done});
+  else if (CallAfterDefinition::is_needed(sup))
+    call = std::make_unique<CallAfterDefinition>(parts, std::move(arguments), settings, done);
   else if (sup && sup->flags.on_demand)
-    call = make_server_call(parts.supervisors, parts.who_owns, std::move(arguments), timeout, inner,
-                            done);
-  else call = std::make_unique<ChildCall>(std::move(arguments), timeout, done);
+    call =
+        make_server_call(parts.supervisors, parts.who_owns, std::move(arguments), settings, done);
+  else if (settings.needs_server()) return done(RpcError{atom("error"), atom("not_on_demand")});
+  else call = std::make_unique<ChildCall>(std::move(arguments), settings.timeout, done);
   if (!context.spawn(std::move(call), {})) done(RpcError{atom("error"), atom("system_limit")});
 }
 
@@ -177,24 +182,43 @@ Term may_repeat(const Supervisors& supervisors, const AmbiguousExits& ambiguous_
   return Term::boolean(!ambiguous_exits.contains(pid));
 }
 
+void at_host(ProcessContext& context, const Node& node, CallParts parts,
+             const std::vector<Term>& arguments, const RpcDone& done) {
+  static constexpr std::string_view kFunctions[] = {"find", "start_child", "terminate_child",
+                                                    "restart_child", "delete_child"};
+  const Term &supervisor = arguments[0], &function = arguments[1], &what = arguments[2];
+  if (!function.is_atom() || std::ranges::count(kFunctions, function.atom_name()) == 0)
+    return done(RpcError{atom("error"), atom("badarg")});
+  if (!supervisor.is_atom() || parts.supervisors.find(supervisor))
+    return (*node.function(atom("supervisorring"), function, 2))(context, {supervisor, what}, done);
+  if (!context.spawn(make_remote_apply(
+                         {parts.remote, supervisor, what, function, {kAtHostTimeout}, false, done}),
+                     {}))
+    done(RpcError{atom("error"), atom("system_limit")});
+}
+
 }  // namespace
 
 void define_call(Node& node, const Supervisors& supervisors, WhoOwns& who_owns,
-                 const AmbiguousExits& ambiguous_exits, const Availability& availability) {
+                 const AmbiguousExits& ambiguous_exits, const Availability& availability,
+                 const RingView& ring) {
   node.define_function(
       "supervisorring", "may_repeat", 2,
       [&supervisors, &ambiguous_exits](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
         done(may_repeat(supervisors, ambiguous_exits, arguments[0], arguments[1]));
       });
-  // A C++ server passes [{timeout, Ms}, {'$inner', Inner}] in place of the timeout.
-  const auto call = [&supervisors, &who_owns, &availability](
+  const auto remote = std::make_shared<RemoteSupervisors>([&ring] { return ring.up(); });
+  node.define_function(
+      "supervisorring", "at_host", 3,
+      [&node, &supervisors, &who_owns, remote](
+          ProcessContext& context, const std::vector<Term>& arguments, const RpcDone& done) {
+        at_host(context, node, {supervisors, who_owns, *remote}, arguments, done);
+      });
+  const auto call = [&supervisors, &who_owns, &availability, remote](
                         ProcessContext& context, std::vector<Term> arguments, const RpcDone& done) {
-    const Term options = arguments[3];
-    const bool is_inner = options.is_proper_list() && options.size() == 2 &&
-                          options[0].is_tagged("timeout", 2) && options[1].is_tagged("$inner", 2);
-    if (is_inner) arguments[3] = options[0][1];
-    begin_call(context, {supervisors, who_owns}, std::move(arguments),
-               is_inner ? options[1][1] : Term(),
+    const auto settings = CallSettings::read(arguments[3]);
+    if (!settings) return done(RpcError{atom("error"), atom("badarg")});
+    begin_call(context, {supervisors, who_owns, *remote}, std::move(arguments), *settings,
                naming_outage(availability, context.time().now, done));
   };
   node.define_function("supervisorring", "call", 4, call);

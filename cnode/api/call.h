@@ -6,16 +6,21 @@
 //
 // Every caller first asks the child's member may_repeat(Sup, Pid), since the call itself may have
 // ended the child (node/ambiguous_exits.h). The answer is true, false or not_yet.
+//
+// A supervisor that this node does not run is reached through a member that does
+// (remote_requests.h). at_host(Sup, Function, Argument) does the same for find/2 and the changes.
 #pragma once
 
 #include "node/ambiguous_exits.h"
 #include "node/node.h"
 #include "placement/supervisors.h"
+#include "ring/ring_view.h"
 
 namespace supervisorring {
 
 class Availability;
 
-void define_call(Node&, const Supervisors&, WhoOwns&, const AmbiguousExits&, const Availability&);
+void define_call(Node&, const Supervisors&, WhoOwns&, const AmbiguousExits&, const Availability&,
+                 const RingView&);
 
 }  // namespace supervisorring

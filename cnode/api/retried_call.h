@@ -1,5 +1,5 @@
-// The base of a process that serves one supervisorring:call/4 on a C node. It makes attempts, with
-// growing pauses between them, until the subclass finishes or the time is over.
+// The base of a process that serves one request by id on a C node or a client. It makes attempts,
+// with growing pauses between them, until the subclass finishes or the time is over.
 #pragma once
 
 #include <algorithm>

@@ -252,14 +252,18 @@ Result<std::string> CNode::load_workers(const std::string& path) {
 }
 
 void CNode::define_supervisor(const Term& name, const SupervisorSpec& spec) {
-  const Term flags = Term::map({{atom("strategy"), to_term(spec.strategy)},
-                                {atom("intensity"), integer(spec.intensity)},
-                                {atom("period"), integer(spec.period.count())},
-                                {atom("members"), spec.members},
-                                {atom("max_children"), spec.max_children},
-                                {atom("handoff"), spec.handoff},
-                                {atom("on_crash_loop"), spec.on_crash_loop}});
-  if (const auto error = impl_->define(name, flags, spec.children))
+  std::vector<Term::Pair> flags{
+      {atom("strategy"), to_term(spec.strategy)},     {atom("intensity"), integer(spec.intensity)},
+      {atom("period"), integer(spec.period.count())}, {atom("members"), spec.members},
+      {atom("max_children"), spec.max_children},      {atom("handoff"), spec.handoff}};
+  if (!spec.on_crash_loop.is_nil()) flags.emplace_back(atom("on_crash_loop"), spec.on_crash_loop);
+  if (!spec.on_demand.empty()) {
+    flags.emplace_back(atom("on_demand"), atom(spec.on_demand));
+    flags.emplace_back(atom("max_active"), spec.max_active);
+    if (spec.passivate_after)
+      flags.emplace_back(atom("passivate_after"), integer(spec.passivate_after->count()));
+  }
+  if (const auto error = impl_->define(name, Term::map(std::move(flags)), spec.children))
     throw std::invalid_argument(error->text);
 }
 
@@ -326,8 +330,8 @@ std::future<Answer> CNode::Impl::ask(Begin begin) {
 std::future<Answer> CNode::Impl::ask_supervisorring(const char* function, const Term& supervisor,
                                                     const Term& what) {
   return ask([=](ProcessContext& context, CallContinuation then) {
-    context.erpc(context.node_name(), atom("supervisorring"), atom(function), {supervisor, what},
-                 kClusterTimeout, std::move(then));
+    context.erpc(context.node_name(), atom("supervisorring"), atom("at_host"),
+                 {supervisor, atom(function), what}, kClusterTimeout, std::move(then));
   });
 }
 

@@ -12,7 +12,8 @@ std::string EpmdClient::address() const {
 }
 
 void EpmdClient::start() {
-  if (kernel_.config.epmd_port == 0) return kernel_.go_live();
+  // A client does not listen, so it has nothing to register.
+  if (kernel_.config.epmd_port == 0 || kernel_.config.listen_port == 0) return kernel_.go_live();
   back_off_ = kEpmdBackOffFirst;
   open();
 }

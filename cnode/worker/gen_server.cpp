@@ -108,7 +108,17 @@ void GenServer::Process::ask(std::string_view function, const Term& supervisor, 
     strand_.server()->delete_itself();
     return when_done(std::move(then))(atom("ok"));
   }
-  erpc(node_name(), "supervisorring", function, {supervisor, what}, kAskTimeout, std::move(then));
+  // A C node that does not run the supervisor answers `noproc`. A BEAM looks for a host by itself,
+  // and has no at_host/3.
+  const auto answered = [process = *this, name = atom(function), supervisor, what,
+                         then = std::move(then)](const Answer& here) {
+    if (here.ok || !exit_reason(here.value).is_atom("noproc")) return then(here);
+    Process(process).erpc(process.node_name(), "supervisorring", "at_host",
+                          {supervisor, name, what}, kAskTimeout, [here, then](const Answer& there) {
+                            then(!there.ok && there.value.is_tagged("exception", 3) ? here : there);
+                          });
+  };
+  erpc(node_name(), "supervisorring", function, {supervisor, what}, kAskTimeout, answered);
 }
 
 GenServer::Timer GenServer::Process::send_after(Duration delay, Term message) {

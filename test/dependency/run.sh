@@ -172,6 +172,16 @@ cmake_user() {
     "$installed/bin/ringnode" run --name "workers_$$@127.0.0.1" --workers ./libcounter.so
 }
 
+# Three C nodes and their client, built against what `make install` installs.
+cluster_example() {
+  cp -r "$root/cnode/examples/cluster" "$dir" && cd "$dir/cluster"
+  step cmake --install "$build" --prefix "$PWD/installed"
+  step cmake -B build -DCMAKE_PREFIX_PATH="$PWD/installed"
+  step cmake --build build -j 2
+  step epmd -daemon
+  step "$here/cluster.sh" installed/bin/ringnode
+}
+
 # The example that streams, built against what `make install` installs.
 zstd_example() {
   "$root/.ci/setup" libzstd-dev zstd
@@ -207,7 +217,7 @@ static_postgres() {
 
 [ $# -gt 0 ] ||
   set -- rebar_checkouts readme rebar_git mix_git mix_prebuilt rebar_prebuilt cmake_user \
-    zstd_example static_postgres
+    cluster_example zstd_example static_postgres
 for way in "$@"; do
   start=$(date +%s)
   ("$way")

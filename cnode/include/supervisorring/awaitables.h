@@ -24,6 +24,20 @@ class RequestFailed : public std::runtime_error {
   Term reason_;
 };
 
+namespace detail {
+
+template <class R>
+R result_of(const Answer& answer) {
+  if (!answer.ok) throw RequestFailed(answer.value);
+  if constexpr (!std::is_void_v<R>) {
+    Result<R> result = from_term<R>(answer.value);
+    if (!result) throw RequestFailed(tuple(atom("bad_reply"), binary(result.error())));
+    return std::move(result).value();
+  }
+}
+
+}  // namespace detail
+
 inline constexpr Duration kCallTimeout = std::chrono::seconds(5);  // as GenServer.call/2
 
 // A request that is sent when it is awaited.
@@ -46,14 +60,7 @@ class [[nodiscard]] Pending {
       handler.resume();
     });
   }
-  R await_resume() const {
-    if (!answer_.ok) throw RequestFailed(answer_.value);
-    if constexpr (!std::is_void_v<R>) {
-      Result<R> result = from_term<R>(answer_.value);
-      if (!result) throw RequestFailed(tuple(atom("bad_reply"), binary(result.error())));
-      return std::move(result).value();
-    }
-  }
+  R await_resume() const { return detail::result_of<R>(answer_); }
 
  private:
   Start start_;

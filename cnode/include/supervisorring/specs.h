@@ -8,6 +8,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -42,8 +43,15 @@ struct SupervisorSpec {
   // `stop_first`: a child that moves is terminated before its new instance starts
   Term handoff = atom("start_first");
   // `backoff`: the intensity is counted for each child, and one that exceeds it restarts with
-  // exponential backoff instead of ending the supervisor
-  Term on_crash_loop = atom("escalate");
+  // exponential backoff instead of ending the supervisor. By default `escalate`, and `backoff` with
+  // `on_demand`
+  Term on_crash_loop = {};
+  // The registered name of a class whose objects are servers on demand, in place of `children`
+  std::string on_demand = {};
+  // A server stops when it has been idle for so long. With nullopt it stays
+  std::optional<std::chrono::milliseconds> passivate_after = std::chrono::minutes(5);
+  // So many servers are active on one member; a number, or `infinity`
+  Term max_active = atom("infinity");
 };
 
 }  // namespace supervisorring

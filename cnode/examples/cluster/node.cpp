@@ -1,0 +1,17 @@
+// One of three members: node a@127.0.0.1 b@127.0.0.1 c@127.0.0.1, with its own name first.
+#include <supervisorring/cnode.h>
+
+#include <cstdio>
+
+#include "counter.h"
+
+int main(int argc, char** argv) {
+  if (argc < 2) return std::fputs("usage: node NAME@HOST MEMBER@HOST...\n", stderr), 1;
+  supervisorring::CNode node({.name = argv[1],
+                              .join = {argv + 2, argv + argc},
+                              .partitions = "quorum",
+                              .cluster_size = 3});
+  node.workers().add<Counter>("Elixir.Counter");
+  node.define_supervisor(supervisorring::atom("counters"), {.on_demand = "Elixir.Counter"});
+  return node.run();
+}

@@ -1,0 +1,140 @@
+// Client: calls the servers of a cluster from any C++ program. guides/cpp-client.md has examples.
+//
+// A client is no member: it hosts nothing, stores nothing, has no vote and listens on no port. It
+// has one thread, which connects to the members as requests need them. Every function may be called
+// from any thread, and sends its request at once. Link with supervisorring::cnode.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "supervisorring/response.h"
+
+namespace supervisorring {
+
+struct ClientOptions {
+  // Members as name@host, or as dns:name@host for those at all addresses of that host. One that
+  // runs the supervisor has to be up.
+  std::vector<std::string> members;
+  // The client's own name@host, which no other node may have. By default it is random.
+  std::string name = {};
+  // These are as in CNodeOptions (cnode.h).
+  std::string cookie_file = {};
+  std::string tls = {};
+  std::uint16_t epmd_port = 0;
+  std::uint16_t node_port = 0;
+  std::chrono::seconds tick_time{60};
+};
+
+// The options of Supervisorring.call/4. All but `timeout` are only for calls to servers on demand.
+struct RequestOptions {
+  std::chrono::milliseconds timeout{5000};
+  // The store confirms the reply, even if the call changes nothing.
+  bool consistent = false;
+  // Calls with the same key count once within `keep_key`. Elixir's "a" is binary("a").
+  std::optional<Term> idempotency_key = {};
+  std::chrono::milliseconds keep_key = std::chrono::minutes(10);
+};
+
+namespace detail {
+
+class ClientNode;
+enum class ClientVerb { call, cast, remove, list };
+struct ClientTarget {
+  std::shared_ptr<ClientNode> client;
+  Term supervisor, id;
+  RequestOptions options = {};
+
+  std::shared_ptr<ResponseState> send(ClientVerb, const Term& message = {}) const;
+};
+
+}  // namespace detail
+
+// A handle of one server, or of any other child. With the server's Actor as `Class`, the compiler
+// checks the requests that name a handler. The server itself may be its twin in Elixir.
+template <class Class = void>
+class ServerRef {
+ public:
+  explicit ServerRef(detail::ClientTarget target) : target_(std::move(target)) {}
+
+  // Returns a handle whose requests have these options.
+  [[nodiscard]] ServerRef with(RequestOptions options) const {
+    ServerRef other = *this;
+    other.target_.options = std::move(options);
+    return other;
+  }
+
+  // A call to a server on demand is repeated until its timeout, and counts once. Any other child
+  // gets it at most once. The forms are call<&Counter::add>(5), call<int>("add", 5) and
+  // call<int>(term).
+  template <auto Handler, class... Arguments>
+  requires detail::Handles<Class, Handler, Arguments...>
+  auto call(const Arguments&... arguments) const {
+    return call<detail::ReplyOf<Handler>>(detail::typed_request<Class, Handler>(arguments...));
+  }
+  template <class R = Term, class... Arguments>
+  Response<R> call(std::string_view name, const Arguments&... arguments) const {
+    return call<R>(detail::request_of(name, arguments...));
+  }
+  template <class R = Term>
+  Response<R> call(const Term& request) const {
+    return Response<R>(target_.send(detail::ClientVerb::call, request));
+  }
+
+  // A cast is delivered at most once. The response says that the server's member has queued it, so
+  // wait for that to keep the order.
+  template <auto Handler, class... Arguments>
+  requires detail::Handles<Class, Handler, Arguments...>
+  auto cast(const Arguments&... arguments) const {
+    return cast(detail::typed_request<Class, Handler>(arguments...));
+  }
+  template <class... Arguments>
+  Response<void> cast(std::string_view name, const Arguments&... arguments) const {
+    return cast(detail::request_of(name, arguments...));
+  }
+  Response<void> cast(const Term& request) const {
+    return Response<void>(target_.send(detail::ClientVerb::cast, request));
+  }
+
+  // Terminates the server and deletes its state, as Supervisorring.remove_child/2 does.
+  Response<void> remove() const { return Response<void>(target_.send(detail::ClientVerb::remove)); }
+
+ private:
+  detail::ClientTarget target_;
+};
+
+class Client {
+ public:
+  // Throws std::invalid_argument for a bad option or a missing cookie. It waits for no member.
+  explicit Client(const ClientOptions& options);
+  // Open and later requests fail with `closed`. It must not run on the client's own thread.
+  ~Client();
+  Client(const Client&) = delete;
+  Client& operator=(const Client&) = delete;
+
+  // `supervisor` is its name in Erlang, such as "Elixir.Counters".
+  template <class Class = void, class Id>
+  ServerRef<Class> server(std::string_view supervisor, const Id& id) const {
+    return ServerRef<Class>({node_, atom(supervisor), as_term(id)});
+  }
+
+  // Lists the ids that have a saved state, in Erlang's order of terms.
+  template <class Id = Term>
+  Response<std::vector<Id>> stored_ids(
+      std::string_view supervisor,
+      std::chrono::milliseconds timeout = std::chrono::minutes(1)) const {
+    const detail::ClientTarget target{node_, atom(supervisor), {}, {.timeout = timeout}};
+    return Response<std::vector<Id>>(target.send(detail::ClientVerb::list));
+  }
+
+ private:
+  std::shared_ptr<detail::ClientNode> node_;
+};
+
+}  // namespace supervisorring

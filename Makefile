@@ -115,6 +115,7 @@ test-cpp: $(BUILD)/build.ninja
 	@ctest --test-dir $(BUILD) -j $(JOBS) --output-on-failure
 
 test-erl: erl
+	@cmake --build $(BUILD) -j $(JOBS) --target client_tests
 	@test/ct/run.sh
 
 test-elixir: erl

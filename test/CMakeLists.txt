@@ -89,5 +89,10 @@ set_target_properties(unit_tests PROPERTIES UNITY_BUILD_MODE GROUP)
 target_precompile_headers(unit_tests PRIVATE <gtest/gtest.h> <string> <vector> <map> <functional> <memory>)
 add_test(NAME unit COMMAND unit_tests)
 
+# ct/twin_SUITE.erl runs it against a cluster.
+add_executable(client_tests client/client_test.cpp)
+target_link_libraries(client_tests PRIVATE sr_io GTest::gtest)
+target_compile_options(client_tests PRIVATE -O0)
+
 add_subdirectory(fuzz)
 add_subdirectory(io)

@@ -20,3 +20,6 @@ target_link_libraries(faulty_worker PRIVATE supervisorring::worker)
 # Typed and streaming C++ children, for the rows `typed`, `stream` and `large`.
 add_library(engine_worker MODULE ../ct/engine_worker.cpp)
 target_link_libraries(engine_worker PRIVATE supervisorring::worker)
+# C nodes with servers on demand and their client, for the rows `actor_reads` and `actor_saves`.
+add_executable(bench_actors bench_actors.cpp)
+target_link_libraries(bench_actors PRIVATE supervisorring::cnode)

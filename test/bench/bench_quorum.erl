@@ -13,7 +13,7 @@
 %% takes part in all rows but `fill'.
 -module(bench_quorum).
 
--export([rows/0, transpose/1]).
+-export([rows/0, compare/4, rate/3, transpose/1]).
 
 -type member() :: {Peer :: pid(), node()}.
 
@@ -131,6 +131,7 @@ fill(Dir, Release, [First | _] = Members) ->
 %% Measuring
 
 %% Prints a column for each contender, and in brackets the first one's figure divided by its own.
+-spec compare(iodata(), [iodata()], [{string(), Each}], fun((Each) -> [number()])) -> [ok].
 compare(Title, Labels, Contenders, Measure) ->
     [Count] = option("BENCH_ROUNDS", "5"),
     Rounds = [[Measure(Each) || {_, Each} <- Contenders] || _ <- lists:seq(1, Count)],
@@ -147,6 +148,7 @@ print(Label, Cells) -> io:format("    ~-40s~s~n", [Label, bench:each("~16s", Cel
 transpose([[] | _]) -> [];
 transpose(Rows) -> [[hd(Row) || Row <- Rows] | transpose([tl(Row) || Row <- Rows])].
 
+-spec rate(member(), Servers :: list(), Callers :: pos_integer()) -> float().
 rate(Member, Servers, Callers) ->
     Load = on(Member, start_load, [Servers, Callers]),
     timer:sleep(hd(option("BENCH_MS", "2000"))),

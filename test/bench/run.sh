@@ -12,6 +12,7 @@ build=$(cd "$1" && pwd)
 shift
 rows="$*"
 beam_rows="find calls tls startup takeover neighbour start crash adopt memory added gossip join"
+beam_rows="$beam_rows actor_reads actor_saves"
 beam_rows="$beam_rows shared checkpoints postgres capacity crashloop blocked typed stream large"
 beam_rows="$beam_rows servers handlers passive saves synced megabyte moves bystander fill"
 wanted() { [ -z "$rows" ] || case " $rows " in *" $1 "*) ;; *) return 1 ;; esac; }
@@ -42,6 +43,7 @@ cp "$dir/ebin/bench.beam" "$dir/ebin/bench_join.beam" "$dir/join"
 export BENCH_DIR="$dir" BENCH_EBIN="$dir/ebin" BENCH_JOIN_EBIN="$dir/join"
 export BENCH_RINGNODE="$build/cnode/cli/ringnode" BENCH_WORKERS="$build/cnode/examples/libcounter.so"
 export BENCH_SHARED="$build/test/bench/libshared_set.so"
+export BENCH_ACTORS="$build/test/bench/bench_actors"
 export BENCH_APPLICATION="$PWD/../../erl/supervisorring.app.src" BENCH_ROWS="$rows"
 
 # Legacy members: the stand-in, with Elixir beside it; or the originals in LEGACY_EBINS

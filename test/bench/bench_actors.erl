@@ -38,7 +38,7 @@ rate(Dir, Member, Request, Numbers) ->
 
 with_nodes(Dir, Fun) ->
     Names = [peer:random_name("actors") ++ "@127.0.0.1" || _ <- [1, 2, 3]],
-    Programs = [start([cookie(Dir), "node", Name | Names -- [Name]]) || Name <- Names],
+    Programs = [start([cookie(Dir), "node", Name | Names]) || Name <- Names],
     Ready = [os:getenv("BENCH_RINGNODE"), " ready --cookie-file ", cookie(Dir), " --name "],
     try
         _ = [bench:await(fun() -> os:cmd([Ready, Name]) =:= "ready\n" end, 100, 60000)

@@ -1,4 +1,5 @@
 // One of three members: node a@127.0.0.1 b@127.0.0.1 c@127.0.0.1, with its own name first.
+// Each is in its own `join` list, so that they agree on which one founds the ring.
 #include <supervisorring/cnode.h>
 
 #include <cstdio>
@@ -8,7 +9,7 @@
 int main(int argc, char** argv) {
   if (argc < 2) return std::fputs("usage: node NAME@HOST MEMBER@HOST...\n", stderr), 1;
   supervisorring::CNode node({.name = argv[1],
-                              .join = {argv + 2, argv + argc},
+                              .join = {argv + 1, argv + argc},
                               .partitions = "quorum",
                               .cluster_size = 3});
   node.workers().add<Counter>("Elixir.Counter");

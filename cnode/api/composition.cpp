@@ -274,8 +274,9 @@ void Composition::states_written(ProcessContext& context,
 }
 void Composition::flush() { impl_->flush(); }
 
-void Composition::from_database(ProcessContext& context, const sql::Event& event) {
-  impl_->supervision.state()->stores.database->handle_event(context, event);
+void Composition::from_database(ProcessContext& context, postgres::Purpose purpose,
+                                const sql::Event& event) {
+  impl_->supervision.state()->stores.database->handle_event(context, purpose, event);
 }
 
 void Composition::record_fault(ProcessContext& context, const ChildFault& fault,

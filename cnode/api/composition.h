@@ -90,7 +90,7 @@ class Composition {
   // The same, or after the node has halted. It blocks until the disks have attempted all writes.
   void flush();
   // The same: the connection to the database reports this.
-  void from_database(ProcessContext&, const sql::Event&);
+  void from_database(ProcessContext&, postgres::Purpose, const sql::Event&);
   // The same: a child has faulted, and the program is about to end.
   void record_fault(ProcessContext&, const ChildFault&, std::function<void(bool is_stored)> then);
   // The node has left for good, and a member that stays has all that it had stored.

@@ -127,6 +127,16 @@ Term saved_of(const store::Replica& replica) {
                     {atom("damage"), binary(replica.corruption().value_or(damage))}});
 }
 
+Term database_of(const SupervisionState& state) {
+  if (!state.database_watch) return atom("false");
+  std::vector<Term> strangers;
+  for (const std::string& node : state.database_watch->strangers())
+    strangers.push_back(binary(node));
+  return Term::map({{atom("pooled"), Term::boolean(state.stores.database->session.is_pooled())},
+                    {atom("rewinds"), Term::unsigned_integer(state.stores.database->rewinds())},
+                    {atom("strangers"), Term::list(std::move(strangers))}});
+}
+
 // It is text, since JSON numbers have only 53 bits.
 std::string cluster_text(ClusterId cluster) {
   return cluster == ClusterId::none ? "" : std::to_string(static_cast<std::int64_t>(cluster));
@@ -199,6 +209,7 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
        {atom("store"), atom(state.stores.database             ? "postgres"
                             : state.stores.records.has_disk() ? "embedded"
                                                               : "memory")},
+       {atom("database"), database_of(state)},
        {atom("states_dropped"), Term::unsigned_integer(state.dropped.count())},
        {atom("otp"), integer(otp_of_hash_format(state.ring.format()))},
        {atom("supervisors"), Term::list(std::move(supervisors))},

@@ -28,6 +28,7 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 //     awaits_vote => boolean(),    see placement/view_driver.h
 //     cluster => binary(), displaced => boolean(),  see persistence/foreign_states.h
 //     store => embedded | memory | postgres,
+//     database => false | #{pooled, rewinds, strangers},  see placement/database_watch.h
 //     saved => #{states, bytes, damaged, repaired, damage},  the embedded store
 //     catching_up => false | #{copied, total, note},
 //     stuck => [#{pid, name, module, reason, seconds, supervisor, id, callback}],

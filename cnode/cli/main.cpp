@@ -20,6 +20,7 @@
 #include "cli/state_commands.h"
 #include "io/port_program.h"
 #include "io/shared_object.h"
+#include "store/postgres/schema.h"
 #include "supervisorring/version.h"
 
 namespace supervisorring {
@@ -147,6 +148,22 @@ CLI::App* add_drain(CLI::App& app, AdminOptions& options, DrainOptions& how) {
   return drain;
 }
 
+struct SchemaOptions {
+  std::string schema = CNodeOptions().store_schema, role;
+};
+
+CLI::App* add_schema(CLI::App& app, SchemaOptions& options) {
+  CLI::App* command = app.add_subcommand(
+      "schema", "print the SQL that creates or upgrades the tables in PostgreSQL, offline");
+  const auto is_name = [](const std::string& name) -> std::string {
+    return name.empty() || name.size() > 63 ? "expected a name of 1 to 63 bytes" : "";
+  };
+  command->add_option("--store-schema", options.schema, "default: supervisorring")->check(is_name);
+  command->add_option("--role", options.role, "grant this role what a member needs")
+      ->check(is_name);
+  return command;
+}
+
 struct BackupOptions {
   AdminOptions node;
   std::string path;
@@ -263,6 +280,8 @@ int main_with(int argc, char** argv) {
   add_admin_flags(*bootstrap_command, bootstrap_options);
   DisplacedOptions displaced_options;
   const CLI::App* displaced_command = add_displaced(app, displaced_options);
+  SchemaOptions schema_options;
+  const CLI::App* schema_command = add_schema(app, schema_options);
   BackupOptions backup_options;
   const CLI::App* backup_command = add_backup(app, backup_options);
   const CLI::App* restore_command = add_restore(app, backup_options);
@@ -318,6 +337,10 @@ int main_with(int argc, char** argv) {
     return to_int(remove(remove_options, removed, Force{by_force}, std::cout, std::cerr));
   if (*bootstrap_command) return to_int(bootstrap(bootstrap_options, std::cout, std::cerr));
   if (*displaced_command) return to_int(displaced(displaced_options, std::cout, std::cerr));
+  if (*schema_command) {
+    std::cout << postgres::migration_script(schema_options.schema, schema_options.role);
+    return to_int(ExitStatus::ok);
+  }
   if (*backup_command)
     return to_int(backup(backup_options.node, backup_options.path, std::cout, std::cerr));
   if (*restore_command)

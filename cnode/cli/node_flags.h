@@ -109,6 +109,8 @@ inline void add_store(CLI::App& command, CNodeOptions& options) {
       ->envname("SUPERVISORRING_STORE");
   command.add_option("--store-schema", options.store_schema,
                      "the schema of this cluster in PostgreSQL (default: supervisorring)");
+  command.add_option("--cluster-name", options.cluster_name,
+                     "refuse a schema in PostgreSQL that a cluster with another name uses");
   command.add_flag("--sync", options.sync,
                    "acknowledge children and checkpoints only when they are on disk");
   command

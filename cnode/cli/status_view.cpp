@@ -113,6 +113,12 @@ std::string head(const Term& status) {
     text += "CATCHING UP: " + text_of(*copy, "note") + "\n";
   if (const Term* saved = field(status, "saved"); saved && !text_of(*saved, "damage", "").empty())
     text += "DAMAGED: " + text_of(*saved, "damage") + "\n";
+  if (const Term* database = field(status, "database"); database && database->is_map()) {
+    for (const Term& node : list_of(*database, "strangers"))
+      text += "SHARED SCHEMA: " + shown(node) + " uses the same states, and is in another ring\n";
+    if (number_of(*database, "rewinds") > 0)
+      text += "REWOUND: PostgreSQL has gone back in time since this node started\n";
+  }
   for (const Term& file : list_of(status, "unwritten"))
     text += "NOT WRITTEN for " + duration(number_of(file, "seconds")) +
             ", tried again and again: " + text_of(file, "why") + "\n";

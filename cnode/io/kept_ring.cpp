@@ -160,6 +160,11 @@ Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps,
       read_one<std::vector<ChildFault>>(directory, kCrashFileName, read_crash_file, kept.warnings);
   if (!crashes) return Error{crashes.error()};
   if (*crashes) kept.crashes = std::move(**crashes);
+  auto tables = read_one<postgres::KnownTables>(directory, postgres::kIdentityFileName,
+                                                postgres::read_identity_file, kept.warnings);
+  if (!tables) return Error{tables.error()};
+  kept.tables = std::move(*tables);
+  kept.tables_path = directory.path() + "/" + postgres::kIdentityFileName;
   if (maps == KeptMaps::none) return kept;
   auto children = read_map(directory, kept);
   if (!children) return Error{children.error()};

@@ -16,6 +16,7 @@
 #include "io/state_file.h"
 #include "ownership/view_record.h"
 #include "placement/child_faults.h"
+#include "postgres/identity_file.h"
 #include "ring/ring_file.h"
 #include "supervisorring/worker.h"
 
@@ -32,6 +33,8 @@ struct KeptRing {
   std::optional<ViewRecord> views;
   DirectoryId directory = DirectoryId::unknown;
   std::vector<ChildFault> crashes;
+  std::optional<postgres::KnownTables> tables;
+  std::string tables_path;
   KeptMap children;
   std::unique_ptr<StateFile> states;  // null: they are not kept here
   std::vector<std::string> warnings;

@@ -15,7 +15,7 @@
   F(PQflush) F(PQfreemem) F(PQgetResult) F(PQgetisnull) F(PQgetlength) F(PQgetvalue) F(PQisBusy) \
   F(PQnfields) F(PQnotifies) F(PQntuples) F(PQpipelineSync) F(PQresultErrorField) \
   F(PQresultErrorMessage) F(PQresultStatus) F(PQsendPrepare) F(PQsendQueryPrepared) \
-  F(PQsetNoticeProcessor) F(PQsetnonblocking) F(PQsocket) F(PQstatus)
+  F(PQsetNoticeProcessor) F(PQsetnonblocking) F(PQsocket) F(PQstatus) F(PQsendQueryParams)
 // clang-format on
 
 namespace supervisorring {

@@ -38,14 +38,15 @@ std::optional<Error> check_store(const CNodeOptions& options) {
   if (options.store == "embedded" || options.store == "memory") return std::nullopt;
   if (!is_postgres_url(options.store)) {
     const bool is_word = options.store.find_first_of(":=@/ ") == std::string::npos;
-    return Error{"store: expected embedded, memory or a URL that begins with postgres://" +
-                 (is_word ? ", got " + options.store : "")};
+    return Error{
+        "store: expected embedded, memory or a URL that begins with postgres:// or ecto://" +
+        (is_word ? ", got " + options.store : "")};
   }
   if (options.store_schema.empty() || options.store_schema.size() > kLongestSchema)
     return Error{"store schema: expected a name of 1 to 63 bytes, got \"" + options.store_schema +
                  '"'};
-  const auto error = check_postgres_url(options.store);
-  return error ? std::optional(Error{"store: " + error->text}) : std::nullopt;
+  const Result<PostgresUrl> url = parse_postgres_url(options.store);
+  return url ? std::nullopt : std::optional(Error{"store: " + url.error()});
 }
 
 NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CNodeOptions& options,
@@ -85,10 +86,7 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.list_sync = list_sync_;
   composition.states_sync = options.sync;
   composition.max_concurrent_starts = options.max_concurrent_starts;
-  if (is_postgres_url(options.store))
-    database_ = make_postgres_connection(
-        options.store, [this](sql::Event event) { from_database(std::move(event)); });
-  composition.database = {database_.get(), options.store_schema};
+  if (is_postgres_url(options.store)) composition.database = connect_database(options, kept);
   node_ = std::make_unique<Node>(std::move(node), &pool_);
   composition_ = std::make_unique<Composition>(*node_, workers, runtime_, std::move(composition));
 }
@@ -112,10 +110,30 @@ void NodeProgram::start_files() {
       list_sync_ ? std::chrono::milliseconds(0) : MapFile::kGather);
 }
 
-void NodeProgram::from_database(sql::Event event) {
-  driver_.post([this, event = std::make_shared<const sql::Event>(std::move(event))] {
+DatabaseOptions NodeProgram::connect_database(const CNodeOptions& options, const KeptRing& kept) {
+  const PostgresUrl url = *parse_postgres_url(options.store);
+  const auto connect = [&](postgres::Purpose purpose) {
+    return make_postgres_connection(
+        url, [this, purpose](sql::Event event) { from_database(purpose, std::move(event)); });
+  };
+  database_ = connect(postgres::Purpose::member);
+  database_scans_ = connect(postgres::Purpose::scans);
+  const std::string location = url.location() + "/" + options.store_schema;
+  const std::string identity =
+      kept.tables && kept.tables->location == location ? kept.tables->identity : "";
+  return {database_.get(),
+          database_scans_.get(),
+          {options.store_schema, options.cluster_name, identity, kept.tables_path},
+          location,
+          url.ignored};
+}
+
+void NodeProgram::from_database(postgres::Purpose purpose, sql::Event event) {
+  driver_.post([this, purpose, event = std::make_shared<const sql::Event>(std::move(event))] {
     node_->run(
-        [this, event](ProcessContext& context) { composition_->from_database(context, *event); },
+        [this, purpose, event](ProcessContext& context) {
+          composition_->from_database(context, purpose, *event);
+        },
         Driver::now());
   });
 }

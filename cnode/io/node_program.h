@@ -49,7 +49,8 @@ class NodeProgram {
 
  private:
   void start_files();
-  void from_database(sql::Event);
+  DatabaseOptions connect_database(const CNodeOptions&, const KeptRing&);
+  void from_database(postgres::Purpose, sql::Event);
 
   Driver& driver_;
   std::vector<std::string> warnings_;
@@ -62,7 +63,7 @@ class NodeProgram {
   std::unique_ptr<Node> node_;  // goes early: its processes refer to the composition
   std::unique_ptr<HttpServer> http_;
   std::unique_ptr<JoinNames> names_;
-  std::unique_ptr<sql::Connection> database_;
+  std::unique_ptr<sql::Connection> database_, database_scans_;
 };
 
 }  // namespace supervisorring

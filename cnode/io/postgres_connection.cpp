@@ -2,8 +2,8 @@
 
 #include <boost/asio/executor_work_guard.hpp>
 
-#include <array>
 #include <deque>
+#include <set>
 #include <thread>
 #include <unordered_map>
 
@@ -16,6 +16,12 @@ namespace {
 // A server that is silent for this long, while an answer is due, counts as lost.
 constexpr std::chrono::seconds kLongestSilence{10};
 constexpr int kBinaryFormat = 1;
+// A pooler tells its clients a process id of its own, and may remember that a primary was a
+// standby.
+constexpr const char* kProbe =
+    "select pg_backend_pid()::bigint, current_setting('transaction_read_only') = 'on'";
+// The index of a statement that the connection adds.
+constexpr std::size_t kOwnStatement = SIZE_MAX;
 
 // libpq's messages have several lines, and end with a line break.
 std::string one_line(const char* message) {
@@ -28,25 +34,9 @@ std::string one_line(const char* message) {
   return line;
 }
 
-// An `@` or `/` in the password shifts a part of it into a field that libpq's errors quote.
-std::optional<Error> check_url(const Libpq& pq, const std::string& url) {
-  PQconninfoOption* const options = pq.PQconninfoParse(url.c_str(), nullptr);
-  bool is_valid = options != nullptr;
-  for (const PQconninfoOption* option = options; is_valid && option->keyword; ++option) {
-    const std::string_view key = option->keyword, value = option->val ? option->val : "";
-    if (key == "port") is_valid = value.find_first_not_of("0123456789,") == value.npos;
-    if (key == "host" || key == "dbname") is_valid = value.find('@') == value.npos;
-  }
-  pq.PQconninfoFree(options);
-  if (is_valid) return std::nullopt;
-  return Error{
-      "expected postgres://user:password@host:port/database?parameter=value, with the parameters "
-      "of libpq, and with special characters in the password percent-encoded"};
-}
-
 class PostgresConnection final : public sql::Connection {
  public:
-  PostgresConnection(const Libpq& pq, std::string url, SqlEventHandler handler)
+  PostgresConnection(const Libpq& pq, PostgresUrl url, SqlEventHandler handler)
       : pq_(pq), url_(std::move(url)), handler_(std::move(handler)) {}
   ~PostgresConnection() override {
     io_.stop();
@@ -54,11 +44,17 @@ class PostgresConnection final : public sql::Connection {
     disconnect();
   }
 
-  void open(sql::Transaction first) override {
-    asio::post(io_, [this, first = std::move(first)]() mutable { connect(std::move(first)); });
+  void open() override {
+    asio::post(io_, [this] {
+      untried_hosts_ = url_.hosts.size();
+      addresses_.clear(), failures_.clear();
+      connect_next();
+    });
   }
   void execute(sql::Transaction transaction) override {
-    asio::post(io_, [this, transaction = std::move(transaction)] { send(transaction); });
+    asio::post(io_, [this, transaction = std::move(transaction)] {
+      if (is_open_) send(transaction);
+    });
   }
   void close() override {
     asio::post(io_, [this] { disconnect(); });
@@ -77,7 +73,10 @@ class PostgresConnection final : public sql::Connection {
     bool exists = false, is_sent = false;
   };
 
-  void connect(sql::Transaction first);
+  void connect_next();
+  void resolve();
+  bool connect(const std::string& address);
+  void probed(const sql::Row&);
   void poll_connection();
   void send(const sql::Transaction&);
   bool send(const sql::Statement&, std::size_t index);
@@ -86,25 +85,31 @@ class PostgresConnection final : public sql::Connection {
   bool take_results();
   void take(PGresult*);
   void finish();
+  void roll_back();
   void await(Wait, Step);
-  void expect_answer();
+  void expect_answer(std::chrono::seconds within = kLongestSilence);
   void fail(std::string why);
   void fail() { fail(one_line(pq_.PQerrorMessage(connection_))); }
   void disconnect();
 
   const Libpq pq_;
-  const std::string url_;
+  const PostgresUrl url_;
   const SqlEventHandler handler_;
   asio::io_context io_{1};
   asio::executor_work_guard<asio::io_context::executor_type> work_{io_.get_executor()};
   asio::posix::stream_descriptor socket_{io_};  // libpq owns the descriptor
   asio::steady_timer silence_{io_};
   PGconn* connection_ = nullptr;
-  std::uint64_t connections_ = 0;  // tells the handlers of an earlier one
-  sql::Transaction first_;
+  std::uint64_t connections_ = 0;             // tells the handlers of an earlier one
+  std::size_t host_ = 0, untried_hosts_ = 0;  // The host that has worked last is tried first.
+  std::deque<std::string> addresses_;         // those of that host that are still to be tried
+  std::set<std::string> failures_;
+  bool is_open_ = false, is_pooled_ = false;
+  bool is_unreplicated_ = false;  // Somebody has cancelled a commit's wait for the standby.
   std::unordered_map<const char*, Prepared> prepared_;
   std::deque<Command> commands_;
   bool in_transaction_ = false;
+  bool has_begun_ = false;  // with BEGIN, so an error needs a ROLLBACK
   sql::Results results_;
   std::optional<sql::Aborted> aborted_;
   std::thread thread_{[this] { io_.run(); }};
@@ -112,19 +117,51 @@ class PostgresConnection final : public sql::Connection {
 
 // ---- connecting ------------------------------------------------------------------------------
 
-void PostgresConnection::connect(sql::Transaction first) {
-  // The URL overrides what stands before it. A standby is passed over when it names several hosts.
-  constexpr std::array<const char*, 5> kKeywords{
-      "fallback_application_name", "target_session_attrs", "dbname", "client_encoding", nullptr};
-  const std::array<const char*, 5> values{"supervisorring", "read-write", url_.c_str(), "UTF8"};
-  first_ = std::move(first);
-  connection_ = pq_.PQconnectStartParams(kKeywords.data(), values.data(), 1);
-  if (pq_.PQstatus(connection_) == CONNECTION_BAD) return fail();
-  pq_.PQsetNoticeProcessor(
-      connection_, [](void*, const char*) {}, nullptr);
+void PostgresConnection::connect_next() {
+  if (addresses_.empty() && untried_hosts_ == 0) {
+    std::string why;
+    for (const std::string& each : failures_) why += (why.empty() ? "" : "; ") + each;
+    return handler_(sql::Lost{std::move(why)});
+  }
+  if (addresses_.empty()) --untried_hosts_, resolve();
+  if (!connect(addresses_.front())) return fail();
   socket_.assign(pq_.PQsocket(connection_));
-  expect_answer();
+  expect_answer(url_.connect_timeout);
   await(Wait::wait_write, &PostgresConnection::poll_connection);
+}
+
+// libpq reports a name that cannot be resolved.
+void PostgresConnection::resolve() {
+  const PostgresUrl::Host& host = url_.hosts[host_];
+  error_code ignored;
+  if (host.address.empty() && !host.name.empty() && !host.name.starts_with('/'))
+    for (const auto& entry :
+         tcp::resolver(io_).resolve(host.name, "0", tcp::resolver::numeric_service, ignored))
+      addresses_.push_back(entry.endpoint().address().to_string());
+  if (addresses_.empty()) addresses_.push_back(host.address);
+}
+
+bool PostgresConnection::connect(const std::string& address) {
+  const PostgresUrl::Host& host = url_.hosts[host_];
+  auto parameters = url_.parameters;
+  parameters.insert({{"host", host.name},
+                     {"hostaddr", address},
+                     {"port", host.port},
+                     {"fallback_application_name", "supervisorring"}});
+  parameters["client_encoding"] = "UTF8";
+  // The environment or a service file may name several hosts.
+  if (host.name.empty()) parameters["target_session_attrs"] = "read-write";
+  std::vector<const char*> keys, values;
+  for (const auto& [key, value] : parameters)
+    keys.push_back(key.c_str()), values.push_back(value.c_str());
+  keys.push_back(nullptr), values.push_back(nullptr);
+  connection_ = pq_.PQconnectStartParams(keys.data(), values.data(), 0);
+  const auto notice = [](void* self, const char* text) {
+    if (std::string_view(text).find("synchronous replication") != std::string_view::npos)
+      static_cast<PostgresConnection*>(self)->is_unreplicated_ = true;
+  };
+  pq_.PQsetNoticeProcessor(connection_, notice, this);
+  return pq_.PQstatus(connection_) != CONNECTION_BAD;
 }
 
 // libpq may replace its socket at each step.
@@ -139,7 +176,14 @@ void PostgresConnection::poll_connection() {
   if (pq_.PQsetnonblocking(connection_, 1) != 0 || pq_.PQenterPipelineMode(connection_) != 1)
     return fail();
   await(Wait::wait_read, &PostgresConnection::read);
-  send(std::exchange(first_, {}));
+  send(sql::Transaction{{kProbe}});
+}
+
+void PostgresConnection::probed(const sql::Row& row) {
+  if (row.boolean(1)) return fail("the server is read-only");
+  is_open_ = true;
+  is_pooled_ = row.bigint(0) != pq_.PQbackendPID(connection_);
+  handler_(sql::Opened{is_pooled_});
 }
 
 void PostgresConnection::await(Wait what, Step step) {
@@ -148,18 +192,27 @@ void PostgresConnection::await(Wait what, Step step) {
   });
 }
 
-void PostgresConnection::expect_answer() {
-  silence_.expires_after(kLongestSilence);
-  silence_.async_wait([this, number = connections_](const error_code& error) {
-    if (!error && number == connections_ && silence_.expiry() <= std::chrono::steady_clock::now())
-      fail("the server has not answered for " + std::to_string(kLongestSilence.count()) + " s");
+void PostgresConnection::expect_answer(std::chrono::seconds within) {
+  silence_.expires_after(within);
+  silence_.async_wait([this, within, number = connections_](const error_code& error) {
+    if (error || number != connections_ || silence_.expiry() > std::chrono::steady_clock::now())
+      return;
+    if (is_open_) host_ = (host_ + 1) % url_.hosts.size();
+    fail("the server has not answered for " + std::to_string(within.count()) + " s");
   });
 }
 
 void PostgresConnection::fail(std::string why) {
   if (aborted_) why = aborted_->why;
+  const bool was_open = is_open_;
   disconnect();
-  handler_(sql::Lost{std::move(why)});
+  if (was_open) return handler_(sql::Lost{std::move(why)});
+  failures_.insert(url_.hosts.size() > 1 ? "host " + std::to_string(host_ + 1) + ": " + why : why);
+  addresses_.pop_front();
+  if (addresses_.empty()) host_ = (host_ + 1) % url_.hosts.size();
+  asio::post(io_, [this, number = connections_] {
+    if (number == connections_) connect_next();
+  });
 }
 
 void PostgresConnection::disconnect() {
@@ -168,18 +221,21 @@ void PostgresConnection::disconnect() {
   if (socket_.is_open()) socket_.release();
   pq_.PQfinish(std::exchange(connection_, nullptr));
   prepared_.clear(), commands_.clear(), aborted_.reset();
-  in_transaction_ = false;
+  in_transaction_ = is_open_ = is_pooled_ = is_unreplicated_ = false;
 }
 
 // ---- sending ---------------------------------------------------------------------------------
 
-// All that precedes one synchronization point of a pipeline is one transaction.
+// All that precedes one synchronization point of a pipeline is one transaction. Behind a pooler,
+// only BEGIN can set its isolation level.
 void PostgresConnection::send(const sql::Transaction& transaction) {
-  if (connection_ == nullptr) return;
   in_transaction_ = true;
+  has_begun_ = is_pooled_;
   results_.assign(transaction.size(), {});
+  if (is_pooled_ && !send({"begin isolation level read committed"}, kOwnStatement)) return fail();
   for (std::size_t i = 0; i < transaction.size(); ++i)
     if (!send(transaction[i], i)) return fail();
+  if (is_pooled_ && !send({"commit"}, kOwnStatement)) return fail();
   if (pq_.PQpipelineSync(connection_) != 1) return fail();
   flush();
 }
@@ -195,6 +251,11 @@ bool PostgresConnection::send(const sql::Statement& statement, std::size_t index
   }
   const int count = static_cast<int>(types.size());
   const std::vector<int> formats(types.size(), kBinaryFormat);
+  if (is_pooled_ || !is_open_) {
+    commands_.push_back({index, nullptr});
+    return pq_.PQsendQueryParams(connection_, statement.text, count, types.data(), values.data(),
+                                 lengths.data(), formats.data(), kBinaryFormat) == 1;
+  }
   Prepared& prepared = prepared_[statement.text];
   if (prepared.name.empty()) prepared.name = std::to_string(prepared_.size());
   const char* const name = prepared.name.c_str();
@@ -213,7 +274,7 @@ void PostgresConnection::flush() {
   if (unsent < 0) return fail();
   // libpq also reads while it writes.
   if (!take_results() || !in_transaction_) return;
-  expect_answer();
+  if (is_open_) expect_answer();
   if (unsent > 0) await(Wait::wait_write, &PostgresConnection::flush);
 }
 
@@ -222,7 +283,7 @@ void PostgresConnection::flush() {
 void PostgresConnection::read() {
   if (pq_.PQconsumeInput(connection_) != 1) return fail();
   if (!take_results()) return;
-  if (in_transaction_) expect_answer();
+  if (in_transaction_ && is_open_) expect_answer();
   await(Wait::wait_read, &PostgresConnection::read);
 }
 
@@ -234,6 +295,7 @@ bool PostgresConnection::take_results() {
     if (result != nullptr) take(result);
     else if (!commands_.empty()) commands_.pop_front();
     pq_.PQclear(result);
+    if (connection_ == nullptr) return false;
   }
   sql::Notified news;
   while (PGnotify* const notification = pq_.PQnotifies(connection_)) {
@@ -257,6 +319,7 @@ void PostgresConnection::take(PGresult* result) {
   if (commands_.empty() || (status != PGRES_COMMAND_OK && status != PGRES_TUPLES_OK)) return;
   const Command& command = commands_.front();
   if (command.prepares != nullptr) prepared_[command.prepares].exists = true;
+  if (command.statement == kOwnStatement) return;
   sql::Rows& rows = results_[command.statement];
   for (int row = 0; row < pq_.PQntuples(result); ++row) {
     auto& columns = rows.emplace_back().columns;
@@ -268,22 +331,25 @@ void PostgresConnection::take(PGresult* result) {
   }
 }
 
+void PostgresConnection::roll_back() {
+  if (!send({"rollback"}, kOwnStatement) || pq_.PQpipelineSync(connection_) != 1) return fail();
+  await(Wait::wait_write, &PostgresConnection::flush);
+}
+
 void PostgresConnection::finish() {
+  if (std::exchange(has_begun_, false) && aborted_) return roll_back();
+  if (is_unreplicated_) return fail("a commit has not waited for the synchronous standby");
   in_transaction_ = false;
   silence_.expires_at(std::chrono::steady_clock::time_point::max());
   for (auto& [text, prepared] : prepared_) prepared.is_sent = false;
+  if (!is_open_) return aborted_ || results_[0].empty() ? fail() : probed(results_[0][0]);
   if (aborted_) handler_(*std::exchange(aborted_, std::nullopt));
   else handler_(sql::Committed{std::exchange(results_, {})});
 }
 
 }  // namespace
 
-std::optional<Error> check_postgres_url(const std::string& url) {
-  const Result<Libpq> pq = load_libpq();
-  return pq ? check_url(*pq, url) : Error{pq.error()};
-}
-
-std::unique_ptr<sql::Connection> make_postgres_connection(const std::string& url,
+std::unique_ptr<sql::Connection> make_postgres_connection(const PostgresUrl& url,
                                                           SqlEventHandler handler) {
   return std::make_unique<PostgresConnection>(*load_libpq(), url, std::move(handler));
 }

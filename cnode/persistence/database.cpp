@@ -1,39 +1,68 @@
 #include "persistence/database.h"
 
 #include "member/requests.h"
+#include "postgres/identity_file.h"
 
 namespace supervisorring {
+namespace {
 
-Database::Database(const MemberSettings& settings, const Peers& peers, PostBox& peer_box,
-                   CurrentView& views, const ChildTables& tables, ChildHolders& holders,
-                   FaultListener& fault_listener, const DatabaseOptions& options)
-    : session(*options.connection, options.schema, *this),
+// A node that joins has heard from the members within this time.
+constexpr Duration kMembersAreHeard = std::chrono::milliseconds(900);
+constexpr const char* kKeptMemberId = "store_member";
+
+}  // namespace
+
+Database::Database(const RingView& ring, const MemberSettings& settings, const Peers& peers,
+                   PostBox& peer_box, CurrentView& views, const ChildTables& tables,
+                   ChildHolders& holders, FaultListener& fault_listener,
+                   const DatabaseOptions& options)
+    : session(*options.connection, options.session, *this),
+      scans(*options.scans, {.schema = options.session.schema, .purpose = postgres::Purpose::scans},
+            *this),
       lists(peers, tables, fault_listener, session),
-      store(settings, views, tables, holders, session, lists),
+      store(settings, views, tables, holders, session, scans, lists),
+      ring_(ring),
       settings_(settings),
-      peer_box_(peer_box) {}
+      peers_(peers),
+      peer_box_(peer_box),
+      options_(options) {}
 
 // The instances beside a BEAM outlive the port program, and so do their claims.
 void Database::started(ProcessContext& context) {
-  const Term key = atom("store_member");
-  const Term* const kept = settings_.host->kept(key);
+  started_ = context.time().now;
+  for (const std::string& parameter : options_.ignored)
+    context.log(LogLevel::notice,
+                "store: the parameter " + parameter + " is for a client's pool, and is ignored");
+  const Term* const kept = settings_.host->kept(atom(kKeptMemberId));
   const bool inherits = kept != nullptr && kept->is_int64();
-  const auto id = inherits ? kept->to_int64() : static_cast<std::int64_t>(context.random() >> 2);
-  settings_.host->keep(key, integer(id));
-  session.start(context, postgres::MemberId{id});
+  const auto id =
+      inherits ? postgres::MemberId{kept->to_int64()} : postgres::draw_member_id(context);
+  keep_id(id);
+  session.start(context, id);
   if (inherits) store.inherit(context);
 }
 
-void Database::handle_event(ProcessContext& context, const sql::Event& event) {
+void Database::keep_id(postgres::MemberId id) {
+  settings_.host->keep(atom(kKeptMemberId), integer(static_cast<std::int64_t>(id)));
+}
+
+void Database::handle_event(ProcessContext& context, postgres::Purpose purpose,
+                            const sql::Event& event) {
+  if (purpose == postgres::Purpose::scans) return scans.handle(context, event);
   const bool was_named = !session.identity().empty(), was_loaded = lists.is_loaded();
   session.handle(context, event);
-  if (!was_named && !session.identity().empty()) context.send(kPeerName, atom("$announce"));
+  if (!was_named && !session.identity().empty()) {
+    context.persist(postgres::kIdentityFileName,
+                    postgres::write_identity_file({options_.location, session.identity()}));
+    context.send(kPeerName, atom("$announce"));
+  }
   // The peer process then looks whether this member can take part in a view.
   if (was_loaded != lists.is_loaded()) peer_box_.put(context, [](ProcessContext&) {});
 }
 
 void Database::sweep(ProcessContext& context) {
   session.sweep(context);
+  scans.sweep(context);
   store.sweep(context);
 }
 
@@ -44,6 +73,21 @@ Term Database::name() const {
 void Database::resumed(ProcessContext& context) {
   lists.reload(context);
   store.doubt_claims();
+}
+
+void Database::rewound(ProcessContext& context, postgres::MemberId id) {
+  ++rewinds_;
+  keep_id(id);
+  store.give_up(context, DatabaseStore::Which::all, [](const Term&) { return true; });
+}
+
+// A new node without a volume must not hide that the tables of its cluster have vanished.
+std::string Database::why_not_create(Instant now) const {
+  for (const auto& [node, peer] : peers_.connected)
+    if (peer.store.is_binary() && (!ring_.settled() || ring_.is_up(node)))
+      return "although " + to_text(node) + " has had some. Check the URL, or restore the schema";
+  const bool may_hear = !ring_.settled() && now - started_ < kMembersAreHeard;
+  return may_hear ? "and the node does not know its ring yet" : "";
 }
 
 void Database::notified(ProcessContext& context, const std::vector<std::string>& payloads) {
@@ -62,6 +106,7 @@ void Database::flush(ProcessContext& context, ProcessWork then) {
 
 void Database::forget_callers() {
   session.forget_callers();
+  scans.forget_callers();
   lists.forget_callers();
   store.forget_callers();
 }

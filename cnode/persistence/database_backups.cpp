@@ -79,13 +79,14 @@ Term page_of(PageCursor cursor, const Outcome& outcome) {
 
 }  // namespace
 
-void DatabaseStore::submit_for_backup(ProcessContext& context, postgres::Request request,
-                                      Answer then) {
+void DatabaseStore::submit_for_backup(ProcessContext& context, postgres::Session& session,
+                                      postgres::Request request, Answer then) {
   if (const auto& outage = session_.outage())
     return then(context, error_answer(Term::binary("PostgreSQL is not available: " + outage->why)));
   request.timeout = 4 * postgres::kWriteTimeout;
   request.answer = std::move(then);
-  session_.submit(context, std::move(request));
+  request.subject = "backup";
+  session.submit(context, std::move(request));
 }
 
 void DatabaseStore::export_page(ProcessContext& context, const Term& position, Answer then) {
@@ -98,12 +99,13 @@ void DatabaseStore::export_page(ProcessContext& context, const Term& position, A
   request.conclude = [cursor](ProcessContext&, const Outcome& outcome) {
     return page_of(*cursor, outcome);
   };
-  submit_for_backup(context, std::move(request), std::move(then));
+  submit_for_backup(context, scans_, std::move(request), std::move(then));
 }
 
 void DatabaseStore::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {
   const sql::Parameter above = sql::bigint(static_cast<std::int64_t>(epoch));
-  submit_for_backup(context, {{{postgres::kLockEpochs}, {postgres::kReserveEpochs, {above}}}},
+  submit_for_backup(context, session_,
+                    {{{postgres::kLockEpochs}, {postgres::kReserveEpochs, {above}}}},
                     std::move(then));
 }
 
@@ -137,7 +139,7 @@ void DatabaseStore::import(ProcessContext& context, std::span<const BackupRecord
       if (!postgres::is_imported(outcome.results.subspan(i))) ++skipped;
     return ok_answer(Term::unsigned_integer(skipped));
   };
-  submit_for_backup(context, std::move(request), std::move(then));
+  submit_for_backup(context, session_, std::move(request), std::move(then));
 }
 
 }  // namespace supervisorring

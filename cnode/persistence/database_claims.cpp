@@ -179,6 +179,17 @@ void DatabaseStore::doubt_claims() {
     if (own.phase == Phase::held) own.phase = Phase::doubted, review_later(name, {});
 }
 
+void DatabaseStore::give_up(ProcessContext& context, Which which,
+                            const std::function<bool(const Term&)>& is_chosen) {
+  for (const Term& supervisor : tables_.supervisors()) {
+    if (!is_chosen(supervisor)) continue;
+    for (auto& [name, own] : holdings_)
+      if (name[0] == supervisor &&
+          (which == Which::all || own.has_state || tables_.is_on_demand({name[0], name[1]})))
+        lose(context, name, own);
+  }
+}
+
 void DatabaseStore::refresh(ProcessContext& context, const std::vector<postgres::RowKey>& keys) {
   std::vector<BytesView> digests;
   for (const postgres::RowKey& key : keys) digests.push_back(key.digest);
@@ -293,7 +304,8 @@ void DatabaseStore::review(ProcessContext& context, const Term& name,
 
 void DatabaseStore::release(ProcessContext& context,
                             const std::vector<postgres::Released>& claims) {
-  if (!claims.empty()) session_.submit(context, {postgres::release(claims)});
+  for (const postgres::Released& each : claims)
+    session_.submit(context, {.statements = {postgres::batched_release(each)}, .by_arrays = true});
 }
 
 void DatabaseStore::erase(const Term& name) {

@@ -129,13 +129,15 @@ void DatabaseLists::add(ProcessContext& context, const Term& name, const Term& g
   session_.submit(context, {std::move(statements), conclude, answer, postgres::kWriteTimeout});
 }
 
-// It is answered after the requests before it.
+// It is answered after the child's earlier requests.
 void DatabaseLists::confirm(ProcessContext& context, const Term& supervisor, const Term& id,
                             Answer then) {
   const auto answer = [this, name = tuple(supervisor, id), then](ProcessContext& in, const Term&) {
     then(in, specs_.contains(name) ? atom("ok") : error_answer(atom("not_replicated")));
   };
-  session_.submit(context, {.answer = answer, .timeout = postgres::kWriteTimeout});
+  session_.submit(context, {.answer = answer,
+                            .timeout = postgres::kWriteTimeout,
+                            .subject = postgres::row_key(tuple(supervisor, id)).digest});
 }
 
 }  // namespace supervisorring

@@ -259,8 +259,8 @@ void DatabaseStore::list_ids(ProcessContext& context, const Term& supervisor, co
   sql::Statement statement{postgres::kListChildren,
                            {sql::bytea(Bytes(cursor.is_binary() ? cursor.bytes() : "")),
                             sql::bytea(external_form(Term()))}};
-  session_.submit(context,
-                  {{std::move(statement)}, conclude, std::move(then), postgres::kWriteTimeout});
+  scans_.submit(context,
+                {{std::move(statement)}, conclude, std::move(then), postgres::kWriteTimeout});
 }
 
 // ---- for handoffs ----------------------------------------------------------------------------

@@ -33,18 +33,23 @@ std::string damage_in_database(const Term& name, const Term& part);
 class DatabaseStore final : public Store {
  public:
   DatabaseStore(const MemberSettings& settings, const CurrentView& views, const ChildTables& tables,
-                ChildHolders& holders, postgres::Session& session, DatabaseLists& lists)
+                ChildHolders& holders, postgres::Session& session, postgres::Session& scans,
+                DatabaseLists& lists)
       : settings_(settings),
         views_(views),
         tables_(tables),
         holders_(holders),
         session_(session),
+        scans_(scans),
         lists_(lists) {}
 
   // Takes up the claims of the previous port program.
   void inherit(ProcessContext&);
   // The lease has lapsed, so any claim may have been taken.
   void doubt_claims();
+  // Terminates instances of the chosen supervisors, whose claims are void or free for others.
+  enum class Which : bool { saved, all };
+  void give_up(ProcessContext&, Which, const std::function<bool(const Term& supervisor)>&);
   struct RowFacts {
     bool held_here = false;
     Epoch highest = Epoch::none;
@@ -130,7 +135,7 @@ class DatabaseStore final : public Store {
   void enable_side_rows(ProcessContext&, Answer);
   void commit_first_side_rows(ProcessContext&, const ChildKey&, Role, const Term& part, Commit,
                               Answer);
-  void submit_for_backup(ProcessContext&, postgres::Request, Answer);
+  void submit_for_backup(ProcessContext&, postgres::Session&, postgres::Request, Answer);
   void set_epoch(const Term& name, Holding&, Epoch);
   Term restored(ProcessContext&, const Term& name, const Term& part, Serial,
                 const postgres::Record&);
@@ -158,6 +163,7 @@ class DatabaseStore final : public Store {
   const ChildTables& tables_;
   ChildHolders& holders_;
   postgres::Session& session_;
+  postgres::Session& scans_;  // for reads that may be slow
   DatabaseLists& lists_;
   std::unordered_map<Term, Holding> holdings_;  // by {Supervisor, Id}
   std::unordered_map<Term, Candidate> candidates_;

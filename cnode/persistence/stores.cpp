@@ -9,8 +9,8 @@ Stores::Stores(const RingView& ring, const MemberSettings& settings, const Peers
       records(ring, settings, peers, peer_box, views, *this),
       checkpoints(ring, settings, views, tables, holders, records, lists),
       database(options.connection
-                   ? std::make_unique<Database>(settings, peers, peer_box, views, tables, holders,
-                                                fault_listener, options)
+                   ? std::make_unique<Database>(ring, settings, peers, peer_box, views, tables,
+                                                holders, fault_listener, options)
                    : nullptr),
       peers_(peers) {}
 
@@ -23,7 +23,8 @@ std::string Stores::other_store(const Term& node) const {
                                      : " uses PostgreSQL, and this node does not");
   if (records.is_older_peer(node) && records.replica().header().has_had_side_rows)
     return to_text(node) + " runs an older release, which cannot keep the records of this ring";
-  const bool differs = own.is_binary() && there->store.is_binary() && own != there->store;
+  const bool differs = there->store.is_binary() &&
+                       (own.is_binary() ? own != there->store : database->session.lacks_tables());
   return differs ? to_text(node) + " uses another PostgreSQL database or schema" : "";
 }
 

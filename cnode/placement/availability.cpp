@@ -33,6 +33,8 @@ std::string Availability::why_no_view(Instant now) const {
            " members are up, which is no quorum; start or reconnect the others, or use ringnode "
            "remove --force on those that are lost for good";
   if (core == nullptr || !ring_.settled()) return why_not_joined();
+  if (stores_.database && !stores_.database->lists.is_loaded())
+    return "the node has not reached PostgreSQL yet";
   if (views_.has_older_members()) return {};
   if (views_.is_catching_up()) return "the node is catching up; wait until it has copied the store";
   if (views_.uses_voters() && (!core->has_been_active() || core->phase() == Views::Phase::excluded))

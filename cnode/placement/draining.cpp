@@ -14,6 +14,7 @@ namespace {
 
 const Term kDrainedKey = atom("drained");
 const Term kCordonedKey = atom("cordoned");
+const Term kAskedDrainKey = atom("asked_drain");
 
 bool is_drain_value(const Term& value) {
   return value.is_atom("true") || value.is_atom("false") || value.is_atom("cordoned");
@@ -57,6 +58,7 @@ void Draining::started(ProcessContext& context) {
   const auto number = (*kept)[0].as_int64();
   if (!number || *number < 0 || !is_drain_value((*kept)[1])) return;
   drains_.resume(static_cast<std::uint64_t>(*number), (*kept)[1]);
+  if (const Term* const asked = settings_.host->kept(kAskedDrainKey)) asked_ = *asked;
   if (self_drained()) move_rate_.limit((*kept)[2].as_int64(), context.time().now);
 }
 
@@ -139,6 +141,7 @@ Term Draining::drain(ProcessContext& context, std::optional<std::int64_t> moves_
   if (Term why = self_drained() ? Term::nil() : refusal(context); !why.is_nil())
     return error_answer(std::move(why));
   note_.clear();
+  forget_asked();
   move_rate_.limit(moves_a_second, context.time().now);
   drains_.set_own(atom("true"));
   context.log(LogLevel::notice,
@@ -155,6 +158,7 @@ Term Draining::cordon(ProcessContext& context) {
   if (!why.is_nil()) return error_answer(std::move(why));
   note_.clear();
   move_rate_.limit(std::nullopt, context.time().now);
+  forget_asked();
   if (!drains_.set_own(atom("cordoned"))) return atom("ok");
   context.log(LogLevel::notice, "asked to be cordoned");
   changed(context);
@@ -169,9 +173,31 @@ void Draining::end_cordon(ProcessContext& context, const std::string& why) {
   changed(context);
 }
 
+void Draining::forget_asked() {
+  if (std::exchange(asked_, std::nullopt)) settings_.host->unkeep(kAskedDrainKey);
+}
+
+void Draining::drain_without_database(ProcessContext& context) {
+  if (self_drained()) return;
+  settings_.host->keep(kAskedDrainKey, asked_.emplace(drains_.own().value));
+  drains_.set_own(atom("true"));
+  note_ = "drained until it reaches PostgreSQL again, which other members do";
+  context.log(LogLevel::warning, note_);
+  changed(context);
+}
+
+void Draining::database_is_back(ProcessContext& context) {
+  if (!asked_) return;
+  drains_.set_own(*asked_);
+  forget_asked();
+  note_.clear();
+  changed(context);
+}
+
 Term Draining::undrain(ProcessContext& context) {
   note_.clear();
   move_rate_.limit(std::nullopt, context.time().now);
+  forget_asked();
   if (!drains_.set_own(atom("false"))) return atom("ok");
   context.log(LogLevel::notice, "asked to own children again");
   changed(context);

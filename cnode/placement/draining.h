@@ -64,11 +64,15 @@ class Draining : public PeerTopic {
   Term cordon(ProcessContext&);   // the same results
   Term undrain(ProcessContext&);  // also ends a cordon
   void end_cordon(ProcessContext&, const std::string& why);
+  // The first drains this member, and the second puts back what its operator has asked for.
+  void drain_without_database(ProcessContext&);
+  void database_is_back(ProcessContext&);
 
  private:
   static bool is_true(const Term& value) { return value.is_atom("true"); }
   Term refusal(ProcessContext&) const;  // []: it may be drained
   void changed(ProcessContext&);
+  void forget_asked();
 
   const RingView& ring_;
   const MemberSettings& settings_;
@@ -80,6 +84,7 @@ class Draining : public PeerTopic {
   MemberWords drains_;
   std::vector<Term> in_effect_;
   std::string note_;
+  std::optional<Term> asked_;  // its own value before it was drained for lack of the database
 };
 
 }  // namespace supervisorring

@@ -2,20 +2,18 @@
 
 #include <algorithm>
 #include <array>
-#include <set>
+#include <utility>
 
-#include "store/postgres/schema.h"
-#include "term/answer.h"
+#include "store/postgres/session_statements.h"
 
 namespace supervisorring::postgres {
 
 namespace {
 
+// Behind a pooler a renewal also polls for changes, so each sweep has one.
 constexpr Duration kRenewalInterval = std::chrono::milliseconds(900);
-// A transaction takes no further request beyond these.
-constexpr std::size_t kMaxRequests = 512, kMaxRequestBytes = 4u << 20;
-// The position of kLockMember in the transaction that opens a session.
-constexpr std::size_t kIdentityStatement = 3;
+constexpr Duration kPollingInterval = std::chrono::milliseconds(400);
+constexpr Duration kScansStayOpen = std::chrono::seconds(5);
 
 // A deadlock, or a lock that was not granted in time.
 bool is_contention(const std::string& code) { return code.starts_with("40") || code == "55P03"; }
@@ -26,100 +24,80 @@ bool is_about_data(const std::string& code) {
                              [&](const char* kind) { return code.starts_with(kind); });
 }
 
-std::size_t bytes_of(const Request& request) {
-  std::size_t bytes = 0;
-  for (const sql::Statement& statement : request.statements)
-    for (const sql::Parameter& parameter : statement.parameters) bytes += parameter.value.size();
-  return bytes;
-}
-
 }  // namespace
 
 void Session::start(ProcessContext& context, MemberId member) {
   member_ = member;
   node_ = context.node_name().atom_name();
-  open(context.time().now);
+  open();
 }
 
 void Session::submit(ProcessContext& context, Request request) {
-  const Instant now = context.time().now;
-  const auto until = request.timeout ? std::optional(now + *request.timeout) : std::nullopt;
-  queue_.push_back({std::move(request), until});
-  send(now);
+  requests_.add(std::move(request), context.time().now);
+  if (phase_ == Phase::closed && !is_member()) open();
+  else send(context.time().now);
 }
 
 bool Session::may_take_over(Instant now) const {
-  return !outage_ && now >= patient_until_ && now - renewed_ < kLease;
+  return !outage_ && now >= patient_until_ && has_lease(now);
 }
 
 void Session::sweep(ProcessContext& context) {
-  expire(context);
-  if (phase_ == Phase::closed && !node_.empty()) open(context.time().now);
-  else send(context.time().now);
+  const Instant now = context.time().now;
+  requests_.sweep(context);
+  const bool is_needed = is_member() ? !node_.empty() : !requests_.is_empty();
+  if (phase_ == Phase::closed && is_needed) open();
+  else if (phase_ == Phase::idle && !is_needed && now - committed_ >= kScansStayOpen) close();
+  else send(now);
 }
 
 // ---- sending ---------------------------------------------------------------------------------
 
-sql::Statement Session::bound(sql::Statement statement) const {
-  statement.parameters.insert(statement.parameters.begin(),
-                              sql::bigint(static_cast<std::int64_t>(member_)));
-  return statement;
+sql::Statement Session::configuration(Phase phase) const {
+  return {kConfigure,
+          {sql::text(options_.schema), sql::boolean(is_pooled_),
+           sql::boolean(phase == Phase::busy && is_member())}};
 }
 
-sql::Statement Session::renewal() const {
-  return bound({kRenewLease, {sql::text(node_), sql::bigint(kLease.count())}});
+sql::Transaction Session::begin(Phase phase) const {
+  return is_pooled_ ? sql::Transaction{configuration(phase)} : sql::Transaction{};
 }
 
-void Session::open(Instant now) {
-  phase_ = Phase::opening;
-  renewing_ = now;
-  connection_.open({bound({kConfigure, {sql::text(schema_)}}), bound({kCreateTables}),
-                    bound({kEndSessions, {sql::boolean(true)}}), bound({kLockMember}),
-                    bound({kReviseTables}), renewal()});
-}
-
-void Session::send(Instant now) {
-  const bool renews = now - renewed_ >= kRenewalInterval;
-  if (phase_ != Phase::idle || (queue_.empty() && !renews)) return;
-  sql::Transaction transaction;
-  if (renews) transaction = {bound({kEndSessions, {sql::boolean(false)}}), renewal()};
-  renewing_ = renews ? std::optional(now) : std::nullopt;
-  for (std::size_t bytes = 0;
-       !queue_.empty() && sent_.size() < kMaxRequests && bytes < kMaxRequestBytes;
-       queue_.pop_front()) {
-    bytes += bytes_of(queue_.front().request);
-    sent_.push_back(std::move(queue_.front()));
-  }
-  for (auto next = sent_.begin(); next != sent_.end();) {
-    if (next->request.by_arrays) {
-      next = add_by_arrays(transaction, next);
-      continue;
-    }
-    next->statement = transaction.size();
-    for (const sql::Statement& each : next->request.statements) transaction.push_back(bound(each));
-    ++next;
-  }
-  phase_ = Phase::busy;
+void Session::execute(Phase phase, sql::Transaction transaction) {
+  for (sql::Statement& each : transaction)
+    each.parameters.insert(each.parameters.begin(),
+                           sql::bigint(static_cast<std::int64_t>(member_)));
+  phase_ = phase;
   connection_.execute(std::move(transaction));
 }
 
-// Returns the first request that does not share the statement.
-Session::Queue::iterator Session::add_by_arrays(sql::Transaction& transaction,
-                                                Queue::iterator next) {
-  const sql::Statement& first = next->request.statements.front();
-  std::vector<std::vector<BytesView>> arrays(first.parameters.size());
-  std::set<std::pair<BytesView, BytesView>> rows;
-  for (; next != sent_.end() && next->request.by_arrays; ++next) {
-    const auto& [text, parameters] = next->request.statements.front();
-    if (text != first.text || !rows.emplace(parameters[0].value, parameters[1].value).second) break;
-    next->statement = transaction.size();
-    next->position = static_cast<std::int64_t>(rows.size());
-    for (std::size_t i = 0; i < arrays.size(); ++i) arrays[i].push_back(parameters[i].value);
+void Session::append_renewal(sql::Transaction& transaction, Instant now) {
+  renewing_ = Renewal{now, transaction.size()};
+  transaction.push_back({kRenewLease,
+                         {sql::text(node_), sql::bigint(kLease.count()), sql::boolean(is_pooled_),
+                          sql::text(options_.cluster)}});
+  transaction.push_back({kLiveMembers});
+}
+
+void Session::send(Instant now) {
+  if (phase_ != Phase::idle) return;
+  const bool renews =
+      is_member() && now - renewed_ >= (is_pooled_ ? kPollingInterval : kRenewalInterval);
+  // Requests that keep failing must not cost the lease.
+  const bool has_requests = !(renews && was_aborted_) && requests_.choose();
+  if (!has_requests && !renews) return;
+  sql::Transaction transaction = begin(Phase::busy);
+  renewing_.reset();
+  if (renews) {
+    transaction.push_back({kEndSessions, {sql::boolean(false)}});
+    append_renewal(transaction, now);
+    if (is_pooled_) transaction.push_back({kReadChanges, {sql::text(changes_cursor_)}});
   }
-  sql::Statement shared{first.text};
-  for (const auto& array : arrays) shared.parameters.push_back(sql::bytea_array(array));
-  transaction.push_back(bound(std::move(shared)));
-  return next;
+  if (requests_.expects_locks()) transaction.push_back({kWaitBriefly});
+  requests_.append_chosen(transaction);
+  if (is_member())
+    transaction.push_back({kNextReceipt, {sql::bigint(receipt_), sql::bytea(server_start_)}});
+  execute(Phase::busy, std::move(transaction));
 }
 
 // ---- outcomes --------------------------------------------------------------------------------
@@ -129,113 +107,95 @@ void Session::handle(ProcessContext& context, const sql::Event& event) {
   if (const auto* news = std::get_if<sql::Notified>(&event)) {
     listener_.notified(context, news->payloads);
   } else if (const auto* end = std::get_if<sql::Lost>(&event)) {
-    for (Queued& each : sent_) each.attempt = Attempt::repeated;
+    requests_.outcome_lost();
     lost(context, end->why);
   } else if (const auto* abort = std::get_if<sql::Aborted>(&event)) {
-    aborted(context, *abort);
-  } else if (phase_ == Phase::opening) {
-    opened(context, std::get<sql::Committed>(event).results);
+    if (phase_ == Phase::busy) aborted(context, *abort);
+    else opening_failed(context, *abort);
+  } else if (const auto* opened = std::get_if<sql::Opened>(&event)) {
+    connected(*opened);
   } else {
     committed(context, std::get<sql::Committed>(event).results);
   }
   send(context.time().now);
 }
 
-void Session::opened(ProcessContext& context, const sql::Results& results) {
-  const sql::Rows& rows = results.at(kIdentityStatement);
-  const std::string identity(rows.empty() ? "" : rows.front().bytes(1));
-  if (!identity_.empty() && identity != identity_) {
-    connection_.close();
-    return lost(context, "its tables have been replaced: restart this node to use them");
+void Session::committed(ProcessContext& context, const sql::Results& results) {
+  const auto last_row = [&] { return results.back().empty() ? sql::Row{} : results.back()[0]; };
+  switch (phase_) {
+    case Phase::finding: return found(context, last_row());
+    case Phase::migrating: return inspect();
+    case Phase::inspecting: return inspected(context, last_row());
+    case Phase::registering: return registered(context, results);
+    case Phase::busy: return concluded(context, results);
+    case Phase::closed:
+    case Phase::connecting:
+    case Phase::idle: return;
   }
-  identity_ = identity;
-  renewed_ = *renewing_;
-  if (outage_) patient_until_ = context.time().now + kLease;
-  listener_.resumed(context);
-  phase_ = Phase::idle;
 }
 
 // The phase stays `busy` until all are answered, so that what they submit shares a transaction.
-void Session::committed(ProcessContext& context, const sql::Results& results) {
-  const Instant now = context.time().now;
-  if (std::exchange(outage_, std::nullopt))
+void Session::concluded(ProcessContext& context, const sql::Results& results) {
+  const Instant now = committed_ = context.time().now;
+  ++receipt_;
+  was_aborted_ = false;
+  if (std::exchange(outage_, std::nullopt) && is_member())
     context.log(LogLevel::notice, "PostgreSQL is available again");
-  if (renewing_ && now - std::exchange(renewed_, *renewing_) >= kLease) {
-    patient_until_ = now + kLease;
-    listener_.resumed(context);
+  if (const auto renewal = renewing_) {
+    const bool has_lapsed = !has_lease(now);
+    renewed(*renewal, results, now);
+    if (is_pooled_) pass_on_changes(context, results.at(renewal->statement + 2));
+    if (has_lapsed) {
+      patient_until_ = now + kLease;
+      listener_.resumed(context);
+    }
   }
-  std::set<std::pair<std::size_t, std::int64_t>> written;
-  for (const Queued& each : sent_)
-    if (each.request.by_arrays && each.position == 1)
-      for (const sql::Row& row : results.at(each.statement))
-        written.emplace(each.statement, row.bigint(0));
-  for (const Queued& each : std::exchange(sent_, {})) {
-    const Request& request = each.request;
-    const auto first = results.begin() + static_cast<std::ptrdiff_t>(each.statement);
-    const sql::Rows one(written.count({each.statement, each.position}));
-    const Outcome outcome{
-        request.by_arrays ? std::span(&one, 1) : std::span(first, request.statements.size()),
-        each.attempt};
-    const Term answer = request.conclude ? request.conclude(context, outcome) : atom("ok");
-    if (request.answer) request.answer(context, answer);
-  }
+  requests_.committed(context, results);
   phase_ = Phase::idle;
+}
+
+void Session::renewed(const Renewal& renewal, const sql::Results& results, Instant now) {
+  renewed_ = renewal.sent;
+  for (const sql::Row& row : results.at(renewal.statement))
+    if (row.bigint(0) > least_epoch(now)) least_epoch_ = row.bigint(0), least_epoch_at_ = now;
+  live_nodes_.clear();
+  for (const sql::Row& row : results.at(renewal.statement + 1))
+    live_nodes_.emplace_back(row.bytes(0));
+}
+
+void Session::pass_on_changes(ProcessContext& context, const sql::Rows& rows) {
+  changes_cursor_ = rows.at(0).bytes(0);
+  std::vector<std::string> payloads;
+  for (const sql::Row& row : std::span(rows).subspan(1)) payloads.emplace_back(row.bytes(0));
+  listener_.notified(context, payloads);
 }
 
 void Session::aborted(ProcessContext& context, const sql::Aborted& abort) {
-  const auto is_culprit = [&](const Queued& each) {
-    return abort.statement >= each.statement &&
-           abort.statement < each.statement + each.request.statements.size();
-  };
-  const bool has_culprit = is_about_data(abort.code) && std::ranges::any_of(sent_, is_culprit);
-  if (phase_ == Phase::opening || !(has_culprit || is_contention(abort.code))) {
-    connection_.close();
+  was_aborted_ = true;
+  if (is_contention(abort.code)) {
+    if (!requests_.contended(abort.statement) && !has_lease(context.time().now))
+      return lost(context, abort.why);
+  } else if (is_about_data(abort.code) && requests_.refused(context, abort.statement, abort.why)) {
+    context.log(LogLevel::error, "PostgreSQL has refused a request: " + abort.why);
+  } else {
     return lost(context, abort.why);
   }
-  if (has_culprit) context.log(LogLevel::error, "PostgreSQL has refused a request: " + abort.why);
-  for (Queued& each : std::exchange(sent_, {})) {
-    if (!has_culprit || !is_culprit(each)) sent_.push_back(std::move(each));
-    else if (each.request.answer)
-      each.request.answer(context, error_answer(each.attempt == Attempt::first
-                                                    ? Term::binary("PostgreSQL: " + abort.why)
-                                                    : atom("not_replicated")));
-  }
-  take_back_sent();
   phase_ = Phase::idle;
 }
 
-void Session::lost(ProcessContext& context, const std::string& why) {
+void Session::close() {
+  connection_.close();
   phase_ = Phase::closed;
-  take_back_sent();
+  requests_.rolled_back();
+}
+
+void Session::lost(ProcessContext& context, const std::string& why) {
+  close();
+  live_nodes_.clear();
   if (!outage_ || outage_->why != why)
-    context.log(LogLevel::warning, "PostgreSQL is not available: " + why);
+    context.log(LogLevel::warning, std::string("PostgreSQL is not available") +
+                                       (is_member() ? ": " : " for a backup or listing: ") + why);
   outage_ = Outage{why, outage_ ? outage_->since : context.time().now};
-}
-
-void Session::take_back_sent() {
-  queue_.insert(queue_.begin(), std::make_move_iterator(sent_.begin()),
-                std::make_move_iterator(sent_.end()));
-  sent_.clear();
-}
-
-void Session::expire(ProcessContext& context) {
-  const Instant now = context.time().now;
-  std::vector<std::pair<Request::Answer, const char*>> answers;
-  // Returns true if the request is dropped.
-  const auto time_out = [&](Queued& each, bool is_sent) {
-    if (!each.until || *each.until > now) return false;
-    each.until.reset();
-    const bool stays =
-        is_sent || each.attempt == Attempt::repeated || each.request.outlasts_timeout;
-    answers.emplace_back(std::exchange(each.request.answer, {}),
-                         stays ? "not_replicated" : "store_unavailable");
-    return !stays;
-  };
-  for (Queued& each : sent_) time_out(each, true);
-  for (Queued& each : std::exchange(queue_, {}))
-    if (!time_out(each, false)) queue_.push_back(std::move(each));
-  for (const auto& [answer, why] : answers)
-    if (answer) answer(context, error_answer(atom(why)));
 }
 
 }  // namespace supervisorring::postgres

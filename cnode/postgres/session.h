@@ -1,23 +1,24 @@
-// Session: one member's requests to PostgreSQL, in their order and across lost connections.
+// Session: one member's requests to PostgreSQL, across lost connections, poolers and failovers.
 //
-// It is closed, opening, idle or busy. All requests that wait go out as one transaction.
+//   closed -> connecting -> finding -> (migrating) -> inspecting -> registering -> idle <-> busy
+//
+// Each transaction advances the member's receipt in the database. That fences the transactions of
+// earlier connections, and shows whether the server has lost one that it had acknowledged.
 //
 // Invariants:
-//   - Requests take effect in the order of submit().
-//   - A connection is used only once the server has ended the previous one. The requests whose
-//     outcome was lost with that one are then executed again.
+//   - The requests of one subject take effect in the order of submit().
+//   - Requests are sent only once no earlier transaction can commit. Those whose outcome was lost
+//     are then executed again.
 //   - A request that is answered `store_unavailable` has not taken effect and never will. One that
 //     is answered `not_replicated` stays in the queue.
+//   - Behind a pooler, no setting or lock outlasts its transaction.
+//   - A member whose transactions the server has lost goes on under a new id, without its claims.
 //
-// It is used on the node's thread only, and owns no socket or clock.
+// It is used on the node's thread only, and owns no socket or clock. session_opening.cpp has the
+// phases before `idle`.
 #pragma once
 
-#include <deque>
-#include <functional>
-#include <span>
-
-#include "node/process.h"
-#include "store/postgres/sql.h"
+#include "postgres/request_queue.h"
 
 namespace supervisorring::postgres {
 
@@ -27,33 +28,14 @@ inline constexpr std::chrono::milliseconds kLease{5'000};
 // How long a write waits for the server.
 inline constexpr Duration kWriteTimeout = std::chrono::seconds(5);
 
-// It is drawn at random, and lasts as long as the member's children do.
+// It is drawn at random, and lasts as long as the member's claims do.
 enum class MemberId : std::int64_t {};
-enum class Attempt : bool { first, repeated };
+inline MemberId draw_member_id(ProcessContext& context) {
+  return MemberId{static_cast<std::int64_t>(context.random() >> 2)};
+}
 
-struct Outcome {
-  std::span<const sql::Rows> results;  // one for each statement of the request
-  Attempt attempt;
-
-  // Returns the first row of that statement, or null.
-  const sql::Row* row(std::size_t statement = 0) const {
-    return results[statement].empty() ? nullptr : &results[statement].front();
-  }
-};
-
-struct Request {
-  using Answer = std::function<void(ProcessContext&, const Term&)>;
-
-  sql::Transaction statements;  // their parameters begin with $2
-  // Takes up the results once they are committed, and returns the answer.
-  std::function<Term(ProcessContext&, const Outcome&)> conclude = {};
-  Answer answer = {};
-  std::optional<Duration> timeout = {};
-  bool outlasts_timeout = false;
-  // Its only statement takes arrays of bytea, and returns the positions of the elements that it
-  // has written. Consecutive requests that differ in their first two parameters then share it.
-  bool by_arrays = false;
-};
+// The session for scans only reads. It has no lease, and is open only while it is used.
+enum class Purpose : bool { member, scans };
 
 class Session {
  public:
@@ -63,61 +45,105 @@ class Session {
     // Notifications may have been missed, and other members may have taken this one's children.
     virtual void resumed(ProcessContext&) = 0;
     virtual void notified(ProcessContext&, const std::vector<std::string>& payloads) = 0;
+    // The database has gone back in time, and this is the member's new id.
+    virtual void rewound(ProcessContext&, MemberId) = 0;
+    // Returns why missing tables must not be created now, or nothing.
+    virtual std::string why_not_create(Instant now) const = 0;
+  };
+  struct Options {
+    std::string schema;
+    std::string cluster = {};   // its configured name, if any
+    std::string identity = {};  // of the tables that this node has used before, if any
+    std::string identity_file = {};
+    Purpose purpose = Purpose::member;
   };
   struct Outage {
     std::string why;
     Instant since;
   };
 
-  Session(sql::Connection& connection, std::string schema, Listener& listener)
-      : connection_(connection), schema_(std::move(schema)), listener_(listener) {}
+  Session(sql::Connection& connection, Options options, Listener& listener)
+      : connection_(connection), options_(std::move(options)), listener_(listener) {}
 
   void start(ProcessContext&, MemberId);
   void submit(ProcessContext&, Request);
   void handle(ProcessContext&, const sql::Event&);
   void sweep(ProcessContext&);  // twice a second
-  void forget_callers() { queue_.clear(), sent_.clear(); }
+  void forget_callers() { requests_.clear(); }
 
   const std::optional<Outage>& outage() const { return outage_; }
   // It names the database and schema, and is empty until the first connection.
   const std::string& identity() const { return identity_; }
+  // The tables have been missing for a while, and the listener forbids creating them.
+  bool lacks_tables() const { return misses_ > kQuietMisses; }
+  bool is_pooled() const { return is_pooled_; }
+  bool has_lease(Instant now) const { return now - renewed_ < kLease; }
   // False: this member has been out of touch lately, so others may have been, too.
   bool may_take_over(Instant now) const;
+  // The nodes that had a lease at the last renewal, this one included.
+  const std::vector<std::string>& live_nodes() const { return live_nodes_; }
 
  private:
-  enum class Phase : std::uint8_t { closed, opening, idle, busy };
-  struct Queued {
-    Request request;
-    std::optional<Instant> until;
-    Attempt attempt = Attempt::first;
-    // While it is sent: its first statement, and its position in that one's arrays.
-    std::size_t statement = 0;
-    std::int64_t position = 0;
+  enum class Phase : std::uint8_t {
+    closed,
+    connecting,
+    finding,
+    migrating,
+    inspecting,
+    registering,
+    idle,
+    busy,
   };
-  using Queue = std::deque<Queued>;
+  struct Renewal {
+    Instant sent;
+    std::size_t statement;
+  };
+  // Another member may have created the tables just after this one looked.
+  static constexpr std::uint64_t kQuietMisses = 4;
 
-  sql::Statement bound(sql::Statement) const;
-  sql::Statement renewal() const;
-  void open(Instant now);
+  bool is_member() const { return options_.purpose == Purpose::member; }
+  sql::Statement configuration(Phase) const;
+  sql::Transaction begin(Phase) const;
+  void execute(Phase, sql::Transaction);
+  void append_renewal(sql::Transaction&, Instant now);
+
+  void open();
+  void connected(const sql::Opened&);
+  void found(ProcessContext&, const sql::Row&);
+  void inspect();
+  void inspected(ProcessContext&, const sql::Row&);
+  void register_member(Instant now);
+  void registered(ProcessContext&, const sql::Results&);
+  void opening_failed(ProcessContext&, const sql::Aborted&);
+  void refuse_tables(ProcessContext&, const std::string& what);
+  std::int64_t least_epoch(Instant now) const;
+
   void send(Instant now);
-  Queue::iterator add_by_arrays(sql::Transaction&, Queue::iterator next);
-  void opened(ProcessContext&, const sql::Results&);
   void committed(ProcessContext&, const sql::Results&);
+  void concluded(ProcessContext&, const sql::Results&);
+  void renewed(const Renewal&, const sql::Results&, Instant now);
+  void pass_on_changes(ProcessContext&, const sql::Rows&);
   void aborted(ProcessContext&, const sql::Aborted&);
+  void close();
   void lost(ProcessContext&, const std::string& why);
-  void take_back_sent();
-  void expire(ProcessContext&);
 
   sql::Connection& connection_;
-  const std::string schema_;
+  Options options_;
   Listener& listener_;
   MemberId member_{};
   std::string node_, identity_;
   Phase phase_ = Phase::closed;
-  Queue queue_, sent_;
-  std::optional<Instant> renewing_;  // when the open transaction, which renews the lease, was sent
-  Instant renewed_{}, patient_until_{};
+  RequestQueue requests_;
   std::optional<Outage> outage_;
+  std::uint64_t misses_ = 0;
+  bool is_pooled_ = false, was_aborted_ = false;
+  std::optional<Renewal> renewing_;  // in the open transaction
+  Instant renewed_{}, patient_until_{}, committed_{};
+  std::int64_t receipt_ = 0;  // the last that the server has acknowledged
+  std::string server_start_, changes_cursor_;
+  std::int64_t least_epoch_ = 0;  // at `least_epoch_at_`
+  Instant least_epoch_at_{};
+  std::vector<std::string> live_nodes_;
 };
 
 }  // namespace supervisorring::postgres

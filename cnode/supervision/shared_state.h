@@ -6,6 +6,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "member/peers.h"
@@ -18,6 +19,7 @@
 #include "placement/child_faults.h"
 #include "placement/cluster_merge.h"
 #include "placement/connected_nodes.h"
+#include "placement/database_watch.h"
 #include "placement/draining.h"
 #include "placement/local_children.h"
 #include "placement/supervisors.h"
@@ -43,7 +45,9 @@ struct SupervisionState {
         settings{.has_database = options.connection != nullptr},
         stores(ring, settings, peers, peer_box, views, local_children, local_children, faults,
                options) {
-    if (stores.database) topics.push_back(stores.database.get());
+    if (!stores.database) return;
+    topics.push_back(stores.database.get());
+    topics.push_back(&database_watch.emplace(ring, views, draining, *stores.database));
   }
 
   RingView& ring;
@@ -66,6 +70,7 @@ struct SupervisionState {
   AmbiguousExits ambiguous_exits;
   ChildFaults faults{ring, supervisors, stores};
   Stores stores;
+  std::optional<DatabaseWatch> database_watch;
   ClusterMerge merge{views, stores.records, peer_box};
   Availability availability{ring, views, connected, stores};
   // They are not owned. A member has to hear of the views before it hears of the maps.

@@ -64,6 +64,7 @@ program_args() ->
         ++ ["--bootstrap=manual" || is_alive(), setting(bootstrap) =:= manual]
         ++ ["--list-sync" || setting(list_sync)]
         ++ ["--sync" || setting(sync)]
+        ++ ["--cluster-name=" ++ Name || Name <- [setting(cluster_name)], Name =/= undefined]
         ++ ["--store-schema", setting(store_schema),
             "--migrate-timeout", Number(migrate_timeout_ms) ++ "ms",
             "--leave-timeout", Number(leave_timeout_ms) ++ "ms",

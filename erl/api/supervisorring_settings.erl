@@ -10,7 +10,7 @@
 -type key() :: join | cluster_size | members | program | data_dir | workers | partitions | store
              | store_schema | sync | list_sync | list_copies | weight | http | log_level
              | max_concurrent_starts | migrate_timeout_ms | leave_timeout_ms
-             | forget_names_after_days | lease_ms | bootstrap.
+             | forget_names_after_days | lease_ms | bootstrap | cluster_name.
 -type kind() :: join | nodes | program | path | paths | store | text | address | boolean
               | {integer, Min :: integer(), Max :: integer()} | {one_of, [atom()]}.
 -type error() :: {invalid_config, key(), Value :: term(), Expected :: binary()}.
@@ -33,6 +33,7 @@ table() ->
       partitions => {{one_of, [keep_all, quorum]}, keep_all},
       store => {store, "embedded"},
       store_schema => {text, "supervisorring"},
+      cluster_name => {text, undefined},
       sync => {boolean, false},
       list_sync => {boolean, false},
       list_copies => {{integer, 1, 1000}, 2},
@@ -115,6 +116,7 @@ parse(paths, Value) ->
 parse(store, Value) ->
     case {word(Value), string:trim(text(Value))} of
         {Word, _} when Word =:= "embedded"; Word =:= "memory" -> Word;
+        {_, "ecto://" ++ _ = Url} -> Url;
         {_, "postgres://" ++ _ = Url} -> Url;
         {_, "postgresql://" ++ _ = Url} -> Url
     end;
@@ -170,7 +172,7 @@ expected(nodes) -> <<"node names such as app@10.0.0.5, or dns:HOST">>;
 expected(program) -> <<"true, false or the path of ringnode">>;
 expected(path) -> <<"a path">>;
 expected(paths) -> <<"a list of paths">>;
-expected(store) -> <<"embedded, memory or a URL that begins with postgres://">>;
+expected(store) -> <<"embedded, memory or a URL that begins with postgres:// or ecto://">>;
 expected(text) -> <<"a name">>;
 expected(address) -> <<"a port, or ADDRESS:PORT">>;
 expected(boolean) -> <<"true or false">>;

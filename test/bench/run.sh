@@ -5,6 +5,7 @@
 #
 # The rows: cores client native, and those of $beam_rows.
 # BENCH_KILLS: how often `neighbour` kills, 10 unless it is given.
+# BENCH_UPDATES: the updates of `growth`, a million unless it is given.
 # bench_quorum.erl lists the options of its rows, such as EARLIER and BENCH_ROUNDS.
 set -eu
 [ -z "${EARLIER:-}" ] || EARLIER=$(cd "$EARLIER" && pwd)
@@ -13,6 +14,7 @@ shift
 rows="$*"
 beam_rows="find calls tls startup takeover neighbour start crash adopt memory added gossip join"
 beam_rows="$beam_rows actor_reads actor_saves"
+beam_rows="$beam_rows pooler database growth"
 beam_rows="$beam_rows shared checkpoints postgres capacity crashloop blocked typed stream large"
 beam_rows="$beam_rows servers handlers passive saves synced megabyte moves bystander fill"
 wanted() { [ -z "$rows" ] || case " $rows " in *" $1 "*) ;; *) return 1 ;; esac; }

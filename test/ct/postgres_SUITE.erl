@@ -20,7 +20,7 @@ all() ->
      two_sides_never_both_hold_a_child, members_with_other_stores_are_refused,
      a_backup_moves_a_cluster_between_stores, a_newer_schema_is_left_alone,
      a_wrong_url_is_refused_without_its_password, the_first_schema_opens, revision_1_opens,
-     an_epoch_that_arrives_after_the_handoff_counts].
+     revision_2_opens, an_epoch_that_arrives_after_the_handoff_counts].
 
 init_per_suite(Config) -> postgres_kit:if_installed(Config).
 end_per_suite(_Config) -> ok.
@@ -189,8 +189,8 @@ a_wrong_url_is_refused_without_its_password(Config) ->
      end || Args <- [["--store", "postgres://ring:s@esame@127.0.0.1:1/postgres"],
                      ["--store", "postgres://ring:s/esame@127.0.0.1:1/postgres"],
                      ["--store", "postgres://ring:s%esame@127.0.0.1:1/postgres"],
-                     ["--store", "postgres://ring:sesame@127.0.0.1:1/postgres?pool_size=2"],
-                     ["--store", "ecto://ring:sesame@127.0.0.1:1/postgres"],
+                     ["--store", "postgres://ring:sesame@127.0.0.1:1/postgres?ssl_opts=2"],
+                     ["--store", "mysql://ring:sesame@127.0.0.1:1/postgres"],
                      ["--store", "host=127.0.0.1 password=sesame"],
                      ["--stor=" ++ url(Config)]]],
     Wrong = lists:flatten(string:replace(url(Config), "sesame", "sesame2")),
@@ -208,8 +208,11 @@ the_first_schema_opens(Config) ->
     ?assertEqual(binary:copy(<<"picture">>, 100), call(One, 2, {restored, picture})).
 
 %% Its checksums have to be those that this release computes. Child 1 has a side row.
-revision_1_opens(Config) ->
-    Fixture = store_SUITE:fixture("store-1/postgres-revision-1.sql"),
+revision_1_opens(Config) -> opens(Config, "store-1/postgres-revision-1.sql").
+revision_2_opens(Config) -> opens(Config, "store-1/postgres-revision-2.sql").
+
+opens(Config, Name) ->
+    Fixture = store_SUITE:fixture(Name),
     "" = postgres_kit:psql_file(server(Config), Fixture),
     ?assertEqual([1 || _ <- ?IDS], counts(start("store1", env(Config, #{})))).
 

@@ -1,8 +1,10 @@
-%% A real PostgreSQL server for one test case, and a proxy that loses its replies.
+%% A real PostgreSQL server for one test case, its pooler and standby, and a proxy that loses
+%% replies.
 -module(postgres_kit).
 
 -export([if_installed/1, start/1, restart/1, kill/1, url/1, psql/2, psql_file/2]).
--export([start_proxy/1, start_proxy/2, lose_next_commit/1, marked_requests/1]).
+-export([start_proxy/1, start_proxy/2, lose_next_commit/1, hold_marked/1, marked_requests/1]).
+-export([start_pooler/2, start_standby/2, dump/2]).
 
 %% For init_per_suite/1 or init_per_testcase/2. CI installs the server, so there it is required.
 if_installed(Config) ->
@@ -13,16 +15,29 @@ if_installed(Config) ->
         {false, _} -> ct:fail(Why)
     end.
 
-start(Name) ->
+start(Name) -> start(Name, []).
+
+start_pooler(Name, #{port := Port}) -> start(Name, ["--pooler", integer_to_list(Port)]).
+
+%% Returns when the standby is synchronous.
+start_standby(Name, #{port := Port} = Primary) ->
+    Standby = start(Name, ["--standby", integer_to_list(Port)]),
+    "" = psql(Primary, "alter system set synchronous_standby_names = '*'"),
+    "t" = psql(Primary, "select pg_reload_conf()"),
+    State = fun() -> psql(Primary, "select sync_state from pg_stat_replication") end,
+    eventually:eventually(State, "sync", 60000),
+    Standby.
+
+start(Name, Role) ->
     {ok, Socket} = gen_tcp:listen(0, [{ip, loopback}]),
     {ok, Port} = inet:port(Socket),
     ok = gen_tcp:close(Socket),
-    restart(#{name => Name, port => Port}).
+    restart(#{name => Name, port => Port, role => Role}).
 
-restart(#{name := Name, port := Port} = Server) ->
+restart(#{name := Name, port := Port, role := Role} = Server) ->
     Program = ring_cluster:run(Name, script(),
-                               [ring_cluster:data_dir(Name), integer_to_list(Port)]),
-    eventually:eventually(fun() -> psql(Server, "select 1") end, "1", 15000),
+                               Role ++ [ring_cluster:data_dir(Name), integer_to_list(Port)]),
+    eventually:eventually(fun() -> psql(Server, "select 1") end, "1", 60000),
     Server#{program => Program}.
 
 kill(#{program := Program, port := Port}) ->
@@ -33,12 +48,16 @@ kill(#{program := Program, port := Port}) ->
 url(#{port := Port}) -> "postgres://ring:sesame@127.0.0.1:" ++ integer_to_list(Port) ++ "/postgres".
 
 psql(Server, Query) -> run_psql(Server, ["-c", Query]).
-psql_file(Server, File) -> run_psql(Server, ["-o", "/dev/null", "-f", File]).
+psql_file(Server, File) -> run_psql(Server, ["-1", "-o", "/dev/null", "-f", File]).
 
-run_psql(Server, Args) ->
-    Psql = filename:join(string:trim(os:cmd(script() ++ " --bin")), "psql"),
-    Options = [{args, ["-XqAt", "-d", url(Server) | Args]}, exit_status, stderr_to_stdout],
-    string:trim(output(open_port({spawn_executable, Psql}, Options))).
+dump(Server, File) -> run("pg_dump", Server, ["-n", "supervisorring", "-f", File]).
+
+run_psql(Server, Args) -> run("psql", Server, ["-XqAt" | Args]).
+
+run(Name, Server, Args) ->
+    Program = filename:join(string:trim(os:cmd(script() ++ " --bin")), Name),
+    Options = [{args, ["-d", url(Server) | Args]}, exit_status, stderr_to_stdout],
+    string:trim(output(open_port({spawn_executable, Program}, Options))).
 
 output(Port) ->
     receive
@@ -58,7 +77,7 @@ start_proxy(#{port := Target}, Mark) ->
     {ok, Listener} = gen_tcp:listen(0, [binary, {ip, loopback}, {active, false}, {buffer, 65536}]),
     {ok, Port} = inet:port(Listener),
     Proxy = #{port => Port, mark => Mark, marked => atomics:new(1, []),
-              losses => atomics:new(1, [])},
+              losses => atomics:new(1, []), holds => atomics:new(1, [])},
     spawn(fun() -> accept(Listener, Target, Proxy) end),
     Proxy.
 
@@ -67,6 +86,9 @@ marked_requests(#{marked := Marked}) -> atomics:get(Marked, 1).
 %% The server commits the next marked transaction, and the client's connection closes in place of
 %% the reply.
 lose_next_commit(#{losses := Losses}) -> atomics:put(Losses, 1, 1).
+
+%% From now on, a connection hangs at its first marked request.
+hold_marked(#{holds := Holds}) -> atomics:put(Holds, 1, 1).
 
 accept(Listener, Target, Proxy) ->
     case gen_tcp:accept(Listener) of
@@ -84,6 +106,8 @@ relay(Client, Server, #{mark := Mark, marked := Marked, losses := Losses} = Prox
         {tcp, Client, Bytes} ->
             IsMarked = binary:match(Bytes, Mark) =/= nomatch,
             IsMarked andalso atomics:add(Marked, 1, 1),
+            IsMarked andalso atomics:get(maps:get(holds, Proxy), 1) =:= 1
+                andalso receive {tcp_closed, _} -> exit(normal) end,
             ok = gen_tcp:send(Server, Bytes),
             case IsMarked andalso atomics:exchange(Losses, 1, 0) =:= 1 of
                 true -> lose_reply(Client, Server);

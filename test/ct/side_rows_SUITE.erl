@@ -74,7 +74,7 @@ saved_replies_load(Config) ->
     ?assertEqual(lists:seq(1, 20) ++ [120],
                  on(Config, fun() -> lists:map(Add, lists:seq(1, 21)) end)).
 
-%% A member of 6ea0628 has a lease, and lacks the lock by which newer ones announce themselves.
+%% A member of 6ea0628 has a lease, and leaves the later columns of its row NULL.
 postgres_waits_for_older_members(Config) ->
     Psql = fun(Query) -> postgres_servers_SUITE:psql(Config, Query) end,
     "" = Psql("insert into members values (7, 'older', now() + interval '1 hour')"),

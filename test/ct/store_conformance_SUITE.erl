@@ -12,9 +12,10 @@
 
 suite() -> [{timetrap, {seconds, 120}}].
 
-all() -> [embedded, embedded_with_sync, memory, postgres].
+all() -> [embedded, embedded_with_sync, memory, postgres, pgbouncer].
 
-init_per_testcase(postgres, Config) -> postgres_kit:if_installed(Config);
+init_per_testcase(Case, Config) when Case =:= postgres; Case =:= pgbouncer ->
+    postgres_kit:if_installed(Config);
 init_per_testcase(_Case, Config) -> Config.
 
 end_per_testcase(_Case, _Config) -> ok.
@@ -23,6 +24,10 @@ embedded(_Config) -> conforms(#{store => embedded}).
 embedded_with_sync(_Config) -> conforms(#{store => embedded, sync => true}).
 memory(_Config) -> conforms(#{store => memory}).
 postgres(_Config) -> conforms(#{store => postgres_kit:url(postgres_kit:start("database"))}).
+
+pgbouncer(_Config) ->
+    Pooler = postgres_kit:start_pooler("pooler", postgres_kit:start("database")),
+    conforms(#{store => postgres_kit:url(Pooler)}).
 
 conforms(Env) ->
     [First | _] = Members =

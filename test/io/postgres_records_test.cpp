@@ -7,6 +7,7 @@
 #include "program.h"
 #include "store/postgres/records.h"
 #include "store/postgres/schema.h"
+#include "store/postgres/session_statements.h"
 #include "temporary_directory.h"
 
 namespace supervisorring::postgres {
@@ -20,7 +21,8 @@ using SideRows = std::vector<store::SideRow>;
 class BlockingSession {
  public:
   BlockingSession(const std::string& url, std::int64_t member)
-      : member_(member), connection_(make_postgres_connection(url, [this](sql::Event event) {
+      : member_(member),
+        connection_(make_postgres_connection(*parse_postgres_url(url), [this](sql::Event event) {
           if (!std::holds_alternative<sql::Notified>(event) && is_waiting_.exchange(false))
             std::exchange(outcome_, {}).set_value(std::move(event));
         })) {}
@@ -28,13 +30,11 @@ class BlockingSession {
   sql::Event attempt(sql::Transaction statements) {
     for (sql::Statement& each : statements)
       each.parameters.insert(each.parameters.begin(), sql::bigint(member_));
-    std::future<sql::Event> outcome = outcome_.get_future();
-    is_waiting_ = true;
-    if (is_open_) connection_->execute(std::move(statements));
-    else connection_->open(std::move(statements));
-    sql::Event event = outcome.get();
-    is_open_ = !std::holds_alternative<sql::Lost>(event);
-    return event;
+    if (!is_open_) {
+      sql::Event event = await([&] { connection_->open(); });
+      if (!is_open_) return event;
+    }
+    return await([&] { connection_->execute(std::move(statements)); });
   }
 
   sql::Results run(sql::Transaction statements) {
@@ -44,6 +44,15 @@ class BlockingSession {
   }
 
  private:
+  sql::Event await(const std::function<void()>& ask) {
+    std::future<sql::Event> outcome = outcome_.get_future();
+    is_waiting_ = true;
+    ask();
+    sql::Event event = outcome.get();
+    is_open_ = !std::holds_alternative<sql::Lost>(event);
+    return event;
+  }
+
   std::int64_t member_;
   bool is_open_ = false;
   std::atomic<bool> is_waiting_ = false;
@@ -78,7 +87,11 @@ class PostgresRecords : public ::testing::Test {
         std::chrono::seconds(60)))
         << server->program.errors_so_far();
     for (BlockingSession* each : {one.get(), two.get()})
-      each->run({{kConfigure, {sql::text(schema)}}, {kCreateTables}, {kReviseTables}});
+      each->run({{kConfigure, {sql::text(schema), sql::boolean(false), sql::boolean(false)}},
+                 {kCreateTables},
+                 {kReviseTables},
+                 {kReviseForPoolers},
+                 {"set lock_timeout = 0"}});
     ASSERT_TRUE(take(*one, key).claim);
   }
   static void TearDownTestSuite() { server.reset(); }
@@ -209,10 +222,60 @@ TEST_F(PostgresRecords, AReleaseDropsOnlyItsOwnEmptyChildren) {
   take(*two, {"foreign"});
   one->run(import_spec("listed", "", "spec", Overwrite::no));
   one->run(next_epoch("empty", Asker::holder));
-  one->run(
-      release({{"name", true}, {"empty", true}, {"offered"}, {"listed", true}, {"foreign", true}}));
+  for (const Released& each : {Released{"name", true},
+                               {"empty", true},
+                               {"offered"},
+                               {"listed", true},
+                               {"foreign", true}}) {
+    sql::Statement release = batched_release(each);
+    for (sql::Parameter& parameter : release.parameters)
+      parameter = sql::bytea_array({parameter.value});
+    one->run({release});
+  }
   EXPECT_EQ(rows("select from children where key <> 'empty'"), 4u);
   EXPECT_EQ(rows("select from children where key = 'empty' or holder = 1"), 0u);
+}
+
+TEST_F(PostgresRecords, ANewConnectionFencesTheTransactionsOfThePreviousOne) {
+  const sql::Row first = one->run({{kFirstReceipt}})[0].at(0);
+  const auto commits = [&](std::int64_t last, std::string_view server) {
+    return std::holds_alternative<sql::Committed>(
+        one->attempt({{kNextReceipt, {sql::bigint(last), sql::bytea(std::string(server))}}}));
+  };
+  std::int64_t last = first.bigint(0);
+  while (last < 70) ASSERT_TRUE(commits(last++, first.bytes(1)));
+  EXPECT_FALSE(commits(last + 1, first.bytes(1)));
+  EXPECT_FALSE(commits(last, "another server"));
+  one->run({{kFirstReceipt}});
+  EXPECT_FALSE(commits(last, first.bytes(1)));
+  EXPECT_EQ(rows("table receipts"), 1u);
+}
+
+TEST_F(PostgresRecords, AMemberBehindAPoolerIsAliveByItsLeaseAlone) {
+  for (const bool is_pooled : {true, false}) {
+    one->run({{kRenewLease,
+               {sql::text("one"), sql::bigint(600'000), sql::boolean(is_pooled), sql::text("")}}});
+    EXPECT_EQ(take(*two, key, {true}).claim.has_value(), !is_pooled);
+  }
+}
+
+TEST_F(PostgresRecords, PollingFindsEachChangeOnceAlsoIfItCommitsLate) {
+  std::string cursor(one->run({{kFirstReceipt}})[0].at(0).bytes(2));
+  const auto poll = [&] {
+    const sql::Rows found = one->run({{kReadChanges, {sql::text(cursor)}}})[0];
+    cursor = found.at(0).bytes(0);
+    return found.size() - 1;
+  };
+  two->run({{"begin"}});
+  two->run(import_spec("late", "", "spec", Overwrite::no));
+  one->run(import_spec("own", "", "spec", Overwrite::no));
+  EXPECT_EQ(poll(), 0u);
+  two->run({{"commit"}});
+  EXPECT_EQ(poll(), 1u);
+  EXPECT_EQ(poll(), 0u);
+  two->run({{"select set_config('supervisorring.schema', current_schema(), false)"},
+            {"delete from children where key = 'late'"}});
+  EXPECT_EQ(poll(), 1u);
 }
 
 }  // namespace

@@ -110,6 +110,8 @@ struct CNodeOptions {
   unsigned cluster_size = 0;
   // "manual": an empty node founds no cluster until `ringnode bootstrap` tells it to
   std::string bootstrap = "auto";
+  // With PostgreSQL, the node is refused while a cluster with another name uses its schema
+  std::string cluster_name = {};
 };
 
 class CNode {

@@ -131,16 +131,8 @@ Claimed claim_result(const store::Key& key, Replies replies) {
           describe_result(replies[1]), read_result(key, replies.subspan(2))};
 }
 
-sql::Transaction release(const std::vector<Released>& claims) {
-  std::vector<std::string_view> all, dropped;
-  for (const Released& each : claims) {
-    all.push_back(each.name);
-    if (each.is_dropped_if_empty) dropped.push_back(each.name);
-  }
-  sql::Transaction statements;
-  if (!dropped.empty()) statements.push_back({kDropEmpty, {sql::bytea_array(dropped)}});
-  statements.push_back({kRelease, {sql::bytea_array(all)}});
-  return statements;
+sql::Statement batched_release(const Released& claim) {
+  return {kRelease, {sql::bytea(claim.name), sql::bytea(claim.is_dropped_if_empty ? "1" : "")}};
 }
 
 sql::Transaction next_epoch(const std::string& name, Asker asker) {

@@ -83,7 +83,8 @@ struct Released {
   std::string name;
   bool is_dropped_if_empty = false;  // This voids a claim that has been handed on.
 };
-sql::Transaction release(const std::vector<Released>&);
+// It shares its statement with others, as batched_commit() does.
+sql::Statement batched_release(const Released&);
 
 struct NextEpoch {
   Status status = Status::ok;

@@ -1,26 +1,11 @@
-// The tables, and the statements by which a member opens and keeps its session.
-//
-// In every statement $1 is the member's id. A member is alive while its lease has not expired and a
-// session holds the advisory lock on its id.
+// The tables, and the migrations that make them in the one schema of the search path.
 #pragma once
 
-namespace supervisorring::postgres {
+#include <array>
+#include <string>
+#include <string_view>
 
-// $2 is the schema. Plans are made once, often while the tables are empty, so they must use the
-// indexes. An acknowledged write has to be on the server's disk.
-inline constexpr const char* kConfigure = R"(
-  select set_config('supervisorring.opening', $2, true),
-         set_config('search_path', quote_ident($2), false),
-         set_config('default_transaction_isolation', 'read committed', false),
-         set_config('lock_timeout', '3s', false),
-         set_config('client_min_messages', 'error', false),
-         set_config('plan_cache_mode', 'force_generic_plan', false),
-         set_config('enable_seqscan', 'off', false),
-         set_config('enable_hashjoin', 'off', false),
-         set_config('enable_mergejoin', 'off', false),
-         set_config('jit', 'off', false),
-         set_config('synchronous_commit',
-                    coalesce(nullif(current_setting('synchronous_commit'), 'off'), 'on'), false))";
+namespace supervisorring::postgres {
 
 // `name` is {Supervisor, Id}. It, `spec`, `part` and `state` are in the external term format.
 // `claim` and `hop` are described in persistence/database_store.h, `repeats` in
@@ -28,7 +13,7 @@ inline constexpr const char* kConfigure = R"(
 inline constexpr const char* kCreateTables = R"(
   do $$
   declare
-    wanted text := current_setting('supervisorring.opening');
+    wanted text := (parse_ident(current_setting('search_path')))[1];
     found_version integer;
   begin
     if to_regclass('supervisorring_store') is null then
@@ -63,7 +48,6 @@ inline constexpr const char* kCreateTables = R"(
       raise 'the schema % has version %, and this release knows only versions 1 and 2',
             wanted, found_version;
     end if;
-    execute format('listen %I', wanted);
   end $$)";
 
 // Brings the tables from revision 0, which kCreateTables makes, to revision 1. Members refuse
@@ -81,7 +65,8 @@ inline constexpr const char* kReviseTables = R"(
                where schemaname = current_schema() and tablename = 'supervisorring_revision') then
       return;
     end if;
-    lock table children, states, epochs;
+    set local lock_timeout = '200ms';
+    lock table members, children, states, epochs;
     create table supervisorring_revision (revision integer not null);
     insert into supervisorring_revision values (1);
     alter table states add checksum bytea;
@@ -108,23 +93,81 @@ inline constexpr const char* kReviseTables = R"(
       execute function forget_checksum();
   end $$)";
 
-// Ends the member's previous session, whose transaction might otherwise commit later, and the
-// sessions of members with expired leases, which may hold row locks.
-inline constexpr const char* kEndSessions = R"(
-  with ended as materialized (select id from members where expires < now() and id <> $1
-                              union select $1 where $2)
-  select pg_terminate_backend(l.pid)
-  from ended, lateral (
-    select pid from pg_locks join pg_stat_activity using (pid)
-    where locktype = 'advisory' and mode = 'ExclusiveLock' and granted and objsubid = 1
-      and (classid::bigint << 32 | objid::bigint) = ended.id
-      and usename = session_user and datname = current_database() and pid <> pg_backend_pid()
-    offset 0) l)";
+// Brings the tables to revision 2, which works through a pooler. All other members wait while this
+// waits for its locks, so it soon gives up.
+//
+// `pooled` is NULL for members of earlier revisions. A receipt changes its key every 64 updates, so
+// that a long snapshot does not leave one ever longer chain of row versions. A function keeps its
+// plans where a pooler keeps no prepared statements.
+//
+// The lock in save_states() makes a takeover wait for the commit, and a write that has waited for
+// one fail. next_receipt() extends the lock timeout, since a commit with a notification takes a
+// lock that all sessions share.
+inline constexpr const char* kReviseForPoolers = R"(
+  do $$
+  begin
+    perform pg_advisory_xact_lock(hashtext('supervisorring'), hashtext(current_schema()));
+    if (select revision from supervisorring_revision) >= 2 then return; end if;
+    set local lock_timeout = '200ms';
+    lock table members, children, epochs;
+    truncate supervisorring_revision;
+    insert into supervisorring_revision values (2);
+    alter table members add pooled boolean, add cluster text;
+    create index children_with_specs on children (key) where spec is not null;
+    create table receipts (
+      member bigint, lap bigint, serial bigint not null, at timestamptz not null,
+      primary key (member, lap)
+    ) with (fillfactor = 10);
+    create table changes (
+      key bytea, member bigint not null, xid xid8 default pg_current_xact_id(),
+      at timestamptz not null default clock_timestamp(), primary key (xid, key));
+    create index changes_by_time on changes (at);
+    create function fail(text) returns void language plpgsql as $body$
+    begin
+      raise '%', $1;
+    end $body$;
+    create function next_receipt(bigint, bigint, bytea) returns text language plpgsql as $body$
+    begin
+      update receipts set lap = ($2 + 1) / 64, serial = $2 + 1, at = now()
+      where member = $1 and lap = $2 / 64 and serial = $2;
+      if not found or timestamptz_send(pg_postmaster_start_time()) <> $3 then
+        raise 'the server has been restarted, replaced or restored';
+      end if;
+      return set_config('lock_timeout', '3s', true);
+    end $body$;
+    create function save_states(bigint, bytea[], bytea[], bytea[], bytea[]) returns setof bigint
+    language plpgsql as $body$
+    begin
+      return query with held as materialized (
+        select r.* from unnest($2, $3, $4, $5) with ordinality r (key, part, state, checksum, n)
+        join children c using (key) where c.holder = $1 for share of c),
+      written as (
+        insert into states select key, part, state, checksum from held
+        on conflict (key, part) do update set state = excluded.state, checksum = excluded.checksum)
+      select n from held;
+    end $body$;
+    create function announce(bytea, bigint) returns void language plpgsql as $body$
+    begin
+      insert into changes values ($1, $2) on conflict do nothing;
+      perform pg_notify(current_schema(), encode($1, 'hex'));
+    end $body$;
+    create function record_change() returns trigger language plpgsql as $body$
+    begin
+      insert into changes values (coalesce(new.key, old.key), 0) on conflict do nothing;
+      return null;
+    end $body$;
+    create trigger changed_by_revision_0 after insert or delete or update of spec, claim
+      on children for each row when (current_setting('supervisorring.schema', true) <> '')
+      execute function record_change();
+    create trigger changed_by_revision_0 after insert or update of epoch
+      on epochs for each row when (current_setting('supervisorring.schema', true) <> '')
+      execute function record_change();
+  end $$)";
 
-// The second lock says that this member knows side rows.
-inline constexpr const char* kLockMember = R"(
-  select pg_advisory_lock($1), identity::text, pg_advisory_lock_shared(~$1)
-  from supervisorring_store)";
+// Each does nothing if it has been applied.
+inline constexpr std::array kMigrations{kCreateTables, kReviseTables, kReviseForPoolers};
+// Returns one statement that applies them, and grants what a member needs to the role, if any.
+std::string migration_script(std::string_view schema, std::string_view role);
 
 // Version 2 has the same tables, and may have side rows. Members of 6ea0628 would ignore those, and
 // they refuse this version when they connect. So it is set only while none of them has a lease or a
@@ -139,19 +182,10 @@ inline constexpr const char* kEnableSideRows = R"(
       where locktype = 'advisory' and granted and objsubid = 1)
     update supervisorring_store set version = 2 where not exists (
       select from members
-      where (expires > now() or id in (table held)) and (~id) not in (table held));
+      where (expires > now() or id in (table held)) and pooled is null);
   exception when lock_not_available then
     return;
   end $$)";
 inline constexpr const char* kTakesSideRows = "select version = 2 from supervisorring_store";
-
-// $2 is the node's name, and $3 the lease in milliseconds.
-inline constexpr const char* kRenewLease = R"(
-  with forgotten as (
-    delete from members where id in (
-      select id from members where expires < now() - interval '1 minute' and id <> $1
-      for update skip locked))
-  insert into members values ($1, $2, clock_timestamp() + $3 * interval '1 ms')
-  on conflict (id) do update set expires = excluded.expires)";
 
 }  // namespace supervisorring::postgres

@@ -52,6 +52,10 @@ struct Row {
 using Rows = std::vector<Row>;
 using Results = std::vector<Rows>;  // one for each statement
 
+// The connection is to a server that takes writes.
+struct Opened {
+  bool is_pooled = false;  // Other clients may use the server's session between two transactions.
+};
 struct Committed {
   Results results;
 };
@@ -68,14 +72,14 @@ struct Lost {
 struct Notified {
   std::vector<std::string> payloads;
 };
-using Event = std::variant<Committed, Aborted, Lost, Notified>;
+using Event = std::variant<Opened, Committed, Aborted, Lost, Notified>;
 
 // It has one transaction open at a time, which ends with Committed, Aborted or Lost.
 class Connection {
  public:
   virtual ~Connection() = default;
-  // Connects, and then executes the transaction. REQUIRES: it is closed.
-  virtual void open(Transaction) = 0;
+  // Ends with Opened or Lost. REQUIRES: it is closed.
+  virtual void open() = 0;
   // Does nothing if the connection has been lost.
   virtual void execute(Transaction) = 0;
   virtual void close() = 0;

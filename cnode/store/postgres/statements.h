@@ -12,10 +12,11 @@
   "    when c.holder is null or c.holder = $1 then true"                                    \
   "    when not $3 or now() < pg_postmaster_start_time() + $4 * interval '1 ms' then false" \
   "    when m.id is null or m.expires < now() then true"                                    \
+  "    when m.pooled then false"                                                            \
   "    else pg_try_advisory_xact_lock_shared(m.id) end as free"                             \
   "  from children c left join members m on m.id = c.holder where c.key = $2)"
 
-#define SUPERVISORRING_NOTIFY "pg_notify(current_schema(), encode(key, 'hex'))"
+#define SUPERVISORRING_NOTIFY "announce(key, $1)"
 
 // The server draws the epochs, so it also computes their checksums. `e` is a row of `epochs`.
 #define SUPERVISORRING_EPOCH_SUM(epoch) "substr(sha256(e.key || int8send(" epoch ")), 1, 8)"
@@ -62,13 +63,16 @@ inline constexpr const char* kDescribe = R"(
          (select epoch from epochs e where e.key = $2 and )" SUPERVISORRING_EPOCH_IS_INTACT R"()
   from children where key = $2)";
 
+// Releases the keys $2, and deletes the empty rows among them whose entry in $3 is not empty. Later
+// claims and epochs are higher all the same, since they come from sequences.
 inline constexpr const char* kRelease = R"(
-  update children set holder = null where key = any($2) and holder = $1)";
-
-// Later claims and epochs are higher all the same, since they come from sequences.
-inline constexpr const char* kDropEmpty = R"(
-  delete from children c where key = any($2) and holder = $1 and spec is null
-    and not exists (select from states s where s.key = c.key offset 0))";
+  with dropped as (
+    delete from children c using unnest($2, $3) r (key, drops)
+    where c.key = r.key and drops <> '' and holder = $1 and spec is null
+      and not exists (select from states s where s.key = c.key offset 0)
+    returning c.key)
+  update children set holder = null
+  where key = any($2) and holder = $1 and key not in (table dropped))";
 
 inline constexpr const char* kHeldNames = "select name from children where holder = $1";
 
@@ -91,15 +95,8 @@ inline constexpr const char* kRead = R"(
   union all
   select bytes, checksum, name, due from held, side_rows where key = $2 and part = $3)";
 
-// The lock makes a takeover wait for the commit, and a write that has waited for one fail.
-inline constexpr const char* kSave = R"(
-  with held as materialized (
-    select r.* from unnest($2, $3, $4, $5) with ordinality r (key, part, state, checksum, position)
-    join children c using (key) where c.holder = $1 for share of c),
-  written as (
-    insert into states select key, part, state, checksum from held
-    on conflict (key, part) do update set state = excluded.state, checksum = excluded.checksum)
-  select position from held)";
+// Takes arrays of keys, parts, states and checksums, and returns the positions that it has written.
+inline constexpr const char* kSave = "select save_states($1, $2, $3, $4, $5)";
 
 // These follow kSave, whose lock keeps the holder the same. $3 is the part, and $4 the row's name.
 inline constexpr const char* kEraseSideRow = R"(
@@ -166,8 +163,11 @@ inline constexpr const char* kReadChildren = R"(
 
 // ---- backups ---------------------------------------------------------------------------------
 
+// It only serves to show progress, so a large table is estimated.
 inline constexpr const char* kCountRecords = R"(
-  select (select count(*) from states) + (select count(spec) from children))";
+  select case when reltuples > 1e6 then reltuples::bigint else (select count(*) from states) end
+         + (select count(*) from children where spec is not null)
+  from pg_class where oid = 'states'::regclass)";
 
 // These return what follows the key $2 and the part $3: at most $4 rows, of about $5 bytes.
 // The side rows of a state follow it, and come from the same snapshot.

@@ -19,7 +19,12 @@ defmodule Chaos.Round do
   @variants Map.new(
               Enum.map([:stop_all, :damage | @graceful_deploys], &{&1, :stop}) ++
                 Enum.map([:kill_all, :lose_disk | @abrupt_deploys], &{&1, :kill}) ++
-                [cut_from: :cut, cut_to: :cut]
+                [
+                  cut_from: :cut,
+                  cut_to: :cut,
+                  restart_pooler: :kill_database,
+                  promote: :kill_database
+                ]
             )
 
   # The voters never shrink below this by themselves.
@@ -108,7 +113,7 @@ defmodule Chaos.Round do
   @doc "Tells whether the side has the right to run the child, and a member to run it on."
   def must_serve?(round, side, child) do
     successors = if types(round) in [[:roll], [:blue_green]], do: deployed(round), else: []
-    hosts = successors ++ (running(round, side) -- targets(round, [:drain]))
+    hosts = successors ++ (running(round, side) -- targets(round, [:drain, :cut_database]))
 
     keeps_authority?(round, side) and Enum.any?(hosts, &Child.runs_on?(child, &1)) and
       not claimed_elsewhere?(round, side, child)
@@ -124,7 +129,8 @@ defmodule Chaos.Round do
 
   @doc "Tells whether the member's instances may be fenced, or stopped for lack of a quorum."
   def may_be_fenced?(round, member) do
-    member in targets(round, [:pause]) or not keeps_authority?(round, side(round, member)) or
+    member in targets(round, [:pause, :cut_database]) or
+      not keeps_authority?(round, side(round, member)) or
       claims_race?(round)
   end
 

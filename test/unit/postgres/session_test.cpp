@@ -3,8 +3,12 @@
 
 #include <gtest/gtest.h>
 
+#include <fstream>
+
 #include "node_pair.h"
+#include "postgres/identity_file.h"
 #include "postgres/keys.h"
+#include "store/postgres/session_statements.h"
 
 namespace supervisorring::postgres {
 namespace {
@@ -31,9 +35,35 @@ class DatabaseSession : public NodePair, private sql::Connection, private Sessio
     net.run(kA, [&](ProcessContext& context) { session.submit(context, request); });
   }
   void handle(const sql::Event& event) {
+    if (std::holds_alternative<sql::Committed>(event) && sent.back().text == kNextReceipt)
+      ++receipt;
     net.run(kA, [&](ProcessContext& context) { session.handle(context, event); });
   }
-  void commit() { handle(sql::Committed{sql::Results(sent.size())}); }
+  // Completes the opening, or else the transaction.
+  void commit() {
+    if (!std::exchange(is_opening, false)) return handle(sql::Committed{sql::Results(sent.size())});
+    const std::string yes = sql::boolean(true).value;
+    handle(sql::Opened{});
+    commit_with({{yes, yes, yes}});
+    commit_with({{"identity", sql::bigint(1).value, sql::bigint(receipt).value}});
+    commit_with({{sql::bigint(receipt += 2).value}});
+  }
+  void commit_with(const sql::Row& last) {
+    sql::Results results(sent.size());
+    results.back() = {last};
+    handle(sql::Committed{results});
+  }
+  // Executes all transactions, while the row with that key is locked.
+  void serve(const std::string& locked) {
+    const auto needs_it = [&](const sql::Statement& each) {
+      return each.parameters.size() > 1 && each.parameters[1].value.find(locked) != locked.npos;
+    };
+    for (int seen = 0; std::exchange(seen, transactions) != transactions;) {
+      const auto found = std::ranges::find_if(sent, needs_it);
+      if (found == sent.end()) commit();
+      else handle(sql::Aborted{static_cast<std::size_t>(found - sent.begin()), "55P03", "timeout"});
+    }
+  }
   void wait(Duration time) {
     net.advance(time);
     net.run(kA, [&](ProcessContext& context) { session.sweep(context); });
@@ -52,14 +82,21 @@ class DatabaseSession : public NodePair, private sql::Connection, private Sessio
     return texts;
   }
 
-  Session session{*this, "schema", *this};
+  Session session{*this, {"schema"}, *this}, newcomer{*this, {"schema"}, *this};
   sql::Transaction sent;
   std::string answers;
-  int opens = 0, resumptions = 0;
+  int opens = 0, resumptions = 0, transactions = 0, rewinds = 0;
+  std::int64_t receipt = 0;
+  bool is_opening = false;
+  std::string objection;
 
  private:
-  void open(sql::Transaction first) override { ++opens, sent = std::move(first); }
-  void execute(sql::Transaction transaction) override { sent = std::move(transaction); }
+  void open() override { ++opens, is_opening = true; }
+  void rewound(ProcessContext&, MemberId) override { ++rewinds; }
+  std::string why_not_create(Instant) const override { return objection; }
+  void execute(sql::Transaction transaction) override {
+    ++transactions, sent = std::move(transaction);
+  }
   void close() override { sent.clear(); }
   void resumed(ProcessContext&) override { ++resumptions; }
   void notified(ProcessContext&, const std::vector<std::string>&) override {}
@@ -105,12 +142,57 @@ TEST_F(DatabaseSession, RetriesADeadlockAndFailsOnlyTheRequestWithBadData) {
   submit(kOne);
   submit(kTwo);
   handle(sql::Aborted{0, "40P01", "deadlock detected"});
-  EXPECT_EQ(statements(), "one;two;");
-  handle(sql::Aborted{1, "XX001", "damaged"});
+  submit(kOne);
+  wait(std::chrono::milliseconds(500));
   EXPECT_EQ(statements(), "one;");
   commit();
-  EXPECT_EQ(answers, "{error,<<\"PostgreSQL: damaged\">>} none ");
+  EXPECT_EQ(statements(), "two;one;");
+  handle(sql::Aborted{1, "XX001", "damaged"});
+  EXPECT_EQ(statements(), "two;");
+  commit();
+  EXPECT_EQ(answers, "none {error,<<\"PostgreSQL: damaged\">>} none ");
   EXPECT_EQ(opens, 1);
+}
+
+TEST_F(DatabaseSession, ALockedRowDelaysOnlyTheRequestsOfItsChildWhichKeepTheirOrder) {
+  for (const char* key : {"a", "b", "c", "locked", "d", "e"}) submit(kByArrays, key);
+  submit(kTwo, "locked");
+  submit(kOne, "b");
+  serve("locked");
+  EXPECT_EQ(std::exchange(answers, ""), "none none none none none none ");
+  wait(std::chrono::milliseconds(500));
+  EXPECT_EQ(statements(), "by arrays;");
+  commit();
+  EXPECT_EQ(statements(), "two;");
+  EXPECT_FALSE(session.outage());
+}
+
+TEST_F(DatabaseSession, TakesANewIdIfTheServerHasLostEvenOneTransaction) {
+  for (const int lost : {0, 1}) {
+    submit(kOne);
+    commit();
+    receipt -= lost;
+    handle(sql::Lost{"gone"});
+    wait(std::chrono::seconds(1));
+    commit();
+    EXPECT_EQ(rewinds, lost);
+    EXPECT_EQ(sent.back().parameters[0].value == sql::bigint(7).value, lost == 0);
+  }
+}
+
+TEST_F(DatabaseSession, CreatesNoTablesWhileItsListenerObjects) {
+  objection = "although others have some";
+  net.run(kA, [&](ProcessContext& context) {
+    newcomer.start(context, MemberId{8});
+    for (int sweeps = 0; sweeps < 10; ++sweeps) {
+      newcomer.handle(context, sql::Opened{});
+      newcomer.handle(context, sql::Committed{sql::Results(sent.size())});
+      EXPECT_TRUE(sent.empty());
+      newcomer.sweep(context);
+    }
+  });
+  EXPECT_TRUE(newcomer.lacks_tables());
+  EXPECT_TRUE(newcomer.outage());
 }
 
 TEST_F(DatabaseSession, TakesAFullDiskForAnOutageInWhichNothingWasWritten) {
@@ -135,6 +217,16 @@ TEST_F(DatabaseSession, IsPatientWithOthersAfterAnOutageOrItsOwnPause) {
     }
   }
   EXPECT_TRUE(may_take_over());
+}
+
+TEST(IdentityFile, ReadsVersionOneAndNoPartOfIt) {
+  std::ifstream file(SR_TEST_DIR "/golden/database-1", std::ios::binary);
+  const Bytes content(std::istreambuf_iterator<char>(file), {});
+  const KnownTables known = *read_identity_file(content);
+  EXPECT_EQ(known.location, "127.0.0.1:5432/app/supervisorring");
+  EXPECT_EQ(write_identity_file(known), content);
+  for (std::size_t size = 0; size < content.size(); ++size)
+    EXPECT_FALSE(read_identity_file(content.substr(0, size)));
 }
 
 TEST(RowKeys, DoNotDependOnTheOrderOfAMap) {

@@ -1,32 +1,54 @@
 defmodule Chaos.Database do
   @moduledoc """
   The PostgreSQL server of a run. It is in the driver's network namespace, so every member reaches
-  it on both sides of a cut.
+  it on both sides of a cut. A run that promotes has a synchronous standby, and one that restarts
+  the pooler has PgBouncer in front of each server.
   """
-  alias Chaos.{Await, Cluster, Member}
+  alias Chaos.{Await, Cluster, Member, Round}
+
+  @ports [5432, 5433]
+  @to_pooler 1000
 
   @doc "Returns the member's `store` setting."
-  def store(%{store: :postgres}, member), do: url(Member.gateway(member))
-  def store(_plan, _member), do: "embedded"
-
-  def url(host \\ "127.0.0.1"), do: "postgres://ring:sesame@#{host}:5432/postgres"
-
-  def start do
-    script = System.fetch_env!("CHAOS_POSTGRES")
-    command = ~s(exec "$0" database 5432 0.0.0.0 >>database.log 2>&1)
-    port = Port.open({:spawn_executable, "/bin/sh"}, [:exit_status, args: ["-c", command, script]])
-    Process.put(__MODULE__, port)
-    Await.until("the database starts", fn -> with {_, 0} <- ask_server(), do: :ok end)
+  def store(%{store: :postgres} = plan, member) do
+    offset = if has?(plan, :restart_pooler), do: @to_pooler, else: 0
+    hosts = Enum.map_join(ports(plan), ",", &"#{Member.gateway(member)}:#{&1 + offset}")
+    url(hosts) <> if(has?(plan, :promote), do: "?connect_timeout=2", else: "")
   end
 
-  def kill do
-    port = Process.delete(__MODULE__)
-    {:os_pid, pid} = Port.info(port, :os_pid)
-    {_, 0} = System.cmd("sh", ["-c", "kill -KILL #{pid}"])
+  def store(_plan, _member), do: "embedded"
 
-    receive do
-      {^port, {:exit_status, _}} -> :ok
+  def url(hosts \\ "127.0.0.1:5432"), do: "postgres://ring:sesame@#{hosts}/postgres"
+
+  def all_ports, do: Enum.flat_map(@ports, &[&1, &1 + @to_pooler])
+
+  @doc "Starts the primary."
+  def start, do: launch(primary(), [])
+
+  def start_all(plan) do
+    start()
+
+    if has?(plan, :promote) do
+      start_standby()
+      {_, 0} = psql("alter system set synchronous_standby_names = '*'")
+      {_, 0} = psql("select pg_reload_conf()")
     end
+
+    if has?(plan, :restart_pooler), do: recover(plan, :restart_pooler)
+  end
+
+  def fail(plan, :restart_pooler), do: Enum.each(ports(plan), &kill(&1 + @to_pooler))
+  def fail(_plan, _type), do: kill(primary())
+
+  def recover(_plan, :kill_database), do: start()
+
+  def recover(plan, :restart_pooler),
+    do: Enum.each(ports(plan), &launch(&1 + @to_pooler, ["--pooler", "#{&1}"]))
+
+  def recover(_plan, :promote) do
+    Process.put({__MODULE__, :primary}, standby())
+    {"t\n", 0} = psql("select pg_promote()")
+    start_standby()
   end
 
   @doc """
@@ -43,8 +65,41 @@ defmodule Chaos.Database do
     Process.sleep(700)
   end
 
-  defp ask_server do
+  defp has?(plan, type), do: Enum.any?(plan.rounds, &Round.has?(&1, [type]))
+  defp ports(plan), do: if(has?(plan, :promote), do: @ports, else: [hd(@ports)])
+  defp primary, do: Process.get({__MODULE__, :primary}, hd(@ports))
+  defp standby, do: hd(@ports -- [primary()])
+
+  defp start_standby do
+    File.rm_rf!("database#{standby()}")
+    launch(standby(), ["--standby", "#{primary()}"])
+  end
+
+  defp launch(number, role) do
+    command = ~s(exec "$0" "$@" database#{number} #{number} 0.0.0.0 >>database.log 2>&1)
+    args = ["-c", command, System.fetch_env!("CHAOS_POSTGRES") | role]
+    port = Port.open({:spawn_executable, "/bin/sh"}, [:exit_status, args: args])
+    Process.put({__MODULE__, number}, port)
+
+    Await.within(60_000, "the database starts", fn ->
+      with {_, 0} <- client("pg_isready", number, []), do: :ok
+    end)
+  end
+
+  defp kill(number) do
+    port = Process.delete({__MODULE__, number})
+    {:os_pid, pid} = Port.info(port, :os_pid)
+    {_, 0} = System.cmd("sh", ["-c", "kill -KILL #{pid}"])
+
+    receive do
+      {^port, {:exit_status, _}} -> :ok
+    end
+  end
+
+  defp psql(query), do: client("psql", primary(), ["-XAtc", query])
+
+  defp client(program, number, args) do
     {bin, 0} = System.cmd(System.fetch_env!("CHAOS_POSTGRES"), ["--bin"])
-    System.cmd(Path.join(String.trim(bin), "pg_isready"), ["-d", url()])
+    System.cmd(Path.join(String.trim(bin), program), ["-d", url("127.0.0.1:#{number}") | args])
   end
 end

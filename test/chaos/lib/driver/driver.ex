@@ -18,7 +18,7 @@ defmodule Chaos.Driver do
         do: Disk.create(plan, member)
 
     try do
-      if plan.store == :postgres, do: Database.start()
+      if plan.store == :postgres, do: Database.start_all(plan)
       Enum.reduce(plan.rounds, boot(plan), &play(plan, %{&1 | holders: &2}))
       [first | _] = members = Round.members_after(List.last(plan.rounds))
       load(members, false)
@@ -87,6 +87,12 @@ defmodule Chaos.Driver do
   end
 
   defp hold(plan, %{hold: :progress} = round) do
+    for member <- Round.targets(round, [:cut_database]) do
+      Await.until("#{member} drains itself", fn ->
+        with %{drain: %{self: true}} <- Cluster.status(member), do: :ok
+      end)
+    end
+
     probes =
       for side <- Round.sides(round),
           caller = Enum.find(Round.running(round, side), &Member.beam?/1) do

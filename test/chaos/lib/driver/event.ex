@@ -41,8 +41,11 @@ defmodule Chaos.Event do
       _ when type in [:kill_all, :lose_disk] ->
         Network.signal(members, "KILL")
 
-      :kill_database ->
-        Database.kill()
+      _ when type in [:kill_database, :restart_pooler, :promote] ->
+        Database.fail(plan, type)
+
+      :cut_database ->
+        Network.cut_ports(member, Database.all_ports())
 
       :kill_port ->
         Network.signal(members, "KILL", ["ringnode"])
@@ -81,12 +84,12 @@ defmodule Chaos.Event do
   end
 
   defp undo_faults(plan, round, members) do
-    if Round.has?(round, [:cut, :reset]), do: Network.heal()
+    if Round.has?(round, [:cut, :reset, :cut_database]), do: Network.heal()
     if Round.has?(round, [:pause, :pause_all]), do: Network.signal(members, "CONT")
     Enum.each(Path.wildcard("fail_*"), &File.rm!/1)
     Enum.each(Round.targets(round, [:full_disk]), &Disk.free/1)
     Enum.each(Round.targets(round, [:slow_disk]), &Disk.speed_up/1)
-    if Round.has?(round, [:kill_database]), do: Database.start()
+    for %{members: [:database], type: type} <- round.events, do: Database.recover(plan, type)
     gone = Round.targets(round, [:stop, :upgrade, :kill])
     Await.exited(gone)
     Enum.each(Round.targets(round, [:lose_disk]), &Disk.wipe/1)
@@ -103,7 +106,7 @@ defmodule Chaos.Event do
       end)
     end
 
-    if Round.has?(round, [:kill_database]), do: Database.await_members(round.members)
+    if Round.has?(round, [:kill_database, :cut_database]), do: Database.await_members(round.members)
   end
 
   # Waiting for the node to boot lets a second event hit the handoffs of the join.

@@ -43,6 +43,16 @@ defmodule Chaos.Network do
   """
   def cut_one_way([from, to]), do: add_rules(pairs(from, to), "table #{@narrow}")
 
+  @doc "Drops what these ports of the driver's namespace send to the member."
+  def cut_ports(member, ports) do
+    for port <- ports do
+      shell("ip rule add priority #{@cut_priority} to #{address(member)} sport #{port} blackhole")
+    end
+
+    # An open connection would go on by its cached route.
+    shell("ip route flush cache")
+  end
+
   def heal, do: shell("ip rule flush priority #{@cut_priority}")
 
   @doc "Closes the connections between two sides, at both ends."

@@ -8,6 +8,7 @@ defmodule Chaos.Schedule do
   @silences [:pause] ++ @cuts ++ [:pause_all]
   @restarts [:stop_all, :kill_all]
   @storage [:full_disk | @restarts] ++ [:replace]
+  @outages [:kill_database, :restart_pooler, :promote]
   @budget_seconds 9
   @large_store 200_000
   @small_store 2000
@@ -18,7 +19,8 @@ defmodule Chaos.Schedule do
   @pinned_seeds @basic_seeds ++ [83, 2964, 2965, 5_100_012]
   @not_in_basic [:cut_from, :cut_to, :lose_disk, :slow_disk, :replace]
 
-  def events(:postgres), do: (events(:embedded) -- [:slow_disk, :damage]) ++ [:kill_database]
+  def events(:postgres),
+    do: (events(:embedded) -- [:slow_disk, :damage]) ++ [:cut_database | @outages]
 
   def events(:embedded),
     do:
@@ -83,7 +85,7 @@ defmodule Chaos.Schedule do
   end
 
   defp pinned_events(seed, events) do
-    events = events -- [:damage | Round.deploys()]
+    events = events -- [:damage, :cut_database, :restart_pooler, :promote | Round.deploys()]
     if seed in @basic_seeds, do: events -- @not_in_basic, else: events
   end
 
@@ -159,7 +161,10 @@ defmodule Chaos.Schedule do
   defp combines?(:damage, second), do: second in [:join, :drain, :kill, :crash, :slow_disk]
   defp combines?(first, :damage), do: combines?(:damage, first)
   defp combines?(:pause_all, _second), do: false
-  defp combines?(same, same) when same in [:crash, :kill_database, :lose_disk], do: false
+  defp combines?(first, second) when first in @outages and second in @outages, do: false
+  defp combines?(:cut_database, second), do: second in [:join, :crash]
+  defp combines?(first, :cut_database), do: combines?(:cut_database, first)
+  defp combines?(same, same) when same in [:crash, :lose_disk], do: false
   defp combines?(first, second), do: not (first in @cuts and second in @cuts)
 
   # A failure is in place before its handoff begins, on the members that receive children.
@@ -175,7 +180,7 @@ defmodule Chaos.Schedule do
     }
   end
 
-  defp targets(_round, :kill_database), do: [:database]
+  defp targets(_round, type) when type in @outages, do: [:database]
   defp targets(round, type) when type in [:pause_all | @restarts], do: round.members
 
   defp targets(round, :replace),
@@ -218,5 +223,9 @@ defmodule Chaos.Schedule do
   end
 
   defp seconds(round),
-    do: if(Round.has?(round, [:kill_database | @silences ++ @failures]), do: 7, else: 2.5)
+    do:
+      if(Round.has?(round, [:kill_database, :cut_database | @silences ++ @failures]),
+        do: 7,
+        else: 2.5
+      )
 end

@@ -1,0 +1,128 @@
+// The statements by which a member opens and keeps its session. $1 is always the member's id.
+//
+// A member is alive while its lease has not expired. One with a connection of its own must also
+// hold the advisory lock on its id, so its death shows at once. One behind a pooler has that lock
+// and its settings only within each transaction, and polls `changes` in place of LISTEN.
+#pragma once
+
+namespace supervisorring::postgres {
+
+// $2 is the schema, $3 limits the settings to this transaction, and $4 takes the member's lock for
+// it. Plans are made once, often while the tables are empty, so they must use the indexes. An
+// acknowledged write has to be on the disks of the server and its synchronous standbys.
+inline constexpr const char* kConfigure = R"(
+  select set_config('search_path', quote_ident($2), $3),
+         set_config('default_transaction_isolation', 'read committed', $3),
+         set_config('lock_timeout', '50ms', $3),
+         set_config('client_min_messages', 'warning', $3),
+         set_config('plan_cache_mode', 'force_generic_plan', $3),
+         set_config('enable_seqscan', 'off', $3),
+         set_config('enable_hashjoin', 'off', $3),
+         set_config('enable_mergejoin', 'off', $3),
+         set_config('jit', 'off', $3),
+         case when current_setting('synchronous_commit') in ('off', 'local')
+              then set_config('synchronous_commit', 'on', $3) end,
+         case when $4 then pg_advisory_xact_lock($1) end)";
+
+inline constexpr const char* kWaitBriefly = "select set_config('lock_timeout', '2ms', true)";
+inline constexpr const char* kWaitLong = "select set_config('lock_timeout', '3s', true)";
+
+// ---- opening ---------------------------------------------------------------------------------
+
+// Returns whether the schema $2 has tables, whether they have revision 2, and whether it is usable.
+inline constexpr const char* kFindTables = R"(
+  select bool_or(relname = 'supervisorring_store'), bool_or(relname = 'receipts'),
+         current_schema() is not null
+  from pg_class where relname in ('supervisorring_store', 'receipts')
+    and relnamespace = (select oid from pg_namespace where nspname = $2))";
+
+// Returns the identity, the version and the member's last receipt.
+inline constexpr const char* kInspect = R"(
+  select identity::text, version::bigint, (select serial from receipts where member = $1)
+  from supervisorring_store)";
+
+// Ends the member's previous session if $2, and those of members with expired leases, since they
+// may hold locks. A pooled connection is ended only if it is stuck in the member's transaction.
+inline constexpr const char* kEndSessions = R"(
+  with ended as materialized (
+    select id, pooled from members where case when id = $1 then $2 else expires < now() end
+    union select $1, true where $2)
+  select pg_terminate_backend(l.pid)
+  from ended, lateral (
+    select pid from pg_locks join pg_stat_activity using (pid)
+    where locktype = 'advisory' and mode = 'ExclusiveLock' and granted and objsubid = 1
+      and (classid::bigint << 32 | objid::bigint) = ended.id
+      and (pooled is not true or coalesce(xact_start, state_change) < now() - interval '1 s')
+      and usename = session_user and datname = current_database() and pid <> pg_backend_pid()
+    offset 0) l)";
+
+inline constexpr const char* kLockMember = "select pg_advisory_lock($1)";
+inline constexpr const char* kListen =
+    "do $$ begin execute format('listen %I', current_schema()); end $$";
+
+// Members register one at a time.
+inline constexpr const char* kLockSchema =
+    "select pg_advisory_xact_lock(hashtext('supervisorring'), hashtext(current_schema()))";
+
+// Fails if a cluster with another name than $2 uses the schema, or is about to reconnect.
+inline constexpr const char* kCheckCluster = R"(
+  select fail(format('the schema %s is in use by %s of the cluster "%s", and this node belongs '
+                     'to "%s": give each cluster its own store_schema',
+                     current_schema(), node, cluster, $2))
+  from (select * from members
+        where id <> $1 and cluster not in ('', $2)
+          and greatest(expires, pg_postmaster_start_time()) > now() - interval '10 s'
+        order by node limit 1) other)";
+
+// Skips a serial number, so that no transaction of an earlier connection can commit any more.
+// Returns the number, the server's start time, and the first cursor for kReadChanges.
+inline constexpr const char* kFirstReceipt = R"(
+  with forgotten as (
+    delete from receipts where (member, lap) in (
+      select member, lap from receipts where at < now() - interval '2 days' and member <> $1
+      for update skip locked)),
+  last as (delete from receipts where member = $1 returning serial)
+  insert into receipts select $1, n / 64, n, now()
+  from (select coalesce(max(serial), 0) + 2 as n from last) next
+  returning serial, timestamptz_send(pg_postmaster_start_time()), pg_current_snapshot()::text)";
+
+// Raises the epochs to the time in microseconds, and at least to $2. They are drawn more slowly
+// than that, so they pass those that a server has forgotten. The margin keeps setval() from undoing
+// a concurrent nextval().
+inline constexpr const char* kRaiseEpochs = R"(
+  select setval('next_epoch', wanted) from next_epoch,
+    (select greatest($2, (extract(epoch from clock_timestamp()) * 1e6)::bigint) as wanted) time
+  where last_value < wanted - 100000)";
+
+// ---- while it is open ------------------------------------------------------------------------
+
+// Ends every transaction. It fails unless the last receipt is $2 and the server has started at $3.
+inline constexpr const char* kNextReceipt = "select next_receipt($1, $2, $3)";
+
+// $2 is the node's name, $3 the lease in milliseconds, $4 tells of a pooler, and $5 is the
+// cluster's name. Returns the last epoch.
+inline constexpr const char* kRenewLease = R"(
+  with forgotten as (
+    delete from members where id in (
+      select id from members where expires < now() - interval '1 minute' and id <> $1
+      for update skip locked)),
+  trimmed as (
+    delete from changes where (xid, key) in (
+      select xid, key from changes where at < now() - interval '1 minute'
+      order by at limit 10000 for update skip locked))
+  insert into members values ($1, $2, clock_timestamp() + $3 * interval '1 ms', $4, $5)
+  on conflict (id) do update set expires = excluded.expires, pooled = $4
+  returning (select last_value from next_epoch))";
+
+inline constexpr const char* kLiveMembers = "select node from members where expires > now()";
+
+// Returns the next cursor, and then what other members have announced since the cursor $2.
+inline constexpr const char* kReadChanges = R"(
+  select pg_current_snapshot()::text, 0
+  union all
+  select encode(key, 'hex'), 1 from changes
+  where (xid >= pg_snapshot_xmax($2::pg_snapshot)
+         or xid = any(array(select pg_snapshot_xip($2::pg_snapshot)))) and member <> $1
+  order by 2)";
+
+}  // namespace supervisorring::postgres

@@ -104,9 +104,10 @@ void DatabaseStore::export_page(ProcessContext& context, const Term& position, A
 
 void DatabaseStore::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {
   const sql::Parameter above = sql::bigint(static_cast<std::int64_t>(epoch));
-  submit_for_backup(context, session_,
-                    {{{postgres::kLockEpochs}, {postgres::kReserveEpochs, {above}}}},
-                    std::move(then));
+  submit_for_backup(
+      context, session_,
+      {{{postgres::kOutwaitWriters}, {postgres::kLockEpochs}, {postgres::kReserveEpochs, {above}}}},
+      std::move(then));
 }
 
 void DatabaseStore::import(ProcessContext& context, std::span<const BackupRecord> records,
@@ -120,6 +121,7 @@ void DatabaseStore::import(ProcessContext& context, std::span<const BackupRecord
       else then(in, result);
     });
   postgres::Request request;
+  request.statements.push_back({postgres::kOutwaitWriters});
   std::vector<postgres::RowKey> keys;
   for (const BackupRecord& record : records) {
     const Term name = name_of(record.child);
@@ -135,7 +137,7 @@ void DatabaseStore::import(ProcessContext& context, std::span<const BackupRecord
   request.conclude = [this, keys](ProcessContext& in, const Outcome& outcome) {
     refresh(in, keys);
     std::size_t skipped = 0;
-    for (std::size_t i = 0; i < outcome.results.size(); i += postgres::kStatementsOfAnImport)
+    for (std::size_t i = 1; i < outcome.results.size(); i += postgres::kStatementsOfAnImport)
       if (!postgres::is_imported(outcome.results.subspan(i))) ++skipped;
     return ok_answer(Term::unsigned_integer(skipped));
   };

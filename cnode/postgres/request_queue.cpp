@@ -83,6 +83,8 @@ void RequestQueue::choose(Standing standing) {
        next != waiting_.end() && sent_.size() < most && bytes < kMaxRequestBytes;) {
     const auto each = next++;
     const std::string_view subject = subject_of(each->request);
+    // An empty request without a subject waits for all before it.
+    if (subject.empty() && each->request.statements.empty() && each != waiting_.begin()) continue;
     if (each->standing != standing || each->company <= sent_.size() || passed.contains(subject)) {
       if (!subject.empty()) passed.insert(subject);
       continue;

@@ -192,6 +192,9 @@ inline constexpr const char* kExportSpecs = R"(
 
 inline constexpr const char* kLastEpoch = "select last_value from next_epoch";
 
+// A restore needs many rows at once, so it has to wait longer than the members that write them.
+inline constexpr const char* kOutwaitWriters = "select set_config('lock_timeout', '500ms', true)";
+
 // The lock on the table keeps out kNextEpoch, so that the sequence cannot be set back.
 inline constexpr const char* kLockEpochs =
     "do $$ begin lock table epochs in exclusive mode; end $$";

@@ -35,7 +35,8 @@ class DatabaseSession : public NodePair, private sql::Connection, private Sessio
     net.run(kA, [&](ProcessContext& context) { session.submit(context, request); });
   }
   void handle(const sql::Event& event) {
-    if (std::holds_alternative<sql::Committed>(event) && sent.back().text == kNextReceipt)
+    if (std::holds_alternative<sql::Committed>(event) &&
+        std::string_view(sent.back().text) == kNextReceipt)
       ++receipt;
     net.run(kA, [&](ProcessContext& context) { session.handle(context, event); });
   }
@@ -158,12 +159,16 @@ TEST_F(DatabaseSession, ALockedRowDelaysOnlyTheRequestsOfItsChildWhichKeepTheirO
   for (const char* key : {"a", "b", "c", "locked", "d", "e"}) submit(kByArrays, key);
   submit(kTwo, "locked");
   submit(kOne, "b");
+  const auto flushed = [this](ProcessContext&, const Term&) { answers += "flushed"; };
+  net.run(kA, [&](ProcessContext& context) { session.submit(context, {.answer = flushed}); });
   serve("locked");
   EXPECT_EQ(std::exchange(answers, ""), "none none none none none none ");
   wait(std::chrono::milliseconds(500));
   EXPECT_EQ(statements(), "by arrays;");
   commit();
   EXPECT_EQ(statements(), "two;");
+  commit();
+  EXPECT_EQ(answers, "none none flushed");
   EXPECT_FALSE(session.outage());
 }
 

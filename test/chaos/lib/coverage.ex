@@ -43,7 +43,7 @@ defmodule Chaos.Coverage do
       end
 
     for row <- [["policy", "event", "kinds", "operations", "pairs", "together with"] | rows] do
-      :io_lib.format("~-9s ~-13s ~5s ~10s ~5s  ~s~n", Enum.map(row, &to_string/1))
+      :io_lib.format("~-9s ~-14s ~5s ~10s ~5s  ~s~n", Enum.map(row, &to_string/1))
     end
   end
 end

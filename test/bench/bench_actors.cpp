@@ -7,6 +7,7 @@
 #include <iostream>
 #include <latch>
 #include <random>
+#include <thread>
 
 #include "supervisorring/actor.h"
 #include "supervisorring/client.h"
@@ -71,6 +72,8 @@ int run_client(const std::vector<std::string>& words) {
         client.server<Keeper>("keepers", id).with({.timeout = std::chrono::minutes(1)}));
     servers.back().call<&Keeper::resize>(std::stoi(words[4])).get();
   }
+  // The members write those states to their disks meanwhile.
+  std::this_thread::sleep_for(std::chrono::milliseconds(500));
   const int callers = std::stoi(words[5]);
   const auto began = Clock::now();
   Load load{servers, atom(words[1]), began + std::chrono::milliseconds(std::stoi(words[6])),

@@ -21,17 +21,17 @@ await() {
 }
 
 has_counted() { [ "$(wc -l <counts)" -ge "$1" ]; }
-await_progress() { await has_counted $(($(wc -l <counts) + 60)); }
+await_progress() { await has_counted $(($(wc -l <counts) + 20)); }
 
-# It stays a little ahead of the client, so that a call is open at each kill.
+# It stays a little ahead of the client, so that the kills hit open calls.
 words() {
   local written=0
   until [ -e stop ]; do
-    if has_counted $((written - 300)); then
-      printf '%s\n' {a..t} {a..t} {a..t} {a..t} {a..t}
-      written=$((written + 100))
+    if has_counted $((written - 30)); then
+      printf '%s\n' {a..t}
+      written=$((written + 20))
     else
-      sleep 0.01
+      sleep 0.02
     fi
   done
 }

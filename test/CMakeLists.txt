@@ -38,6 +38,8 @@ add_test(NAME ringsim_lost_voter COMMAND ringsim
 add_test(NAME ringsim_ready_without_a_view COMMAND ringsim --class servers --seed 5000028)
 # A server on a BEAM is killed because its passivation is late.
 add_test(NAME ringsim_late_passivation COMMAND ringsim --class deploys --seed 7400843)
+# A restarted BEAM member used the ids of its earlier requests again, and lost a message.
+add_test(NAME ringsim_bank COMMAND ringsim --class bank --seed 4 --steps 16)
 add_test(NAME ringsim_replays COMMAND ringsim --seed 3 --seeds 2 --steps 15 --twice)
 add_test(NAME ringsim_servers_replay COMMAND ringsim --class servers --seed 2 --twice)
 

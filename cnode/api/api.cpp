@@ -326,6 +326,7 @@ void define_supervisorring(Node& node, const State& state) {
     Store::Answer then = to_store_answer(std::move(done));
     if (const SupervisorState* const sup = state->find(a[0]))
       then = counting_save(ctx, *sup, a[1], *commit, std::move(then));
+    then = state->courier.watching(ctx, {a[0], a[1]}, role_of(a[2]), *commit, std::move(then));
     state->stores.store.commit(ctx, {a[0], a[1]}, role_of(a[2]), a[3], *std::move(commit),
                                std::move(then));
   });

@@ -1,9 +1,11 @@
 #include "api/backup.h"
 
 #include "api/deputy.h"
+#include "api/message_requests.h"
 #include "member/nano_ring.h"
 #include "persistence/backup_record.h"
 #include "ring/ring_message.h"
+#include "supervision/courier.h"
 #include "term/answer.h"
 
 namespace supervisorring {
@@ -43,6 +45,7 @@ void import_records(ProcessContext& context, const BackupParts& parts, const Ter
     if (!record) return done(not_done(record.error()));
     records.push_back(std::move(record).value());
   }
+  parts.courier.restoring(context, records);
   parts.stores.store.import(context, records, Store::Overwrite{overwrite}, to_operator(done));
 }
 
@@ -72,6 +75,9 @@ void define_backup(Node& node, const BackupParts& parts) {
     if (request.is_tagged("import", 3) && request[1].is_proper_list())
       return import_records(context, parts, request[1], request[2].is_atom("true"), done);
     if (request.is_tagged("read", 3)) return read_state(context, parts, request, done);
+    if (request.is_tagged("messages", 3))
+      return serve_message_request(context, parts.courier, parts.stores.store, request[1],
+                                   request[2], done);
     if (request.is_atom("restart_stale")) return parts.views.renew(context), done(atom("ok"));
     if (request.is_tagged("remove", 2)) return done(remove_by_force(context, parts, request[1]));
     done(RpcError{atom("error"), atom("badarg")});

@@ -4,6 +4,7 @@
 //   {reserve, Epoch}               ok once all later epochs are above it, and until then `wait`
 //   {import, [Record], Overwrite}  {ok, Skipped} once the members have acknowledged the others
 //   {read, Supervisor, Id}         as Store::read(), for `ringnode show`
+//   {messages, Supervisor, _}      see api/message_requests.h
 //   restart_stale                  ok. Instances whose state was imported start again from it
 //   {remove, Node}                 ok. The node is no member and no voter, without a quorum
 //
@@ -19,12 +20,15 @@
 
 namespace supervisorring {
 
+class Courier;
+
 struct BackupParts {
   const RingView& ring;
   const MemberSettings& settings;
   ViewDriver& views;
   Stores& stores;
   const Supervisors& supervisors;
+  Courier& courier;
 };
 void define_backup(Node&, const BackupParts&);
 

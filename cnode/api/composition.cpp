@@ -192,7 +192,8 @@ void Composition::Impl::guard_said(ProcessContext& context, const Result<bool>& 
 void Composition::Impl::define_functions() {
   SupervisionState& all = *supervision.state();
   define_api(node, supervision.state());
-  define_backup(node, {all.ring, all.settings, all.views, all.stores, all.supervisors});
+  define_backup(node,
+                {all.ring, all.settings, all.views, all.stores, all.supervisors, all.courier});
   define_cluster_requests(node, all.views, nano_ring, all.merge.states());
   define_clear(node, all.settings, all.ring, all.views, all.connected, all.stores);
   node.define_function(

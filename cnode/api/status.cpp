@@ -48,10 +48,11 @@ Term history_of(const ChildManager::History& history) {
                     {atom("moves"), durations_term(history.moves)}});
 }
 
-Term servers_of(const SupervisorState& sup, Instant now) {
+Term servers_of(const SupervisorState& sup, const Courier& courier, Instant now) {
   if (!sup.flags.on_demand) return atom("false");
   std::vector<Term::Pair> figures = sup.servers->figures(now);
   figures.emplace_back(atom("saves"), durations_term(sup.servers->saves()));
+  for (Term::Pair& figure : courier.figures(sup.name)) figures.push_back(std::move(figure));
   return Term::map(std::move(figures));
 }
 
@@ -78,7 +79,7 @@ Term status_of(const SupervisionState& state, const SupervisorState& sup, Instan
        {atom("progress"), Term::binary(sup.progress.now_left(now))},
        {atom("history"),
         history_of(sup.manager ? sup.manager->history() : ChildManager::History{})},
-       {atom("servers"), servers_of(sup, now)},
+       {atom("servers"), servers_of(sup, state.courier, now)},
        {atom("restarting"), count(failures.restarting)},
        {atom("quarantined"), count(failures.quarantined)},
        {atom("failures"), Term::list(std::move(failures.listed))},

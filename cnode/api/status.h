@@ -39,7 +39,7 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 // the program has started; Durations are #{count, seconds, within => [{Microseconds, Count}]}.
 // Its `servers` is false, or with on_demand #{activations, passivations, retries, refusals,
 // crashes, open_calls, saved_bytes, saves => Durations, busiest => [{IdText, Saves}], largest =>
-// [{IdText, Bytes}]}.
+// [{IdText, Bytes}]}, and pending_messages, overdue_messages and dead_letters of the whole ring.
 Term status_term(ProcessContext&, const SupervisionState&);
 
 std::vector<UnwrittenFile> unwritten_maps(const SupervisionState&);

@@ -14,6 +14,7 @@
 #include "cli/check_command.h"
 #include "cli/child_commands.h"
 #include "cli/cluster_commands.h"
+#include "cli/message_commands.h"
 #include "cli/node_flags.h"
 #include "cli/place_command.h"
 #include "cli/run_command.h"
@@ -112,6 +113,22 @@ CLI::App* add_check(CLI::App& app, CheckOptions& options) {
       ->take_all()
       ->allow_extra_args(false);
   command->add_option("Sup", options.supervisor, "the supervisor, as MySup or my_sup")->required();
+  return command;
+}
+
+CLI::App* add_messages(CLI::App& app, MessageOptions& options) {
+  CLI::App* command =
+      app.add_subcommand("messages", "list, retry or drop saved timers and messages");
+  add_admin_flags(*command, options.node);
+  command->add_option("Sup", options.supervisor, "the supervisor, as MySup or my_sup")->required();
+  CLI::Option* const id =
+      command->add_option("Id", options.id, "a server; without it, all that are dead or overdue");
+  CLI::Option* const retry =
+      command->add_option("--retry", options.retry, "deliver the dead letter of this number again")
+          ->needs(id);
+  command->add_option("--drop", options.drop, "delete the entry of this number")
+      ->needs(id)
+      ->excludes(retry);
   return command;
 }
 
@@ -252,6 +269,8 @@ int main_with(int argc, char** argv) {
       add_child_command(app, "show", "print the saved state of a child", explain_options);
   CheckOptions check_options;
   const CLI::App* check_command = add_check(app, check_options);
+  MessageOptions message_options;
+  const CLI::App* messages = add_messages(app, message_options);
   const CLI::App* plan_command = add_plan(app, plan_options);
   CLI::App* leave_command = app.add_subcommand(
       "leave", "make a node hand off its children and leave; a C node then exits");
@@ -330,6 +349,7 @@ int main_with(int argc, char** argv) {
     return to_int(show_state(explain_options.node, explain_options.supervisor, explain_options.id,
                              std::cout, std::cerr));
   if (*check_command) return to_int(check_states(check_options, std::cout, std::cerr));
+  if (*messages) return to_int(messages_command(message_options, std::cout, std::cerr));
   if (*plan_command)
     return to_int(plan(plan_options.node, plan_options.without, plan_options.with,
                        plan_options.as_term, std::cout, std::cerr));

@@ -190,6 +190,12 @@ std::string supervisor(const Term& one) {
   if (const std::string progress = text_of(one, "progress", ""); !progress.empty())
     text += "  " + progress + "\n";
   if (const std::string why = text_of(one, "why", ""); !why.empty()) text += "  " + why + "\n";
+  if (const Term* const servers = field(one, "servers")) {
+    const std::string counts = counted(*servers, "pending_messages", "pending") +
+                               counted(*servers, "overdue_messages", "OVERDUE") +
+                               counted(*servers, "dead_letters", "DEAD");
+    if (!counts.empty()) text += "  timers and messages in the cluster:" + counts.substr(1) + "\n";
+  }
   std::vector<Term> failing;
   for (const Term& child : list_of(one, "failures")) {
     text += failure(child);

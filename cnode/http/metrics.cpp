@@ -117,6 +117,10 @@ constexpr OfNode kOfServers[] = {
     {"crashes", "supervisorring_server_crashes_total", "Crashes of the callbacks of servers"},
     {"saved_bytes", "supervisorring_server_saved_bytes_total", "Bytes of the records saved"},
     {"open_calls", "supervisorring_server_open_calls", "Unanswered calls at servers with a queue"},
+    {"pending_messages", "supervisorring_pending_messages",
+     "Saved timers and messages in the ring"},
+    {"overdue_messages", "supervisorring_overdue_messages", "Timers and messages that are late"},
+    {"dead_letters", "supervisorring_dead_letters", "Messages that keep crashing their target"},
     {"saves", "supervisorring_server_save_duration_seconds", "How long the saves of servers took"}};
 
 MetricFamily server_family(const OfNode& figure, std::span<const Term> supervisors) {

@@ -186,7 +186,9 @@ std::string state_text(const Term& term) {
                            {"children", sup["known"]},
                            {"state", sup["state"]}});
     if (const json servers = sup.value("servers", json()); servers.is_object())
-      for (const char* key : {"busiest", "largest"}) supervisors.back()[key] = servers[key];
+      for (const char* key :
+           {"busiest", "largest", "pending_messages", "overdue_messages", "dead_letters"})
+        supervisors.back()[key] = servers.value(key, json());
   }
   for (const json& line : overview["log"])
     events.push_back({{"at", line[0]}, {"level", line[1]}, {"text", line[2]}});

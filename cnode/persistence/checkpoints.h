@@ -67,6 +67,7 @@ class Checkpoints final : public Store, private EmbeddedStore::Listener {
   void remove(ProcessContext&, const ChildKey&, Answer) override;
   void read(ProcessContext&, const ChildKey&, Answer) override;
   void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) override;
+  void due(ProcessContext&, store::DueTime, const store::DueRow&, std::size_t, DuePage) override;
   std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
 
   // A view has passed without this member.

@@ -1,4 +1,4 @@
-// The requests to Checkpoints that are about many children: lists of ids, and backups.
+// The requests to Checkpoints that are about many children: lists, and backups.
 #include "persistence/backup_record.h"
 #include "persistence/checkpoints.h"
 #include "persistence/replicated_lists.h"
@@ -59,6 +59,18 @@ void Checkpoints::list_ids(ProcessContext& context, const Term& supervisor, cons
     answer(in, tuple(atom("ok"), Term::list(std::move(ids)), next));
   };
   when_readable(context, {}, Barrier::yes, kScanPatience, std::move(then), list);
+}
+
+void Checkpoints::due(ProcessContext& context, store::DueTime until, const store::DueRow& after,
+                      std::size_t count, DuePage then) {
+  if (!is_available()) return then(context, Error{"this member is in no active view"});
+  std::vector<Due> page;
+  if (!replica().header().has_had_side_rows) return then(context, page);
+  const auto rows = replica().due(until, after, count);
+  if (!rows) return then(context, Error{rows.error()});
+  for (const store::DueRow& row : *rows)
+    page.push_back({row, child_named(row.key.name).value_or(ChildKey{})});
+  then(context, std::move(page));
 }
 
 // ---- backups ---------------------------------------------------------------------------------

@@ -263,6 +263,25 @@ void DatabaseStore::list_ids(ProcessContext& context, const Term& supervisor, co
                 {{std::move(statement)}, conclude, std::move(then), postgres::kWriteTimeout});
 }
 
+void DatabaseStore::due(ProcessContext& context, store::DueTime until, const store::DueRow& after,
+                        std::size_t count, DuePage then) {
+  const auto page = std::make_shared<std::vector<Due>>();
+  const auto conclude = [page](ProcessContext&, const Outcome& outcome) {
+    for (auto& [row, label] : postgres::due_result(outcome.results)) {
+      const Result<Term> name = decode_whole(label);
+      const bool is_named = name && name->is_tuple(2);
+      page->push_back({std::move(row), is_named ? ChildKey{(*name)[0], (*name)[1]} : ChildKey{}});
+    }
+    return atom("ok");
+  };
+  const auto answer = [page, then = std::move(then)](ProcessContext& in, const Term& result) {
+    if (result.is_atom("ok")) then(in, std::exchange(*page, {}));
+    else then(in, Error{"PostgreSQL has not answered: " + to_text(result, 200)});
+  };
+  session_.submit(context, {postgres::due(until, after, static_cast<std::int64_t>(count)), conclude,
+                            answer, postgres::kWriteTimeout});
+}
+
 // ---- for handoffs ----------------------------------------------------------------------------
 
 class DatabaseStore::OfSupervisor final : public SavedStates {

@@ -74,6 +74,7 @@ class DatabaseStore final : public Store {
   void remove(ProcessContext&, const ChildKey&, Answer) override;
   void read(ProcessContext&, const ChildKey&, Answer) override;
   void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) override;
+  void due(ProcessContext&, store::DueTime, const store::DueRow&, std::size_t, DuePage) override;
   void export_page(ProcessContext&, const Term& cursor, Answer) override;
   void reserve_epochs(ProcessContext&, Epoch, Answer) override;
   void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer) override;

@@ -98,6 +98,17 @@ class Store {
   // Reads the whole state on any member, and claims nothing. It answers as restore() does.
   virtual void read(ProcessContext&, const ChildKey&, Answer) = 0;
 
+  // ---- for the courier -------------------------------------------------------------------------
+  struct Due {
+    store::DueRow row;  // Its key is the backend's own.
+    ChildKey child;     // Both fields are [] if the key cannot be read.
+  };
+  using DuePage = std::function<void(ProcessContext&, const Result<std::vector<Due>>&)>;
+  // Lists at most `count` side rows that follow `after` and are due by then. They are only hints:
+  // the list may lag, and may have rows that never commit.
+  virtual void due(ProcessContext&, store::DueTime until, const store::DueRow& after,
+                   std::size_t count, DuePage) = 0;
+
   // ---- for backups. api/backup.h has the answers -----------------------------------------------
   enum class Overwrite : bool { no, yes };
   virtual void export_page(ProcessContext&, const Term& cursor, Answer) = 0;

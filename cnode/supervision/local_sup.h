@@ -32,6 +32,8 @@
 
 namespace supervisorring {
 
+class Courier;
+
 class LocalSup : public Process {
  public:
   struct Parts {
@@ -48,6 +50,7 @@ class LocalSup : public Process {
     AmbiguousExits& ambiguous_exits;
     HostFactory& factory;
     ChildKeeper& keeper;
+    Courier& courier;
   };
   LocalSup(const Parts& parts, std::shared_ptr<SupervisorState> sup, Term parent)
       : parts_(parts), sup_(std::move(sup)), parent_(std::move(parent)) {}

@@ -6,6 +6,7 @@
 #include "rules/start_answer.h"
 #include "rules/start_attempt.h"
 #include "supervision/change_request.h"
+#include "supervision/courier.h"
 #include "supervision/failing_children.h"
 #include "supervision/keep_child.h"
 #include "supervision/local_sup.h"
@@ -195,6 +196,7 @@ LocalSup::Answer LocalSup::after_forgetting(const Term& id, Answer then) {
     const auto removed = [=, self = context.self()](ProcessContext& in, const Term& result) {
       in.run_in(self, [=](ProcessContext& own) { then(own, result); });
     };
+    parts_.courier.forget({sup_->name, id});
     parts_.store.remove(context, {sup_->name, id}, removed);
   };
 }

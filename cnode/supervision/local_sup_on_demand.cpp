@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "rules/start_answer.h"
+#include "supervision/courier.h"
 #include "supervision/local_sup.h"
 #include "term/answer.h"
 
@@ -259,8 +260,10 @@ void LocalSup::passivate(ProcessContext& context, const Term& id, const Term& pi
 void LocalSup::forget_passivated(ProcessContext& context, const Term& id) {
   sup_->local->call(next_call_++, tuple(atom("delete_child"), id), context.time().now);
   // If this fails, what stays is the initial state.
-  if (erased_.erase(id) > 0)
+  if (erased_.erase(id) > 0) {
+    parts_.courier.forget({sup_->name, id});
     parts_.store.remove(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
+  }
   forget_holding(id);
   make_room(context);
 }

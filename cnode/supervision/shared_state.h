@@ -28,6 +28,7 @@
 #include "placement/who_owns.h"
 #include "ring/ring_view.h"
 #include "supervision/child_host.h"
+#include "supervision/courier.h"
 #include "supervision/keep_child.h"
 #include "supervision/leave_state.h"
 #include "supervision/top_sup.h"
@@ -45,6 +46,7 @@ struct SupervisionState {
         settings{.has_database = options.connection != nullptr},
         stores(ring, settings, peers, peer_box, views, local_children, local_children, faults,
                options) {
+    topics.push_back(&courier);
     if (!stores.database) return;
     topics.push_back(stores.database.get());
     topics.push_back(&database_watch.emplace(ring, views, draining, *stores.database));
@@ -78,6 +80,7 @@ struct SupervisionState {
                                  &faults, &connected, &merge,   &availability};
   WhoOwns who_owns{ring, settings, peers, views, supervisors, draining, weights, faults};
   ChildKeeper keeper{ring, peers, supervisors, views, who_owns};
+  Courier courier{peers, views, supervisors, who_owns, stores.store};
 
   // Call it before the node starts.
   void set_host(Host& host, HostFactory& its_factory) {

@@ -109,7 +109,7 @@ std::unique_ptr<Process> Supervision::local_sup(std::shared_ptr<SupervisorState>
   const LocalSup::Parts parts{all.ring,     all.settings, all.peers,           all.views,
                               all.who_owns, all.faults,   all.stores.store,    all.dropped,
                               all.workers,  all.native,   all.ambiguous_exits, *all.factory,
-                              all.keeper};
+                              all.keeper,   all.courier};
   return std::make_unique<LocalSup>(parts, std::move(sup), std::move(parent));
 }
 
@@ -141,7 +141,9 @@ void Supervision::save(ProcessContext& context, std::optional<Commit> commit,
     };
     const ChildKey key{sup->name, instance->first};
     if (!commit) return state_->stores.store.claim_epoch(context, key, instance->second, tell);
-    const Store::Answer saved = counting_save(context, *sup, key.id, *commit, tell);
+    const Store::Answer saved =
+        state_->courier.watching(context, key, instance->second, *commit,
+                                 counting_save(context, *sup, key.id, *commit, tell));
     // A candidate that has its state serves the callers that have found it by its registered name.
     // Their replies must wait for a real write.
     const auto as_holder = [all = state_.get(), key, commit, saved](ProcessContext& in) {

@@ -348,6 +348,7 @@ void ChildStrand::end(Term reason, CallTerminate call_terminate,
   state_ = State::ended;
   if (unanswered_ == Unanswered::init) act({Action::init_done, {}, tuple(atom("error"), reason)});
   unanswered_ = Unanswered::nothing;
+  if (server_) server_->close_posts();
   cancel_streams();
   if (dead_.load(std::memory_order_acquire)) return;  // a kill gives no time to terminate
   if (object_ && call_terminate == CallTerminate::yes) {

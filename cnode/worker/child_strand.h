@@ -138,6 +138,8 @@ struct StrandHome {
   bool over = false;  // the pool may be gone
   SharedDurations calls = {};
   std::function<Time()> clock = {};  // see NativeRuntime::set_clock()
+  // A TestWorker takes the operations of supervisorring/durable.h here.
+  std::function<void(const Term& operation)> on_post = {};
 };
 
 class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStrand> {

@@ -11,6 +11,12 @@ namespace supervisorring {
 void ChildStrand::serve(const GenServer::From& from, const Term& request, WallMs deadline) {
   const std::optional<Term> admitted = server_->begin_call(from.term, request, deadline);
   if (!admitted) return;
+  if (is_from_courier(request)) {
+    const Term job = server_->serve_courier(*admitted);
+    if (job.is_nil()) return;
+    return react(job[0].is_atom("cast") ? object_->handle_cast(job[1])
+                                        : object_->handle_info(job[1]));
+  }
   GenServer::CallReaction reaction = object_->handle_call(*admitted, from);
   if (auto* reply = std::get_if<GenServer::Reply>(&reaction)) {
     server_->reply(from.term, std::move(reply->value));
@@ -52,6 +58,7 @@ void ChildStrand::recover_server(const Term& reason) {
 
 // Nothing that it has asked for may reach the next object.
 void ChildStrand::discard_server_object(const Term& reason) {
+  server_->close_posts();
   cancel_streams(reason);
   (void)try_callback("terminate", [&] {
     if (actor() != nullptr) actor()->cancel();

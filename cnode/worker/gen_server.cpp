@@ -2,6 +2,7 @@
 
 #include <stdexcept>
 
+#include "supervisorring/actor_base.h"
 #include "term/answer.h"
 #include "worker/child_strand.h"
 #include "worker/native_process.h"
@@ -15,6 +16,12 @@ using Kind = ChildAction::Kind;
 constexpr Duration kAskTimeout = std::chrono::seconds(30);
 
 }  // namespace
+
+void detail::fail_if_durable(std::string_view why) {
+  const ServerLayer* const server = ChildStrand::running().server();
+  if (server != nullptr && server->is_delivery())
+    throw GenServer::Exit{tuple(atom("bad_request"), binary(why))};
+}
 
 GenServer::Process GenServer::process() const {
   if (!strand_) throw std::logic_error("process() was used before init()");
@@ -30,10 +37,12 @@ GenServer::CallReaction GenServer::handle_call(const Term& request, const From&)
 }
 
 GenServer::Reaction GenServer::handle_cast(const Term& request) {
+  if (strand_) detail::fail_if_durable("the class has no handle_cast");
   return stop(tuple(atom("bad_cast"), request));
 }
 
 GenServer::Reaction GenServer::handle_info(const Term& message) {
+  detail::fail_if_durable("the class has no handle_info");
   process().log(Severity::notice, "unexpected message: " + to_text(message, 500));
   return noreply();
 }

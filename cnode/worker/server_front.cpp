@@ -53,7 +53,8 @@ bool ServerFront::take(ProcessContext& context, const Term& message) {
   if (!is_active_) return before_activation_.push_back(message), true;
   if (message.is_tagged("$forget", 2)) return ledger_.forget(message[1]), true;
   const bool is_call = message.is_tagged("$gen_call", 3) && message[1].is_tuple(2);
-  if (is_call || message.is_tagged("$gen_cast", 2)) used_at_ = context.time().now;
+  if (is_call ? !is_from_courier(message[2]) : message.is_tagged("$gen_cast", 2))
+    used_at_ = context.time().now;
   if (is_call) admit(context, message);
   return is_call;
 }
@@ -115,6 +116,10 @@ void ServerFront::apply(ProcessContext& context, const Term& event) {
     used_at_ = context.time().now;
     if (event[2].is_atom("late")) count(context, "refusal", &Load::refusals);
     ledger_.answer(event[1], event[2]);
+  } else if (what.is_atom("edit")) {
+    ledger_.edit(event[1], event[2].is_atom("true"));
+  } else if (what.is_atom("tended")) {
+    ledger_.answer(event[1], event[2]);
   } else if (what.is_atom("fail")) {
     if (ledger_.is_open(event[1])) ledger_.answer(event[1], server::failed(event[2]));
   } else if (what.is_atom("activated")) {
@@ -149,7 +154,8 @@ void ServerFront::advance(ProcessContext& context) {
           const Duration took = own.time().now - began;
           write_time_ += (took - write_time_) / 4;
           const auto open = static_cast<std::int64_t>(ledger_.open_calls());
-          written(own, answer);
+          if (ledger_.refuses_messages(answer)) remind(own, "refusal", server::kRefusalPause);
+          else written(own, answer);
           if (answer.is_atom("ok"))
             emit(own, "save",
                  {{"duration_us", in_microseconds(took)}, {"bytes", bytes}, {"open_calls", open}});
@@ -182,7 +188,8 @@ void ServerFront::settled(ProcessContext& context) {
   for (const std::uint64_t number : std::exchange(checkpoints_, {}))
     child_.strand_->push({ChildEvent::Kind::answer_ok, 0, number, {}});
   if (auto frozen = std::exchange(frozen_, std::nullopt)) {
-    frozen->term = tuple(ledger_.record(frozen->term[0][0], frozen->term[0][1]));
+    frozen->term =
+        tuple(ledger_.record(frozen->term[0][0], frozen->term[0][1], frozen->term[0][2]));
     child_.perform_frozen(context, *frozen);
   }
   if (auto reason = std::exchange(stop_reason_, std::nullopt)) {
@@ -227,6 +234,11 @@ void ServerFront::remind(ProcessContext& context, const char* what, Duration aft
 
 void ServerFront::reminded(ProcessContext& context, const Term& what) {
   using enum ServerLedger::Deletion;
+  if (what.is_atom("refusal")) {
+    const Term refusal = tuple(atom("error"), atom("no_side_rows"));
+    if (ledger_.refuses_messages(refusal)) written(context, refusal);
+    return;
+  }
   const auto idle = idle_for(context);
   const auto deletion = ledger_.deletion(wall_now(context));
   if (what.is_atom("load")) {

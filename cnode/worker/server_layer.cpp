@@ -25,11 +25,6 @@ Instant steady_time(const ChildStrand& strand) {
   return clock ? clock().now : std::chrono::steady_clock::now();
 }
 
-WallMs wall_time(const ChildStrand& strand) {
-  const auto& clock = strand.home().clock;
-  return WallMs{} + (clock ? clock().wall : std::chrono::system_clock::now().time_since_epoch());
-}
-
 const Term* version_in(const Term& state) {
   return state.is_map() ? state.find(kStateVersion) : nullptr;
 }
@@ -67,6 +62,11 @@ int inner_depth(const Term& key) {
 
 }  // namespace
 
+WallMs wall_time(const ChildStrand& strand) {
+  const auto& clock = strand.home().clock;
+  return WallMs{} + (clock ? clock().wall : std::chrono::system_clock::now().time_since_epoch());
+}
+
 // ---- activation ------------------------------------------------------------------------------
 
 Term ServerLayer::current_state(GenServer& worker) {
@@ -77,6 +77,7 @@ Term ServerLayer::current_state(GenServer& worker) {
 }
 
 void ServerLayer::activate(GenServer& worker, const Term& record) {
+  load_messages(record);
   if (record.is_tuple(1)) {
     if (!server::is_record(record[0]))
       throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
@@ -118,6 +119,9 @@ void ServerLayer::report_activation(const Term& loaded) {
   if (job_.deletes)
     report_.push_back(tuple(atom("step"), job_.from, Term(), to_term(job_.inner_calls_kept_until)));
   report_.push_back(tuple(atom("activated"), integer(static_cast<int>(how)), snapshot_of(state_)));
+  if (job_.deletes && messages_) messages_->drop_own();
+  if (messages_ && messages_->is_staged()) report_edits();
+  may_post_ = true;
   report_replies();
   job_ = {};
 }
@@ -127,7 +131,47 @@ Term ServerLayer::state_in(const Term& record) {
   return record[3].is_map() ? with_version(record[3], record[2]) : record[3];
 }
 
-Term ServerLayer::last_good() const { return version_and_state(state_); }
+Term ServerLayer::last_good() const {
+  const Term parts = version_and_state(state_);
+  return tuple(parts[0], parts[1], messages_ ? messages_->side_rows() : Term());
+}
+
+// ---- timers and messages ---------------------------------------------------------------------
+
+MessageTable& ServerLayer::messages(const Term& side_rows) {
+  if (messages_) return *messages_;
+  const Term origin = tuple(strand_.make_ref(), to_term(wall_time(strand_)));
+  messages_ = std::make_unique<MessageTable>(binary(external_form(origin)), side_rows);
+  return *messages_;
+}
+
+void ServerLayer::load_messages(const Term& record) {
+  messages_.reset();
+  if (!record.is_tuple(1) || !record[0].is_tuple(7)) return;
+  try {
+    if (MessageTable::has_any(record[0][6])) messages(record[0][6]);
+  } catch (const BadTerm&) {
+    throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
+  }
+}
+
+void ServerLayer::report_edits() {
+  report_.push_back(tuple(atom("edit"), messages_->commit(), Term::boolean(!messages_->empty())));
+}
+
+Term ServerLayer::serve_courier(const Term& request) {
+  const auto [reply, writes, job] = messages().serve(request, wall_time(strand_));
+  if (job.is_nil()) {
+    if (writes) report_edits();
+    report_.push_back(tuple(atom("tended"), job_.from, ok_answer(reply)));
+    job_.has_no_handler = true;
+    return {};
+  }
+  job_.is_delivery = true;
+  job_.key.reset();
+  job_.replies.emplace_back(job_.from, reply);
+  return tuple(job[0], decode_whole(job[1].bytes()).value());
+}
 
 // ---- one message -----------------------------------------------------------------------------
 
@@ -178,6 +222,7 @@ void ServerLayer::step(GenServer& worker) {
     state_ = std::move(state);
   }
   report_.push_back(tuple(atom("step"), job_.from, snapshot, to_term(job_.inner_calls_kept_until)));
+  if (messages_ && messages_->is_staged()) report_edits();
   report_replies();
 }
 
@@ -187,6 +232,7 @@ void ServerLayer::report_replies() {
 }
 
 bool ServerLayer::finish(GenServer& worker) {
+  if (job_.has_no_handler) return job_ = {}, true;
   if (job_.deletes) {
     stop_reason_.reset();
     return false;
@@ -207,6 +253,7 @@ bool ServerLayer::finish(GenServer& worker) {
 bool ServerLayer::crashed(const Term& reason) {
   const Job job = std::exchange(job_, {});
   stop_reason_.reset();
+  if (messages_) messages_->roll_back();
   report_.push_back(tuple(atom("crashed")));
   report_.push_back(tuple(atom("fail"), job.from, reason));
   for (const auto& [from, value] : job.replies)

@@ -9,18 +9,24 @@
 //   {answer, From, Result}      {fail, From, Reason}, if that call is still open
 //   {crashed}                   {stop, Reason}, once everything is saved
 //   {used}, at the end of a cast
+//   {edit, Edits, HasRows}, of the message table
+//   {tended, From, Result}, for a request of the courier that ran no handler
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "supervisorring/gen_server.h"
+#include "worker/message_table.h"
 #include "worker/server_protocol.h"
 
 namespace supervisorring {
+
+WallMs wall_time(const ChildStrand&);
 
 class ServerLayer {
  public:
@@ -34,7 +40,7 @@ class ServerLayer {
   // For a setup() that was still suspended at the activation.
   void finish_setup(GenServer&);
   static Term state_in(const Term& record);
-  Term last_good() const;  // {Version, State}
+  Term last_good() const;  // {Version, State, MessageRows}
 
   // ---- one message -----------------------------------------------------------------------------
   // Returns the request for the worker, or nullopt if the call is too late. 0 is no deadline.
@@ -43,6 +49,15 @@ class ServerLayer {
   // The state is not encoded after a message for which only the first of these was called.
   void only_reads() { job_.reads = true; }
   void may_change() { job_.may_change = true; }
+  // Follows begin_call(). Returns {cast | info, Message} for the worker, or [].
+  Term serve_courier(const Term& request);
+  // The handler runs for a saved timer or message.
+  bool is_delivery() const { return job_.is_delivery; }
+  // False from close_posts() until an object has been activated.
+  bool may_post() const { return may_post_; }
+  void close_posts() { may_post_ = false; }
+  // Stages an operation for the next step. Returns false if the backlog is full.
+  bool post(const Term& operation) { return messages().post(operation); }
   void reply(const Term& from, Term value) { job_.replies.emplace_back(from, std::move(value)); }
   void force_save() { job_.must_save = true; }
   void delete_itself() { job_.deletes = true; }
@@ -72,12 +87,16 @@ class ServerLayer {
     std::unordered_map<Term, std::int64_t> inner_calls;  // how many, by target
     std::vector<std::pair<Term, Term>> replies;
     bool must_save = false, deletes = false;
+    bool is_delivery = false, has_no_handler = false;
   };
 
   Term current_state(GenServer&);
   void run_activate(GenServer&);
   void report_activation(const Term& loaded);
   void report_replies();
+  MessageTable& messages(const Term& side_rows = {});
+  void load_messages(const Term& record);
+  void report_edits();
 
   ChildStrand& strand_;
   Term state_;                    // the last good one, as save_state() gives it
@@ -87,6 +106,8 @@ class ServerLayer {
   std::optional<Term> stop_reason_;
   Duration handler_time_{};  // a moving average
   int idle_crashes_ = 0;
+  bool may_post_ = false;
+  std::unique_ptr<MessageTable> messages_;  // null until it is needed
 };
 
 }  // namespace supervisorring

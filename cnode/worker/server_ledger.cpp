@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "supervisorring/external_format.h"
+#include "worker/message_table.h"
 
 namespace supervisorring {
 namespace {
@@ -12,17 +13,36 @@ constexpr std::size_t kMaxServerRecordBytes = (1U << 20) - 32;
 // A call without an id has no known deadline.
 constexpr Duration kPlainCallIsOpen = std::chrono::seconds(60);
 constexpr Duration kSweepOpenCalls = std::chrono::seconds(1);
+constexpr const char* kMessagesNeedUpgrade =
+    "timers and messages cannot be saved while the ring has a member of 6ea0628";
+
+std::vector<Term> elements_of(const Term& list) {
+  return {list.elements().begin(), list.elements().end()};
+}
+
+Term with_row_edits(const Term& edits, const std::map<Bytes, Term>& more) {
+  if (more.empty()) return edits;
+  std::vector<Term> erased = elements_of(edits[0]), written = elements_of(edits[1]);
+  for (const auto& [name, row] : more) {
+    if (row.is_nil()) erased.push_back(binary(name));
+    else written.push_back(row);
+  }
+  return tuple(Term::list(std::move(erased)), Term::list(std::move(written)));
+}
 
 }  // namespace
 
 void ServerLedger::load(const Term& record) {
   requests_ = RequestTable(record[4], record[5], record.is_tuple(7) ? record[6] : Term());
+  has_message_rows_ = record.is_tuple(7) && MessageTable::has_any(record[6]);
 }
 
-Term ServerLedger::record(const Term& version, const Term& state) const {
+Term ServerLedger::record(const Term& version, const Term& state, const Term& message_rows) const {
+  std::vector<Term> rows = elements_of(requests_.side_rows());
+  rows.insert(rows.end(), message_rows.elements().begin(), message_rows.elements().end());
   return server::with_side_rows(
       tuple(atom("$server"), integer(1), version, state, requests_.horizon(), requests_.to_term()),
-      requests_.side_rows());
+      Term::list(std::move(rows)));
 }
 
 // ---- calls -----------------------------------------------------------------------------------
@@ -93,6 +113,14 @@ void ServerLedger::step(const Term& from, const Term& snapshot, WallMs inner_cal
   ++changes_;
 }
 
+void ServerLedger::edit(const Term& edits, bool has_rows) {
+  for (const Term& name : edits[0].elements()) message_edits_[Bytes(name.bytes())] = Term();
+  for (const Term& row : edits[1].elements()) message_edits_[Bytes(row[0].bytes())] = row;
+  has_message_rows_ = has_rows;
+  unsaved_ = Unsaved::change;
+  ++changes_;
+}
+
 void ServerLedger::answer(const Term& from, const Term& result) {
   const auto closed = open_.extract(from);
   if (closed.empty()) return release({from, std::nullopt, result});
@@ -140,24 +168,32 @@ std::optional<ServerLedger::Write> ServerLedger::take_write(WallMs now) {
   record->reserve(record->size() + state.size() + tail.size());
   record->append(state).append(tail);
   unsaved_ = Unsaved::nothing;
-  writing_ = {edits, std::exchange(waiting_, {})};
-  return Write{Term::binary_view(*record, record), edits};
+  writing_ = {edits, std::exchange(waiting_, {}), std::exchange(message_edits_, {})};
+  return Write{Term::binary_view(*record, record), with_row_edits(edits, writing_->message_edits)};
+}
+
+bool ServerLedger::refuses_messages(const Term& answer) const {
+  return answer.is_tuple(2) && answer[1].is_atom("no_side_rows") && writing_ &&
+         !writing_->message_edits.empty();
 }
 
 // Callers repeat their requests at the successor, unless the store has refused this very record.
 // After a failure the write stays open, so no later reply leaves.
 std::optional<Term> ServerLedger::written(const Term& answer, WallMs now) {
   std::vector<Reply> replies = std::exchange(writing_->replies, {});
+  refusals_ = refuses_messages(answer) ? refusals_ + 1 : 0;
   if (answer.is_atom("ok")) {
     for (Reply& reply : replies) released_.push_back(std::move(reply));
-  } else if (answer[1].is_atom("no_side_rows")) {
+  } else if (answer[1].is_atom("no_side_rows") && refusals_ < server::kMaxRefusals) {
+    message_edits_.merge(writing_->message_edits);
     requests_.rows_refused(writing_->edits, now);
     waiting_.insert(waiting_.begin(), replies.begin(), replies.end());
     unsaved_ = Unsaved::change;
   } else {
-    const Term reason = tuple(atom("not_saved"), answer[1]);
+    const Term reason =
+        tuple(atom("not_saved"), refusals_ > 0 ? binary(kMessagesNeedUpgrade) : answer[1]);
     for (const Reply& reply : replies)
-      if (reply.key && answer[1].is_binary())
+      if (reply.key && reason[1].is_binary())
         released_.push_back({reply.from, reply.key, server::failed(reason)});
     return tuple(atom("shutdown"), reason);
   }
@@ -166,7 +202,7 @@ std::optional<Term> ServerLedger::written(const Term& answer, WallMs now) {
 }
 
 ServerLedger::Deletion ServerLedger::deletion(WallMs now) const {
-  if (!is_deleted()) return Deletion::none;
+  if (!is_deleted() || has_message_rows_) return Deletion::none;
   return last_expiry() <= now ? Deletion::due : Deletion::pending;
 }
 

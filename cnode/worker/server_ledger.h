@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <unordered_map>
 #include <utility>
@@ -33,7 +34,7 @@ class ServerLedger {
   // Takes over the requests of a record. Throws BadTerm. REQUIRES: server::is_record().
   void load(const Term& record);
   // Returns the record for a handoff. REQUIRES: is_settled().
-  Term record(const Term& version, const Term& state) const;
+  Term record(const Term& version, const Term& state, const Term& message_rows = {}) const;
 
   // ---- inputs ----------------------------------------------------------------------------------
   // Only a fresh call is to be run.
@@ -43,6 +44,8 @@ class ServerLedger {
   // A callback has returned. `from` is [] unless it was for a call, and `snapshot` unless it has
   // changed the state.
   void step(const Term& from, const Term& snapshot, WallMs inner_calls_kept_until);
+  // The message table has changed, with the last step or on its own. It causes a write in any case.
+  void edit(const Term& edits, bool has_rows);
   void answer(const Term& from, const Term& result);
   // Takes the store's answer. If it returns a reason, the server has to end.
   std::optional<Term> written(const Term& answer, WallMs now);
@@ -55,10 +58,13 @@ class ServerLedger {
   // Returns the message for a reply that has a key.
   Term served(const Reply&, const Term& self) const;
 
+  // Tells whether the store is to get a pause before written() takes this answer.
+  bool refuses_messages(const Term& answer) const;
   bool is_open(const Term& from) const { return open_.contains(from); }
   std::size_t open_calls() const { return open_.size(); }
   bool is_settled() const { return unsaved_ != Unsaved::change && !writing_; }
-  // The record of a server that has deleted itself stays for as long as it has replies.
+  // The record of a server that has deleted itself stays for as long as it has replies. One
+  // that has rows in its message table is passivated as usual, since the courier comes back.
   Deletion deletion(WallMs now) const;
   bool is_deleted() const { return requests_.is_deleted(); }
   WallMs last_expiry() const { return requests_.last_expiry(); }
@@ -72,9 +78,11 @@ class ServerLedger {
     std::vector<Term> retries = {};
     std::optional<std::uint64_t> since = {};  // `changes_` before its handler ran. nullopt: queued
   };
+  using RowEdits = std::map<Bytes, Term>;  // by name. [] erases the row
   struct Writing {
     Term edits;
     std::vector<Reply> replies;
+    RowEdits message_edits;
   };
 
   Admission open(const Term& from, Call, WallMs now);
@@ -85,6 +93,9 @@ class ServerLedger {
   Term snapshot_;
   std::uint64_t changes_ = 0;
   Unsaved unsaved_ = Unsaved::nothing;
+  bool has_message_rows_ = false;
+  int refusals_ = 0;  // of message rows, in a row
+  RowEdits message_edits_;
   WallMs swept_at_{};
   std::unordered_map<Term, Call> open_;    // by From
   std::unordered_map<Term, Term> by_key_;  // their Froms

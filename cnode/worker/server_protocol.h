@@ -33,6 +33,9 @@ inline constexpr std::size_t kMaxOpenCalls = 10'000;
 inline constexpr int kMaxIdleCrashes = 3;
 // A report crosses the port, so a server sends one only so often, and only if it has news.
 inline constexpr Duration kReportInterval = std::chrono::seconds(1);
+// The store also refuses side rows for a moment while a member joins, or another one enables them.
+inline constexpr Duration kRefusalPause = std::chrono::milliseconds(100);
+inline constexpr int kMaxRefusals = 20;
 // The store takes 1 MiB, which includes the other fields of the record.
 inline constexpr std::size_t kMaxStateBytes = (1U << 20) - 64;
 

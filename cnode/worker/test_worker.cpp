@@ -1,9 +1,11 @@
 #include <algorithm>
 #include <stdexcept>
 
+#include "supervisorring/external_format.h"
 #include "supervisorring/testing.h"
 #include "worker/child_strand.h"
 #include "worker/inline_worker_pool.h"
+#include "worker/message_rows.h"
 
 namespace supervisorring {
 
@@ -11,6 +13,7 @@ struct TestWorkerBase::Impl {
   struct Due {
     Duration at;
     std::uint64_t number;
+    Term saved = {};  // the operation that has scheduled a durable timer
   };
 
   Impl(GenServerFactory factory, const Term& given)
@@ -21,6 +24,10 @@ struct TestWorkerBase::Impl {
                {}},
         home(std::make_shared<StrandHome>(pool)) {
     home->node = atom("test@localhost");
+    home->clock = [this] {
+      return Time{Instant(now), std::chrono::floor<std::chrono::microseconds>(began + now)};
+    };
+    home->on_post = [this](const Term& operation) { posted.push_back(operation); };
     strand = new_strand(false);
   }
   ~Impl() {
@@ -49,6 +56,14 @@ struct TestWorkerBase::Impl {
   void run(ChildStrand& which) {
     for (home->hand_on_done(); pool.run(); home->hand_on_done())
       for (ChildAction& action : which.take_actions()) perform(action);
+    for (const Term& operation : std::exchange(posted, {}))
+      if (!ended || ended->is_atom("normal")) apply(operation);
+  }
+  void apply(const Term& operation);
+  void fire_saved(Due);
+  Duration from_now(std::chrono::milliseconds delay) const {
+    const auto longest = std::chrono::floor<std::chrono::milliseconds>(kForever);
+    return now + std::clamp(delay, std::chrono::milliseconds(0), longest);
   }
   void perform(ChildAction& action);
 
@@ -58,6 +73,9 @@ struct TestWorkerBase::Impl {
   std::shared_ptr<ChildStrand> strand;
   std::uint32_t last_pid = 0;
   Duration now{};
+  const std::chrono::milliseconds began = std::chrono::floor<std::chrono::milliseconds>(
+      std::chrono::system_clock::now().time_since_epoch());
+  std::vector<Term> posted;
   std::vector<Due> timers;
   std::int64_t last_call = 0;
   bool calling = false;
@@ -67,6 +85,26 @@ struct TestWorkerBase::Impl {
   std::vector<Message> sent;
   std::vector<Request> asked;
 };
+
+void TestWorkerBase::Impl::apply(const Term& operation) {
+  const Term& lane = operation[1];
+  if (kind_of_lane(lane) == RowKind::message)
+    return sent.push_back(
+        {lane[1], decode_whole(MessageBody::from(operation[3]).bytes.bytes()).value()});
+  std::erase_if(timers,
+                [&](const Due& due) { return !due.saved.is_nil() && due.saved[1] == lane; });
+  if (operation[0].is_atom("clear")) return;
+  const std::chrono::milliseconds at(operation[2].to_int64());
+  timers.push_back(
+      {from_now(at - began - std::chrono::ceil<std::chrono::milliseconds>(now)), 0, operation});
+}
+
+void TestWorkerBase::Impl::fire_saved(Due due) {
+  const auto timer = TimerBody::from(due.saved[3]);
+  due.at = from_now(std::chrono::milliseconds(timer.every_ms));
+  if (timer.every_ms > 0 && !ended) timers.push_back(std::move(due));
+  push(ChildEvent::Kind::message, 0, decode_whole(timer.bytes.bytes()).value());
+}
 
 void TestWorkerBase::Impl::perform(ChildAction& action) {
   using Kind = ChildAction::Kind;
@@ -132,10 +170,11 @@ void TestWorkerBase::advance(Duration time) {
   for (;;) {
     const auto next = std::ranges::min_element(impl_->timers, {}, &Impl::Due::at);
     if (next == impl_->timers.end() || next->at > until) break;
-    const Impl::Due due = *next;
+    const Impl::Due due = std::move(*next);
     impl_->timers.erase(next);
     impl_->now = due.at;
-    impl_->push(ChildEvent::Kind::timer_fired, due.number, {});
+    if (due.saved.is_nil()) impl_->push(ChildEvent::Kind::timer_fired, due.number, {});
+    else impl_->fire_saved(due);
   }
   impl_->now = until;
 }
@@ -154,7 +193,7 @@ void TestWorkerBase::move() {
     throw std::length_error(std::string(impl_->state.bytes()));
   }
   const std::shared_ptr<ChildStrand> old = impl_->strand;
-  impl_->timers.clear();
+  std::erase_if(impl_->timers, [](const Impl::Due& due) { return due.saved.is_nil(); });
   impl_->strand = impl_->new_strand(true);
   impl_->push_urgent(*impl_->strand, ChildEvent::Kind::release, impl_->state);
   const std::optional<Term> ended = impl_->ended;

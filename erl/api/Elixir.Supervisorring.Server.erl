@@ -6,7 +6,24 @@
 %% as `on_demand:' of a supervisor, and use `Supervisorring.call/4' and `cast/3'.
 -module('Elixir.Supervisorring.Server').
 
+-export([tell/3, schedule/3, cancel/1]).
 -export(['MACRO-__using__'/2, '__info__'/1]).
+
+%% @doc Sends the message to `handle_cast/2' of that server. It is saved with the state that the
+%% running handler returns, and then changes its target exactly once. Messages to one server keep
+%% their order. Exits with `{:backlog_full, text}' if 4 MiB of this server's messages are pending.
+-spec tell(supervisorring:sup(), supervisorring:id(), Message :: term()) -> ok.
+tell(Sup, Id, Message) -> supervisorring_posts:tell(Sup, Id, Message).
+
+%% @doc Sets a timer that is saved likewise, and replaces one of that name. The message comes to
+%% `handle_info/2'. The options are `after' and `every' in milliseconds, and `at' in milliseconds
+%% since 1970 or as a `DateTime'.
+-spec schedule(Name :: term(), Message :: term(), supervisorring_posts:options()) -> ok.
+schedule(Name, Message, Options) -> supervisorring_posts:schedule(Name, Message, Options).
+
+%% @doc Removes the timer of that name, if there is one. It does not fire even if it is due.
+-spec cancel(Name :: term()) -> ok.
+cancel(Name) -> supervisorring_posts:cancel(Name).
 
 %% @private
 -spec 'MACRO-__using__'(Caller :: term(), Options :: [{version, Quoted :: term()}]) ->

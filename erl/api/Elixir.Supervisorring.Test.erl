@@ -5,18 +5,25 @@
 %% GenServer.call(pid, :increment)  # => 42
 %% Supervisorring.Test.saved(pid)  # => {:ok, 42}
 %% '''
+%%
+%% With `server:' it runs a server on demand, for `told/1', `timers/1' and `advance/2'.
 -module('Elixir.Supervisorring.Test').
 
--export([child_spec/1, start_link/1, saved/1, saved/2, '__info__'/1]).
+-export([child_spec/1, start_link/1, saved/1, saved/2, told/1, timers/1, advance/2]).
+-export(['__info__'/1]).
 
 -export_type([option/0]).
 
 -type option() :: {child, supervisorring:child_spec()}
+                | {server, module()} | {id, supervisorring:id()} | {supervisor, atom()}
                 | {restore, State :: term()}
                 | {restore_parts, [{Part :: atom(), State :: term()}]}
                 | {checkpoint, ok | {error, supervisorring_checkpoint:error()}}.
-%% `child' is the child's spec, and is required. `restore' and `restore_parts' are what
+%% `child' is the child's spec. `restore' and `restore_parts' are what
 %% `Supervisorring.restored/1,2' find. `checkpoint' is what each checkpoint returns.
+%%
+%% `server' takes the place of `child'. Its `init/1' gets `id', unless `restore' is its saved state.
+%% A handler that deletes its own server has to name `supervisor'.
 
 %% @doc Returns the child's spec for `start_supervised!/1'. The child is not restarted.
 -spec child_spec([option()]) -> supervisor:child_spec().
@@ -42,8 +49,27 @@ saved(Pid) ->
 saved(Pid, Part) when is_atom(Part) ->
     supervisorring_test_store:saved(Pid, Part).
 
+%% @doc Returns `{supervisor, id, message}' for all that the server has told since the last call.
+-spec told(pid()) -> [supervisorring_test_server:told()].
+told(Pid) -> supervisorring_test_server:told(Pid).
+
+%% @doc Returns `{name, message, milliseconds_left}' for the server's timers, the next one first.
+-spec timers(pid()) -> [supervisorring_test_server:timer()].
+timers(Pid) -> supervisorring_test_server:timers(Pid).
+
+%% @doc Moves the clock of the server's timers on, and returns when those that are due have fired.
+-spec advance(pid(), Milliseconds :: non_neg_integer()) -> ok.
+advance(Pid, Milliseconds) -> supervisorring_test_server:advance(Pid, Milliseconds).
+
+spec(Options) when is_list(Options) ->
+    spec(maps:from_list(Options));
+spec(#{server := Module} = Options) ->
+    Child = {maps:get(supervisor, Options, nil), maps:get(id, Options, nil)},
+    Restored = maps:values(maps:with([restore], Options)),
+    #{id => {Module, Child},
+      start => {supervisorring_test_server, start_link, [Module, Child, Restored]}};
 spec(Options) ->
-    case supervisorring_specs:complete(maps:get(child, maps:from_list(Options))) of
+    case supervisorring_specs:complete(maps:get(child, Options)) of
         {Id, Start, _Restart, _Shutdown, _Type, _Modules} -> #{id => Id, start => Start};
         Map -> Map
     end.

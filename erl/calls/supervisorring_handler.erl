@@ -5,19 +5,21 @@
 %% and other messages stay in supervisorring_mailbox.
 -module(supervisorring_handler).
 
--export([start_link/3, run/2, get_state/1, set_state/2, stop/2, traps_exits/1]).
--export([inner_call/2, blocked/0, delete_if_own/1, self_if_own/1]).
+-export([start_link/3, run/2, get_state/1, set_state/2, stop/2, traps_exits/1, version/1]).
+-export([inner_call/2, blocked/0, delete_if_own/1, self_if_own/1, post/1]).
 -export([init/4, loop/2]).
 
 -type child() :: {supervisorring:sup(), supervisorring:id()}.
 -type start() :: initial | {Version :: pos_integer(), Saved :: term()}.
 -type job() :: {call, From :: {pid(), term()}, Request :: term()} | {cast | info, term()}
-             | {message, Number :: non_neg_integer()} | save.
+             | {message, Number :: non_neg_integer()} | save
+             | {saved, supervisorring_message_table:job()}.
 -type next() :: idle | continue | deleted | {stop, Reason :: term()}.
 %% The server gets these as {?MODULE, Handler, Event}.
 -type event() :: {activated, changed | unchanged, supervisorring_ledger:snapshot(), next()}
                | {step, supervisorring_ledger:step(), [Reply :: term()], next()}
-               | {message, Number :: non_neg_integer()} | skipped | timed_out.
+               | {message, Number :: non_neg_integer()} | skipped | timed_out
+               | {post, Alias :: reference(), supervisorring_message_table:post()}.
 -export_type([start/0, job/0, event/0]).
 
 -record(handler, {server :: pid(),
@@ -34,7 +36,8 @@
                   callers = [] :: [child()], % the servers that wait for the request
                   calls = #{} :: #{child() => pos_integer()},
                   kept_until = 0 :: supervisorring_requests:time(),
-                  deletes = false :: boolean()}).
+                  deletes = false :: boolean(),
+                  may_post = true :: boolean()}).
 
 %% The store takes 1 MiB, which includes the other fields of the record.
 -define(MAX_STATE_BYTES, (1024 * 1024 - 64)).
@@ -116,13 +119,30 @@ self_if_own(Found) ->
         _ -> Found
     end.
 
+%% Has the server stage it, to be saved with the step of the callback that runs.
+-spec post(supervisorring_message_table:post()) -> ok | full | no_handler.
+post(Post) ->
+    case get(?MODULE) of
+        #context{may_post = true} ->
+            {parent, Server} = process_info(self(), parent),
+            Alias = monitor(process, Server, [{alias, reply_demonitor}]),
+            Server ! {?MODULE, self(), {post, Alias, Post}},
+            receive
+                {Alias, Result} -> Result;
+                {'DOWN', Alias, _, _, Reason} -> exit(Reason)
+            end;
+        _ -> no_handler
+    end.
+
+allow_posts(May) -> put(?MODULE, (get(?MODULE))#context{may_post = May}).
+
 %% Activation
 
 -spec init(Server :: pid(), module(), child(), start()) -> no_return().
 init(Server, Module, {_, Id} = Child, Start) ->
     _ = code:ensure_loaded(Module),
     put('$initial_call', {Module, init, 1}),
-    put(?MODULE, #context{child = Child}),
+    put(?MODULE, #context{child = Child, may_post = false}),
     {Loaded, First} = started(load(Module, Id, Start), infinity),
     {State, Action} = started(optional(Module, activate, [Id, Loaded], {ok, Loaded}), First),
     Dump = dump(Module, State),
@@ -132,6 +152,7 @@ init(Server, Module, {_, Id} = Child, Start) ->
           end,
     Handler = #handler{server = Server, module = Module, child = Child, state = State,
                        reported = Dump},
+    allow_posts(true),
     go_on(Action, {activated, How, snapshot(Module, Dump), next(Action)}, Handler).
 
 load(Module, Id, initial) ->
@@ -188,6 +209,9 @@ handle({call, From, Message}, #handler{child = Child} = Handler) ->
                     end,
     put(?MODULE, #context{child = Child, request = Id, callers = Callers}),
     callback(handle_call, [Request, From], Handler);
+handle({saved, Job}, #handler{child = Child} = Handler) ->
+    put(?MODULE, #context{child = Child}),
+    callback(saved, [Job], Handler);
 handle(save, Handler) ->
     callback(none, [], Handler);
 handle({Kind, Message}, #handler{child = Child} = Handler) ->
@@ -218,6 +242,11 @@ callback(Function, Args, #handler{module = Module, child = Child} = Handler) ->
 
 invoke(none, [], #handler{state = State}) ->
     {noreply, State};
+invoke(saved, [{Kind, Bytes}], #handler{module = Module, state = State}) ->
+    Function = case Kind of cast -> handle_cast; info -> handle_info end,
+    try Module:Function(binary_to_term(Bytes), State)
+    catch throw:Result -> Result
+    end;
 invoke(Function, Args, #handler{module = Module, child = {_, Id}, state = State}) ->
     case Function =/= handle_info orelse erlang:function_exported(Module, handle_info, 2) of
         true ->
@@ -229,6 +258,7 @@ invoke(Function, Args, #handler{module = Module, child = {_, Id}, state = State}
             {noreply, State}
     end.
 
+result(saved, Result) -> setelement(1, result(handle_cast, Result), [done]);
 result(handle_call, {reply, Reply, State}) -> {[Reply], State, infinity};
 result(handle_call, {reply, Reply, State, Action} = All) -> {[Reply], State, action(Action, All)};
 result(handle_call, {stop, Reason, Reply, State}) -> {[Reply], State, {stop, Reason}};
@@ -284,6 +314,7 @@ watched(Handler) ->
     Handler.
 
 terminate(Reason, #handler{module = Module, state = State}) ->
+    get(?MODULE) =:= undefined orelse allow_posts(false),
     _ = optional(Module, terminate, [Reason, State], ok),
     ok.
 
@@ -298,6 +329,7 @@ fitting({_, Encoded} = Snapshot) ->
                                " bytes, and the limit is 1 MiB">>})
     end.
 
+-spec version(module()) -> pos_integer().
 version(Module) -> optional(Module, version, [], 1).
 
 dump(Module, State) -> optional(Module, dump, [State], State).

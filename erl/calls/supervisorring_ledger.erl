@@ -5,6 +5,7 @@
 
 -export([load/1, snapshot/1, admit/4, activated/3, step/3, step/4, answer/3, forget/2]).
 -export([take_write/2, written/3, sweep/2, is_open/2, open_calls/1, is_settled/1, deletion/2]).
+-export([post/3, serve_courier/4, roll_back/1, has_message_edits/1]).
 
 -type from() :: gen_server:from().
 -type time() :: supervisorring_requests:time().
@@ -14,6 +15,8 @@
 -type step() :: {snapshot() | unchanged, InnerCallsKeptUntil :: time()}.
 -type key() :: plain | {id, supervisorring_requests:key()}.
 -type reply() :: {from(), key(), result()}.
+
+-define(TABLE, supervisorring_message_table).
 
 -record(call, {key :: key(),
                keep :: time(),
@@ -31,6 +34,12 @@
                  open = #{} :: #{from() => #call{}},
                  by_key = #{} :: #{supervisorring_requests:key() => from()},
                  swept_at = 0 :: time(),
+                 messages :: ?TABLE:table(),
+                 %% The table as the running callback has changed it.
+                 staged = none :: none | {?TABLE:table()},
+                 %% For the next write, and of the open one.
+                 message_edits = {#{}, #{}} :: {?TABLE:edits(), ?TABLE:edits()},
+                 refusals = 0 :: non_neg_integer(), % of those, in a row
                  %% In both, the newest reply is the first.
                  waiting = [] :: [reply()],
                  writing = none :: none | {supervisorring_checkpoint:edits(), [reply()]}}).
@@ -43,6 +52,9 @@
 %% A call without an id has no known deadline.
 -define(PLAIN_CALL_MS, 60000).
 -define(SWEEP_MS, 1000).
+-define(MAX_REFUSALS, 20).
+-define(NEEDS_UPGRADE,
+        <<"timers and messages cannot be saved while the ring has a member of 6ea0628">>).
 %% The key of an expired entry that marks the record of a server that has deleted itself.
 -define(DELETED, '$deleted').
 
@@ -50,12 +62,14 @@
 -spec load([] | {binary(), [supervisorring_checkpoint:side_row()]}) ->
           {supervisorring_handler:start(), ledger()} | unknown_format.
 load([]) ->
-    {initial, #ledger{requests = supervisorring_requests:load(0, #{}, [])}};
+    {initial, #ledger{requests = supervisorring_requests:load(0, #{}, []),
+                      messages = ?TABLE:load([])}};
 load({Bytes, Rows}) ->
     case binary_to_term(Bytes) of
         {'$server', ?FORMAT, Version, Saved, Horizon, #{} = Inline} ->
             Requests = supervisorring_requests:load(Horizon, maps:remove(?DELETED, Inline), Rows),
             {{Version, Saved}, #ledger{requests = Requests, is_stored = true,
+                                       messages = ?TABLE:load(Rows),
                                        is_deleted = is_map_key(?DELETED, Inline)}};
         _ -> unknown_format
     end.
@@ -112,8 +126,9 @@ forget(Key, #ledger{requests = Requests} = Ledger) ->
 
 %% A change by activate/2 is written with the first step, since a candidate cannot write yet.
 -spec activated(unchanged | changed | deleted, snapshot(), ledger()) -> ledger().
-activated(deleted, Snapshot, Ledger) ->
-    (change(Snapshot, Ledger))#ledger{is_deleted = true};
+activated(deleted, Snapshot, #ledger{messages = Messages} = Ledger) ->
+    Changed = change(Snapshot, Ledger#ledger{staged = {?TABLE:drop_own(Messages)}}),
+    Changed#ledger{is_deleted = true};
 activated(changed, Snapshot, #ledger{unsaved = nothing} = Ledger) ->
     Ledger#ledger{snapshot = Snapshot, unsaved = activation};
 activated(_How, Snapshot, Ledger) ->
@@ -142,6 +157,12 @@ step(From, {Snapshot, InnerKeep}, Reply, #ledger{open = Open} = Ledger) ->
 begun(#call{since = Since, keep = Keep} = Call, InnerKeep, #ledger{changes = Changes}) ->
     Call#call{since = case Since of queued -> Changes; _ -> Since end, keep = max(Keep, InnerKeep)}.
 
+change(Snapshot, #ledger{staged = {Table}} = Ledger) ->
+    Changed = change(Snapshot, Ledger#ledger{staged = none}),
+    case ?TABLE:commit(Table) of
+        {Edits, _} when map_size(Edits) =:= 0 -> Changed;
+        Committed -> edit(Committed, Changed)
+    end;
 change(unchanged, #ledger{unsaved = activation} = Ledger) ->
     Ledger#ledger{unsaved = change, is_deleted = false};
 change(unchanged, Ledger) ->
@@ -197,20 +218,57 @@ send({{Caller, Tag}, plain, {failed, Reason}}, _Ledger) ->
     To ! {'DOWN', Monitor, process, self(), Reason},
     ok.
 
+%% Timers and messages
+
+%% Stages it for the next step.
+-spec post(?TABLE:post(), time(), ledger()) -> {ok | full, ledger()}.
+post(Post, Now, #ledger{messages = Messages, staged = Staged} = Ledger) ->
+    case ?TABLE:post(Post, Now, case Staged of none -> Messages; {Table} -> Table end) of
+        {ok, Changed} -> {ok, Ledger#ledger{staged = {Changed}}};
+        full -> {full, Ledger}
+    end.
+
+%% The callback has failed.
+-spec roll_back(ledger()) -> ledger().
+roll_back(Ledger) -> Ledger#ledger{staged = none}.
+
+%% Answers the call, unless it has a job for the handler. No callback may be running.
+-spec serve_courier(from(), Request :: tuple(), time(), ledger()) -> {?TABLE:job() | [], ledger()}.
+serve_courier(From, Request, Now, #ledger{messages = Messages} = Ledger) ->
+    try ?TABLE:serve(Request, Now, Messages) of
+        {reply, Reply} -> {[], answer(From, {ok, Reply}, Ledger)};
+        {done, [], Table} -> {[], answer(From, {ok, done}, edit(?TABLE:commit(Table), Ledger))};
+        {done, Job, Table} -> {Job, Ledger#ledger{staged = {Table}}}
+    catch
+        error:Malformed -> {[], answer(From, {failed, Malformed}, Ledger)}
+    end.
+
+edit({Edits, Table}, #ledger{message_edits = {Next, Open}, changes = Changes} = Ledger) ->
+    Ledger#ledger{messages = Table, message_edits = {maps:merge(Next, Edits), Open},
+                  changes = Changes + 1, unsaved = change}.
+
+%% Tells whether the open write has any.
+-spec has_message_edits(ledger()) -> boolean().
+has_message_edits(#ledger{message_edits = {_, Open}}) -> map_size(Open) > 0.
+
+add_edit(Name, erase, {Erase, Put}) -> {[Name | Erase], Put};
+add_edit(_Name, Row, {Erase, Put}) -> {Erase, [Row | Put]}.
+
 %% Writes
 
 %% The record is put together from its encoded elements, so the state is not encoded again.
 -spec take_write(Clock :: fun(() -> time()), ledger()) ->
           none | {Record :: binary(), supervisorring_checkpoint:edits(), ledger()}.
 take_write(Clock, #ledger{unsaved = change, writing = none, requests = Before} = Ledger) ->
-    {Version, [<<131, First/binary>> | More]} = Ledger#ledger.snapshot,
-    State = [First | More],
+    {Version, [<<131, First/binary>> | Rest]} = Ledger#ledger.snapshot,
+    State = [First | Rest],
     Room = ?MAX_RECORD_BYTES - iolist_size(State),
     Marks = case Ledger#ledger.is_deleted of true -> #{?DELETED => {0, {ok, []}}}; false -> #{} end,
     {Tail, Edits, Requests} = supervisorring_requests:take_write(Clock(), Room, Marks, Before),
-    {iolist_to_binary([head(Version), State, Tail]), Edits,
+    {More, _} = Ledger#ledger.message_edits,
+    {iolist_to_binary([head(Version), State, Tail]), maps:fold(fun add_edit/3, Edits, More),
      Ledger#ledger{unsaved = nothing, requests = Requests, waiting = [], is_stored = true,
-                   writing = {Edits, Ledger#ledger.waiting}}};
+                   writing = {Edits, Ledger#ledger.waiting}, message_edits = {#{}, More}}};
 take_write(_Clock, #ledger{}) ->
     none.
 
@@ -226,10 +284,14 @@ head(Version) ->
 -spec written(ok | {error, term()}, time(), ledger()) -> {ok, ledger()} | {not_saved, term()}.
 written(ok, _Now, #ledger{writing = {_, Replies}} = Ledger) ->
     [send(Reply, Ledger) || Reply <- lists:reverse(Replies)],
-    {ok, Ledger#ledger{writing = none}};
+    {ok, Ledger#ledger{writing = none, refusals = 0}};
+written({error, no_side_rows}, Now, #ledger{refusals = ?MAX_REFUSALS - 1} = Ledger) ->
+    written({error, ?NEEDS_UPGRADE}, Now, Ledger);
 written({error, no_side_rows}, Now, #ledger{writing = {Edits, Replies}} = Ledger) ->
     Requests = supervisorring_requests:rows_refused(Edits, Now, Ledger#ledger.requests),
+    #ledger{message_edits = {Next, Refused}, refusals = Refusals} = Ledger,
     {ok, Ledger#ledger{writing = none, unsaved = change, requests = Requests,
+                       message_edits = {maps:merge(Refused, Next), #{}}, refusals = Refusals + 1,
                        waiting = Ledger#ledger.waiting ++ Replies}};
 written({error, Why}, _Now, #ledger{writing = {_, Replies}} = Ledger) ->
     [send({From, Key, {failed, {not_saved, Why}}}, Ledger)
@@ -246,10 +308,12 @@ open_calls(#ledger{open = Open}) -> map_size(Open).
 is_settled(#ledger{unsaved = Unsaved, writing = Writing}) ->
     Unsaved =/= change andalso Writing =:= none.
 
-%% The record of a server that has deleted itself stays for as long as it has replies.
+%% The record of a server that has deleted itself stays for as long as it has replies. One that has
+%% rows in its message table is passivated as usual, since the courier comes back.
 -spec deletion(time(), ledger()) -> none | {pending, Ms :: pos_integer()} | due.
-deletion(Now, #ledger{is_deleted = true, requests = Requests}) ->
-    case supervisorring_requests:last_expiry(Requests) - Now of
+deletion(Now, #ledger{is_deleted = true, requests = Requests, messages = Messages}) ->
+    case ?TABLE:is_empty(Messages) andalso supervisorring_requests:last_expiry(Requests) - Now of
+        false -> none;
         Ms when Ms > 0 -> {pending, Ms};
         _ -> due
     end;

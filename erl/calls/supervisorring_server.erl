@@ -8,6 +8,7 @@
 %% This process is the front of docs/internals/servers.md: it has the queue and the ledger, and runs
 %% no code of the user. supervisorring_handler does that.
 
+-export([tell/3, schedule/3, cancel/1]).
 -export([start_link/3, only_serves/2, init/1]).
 -export([system_continue/3, system_terminate/4, system_get_state/1, system_replace_state/2,
          system_code_change/4]).
@@ -78,7 +79,24 @@
 -define(TRUSTED_LATENESS_MS, 1000).
 -define(MAX_IDLE_CRASHES, 3).
 -define(REPORT_MS, 1000).
+-define(REFUSAL_PAUSE_MS, 100).
 -define(LONGEST_TIMER_MS, 4294967295).
+
+%% @doc Sends the message to `handle_cast/2' of that server. It is saved with the state that the
+%% running handler returns, and then changes its target exactly once. Messages to one server keep
+%% their order. Exits with `{backlog_full, Text}' if 4 MiB of this server's messages are pending.
+-spec tell(supervisorring:sup(), id(), Message :: term()) -> ok.
+tell(Sup, Id, Message) -> supervisorring_posts:tell(Sup, Id, Message).
+
+%% @doc Sets a timer that is saved likewise, and replaces one of that name. The message comes to
+%% `handle_info/2'. The options are `after' and `every' in milliseconds, and `at' in milliseconds
+%% since 1970 or as a `DateTime'.
+-spec schedule(Name :: term(), Message :: term(), supervisorring_posts:options()) -> ok.
+schedule(Name, Message, Options) -> supervisorring_posts:schedule(Name, Message, Options).
+
+%% @doc Removes the timer of that name, if there is one. It does not fire even if it is due.
+-spec cancel(Name :: term()) -> ok.
+cancel(Name) -> supervisorring_posts:cancel(Name).
 
 %% @private
 -spec start_link(module(), id(), PassivateAfter :: timeout()) -> {ok, pid()} | {error, term()}.
@@ -209,6 +227,9 @@ start({call, {Caller, _} = From, Request, Deadline}, #server{alias = Alias} = Se
     NeededMs = 2 * (Server#server.handler_us + Server#server.write_us) div 1000,
     case Deadline =/= none andalso wall_ms() + NeededMs >= Deadline of
         true -> count(refusal, answer(From, late, Server));
+        false when element(1, Request) =:= '$request',
+                   element(1, element(6, Request)) =:= '$messages' ->
+            serve_courier(From, element(6, Request), Server);
         false -> run(request, From, {call, {Caller, [[alias | Alias] | From]}, Request}, Server)
     end;
 start({cast, _} = Job, Server) -> run(request, none, Job, Server);
@@ -217,6 +238,15 @@ start({info, _} = Job, Server) -> run(other, none, Job, Server);
 start({own, Pid, Number}, #server{handler = Pid} = Server) ->
     run(other, none, {message, Number}, Server);
 start({own, _Dead, _Number}, Server) -> Server.
+
+%% Only a request that runs a handler counts as a use.
+serve_courier(From, Request, #server{ledger = Before} = Server) ->
+    case supervisorring_ledger:serve_courier(From, Request, wall_ms(), Before) of
+        {[], Ledger} ->
+            supervisorring_ledger:deletion(wall_ms(), Ledger) =:= none orelse await_erasure(),
+            Server#server{ledger = Ledger};
+        {Job, Ledger} -> run(request, From, {saved, Job}, Server#server{ledger = Ledger})
+    end.
 
 run(Kind, From, Job, #server{handler = Handler, used_at = UsedAt} = Server) ->
     ?HANDLER:run(Handler, Job),
@@ -246,6 +276,10 @@ event({activated, How, Snapshot, Next}, #server{phase = Phase, held = Held} = Se
              end,
     Ledger = supervisorring_ledger:activated(Change, Snapshot, Server#server.ledger),
     next(Next, release(Held, Ledger, Server#server{phase = {other, none, now_us()}}));
+event({post, Alias, Post}, #server{ledger = Before} = Server) ->
+    {Result, Ledger} = supervisorring_ledger:post(Post, wall_ms(), Before),
+    Alias ! {Alias, Result},
+    Server#server{ledger = Ledger};
 event({message, Number}, Server) -> enqueue({own, Server#server.handler, Number}, Server);
 event(skipped, #server{held = Held, ledger = Ledger} = Server) ->
     next(idle, release(Held, Ledger, Server));
@@ -283,7 +317,8 @@ answer(From, Result, #server{ledger = Ledger} = Server) ->
 %% A reply that is held may show a state that is lost now.
 fail_current(Reason, #server{phase = Phase, held = Held, ledger = Ledger} = Server) ->
     Callers = lists:usort([From || {_, From, _} <- [Phase]] ++ [From || {From, _} <- Held]),
-    lists:foldl(fun(From, Acc) -> answer(From, {failed, Reason}, Acc) end, Server#server{held = []},
+    lists:foldl(fun(From, Acc) -> answer(From, {failed, Reason}, Acc) end,
+                Server#server{held = [], ledger = supervisorring_ledger:roll_back(Ledger)},
                 [From || From <- Callers, supervisorring_ledger:is_open(From, Ledger)]).
 
 crashed(Reason, #server{phase = Phase, child = {Sup, Id}, idle_crashes = Before} = Server) ->
@@ -313,8 +348,16 @@ write(#server{ledger = Before} = Server) ->
                           written = {now_us(), byte_size(Record), Generation}}
     end.
 
-written(Answer, #server{written = {Began, Bytes, Generation}, ledger = Before} = Server) ->
+written({_Write, refused}, Server) ->
+    conclude_write({error, no_side_rows}, Server);
+written(Answer, #server{write = Write, written = {_, _, Generation}, ledger = Ledger} = Server) ->
     Result = supervisorring_checkpoint:commit_result(Answer, Generation),
+    case Result =:= {error, no_side_rows} andalso supervisorring_ledger:has_message_edits(Ledger) of
+        true -> erlang:send_after(?REFUSAL_PAUSE_MS, self(), {Write, refused}), Server;
+        false -> conclude_write(Result, Server)
+    end.
+
+conclude_write(Result, #server{written = {Began, Bytes, _}, ledger = Before} = Server) ->
     case supervisorring_ledger:written(Result, wall_ms(), Before) of
         {ok, Ledger} ->
             Took = now_us() - Began,
@@ -346,20 +389,20 @@ reminded(idle, #server{passivate_after = After} = Server) ->
     case {idle_for(Server), deletion(Server)} of
         {busy, _} -> remind(idle, After);
         {Idle, _} when Idle < 1000 * After -> remind(idle, After - Idle div 1000);
-        {_, none} -> tell(passivate, self(), Server), remind(idle, After);
-        _ -> remind(idle, After)
+        {_, none} -> notify(passivate, self(), Server), remind(idle, After);
+        _ -> await_erasure(), remind(idle, After)
     end,
     Server;
 reminded(deletion, Server) ->
     Deletion = deletion(Server),
-    Deletion =:= due andalso idle_for(Server) =/= busy andalso tell(passivate, self(), Server),
+    Deletion =:= due andalso idle_for(Server) =/= busy andalso notify(passivate, self(), Server),
     erase(?MODULE),
     Deletion =:= none orelse await_erasure(),
     Server;
 reminded(load, #server{load = Load} = Server) ->
     Ledger = supervisorring_ledger:sweep(wall_ms(), Server#server.ledger),
     Open = supervisorring_ledger:open_calls(Ledger),
-    tell(server_load, Load#{open_calls => Open}, Server),
+    notify(server_load, Load#{open_calls => Open}, Server),
     Reported = Server#server{load = none, ledger = Ledger},
     case Open of 0 -> Reported; _ -> report_soon(Reported) end.
 
@@ -376,7 +419,7 @@ count(What, #server{child = Child} = Server) ->
 report_soon(#server{load = none} = Server) -> remind(load, ?REPORT_MS), Server#server{load = #{}};
 report_soon(Server) -> Server.
 
-tell(Tag, Value, #server{child = {Sup, Id}}) ->
+notify(Tag, Value, #server{child = {Sup, Id}}) ->
     {Sup, node()} ! {Tag, Id, Value},
     ok.
 
@@ -396,7 +439,7 @@ close({system, From, Request}, #server{parent = Parent, debug = Debug} = Server)
 close(passivate, Server) ->
     Why = case deletion(Server) of
               none -> passivated;
-              {pending, Ms} -> tell(activate_after, Ms, Server), passivated;
+              {pending, Ms} -> notify(activate_after, Ms, Server), passivated;
               due -> erased
           end,
     stop({shutdown, Why}, Server);
@@ -406,7 +449,7 @@ close({stop, Reason}, Server) ->
 -spec stop(Reason :: term(), server()) -> no_return().
 stop(Reason, #server{handler = Handler, child = Child, load = Load} = Server) ->
     ?HANDLER:stop(Handler, Reason),
-    Load =:= none orelse tell(server_load, Load, Server),
+    Load =:= none orelse notify(server_load, Load, Server),
     Reason =:= {shutdown, passivated} andalso
         supervisorring_telemetry:server(passivation, #{count => 1}, Child),
     exit(Reason).

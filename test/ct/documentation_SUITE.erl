@@ -32,7 +32,7 @@ users_modules() ->
     _ = application:load(supervisorring),
     [supervisorring, dyn_child_handler, supervisorring_ring, 'Elixir.Supervisorring',
      'Elixir.NanoRing', 'Elixir.Supervisorring.Child', 'Elixir.Supervisorring.Test',
-     'Elixir.Supervisorring.Server', supervisorring_server,
+     'Elixir.Supervisorring.Server', supervisorring_server, supervisorring_messages,
      'Elixir.ConsistentHash', 'Elixir.LWWElemSet',
      'Elixir.DistributedSupervisor', 'Elixir.DistributedSupervisor.Registry',
      'Elixir.DistributedSupervisor.Listener',

@@ -25,11 +25,13 @@ handle_call({return, Action}, _From, State) -> {reply, self(), State, Action}.
 
 handle_cast({run, Steps}, State) -> handle_continue(Steps, State).
 
+handle_info({run, Steps}, State) -> handle_continue(Steps, State);
 handle_info(timeout, State) -> {noreply, step({add, 100}, State)}.
 
 handle_continue(Steps, State) -> {noreply, lists:foldl(fun step/2, State, Steps)}.
 
 step({add, Amount}, #{count := Count} = State) -> State#{count := Count + Amount};
+step({digit, Digit}, #{count := Count} = State) -> State#{count := 10 * Count + Digit};
 step(Step, State) -> _ = effect(Step, State), State.
 
 effect({note, Path}, _) -> ok = file:write_file(Path, ".", [append, raw]);
@@ -40,6 +42,11 @@ effect({call, {Sup, _} = Id, Steps, Options}, _) ->
     try supervisorring:call(Sup, Id, {run, Steps}, [{timeout, 20000} | Options])
     catch exit:{Reason, _} -> exit(Reason)
     end;
+effect({tell, {Sup, _} = Id, Steps}, _) -> supervisorring_server:tell(Sup, Id, {run, Steps});
+effect({schedule, Name, Ms, Steps}, _) ->
+    supervisorring_server:schedule(Name, {run, Steps}, #{'after' => Ms});
+effect({cancel, Name}, _) -> supervisorring_server:cancel(Name);
+effect({expect, Count}, #{count := Count}) -> ok;
 effect({link, Pid}, _) -> link(Pid);
 effect(raise, _) -> error(asked);
 effect(exit, _) -> exit({shutdown, asked});

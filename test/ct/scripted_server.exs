@@ -25,10 +25,12 @@ defmodule ScriptedServer do
   def handle_call(:defer, from, state), do: {:noreply, step({:add, 1}, %{state | from: from})}
   def handle_call({:return, action}, _from, state), do: {:reply, self(), state, action}
   def handle_cast({:run, steps}, state), do: handle_continue(steps, state)
+  def handle_info({:run, steps}, state), do: handle_continue(steps, state)
   def handle_info(:timeout, state), do: {:noreply, step({:add, 100}, state)}
   def handle_continue(steps, state), do: {:noreply, Enum.reduce(steps, state, &step/2)}
 
   defp step({:add, amount}, state), do: %{state | count: state.count + amount}
+  defp step({:digit, digit}, state), do: %{state | count: 10 * state.count + digit}
   defp step(step, state), do: tap(state, &effect(step, &1))
 
   defp effect({:note, path}, _), do: File.write!(path, ".", [:append, :raw])
@@ -39,6 +41,14 @@ defmodule ScriptedServer do
   defp effect(:exit, _), do: exit({:shutdown, :asked})
   defp effect(:answer, state), do: GenServer.reply(state.from, state.count)
   defp effect(:delete, %{id: id}), do: :ok = Supervisorring.remove_child(elem(id, 0), id)
+  defp effect({:expect, count}, %{count: count}), do: :ok
+  defp effect({:cancel, name}, _), do: Supervisorring.Server.cancel(name)
+
+  defp effect({:tell, {supervisor, _} = id, steps}, _),
+    do: Supervisorring.Server.tell(supervisor, id, {:run, steps})
+
+  defp effect({:schedule, name, ms, steps}, _),
+    do: Supervisorring.Server.schedule(name, {:run, steps}, after: ms)
 
   defp effect({:call, id, steps}, _) do
     Supervisorring.call(elem(id, 0), id, {:run, steps}, 20_000)

@@ -3,7 +3,7 @@
 #include <fstream>
 #include <thread>
 
-#include "supervisorring/actor.h"
+#include "supervisorring/durable.h"
 
 using namespace supervisorring;
 
@@ -52,6 +52,14 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
     if (step.is_tagged("add", 2)) state.count += step[1].to_int64();
     if (step.is_tagged("note", 2))
       std::ofstream(std::string(step[1].bytes()), std::ios::app) << '.';
+    if (step.is_tagged("digit", 2)) state.count = 10 * state.count + step[1].to_int64();
+    if (step.is_tagged("expect", 2) && step[1] != integer(state.count)) throw Exit{step};
+    if (step.is_tagged("tell", 3))
+      durable::tell<&Scripted::run>(step[1][0].atom_name(), step[1], step[2]);
+    if (step.is_tagged("schedule", 4))
+      durable::schedule<&Scripted::run>(
+          step[1], durable::after(std::chrono::milliseconds(step[2].to_int64())), step[3]);
+    if (step.is_tagged("cancel", 2)) durable::cancel(step[1]);
     if (step.is_tagged("link", 2)) process().link(step[1]);
     if (step.is_atom("raise")) throw std::runtime_error("asked");
     if (step.is_atom("exit")) throw Exit{tuple(atom("shutdown"), atom("asked"))};

@@ -41,8 +41,9 @@ init_per_group(postgres, Config) ->
         {skip, _} = Skip -> Skip;
         _ ->
             Mark = ring_cluster:mark(),
-            Url = postgres_kit:url(postgres_kit:start("database")),
-            ring(#{store => Url}, ["--store", Url], [{mark, Mark} | Config])
+            Server = postgres_kit:start("database"),
+            Url = postgres_kit:url(Server),
+            ring(#{store => Url}, ["--store", Url], [{mark, Mark}, {server, Server} | Config])
     end.
 
 end_per_group(_Backend, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).

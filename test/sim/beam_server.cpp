@@ -3,6 +3,7 @@
 
 #include "beam_child.h"
 #include "term/answer.h"
+#include "worker/message_table.h"
 #include "worker/server_ledger.h"
 
 namespace supervisorring::sim {
@@ -24,6 +25,7 @@ class BeamServer : public BeamChild {
         const Term record = decode_whole(result[1][0].bytes()).value();
         state_.load(record[3]);
         ledger_.load(server::with_side_rows(record, result[1][1]));
+        if (MessageTable::has_any(result[1][1])) messages(own, result[1][1]);
       }
       ledger_.activated(ServerLedger::Activation::unchanged, snapshot());
       used_at_ = own.time().now + server::kFirstRequest;
@@ -49,11 +51,39 @@ class BeamServer : public BeamChild {
 
   void serve(ProcessContext& context, const Term& from, const Term& call) {
     if (call.is_atom("$last_use")) return context.reply(from, atom("busy"));
-    used_at_ = context.time().now;
+    if (!is_from_courier(call)) used_at_ = context.time().now;
     if (ledger_.admit(from, call, wall(context)) != Admission::fresh) return;
+    if (is_from_courier(call)) return serve_courier(context, from, call[5]);
     const Term& request = server::has_id(call) ? call[5] : call;
     const Term reply = state_.handle(request);
     ledger_.step(from, CounterState::is_increment(request) ? snapshot() : Term(), {});
+    for (const Term& post : state_.posts_for(request)) {
+      const WallMs now = wall(context);
+      if (post[0].is_atom("tell"))
+        messages(context).post(MessageTable::tell(tuple(post[1], post[2]), post[3], now));
+      else
+        messages(context).post(MessageTable::schedule(
+            post[1], post[2], now + std::chrono::milliseconds(post[3].to_int64()),
+            post[4].to_int64()));
+      ledger_.edit(messages_->commit(), true);
+    }
+    ledger_.answer(from, ok_answer(reply));
+  }
+
+  MessageTable& messages(ProcessContext& context, const Term& side_rows = {}) {
+    if (!messages_) messages_.emplace(binary(std::to_string(context.random())), side_rows);
+    return *messages_;
+  }
+
+  void serve_courier(ProcessContext& context, const Term& from, const Term& request) {
+    auto [reply, writes, job] = messages(context).serve(request, wall(context));
+    if (writes && home_.bank == Bank::without_receipts) job = request[3];
+    if (!job.is_nil()) {
+      used_at_ = context.time().now;
+      state_.receive(decode_whole(job[1].bytes()).value());
+      ledger_.step(from, snapshot(), {});
+    }
+    if (writes) ledger_.edit(messages_->commit(), !messages_->empty());
     ledger_.answer(from, ok_answer(reply));
   }
 
@@ -81,6 +111,7 @@ class BeamServer : public BeamChild {
   }
 
   ServerLedger ledger_;
+  std::optional<MessageTable> messages_;
   std::optional<Term> stop_reason_;
   Instant used_at_;
 };

@@ -1,5 +1,6 @@
 #include "check_servers.h"
 
+#include "check_bank.h"
 #include "describe.h"
 
 namespace supervisorring::sim {
@@ -16,10 +17,12 @@ std::optional<std::string> find_lost_imports(const Journals& journals, const Led
          " imported states are lost, such as that of " + lost.front();
 }
 
-std::optional<std::string> find_miscount(const Journals& journals, const Ledger& ledger) {
+std::optional<std::string> find_miscount(const Journals& journals, const Ledger& ledger,
+                                         Bank bank) {
   std::map<std::int64_t, std::int64_t> positions;  // from 1, by the increment's number
   for (const auto& [id, journal] : journals)
     for (std::size_t i = ledger.imported.count(id); i < journal.elements().size(); ++i) {
+      if (bank != Bank::none && journal[i].is_tuple()) continue;
       const auto update = ledger.updates.find(journal[i].as_int64().value_or(0));
       if (update == ledger.updates.end() || update->second.id != id)
         return id + " has an entry that nobody sent to it: " + to_text(journal[i], 100);
@@ -38,7 +41,7 @@ std::optional<std::string> find_miscount(const Journals& journals, const Ledger&
 
 }  // namespace
 
-std::optional<std::string> check_servers(SimCluster& cluster, const Ledger& ledger) {
+std::optional<std::string> check_servers(SimCluster& cluster, const Ledger& ledger, Bank bank) {
   Journals journals;
   for (const auto& [id, entry] : ledger.imported) journals.try_emplace(id);
   for (const auto& [id, counter] : ledger.counters) journals.try_emplace(id);
@@ -51,7 +54,8 @@ std::optional<std::string> check_servers(SimCluster& cluster, const Ledger& ledg
     journal = *answer;
   }
   if (auto lost = find_lost_imports(journals, ledger)) return lost;
-  return find_miscount(journals, ledger);
+  if (auto wrong = find_miscount(journals, ledger, bank)) return wrong;
+  return bank == Bank::none ? std::nullopt : check_bank(journals);
 }
 
 }  // namespace supervisorring::sim

@@ -13,6 +13,6 @@
 namespace supervisorring::sim {
 
 // REQUIRES: no increment is under way.
-std::optional<std::string> check_servers(SimCluster&, const Ledger&);
+std::optional<std::string> check_servers(SimCluster&, const Ledger&, Bank);
 
 }  // namespace supervisorring::sim

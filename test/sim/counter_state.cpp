@@ -30,6 +30,27 @@ Term CounterState::handle(const Term& request) {
   return integer(count_);
 }
 
+std::vector<Term> CounterState::posts_for(const Term& request) const {
+  if (request.is_tagged("tell", 4) || request.is_tagged("schedule", 5)) return {request};
+  if (home_->bank == Bank::none || !request.is_tagged("increment", 2)) return {};
+  const Term& number = request[1];
+  const auto timer = [&](const Term& name, const char* tag, std::int64_t longest_ms) {
+    return tuple(atom("schedule"), name, tuple(atom(tag), number),
+                 integer(number.to_int64() * 997 % longest_ms), integer(0));
+  };
+  return {tuple(atom("tell"), atom("counters"), atom(payee_of(number.to_int64())),
+                tuple(atom("credit"), id_, number)),
+          timer(number, "fired", 5'000), timer(atom("latest"), "latest", 200)};
+}
+
+bool CounterState::receive(const Term& message) {
+  if (message.is_tagged("not_first", 1) && journal_.empty()) return false;
+  journal_.push_back(message);
+  ++count_;
+  trace("receives");
+  return true;
+}
+
 void CounterState::undo_increment() {
   --count_;
   if (home_->journals) journal_.pop_back();

@@ -2,6 +2,9 @@
 //
 // A counter with a journal keeps the number of each {increment, Number} that it has applied, and
 // merges two states by their union. Its count is the length of that journal.
+//
+// In a bank, each increment also pays another counter by a saved message, sets a timer of its own,
+// and replaces the timer `latest`. What arrives is added to the journal.
 #pragma once
 
 #include <cstdint>
@@ -21,12 +24,22 @@ namespace supervisorring::sim {
 // The members on which each numbered increment has run, once for each time.
 using Executions = std::map<std::int64_t, std::vector<std::string>>;
 
+// `without_receipts`: servers on a BEAM do not deduplicate, which the checker has to notice.
+enum class Bank : std::uint8_t { none, sound, without_receipts };
+
+// Half of the servers that are called begin with an imported state.
+inline constexpr int kCalledServers = 16;
+inline std::string payee_of(std::int64_t number) {
+  return (number % 2 == 0 ? "s" : "c") + std::to_string(number % kCalledServers);
+}
+
 // What the counters of one member share with the simulator.
 struct CounterHome {
   std::string member;
   bool saves = false;  // an increment is answered after a checkpoint
   bool journals = false;
   bool starts_fail = false;
+  Bank bank = Bank::none;
   std::shared_ptr<std::multiset<std::string>> copies;
   std::shared_ptr<Executions> executions;
   std::function<void(const std::string& line)> trace;  // empty: none
@@ -53,6 +66,11 @@ class CounterState {
   // Carries out an increment, `get_state`, {set, State} or {merge, State}, and returns the reply.
   // Any other request gets the count.
   Term handle(const Term& request);
+  // Returns the {tell, Supervisor, Id, Message} and {schedule, Name, Message, Ms, EveryMs} that the
+  // request leads to. Each of those is also a request.
+  std::vector<Term> posts_for(const Term& request) const;
+  // Takes a saved message. Returns false for {not_first} if the journal is empty.
+  bool receive(const Term& message);
   // REQUIRES: the last request was an increment.
   void undo_increment();
 

@@ -2,7 +2,7 @@
 //
 //   ringsim [--seed N] [--seeds COUNT]   lives with these seeds; --fresh adds one of a new seed
 //     [--nodes M|M-N] [--legacy L] [--beams B] [--steps K]
-//     [--class calm|killed|wild|stateful|parted|servers|deploys]
+//     [--class calm|killed|wild|stateful|parted|servers|deploys|bank|bank-without-receipts]
 //                                        else these follow from the seed
 //     [--policy keep-all|quorum]         what members do in a partition
 //     [--split]                          great clusters are split in two as well
@@ -68,7 +68,8 @@ std::string text(const char* format, Values... values) {
   std::fputs(
       "usage: ringsim [--seed N] [--seeds COUNT] [--nodes M|M-N] [--legacy L] [--beams B] [--steps "
       "K] [--class "
-      "calm|killed|wild|stateful|parted|servers|deploys] [--policy keep-all|quorum] [--split] "
+      "calm|killed|wild|stateful|parted|servers|deploys|bank|bank-without-receipts] "
+      "[--policy keep-all|quorum] [--split] "
       "[--fresh] "
       "[--twice] "
       "[--jobs J] [--trace] [--membership [--kills K] [--cut C] [--loss L]] [--serverring] "
@@ -120,7 +121,8 @@ Options read(int count, char** arguments) {
   if (options.nodes < 0 || options.nodes == 1 || options.most_nodes < options.nodes ||
       (!options.kind.empty() && options.kind != "calm" && options.kind != "wild" &&
        options.kind != "killed" && options.kind != "stateful" && options.kind != "parted" &&
-       options.kind != "servers" && options.kind != "deploys"))
+       options.kind != "servers" && options.kind != "deploys" && options.kind != "bank" &&
+       options.kind != "bank-without-receipts"))
     usage();
   return options;
 }
@@ -132,6 +134,8 @@ const char* checkpoints_of(const ScenarioOptions& scenario) {
 }
 
 const char* kind_of(const ScenarioOptions& scenario) {
+  if (scenario.bank != Bank::none)
+    return scenario.bank == Bank::sound ? "bank" : "bank-without-receipts";
   if (scenario.servers) return scenario.deploys ? "deploys" : "servers";
   if (scenario.stateful) return "stateful";
   return scenario.killed ? "killed" : scenario.calm ? "calm" : scenario.parted ? "parted" : "wild";
@@ -204,8 +208,10 @@ ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {
   scenario.legacy = options.legacy >= 0                 ? options.legacy
                     : kind != "wild" || scenario.formed ? 0
                                                         : static_cast<int>(seed / 4 % 3);
-  scenario.deploys = kind == "deploys";
-  scenario.servers = kind == "servers" || scenario.deploys;
+  if (kind.starts_with("bank"))
+    scenario.bank = kind == "bank" ? Bank::sound : Bank::without_receipts;
+  scenario.deploys = kind == "deploys" || (scenario.bank != Bank::none && seed % 3 == 0);
+  scenario.servers = kind == "servers" || scenario.deploys || scenario.bank != Bank::none;
   if (scenario.servers) vary_servers(scenario, options);
   else vary(scenario, options);
   if (options.trace) scenario.trace = [](const std::string& line) { std::puts(line.c_str()); };

@@ -42,6 +42,7 @@ SimClusterOptions cluster_options(const ScenarioOptions& life) {
   options.max_paused = life.max_paused;
   if (life.servers) {
     options.children = 0;
+    options.bank = life.bank;
     options.passivate_after = life.passivate_after;
     options.cluster_size = static_cast<std::size_t>(life.nodes);
   }

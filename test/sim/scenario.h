@@ -59,8 +59,9 @@ struct ScenarioOptions {
   bool stateful = false;
   bool parted = false;
   bool servers = false;
-  bool deploys = false;  // REQUIRES: `servers`
-  bool quorum = false;   // what a partition does
+  Bank bank = Bank::none;  // REQUIRES: `servers`
+  bool deploys = false;    // REQUIRES: `servers`
+  bool quorum = false;     // what a partition does
   // As in SimClusterOptions.
   bool saves = false, registered = true, stop_first = false, migrates = true;
   bool states_on_disk = false;
@@ -137,6 +138,7 @@ class Scenario {
   using Obstacle = std::function<std::optional<std::string>()>;
   void live_servers();
   void import_states();
+  void await_empty_tables(const std::vector<std::string>& ids);
   void disturb_servers();
   void operate();
   std::string new_name();

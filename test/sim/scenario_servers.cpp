@@ -12,6 +12,7 @@
 #include "http/site.h"
 #include "ring/ring_message.h"
 #include "scenario.h"
+#include "worker/message_table.h"
 
 namespace supervisorring::sim {
 
@@ -21,7 +22,6 @@ using std::chrono::seconds;
 namespace {
 
 constexpr int kStepsPerOperation = 8;
-constexpr int kCalledServers = 16;
 constexpr std::size_t kImportBatch = 50;
 constexpr Duration kProbePeriod = milliseconds(200);
 // When the operator has waited so long, no new disturbance begins until the wait is over.
@@ -39,10 +39,8 @@ void Scenario::live_servers() {
   import_states();
   // The store has 1 to 3 MB, so a copy takes up to six seconds.
   network.set_bandwidth(500'000 + random_.below(1'500'000));
-  // Half of the servers that are called begin with an imported state.
   std::vector<std::string> ids;
-  for (int i = 0; i < kCalledServers; ++i)
-    ids.push_back((i % 2 == 0 ? "s" : "c") + std::to_string(i));
+  for (int i = 0; i < kCalledServers; ++i) ids.push_back(payee_of(i));
   increments();
   is_disturbed_ = random_.percent(75);
   if (is_disturbed_) disturb_servers();
@@ -70,6 +68,7 @@ void Scenario::live_servers() {
   });
   const std::uint64_t writes = result_.writes;
   pass(seconds(6));  // for calls that are under way
+  if (options_.bank != Bank::none) await_empty_tables(ids);
   await("passivation", [this]() -> Why {
     for (const std::string& name : cluster_.running())
       if (!cluster_.copies(name).empty())
@@ -83,10 +82,21 @@ void Scenario::live_servers() {
        last != ledger_->updates.end(); ++last)
     if (last->second.answer != Update::Answer::acknowledged)
       return fail("serves", last->second.id + " acknowledges no increment after the faults");
-  if (const auto wrong = check_servers(cluster_, *ledger_)) fail("servers", *wrong);
+  if (const auto wrong = check_servers(cluster_, *ledger_, options_.bank)) fail("servers", *wrong);
   watch();
   result_.writes = writes;
   result_.lived = network.time().now.time_since_epoch();
+}
+
+// The last messages wait for up to half a minute, and their receipts stay for three more.
+void Scenario::await_empty_tables(const std::vector<std::string>& ids) {
+  pass(seconds(220));
+  for (const std::string& id : ids) {
+    const Term read =
+        cluster_.rpc(names_.front(), "store", {tuple(atom("read"), atom("counters"), atom(id))});
+    if (!read.is_tagged("ok", 2) || (!read[1].is_nil() && MessageTable::has_any(read[1][1])))
+      return fail("bank", id + " still has timers, messages or receipts");
+  }
 }
 
 void Scenario::import_states() {

@@ -7,6 +7,7 @@
 #include "sim_beam.h"
 #include "sim_legacy.h"
 #include "sim_state_disk.h"
+#include "supervisorring/durable_terms.h"
 
 namespace supervisorring::sim {
 namespace {
@@ -39,13 +40,26 @@ class Counter : public GenServer {
       });
       return noreply();
     }
+    for (const Term& each : state_.posts_for(request)) post(each);
     if (home_->saves && CounterState::is_increment(request))
       return reply(state_.handle(request)).after_checkpoint();
     return reply(state_.handle(request));
   }
   Reaction handle_cast(const Term& request) override {
-    if (request.is_atom("crash")) throw Exit{atom("crashed")};
+    if (request.is_atom("crash") || (request.is_tuple() && !state_.receive(request)))
+      throw Exit{atom("crashed")};
     return noreply();
+  }
+  Reaction handle_info(const Term& message) override {
+    const bool is_timer =
+        message.is_tuple(1) || message.is_tagged("fired", 2) || message.is_tagged("latest", 2);
+    return is_timer ? handle_cast(message) : GenServer::handle_info(message);
+  }
+  static void post(const Term& what) {
+    if (what[0].is_atom("tell")) return durable::tell(what[1], what[2], what[3]);
+    durable::When when = durable::after(std::chrono::milliseconds(what[3].to_int64()));
+    if (what[4] != integer(0)) when.every = std::chrono::milliseconds(what[4].to_int64());
+    durable::schedule(what[1], when, what[2]);
   }
   std::optional<Term> save_state() override { return state_.save(); }
   void load_state(const Term& state) override { state_.load(state); }
@@ -188,8 +202,8 @@ SimCluster::Member& SimCluster::add_member(const std::string& name) {
   });
   left_data_.erase(name);
   member->runtime.set_clock([this] { return net_.time(); });
-  *member->counters = {name, options_.saves, options_.journals, false, member->copies, executions_,
-                       {}};
+  *member->counters = {name,          options_.saves, options_.journals, false,
+                       options_.bank, member->copies, executions_,       {}};
   if (options_.trace)
     member->counters->trace = [this](const std::string& line) {
       options_.trace(stamp(net_.time().now) + " " + line);

@@ -50,6 +50,7 @@ struct SimClusterOptions {
   // If given, the counters are servers on demand. REQUIRES: no `children`, and not `saves`.
   std::optional<std::chrono::milliseconds> passivate_after = {};
   std::size_t cluster_size = 0;
+  Bank bank = Bank::none;
 };
 
 inline constexpr const char* kSupervisor = "counters";

@@ -170,6 +170,7 @@ class Actor : public ActorBase {
 
   Reaction handle_without_reply(const Term& message) {
     const Outcome outcome = dispatch(message, nullptr);
+    if (!outcome) detail::fail_if_durable(outcome.error());
     if (!outcome) process().log(Severity::warning, "message dropped: " + outcome.error());
     return noreply();
   }

@@ -9,11 +9,18 @@
 #pragma once
 
 #include <optional>
+#include <string_view>
 
 #include "supervisorring/gen_server.h"
 #include "supervisorring/task.h"
 
 namespace supervisorring {
+
+namespace detail {
+// No handler takes the current message. Throws GenServer::Exit if it is a saved one (durable.h),
+// which must not be dropped.
+void fail_if_durable(std::string_view why);
+}  // namespace detail
 
 // A further base for the class of a server on demand. activate() runs in each new object, when it
 // has its saved state and before its first message. A change that it makes is saved before any

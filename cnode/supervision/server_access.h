@@ -1,0 +1,62 @@
+// ServerAccess: how the courier and operators reach the message table of a server on any member.
+// Each function makes one attempt, and answers in the process that has called it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <unordered_map>
+#include <vector>
+
+#include "member/peers.h"
+#include "persistence/store.h"
+#include "placement/supervisors.h"
+#include "worker/message_rows.h"
+
+namespace supervisorring {
+
+struct ServerAnswer {
+  enum class Kind : std::uint8_t {
+    replied,
+    failed,       // The server cannot start, or its handler has crashed.
+    unavailable,  // It is worth trying again. The request may have had its effect.
+  };
+  Kind kind = Kind::unavailable;
+  Term value;  // the reply, or the reason
+
+  bool is(const char* reply) const { return kind == Kind::replied && value.is_atom(reply); }
+};
+
+// Returns the request that applies the operations if the guard holds, together with the job.
+Term table_change(const Term& guard, std::vector<Term> operations, const Term& job = {});
+
+// A `server` is {Supervisor, Id}.
+class ServerAccess {
+ public:
+  using Then = std::function<void(ProcessContext&, const ServerAnswer&)>;
+  using Rows = std::function<void(ProcessContext&, const Result<std::vector<MessageRow>>&)>;
+
+  ServerAccess(const Peers& peers, const Supervisors& supervisors, WhoOwns& who_owns, Store& store)
+      : peers_(peers), supervisors_(supervisors), who_owns_(who_owns), store_(store) {}
+
+  // Returns null unless this member runs it, with servers on demand.
+  SupervisorState* supervisor(const Term& name) const;
+  bool owns(ProcessContext&, const Term& server) const;
+  // The reply is the pid.
+  void activate(ProcessContext&, const Term& server, const Then&) const;
+  // The server refuses the request once kRequestLife has passed since `as_of`.
+  void ask(ProcessContext&, const Term& pid, const Term& request, WallMs as_of, Then);
+  static constexpr Duration kRequestLife = 2 * server::kClockSkew;
+  std::size_t open_requests(const Term& pid) const;
+  // Reads the rows from the store, and activates nothing.
+  void read(ProcessContext&, const Term& server, Rows) const;
+
+ private:
+  const Peers& peers_;
+  const Supervisors& supervisors_;
+  WhoOwns& who_owns_;
+  Store& store_;
+  std::unordered_map<Term, std::size_t> open_;  // by pid
+};
+
+}  // namespace supervisorring

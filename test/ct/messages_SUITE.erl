@@ -1,0 +1,236 @@
+%% The timers and messages of docs/internals/messages.md, on the ring of server_conformance_SUITE:
+%% on each backend, for Erlang, Elixir, C++ beside a BEAM, and C++ on a C node.
+-module(messages_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(server_conformance_SUITE,
+        [each/3, each/4, sup/2, new_id/1, run/2, result/1, occupy/2, pid/1, kill/1,
+         stored/1, figures/1, flag/0, set/1, await_notes/2, await_passivation/1, eventually/2]).
+
+-define(KINDS, [erlang, elixir, beside, c_node]).
+-define(DAY, 86400000).
+
+suite() -> [{timetrap, {seconds, 90}}].
+
+all() -> [{group, embedded}, {group, postgres}].
+
+groups() ->
+    Cases = [messages_keep_their_order, a_failed_handler_sends_nothing, a_timer_wakes_its_server,
+             a_due_timer_can_be_cancelled, a_deleted_server_still_tells,
+             a_dead_letter_is_retried_or_dropped, a_twin_takes_over_from_a_backup, format_1_loads,
+             a_repeat_counts_once],
+    [{embedded, Cases ++ [a_full_backlog_fails_the_sender, bad_input_is_named]},
+     {postgres, [an_older_member_fails_the_sender | Cases]}].
+
+init_per_suite(Config) -> server_conformance_SUITE:init_per_suite(Config).
+
+end_per_suite(_Config) -> ok.
+
+init_per_group(Backend, Config) -> server_conformance_SUITE:init_per_group(Backend, Config).
+
+end_per_group(Backend, Config) -> server_conformance_SUITE:end_per_group(Backend, Config).
+
+%% The C node runs only two of the targets' supervisors.
+messages_keep_their_order(Config) ->
+    each(Config, idle, fun({Sup, _} = Sender) ->
+        Stuck = new_id(Sup),
+        Go = occupy(Stuck, await),
+        run(Sender, [{tell, Stuck, [{add, 1}]}, {tell, {nowhere, 1}, []}]),
+        Targets = [new_id(sup(Kind, lasting)) || Kind <- ?KINDS],
+        [run(Sender, [{tell, To, [{digit, Digit}]} || Digit <- Digits, To <- Targets])
+         || Digits <- [[1, 2, 3, 4], [5], [6, 7, 8, 9]]],
+        [await_count(To, 123456789) || To <- Targets],
+        set(Go),
+        eventually(fun() -> [To || #{to := {To, _}} <- list(Sender)] end, [nowhere]),
+        ?assertEqual(1, run(Stuck, []))
+    end).
+
+a_failed_handler_sends_nothing(Config) ->
+    each(Config, lasting, fun(Id) ->
+        run(Id, [{schedule, kept, ?DAY, []}]),
+        ?assertExit(_, run(Id, [{tell, Id, [{digit, 1}]}, {schedule, new, 0, [{digit, 2}]},
+                                {cancel, kept}, raise])),
+        run(Id, [{tell, Id, [{digit, 3}]}]),
+        eventually(fun() -> [maps:get(name, Entry, none) || Entry <- list(Id)] end, [kept]),
+        ?assertEqual(3, run(Id, []))
+    end).
+
+%% Restoring the sender brings back a message that has arrived.
+a_repeat_counts_once(Config) ->
+    each(Config, lasting, fun({Sup, _} = Sender) ->
+        [Target, Runs, Go] = [new_id(Sup), flag(), flag()],
+        run(Sender, [{tell, Target, [{digit, 1}, {note, Runs}, {await, Go}]}]),
+        await_notes(Runs, 1),
+        Backup = backup_of(Sender),
+        kill(Target),
+        await_notes(Runs, 2),
+        set(Go),
+        eventually(fun() -> list(Sender) end, []),
+        restore(Backup),
+        run(Sender, [{tell, Target, [{digit, 2}]}]),
+        eventually(fun() -> list(Sender) end, []),
+        ?assertEqual(12, run(Target, []))
+    end).
+
+a_timer_wakes_its_server(Config) ->
+    each(Config, idle, fun(Id) ->
+        Rang = flag(),
+        run(Id, [{schedule, name, ?DAY, [{digit, 1}]}]),
+        await_passivation(Id),
+        Began = os:system_time(millisecond),
+        run(Id, [{schedule, name, 500, [{digit, 2}, {note, Rang}]}]),
+        await_notes(Rang, 1),
+        ?assert(os:system_time(millisecond) >= Began + 500),
+        ?assertEqual({2, []}, {run(Id, []), list(Id)})
+    end).
+
+%% Both are due, and queued, when the first runs.
+a_due_timer_can_be_cancelled(Config) ->
+    each(Config, lasting, fun(Id) ->
+        run(Id, [{schedule, a, 0, [{add, 1}, {cancel, b}]},
+                 {schedule, b, 0, [{add, 1}, {cancel, a}]}]),
+        eventually(fun() -> list(Id) end, []),
+        ?assertEqual(1, run(Id, []))
+    end).
+
+a_deleted_server_still_tells(Config) ->
+    each(Config, idle, fun({Sup, _} = Id) ->
+        Target = new_id(Sup),
+        Go = occupy(Target, await),
+        Steps = [{schedule, name, 0, [{add, 1}]}, {tell, Target, [{add, 5}]}, delete],
+        supervisorring:cast(Sup, Id, {run, Steps}),
+        eventually(fun() -> [Kind || #{kind := Kind} <- list(Id)] end, [message]),
+        await_passivation(Id),
+        set(Go),
+        eventually(fun() -> stored(Id) end, []),
+        ?assertEqual(5, run(Target, []))
+    end).
+
+%% The rows are at their last attempt, which test/unit/cluster/messages_test.cpp waits for.
+a_dead_letter_is_retried_or_dropped(Config) ->
+    each(Config, lasting, fun({Sup, _} = Id) ->
+        Lane = {message, {Sup, Id}},
+        append(Id, [{Lane, {term_to_binary({run, [{expect, 1}, {digit, 2}]}), 9, 0}},
+                    {Lane, {term_to_binary({run, [{digit, 1}]}), 0, 0}},
+                    {{timer, name}, {info, term_to_binary(unheard_of), 1, 0, 9}}]),
+        eventually(fun() -> [Kind || #{kind := Kind} <- list(Id)] end, [dead, dead]),
+        eventually(fun() -> supervisorring_messages:dead_letters(Sup) end, list(Id)),
+        eventually(fun() -> maps:get(dead_letters, figures(Sup)) end, 2),
+        [Told] = [Number || #{from := _, number := Number} <- list(Id)],
+        [Timer] = [Number || #{name := name, message := unheard_of, number := Number} <- list(Id)],
+        ok = supervisorring_messages:retry(Sup, Id, Told),
+        await_count(Id, 12),
+        Sup =:= sup(c_node, lasting) orelse (ok = supervisorring_messages:drop(Sup, Id, Timer)),
+        ?assertMatch({error, _}, supervisorring_messages:drop(Sup, Id, 1000))
+    end),
+    #{node := Node} = proplists:get_value(member, Config),
+    Messages = fun(Args) -> ring_cluster:command(Node, ["messages", "c_node_lasting" | Args]) end,
+    {0, Listed} = Messages([]),
+    {match, [IdText, NumberText]} = re:run(Listed, "(\\S+) (\\d+) dead name name .*: unheard_of",
+                                           [{capture, all_but_first, list}]),
+    ?assertMatch({0, _}, Messages([IdText, "--drop", NumberText])),
+    {0, Left} = Messages([IdText]),
+    ?assert(string:is_empty(Left)).
+
+a_twin_takes_over_from_a_backup(Config) ->
+    each(Config, [elixir, c_node], lasting, fun({Sup, _} = Id) ->
+        [Twin] = [new_id(Other) || Other <- [sup(elixir, lasting), sup(c_node, lasting)] -- [Sup]],
+        Name = {<<"name">>, #{a => 1.5}},
+        run(Id, [{schedule, Name, ?DAY, []}, {schedule, other, ?DAY, []},
+                 {tell, {nowhere, 1}, []}]),
+        {state, _, _, Rows, _} = backup_of(Id),
+        store_rows(Twin, Rows),
+        run(Twin, [{cancel, Name}, {schedule, other, 0, [{add, 1}]}]),
+        await_count(Twin, 1),
+        eventually(fun() -> [Kind || #{kind := Kind} <- list(Twin)] end, [message])
+    end).
+
+format_1_loads(Config) ->
+    {ok, Rows} = file:consult(store_SUITE:fixture("messages-1.term")),
+    each(Config, lasting, fun({Sup, _} = Lasting) ->
+        store_rows(Lasting, [{<<"t", 1:64>>, 0, term_to_binary({2, future})}]),
+        ?assertExit({{_BadStateOrBackoff, _}, _}, run(Lasting, [])),
+        ok = supervisorring:remove_child(Sup, Lasting)
+    end),
+    each(Config, idle, fun({Sup, _} = Id) ->
+        store_rows(Id, Rows),
+        [Dead] = [Number || #{kind := dead, number := Number} <- list(Id)],
+        ok = supervisorring_messages:retry(Sup, Id, Dead),
+        await_count(Id, 111),
+        eventually(fun() -> [Letter || {<<Letter, _:64>>, _, _} <- element(2, stored(Id))] end, "t")
+    end),
+    each(Config, [erlang], lasting, fun({Sup, _}) -> await_count({Sup, fixture}, 4) end).
+
+a_full_backlog_fails_the_sender(Config) ->
+    each(Config, lasting, fun({Sup, _} = Id) ->
+        Large = [binary:copy(<<0>>, 2200000)],
+        Tell = {tell, {nowhere, 1}, Large},
+        [?assertExit({{backlog_full, <<"a server can have 4 MiB", _/binary>>}, _}, run(Id, Steps))
+         || Steps <- [[Tell, Tell], [{schedule, Name, ?DAY, Large} || Name <- [a, b]]]],
+        run(Id, [{schedule, a, ?DAY, Large}, {schedule, a, ?DAY, Large}, {cancel, a}]),
+        ?assertEqual([], list(Id)),
+        ok = supervisorring:remove_child(Sup, Id)
+    end).
+
+bad_input_is_named(Config) ->
+    ?assertError({supervisorring, {not_in_a_handler, cancel}, _}, supervisorring_server:cancel(a)),
+    ?assertError({supervisorring, {not_on_demand, "a"}, _}, supervisorring_server:tell("a", 1, a)),
+    [?assertError({supervisorring, {bad_option, _}, _}, supervisorring_server:schedule(a, a, Bad))
+     || Bad <- [[], 5, [{in, 5}], [{every, 0}], #{at => 1.5}, [{at, 1}, {'after', 1}]]],
+    each(Config, lasting, fun(Id) ->
+        [?assertExit(_, run(Id, [{schedule, Name, Ms, []}]))
+         || {Name, Ms} <- [{a, -1}, {a, 1 bsl 49}, {<<0:10000>>, 0}]],
+        ?assertMatch({failed, _}, courier(Id, {'$messages', nonsense, [], []})),
+        ?assertEqual({0, []}, {run(Id, []), list(Id)})
+    end).
+
+an_older_member_fails_the_sender(Config) ->
+    Psql = fun(Query) -> "" = postgres_servers_SUITE:psql(Config, Query) end,
+    Psql("insert into members values (7, 'older', now() + interval '1 hour')"),
+    each(Config, lasting, fun(Id) ->
+        ?assertExit({{not_saved, <<"timers and messages cannot be saved", _/binary>>}, _},
+                    run(Id, [{add, 1}, {tell, Id, [{add, 1}]}])),
+        ?assertEqual(5, run(Id, [{add, 5}, {cancel, name}]))
+    end),
+    Psql("delete from members where id = 7").
+
+list({Sup, _} = Id) -> supervisorring_messages:list(Sup, Id).
+
+await_count(Id, Count) -> eventually(fun() -> run(Id, []) end, Count).
+
+courier(Id, Request) ->
+    Until = os:system_time(millisecond) + 60000,
+    Call = {'$request', make_ref(), Until, Until, false, Request},
+    result(gen_server:send_request(pid(Id), Call)).
+
+append(Id, Rows) ->
+    Guard = {next, {receipt, {{test, 1}, <<>>}}, 0, 1, os:system_time(millisecond) + ?DAY},
+    Operations = [{append, Lane, 1, Body} || {Lane, Body} <- Rows],
+    {ok, done} = courier(Id, {'$messages', Guard, Operations, []}).
+
+backup_of(Id) -> backup_of(Id, start).
+
+backup_of({Sup, _} = Id, Cursor) ->
+    {ok, Records, Next, _, _} = supervisorring:store({export, Cursor}),
+    case lists:keyfind({Sup, Id}, 2, Records) of
+        false -> backup_of(Id, Next);
+        Record -> Record
+    end.
+
+restore(Record) -> {ok, 0} = supervisorring:store({import, [Record], true}).
+
+%% Writes them behind the back of an instance, and ends that.
+store_rows({Sup, _} = Id, Rows) ->
+    Go = occupy(Id, await),
+    Record = term_to_binary({'$server', 1, 1, #{count => 0}, 0, #{}}),
+    Args = [Sup, Id, holder, [], Record, {[], Rows}],
+    Pid = pid(Id),
+    Commit = fun() when node(Pid) =:= node() -> supervisorring_member:request(commit_bytes, Args);
+                () -> erpc:call(node(Pid), supervisorring, commit_bytes, Args)
+             end,
+    eventually(Commit, ok),
+    Monitor = monitor(process, Pid),
+    exit(Pid, kill),
+    receive {'DOWN', Monitor, _, _, _} -> set(Go) end.

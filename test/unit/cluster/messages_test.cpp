@@ -1,0 +1,127 @@
+// Timers and messages on whole members, over times that a test of real nodes cannot wait for.
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "sim_cluster.h"
+
+namespace supervisorring::messages_test {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::minutes;
+using std::chrono::seconds;
+
+class SavedMessages : public ::testing::Test {
+ protected:
+  SavedMessages() { start(); }
+
+  void start() {
+    cluster.start(kMember);
+    cluster.advance(seconds(3));
+  }
+  std::string ask(const char* id, const std::string& request) {
+    return to_text(cluster.ask(kMember, id, parse_term(request).value()).value());
+  }
+  Term store(const std::string& request) {
+    return cluster.rpc(kMember, "store", {parse_term(request).value()});
+  }
+  Term operate(const std::string& request) { return store("{messages,counters," + request + "}"); }
+  std::size_t rows_of(const std::string& id) {
+    return store("{read,counters," + id + "}")[1][1].size();
+  }
+  // Returns {Pending, Overdue, Dead}.
+  std::string figures() {
+    const Term servers = cluster.rpc(kMember, "status", {}).at("supervisors")[0].at("servers");
+    return to_text(tuple(servers.at("pending_messages"), servers.at("overdue_messages"),
+                         servers.at("dead_letters")));
+  }
+
+  static constexpr const char* kMember = "a@h1";
+  sim::SimCluster cluster{{.children = 0,
+                           .partitions = PartitionPolicy::quorum,
+                           .keeps_list = true,
+                           .journals = true,
+                           .registered = false,
+                           .states_on_disk = true,
+                           .passivate_after = milliseconds(100)}};
+};
+
+TEST_F(SavedMessages, ATimerFiresOnTimeAndKeepsNoProcessUntilThen) {
+  ask("c1", "{schedule,name,{rang},20000,0}");
+  cluster.advance(milliseconds(19'900));
+  EXPECT_TRUE(cluster.copies(kMember).empty());
+  EXPECT_EQ(figures(), "{1,0,0}");
+  cluster.advance(milliseconds(120));
+  EXPECT_EQ(ask("c1", "get_state"), "[{rang}]");
+  EXPECT_EQ(rows_of("c1"), 0U);
+}
+
+TEST_F(SavedMessages, MissedPeriodsFireOnce) {
+  ask("c1", "{schedule,name,{tick},60000,60000}");
+  cluster.advance(seconds(1));
+  cluster.crash(kMember);
+  cluster.advance(minutes(60));
+  start();
+  cluster.advance(seconds(50));
+  EXPECT_EQ(ask("c1", "get_state"), "[{tick}]");
+  cluster.advance(seconds(10));
+  EXPECT_EQ(ask("c1", "get_state"), "[{tick},{tick}]");
+}
+
+TEST_F(SavedMessages, AReceiptGoesAfterItsMessage) {
+  ask("c1", "{tell,counters,c2,{hello}}");
+  cluster.advance(seconds(170));
+  EXPECT_EQ(rows_of("c1"), 0U);
+  EXPECT_EQ(rows_of("c2"), 1U);
+  cluster.advance(seconds(20));
+  EXPECT_EQ(rows_of("c2"), 0U);
+  EXPECT_EQ(ask("c2", "get_state"), "[{hello}]");
+}
+
+TEST_F(SavedMessages, AnUnavailableTargetIsOverdueAndDelaysNoOther) {
+  ask("c1", "{tell,unknown,c2,{waits}}");
+  ask("c1", "{tell,counters,c2,{passes}}");
+  cluster.advance(milliseconds(50));
+  EXPECT_EQ(ask("c2", "get_state"), "[{passes}]");
+  cluster.advance(minutes(3));
+  EXPECT_EQ(figures(), "{1,1,0}");
+  EXPECT_TRUE(cluster.network().logged(kMember, "no member runs that supervisor"));
+  EXPECT_EQ(to_text(operate("{overdue,start}")), "{ok,[c1],done}");
+  EXPECT_TRUE(operate("{retry,c1,1}").is_tagged("error", 2));
+  EXPECT_EQ(operate("{drop,c1,1}"), atom("ok"));
+  EXPECT_EQ(rows_of("c1"), 0U);
+}
+
+TEST_F(SavedMessages, ADeadLetterMakesWayAndCanBeRetried) {
+  ask("c1", "{tell,counters,c2,{not_first}}");
+  ask("c1", "{tell,counters,c2,{next}}");
+  ask("c3", "{schedule,name,{not_first},0,0}");
+  cluster.advance(seconds(85));
+  EXPECT_EQ(ask("c2", "get_state"), "[]");
+  cluster.advance(seconds(15));
+  EXPECT_EQ(figures(), "{0,0,2}");
+  const Term dead = operate("{list,c2}")[1][0];
+  EXPECT_EQ(to_text(dead.at("from")), "{counters,c1}");
+  const std::string retry = "{retry,c2," + to_text(dead.at("number")) + "}";
+  EXPECT_EQ(operate(retry), atom("ok"));
+  EXPECT_TRUE(operate(retry).is_tagged("error", 2));
+  cluster.advance(seconds(3));
+  EXPECT_EQ(ask("c2", "get_state"), "[{next},{not_first}]");
+  EXPECT_EQ(to_text(operate("{dead,start}")), "{ok,[c3],done}");
+}
+
+TEST_F(SavedMessages, ABurstOfTimersLetsCallsThrough) {
+  constexpr int kTimers = 200;
+  for (int name = 0; name < kTimers; ++name)
+    ask("c1", "{schedule," + std::to_string(name) + ",{rang},20000,0}");
+  const Instant thaw = cluster.network().time().now + seconds(30);
+  cluster.slow_children(kMember, thaw);
+  cluster.advance(thaw - cluster.network().time().now + milliseconds(2));
+  EXPECT_LT(std::stoi(ask("c1", "get")), kTimers / 2);
+  cluster.advance(seconds(5));
+  EXPECT_EQ(std::stoi(ask("c1", "get")), kTimers);
+}
+
+}  // namespace
+}  // namespace supervisorring::messages_test

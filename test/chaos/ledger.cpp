@@ -16,6 +16,10 @@
 #include "account.h"
 #define CHAOS_HAS_ACTORS
 #endif
+#if __has_include("supervisorring/durable.h")
+#include "bank.h"
+#define CHAOS_HAS_BANK
+#endif
 
 using namespace supervisorring;
 
@@ -172,5 +176,8 @@ SUPERVISORRING_WORKERS(registry) {
   registry.add<MergingLedger>("Elixir.Chaos.Merging", {.own_thread = true});
 #ifdef CHAOS_HAS_ACTORS
   registry.add<chaos::Account>("Elixir.Chaos.Account");
+#endif
+#ifdef CHAOS_HAS_BANK
+  registry.add<chaos::BankAccount>("Elixir.Chaos.Bank");
 #endif
 }

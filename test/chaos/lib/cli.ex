@@ -7,7 +7,8 @@ defmodule Chaos.CLI do
     build = %{checkout: checkout, workers: workers}
     choices = choices()
     seeds = if option("SEED"), do: seeds(nil, 1), else: seeds(:rand.uniform(1_000_000), 10)
-    results = seeds |> Enum.map(&Schedule.plan(&1, choices)) |> run_all(build, build)
+    plans = for seed <- seeds, do: Map.put(Schedule.plan(seed, choices), :bank, !!option("BANK"))
+    results = run_all(plans, build, build)
     coverage = results |> Enum.map(& &1.coverage) |> Enum.reduce(&Coverage.merge/2)
     path = Path.join(option("CHAOS_OUT"), "combinations.tsv")
     File.write!(path, Coverage.table(coverage))

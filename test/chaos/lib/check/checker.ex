@@ -1,6 +1,6 @@
 defmodule Chaos.Checker do
   @moduledoc "Judges a history by the rules in README.md. It is a pure function of the records."
-  alias Chaos.Check.{Epochs, Holder, Loss, Members, Once, Progress, Stored, Writes}
+  alias Chaos.Check.{Epochs, Holder, Loss, Members, Once, Progress, Stored, Transfers, Writes}
   alias Chaos.{History, Round}
 
   @doc "Returns the violations, oldest first."
@@ -21,7 +21,7 @@ defmodule Chaos.Checker do
   defp child_checks(:fenced, _child), do: [Loss, Holder, Epochs, Writes]
 
   defp run_checks(:older), do: [Members]
-  defp run_checks(:fenced), do: [Members, Progress, Stored]
+  defp run_checks(:fenced), do: [Members, Progress, Stored, Transfers]
 
   defp idle_children_spared(%{plan: %{test: :chaos}}), do: []
 

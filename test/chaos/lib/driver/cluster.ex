@@ -1,6 +1,6 @@
 defmodule Chaos.Cluster do
   @moduledoc "Starts and asks the members, and records their logs and exits."
-  alias Chaos.{Archive, Database, Disk, Journal, Member, Readme, Report}
+  alias Chaos.{Archive, Bank, Database, Disk, Journal, Member, Readme, Report}
 
   @doc "Starts the member from a build, which is a built checkout and its compiled C++ child."
   def start(plan, member, build, join) do
@@ -60,7 +60,7 @@ defmodule Chaos.Cluster do
           Chaos.Child.runs_on?(child, member),
           do: child.supervisor
 
-    supervisors = Enum.uniq(supervisors ++ Archive.supervisors(plan))
+    supervisors = Enum.uniq(supervisors ++ Archive.supervisors(plan)) ++ Bank.supervisors(plan)
     policy = String.replace("#{plan.policy}", "_", "-")
 
     ["CHAOS_CALLER=#{Enum.min(join)}", "#{build.checkout}/priv/ringnode", "run"] ++

@@ -25,6 +25,7 @@ defmodule Chaos.Driver do
       Process.sleep(300)
       Await.replies(first, plan.children, :read)
       Archive.audit(plan, first)
+      Chaos.Bank.audit(plan, first)
       Journal.record(:finished, [])
     catch
       :stalled -> Enum.each(everyone, &save_status/1)

@@ -5,6 +5,7 @@ defmodule Chaos.App do
 
   @on_demand [on_demand: Chaos.Account, passivate_after: 250]
   @supervisors %{
+    Bank => [on_demand: Chaos.Bank, passivate_after: 250],
     DemandOnBeam => [members: :beam] ++ @on_demand,
     DemandOnNative => [members: :native] ++ @on_demand,
     DemandOnAll => @on_demand,
@@ -37,7 +38,7 @@ defmodule Chaos.App do
 
     # The intensity admits the crashes that a schedule injects, and little more.
     supervisors =
-      for name <- Enum.uniq(names) do
+      for name <- Enum.uniq(names) ++ Chaos.Bank.supervisors(plan) do
         backoff = if plan.bad_children, do: [on_crash_loop: :backoff], else: []
         options = [name: name, max_restarts: 2, max_seconds: 1] ++ backoff
         {Supervisorring, options ++ @supervisors[name]}

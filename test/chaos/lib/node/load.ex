@@ -73,6 +73,7 @@ defmodule Chaos.Load do
   def handle_info(:tick, %{plan: plan} = state) do
     if state.enabled? do
       for _ <- 1..@operations_per_tick, do: launch(plan, Enum.random(plan.children), 0)
+      if plan[:bank], do: spawn(&Chaos.Bank.pay/0)
 
       for child <- plan.children |> Enum.filter(& &1.hot) |> Enum.take_random(1),
           do: spawn(fn -> perform(child, :call, @timeout_ms) end)

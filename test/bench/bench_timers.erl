@@ -1,0 +1,120 @@
+%% The benchmarks of saved timers and messages, on the three members of bench_servers.erl.
+%%
+%%   timers   the lateness of 500 timers a second that wake their servers, and the rate of transfers
+%%   pending  memory and failover among 100,000 and 1,000,000 pending timers, 100 of each server
+%%
+%% BENCH_SCALE divides these numbers, for a quick run.
+-module(bench_timers).
+-behaviour(supervisorring_server).
+
+-export([rows/0, supervise/0, lateness/1, transfers/1, fill/1, wake/1]).
+-export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
+
+-define(SUP, 'Elixir.BenchTimers').
+-define(CALLERS, 64).
+-define(ACCOUNTS, 500).
+-define(TIMERS_OF_SERVER, 100).
+
+-spec rows() -> [{string(), fun((file:filename()) -> term())}].
+rows() ->
+    [{"timers", fun(Dir) -> with_each_store(Dir, fun timers/2) end},
+     {"pending", fun(Dir) ->
+         [with_each_store(Dir, fun(Store, Members) -> pending(Store, Members, scaled(Count)) end)
+          || Count <- [100000, 1000000]]
+      end}].
+
+scaled(Count) -> Count div list_to_integer(os:getenv("BENCH_SCALE", "1")).
+
+with_each_store(Dir, Fun) ->
+    Run = fun(Store, Settings) ->
+        Members = bench_store:members(Dir, 3, [{partitions, quorum} | Settings], ?MODULE),
+        Fun(Store, [Node || {_, Node} <- Members]),
+        [catch peer:stop(Peer) || {Peer, _} <- Members]
+    end,
+    Run("embedded", []),
+    bench_servers:with_postgres(Dir, fun(Settings, _Psql) -> Run("PostgreSQL", Settings) end).
+
+timers(Store, [Node | _]) ->
+    io:format("timers, ~s: at ~b a second, lateness p50 ~b ms, p99 ~b ms   (target: 100)~n",
+              [Store, scaled(500) | erpc:call(Node, ?MODULE, lateness, [scaled(500)])]),
+    io:format("    ~b saving calls and ~b transfers a second, ratio ~.2f   (target: 0.4)~n",
+              erpc:call(Node, ?MODULE, transfers, [scaled(20000)])).
+
+%% The failover lasts until each active server has answered.
+pending(Store, [Node, _, Victim] = Nodes, Count) ->
+    erpc:call(Node, ?MODULE, fill, [Count div ?TIMERS_OF_SERVER]),
+    Bytes = lists:sum([erpc:call(Member, bench_servers, memory, []) || Member <- Nodes]),
+    Wake = fun() -> erpc:call(Node, ?MODULE, wake, [scaled(1000)]) end,
+    Wake(),
+    _ = os:cmd("kill -KILL " ++ erpc:call(Victim, os, getpid, [])),
+    io:format("~b pending timers, ~s: ~.1f MiB a member, failover ~.1f ms~n",
+              [Count, Store, Bytes / 3 / (1 bsl 20), Wake() / 1000]).
+
+%% On a member
+
+-spec supervise() -> ok.
+supervise() ->
+    Options = [{name, ?SUP}, {on_demand, ?MODULE}, {passivate_after, 2000}],
+    {ok, Sup} = supervisorring_plain:start_link(Options),
+    unlink(Sup),
+    ok.
+
+%% Returns the median and the 99th percentile of five seconds.
+-spec lateness(PerSecond :: pos_integer()) -> [Ms :: integer()].
+lateness(Rate) ->
+    {Self, Count, First} = {self(), 5 * Rate, os:system_time(millisecond) + 10000},
+    each(Count, fun(N) -> {{alarm, N}, {ring_at, First + N * 1000 div Rate, Self}} end),
+    Late = lists:sort([receive {late, Ms} -> Ms end || _ <- lists:seq(1, Count)]),
+    [lists:nth(Count * Percent div 100, Late) || Percent <- [50, 99]].
+
+%% A transfer is complete when its payee has saved the credit.
+-spec transfers(Count :: pos_integer()) -> [number()].
+transfers(Count) ->
+    Accounts = min(?ACCOUNTS, Count div 10),
+    Save = fun() -> each(Count, fun(N) -> {N rem Accounts, save} end) end,
+    Save(),
+    {SavesUs, _} = timer:tc(Save),
+    {TransfersUs, _} = timer:tc(fun() ->
+        each(Count, fun(N) -> {N rem Accounts, {pay, rand:uniform(Accounts) - 1}} end),
+        Credits = fun() -> lists:sum(each(Accounts, fun(N) -> {N - 1, credits} end)) end,
+        bench:await(fun() -> Credits() =:= Count end, 50, 120000)
+    end),
+    [Count * 1000000 div SavesUs, Count * 1000000 div TransfersUs, SavesUs / TransfersUs].
+
+-spec fill(Servers :: pos_integer()) -> term().
+fill(Servers) ->
+    each(Servers, fun(N) -> {N, fill} end),
+    bench:await(fun() -> supervisorring:which_children(?SUP) =:= [] end, 200, 60000).
+
+-spec wake(Servers :: pos_integer()) -> Microseconds :: integer().
+wake(Servers) -> element(1, timer:tc(fun() -> each(Servers, fun(N) -> {N, credits} end) end)).
+
+%% Makes the calls {Id, Request} = Call(1..Count), and returns their replies.
+each(Count, Call) ->
+    lists:append(bench_servers:in_parallel(min(?CALLERS, Count), fun(Caller) ->
+        [supervisorring:call(?SUP, Id, Request, 60000)
+         || N <- lists:seq(Caller + 1, Count, ?CALLERS), {Id, Request} <- [Call(N)]]
+    end)).
+
+%% The server
+
+init(_Id) -> {ok, {0, 0}}.
+
+handle_call(credits, _From, {_, Credits} = State) ->
+    {reply, Credits, State};
+handle_call(Request, _From, {Saves, Credits}) ->
+    _ = post(Request),
+    {reply, ok, {Saves + 1, Credits}}.
+
+post(save) -> ok;
+post({pay, To}) -> supervisorring_server:tell(?SUP, To, credit);
+post({ring_at, At, Pid}) -> supervisorring_server:schedule(alarm, {At, Pid}, [{at, At}]);
+post(fill) ->
+    [supervisorring_server:schedule(Name, never, [{'after', 86400000}])
+     || Name <- lists:seq(1, ?TIMERS_OF_SERVER)].
+
+handle_cast(credit, {Saves, Credits}) -> {noreply, {Saves, Credits + 1}}.
+
+handle_info({At, Pid}, State) ->
+    Pid ! {late, os:system_time(millisecond) - At},
+    {noreply, State}.

@@ -19,7 +19,7 @@ defmodule DocumentsTest do
 
   @beam ["elixir", "elixir config", "elixir mix", "elixir parse"] ++
           ["erlang", "erlang module", "erlang config"]
-  @cpp ["cpp", "cpp node"]
+  @cpp ["cpp", "cpp node", "cpp worker"]
   @languages @beam ++ @cpp ++ ["sh", "cmake", "text"]
 
   setup_all do
@@ -153,7 +153,9 @@ defmodule DocumentsTest do
   defp run([%{file: page} | _] = blocks, dir) do
     name = page |> Path.basename(".md") |> String.downcase()
     File.mkdir_p!(Path.join(dir, name))
-    %{peer: peer, node: node} = Member.start(name, dir, app: :supervisorring, args: [~c"-hidden"])
+    workers = if page in @pages, do: Enum.map(blocks(page, ["cpp worker"]), &library(&1, dir))
+    options = [app: :supervisorring, args: [~c"-hidden"], workers: workers || []]
+    %{peer: peer, node: node} = Member.start(name, dir, options)
     Member.call(node, File, :cd!, [Path.join(dir, name)])
     {:module, _} = Member.call(node, :code, :load_binary, [Notebook, ~c"notebook", @notebook])
     own = &String.replace(&1, "dev1@127.0.0.1", "#{node}")
@@ -178,7 +180,8 @@ defmodule DocumentsTest do
   # each can use what those before it define, or define it anew.
   defp compile(blocks, dir) do
     include = ~r/^ *#include .*$/m
-    files = for block <- blocks, block.code =~ include, do: located(block)
+    alone? = &(&1.code =~ include and &1.language != "cpp worker")
+    files = for block <- blocks, alone?.(block), do: located(block)
 
     together = [
       "#include <gtest/gtest.h>\n#include <supervisorring/cnode.h>\n",
@@ -203,6 +206,13 @@ defmodule DocumentsTest do
     |> Task.async_stream(&errors(&1, flags), timeout: :infinity)
     |> Enum.flat_map(fn {:ok, errors} -> errors end)
     |> report()
+  end
+
+  defp library(block, dir) do
+    path = Path.join(dir, "#{Path.basename(block.file, ".md")}_#{block.line}")
+    flags = ["-std=c++20", "-shared", "-fPIC", "-I", installed(dir), "-o", path <> ".so"]
+    report(errors({located(block), path <> ".cpp"}, flags))
+    path <> ".so"
   end
 
   defp located(block), do: ["#line #{block.line} \"#{block.file}\"\n", block.code]

@@ -22,6 +22,7 @@ defmodule Member do
     for {app, key, value} <- [
           {:supervisorring, :program, true},
           {:supervisorring, :join, Keyword.get(options, :join, [])},
+          {:supervisorring, :workers, Keyword.get(options, :workers, [])},
           {:nano_ring, :data_dir, Path.join(dir, name)},
           {:user_app, :rooms, true},
           {:user_app, :shared_dir, dir}

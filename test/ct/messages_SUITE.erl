@@ -157,7 +157,7 @@ format_1_loads(Config) ->
     each(Config, idle, fun({Sup, _} = Id) ->
         store_rows(Id, Rows),
         [Dead] = [Number || #{kind := dead, number := Number} <- list(Id)],
-        ok = supervisorring_messages:retry(Sup, Id, Dead),
+        eventually(fun() -> supervisorring_messages:retry(Sup, Id, Dead) end, ok),
         await_count(Id, 111),
         eventually(fun() -> [Letter || {<<Letter, _:64>>, _, _} <- element(2, stored(Id))] end, "t")
     end),

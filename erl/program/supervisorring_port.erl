@@ -2,7 +2,7 @@
 %% has its orders carried out (supervisorring_orders), and replaces it when it dies.
 %%
 %% Each life of the program is a generation. A program that is silent for a second is killed. One
-%% that is transferring a large frame, behind which its heartbeats wait, gets most of the lease.
+%% that is busy, starved of CPU time or transferring a large frame gets most of the lease.
 %%
 %% The lease: without a program children run on for lease_ms after its last sign of life. Then they
 %% are stopped, and only then gossip is no longer acknowledged: no other member starts them earlier.
@@ -154,7 +154,7 @@ handle({lane_idle, Lane, Sent}, #state{orders = Orders} = State) ->
     State#state{orders = supervisorring_orders:lane_idle(Lane, Sent, Orders)};
 handle(tick, State) ->
     erlang:send_after(?TICK_MS, self(), tick),
-    check_lease(check_life(skip_transfer(skip_pause(State))));
+    check_lease(check_life(skip_work(skip_pause(State))));
 handle(write_again, #state{inputs = Inputs} = State) ->
     State#state{inputs = supervisorring_inputs:write_again(Inputs)};
 handle(start, State) ->
@@ -268,15 +268,16 @@ kill(#state{os_pid = OsPid} = State) ->
     supervisorring_program:kill(OsPid),
     State.
 
-skip_transfer(#state{phase = attached, silent = Silent, traffic = Before} = State)
+skip_work(#state{phase = attached, silent = Silent, traffic = Before} = State)
   when Silent >= 2, Silent < ?SILENT_TICKS ->
     Traffic = supervisorring_program:traffic(State#state.os_pid),
     IsEarly = now_ms() - State#state.sign_of_life < supervisorring_config:lease_ms() * 3 div 5,
-    case Silent > 2 andalso Traffic - Before >= ?PIPE_BYTES andalso IsEarly of
+    case Silent > 2 andalso IsEarly andalso (Traffic - Before >= ?PIPE_BYTES orelse
+                                             supervisorring_program:is_busy(State#state.os_pid)) of
         true -> State#state{traffic = Traffic, silent = 2};
         false -> State#state{traffic = Traffic}
     end;
-skip_transfer(State) ->
+skip_work(State) ->
     State.
 
 check_life(#state{phase = Phase} = State) when Phase =:= down; Phase =:= left ->

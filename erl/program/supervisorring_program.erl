@@ -5,7 +5,7 @@
 %% program cannot be started or refuses, they are spaced.
 -module(supervisorring_program).
 
--export([open/0, close/2, kill/1, traffic/1]).
+-export([open/0, close/2, kill/1, traffic/1, is_busy/1]).
 -export([nothing_unread/0, write/3, write_again/2]).
 -export([short_lives/3, short_lives/0, back_off/1, describe/1, announce/1]).
 
@@ -65,12 +65,19 @@ traffic(OsPid) ->
     lists:sum(proc_numbers(OsPid, "io", "rchar: (\\d+)\nwchar: (\\d+)"))
         + ?PAGE_BYTES * lists:sum(proc_numbers(OsPid, "stat", "^.*\\)(?: \\S+){7} (\\d+)")).
 
+%% Returns whether its main thread runs, or waits for a processor or a disk.
+-spec is_busy(OsPid :: non_neg_integer()) -> boolean().
+is_busy(OsPid) -> proc_fields(OsPid, "stat", "^.*\\) ([RD]) ") =/= [].
+
 proc_numbers(OsPid, Name, Pattern) ->
+    lists:map(fun list_to_integer/1, proc_fields(OsPid, Name, Pattern)).
+
+proc_fields(OsPid, Name, Pattern) ->
     try
         {ok, File} = file:open(filename:join(["/proc", integer_to_list(OsPid), Name]), [read, raw]),
         {ok, Text} = try file:read(File, 1024) after file:close(File) end,
-        {match, Numbers} = re:run(Text, Pattern, [{capture, all_but_first, list}]),
-        lists:map(fun list_to_integer/1, Numbers)
+        {match, Fields} = re:run(Text, Pattern, [{capture, all_but_first, list}]),
+        Fields
     catch
         error:{badmatch, _} -> []
     end.

@@ -18,6 +18,13 @@ script(Dir, Mode, Ebin) ->
 text(crashing, _Ebin) ->
     %% One that does not even read may be seen to end as epipe.
     "head -c 4 > /dev/null; exit 3\n";
+text(busy, _Ebin) ->
+    Print = fun(Orders) ->
+        ["printf '", [io_lib:format("\\~3.8.0b", [Byte]) || <<Byte>> <= frame(Orders)], "'\n"]
+    end,
+    ["trap 'waited=1' ALRM\n", Print([{attached, <<"fake">>, 0}, {ready}]),
+     "(sleep 1.6; kill -ALRM $$) &\nuntil [ \"$waited\" ]; do :; done\n",
+     Print([{log, notice, <<"the work is done">>, #{}}]), "exec cat >/dev/null\n"];
 text(Mode, Ebin) ->
     %% Not by the script `erl': one that is killed in the middle of it leaves the script's own
     %% commands behind, which complain of a broken pipe.
@@ -54,12 +61,8 @@ run(silent, Port) ->
 run(slow_frame, Port) ->
     {attach, _, _} = input(Port),
     {ok, Out} = file:open("/dev/stdout", [append, raw]),
-    Frame = fun(Orders) ->
-        Bytes = term_to_binary(Orders),
-        <<(byte_size(Bytes)):32, Bytes/binary>>
-    end,
-    ok = file:write(Out, Frame([{attached, <<"fake">>, 0}, {ready}])),
-    Large = Frame([{log, debug, <<>>, #{padding => <<0:3000000/unit:8>>}},
+    ok = file:write(Out, frame([{attached, <<"fake">>, 0}, {ready}])),
+    Large = frame([{log, debug, <<>>, #{padding => <<0:3000000/unit:8>>}},
                    {log, notice, <<"the large frame has arrived">>, #{}}]),
     [begin
          timer:sleep(50),
@@ -89,6 +92,10 @@ run(supervising, Port) ->
                                     orders(Port, Orders),
                                     Acc1
                                 end, State, Ended)).
+
+frame(Orders) ->
+    Bytes = term_to_binary(Orders),
+    <<(byte_size(Bytes)):32, Bytes/binary>>.
 
 input(Port) ->
     receive

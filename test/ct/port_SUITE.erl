@@ -17,6 +17,7 @@ all() ->
     [a_missing_program_is_one_line_and_an_error, a_program_that_may_not_be_executed_is_named,
      a_program_of_another_version_says_so_once, noise_is_not_taken_for_a_program,
      a_program_that_crashes_at_once_is_spaced, a_silent_program_is_killed_and_replaced,
+     a_busy_program_gets_more_time,
      a_large_frame_may_take_longer_than_a_heartbeat,
      what_the_program_says_last_is_logged, plain_erlang_shows_the_lines,
      one_that_gives_up_is_spaced_as_the_log_says].
@@ -84,6 +85,10 @@ a_silent_program_is_killed_and_replaced(Config) ->
     Beam = start(Config, fake(silent, Config), #{}),
     eventually(fun() -> length(lines(Beam, "has been silent for 1000 ms: it is killed")) end, 2,
                15000).
+
+a_busy_program_gets_more_time(Config) ->
+    Beam = start(Config, fake(busy, Config), #{lease_ms => 20000}),
+    await_line(Beam, "the work is done").
 
 %% On a busy machine, a reply of 70 MB had the program killed with all its C++ children.
 a_large_frame_may_take_longer_than_a_heartbeat(Config) ->

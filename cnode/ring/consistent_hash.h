@@ -38,8 +38,8 @@ int otp_of_hash_format(HashFormat format);  // 25 or 26
 
 using Digest = std::array<unsigned char, 20>;  // SHA-1, most significant byte first
 
-// Where `key` lies. Refuses keys that each VM writes in an order of its own: those with a map of
-// more than 32 keys, or in minor_version_2 with a map of two or more atom keys.
+// Where `key` lies. Maps are hashed in the order of their keys. One of more than 32 keys is
+// refused, because legacy members hash it in another order.
 Result<Digest> key_digest(const Term& key, HashFormat format);
 // Refuses none, and hashes maps in the order that `key` holds. Only right if that is the order in
 // which the VMs of the ring write them.

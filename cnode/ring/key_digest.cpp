@@ -38,50 +38,42 @@ bool has_map(const Term& key) {
   return false;
 }
 
-Result<Term> in_key_order(const Term& term, HashFormat format, std::size_t depth);
+Result<Term> in_key_order(const Term& term, std::size_t depth);
 
-Result<Term> map_in_key_order(const Term& map, HashFormat format, std::size_t depth) {
+Result<Term> map_in_key_order(const Term& map, std::size_t depth) {
   if (map.size() > kLargestFlatMap) {
     return Error{
         "cannot be placed: a map of more than 32 keys is written in an order that depends on the "
         "VM: " +
         to_text(map, kShownOfAKey)};
   }
-  const auto atoms = std::count_if(map.pairs().begin(), map.pairs().end(),
-                                   [](const Term::Pair& pair) { return pair.first.is_atom(); });
-  if (format == HashFormat::minor_version_2 && atoms >= 2) {
-    return Error{
-        "cannot be placed: on OTP 26 and above a map of two or more atom keys is written in an "
-        "order that depends on the VM: " +
-        to_text(map, kShownOfAKey)};
-  }
   std::vector<Term::Pair> pairs;
   pairs.reserve(map.size());
   for (const auto& [key, value] : map.pairs()) {
-    auto ordered_key = in_key_order(key, format, depth);
+    auto ordered_key = in_key_order(key, depth);
     if (!ordered_key) return Error{ordered_key.error()};
-    auto ordered_value = in_key_order(value, format, depth);
+    auto ordered_value = in_key_order(value, depth);
     if (!ordered_value) return Error{ordered_value.error()};
     pairs.emplace_back(*std::move(ordered_key), *std::move(ordered_value));
   }
   return Term::map(std::move(pairs));
 }
 
-Result<Term> in_key_order(const Term& term, HashFormat format, std::size_t depth) {
+Result<Term> in_key_order(const Term& term, std::size_t depth) {
   if (!has_map(term)) return term;
   if (depth == 0)
     return Error{"cannot be placed: a map is nested more than " + std::to_string(kMaxKeyMapDepth) +
                  " levels deep"};
-  if (term.is_map()) return map_in_key_order(term, format, depth - 1);
+  if (term.is_map()) return map_in_key_order(term, depth - 1);
   std::vector<Term> elements;
   elements.reserve(term.size());
   for (const Term& element : term.elements()) {
-    auto ordered = in_key_order(element, format, depth - 1);
+    auto ordered = in_key_order(element, depth - 1);
     if (!ordered) return ordered;
     elements.push_back(*std::move(ordered));
   }
   if (term.is_tuple()) return Term::tuple(std::move(elements));
-  auto tail = in_key_order(term.tail(), format, depth - 1);
+  auto tail = in_key_order(term.tail(), depth - 1);
   if (!tail) return tail;
   return Term::list(std::move(elements), *std::move(tail));
 }
@@ -100,7 +92,7 @@ std::optional<Error> append(const Term& key, HashFormat format, Bytes& out) {
     encode_body(key, format, out);
     return std::nullopt;
   }
-  auto ordered = in_key_order(key, format, kMaxKeyMapDepth);
+  auto ordered = in_key_order(key, kMaxKeyMapDepth);
   if (!ordered) return Error{ordered.error()};
   encode_body(*ordered, format, out);
   return std::nullopt;

@@ -19,7 +19,7 @@
 -module(supervisorring_ring).
 
 -export([new/0, clear/0, put/1, left/0, restrict/2, owner/2, up/0, up/1, nodes/0, view/0]).
--export([has_own_owners/1, digest/2]).
+-export([has_own_owners/1]).
 
 -export_type([ring/0, format/0]).
 
@@ -48,8 +48,6 @@
 -define(FIRST_CAPACITY, 2400).
 -define(FIRST_FORMAT, 25).
 -define(MAX_NAMES, 65535).
--define(MAX_SMALL_MAP, 32).
--define(MAX_DEPTH, 250).
 
 %% @doc Makes the table; there is no ring until one is put.
 -spec new() -> ok.
@@ -135,10 +133,8 @@ view() ->
 
 %% @doc The member that owns the child, by the ring alone.
 %%
-%% `undecided' when there is no ring yet, nobody is up, the child waits for its node, or the id
-%% holds a map whose order depends on the VM that wrote it: one of more than 32 keys, or one of two
-%% or more atom keys where this VM or the ring's format is of OTP 26 or later. The program says what
-%% it makes of those.
+%% `undecided' when there is no ring yet, nobody is up, the child waits for its node, or only the
+%% program can place the id (supervisorring_key).
 -spec owner(supervisorring:sup(), supervisorring:id()) -> node() | undecided.
 owner(Sup, Id) ->
     case own_array(Sup) of
@@ -165,7 +161,7 @@ owner({Array, _Capacity, Half}, Sup, Id) ->
             owner(ring_array(), Sup, Id);
         State ->
             Format = 25 + (State band 1),
-            case is_flat(Id) orelse is_placeable(Id, Format, ?MAX_DEPTH) of
+            case supervisorring_key:has_digest(Id) of
                 true -> look_up(Array, Half, State, place(Sup, Id, Format), Sup, Id);
                 false -> undecided
             end
@@ -213,44 +209,9 @@ scan_equal(Array, Place, Word, First, <<_:43, Second:59, Third:58>> = Digest) ->
 %% The program says where a pinned child lies; of one that waits for its node, which one that is.
 place(Sup, Id, Format) ->
     case supervisorring_estate:get({kept, {pinned, Sup, Id}}, none) of
-        none -> digest({Sup, Id}, Format);
+        none -> supervisorring_key:digest({Sup, Id}, Format);
         Place -> Place
     end.
-
-%% @doc Where a key lies: SHA-1 of its external term, atoms as in that format.
--spec digest(term(), format()) -> <<_:160>>.
-digest(Key, 25) -> crypto:hash(sha, term_to_binary(Key, [{minor_version, 1}]));
-digest(Key, 26) -> crypto:hash(sha, term_to_binary(Key, [{minor_version, 2}])).
-
-is_flat(Id) ->
-    is_atom(Id) orelse is_integer(Id) orelse is_binary(Id).
-
-%% Whether the external form of the term is the same on every VM of that format.
-is_placeable(_Term, _Format, 0) -> false;
-is_placeable(Map, Format, Depth) when is_map(Map) ->
-    Keys = maps:keys(Map),
-    length(Keys) =< ?MAX_SMALL_MAP
-        andalso (is_old_order(Format) orelse length([Key || Key <- Keys, is_atom(Key)]) < 2)
-        andalso all_placeable(Keys, Format, Depth - 1)
-        andalso all_placeable(maps:values(Map), Format, Depth - 1);
-is_placeable(Tuple, Format, Depth) when is_tuple(Tuple) ->
-    all_placeable(tuple_to_list(Tuple), Format, Depth - 1);
-is_placeable(List, Format, Depth) when is_list(List) ->
-    all_placeable(List, Format, Depth - 1);
-is_placeable(_Term, _Format, _Depth) -> true.
-
-all_placeable([Term | Rest], Format, Depth) ->
-    (is_flat(Term) orelse is_placeable(Term, Format, Depth))
-        andalso all_placeable(Rest, Format, Depth);
-all_placeable([], _Format, _Depth) -> true;
-all_placeable(Tail, Format, Depth) -> is_placeable(Tail, Format, Depth).
-
-%% Up to OTP 25 a small map's keys are in term order, atoms too.
--if(?OTP_RELEASE >= 26).
-is_old_order(_Format) -> false.
--else.
-is_old_order(Format) -> Format =:= 25.
--endif.
 
 %% Writing
 

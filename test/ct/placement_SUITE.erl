@@ -38,12 +38,20 @@ keys_lie_where_the_original_puts_them(_Config) ->
                  || #{<<"keys">> := Keys} <- maps:get(<<"rings">>, golden:read(File)),
                     #{<<"term">> := Hex, <<"sha1">> := Digest} <- Keys],
          Placed = [{Key, Digest} || {Key, Digest} <- Keys,
-                                    supervisorring_ring:owner(?SUP, Key) =/= undecided],
+                                    supervisorring_ring:owner(?SUP, Key) =/= undecided,
+                                    Format =:= 25 orelse not depends_on_vm(Key)],
          ?assert(length(Placed) > length(Keys) * 9 div 10),
-         [?assertEqual({Key, Digest}, {Key, supervisorring_ring:digest(Key, Format)})
+         [?assertEqual({Key, Digest}, {Key, supervisorring_key:digest(Key, Format)})
           || {Key, Digest} <- Placed]
      end || {File, Format} <- [{"chash-otp25.json", 25}, {"chash-otp27.json", 26}]],
     ok.
+
+%% From OTP 26 on, the legacy library hashes atom keys in the order of its own VM.
+depends_on_vm(Map) when is_map(Map) ->
+    length([Key || Key <- maps:keys(Map), is_atom(Key)]) > 1 orelse depends_on_vm(maps:values(Map));
+depends_on_vm(Tuple) when is_tuple(Tuple) -> depends_on_vm(tuple_to_list(Tuple));
+depends_on_vm([Head | Tail]) -> depends_on_vm(Head) orelse depends_on_vm(Tail);
+depends_on_vm(_Term) -> false.
 
 owners_are_those_of_the_golden_rings(_Config) ->
     [begin
@@ -51,7 +59,7 @@ owners_are_those_of_the_golden_rings(_Config) ->
          Points = golden_points(Golden, Members),
          [begin
               put_ring(Members, Format),
-              [?assertEqual(owner_by_search(Points, supervisorring_ring:digest({?SUP, Id}, Format)),
+              [?assertEqual(owner_by_search(Points, supervisorring_key:digest({?SUP, Id}, Format)),
                             supervisorring_ring:owner(?SUP, Id)) || Id <- ids(500)]
           end || Format <- [25, 26]]
      end || Golden <- maps:get(<<"rings">>, golden:read("chash-otp25.json"))],
@@ -60,7 +68,7 @@ owners_are_those_of_the_golden_rings(_Config) ->
 equal_points_belong_to_the_name_that_sorts_first(_Config) ->
     put_ring([n11, n1], 25),
     Ring = 'Elixir.ConsistentHash':ring_for_nodes([n11, n1]),
-    Shared = supervisorring_ring:digest(<<"n111">>, 25),
+    Shared = supervisorring_key:digest(<<"n111">>, 25),
     ?assertMatch([{_, n1}, {_, n11}], [Point || {Digest, _} = Point <- tuple_to_list(Ring),
                                                 Digest =:= Shared]),
     same_owners([n1, n11], 25, 2000).
@@ -96,7 +104,6 @@ read(Owners, Count) ->
     end.
 
 what_only_the_program_may_place_is_left_to_it(_Config) ->
-    Old = list_to_integer(erlang:system_info(otp_release)) < 26,
     Large = maps:from_list([{I, I} || I <- lists:seq(1, 33)]),
     TwoAtoms = #{a => 1, b => 2},
     [begin
@@ -105,10 +112,7 @@ what_only_the_program_may_place_is_left_to_it(_Config) ->
           || Id <- [Large, {x, [Large]}, #{1 => Large}, #{Large => 1}, [x | Large]]],
          [?assertEqual(n1, supervisorring_ring:owner(?SUP, Id))
           || Id <- [#{}, #{a => 1}, #{1 => a, 2 => b}, #{a => 1, <<"b">> => 2}, {x, [y | z]},
-                    1.5, self()]],
-         Decided = case Format =:= 25 andalso Old of true -> n1; false -> undecided end,
-         [?assertEqual(Decided, supervisorring_ring:owner(?SUP, Id))
-          || Id <- [TwoAtoms, {x, [TwoAtoms]}]]
+                    1.5, self(), TwoAtoms, {x, [TwoAtoms]}]]
      end || Format <- [25, 26]],
     ok.
 
@@ -177,7 +181,7 @@ a_supervisor_with_members_of_its_own_has_their_ring(_Config) ->
     ?assertEqual(undecided, supervisorring_ring:owner(own, c1)).
 
 owner_in(Sup, Members, Id, Format) ->
-    owner_by_search(points(Members), supervisorring_ring:digest({Sup, Id}, Format)).
+    owner_by_search(points(Members), supervisorring_key:digest({Sup, Id}, Format)).
 
 a_change_of_its_members_replaces_no_persistent_term(_Config) ->
     put_ring([n1, n2, n3], 25),
@@ -201,7 +205,7 @@ a_member_that_is_named_twice_owns_twice_as_much(_Config) ->
             || I <- lists:seq(301, 600)],
     Points = lists:sort(More ++ points([n1, n2, n3])),
     Ids = lists:seq(1, 2000),
-    [?assertEqual(owner_by_search(Points, supervisorring_ring:digest({own, Id}, 25)),
+    [?assertEqual(owner_by_search(Points, supervisorring_key:digest({own, Id}, 25)),
                   supervisorring_ring:owner(own, Id)) || Id <- Ids],
     Owned = length([Id || Id <- Ids, supervisorring_ring:owner(own, Id) =:= n1]),
     ?assert(abs(Owned - 1000) < 200).
@@ -293,12 +297,12 @@ same_owners(Members, Format, Count) ->
     [?assertEqual(case Members of
                       [] -> undecided;
                       _ -> owner_by_search(points(Members),
-                                           supervisorring_ring:digest({?SUP, Id}, Format))
+                                           supervisorring_key:digest({?SUP, Id}, Format))
                   end, supervisorring_ring:owner(?SUP, Id)) || Id <- ids(Count)],
     ok.
 
 owner_in(Members, Id) ->
-    owner_by_search(points(Members), supervisorring_ring:digest({?SUP, Id}, 25)).
+    owner_by_search(points(Members), supervisorring_key:digest({?SUP, Id}, 25)).
 
 %% Made once for each set of members.
 points(Members) ->

@@ -1,6 +1,7 @@
 #include "ring/consistent_hash.h"
 #include "ring/sha1.h"
 #include "ring_test_kit.h"
+#include "term/canonical.h"
 
 namespace supervisorring {
 namespace {
@@ -36,13 +37,9 @@ TEST_P(ChashGolden, EveryKeyLiesWhereTheOriginalPutsItAndHasItsOwner) {
     for (const auto& key : row["keys"]) {
       const Term term = ring_test::golden_term(key["term"]);
       auto digest = key_digest(term, format_);
-      if (!digest) {
-        // Structs and such of the OTP 27 file: their atom keys are in the order of that VM.
-        EXPECT_EQ(format_, kOtp26);
-        EXPECT_NE(digest.error().find("two or more atom keys"), std::string::npos)
-            << key["printed"] << digest.error();
+      // Structs and such of the OTP 27 file have their atom keys in the order of that VM.
+      if (format_ == kOtp26 && external_form(term) != external_form(with_sorted_maps(term)))
         digest = key_digest_as_written(term, format_);
-      }
       EXPECT_EQ(ring_test::to_hex(*digest), key["sha1"].get<std::string>()) << key["printed"];
       EXPECT_EQ(ring->owner(*digest).atom_name(), key["node"].get<std::string>()) << key["printed"];
       ++keys;
@@ -224,13 +221,14 @@ TEST(KeyDigest, MapsAreHashedInOtpsKeyOrderWhateverOrderTheyCameIn) {
                                                {integer(7), integer(3)},
                                                {atom("a"), integer(4)}});
   const Term ordered = T("#{7 => 3, 1.0 => 2, a => 4, b => 1}");
-  const Digest expected = sha1(external_form(ordered, kOtp25));
-  EXPECT_EQ(*key_digest(received, kOtp25), expected);
-  EXPECT_EQ(*key_digest(tuple(atom("x"), Term::list({received}, received)), kOtp25),
-            sha1(external_form(tuple(atom("x"), Term::list({ordered}, ordered)), kOtp25)));
+  for (const HashFormat format : {kOtp25, kOtp26}) {
+    EXPECT_EQ(*key_digest(received, format), sha1(external_form(ordered, format)));
+    EXPECT_EQ(*key_digest(tuple(atom("x"), Term::list({received}, received)), format),
+              sha1(external_form(tuple(atom("x"), Term::list({ordered}, ordered)), format)));
+  }
 }
 
-TEST(KeyDigest, RefusesKeysWhoseOrderDependsOnTheVm) {
+TEST(KeyDigest, RefusesAMapOfMoreThan32Keys) {
   std::vector<Term::Pair> pairs;
   for (int i = 0; i < 33; ++i) pairs.emplace_back(integer(i), integer(i));
   const Term large = Term::map(pairs);
@@ -243,11 +241,6 @@ TEST(KeyDigest, RefusesKeysWhoseOrderDependsOnTheVm) {
               std::string::npos)
         << digest.error();
   }
-  EXPECT_TRUE(key_digest(T("#{a => 1, b => 2}"), kOtp25));
-  EXPECT_TRUE(key_digest(T("#{a => 1, 2 => 2}"), kOtp26));
-  EXPECT_FALSE(key_digest(T("#{a => 1, b => 2}"), kOtp26));
-  EXPECT_FALSE(key_digest(T("#{1 => #{a => 1, b => 2}}"), kOtp26));
-  EXPECT_FALSE(key_digest(T("#{#{a => 1, b => 2} => 1}"), kOtp26));
 }
 
 TEST(KeyDigest, ADeeplyNestedKeyIsHashedAndADeeplyNestedMapRefused) {

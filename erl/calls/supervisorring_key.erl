@@ -1,0 +1,62 @@
+%% The position of a key on the hash ring: SHA-1 of its external term, as cnode/ring/key_digest.cpp
+%% computes it. Maps are written in the order of their keys. Up to OTP 25 term_to_binary/2 does that
+%% too, and later releases order atoms differently in each VM.
+-module(supervisorring_key).
+
+-export([has_digest/1, digest/2]).
+
+-type format() :: 25 | 26.
+
+-define(MAX_MAP_SIZE, 32).
+-define(MAX_DEPTH, 250).
+
+%% Returns false for the rare keys that only the port program places or refuses.
+-spec has_digest(term()) -> boolean().
+has_digest(Key) -> has_digest(Key, ?MAX_DEPTH).
+
+%% Atoms are written as that release of OTP writes them. REQUIRES: has_digest(Key).
+-spec digest(term(), format()) -> <<_:160>>.
+digest(Key, Format) ->
+    Options = [{minor_version, Format - 24}],
+    case has_map(Key) of
+        false -> crypto:hash(sha, term_to_binary(Key, Options));
+        true -> crypto:hash(sha, [131 | encode_container(Key, Options)])
+    end.
+
+has_digest(_Term, 0) -> false;
+%% The order of keys differs from that of lists:sort/1 where they hold floats.
+has_digest(Map, Depth) when is_map(Map) ->
+    IsSimple = fun(Key) -> is_atom(Key) orelse is_integer(Key) orelse is_binary(Key) end,
+    map_size(Map) =< ?MAX_MAP_SIZE andalso lists:all(IsSimple, maps:keys(Map))
+        andalso has_digest(maps:values(Map), Depth);
+has_digest(Tuple, Depth) when is_tuple(Tuple) -> has_digest(tuple_to_list(Tuple), Depth);
+has_digest([Head | Tail], Depth) -> has_digest(Head, Depth - 1) andalso has_digest(Tail, Depth);
+has_digest(_Term, _Depth) -> true.
+
+has_map({First, Second}) -> has_map(First) orelse has_map(Second);
+has_map(Tuple) when is_tuple(Tuple) -> has_map(tuple_to_list(Tuple));
+has_map([Head | Tail]) -> has_map(Head) orelse has_map(Tail);
+has_map(Term) -> is_map(Term).
+
+encode(Term, Options) ->
+    case has_map(Term) of
+        true -> encode_container(Term, Options);
+        false -> <<131, Body/binary>> = term_to_binary(Term, Options), Body
+    end.
+
+encode_container(Map, Options) when is_map(Map) ->
+    [<<116, (map_size(Map)):32>>
+     | [[encode(Key, Options), encode(Value, Options)]
+        || {Key, Value} <- lists:keysort(1, maps:to_list(Map))]];
+encode_container(Tuple, Options) when is_tuple(Tuple) ->
+    Header = case tuple_size(Tuple) of
+                 Size when Size < 256 -> <<104, Size>>;
+                 Size -> <<105, Size:32>>
+             end,
+    [Header | [encode(Element, Options) || Element <- tuple_to_list(Tuple)]];
+encode_container(List, Options) ->
+    WithTail = encode_cells(List, Options),
+    [<<108, (length(WithTail) - 1):32>> | WithTail].
+
+encode_cells([Head | Tail], Options) -> [encode(Head, Options) | encode_cells(Tail, Options)];
+encode_cells(Tail, Options) -> [encode(Tail, Options)].

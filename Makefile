@@ -11,6 +11,7 @@ export PATH := $(PATH):$(CURDIR)/_build/tools
 test check lint-new: export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
 
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
+  newer-otp \
   test test-in-stages tidy test-cpp test-erl test-elixir test-dependency test-packages \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim clean
 
@@ -93,6 +94,10 @@ test-in-stages: erl test-cpp
 # PostgreSQL, Chromium, Node.js and promtool. The tests that need a missing one are skipped.
 test-tools:
 	@.ci/test-tools
+
+# With these, `make test` also runs the main suites on OTP 29, and upgrades to it.
+newer-otp:
+	@.ci/newer-otp
 
 lint-tools:
 	@.ci/setup clang-format clang-tidy-22 shellcheck erlang-dialyzer libzstd-dev

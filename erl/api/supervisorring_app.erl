@@ -67,8 +67,9 @@ init({top, Role}) ->
     supervisorring_names:await_orphans([supervisorring_member_sup]),
     supervisorring_estate:new(),
     tree(one_for_one,
-         [places(), supervisorring_delegate:child_spec(), events('Elixir.NanoRing.Events'),
-          events('Elixir.Supervisorring.Events') | [member() || Role =:= member]]);
+         [places() | supervisorring_delegate:child_specs()] ++
+             [events('Elixir.NanoRing.Events'), events('Elixir.Supervisorring.Events')
+              | [member() || Role =:= member]]);
 init(member) ->
     supervisorring_names:await_orphans([supervisorring_gate, supervisorring_estate,
                                         supervisorring_relays, supervisorring_port]),

@@ -382,7 +382,9 @@ sweep_casts({Sup, Id} = Key, #gate{waiting = Waiting, telling = Telling} = State
     InTime = supervisorring_waiting:drop_late(Key, Waiting),
     AreWaiting = not supervisorring_waiting:is_empty(Key, InTime),
     AreWaiting andalso supervisorring_on_demand:is(Sup, 0) andalso
-        spawn(fun() -> catch supervisorring_on_demand:activate(Sup, Id, ?SWEEP_MS) end),
+        spawn(fun() ->
+            try supervisorring_on_demand:activate(Sup, Id, ?SWEEP_MS) catch _:_NextSweep -> ok end
+        end),
     case AreWaiting andalso is_elsewhere(Sup, Id) of
         true ->
             {Casts, [], Rest} = supervisorring_waiting:take(Key, InTime),

@@ -7,7 +7,7 @@
 %% it got, and the successor has attached, they wait in the mailbox.
 -module(supervisorring_delegate).
 
--export([child_spec/0, attach/4, init/4]).
+-export([child_specs/0, attach/4, init/4]).
 
 -type membership() :: {pg, Scope :: atom(), Group :: term()}
                     | {pubsub, Name :: atom(), Topic :: binary()}
@@ -20,19 +20,24 @@
                    instances :: #{pid() => Monitor :: reference()},
                    target :: pid()}).
 
-%% The :pg scope in which a delegate is found by its child and its membership.
--define(SCOPE, supervisorring_delegates).
 -define(TAG, '$delegate').
 -define(PATIENCE_MS, 5000).
 -define(RETRY_MS, 100).
 
--spec child_spec() -> supervisor:child_spec().
-child_spec() -> #{id => delegates, start => {pg, start_link, [?SCOPE]}}.
+-spec child_specs() -> [supervisor:child_spec()].
+child_specs() -> [#{id => Scope, start => {pg, start_link, [Scope]}} || Scope <- scopes()].
+
+%% The :pg scopes in which a delegate is found by its child and its membership. A scope of OTP 29
+%% crashes its namesakes on OTP 25, even outside the ring. The releases between may meet both.
+scopes() ->
+    Release = list_to_integer(erlang:system_info(otp_release)),
+    [supervisorring_delegates || Release < 29] ++ [supervisorring_delegates_26 || Release >= 26].
 
 -spec attach(supervisorring:child_name(), membership(), Instance :: pid(), role()) ->
           {ok, pid()} | {error, error()}.
 attach(Child, Membership, Instance, Role) ->
-    attach(pg:get_members(?SCOPE, {Child, Membership}), Child, Membership, Instance, Role).
+    Delegates = [Pid || Scope <- scopes(), Pid <- pg:get_members(Scope, {Child, Membership})],
+    attach(lists:uniq(Delegates), Child, Membership, Instance, Role).
 
 attach([], Child, Membership, Instance, _Role) ->
     proc_lib:start(?MODULE, init, [self(), Child, Membership, Instance]);
@@ -51,7 +56,7 @@ attach([Delegate | Others], Child, Membership, Instance, Role) ->
 init(Parent, Child, Membership, Instance) ->
     case acquire(Membership) of
         ok ->
-            advertise({Child, Membership}),
+            _ = [advertise({Scope, {Child, Membership}}) || Scope <- scopes()],
             proc_lib:init_ack(Parent, {ok, self()}),
             loop(#delegate{membership = Membership, target = Instance,
                            instances = #{Instance => watch(Instance)}});
@@ -60,9 +65,9 @@ init(Parent, Child, Membership, Instance) ->
     end.
 
 %% A scope that has been restarted has forgotten its members.
-advertise(Group) ->
-    _ = monitor(process, ?SCOPE, [{tag, {?TAG, Group}}]),
-    try pg:join(?SCOPE, Group, self())
+advertise({Scope, Name} = Group) ->
+    _ = monitor(process, Scope, [{tag, {?TAG, Group}}]),
+    try pg:join(Scope, Name, self())
     catch exit:_ScopeIsDown -> ok
     end.
 

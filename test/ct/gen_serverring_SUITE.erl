@@ -379,7 +379,7 @@ member(Name) ->
     Member.
 
 legacy_ebins() ->
-    case ring_cluster:legacy_has(?RING) of
+    case legacy_project:has(?RING) of
         true ->
             string:lexemes(os:getenv("LEGACY_EBINS"), ":");
         false ->

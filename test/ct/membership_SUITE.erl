@@ -102,10 +102,11 @@ a_lost_delegate_is_replaced(Config) ->
         add(1, [{pg, pg, news}]),
         [] = call(1, heard),
         [First] = pg:get_members(news),
-        exit(whereis(supervisorring_delegates), kill),
+        [#{id := Scope} | _] = supervisorring_delegate:child_specs(),
+        exit(whereis(Scope), kill),
         Advertised = fun() ->
-            _ = sys:get_state(supervisorring_delegates),
-            pg:get_members(supervisorring_delegates, {{?SUP, 1}, {pg, pg, news}})
+            _ = sys:get_state(Scope),
+            pg:get_members(Scope, {{?SUP, 1}, {pg, pg, news}})
         end,
         eventually(Advertised, [First], 5000),
         ok = gen_server:stop(pg),

@@ -15,9 +15,9 @@
 -export([start_beam/1, start_beam/2, start_legacy/1, start_legacy/2, start_legacy/3, start_dropin/2,
          start_dropin/3,
          start_application/2, start_client/2, configure/1, stop_beam/1, in/2, in/3]).
--export([program_pid/0, is_ready/0, legacy_has/1, legacy_modules/1, outcome/1]).
+-export([program_pid/0, is_ready/0, legacy_modules/1, outcome/1]).
 -export([root/0, dir/0, executable/0, node_name/1, cookie_file/0, data_dir/1,
-         children_file/0]).
+         children_file/0, erl/1]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
 
 -import(eventually, [eventually/2, eventually/3]).
@@ -32,7 +32,7 @@
 %% Where a member runs that does not run on loopback: its host, and the command that enters the
 %% place (netns.erl).
 -type site() :: #{host := string(), enter := [string()]}.
--type name() :: string() | {string(), site()}.
+-type name() :: string() | {string(), site() | #{otp := string() | default}}.
 -type config() :: [{atom(), term()}].
 -type mark() :: {[program()], [Peer :: pid()], [file:filename()]}.
 -export_type([program/0, beam/0, site/0]).
@@ -221,8 +221,14 @@ start_beam(Name, Args) ->
 start_peer({Name, #{host := Host, enter := [Enter | Into]}}, Dirs, Args) ->
     start_peer(Name, #{host => Host, exec => {os:find_executable(Enter), Into ++ ["erl"]}},
                Dirs, Args);
+start_peer({Name, #{otp := default}}, Dirs, Args) ->
+    start_peer(Name, #{host => ?HOST}, Dirs, Args);
+start_peer({Name, #{otp := Release}}, Dirs, Args) ->
+    Recompiled = filename:join([root(), "_build", "otp", Release, "ebin"]),
+    start_peer(Name, #{host => ?HOST, exec => erl(Release)}, Dirs ++ [Recompiled], Args);
 start_peer(Name, Dirs, Args) ->
-    start_peer(Name, #{host => ?HOST}, Dirs, Args).
+    Release = case os:getenv("PEER_OTP", "") of "" -> default; Named -> Named end,
+    start_peer({Name, #{otp => Release}}, Dirs, Args).
 
 start_peer(Name, Where, Dirs, Args) ->
     Paths = lists:append([["-pa", Dir] || Dir <- Dirs]),
@@ -249,8 +255,9 @@ start_legacy(Name, Others) ->
 
 -spec start_legacy(name(), Others :: [node()], Args :: [string()]) -> beam().
 start_legacy(Name, Others, Args) ->
-    {Application, Ebins} = legacy_application(),
-    #{node := Node} = Beam = start_peer(Name, [test_ebin() | legacy_paths()] ++ Ebins, Args),
+    {Application, Ebins} = legacy_project:application(),
+    Dirs = [test_ebin(), legacy_project:ebin() | legacy_project:elixir_ebins()] ++ Ebins,
+    #{node := Node} = Beam = start_peer(Name, Dirs, Args),
     DataDir = data_dir(short(Node)),
     Children = children_file(),
     ok = filelib:ensure_path(DataDir),
@@ -273,7 +280,7 @@ start_dropin(Name, Env) ->
 
 -spec start_dropin(name(), #{atom() => term()}, Args :: [string()]) -> beam().
 start_dropin(Name, Env, Args) ->
-    Beam = start_peer(Name, [test_ebin(), shim_ebin() | tl(legacy_paths())], Args),
+    Beam = start_peer(Name, [test_ebin(), shim_ebin() | legacy_project:elixir_ebins()], Args),
     in(Beam, fun log_lines:start/0),
     {ok, _} = start_application(Beam, maps:merge(#{program => executable()}, Env)),
     Beam.
@@ -304,7 +311,7 @@ configure(Env) ->
 %% and with them its handler's file.
 -spec legacy_modules(beam()) -> ok.
 legacy_modules(Beam) ->
-    Ebin = hd(legacy_paths()),
+    Ebin = legacy_project:ebin(),
     Children = children_file(),
     in(Beam, fun() ->
                  [{module, Module} = code:load_abs(filename:join(Ebin, Module))
@@ -384,6 +391,11 @@ root(Dir) ->
         false when Dir =/= "/" -> root(filename:dirname(Dir))
     end.
 
+%% Where `make newer-otp' installs that release.
+-spec erl(Release :: string()) -> file:filename().
+erl(Release) ->
+    filename:join([root(), "_build", "otp", Release, "bin", "erl"]).
+
 workers() ->
     filename:join([root(), "priv", "libcounter.so"]).
 
@@ -392,44 +404,6 @@ test_ebin() ->
 
 shim_ebin() ->
     filename:dirname(code:which(supervisorring)).
-
-legacy_paths() ->
-    case persistent_term:get(?MODULE, undefined) of
-        undefined ->
-            Paths = build_legacy(filename:join([root(), "test", "legacy"])),
-            persistent_term:put(?MODULE, Paths),
-            Paths;
-        Paths ->
-            Paths
-    end.
-
-%% LEGACY_EBINS=dir:dir, of nano_ring and supervisorring: these stand in for test/legacy's own
-%% modules.
-legacy_application() ->
-    case os:getenv("LEGACY_EBINS", "") of
-        "" ->
-            skip_report:note("Our stand-in test/legacy ran in place of nano_ring and "
-                             "supervisorring: LEGACY_EBINS is not set."),
-            {legacy, []};
-        Ebins ->
-            [legacy_has(Module) orelse error({not_in_legacy_ebins, Module, Ebins})
-             || Module <- ['Elixir.NanoRing', 'Elixir.Supervisorring.App']],
-            {supervisorring, string:lexemes(Ebins, ":")}
-    end.
-
-%% Returns whether a directory in LEGACY_EBINS has this module.
--spec legacy_has(module()) -> boolean().
-legacy_has(Module) ->
-    lists:any(fun(Ebin) -> filelib:is_regular(filename:join(Ebin, Module) ++ ".beam") end,
-              string:lexemes(os:getenv("LEGACY_EBINS", ""), ":")).
-
-build_legacy(Project) ->
-    Built = os:cmd("cd '" ++ Project ++ "' && MIX_ENV=prod mix compile 2>&1"),
-    Ebin = filename:join(Project, "_build/prod/lib/legacy/ebin"),
-    filelib:is_dir(Ebin) orelse error({legacy_not_built, Built}),
-    ElixirLib = os:cmd("elixir -e 'IO.write(:code.lib_dir(:elixir))'"),
-    [Ebin | [filename:join([filename:dirname(ElixirLib), App, "ebin"])
-             || App <- ["elixir", "logger"]]].
 
 not_running(#{port := Port} = Program) ->
     is_integer(call({exit_status, Port})) andalso error({ended_at_start, log(Program)}).

@@ -11,7 +11,7 @@ export PATH := $(PATH):$(CURDIR)/_build/tools
 test check lint-new: export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
 
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
-  newer-otp \
+  newer-otp test-tutorials \
   test test-in-stages tidy test-cpp test-erl test-elixir test-dependency test-packages \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim clean
 
@@ -135,6 +135,10 @@ test-releases: erl
 # and Mix (path, git), built as releases, and CMake. All are run.
 test-dependency: erl static
 	@BUILD=$(abspath $(BUILD)) test/dependency/run.sh
+
+# Follows both tutorials step by step, in empty folders.
+test-tutorials: erl
+	@test/dependency/run.sh elixir_tutorial cpp_tutorial
 
 # The packages in a fresh Debian: as root, or it is skipped.
 test-packages: release

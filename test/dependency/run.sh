@@ -2,7 +2,7 @@
 # Small user projects that have this repository as a dependency, each way there is, built as
 # releases and run. Offline: git is asked by a file:// URL, the program is the one in priv/.
 #
-#   test/dependency/run.sh [WAY...]      default: all, as the last lines name them
+#   test/dependency/run.sh [WAY...]      default: those that the last lines name
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -75,22 +75,27 @@ mix_release() {
   check _build/prod/rel/mix_user/bin/mix_user eval 'MixUser.check()'
 }
 
-# The README has a path dependency. Its node names and `make install` stay within the namespaces.
-readme() {
+readme() { follow readme; }
+elixir_tutorial() { follow elixir_tutorial; }
+cpp_tutorial() { follow cpp_tutorial; }
+
+# Follows a page by the script $1.exs. Its node names and `make install` stay within the namespaces.
+follow() {
+  page=$1
   set -- --net --mount --pid --fork --kill-child --mount-proc
   [ "$(id -u)" = 0 ] || set -- --map-root-user "$@"
   if ! unshare "$@" true 2>"$dir/log"; then
-    printf 'readme\t%s\n' "$(cat "$dir/log")" >>"${SKIP_REPORT:-/dev/stdout}"
+    printf '%s\t%s\n' "$page" "$(cat "$dir/log")" >>"${SKIP_REPORT:-/dev/stdout}"
     [ -z "${REQUIRE_TEST_TOOLS:-}" ]
     return
   fi
-  mkdir "$dir/readme" && cd "$dir/readme" && ln -s "$root" supervisorring
+  mkdir "$dir/$page" && cd "$dir/$page" && ln -s "$root" supervisorring
   # shellcheck disable=SC2016
   env -i HOME="$PWD" TMPDIR="$PWD" PATH="/usr/local/bin:$PATH:/usr/sbin" LANG=C.UTF-8 \
     ERL_FLAGS="${ERL_FLAGS:-}" timeout --signal KILL 500 unshare "$@" sh -ec '
       ip link set lo up
       for folder in bin include lib share; do mount -t tmpfs none "/usr/local/$folder"; done
-      elixir "$0"; exit' "$here/readme.exs"
+      elixir "$0"; exit' "$here/$page.exs"
 }
 
 # The program for every Linux, from an address that the project's configuration names. With another

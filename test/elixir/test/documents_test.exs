@@ -130,7 +130,7 @@ defmodule DocumentsTest do
 
   # Each starts from what the module's documentation assumes.
   test "the examples of `h Supervisorring` run", %{dir: dir} do
-    [counter | _] = blocks("guides/getting-started-elixir.md", ["elixir"])
+    [counter | _] = blocks("guides/children.md", ["elixir"])
     [module] = Regex.run(~r/defmodule.*?^end$/ms, counter.code)
     {:docs_v1, _, _, _, of_module, _, entries} = Code.fetch_docs(Supervisorring)
 
@@ -182,6 +182,10 @@ defmodule DocumentsTest do
     include = ~r/^ *#include .*$/m
     alone? = &(&1.code =~ include and &1.language != "cpp worker")
     files = for block <- blocks, alone?.(block), do: located(block)
+
+    for block <- blocks,
+        [_, header] <- Regex.scan(~r{\A// (\w+\.h)\n}, block.code),
+        do: File.write!(Path.join(dir, header), ["#pragma once\n", located(block)])
 
     together = [
       "#include <gtest/gtest.h>\n#include <supervisorring/cnode.h>\n",

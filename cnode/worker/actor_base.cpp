@@ -32,6 +32,10 @@ void ActorBase::note_handler(bool only_reads, bool is_coroutine) {
   if (ChildStrand::runs_any()) ChildStrand::running().note_handler(only_reads, is_coroutine);
 }
 
+void ActorBase::warn_of_hook(std::string text) {
+  if (ChildStrand::runs_any()) process().log(Severity::warning, std::move(text));
+}
+
 void ActorBase::run(Task<> handler) {
   if (handler_) throw std::logic_error("a handler was started while another one is suspended");
   ChildStrand::running().before_coroutine();

@@ -22,7 +22,7 @@
 // that kind are logged. Either way, the worker goes on. An exception terminates it.
 //
 // The class may also have these functions. One that is not public, or has another signature, is a
-// compile error.
+// compile error. Only in a final class can a private one go unnoticed.
 //   - `void setup(Argument)` or `Task<> setup(Argument)`, with or without the parameter, runs first
 //     in each instance. The start lasts until it has finished, and fails if it throws. A saved
 //     state replaces `state` when it returns or is first suspended.
@@ -85,12 +85,9 @@ Result<std::tuple<P...>> decode_arguments(std::span<const Term> given,
 template <class Self, class State = NoState>
 class Actor : public ActorBase {
  public:
-  static void setup(detail::NoHook) {}
-  static void upgrade(detail::NoHook) {}
-
   InitResult init(const Term& argument) override {
     check_hooks();
-    if constexpr (detail::SetupIsValid<Self>) {
+    if constexpr (can_call_setup()) {
       using Arguments = typename detail::Signature<decltype(&Self::setup)>::Arguments;
       const auto started =
           invoke(&Self::setup, std::span(&argument, std::tuple_size_v<Arguments>), nullptr);
@@ -131,32 +128,45 @@ class Actor : public ActorBase {
  private:
   using Outcome = Result<CallReaction>;
 
+  // These are members, since the class may have declared Actor a friend.
+  static constexpr bool can_call_setup() {
+    return requires {
+      requires std::tuple_size_v<typename detail::Signature<decltype(&Self::setup)>::Arguments>
+      <= 1;
+    };
+  }
+  static constexpr bool can_call_upgrade() {
+    return requires(Self & actor, std::int64_t version, const Term& old) {
+      { actor.upgrade(version, old) } -> std::convertible_to<State>;
+    };
+  }
+
   void check_hooks() {
-    static_assert(!detail::HasSetup<Self> || detail::SetupIsValid<Self>,
-                  "setup must be one public member function with at most one parameter; "
-                  "for that of another base, add `using Base::setup;`");
+    static_assert(!detail::HasSetup<Self> || can_call_setup(),
+                  "setup must be one public member function with at most one parameter");
     static_assert(
-        !detail::HasUpgrade<Self> || detail::UpgradeIsValid<Self, State> ||
-            std::is_same_v<State, NoState>,
-        "upgrade must be a public `State upgrade(std::int64_t version, const Term& old)`; "
-        "for that of another base, add `using Base::upgrade;`");
+        !detail::HasUpgrade<Self> || can_call_upgrade() || std::is_same_v<State, NoState>,
+        "upgrade must be a public `State upgrade(std::int64_t version, const Term& old)`");
     detail::check_callbacks<Self>();
     // It is no error, since a class may have used that name before there was such a hook.
     if constexpr (detail::has_stray_activate<Self>()) {
       static std::atomic_flag has_warned;
       if (!has_warned.test_and_set())
-        process().log(Severity::warning,
-                      "activate() is not called, since the class does not derive from Activated");
+        warn_of_hook("activate() is not called, since the class does not derive from Activated");
     }
   }
 
   State decode_saved(const Term& saved, detail::StoredForm& form) {
-    if constexpr (detail::UpgradeIsValid<Self, State>) {
+    if constexpr (can_call_upgrade()) {
       const std::int64_t version = detail::version_of(saved);
       if (version < Codec<State>::kVersion) {
         form = {};
         return static_cast<Self&>(*this).upgrade(version, saved);
       }
+    } else if constexpr (std::is_final_v<Self> && requires { Codec<State>::kVersion; }) {
+      static std::atomic_flag has_warned;
+      if (detail::version_of(saved) < Codec<State>::kVersion && !has_warned.test_and_set())
+        warn_of_hook("an older state is loaded as it is, since the class has no public upgrade()");
     }
     Mismatch mismatch;
     mismatch.exactness = Mismatch::Exactness::preferred;

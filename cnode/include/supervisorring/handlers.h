@@ -42,39 +42,29 @@ constexpr bool has_handler(std::string_view name) {
   return found;
 }
 
-// A private member cannot be told from a missing one. So Actor declares each hook with this
-// parameter, and any member of that name hides the declaration.
-struct NoHook {};
-template <class Pointer>
-concept IsNoHook = std::same_as<Pointer, void (*)(NoHook)>;
-
-template <class Class>
-concept HasSetup = (!requires { requires IsNoHook<decltype(&Class::setup)>; });
-template <class Class>
-concept HasUpgrade = (!requires { requires IsNoHook<decltype(&Class::upgrade)>; });
-template <class Class>
-concept SetupIsValid = (std::tuple_size_v<typename Signature<decltype(&Class::setup)>::Arguments> <=
-                        1);
-template <class Class, class State>
-concept UpgradeIsValid = requires(Class& actor, std::int64_t version, const Term& old) {
-  { actor.upgrade(version, old) } -> std::convertible_to<State>;
-};
-
-// The name is ambiguous in a class with both bases if the first has it, in whichever section.
-struct NamesActivate {
-  int activate;
+// A private member cannot be told from a missing one, except that its name is ambiguous in a class
+// with both of these bases. So only the public members of a final class are seen.
+struct HookNames {
+  int setup, upgrade, activate;
 };
 template <class Class>
-struct ActivateProbe : Class, NamesActivate {};
+struct HookProbe : Class, HookNames {};
+
+#define SR_HAS_MEMBER(name)        \
+  ((requires { &Class::name; }) || \
+   (!std::is_final_v<Class> && !requires { &HookProbe<Class>::name; }))
+template <class Class>
+concept HasSetup = SR_HAS_MEMBER(setup);
+template <class Class>
+concept HasUpgrade = SR_HAS_MEMBER(upgrade);
+template <class Class>
+concept HasActivate = SR_HAS_MEMBER(activate);
+#undef SR_HAS_MEMBER
+
 template <class Class>
 constexpr bool has_stray_activate() {
-  if constexpr (std::is_base_of_v<Activated, Class> || has_handler<Class>("activate")) return false;
-  else if constexpr (std::is_final_v<Class>) return requires {
-      &Class::activate;
-    };
-  else return !requires {
-      &ActivateProbe<Class>::activate;
-    };
+  return HasActivate<Class> && !std::is_base_of_v<Activated, Class> &&
+         !has_handler<Class>("activate");
 }
 
 template <class Class, class Function>

@@ -52,7 +52,7 @@ struct WithoutHooks : Actor<WithoutHooks> {
   std::optional<Term> save() { return save_state(); }
 };
 SR_HANDLERS(WithoutHooks, load, save);
-class PrivateHooks final : public Actor<PrivateHooks, Price> {
+class PrivateHooks : public Actor<PrivateHooks, Price> {
   void setup();
   Price upgrade(std::int64_t, const Term&);
 };
@@ -65,14 +65,36 @@ struct WrongHooks : Actor<WrongHooks, Price> {
 };
 SR_HANDLERS(WrongHooks, setup);
 
-template <class Class>
-constexpr bool kBothHooksAreRefused =
-    detail::HasSetup<Class> && !detail::SetupIsValid<Class> && detail::HasUpgrade<Class> &&
-    !detail::UpgradeIsValid<Class, Price>;
-static_assert(kBothHooksAreRefused<PrivateHooks> && kBothHooksAreRefused<WrongHooks>);
+static_assert(detail::HasSetup<PrivateHooks> && detail::HasUpgrade<PrivateHooks>);
+static_assert(detail::HasSetup<WrongHooks> && detail::HasUpgrade<WrongHooks>);
 static_assert(!detail::HasSetup<WithoutHooks> && !detail::HasUpgrade<WithoutHooks>);
 static_assert(detail::has_stray_activate<WrongHooks>() &&
               !detail::has_stray_activate<WithoutHooks>());
+
+struct Prepared {
+  void setup() { is_prepared = true; }
+  bool is_prepared = false;
+};
+struct InheritedHook final : Actor<InheritedHook, Price>, Prepared {
+  bool prepared() const { return is_prepared; }
+};
+SR_HANDLERS(InheritedHook, prepared);
+
+class FriendlyHook : public Actor<FriendlyHook> {
+ public:
+  bool prepared() const { return is_prepared_; }
+
+ private:
+  friend Actor<FriendlyHook>;
+  void setup() { is_prepared_ = true; }
+  bool is_prepared_ = false;
+};
+SR_HANDLERS(FriendlyHook, prepared);
+
+TEST(ActorHooks, RunFromASecondBaseAndForAFriend) {
+  EXPECT_EQ(TestWorker<InheritedHook>().call(T("prepared")), T("true"));
+  EXPECT_EQ(TestWorker<FriendlyHook>().call(T("prepared")), T("true"));
+}
 
 TEST(ActorState, AClassWithoutAStatePassesOnTheOneItWasGiven) {
   TestWorker<WithoutHooks> worker;

@@ -1,4 +1,4 @@
-// Merging payloads. Crdtex in the same cases: docs/internals/measurements.md.
+// Merging payloads. Crdtex in the same cases: make bench ROWS=shared.
 #include <benchmark/benchmark.h>
 
 #include "supervisorring/crdt.h"

@@ -5,6 +5,7 @@
 
 #include <csignal>
 #include <cstdlib>
+#include <random>
 #include <thread>
 
 #include "beam/port_attach.h"
@@ -83,8 +84,9 @@ Result<DataDirectory> open_directory(const std::string& path, bool successor) {
 NodeConfig node_config(const PortAttach& attach, LogLevel level) {
   NodeConfig config;
   config.name = std::string(attach.node.atom_name());
-  // The BEAM and earlier programs have the same node name. Pids and references must differ.
-  config.creation = 0x40000000u | static_cast<std::uint32_t>(attach.generation);
+  // The BEAM and earlier programs have the same node name. Pids and references must differ, also
+  // from those before a restart of the BEAM, since servers save references as the keys of calls.
+  config.creation = 0x40000000u | (std::random_device{}() >> 2);
   if (config.creation == attach.nano_ring.creation()) config.creation ^= 0x20000000u;
   config.beam_connected = attach.connected;
   config.port_log_level = level;

@@ -14,13 +14,13 @@
 
 suite() -> [{timetrap, {seconds, 60 + 20 * kills()}}].
 
-all() -> [embedded, postgres].
+all() -> [embedded, postgres, keys_of_cpp_callers_do_not_repeat_after_a_restart].
 
 init_per_suite(Config) -> server_kit:init_per_suite(Config).
 end_per_suite(_Config) -> ok.
 
 init_per_testcase(postgres, Config) -> postgres_kit:if_installed(Config);
-init_per_testcase(embedded, Config) -> Config.
+init_per_testcase(_Case, Config) -> Config.
 end_per_testcase(_Case, _Config) -> ok.
 
 embedded(Config) -> run(#{}, [], Config).
@@ -28,6 +28,26 @@ embedded(Config) -> run(#{}, [], Config).
 postgres(Config) ->
     Url = postgres_kit:url(postgres_kit:start("database")),
     run(#{store => Url}, ["--store", Url], Config).
+
+%% A port program numbers its references from the start, so their creation has to differ.
+keys_of_cpp_callers_do_not_repeat_after_a_restart(_Config) ->
+    ?assertNotEqual(creation_of_a_key(), creation_of_a_key()).
+
+creation_of_a_key() ->
+    Mark = ring_cluster:mark(),
+    Member = ring_cluster:start_dropin("a", #{}),
+    server_kit:supervise(Member, [{name, ?SUP}, {on_demand, tally_server}]),
+    Key = in(Member, fun() ->
+        0 = supervisorring:call(?SUP, 1, get, 60000),
+        erlang:trace(supervisorring:whereis(?SUP, 1), true, ['receive']),
+        1 = supervisorring_inputs:request(call, [?SUP, 1, {add, 1}, 60000]),
+        receive {trace, _, _, {'$gen_call', _, {'$request', Seen, _, _, _, {add, 1}}}} -> Seen end
+    end),
+    ring_cluster:stop_since(Mark),
+    eventually:eventually(fun ring_cluster:epmd_names/0, [], 15000),
+    <<131, 90, _Words:16, 119, Size, _Node:Size/binary, Creation:32, _/binary>> =
+        term_to_binary(Key, [{minor_version, 2}]),
+    Creation.
 
 kills() -> list_to_integer(os:getenv("KILLS", "3")).
 

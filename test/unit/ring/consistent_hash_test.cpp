@@ -1,7 +1,6 @@
 #include "ring/consistent_hash.h"
 #include "ring/sha1.h"
 #include "ring_test_kit.h"
-#include "term/canonical.h"
 
 namespace supervisorring {
 namespace {
@@ -24,6 +23,15 @@ std::string all_points(const Ring& ring) {
   return lines;
 }
 
+bool has_several_atom_keys(const Term& term) {
+  if (term.is_tuple() || term.is_list())
+    return std::ranges::any_of(term.elements(), has_several_atom_keys);
+  return term.is_map() &&
+         (std::ranges::count_if(term.pairs(),
+                                [](const auto& pair) { return pair.first.is_atom(); }) > 1 ||
+          std::ranges::any_of(term.pairs(), has_several_atom_keys, &Term::Pair::second));
+}
+
 class ChashGolden : public ::testing::TestWithParam<const char*> {
  protected:
   nlohmann::json file_ = ring_test::golden(GetParam());
@@ -38,7 +46,7 @@ TEST_P(ChashGolden, EveryKeyLiesWhereTheOriginalPutsItAndHasItsOwner) {
       const Term term = ring_test::golden_term(key["term"]);
       auto digest = key_digest(term, format_);
       // Structs and such of the OTP 27 file have their atom keys in the order of that VM.
-      if (format_ == kOtp26 && external_form(term) != external_form(with_sorted_maps(term)))
+      if (format_ == kOtp26 && has_several_atom_keys(term))
         digest = key_digest_as_written(term, format_);
       EXPECT_EQ(ring_test::to_hex(*digest), key["sha1"].get<std::string>()) << key["printed"];
       EXPECT_EQ(ring->owner(*digest).atom_name(), key["node"].get<std::string>()) << key["printed"];

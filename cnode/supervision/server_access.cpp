@@ -11,8 +11,7 @@ constexpr Duration kActivationTimeout = std::chrono::seconds(10);
 // A handler may take long, and the courier does not wait for this when a member fails.
 constexpr Duration kDeliveryTimeout = std::chrono::minutes(10);
 
-// A port program makes the same references again after its BEAM has restarted, and a server would
-// answer those with the replies that it has saved.
+// A server answers a key that it knows with the saved reply, so no node may ever repeat one.
 Term random_request_key(ProcessContext& context) {
   const std::uint64_t bits = context.random();
   const std::array<std::uint32_t, 3> words{0, static_cast<std::uint32_t>(bits),

@@ -121,7 +121,7 @@ only_serves(_Start, _Pid) ->
 -spec init({Parent :: pid(), module(), id(), timeout()}) -> no_return().
 init({Parent, Module, Id, PassivateAfter}) ->
     Began = now_us(),
-    {Start, Ledger} = case supervisorring_ledger:load(supervisorring_checkpoint:restore([])) of
+    {Start, Ledger} = case supervisorring_ledger:load(restore()) of
                           unknown_format -> exit({bad_state, unknown_format});
                           Loaded -> Loaded
                       end,
@@ -143,6 +143,12 @@ init({Parent, Module, Id, PassivateAfter}) ->
     advance(event(Event, #server{module = Module, child = Child, parent = Parent, handler = Handler,
                                  ledger = Ledger, alias = alias(), passivate_after = PassivateAfter,
                                  used_at = now_us() + Grace})).
+
+%% An outage of the store fails the start without a crash report. A binary describes damage.
+restore() ->
+    try supervisorring_checkpoint:restore([])
+    catch exit:Why when not is_binary(Why) -> proc_lib:init_ack({error, Why}), exit(normal)
+    end.
 
 %% The loop
 

@@ -81,8 +81,8 @@ a_passivated_child_is_only_its_state(Config) ->
     on(Config, fun() ->
         [Removed | Kept] = Ids = ids(stored),
         Stored = fun() ->
-            lists:sort([Id || {stored, _} = Id <- 'Elixir.Enum':to_list(
-                                                    'Elixir.Supervisorring':stored_ids(idle))])
+            All = supervisorring:fold_stored(idle, fun(Id, Seen) -> [Id | Seen] end, []),
+            lists:sort([Id || {stored, _} = Id <- All])
         end,
         [3 = call(idle, Id, {add, 3}) || Id <- Ids],
         await_passivation(),

@@ -66,10 +66,11 @@ function escaped(text,   parts, count, i, result) {
 
 # Code with a quote in it: to Doxygen `it' is a quotation.
 function quoted(text,   code, before) {
-  while (match(text, /`[^`']*'[^`]*`/)) {
+  while (match(text, /`[^`]*`/)) {
     code = substr(text, RSTART + 1, RLENGTH - 2)
-    gsub(/[<>@#]/, "\\\\&", code)
-    before = before substr(text, 1, RSTART - 1) "<code>" code "</code>"
+    if (code ~ /'/) { gsub(/[<>@#]/, "\\\\&", code); code = "<code>" code "</code>" }
+    else code = "`" code "`"
+    before = before substr(text, 1, RSTART - 1) code
     text = substr(text, RSTART + RLENGTH)
   }
   return before text

@@ -21,17 +21,22 @@
 // A call that matches no handler is answered with {:error, {:bad_request, text}}. Other messages of
 // that kind are logged. Either way, the worker goes on. An exception terminates it.
 //
-// The class may also have these functions. One that is not public, or has another signature, is a
-// compile error. Only in a final class can a private one go unnoticed.
+// The class may also have these public functions. Another signature is a compile error.
 //   - `void setup(Argument)` or `Task<> setup(Argument)`, with or without the parameter, runs first
 //     in each instance. The start lasts until it has finished, and fails if it throws. A saved
 //     state replaces `state` when it returns or is first suspended.
 //   - `State upgrade(std::int64_t version, const Term& old)` converts a state of an older version.
 //     Without it, fields that have been added keep their defaults.
 //
+// Any other member with the name of a hook or callback may be a helper, so it compiles, and the
+// log says once that it is not called. A class with such an `upgrade` refuses older states. The
+// private hooks of a final class cannot be seen, so the log says which ones it seems to lack.
+//
 // A saved state that the class could not save again without a loss is refused (stored_form.h).
 #pragma once
 
+#include <atomic>
+#include <memory>
 #include <typeinfo>
 
 #include "supervisorring/actor_base.h"
@@ -142,18 +147,31 @@ class Actor : public ActorBase {
   }
 
   void check_hooks() {
-    static_assert(!detail::HasSetup<Self> || can_call_setup(),
-                  "setup must be one public member function with at most one parameter");
     static_assert(
-        !detail::HasUpgrade<Self> || can_call_upgrade() || std::is_same_v<State, NoState>,
-        "upgrade must be a public `State upgrade(std::int64_t version, const Term& old)`");
-    detail::check_callbacks<Self>();
-    // It is no error, since a class may have used that name before there was such a hook.
-    if constexpr (detail::has_stray_activate<Self>()) {
-      static std::atomic_flag has_warned;
-      if (!has_warned.test_and_set())
-        warn_of_hook("activate() is not called, since the class does not derive from Activated");
-    }
+        can_call_setup() || !requires { &Self::setup; },
+        "setup must be a member function with at most one parameter");
+    static_assert(
+        can_call_upgrade() || std::is_same_v<State, NoState> || !requires { &Self::upgrade; },
+        "upgrade must be `State upgrade(std::int64_t version, const Term& old)`");
+    static_assert(!std::is_base_of_v<Activated, Self> || std::is_convertible_v<Self*, Activated*>,
+                  "activate() needs Activated as a public base");
+    [[maybe_unused]] static const bool kIsLogged = (log_skipped_hooks(), true);
+  }
+
+  void log_skipped_hooks() {
+    if constexpr (detail::HasSetup<Self> && !can_call_setup())
+      warn_of_hook("setup is not called, since it is not a single public function");
+    if constexpr (std::is_final_v<Self> && !can_call_setup()) note_missing_setup();
+    if constexpr (detail::HasUpgrade<Self> && !can_call_upgrade() &&
+                  !std::is_same_v<State, NoState>)
+      warn_of_hook("upgrade is not called, since it is private or has the wrong signature");
+    if constexpr (detail::has_stray_activate<Self>())
+      warn_of_hook("activate is not called, since the class does not derive from Activated");
+    detail::for_each_doubtful_callback<Self>([this](const char* name, auto callback) {
+      if (detail::overrider(*this, callback) ==
+          detail::overrider(*std::make_unique<Actor>(), callback))
+        warn_of_hook(std::string(name) + " is not called, since its signature is not GenServer's");
+    });
   }
 
   State decode_saved(const Term& saved, detail::StoredForm& form) {
@@ -163,6 +181,10 @@ class Actor : public ActorBase {
         form = {};
         return static_cast<Self&>(*this).upgrade(version, saved);
       }
+    } else if constexpr (detail::HasUpgrade<Self> && requires { Codec<State>::kVersion; }) {
+      if (detail::version_of(saved) < Codec<State>::kVersion)
+        throw Exit{tuple(atom("bad_state"), binary("the state is older, and upgrade is private or "
+                                                   "has the wrong signature"))};
     } else if constexpr (std::is_final_v<Self> && requires { Codec<State>::kVersion; }) {
       static std::atomic_flag has_warned;
       if (detail::version_of(saved) < Codec<State>::kVersion && !has_warned.test_and_set())
@@ -192,6 +214,7 @@ class Actor : public ActorBase {
 
   // `from` is null unless the message is a call.
   Outcome dispatch(const Term& message, const From* from) {
+    check_hooks();  // The class may have its own init().
     const bool is_tagged = message.is_tuple() && message.size() > 0;
     const Term& name = is_tagged ? message[0] : message;
     const auto arguments = is_tagged ? message.elements().subspan(1) : std::span<const Term>();

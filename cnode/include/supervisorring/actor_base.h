@@ -48,8 +48,9 @@ class ActorBase : public GenServer {
   void reply_after_checkpoint(const std::optional<From>& from, Term value);
   // Precedes each handler. A server on demand does not encode its state after one that only reads.
   static void note_handler(bool only_reads, bool is_coroutine);
-  // Logs nothing for an object that a test uses outside a worker.
+  // These log nothing for an object that a test uses outside a worker.
   void warn_of_hook(std::string text);
+  void note_missing_setup();
 
  private:
   friend class ChildStrand;

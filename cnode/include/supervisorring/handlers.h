@@ -1,6 +1,8 @@
 // What the compiler knows of an Actor's handlers and hooks. actor.h has their rules.
 #pragma once
 
+#include <cstddef>
+#include <cstring>
 #include <string_view>
 #include <tuple>
 #include <type_traits>
@@ -68,26 +70,38 @@ constexpr bool has_stray_activate() {
 }
 
 template <class Class, class Function>
-using MemberOf = Function Class::*;
+Function Class::*as_member_of(Function GenServer::*);
 
-template <class Class>
-constexpr void check_callbacks() {
-  static_assert(!std::is_base_of_v<Activated, Class> || std::is_convertible_v<Class*, Activated*>,
-                "activate() needs Activated as a public base");
-#define SR_CHECK_CALLBACK(name, ...)                                                             \
-  if constexpr (!has_handler<Class>(#name) && requires { &Class::name; })                        \
-  static_assert(!std::is_member_function_pointer_v<decltype(&Class::name)> ||                    \
-                    std::is_convertible_v<decltype(&Class::name), MemberOf<Class, __VA_ARGS__>>, \
-                #name " would never be called: its type must be " #__VA_ARGS__)
-  SR_CHECK_CALLBACK(init, GenServer::InitResult(const Term&));
-  SR_CHECK_CALLBACK(handle_call, GenServer::CallReaction(const Term&, const GenServer::From&));
-  SR_CHECK_CALLBACK(handle_cast, GenServer::Reaction(const Term&));
-  SR_CHECK_CALLBACK(handle_info, GenServer::Reaction(const Term&));
-  SR_CHECK_CALLBACK(terminate, void(const Term&));
-  SR_CHECK_CALLBACK(save_state, std::optional<Term>());
-  SR_CHECK_CALLBACK(load_state, void(const Term&));
-  SR_CHECK_CALLBACK(conflict, void(const Term&));
-#undef SR_CHECK_CALLBACK
+// Visits each callback whose name, in this class, is private, overloaded or of another type.
+template <class Class, class Visitor>
+void for_each_doubtful_callback([[maybe_unused]] const Visitor& visit) {
+#define SR_VISIT_IF_DOUBTFUL(name)                                                                 \
+  if constexpr (!has_handler<Class>(#name) && !requires {                                          \
+                  requires std::is_convertible_v<decltype(&Class::name),                           \
+                                                 decltype(as_member_of<Class>(&GenServer::name))>; \
+                })                                                                                 \
+  visit(#name, &GenServer::name)
+  SR_VISIT_IF_DOUBTFUL(init);
+  SR_VISIT_IF_DOUBTFUL(handle_call);
+  SR_VISIT_IF_DOUBTFUL(handle_cast);
+  SR_VISIT_IF_DOUBTFUL(handle_info);
+  SR_VISIT_IF_DOUBTFUL(terminate);
+  SR_VISIT_IF_DOUBTFUL(save_state);
+  SR_VISIT_IF_DOUBTFUL(load_state);
+  SR_VISIT_IF_DOUBTFUL(conflict);
+#undef SR_VISIT_IF_DOUBTFUL
+}
+
+// Returns the function that a virtual call would run. The language cannot tell whether a private
+// function overrides, so this reads the vtable. In the Itanium C++ ABI, which all compilers for
+// Linux follow, a pointer to a virtual function begins with its offset there, or with that plus 1.
+template <class Function>
+const void* overrider(const GenServer& object, Function GenServer::*callback) {
+  std::size_t offset = 0;
+  const void* const* vtable = nullptr;
+  std::memcpy(&offset, static_cast<const void*>(&callback), sizeof offset);
+  std::memcpy(static_cast<void*>(&vtable), static_cast<const void*>(&object), sizeof vtable);
+  return vtable[offset / sizeof(void*)];
 }
 
 // No code of the class runs around its handlers, and it saves only its `state`.

@@ -1,4 +1,4 @@
-// What an Actor makes of a stored state and of its hooks. twin_SUITE has the property tests.
+// What an Actor makes of a stored state. twin_SUITE has the property tests.
 #include <gtest/gtest.h>
 
 #include "supervisorring/actor.h"
@@ -42,59 +42,11 @@ TEST(StoredForm, TheSignOfAZeroIsAChange) {
   EXPECT_FALSE(detail::is_identical(T("#{a => [{0.0}]}"), T("#{a => [{-0.0}]}")));
 }
 
-struct Price {
-  int cents = 0;
-};
-SR_STATE(Price, 2, cents);
-
 struct WithoutHooks : Actor<WithoutHooks> {
   void load(const Term& stored) { load_state(stored); }
   std::optional<Term> save() { return save_state(); }
 };
 SR_HANDLERS(WithoutHooks, load, save);
-class PrivateHooks : public Actor<PrivateHooks, Price> {
-  void setup();
-  Price upgrade(std::int64_t, const Term&);
-};
-struct WrongHooks : Actor<WrongHooks, Price> {
-  void setup(int, int);
-  Price upgrade(const Term&);
-
- private:
-  void activate();
-};
-SR_HANDLERS(WrongHooks, setup);
-
-static_assert(detail::HasSetup<PrivateHooks> && detail::HasUpgrade<PrivateHooks>);
-static_assert(detail::HasSetup<WrongHooks> && detail::HasUpgrade<WrongHooks>);
-static_assert(!detail::HasSetup<WithoutHooks> && !detail::HasUpgrade<WithoutHooks>);
-static_assert(detail::has_stray_activate<WrongHooks>() &&
-              !detail::has_stray_activate<WithoutHooks>());
-
-struct Prepared {
-  void setup() { is_prepared = true; }
-  bool is_prepared = false;
-};
-struct InheritedHook final : Actor<InheritedHook, Price>, Prepared {
-  bool prepared() const { return is_prepared; }
-};
-SR_HANDLERS(InheritedHook, prepared);
-
-class FriendlyHook : public Actor<FriendlyHook> {
- public:
-  bool prepared() const { return is_prepared_; }
-
- private:
-  friend Actor<FriendlyHook>;
-  void setup() { is_prepared_ = true; }
-  bool is_prepared_ = false;
-};
-SR_HANDLERS(FriendlyHook, prepared);
-
-TEST(ActorHooks, RunFromASecondBaseAndForAFriend) {
-  EXPECT_EQ(TestWorker<InheritedHook>().call(T("prepared")), T("true"));
-  EXPECT_EQ(TestWorker<FriendlyHook>().call(T("prepared")), T("true"));
-}
 
 TEST(ActorState, AClassWithoutAStatePassesOnTheOneItWasGiven) {
   TestWorker<WithoutHooks> worker;

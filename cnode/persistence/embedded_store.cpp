@@ -163,6 +163,7 @@ void EmbeddedStore::sweep(ProcessContext& context) {
   const Instant now = context.time().now;
   replica_->tick(now, store::Replica::Serves{may_acknowledge()});
   older_->work(now);
+  older_members_.sweep(now, [this](const Term& node) { return peers_.has_left(node); });
   ring_changed(context);
   look_at_damage(context);
   listener_->swept(context);

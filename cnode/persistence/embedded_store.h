@@ -7,6 +7,7 @@
 #include <deque>
 
 #include "compat/map_protocol.h"
+#include "compat/older_replicas.h"
 #include "member/current_view.h"
 #include "member/peer_topic.h"
 #include "member/peers.h"
@@ -142,7 +143,7 @@ class EmbeddedStore final : public PeerTopic {
   std::unique_ptr<store::Replica> replica_;
   std::unique_ptr<compat::MapProtocol> older_;
   std::map<Term, Connected, Precedes> connected_;
-  NodeSet older_members_;  // by their last hello, so also after they have disconnected
+  compat::OlderReplicas older_members_;
   store::Group group_;
 
   std::multimap<store::Sequence, Waiting> waiting_;

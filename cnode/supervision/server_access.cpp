@@ -1,6 +1,5 @@
 #include "supervision/server_access.h"
 
-#include <array>
 #include <chrono>
 #include <utility>
 
@@ -10,14 +9,6 @@ namespace {
 constexpr Duration kActivationTimeout = std::chrono::seconds(10);
 // A handler may take long, and the courier does not wait for this when a member fails.
 constexpr Duration kDeliveryTimeout = std::chrono::minutes(10);
-
-// A server answers a key that it knows with the saved reply, so no node may ever repeat one.
-Term random_request_key(ProcessContext& context) {
-  const std::uint64_t bits = context.random();
-  const std::array<std::uint32_t, 3> words{0, static_cast<std::uint32_t>(bits),
-                                           static_cast<std::uint32_t>(bits >> 32)};
-  return Term::reference(context.node_name(), context.make_ref().creation(), words);
-}
 
 ServerAnswer read_served(const CallResult& result) {
   using enum ServerAnswer::Kind;
@@ -85,7 +76,7 @@ void ServerAccess::activate(ProcessContext& context, const Term& server, const T
 // No request is sent twice under one key, so the server may forget each at once.
 void ServerAccess::ask(ProcessContext& context, const Term& pid, const Term& request, WallMs as_of,
                        Then then) {
-  const Term key = random_request_key(context);
+  const Term key = context.make_ref();
   const Term expires = to_term(as_of + kRequestLife);
   ++open_[pid];
   context.call(

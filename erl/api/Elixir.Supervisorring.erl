@@ -176,7 +176,7 @@ restored(Default) -> supervisorring:restored(Default).
 -spec restored(Part :: atom(), Default :: term()) -> State :: term().
 restored(Part, Default) -> supervisorring:restored(Part, Default).
 
-%% @doc Saves the calling child's state, and returns `:ok' when every member has it. The errors
+%% @doc Saves the calling child's state, and returns `:ok' when the store has it. The errors
 %% `:superseded' (another instance has replaced this one) and `:no_quorum' mean that nothing was
 %% written. After `:not_replicated' the outcome is unknown.
 -spec checkpoint(State :: term()) -> ok | {error, supervisorring_checkpoint:error()}.

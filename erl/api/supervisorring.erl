@@ -287,7 +287,7 @@ restored(Default) ->
 restored(Part, Default) when is_atom(Part) ->
     supervisorring_checkpoint:restored(Part, Default).
 
-%% @doc Saves the calling child's state, and returns `ok' when every member has it. The errors
+%% @doc Saves the calling child's state, and returns `ok' when the store has it. The errors
 %% `superseded' (another instance has replaced this one) and `no_quorum' mean that nothing was
 %% written. After `not_replicated' the outcome is unknown.
 -spec checkpoint(State :: term()) -> ok | {error, supervisorring_checkpoint:error()}.
@@ -479,15 +479,15 @@ change(Function, Args) ->
 
 %% @private For `ringnode backup', `restore' and `remove --force' (cnode/api/backup.h).
 -spec store(Request :: tuple() | restart_stale) -> ok | wait | tuple().
-store(Request) ->
-    supervisorring_member:is_here() orelse exit({no_member, {?MODULE, store, []}}),
-    supervisorring_inputs:request(store, [Request]).
+store(Request) -> ask_own_member(store, Request).
 
 %% @private For `ringnode bootstrap', `displaced' and `remove' (cnode/api/cluster_requests.h).
 -spec cluster(Request :: bootstrap | tuple()) -> ok | already_founded | boolean() | tuple().
-cluster(Request) ->
-    supervisorring_member:is_here() orelse exit({no_member, {?MODULE, cluster, []}}),
-    supervisorring_inputs:request(cluster, [Request]).
+cluster(Request) -> ask_own_member(cluster, Request).
+
+ask_own_member(Function, Request) ->
+    supervisorring_member:is_here() orelse exit({no_member, {?MODULE, Function, []}}),
+    supervisorring_inputs:request(Function, [Request]).
 
 %% @private For a member that copies the store (cnode/api/deputy.h).
 -spec keep_child(sup(), id(), child_spec()) -> ok | {error, term()}.

@@ -157,8 +157,8 @@ class BeamPort : public Process {
 
     NodeConfig node;
     node.name = std::string(attach->node.atom_name());
-    node.creation = 0x40000000u | static_cast<std::uint32_t>(attach->generation);
     node.seed = context.random();
+    node.creation = 0x40000000u | (static_cast<std::uint32_t>(node.seed) >> 2);
     node.beam_connected = attach->connected;
     program_ = std::make_unique<PortProgram>();
     program_->node = std::make_unique<Node>(std::move(node), &program_->pool);

@@ -100,6 +100,7 @@ GenServer::InitResult ChildStrand::make_object() {
   const GenServer& object = *object_;
   class_ = &typeid(object);
   if (state_ == State::fresh) is_actor_ = dynamic_cast<const ActorBase*>(&object) != nullptr;
+  if (server_) server_->open_posts();
   return object_->init(worker_.argument);
 }
 
@@ -116,8 +117,10 @@ void ChildStrand::handle_init() {
       act({Action::init_done, {}, atom("ignore")});
       return end(atom("normal"), CallTerminate::no);
     }
-    if (identity_.is_server) server_ = std::make_unique<ServerLayer>(*this);
+    if (identity_.is_server)
+      server_ = std::make_unique<ServerLayer>(*this, std::exchange(work().posts, {}));
     if (server_ && !identity_.held) server_->activate(*object_, Term()), report_server();
+    else if (!identity_.held) activate_in_test();
     state_ = identity_.held ? State::held : State::running;
     unanswered_ = Unanswered::init;
     // A held child needs its state before setup() goes on, so its release waits instead.
@@ -197,6 +200,7 @@ void ChildStrand::handle_freeze(std::uint64_t request, bool with_state) {
   save_checkpoint();
   if (state_ != State::running) return;
   guarded("save_state", [&] {
+    if (server_ && with_state) server_->prepare_handoff(), report_server();
     std::optional<Term> state = !with_state ? std::nullopt
                                 : server_   ? server_->last_good()
                                             : object_->save_state();
@@ -229,6 +233,7 @@ void ChildStrand::handle_release(const Term& state) {
     }
     if (server_) server_->activate(*object_, state), report_server();
     else if (state.is_tuple(1)) object_->load_state(state[0]);
+    activate_in_test();
     state_ = State::running;
     unanswered_ = Unanswered::release;
     if (!is_suspended()) answer_start();

@@ -221,6 +221,8 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void before_coroutine();
   void before_awaited_checkpoint();
   void note_handler(bool only_reads, bool is_coroutine);
+  // Takes an operation of supervisorring/durable.h. Returns false if the backlog is full.
+  bool post(const Term& operation);
   ChildAction take_checkpoint();  // calls save_state()
   void request(ChildAction action, GenServer::Continuation then);
   std::function<void(Term)> when_done(GenServer::Continuation then);
@@ -267,6 +269,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
     std::set<std::vector<std::uint32_t>> monitors;  // words of the references of live monitors
     std::optional<std::uint64_t> freeze;            // the request that waits for a handler
     std::optional<std::vector<Term>> checkpoint;    // asked for in this turn, by these replies
+    std::vector<Term> posts;                        // of a server's first init()
 
     bool idle() const {
       return batch_next == batch.size() && postponed.empty() && actions.empty() && timers.empty() &&
@@ -320,6 +323,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
 
   // child_strand_server.cpp
   void serve(const GenServer::From& from, const Term& request, WallMs deadline);
+  void activate_in_test();
   void finish_server_job();
   void recover_server(const Term& reason);
   void discard_server_object(const Term& reason);

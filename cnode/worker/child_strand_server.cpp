@@ -1,6 +1,7 @@
 // What the strand of a server on demand does around each callback.
 #include <iterator>
 #include <mutex>
+#include <stdexcept>
 #include <utility>
 
 #include "supervisorring/actor_base.h"
@@ -31,6 +32,20 @@ void ChildStrand::note_handler(bool only_reads, bool is_coroutine) {
   if (!server_) return;
   if (only_reads && (!is_coroutine || work().continuations.empty())) server_->only_reads();
   else server_->may_change();
+}
+
+bool ChildStrand::post(const Term& operation) {
+  if (home_->on_post) home_->on_post(operation);
+  else if (server_ && server_->may_post()) return server_->post(operation);
+  else if (identity_.is_server && state_ == State::fresh) work().posts.push_back(operation);
+  else throw std::logic_error("tell, schedule and cancel need a running server on demand");
+  return true;
+}
+
+// A TestWorker has no ServerLayer.
+void ChildStrand::activate_in_test() {
+  if (!home_->on_post) return;
+  if (auto* const activated = dynamic_cast<Activated*>(object_.get())) activated->activate();
 }
 
 void ChildStrand::finish_server_job() {

@@ -16,11 +16,7 @@ namespace {
 constexpr std::size_t kMaxTimerNameBytes = 1024;
 
 void post(const Term& operation) {
-  const ChildStrand& strand = ChildStrand::running();
-  if (strand.home().on_post) return strand.home().on_post(operation);
-  if (strand.server() == nullptr || !strand.server()->may_post())
-    throw std::logic_error("tell, schedule and cancel need a handler of a server on demand");
-  if (!strand.server()->post(operation))
+  if (!ChildStrand::running().post(operation))
     throw GenServer::Exit{
         tuple(atom("backlog_full"), binary("a server can have 4 MiB of pending " +
                                            std::string(operation[1][0].atom_name()) + "s"))};

@@ -55,6 +55,16 @@ Term MessageTable::cancel(const Term& name) {
   return tuple(atom("clear"), tuple(atom("timer"), name));
 }
 
+void MessageTable::ensure(const Term& operation) {
+  const MessageRow* const old = operation[0].is_atom("set") ? head_of(operation[1]) : nullptr;
+  if (old == nullptr) return void(apply(operation, Limit::never));
+  const auto wanted = TimerBody::from(operation[3]);
+  auto timer = TimerBody::from(old->body);
+  if (timer.every_ms != wanted.every_ms) apply(operation, Limit::never);
+  else if (std::exchange(timer.bytes, wanted.bytes) != wanted.bytes)
+    apply(old->update(old->due, timer.term()), Limit::never);
+}
+
 void MessageTable::drop_own() {
   for (auto next = rows_.begin(); next != rows_.end();) {
     const MessageRow& row = (next++)->second.row;
@@ -147,7 +157,7 @@ bool MessageTable::put(const MessageRow& row, Limit limit) {
   const auto old = rows_.find(row.number);
   const bool is_new = old == rows_.end();
   const std::size_t total = bytes_[kind] + bytes - (is_new ? 0 : old->second.bytes);
-  if ((is_new || limit == Limit::always) &&
+  if ((limit == Limit::always || (is_new && limit == Limit::for_new_rows)) &&
       total > (kind == RowKind::receipt ? kMaxReceiptBytes : kMaxBacklogBytes))
     return false;
   stage(row.number, Entry{row, bytes});

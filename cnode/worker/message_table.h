@@ -31,6 +31,10 @@ class MessageTable {
   static Term cancel(const Term& name);
   // Returns false, and changes nothing, if the backlog is full.
   bool post(const Term& operation) { return apply(operation, Limit::always); }
+  // The same for an activation. A timer keeps its time unless its period has changed, since it may
+  // be what has woken the server. There is no limit, since only an active server can work off its
+  // backlog.
+  void ensure(const Term& operation);
   // The server has deleted itself, so its timers and dead letters go.
   void drop_own();
 
@@ -51,7 +55,7 @@ class MessageTable {
   Term side_rows() const;
 
  private:
-  enum class Limit : bool { for_new_rows, always };
+  enum class Limit : std::uint8_t { never, for_new_rows, always };
   struct Entry {
     MessageRow row;
     std::size_t bytes = 0;

@@ -18,7 +18,6 @@ constexpr std::size_t kMaxReplyRowBytes = 32U << 20;
 // A write erases at most so many more rows than it can add.
 constexpr std::size_t kPrunedRows = 64;
 constexpr Duration kNoRowsFor = std::chrono::seconds(5);
-constexpr const char* kDeletedMark = "$deleted";
 
 Term reply_row_name(std::uint64_t number) {
   Bytes name = "r";
@@ -51,7 +50,7 @@ RequestTable::RequestTable(const Term& horizon, const Term& entries, const Term&
                        row[2].bytes().size()});
   }
   for (const auto& [key, entry] : entries.pairs()) {
-    if (key.is_atom(kDeletedMark)) is_deleted_ = true;
+    if (key.is_atom(server::kDeletedMark)) is_deleted_ = true;
     else add(key, WallMs{entry[0].to_int64()}, entry[1]);
   }
 }
@@ -155,7 +154,7 @@ Term RequestTable::to_term() const {
   for (const auto& [key, entry] : inline_)
     pairs.emplace_back(key, tuple(supervisorring::to_term(entry.until), entry.result));
   if (is_deleted_)
-    pairs.emplace_back(atom(kDeletedMark), tuple(integer(0), tuple(atom("ok"), Term())));
+    pairs.emplace_back(atom(server::kDeletedMark), tuple(integer(0), tuple(atom("ok"), Term())));
   return Term::map(std::move(pairs));
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <string>
 #include <utility>
 
 #include "worker/native_child.h"
@@ -99,7 +100,8 @@ bool ServerFront::perform(ProcessContext& context, const ChildAction& action) {
     for (Term& message : std::exchange(before_activation_, {}))
       child_.enqueue(context, std::move(message));
   } else if (action.kind == Kind::frozen && action.term.is_tuple(1)) {
-    ledger_.step(Term(), Term(), {});  // The successor takes the state for saved.
+    if (!is_deleted())
+      ledger_.step(Term(), Term(), {});  // The successor takes the state for saved.
     frozen_ = action;
   } else {
     return false;
@@ -179,8 +181,14 @@ void ServerFront::send_replies(ProcessContext& context) {
 }
 
 void ServerFront::written(ProcessContext& context, const Term& answer) {
-  if (const auto reason = ledger_.written(answer, wall_now(context)))
+  if (const auto reason = ledger_.written(answer, wall_now(context))) {
+    // No caller hears of a cast that is lost.
+    const SupervisedChild& own = child_.strand_->child();
+    if (const Term& why = (*reason)[1][1]; why.is_binary())
+      context.log(LogLevel::error, "server " + to_text(tuple(own.supervisor, own.id), 300) +
+                                       ": not saved: " + std::string(why.bytes()));
     child_.strand_->push_urgent({ChildEvent::Kind::abort, 0, 0, *reason});
+  }
   advance(context);
 }
 

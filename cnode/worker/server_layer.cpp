@@ -88,6 +88,7 @@ void ServerLayer::activate(GenServer& worker, const Term& record) {
     if (version_in(state) != nullptr)
       throw GenServer::Exit{tuple(atom("bad_state"), binary("__version__: the key is reserved"))};
     unclaimed_ = state;
+    stored_ = record[0][5].find(server::kDeletedMark) != nullptr ? Stored::deletion : Stored::state;
     worker.load_state(has_version ? with_version(state, version) : state);
   }
   run_activate(worker);
@@ -95,7 +96,8 @@ void ServerLayer::activate(GenServer& worker, const Term& record) {
 
 void ServerLayer::reactivate(GenServer& worker) {
   if (job_.deletes) unclaimed_ = atom("nil");
-  else worker.load_state(state_);
+  // A change by activate() that was never saved is made again, together with its posts.
+  else if (stored_ == Stored::state || !activation_has_changed_) worker.load_state(state_);
   run_activate(worker);
 }
 
@@ -119,9 +121,11 @@ void ServerLayer::report_activation(const Term& loaded) {
   if (job_.deletes)
     report_.push_back(tuple(atom("step"), job_.from, Term(), to_term(job_.inner_calls_kept_until)));
   report_.push_back(tuple(atom("activated"), integer(static_cast<int>(how)), snapshot_of(state_)));
+  if (how != unchanged) activation_has_changed_ = how == changed;
+  if (job_.deletes) stored_ = Stored::deletion;
   if (job_.deletes && messages_) messages_->drop_own();
   if (messages_ && messages_->is_staged()) report_edits();
-  may_post_ = true;
+  hold_posts();
   report_replies();
   job_ = {};
 }
@@ -155,14 +159,52 @@ void ServerLayer::load_messages(const Term& record) {
   }
 }
 
+void ServerLayer::close_posts() {
+  posts_ = Posts::refused;
+  job_.activation_posts.clear();
+  held_.clear();
+}
+
+bool ServerLayer::post(const Term& operation) {
+  if (posts_ == Posts::held) return job_.activation_posts.push_back(operation), true;
+  report_held();
+  if (!held_.empty()) force_save();
+  stage_held();
+  return messages().post(operation);
+}
+
+// A suspended setup() is still part of the activation.
+void ServerLayer::hold_posts() {
+  if (posts_ != Posts::held) return;
+  for (Term& each : std::exchange(job_.activation_posts, {})) held_.push_back(std::move(each));
+  if (!strand_.is_suspended()) posts_ = Posts::staged;
+}
+
+void ServerLayer::stage_held() {
+  for (const Term& operation : std::exchange(held_, {})) messages().ensure(operation);
+}
+
+void ServerLayer::report_held() {
+  if (held_.empty() || stored_ != Stored::state) return;
+  stage_held();
+  if (messages_->is_staged()) report_edits();
+}
+
+void ServerLayer::prepare_handoff() {
+  if (activation_has_changed_ && stored_ == Stored::nothing) stored_ = Stored::state;
+  report_held();
+}
+
 void ServerLayer::report_edits() {
+  if (stored_ == Stored::nothing) stored_ = Stored::state;
   report_.push_back(tuple(atom("edit"), messages_->commit(), Term::boolean(!messages_->empty())));
 }
 
 Term ServerLayer::serve_courier(const Term& request) {
+  report_held();
   const auto [reply, writes, job] = messages().serve(request, wall_time(strand_));
   if (job.is_nil()) {
-    if (writes) report_edits();
+    if (writes) report_edits(), report_held();
     report_.push_back(tuple(atom("tended"), job_.from, ok_answer(reply)));
     job_.has_no_handler = true;
     return {};
@@ -188,6 +230,7 @@ std::optional<Term> ServerLayer::begin_call(const Term& from, const Term& messag
   if (!server::has_id(request)) return request;
   job_.key = request[1];
   job_.keep = WallMs{request[3].to_int64()};
+  job_.is_confirmed = request[4].is_atom("true");
   return request[5];
 }
 
@@ -223,6 +266,11 @@ void ServerLayer::step(GenServer& worker) {
   }
   report_.push_back(tuple(atom("step"), job_.from, snapshot, to_term(job_.inner_calls_kept_until)));
   if (messages_ && messages_->is_staged()) report_edits();
+  if (std::exchange(activation_has_changed_, false) || !snapshot.is_nil() ||
+      (job_.is_confirmed && stored_ == Stored::nothing))
+    stored_ = Stored::state;
+  hold_posts();
+  report_held();
   report_replies();
 }
 
@@ -235,9 +283,12 @@ bool ServerLayer::finish(GenServer& worker) {
   if (job_.has_no_handler) return job_ = {}, true;
   if (job_.deletes) {
     stop_reason_.reset();
+    if (stored_ == Stored::state) stage_held();
     return false;
   }
-  step(worker);
+  // A step would save a change by activate(), and so bring a deleted server back.
+  if (stored_ != Stored::deletion || stop_reason_ != tuple(atom("shutdown"), atom("passivated")))
+    step(worker);
   if (job_.began) {
     if (stop_reason_ && is_abnormal_stop(*stop_reason_)) throw GenServer::Exit{*stop_reason_};
     handler_time_ += (steady_time(strand_) - *job_.began - handler_time_) / 4;
@@ -254,6 +305,7 @@ bool ServerLayer::crashed(const Term& reason) {
   const Job job = std::exchange(job_, {});
   stop_reason_.reset();
   if (messages_) messages_->roll_back();
+  report_held();
   report_.push_back(tuple(atom("crashed")));
   report_.push_back(tuple(atom("fail"), job.from, reason));
   for (const auto& [from, value] : job.replies)

@@ -30,7 +30,10 @@ WallMs wall_time(const ChildStrand&);
 
 class ServerLayer {
  public:
-  explicit ServerLayer(ChildStrand& strand) : strand_(strand) {}
+  // `posts` are the operations of the first object's init().
+  ServerLayer(ChildStrand& strand, std::vector<Term> posts) : strand_(strand) {
+    job_.activation_posts = std::move(posts);
+  }
 
   // ---- activation. These call the worker, and may throw what it throws --------------------------
   // After init(). `record` is [] if nothing was saved, and otherwise {Record}.
@@ -53,11 +56,6 @@ class ServerLayer {
   Term serve_courier(const Term& request);
   // The handler runs for a saved timer or message.
   bool is_delivery() const { return job_.is_delivery; }
-  // False from close_posts() until an object has been activated.
-  bool may_post() const { return may_post_; }
-  void close_posts() { may_post_ = false; }
-  // Stages an operation for the next step. Returns false if the backlog is full.
-  bool post(const Term& operation) { return messages().post(operation); }
   void reply(const Term& from, Term value) { job_.replies.emplace_back(from, std::move(value)); }
   void force_save() { job_.must_save = true; }
   void delete_itself() { job_.deletes = true; }
@@ -73,10 +71,26 @@ class ServerLayer {
   bool crashed(const Term& reason);
   void give_up(const Term& reason);
 
+  // ---- timers and messages ---------------------------------------------------------------------
+  // The old object is about to terminate, and a new one to be made.
+  void close_posts();
+  void open_posts() { posts_ = Posts::held; }
+  bool may_post() const { return posts_ != Posts::refused; }
+  // Takes an operation for the next step. Returns false if the backlog is full.
+  bool post(const Term& operation);
+  // The successor takes the state for saved, so it needs what the activation has posted with it.
+  void prepare_handoff();
+
   Term take_report() { return Term::list(std::exchange(report_, {})); }
   bool is_stopping() const { return stop_reason_.has_value(); }
 
  private:
+  enum class Posts : std::uint8_t {
+    held,
+    staged,
+    refused
+  };  // in an activation, after it, at the end
+  enum class Stored : std::uint8_t { nothing, deletion, state };  // once the reports are saved
   struct Job {
     std::optional<Instant> began;  // of a request
     bool reads = false, may_change = false;
@@ -86,7 +100,9 @@ class ServerLayer {
     WallMs keep{}, inner_calls_kept_until{};
     std::unordered_map<Term, std::int64_t> inner_calls;  // how many, by target
     std::vector<std::pair<Term, Term>> replies;
+    std::vector<Term> activation_posts;
     bool must_save = false, deletes = false;
+    bool is_confirmed = false;  // The ledger writes the state, even if it is unchanged.
     bool is_delivery = false, has_no_handler = false;
   };
 
@@ -97,6 +113,9 @@ class ServerLayer {
   MessageTable& messages(const Term& side_rows = {});
   void load_messages(const Term& record);
   void report_edits();
+  void hold_posts();
+  void stage_held();
+  void report_held();
 
   ChildStrand& strand_;
   Term state_;                    // the last good one, as save_state() gives it
@@ -106,7 +125,11 @@ class ServerLayer {
   std::optional<Term> stop_reason_;
   Duration handler_time_{};  // a moving average
   int idle_crashes_ = 0;
-  bool may_post_ = false;
+  Posts posts_ = Posts::held;
+  Stored stored_ = Stored::nothing;
+  bool activation_has_changed_ = false;  // and no step has followed
+  // What the activation has posted waits for the first step at which the server has a saved state.
+  std::vector<Term> held_;
   std::unique_ptr<MessageTable> messages_;  // null until it is needed
 };
 

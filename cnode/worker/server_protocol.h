@@ -69,6 +69,8 @@ inline bool is_expired(const Term& result) {
 inline bool is_record(const Term& term) {
   return (term.is_tagged("$server", 6) || term.is_tagged("$server", 7)) && term[1] == integer(1);
 }
+// The key of the entry that marks the record of a server that has deleted itself.
+inline constexpr const char* kDeletedMark = "$deleted";
 inline Term with_side_rows(const Term& record, const Term& rows) {
   if (rows.is_nil() || !is_record(record)) return record;
   return tuple(record[0], record[1], record[2], record[3], record[4], record[5], rows);

@@ -79,6 +79,7 @@ struct TestWorkerBase::Impl {
   std::vector<Due> timers;
   std::int64_t last_call = 0;
   bool calling = false;
+  bool is_moving = false;
   std::optional<Term> reply;  // of the last call
   std::optional<Term> ended;
   Term state;  // {State} or [], of a move
@@ -91,8 +92,15 @@ void TestWorkerBase::Impl::apply(const Term& operation) {
   if (kind_of_lane(lane) == RowKind::message)
     return sent.push_back(
         {lane[1], decode_whole(MessageBody::from(operation[3]).bytes.bytes()).value()});
-  std::erase_if(timers,
-                [&](const Due& due) { return !due.saved.is_nil() && due.saved[1] == lane; });
+  const auto old = std::ranges::find_if(
+      timers, [&](const Due& due) { return !due.saved.is_nil() && due.saved[1] == lane; });
+  if (old != timers.end()) {
+    // An activation leaves a timer its time, as MessageTable::ensure() does.
+    if (is_moving && operation[0].is_atom("set") &&
+        TimerBody::from(operation[3]).every_ms == TimerBody::from(old->saved[3]).every_ms)
+      return void(old->saved = operation);
+    timers.erase(old);
+  }
   if (operation[0].is_atom("clear")) return;
   const std::chrono::milliseconds at(operation[2].to_int64());
   timers.push_back(
@@ -194,8 +202,10 @@ void TestWorkerBase::move() {
   }
   const std::shared_ptr<ChildStrand> old = impl_->strand;
   std::erase_if(impl_->timers, [](const Impl::Due& due) { return due.saved.is_nil(); });
+  impl_->is_moving = true;
   impl_->strand = impl_->new_strand(true);
   impl_->push_urgent(*impl_->strand, ChildEvent::Kind::release, impl_->state);
+  impl_->is_moving = false;
   const std::optional<Term> ended = impl_->ended;
   impl_->push_urgent(*old, ChildEvent::Kind::stop, atom("shutdown"));
   impl_->ended = ended;

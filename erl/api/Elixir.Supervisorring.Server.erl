@@ -17,7 +17,8 @@ tell(Sup, Id, Message) -> supervisorring_posts:tell(Sup, Id, Message).
 
 %% @doc Sets a timer that is saved likewise, and replaces one of that name. The message comes to
 %% `handle_info/2'. The options are `after' and `every' in milliseconds, and `at' in milliseconds
-%% since 1970 or as a `DateTime'.
+%% since 1970 or as a `DateTime'. In `init/1' and `activate/2', a timer of that name and period
+%% keeps its time, and none is saved before the server has a saved state.
 -spec schedule(Name :: term(), Message :: term(), supervisorring_posts:options()) -> ok.
 schedule(Name, Message, Options) -> supervisorring_posts:schedule(Name, Message, Options).
 

@@ -5,7 +5,8 @@
 %% and other messages stay in supervisorring_mailbox.
 -module(supervisorring_handler).
 
--export([start_link/3, run/2, get_state/1, set_state/2, stop/2, traps_exits/1, version/1]).
+-export([start_link/3, await_activation/1, run/2, get_state/1, set_state/2, stop/2]).
+-export([traps_exits/1, version/1]).
 -export([inner_call/2, blocked/0, delete_if_own/1, self_if_own/1, post/1]).
 -export([init/4, loop/2]).
 
@@ -19,7 +20,8 @@
 -type event() :: {activated, changed | unchanged, supervisorring_ledger:snapshot(), next()}
                | {step, supervisorring_ledger:step(), [Reply :: term()], next()}
                | {message, Number :: non_neg_integer()} | skipped | timed_out
-               | {post, Alias :: reference(), supervisorring_message_table:post()}.
+               | {post, Alias :: reference(), supervisorring_message_table:post()}
+               | {activation_posts, [supervisorring_message_table:post(), ...]}.
 -export_type([start/0, job/0, event/0]).
 
 -record(handler, {server :: pid(),
@@ -37,7 +39,8 @@
                   calls = #{} :: #{child() => pos_integer()},
                   kept_until = 0 :: supervisorring_requests:time(),
                   deletes = false :: boolean(),
-                  may_post = true :: boolean()}).
+                  %% An activation and its continuations collect theirs, the newest first.
+                  posts = staged :: staged | refused | [supervisorring_message_table:post()]}).
 
 %% The store takes 1 MiB, which includes the other fields of the record.
 -define(MAX_STATE_BYTES, (1024 * 1024 - 64)).
@@ -47,6 +50,18 @@
 -spec start_link(module(), child(), start()) -> pid().
 start_link(Module, Child, Start) ->
     proc_lib:spawn_link(?MODULE, init, [self(), Module, Child, Start]).
+
+%% Returns the events of the activation, or exits with the handler's reason.
+-spec await_activation(pid()) -> [event(), ...].
+await_activation(Handler) -> await_activation(Handler, monitor(process, Handler)).
+
+await_activation(Handler, Monitor) ->
+    receive
+        {?MODULE, Handler, {activation_posts, _} = Event} ->
+            [Event | await_activation(Handler, Monitor)];
+        {?MODULE, Handler, {activated, _, _, _} = Event} -> demonitor(Monitor, [flush]), [Event];
+        {'DOWN', Monitor, _, _, Reason} -> exit(Reason)
+    end.
 
 %% These four require that the handler is idle.
 -spec run(pid(), job()) -> ok.
@@ -123,7 +138,10 @@ self_if_own(Found) ->
 -spec post(supervisorring_message_table:post()) -> ok | full | no_handler.
 post(Post) ->
     case get(?MODULE) of
-        #context{may_post = true} ->
+        #context{posts = Posts} = Context when is_list(Posts) ->
+            put(?MODULE, Context#context{posts = [Post | Posts]}),
+            ok;
+        #context{posts = staged} ->
             {parent, Server} = process_info(self(), parent),
             Alias = monitor(process, Server, [{alias, reply_demonitor}]),
             Server ! {?MODULE, self(), {post, Alias, Post}},
@@ -134,15 +152,13 @@ post(Post) ->
         _ -> no_handler
     end.
 
-allow_posts(May) -> put(?MODULE, (get(?MODULE))#context{may_post = May}).
-
 %% Activation
 
 -spec init(Server :: pid(), module(), child(), start()) -> no_return().
 init(Server, Module, {_, Id} = Child, Start) ->
     _ = code:ensure_loaded(Module),
     put('$initial_call', {Module, init, 1}),
-    put(?MODULE, #context{child = Child, may_post = false}),
+    put(?MODULE, #context{child = Child, posts = []}),
     {Loaded, First} = started(load(Module, Id, Start), infinity),
     {State, Action} = started(optional(Module, activate, [Id, Loaded], {ok, Loaded}), First),
     Dump = dump(Module, State),
@@ -152,7 +168,6 @@ init(Server, Module, {_, Id} = Child, Start) ->
           end,
     Handler = #handler{server = Server, module = Module, child = Child, state = State,
                        reported = Dump},
-    allow_posts(true),
     go_on(Action, {activated, How, snapshot(Module, Dump), next(Action)}, Handler).
 
 load(Module, Id, initial) ->
@@ -279,12 +294,12 @@ next(_Timeout) -> idle.
 
 %% What a callback has sent to itself is queued before the caller can send its next request.
 go_on({continue, Argument}, Event, Handler) ->
-    report(Event, Handler),
+    report_step(Event, Handler),
     callback(handle_continue, [Argument], watched(Handler));
 go_on(Action, Event, Before) ->
     {New, Mailbox} = supervisorring_mailbox:collect(Before#handler.mailbox),
     Handler = lists:foldl(fun pass_on/2, Before#handler{mailbox = Mailbox}, New),
-    report(Event, Handler),
+    report_step(Event, Handler),
     loop(case next(Action) of idle -> Action; _ -> infinity end, watched(Handler)).
 
 pass_on({Tag, _, _} = Request, Handler) when Tag =:= '$gen_call'; Tag =:= system ->
@@ -297,6 +312,15 @@ pass_on(Message, Handler) ->
     {Number, Mailbox} = supervisorring_mailbox:add(Message, Handler#handler.mailbox),
     report({message, Number}, Handler),
     Handler#handler{mailbox = Mailbox}.
+
+report_step(Event, Handler) ->
+    case get(?MODULE) of
+        #context{posts = [_ | _] = Posts} = Context ->
+            put(?MODULE, Context#context{posts = []}),
+            report({activation_posts, lists:reverse(Posts)}, Handler);
+        _ -> ok
+    end,
+    report(Event, Handler).
 
 report(Event, #handler{server = Server}) ->
     Server ! {?MODULE, self(), Event},
@@ -314,7 +338,7 @@ watched(Handler) ->
     Handler.
 
 terminate(Reason, #handler{module = Module, state = State}) ->
-    get(?MODULE) =:= undefined orelse allow_posts(false),
+    get(?MODULE) =:= undefined orelse put(?MODULE, (get(?MODULE))#context{posts = refused}),
     _ = optional(Module, terminate, [Reason, State], ok),
     ok.
 

@@ -5,7 +5,7 @@
 
 -export([load/1, snapshot/1, admit/4, activated/3, step/3, step/4, answer/3, forget/2]).
 -export([take_write/2, written/3, sweep/2, is_open/2, open_calls/1, is_settled/1, deletion/2]).
--export([post/3, serve_courier/4, roll_back/1, has_message_edits/1]).
+-export([post/3, hold/3, serve_courier/4, roll_back/1, has_message_edits/1]).
 
 -type from() :: gen_server:from().
 -type time() :: supervisorring_requests:time().
@@ -37,6 +37,8 @@
                  messages :: ?TABLE:table(),
                  %% The table as the running callback has changed it.
                  staged = none :: none | {?TABLE:table()},
+                 %% What the activation has posted waits here while the server has no saved state.
+                 held = [] :: [{?TABLE:post(), time()}] | staged,
                  %% For the next write, and of the open one.
                  message_edits = {#{}, #{}} :: {?TABLE:edits(), ?TABLE:edits()},
                  refusals = 0 :: non_neg_integer(), % of those, in a row
@@ -68,17 +70,23 @@ load({Bytes, Rows}) ->
     case binary_to_term(Bytes) of
         {'$server', ?FORMAT, Version, Saved, Horizon, #{} = Inline} ->
             Requests = supervisorring_requests:load(Horizon, maps:remove(?DELETED, Inline), Rows),
-            {{Version, Saved}, #ledger{requests = Requests, is_stored = true,
-                                       messages = ?TABLE:load(Rows),
-                                       is_deleted = is_map_key(?DELETED, Inline)}};
+            IsDeleted = is_map_key(?DELETED, Inline),
+            {case IsDeleted of true -> initial; false -> {Version, Saved} end,
+             #ledger{requests = Requests, is_stored = true, is_deleted = IsDeleted,
+                     messages = ?TABLE:load(Rows)}};
         _ -> unknown_format
     end.
 
 %% Returns the last good state. While none is saved, init/1 runs again, since it may subscribe.
 -spec snapshot(ledger()) -> supervisorring_handler:start().
-snapshot(#ledger{is_stored = false, unsaved = Unsaved}) when Unsaved =/= change -> initial;
-snapshot(#ledger{snapshot = {Version, Encoded}}) ->
-    {Version, binary_to_term(iolist_to_binary(Encoded))}.
+snapshot(#ledger{snapshot = {Version, Encoded}} = Ledger) ->
+    case has_state(Ledger) of
+        true -> {Version, binary_to_term(iolist_to_binary(Encoded))};
+        false -> initial
+    end.
+
+has_state(#ledger{is_stored = IsStored, unsaved = Unsaved, is_deleted = IsDeleted}) ->
+    (IsStored orelse Unsaved =:= change) andalso not IsDeleted.
 
 %% Calls
 
@@ -126,13 +134,13 @@ forget(Key, #ledger{requests = Requests} = Ledger) ->
 
 %% A change by activate/2 is written with the first step, since a candidate cannot write yet.
 -spec activated(unchanged | changed | deleted, snapshot(), ledger()) -> ledger().
-activated(deleted, Snapshot, #ledger{messages = Messages} = Ledger) ->
-    Changed = change(Snapshot, Ledger#ledger{staged = {?TABLE:drop_own(Messages)}}),
-    Changed#ledger{is_deleted = true};
+activated(deleted, Snapshot, #ledger{messages = Messages, held = Held} = Ledger) ->
+    Changed = change(Snapshot, Ledger#ledger{staged = {?TABLE:drop_own(Messages)}, held = []}),
+    Changed#ledger{is_deleted = true, held = Held};
 activated(changed, Snapshot, #ledger{unsaved = nothing} = Ledger) ->
-    Ledger#ledger{snapshot = Snapshot, unsaved = activation};
+    apply_held(Ledger#ledger{snapshot = Snapshot, unsaved = activation});
 activated(_How, Snapshot, Ledger) ->
-    Ledger#ledger{snapshot = Snapshot}.
+    apply_held(Ledger#ledger{snapshot = Snapshot}).
 
 %% A callback has returned. Until its call is answered, a successor knows only that it has run.
 -spec step(from() | none, step(), ledger()) -> ledger().
@@ -157,6 +165,11 @@ step(From, {Snapshot, InnerKeep}, Reply, #ledger{open = Open} = Ledger) ->
 begun(#call{since = Since, keep = Keep} = Call, InnerKeep, #ledger{changes = Changes}) ->
     Call#call{since = case Since of queued -> Changes; _ -> Since end, keep = max(Keep, InnerKeep)}.
 
+change(Snapshot, #ledger{held = staged} = Ledger) ->
+    change(Snapshot, Ledger#ledger{held = [], unsaved = change, is_deleted = false});
+change(Snapshot, #ledger{held = [_ | _] = Held} = Ledger) ->
+    Changed = change(Snapshot, Ledger#ledger{held = []}),
+    save_posts(apply_held(Changed#ledger{held = Held}));
 change(Snapshot, #ledger{staged = {Table}} = Ledger) ->
     Changed = change(Snapshot, Ledger#ledger{staged = none}),
     case ?TABLE:commit(Table) of
@@ -192,7 +205,7 @@ conclude(#call{key = Key, since = Since}, _Result, Ledger) when Key =:= plain; S
     Ledger;
 conclude(#call{since = Since, must_save = MustSave} = Call, {Tag, _} = Result, Ledger)
   when Since < Ledger#ledger.changes; MustSave, Tag =:= ok ->
-    remember(Call, Result, Ledger#ledger{unsaved = change});
+    remember(Call, Result, apply_held(Ledger#ledger{unsaved = change}));
 conclude(#call{key = {id, Key}}, _Result, Ledger) ->
     forget(Key, Ledger).
 
@@ -222,22 +235,50 @@ send({{Caller, Tag}, plain, {failed, Reason}}, _Ledger) ->
 
 %% Stages it for the next step.
 -spec post(?TABLE:post(), time(), ledger()) -> {ok | full, ledger()}.
-post(Post, Now, #ledger{messages = Messages, staged = Staged} = Ledger) ->
-    case ?TABLE:post(Post, Now, case Staged of none -> Messages; {Table} -> Table end) of
+post(Post, Now, #ledger{held = [_ | _] = Held} = Ledger) ->
+    post(Post, Now, Ledger#ledger{staged = {?TABLE:activate(Held, staged(Ledger))}, held = staged});
+post(Post, Now, Ledger) ->
+    case ?TABLE:post(Post, Now, staged(Ledger)) of
         {ok, Changed} -> {ok, Ledger#ledger{staged = {Changed}}};
         full -> {full, Ledger}
     end.
 
-%% The callback has failed.
+staged(#ledger{staged = none, messages = Table}) -> Table;
+staged(#ledger{staged = {Table}}) -> Table.
+
+%% Takes the posts of the activation or step that is reported next.
+-spec hold([?TABLE:post()], time(), ledger()) -> ledger().
+hold(Posts, Now, #ledger{held = Held} = Ledger) when is_list(Held) ->
+    Ledger#ledger{held = Held ++ [{Post, Now} || Post <- Posts]}.
+
+%% Like a change by activate/2, they cause no write before the first step.
+apply_held(#ledger{held = Held, unsaved = Unsaved} = Ledger) ->
+    case Held =/= [] andalso has_state(Ledger) andalso
+        ?TABLE:commit(?TABLE:activate(Held, Ledger#ledger.messages)) of
+        false -> Ledger;
+        {Edits, _} when map_size(Edits) =:= 0 -> Ledger#ledger{held = []};
+        Committed ->
+            Next = case Unsaved of nothing -> activation; _ -> Unsaved end,
+            (edit(Committed, Ledger))#ledger{held = [], unsaved = Next}
+    end.
+
+save_posts(#ledger{message_edits = {Next, _}} = Ledger) when map_size(Next) > 0 ->
+    Ledger#ledger{unsaved = change};
+save_posts(Ledger) ->
+    Ledger.
+
+%% The handler is gone, and what it has posted is void unless the table has it.
 -spec roll_back(ledger()) -> ledger().
-roll_back(Ledger) -> Ledger#ledger{staged = none}.
+roll_back(Ledger) -> Ledger#ledger{staged = none, held = []}.
 
 %% Answers the call, unless it has a job for the handler. No callback may be running.
 -spec serve_courier(from(), Request :: tuple(), time(), ledger()) -> {?TABLE:job() | [], ledger()}.
-serve_courier(From, Request, Now, #ledger{messages = Messages} = Ledger) ->
+serve_courier(From, Request, Now, #ledger{messages = Messages} = Before) ->
+    Ledger = save_posts(Before),
     try ?TABLE:serve(Request, Now, Messages) of
         {reply, Reply} -> {[], answer(From, {ok, Reply}, Ledger)};
-        {done, [], Table} -> {[], answer(From, {ok, done}, edit(?TABLE:commit(Table), Ledger))};
+        {done, [], Table} ->
+            {[], answer(From, {ok, done}, apply_held(edit(?TABLE:commit(Table), Ledger)))};
         {done, Job, Table} -> {Job, Ledger#ledger{staged = {Table}}}
     catch
         error:Malformed -> {[], answer(From, {failed, Malformed}, Ledger)}

@@ -4,7 +4,7 @@
 %% for the limits.
 -module(supervisorring_message_table).
 
--export([load/1, post/3, drop_own/1, serve/3, commit/1, is_empty/1]).
+-export([load/1, post/3, activate/2, drop_own/1, serve/3, commit/1, is_empty/1]).
 
 -type time() :: supervisorring_requests:time().
 -type kind() :: timer | message | receipt | dead.
@@ -78,6 +78,24 @@ post(Post, Now, Table) ->
     try {ok, execute(operation(Post, Now), always, used(Table))}
     catch throw:full -> full
     end.
+
+%% Applies the posts of an activation, each with its time. A timer keeps its time unless its period
+%% has changed, since it may be what has woken the server. There is no limit, since only an active
+%% server can work off its backlog.
+-spec activate([{post(), time()}], table()) -> table().
+activate(Posts, Table) ->
+    Execute = fun({Post, Now}, Acc) -> ensure(operation(Post, Now), Acc) end,
+    lists:foldl(Execute, used(Table), Posts).
+
+ensure({set, Lane, _, {_, Bytes, _, Every, _}} = Operation, #table{rows = Rows} = Table) ->
+    case [{Number, map_get(Number, Rows)} || {_, Number} <- head(Lane, Table)] of
+        [{_, #row{body = {_, Bytes, _, Every, _}}}] -> Table;
+        [{Number, #row{body = {Callback, _, At, Every, Crashes}} = Row}] ->
+            put_row(Number, Row#row{body = {Callback, Bytes, At, Every, Crashes}}, never, Table);
+        _ -> execute(Operation, never, Table)
+    end;
+ensure(Operation, Table) ->
+    execute(Operation, never, Table).
 
 %% `Now' is rounded down, and a timer must not fire early. The time 0 means "never" to the store.
 operation({tell, Target, Bytes}, Now) ->
@@ -182,7 +200,8 @@ put_row(Number, #row{lane = {Kind, _} = Lane, id = Id, due = Due} = Row, Limit, 
     Bytes = term_to_binary({?FORMAT, Lane, Id, Row#row.body}, [{minor_version, 2}]),
     #table{bytes = #{Kind := Total}, edits = Edits} = Table =
         insert(Number, Row#row{bytes = byte_size(Bytes)}, remove(Number, Before)),
-    IsLimited = Limit =:= always orelse not is_map_key(Number, Before#table.rows),
+    IsLimited = Limit =:= always orelse
+        Limit =:= for_new_rows andalso not is_map_key(Number, Before#table.rows),
     IsLimited andalso Total > limit(Kind) andalso throw(full),
     Name = name(Number, Row),
     Table#table{edits = Edits#{Name => {Name, Due, Bytes}}}.

@@ -59,5 +59,5 @@ post(Post, Kind) ->
         full -> exit({backlog_full, <<"a server can have 4 MiB of pending ", Kind/binary>>});
         no_handler ->
             error({supervisorring, {not_in_a_handler, element(1, Post)},
-                   {expected, [handle_call, handle_cast, handle_info, handle_continue]}})
+                   {expected, <<"a callback of a server on demand, other than terminate/2">>}})
     end.

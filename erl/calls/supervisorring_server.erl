@@ -90,7 +90,8 @@ tell(Sup, Id, Message) -> supervisorring_posts:tell(Sup, Id, Message).
 
 %% @doc Sets a timer that is saved likewise, and replaces one of that name. The message comes to
 %% `handle_info/2'. The options are `after' and `every' in milliseconds, and `at' in milliseconds
-%% since 1970 or as a `DateTime'.
+%% since 1970 or as a `DateTime'. In `init/1' and `activate/2', a timer of that name and period
+%% keeps its time, and none is saved before the server has a saved state.
 -spec schedule(Name :: term(), Message :: term(), supervisorring_posts:options()) -> ok.
 schedule(Name, Message, Options) -> supervisorring_posts:schedule(Name, Message, Options).
 
@@ -127,12 +128,7 @@ init({Parent, Module, Id, PassivateAfter}) ->
                       end,
     Child = {element(1, supervisorring_keeper:own_child()), Id},
     Handler = ?HANDLER:start_link(Module, Child, Start),
-    Monitor = monitor(process, Handler),
-    Event = receive
-                {?HANDLER, Handler, {activated, _, _, _} = Activated} -> Activated;
-                {'DOWN', Monitor, _, _, Reason} -> exit(Reason)
-            end,
-    demonitor(Monitor, [flush]),
+    Events = ?HANDLER:await_activation(Handler),
     process_flag(trap_exit, true),
     proc_lib:init_ack({ok, self()}),
     supervisorring_telemetry:server(activation, #{duration_us => now_us() - Began}, Child),
@@ -140,9 +136,10 @@ init({Parent, Module, Id, PassivateAfter}) ->
     Deletion = supervisorring_ledger:deletion(wall_ms(), Ledger),
     Deletion =:= none orelse await_erasure(),
     Grace = case Deletion of due -> 0; _ -> ?FIRST_REQUEST_US end,
-    advance(event(Event, #server{module = Module, child = Child, parent = Parent, handler = Handler,
-                                 ledger = Ledger, alias = alias(), passivate_after = PassivateAfter,
-                                 used_at = now_us() + Grace})).
+    Server = #server{module = Module, child = Child, parent = Parent, handler = Handler,
+                     ledger = Ledger, alias = alias(), passivate_after = PassivateAfter,
+                     used_at = now_us() + Grace},
+    advance(lists:foldl(fun event/2, Server, Events)).
 
 %% An outage of the store fails the start without a crash report. A binary describes damage.
 restore() ->
@@ -268,7 +265,8 @@ event({step, {_, KeptUntil}, Replies, deleted}, #server{phase = {_, From, _}} = 
     ?HANDLER:stop(Handler, {shutdown, deleted}),
     Noted = supervisorring_ledger:step(From, {unchanged, KeptUntil}, Ledger),
     restart(deleting, initial,
-            Server#server{ledger = Noted, held = [{From, Reply} || Reply <- Replies] ++ Held});
+            Server#server{ledger = supervisorring_ledger:roll_back(Noted),
+                          held = [{From, Reply} || Reply <- Replies] ++ Held});
 event({step, Step, [Reply], Next}, #server{phase = {_, From, _}, held = []} = Server) ->
     Ledger = supervisorring_ledger:step(From, Step, Reply, Server#server.ledger),
     next(Next, Server#server{ledger = Ledger});
@@ -286,6 +284,8 @@ event({post, Alias, Post}, #server{ledger = Before} = Server) ->
     {Result, Ledger} = supervisorring_ledger:post(Post, wall_ms(), Before),
     Alias ! {Alias, Result},
     Server#server{ledger = Ledger};
+event({activation_posts, Posts}, #server{ledger = Ledger} = Server) ->
+    Server#server{ledger = supervisorring_ledger:hold(Posts, wall_ms(), Ledger)};
 event({message, Number}, Server) -> enqueue({own, Server#server.handler, Number}, Server);
 event(skipped, #server{held = Held, ledger = Ledger} = Server) ->
     next(idle, release(Held, Ledger, Server));
@@ -372,8 +372,11 @@ conclude_write(Result, #server{written = {Began, Bytes, _}, ledger = Before} = S
             supervisorring_telemetry:server(save, Measured, Server#server.child),
             Server#server{ledger = Ledger, write = none,
                           write_us = average(Server#server.write_us, Took)};
-        NotSaved when Server#server.phase =:= idle -> stop({shutdown, NotSaved}, Server);
-        NotSaved -> abort({shutdown, NotSaved}, Server)
+        {not_saved, Why} = NotSaved ->
+            is_binary(Why) andalso logger:error("supervisorring: server ~tP: not saved: ~ts",
+                                                [Server#server.child, 12, Why]),
+            Server#server.phase =:= idle orelse abort({shutdown, NotSaved}, Server),
+            stop({shutdown, NotSaved}, Server)
     end.
 
 average(Mean, Sample) -> Mean + (Sample - Mean) div 4.

@@ -89,6 +89,8 @@ await(From, #test{handler = Handler} = Test) ->
         {?HANDLER, Handler, {post, Alias, Post}} ->
             Alias ! {Alias, ok},
             await(From, post(Post, Test));
+        {?HANDLER, Handler, {activation_posts, Posts}} ->
+            await(From, lists:foldl(fun post/2, Test, Posts));
         {?HANDLER, Handler, {activated, _, _, Next}} -> next(Next, Test);
         {?HANDLER, Handler, {step, _, Replies, Next}} ->
             [gen_server:reply(From, Reply) || Reply <- Replies],

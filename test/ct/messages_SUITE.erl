@@ -20,8 +20,10 @@ groups() ->
     Cases = [messages_keep_their_order, a_failed_handler_sends_nothing, a_timer_wakes_its_server,
              a_due_timer_can_be_cancelled, a_deleted_server_still_tells,
              a_dead_letter_is_retried_or_dropped, a_twin_takes_over_from_a_backup, format_1_loads,
-             a_repeat_counts_once],
-    [{embedded, Cases ++ [a_full_backlog_fails_the_sender, bad_input_is_named]},
+             a_repeat_counts_once, an_activation_posts_with_the_first_write,
+             an_activation_leaves_a_timer_its_time],
+    [{embedded, Cases ++ [a_full_backlog_fails_the_sender, bad_input_is_named,
+                          an_activation_revives_no_deleted_server]},
      {postgres, [an_older_member_fails_the_sender | Cases]}].
 
 init_per_suite(Config) -> server_conformance_SUITE:init_per_suite(Config).
@@ -84,6 +86,51 @@ a_timer_wakes_its_server(Config) ->
         await_notes(Rang, 1),
         ?assert(os:system_time(millisecond) >= Began + 500),
         ?assertEqual({2, []}, {run(Id, []), list(Id)})
+    end).
+
+an_activation_posts_with_the_first_write(Config) ->
+    [each(Config, lasting, fun({Sup, _} = Target) ->
+         Steps = [{every, a, ?DAY, []}, {every, b, ?DAY, []}, {tell, Target, [{digit, 1}]}],
+         [Id, Confirmed] = [scripted(Sup, Callback, Steps) || _ <- [1, 2]],
+         ?assertExit(_, run(Id, [{cancel, a}, raise])),
+         ?assertEqual({0, []}, {run(Id, []), stored(Id)}),
+         run(Id, [{cancel, b}, {tell, Target, [{digit, 2}]}]),
+         await_count(Target, 12),
+         0 = supervisorring:call(Sup, Confirmed, {run, []}, [{consistent, true}, {timeout, 30000}]),
+         await_count(Target, 121),
+         ?assertEqual([[a], [a, b]], [timer_names(Id), timer_names(Confirmed)]),
+         run(Id, [delete]),
+         ?assertEqual({0, []}, {run(Id, []), timer_names(Id)}),
+         ?assertEqual({1, [a, b]}, {run(Id, [{add, 1}]), timer_names(Id)})
+     end) || Callback <- [init, activate, continue]].
+
+%% The activation that a timer causes would otherwise put it off for ever.
+an_activation_leaves_a_timer_its_time(Config) ->
+    [each(Config, idle, fun({Sup, _}) ->
+         Rang = flag(),
+         {_, {_, Script}} = Id = scripted(Sup, Callback, [{every, a, ?DAY, []}]),
+         Deploy = fun(Steps) ->
+             await_passivation(Id),
+             ok = file:write_file(Script, term_to_binary(Steps)),
+             run(Id, []),
+             list(Id)
+         end,
+         run(Id, [{add, 1}]),
+         [Timer] = list(Id),
+         ?assertEqual([Timer#{message := {run, [exit]}}], Deploy([{every, a, ?DAY, [exit]}])),
+         ?assertMatch([#{every := 2 * ?DAY}], Deploy([{every, a, 2 * ?DAY, []}])),
+         Deploy([{cancel, a}, {schedule, b, ?DAY, [{note, Rang}]}]),
+         ?assertEqual([b], timer_names(Id)),
+         run(Id, [{schedule, b, 200, [{note, Rang}]}]),
+         await_notes(Rang, 1)
+     end) || Callback <- [activate, continue]].
+
+%% It is activated once more to erase its record, and a change by that activation was saved in C++.
+an_activation_revives_no_deleted_server(Config) ->
+    each(Config, lasting, fun({Sup, _}) ->
+        Id = scripted(Sup, activate, [{add, 1}, {every, a, ?DAY, []}]),
+        server_conformance_SUITE:evict(server_kit:call_briefly(Sup, Id, {run, [delete]})),
+        eventually(fun() -> stored(Id) end, [])
     end).
 
 %% Both are due, and queued, when the first runs.
@@ -194,9 +241,22 @@ an_older_member_fails_the_sender(Config) ->
                     run(Id, [{add, 1}, {tell, Id, [{add, 1}]}])),
         ?assertEqual(5, run(Id, [{add, 5}, {cancel, name}]))
     end),
-    Psql("delete from members where id = 7").
+    Psql("delete from members where id = 7"),
+    each(Config, [erlang, beside], lasting, fun({Sup, _}) ->
+        Line = lists:concat([Sup, ".*not saved: timers and messages"]),
+        IsIt = fun({_, Text, _}) -> re:run(Text, Line, [unicode]) =/= nomatch end,
+        eventually(fun() -> lists:any(IsIt, log_lines:events()) end, true)
+    end).
 
 list({Sup, _} = Id) -> supervisorring_messages:list(Sup, Id).
+
+timer_names(Id) -> [Name || #{kind := timer, name := Name} <- list(Id)].
+
+%% Returns an id that runs the steps in that callback.
+scripted(Sup, Callback, Steps) ->
+    Path = flag(),
+    ok = file:write_file(Path, term_to_binary(Steps)),
+    {Sup, {Callback, Path}}.
 
 await_count(Id, Count) -> eventually(fun() -> run(Id, []) end, Count).
 

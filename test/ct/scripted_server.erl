@@ -1,15 +1,25 @@
 %% A server on demand that carries out lists of steps, for server_conformance_SUITE. Its id is
 %% {Supervisor, Name}. scripted_server.exs and scripted_worker.cpp are the same in Elixir and C++.
+%% The name {init | activate | continue, Path} has the steps in that file run in that callback.
 -module(scripted_server).
 -behaviour(supervisorring_server).
 
 -export([init/1, activate/2, dump/1, handle_call/3, handle_cast/2, handle_info/2,
          handle_continue/2]).
 
+init({_, {init, Path}}) -> {ok, script(Path, #{count => 0})};
 init(_Id) -> {ok, #{count => 0}}.
 
 activate({_, counts_activations} = Id, State) -> {ok, step({add, 1}, State#{id => Id})};
+activate({_, {activate, Path}} = Id, State) -> {ok, script(Path, State#{id => Id})};
+activate({_, {continue, Path}} = Id, State) -> {ok, State#{id => Id}, {continue, steps(Path)}};
 activate(Id, State) -> {ok, State#{id => Id}}.
+
+script(Path, State) -> lists:foldl(fun step/2, State, steps(Path)).
+
+steps(Path) ->
+    {ok, Bytes} = file:read_file(Path),
+    binary_to_term(Bytes).
 
 dump(State) -> maps:with([count], State).
 
@@ -45,6 +55,8 @@ effect({call, {Sup, _} = Id, Steps, Options}, _) ->
 effect({tell, {Sup, _} = Id, Steps}, _) -> supervisorring_server:tell(Sup, Id, {run, Steps});
 effect({schedule, Name, Ms, Steps}, _) ->
     supervisorring_server:schedule(Name, {run, Steps}, #{'after' => Ms});
+effect({every, Name, Ms, Steps}, _) ->
+    supervisorring_server:schedule(Name, {run, Steps}, #{every => Ms});
 effect({cancel, Name}, _) -> supervisorring_server:cancel(Name);
 effect({expect, Count}, #{count := Count}) -> ok;
 effect({link, Pid}, _) -> link(Pid);

@@ -2,12 +2,17 @@ defmodule ScriptedServer do
   @moduledoc "The Elixir twin of scripted_server.erl."
   use Supervisorring.Server
 
-  def init(_id), do: {:ok, %{count: 0}}
+  def init(id), do: {:ok, Enum.reduce(script(id, :init), %{count: 0}, &step/2)}
 
   def activate(id, %{count: count}) do
     more = if elem(id, 1) == :counts_activations, do: 1, else: 0
-    {:ok, %{id: id, from: nil, count: count + more}}
+    state = Enum.reduce(script(id, :activate), %{id: id, from: nil, count: count + more}, &step/2)
+    later = script(id, :continue)
+    if later == [], do: {:ok, state}, else: {:ok, state, {:continue, later}}
   end
+
+  defp script({_, {callback, path}}, callback), do: :erlang.binary_to_term(File.read!(path))
+  defp script(_id, _callback), do: []
 
   def dump(state), do: Map.take(state, [:count])
 
@@ -49,6 +54,9 @@ defmodule ScriptedServer do
 
   defp effect({:schedule, name, ms, steps}, _),
     do: Supervisorring.Server.schedule(name, {:run, steps}, after: ms)
+
+  defp effect({:every, name, ms, steps}, _),
+    do: Supervisorring.Server.schedule(name, {:run, steps}, every: ms)
 
   defp effect({:call, id, steps}, _) do
     Supervisorring.call(elem(id, 0), id, {:run, steps}, 20_000)

@@ -1,9 +1,11 @@
 // The C++ twin of scripted_server.erl. `block` keeps its thread, and `await` suspends the handler.
 #include <filesystem>
 #include <fstream>
+#include <iterator>
 #include <thread>
 
 #include "supervisorring/durable.h"
+#include "supervisorring/external_format.h"
 
 using namespace supervisorring;
 
@@ -14,9 +16,15 @@ SR_STATE(ScriptedCount, 1, count);
 
 class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
  public:
-  void setup(Term id) { id_ = std::move(id); }
+  Task<> setup(Term id) {
+    id_ = std::move(id);
+    run_script("init");
+    if (id_[1].is_tagged("continue", 2)) co_await delay(kPoll);
+    run_script("continue");
+  }
   void activate() override {
     if (id_[1].is_atom("counts_activations")) ++state.count;
+    run_script("activate");
   }
   CallReaction handle_call(const Term& request, const From& from) override;
 
@@ -47,6 +55,13 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
     } catch (const RequestFailed& failure) { throw Exit{failure.reason()}; }
   }
 
+  void run_script(const char* callback) {
+    if (!id_[1].is_tagged(callback, 2)) return;
+    std::ifstream file(std::string(id_[1][1].bytes()), std::ios::binary);
+    const Term steps = decode_whole(std::string(std::istreambuf_iterator<char>(file), {})).value();
+    for (const Term& step : steps.elements()) carry_out(step);
+  }
+
   void carry_out(const Term& step) {
     while (is_waiting("block", step)) std::this_thread::sleep_for(kPoll);
     if (step.is_tagged("add", 2)) state.count += step[1].to_int64();
@@ -59,6 +74,9 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
     if (step.is_tagged("schedule", 4))
       durable::schedule<&Scripted::run>(
           step[1], durable::after(std::chrono::milliseconds(step[2].to_int64())), step[3]);
+    if (step.is_tagged("every", 4))
+      durable::schedule<&Scripted::run>(
+          step[1], durable::every(std::chrono::milliseconds(step[2].to_int64())), step[3]);
     if (step.is_tagged("cancel", 2)) durable::cancel(step[1]);
     if (step.is_tagged("link", 2)) process().link(step[1]);
     if (step.is_atom("raise")) throw std::runtime_error("asked");

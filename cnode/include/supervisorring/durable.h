@@ -3,7 +3,10 @@
 // They take effect if the handler returns and its state is saved, and then change their target
 // exactly once. guides/timers.md has an example, the guarantees and the limits.
 //
-// All functions throw std::logic_error outside the handler of a server on demand, and
+// In setup() and activate(), a timer of the same name and period keeps its time, and nothing takes
+// effect before the server has a saved state.
+//
+// All functions throw std::logic_error in terminate() and outside a server on demand, and
 // std::invalid_argument for a time or a name that is out of range. With a full backlog, tell() and
 // schedule() throw GenServer::Exit with the reason {backlog_full, Text}.
 //

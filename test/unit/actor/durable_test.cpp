@@ -32,6 +32,14 @@ struct Saver : Actor<Saver, Funds> {
 };
 SR_HANDLERS(Saver, debit, credit, pay, earn, close);
 
+struct Subscriber : Actor<Subscriber, Funds>, Activated {
+  void activate() override {
+    durable::schedule<&Subscriber::charge>(atom("fee"), durable::every(hours(2)), 1);
+  }
+  std::int64_t charge(std::int64_t cents) { return state.cents += cents; }
+};
+SR_HANDLERS(Subscriber, charge);
+
 namespace {
 
 Term parsed(const char* text) { return parse_term(text).value(); }
@@ -59,6 +67,14 @@ TEST(ADurableTimer, IsReplacedMovedAndCancelled) {
   saver.call(atom("close"));
   saver.advance(hours(48));
   EXPECT_EQ(saver.call(parsed("{credit,0}")), integer(2));
+}
+
+TEST(ADurableTimer, KeepsItsTimeInAnActivation) {
+  TestWorker<Subscriber> subscriber;
+  subscriber.advance(hours(1));
+  subscriber.move();
+  subscriber.advance(hours(1));
+  EXPECT_EQ(subscriber.call(parsed("{charge,0}")), integer(1));
 }
 
 TEST(ADurableTimer, NeedsAHandlerAndAPeriod) {

@@ -1,5 +1,5 @@
 // The client against a real cluster. twin_SUITE starts that, and names a member, a supervisor of
-// tally servers and the cookie file in the arguments.
+// tally servers, the cookie file and any TLS options in the arguments.
 #include "supervisorring/client.h"
 
 #include <gtest/gtest.h>
@@ -31,7 +31,7 @@ static_assert(!detail::Handles<Tally, &Tally::add, double>);
 static_assert(!detail::Handles<Tally, &Tally::add, std::string>);
 static_assert(!detail::Handles<Tally, &Tally::unlisted>);
 
-std::string member, supervisor, cookie_file;
+std::string member, supervisor, cookie_file, tls;
 
 template <class T>
 std::string failure_of(const Response<T>& response) {
@@ -50,7 +50,8 @@ class ClientTest : public ::testing::Test {
     return std::ranges::count(client.stored_ids<std::string>(supervisor).get(), id) == 1;
   }
 
-  const ClientOptions options{.members = {"absent@127.0.0.1", member}, .cookie_file = cookie_file};
+  const ClientOptions options{
+      .members = {"absent@127.0.0.1", member}, .cookie_file = cookie_file, .tls = tls};
   Client client{options};
 };
 
@@ -70,7 +71,7 @@ TEST_F(ClientTest, AKeyCountsOnceAcrossClients) {
   const RequestOptions keyed{.timeout = 1min, .idempotency_key = binary("order-1")};
   EXPECT_EQ(tally("keyed").with(keyed).call<&Tally::add>(1).get(), 1);
   const std::string by_dns = "dns:" + member;
-  const Client other({.members = {by_dns}, .cookie_file = cookie_file});
+  const Client other({.members = {by_dns}, .cookie_file = cookie_file, .tls = tls});
   EXPECT_EQ(other.server(supervisor, "keyed").with(keyed).call<int>("add", 1).get(), 1);
 }
 
@@ -99,6 +100,8 @@ TEST_F(ClientTest, AFailureHasItsReason) {
   const Client lonely({.members = {"absent@127.0.0.1"}, .cookie_file = cookie_file});
   EXPECT_TRUE(failure_of(lonely.stored_ids(supervisor, 50ms)).starts_with("{no_member,"));
   EXPECT_THROW(Client({.members = {"no_host"}, .cookie_file = cookie_file}), std::invalid_argument);
+  EXPECT_THROW(Client({.members = {member}, .cookie_file = cookie_file, .tls = "absent"}),
+               std::invalid_argument);
   EXPECT_THROW((void)tally("bad").with({.timeout = -1ms}).call("get"), std::invalid_argument);
 }
 
@@ -131,8 +134,9 @@ TEST_F(ClientTest, RequestsEndWithTheirClient) {
 int main(int argc, char** argv) {
   using namespace supervisorring::client_test;
   ::testing::InitGoogleTest(&argc, argv);
-  if (argc != 4)
-    return std::fputs("usage: client_tests MEMBER SUPERVISOR COOKIE_FILE\n", stderr), 2;
+  if (argc != 4 && argc != 5)
+    return std::fputs("usage: client_tests MEMBER SUPERVISOR COOKIE_FILE [TLS]\n", stderr), 2;
   member = argv[1], supervisor = argv[2], cookie_file = argv[3];
+  if (argc == 5) tls = argv[4];
   return RUN_ALL_TESTS();
 }

@@ -57,7 +57,8 @@ a_browser_shows_the_page(Config) ->
         [] ->
             Axe = axe(),
             Port = free_port(),
-            [#{node := First}] = dropin_kit:members(["http5"], #{http => address(Port)}),
+            [#{node := First} = Beam] = dropin_kit:members(["http5"], #{http => address(Port)}),
+            server_figures_SUITE:make_backlog(Beam),
             Second = ring_cluster:start_ringnode("http8", ["--join", atom_to_list(First)]),
             eventually(fun() -> is_in("2 members", get(Port, "/state")) end, true, ?SETTLE_MS),
             look(Config, Port, "well", "All is well.", Axe),
@@ -83,6 +84,7 @@ missing(Tool) ->
 look(Config, Port, Name, Headline, Axe) ->
     [Data, Private] = [proplists:get_value(Dir, Config) || Dir <- [data_dir, priv_dir]],
     Words = ["node", filename:join(Data, "look.mjs"), address(Port), Headline,
+             "Timers and messages: 3 pending, 2 overdue, 1 dead",
              filename:join(Private, Name) | [File || {ok, File} <- [Axe]]],
     ?assertEqual("", os:cmd([["'", Word, "' "] || Word <- Words] ++ "2>&1")).
 

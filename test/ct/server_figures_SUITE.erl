@@ -1,4 +1,4 @@
-%% What the metrics, the page and telemetry say about servers on demand.
+%% What the status, the metrics, the page and telemetry say about servers on demand.
 -module(server_figures_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 
@@ -7,7 +7,7 @@
 -import(ring_cluster, [in/2]).
 -import(eventually, [eventually/3]).
 
-all() -> [every_event_is_counted].
+all() -> [every_event_is_counted, the_backlog_is_shown].
 
 every_event_is_counted(_Config) ->
     Port = http_SUITE:free_port(),
@@ -31,6 +31,32 @@ every_event_is_counted(_Config) ->
     {200, Page} = http_SUITE:get(Port, "/state"),
     [?assertMatch({match, _}, re:run(Page, List ++ "\"\\W+cart"))
      || List <- ["busiest", "largest"]].
+
+the_backlog_is_shown(_Config) ->
+    Port = http_SUITE:free_port(),
+    [#{node := Node} = Member] = dropin_kit:members(["b"], #{http => http_SUITE:address(Port)}),
+    make_backlog(Member),
+    Shows = fun(Read, Part) ->
+        eventually(fun() -> string:find(element(2, Read()), Part) =/= nomatch end, true, 60000)
+    end,
+    [begin
+         Shows(fun() -> http_SUITE:get(Port, "/metrics") end,
+               ["supervisorring_", Name, "{supervisor=\"pool\"} ", Count, "\n"]),
+         Shows(fun() -> http_SUITE:get(Port, "/state") end, [Name, "\":", Count])
+     end || {Name, Count} <- [{"pending_messages", "3"}, {"overdue_messages", "2"},
+                              {"dead_letters", "1"}]],
+    Shows(fun() -> ring_cluster:command(Node, ["status"]) end,
+          "timers and messages in the cluster: 3 pending, 2 OVERDUE, 1 DEAD\n").
+
+%% Leaves a timer, two messages that wait for their targets, and a dead letter.
+make_backlog(Member) ->
+    server_kit:supervise(Member, [{name, pool}, {on_demand, scripted_server}, {members, beam}]),
+    in(Member, fun() ->
+        server_conformance_SUITE:run({pool, 1}, [{schedule, later, 86400000, []},
+                                                 {tell, {nowhere, 1}, []},
+                                                 {tell, {nowhere, 2}, []}]),
+        messages_SUITE:append({pool, 1}, [{{timer, bad}, {info, term_to_binary(bad), 1, 0, 9}}])
+    end).
 
 events(Seen) ->
     receive

@@ -17,7 +17,7 @@
 
 suite() -> [{timetrap, {seconds, 120}}].
 
-all() -> [{group, ring}].
+all() -> [{group, ring}, a_client_speaks_tls].
 
 groups() ->
     [{ring, [a_const_handler_encodes_nothing,
@@ -196,20 +196,33 @@ an_actor_calls_supervisors_of_other_nodes(Config) ->
 
 %% The member that has the servers is asked, since another one may list a new state a little later.
 a_client_calls_both_kinds(Config) ->
-    Build = os:getenv("BUILD", "_build/release"),
-    Program = filename:join([ring_cluster:root(), Build, "test/client_tests"]),
     [begin
-         Args = [atom_to_list(node_name(Member)), atom_to_list(Sup), ring_cluster:cookie_file()],
-         Run = ring_cluster:run("client", Program, Args ++ Filter),
-         Status = ring_cluster:await_exit(Run, 2 * ?MS),
-         ?assertEqual(0, Status, ring_cluster:log(Run)),
+         run_client(Member, Sup, Filter),
          Options = [{idempotency_key, <<"order-1">>}, {timeout, ?MS}],
          Repeat = fun() -> supervisorring:call(Sup, <<"keyed">>, {add, 1}, Options) end,
          ?assertEqual(1, on_beam(Config, Repeat))
      end || {Member, Sup, Filter} <- [{"a", tallies, []},
                                       {"x", native_tallies, ["--gtest_filter=-*Plain*"]}]].
 
+a_client_speaks_tls(Config) ->
+    File = proplists:get_value(good, tls_SUITE:init_per_suite(Config)),
+    Beam = ring_cluster:start_dropin("b", #{}, tls_SUITE:beam_flags(File)),
+    server_kit:supervise(Beam, [{name, tallies}, {members, beam}, {on_demand, tally_server}]),
+    server_kit:supervise(Beam, [{name, native}, {members, native}, {on_demand, native_tally}]),
+    server_kit:c_node("z", ["b"], [native], ["--tls", File], Config),
+    eventually:eventually(Beam, fun() -> catch call(native, 0, get) end, 0, ?MS),
+    [run_client(Member, Sup, [File, "--gtest_filter=*Key*:*Coroutine*"])
+     || {Member, Sup} <- [{"b", tallies}, {"z", native}]].
+
 %% Helpers
+
+run_client(Member, Sup, More) ->
+    Build = os:getenv("BUILD", "_build/release"),
+    Program = filename:join([ring_cluster:root(), Build, "test/client_tests"]),
+    Args = [atom_to_list(node_name(Member)), atom_to_list(Sup), ring_cluster:cookie_file()],
+    Run = ring_cluster:run("client", Program, Args ++ More),
+    Status = ring_cluster:await_exit(Run, 2 * ?MS),
+    ?assertEqual(0, Status, ring_cluster:log(Run)).
 
 c_node(Name, Sups, Config) ->
     server_kit:c_node(Name, ["a"], Sups, ["--workers", proplists:get_value(twins, Config)], Config).

@@ -2,12 +2,12 @@
 // first member's question answered, with the search open, and when the node has gone. Each time it
 // takes a picture and prints what is wrong: broken rules of axe, a page wider than its window.
 //
-//   node look.mjs ADDRESS HEADLINE FOLDER/NAME [axe.min.js]
+//   node look.mjs ADDRESS HEADLINE SUPERVISORS_TEXT FOLDER/NAME [axe.min.js]
 import { spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 
-const [address, headline, pictures, axe] = process.argv.slice(2);
+const [address, headline, supervisorsText, pictures, axe] = process.argv.slice(2);
 const profile = mkdtempSync(`${tmpdir()}/chromium-`);
 const chromium = spawn("chromium", ["--headless=new", "--disable-gpu", "--no-first-run",
   ...(process.getuid() === 0 ? ["--no-sandbox"] : []),
@@ -79,6 +79,8 @@ for (const width of [390, 1280])
       { name: "prefers-reduced-motion", value: "reduce" }] });
     await call("Page.navigate", { url: `http://${address}/` });
     await headlineEnds(headline);
+    await until(
+      `document.getElementById("sups").textContent.includes(${JSON.stringify(supervisorsText)})`);
     await look(name);
     await run(`document.querySelector("#members [data-ask]").click()`);
     await until(`document.querySelector("#answer h2")`);

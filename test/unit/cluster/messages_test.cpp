@@ -2,8 +2,13 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <vector>
 
+#include "persistence/backup_record.h"
+#include "persistence/store.h"
 #include "sim_cluster.h"
+#include "supervisorring/external_format.h"
+#include "worker/message_table.h"
 
 namespace supervisorring::messages_test {
 namespace {
@@ -109,6 +114,37 @@ TEST_F(SavedMessages, ADeadLetterMakesWayAndCanBeRetried) {
   cluster.advance(seconds(3));
   EXPECT_EQ(ask("c2", "get_state"), "[{next},{not_first}]");
   EXPECT_EQ(to_text(operate("{dead,start}")), "{ok,[c3],done}");
+}
+
+// A message that arrived before its target's page would make the restore skip that target.
+TEST_F(SavedMessages, NoMemberDeliversWhileARestoreGoesOn) {
+  cluster.start("b@h2", kMember);
+  cluster.advance(seconds(10));
+  ask("c1", "{tell,counters,c1,{saved}}");
+  cluster.advance(seconds(1));
+  const Term record = decode_whole(store("{read,counters,c1}")[1][0].bytes()).value();
+  const auto restore = [&](const std::vector<Term>& page) {
+    return to_text(
+        cluster.rpc(kMember, "store", {tuple(atom("import"), Term::list(page), atom("false"))}));
+  };
+  constexpr int kSenders = 16;  // Each member owns some.
+  const Term target = tuple(atom("counters"), atom("c2"));
+  std::vector<Term> senders;
+  MessageTable outbox(binary("origin"), {});
+  outbox.post(MessageTable::tell(target, tuple(atom("told")), WallMs{1}));
+  senders.reserve(kSenders);
+  for (int id = 0; id < kSenders; ++id)
+    senders.push_back(to_term(BackupRecord{.child = {target[0], atom("s" + std::to_string(id))},
+                                           .value = store::Value::of(external_form(record)),
+                                           .side_rows = side_rows_in(outbox.side_rows()).value()}));
+  EXPECT_EQ(restore(senders), "{ok,0}");
+  for (int page = 0; page < 5; ++page) {
+    cluster.advance(seconds(4));
+    restore({tuple(atom("state"), tuple(atom("counters"), integer(kSenders + page)), record)});
+  }
+  EXPECT_EQ(restore({tuple(atom("state"), target, record)}), "{ok,0}");
+  cluster.advance(seconds(8));
+  EXPECT_EQ(std::stoi(ask("c2", "get")), kSenders + 1);
 }
 
 TEST_F(SavedMessages, ABurstOfTimersLetsCallsThrough) {

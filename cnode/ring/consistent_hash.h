@@ -20,6 +20,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "ring/aligned_allocator.h"
 #include "supervisorring/external_format.h"
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"
@@ -148,7 +149,7 @@ class Ring {
     std::array<std::uint32_t, kBucketPoints> cuts;
     std::array<std::uint32_t, kBucketPoints> owners;
   };
-  std::vector<Bucket> buckets_;
+  std::vector<Bucket, AlignedAllocator<Bucket>> buckets_;
   unsigned shift_ = 63;  // 64 - (number of top bits)
 };
 

@@ -1,3 +1,5 @@
+#include <malloc.h>
+
 #include "ring/consistent_hash.h"
 #include "ring/sha1.h"
 #include "ring_test_kit.h"
@@ -274,6 +276,20 @@ TEST(Place, RefusesALineThatIsNoTerm) {
   const auto ring = Ring::make(std::vector<Term>{atom("a@h")});
   for (const char* line : {"", "   ", "{a", "0x", "0x8", "0xzz", "0x83", "0x8361"})
     EXPECT_FALSE(place_line(*ring, kOtp25, std::nullopt, line)) << line;
+}
+
+// The heap grew by one index with each change of the ring: see ring/aligned_allocator.h.
+TEST(RingMemory, ANewRingReusesTheMemoryOfEarlierOnes) {
+  std::vector<Term> members;
+  for (int i = 0; i < 640; ++i) members.push_back(atom("n" + std::to_string(i) + "@h"));
+  auto ring = Ring::make(members);
+  std::vector<std::string> small_blocks;
+  const std::size_t before = ::mallinfo2().arena;
+  for (const Term& member : std::span(members).first(200)) {
+    ring = ring->without(member);
+    for (std::size_t size = 16; size < 128; size += 16) small_blocks.emplace_back(size, 'x');
+  }
+  EXPECT_LT(::mallinfo2().arena, before + (50 << 20));  // One ring takes 4 MB.
 }
 
 }  // namespace

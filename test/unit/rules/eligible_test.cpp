@@ -22,10 +22,13 @@ OwnerSet set_of(std::string_view text) { return read_owner_set(T(text)).value();
 // The rule itself: point by point from the key on.
 Term first_in_set(const Ring& up, const Digest& key, const std::function<bool(const Term&)>& in) {
   std::size_t at = 0;
+  // point() computes a SHA-1, so it only decides between equal positions.
+  const std::uint64_t position = position_of(key);
+  while (at < up.point_count() && up.position(at) < position) ++at;
   while (at < up.point_count() && up.point(at).digest < key) ++at;
   for (std::size_t i = 0; i < up.point_count(); ++i)
-    if (const auto point = up.point((at + i) % up.point_count()); in(point.member))
-      return point.member;
+    if (const Term& member = up.members()[up.member_at((at + i) % up.point_count())]; in(member))
+      return member;
   return atom("nobody");
 }
 

@@ -4,11 +4,12 @@ project(supervisorring VERSION 0.1.0 LANGUAGES CXX C)
 option(SUPERVISORRING_TESTS "build the C++ tests" ON)
 option(SUPERVISORRING_BENCH "build the benchmarks" OFF)
 option(SUPERVISORRING_UNITY
-  "compile the sources of a room some at a time: less time from scratch, more after a change" OFF)
+  "compile the sources of a module together: less time from scratch, more after a change" OFF)
 
+# The headers take up to ten seconds in each translation unit, so a target has only one.
 function(sr_unity target)
   set_target_properties(${target} PROPERTIES
-    UNITY_BUILD ${SUPERVISORRING_UNITY} UNITY_BUILD_BATCH_SIZE 10)
+    UNITY_BUILD ${SUPERVISORRING_UNITY} UNITY_BUILD_BATCH_SIZE 0)
 endfunction()
 
 set(CMAKE_CXX_STANDARD 20)

@@ -81,7 +81,6 @@ endif()
 foreach(room term dist crdt replica serverring ring ownership store handoff rules node worker
     postgres member compat persistence placement supervision beam api http io)
   sr_unity(sr_${room})
-  set_target_properties(sr_${room} PROPERTIES UNITY_BUILD_BATCH_SIZE 20)
   if(SUPERVISORRING_UNITY AND NOT room STREQUAL "term")
     target_precompile_headers(sr_${room} REUSE_FROM sr_term)
   endif()

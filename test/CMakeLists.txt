@@ -43,35 +43,43 @@ add_test(NAME ringsim_bank COMMAND ringsim --class bank --seed 4 --steps 16)
 add_test(NAME ringsim_replays COMMAND ringsim --seed 3 --seeds 2 --steps 15 --twice)
 add_test(NAME ringsim_servers_replay COMMAND ringsim --class servers --seed 2 --twice)
 
-# Deliberately broken cores, each of which a checker has to see. The rooms that ask crdt/mutation.h
-# are compiled here once more, as a whole, and come before those in the libraries.
-set(mutant_rooms crdt ring ownership handoff rules api)
-add_executable(ringsim_mutants sim/mutants_main.cpp)
-foreach(room ${mutant_rooms})
-  file(GLOB room_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/cnode/${room}/*.cpp)
-  set_source_files_properties(${room_sources} PROPERTIES UNITY_GROUP ${room})
-  target_sources(ringsim_mutants PRIVATE ${room_sources})
+# Deliberately broken cores, each of which a checker has to see. The sources that include
+# crdt/mutation.h are compiled once more, and the linker prefers them to those in the libraries.
+# If one is missing here, its mutant survives and the test fails.
+set(mutants_of_ring ring/membership ring/membership_join ring/ring_records)
+set(mutants_of_others api/call crdt/lww_set handoff/source ownership/candidates ownership/next_view
+  ownership/views rules/child_manager_handoffs rules/child_manager_holders)
+add_executable(ringsim_mutants)
+foreach(group mutants_of_ring mutants_of_others)
+  list(TRANSFORM ${group} REPLACE ".+" "${PROJECT_SOURCE_DIR}/cnode/\\0.cpp")
+  set_source_files_properties(${${group}} PROPERTIES UNITY_GROUP ${group})
+  target_sources(ringsim_mutants PRIVATE ${${group}})
 endforeach()
+target_sources(ringsim_mutants PRIVATE sim/mutants_main.cpp)
+set_source_files_properties(sim/mutants_main.cpp PROPERTIES UNITY_GROUP mutants_of_others)
 sr_unity(ringsim_mutants)
 set_target_properties(ringsim_mutants PROPERTIES UNITY_BUILD_MODE GROUP)
+target_link_options(ringsim_mutants PRIVATE LINKER:--allow-multiple-definition)
 target_compile_definitions(ringsim_mutants PRIVATE SUPERVISORRING_MUTANTS)
 target_link_libraries(ringsim_mutants PRIVATE sr_sim)
 add_test(NAME ringsim_mutants COMMAND ringsim_mutants)
 
 # The replicated map with one rule left out after the other, each of which its judge has to report.
 file(GLOB replica_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/cnode/replica/*.cpp)
-add_executable(replica_mutants unit/replica/lives_test.cpp ${replica_sources})
+add_executable(replica_mutants ${replica_sources} unit/replica/lives_test.cpp)
+sr_unity(replica_mutants)
 target_compile_definitions(replica_mutants PRIVATE SUPERVISORRING_MUTANTS)
 target_link_libraries(replica_mutants PRIVATE sr_term GTest::gtest GTest::gtest_main)
 add_test(NAME replica_mutants COMMAND replica_mutants)
 
 # Stories: recorded text, see story/story.h.
 add_executable(story_tests story/story.cpp story/story_test.cpp)
+sr_unity(story_tests)
 target_link_libraries(story_tests PRIVATE sr_sim GTest::gtest GTest::gtest_main)
 target_compile_definitions(story_tests PRIVATE SR_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
 add_test(NAME story COMMAND story_tests)
 
-# All unit tests are one program: one link, one precompiled header.
+# All unit tests are one program.
 file(GLOB unit_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/*.cpp
   ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/*.cpp)
 add_executable(unit_tests ${unit_sources})
@@ -81,14 +89,18 @@ target_link_libraries(unit_tests PRIVATE
 target_include_directories(unit_tests PRIVATE unit)
 target_compile_definitions(unit_tests PRIVATE SR_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
 sr_unity(unit_tests)
-# The tests of a module are compiled together, so a new file cannot clash with another module's.
-foreach(source ${unit_sources})
-  cmake_path(GET source PARENT_PATH folder)
-  cmake_path(GET folder FILENAME module)
-  set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${module})
+# The tests of modules that need the same headers are one translation unit.
+foreach(group api_beam_cluster_compat_http_persistence actor_dist_node_postgres_worker
+    handoff_ownership_rules_store crdt_replica_ring_serverring_term_unit)
+  string(REPLACE "_" "|" folders ${group})
+  set(sources ${unit_sources})
+  list(FILTER sources INCLUDE REGEX "/(${folders})/[^/]+$")
+  set_source_files_properties(${sources} PROPERTIES UNITY_GROUP ${group})
 endforeach()
 set_target_properties(unit_tests PROPERTIES UNITY_BUILD_MODE GROUP)
-target_precompile_headers(unit_tests PRIVATE <gtest/gtest.h> <string> <vector> <map> <functional> <memory>)
+if(NOT SUPERVISORRING_UNITY)
+  target_precompile_headers(unit_tests PRIVATE <gtest/gtest.h> <functional> <map> <memory>)
+endif()
 add_test(NAME unit COMMAND unit_tests)
 
 # ct/twin_SUITE.erl runs it against a cluster.

@@ -25,7 +25,7 @@ constexpr std::chrono::milliseconds kSameSignal{100};
 constexpr std::chrono::seconds kClusterTimeout{30};
 
 // Why a node cannot start.
-struct Refusal {
+struct StartFailure {
   ExitStatus status;
   std::string why;
 };
@@ -39,8 +39,8 @@ struct Settings {
   std::shared_ptr<Tls> tls;
 };
 
-std::variant<Settings, Refusal> check(const CNodeOptions& options) {
-  const auto usage = [](const std::string& why) { return Refusal{ExitStatus::usage, why}; };
+std::variant<Settings, StartFailure> check(const CNodeOptions& options) {
+  const auto usage = [](const std::string& why) { return StartFailure{ExitStatus::usage, why}; };
   Settings settings;
   const auto name = parse_node_name(options.name);
   if (!name) return usage(name.error());
@@ -119,7 +119,7 @@ struct CNode::Impl {
   explicit Impl(CNodeOptions given)
       : options(std::move(given)), driver(DriverOptions{.log = write_log}) {}
 
-  int refuse(const Refusal& refusal) const {
+  int refuse(const StartFailure& refusal) const {
     std::cerr << (options.name.empty() ? "cnode" : options.name) << ": " << refusal.why << '\n';
     return to_int(refusal.status);
   }
@@ -291,7 +291,7 @@ void CNode::on_started(std::function<void()> hook) { impl_->on_started = std::mo
 
 int CNode::run() {
   const auto settings = check(impl_->options);
-  const auto* refusal = std::get_if<Refusal>(&settings);
+  const auto* refusal = std::get_if<StartFailure>(&settings);
   const int status = refusal ? impl_->refuse(*refusal) : impl_->run(std::get<Settings>(settings));
   impl_->answers.close();
   return status;

@@ -44,7 +44,7 @@ int flush_first(sqlite3_file* file, Arguments... arguments) {
   return status == SQLITE_OK ? pass_on<kMethod>(file, arguments...) : status;
 }
 
-int write_log(sqlite3_file* file, const void* bytes, int count, sqlite3_int64 offset) {
+int write_to_log(sqlite3_file* file, const void* bytes, int count, sqlite3_int64 offset) {
   BufferedLog& log = BufferedLog::of(file);
   const auto size = static_cast<std::size_t>(count);
   if (offset != log.offset + std::ssize(log.buffer) || log.buffer.size() + size > kLogBufferBytes) {
@@ -67,7 +67,7 @@ constexpr sqlite3_io_methods log_methods() {
   Methods methods{};
   methods.iVersion = 1;
   methods.xClose = close_log;
-  methods.xWrite = write_log;
+  methods.xWrite = write_to_log;
   methods.xRead = flush_first<&Methods::xRead>;
   methods.xTruncate = flush_first<&Methods::xTruncate>;
   methods.xSync = flush_first<&Methods::xSync>;

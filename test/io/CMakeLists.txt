@@ -10,7 +10,9 @@ target_compile_definitions(io_tests PRIVATE
   SR_WORKERS_LOST_SYMBOL="$<TARGET_FILE:workers_with_lost_symbol>"
   SR_WORKERS_OLD="$<TARGET_FILE:workers_of_another_abi>")
 sr_unity(io_tests)
-target_precompile_headers(io_tests PRIVATE <gtest/gtest.h> <string> <vector> <functional> <memory>)
+if(NOT SUPERVISORRING_UNITY)
+  target_precompile_headers(io_tests PRIVATE <gtest/gtest.h> <functional> <memory>)
+endif()
 
 # Shared objects that cannot be used, each for one reason.
 add_library(workers_without_entry MODULE workers/without_entry.cc)

@@ -146,7 +146,7 @@ void SimServerring::tick(std::size_t index, std::uint32_t life) {
 
 void SimServerring::perform(std::size_t from, const serverring::Effect& effect) {
   Member& member = members_[from];
-  if (const auto* to = std::get_if<Send>(&effect)) send(from, to->node, to->message);
+  if (const auto* to = std::get_if<serverring::Send>(&effect)) send(from, to->node, to->message);
   else if (const auto* question = std::get_if<Ask>(&effect)) ask(from, question->node);
   else if (const auto* file = std::get_if<Keep>(&effect))
     member.file = file->content, member.has_file = !file->content.empty();

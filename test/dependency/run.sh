@@ -60,12 +60,6 @@ rebar_checkouts() {
   rebar_release
 }
 
-rebar_git() {
-  make_repository
-  cp -r "$here/rebar_user" "$dir/rebar_git" && cd "$dir/rebar_git"
-  rebar_release
-}
-
 mix_release() {
   step mix deps.get
   documented mix run --no-start -e \
@@ -98,14 +92,17 @@ follow() {
       elixir "$0"; exit' "$here/$page.exs"
 }
 
-# The program for every Linux, from an address that the project's configuration names. With another
-# checksum it is refused.
-mix_prebuilt() {
+# A git dependency. Its program comes from a file, and then from a URL that the project's
+# configuration names. With another checksum it is refused.
+mix_git() {
   make_repository
   serve_program
-  cp -r "$here/mix_user" "$dir/mix_prebuilt" && cd "$dir/mix_prebuilt"
-  unset SUPERVISORRING_RINGNODE
+  cp -r "$here/mix_user" "$dir/mix_git" && cd "$dir/mix_git"
   step mix deps.get
+  step mix deps.compile
+  step cmp "$SUPERVISORRING_RINGNODE" deps/supervisorring/priv/ringnode
+  rm deps/supervisorring/priv/ringnode
+  unset SUPERVISORRING_RINGNODE
   configure "$another_sum"
   refused mix deps.compile
   configure "$sum"
@@ -120,11 +117,11 @@ configure() {
     " >config/config.exs
 }
 
-# The same with rebar3, from variables.
-rebar_prebuilt() {
+# A git dependency of rebar3, where variables name the URL and the checksum.
+rebar_git() {
   make_repository
   serve_program
-  cp -r "$here/rebar_user" "$dir/rebar_prebuilt" && cd "$dir/rebar_prebuilt"
+  cp -r "$here/rebar_user" "$dir/rebar_git" && cd "$dir/rebar_git"
   export SUPERVISORRING_RINGNODE="$address" SUPERVISORRING_RINGNODE_SHA256="$another_sum"
   refused rebar3 compile
   export SUPERVISORRING_RINGNODE_SHA256="$sum"
@@ -152,12 +149,6 @@ serve_program() {
   trap "kill $!" EXIT
   until [ -s "$served/port" ]; do sleep 0.1; done
   address="http://127.0.0.1:$(cat "$served/port")/ringnode"
-}
-
-mix_git() {
-  make_repository
-  cp -r "$here/mix_user" "$dir/mix_git" && cd "$dir/mix_git"
-  mix_release
 }
 
 # What `make install` installs: a program and a unit test by find_package, and workers that
@@ -221,7 +212,7 @@ static_postgres() {
 }
 
 [ $# -gt 0 ] ||
-  set -- rebar_checkouts readme rebar_git mix_git mix_prebuilt rebar_prebuilt cmake_user \
+  set -- rebar_checkouts readme mix_git rebar_git cmake_user \
     cluster_example zstd_example static_postgres
 for way in "$@"; do
   start=$(date +%s)

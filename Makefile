@@ -11,7 +11,7 @@ export PATH := $(PATH):$(CURDIR)/_build/tools
 test check lint-new: export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
 
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
-  newer-otp test-tutorials \
+  newer-otp test-tutorials test-first-release earlier-releases \
   test test-in-stages tidy test-cpp test-erl test-elixir test-dependency test-packages \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim clean
 
@@ -78,18 +78,24 @@ check: build lint-tools
 	@rebar3 ct --suite "$$(echo $(CHECK_SUITES:%=test/ct/%_SUITE) | tr ' ' ,)"
 	@echo "The quick checks passed. 'make test' runs all tests, and 'make lint-new' all checks."
 
-# Every test, and then a list of what was skipped and why.
+# Every test, and then a list of what has failed, or of what was skipped and why.
 test: setup
-	@.ci/with-skip-report $(MAKE) --no-print-directory test-in-stages
+	@.ci/setup $(DOCS_TOOLS)
+	@.ci/with-skip-report .ci/with-failure-summary $(MAKE) --no-print-directory test-in-stages
 
 # Tests that mostly wait run beside work that mostly computes. No stage builds anything again.
 # The rolling upgrade starts from the last release, and `make test-upgrade` also from older ones.
+# The load of a chaos run keeps one CPU busy while it lasts, so the last stages share the CPUs.
 STAGE = $(MAKE) --no-print-directory -o setup -o erl -o priv
+HALF_STAGE = $(STAGE) -o release -o static JOBS=$$((($(JOBS) + 1) / 2))
 test-in-stages: export FROM ?= 6ea0628
 test-in-stages: erl test-cpp
-	@.ci/beside "$(STAGE) test-erl" "nice -n 19 $(STAGE) earlier-release release"
-	@.ci/beside "$(STAGE) test-chaos test-upgrade test-elixir" \
-	  "$(STAGE) -o release -o static test-releases test-packages test-dependency test-deploys"
+	@.ci/beside "$(STAGE) test-erl" ".ci/in-background 10 $(STAGE) earlier-releases release"
+	@.ci/beside "$(HALF_STAGE) test-chaos test-upgrade" "$(HALF_STAGE) test-first-release \
+	  test-releases test-elixir test-packages test-dependency test-deploys"
+
+earlier-releases:
+	@for commit in bc717d0 $(if $(EARLIER),,$(FROM)); do test/releases/build.sh $$commit || exit; done
 
 # PostgreSQL, Chromium, Node.js and promtool. The tests that need a missing one are skipped.
 test-tools:
@@ -100,7 +106,7 @@ newer-otp:
 	@.ci/newer-otp
 
 lint-tools:
-	@.ci/setup clang-format clang-tidy-22 shellcheck erlang-dialyzer libzstd-dev
+	@.ci/setup clang-format clang-22 clang-tidy-22 shellcheck erlang-dialyzer libzstd-dev
 
 # The checks of new files: all, or make lint-new CHECKS="xref dialyzer". .ci/lint names them.
 lint-new: lint-tools
@@ -131,6 +137,11 @@ test-elixir: erl
 test-releases: erl
 	@BUILD=$(abspath $(BUILD)) test/releases/run.sh
 
+# A rolling upgrade from bc717d0, which is too old for the chaos tests.
+test-first-release: erl
+	@built=$${FIRST_RELEASE:-$$(test/releases/build.sh bc717d0)} && \
+	  { [ -z "$$built" ] || FIRST_RELEASE=$$built test/ct/run.sh first_release_SUITE; }
+
 # Small projects that have this one as a dependency: rebar3 (_checkouts, git)
 # and Mix (path, git), built as releases, and CMake. All are run.
 test-dependency: erl static
@@ -156,8 +167,9 @@ soak: setup erl
 	@MINUTES=$(or $(MINUTES),10) SANITIZER=$(SANITIZER) rebar3 ct --verbose --suite test/ct/soak_SUITE
 
 # HTML in _build/docs: the pages, the Elixir and Erlang modules, the C++ classes.
+DOCS_TOOLS = doxygen doxygen-awesome-css
 docs: erl
-	@.ci/setup doxygen doxygen-awesome-css
+	@.ci/setup $(DOCS_TOOLS)
 	@rm -rf _build/docs && mkdir -p _build/docs/modules
 	@escript docs/html/modules.escript _build/default/lib/supervisorring _build/docs/modules
 	@doxygen docs/html/Doxyfile

@@ -1,6 +1,6 @@
 # Real nodes under faults, with a checker of their history. test/chaos/README.md lists the options.
 
-.PHONY: chaos chaos-kills deploys test-chaos test-deploys test-upgrade earlier-release
+.PHONY: chaos chaos-kills deploys test-chaos test-deploys test-upgrade
 
 # A checkout that BUILT names is tested as it is.
 chaos chaos-kills deploys test-chaos test-deploys test-upgrade: $(if $(BUILT),,erl)
@@ -32,6 +32,3 @@ test-chaos:
 
 test-upgrade:
 	@JOBS=$(JOBS) test/chaos/run.sh upgrade
-
-earlier-release:
-	@test/chaos/run.sh earlier

@@ -4,7 +4,6 @@
 #   run.sh chaos                    runs seeded random schedules
 #   run.sh deploys                  takes the README's release through many deploys
 #   run.sh upgrade                  runs a rolling upgrade from each earlier release
-#   run.sh earlier                  only builds those releases
 #   run.sh unit                     tests the checker and the schedules
 #   run.sh show DIRECTORY [CHILD]   checks a kept run again, or prints the records of one child
 set -eu
@@ -56,31 +55,6 @@ compile_workers() {
   compile_library ledger "$sources" -I"$1/cnode/include"
 }
 
-# Builds the commit $2 in $1, unless that was done before or this checkout lacks it.
-build_earlier() {
-  [ ! -f "$1/built" ] || return 0
-  if ! git -C "$root" cat-file -e "$2^{commit}" 2>/dev/null; then
-    echo "SKIPPED: the upgrade test needs commit $2, which this checkout lacks."
-    echo "Run 'git fetch --unshallow', or set EARLIER to a built checkout of that commit."
-    printf 'test-upgrade\tThis checkout lacks commit %s.\n' "$2" \
-      >>"${SKIP_REPORT:-/dev/null}"
-    return 0
-  fi
-  echo "Building $2 in $1, which takes some minutes the first time."
-  mkdir -p "$1"
-  git -C "$root" archive "$2" | tar -x -C "$1"
-  # Light optimisation is enough for the test's load, and shortens the build. Variables
-  # that are meant for this tree's build must not reach it.
-  if ! (cd "$1" && unset MAKEFLAGS BUILD SUPERVISORRING_NO_BUILD SUPERVISORRING_RINGNODE &&
-    cmake --preset release -DCMAKE_BUILD_TYPE=None -DCMAKE_CXX_FLAGS=-Og \
-      -DSUPERVISORRING_TESTS=OFF &&
-    GLIBC_TUNABLES=glibc.malloc.hugetlb=1 make erl) >"$1/build.log" 2>&1; then
-    cat "$1/build.log" >&2
-    exit 2
-  fi
-  touch "$1/built"
-}
-
 # Runs a command of Chaos.CLI.
 cli() {
   ebin=$(compile_modules)
@@ -126,13 +100,8 @@ case ${1:-} in
       exit
     fi
     for commit in $releases; do
-      build_earlier "$out/release-$commit" "$commit"
-      [ ! -f "$out/release-$commit/built" ] || upgrade_from "$out/release-$commit"
-    done
-    ;;
-  earlier)
-    for commit in $releases; do
-      [ -n "${EARLIER:-}" ] || build_earlier "$out/release-$commit" "$commit"
+      earlier=$("$root/test/releases/build.sh" "$commit")
+      [ -z "$earlier" ] || upgrade_from "$earlier"
     done
     ;;
   unit)
@@ -141,7 +110,7 @@ case ${1:-} in
     ;;
   show) cli "$@" ;;
   *)
-    echo "usage: $0 chaos | deploys | upgrade | earlier | unit | show DIRECTORY [CHILD]" >&2
+    echo "usage: $0 chaos | deploys | upgrade | unit | show DIRECTORY [CHILD]" >&2
     exit 2
     ;;
 esac

@@ -1,4 +1,4 @@
-%% A rolling upgrade from release bc717d0. FIRST_RELEASE names a checkout of it, after `make erl'.
+%% A rolling upgrade from release bc717d0. `make test-first-release' builds it and runs this suite.
 -module(first_release_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 

@@ -38,7 +38,10 @@ COMPILED_WORKERS=$(mktemp -d -p "$PWD/_build/test")
 export FAILED COMPILED_WORKERS
 trap 'rm -rf "$FAILED" "$COMPILED_WORKERS"' EXIT
 if [ $# = 0 ]; then
-  set -- test/ct/*_SUITE.erl
+  # `make test-first-release` builds what that suite needs, and runs it.
+  for suite in test/ct/*_SUITE.erl; do
+    [[ $suite = */first_release_SUITE.erl ]] || set -- "$@" "$suite"
+  done
   [ ! -d _build/otp/29 ] ||
     set -- "$@" {checkpoint,server,calls_in_moves,membership,one_member,server_habits}_SUITE-29
 fi
@@ -47,6 +50,8 @@ while read -r suite; do
   tail -n 60 "_build/test/logs/$suite/output" | grep -avE '^(Updating|$)' | cut -c 1-400
   grep -rahE -A 8 '^=result +failed' --include=suite.log "_build/test/logs/$suite" |
     grep -avE '^=(elapsed|ended|=|case|logfile|started)' | cut -c 1-400 || true
+  find "_build/test/logs/$suite" -name suite.log -exec \
+    awk '$1 == "=case" { name = $2 } /^=result +failed/ { print "FAILED: " name }' {} +
   echo "FAILED: $suite. Its logs are in _build/test/logs/$suite."
 done <"$FAILED"
 [ ! -s "$FAILED" ]

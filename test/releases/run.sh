@@ -35,11 +35,11 @@ check_commands() {
   while read -r word; do
     help+=$("$root/priv/ringnode" "$word" --help)
     grep -q "Usage: .*ringnode $word" <<<"$help" || { echo "ringnode $word is gone"; return 1; }
-  done < <(grep -ozP 'add_subcommand\(\s*"\K[a-z]+' -h cnode/cli/* | tr '\0' '\n')
+  done < <(grep -ozP 'add_subcommand\(\s*"\K[a-z]+' -rh cnode/cli | tr '\0' '\n')
   [ -n "$help" ]
   while read -r word; do
     grep -qE -- "^ *$word\\b" <<<"$help" || { echo "the flag $word is gone"; return 1; }
-  done < <(grep -ozP 'add_(option|flag)\(\s*"\K--[a-z-]+' -h cnode/cli/* | tr '\0' '\n')
+  done < <(grep -ozP 'add_(option|flag)\(\s*"\K--[a-z-]+' -rh cnode/cli | tr '\0' '\n')
 }
 
 for release in bc717d0 38723a3 6ea0628; do

@@ -2,6 +2,18 @@
 
 namespace supervisorring::store {
 
+namespace {
+
+// A first copy at full speed leaves a busy ring a quarter of its calls. So it pauses after each
+// page during which changes have arrived, for a multiple of the time that the page has taken.
+Duration pause_of_first_copy(const Peers& peers, Duration page) {
+  const auto has_written = [](const auto& each) { return !each.second.inbox.empty(); };
+  if (std::ranges::none_of(peers.all, has_written)) return Duration::zero();
+  return std::min<Duration>(5 * page, std::chrono::milliseconds(80));
+}
+
+}  // namespace
+
 // A partial copy cannot be completed from a store that has nothing to do with its first source.
 bool CatchUp::is_source(const Peer& peer) const {
   const Header& header = copy_.header();
@@ -80,6 +92,7 @@ void CatchUp::fetch(const Member& member, Peer& peer, Instant now) {
 
 void CatchUp::received(const Member& member, Peer& peer, const Page& page, Instant now) {
   if (!peer.request || peer.request->id != page.id) return;
+  const Duration took = now - peer.request->sent_at;
   peer.request.reset();
   peer.fetch_at.reset();
   peer.overdue = {};
@@ -91,7 +104,8 @@ void CatchUp::received(const Member& member, Peer& peer, const Page& page, Insta
   // A snapshot of several pages is followed by a delta.
   for (auto& [name, other] : peers_.all) other.has_more_pages = false;
   peer.has_more_pages = true;
-  peer.fetch_at = now;
+  peer.fetch_at =
+      copy_.header().fill == Fill::partial ? now + pause_of_first_copy(peers_, took) : now;
   peer.delta = page.delta;
   if (!progress_) progress_.emplace();
   progress_->source = member;

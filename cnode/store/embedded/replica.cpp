@@ -15,6 +15,7 @@ RecordPtr lost_record(const Key& key) {
 }
 
 void fetch_now(Peer& peer, Instant now) {
+  if (peer.has_more_pages) return;
   peer.fetch_at = std::min(now, peer.fetch_at.value_or(now));
   peer.overdue = {};
 }

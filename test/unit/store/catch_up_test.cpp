@@ -68,6 +68,20 @@ TEST_F(CatchingUp, EndsWhileOthersWriteMoreThanAPageAtATime) {
   }));
 }
 
+TEST_F(CatchingUp, PausesBetweenPagesOnlyWhileOthersWrite) {
+  fill("a", 2'000);
+  start("d"), connect_all();
+  const auto records_in_half_a_second = [&](bool others_write) {
+    nodes["d"].records_received = 0;
+    for (const Instant until = now + milliseconds(500); now < until; advance(kTurn))
+      if (others_write) put("b", "k0", "new");
+    return nodes["d"].records_received;
+  };
+  const std::size_t busy = records_in_half_a_second(true), idle = records_in_half_a_second(false);
+  EXPECT_LT(3 * busy, idle);
+  EXPECT_GT(8 * busy, idle);
+}
+
 TEST_F(CatchingUp, BringsNothingBackThatWasDeletedBehindTheHorizon) {
   limits.ticks_per_age = 2;
   form({"a", "b", "c"});

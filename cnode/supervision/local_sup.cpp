@@ -323,7 +323,13 @@ void LocalSup::end_start(ProcessContext& context, const SupAbandon& start) {
                                : spec.shutdown == ShutdownKind::infinity
                                    ? kForever
                                    : NativeShutdown(std::min(spec.shutdown_ms, kMostShutdownMs));
-    stop_native(context, parts_.native, child->second, how, [](ProcessContext&, Term) {});
+    // After its init, the start may be waiting for a store that does not answer.
+    stop_native(context, parts_.native, child->second, how,
+                [this, token = start.token](ProcessContext& own, const Term& reason) {
+                  if (!in_init_.contains(token) || native_starts_.contains(token)) return;
+                  native_started(own, token, Term(), reason);
+                  perform(own);
+                });
   }
   if (waiting_.erase(start.token) == 0) return host_->end_start(start.token);
   start_answered(context, start.token, NativeStartFailed{atom("abandoned")});

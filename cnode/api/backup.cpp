@@ -36,6 +36,33 @@ void reserve_epochs(ProcessContext& context, const BackupParts& parts, const Ter
   parts.stores.store.reserve_epochs(context, epoch, to_operator(done));
 }
 
+// A transaction in PostgreSQL holds up the member's saves and the renewal of its lease. One that
+// outlasted the lease would be aborted and repeated for ever.
+constexpr std::size_t kImportedPerTransaction = 100;
+
+struct PageImport {
+  std::vector<BackupRecord> records;
+  Store::Overwrite overwrite;
+  RpcDone done;
+  std::size_t next = 0;
+  std::int64_t skipped = 0;
+};
+
+void import_rest(ProcessContext& context, const BackupParts& parts,
+                 const std::shared_ptr<PageImport>& page) {
+  std::span<const BackupRecord> slice = std::span(page->records).subspan(page->next);
+  if (parts.stores.database) slice = slice.first(std::min(slice.size(), kImportedPerTransaction));
+  page->next += slice.size();
+  parts.courier.restoring(context, slice);
+  const auto imported = [parts, page](ProcessContext& in, const Term& result) {
+    if (!result.is_tagged("ok", 2)) return page->done(result);
+    page->skipped += result[1].to_int64();
+    if (page->next < page->records.size()) import_rest(in, parts, page);
+    else page->done(ok_answer(integer(page->skipped)));
+  };
+  parts.stores.store.import(context, slice, page->overwrite, imported);
+}
+
 void import_records(ProcessContext& context, const BackupParts& parts, const Term& terms,
                     bool overwrite, const RpcDone& done) {
   if (const auto why = why_no_backup(parts.ring, parts.views)) return done(*why);
@@ -45,8 +72,8 @@ void import_records(ProcessContext& context, const BackupParts& parts, const Ter
     if (!record) return done(not_done(record.error()));
     records.push_back(std::move(record).value());
   }
-  parts.courier.restoring(context, records);
-  parts.stores.store.import(context, records, Store::Overwrite{overwrite}, to_operator(done));
+  PageImport page{std::move(records), Store::Overwrite{overwrite}, done};
+  import_rest(context, parts, std::make_shared<PageImport>(std::move(page)));
 }
 
 void read_state(ProcessContext& context, const BackupParts& parts, const Term& request,

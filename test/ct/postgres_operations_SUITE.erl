@@ -17,7 +17,7 @@ suite() -> [{timetrap, {seconds, 120}}].
 all() ->
     [members_follow_a_promoted_standby, a_member_that_is_cut_off_gives_up_its_children,
      other_work_delays_only_what_it_locks, a_lost_schema_is_an_error_until_it_is_restored,
-     a_role_without_ddl_rights_works].
+     a_role_without_ddl_rights_works, a_restore_uses_short_transactions].
 
 init_per_suite(Config) -> postgres_kit:if_installed(Config).
 end_per_suite(_Config) -> ok.
@@ -47,7 +47,8 @@ members_follow_a_promoted_standby(Config) ->
     ?assertEqual(Epoch, call(One, 1, epoch)),
     ?assertMatch(#{rewinds := 0, pooled := false}, database_status(One)).
 
-%% The wait for the lease also gives the others time to notice a node of another ring.
+%% Some of the children are restarting, and wait for their states. The wait for the lease also gives
+%% the others time to notice a node of another ring.
 a_member_that_is_cut_off_gives_up_its_children(Config) ->
     Env = #{store => url(server(Config)), cluster_name => production},
     Pooler = postgres_kit:start_pooler("pooler", server(Config)),
@@ -55,9 +56,17 @@ a_member_that_is_cut_off_gives_up_its_children(Config) ->
     #{node := Cut} = Two = member("store2", Env#{store => url(Pooler), join => [Stays]}),
     await_ready(Two),
     store_SUITE:supervise(Two),
-    await(fun() -> holders(One) end, [Stays, Cut]),
+    ring_cluster:start_ringnode("cpp", ["--join", atom_to_list(Stays), "--store", url(Pooler),
+                                        "--supervisor", atom_to_list(?SUP), "--workers",
+                                        cpp_workers:compile("test/ct/saving_worker.cpp", [])]),
+    Native = ring_cluster:node_name("cpp"),
+    await(fun() -> holders(One) end, [Native, Stays, Cut]),
+    await_placed(One),
     [1 = call(One, Id, increment) || Id <- ?IDS],
+    Pids = in(One, fun() -> [supervisorring:whereis(?SUP, Id) || Id <- ?IDS] end),
     postgres_kit:kill(Pooler),
+    Victims = [lists:last([Pid || Pid <- Pids, node(Pid) =:= Node]) || Node <- [Native, Cut]],
+    in(One, fun() -> [exit(Pid, kill) || Pid <- Victims] end),
     await(fun() -> is_ready(Two) end, false),
     [Blocked | _] = in(One, fun() -> [Id || Id <- ?IDS, supervisorring:find(?SUP, Id) =:= Cut] end),
     in(One, fun() -> spawn(fun() -> supervisorring:call(?SUP, Blocked, {restored, part}) end) end),
@@ -68,10 +77,11 @@ a_member_that_is_cut_off_gives_up_its_children(Config) ->
     Named = Stranger("named", ["--cluster-name", "staging"]),
     await(fun() -> has(ring_cluster:log(Named), "of the cluster \"production\"") end, true),
     await(fun() -> holders(One) end, [Stays]),
+    await_placed(One),
     ?assertEqual([1 || _ <- ?IDS], counts(One)),
     ?assertEqual([2 || _ <- ?IDS], [call(Two, Id, increment) || Id <- ?IDS]),
     postgres_kit:restart(Pooler),
-    await(fun() -> holders(One) end, [Stays, Cut]),
+    await(fun() -> holders(One) end, [Native, Stays, Cut]),
     ?assertEqual([2 || _ <- ?IDS], counts(Two)),
     await_line(One, "the same states: unnamed@"),
     await(fun() -> has(ring_cluster:status(Stays), "SHARED SCHEMA: unnamed@") end, true),
@@ -152,6 +162,17 @@ a_role_without_ddl_rights_works(Config) ->
     [?assertMatch({0, _}, ring_cluster:command(maps:get(node, One), Command))
      || Command <- [["backup", File], ["restore", store_SUITE:fixture("backup-2")]]].
 
+%% On a slow server, a transaction with a whole page of the backup would outlast the lease.
+a_restore_uses_short_transactions(Config) ->
+    Server = server(Config),
+    #{node := Node} = One = member("store1", #{store => url(Server)}),
+    await_ready(One),
+    embedded_SUITE:restore(One, lists:seq(1, 250), 1, [], Config),
+    ?assertEqual("250|100", psql(Server, "select sum(count), max(count) from (select count(*) "
+                                         "from supervisorring.states group by xmin::text) t")),
+    {0, Again} = ring_cluster:command(Node, ["restore", embedded_SUITE:backup_file(Config)]),
+    ?assert(has(Again, "skipped 250")).
+
 -spec member(string(), map()) -> ring_cluster:beam().
 member(Name, Env) -> ring_cluster:start_dropin(Name, Env).
 
@@ -173,6 +194,13 @@ is_ready(#{node := Node}) -> element(1, ring_cluster:command(Node, ["ready"])) =
 
 await_ready(Member) ->
     await(fun() -> maps:get(unavailable, in(Member, fun supervisorring:status/0)) end, <<>>).
+
+await_placed(Member) ->
+    IsPlaced = fun(Id) ->
+        Pid = (catch supervisorring:whereis(?SUP, Id)),
+        is_pid(Pid) andalso node(Pid) =:= supervisorring:find(?SUP, Id)
+    end,
+    await(fun() -> in(Member, fun() -> lists:filter(IsPlaced, ?IDS) end) end, ?IDS).
 
 await_line(Member, Text) -> await(fun() -> dropin_kit:lines(Member, Text) =/= [] end, true).
 

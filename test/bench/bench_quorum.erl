@@ -96,7 +96,7 @@ fill(Dir) ->
     [{_, Release} | _] = releases(),
     Rings = [begin
                  [First | _] = Members = ring(Dir, Release, [], 1000),
-                 on(First, store, [Stored, ?SMALL]),
+                 restore(First, Dir, Release, Stored),
                  {integer_to_list(Stored), Members}
              end || Stored <- lists:reverse(option("BENCH_STORED", "200000 2000000"))],
     compare("stored states (memory: BEAM and program)",
@@ -105,6 +105,20 @@ fill(Dir) ->
              "calls a second meanwhile"],
             Rings, fun(Members) -> fill(Dir, Release, Members) end),
     [stop(Members) || {_, Members} <- Rings].
+
+%% Restoring a backup stores the states several times as fast as calling each server.
+restore({_, Node}, Dir, #{program := Program}, Count) ->
+    Frame = fun(Term) -> Bytes = term_to_binary(Term), [<<(byte_size(Bytes)):32>>, Bytes] end,
+    Page = fun(First) ->
+        [?LOAD:backup_entry({N, ?SMALL}) || N <- lists:seq(First, min(Count, First + 1999))]
+    end,
+    Body = [Frame({supervisorring_backup, 1})
+            | [Frame(Page(First)) || First <- lists:seq(1, Count, 2000)]],
+    File = filename:join(Dir, "backup"),
+    ok = file:write_file(File, [Body, Frame({'end', 1, crypto:hash(sha256, Body)})]),
+    "0\n" = os:cmd([Program, " restore ", File, " --name ", atom_to_list(Node),
+                    " --cookie-file ", Dir, "/cookie >/dev/null; echo $?"]),
+    ok = file:delete(File).
 
 %% The new member is filled when it is ready and has served a stored state.
 fill(Dir, Release, [First | _] = Members) ->

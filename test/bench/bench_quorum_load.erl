@@ -2,7 +2,7 @@
 -module(bench_quorum_load).
 -behaviour(supervisorring_server).
 
--export([start/3, owners/0, owned_by/2, active/0, passivate/0, each/2, store/2]).
+-export([start/3, owners/0, owned_by/2, active/0, passivate/0, each/2, backup_entry/1]).
 -export([start_load/2, stop_load/1, os_pids/0, reset_peak/0, peak/0]).
 -export([init/1, handle_call/3]).
 
@@ -49,11 +49,9 @@ each(Servers, Request) ->
              || Share <- maps:values(Shares)],
     lists:foreach(fun erpc:receive_response/1, Calls).
 
--spec store(Count :: pos_integer(), Bytes :: pos_integer()) -> ok.
-store(Count, Bytes) ->
-    lists:foreach(fun(First) ->
-        each([{N, Bytes} || N <- lists:seq(First, min(Count, First + 9999))], update)
-    end, lists:seq(1, Count, 10000)).
+-spec backup_entry(id()) -> {state, {atom(), id()}, Record :: tuple()}.
+backup_entry({_Number, Bytes} = Id) ->
+    {state, {?SUP, Id}, {'$server', 1, 1, {1, crypto:strong_rand_bytes(Bytes - 8)}, 0, #{}}}.
 
 call(Pid, Request) when is_pid(Pid) -> ok = gen_server:call(Pid, Request, ?TIMEOUT_MS);
 call(Id, Request) -> true = supervisorring:call(?SUP, Id, Request, ?TIMEOUT_MS).

@@ -3,11 +3,11 @@
 %%   timers   the lateness of 500 timers a second that wake their servers, and the rate of transfers
 %%   pending  memory and failover among 100,000 and 1,000,000 pending timers, 100 of each server
 %%
-%% BENCH_SCALE divides these numbers, for a quick run.
+%% Each figure is the median of five rounds. BENCH_SCALE divides these numbers, for a quick run.
 -module(bench_timers).
 -behaviour(supervisorring_server).
 
--export([rows/0, supervise/0, lateness/1, transfers/1, fill/1, wake/1]).
+-export([rows/0, supervise/0, lateness/1, transfers/1, fill/1, await_passivation/0, wake/1]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
 -define(SUP, 'Elixir.BenchTimers').
@@ -17,38 +17,57 @@
 
 -spec rows() -> [{string(), fun((file:filename()) -> term())}].
 rows() ->
-    [{"timers", fun(Dir) -> with_each_store(Dir, fun timers/2) end},
-     {"pending", fun(Dir) ->
-         [with_each_store(Dir, fun(Store, Members) -> pending(Store, Members, scaled(Count)) end)
-          || Count <- [100000, 1000000]]
-      end}].
+    [{"timers", fun(Dir) -> with_each_store(Dir, fun timers/3) end},
+     {"pending", fun(Dir) -> with_each_store(Dir, fun pending/3) end}].
 
 scaled(Count) -> Count div list_to_integer(os:getenv("BENCH_SCALE", "1")).
 
-with_each_store(Dir, Fun) ->
-    Run = fun(Store, Settings) ->
-        Members = bench_store:members(Dir, 3, [{partitions, quorum} | Settings], ?MODULE),
-        Fun(Store, [Node || {_, Node} <- Members]),
-        [catch peer:stop(Peer) || {Peer, _} <- Members]
-    end,
+with_each_store(Dir, Row) ->
+    Run = fun(Store, Settings) -> Row(Dir, Store, [{partitions, quorum} | Settings]) end,
     Run("embedded", []),
     bench_servers:with_postgres(Dir, fun(Settings, _Psql) -> Run("PostgreSQL", Settings) end).
 
-timers(Store, [Node | _]) ->
+timers(Dir, Store, Settings) ->
+    [{_, Node} | _] = Members = bench_store:members(Dir, 3, Settings, ?MODULE),
+    Medians = fun(Function, Count) ->
+        bench_servers:medians([erpc:call(Node, ?MODULE, Function, [scaled(Count)])
+                               || _ <- lists:seq(1, 5)])
+    end,
     io:format("timers, ~s: at ~b a second, lateness p50 ~b ms, p99 ~b ms   (target: 100)~n",
-              [Store, scaled(500) | erpc:call(Node, ?MODULE, lateness, [scaled(500)])]),
+              [Store, scaled(500) | Medians(lateness, 500)]),
     io:format("    ~b saving calls and ~b transfers a second, ratio ~.2f   (target: 0.4)~n",
-              erpc:call(Node, ?MODULE, transfers, [scaled(20000)])).
+              Medians(transfers, 5000)),
+    stop(Members).
 
-%% The failover lasts until each active server has answered.
-pending(Store, [Node, _, Victim] = Nodes, Count) ->
-    erpc:call(Node, ?MODULE, fill, [Count div ?TIMERS_OF_SERVER]),
-    Bytes = lists:sum([erpc:call(Member, bench_servers, memory, []) || Member <- Nodes]),
+%% The second size adds its timers to those of the first.
+pending(Dir, Store, Settings) ->
+    [{_, Node} | _] = Members = bench_store:members(Dir, 3, Settings, ?MODULE),
+    Measure = fun(Count, Before) ->
+        erpc:call(Node, ?MODULE, fill, [Count div ?TIMERS_OF_SERVER]),
+        {Rounds, After} = lists:mapfoldl(fun(_, Ring) -> fail_over(Dir, Ring) end, Before,
+                                         lists:seq(1, 5)),
+        io:format("~b pending timers, ~s: ~.1f MiB a member, failover ~.1f ms~n",
+                  [Count, Store | bench_servers:medians(Rounds)]),
+        After
+    end,
+    stop(lists:foldl(Measure, Members, [scaled(100000), scaled(1000000)])).
+
+%% The failover lasts until each active server has answered. The victim then starts again.
+fail_over(Dir, [{_, Node} = First, Second, {_, Victim}]) ->
+    ok = erpc:call(Node, ?MODULE, await_passivation, []),
+    Bytes = erpc:call(Node, bench_servers, memory, []),
+    Settings = erpc:call(Victim, application, get_all_env, [supervisorring]),
     Wake = fun() -> erpc:call(Node, ?MODULE, wake, [scaled(1000)]) end,
     Wake(),
     _ = os:cmd("kill -KILL " ++ erpc:call(Victim, os, getpid, [])),
-    io:format("~b pending timers, ~s: ~.1f MiB a member, failover ~.1f ms~n",
-              [Count, Store, Bytes / 3 / (1 bsl 20), Wake() / 1000]).
+    Us = Wake(),
+    Again = bench_member:start_member(Dir, hd(string:split(atom_to_list(Victim), "@")), Settings),
+    ok = erpc:call(Victim, ?MODULE, supervise, []),
+    Owns = fun(Id) -> erpc:call(Node, supervisorring, find, [?SUP, Id]) =:= Victim end,
+    bench:await(fun() -> lists:any(Owns, lists:seq(1, 64)) end, 100, 60000),
+    {[Bytes / (1 bsl 20), Us / 1000], [First, Second, Again]}.
+
+stop(Members) -> lists:foreach(fun({Peer, _}) -> peer:stop(Peer) end, Members).
 
 %% On a member
 
@@ -59,10 +78,10 @@ supervise() ->
     unlink(Sup),
     ok.
 
-%% Returns the median and the 99th percentile of five seconds.
+%% Returns the median and the 99th percentile of three seconds.
 -spec lateness(PerSecond :: pos_integer()) -> [Ms :: integer()].
 lateness(Rate) ->
-    {Self, Count, First} = {self(), 5 * Rate, os:system_time(millisecond) + 10000},
+    {Self, Count, First} = {self(), 3 * Rate, os:system_time(millisecond) + 5000},
     each(Count, fun(N) -> {{alarm, N}, {ring_at, First + N * 1000 div Rate, Self}} end),
     Late = lists:sort([receive {late, Ms} -> Ms end || _ <- lists:seq(1, Count)]),
     [lists:nth(Count * Percent div 100, Late) || Percent <- [50, 99]].
@@ -71,20 +90,22 @@ lateness(Rate) ->
 -spec transfers(Count :: pos_integer()) -> [number()].
 transfers(Count) ->
     Accounts = min(?ACCOUNTS, Count div 10),
-    Save = fun() -> each(Count, fun(N) -> {N rem Accounts, save} end) end,
-    Save(),
-    {SavesUs, _} = timer:tc(Save),
+    Credits = fun() -> lists:sum(each(Accounts, fun(N) -> {N - 1, credits} end)) end,
+    Before = Credits(),
+    {SavesUs, _} = timer:tc(fun() -> each(Count, fun(N) -> {N rem Accounts, save} end) end),
     {TransfersUs, _} = timer:tc(fun() ->
         each(Count, fun(N) -> {N rem Accounts, {pay, rand:uniform(Accounts) - 1}} end),
-        Credits = fun() -> lists:sum(each(Accounts, fun(N) -> {N - 1, credits} end)) end,
-        bench:await(fun() -> Credits() =:= Count end, 50, 120000)
+        bench:await(fun() -> Credits() =:= Before + Count end, 50, 120000)
     end),
     [Count * 1000000 div SavesUs, Count * 1000000 div TransfersUs, SavesUs / TransfersUs].
 
 -spec fill(Servers :: pos_integer()) -> term().
-fill(Servers) ->
-    each(Servers, fun(N) -> {N, fill} end),
-    bench:await(fun() -> supervisorring:which_children(?SUP) =:= [] end, 200, 60000).
+fill(Servers) -> each(Servers, fun(N) -> {N, fill} end).
+
+-spec await_passivation() -> ok.
+await_passivation() ->
+    bench:await(fun() -> supervisorring:which_children(?SUP) =:= [] end, 200, 60000),
+    ok.
 
 -spec wake(Servers :: pos_integer()) -> Microseconds :: integer().
 wake(Servers) -> element(1, timer:tc(fun() -> each(Servers, fun(N) -> {N, credits} end) end)).

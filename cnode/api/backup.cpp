@@ -36,10 +36,6 @@ void reserve_epochs(ProcessContext& context, const BackupParts& parts, const Ter
   parts.stores.store.reserve_epochs(context, epoch, to_operator(done));
 }
 
-// A transaction in PostgreSQL holds up the member's saves and the renewal of its lease. One that
-// outlasted the lease would be aborted and repeated for ever.
-constexpr std::size_t kImportedPerTransaction = 100;
-
 struct PageImport {
   std::vector<BackupRecord> records;
   Store::Overwrite overwrite;
@@ -51,7 +47,7 @@ struct PageImport {
 void import_rest(ProcessContext& context, const BackupParts& parts,
                  const std::shared_ptr<PageImport>& page) {
   std::span<const BackupRecord> slice = std::span(page->records).subspan(page->next);
-  if (parts.stores.database) slice = slice.first(std::min(slice.size(), kImportedPerTransaction));
+  slice = slice.first(std::min(slice.size(), parts.stores.store.max_records_per_import()));
   page->next += slice.size();
   parts.courier.restoring(context, slice);
   const auto imported = [parts, page](ProcessContext& in, const Term& result) {

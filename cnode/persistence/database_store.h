@@ -78,6 +78,9 @@ class DatabaseStore final : public Store {
   void export_page(ProcessContext&, const Term& cursor, Answer) override;
   void reserve_epochs(ProcessContext&, Epoch, Answer) override;
   void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer) override;
+  // A transaction holds up the member's saves and the renewal of its lease. One that outlasted the
+  // lease would be aborted and repeated for ever.
+  std::size_t max_records_per_import() const override { return 100; }
   std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
 
  private:

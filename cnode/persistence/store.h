@@ -115,6 +115,7 @@ class Store {
   virtual void reserve_epochs(ProcessContext&, Epoch, Answer) = 0;
   // Writes them, whoever holds their children. The spec of a child that exists stays.
   virtual void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer) = 0;
+  virtual std::size_t max_records_per_import() const { return SIZE_MAX; }
 
   // ---- for a store in which states can diverge -------------------------------------------------
   // The holder has merged the states that `lineage` names.

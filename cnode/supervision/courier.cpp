@@ -118,6 +118,7 @@ void Courier::sweep(ProcessContext& context) {
   for (const auto& each : supervisors_)
     if (has_servers(each)) current.rings.push_back(who_owns_.ring_of(*each.second));
   if (std::exchange(placement_, current) != current) {
+    access_.forget_pids();
     scanner_.rewind();
     while (!visits_.empty()) end_visit(context, VisitPtr(visits_.begin()->second), Retry::yes);
   }
@@ -200,13 +201,24 @@ void Courier::wake_at(ProcessContext& context, Duration delay) {
 
 // ---- visits ----------------------------------------------------------------------------------
 
-// A server that cannot start is left to the next scan.
 void Courier::begin_visit(ProcessContext& context, const Term& server, WallMs confirmed) {
   if (access_.supervisor(server[0]) == nullptr) return;
   const auto visit = std::make_shared<Visit>(Visit{server, context.time().now, confirmed});
   visits_[server] = visit;
   waking_.push_back(visit);
-  access_.activate(context, server, [this, visit](ProcessContext& own, const ServerAnswer& answer) {
+  const auto cached = access_.recent_pid(context, server);
+  if (!cached) return activate(context, visit);
+  visit->pid = *cached;
+  visit->is_cached_pid = true;
+  visit->phase = Visit::Phase::running_errands;
+  go_on(context, visit);
+}
+
+// A server that cannot start is left to the next scan.
+void Courier::activate(ProcessContext& context, const VisitPtr& visit) {
+  visit->phase = Visit::Phase::activating;
+  visit->has_news = true;
+  access_.activate(context, visit->server, [this, visit](ProcessContext& own, const auto& answer) {
     if (visit->phase == Visit::Phase::over) return;
     if (answer.kind != ServerAnswer::Kind::replied)
       return end_visit(own, visit, Retry{answer.kind == ServerAnswer::Kind::unavailable});
@@ -230,8 +242,11 @@ void Courier::go_on(ProcessContext& context, const VisitPtr& visit) {
               wall_ms(context),
               [this, visit, confirmed](ProcessContext& own, const ServerAnswer& answer) {
                 if (visit->phase == Visit::Phase::over) return;
-                if (answer.kind != ServerAnswer::Kind::replied) end_visit(own, visit, Retry::yes);
-                else listed(own, visit, answer.value, confirmed);
+                const bool was_cached = std::exchange(visit->is_cached_pid, false);
+                if (answer.kind == ServerAnswer::Kind::replied)
+                  listed(own, visit, answer.value, confirmed);
+                else if (was_cached) activate(own, visit);
+                else end_visit(own, visit, Retry::yes);
               });
 }
 

@@ -58,6 +58,7 @@ class Courier final : public PeerTopic {
     Instant began;
     WallMs confirmed{};
     Term pid = {};
+    bool is_cached_pid = false;  // and it has not answered yet
     Phase phase = Phase::activating;
     bool has_news = true;  // Another listing is needed.
     std::uint64_t listings = 0;
@@ -83,6 +84,7 @@ class Courier final : public PeerTopic {
   void advance(ProcessContext&);
   void wake_at(ProcessContext&, Duration delay);
   void begin_visit(ProcessContext&, const Term& server, WallMs confirmed);
+  void activate(ProcessContext&, const VisitPtr&);
   void go_on(ProcessContext&, const VisitPtr&);
   void listed(ProcessContext&, const VisitPtr&, const Term& listing, WallMs confirmed);
   void run_errand(ProcessContext&, const VisitPtr&, DueLane, WallMs confirmed);

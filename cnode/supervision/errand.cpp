@@ -48,7 +48,10 @@ void Errand::start(ProcessContext& context, WallMs confirmed) {
     const auto is_of_another = [&](const MessageRow& row) { return row.id[0] != rows_[0].id[0]; };
     rows_.erase(std::ranges::find_if(rows_, is_of_another), rows_.end());
     confirmed_ = confirmed;
-    access_.activate(context, target(), next(&Errand::target_activated));
+    const auto cached = access_.recent_pid(context, target());
+    is_cached_pid_ = cached.has_value();
+    if (cached) target_activated(context, {ServerAnswer::Kind::replied, *cached});
+    else access_.activate(context, target(), next(&Errand::target_activated));
   } else if (kind == RowKind::receipt) {
     access_.read(context, lane[1][0],
                  [self = shared_from_this()](ProcessContext& own, const auto& rows) {
@@ -188,6 +191,8 @@ void Errand::delivered(ProcessContext& context) {
   if (delivered_ == rows_.size()) return acknowledge(context, std::nullopt);
   const ServerAnswer answer = answers_[delivered_];
   if (answer.is("early")) return deliver(context);
+  if (answer.kind == ServerAnswer::Kind::unavailable && std::exchange(is_cached_pid_, false))
+    return access_.activate(context, target(), next(&Errand::target_activated));
   const auto message = MessageBody::from(rows_[delivered_].body);
   if (answer.kind != ServerAnswer::Kind::failed || message.crashes + 1 < kMaxMessageCrashes)
     return acknowledge(context, answer);

@@ -78,6 +78,7 @@ class Errand : public std::enable_shared_from_this<Errand> {
 
   WallMs confirmed_{};
   Term target_pid_;
+  bool is_cached_pid_ = false;
   std::vector<ServerAnswer> answers_;  // by row
   std::size_t unanswered_ = 0, delivered_ = 0;
 };

@@ -9,6 +9,9 @@ namespace {
 constexpr Duration kActivationTimeout = std::chrono::seconds(10);
 // A handler may take long, and the courier does not wait for this when a member fails.
 constexpr Duration kDeliveryTimeout = std::chrono::minutes(10);
+// Only busy servers gain from a cached pid, so the cache is small and is often emptied.
+constexpr Duration kPidIsRecent = std::chrono::seconds(10);
+constexpr std::size_t kMaxRecentPids = 4'096;
 
 ServerAnswer read_served(const CallResult& result) {
   using enum ServerAnswer::Kind;
@@ -49,13 +52,20 @@ bool ServerAccess::owns(ProcessContext& context, const Term& server) const {
   return sup != nullptr && who_owns_.owner_of(*sup, server[1]).node == context.node_name();
 }
 
-void ServerAccess::activate(ProcessContext& context, const Term& server, const Then& then) const {
+void ServerAccess::activate(ProcessContext& context, const Term& server, const Then& then) {
   using enum ServerAnswer::Kind;
-  const auto activated = [then](ProcessContext& own, const CallResult& result) {
+  recent_.erase(server);
+  const auto activated = [this, server, then](ProcessContext& own, const CallResult& result) {
     const Term& value = result.value;
-    if (result.ok && value.is_tagged("ok", 2) && value[1].is_pid()) then(own, {replied, value[1]});
-    else if (result.ok && value.is_tagged("failed", 2)) then(own, {failed, value[1]});
-    else then(own, {unavailable, value});
+    if (result.ok && value.is_tagged("failed", 2)) return then(own, {failed, value[1]});
+    if (!result.ok || !value.is_tagged("ok", 2) || !value[1].is_pid())
+      return then(own, {unavailable, value});
+    if (own.time().now >= recent_until_ || recent_.size() == kMaxRecentPids) {
+      forget_pids();
+      recent_until_ = own.time().now + kPidIsRecent;
+    }
+    recent_.insert_or_assign(server, value[1]);
+    then(own, {replied, value[1]});
   };
   const auto at_owner = [server, activated](ProcessContext& own, const CallResult& owner) {
     if (!owner.ok || !owner.value.is_atom()) return activated(own, {false, owner.value});
@@ -71,6 +81,12 @@ void ServerAccess::activate(ProcessContext& context, const Term& server, const T
       return context.erpc(node, atom("supervisorring"), atom("find"), {server[0], server[1]},
                           kActivationTimeout, at_owner);
   then(context, {failed, binary("no member runs that supervisor")});
+}
+
+std::optional<Term> ServerAccess::recent_pid(ProcessContext& context, const Term& server) const {
+  const auto found = recent_.find(server);
+  if (found == recent_.end() || context.time().now >= recent_until_) return std::nullopt;
+  return found->second;
 }
 
 // No request is sent twice under one key, so the server may forget each at once.

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <unordered_map>
 #include <vector>
 
@@ -43,7 +44,10 @@ class ServerAccess {
   SupervisorState* supervisor(const Term& name) const;
   bool owns(ProcessContext&, const Term& server) const;
   // The reply is the pid.
-  void activate(ProcessContext&, const Term& server, const Then&) const;
+  void activate(ProcessContext&, const Term& server, const Then&);
+  // Returns the pid that a recent activate() has given. That instance may have ended since.
+  std::optional<Term> recent_pid(ProcessContext&, const Term& server) const;
+  void forget_pids() { recent_ = decltype(recent_)(); }
   // The server refuses the request once kRequestLife has passed since `as_of`.
   void ask(ProcessContext&, const Term& pid, const Term& request, WallMs as_of, Then);
   static constexpr Duration kRequestLife = 2 * server::kClockSkew;
@@ -57,6 +61,8 @@ class ServerAccess {
   WhoOwns& who_owns_;
   Store& store_;
   std::unordered_map<Term, std::size_t> open_;  // by pid
+  std::unordered_map<Term, Term> recent_;       // by server
+  Instant recent_until_{};
 };
 
 }  // namespace supervisorring

@@ -84,6 +84,15 @@ TEST_F(SavedMessages, AReceiptGoesAfterItsMessage) {
   EXPECT_EQ(ask("c2", "get_state"), "[{hello}]");
 }
 
+TEST_F(SavedMessages, TheCachedPidOfAPassivatedServerCausesNoDelay) {
+  ask("c1", "{tell,counters,c2,{first}}");
+  cluster.advance(seconds(3));
+  ASSERT_TRUE(cluster.copies(kMember).empty());
+  ask("c1", "{tell,counters,c2,{second}}");
+  cluster.advance(milliseconds(20));
+  EXPECT_EQ(ask("c2", "get_state"), "[{first},{second}]");
+}
+
 TEST_F(SavedMessages, AnUnavailableTargetIsOverdueAndDelaysNoOther) {
   ask("c1", "{tell,unknown,c2,{waits}}");
   ask("c1", "{tell,counters,c2,{passes}}");

@@ -8,7 +8,7 @@
 -behaviour(supervisorring_server).
 
 -export([rows/0, supervise/0, each/3, reads/1, start_plain/1, passivate/1, held_by/2, memory/0]).
--export([small_servers/2, with_postgres/2, in_parallel/2, medians/1]).
+-export([small_servers/2, with_postgres/2, in_parallel/2, medians/1, stop/1]).
 -export([start_link/0, init/1, handle_call/3]).
 
 -define(SUP, 'Elixir.BenchServers').

@@ -37,7 +37,7 @@ timers(Dir, Store, Settings) ->
               [Store, scaled(500) | Medians(lateness, 500)]),
     io:format("    ~b saving calls and ~b transfers a second, ratio ~.2f   (target: 0.4)~n",
               Medians(transfers, 5000)),
-    stop(Members).
+    bench_servers:stop(Members).
 
 %% The second size adds its timers to those of the first.
 pending(Dir, Store, Settings) ->
@@ -50,7 +50,7 @@ pending(Dir, Store, Settings) ->
                   [Count, Store | bench_servers:medians(Rounds)]),
         After
     end,
-    stop(lists:foldl(Measure, Members, [scaled(100000), scaled(1000000)])).
+    bench_servers:stop(lists:foldl(Measure, Members, [scaled(100000), scaled(1000000)])).
 
 %% The failover lasts until each active server has answered. The victim then starts again.
 fail_over(Dir, [{_, Node} = First, Second, {_, Victim}]) ->
@@ -67,8 +67,6 @@ fail_over(Dir, [{_, Node} = First, Second, {_, Victim}]) ->
     bench:await(fun() -> lists:any(Owns, lists:seq(1, 64)) end, 100, 60000),
     {[Bytes / (1 bsl 20), Us / 1000], [First, Second, Again]}.
 
-stop(Members) -> lists:foreach(fun({Peer, _}) -> peer:stop(Peer) end, Members).
-
 %% On a member
 
 -spec supervise() -> ok.
@@ -78,24 +76,29 @@ supervise() ->
     unlink(Sup),
     ok.
 
-%% Returns the median and the 99th percentile of three seconds.
+%% Returns the median and the 99th percentile of three seconds. Each timer has to wake its server.
 -spec lateness(PerSecond :: pos_integer()) -> [Ms :: integer()].
 lateness(Rate) ->
-    {Self, Count, First} = {self(), 3 * Rate, os:system_time(millisecond) + 5000},
+    {Self, Count, First} = {self(), 3 * Rate, os:system_time(millisecond) + 8000},
     each(Count, fun(N) -> {{alarm, N}, {ring_at, First + N * 1000 div Rate, Self}} end),
-    Late = lists:sort([receive {late, Ms} -> Ms end || _ <- lists:seq(1, Count)]),
+    Late = lists:sort([receive {late, Ms, WasWoken} -> true = WasWoken, Ms end
+                       || _ <- lists:seq(1, Count)]),
     [lists:nth(Count * Percent div 100, Late) || Percent <- [50, 99]].
 
-%% A transfer is complete when its payee has saved the credit.
+%% A transfer is complete when its payee has saved the credit. Only one account is polled at a time,
+%% so that the polling does not compete with the deliveries.
 -spec transfers(Count :: pos_integer()) -> [number()].
 transfers(Count) ->
     Accounts = min(?ACCOUNTS, Count div 10),
-    Credits = fun() -> lists:sum(each(Accounts, fun(N) -> {N - 1, credits} end)) end,
-    Before = Credits(),
+    Credits = fun(Id) -> supervisorring:call(?SUP, Id, credits) end,
+    Payees = [rand:uniform(Accounts) - 1 || _ <- lists:seq(1, Count)],
+    Expected = [{Id, Credits(Id) + length([To || To <- Payees, To =:= Id])}
+                || Id <- lists:seq(0, Accounts - 1)],
+    Payee = list_to_tuple(Payees),
     {SavesUs, _} = timer:tc(fun() -> each(Count, fun(N) -> {N rem Accounts, save} end) end),
     {TransfersUs, _} = timer:tc(fun() ->
-        each(Count, fun(N) -> {N rem Accounts, {pay, rand:uniform(Accounts) - 1}} end),
-        bench:await(fun() -> Credits() =:= Before + Count end, 50, 120000)
+        each(Count, fun(N) -> {N rem Accounts, {pay, element(N, Payee)}} end),
+        [bench:await(fun() -> Credits(Id) =:= Sum end, 5, 120000) || {Id, Sum} <- Expected]
     end),
     [Count * 1000000 div SavesUs, Count * 1000000 div TransfersUs, SavesUs / TransfersUs].
 
@@ -129,13 +132,13 @@ handle_call(Request, _From, {Saves, Credits}) ->
 
 post(save) -> ok;
 post({pay, To}) -> supervisorring_server:tell(?SUP, To, credit);
-post({ring_at, At, Pid}) -> supervisorring_server:schedule(alarm, {At, Pid}, [{at, At}]);
+post({ring_at, At, Pid}) -> supervisorring_server:schedule(alarm, {At, Pid, self()}, [{at, At}]);
 post(fill) ->
     [supervisorring_server:schedule(Name, never, [{'after', 86400000}])
      || Name <- lists:seq(1, ?TIMERS_OF_SERVER)].
 
 handle_cast(credit, {Saves, Credits}) -> {noreply, {Saves, Credits + 1}}.
 
-handle_info({At, Pid}, State) ->
-    Pid ! {late, os:system_time(millisecond) - At},
+handle_info({At, Pid, Setter}, State) ->
+    Pid ! {late, os:system_time(millisecond) - At, Setter =/= self()},
     {noreply, State}.

@@ -29,7 +29,7 @@ rows() ->
      {"moves", fun moves/1}, {"bystander", fun bystander/1}, {"fill", fun fill/1}].
 
 saves(Dir, Settings, [{_, Bytes} | _] = Ids, Callers, Rival) ->
-    Clusters = [{Name, {ring(Dir, Release, Settings, infinity), Ids}}
+    Clusters = [{Name, {ring(Dir, Release, Settings), Ids}}
                 || {Name, Release} <- releases()]
         ++ bench_store:rivals(Rival, Dir, length(Ids), Bytes),
     _ = [on(First, each, [Servers, update]) || {_, {[First | _], Servers}} <- Clusters],
@@ -48,20 +48,17 @@ moves(Dir) ->
             releases(), fun(Release) -> move(Dir, Release, ids(Active, ?SMALL)) end).
 
 move(Dir, Release, Ids) ->
-    [First | _] = Members = ring(Dir, Release, [], infinity),
-    Active = fun() -> lists:sum([on(Member, active, []) || Member <- Members]) end,
+    [First | _] = Members = ring(Dir, Release, []),
     Call = fun(Some) -> ms(fun() -> on(First, each, [Some, has_been_updated]) end) end,
     on(First, each, [Ids, update]),
-    %% A server that is busy or moving ignores the request.
-    bench:await(fun() -> _ = [on(Member, passivate, []) || Member <- Members], Active() =:= 0 end,
-                1000, 60000),
+    passivate(Members),
     Activation = Call(Ids),
     {_, Node} = New = beam(Release),
     Owned = fun() -> on(First, owned_by, [Node, Ids]) end,
     {JoinUs, _} = timer:tc(fun() ->
-        start(New, Dir, Release, [{join, [element(2, First)]}], infinity),
+        start(New, Dir, Release, [{join, [element(2, First)]}]),
         await(fun() ->
-            Gone = length(Ids) - Active(),
+            Gone = length(Ids) - active(Members),
             Gone > 0 andalso Gone =:= length(Owned())
         end)
     end),
@@ -76,7 +73,7 @@ move(Dir, Release, Ids) ->
 
 bystander(Dir) ->
     compare("one bystander of three hangs for 8 s", ["longest save, ms"], releases(),
-            fun(Release) -> hang(ring(Dir, Release, [], infinity)) end).
+            fun(Release) -> hang(ring(Dir, Release, [])) end).
 
 hang([First, _, {_, Node} = Bystander] = Members) ->
     Ids = ids(300, ?SMALL) -- on(First, owned_by, [Node, ids(300, ?SMALL)]),
@@ -95,7 +92,7 @@ hang([First, _, {_, Node} = Bystander] = Members) ->
 fill(Dir) ->
     [{_, Release} | _] = releases(),
     Rings = [begin
-                 [First | _] = Members = ring(Dir, Release, [], 1000),
+                 [First | _] = Members = ring(Dir, Release, []),
                  restore(First, Dir, Release, Stored),
                  {integer_to_list(Stored), Members}
              end || Stored <- lists:reverse(option("BENCH_STORED", "200000 2000000"))],
@@ -123,14 +120,14 @@ restore({_, Node}, Dir, #{program := Program}, Count) ->
 %% The new member is filled when it is ready and has served a stored state.
 fill(Dir, Release, [First | _] = Members) ->
     Ids = ids(1000, ?SMALL),
-    await(fun() -> lists:sum([on(Member, active, []) || Member <- Members]) =:= 0 end),
+    passivate(Members),
     AtRest = lists:max([on(Member, reset_peak, []) || Member <- Members]),
     {_, Node} = New = beam(Release),
     on(First, each, [Ids, update]),
     Before = rate(First, Ids, 16),
     Load = on(First, start_load, [Ids, 16]),
     Time = ms(fun() ->
-        start(New, Dir, Release, [{join, [element(2, First)]}], 1000),
+        start(New, Dir, Release, [{join, [element(2, First)]}]),
         await_owners([First], 4),
         await_ready(New, Dir, Release),
         on(New, each, [[hd(on(First, owned_by, [Node, Ids]))], has_been_updated])
@@ -186,9 +183,9 @@ releases() ->
         || Root <- [os:getenv("EARLIER", "")], Root =/= "",
            Ebin <- [Root ++ "/_build/default/lib/supervisorring/ebin"]]].
 
-ring(Dir, Release, Settings, PassivateAfter) ->
+ring(Dir, Release, Settings) ->
     [{_, First} | _] = Members = [beam(Release) || _ <- [1, 2, 3]],
-    _ = [start(Member, Dir, Release, [{join, [First] -- [Node]} | Settings], PassivateAfter)
+    _ = [start(Member, Dir, Release, [{join, [First] -- [Node]} | Settings])
          || {_, Node} = Member <- Members],
     await_owners(Members, 3),
     _ = [await_ready(Member, Dir, Release) || Member <- Members],
@@ -204,17 +201,25 @@ beam(#{ebin := Ebin}) ->
     true = net_kernel:hidden_connect_node(Node),
     {Peer, Node}.
 
-start({_, Node} = Member, Dir, #{app := App, program := Program}, Settings, PassivateAfter) ->
+start({_, Node} = Member, Dir, #{app := App, program := Program}, Settings) ->
     All = [{partitions, quorum}, {cluster_size, 3}, {program, Program}, {log_level, warning},
            {data_dir, filename:join(Dir, Node)} | Settings],
-    on(Member, start, [App, All, PassivateAfter]).
+    on(Member, start, [App, All]).
+
+active(Members) -> lists:sum([on(Member, active, []) || Member <- Members]).
+
+%% A server that is busy or moving ignores the request.
+passivate(Members) ->
+    bench:await(fun() -> _ = [on(One, passivate, []) || One <- Members], active(Members) =:= 0 end,
+                1000, 60000).
 
 await_owners(Members, Count) ->
     await(fun() -> lists:all(fun(Member) -> on(Member, owners, []) =:= Count end, Members) end).
 
+%% Each probe starts a program, which competes with the members.
 await_ready({_, Node}, Dir, #{program := Program}) ->
     Ask = [Program, " ready --name ", atom_to_list(Node), " --cookie-file ", Dir, "/cookie"],
-    bench:await(fun() -> os:cmd(Ask) =:= "ready\n" end, 100, ?PATIENCE_MS).
+    bench:await(fun() -> os:cmd(Ask) =:= "ready\n" end, 250, ?PATIENCE_MS).
 
 await(Fun) -> bench:await(Fun, 10, ?PATIENCE_MS).
 

@@ -2,7 +2,7 @@
 -module(bench_quorum_load).
 -behaviour(supervisorring_server).
 
--export([start/3, owners/0, owned_by/2, active/0, passivate/0, each/2, backup_entry/1]).
+-export([start/2, owners/0, owned_by/2, active/0, passivate/0, each/2, backup_entry/1]).
 -export([start_load/2, stop_load/1, os_pids/0, reset_peak/0, peak/0]).
 -export([init/1, handle_call/3]).
 
@@ -17,14 +17,14 @@
 -define(CALLERS, 64).
 -define(TIMEOUT_MS, 600000).
 
--spec start(AppFile :: string(), [{atom(), term()}], PassivateAfter :: timeout()) -> true.
-start(AppFile, Settings, PassivateAfter) ->
+-spec start(AppFile :: string(), [{atom(), term()}]) -> true.
+start(AppFile, Settings) ->
     {ok, [Application]} = file:consult(AppFile),
     ok = application:load(Application),
     ok = application:set_env([{supervisorring, Settings}]),
     {ok, _} = application:ensure_all_started(supervisorring),
     {ok, Sup} = supervisorring_plain:start_link([{name, ?SUP}, {on_demand, ?MODULE},
-                                                 {passivate_after, PassivateAfter}]),
+                                                 {passivate_after, infinity}]),
     unlink(Sup).
 
 -spec owners() -> pos_integer().

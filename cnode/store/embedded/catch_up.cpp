@@ -4,12 +4,11 @@ namespace supervisorring::store {
 
 namespace {
 
-// A first copy at full speed leaves a busy ring a quarter of its calls. So it pauses after each
-// page during which changes have arrived, for a multiple of the time that the page has taken.
+// It pauses only after a page during which changes have arrived.
 Duration pause_of_first_copy(const Peers& peers, Duration page) {
   const auto has_written = [](const auto& each) { return !each.second.inbox.empty(); };
   if (std::ranges::none_of(peers.all, has_written)) return Duration::zero();
-  return std::min<Duration>(5 * page, std::chrono::milliseconds(80));
+  return std::min(kCopyPauseFactor * page, kLongestCopyPause);
 }
 
 }  // namespace

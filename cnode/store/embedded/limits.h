@@ -29,6 +29,10 @@ inline constexpr Duration kAwaitPage = std::chrono::milliseconds(400);
 inline constexpr Duration kAwaitPageOfSnapshot = std::chrono::seconds(3);
 // A request for a page that is still unanswered was lost.
 inline constexpr Duration kPageIsLost = std::chrono::seconds(20);
+// A first copy at full speed takes most of the time of a busy ring. So it pauses for a multiple
+// of the time that a page has taken.
+inline constexpr int kCopyPauseFactor = 3;
+inline constexpr Duration kLongestCopyPause = std::chrono::milliseconds(50);
 // A read of a damaged record waits so long for a good copy.
 inline constexpr Duration kAwaitRepair = std::chrono::seconds(3);
 // Replica::tick() is called this often.

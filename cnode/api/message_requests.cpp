@@ -98,12 +98,7 @@ void retry_or_drop(ProcessContext& context, ServerAccess& access, const Term& se
     else if (answer.is("full")) done(message_error("the server has too many timers"));
     else done(message_error("the server is unavailable: " + to_text(answer.value, 300)));
   };
-  access.activate(context, server,
-                  [&access, answered, request = table_change(row.is_present(), operations)](
-                      ProcessContext& own, const ServerAnswer& pid) {
-                    if (pid.kind != ServerAnswer::Kind::replied) answered(own, pid);
-                    else access.ask(own, pid.value, request, wall_ms(own), answered);
-                  });
+  access.activate_and_ask(context, server, table_change(row.is_present(), operations), answered);
 }
 
 }  // namespace

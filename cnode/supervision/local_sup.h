@@ -99,6 +99,8 @@ class LocalSup : public Process {
   void route(ProcessContext&, const Term& request, Here here, Answer elsewhere);
   void call_here(ProcessContext&, const Term& from, const Term& request);
   void request_here(ProcessContext&, const Term& tag, const Term& request, Answer then);
+  void carry_out(ProcessContext&, const Term& tag, const Term& request, Answer then);
+  bool is_in_minority() const;
   void add_child(ProcessContext&, const Term& from, const Term& spec);
   Answer after_forgetting(const Term& id, Answer then);
   bool add_on_beam(ProcessContext&, const Term& from, const Term& spec);
@@ -115,6 +117,8 @@ class LocalSup : public Process {
   void server_exited(const Term& id, const Term& reason);
   void forget_passivated(ProcessContext&, const Term& id);
   bool is_passive(const Term& id) const;
+  // local_sup_deletion.cpp
+  void delete_server(ProcessContext&, const Term& tag, const Term& id, const Answer& then);
   // local_sup_failing.cpp
   void release_first(ProcessContext&, const Term& request, Here here, Answer failed);
   void prepare_failing(ProcessContext&, const Term& request);
@@ -171,6 +175,7 @@ class LocalSup : public Process {
   std::unordered_set<Term> erased_;  // servers that have deleted themselves, and have just ended
   std::unordered_map<Term, NodeSet> cannot_load_;  // the members that have been tried, by id
   Term last_delegate_;
+  std::unordered_multiset<Term> deleting_;  // servers whose records delete_server() is reading
 
   std::unique_ptr<ChildHost> host_;
   std::unique_ptr<Instances> instances_;

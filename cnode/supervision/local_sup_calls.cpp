@@ -146,12 +146,16 @@ Term LocalSup::to_keep(const Term& spec) const {
   return with_attempt(to_map(*child), attempt_in(spec));
 }
 
+bool LocalSup::is_in_minority() const {
+  return parts_.ring.minority() || (sup_->manager && sup_->manager->stands_down());
+}
+
 std::optional<Term> LocalSup::answered_at_once(const Term& request) const {
   if (request.is_atom("which_children") && !sup_->local->stopping())
     return which_children_here(*sup_);
   if (request.is_atom("count_children") && !sup_->local->stopping())
     return count_children_here(*sup_);
-  const bool minority = parts_.ring.minority() || (sup_->manager && sup_->manager->stands_down());
+  const bool minority = is_in_minority();
   const bool deletes = request.is_tagged("delete_child", 2);
   // A child on demand that is not active has nothing but its saved state.
   if ((deletes || request.is_tagged("terminate_child", 2)) && is_passive(request[1]))
@@ -212,6 +216,13 @@ void LocalSup::request(ProcessContext& context, const Term& tag, const Term& req
 
 void LocalSup::request_here(ProcessContext& context, const Term& tag, const Term& request,
                             Answer then) {
+  if (request.is_tagged("delete_child", 2) && sup_->is_unlisted(request[1]))
+    delete_server(context, tag, request[1], then);
+  else carry_out(context, tag, request, std::move(then));
+}
+
+void LocalSup::carry_out(ProcessContext& context, const Term& tag, const Term& request,
+                         Answer then) {
   if (request.is_tagged("delete_child", 2)) then = after_forgetting(request[1], std::move(then));
   prepare_failing(context, request);
   const CallId id = next_call_++;

@@ -76,7 +76,7 @@ void LocalSup::activate(ProcessContext& context, const Term& from, const Term& i
   // Only the owner in a view knows that nobody else holds the child.
   const auto owner = sup_->manager ? sup_->manager->owner_of(id) : Error{"there is no manager"};
   if (!owner || *owner != context.node_name() || !parts_.views.view() ||
-      !sup_->manager->knows_holders())
+      !sup_->manager->knows_holders() || deleting_.contains(id))
     return context.reply(from, error_answer(atom("not_ready")));
   const bool is_new = !view || view->state == Supervisor::ChildState::down;
   if (is_new && on_demand->max_active &&

@@ -106,6 +106,14 @@ void ServerAccess::ask(ProcessContext& context, const Term& pid, const Term& req
       });
 }
 
+void ServerAccess::activate_and_ask(ProcessContext& context, const Term& server,
+                                    const Term& request, const Then& then) {
+  activate(context, server, [=, this](ProcessContext& own, const ServerAnswer& pid) {
+    if (pid.kind != ServerAnswer::Kind::replied) then(own, pid);
+    else ask(own, pid.value, request, WallMs{} + own.time().wall, then);
+  });
+}
+
 std::size_t ServerAccess::open_requests(const Term& pid) const {
   const auto found = open_.find(pid);
   return found == open_.end() ? 0 : found->second;

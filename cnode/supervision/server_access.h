@@ -51,6 +51,7 @@ class ServerAccess {
   // The server refuses the request once kRequestLife has passed since `as_of`.
   void ask(ProcessContext&, const Term& pid, const Term& request, WallMs as_of, Then);
   static constexpr Duration kRequestLife = 2 * server::kClockSkew;
+  void activate_and_ask(ProcessContext&, const Term& server, const Term& request, const Then&);
   std::size_t open_requests(const Term& pid) const;
   // Reads the rows from the store, and activates nothing.
   void read(ProcessContext&, const Term& server, Rows) const;

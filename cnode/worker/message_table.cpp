@@ -87,7 +87,7 @@ MessageTable::Served MessageTable::serve(const Term& request, WallMs now) {
     if (!apply(tuple(atom("set"), guard[1], guard[4], body), Limit::for_new_rows))
       return {atom("full")};
     if (counter <= seen) return {atom("done"), true};
-  } else if (find(guard[1], guard[2]) == nullptr) {
+  } else if (!guard.is_atom("always") && find(guard[1], guard[2]) == nullptr) {
     return {atom("stale")};
   }
   for (const Term& operation : request[2].elements())

@@ -41,7 +41,7 @@ class MessageTable {
   struct Served {
     Term reply;
     bool writes = false;  // The reply has to wait for a write, even if no row has changed.
-    Term job = {};        // {cast | info, Bytes} to run before the commit, or []
+    Term job = {};        // {cast | info, Bytes} or `delete` to run before the commit, or []
   };
   // Serves a request of the courier. REQUIRES: nothing is staged.
   Served serve(const Term& request, WallMs now);

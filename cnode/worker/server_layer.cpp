@@ -212,6 +212,10 @@ Term ServerLayer::serve_courier(const Term& request) {
   job_.is_delivery = true;
   job_.key.reset();
   job_.replies.emplace_back(job_.from, reply);
+  if (job.is_atom("delete")) {
+    delete_itself();
+    return {};
+  }
   return tuple(job[0], decode_whole(job[1].bytes()).value());
 }
 

@@ -225,7 +225,7 @@ handle({call, From, Message}, #handler{child = Child} = Handler) ->
     put(?MODULE, #context{child = Child, request = Id, callers = Callers}),
     callback(handle_call, [Request, From], Handler);
 handle({saved, Job}, #handler{child = Child} = Handler) ->
-    put(?MODULE, #context{child = Child}),
+    put(?MODULE, #context{child = Child, deletes = Job =:= delete}),
     callback(saved, [Job], Handler);
 handle(save, Handler) ->
     callback(none, [], Handler);
@@ -256,6 +256,8 @@ callback(Function, Args, #handler{module = Module, child = Child} = Handler) ->
     end.
 
 invoke(none, [], #handler{state = State}) ->
+    {noreply, State};
+invoke(saved, [delete], #handler{state = State}) ->
     {noreply, State};
 invoke(saved, [{Kind, Bytes}], #handler{module = Module, state = State}) ->
     Function = case Kind of cast -> handle_cast; info -> handle_info end,

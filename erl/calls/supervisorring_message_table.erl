@@ -14,7 +14,7 @@
 -type post() :: {tell, supervisorring:child_name(), binary()}
               | {schedule, Name :: term(), binary(), {at | 'after', integer()}, Every :: integer()}
               | {cancel, Name :: term()}.
--type job() :: {cast | info, binary()}.
+-type job() :: {cast | info, binary()} | delete.
 -type edits() :: #{Name :: binary() => supervisorring_checkpoint:side_row() | erase}.
 
 -record(row, {lane :: lane(),
@@ -135,6 +135,8 @@ serve({'$messages', Guard, Operations, Job}, _Now, Before) ->
         throw:full -> {reply, full}
     end.
 
+guard(always, Table) ->
+    {holds, Table};
 guard({has, Number, Id}, #table{rows = Rows} = Table) ->
     case Rows of
         #{Number := #row{id = Id}} -> {holds, Table};

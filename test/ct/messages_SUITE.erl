@@ -19,6 +19,7 @@ all() -> [{group, embedded}, {group, postgres}].
 groups() ->
     Cases = [messages_keep_their_order, a_failed_handler_sends_nothing, a_timer_wakes_its_server,
              a_due_timer_can_be_cancelled, a_deleted_server_still_tells,
+             a_removed_server_still_tells, a_sender_that_cannot_start_is_not_removed,
              a_dead_letter_is_retried_or_dropped, a_twin_takes_over_from_a_backup, format_1_loads,
              a_repeat_counts_once, an_activation_posts_with_the_first_write,
              an_activation_leaves_a_timer_its_time],
@@ -153,6 +154,34 @@ a_deleted_server_still_tells(Config) ->
         set(Go),
         eventually(fun() -> stored(Id) end, []),
         ?assertEqual(5, run(Target, []))
+    end).
+
+%% The second message waits behind the first, so only the sender has it.
+a_removed_server_still_tells(Config) ->
+    [each(Config, Life, fun({Sup, _} = Id) ->
+         [Target, Runs, Go] = [new_id(Sup), flag(), flag()],
+         run(Id, [{add, 7}, {tell, Target, [{digit, 1}, {note, Runs}, {await, Go}]}]),
+         await_notes(Runs, 1),
+         run(Id, [{schedule, name, ?DAY, []}, {tell, Target, [{digit, 2}]}]),
+         Life =:= idle andalso await_passivation(Id),
+         ok = supervisorring:remove_child(Sup, Id),
+         ?assertEqual({0, [message, message]}, {run(Id, []), [K || #{kind := K} <- list(Id)]}),
+         set(Go),
+         await_count(Target, 12),
+         eventually(fun() -> list(Id) end, []),
+         ok = supervisorring:remove_child(Sup, Id),
+         ?assertEqual([], stored(Id))
+     end) || Life <- [lasting, idle]].
+
+a_sender_that_cannot_start_is_not_removed(Config) ->
+    each(Config, lasting, fun({Sup, _}) ->
+        {_, {_, Script}} = Id = scripted(Sup, activate, []),
+        run(Id, [{tell, {nowhere, 1}, []}]),
+        ok = file:write_file(Script, term_to_binary([raise])),
+        ?assertMatch({error, {unsent_messages, _}}, supervisorring:remove_child(Sup, Id)),
+        ok = file:write_file(Script, term_to_binary([])),
+        eventually(fun() -> supervisorring:remove_child(Sup, Id) end, ok),
+        ?assertMatch([#{kind := message}], list(Id))
     end).
 
 %% The rows are at their last attempt, which test/unit/cluster/messages_test.cpp waits for.

@@ -40,6 +40,10 @@ add_test(NAME ringsim_ready_without_a_view COMMAND ringsim --class servers --see
 add_test(NAME ringsim_late_passivation COMMAND ringsim --class deploys --seed 7400843)
 # A restarted BEAM member used the ids of its earlier requests again, and lost a message.
 add_test(NAME ringsim_bank COMMAND ringsim --class bank --seed 4 --steps 16)
+add_test(NAME ringsim_bank_slice COMMAND ringsim --class bank --seed 1 --seeds 6 --fresh)
+add_test(NAME ringsim_bank_without_receipts COMMAND ringsim --class bank-without-receipts --seed 4)
+set_tests_properties(ringsim_bank_without_receipts PROPERTIES
+  PASS_REGULAR_EXPRESSION "FAILED at .* to [cs][0-9]+: expected")
 add_test(NAME ringsim_replays COMMAND ringsim --seed 3 --seeds 2 --steps 15 --twice)
 add_test(NAME ringsim_servers_replay COMMAND ringsim --class servers --seed 2 --twice)
 

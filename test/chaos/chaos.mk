@@ -25,8 +25,9 @@ test-deploys:
 test-chaos:
 	@test/chaos/run.sh unit
 	@JOBS=$(JOBS) SEED=428 SEEDS=14 test/chaos/run.sh chaos
-	@JOBS=$(JOBS) SEED=2964 SEEDS=2 POLICY=quorum test/chaos/run.sh chaos
-	@JOBS=$(JOBS) SEED=104 SEEDS=4 STORE=postgres test/chaos/run.sh chaos
+	@JOBS=$(JOBS) SEED=2964 SEEDS=2 POLICY=quorum BANK=1 test/chaos/run.sh chaos
+	@JOBS=$(JOBS) SEED=104 SEEDS=2 STORE=postgres test/chaos/run.sh chaos
+	@JOBS=$(JOBS) SEED=106 SEEDS=2 STORE=postgres BANK=1 test/chaos/run.sh chaos
 	@SEED=83 EVENTS=replace STATES=200000 KINDS=mixed_on_demand test/chaos/run.sh chaos
 	@SEED=5100012 STATES=0 test/chaos/run.sh chaos
 

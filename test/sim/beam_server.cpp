@@ -78,7 +78,11 @@ class BeamServer : public BeamChild {
   void serve_courier(ProcessContext& context, const Term& from, const Term& request) {
     auto [reply, writes, job] = messages(context).serve(request, wall(context));
     if (writes && home_.bank == Bank::without_receipts) job = request[3];
-    if (!job.is_nil()) {
+    if (job.is_atom("delete")) {
+      state_.load(Term());
+      messages_->drop_own();
+      ledger_.activated(ServerLedger::Activation::deleted, snapshot());
+    } else if (!job.is_nil()) {
       used_at_ = context.time().now;
       state_.receive(decode_whole(job[1].bytes()).value());
       ledger_.step(from, snapshot(), {});

@@ -39,12 +39,23 @@ std::optional<std::string> find_miscount(const Journals& journals, const Ledger&
   return std::nullopt;
 }
 
+std::optional<std::string> find_wrong_voucher(const Term& till, const Ledger& ledger) {
+  std::set<std::int64_t> arrived;
+  for (const Term& entry : till.elements())
+    if (!arrived.insert(entry[0].to_int64()).second)
+      return "voucher " + to_text(entry[0]) + " has counted twice";
+  for (const std::int64_t number : ledger.vouchers)
+    if (!arrived.contains(number)) return "voucher " + std::to_string(number) + " is lost";
+  return std::nullopt;
+}
+
 }  // namespace
 
 std::optional<std::string> check_servers(SimCluster& cluster, const Ledger& ledger, Bank bank) {
   Journals journals;
   for (const auto& [id, entry] : ledger.imported) journals.try_emplace(id);
   for (const auto& [id, counter] : ledger.counters) journals.try_emplace(id);
+  if (bank != Bank::none) journals.try_emplace(kTill);
   const std::vector<std::string> members = cluster.running();
   std::size_t turn = 0;
   for (auto& [id, journal] : journals) {
@@ -55,7 +66,9 @@ std::optional<std::string> check_servers(SimCluster& cluster, const Ledger& ledg
   }
   if (auto lost = find_lost_imports(journals, ledger)) return lost;
   if (auto wrong = find_miscount(journals, ledger, bank)) return wrong;
-  return bank == Bank::none ? std::nullopt : check_bank(journals);
+  if (bank == Bank::none) return std::nullopt;
+  if (auto wrong = check_bank(journals)) return wrong;
+  return find_wrong_voucher(journals.at(kTill), ledger);
 }
 
 }  // namespace supervisorring::sim

@@ -33,6 +33,9 @@ inline std::string payee_of(std::int64_t number) {
   return (number % 2 == 0 ? "s" : "c") + std::to_string(number % kCalledServers);
 }
 
+// The server that vouchers pay (Scenario::spend_voucher).
+inline constexpr const char* kTill = "till";
+
 // What the counters of one member share with the simulator.
 struct CounterHome {
   std::string member;

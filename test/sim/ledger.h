@@ -49,6 +49,7 @@ struct Ledger {
   std::map<std::string, AddedChild> added;
   // The first entry of each journal that was imported, by id.
   std::map<std::string, Term> imported;
+  std::set<std::int64_t> vouchers;  // those whose payment was acknowledged
 };
 
 }  // namespace supervisorring::sim

@@ -138,6 +138,7 @@ class Scenario {
   using Obstacle = std::function<std::optional<std::string>()>;
   void live_servers();
   void import_states();
+  void spend_voucher(const std::string& by, std::int64_t number);
   void await_empty_tables(const std::vector<std::string>& ids);
   void disturb_servers();
   void operate();

@@ -22,6 +22,7 @@ using std::chrono::seconds;
 namespace {
 
 constexpr int kStepsPerOperation = 8;
+constexpr int kIncrementsPerVoucher = 16;
 constexpr std::size_t kImportBatch = 50;
 constexpr Duration kProbePeriod = milliseconds(200);
 // When the operator has waited so long, no new disturbance begins until the wait is over.
@@ -54,6 +55,7 @@ void Scenario::live_servers() {
   }
   if (result_.failure) return;
   end_faults();
+  called_ids_.clear();
   const Instant healed = network.time().now;
   result_.writes = 0;
   await("converged", [this] { return check_converged(cluster_); });
@@ -86,6 +88,26 @@ void Scenario::live_servers() {
   watch();
   result_.writes = writes;
   result_.lived = network.time().now.time_since_epoch();
+}
+
+// A voucher is a server that pays the till once, and is then removed from outside.
+void Scenario::spend_voucher(const std::string& by, std::int64_t number) {
+  if (number % kIncrementsPerVoucher != 0) return;
+  const std::string id = "v" + std::to_string(number);
+  const auto change = [id](ProcessContext& context, const char* function, CallContinuation then) {
+    context.erpc(context.node_name(), atom("supervisorring"), atom(function),
+                 {atom("counters"), atom(id)}, seconds(5), std::move(then));
+  };
+  const auto paid = [this, number, change](ProcessContext& context, const CallResult& result) {
+    if (!result.ok || !result.value.is_int64()) return;
+    ledger_->vouchers.insert(number);
+    change(context, "terminate_child", [change](ProcessContext& own, const CallResult&) {
+      change(own, "delete_child", [](ProcessContext&, const CallResult&) {});
+    });
+  };
+  const Term pay = tuple(atom("tell"), atom("counters"), atom(kTill), tuple(integer(number)));
+  cluster_.network().run(by,
+                         [=](ProcessContext& in) { SimCluster::call_by_id(in, id, pay, paid); });
 }
 
 // The last messages wait for up to half a minute, and their receipts stay for three more.

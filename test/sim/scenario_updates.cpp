@@ -56,6 +56,7 @@ void Scenario::increment(const std::string& by, const std::string& id) {
   const std::int64_t number = std::ssize(ledger_->updates) + 1;
   ledger_->updates[number] = {id, cluster_.network().time().now};
   ++ledger_->counters[id].asked;
+  if (options_.bank != Bank::none && !called_ids_.empty()) spend_voucher(by, number);
   const Term request =
       options_.legacy > 0 ? atom("increment") : tuple(atom("increment"), integer(number));
   const auto answered = [this, id, number](ProcessContext&, const CallResult& result) {

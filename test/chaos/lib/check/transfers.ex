@@ -15,7 +15,9 @@ defmodule Chaos.Check.Transfers do
   end
 
   @spec findings([map()]) :: [{term(), String.t()}]
-  def findings(accounts) do
+  def findings(audited) do
+    {accounts, [till, witness]} = Enum.split(audited, -2)
+
     [paid, credited, fired] =
       for key <- [:paid, :credited, :fired], do: Enum.flat_map(accounts, & &1[key])
 
@@ -23,7 +25,10 @@ defmodule Chaos.Check.Transfers do
       {paid != [], :coverage, "No payment was made."},
       {Enum.group_by(paid, &Bank.parties/1) == Enum.group_by(credited, &Bank.parties/1), 5,
        "A saved message was lost, repeated or overtaken."},
-      {Enum.sort(paid) == Enum.sort(fired), 5, "A saved timer did not count once."}
+      {Enum.sort(paid) == Enum.sort(fired), 5, "A saved timer did not count once."},
+      {Enum.uniq(witness.credited) -- till.credited == [], 5,
+       "A message was lost with its sender."},
+      {till.credited == Enum.uniq(till.credited), 5, "A message of a removed server was repeated."}
     ]
 
     for {false, rule, text} <- checks, do: {rule, text}

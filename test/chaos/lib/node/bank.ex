@@ -2,12 +2,17 @@ defmodule Chaos.Bank do
   @moduledoc """
   An account that pays others by saved messages, and sets a timer for each payment. A payment is a
   unique value, which also names its payer and its payee. `bank.h` is the twin on C nodes.
+
+  A voucher is an account that pays the till once, and is then removed from outside. The witness
+  notes each such payment that was acknowledged.
   """
   use Supervisorring.Server
   alias Chaos.{Await, Cluster, Journal}
   alias Supervisorring.Server
 
   @accounts 8
+  @till 8
+  @witness 9
   @pending_ms 60_000
 
   @spec supervisors(map()) :: [atom()]
@@ -23,8 +28,15 @@ defmodule Chaos.Bank do
     value = :rand.uniform(2 ** 56)
     {payer, payee} = parties(value)
     Supervisorring.call(Bank, payer, {:pay, payee, value})
+    if payer == payee, do: spend_voucher(value)
   catch
     :exit, reason -> reason
+  end
+
+  defp spend_voucher(value) do
+    Supervisorring.call(Bank, value, {:pay, @till, value})
+    Supervisorring.cast(Bank, @witness, {:credit, value})
+    Supervisorring.remove_child(Bank, value)
   end
 
   @doc "Records the accounts once nothing is pending."
@@ -41,9 +53,14 @@ defmodule Chaos.Bank do
   @doc "Runs on the member. A payment that is still under way makes the two readings differ."
   @spec settled_accounts() :: {:ok, [map()]}
   def settled_accounts do
-    ids = 0..(@accounts - 1)
-    is_empty = fn -> Enum.all?(ids, &(:supervisorring_messages.list(Bank, &1) == [])) end
+    ids = Enum.to_list(0..@witness)
     read = fn -> Enum.map(ids, &Supervisorring.call(Bank, &1, :read)) end
+
+    is_empty = fn ->
+      [till, witness] = Enum.take(read.(), -2)
+      senders = ids ++ (witness.credited -- till.credited)
+      Enum.all?(senders, &(:supervisorring_messages.list(Bank, &1) == []))
+    end
 
     Enum.find_value(Stream.interval(200), fn _ ->
       accounts = is_empty.() && read.()

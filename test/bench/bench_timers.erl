@@ -1,7 +1,7 @@
 %% The benchmarks of saved timers and messages, on the three members of bench_servers.erl.
 %%
 %%   timers   the lateness of 500 timers a second that wake their servers, and the rate of transfers
-%%   pending  memory and failover among 100,000 and 1,000,000 pending timers, 100 of each server
+%%   pending  memory and failover among 100,000 and 1,000,000 pending timers, four of each server
 %%
 %% Each figure is the median of five rounds. BENCH_SCALE divides these numbers, for a quick run.
 -module(bench_timers).
@@ -13,7 +13,7 @@
 -define(SUP, 'Elixir.BenchTimers').
 -define(CALLERS, 64).
 -define(ACCOUNTS, 500).
--define(TIMERS_OF_SERVER, 100).
+-define(TIMERS_OF_SERVER, 4).
 
 -spec rows() -> [{string(), fun((file:filename()) -> term())}].
 rows() ->

@@ -63,6 +63,9 @@ Courier::Courier(const Peers& peers, const CurrentView& views, const Supervisors
       supervisors_(supervisors),
       who_owns_(who_owns),
       access_(peers, supervisors, who_owns, store),
+      senders_([this](ProcessContext& own, const Term& sender, ServerAccess::Rows then) {
+        access_.read(own, sender, std::move(then), RowKind::message);
+      }),
       scanner_(store, [this](ProcessContext& in, const auto& page) { found(in, page); }) {}
 
 // ---- hints -----------------------------------------------------------------------------------
@@ -102,6 +105,7 @@ std::optional<Result<bool>> Courier::handle(ProcessContext& context, const Term&
 
 void Courier::await_restore(ProcessContext& context) {
   restored_at_ = context.time().now + kRestorePause;
+  senders_.clear();
   scanner_.rewind();
 }
 
@@ -122,6 +126,7 @@ void Courier::sweep(ProcessContext& context) {
     scanner_.rewind();
     while (!visits_.empty()) end_visit(context, VisitPtr(visits_.begin()->second), Retry::yes);
   }
+  senders_.expire(context.time().now);
   scanner_.count(context);
   nudge(context);
 }
@@ -290,7 +295,7 @@ void Courier::run_errand(ProcessContext& context, const VisitPtr& visit, DueLane
     if (end == Errand::End::changed || listing != visit->listings) visit->has_news = true;
     go_on(own, visit);
   };
-  std::make_shared<Errand>(access_, visit->server, visit->pid, std::move(lane), done)
+  std::make_shared<Errand>(access_, senders_, visit->server, visit->pid, std::move(lane), done)
       ->start(context, confirmed);
 }
 

@@ -96,6 +96,7 @@ class Courier final : public PeerTopic {
   const Supervisors& supervisors_;
   WhoOwns& who_owns_;
   ServerAccess access_;
+  SenderCache senders_;
   DueScanner scanner_;
   Placement placement_;
   std::optional<Term> pid_;

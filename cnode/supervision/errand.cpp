@@ -19,8 +19,9 @@ constexpr std::int64_t kLoggedPostponement = 10;
 constexpr std::size_t kMaxOpenDeliveries = 256;
 // An older write would leave the delivery too little of its life.
 constexpr Duration kConfirmationLasts = std::chrono::seconds(5);
-// A sender that goes on telling keeps its receipt, which saves the writes to erase it.
-constexpr Duration kReceiptIsKept = std::chrono::minutes(1);
+// A sender that goes on telling keeps its receipt, which saves the writes to erase it. A cached
+// read of the sender has begun after the delivery, even if the clocks differ by a minute.
+constexpr Duration kReceiptIsKept = SenderCache::kMaxAge + std::chrono::minutes(1);
 // Every delivery has expired by then, even if the clocks differ by a minute.
 constexpr Duration kReleasedReceiptIsKept = ServerAccess::kRequestLife + std::chrono::minutes(1);
 
@@ -53,10 +54,9 @@ void Errand::start(ProcessContext& context, WallMs confirmed) {
     if (cached) target_activated(context, {ServerAnswer::Kind::replied, *cached});
     else access_.activate(context, target(), next(&Errand::target_activated));
   } else if (kind == RowKind::receipt) {
-    access_.read(context, lane[1][0],
-                 [self = shared_from_this()](ProcessContext& own, const auto& rows) {
-                   self->sender_read(own, rows);
-                 });
+    const std::int64_t counter = ReceiptBody::from(rows_[0].body).counter;
+    senders_.check(context, {lane[1][0], server_, lane[1][1], counter},
+                   std::bind_front(&Errand::sender_checked, shared_from_this()));
   } else {
     conclude(context, {rows_[0].update(kParked, rows_[0].body)});
   }
@@ -240,14 +240,9 @@ void Errand::acknowledge(ProcessContext& context, const std::optional<ServerAnsw
 
 // ---- receipts --------------------------------------------------------------------------------
 
-void Errand::sender_read(ProcessContext& context, const Result<std::vector<MessageRow>>& sent) {
+void Errand::sender_checked(ProcessContext& context, bool is_needed) {
   const MessageRow& row = rows_[0];
   auto receipt = ReceiptBody::from(row.body);
-  const Term lane = tuple(atom("message"), server_);
-  const bool is_needed = !sent || std::ranges::any_of(*sent, [&](const MessageRow& each) {
-    return each.lane == lane && each.id[0] == row.lane[1][1] &&
-           each.id[1].to_int64() <= receipt.counter;
-  });
   if (!is_needed && receipt.is_released) return conclude(context, {row.erase()});
   receipt.is_released = !is_needed;
   const WallMs due = wall_ms(context) + (is_needed ? kReceiptIsKept : kReleasedReceiptIsKept);

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "supervision/sender_cache.h"
 #include "supervision/server_access.h"
 
 namespace supervisorring {
@@ -30,8 +31,9 @@ class Errand : public std::enable_shared_from_this<Errand> {
   };
   using Done = std::function<void(ProcessContext&, End)>;
 
-  Errand(ServerAccess& access, Term server, Term pid, DueLane lane, Done done)
+  Errand(ServerAccess& access, SenderCache& senders, Term server, Term pid, DueLane lane, Done done)
       : access_(access),
+        senders_(senders),
         server_(std::move(server)),
         pid_(std::move(pid)),
         rows_(std::move(lane.rows)),
@@ -65,9 +67,10 @@ class Errand : public std::enable_shared_from_this<Errand> {
   void message_buried(ProcessContext&, const ServerAnswer&);
   void acknowledge(ProcessContext&, const std::optional<ServerAnswer>& obstacle);
 
-  void sender_read(ProcessContext&, const Result<std::vector<MessageRow>>&);
+  void sender_checked(ProcessContext&, bool is_needed);
 
   ServerAccess& access_;
+  SenderCache& senders_;
   const Term server_;
   Term pid_;
   std::vector<MessageRow> rows_;

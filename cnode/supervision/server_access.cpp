@@ -25,13 +25,14 @@ ServerAnswer read_served(const CallResult& result) {
   return {is_refusal ? unavailable : failed, value};
 }
 
-Result<std::vector<MessageRow>> message_rows_in(const Term& read) {
+Result<std::vector<MessageRow>> message_rows_in(const Term& read, std::optional<RowKind> only) {
   if (!read.is_tagged("ok", 2)) return Error{read[1].as_text().value_or(to_text(read[1], 200))};
   std::vector<MessageRow> rows;
   if (read[1].is_nil()) return rows;
   try {
     for (const Term& side_row : read[1][1].elements())
-      if (kind_of_row(side_row[0].bytes())) rows.push_back(MessageRow::decode(side_row));
+      if (const auto kind = kind_of_row(side_row[0].bytes()); kind && (!only || kind == only))
+        rows.push_back(MessageRow::decode(side_row));
   } catch (const BadTerm& error) { return Error{error.what()}; }
   return rows;
 }
@@ -119,13 +120,14 @@ std::size_t ServerAccess::open_requests(const Term& pid) const {
   return found == open_.end() ? 0 : found->second;
 }
 
-void ServerAccess::read(ProcessContext& context, const Term& server, Rows then) const {
-  store_.read(
-      context, {server[0], server[1]},
-      [self = context.self(), then = std::move(then)](ProcessContext& in, const Term& result) {
-        in.run_in(self,
-                  [then, result](ProcessContext& own) { then(own, message_rows_in(result)); });
-      });
+void ServerAccess::read(ProcessContext& context, const Term& server, Rows then,
+                        std::optional<RowKind> only) const {
+  store_.read(context, {server[0], server[1]},
+              [only, self = context.self(), then = std::move(then)](ProcessContext& in,
+                                                                    const Term& result) {
+                in.run_in(self,
+                          [=](ProcessContext& own) { then(own, message_rows_in(result, only)); });
+              });
 }
 
 }  // namespace supervisorring

@@ -54,7 +54,7 @@ class ServerAccess {
   void activate_and_ask(ProcessContext&, const Term& server, const Term& request, const Then&);
   std::size_t open_requests(const Term& pid) const;
   // Reads the rows from the store, and activates nothing.
-  void read(ProcessContext&, const Term& server, Rows) const;
+  void read(ProcessContext&, const Term& server, Rows, std::optional<RowKind> only = {}) const;
 
  private:
   const Peers& peers_;

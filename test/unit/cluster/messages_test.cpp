@@ -7,6 +7,7 @@
 #include "persistence/backup_record.h"
 #include "persistence/store.h"
 #include "sim_cluster.h"
+#include "supervision/sender_cache.h"
 #include "supervisorring/external_format.h"
 #include "worker/message_table.h"
 
@@ -76,12 +77,44 @@ TEST_F(SavedMessages, MissedPeriodsFireOnce) {
 
 TEST_F(SavedMessages, AReceiptGoesAfterItsMessage) {
   ask("c1", "{tell,counters,c2,{hello}}");
-  cluster.advance(seconds(170));
+  cluster.advance(seconds(185));
   EXPECT_EQ(rows_of("c1"), 0U);
   EXPECT_EQ(rows_of("c2"), 1U);
   cluster.advance(seconds(20));
   EXPECT_EQ(rows_of("c2"), 0U);
   EXPECT_EQ(ask("c2", "get_state"), "[{hello}]");
+}
+
+TEST_F(SavedMessages, TheChecksOfOneSenderShareARecentRead) {
+  std::vector<ServerAccess::Rows> reads;
+  SenderCache senders(
+      [&](ProcessContext&, const Term&, const auto& then) { reads.push_back(then); });
+  const auto run = [&](const ProcessWork& work) {
+    cluster.network().run(kMember, work);
+    cluster.advance(milliseconds(1));
+  };
+  std::vector<bool> needed;
+  const auto check = [&](const char* target, const char* origin, int counter) {
+    run([&](ProcessContext& context) {
+      senders.check(context, {atom("sender"), atom(target), binary(origin), counter},
+                    [&](ProcessContext&, bool is_needed) { needed.push_back(is_needed); });
+    });
+  };
+  const auto message = [](int counter) {
+    return MessageRow{
+        tuple(atom("message"), atom("a")), counter, tuple(binary("o"), integer(counter)), {}, {}};
+  };
+  check("a", "o", 4);
+  check("a", "o", 5);
+  run([&](ProcessContext& context) { reads.at(0)(context, std::vector{message(7), message(5)}); });
+  check("a", "o", 6);
+  check("b", "o", 6);
+  check("a", "other", 6);
+  EXPECT_EQ(reads.size(), 1U);
+  cluster.advance(SenderCache::kMaxAge);
+  check("b", "o", 6);
+  run([&](ProcessContext& context) { reads.at(1)(context, Error{"no_quorum"}); });
+  EXPECT_EQ(needed, (std::vector{false, true, true, false, false, true}));
 }
 
 TEST_F(SavedMessages, TheCachedPidOfAPassivatedServerCausesNoDelay) {

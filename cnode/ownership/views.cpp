@@ -15,6 +15,9 @@ constexpr std::int64_t kReservedViews = 16;
 constexpr int kTicksUntilAskedAgain = 4;
 // Each refusal lengthens that pause, up to this factor, since every attempt uses up a number.
 constexpr int kMaxBackOff = 30;
+// The pause also grows by what the last view has taken, up to this many ticks. On slow disks, each
+// view would otherwise be replaced before its members had written it down.
+constexpr int kMaxTicksToInstall = 20;
 
 }  // namespace
 
@@ -81,8 +84,11 @@ void Views::say_goodbye() {
 
 void Views::tick() {
   for (const Term& node : candidates_.tick()) send(node, atom("probe"));
+  const bool is_promised = promised_ > (view_ ? view_->number : ViewNumber::none);
+  if (refusal_.empty() && (is_promised || phase_ == Phase::installed))
+    ticks_installing_ = std::min(ticks_installing_ + 1, kMaxTicksToInstall);
   // The pause is longer for each member, so that a large ring is not flooded with requests.
-  const auto patience = kTicksUntilAskedAgain * std::max(refusals_, 1) +
+  const auto patience = kTicksUntilAskedAgain * std::max(refusals_, 1) + ticks_of_last_install_ +
                         static_cast<int>(candidates_.nodes().size() / 8);
   if (wants_view() && ++ticks_waited_ >= patience) {
     ticks_waited_ = 0;
@@ -274,7 +280,9 @@ void Views::handle_installed(const Term& node, ViewNumber number) {
     const auto confirmed = confirmed_.find(member.node);
     return confirmed != confirmed_.end() && confirmed->second == view_->number;
   };
-  if (std::ranges::all_of(view_->members, has_confirmed)) phase_ = Phase::catching_up;
+  if (!std::ranges::all_of(view_->members, has_confirmed)) return;
+  phase_ = Phase::catching_up;
+  ticks_of_last_install_ = std::exchange(ticks_installing_, 0);
 }
 
 void Views::tell_if_excluded(const Term& node) {

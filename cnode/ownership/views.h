@@ -208,6 +208,7 @@ class Views {
   std::map<Term, ViewNumber, Precedes> confirmed_;  // the last `installed` of each member
   std::optional<Prepare> prepare_;                  // not answered yet
   int ticks_waited_ = 0;
+  int ticks_installing_ = 0, ticks_of_last_install_ = 0;  // from a promise until all have confirmed
   bool gone_ = false;
   bool is_admitted_ = false;
   bool is_promise_void_ = false;

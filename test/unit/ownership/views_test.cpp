@@ -123,6 +123,32 @@ TEST_F(AgreedViews, ASilentMemberIsDroppedAfterItsProbes) {
   EXPECT_EQ(view_at('a') + view_at('b'), "abab");
 }
 
+// A member that writes its file handles nothing meanwhile, and its messages leave afterwards.
+TEST_F(AgreedViews, MembersOnSlowDisksComeToRest) {
+  found("abc");
+  for (const int ticks_per_write : {0, 3, 5, 8}) {
+    std::map<char, int> writes, busy_until;
+    for (auto& [name, m] : members) writes[name] = m.times_stored;
+    core('a').renew(), perform('a');
+    for (int now = 0; now < 200; ++now) {
+      const auto is_free = [&](char name) {
+        if (std::exchange(writes[name], at(name).times_stored) != at(name).times_stored)
+          busy_until[name] = now + ticks_per_write;
+        return busy_until[name] <= now;
+      };
+      for (const char name : ring)
+        if (is_free(name)) tick(name);
+      for (int hop = 0; hop < 10; ++hop)
+        for (auto& [link, queue] : links)
+          while (is_free(link.first) && is_free(link.second) && deliver(link)) {}
+      for (const char name : ring)
+        if (is_free(name)) catch_up(name);
+    }
+    SCOPED_TRACE(ticks_per_write);
+    expect_active("abc");
+  }
+}
+
 TEST_F(AgreedViews, VotersChangeOneAtATimeThroughAViewWithBothSets) {
   found("a");
   ring = "abcd";

@@ -75,6 +75,10 @@ void LocalSup::activate(ProcessContext& context, const Term& from, const Term& i
     return context.reply(from, tuple(atom("failed"), tuple(atom("backoff"), failing->reason)));
   // Only the owner in a view knows that nobody else holds the child.
   const auto owner = sup_->manager ? sup_->manager->owner_of(id) : Error{"there is no manager"};
+  // The entry of a terminated server would keep its new owner from activating it.
+  if (owner && *owner != context.node_name() && view &&
+      view->state == Supervisor::ChildState::down && sup_->is_unlisted(id))
+    forget_passivated(context, id);
   if (!owner || *owner != context.node_name() || !parts_.views.view() ||
       !sup_->manager->knows_holders() || deleting_.contains(id))
     return context.reply(from, error_answer(atom("not_ready")));

@@ -126,6 +126,18 @@ TEST_F(SavedMessages, TheCachedPidOfAPassivatedServerCausesNoDelay) {
   EXPECT_EQ(ask("c2", "get_state"), "[{first},{second}]");
 }
 
+TEST_F(SavedMessages, ATerminatedServerIsWokenByItsNewOwner) {
+  std::vector<std::string> ids(16);
+  for (std::size_t index = 0; index < ids.size(); ++index) ids[index] = "s" + std::to_string(index);
+  for (const std::string& id : ids) {
+    ask(id.c_str(), "{schedule,name,{rang},20000,0}");
+    EXPECT_EQ(cluster.rpc(kMember, "terminate_child", {atom("counters"), atom(id)}), atom("ok"));
+  }
+  cluster.start("b@h2", kMember);
+  cluster.advance(seconds(25));
+  for (const std::string& id : ids) EXPECT_EQ(ask(id.c_str(), "get_state"), "[{rang}]") << id;
+}
+
 TEST_F(SavedMessages, AnUnavailableTargetIsOverdueAndDelaysNoOther) {
   ask("c1", "{tell,unknown,c2,{waits}}");
   ask("c1", "{tell,counters,c2,{passes}}");

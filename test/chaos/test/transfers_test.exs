@@ -5,13 +5,21 @@ defmodule Chaos.TransfersTest do
   @sound %{paid: [64, 1, 128], credited: [1, 64, 128], fired: [128, 64, 1]}
 
   test "only the payments between two accounts keep their order" do
-    assert Transfers.findings([@sound]) == []
+    assert findings([@sound]) == []
   end
 
   test "a message or a timer that does not count once is reported" do
     for credited <- [[1, 64], [1, 64, 64, 128], [1, 128, 64]],
-        do: assert([{5, _}] = Transfers.findings([%{@sound | credited: credited}]))
+        do: assert([{5, _}] = findings([%{@sound | credited: credited}]))
 
-    assert [{5, _}] = Transfers.findings([%{@sound | fired: [1, 1, 64, 128]}])
+    assert [{5, _}] = findings([%{@sound | fired: [1, 1, 64, 128]}])
   end
+
+  test "each acknowledged voucher reaches the till once" do
+    assert findings([@sound], [7, 9], [7]) == []
+    for till <- [[9], [7, 7]], do: assert([{5, _}] = findings([@sound], till, [7]))
+  end
+
+  defp findings(accounts, till \\ [], witness \\ []),
+    do: Transfers.findings(accounts ++ [%{credited: till}, %{credited: witness}])
 end

@@ -31,7 +31,9 @@ endforeach()
 
 find_package(Threads REQUIRED)
 find_package(OpenSSL REQUIRED COMPONENTS Crypto)
-find_package(Boost 1.74 REQUIRED CONFIG)
+# Boost.Describe has has_describe_members since 1.78. On Debian 12, install libboost1.81-dev.
+set(SR_OLDEST_BOOST 1.78)
+find_package(Boost ${SR_OLDEST_BOOST} REQUIRED CONFIG)
 find_package(spdlog REQUIRED)
 find_package(SQLite3 REQUIRED)
 find_package(PostgreSQL 14 REQUIRED)

@@ -48,6 +48,8 @@ set(CPACK_COMPONENT_LIBSUPERVISORRING-DEV_DESCRIPTION "Workers and nodes of an E
  The headers and the static library, to be found by CMake.")
 set(CPACK_DEBIAN_LIBSUPERVISORRING-DEV_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_LIBSUPERVISORRING-DEV_PACKAGE_DEPENDS "libssl-dev, libsqlite3-dev")
+set(CPACK_DEBIAN_LIBSUPERVISORRING-DEV_PACKAGE_RECOMMENDS
+  "libboost-dev (>= ${SR_OLDEST_BOOST}) | libboost1.81-dev")
 
 set(CPACK_COMPONENT_SUPERVISORRING-DOC_DESCRIPTION "Guides and reference of supervisorring
  For Elixir, Erlang and C++, as HTML.")

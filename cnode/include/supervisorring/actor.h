@@ -17,6 +17,7 @@
 // reply to a call, and void is :ok. A handler that returns a Task is a coroutine (awaitables.h).
 // One whose first parameter is a Stream answers with many values (stream.h). A const handler must
 // not change the state through a mutable member or a pointer, since nothing is saved after it.
+// One that returns an Expected (expected.h) answers {:ok, value} or {:error, reason}.
 //
 // A call that matches no handler is answered with {:error, {:bad_request, text}}. Other messages of
 // that kind are logged. Either way, the worker goes on. An exception terminates it.
@@ -94,6 +95,9 @@ class Actor : public ActorBase {
     check_hooks();
     if constexpr (can_call_setup()) {
       using Arguments = typename detail::Signature<decltype(&Self::setup)>::Arguments;
+      static_assert(
+          !requires { Codec<detail::ReplyOf<&Self::setup>>::kIsOkOrError; },
+          "the result of setup is ignored: throw Exit to fail the start");
       const auto started =
           invoke(&Self::setup, std::span(&argument, std::tuple_size_v<Arguments>), nullptr);
       if (!started) return stop(tuple(atom("bad_argument"), binary(started.error())));
@@ -176,6 +180,9 @@ class Actor : public ActorBase {
 
   State decode_saved(const Term& saved, detail::StoredForm& form) {
     if constexpr (can_call_upgrade()) {
+      static_assert(
+          requires { Codec<State>::kVersion; },
+          "upgrade needs a state with a version: declare it with SR_STATE or SR_STRUCT_STATE");
       const std::int64_t version = detail::version_of(saved);
       if (version < Codec<State>::kVersion) {
         form = {};
@@ -192,7 +199,7 @@ class Actor : public ActorBase {
     }
     Mismatch mismatch;
     mismatch.exactness = Mismatch::Exactness::preferred;
-    std::optional<State> loaded = Codec<State>::decode(saved, mismatch);
+    std::optional<State> loaded = detail::decode_as<State>(saved, mismatch);
     auto checked =
         loaded ? detail::StoredForm::of(saved, as_term(*loaded)) : Error{mismatch.text()};
     if (!checked) throw Exit{tuple(atom("bad_state"), binary(checked.error()))};

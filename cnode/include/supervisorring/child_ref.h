@@ -13,13 +13,6 @@
 namespace supervisorring {
 namespace detail {
 
-template <class R>
-struct Awaited : std::remove_cvref<R> {};
-template <class R>
-struct Awaited<Task<R>> : std::type_identity<R> {};
-template <auto Handler>
-using ReplyOf = typename Awaited<typename Signature<decltype(Handler)>::Returns>::type;
-
 template <class Class, auto Handler>
 constexpr std::string_view handler_name() {
   std::string_view name;

@@ -15,6 +15,8 @@
 // | std::map, std::unordered_map        | a map                                               |
 // | std::tuple, std::pair               | a tuple                                             |
 // | std::variant                        | the first alternative that matches                  |
+// | Expected (expected.h)               | {ok, Value} or {error, Reason}                      |
+// | Result                              | the same, with a binary as the reason               |
 #pragma once
 
 #include <array>
@@ -82,16 +84,43 @@ class Mismatch {
 template <class T>
 struct Codec;
 
+namespace detail {
+
+// Codec itself stays undefined, so that a program can test whether a type has one.
+template <class T>
+constexpr bool check_codec() {
+  constexpr bool kHasCodec = requires { sizeof(Codec<T>); };
+  static_assert(kHasCodec || !std::is_enum_v<T>, "this enum needs SR_ENUM, in its own namespace");
+  static_assert(kHasCodec || std::is_enum_v<T>,
+                "this type has no Codec: a struct needs SR_MAP, SR_STRUCT or SR_KEYWORDS, and the "
+                "state of an Actor SR_STATE or SR_STRUCT_STATE, in its own namespace");
+  return kHasCodec;
+}
+
+template <class T>
+Term encode_as(const T& value) {
+  if constexpr (check_codec<T>()) return Codec<T>::encode(value);
+  else return {};
+}
+
+template <class T>
+std::optional<T> decode_as(const Term& term, Mismatch& mismatch) {
+  if constexpr (check_codec<T>()) return Codec<T>::decode(term, mismatch);
+  else return std::nullopt;
+}
+
+}  // namespace detail
+
 template <class T>
 Term as_term(const T& value) {
   if constexpr (std::is_convertible_v<const T&, std::string_view>) return binary(value);
-  else return Codec<T>::encode(value);
+  else return detail::encode_as<T>(value);
 }
 
 template <class T>
 Result<T> from_term(const Term& term) {
   Mismatch mismatch;
-  std::optional<T> value = Codec<T>::decode(term, mismatch);
+  std::optional<T> value = detail::decode_as<T>(term, mismatch);
   if (!value) return Error{mismatch.text()};
   return *std::move(value);
 }
@@ -263,14 +292,14 @@ struct Codec<T> {
 template <class T>
 struct Codec<std::optional<T>> {
   static Term encode(const std::optional<T>& value) {
-    return value ? Codec<T>::encode(*value) : atom("nil");
+    return value ? detail::encode_as<T>(*value) : atom("nil");
   }
   static std::optional<std::optional<T>> decode(const Term& term, Mismatch& mismatch) {
     using Decoded = std::optional<std::optional<T>>;
     const bool is_undefined = term.is_atom("undefined");
     if (term.is_atom("nil") || (is_undefined && mismatch.exactness == Mismatch::Exactness::ignored))
       return Decoded(std::in_place);
-    std::optional<T> value = Codec<T>::decode(term, mismatch);
+    std::optional<T> value = detail::decode_as<T>(term, mismatch);
     if (!value && !is_undefined) return std::nullopt;
     return Decoded(std::in_place, std::move(value));
   }
@@ -294,7 +323,7 @@ struct ListCodec {
   static Term encode(const List& values) {
     std::vector<Term> terms;
     terms.reserve(values.size());
-    for (const auto& value : values) terms.push_back(Codec<T>::encode(value));
+    for (const auto& value : values) terms.push_back(detail::encode_as<T>(value));
     return Term::list(std::move(terms));
   }
   static std::optional<List> decode(const Term& term, Mismatch& mismatch) {
@@ -302,7 +331,7 @@ struct ListCodec {
     List values;
     if constexpr (!DoubleEnded<List>) values.reserve(term.size());
     for (const Term& element : term.elements()) {
-      std::optional<T> value = Codec<T>::decode(element, mismatch);
+      std::optional<T> value = decode_as<T>(element, mismatch);
       if (!value) return mismatch.at_index(values.size());
       values.push_back(*std::move(value));
     }
@@ -319,16 +348,16 @@ struct MapCodec {
     std::vector<Term::Pair> pairs;
     pairs.reserve(map.size());
     for (const auto& [key, value] : map)
-      pairs.emplace_back(Codec<Key>::encode(key), Codec<Value>::encode(value));
+      pairs.emplace_back(detail::encode_as<Key>(key), detail::encode_as<Value>(value));
     return Term::map(std::move(pairs));
   }
   static std::optional<Map> decode(const Term& term, Mismatch& mismatch) {
     if (!term.is_map()) return mismatch.expected("a map", term);
     Map map;
     for (const auto& [key_term, value_term] : term.pairs()) {
-      std::optional<Key> key = Codec<Key>::decode(key_term, mismatch);
+      std::optional<Key> key = decode_as<Key>(key_term, mismatch);
       if (!key) return mismatch.because("a key: " + mismatch.text());
-      std::optional<Value> value = Codec<Value>::decode(value_term, mismatch);
+      std::optional<Value> value = decode_as<Value>(value_term, mismatch);
       if (!value) return mismatch.at_key(key_term);
       map.emplace(*std::move(key), *std::move(value));
     }
@@ -345,7 +374,7 @@ std::optional<Tuple> decode_elements([[maybe_unused]] const Term* terms,
   [[maybe_unused]] std::tuple<std::optional<std::tuple_element_t<I, Tuple>>...> values;
   const bool all =
       ((failed = I,
-        std::get<I>(values) = Codec<std::tuple_element_t<I, Tuple>>::decode(terms[I], mismatch),
+        std::get<I>(values) = decode_as<std::tuple_element_t<I, Tuple>>(terms[I], mismatch),
         std::get<I>(values).has_value()) &&
        ...);
   if (!all) return std::nullopt;
@@ -385,7 +414,7 @@ struct Codec<T> {
     if (!term.is_proper_list() || term.size() != values.size())
       return mismatch.expected("a list of length " + std::to_string(values.size()), term);
     for (std::size_t i = 0; i < values.size(); ++i) {
-      auto value = Codec<typename T::value_type>::decode(term[i], mismatch);
+      auto value = detail::decode_as<typename T::value_type>(term[i], mismatch);
       if (!value) return mismatch.at_index(i);
       values[i] = *std::move(value);
     }
@@ -418,7 +447,7 @@ struct Codec<std::variant<T...>> {
     std::string causes;
     boost::mp11::mp_for_each<boost::mp11::mp_iota_c<sizeof...(T)>>([&](auto index) {
       if (found) return;
-      auto value = Codec<std::variant_alternative_t<index, Variant>>::decode(term, mismatch);
+      auto value = detail::decode_as<std::variant_alternative_t<index, Variant>>(term, mismatch);
       if (value) found.emplace(std::in_place_index<index>, *std::move(value));
       else causes += (causes.empty() ? "" : "; ") + mismatch.text();
     });
@@ -426,5 +455,46 @@ struct Codec<std::variant<T...>> {
     return found;
   }
 };
+
+// ---- results --------------------------------------------------------------------------------
+
+namespace detail {
+
+// An Outcome is constructed from a Value, or from a Failure that holds a Reason.
+template <class Outcome, class Value, class Reason, class Failure>
+struct OkOrErrorCodec {
+  static constexpr bool kIsOkOrError = true;
+
+  static Term encode(const Outcome& outcome) {
+    if (!outcome) return tuple(atom("error"), as_term(outcome.error()));
+    if constexpr (std::is_void_v<Value>) return atom("ok");
+    else return tuple(atom("ok"), as_term(*outcome));
+  }
+  static std::optional<Outcome> decode(const Term& term, Mismatch& mismatch) {
+    if (term.is_tagged("error", 2)) {
+      std::optional<Reason> reason = decode_as<Reason>(term[1], mismatch);
+      if (!reason) return mismatch.at_index(1);
+      return Outcome(Failure{*std::move(reason)});
+    }
+    if constexpr (std::is_void_v<Value>) {
+      if (!term.is_atom("ok")) return mismatch.expected("ok or {error, _}", term);
+      return Outcome();
+    } else {
+      if (!term.is_tagged("ok", 2)) return mismatch.expected("{ok, _} or {error, _}", term);
+      std::optional<Value> value = decode_as<Value>(term[1], mismatch);
+      if (!value) return mismatch.at_index(1);
+      return Outcome(*std::move(value));
+    }
+  }
+};
+
+template <class T>
+concept AnyResult = std::same_as<T, Result<boost::mp11::mp_first<T>>>;
+
+}  // namespace detail
+
+// It is constrained, so a specialization of the user's takes precedence.
+template <detail::AnyResult T>
+struct Codec<T> : detail::OkOrErrorCodec<T, boost::mp11::mp_first<T>, std::string, Error> {};
 
 }  // namespace supervisorring

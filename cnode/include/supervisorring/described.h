@@ -6,16 +6,26 @@
 //     SR_STRUCT(Job, "Elixir.Job", name, gain, steps);
 //
 // A declaration follows the type, in the same namespace. A struct needs a default constructor.
-// This header needs Boost 1.77 or later.
+// The compiler warns of a field that neither the declaration nor SR_NOT_SAVED lists. It can miss
+// one in a class that is no aggregate. This header needs Boost 1.78 or later.
 #pragma once
+
+#include <boost/version.hpp>
+#if BOOST_VERSION < 107800
+#error "supervisorring needs Boost 1.78 or later; on Debian 12, install libboost1.81-dev"
+#endif
 
 #include <boost/describe/class.hpp>
 #include <boost/describe/enum.hpp>
 #include <boost/describe/enumerators.hpp>
 #include <boost/describe/members.hpp>
+#include <boost/preprocessor/seq/enum.hpp>
+#include <boost/preprocessor/seq/transform.hpp>
+#include <boost/preprocessor/variadic/to_seq.hpp>
 
 #include "supervisorring/codec.h"
 #include "supervisorring/elixir_types.h"
+#include "supervisorring/unlisted_fields.h"
 
 // The enumerators are atoms of the same names.
 #define SR_ENUM(Type, ...) BOOST_DESCRIBE_ENUM(Type, __VA_ARGS__) static_assert(true)
@@ -23,24 +33,36 @@
 // An Elixir struct; `module` is its name in Erlang, such as "Elixir.Job". A field that is a
 // std::optional may be absent. Other keys are ignored in a request, and refuse a state.
 #define SR_STRUCT(Type, module, ...) \
-  SR_DESCRIBED(Type, ::supervisorring::detail::AsStruct{module}, __VA_ARGS__)
+  SR_DESCRIBED("SR_STRUCT", Type, ::supervisorring::detail::AsStruct{module}, __VA_ARGS__)
 
 // The same as a map with atom keys.
-#define SR_MAP(Type, ...) SR_DESCRIBED(Type, ::supervisorring::detail::AsMap{}, __VA_ARGS__)
+#define SR_MAP(Type, ...) \
+  SR_DESCRIBED("SR_MAP", Type, ::supervisorring::detail::AsMap{}, __VA_ARGS__)
 
 // A keyword list. An absent key keeps the default of its field, and an unknown key is an error.
 #define SR_KEYWORDS(Type, ...) \
-  SR_DESCRIBED(Type, ::supervisorring::detail::AsKeywords{}, __VA_ARGS__)
+  SR_DESCRIBED("SR_KEYWORDS", Type, ::supervisorring::detail::AsKeywords{}, __VA_ARGS__)
 
 // The state of an Actor: a map with atom keys and '__version__'. An absent key keeps the default of
 // its field. An unknown key or a newer version is an error, so that no data is dropped. A map
 // without '__version__' has version 1. An Actor that loads an Elixir struct saves it as one.
 #define SR_STATE(Type, version, ...) \
-  SR_DESCRIBED(Type, ::supervisorring::detail::AsState{version}, __VA_ARGS__)
+  SR_DESCRIBED("SR_STATE", Type, ::supervisorring::detail::AsState{version}, __VA_ARGS__)
 
 // The same for a state that is always this Elixir struct, also when it is new or upgraded.
-#define SR_STRUCT_STATE(Type, module, version, ...) \
-  SR_DESCRIBED(Type, (::supervisorring::detail::AsState{version, module}), __VA_ARGS__)
+#define SR_STRUCT_STATE(Type, module, version, ...)                                           \
+  SR_DESCRIBED("SR_STRUCT_STATE", Type, (::supervisorring::detail::AsState{version, module}), \
+               __VA_ARGS__)
+
+// Lists the fields that the declaration leaves out on purpose. They have their defaults in each
+// decoded value. For private fields, write `friend SR_NOT_SAVED(...)` below them in the class.
+#define SR_NOT_SAVED(Type, ...)                                                                    \
+  __attribute__((unused)) constexpr auto supervisorring_not_saved(Type**) {                        \
+    return ::boost::mp11::mp_list<BOOST_PP_SEQ_ENUM(                                               \
+        BOOST_PP_SEQ_TRANSFORM(SR_TYPE_OF_FIELD, Type, BOOST_PP_VARIADIC_TO_SEQ(__VA_ARGS__)))>(); \
+  }                                                                                                \
+  static_assert(true)
+#define SR_TYPE_OF_FIELD(step, Type, field) decltype(Type::field)
 
 // Gives a field or an enumerator an atom that is no C++ name: SR_RENAME(&Cart::is_paid, "paid?") or
 // SR_RENAME(Phase::fresh, "new").
@@ -51,10 +73,33 @@
   }                                                           \
   static_assert(true)
 
-#define SR_DESCRIBED(Type, form, ...)                                         \
+#define SR_DESCRIBED(macro, Type, form, ...)                                  \
   BOOST_DESCRIBE_STRUCT(Type, (), (__VA_ARGS__))                              \
   [[maybe_unused]] constexpr auto supervisorring_form(Type*) { return form; } \
+  SR_WARN_OF_UNLISTED_FIELDS(macro, Type)                                     \
   static_assert(true)
+
+// The template is instantiated at the end of the file, so SR_NOT_SAVED may follow. What warns is
+// the conversion of #Type, since g++ is silent about every token that comes from an installed
+// header. The pragma keeps it a warning under -Werror, except for clang in a macro's argument.
+// clang-format off
+#define SR_WARN_OF_UNLISTED_FIELDS(macro, Type)                                                  \
+  _Pragma("GCC diagnostic push")                                                                 \
+  _Pragma("GCC diagnostic warning \"-Wdeprecated-declarations\"")                                \
+  template <class SrType>                                                                        \
+  void supervisorring_check(Type**, SrType*) {                                                   \
+    struct SrUnlisted {                                                                          \
+      [[deprecated(macro " does not list every field of " #Type ", and an unlisted field is "    \
+                   "lost: add it there or to SR_NOT_SAVED")]] SrUnlisted(const char*) {}         \
+    };                                                                                           \
+    constexpr bool kSrWarns = ::supervisorring::detail::omits_field<SrType>();                   \
+    []() -> ::std::conditional_t<kSrWarns, SrUnlisted, const char*> { return #Type; }();         \
+  }                                                                                              \
+  _Pragma("GCC diagnostic pop")                                                                  \
+  [[maybe_unused]] inline void supervisorring_check(Type** sr_type) {                            \
+    supervisorring_check(sr_type, *sr_type);                                                     \
+  }
+// clang-format on
 
 namespace supervisorring {
 namespace detail {
@@ -99,10 +144,30 @@ inline constexpr bool kIsOptional<std::optional<T>> = true;
 inline constexpr std::string_view kStructKey = "__struct__";
 inline constexpr std::string_view kVersionKey = "__version__";
 
+template <class T>
+using Fields = boost::describe::describe_members<T, boost::describe::mod_public>;
+
+template <class Type, class Class>
+std::type_identity<Type> type_of_member(Type Class::*);
+template <class Field>
+using TypeOfField = typename decltype(type_of_member(Field::pointer))::type;
+
+boost::mp11::mp_list<> supervisorring_not_saved(const void*);
+
+template <class T>
+constexpr bool omits_field() {
+  using NotSaved = decltype(supervisorring_not_saved(static_cast<T**>(nullptr)));
+  using Listed =
+      boost::mp11::mp_append<NotSaved, boost::mp11::mp_transform<TypeOfField, Fields<T>>>;
+  return has_unlisted_field<T>(Listed());
+}
+
 template <class T, class Visitor>
 void for_each_field(Visitor&& visit) {
-  boost::mp11::mp_for_each<boost::describe::describe_members<T, boost::describe::mod_public>>(
-      std::forward<Visitor>(visit));
+  static_assert(boost::describe::has_describe_members<T>::value,
+                "a derived struct needs its own SR_MAP, SR_STRUCT, SR_KEYWORDS, SR_STATE or "
+                "SR_STRUCT_STATE, which also lists the fields of its base");
+  boost::mp11::mp_for_each<Fields<T>>(std::forward<Visitor>(visit));
 }
 
 template <class T>
@@ -117,7 +182,7 @@ std::vector<Term::Pair> encode_fields(const T& value) {
 
 template <class Field>
 bool decode_field(Field& field, std::string_view name, const Term& term, Mismatch& mismatch) {
-  std::optional<Field> value = Codec<Field>::decode(term, mismatch);
+  std::optional<Field> value = decode_as<Field>(term, mismatch);
   if (!value) return mismatch.in_field(name), false;
   field = *std::move(value);
   return true;

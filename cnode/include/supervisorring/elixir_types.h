@@ -71,7 +71,7 @@ struct Codec<T> {
     if (map == nullptr || !map->is_map()) return mismatch.expected("a MapSet", term);
     T set;
     for (const Term::Pair& pair : map->pairs()) {
-      std::optional<Element> element = Codec<Element>::decode(pair.first, mismatch);
+      std::optional<Element> element = detail::decode_as<Element>(pair.first, mismatch);
       if (!element) return mismatch.at_key(pair.first);
       set.insert(*std::move(element));
     }
@@ -83,7 +83,7 @@ template <detail::ChronoDuration T>
 struct Codec<T> {
   static Term encode(T duration) { return as_term(duration.count()); }
   static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
-    const auto count = Codec<typename T::rep>::decode(term, mismatch);
+    const auto count = detail::decode_as<typename T::rep>(term, mismatch);
     return count ? std::optional(T(*count)) : std::nullopt;
   }
 };
@@ -99,6 +99,8 @@ struct Codec<T> {
     using namespace std::chrono;
     constexpr int kDigits = Unit::period::den == 1 ? 0 : Unit::period::den == 1000 ? 3 : 6;
     const Unit since = time.time_since_epoch();
+    if (abs(duration<double>(since)) >= duration<double>(seconds::max()))
+      throw BadTerm("a time outside of the years -9999 to 9999");
     const auto whole = duration_cast<seconds>(since);
     return detail::encode_time(kStruct, whole, floor<microseconds>(since - whole), kDigits);
   }

@@ -33,9 +33,25 @@ inline constexpr bool kIsTask = false;
 template <class T>
 inline constexpr bool kIsTask<Task<T>> = true;
 
+template <class R>
+struct Awaited : std::remove_cvref<R> {};
+template <class R>
+struct Awaited<Task<R>> : std::type_identity<R> {};
+template <auto Handler>
+using ReplyOf = typename Awaited<typename Signature<decltype(Handler)>::Returns>::type;
+
 template <class Class>
-using Handlers = boost::describe::describe_members<Class, boost::describe::mod_public |
-                                                              boost::describe::mod_function>;
+using PublicFunctions = boost::describe::describe_members<Class, boost::describe::mod_public |
+                                                                     boost::describe::mod_function>;
+template <class Class>
+struct CheckedHandlers {
+  static_assert(
+      boost::describe::has_describe_members<Class>::value,
+      "this Actor needs SR_HANDLERS(Class, handlers...), after the class and in its namespace");
+  using Type = boost::mp11::mp_eval_or<boost::mp11::mp_list<>, PublicFunctions, Class>;
+};
+template <class Class>
+using Handlers = typename CheckedHandlers<Class>::Type;
 
 template <class Class>
 constexpr bool has_handler(std::string_view name) {

@@ -1,0 +1,11 @@
+# What the compilers and CMake say about a user's mistakes.
+find_program(SR_CLANG NAMES clang++-22 clang++)
+if(NOT SR_CLANG)
+  set(SR_CLANG clang++)
+endif()
+add_test(NAME diagnostics COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/diagnostics.sh ${CMAKE_CXX_COMPILER}
+  -I${Boost_INCLUDE_DIRS})
+add_test(NAME diagnostics_clang COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/diagnostics.sh ${SR_CLANG}
+  -I${Boost_INCLUDE_DIRS})
+set_tests_properties(diagnostics_clang PROPERTIES SKIP_RETURN_CODE 77)
+add_test(NAME old_boost COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/old_boost.sh ${PROJECT_BINARY_DIR})

@@ -220,7 +220,7 @@ std::optional<Error> CNode::Impl::define(const Term& name, const Term& flags,
 void CNode::Impl::complete(CompositionConfig& config) {
   config.ring.self = Term::atom(options.name);
   if (options.otp != 0) config.ring.format = hash_format_of_otp(options.otp);
-  config.ring.join_timeout = options.join_timeout;
+  config.ring.join_timeout = detail::saturated(options.join_timeout);
   config.force = options.force;
   config.on_started = [this] { node_started(); };
   config.published = options.published;
@@ -338,7 +338,7 @@ std::future<Answer> CNode::Impl::ask_supervisorring(const char* function, const 
 std::future<Answer> CNode::call(const Term& to, const Term& request,
                                 std::chrono::milliseconds timeout) {
   return impl_->ask([=](ProcessContext& context, CallContinuation then) {
-    context.call(to, request, {.timeout = timeout}, std::move(then));
+    context.call(to, request, {.timeout = detail::saturated(timeout)}, std::move(then));
   });
 }
 
@@ -348,7 +348,7 @@ void CNode::call_and_continue(const Term& to, const Term& request,
   impl_->driver.post([=, impl = impl_.get()] {
     impl->in_node([=](ProcessContext& context) {
       context.call(
-          to, request, {.timeout = timeout},
+          to, request, {.timeout = detail::saturated(timeout)},
           [then](ProcessContext&, const CallResult& result) { then(result.ok, result.value); });
     });
   });

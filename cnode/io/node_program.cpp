@@ -69,7 +69,9 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   for (const std::string& member : options.join)
     if (is_join_name(member)) ring.looks_up = true;
     else ring.join.push_back(Term::atom(member));
-  if (options.forget_names_after.count() > 0) ring.forget_after = options.forget_names_after;
+  if (options.forget_names_after.count() > 0 &&
+      detail::saturated(options.forget_names_after) < kForever)
+    ring.forget_after = options.forget_names_after;
   if (options.partitions == "quorum") ring.partitions = PartitionPolicy::quorum;
   composition.children = std::move(kept.children.rows);
   composition.children_disk = list_.get();
@@ -79,8 +81,8 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   if (options.partitions == "quorum") composition.cluster_size = options.cluster_size;
   composition.awaits_bootstrap = options.bootstrap == "manual";
   composition.crashes = std::move(kept.crashes);
-  composition.migrate_timeout = options.migrate_timeout;
-  composition.leave_timeout = options.leave_timeout;
+  composition.migrate_timeout = detail::saturated(options.migrate_timeout);
+  composition.leave_timeout = detail::saturated(options.leave_timeout);
   composition.weight = options.weight;
   composition.list_copies = options.list_copies;
   composition.list_sync = list_sync_;

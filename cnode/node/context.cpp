@@ -4,6 +4,7 @@
 
 #include "node/kernel.h"
 #include "node/port_link.h"
+#include "supervisorring/any_duration.h"
 
 namespace supervisorring {
 namespace {
@@ -68,7 +69,8 @@ void Context::run_in(const Term& pid, ProcessWork work) {
 
 Term Context::send_after(Duration delay, const Term& to, const Term& message) {
   Term ref = make_ref();
-  const Instant at = kernel_.time.now + std::clamp(delay, Duration::zero(), kLongestDelay);
+  const Instant at =
+      kernel_.time.now + std::clamp(delay, Duration::zero(), detail::kLongestDuration);
   kernel_.timers.set(*kernel_.identity.key_of(ref), at,
                      {TimerKind::message, self_.number, 0, to, message});
   return ref;

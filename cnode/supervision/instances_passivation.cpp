@@ -33,7 +33,7 @@ void Instances::passivated(ProcessContext& context, const Ticket& ticket, const 
     if (is_native(ticket.id)) {
       ++passing_on_;
       stop_native(
-          context, native_, pid, Duration(view->spec.shutdown_ms),
+          context, native_, pid, std::min(view->spec.shutdown_ms, kMostShutdownMs),
           [this](ProcessContext&, const Term&) { --passing_on_; },
           tuple(atom("shutdown"), atom("passivated")));
     }

@@ -12,9 +12,9 @@ ActorBase& ActorBase::current() {
   return *actor;
 }
 
-void ActorBase::after_delay(Duration delay, Continuation then) {
-  ChildStrand::running().request({ChildAction::Kind::start_timer, {}, {}, 0, delay},
-                                 std::move(then));
+void ActorBase::after_delay(detail::AnyDuration delay, Continuation then) {
+  ChildStrand::running().request(
+      {ChildAction::Kind::start_timer, {}, {}, 0, detail::saturated(delay)}, std::move(then));
 }
 
 void ActorBase::after_checkpoint(Continuation then) {

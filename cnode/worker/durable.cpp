@@ -47,11 +47,12 @@ void schedule(const Term& name, const When& when, const Term& message) {
   const milliseconds period = when.every ? in_range(*when.every, 1, "every") : milliseconds(0);
   // Rounding up keeps a timer from firing early. The time 0 would mean "never" to the store.
   const auto& clock = ChildStrand::running().home().clock;
-  const auto now = clock ? clock().wall : std::chrono::system_clock::now().time_since_epoch();
+  const auto now =
+      clock ? std::chrono::ceil<milliseconds>(clock().wall)
+            : std::chrono::ceil<milliseconds>(std::chrono::system_clock::now().time_since_epoch());
   const milliseconds first =
-      when.at ? in_range(std::chrono::ceil<milliseconds>(when.at->time_since_epoch()), 0, "at")
-              : std::chrono::ceil<milliseconds>(now) +
-                    in_range(when.after.value_or(period), 0, "after");
+      when.at ? in_range(detail::saturated_ms(when.at->time_since_epoch()), 0, "at")
+              : now + in_range(when.after.value_or(period), 0, "after");
   post(MessageTable::schedule(name, message, WallMs{std::max<std::int64_t>(first.count(), 1)},
                               period.count()));
 }

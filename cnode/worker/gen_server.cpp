@@ -1,5 +1,6 @@
 #include "supervisorring/gen_server.h"
 
+#include <algorithm>
 #include <stdexcept>
 
 #include "supervisorring/actor_base.h"
@@ -70,18 +71,21 @@ void GenServer::Process::cast(const Term& to, Term request) {
   strand_.act({Kind::cast, to, std::move(request)});
 }
 
-void GenServer::Process::call(const Term& to, Term request, Duration timeout, Continuation then) {
-  strand_.request({Kind::call, to, std::move(request), 0, timeout}, std::move(then));
+void GenServer::Process::call(const Term& to, Term request, detail::AnyDuration timeout,
+                              Continuation then) {
+  strand_.request({Kind::call, to, std::move(request), 0, detail::saturated(timeout)},
+                  std::move(then));
 }
 
 void GenServer::Process::call_child(const Term& supervisor, const Term& id, Term request,
-                                    Duration timeout, Continuation then) {
-  const auto ms = std::chrono::ceil<std::chrono::milliseconds>(timeout);
+                                    detail::AnyDuration timeout, Continuation then) {
+  const auto ms = std::min(std::chrono::ceil<std::chrono::milliseconds>(detail::saturated(timeout)),
+                           detail::kLongestBeamTimeout);
   Term options = integer(ms.count());
   if (ServerLayer* const server = strand_.server())
     options = list({tuple(atom("timeout"), options),
-                    tuple(atom("$inner"), server->inner_call(tuple(supervisor, id), timeout,
-                                                             strand_.is_suspended()))});
+                    tuple(atom("$inner"),
+                          server->inner_call(tuple(supervisor, id), ms, strand_.is_suspended()))});
   erpc(node_name(), "supervisorring", "call", {supervisor, id, std::move(request), options},
        kForever, [then = std::move(then)](const Answer& answer) {
          then({answer.ok, answer.ok ? answer.value : exit_reason(answer.value)});
@@ -97,9 +101,11 @@ void GenServer::Process::epoch(Continuation then) {
 }
 
 void GenServer::Process::erpc(const Term& node, std::string_view module, std::string_view function,
-                              std::vector<Term> arguments, Duration timeout, Continuation then) {
+                              std::vector<Term> arguments, detail::AnyDuration timeout,
+                              Continuation then) {
   Term what = tuple(atom(module), atom(function), Term::list(std::move(arguments)));
-  strand_.request({Kind::erpc, node, std::move(what), 0, timeout}, std::move(then));
+  strand_.request({Kind::erpc, node, std::move(what), 0, detail::saturated(timeout)},
+                  std::move(then));
 }
 
 void GenServer::Process::join(const Term& membership, Continuation then) {
@@ -130,11 +136,12 @@ void GenServer::Process::ask(std::string_view function, const Term& supervisor, 
   erpc(node_name(), "supervisorring", function, {supervisor, what}, kAskTimeout, answered);
 }
 
-GenServer::Timer GenServer::Process::send_after(Duration delay, Term message) {
-  return strand_.start_timer(delay, std::nullopt, std::move(message));
+GenServer::Timer GenServer::Process::send_after(detail::AnyDuration delay, Term message) {
+  return strand_.start_timer(detail::saturated(delay), std::nullopt, std::move(message));
 }
-GenServer::Timer GenServer::Process::send_after(Duration delay, const Term& to, Term message) {
-  return strand_.start_timer(delay, to, std::move(message));
+GenServer::Timer GenServer::Process::send_after(detail::AnyDuration delay, const Term& to,
+                                                Term message) {
+  return strand_.start_timer(detail::saturated(delay), to, std::move(message));
 }
 bool GenServer::Process::cancel_timer(Timer timer) { return strand_.cancel_timer(timer); }
 

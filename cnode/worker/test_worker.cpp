@@ -11,7 +11,7 @@ namespace supervisorring {
 
 struct TestWorkerBase::Impl {
   struct Due {
-    Duration at;
+    detail::AnyDuration at;
     std::uint64_t number;
     Term saved = {};  // the operation that has scheduled a durable timer
   };
@@ -25,7 +25,8 @@ struct TestWorkerBase::Impl {
         home(std::make_shared<StrandHome>(pool)) {
     home->node = atom("test@localhost");
     home->clock = [this] {
-      return Time{Instant(now), std::chrono::floor<std::chrono::microseconds>(began + now)};
+      return Time{Instant(detail::saturated(now)),
+                  std::chrono::floor<std::chrono::microseconds>(began + now)};
     };
     home->on_post = [this](const Term& operation) { posted.push_back(operation); };
     strand = new_strand(false);
@@ -61,9 +62,8 @@ struct TestWorkerBase::Impl {
   }
   void apply(const Term& operation);
   void fire_saved(Due);
-  Duration from_now(std::chrono::milliseconds delay) const {
-    const auto longest = std::chrono::floor<std::chrono::milliseconds>(kForever);
-    return now + std::clamp(delay, std::chrono::milliseconds(0), longest);
+  detail::AnyDuration from_now(std::chrono::milliseconds delay) const {
+    return now + std::max(delay, std::chrono::milliseconds(0));
   }
   void perform(ChildAction& action);
 
@@ -72,7 +72,7 @@ struct TestWorkerBase::Impl {
   std::shared_ptr<StrandHome> home;
   std::shared_ptr<ChildStrand> strand;
   std::uint32_t last_pid = 0;
-  Duration now{};
+  detail::AnyDuration now{};
   const std::chrono::milliseconds began = std::chrono::floor<std::chrono::milliseconds>(
       std::chrono::system_clock::now().time_since_epoch());
   std::vector<Term> posted;
@@ -127,7 +127,8 @@ void TestWorkerBase::Impl::perform(ChildAction& action) {
     case Kind::epoch:
     case Kind::join:
     case Kind::erpc: return asked.push_back({action.to, action.term, action.number});
-    case Kind::start_timer: return timers.push_back({now + action.delay, action.number});
+    case Kind::start_timer:
+      return timers.push_back({now + std::max(action.delay, Duration::zero()), action.number});
     case Kind::cancel_timer:
       std::erase_if(timers, [&](const Due& due) { return due.number == action.number; });
       return;
@@ -172,9 +173,9 @@ void TestWorkerBase::info(const Term& message) {
   impl_->push(ChildEvent::Kind::message, 0, message);
 }
 
-void TestWorkerBase::advance(Duration time) {
+void TestWorkerBase::advance(detail::AnyDuration time) {
   impl_->run(*impl_->strand);
-  const Duration until = impl_->now + time;
+  const detail::AnyDuration until = impl_->now + time;
   for (;;) {
     const auto next = std::ranges::min_element(impl_->timers, {}, &Impl::Due::at);
     if (next == impl_->timers.end() || next->at > until) break;

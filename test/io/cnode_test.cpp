@@ -60,6 +60,24 @@ TEST_F(EmbeddedNode, AnswersWhatWasAskedBeforeItStarted) {
   EXPECT_FALSE(node_->call(atom("ada"), integer(1)).get().ok);
 }
 
+// milliseconds::max() overflowed to a timeout in the past.
+TEST_F(EmbeddedNode, WaitsForAReplyWithTheLongestTimeout) {
+  struct Slow : GenServer {
+    CallReaction handle_call(const Term& request, const From&) override {
+      std::this_thread::sleep_for(std::chrono::milliseconds(50));
+      return reply(request);
+    }
+  };
+  node_->workers().add<Slow>("Elixir.Greeter");
+  std::thread running([this] { node_->run(); });
+  const auto longest = std::chrono::milliseconds::max();
+  EXPECT_EQ(node_->call_child(atom("greeters"), atom("ada"), integer(1), longest).get().value,
+            integer(1));
+  EXPECT_EQ(node_->call(atom("ada"), integer(2), longest).get().value, integer(2));
+  node_->leave();
+  running.join();
+}
+
 TEST_F(EmbeddedNode, LeavesIfItWasToldToBeforeItStarted) {
   node_->leave();
   EXPECT_EQ(node_->run(), to_int(ExitStatus::ok));

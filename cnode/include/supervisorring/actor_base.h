@@ -38,7 +38,7 @@ class ActorBase : public GenServer {
 
   // For awaitables (awaitables.h). Each `then` runs once, in this worker.
   using GenServer::process;
-  void after_delay(Duration delay, Continuation then);
+  void after_delay(detail::AnyDuration delay, Continuation then);
   void after_checkpoint(Continuation then);
 
  protected:

@@ -48,8 +48,8 @@ class [[nodiscard]] Pending {
   explicit Pending(Start start) : start_(std::move(start)) {}
 
   // Replaces kCallTimeout, for a call.
-  Pending within(Duration timeout) && {
-    timeout_ = timeout;
+  Pending within(detail::AnyDuration timeout) && {
+    timeout_ = detail::saturated(timeout);
     return std::move(*this);
   }
 
@@ -133,7 +133,7 @@ inline Pending<void> join(Term membership) {
   });
 }
 
-inline Pending<void> delay(Duration time) {
+inline Pending<void> delay(detail::AnyDuration time) {
   return Pending<void>([time](ActorBase& actor, Duration, GenServer::Continuation then) {
     actor.after_delay(time, std::move(then));
   });

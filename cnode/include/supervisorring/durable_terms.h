@@ -4,19 +4,21 @@
 #include <chrono>
 #include <optional>
 
+#include "supervisorring/any_duration.h"
 #include "supervisorring/term.h"
 
 namespace supervisorring::durable {
 
-// With `every` and one of the others, the latter is the first time.
+// With `every` and one of the others, the latter is the first time. Each can be up to 2^48 ms, as
+// in Erlang. A system_clock::time_point ends in 2262, so use sys_seconds for a later `at`.
 struct When {
   std::optional<std::chrono::milliseconds> after = {};
-  std::optional<std::chrono::system_clock::time_point> at = {};
+  std::optional<std::chrono::sys_time<detail::AnyDuration>> at = {};
   std::optional<std::chrono::milliseconds> every = {};
 };
-inline When after(std::chrono::milliseconds delay) { return {.after = delay}; }
-inline When at(std::chrono::system_clock::time_point time) { return {.at = time}; }
-inline When every(std::chrono::milliseconds period) { return {.every = period}; }
+inline When after(detail::AnyDuration delay) { return {.after = detail::saturated_ms(delay)}; }
+inline When at(std::chrono::sys_time<detail::AnyDuration> time) { return {.at = time}; }
+inline When every(detail::AnyDuration period) { return {.every = detail::saturated_ms(period)}; }
 
 // The message goes to handle_cast of that server.
 void tell(const Term& supervisor, const Term& id, const Term& message);

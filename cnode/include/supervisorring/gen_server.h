@@ -19,6 +19,7 @@
 #include <variant>
 #include <vector>
 
+#include "supervisorring/any_duration.h"
 #include "supervisorring/specs.h"
 #include "supervisorring/term.h"
 #include "supervisorring/time.h"
@@ -149,6 +150,9 @@ class GenServer {
   // `to` is a pid, an alias, a registered name (an atom), {Name, Node} or {global, Name}. Messages
   // never fail, as in Erlang. They leave, in this order, when the callback returns; a Stream
   // (stream.h) does not wait for that. While they pile up for a slow node, the worker waits.
+  //
+  // A delay or timeout may be any std::chrono duration. One above 100 years counts as 100 years,
+  // and call_child() waits for at most 49 days, as a BEAM does.
   class Process {
    public:
     const Term& self() const;       // own pid
@@ -157,11 +161,11 @@ class GenServer {
 
     void send(const Term& to, Term message);
     void cast(const Term& to, Term request);
-    void call(const Term& to, Term request, Duration timeout, Continuation then);
+    void call(const Term& to, Term request, detail::AnyDuration timeout, Continuation then);
     // erpc:call(Node, Module, Function, Arguments). Not ok: {exception, Reason, Stack}, {exit,
     // Reason}, {throw, Value} or {erpc, Why}.
     void erpc(const Term& node, std::string_view module, std::string_view function,
-              std::vector<Term> arguments, Duration timeout, Continuation then);
+              std::vector<Term> arguments, detail::AnyDuration timeout, Continuation then);
 
     // For work on another thread, such as an engine's: call the returned function there, once, with
     // what came of it. `then` gets that here, unless this worker has ended or moved meanwhile.
@@ -178,8 +182,8 @@ class GenServer {
       ask("find", supervisor, id, std::move(then));
     }
     // As a call of its pid, wherever it runs: one that moves or starts is waited for.
-    void call_child(const Term& supervisor, const Term& id, Term request, Duration timeout,
-                    Continuation then);
+    void call_child(const Term& supervisor, const Term& id, Term request,
+                    detail::AnyDuration timeout, Continuation then);
     // `spec`: a WorkerSpec (specs.h) or any child spec as a term
     void start_child(const Term& supervisor, const Term& spec, Continuation then) {
       ask("start_child", supervisor, spec, std::move(then));
@@ -201,8 +205,8 @@ class GenServer {
     void leave(const Term& membership);
 
     // The message comes to handle_info, or goes to `to`.
-    Timer send_after(Duration delay, Term message);
-    Timer send_after(Duration delay, const Term& to, Term message);
+    Timer send_after(detail::AnyDuration delay, Term message);
+    Timer send_after(detail::AnyDuration delay, const Term& to, Term message);
     // True: it had not been delivered and will not be.
     bool cancel_timer(Timer timer);
 

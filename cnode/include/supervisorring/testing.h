@@ -45,7 +45,7 @@ class TestWorkerBase {
   void cast(const Term& request);
   void info(const Term& message);  // for handle_info
   // Time goes on; timers fire in their order. What other threads have done (when_done) comes first.
-  void advance(Duration time);
+  void advance(detail::AnyDuration time);
   // A new copy, made with the same argument, takes the state of this one. Throws std::length_error
   // where save_state() gives more than can be sent.
   void move();

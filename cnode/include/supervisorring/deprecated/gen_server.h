@@ -23,11 +23,11 @@ class gen_server : public GenServer {
   Term make_ref() { return process().make_ref(); }
   void send(const Term& to, Term message) { process().send(to, std::move(message)); }
   void cast(const Term& to, Term request) { process().cast(to, std::move(request)); }
-  void call(const Term& to, Term request, Duration timeout, Continuation then) {
+  void call(const Term& to, Term request, detail::AnyDuration timeout, Continuation then) {
     process().call(to, std::move(request), timeout, std::move(then));
   }
   void erpc(const Term& node, std::string_view module, std::string_view function,
-            std::vector<Term> arguments, Duration timeout, Continuation then) {
+            std::vector<Term> arguments, detail::AnyDuration timeout, Continuation then) {
     process().erpc(node, module, function, std::move(arguments), timeout, std::move(then));
   }
   void find(const Term& supervisor, const Term& id, Continuation then) {
@@ -36,10 +36,10 @@ class gen_server : public GenServer {
   void start_child(const Term& supervisor, const Term& spec, Continuation then) {
     process().start_child(supervisor, spec, std::move(then));
   }
-  Timer send_after(Duration delay, Term message) {
+  Timer send_after(detail::AnyDuration delay, Term message) {
     return process().send_after(delay, std::move(message));
   }
-  Timer send_after(Duration delay, const Term& to, Term message) {
+  Timer send_after(detail::AnyDuration delay, const Term& to, Term message) {
     return process().send_after(delay, to, std::move(message));
   }
   bool cancel_timer(Timer timer) { return process().cancel_timer(timer); }

@@ -23,6 +23,7 @@ add_test(NAME ringsim COMMAND ringsim --seed 1 --seeds 200 --fresh)
 add_test(NAME ringsim_killed COMMAND ringsim --class killed --seeds 40)
 add_test(NAME ringsim_servers COMMAND ringsim --class servers --seed 1 --seeds 30 --fresh)
 add_test(NAME ringsim_deploys COMMAND ringsim --class deploys --seed 1 --seeds 30 --fresh)
+add_test(NAME ringsim_mixed COMMAND ringsim --class mixed --seed 1 --seeds 12 --steps 24 --fresh)
 add_test(NAME ringsim_membership COMMAND ringsim --membership --nodes 40 --seeds 5)
 add_test(NAME ringsim_serverring COMMAND ringsim --serverring --seeds 100 --fresh)
 # A member that was not up yet acknowledged the deletion of a child that it had not heard of.
@@ -52,7 +53,7 @@ add_test(NAME ringsim_servers_replay COMMAND ringsim --class servers --seed 2 --
 # If one is missing here, its mutant survives and the test fails.
 set(mutants_of_ring ring/membership ring/membership_join ring/ring_records)
 set(mutants_of_others api/call crdt/lww_set handoff/source ownership/candidates ownership/next_view
-  ownership/views rules/child_manager_handoffs rules/child_manager_holders)
+  ownership/electorate ownership/views rules/child_manager_handoffs rules/child_manager_holders)
 add_executable(ringsim_mutants)
 foreach(group mutants_of_ring mutants_of_others)
   list(TRANSFORM ${group} REPLACE ".+" "${PROJECT_SOURCE_DIR}/cnode/\\0.cpp")

@@ -24,6 +24,7 @@ enum class Mutation {
   no_merge,             // diverged states are not merged
   repeat_call,          // a call by id is sent again when its connection is lost
   blame_after_pause,    // a member that was paused judges others by what it missed
+  equal_votes,          // C nodes vote and break ties as BEAM members do
 };
 
 #ifdef SUPERVISORRING_MUTANTS

@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include "ownership/electorate.h"
+
 namespace supervisorring {
 
 namespace {
@@ -50,6 +52,43 @@ Term next_to_go(const Voters& voters, const Intentions& now, const NodeSet& remo
   if (count(retires) > 0) return first(retires);
   // When the whole cluster stops, all keep their votes, so that any majority can start it again.
   return has_surplus && 2 * (all.size() - count(stops)) > voters.least() ? first(stops) : Term();
+}
+
+// The members that neither stop nor have been removed.
+struct Staying {
+  NodeSet beams, others;
+};
+
+Staying staying_members(const Voters& voters, const Intentions& now, const NodeSet& removed) {
+  Staying staying;
+  for (const Term& node : now.members)
+    if (!now.stopping.contains(node) && (!removed.contains(node) || voters.current.contains(node)))
+      (now.beams.contains(node) ? staying.beams : staying.others).insert(node);
+  return staying;
+}
+
+// Returns the nodes that should get or lose a vote, the most urgent first.
+std::vector<Term> wanted_changes(const Voters& voters, const Staying& staying, const Term& leaver) {
+  std::vector<Term> changes, voting, waiting;
+  for (const Term& node : staying.beams)
+    if (!voters.current.contains(node)) changes.push_back(node);
+  for (const Term& node : staying.others)
+    (voters.current.contains(node) ? voting : waiting).push_back(node);
+
+  const std::size_t votes = votes_of_c_nodes(staying.beams.size(), voters.least());
+  // A C node waits for the vote of its predecessor, or the two could outvote the BEAM members.
+  if (votes != SIZE_MAX) changes.push_back(leaver);
+  if (voting.size() < votes && !waiting.empty()) changes.push_back(waiting.front());
+  if (votes == SIZE_MAX) changes.push_back(leaver);
+  if (voting.size() > votes) changes.push_back(voting.back());
+  std::erase(changes, Term());
+  return changes;
+}
+
+// An absent voter may be a C node.
+Term wanted_tie_breaker(const NodeSet& voters, const Intentions& now, const Staying& staying) {
+  if (std::ranges::includes(now.beams, voters, precedes)) return {};
+  return tie_breaker_among(voters, staying.beams.empty() ? now.beams : staying.beams);
 }
 
 }  // namespace
@@ -105,26 +144,30 @@ void record_replicas(Voters& voters, const Promises& promises) {
   if (const std::size_t size = cluster_size_of(promises)) voters.cluster_size = size;
 }
 
-Intentions intentions_of(const Promises& promises) {
+Intentions intentions_of(const Promises& promises, NodeSet beams) {
   return {members_of(promises),
           members_where(promises, [](const Promise& each) { return each.stops || each.retires; }),
           members_where(promises, [](const Promise& each) { return each.retires; }),
-          cluster_size_of(promises)};
+          std::move(beams), cluster_size_of(promises)};
 }
 
 std::optional<Voters> next_change(const Voters& voters, const Intentions& now,
                                   const NodeSet& removed) {
-  Voters joint = voters;
-  joint.previous = voters.current;
-  joint.previous_tie_breaker = std::exchange(joint.tie_breaker, Term());
-  const auto newcomer = std::ranges::find_if(now.members, [&](const Term& node) {
-    return !voters.current.contains(node) && !now.stopping.contains(node) &&
-           !removed.contains(node);
-  });
-  if (newcomer != now.members.end()) joint.current.insert(*newcomer);
-  else joint.current.erase(next_to_go(voters, now, removed));
-  const bool differs = joint.current != joint.previous || !voters.tie_breaker.is_nil();
-  return differs && joint.has_quorum(now.members) ? std::optional(joint) : std::nullopt;
+  const Staying staying = staying_members(voters, now, removed);
+  const auto change_to = [&](NodeSet next) {
+    Voters joint = voters;
+    joint.previous = std::exchange(joint.current, std::move(next));
+    joint.previous_tie_breaker =
+        std::exchange(joint.tie_breaker, wanted_tie_breaker(joint.current, now, staying));
+    return joint.has_quorum(now.members) ? std::optional(joint) : std::nullopt;
+  };
+  for (const Term& node : wanted_changes(voters, staying, next_to_go(voters, now, removed))) {
+    NodeSet next = voters.current;
+    if (next.erase(node) == 0) next.insert(node);
+    if (auto joint = change_to(std::move(next))) return joint;
+  }
+  if (voters.tie_breaker == wanted_tie_breaker(voters.current, now, staying)) return std::nullopt;
+  return change_to(voters.current);
 }
 
 }  // namespace supervisorring

@@ -19,6 +19,7 @@ struct ViewRules {
   ViewNumber last = ViewNumber::none;  // the leader's
   NodeSet synced;   // the members that have caught up in it, and have that on their disks
   NodeSet removed;  // from the ring, by an operator
+  NodeSet beams;    // see Intentions
 };
 
 struct NextView {

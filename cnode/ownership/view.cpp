@@ -12,10 +12,13 @@ void expect_shape(bool holds, const char* what) {
   if (!holds) throw BadTerm(std::string("expected ") + what);
 }
 
+std::size_t count_present(const NodeSet& voters, const NodeSet& members) {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(voters, [&](const Term& voter) { return members.contains(voter); }));
+}
+
 bool is_quorum_of(const NodeSet& voters, const Term& tie_breaker, const NodeSet& members) {
-  const auto present =
-      std::ranges::count_if(voters, [&](const Term& voter) { return members.contains(voter); });
-  const auto twice = 2 * static_cast<std::size_t>(present);
+  const std::size_t twice = 2 * count_present(voters, members);
   if (twice != voters.size()) return twice > voters.size();
   return !voters.empty() && members.contains(tie_breaker.is_nil() ? *voters.begin() : tie_breaker);
 }
@@ -34,6 +37,11 @@ bool Voters::has_quorum(const NodeSet& members) const {
 
 bool Voters::has_previous_quorum(const NodeSet& members) const {
   return is_quorum_of(previous, previous_tie_breaker, members);
+}
+
+bool Voters::has_strict_majority(const NodeSet& members) const {
+  return 2 * count_present(current, members) > current.size() &&
+         (!changing() || 2 * count_present(previous, members) > previous.size());
 }
 
 Term Voters::name_of(ReplicaId replica) const {
@@ -67,6 +75,20 @@ std::vector<Term> View::owners(const Term& supervisor) const {
     if (const Seats* const seats = seats_of(member, supervisor))
       nodes.insert(nodes.end(), seats->count, member.node);
   return nodes;
+}
+
+WriteQuorum View::write_quorum() const {
+  WriteQuorum quorum;
+  for (const Member& member : members)
+    if (voters.includes(member.node)) quorum.voters.push_back(member.node);
+  for (const NodeSet* const set : {&voters.current, &voters.previous}) {
+    const auto outside = static_cast<std::size_t>(std::ranges::count_if(
+        quorum.voters, [set](const Term& voter) { return !set->contains(voter); }));
+    if (!set->empty()) quorum.size = std::max(quorum.size, set->size() / 2 + 1 + outside);
+  }
+  // All of them are a quorum, or there would be no view.
+  quorum.size = std::min(quorum.size, quorum.voters.size());
+  return quorum;
 }
 
 // ---- terms -----------------------------------------------------------------------------------

@@ -63,6 +63,7 @@ struct Voters {
   // Tells whether `members` has a majority of each set, or half of it with its tie-breaker.
   bool has_quorum(const NodeSet& members) const;
   bool has_previous_quorum(const NodeSet& members) const;
+  bool has_strict_majority(const NodeSet& members) const;  // of each set
   Voters names_only() const { return {ring, stamp, current, previous}; }
   bool operator==(const Voters&) const = default;
 };
@@ -73,6 +74,12 @@ struct Seats {
   unsigned count = 0;  // its weight on the supervisor's ring, or 0 if it is to own no child
   bool runs = true;    // false: it keeps its seats, but holds no child and declares none
   bool operator==(const Seats&) const = default;
+};
+
+// Any `size` of these voters have a member in common with every quorum.
+struct WriteQuorum {
+  std::vector<Term> voters;
+  std::size_t size = 0;
 };
 
 struct View {
@@ -92,6 +99,8 @@ struct View {
   NodeSet runners(const Term& supervisor) const;
   // Returns each member once for each of its seats.
   std::vector<Term> owners(const Term& supervisor) const;
+  // Returns the voters among the members. It is empty if there are no voters.
+  WriteQuorum write_quorum() const;
 };
 
 Term to_term(ViewNumber);

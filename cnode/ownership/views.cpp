@@ -107,7 +107,7 @@ void Views::caught_up() {
   phase_ = Phase::active;
   complete_ = view_->number;
   is_ordered_to_found_ = false;
-  if (!voters().changing()) is_admitted_ = voters().includes(self_);
+  if (!voters().changing()) is_admitted_ = !lacks_vote();
   std::erase_if(forced_out_, [this](const Term& node) {
     return !voters().includes(node) || view_->find(node) != nullptr;
   });

@@ -25,6 +25,7 @@
 
 #include "ownership/autopilot.h"
 #include "ownership/candidates.h"
+#include "ownership/electorate.h"
 #include "ownership/next_view.h"
 #include "ownership/view_record.h"
 #include "supervisorring/time.h"
@@ -68,6 +69,7 @@ struct Surroundings {
   bool stops = false;
   bool stands_down = false;  // it is in a minority, and has forgotten who holds which child
   bool awaits_bootstrap = false;
+  Electorate electorate;
 };
 
 // What is particular to this start of the member.
@@ -144,8 +146,8 @@ class Views {
   const NodeSet& candidates() const { return candidates_.nodes(); }
   const Term& leader() const { return *candidates_.nodes().begin(); }
   bool has_been_active() const { return view() != nullptr && complete_ != ViewNumber::none; }
-  // It has a vote, and the changes that came with it are over, so another voter may go.
-  bool is_admitted() const { return is_admitted_ && voters().includes(self_); }
+  // The changes of the voters that came with this member are over, so another one may go.
+  bool is_admitted() const { return is_admitted_ && !lacks_vote(); }
   // The view is active, and reflects all that this member has to say.
   bool is_stable() const { return phase_ == Phase::active && !wants_view(); }
   // Returns why the last proposal did not become a view, or "" if it did.
@@ -191,6 +193,9 @@ class Views {
 
   bool takes_part() const { return around_.takes_part && !around_.older_members && !gone_; }
   bool wants_view() const;
+  bool lacks_vote() const {
+    return !voters().includes(self_) && !around_.electorate.is(self_, Electorate::Kind::c_node);
+  }
   ViewNumber floor() const { return std::max(highest_, view_of(around_.highest_epoch)); }
 
   const Term self_;

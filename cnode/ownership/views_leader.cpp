@@ -65,9 +65,11 @@ void Views::conclude() {
     return;
   Promises& promises = proposal_->promises;
   promises.insert_or_assign(self_, promise(proposal_->number, ViewNumber::none));
-  auto next = next_view(proposal_->number, promises,
-                        {quorum_, around_.nodes, around_.new_ring,
-                         view_ ? view_->number : ViewNumber::none, synced_, around_.removed});
+  const NodeSet beams = around_.electorate.beams_among(proposal_->members);
+  auto next =
+      next_view(proposal_->number, promises,
+                {quorum_, around_.nodes, around_.new_ring, view_ ? view_->number : ViewNumber::none,
+                 synced_, around_.removed, beams});
   if (!next) {
     proposal_->refused = true;
     for (const auto& [node, promise] : promises)
@@ -75,7 +77,7 @@ void Views::conclude() {
         send(node, tuple(atom("refused"), to_term(proposal_->number), binary(next.error())));
     return refused(next.error());
   }
-  intentions_ = intentions_of(promises);
+  intentions_ = intentions_of(promises, beams);
   proposal_.reset();
   for (std::string& warning : next->warnings)
     effects_.emplace_back(views::Warn{std::move(warning)});

@@ -65,13 +65,14 @@ store::Group EmbeddedStore::wanted_group() const {
     if (node != self) group.others.push_back(member_of(node));
   if (!view->voters.exist()) return group;
 
-  // However so many of the members are chosen, they are a quorum of the voters.
-  const std::size_t voters = std::max(view->voters.current.size(), view->voters.previous.size());
-  const std::size_t quorum = voters / 2 + 1 + members.size() - std::min(members.size(), voters);
-  if (group.sync_disks > 0) group.sync_disks = std::max(group.sync_disks, quorum);
+  const WriteQuorum quorum = view->write_quorum();
+  std::ranges::transform(quorum.voters, std::back_inserter(group.present_voters), member_of);
+  group.voter_disks = group.sync_disks > 0 ? quorum.size : std::min<std::size_t>(quorum.size, 1);
   // Members of 6ea0628 read without a barrier, so no write may leave them out.
   const auto is_older = [this](const Term& node) { return is_older_peer(node); };
   if (members.size() < 3 || std::ranges::any_of(members, is_older)) return group;
+  // Half of the voters can be a quorum by the tie-break, but no barrier would pass among them.
+  if (!view->voters.has_strict_majority(members)) return group;
   for (const NodeSet* const set : {&view->voters.current, &view->voters.previous})
     if (!set->empty())
       std::ranges::transform(*set, std::back_inserter(group.voters.emplace_back()), member_of);

@@ -62,24 +62,23 @@ bool SharedMap::ready() const {
 // A member that is cut off stays connected for a minute. Nobody is to wait for it.
 void SharedMap::look_at_ring() {
   map_.set_fenced(settings_.partitions == PartitionPolicy::quorum && !views_.has_older_members());
+  map_.set_disk_copies(std::max<std::size_t>(sync_disks_, 1));
   if (const View* const view = views_.view()) {
     // A member that has been removed from the ring still hands its children off.
     std::vector<Term> members = view_members(), all;
     std::ranges::set_union(ring_.nodes(), members, std::back_inserter(all), precedes);
     map_.members(std::move(all));
-    // However the members of a view are chosen, so many of them are a quorum of the voters.
-    const std::size_t voters = std::max(view->voters.current.size(), view->voters.previous.size());
-    const std::size_t others = members.size() - std::min(members.size(), voters);
-    const std::size_t quorum = view->voters.exist() ? voters / 2 + 1 + others : 0;
-    map_.set_disk_copies(sync_disks_ == 0 ? 1 : std::max(sync_disks_, quorum));
-    return map_.set_copies(std::max(copies_, quorum), std::move(members));
+    auto [voters, quorum] = view->write_quorum();
+    const std::size_t on_disk = sync_disks_ > 0 ? quorum : std::min<std::size_t>(quorum, 1);
+    map_.set_quorum({std::move(voters), quorum, on_disk});
+    return map_.set_copies(copies_, std::move(members));
   }
   map_.members(ring_.nodes());
   std::vector<Term> up = ring_.up();
   std::erase_if(up, [&](const Term& node) {  // those without this map
     return node != ring_.self() && has_spoken(node) && !map_.is_connected(node);
   });
-  map_.set_disk_copies(std::max<std::size_t>(sync_disks_, 1));
+  map_.set_quorum({});
   map_.set_copies(copies_, std::move(up));
 }
 

@@ -7,6 +7,7 @@
 #include "member/requests.h"
 #include "persistence/stores.h"
 #include "placement/draining.h"
+#include "placement/electorate_topic.h"
 #include "placement/supervisors.h"
 #include "placement/who_owns.h"
 
@@ -58,7 +59,9 @@ bool ViewDriver::is_needed_as_voter() const {
   if (settings_.nano_ring && settings_.nano_ring->forgets()) return votes || voters().changing();
   // Whether it keeps its vote is settled by a view that knows of its stop.
   if (!votes) return core_->phase() == Views::Phase::installed;
-  return voters().changing() || (voters().current.size() > voters().least() && !core_->is_stable());
+  NodeSet may_vote = view()->nodes();
+  may_vote.insert(voters().current.begin(), voters().current.end());
+  return voters().changing() || (may_vote.size() > voters().least() && !core_->is_stable());
 }
 
 // ---- what this member knows ------------------------------------------------------------------
@@ -196,6 +199,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   around.removed = removed_members();
   around.stops = ring.leaving();
   around.awaits_bootstrap = settings_.awaits_bootstrap;
+  if (uses_voters()) around.electorate = electorate_.electorate();
   return around;
 }
 

@@ -22,6 +22,7 @@
 namespace supervisorring {
 
 class Draining;
+class ElectorateTopic;
 class Stores;
 class WhoOwns;
 struct Supervisors;
@@ -33,11 +34,12 @@ inline constexpr Duration kBootingIsNotLegacy = std::chrono::seconds(5);
 class ViewDriver final : public PeerTopic, public CurrentView {
  public:
   ViewDriver(const RingView& ring, const MemberSettings& settings, const Peers& peers,
-             PostBox& peer_box, const Supervisors& supervisors, Stores& stores, Draining& draining,
-             WhoOwns& who_owns)
+             const ElectorateTopic& electorate, PostBox& peer_box, const Supervisors& supervisors,
+             Stores& stores, Draining& draining, WhoOwns& who_owns)
       : ring_(ring),
         settings_(settings),
         peers_(peers),
+        electorate_(electorate),
         peer_box_(peer_box),
         supervisors_(supervisors),
         stores_(stores),
@@ -150,6 +152,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
 
   // view_driver_membership.cpp
   Majority majority() const;
+  Majority majority_beside_older_members() const;
   void announce_majority(ProcessContext&);
   void look_at_departures(Instant now);
   NodeSet removed_members() const;
@@ -157,6 +160,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   const RingView& ring_;
   const MemberSettings& settings_;
   const Peers& peers_;
+  const ElectorateTopic& electorate_;
   PostBox& peer_box_;
   const Supervisors& supervisors_;
   Stores& stores_;

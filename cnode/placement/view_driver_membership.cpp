@@ -4,6 +4,7 @@
 #include "member/nano_ring.h"
 #include "member/requests.h"
 #include "persistence/stores.h"
+#include "placement/electorate_topic.h"
 #include "placement/view_driver.h"
 #include "placement/who_owns.h"
 #include "ring/partition.h"
@@ -19,18 +20,30 @@ NodeSet ViewDriver::present() const {
 
 // A database fences by itself. So there a side only has to give way to a larger one.
 Majority ViewDriver::majority() const {
-  if (settings_.partitions != PartitionPolicy::quorum || has_older_members())
-    return Majority::by_gossip;
+  if (settings_.partitions != PartitionPolicy::quorum) return Majority::by_gossip;
+  if (has_older_members()) return majority_beside_older_members();
   if (is_yielding_) return Majority::absent;
   const NodeSet up = present();
   if (voters().exist()) return voters().has_quorum(up) ? Majority::present : Majority::absent;
   if (uses_voters()) return oldest_that_serves() ? Majority::present : Majority::by_gossip;
-  const Voters electorate{.current = departures_.electorate(), .cluster_size = cluster_size()};
-  const bool suffices = electorate.has_quorum(up) && 2 * up.size() > electorate.least();
-  if (suffices) return Majority::present;
-  return ring_.nodes().empty() || in_minority(ring_.nodes(), {up.begin(), up.end()})
-             ? Majority::absent
-             : Majority::present;
+  const Electorate electorate = electorate_.electorate();
+  const Voters recent = electorate.voters_among(departures_.electorate());
+  if (recent.has_quorum(up) && 2 * up.size() > recent.least()) return Majority::present;
+  const Voters all = electorate.voters_among({ring_.nodes().begin(), ring_.nodes().end()});
+  return all.has_quorum(up) ? Majority::present : Majority::absent;
+}
+
+// Nothing fences here, so only a C node that has said so loses its vote.
+Majority ViewDriver::majority_beside_older_members() const {
+  using enum Electorate::Kind;
+  Electorate electorate = electorate_.electorate();
+  const NodeSet nodes(ring_.nodes().begin(), ring_.nodes().end());
+  for (const Term& node : nodes)
+    if (!electorate.knows(node)) electorate.set(node, {beam});
+  const Voters voters = electorate.voters_among(nodes);
+  if (voters.current == nodes && voters.tie_breaker.is_nil()) return Majority::by_gossip;
+  return voters.has_quorum({ring_.up().begin(), ring_.up().end()}) ? Majority::present
+                                                                   : Majority::absent;
 }
 
 std::size_t ViewDriver::cluster_size() const {

@@ -398,21 +398,29 @@ void Replica::set_copies(std::size_t copies, std::vector<Term> among) {
 
 void Replica::acknowledge(bool on_disk, std::int64_t& told, Effects& effects) const {
   const DottedMap::Life& own = map_.life(life_);
-  std::vector<std::int64_t> have = {on_disk ? own.saved : own.number};
-  const auto count = [&](const Peer& peer) {
+  const auto last_with = [&](const Term& member) -> std::int64_t {
+    if (member == self_) return on_disk ? own.saved : own.number;
+    const auto found = peers_.find(member);
+    if (found == peers_.end()) return 0;
+    const Peer& peer = found->second;
     const auto known = peer.said.clock.find(life_);
     const bool counts = known != peer.said.clock.end() && !left_behind(peer);
-    have.push_back(!counts ? 0 : std::min(own.number, on_disk ? peer.saved : known->second.number));
+    return !counts ? 0 : std::min(own.number, on_disk ? peer.saved : known->second.number);
   };
+  const auto reached_by = [](std::size_t count, std::vector<std::int64_t>& numbers) {
+    std::ranges::sort(numbers, std::greater());
+    return count == 0 ? INT64_MAX : numbers[std::min(count, numbers.size()) - 1];
+  };
+  std::vector<std::int64_t> have = {last_with(self_)}, voters_have;
   if (!among_)
-    for (const auto& [member, peer] : peers_) count(peer);
+    for (const auto& [member, peer] : peers_) have.push_back(last_with(member));
   else
     for (const Term& member : *among_)
-      if (const auto peer = peers_.find(member); peer != peers_.end()) count(peer->second);
-      else if (member != self_) have.push_back(0);
-  std::ranges::sort(have, std::greater());
-  const std::size_t copies = on_disk ? disk_copies_.value_or(copies_) : copies_;
-  const std::int64_t up_to = have[std::min(copies, have.size()) - 1];
+      if (member != self_) have.push_back(last_with(member));
+  std::ranges::transform(quorum_.voters, std::back_inserter(voters_have), last_with);
+  const std::int64_t up_to =
+      std::min(reached_by(on_disk ? disk_copies_.value_or(copies_) : copies_, have),
+               reached_by(on_disk ? quorum_.on_disk : quorum_.in_memory, voters_have));
   if (before_ + up_to <= told) return;
   told = before_ + up_to;
   const auto members = std::ranges::count_if(have, [&](auto number) { return number >= up_to; });

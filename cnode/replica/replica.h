@@ -85,6 +85,12 @@ class Replica {
   void set_copies(std::size_t copies, std::vector<Term> among);
   // The same for their disks. Unless this is said, it is `copies`.
   void set_disk_copies(std::size_t copies) { disk_copies_ = copies; }
+  // A change also waits for so many of these members.
+  struct Quorum {
+    std::vector<Term> voters;
+    std::size_t in_memory = 0, on_disk = 0;
+  };
+  void set_quorum(Quorum quorum) { quorum_ = std::move(quorum); }
   // Only a quorum acknowledges, so the others know every change of this member that counts.
   void set_fenced(bool is_fenced) { is_fenced_ = is_fenced; }
   // All members of the ring, up or not, this one included. Who is none is not spoken to.
@@ -200,6 +206,7 @@ class Replica {
   std::size_t copies_;
   std::optional<std::size_t> disk_copies_;
   std::optional<std::vector<Term>> among_;
+  Quorum quorum_;
   const std::function<std::uint64_t()> random_;
   const replica::Limits limits_;
 

@@ -21,6 +21,7 @@
 #include "placement/connected_nodes.h"
 #include "placement/database_watch.h"
 #include "placement/draining.h"
+#include "placement/electorate_topic.h"
 #include "placement/local_children.h"
 #include "placement/supervisors.h"
 #include "placement/view_driver.h"
@@ -64,7 +65,9 @@ struct SupervisionState {
   TopSupHandle top;
   LeaveState leave;
   MoveRate move_rate;  // of children that move away, while this member is drained
-  ViewDriver views{ring, settings, peers, peer_box, supervisors, stores, draining, who_owns};
+  ElectorateTopic electorate{settings, peers};
+  ViewDriver views{ring,        settings, peers,    electorate, peer_box,
+                   supervisors, stores,   draining, who_owns};
   Draining draining{ring, settings, peers, views, supervisors, move_rate, who_owns};
   Weights weights{ring, settings};
   ConnectedNodes connected{ring, settings, peers, supervisors};
@@ -76,8 +79,8 @@ struct SupervisionState {
   ClusterMerge merge{views, stores.records, peer_box};
   Availability availability{ring, views, connected, stores};
   // They are not owned. A member has to hear of the views before it hears of the maps.
-  std::vector<PeerTopic*> topics{&views,  &draining,  &weights, &stores.lists, &stores.records,
-                                 &faults, &connected, &merge,   &availability};
+  std::vector<PeerTopic*> topics{&electorate,     &views,  &draining,  &weights, &stores.lists,
+                                 &stores.records, &faults, &connected, &merge,   &availability};
   WhoOwns who_owns{ring, settings, peers, views, supervisors, draining, weights, faults};
   ChildKeeper keeper{ring, peers, supervisors, views, who_owns};
   Courier courier{peers, views, supervisors, who_owns, stores.store};

@@ -19,7 +19,7 @@ class Account : public Actor<Account, Entries> {
  public:
   void setup(Term id) {
     id_ = std::move(id);
-    instance_ = tuple(atom(process().node_name().atom_name().substr(0, 1)), journal::now());
+    instance_ = tuple(atom(journal::member_of(process().node_name())), journal::now());
     journal::record("init", id_, instance_, {});
   }
 

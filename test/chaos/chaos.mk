@@ -28,6 +28,7 @@ test-chaos:
 	@JOBS=$(JOBS) SEED=2964 SEEDS=2 POLICY=quorum BANK=1 test/chaos/run.sh chaos
 	@JOBS=$(JOBS) SEED=104 SEEDS=2 STORE=postgres test/chaos/run.sh chaos
 	@JOBS=$(JOBS) SEED=106 SEEDS=2 STORE=postgres BANK=1 test/chaos/run.sh chaos
+	@JOBS=$(JOBS) SEED=1 SEEDS=2 POLICY=quorum EVENTS=kill_c_nodes test/chaos/run.sh chaos
 	@SEED=83 EVENTS=replace STATES=200000 KINDS=mixed_on_demand test/chaos/run.sh chaos
 	@SEED=5100012 STATES=0 test/chaos/run.sh chaos
 

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <cctype>
 #include <chrono>
 #include <cstdlib>
 
@@ -15,6 +16,11 @@ namespace supervisorring::journal {
 inline Term now() {
   const auto elapsed = std::chrono::system_clock::now().time_since_epoch();
   return integer(std::chrono::duration_cast<std::chrono::microseconds>(elapsed).count());
+}
+
+// As Chaos.Member.of/1.
+inline std::string member_of(const Term& node) {
+  return {static_cast<char>(std::tolower(node.atom_name().front()))};
 }
 
 inline void record(std::string_view type, const Term& id, const Term& instance,

@@ -42,7 +42,7 @@ class Ledger : public Base {
     if (child.at("fault").is_atom("crash_loop"))
       return process().send_after(std::chrono::milliseconds(20), atom("crash")), ok();
     child_ = child;
-    member_ = process().node_name().atom_name().substr(0, 1);
+    member_ = journal::member_of(process().node_name());
     instance_ = tuple(atom(member_), journal::now());
     record("init", {});
     fail_if_injected("fail_init");

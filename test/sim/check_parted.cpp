@@ -7,20 +7,21 @@
 namespace supervisorring::sim {
 namespace {
 
-bool may_run(const std::vector<std::string> (&sides)[2], int side) {
-  const std::size_t ours = sides[side].size(), theirs = sides[1 - side].size();
-  if (ours != theirs) return ours > theirs;
-  return *std::min_element(sides[side].begin(), sides[side].end()) <
-         *std::min_element(sides[1 - side].begin(), sides[1 - side].end());
+// The names of BEAM members sort first, so the first voter breaks a tie.
+bool may_run(const std::vector<std::string>& side, const NodeSet& voters) {
+  const auto votes = std::ranges::count_if(
+      side, [&](const std::string& name) { return voters.contains(atom(name)); });
+  if (2 * votes != std::ssize(voters)) return 2 * votes > std::ssize(voters);
+  return std::ranges::count(side, voters.begin()->atom_name()) > 0;
 }
 
 }  // namespace
 
 std::optional<std::string> check_parted(const SimCluster& cluster,
                                         const std::vector<std::string> (&sides)[2],
-                                        PartitionPolicy policy) {
+                                        const NodeSet& voters) {
   for (const int side : {0, 1}) {
-    const bool runs = policy == PartitionPolicy::keep_all || may_run(sides, side);
+    const bool runs = voters.empty() || may_run(sides[side], voters);
     for (const std::string& id : cluster.ids()) {
       std::size_t copies = 0;
       std::string where;

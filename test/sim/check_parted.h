@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "ring/partition.h"
+#include "ownership/view.h"
 #include "sim_cluster.h"
 
 namespace supervisorring::sim {
@@ -15,9 +15,9 @@ namespace supervisorring::sim {
 // How long both sides have after the cut to notice it and to act.
 inline constexpr Duration kPartedBound = std::chrono::seconds(20);
 
-// `sides`: all members, each on one of the two. Sends no message.
+// `sides`: all members, each on one of the two. `voters`: none under keep_all. Sends no message.
 std::optional<std::string> check_parted(const SimCluster& cluster,
                                         const std::vector<std::string> (&sides)[2],
-                                        PartitionPolicy policy);
+                                        const NodeSet& voters);
 
 }  // namespace supervisorring::sim

@@ -213,7 +213,7 @@ void Scenario::start(const std::string& name, Files files) {
         : files == Files::torn ? ", its ring file torn"
                                : ""));
   const std::vector<std::string> join = joins ? whom_to_join(name) : std::vector<std::string>();
-  if (name.front() == 'b') cluster_.start_beam(name, join);
+  if (is_beam(name)) cluster_.start_beam(name, join);
   else cluster_.start(name, join);
   burst_of_increments();
 }

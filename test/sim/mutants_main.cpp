@@ -34,6 +34,15 @@ const ScenarioOptions kQuorum{.stateful = true, .quorum = true, .saves = true};
 const ScenarioOptions kQuorumUnsaved{.stateful = true, .quorum = true};
 const ScenarioOptions kOnlyCheckpoints{
     .beams = 3, .calm = true, .saves = true, .registered = false, .migrates = false};
+const ScenarioOptions kOneBeam{.beams = 1,
+                               .servers = true,
+                               .mixed = true,
+                               .cluster_size = 1,
+                               .quorum = true,
+                               .registered = false,
+                               .migrates = false,
+                               .states_on_disk = true,
+                               .passivate_after = std::chrono::milliseconds(500)};
 
 // The rules are those of ownership and handoffs.
 const Mutant kMutants[] = {
@@ -46,6 +55,7 @@ const Mutant kMutants[] = {
     {Mutation::no_quorum, "rule 7: a view without a quorum", "updates", 2, kQuorum},
     {Mutation::no_merge, "rule 8: diverged states are not merged", "updates", 20, kKeepAll},
     {Mutation::blame_after_pause, "rule 9: blame after a pause", "logs", 338, kCalm},
+    {Mutation::equal_votes, "C nodes vote as BEAMs do", "c nodes", 1, kOneBeam},
     {Mutation::stop_before_start, "stop before start in a move", "updates", 1, kCalm},
     {Mutation::start_before_answer, "start before the first answer", "logs", 1, kCalm},
     {Mutation::wall_clock, "wall-clock timestamps", "converged", 134, {}},

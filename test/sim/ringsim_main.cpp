@@ -2,7 +2,7 @@
 //
 //   ringsim [--seed N] [--seeds COUNT]   lives with these seeds; --fresh adds one of a new seed
 //     [--nodes M|M-N] [--legacy L] [--beams B] [--steps K]
-//     [--class calm|killed|wild|stateful|parted|servers|deploys|bank|bank-without-receipts]
+//     [--class calm|killed|wild|stateful|parted|servers|deploys|mixed|bank|bank-without-receipts]
 //                                        else these follow from the seed
 //     [--policy keep-all|quorum]         what members do in a partition
 //     [--split]                          great clusters are split in two as well
@@ -68,7 +68,7 @@ std::string text(const char* format, Values... values) {
   std::fputs(
       "usage: ringsim [--seed N] [--seeds COUNT] [--nodes M|M-N] [--legacy L] [--beams B] [--steps "
       "K] [--class "
-      "calm|killed|wild|stateful|parted|servers|deploys|bank|bank-without-receipts] "
+      "calm|killed|wild|stateful|parted|servers|deploys|mixed|bank|bank-without-receipts] "
       "[--policy keep-all|quorum] [--split] "
       "[--fresh] "
       "[--twice] "
@@ -121,8 +121,8 @@ Options read(int count, char** arguments) {
   if (options.nodes < 0 || options.nodes == 1 || options.most_nodes < options.nodes ||
       (!options.kind.empty() && options.kind != "calm" && options.kind != "wild" &&
        options.kind != "killed" && options.kind != "stateful" && options.kind != "parted" &&
-       options.kind != "servers" && options.kind != "deploys" && options.kind != "bank" &&
-       options.kind != "bank-without-receipts"))
+       options.kind != "servers" && options.kind != "deploys" && options.kind != "mixed" &&
+       options.kind != "bank" && options.kind != "bank-without-receipts"))
     usage();
   return options;
 }
@@ -136,6 +136,7 @@ const char* checkpoints_of(const ScenarioOptions& scenario) {
 const char* kind_of(const ScenarioOptions& scenario) {
   if (scenario.bank != Bank::none)
     return scenario.bank == Bank::sound ? "bank" : "bank-without-receipts";
+  if (scenario.mixed) return "mixed";
   if (scenario.servers) return scenario.deploys ? "deploys" : "servers";
   if (scenario.stateful) return "stateful";
   return scenario.killed ? "killed" : scenario.calm ? "calm" : scenario.parted ? "parted" : "wild";
@@ -178,6 +179,14 @@ void vary_servers(ScenarioOptions& scenario, const Options& options) {
   scenario.states_on_disk = true;
   scenario.sync = random.percent(30);
   scenario.passivate_after = std::chrono::milliseconds(random.one_of(std::vector{50, 500, 3'000}));
+  // With the smaller size, C nodes lose their votes and get them back.
+  scenario.cluster_size = random.percent(50) ? std::min(scenario.nodes, 3) : scenario.nodes;
+  if (!scenario.mixed) return;
+  scenario.quorum = true;
+  scenario.beams = random.one_of(std::vector{1, 2, 3, 3, 4});
+  scenario.nodes = scenario.beams + random.one_of(std::vector{1, 2, 3, 4});
+  scenario.cluster_size =
+      random.percent(70) ? scenario.beams : std::min(2 * scenario.beams - 1, scenario.nodes);
 }
 
 ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {
@@ -211,7 +220,9 @@ ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {
   if (kind.starts_with("bank"))
     scenario.bank = kind == "bank" ? Bank::sound : Bank::without_receipts;
   scenario.deploys = kind == "deploys" || (scenario.bank != Bank::none && seed % 3 == 0);
-  scenario.servers = kind == "servers" || scenario.deploys || scenario.bank != Bank::none;
+  scenario.mixed = kind == "mixed";
+  scenario.servers =
+      kind == "servers" || scenario.mixed || scenario.deploys || scenario.bank != Bank::none;
   if (scenario.servers) vary_servers(scenario, options);
   else vary(scenario, options);
   if (options.trace) scenario.trace = [](const std::string& line) { std::puts(line.c_str()); };

@@ -44,7 +44,7 @@ SimClusterOptions cluster_options(const ScenarioOptions& life) {
     options.children = 0;
     options.bank = life.bank;
     options.passivate_after = life.passivate_after;
-    options.cluster_size = static_cast<std::size_t>(life.nodes);
+    options.cluster_size = static_cast<std::size_t>(life.cluster_size);
   }
   options.trace = life.trace;
   return options;
@@ -54,8 +54,9 @@ SimClusterOptions cluster_options(const ScenarioOptions& life) {
 
 Scenario::Scenario(ScenarioOptions options)
     : options_(std::move(options)), random_(0), cluster_(cluster_options(options_)) {
+  const char* const c_node = options_.mixed && options_.seed % 4 != 0 ? "a" : "n";
   for (int i = 1; i <= options_.nodes; ++i)
-    names_.push_back("n" + std::to_string(i) + "@h" + std::to_string(i));
+    names_.push_back(c_node + std::to_string(i) + "@h" + std::to_string(i));
   // Every other one is a BEAM member first, so that both kinds take part from the beginning.
   for (int made = 0, i = static_cast<int>(options_.seed / 8 % 2); made < options_.beams; ++made) {
     names_[static_cast<std::size_t>(i)].front() = 'b';
@@ -169,6 +170,12 @@ void Scenario::split_once() {
     for (auto& side : sides) side.clear();
     for (const std::string& name : names_) sides[random_.below(2)].push_back(name);
   }
+  NodeSet voters;
+  if (options_.quorum) {
+    await("voters", [this] { return find_wrong_voters(); });
+    if (result_.failure) return;
+    voters = read_nodes(statuses().at(names_.front()).at("voters"));
+  }
   const bool silent = random_.percent(50);
   std::string text =
       std::string("the network splits") + (silent ? ", silently:" : ", and connections close:");
@@ -184,9 +191,7 @@ void Scenario::split_once() {
   pass(kPartedBound);
   additions();
   for (int look = 0; look < 5 && !result_.failure; ++look) {
-    if (const auto wrong = check_parted(
-            cluster_, sides, options_.quorum ? PartitionPolicy::quorum : PartitionPolicy::keep_all))
-      return fail("parted", *wrong);
+    if (const auto wrong = check_parted(cluster_, sides, voters)) return fail("parted", *wrong);
     pass(random_.between(milliseconds(1), seconds(3)));
   }
   note("the network is whole again");

@@ -1,6 +1,6 @@
 // Scenario: a cluster's life from one seed: faults, an end of all faults, and then the checks.
 //
-// run() lives it. There are seven classes of lives:
+// run() lives it. There are eight classes of lives:
 //
 //   calm      members join, leave and start again, starts fail, and all members pause at once; no
 //             counter may lose an answered increment
@@ -12,6 +12,7 @@
 //   servers   the counters are servers on demand in a large store. Members are replaced, killed and
 //             wiped while networks and disks fail; every answered call must count exactly once
 //   deploys   the same under quorum, with new names for all new members and no operator
+//   mixed     servers under quorum, where all C nodes die at once and the BEAMs have to go on
 //
 // Counters are incremented in all but parted lives. Without legacy members, some are drained too,
 // and users add and delete children that the members keep a list of. The first member keeps its
@@ -61,6 +62,8 @@ struct ScenarioOptions {
   bool servers = false;
   Bank bank = Bank::none;  // REQUIRES: `servers`
   bool deploys = false;    // REQUIRES: `servers`
+  bool mixed = false;      // REQUIRES: `servers`, and `beams` is more than half of `cluster_size`
+  int cluster_size = 0;    // of `servers`
   bool quorum = false;     // what a partition does
   // As in SimClusterOptions.
   bool saves = false, registered = true, stop_first = false, migrates = true;
@@ -164,6 +167,11 @@ class Scenario {
   void meet_younger_cluster();
   std::optional<std::string> find_departed_names();
 
+  // scenario_mixed.cpp
+  bool can_lose_c_nodes() const;
+  void kill_c_nodes();
+  std::optional<std::string> find_wrong_voters();
+
   // faults.cpp
   void slow_disk();
   void wild_step();
@@ -199,6 +207,7 @@ class Scenario {
   void start_new();
   void restart_later(const std::string& name, Files files, Duration least, Duration most);
   bool is_legacy(const std::string& name) const { return name.front() == 'l'; }
+  static bool is_beam(const std::string& name) { return name.front() == 'b'; }
   void invite_legacy();
   std::vector<std::string> able() const;  // running, and neither stalled nor leaving
   std::vector<std::string> all_but(const std::string& name) const;

@@ -109,7 +109,7 @@ void Scenario::meet_younger_cluster() {
   while (2 * std::ssize(younger) <= options_.nodes) younger.push_back(new_name());
   for (const std::string& name : younger) {
     note("start " + short_name(name) + " in another cluster");
-    if (name.front() == 'b') cluster_.start_beam(name, younger);
+    if (is_beam(name)) cluster_.start_beam(name, younger);
     else cluster_.start(name, younger);
   }
   std::vector<Term> records;
@@ -147,9 +147,8 @@ void Scenario::meet_younger_cluster() {
 
 std::optional<std::string> Scenario::find_departed_names() {
   for (const auto& [name, status] : statuses())
-    for (const char* const key : {"members", "voters"})
-      if (status.at(key) != status.at("up"))
-        return short_name(name) + " has the " + key + " " + to_text(status.at(key));
+    if (status.at("members") != status.at("up"))
+      return short_name(name) + " has the members " + to_text(status.at("members"));
   return std::nullopt;
 }
 

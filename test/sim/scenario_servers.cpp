@@ -51,7 +51,10 @@ void Scenario::live_servers() {
     // Without active servers, no handoff makes a leaver wait for its successors.
     if (random_.percent(40)) called_ids_.clear(), pass(*options_.passivate_after + seconds(2));
     await_ready();
-    if (!result_.failure) options_.deploys ? deploy() : operate();
+    if (result_.failure) return;
+    if (can_lose_c_nodes() && random_.percent(options_.mixed ? 100 : 15)) kill_c_nodes();
+    else if (options_.deploys) deploy();
+    else operate();
   }
   if (result_.failure) return;
   end_faults();
@@ -62,6 +65,7 @@ void Scenario::live_servers() {
   await_ready();
   result_.converged = network.time().now - healed;
   if (options_.deploys) await("names", [this] { return find_departed_names(); });
+  if (options_.deploys || options_.mixed) await("voters", [this] { return find_wrong_voters(); });
   await("repair", [this]() -> Why {
     for (const auto& [name, status] : statuses())
       if (*status.find("saved")->find("damaged") != integer(0))

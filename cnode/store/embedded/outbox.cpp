@@ -133,13 +133,20 @@ std::int64_t Outbox::of_majorities(std::int64_t own, Progress progress) const {
   return reached;
 }
 
-Sequence Outbox::on_disks(std::size_t disks) const {
-  std::vector<Sequence> synced{disk_.synced().of(writer_)};
-  for (const Member& member : group_.others) {
+// Returns the last write that enough disks have.
+Sequence Outbox::on_disks() const {
+  const auto synced_by = [this](const Member& member) -> Sequence {
+    if (member == self_) return disk_.synced().of(writer_);
     const Peer* const peer = peers_.heard(member);
-    synced.push_back(peer ? peer->synced : 0);
-  }
-  return reached_by(disks, std::move(synced));
+    return peer ? peer->synced : 0;
+  };
+  std::vector<Sequence> members{synced_by(self_)}, voters;
+  std::ranges::transform(group_.others, std::back_inserter(members), synced_by);
+  const Sequence synced =
+      reached_by(std::max<std::size_t>(1, group_.sync_disks), std::move(members));
+  if (group_.voter_disks == 0) return synced;
+  std::ranges::transform(group_.present_voters, std::back_inserter(voters), synced_by);
+  return std::min(synced, reached_by(group_.voter_disks, std::move(voters)));
 }
 
 void Outbox::commit(Instant now) {
@@ -149,7 +156,7 @@ void Outbox::commit(Instant now) {
     const Peer* const peer = peers_.heard(member);
     with_all = std::min(with_all, peer ? peer->clock.of(writer_) : 0);
   }
-  const Sequence synced = on_disks(std::max<std::size_t>(1, group_.sync_disks));
+  const Sequence synced = on_disks();
   while (!unconfirmed_.empty() && unconfirmed_.front().last <= with_all) unconfirmed_.pop_front();
   while (!unsynced_.empty() && unsynced_.front().last <= synced) unsynced_.pop_front();
 

@@ -2,7 +2,7 @@
 //
 // A write commits in one of two ways:
 //   1. Every member of the view has it, and the disks are less than kMaxUnsyncedTime behind. With
-//      `sync`, Group::sync_disks of them have synced it.
+//      `sync`, Group::sync_disks of them have synced it. Only voters count toward a quorum.
 //   2. While a member lags, a strict majority of each set of voters has synced it, and has said so
 //      in this member's view.
 // Writes commit in their order.
@@ -70,7 +70,7 @@ class Outbox {
   void pass_barriers(const Clock&);
   template <class Progress>
   std::int64_t of_majorities(std::int64_t own, Progress) const;
-  Sequence on_disks(std::size_t disks) const;
+  Sequence on_disks() const;
 
   const Member self_;
   const Writer writer_;

@@ -19,6 +19,9 @@ struct Group {
   std::vector<std::vector<Member>> voters;
   std::size_t sync_disks = 0;  // with `sync`, a write waits for so many disks
   bool has_absentees = false;  // a member of the ring is not connected
+  // The voters in the view. A write is on disk only when `voter_disks` of them have synced it.
+  std::vector<Member> present_voters;
+  std::size_t voter_disks = 0;
 
   bool operator==(const Group&) const = default;
 };

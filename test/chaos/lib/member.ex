@@ -14,6 +14,15 @@ defmodule Chaos.Member do
   def beam?(member), do: member < :u
   def address(member), do: "10.77.#{@numbers[member]}.2"
   def gateway(member), do: "10.77.#{@numbers[member]}.1"
-  def node_name(member), do: :"#{member}@#{address(member)}"
-  def of(node), do: node |> Atom.to_string() |> String.first() |> String.to_atom()
+  def node_name(member), do: :"#{letter(member)}@#{address(member)}"
+
+  def of(node),
+    do: node |> Atom.to_string() |> String.first() |> String.downcase() |> String.to_atom()
+
+  # A capital letter sorts first, as `cpp1` does before `my_app`.
+  defp letter(member) do
+    if not beam?(member) and System.get_env("CHAOS_C_NODES_FIRST") == "true",
+      do: String.upcase("#{member}"),
+      else: member
+  end
 end

@@ -9,7 +9,7 @@ defmodule Chaos.Round do
   permitted side acknowledges. `store` and `sync` are the members' settings of those names.
   In an upgrade, the `outdated` members still run the earlier release after the round.
   """
-  alias Chaos.{Child, Member}
+  alias Chaos.{Child, Member, Voters}
 
   @graceful_deploys [:roll, :rename, :blue_green, :scale_up, :scale_down, :job]
   @abrupt_deploys [:spot, :reschedule, :comeback]
@@ -18,7 +18,7 @@ defmodule Chaos.Round do
 
   @variants Map.new(
               Enum.map([:stop_all, :damage | @graceful_deploys], &{&1, :stop}) ++
-                Enum.map([:kill_all, :lose_disk | @abrupt_deploys], &{&1, :kill}) ++
+                Enum.map([:kill_all, :kill_c_nodes, :lose_disk | @abrupt_deploys], &{&1, :kill}) ++
                 [
                   cut_from: :cut,
                   cut_to: :cut,
@@ -26,9 +26,6 @@ defmodule Chaos.Round do
                   promote: :kill_database
                 ]
             )
-
-  # The voters never shrink below this by themselves.
-  @least_voters 3
 
   defstruct [
     :policy,
@@ -122,9 +119,7 @@ defmodule Chaos.Round do
   @doc "Tells whether the side's saves may have to wait for a slow disk."
   def needs_slow_disk?(round, side) do
     {slow, fast} = Enum.split_with(running(round, side), &(&1 in targets(round, [:slow_disk])))
-    majority = div(length(round.members ++ newcomers(round)), 2) + 1
-    with_sync = if round.policy == :quorum, do: majority, else: 2
-    slow != [] and length(fast) < if(round.sync, do: with_sync, else: 1)
+    slow != [] and not enough_disks?(round, fast)
   end
 
   @doc "Tells whether the member's instances may be fenced, or stopped for lack of a quorum."
@@ -157,12 +152,24 @@ defmodule Chaos.Round do
         replicas_lost?(%{round | sync: false}, member)
 
   def replicas_lost?(%{policy: :quorum} = round, _member) do
-    quorum?(targets(round, [:kill, :kill_port]), round.members)
+    killed = targets(round, [:kill, :kill_port])
+
+    Voters.quorum?(killed, {round.members, Enum.min(round.members)}) and
+      Enum.any?(Voters.settled(round.members), &Voters.quorum?(killed, &1))
   end
 
   def replicas_lost?(round, member) do
     member in round.members and has?(round, [:kill, :kill_port]) and
       running(round, side(round, member)) -- targets(round, [:kill_port]) == []
+  end
+
+  defp enough_disks?(%{policy: :keep_all} = round, members),
+    do: length(members) >= if(round.sync, do: 2, else: 1)
+
+  defp enough_disks?(round, members) do
+    Enum.all?(voter_sets(round), fn {voters, _tie_breaker} ->
+      Enum.count(voters, &(&1 in members)) > if(round.sync, do: div(length(voters), 2), else: 0)
+    end)
   end
 
   # With PostgreSQL a child stays on its side of a cut, unless a minority gives it up.
@@ -184,37 +191,38 @@ defmodule Chaos.Round do
     voting = side -- targets(round, [:stop, :upgrade, :kill, :pause, :kill_port])
 
     cond do
-      not deploy?(round) -> Enum.all?(voter_sets(round), &quorum?(voting, &1))
-      faults(round).events == [] -> true
-      true -> outnumber?(voting -- deployed(round), (round.members ++ deployed(round)) -- voting)
+      not deploy?(round) ->
+        Enum.all?(voter_sets(round), &Voters.quorum?(voting, &1))
+
+      faults(round).events == [] ->
+        true
+
+      true ->
+        outvote?(round, voting -- deployed(round), (round.members ++ deployed(round)) -- voting)
     end
   end
 
   # In a deploy, any member that comes or goes may have a vote or none, and any may break a tie.
   defp may_have_quorum?(round, members) do
     if deploy?(round),
-      do: not outnumber?(running(round, round.members) -- members, members),
-      else: Enum.any?(voter_sets(round), &quorum?(members, &1))
+      do: not outvote?(round, running(round, round.members) -- members, members),
+      else: Enum.any?(voter_sets(round), &Voters.quorum?(members, &1))
   end
 
-  defp outnumber?(members, others), do: length(members) > length(others)
+  defp outvote?(round, members, others) do
+    certain = Voters.certain(Enum.uniq(round.members ++ deployed(round)))
+    Enum.count(members, &(&1 in certain)) > length(others)
+  end
 
   defp deployed(round), do: Enum.flat_map(round.events, &Map.get(&1, :newcomers, []))
 
-  # A joiner may have got its vote, and an absent member may have lost its own.
+  # The checker asks for each operation, so the result is cached.
   defp voter_sets(round) do
-    grown =
-      Enum.reduce(targets(round, [:join]), [round.members], fn joiner, sets ->
-        sets ++ Enum.map(sets, &[joiner | &1])
-      end)
+    going = targets(round, [:stop, :upgrade, :kill, :pause])
+    arguments = [round.members, targets(round, [:join]), going]
 
-    Enum.reduce(targets(round, [:stop, :upgrade, :kill, :pause]), grown, fn absent, sets ->
-      sets ++ for set <- sets, absent in set, length(set) > @least_voters, do: set -- [absent]
-    end)
-  end
-
-  defp quorum?(members, voters) do
-    twice = 2 * Enum.count(voters, &(&1 in members))
-    twice > length(voters) or (twice == length(voters) and Enum.min(voters) in members)
+    with nil <- Process.get({Voters, arguments}) do
+      tap(apply(Voters, :during, arguments), &Process.put({Voters, arguments}, &1))
+    end
   end
 end

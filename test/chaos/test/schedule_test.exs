@@ -66,6 +66,19 @@ defmodule Chaos.ScheduleTest do
     assert Enum.all?(round.members, &Round.may_be_fenced?(round, &1))
   end
 
+  test "a majority of the BEAM nodes must serve when all C nodes die" do
+    for {members, others} <- [{~w(a b x y z)a, []}, {~w(a b c x y z)a, [kill: [:a]]}] do
+      round = Fixture.round(:quorum, others ++ [kill_c_nodes: [:x, :y, :z]], members)
+      refute Round.may_be_fenced?(round, :b)
+      refute Round.replicas_lost?(round, :b)
+    end
+  end
+
+  test "C nodes give no quorum to one of three BEAM nodes" do
+    round = Fixture.round(:quorum, [cut: [:b, :c]], [:a, :b, :c, :x, :y])
+    assert Enum.filter(round.members, &Round.minority?(round, &1)) == [:a, :x, :y]
+  end
+
   test "a slow disk excuses a queue only if a save cannot do without it" do
     needs? = fn policy, sync, events ->
       round = %{Fixture.round(policy, events, [:a, :b, :x]) | sync: sync}

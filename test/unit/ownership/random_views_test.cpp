@@ -11,6 +11,8 @@ class RandomViews : public ViewMembers {
   RandomViews(unsigned seed, bool with_quorum) : random_(seed) { quorum = with_quorum; }
 
   void run() {
+    for (const char* const name : {"a", "b", "c", "d", "e"})
+      announce(name, random_() % 2 == 0 ? Electorate::Kind::beam : Electorate::Kind::c_node);
     found(std::string("abcde").substr(0, 2 + random_() % 4));
     for (int i = 0; i < 400 && !testing::Test::HasFailure(); ++i) step();
     form(ring);

@@ -68,7 +68,14 @@ class ViewMembers {
     m.writes.clear();
   }
   void wipe(char name) { at(name).file.clear(), at(name).installed.clear(), boot(name); }
-  void observe(char name) { core(name).observe(at(name).around), perform(name); }
+  void observe(char name) {
+    at(name).around.electorate = electorate;
+    core(name).observe(at(name).around);
+    perform(name);
+  }
+  void announce(std::string_view names, Electorate::Kind kind) {
+    for (const char name : names) electorate.set(name_of(name), {kind});
+  }
   void disconnect(char one, char other) {
     for (const auto& [from, to] : {Link{one, other}, Link{other, one}})
       links.erase({from, to}), at(from).around.reachable.erase(name_of(to));
@@ -188,6 +195,7 @@ class ViewMembers {
 
   bool quorum = true;
   std::string ring;  // all members, by gossip
+  Electorate electorate;
   std::int64_t last_ring = 0;
   std::map<char, Member> members;
   std::map<Link, std::deque<Term>> links;

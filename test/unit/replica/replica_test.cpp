@@ -151,6 +151,17 @@ TEST_F(ReplicaGroup, AWriteIsAcknowledgedWhenTwoHaveItAndAgainWhenItIsOnTheirDis
   EXPECT_TRUE(members_['a'].acknowledged[1].on_disk);
 }
 
+TEST_F(ReplicaGroup, MembersWithoutAVoteAreNoQuorum) {
+  start("abc");
+  at('a').set_quorum({{T("c")}, 1, 1});
+  connect('a', 'b');
+  put('a', "room", "1");
+  run();
+  EXPECT_TRUE(members_['a'].acknowledged.empty());
+  connect('a', 'c');
+  EXPECT_FALSE(members_['a'].acknowledged.empty());
+}
+
 TEST_F(ReplicaGroup, OneThatIsAloneAcknowledgesByItself) {
   start("a");
   put('a', "room", "1");

@@ -50,6 +50,18 @@ TEST_F(Commits, WithSyncDoNotWaitForTheDiskOfAMinority) {
   EXPECT_TRUE(commits("a", put("a", "k", "1"), 5 * kTurn));
 }
 
+TEST_F(Commits, CountOnlyTheDisksOfVotersTowardAQuorum) {
+  at("a").set_group({.view = ViewId{1},
+                     .others = {"b", "c"},
+                     .sync_disks = 1,
+                     .present_voters = {"b"},
+                     .voter_disks = 1});
+  nodes["c"].disk.hangs = true;
+  EXPECT_TRUE(commits("a", put("a", "k", "1"), 5 * kTurn));
+  nodes["b"].disk.hangs = true;
+  EXPECT_FALSE(commits("a", put("a", "k", "2"), seconds(3)));
+}
+
 TEST_F(Commits, NotFromTheMemoryOfAMajority) {
   nodes["c"].hangs = nodes["b"].disk.hangs = true;
   EXPECT_FALSE(commits("a", put("a", "k", "1"), seconds(3)));

@@ -3,7 +3,7 @@ defmodule Chaos.Await do
   Waits for the ring to make progress. A wait that takes more than 15 seconds is recorded as a
   stall, and throws `:stalled` if the run cannot continue.
   """
-  alias Chaos.{App, Child, Cluster, Journal, Load, Member}
+  alias Chaos.{App, Child, Cluster, Journal, Load, Member, Voters}
 
   @limit_ms 15_000
   @states_per_ms 4
@@ -44,20 +44,32 @@ defmodule Chaos.Await do
     )
   end
 
-  @doc "Waits until every member sees all others up and, under `quorum`, as voters."
-  def membership(plan, members, older_members?) do
-    nodes = members |> Enum.map(&Member.node_name/1) |> Enum.sort()
-    wanted = %{up: nodes, settled: true, minority: false, drained: []}
+  @doc """
+  Waits until every member sees all others up and, under `quorum`, the right voters. `releases` says
+  what the oldest member runs: `:current`, `:earlier` or `:without_views`.
+  """
+  def membership(plan, members, releases) do
+    wanted = %{up: node_names(members), settled: true, minority: false, drained: []}
+    fenced = Map.put(wanted, :guarantees, :fenced)
 
-    fenced =
-      if plan.policy == :quorum and plan.store == :embedded,
-        do: %{guarantees: :fenced, voters: nodes},
-        else: %{guarantees: :fenced}
+    choices =
+      cond do
+        releases == :without_views ->
+          [wanted]
 
-    wanted = if older_members?, do: wanted, else: Map.merge(wanted, fenced)
+        plan.policy != :quorum or plan.store != :embedded ->
+          [fenced]
+
+        releases == :earlier ->
+          [Map.put(fenced, :voters, wanted.up)]
+
+        true ->
+          for {set, _} <- Voters.settled(members), do: Map.put(fenced, :voters, node_names(set))
+      end
 
     copied(plan, "the members agree on the ring", fn ->
-      Enum.find_value(members, :ok, &deviation(&1, wanted))
+      results = for choice <- choices, do: Enum.find_value(members, :ok, &deviation(&1, choice))
+      if :ok in results, do: :ok, else: results
     end)
   end
 
@@ -100,6 +112,8 @@ defmodule Chaos.Await do
             do: Journal.record(:stall, rule: :progress, what: what, seen: :no_reply, id: id)
     end
   end
+
+  defp node_names(members), do: members |> Enum.map(&Member.node_name/1) |> Enum.sort()
 
   defp open_handoffs(member) do
     with %{supervisors: supervisors} <- Cluster.status(member),

@@ -10,6 +10,7 @@ defmodule Chaos.Driver do
     plan = "plan" |> File.read!() |> :erlang.binary_to_term() |> Map.put(:began, Journal.now())
     :rand.seed(:exsss, plan.seed)
     Journal.record(:plan, plan: plan)
+    System.put_env("CHAOS_C_NODES_FIRST", "#{plan[:c_nodes_first]}")
     everyone = plan.members ++ Enum.flat_map(plan.rounds, &Round.newcomers/1)
     Network.create(everyone)
 
@@ -35,12 +36,13 @@ defmodule Chaos.Driver do
   end
 
   defp boot(%{members: [first | _] = members} = plan) do
+    releases = if plan.initial_build == plan.build, do: :current, else: :earlier
     {founders, others} = Enum.split(members, if(plan.connected, do: 2, else: 1))
     for member <- founders, do: Cluster.start(plan, member, plan.initial_build, [])
     load(founders, false)
     for member <- others, do: Cluster.start(plan, member, plan.initial_build, [first])
     load(others, false)
-    Await.membership(plan, members, false)
+    Await.membership(plan, members, releases)
     Archive.fill(plan, first)
 
     all = Child.resident(plan.children) ++ BadChildren.crash_looping(plan)
@@ -51,7 +53,7 @@ defmodule Chaos.Driver do
 
     Await.placement(plan, members)
     Await.replies(first, Enum.map(plan.children, &%{&1 | writers: :all}), :call)
-    settle(plan, members, false)
+    settle(plan, members, releases)
   end
 
   defp start_children(member, supervisor, children) do
@@ -73,13 +75,17 @@ defmodule Chaos.Driver do
     round = mark(round, :healing)
     Event.undo(plan, round)
     members = Round.members_after(round)
-    holders = settle(plan, members, plan.guarantees == :older and round.outdated != [])
+    holders = settle(plan, members, releases(plan, round))
     for member <- Round.targets(round, [:damage]), do: Await.repaired(plan, member)
     mark(round, :ended)
     # These reads belong to no round, so the next round cannot excuse what this one has lost.
     Await.replies(hd(members), plan.children, :read)
     holders
   end
+
+  defp releases(_plan, %{outdated: []}), do: :current
+  defp releases(%{guarantees: :older}, _round), do: :without_views
+  defp releases(_plan, _round), do: :earlier
 
   defp mark(round, phase) do
     round = Map.replace!(round, phase, Journal.now())
@@ -115,14 +121,14 @@ defmodule Chaos.Driver do
 
   defp hold(_plan, round), do: Process.sleep(round.hold)
 
-  defp settle(plan, members, older_members?) do
-    Await.membership(plan, members, older_members?)
+  defp settle(plan, members, releases) do
+    Await.membership(plan, members, releases)
     if plan.guarantees == :fenced, do: Await.ready(plan, members)
     load(members, true)
     Await.placement(plan, members)
     Await.replies(members |> Enum.filter(&Member.beam?/1) |> Enum.random(), plan.children, :call)
     Process.sleep(300)
-    Await.membership(plan, members, older_members?)
+    Await.membership(plan, members, releases)
     Enum.each(members, &record_counter/1)
     BadChildren.await_listed(plan, hd(members))
     Await.handoffs(members)

@@ -38,7 +38,7 @@ defmodule Chaos.Event do
       :kill ->
         kill(plan, round, member)
 
-      _ when type in [:kill_all, :lose_disk] ->
+      _ when type in [:kill_all, :kill_c_nodes, :lose_disk] ->
         Network.signal(members, "KILL")
 
       _ when type in [:kill_database, :restart_pooler, :promote] ->

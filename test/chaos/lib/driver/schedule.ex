@@ -9,6 +9,7 @@ defmodule Chaos.Schedule do
   @restarts [:stop_all, :kill_all]
   @storage [:full_disk | @restarts] ++ [:replace]
   @outages [:kill_database, :restart_pooler, :promote]
+  @mixes [~w(a b x y)a, ~w(a b x y z)a, ~w(a b c x y)a, ~w(a b c x y z)a]
   @budget_seconds 9
   @large_store 200_000
   @small_store 2000
@@ -26,7 +27,7 @@ defmodule Chaos.Schedule do
     do:
       @handoffs ++
         [:kill, :kill_port, :crash, :lose_disk, :slow_disk] ++
-        @silences ++ @failures ++ @storage ++ [:damage | Round.deploys()]
+        @silences ++ @failures ++ @storage ++ [:damage, :kill_c_nodes | Round.deploys()]
 
   @doc """
   `choices` holds the store, the number of archived states or nil, and the policies, events, kinds
@@ -46,10 +47,20 @@ defmodule Chaos.Schedule do
     events = if pinned?, do: pinned_events(seed, choices.events), else: choices.events
     deploys? = deploys?(seed, policy, events, choices)
 
+    mixed? = not deploys? and kills_c_nodes?(seed, events, choices)
+    faults = events -- [:kill_c_nodes | Round.deploys()]
+
     rounds =
-      if deploys?,
-        do: DeploySchedule.rounds(%{empty | members: Enum.random([[:a, :b, :x], members])}, events),
-        else: fault_rounds(empty, events -- Round.deploys())
+      cond do
+        deploys? ->
+          DeploySchedule.rounds(%{empty | members: Enum.random([[:a, :b, :x], members])}, events)
+
+        mixed? ->
+          mixed_rounds(%{empty | members: Enum.random(@mixes)}, faults)
+
+        true ->
+          fault_rounds(empty, faults)
+      end
 
     if rounds == [], do: raise("fail_init and fail_migrate need join, drain or stop in EVENTS")
 
@@ -76,6 +87,7 @@ defmodule Chaos.Schedule do
       store: choices.store,
       sync: sync,
       connected: policy == :quorum and seed not in @pinned_seeds and chance?(seed, :connected, 2),
+      c_nodes_first: mixed?,
       bad_children: rem(div(seed, 2), 2) == 1,
       otp_defaults: rem(div(seed, 4), 2) == 1,
       states: choices.states || if(large?, do: @large_store, else: least_states),
@@ -85,7 +97,9 @@ defmodule Chaos.Schedule do
   end
 
   defp pinned_events(seed, events) do
-    events = events -- [:damage, :cut_database, :restart_pooler, :promote | Round.deploys()]
+    events =
+      events -- [:damage, :kill_c_nodes, :cut_database, :restart_pooler, :promote | Round.deploys()]
+
     if seed in @basic_seeds, do: events -- @not_in_basic, else: events
   end
 
@@ -95,8 +109,25 @@ defmodule Chaos.Schedule do
          chance?(seed, :deploys, if(policy == :quorum, do: 2, else: 4)))
   end
 
+  defp kills_c_nodes?(seed, events, choices) do
+    :kill_c_nodes in events and (events != events(choices.store) or chance?(seed, :c_nodes, 4))
+  end
+
   # This leaves the random generator alone, and so the rounds of the seed.
   defp chance?(seed, topic, one_in), do: :erlang.phash2({topic, seed}, one_in) == 0
+
+  # All C nodes die in the first round. Of three BEAM nodes, one may fail before or after them.
+  defp mixed_rounds(empty, types) do
+    {beams, c_nodes} = Enum.split_with(empty.members, &Member.beam?/1)
+    others = Enum.filter([:kill, :stop, :pause], &(&1 in types and length(beams) > 2))
+    other = for type <- Enum.take_random([nil | others], 1), type, do: {type, [Enum.random(beams)]}
+
+    events =
+      for {type, members} <- Enum.shuffle([{:kill_c_nodes, c_nodes} | other]),
+          do: %{type: type, members: members, delay_ms: Enum.random([0, 10, 40, 100, 600])}
+
+    [%{empty | events: events} | fault_rounds(empty, types)]
+  end
 
   defp fault_rounds(empty, events) do
     {storage, others} = Enum.split_with(events, &(&1 in @storage))

@@ -120,7 +120,7 @@ bool WhoRunsIt::nobody_runs(const Term& id, Instant now) {
 // All that run the supervisor and were not asked in this round.
 void WhoRunsIt::ask_others(Ask& ask, Instant now) {
   for (const Term& node : members_.up()->members()) {
-    if (node != members_.self() && members_.kind_of(node) == PeerKind::runs_it &&
+    if (node != members_.self() && members_.runs_it(node) &&
         std::ranges::count(ask.asked, node) == 0)
       ask.from.push_back(node);
   }

@@ -23,7 +23,7 @@ suite() -> [{timetrap, {seconds, 60}}].
 
 all() ->
     [a_legacy_member_gets_it_without_state_when_migrate_raises,
-     to_a_legacy_member_and_back,
+     to_a_legacy_member_and_back, a_child_that_a_third_beam_still_runs_is_not_started_again,
      a_legacy_member_dies_during_migrate | ?FROM_LEGACY].
 
 init_per_testcase(Case, Config) ->
@@ -66,6 +66,43 @@ to_a_legacy_member_and_back(Config) ->
     ?assertEqual(number(Id) + 1, answer(Source, Caller)),
     await_once([Source, Legacy]),
     await_counts([Source, Legacy], [Id], 1).
+
+%% The child's handoff to its owner keeps failing, and then that owner leaves. The next owner asked
+%% the leaver and the C nodes, but not the BEAM that still ran the child.
+a_child_that_a_third_beam_still_runs_is_not_started_again(Config) ->
+    #{node := Holder} = Source = proplists:get_value(source, Config),
+    #{node := LegacyNode} = Legacy = join_legacy(Source),
+    await_once([Source, Legacy]),
+    [Id | _] = moving_to(Source, Source),
+    fault(Source, raise),
+    #{node := NextNode} = Next = join_as_owner(Id, "next", [Holder, LegacyNode]),
+    Leaver = join_as_owner(Id, "leaver", [Holder, LegacyNode, NextNode]),
+    dropin_kit:await_up([Source, Next, Leaver]),
+    %% For five seconds after a change of the ring, the first round asks every member.
+    timer:sleep(5500),
+    in(Leaver, fun() -> spawn(fun supervisorring:leave/0) end),
+    Waits = iolist_to_binary(["asking who runs it: '", atom_to_list(Holder), "'"]),
+    eventually(Next, fun() ->
+        #{owner := Owner, here := Here, doing := Doing} = supervisorring:explain(?SUP, Id),
+        Owner =:= node() andalso (Here =:= running orelse Doing =:= Waits)
+    end, true, 15000),
+    ?assertEqual([Holder], [Node || {Child, Node} <- where([Source, Next]), Child =:= Id]),
+    fault(Source, none),
+    eventually(fun() -> lists:member({Id, NextNode}, where([Next])) end, 20000),
+    ?assertEqual({Id, number(Id)}, lists:keyfind(Id, 1, counts(Next))).
+
+%% Starts a member with a name that makes it the child's owner.
+join_as_owner(Id, Prefix, [First | _] = Nodes) ->
+    Owns = fun(Name) ->
+        Node = ring_cluster:node_name(Name),
+        Ring = 'Elixir.ConsistentHash':ring_for_nodes([Node | Nodes]),
+        'Elixir.ConsistentHash':node_for_key(Ring, {?SUP, Id}) =:= Node
+    end,
+    {value, Name} = lists:search(Owns, [Prefix ++ integer_to_list(N) || N <- lists:seq(1, 500)]),
+    Member = ring_cluster:start_dropin(Name, #{join => [First]}),
+    run_in_background(Member),
+    eventually(Member, fun() -> supervisorring:find(?SUP, Id) =:= node() end, true, 15000),
+    Member.
 
 a_legacy_member_dies_during_migrate(Config) ->
     {Source, Legacy, {Id, Migrating}} = begin_migrate(Config, fun join_legacy/1),

@@ -104,6 +104,16 @@ TEST_F(ChildParts, AChildIsFreeWhenAllThatWereAskedDoNotRunIt) {
   EXPECT_FALSE(asks.begin(kChild, kA, now)) << "there is nobody to ask";
 }
 
+// The second round skipped BEAM members, so a child that one of them ran was started again.
+TEST_F(ChildParts, TheSecondRoundAsksBeamMembersToo) {
+  members.peer_is(kC, PeerKind::by_hand);
+  WhoRunsIt asks(members, effects);
+  asks.begin(kChild, kB, now);
+  EXPECT_EQ(asks.doing(kChild), "asking who runs it: b");
+  EXPECT_TRUE(asks.answered(kB, {atom("s"), {}, {kChild}}, now).empty());
+  EXPECT_EQ(asks.doing(kChild), "asking who runs it: c");
+}
+
 TEST_F(ChildParts, AMemberThatSaysNothingIsAskedAgainAndThenGivenUp) {
   WhoRunsIt asks(members, effects);
   asks.begin(kChild, kB, now);

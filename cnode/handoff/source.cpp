@@ -274,9 +274,27 @@ void Source::handle_taken(Handoff& handoff, const Taken& taken) {
                                       ", and no conflict function merged both states",
                                   overwritten ? handoff.lineage_there : saved_->lineage(plan.id)});
   }
+  if (plan.purpose == Purpose::move) report_state_left_behind(handoff);
   leave_commit(handoff);
   command(handoff, Phase::retiring,
           Retire{plan.instance, handoff.there->pid, plan.peer == Peer::legacy});
+}
+
+// Only migrate and checkpoints carry a state from one language to the other. A current target
+// itself reports a C++ state that it cannot load.
+void Source::report_state_left_behind(const Handoff& handoff) {
+  const Plan& plan = handoff.plan;
+  if (plan.instance.native == handoff.there->native || handoff.callback != Callback::none ||
+      plan.on_demand)
+    return;
+  const bool can_restore = plan.peer != Peer::legacy && saved_->has_state(plan.id);
+  if (can_restore) return;
+  if (!plan.instance.native)
+    effects_.emplace_back(Dropped{
+        plan.id, "no migrate has run, and a C++ child cannot load the state of a BEAM process"});
+  else if (plan.peer != Peer::current && (!handoff.state.is_nil() || saved_->has_state(plan.id)))
+    effects_.emplace_back(
+        Dropped{plan.id, "no migrate has run, and a BEAM process cannot load a C++ state"});
 }
 
 void Source::done(const Ticket& ticket, const Done& done, Instant now) {
@@ -289,8 +307,11 @@ void Source::done(const Ticket& ticket, const Done& done, Instant now) {
   }
   // A legacy member cannot be told to discard its instance, so that one runs on without the state.
   const bool goes_on = handoff.plan.peer == Peer::legacy && handoff.phase == Phase::transferring;
-  if (done.error && goes_on) effects_.emplace_back(Dropped{ticket.id, *done.error});
-  if (done.error && !goes_on) {
+  if (done.error && goes_on) {
+    effects_.emplace_back(Dropped{ticket.id, *done.error});
+    return transferred(handoff, {.callback = Callback::migrate}, now);
+  }
+  if (done.error) {
     if (handoff.phase == Phase::stopping) handoff.stopped = false;
     return fail(handoff, *done.error, false, now);
   }

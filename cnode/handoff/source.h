@@ -73,6 +73,7 @@ struct Plan {
   Peer peer = Peer::current;
   bool beside_beam = false;  // this member is a BEAM, where even a C++ child has migrate/3
   bool may_passivate = false;
+  bool on_demand = false;  // the child is a server, which has all its state in the store
 };
 
 struct Outcome {
@@ -174,6 +175,7 @@ class Source {
   void handle_running(Handoff&, const Running&, Instant now);
   void handle_refused(Handoff&, const Term& why, Instant now);
   void handle_taken(Handoff&, const Taken&);
+  void report_state_left_behind(const Handoff&);
   void transferred(Handoff&, const Done&, Instant now);
 
   void advance(Handoff&, Instant now);

@@ -135,6 +135,7 @@ void ChildManager::begin_handoff(const Term& id, const Term& target, handoff::Pu
               : is_older_ && is_older_(target) ? Peer::older
                                                : Peer::current;
   plan.beside_beam = native_ != nullptr;
+  plan.on_demand = view.spec.is_on_demand();
   // Between C nodes the state travels with the commit, and not through the store.
   const bool by_state =
       !plan.beside_beam && (target == members_.self() || kind == PeerKind::runs_it);

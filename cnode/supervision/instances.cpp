@@ -112,8 +112,7 @@ void Instances::transferred_on_beam(ProcessContext& context, const Ticket& ticke
 
 void Instances::call_on_target(ProcessContext& context, const Ticket& ticket,
                                const handoff::Transfer& transfer, Callback callback) {
-  const NativeSeal by_itself = transfer.to.native ? NativeSeal::with_state : NativeSeal::bare;
-  if (!sup_.module.is_atom()) return seal(context, ticket, transfer.from.pid, by_itself, {});
+  if (!sup_.module.is_atom()) return seal_without_callback(context, ticket, transfer);
   const char* const function = name_of(callback);
   const Term node = transfer.to.pid.node();
   context.erpc(
@@ -128,9 +127,28 @@ void Instances::call_on_target(ProcessContext& context, const Ticket& ticket,
                       to_text(sup_.module) + ":" + function + "/3 on " + to_text(node) + ": " +
                           to_text(answer.value, 200));
         const Callback ran = undefined ? Callback::none : callback_that_ran(callback, answer.value);
-        seal(own, ticket, transfer.from.pid, ran == Callback::none ? by_itself : NativeSeal::bare,
-             {.callback = ran});
+        if (ran == Callback::none) seal_without_callback(own, ticket, transfer);
+        else seal(own, ticket, transfer.from.pid, NativeSeal::bare, {.callback = ran});
       });
+}
+
+// A BEAM process cannot load the result of save_state(). Unless a checkpoint takes its place, the
+// commit carries an empty state, so that the loss is reported.
+void Instances::seal_without_callback(ProcessContext& context, const Ticket& ticket,
+                                      const handoff::Transfer& transfer) {
+  const Term& pid = transfer.from.pid;
+  if (transfer.to.native) return seal(context, ticket, pid, NativeSeal::with_state, {});
+  if (sup_.flags.on_demand || sup_.saved->has_state(ticket.id))
+    return seal(context, ticket, pid, NativeSeal::bare, {});
+  seal_native(context, native_, pid, NativeSeal::with_state, settings_.migrate_timeout,
+              [this, ticket, pid](ProcessContext& own, const Result<Term>& state) {
+                const bool is_lost =
+                    !(state && state->is_nil()) && !sup_.saved->has_state(ticket.id);
+                const handoff::Done done{.state = is_lost ? tuple(Term()) : Term()};
+                // A state that is too large to be taken must not prevent this handoff.
+                if (state) report(own, ticket, done);
+                else seal(own, ticket, pid, NativeSeal::bare, done);
+              });
 }
 
 void Instances::seal(ProcessContext& context, const Ticket& ticket, const Term& pid, NativeSeal how,
@@ -140,7 +158,7 @@ void Instances::seal(ProcessContext& context, const Ticket& ticket, const Term& 
                 // An instance may stop itself once migrate has its state.
                 if (!state && done.callback == Callback::none)
                   return fail(own, ticket, "its state could not be taken: " + state.error());
-                if (state) done.state = *state;
+                if (state && how == NativeSeal::with_state) done.state = *state;
                 report(own, ticket, std::move(done));
               });
 }

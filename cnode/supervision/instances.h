@@ -79,6 +79,7 @@ class Instances {
   void halt(ProcessContext&, const Ticket&, const Term& pid);
   void transferred_on_beam(ProcessContext&, const Ticket&, handoff::Done);
   void call_on_target(ProcessContext&, const Ticket&, const handoff::Transfer&, handoff::Callback);
+  void seal_without_callback(ProcessContext&, const Ticket&, const handoff::Transfer&);
   void seal(ProcessContext&, const Ticket&, const Term& pid, NativeSeal, handoff::Done);
 
   // instances_passivation.cpp

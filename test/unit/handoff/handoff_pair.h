@@ -104,7 +104,8 @@ class HandoffPair {
   Instant now{seconds(100)};
   FakeSavedStates saved, saved_at_b;
   Member a{kHolder}, b{kNext};
-  bool native = true;        // false: migrate carries the state, and not the commit
+  bool native = true;  // false: migrate carries the state, and not the commit
+  bool changes_language = false;
   bool has_callback = true;  // migrate or conflict
   bool idle = true;          // Passivate succeeds
   int disturbed = 0;         // so many transfers are
@@ -184,7 +185,7 @@ class HandoffPair {
   }
   std::optional<Done> run(Member& m, const Start&) {
     m.candidate = new_pid(m);
-    return Done{.instance = {m.candidate, m.candidate, native}};
+    return Done{.instance = {m.candidate, m.candidate, native != changes_language}};
   }
   std::optional<Done> run(Member& m, const Adopt& adopt) {
     m.pid = std::exchange(m.candidate, Term());

@@ -43,6 +43,35 @@ TEST_F(Handoffs, AMemberReplacesAnInstanceOfItsOwnByAFreshOne) {
   EXPECT_EQ(outcome(), "ok");
 }
 
+// ---- between the languages -------------------------------------------------------------------
+
+TEST(HandoffLanguages, ABeamStateIsReportedUnlessMigrateOrTheStoreCarriesIt) {
+  for (const bool migrates : {false, true})
+    for (const bool on_demand : {false, true}) {
+      HandoffPair pair;
+      pair.native = false;
+      pair.changes_language = true;
+      pair.has_callback = migrates;
+      Plan plan = pair.plan();
+      plan.on_demand = on_demand;
+      pair.a.source.begin(plan, pair.now);
+      pair.run();
+      EXPECT_EQ(pair.dropped.size(), migrates || on_demand ? 0U : 1U);
+    }
+}
+
+TEST(HandoffLanguages, TheSourceReportsACppStateIfTheTargetIsTooOldToDoSo) {
+  for (const Peer peer : {Peer::current, Peer::older, Peer::legacy}) {
+    HandoffPair pair;
+    pair.changes_language = true;
+    Plan plan = pair.plan();
+    plan.peer = peer;
+    pair.a.source.begin(plan, pair.now);
+    pair.run();
+    EXPECT_EQ(pair.dropped.size(), peer == Peer::current ? 0U : 1U);
+  }
+}
+
 // ---- failures --------------------------------------------------------------------------------
 
 TEST(HandoffFaults, ACommandThatFailsLeavesTheChildAtTheSourceWithItsState) {

@@ -6,6 +6,7 @@
 #include "ring/partition.h"
 #include "rules/start_answer.h"
 #include "supervision/keep_child.h"
+#include "supervision/listeners.h"
 #include "worker/server_protocol.h"
 
 namespace supervisorring {
@@ -225,12 +226,19 @@ bool LocalSup::is_first_start(const SupStart& start) const {
 }
 
 void LocalSup::start_here(ProcessContext& context, StartToken token, NativeStart native) {
-  Term pid = start_native(context, parts_.native, std::move(native),
-                          [this, token](ProcessContext& ctx, NativeStartResult result) {
-                            start_answered(ctx, token, result);
-                            perform(ctx);
-                          });
+  const auto answered = [this, token](ProcessContext& own, const NativeStartResult& result) {
+    start_answered(own, token, result);
+    perform(own);
+  };
+  const SupervisedChild child = native.child;
+  Term& name = native.worker.name;
+  const Term via = name.is_tagged("via", 3) ? std::exchange(name, Term()) : Term();
+  if (!via.is_nil() && via[2] != tuple(child.supervisor, child.id))
+    return answered(context, NativeStartFailed{tuple(atom("name_is_not_child_id"), via[2])});
+  Term pid = start_native(context, parts_.native, std::move(native), answered);
   if (!pid.is_pid()) return;
+  if (is_listened_to(via))
+    announce_instance(context, parts_.settings.host->kind(), parts_.peers, child, pid);
   instances_->begun(token, pid);
   const auto starting = native_starts_.find(token);
   if (starting == native_starts_.end()) return;

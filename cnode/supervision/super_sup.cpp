@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "member/nano_ring.h"
+#include "supervision/listeners.h"
 #include "supervision/local_sup.h"
 
 namespace supervisorring {
@@ -75,6 +76,9 @@ void SuperSup::handle_prepare_leave(ProcessContext& context, const Term& from) {
   if (!parts_.ring.leaving() || leavers_.size() >= kMaxLeavers)
     return context.reply(from, tuple(atom("error"), atom("not_leaving")));
   skip_pause(context.time().now);
+  if (leavers_.empty() && parts_.settings.host->kind() == MemberKind::native)
+    for (const auto& [name, sup] : parts_.supervisors)
+      if (sup->runs()) announce_termination(context, parts_.peers, sup->name);
   leavers_.push_back({from, context.time().now + parts_.leave.timeout});
   check_leave(context);
 }

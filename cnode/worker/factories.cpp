@@ -17,13 +17,22 @@ const Term* name_option(const Term& options) {
 }
 
 Error refused(const Term& arguments) {
-  return {"expected an atom, {local, Name} or {global, Name} as the name of a C++ child, got " +
-          to_text(arguments, 300)};
+  return {
+      "expected an atom, {local, Name} or {global, Name} as the name of a C++ child, or "
+      "{via, supervisorring, {Supervisor, Id}}, got " +
+      to_text(arguments, 300)};
 }
 
-// {global, Name}, {local, Name}, or Name itself as Elixir writes it.
+// These registries look a child up by its id, so there is nothing to register.
+bool is_name_by_id(const Term& name) {
+  return name.is_tagged("via", 3) && name[2].is_tuple(2) &&
+         (name[1].is_atom("supervisorring") || name[1].is_atom("Elixir.Supervisorring") ||
+          name[1].is_atom("Elixir.DistributedSupervisor.Registry"));
+}
+
+// {global, Name}, {via, _, _}, {local, Name}, or Name itself as Elixir writes it.
 bool take_name(const Term& given, Term& name) {
-  if (given.is_tagged("global", 2)) return name = given, true;
+  if (given.is_tagged("global", 2) || is_name_by_id(given)) return name = given, true;
   const Term& bare = given.is_tagged("local", 2) ? given[1] : given;
   if (!bare.is_atom()) return false;
   name = bare.is_atom("nil") || bare.is_atom("undefined") ? Term() : bare;

@@ -8,7 +8,7 @@
 %% Prefer {@link call/3}, which also waits during a handoff.
 -module(supervisorring).
 
--export([start_link/3]).
+-export([child_spec/1, start_link/1, start_link/3]).
 -export([find/2, exec/3, exec/4, exec/5, call/3, call/4, cast/3, fold/5, fold/6]).
 -export([start_child/2, start_children/2, terminate_child/2, delete_child/2, restart_child/2]).
 -export([ensure_started/2, remove_child/2, whereis/2, copy_list/1]).
@@ -22,7 +22,7 @@
 -export([cluster/1, keep_child/3, forget_child/2]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
-              explained/0, plan/0]).
+              explained/0, plan/0, option/0]).
 
 -type sup() :: atom().
 -type id() :: term().
@@ -52,6 +52,8 @@
                    rebalance => join | drain, persist => boolean(), on_demand => module(),
                    passivate_after => timeout(), max_active => pos_integer() | infinity,
                    handoff => start_first | stop_first, on_crash_loop => escalate | backoff}.
+%% An option of a supervisor without a module, as `Supervisorring' takes it.
+-type option() :: supervisorring_plain:option().
 -type counts() :: #{specs := non_neg_integer(), active := non_neg_integer(),
                     supervisors := non_neg_integer(), workers := non_neg_integer()}.
 
@@ -102,6 +104,16 @@
 -define(EXEC_RETRIES, 3).
 -define(CALL_TIMEOUT_MS, 5000).
 
+%% @doc Returns the spec of a supervisor with these options, for a supervision tree. Only `name' is
+%% required.
+-spec child_spec([option()]) -> supervisor:child_spec().
+child_spec(Options) -> supervisorring_plain:child_spec(Options).
+
+%% @doc Starts a supervisor without a callback module on this member, linked to the caller. The
+%% results are those of {@link start_link/3}.
+-spec start_link([option()]) -> {ok, pid()} | ignore | {error, term()}.
+start_link(Options) -> supervisorring_plain:start_link(Options).
+
 %% @doc Starts the supervisor on this member, linked to the caller. `Module:init(Args)' returns its
 %% flags and children. The error is `no_program' on a client, and `{members_refused, Members,
 %% Nodes}' if the flags have `members' while legacy nodes run the supervisor. A client with
@@ -144,10 +156,11 @@ exec(Sup, Id, Fun, Timeout) ->
 %% a C node, `{no_member_up, Members}', and `{minority, Up, Members}' without a quorum.
 -spec exec(sup(), id(), fun(() -> term()), timeout(), Retries :: non_neg_integer()) -> term().
 exec(Sup, Id, Fun, Timeout, Retries) when is_function(Fun, 0) ->
-    case supervisorring_member:runs(Sup) of
-        true -> supervisorring_member:exec(Sup, Id, Fun, Timeout, Retries);
-        false -> supervisorring_client:exec(Sup, Id, Fun, Timeout, Retries)
-    end.
+    Result = case supervisorring_member:runs(Sup) of
+                 true -> supervisorring_member:exec(Sup, Id, Fun, Timeout, Retries);
+                 false -> supervisorring_client:exec(Sup, Id, Fun, Timeout, Retries)
+             end,
+    supervisorring_hints:after_exec(Sup, Id, Result).
 
 %% @doc The same as `call(Sup, Id, Request, 5000)'.
 -spec call(sup(), id(), Request :: term()) -> Reply :: term().
@@ -442,12 +455,13 @@ place(Sup, Id) ->
 may_repeat(Sup, Pid) -> supervisorring_call:may_repeat(Sup, Pid).
 
 %% @doc Returns `yes' only to a starting child that registers its own name, as `name: {:via,
-%% :supervisorring, {Sup, Id}}' does. Other names cannot be registered.
+%% :supervisorring, {Sup, Id}}' does. Other names cannot be registered, and an OTP process that
+%% starts under one fails with `{name_is_not_child_id, {Sup, Id}}'.
 -spec register_name(child_name(), pid()) -> yes | no.
 register_name({_Sup, _Id} = Name, Pid) when is_pid(Pid) ->
     case supervisorring_member:is_starting(Name) of
         true -> yes;
-        false -> no
+        false -> supervisorring_hints:refuse_name(Name)
     end.
 
 %% @doc Does nothing.

@@ -20,7 +20,7 @@ complete({Module, Arg}) when is_atom(Module) ->
         _ -> complete(Spec)
     end;
 complete(#{start := _} = Spec) when not is_map_key(id, Spec) ->
-    Spec#{id => binary:encode_hex(rand:bytes(10))};
+    Spec#{id => binary:encode_hex(crypto:strong_rand_bytes(10))};
 complete(Spec) ->
     Spec.
 

@@ -4,6 +4,9 @@
 %% that register their name. `on_node_up/3' and `on_node_down/3' are called on one of the other
 %% nodes. `on_node_terminate/4' is called on all others when an instance is stopped on a node. Its
 %% children still run then: there is what `:sys.get_status/1' says of each.
+%%
+%% The children of a C node are reported on one BEAM node. When a C node stops gracefully,
+%% `on_node_terminate/4' gets an empty list of statuses.
 -module('Elixir.DistributedSupervisor.Listener').
 
 -export(['__info__'/1]).

@@ -1,6 +1,6 @@
 %% Tells the listeners of a `DistributedSupervisor' what happens: a process for each instance that
 %% has some. It hears of a child when that registers its name, and the events of the ring say who is
-%% up.
+%% up. The program announces C++ children (cnode/supervision/listeners.h).
 -module(supervisorring_listeners).
 -behaviour(gen_server).
 
@@ -8,6 +8,7 @@
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
 -record(state, {sup :: supervisorring:sup(), listeners :: [module()],
+                hidden :: [node()], % remembered for when they are down
                 children = #{} :: #{Monitor :: reference() => supervisorring:id()}}).
 
 -define(ASK_TIMEOUT_MS, 5000).
@@ -32,7 +33,8 @@ start_link(Sup, Listeners) ->
 init({Sup, Listeners}) ->
     process_flag(trap_exit, true),
     ok = supervisorring_ring_events:subscribe(),
-    {ok, #state{sup = Sup, listeners = [Module || Module <- Listeners, is_there(Module)]}}.
+    {ok, #state{sup = Sup, hidden = nodes(hidden),
+                listeners = [Module || Module <- Listeners, is_there(Module)]}}.
 
 is_there(Module) ->
     case code:ensure_loaded(Module) of
@@ -59,9 +61,18 @@ handle_info({'DOWN', Monitor, process, Pid, _Reason}, #state{children = Children
     {Id, Rest} = maps:take(Monitor, Children),
     tell(on_process_stop, [Id, Pid], State),
     {noreply, State#state{children = Rest}};
-handle_info({up, Before, Now}, State) ->
-    [tell_of_node(on_node_up, Node, Now, State) || Node <- Now -- [node() | Before]],
-    [tell_of_node(on_node_down, Node, Now, State) || Node <- Before -- [node() | Now]],
+handle_info({stopped, Id, Pid}, State) ->
+    tell(on_process_stop, [Id, Pid], State),
+    {noreply, State};
+handle_info({up, Before, Now}, #state{hidden = WereHidden} = Old) ->
+    Joined = Now -- [node() | Before],
+    Left = Before -- [node() | Now],
+    %% Gossip can name a member before it is connected, and only a connection has a type.
+    lists:foreach(fun net_kernel:connect_node/1, Joined),
+    State = Old#state{hidden = nodes(hidden) ++ [Node || Node <- Before,
+                                                         lists:member(Node, WereHidden)]},
+    [tell_of_node(on_node_up, Node, Now, State) || Node <- Joined],
+    [tell_of_node(on_node_down, Node, Now, State) || Node <- Left],
     {noreply, State};
 %% Without events this process is of no use; its successor subscribes again.
 handle_info({gen_event_EXIT, _Handler, Reason}, State) ->
@@ -76,7 +87,7 @@ tell_of_node(Callback, Node, Up, #state{sup = Sup} = State) ->
     Before = [Other || Other <- Up, Other < node(), Other =/= Node],
     case lists:any(fun(Other) -> has_listeners(Other, Sup) end, Before) of
         true -> ok;
-        false -> tell(Callback, [Node, [{node_type, node_type(Node)}]], State)
+        false -> tell(Callback, [Node, [{node_type, node_type(Node, State)}]], State)
     end.
 
 %% A C++ node has none.
@@ -85,8 +96,8 @@ has_listeners(Node, Sup) ->
     catch _:_ -> false
     end.
 
-node_type(Node) ->
-    case lists:member(Node, nodes(hidden)) of
+node_type(Node, #state{hidden = Hidden}) ->
+    case lists:member(Node, Hidden) of
         true -> hidden;
         false -> visible
     end.

@@ -36,6 +36,8 @@ child_spec(Options) ->
 start_link(Options) ->
     supervisorring:start_link({local, name(Options)}, ?MODULE, Options).
 
+name(Options) when not is_list(Options) ->
+    error({supervisorring, {expected, "a list of options"}, {got, Options}});
 name(Options) ->
     case lists:keyfind(name, 1, Options) of
         {name, Name} when is_atom(Name), Name =/= nil -> Name;

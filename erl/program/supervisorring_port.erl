@@ -25,6 +25,7 @@
          port :: port() | undefined,
          inputs = supervisorring_inputs:none(0) :: supervisorring_inputs:inputs(),
          os_pid :: non_neg_integer() | undefined,
+         process :: supervisorring_program:process() | undefined,
          node :: node() | undefined,           % this node's name when the program attached
          generation = 0 :: non_neg_integer(),
          orders = supervisorring_orders:new(0) :: supervisorring_orders:orders(),
@@ -86,7 +87,7 @@ init([]) ->
     erlang:send_after(?TICK_MS, self(), tick),
     supervisorring_estate:set(has_left, false),
     %% An owner before this one may have left a program that is stopped.
-    supervisorring_program:kill(supervisorring_estate:get(os_pid, undefined)),
+    supervisorring_program:kill(supervisorring_estate:get(os_process, undefined)),
     {ok, #state{generation = supervisorring_estate:get(generation, 0), sign_of_life = now_ms(),
                 ticked_at = now_ms()},
      {continue, start}}.
@@ -181,8 +182,8 @@ helper_failed(Pid, Reason, #state{orders = Before} = State) ->
     end.
 
 -spec terminate(term(), #state{}) -> ok.
-terminate(_Reason, #state{port = Port, os_pid = OsPid}) ->
-    supervisorring_program:close(Port, OsPid).
+terminate(_Reason, #state{port = Port, process = Process}) ->
+    supervisorring_program:close(Port, Process).
 
 %% Lives of the program
 
@@ -198,10 +199,10 @@ start_program(#state{phase = down, generation = Before, orders = Orders} = State
                          inputs = supervisorring_inputs:none(Generation),
                          orders = supervisorring_orders:next_life(Generation, Orders)},
     case supervisorring_program:open() of
-        {ok, Port, OsPid} ->
-            supervisorring_estate:set(os_pid, OsPid),
-            State1#state{phase = starting, port = Port, os_pid = OsPid, node = node(),
-                         inputs = supervisorring_inputs:open(Port, Generation)};
+        {ok, Port, OsPid, Process} ->
+            supervisorring_estate:set(os_process, Process),
+            State1#state{phase = starting, port = Port, os_pid = OsPid, process = Process,
+                         node = node(), inputs = supervisorring_inputs:open(Port, Generation)};
         {error, Reason} ->
             program_ended(Reason, State1)
     end;
@@ -264,8 +265,8 @@ program_left(Result, #state{leaving = Leaving} = State) ->
                            inputs = supervisorring_inputs:none(State#state.generation),
                            lease = ended, why_none = left}).
 
-kill(#state{os_pid = OsPid} = State) ->
-    supervisorring_program:kill(OsPid),
+kill(#state{process = Process} = State) ->
+    supervisorring_program:kill(Process),
     State.
 
 skip_work(#state{phase = attached, silent = Silent, traffic = Before} = State)

@@ -13,7 +13,9 @@
                 | {refused, Why :: term()} | {halt, Status :: integer(), Why :: term()} | term().
 %% What a program that does not read has left: frames, and their length.
 -type unread() :: {queue:queue(erlang:iovec()), Bytes :: non_neg_integer()}.
--export_type([reason/0, unread/0]).
+%% The system reuses the pid of a program that has ended, so its start time identifies it as well.
+-opaque process() :: {port(), OsPid :: non_neg_integer(), StartTime :: [integer()]}.
+-export_type([reason/0, unread/0, process/0]).
 
 -define(SHORT_LIFE_MS, 1000).
 -define(SHORT_LIVES, 3).
@@ -27,7 +29,7 @@
 -define(MAX_FRAME, 16777216).
 
 %% Starts the program of the configuration, as a port of the caller.
--spec open() -> {ok, port(), OsPid :: non_neg_integer()} | {error, reason()}.
+-spec open() -> {ok, port(), OsPid :: non_neg_integer(), process()} | {error, reason()}.
 open() ->
     open(supervisorring_config:program()).
 
@@ -37,7 +39,7 @@ open(Program) ->
                    use_stdio, {env, supervisorring_config:program_env()}]) of
         Port ->
             case erlang:port_info(Port, os_pid) of
-                {os_pid, OsPid} -> {ok, Port, OsPid};
+                {os_pid, OsPid} -> {ok, Port, OsPid, {Port, OsPid, start_time(OsPid)}};
                 undefined -> {error, ended_at_once}
             end
     catch
@@ -45,18 +47,26 @@ open(Program) ->
     end.
 
 %% Closes the port, which the program takes for its end, and kills what does not see that.
--spec close(port() | undefined, OsPid :: non_neg_integer() | undefined) -> ok.
-close(Port, OsPid) ->
+-spec close(port() | undefined, process() | undefined) -> ok.
+close(Port, Process) ->
     _ = try port_close(Port) catch error:badarg -> closed_already end,
-    kill(OsPid).
+    kill(Process).
 
-%% By its operating system's pid: a stopped program does not see its input close.
--spec kill(OsPid :: non_neg_integer() | undefined) -> ok.
+%% Kills the program by a signal, unless it has ended. A stopped one does not see its input close.
+-spec kill(process() | undefined) -> ok.
 kill(undefined) ->
     ok;
-kill(OsPid) ->
-    _ = os:cmd("kill -KILL " ++ integer_to_list(OsPid) ++ " 2>/dev/null"),
-    ok.
+kill({_Port, OsPid, _StartTime} = Process) ->
+    case exists(Process) of
+        true -> _ = os:cmd("kill -KILL " ++ integer_to_list(OsPid) ++ " 2>/dev/null"), ok;
+        false -> ok
+    end.
+
+%% Without /proc, only an open port shows that the pid is still the program's.
+exists({Port, _OsPid, []}) -> erlang:port_info(Port, os_pid) =/= undefined;
+exists({_Port, OsPid, StartTime}) -> start_time(OsPid) =:= StartTime.
+
+start_time(OsPid) -> proc_numbers(OsPid, "stat", "^.*\\)(?: \\S+){19} (\\d+)").
 
 %% Returns the bytes that the program has read, written and paged in, as far as the system says. A
 %% port counts only whole frames.

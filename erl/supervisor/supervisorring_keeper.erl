@@ -6,6 +6,8 @@
 %%
 %% When the supervisor's tree stops, it ends the child as the specification says. When its
 %% supervisor is killed it ends too, and the child gets the exit signal of its parent.
+%%
+%% It outlives its child while it is the parent of other processes (supervisorring_links).
 -module(supervisorring_keeper).
 
 -include("../supervisorring.hrl").
@@ -13,6 +15,9 @@
 -export([start_link/2, go/1, end_start/1, discard/1, exit_child/4, stop/1, own_child/0]).
 -export([starts/1]).
 -export([init/3, loop/2]).
+
+%% A keeper has this key in its dictionary while the start function runs.
+-define(IN_START, supervisorring_in_start).
 
 %% Starts the keeper of a child whose row is in the estate; called by its supervisor.
 -spec start_link(supervisorring_estate:child(), pid()) -> pid().
@@ -41,13 +46,34 @@ end_start(#child{key = Key, token = Token, spec = Spec}) ->
     end),
     ok.
 
-%% Kills the keeper and its child, whether that starts or runs.
+%% Kills the child, whether that starts or runs.
 -spec discard(supervisorring_estate:child()) -> ok.
-discard(#child{key = Key, keeper = Keeper}) ->
-    _ = [exit(Pid, kill) || is_pid(Keeper), {links, Links} <- [process_info(Keeper, links)],
-                            Pid <- Links ++ [Keeper], is_pid(Pid),
-                            Pid =/= whereis(element(1, Key))],
+discard(#child{keeper = undefined}) ->
+    ok;
+discard(#child{kind = proxy, keeper = Proxy}) ->
+    unlink(Proxy),
+    exit(Proxy, kill),
+    ok;
+discard(#child{pid = undefined} = Child) ->
+    _ = abort_start(Child),
+    ok;
+discard(#child{keeper = Keeper, pid = Pid}) ->
+    exit(Pid, kill),
+    Keeper ! {?ORDER, discard},
     ok.
+
+%% The keeper looks for the order before and after the start function. So one that is in that
+%% function now will report no child, even if it survives.
+abort_start(#child{key = Key, keeper = Keeper}) ->
+    Keeper ! {?ORDER, discard},
+    case {lists:keymember(?IN_START, 1, dictionary(Keeper)), whereis(element(1, Key))} of
+        {true, Parent} when is_pid(Parent) ->
+            supervisorring_links:kill_start(Keeper, Parent),
+            Parent ! {?ORDER, {start_aborted, Key, Keeper}},
+            aborted;
+        _ ->
+            left_to_keeper
+    end.
 
 %% Whether the calling process is a keeper that runs the start function of that child.
 -spec starts(supervisorring_estate:key()) -> boolean().
@@ -68,18 +94,25 @@ exit_child(Keeper, Generation, Pid, Reason) ->
 %% Has the child's keeper, or its proxy, end it without the program, and waits for that. A keeper
 %% minds the time itself once its child runs.
 -spec stop(supervisorring_estate:child()) -> ok.
-stop(#child{key = Key, keeper = Keeper, spec = Spec, kind = Kind, state = State}) ->
-    Monitor = erlang:monitor(process, Keeper),
+stop(#child{key = Key, keeper = Keeper, spec = Spec, kind = Kind, state = State} = Child) ->
+    Monitor = erlang:monitor(process, Keeper, [{alias, reply_demonitor}]),
     Keeper ! {?ORDER, {stop, Key, Spec}},
+    Keeper ! {?ORDER, {confirm_stop, Monitor}},
     Patience = case {Kind, State} of
                    {keeper, starting} -> case shutdown(Spec) of brutal_kill -> 0; Time -> Time end;
                    _ -> infinity
                end,
+    await_stop(Child, Monitor, Patience).
+
+await_stop(Child, Monitor, Patience) ->
     receive
-        {'DOWN', Monitor, process, Keeper, _} -> ok
+        {Monitor, stopped} -> ok;
+        {'DOWN', Monitor, process, _, _} -> ok
     after Patience ->
-        exit(Keeper, kill),
-        receive {'DOWN', Monitor, process, Keeper, _} -> ok end
+        case abort_start(Child) of
+            aborted -> demonitor(Monitor, [flush]), ok;
+            left_to_keeper -> await_stop(Child, Monitor, infinity)
+        end
     end.
 
 %% The child whose process or its ancestor this is, seen from that process. While it starts, its
@@ -91,24 +124,53 @@ own_child() ->
 own_child([Pid | Older]) when is_pid(Pid), node(Pid) =:= node() ->
     case supervisorring_estate:child_of(Pid) of
         #child{key = Key} -> Key;
-        undefined -> starting_child(process_info(Pid, dictionary), Older)
+        undefined -> starting_child(Pid, Older)
     end;
 own_child([_ | Older]) -> own_child(Older);
 own_child(_) -> undefined.
 
-starting_child({dictionary, Dictionary}, Older) ->
-    proplists:get_value(?MODULE, Dictionary, own_child(Older));
-starting_child(undefined, Older) ->
-    own_child(Older).
+starting_child(Pid, Older) ->
+    case [Key || {?MODULE, Key} <- dictionary(Pid), is_keeper(Pid, Key)] of
+        [Key] -> Key;
+        [] -> own_child(Older)
+    end.
+
+%% The keeper of an aborted start has lost its row, maybe to a new instance.
+is_keeper(Pid, Key) ->
+    case supervisorring_estate:child(Key) of
+        #child{keeper = Pid} -> true;
+        _ -> false
+    end.
+
+dictionary(Pid) ->
+    case process_info(Pid, dictionary) of
+        {dictionary, Dictionary} -> Dictionary;
+        undefined -> []
+    end.
 
 %% Runs in the keeper's process.
 -spec init(Dictionary :: #{atom() => term()},
-           {pos_integer(), integer(), {module(), atom(), [term()]}}, pid()) -> no_return().
+           {pos_integer(), integer(), {module(), atom(), [term()]}}, pid()) -> ok.
 init(#{?MODULE := Key} = Dictionary, {Generation, Token, Start}, Parent) ->
     receive {?ORDER, go} -> ok end,
     process_flag(trap_exit, true),
     maps:foreach(fun put/2, Dictionary),
-    Result = start(Start),
+    Child = case start_unless_aborted(Key, Start) of
+                aborted ->
+                    Parent ! {?ORDER, {start_aborted, Key, self()}},
+                    none;
+                Result ->
+                    report_start(Key, Generation, Token, Result)
+            end,
+    %% A quarter of its memory, of each child. So this is no process of proc_lib: Observer would
+    %% need its dictionary.
+    _ = erase(),
+    case Child of
+        none -> linger(Parent);
+        Pid -> erlang:hibernate(?MODULE, loop, [Pid, Parent])
+    end.
+
+report_start(Key, Generation, Token, Result) ->
     case Result of
         {ok, Pid} -> supervisorring_estate:started(Key, Pid);
         {ok, Pid, _Info} -> supervisorring_estate:started(Key, Pid);
@@ -116,11 +178,24 @@ init(#{?MODULE := Key} = Dictionary, {Generation, Token, Start}, Parent) ->
         {error, Reason} -> Pid = none, supervisorring_estate:failed(Key, Token, Reason)
     end,
     supervisorring_inputs:child_started(Key, Generation, Token, Result),
-    Pid =:= none orelse begin
-        %% A quarter of its memory, of each child. So this is no process of proc_lib: Observer would
-        %% need its dictionary.
-        _ = erase(),
-        erlang:hibernate(?MODULE, loop, [Pid, Parent])
+    Pid.
+
+start_unless_aborted(Key, Start) ->
+    put(?IN_START, true),
+    Result = case is_discarded() of
+                 true -> aborted;
+                 false -> start(Start)
+             end,
+    erase(?IN_START),
+    case is_discarded() orelse not is_keeper(self(), Key) of
+        false -> Result;
+        true when element(1, Result) =:= ok -> exit(element(2, Result), kill), aborted;
+        true -> aborted
+    end.
+
+is_discarded() ->
+    receive {?ORDER, discard} -> true
+    after 0 -> false
     end.
 
 %% As supervisor:do_start_child_i/3: whatever else comes back is an error.
@@ -144,18 +219,37 @@ started(What) -> {error, What}.
 loop(Pid, Parent) ->
     receive
         {'EXIT', Pid, Reason} ->
-            exited(Pid, Reason);
+            exited(Pid, Reason),
+            linger(Parent);
         {'DOWN', _Monitor, process, Pid, Reason} ->
-            exited(Pid, Reason);
+            exited(Pid, Reason),
+            linger(Parent);
         {?ORDER, {exit_child, Generation, Pid, Reason}} ->
             obey(Pid, Generation, Reason),
             loop(Pid, Parent);
         {?ORDER, {stop, Key, Spec}} ->
-            stop_child(Key, Pid, Spec);
+            stop_child(Key, Pid, Spec),
+            linger(Parent);
+        {?ORDER, discard} ->
+            _ = erlang:monitor(process, Pid),
+            exit(Pid, kill),
+            loop(Pid, Parent);
         {'EXIT', Parent, Reason} ->
             exit(Reason);
         _Other ->
             loop(Pid, Parent)
+    end.
+
+linger(Parent) ->
+    case supervisorring_links:release(Parent) of
+        [] ->
+            ok;
+        [_ | _] ->
+            receive
+                {'EXIT', Parent, Reason} -> exit(Reason);
+                {?ORDER, {confirm_stop, Alias}} -> Alias ! {Alias, stopped}, linger(Parent);
+                _Other -> linger(Parent)
+            end
     end.
 
 %% A child that has unlinked itself from its parent is still seen to end: by the monitor.

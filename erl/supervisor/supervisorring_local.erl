@@ -84,6 +84,12 @@ handle({?ORDER, {discard, Key, Token, Pid}}, Local) ->
           end,
     [discard(Child) || #child{token = Of} = Child <- [Row], Of =:= Token],
     Local;
+handle({?ORDER, {start_aborted, Key, Keeper}}, Local) ->
+    case supervisorring_estate:child(Key) of
+        #child{keeper = Keeper, state = starting} = Child -> start_failed(Child, killed);
+        _ -> ok
+    end,
+    Local;
 handle({?ORDER, _Late}, Local) ->
     Local;
 handle(Message, Local) ->
@@ -102,8 +108,7 @@ start(Key) ->
     end.
 
 %% The program wants to hear nothing more of it.
-discard(#child{key = Key, keeper = Keeper} = Child) ->
-    is_pid(Keeper) andalso unlink(Keeper),
+discard(#child{key = Key} = Child) ->
     supervisorring_estate:remove_child(Key),
     supervisorring_keeper:discard(Child).
 
@@ -124,14 +129,19 @@ ended(Sup, From, Reason) ->
         [#child{key = Key, kind = proxy}] ->
             supervisorring_estate:remove_child(Key),
             supervisorring_inputs:report({proxy_exit, From, From, Reason});
-        [#child{key = Key, state = starting, generation = Generation, token = Token}] ->
-            supervisorring_estate:failed(Key, Token, Reason),
-            supervisorring_inputs:child_started(Key, Generation, Token, {error, Reason});
+        [#child{state = starting} = Child] ->
+            start_failed(Child, Reason);
         [_Ended] ->
             ok;
         [] ->
             supervisorring_inputs:report({exit, self(), From, Reason})
     end.
+
+%% The keeper may still be in the start function, so nobody is to wait for it.
+start_failed(#child{key = Key, generation = Generation, token = Token}, Reason) ->
+    supervisorring_estate:update_child(Key, [{#child.keeper, undefined}]),
+    supervisorring_estate:failed(Key, Token, Reason),
+    supervisorring_inputs:child_started(Key, Generation, Token, {error, Reason}).
 
 -spec finish(Reason :: term(), #local{}) -> no_return().
 finish(Reason, #local{sup = Sup}) ->

@@ -40,7 +40,7 @@ struct Worker {
   WorkerOptions options;
   Term module;    // the registered module, an atom
   Term argument;  // for init
-  Term name;      // an atom, {global, Name}, or []
+  Term name;      // an atom, {global, Name}, {via, _, _}, or []
 };
 
 // Classes by the names that child specs use. A spec's start is {Module, Function, Arguments}:
@@ -53,8 +53,8 @@ struct Worker {
 //
 // In the last two forms the name is the first argument, {local, Name}, or `name` in a keyword list
 // that is the last of several arguments: that argument is taken away. init gets the one argument
-// that remains, [] for none, or a list of several. {global, Name} works as well, and {via, _, _}
-// is refused.
+// that remains, [] for none, or a list of several. {global, Name} works as well, and so does
+// the child's own {via, supervisorring, {Supervisor, Id}}. Other registries are refused.
 class WorkerRegistry {
  public:
   // `module`: as Erlang knows it, "Elixir.Counter" for Elixir's Counter. Adding a name again

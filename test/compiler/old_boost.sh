@@ -1,5 +1,5 @@
 #!/bin/bash
-# Checks that the project, its installed package and its headers refuse Boost 1.77.
+# Checks that the project and its headers refuse Boost 1.77, and that its installed package warns.
 #
 #   old_boost.sh BUILD_DIRECTORY
 set -euo pipefail
@@ -44,5 +44,6 @@ user=(cmake -S user -B user/build -DCMAKE_PREFIX_PATH="$dir/installed")
 # The package accepts the system's Boost, and none at all.
 "${user[@]}"
 "${user[@]}" "${only_here[@]}" -UBoost_DIR
-refuses 'needs Boost 1.78 or later, and found 1.77.0' "${user[@]}" -DBoost_DIR="$dir/old"
-"${user[@]}" -DBoost_DIR="$dir/old" -DSUPERVISORRING_WITHOUT_BOOST=ON
+# A released program with a plain GenServer builds beside an old one.
+"${user[@]}" -DBoost_DIR="$dir/old" 2>said
+[[ $(tr -s '\n ' ' ' <said) = *'needs Boost 1.78 or later, and found 1.77.0'* ]]

@@ -347,9 +347,28 @@ void define_supervisorring(Node& node, const State& state) {
   });
 }
 
+// A supervisor of this node may be given by its name, its pid or {Name, Node}.
+std::optional<Term> local_name_of(const ProcessContext& context, const SupervisionState& state,
+                                  const Term& given) {
+  if (given.is_atom()) return given;
+  for (const auto& [name, sup] : state.supervisors)
+    if (context.whereis(sup->name) == given || tuple(sup->name, context.node_name()) == given)
+      return sup->name;
+  return std::nullopt;
+}
+
 void define_elixir_supervisor(Node& node, const State& state) {
   const auto define = [&](const char* name, std::size_t arity, RpcFunction function) {
-    node.define_function("Elixir.Supervisor", name, arity, std::move(function));
+    node.define_function(
+        "Elixir.Supervisor", name, arity,
+        [state, function = std::move(function)](ProcessContext& ctx, std::vector<Term> a,
+                                                RpcDone done) {
+          const auto sup = local_name_of(ctx, *state, a[0]);
+          if (!sup)
+            return done(RpcError{atom("error"), tuple(atom("not_a_local_supervisor"), a[0])});
+          a[0] = *sup;
+          function(ctx, std::move(a), std::move(done));
+        });
   };
   for (const char* name : {"start_child", "terminate_child", "delete_child", "restart_child"}) {
     define(name, 2, [state, name](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {

@@ -78,12 +78,7 @@ void Calls::erpc(ProcessEntry& self, const Term& node, const Term& module, const
   watch.order = kernel_.signals.next_order();
   self.watching.try_emplace(key, std::move(watch));
   kernel_.signals.tie(node, self, Signals::Tie::watching);
-  if (kernel_.connections.is_connected(node) && !kernel_.connections.offers(node, DFLAG_SPAWN)) {
-    self.watching.at(key).spawn_failed = true;
-    kernel_.queue.push({SignalKind::down, self.number, key, Term(), atom("notsup")});
-    return;
-  }
-  // If it cannot be sent, node_down follows.
+  // If it cannot be sent, node_down follows. adapt_to_peer() replaces the group leader.
   kernel_.connections.send(
       node, Connect::yes, self.pid,
       SpawnRequest{ref, self.pid, self.pid, atom("erpc"), atom("execute_call"),

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/kernel.h"
+#include "node/peer_abilities.h"
 
 namespace supervisorring {
 namespace {
@@ -44,6 +45,7 @@ bool Connections::send(const Term& node, Connect connect, const Term& sender,
   if (remote == nullptr) return false;
   if (remote->state == Remote::State::up) {
     Channel& channel = *remote->channel;
+    if (!adapt_to_peer(kernel_, channel.connection.peer(), message)) return true;
     mark_dirty(channel);
     channel.connection.send(message, sender);
     const Outbox& outbox = channel.connection.outbox();
@@ -432,9 +434,13 @@ void Connections::channel_up(Channel& channel, const Peer& peer) {
   if (remote == nullptr || remote->channel != &channel) return close_channel(channel);
   remote->state = Remote::State::up;
   kernel_.log(level_of(peer.name), "connected to " + peer.name);
-  kernel_.signals.tell_node_monitors(tuple(atom("nodeup"), channel.node));
-  for (const auto& [sender, message] : std::exchange(remote->queued, {}))
-    channel.connection.send(message, sender);
+  if (can_be_member(peer)) {
+    kernel_.signals.tell_node_monitors(tuple(atom("nodeup"), channel.node));
+    if (offers(channel.node, DFLAG_PUBLISHED))
+      channel.connection.send(global_in_sync(kernel_.identity.pid(0)));
+  }
+  for (auto& [sender, message] : std::exchange(remote->queued, {}))
+    if (adapt_to_peer(kernel_, peer, message)) channel.connection.send(message, sender);
   mark_dirty(channel);
 }
 

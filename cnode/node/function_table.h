@@ -34,7 +34,7 @@ class FunctionTable {
 };
 
 class Kernel;
-// erlang:node/0, is_alive/0, registered/0, whereis/1, processes/0, nodes/0.
+// Defines the functions of `erlang` and Elixir's Process that inspect a node and its processes.
 void define_builtin_functions(Kernel& kernel);
 
 }  // namespace supervisorring

@@ -61,14 +61,10 @@ void Signals::unlink(ProcessEntry& self, const Term& pid) {
     if (ProcessEntry* const other = kernel_.processes.find_pid(pid)) other->links.erase(self.pid);
     return;
   }
-  if (kernel_.connections.offers(pid.node(), DFLAG_UNLINK_ID)) {
-    place->second.unlink_id = ++unlink_id_;
-    kernel_.connections.send(pid.node(), Connect::no, self.pid,
-                             UnlinkId{unlink_id_, self.pid, pid});
-  } else {
-    self.links.erase(place);
-    kernel_.connections.send(pid.node(), Connect::no, self.pid, Unlink{self.pid, pid});
-  }
+  place->second.unlink_id = ++unlink_id_;
+  if (!kernel_.connections.send(pid.node(), Connect::no, self.pid,
+                                UnlinkId{unlink_id_, self.pid, pid}))
+    self.links.erase(pid);
 }
 
 bool Signals::outside(const Term& target) const {
@@ -89,13 +85,6 @@ void Signals::monitor_local(ProcessEntry& self, RefKey key, const Term& ref, Pro
   }
   self.watching.at(key).target = target->pid;
   target->watchers.try_emplace(ref, Watcher{next_order(), self.pid, as});
-}
-
-// An `ei` client does not, and would fail on such a MONITOR_P. The monitor then ends with the
-// connection only. A peer that is not connected yet is taken for a BEAM.
-bool Signals::understands_name_monitors(const Term& node) const {
-  return !kernel_.connections.is_connected(node) ||
-         kernel_.connections.offers(node, DFLAG_DIST_MONITOR_NAME);
 }
 
 void Signals::monitor(ProcessEntry& self, RefKey key, const Term& ref, const Term& target,
@@ -122,9 +111,7 @@ void Signals::monitor(ProcessEntry& self, RefKey key, const Term& ref, const Ter
     watch.target = target;
     self.watching.try_emplace(key, std::move(watch));
     tie(target[1], self, Tie::watching);
-    if (understands_name_monitors(target[1]))
-      kernel_.connections.send(target[1], Connect::yes, self.pid,
-                               MonitorP{self.pid, target[0], ref});
+    kernel_.connections.send(target[1], Connect::yes, self.pid, MonitorP{self.pid, target[0], ref});
   } else if (target.is_pid()) {
     watch.target = target;
     self.watching.try_emplace(key, std::move(watch));
@@ -152,9 +139,8 @@ void Signals::demonitor(ProcessEntry& self, RefKey key, const Term& ref) {
     if (ProcessEntry* const other = kernel_.processes.find_pid(target)) other->watchers.erase(ref);
     return;
   }
-  if (target.is_pid() || understands_name_monitors(target[1]))
-    kernel_.connections.send(node_of(target), Connect::no, self.pid,
-                             DemonitorP{self.pid, target.is_pid() ? target : target[0], ref});
+  kernel_.connections.send(node_of(target), Connect::no, self.pid,
+                           DemonitorP{self.pid, target.is_pid() ? target : target[0], ref});
 }
 
 void Signals::exit_signal(const Term& from, const Term& to, const Term& reason) {

@@ -64,7 +64,6 @@ class Signals {
   bool outside(const Term& target) const;
 
  private:
-  bool understands_name_monitors(const Term& node) const;
   void monitor_local(ProcessEntry& self, RefKey key, const Term& ref, ProcessEntry* target,
                      const Term& as, const Term& object);
   void refuse_exit(const ProcessEntry& self, const Term& from, const Term& reason);

@@ -1,5 +1,5 @@
-// Answers to sys:get_state/1 and sys:get_status/1 of any process here; they come as {system, From,
-// Request}. Every other request is refused.
+// Answers to the functions of `sys`, which come as {system, From, Request}. What a process here
+// cannot do is refused with {notsup, What}.
 #pragma once
 
 #include "node/process.h"
@@ -10,11 +10,16 @@ enum class Suspended : bool { no, yes };
 
 inline bool is_system_message(const Term& message) { return message.is_tagged("system", 3); }
 
-// The status of sys:get_status/1, as sys:format_status makes it.
-Term system_status(const Term& pid, const Term& module, const Term& parent, Term data,
-                   Suspended suspended = Suspended::no);
+struct SystemStatus {
+  std::string header;
+  Term dictionary, parent, state;
+  Suspended suspended = Suspended::no;
+};
 
-// Answers sys:get_state/1.
+// Answers sys:get_status/1 in the format of a gen_server.
+void answer_status(ProcessContext&, const Term& from, const SystemStatus&);
+
+// Answers sys:get_state/1. REQUIRES: `from` is {Pid, Tag}.
 void answer_state(ProcessContext&, const Term& from, Term state);
 
 // REQUIRES: is_system_message(message)

@@ -33,6 +33,13 @@ std::optional<std::pair<Term, Need>> need_of(const Term& request) {
                    argument.is_map() && argument.find("node") ? Need::start_placed : Need::start);
 }
 
+// supervisor:which_child/2 of OTP 28.
+Term which_child_of(const Term& children, const Term& id) {
+  for (const Term& child : children.elements())
+    if (child[0] == id) return ok_answer(child);
+  return error_answer(atom("not_found"));
+}
+
 }  // namespace
 
 // `here` carries the request out if this member holds the child, or is to start it. Otherwise
@@ -153,6 +160,8 @@ bool LocalSup::is_in_minority() const {
 std::optional<Term> LocalSup::answered_at_once(const Term& request) const {
   if (request.is_atom("which_children") && !sup_->local->stopping())
     return which_children_here(*sup_);
+  if (request.is_tagged("which_child", 2) && !sup_->local->stopping())
+    return which_child_of(which_children_here(*sup_), request[1]);
   if (request.is_atom("count_children") && !sup_->local->stopping())
     return count_children_here(*sup_);
   const bool minority = is_in_minority();

@@ -263,7 +263,8 @@ void ChildStrand::handle_message(const Term& message, WallMs deadline) {
   if (message.is_tagged("$gen_cast", 2))
     return guarded("handle_cast", [&] { react(object_->handle_cast(message[1])); });
   if (message.is_tagged("system", 3))
-    return message[2].is_atom("suspend") ? handle_suspend(message[1]) : show_state(message[1]);
+    return message[2].is_atom("suspend") ? handle_suspend(message[1])
+                                         : show_state(message[1], message[2]);
   if (message.is_tagged("DOWN", 5) && message[1].is_reference() &&
       work().monitors.erase(words_of(message[1])) == 0)
     return;  // demonitored
@@ -289,11 +290,19 @@ void ChildStrand::handle_call(const Term& message, WallMs deadline) {
   });
 }
 
-void ChildStrand::show_state(const Term& from) {
-  guarded("save_state", [&] {
-    act({Action::show_state, from,
-         object_ ? object_->save_state().value_or(atom("nil")) : atom("nil")});
+// As in OTP, a failure goes to the caller and leaves the child running.
+void ChildStrand::show_state(const Term& from, const Term& request) {
+  std::optional<Term> state;
+  const auto failure = try_callback("save_state", [&] {
+    if (object_) state = object_->save_state();
   });
+  if (failure) {
+    const Term reason = tuple(atom("callback_failed"), tuple(worker_.module, atom("save_state")),
+                              tuple(atom("error"), *failure));
+    return act({Action::reply, from, tuple(atom("error"), reason)});
+  }
+  if (!state) state = is_actor_ || server_ ? atom("nil") : tuple(atom("cpp"), binary(class_name()));
+  act({Action::show_state, from, *std::move(state), request.is_atom("get_status") ? 1U : 0U});
 }
 
 // A resume or a handoff may have overtaken the message.

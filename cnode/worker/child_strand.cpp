@@ -156,6 +156,33 @@ std::vector<ChildEvent> ChildStrand::take_mailbox() {
   return std::exchange(mailbox_, {});
 }
 
+bool ChildStrand::is_scheduled() {
+  const std::lock_guard lock(mutex_);
+  return scheduled_;
+}
+
+std::size_t ChildStrand::queue_length() {
+  const std::lock_guard lock(mutex_);
+  return mailbox_count_ - std::min<std::uint32_t>(mailbox_count_, begun_.load());
+}
+
+// No other thread has `work_` while no turn is scheduled.
+std::optional<std::vector<Term>> ChildStrand::waiting_messages() {
+  const std::lock_guard lock(mutex_);
+  if (scheduled_ && mailbox_count_ > begun_.load() + mailbox_.size()) return std::nullopt;
+  std::vector<Term> messages;
+  const auto add = [&messages](const auto& events) {
+    for (const ChildEvent& event : events)
+      if (event.kind == ChildEvent::Kind::message) messages.push_back(event.term);
+  };
+  if (!scheduled_ && work_) {
+    add(work_->postponed);
+    add(std::span(work_->batch).subspan(work_->batch_next));
+  }
+  add(mailbox_);
+  return messages;
+}
+
 // ---- the strand -----------------------------------------------------------------------------
 
 Strand::Next ChildStrand::run_turn() {
@@ -195,6 +222,7 @@ int ChildStrand::handle_mailbox() {
     if (server_ && handled > 0) hand_over_actions();
     work_->handled_bytes += event->size;
     if (handled++ == 0) began = std::chrono::steady_clock::now();
+    begun_.store(static_cast<std::uint16_t>(handled), std::memory_order_relaxed);
     dispatch(*event);
     if (unanswered_ != Unanswered::nothing) continue_start();
     else if (server_ && event->kind != ChildEvent::Kind::flush) finish_server_job();
@@ -292,6 +320,7 @@ Strand::Next ChildStrand::finish_turn(int handled) {
       if (work_) {
         auto& actions = work_->actions;
         mailbox_count_ -= std::min(mailbox_count_, static_cast<std::uint32_t>(handled));
+        begun_.store(0, std::memory_order_relaxed);
         mailbox_bytes_ -= std::min(mailbox_bytes_, std::exchange(work_->handled_bytes, 0));
         was_empty = outbox_.empty() && !actions.empty();
         if (outbox_.empty()) outbox_.swap(actions);

@@ -85,7 +85,7 @@ struct ChildAction {
     epoch,          // term: the atom epoch, number: the request
     checkpoint,     // term: {State, [{From, Reply}]}: replies that wait until the state is saved.
                     // number: the request, or 0
-    show_state,     // to: From of sys:get_state/1, term
+    show_state,     // to: From of sys:get_state/1, term. number: 1 for sys:get_status/1
     log,            // term: text as a binary, number: GenServer::Severity
     init_done,      // term: ok | ignore | {error, Reason}
     frozen,         // term: {State}, [] or why it cannot be sent; number: the request
@@ -177,10 +177,13 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   std::vector<ChildEvent> take_mailbox();
   // A callback runs, or an event or an answer is awaited.
   bool is_busy();
+  bool is_scheduled();
+  // Counts the events whose handling has not begun.
+  std::size_t queue_length();
+  // Returns nullopt if a running turn holds some of them.
+  std::optional<std::vector<Term>> waiting_messages();
   const Worker& worker() const { return worker_; }
   std::string class_name() const;  // empty until the object has been made
-  // It answers sys:get_state/1 itself. REQUIRES: an `init_done` was taken.
-  bool is_actor() const { return is_actor_; }
   // No callback runs and the object is gone.
   bool is_released() const { return released_.load(std::memory_order_acquire); }
 
@@ -300,7 +303,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void handle_conflict(const Term& state);
   void handle_message(const Term& message, WallMs deadline);
   void handle_call(const Term& message, WallMs deadline);
-  void show_state(const Term& from);
+  void show_state(const Term& from, const Term& request);
   void handle_suspend(const Term& from);
   void note_deferred(const Term& from, std::size_t first_action);
   void handle_timer(std::uint64_t number);
@@ -344,9 +347,10 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   Unanswered unanswered_ : 2 = Unanswered::nothing;  // the strand only
   State state_ = State::fresh;                       // the strand only
   bool scheduled_ = false;                           // guarded by mutex_
-  SmallMutex mutex_;                                 // guards the next block
-  std::uint32_t mailbox_count_ = 0;                  // of mailbox_ and what is left of the batch
-  std::size_t mailbox_bytes_ = 0;                    // the same
+  std::atomic<std::uint16_t> begun_{0};  // events of this turn, which mailbox_count_ includes
+  SmallMutex mutex_;                     // guards the next block
+  std::uint32_t mailbox_count_ = 0;      // of mailbox_ and what is left of the batch
+  std::size_t mailbox_bytes_ = 0;        // the same
   std::vector<ChildEvent> mailbox_;
   std::vector<ChildEvent> urgent_;
   std::vector<ChildAction> outbox_;

@@ -82,12 +82,6 @@ void NativeChild::handle_message(ProcessContext& context, const Term& message) {
   const bool has_memberships =
       (rare_ && rare_->memberships) || message.is_tagged("$delegate_barrier", 3);
   if (has_memberships && memberships().handle_message(context, message)) return finish_end(context);
-  // Its process on the BEAM has been suspended or resumed, and the timers here have to follow.
-  if (has_proxy_ && message.is_tagged("$suspended", 2)) {
-    if (!message[1].is_atom("true")) strand_->unblock(kSuspension);
-    else if (phase_ == Phase::running) strand_->block(kSuspension);
-    return;
-  }
   if (message.is_tuple(2) && message[0] == runtime_.control) {
     if (message[1].is_atom("resume")) return resume(context);
     if (message[1].is_atom("unseal")) return unseal();
@@ -165,32 +159,72 @@ void NativeChild::handle_down(ProcessContext& context, const Term& message) {
   deliver(context, tuple(message[0], reference, message[2], message[3], message[4]));
 }
 
-// gen_server:stop/1 and proc_lib:stop/1 come as sys:terminate/2.
+// ---- sys and process_info -------------------------------------------------------------------
+
 void NativeChild::handle_system(ProcessContext& context, const Term& message) {
   const Term &from = message[1], &request = message[2];
-  if (request.is_atom("get_status")) {
-    const Term data = list({tuple(Term::string("Class"), binary(class_name()))});
-    return context.reply(from,
-                         system_status(context.self(), strand_->worker().module, parent_, data,
-                                       Suspended{strand_->is_blocked(ChildStrand::suspended)}));
-  }
-  const bool can_answer = phase_ != Phase::starting && from.is_tuple(2) && from[0].is_pid();
-  const bool shows_state =
-      can_answer && request.is_atom("get_state") && (strand_->is_actor() || server());
-  const bool suspends = can_answer && request.is_atom("suspend");
-  if (suspends && phase_ == Phase::running) strand_->block(ChildStrand::suspend_asked);
-  if ((shows_state || suspends) && strand_->is_blocked(ChildStrand::suspended))
-    return strand_->push_urgent({Event::message, 0, 0, message});
-  if (shows_state || suspends)
-    return phase_ == Phase::paused ? enqueue(context, Term(message))
-                                   : deliver(context, Term(message));
+  if (request.is_tagged("terminate", 2)) return handle_sys_terminate(context, from, request[1]);
+  if (!from.is_tuple(2) || !from[0].is_pid()) return;
+  const bool is_suspended = strand_->is_blocked(kSuspension);
   if (request.is_atom("resume")) {
     strand_->unblock(kSuspension);
     return context.reply(from, atom("ok"));
   }
-  if (!request.is_tagged("terminate", 2)) return answer_system_message(context, *this, message);
+  // A release upgrade changes no C++ code, so the state stays as it is.
+  if (request.is_tagged("change_code", 4) && is_suspended) return context.reply(from, atom("ok"));
+  if (request.is_atom("suspend")) {
+    if (phase_ <= Phase::running) strand_->block(ChildStrand::suspend_asked);
+    else resume_proxy(context);
+  } else if (!request.is_atom("get_state") && !request.is_atom("get_status")) {
+    return answer_system_message(context, *this, message);
+  }
+  if (is_suspended) strand_->push_urgent({Event::message, 0, 0, message});
+  else if (phase_ == Phase::paused) enqueue(context, Term(message));
+  else deliver(context, Term(message));
+}
+
+// gen_server:stop/1 comes as sys:terminate/2. A running child first handles the earlier messages.
+void NativeChild::handle_sys_terminate(ProcessContext& context, const Term& from,
+                                       const Term& reason) {
   context.reply(from, atom("ok"));
-  strand_->push_urgent({Event::stop, 0, 0, request[1]});
+  if (phase_ != Phase::running) return strand_->push_urgent({Event::stop, 0, 0, reason});
+  strand_->cancel_streams();
+  if (strand_->is_blocked(kSuspension)) return strand_->push_urgent({Event::abort, 0, 0, reason});
+  strand_->push({server() ? Event::stop_when_saved : Event::abort, 0, 0, reason});
+}
+
+// A suspended proxy holds messages, which a handoff has to take along.
+void NativeChild::resume_proxy(ProcessContext& context) const {
+  if (has_proxy_)
+    context.erpc(context.node_name(), atom("sys"), atom("resume"), {context.self()}, kForwardLimit,
+                 [](ProcessContext&, const CallResult&) {});
+}
+
+void NativeChild::perform_show_state(ProcessContext& context, const ChildAction& action) {
+  if (action.number == 0) return answer_state(context, action.to, action.term);
+  answer_status(context, action.to,
+                {"Status for C++ worker " + strand_->class_name(), dictionary(), parent_,
+                 action.term, Suspended{strand_->is_blocked(ChildStrand::suspended)}});
+}
+
+std::size_t NativeChild::message_queue_len() const {
+  const std::size_t held = rare_ && rare_->handing ? rare_->handing->waiting.size() : 0;
+  return held + (strand_ ? strand_->queue_length() : 0);
+}
+
+std::optional<Term> NativeChild::messages() const {
+  auto waiting = strand_ ? strand_->waiting_messages() : std::vector<Term>();
+  if (!waiting) return std::nullopt;
+  if (rare_ && rare_->handing)
+    std::ranges::copy(rare_->handing->waiting, std::back_inserter(*waiting));
+  return Term::list(*std::move(waiting));
+}
+
+Term NativeChild::dictionary() const {
+  if (!strand_) return {};
+  return list(
+      {tuple(atom("$initial_call"), tuple(strand_->worker().module, atom("init"), integer(1))),
+       tuple(atom("$ancestors"), parent_.is_pid() ? list({parent_}) : Term())});
 }
 
 // ---- control --------------------------------------------------------------------------------
@@ -276,7 +310,7 @@ void NativeChild::perform(ProcessContext& context, ChildAction& action) {
     case Action::keep_file: return perform_keep_file(context, action);
     case Action::epoch: return perform_epoch(context, action);
     case Action::checkpoint: return perform_checkpoint(context, action);
-    case Action::show_state: return answer_state(context, action.to, action.term);
+    case Action::show_state: return perform_show_state(context, action);
     case Action::log: return perform_log(context, action);
     case Action::frozen: return perform_frozen(context, action);
     case Action::init_done: return finish_start(context, action.term);

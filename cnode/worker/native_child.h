@@ -10,6 +10,7 @@
 #include <memory>
 #include <unordered_map>
 
+#include "node/process_info.h"
 #include "term/ordered_table.h"
 #include "worker/child_strand.h"
 #include "worker/memberships.h"
@@ -40,7 +41,7 @@ struct NativeRuntime::Impl {
 inline constexpr Duration kDeferredCallIsOpen = std::chrono::seconds(60);
 inline constexpr std::size_t kMaxDeferredCalls = 10'000;
 
-class NativeChild : public Process {
+class NativeChild : public MailboxProcess {
  public:
   // `then` runs in the process `asker`, once.
   NativeChild(NativeRuntime::Impl& runtime, NativeStart start, Term asker,
@@ -54,10 +55,10 @@ class NativeChild : public Process {
   void started(ProcessContext&) override;
   void take_message(ProcessContext&, Term&& message) override;
   void handle_message(ProcessContext&, const Term& message) override;
-  Term state_for_sys() const override {
-    return has_proxy_ ? tuple(atom("native_child"), strand_->child().id)
-                      : tuple(atom("cpp"), binary(class_name()));
-  }
+  std::size_t message_queue_len() const override;
+  std::optional<Term> messages() const override;
+  bool is_running() const override { return strand_ && strand_->is_scheduled(); }
+  Term dictionary() const override;
   // What it forwards has to arrive before the news that the handoff is over.
   bool sends_alone() const override { return phase_ != Phase::forwarding; }
   void set_congested(bool congested) override;
@@ -117,6 +118,8 @@ class NativeChild : public Process {
 
   void enqueue(ProcessContext&, Term&& message);
   void handle_system(ProcessContext&, const Term& message);
+  void handle_sys_terminate(ProcessContext&, const Term& from, const Term& reason);
+  void resume_proxy(ProcessContext&) const;
   void handle_down(ProcessContext&, const Term& message);
   void deliver(ProcessContext&, Term&& message);
   void forward(ProcessContext&, const Term& message);
@@ -130,12 +133,12 @@ class NativeChild : public Process {
   void perform_epoch(ProcessContext&, const ChildAction& action);
   void perform_checkpoint(ProcessContext&, const ChildAction& action);
   void perform_keep_file(ProcessContext&, const ChildAction& action);
+  void perform_show_state(ProcessContext&, const ChildAction& action);
   void perform_log(ProcessContext&, const ChildAction& action);
   void perform_frozen(ProcessContext&, const ChildAction& action);
   void finish_start(ProcessContext&, const Term& result);
   void answer_start(ProcessContext&, NativeStartResult result);
   void finish_end(ProcessContext&);
-  std::string class_name() const { return phase_ == Phase::starting ? "" : strand_->class_name(); }
   std::string describe() const { return strand_->log_prefix(); }
 
   // Until the start has been answered.

@@ -61,6 +61,7 @@ void NativeChild::handle_control_pause(ProcessContext& context, const Term& from
   const auto way_in = context.spawn(std::make_unique<WayIn>(runtime_.control, context.self()), {});
   if (!way_in) return context.fail_call(from, atom("system_limit"));
   phase_ = Phase::flushing;
+  if (strand_->is_blocked(kSuspension)) resume_proxy(context);
   strand_->unblock(kSuspension | ChildStrand::congested);
   rare().handing = std::make_unique<Handing>();
   rare_->handing->way_in = *way_in;

@@ -308,7 +308,7 @@ attach(Generation, Children) ->
       generation => Generation,
       lease_ms => supervisorring_config:lease_ms(),
       relays => supervisorring_relay:pids(),
-      connected => nodes(connected),
+      connected => lists:filter(fun supervisorring_long_orders:can_be_member/1, nodes(connected)),
       kept => supervisorring_estate:kept(),
       supervisors => supervisors(Children),
       join => supervisorring_config:join(),

@@ -11,7 +11,7 @@
 %% that breaks.
 -module(supervisorring_long_orders).
 
--export([call/5, erpc/5, run/6, await_run/3, connect/2, forget/1]).
+-export([call/5, erpc/5, run/6, await_run/3, connect/2, can_be_member/1, forget/1]).
 -export([watch/1, unwatch/1, send/4, lane_idle/3]).
 -export([run_once/4, lane/2]).
 
@@ -179,6 +179,25 @@ connect(Owner, Node) ->
 
 why_not(false) -> <<"it cannot be reached">>;
 why_not(ignored) -> <<"this node is not distributed">>.
+
+%% Returns false for a connected `ei' or Jinterface node, which must not be greeted: erl_call takes
+%% the first message for its reply. Such a node is hidden and does not support spawn requests, so
+%% this BEAM refuses one at once and sends nothing.
+-spec can_be_member(node()) -> boolean().
+can_be_member(Node) ->
+    case lists:member(Node, nodes(hidden)) of
+        true ->
+            Probe = await_blocked(spawn_opt(fun() -> probe(Node) end, [link, {priority, high}])),
+            IsAccepted = is_process_alive(Probe),
+            true = kill(Probe),
+            IsAccepted andalso lists:member(Node, nodes(hidden));
+        false ->
+            lists:member(Node, nodes())
+    end.
+
+probe(Node) ->
+    Request = spawn_request(Node, erlang, node, [], [{reply, error_only}]),
+    receive {spawn_reply, Request, error, notsup} -> ok end.
 
 %% Monitors
 

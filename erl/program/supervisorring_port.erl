@@ -145,7 +145,10 @@ handle({called, Generation, Id, Result}, #state{orders = Orders} = State) ->
     report(case Wanted of true -> {called, Id, Result}; false -> none end,
            State#state{orders = Orders1});
 handle({nodeup, Node, _Info}, State) ->
-    report({nodeup, Node}, State);
+    case supervisorring_long_orders:can_be_member(Node) of
+        true -> report({nodeup, Node}, State);
+        false -> State
+    end;
 handle({nodedown, Node, Info}, State) ->
     Why = proplists:get_value(nodedown_reason, Info, connection_closed),
     report({nodedown, Node, text(Why)}, State);

@@ -8,7 +8,8 @@
 -include("../supervisorring.hrl").
 
 -export([enter/3, forward/1]).
--export([system_continue/3, system_terminate/4, system_code_change/4, system_get_state/1]).
+-export([system_continue/3, system_terminate/4, system_code_change/4, system_get_state/1,
+         system_replace_state/2]).
 
 %% Any message but those above; also {'EXIT', Parent, Reason}. May end the process.
 -callback handle(Message :: term(), State :: term()) -> NewState :: term().
@@ -16,23 +17,28 @@
 -callback finish(Reason :: term(), State :: term()) -> no_return().
 %% What sys:get_state/1 shows.
 -callback shown(State :: term()) -> term().
-%% Sees a system message first, and `resume' when it has been dealt with. It answers what it takes.
--callback system({system, gen_server:from(), Request :: term()} | resume) -> taken | left.
--optional_callbacks([system/1]).
+%% Answers all system messages, in place of `sys' and shown/1.
+-callback system({system, gen_server:from(), Request :: term()}) -> ok.
+-optional_callbacks([shown/1, system/1]).
 
--record(process, {module :: module(), parent :: pid(), state :: term(), debug = []}).
+-record(process, {module :: module(), parent :: pid(), state :: term(), debug = [],
+                  suspended = false :: boolean()}). % only with system/1
 
 %% Becomes such a process.
 -spec enter(module(), Parent :: pid(), State :: term()) -> no_return().
 enter(Module, Parent, State) ->
     loop(#process{module = Module, parent = Parent, state = State}).
 
-loop(#process{module = Module, parent = Parent, state = State, debug = Debug} = Process) ->
+loop(#process{module = Module, parent = Parent, state = State, debug = Debug,
+              suspended = Suspended} = Process) ->
     receive
         {system, From, Request} = Message ->
-            case system(Module, Message) of
-                taken -> loop(Process);
-                left -> sys:handle_system_msg(Request, From, Parent, ?MODULE, Debug, Process)
+            case erlang:function_exported(Module, system, 1) of
+                true ->
+                    Module:system(Message),
+                    loop(Process#process{suspended = is_suspended(Request, Suspended)});
+                false ->
+                    sys:handle_system_msg(Request, From, Parent, ?MODULE, Debug, Process)
             end;
         {?ORDER, {link, Pid}} ->
             %% Linking to what is gone raises where exits are not trapped; here they are.
@@ -44,7 +50,8 @@ loop(#process{module = Module, parent = Parent, state = State, debug = Debug} = 
         {?ORDER, {exit_signal, Pid, Reason}} ->
             true = exit(Pid, Reason),
             loop(Process);
-        Message ->
+        Message when not Suspended; element(1, Message) =:= ?ORDER;
+                     element(1, Message) =:= 'EXIT'; element(1, Message) =:= 'DOWN' ->
             loop(Process#process{state = Module:handle(Message, State)})
     end.
 
@@ -66,15 +73,12 @@ forward(Message) ->
 
 %% System messages
 
-system(Module, Message) ->
-    case erlang:function_exported(Module, system, 1) of
-        true -> Module:system(Message);
-        false -> left
-    end.
+is_suspended(suspend, _Before) -> true;
+is_suspended(resume, _Before) -> false;
+is_suspended(_Request, Before) -> Before.
 
 -spec system_continue(pid(), [sys:dbg_opt()], #process{}) -> no_return().
 system_continue(_Parent, Debug, Process) ->
-    _ = system(Process#process.module, resume),
     loop(Process#process{debug = Debug}).
 
 -spec system_terminate(term(), pid(), [sys:dbg_opt()], #process{}) -> no_return().
@@ -88,3 +92,8 @@ system_code_change(Process, _Module, _OldVsn, _Extra) ->
 -spec system_get_state(#process{}) -> {ok, term()}.
 system_get_state(#process{module = Module, state = State}) ->
     {ok, Module:shown(State)}.
+
+%% The state is in the program.
+-spec system_replace_state(fun((term()) -> term()), #process{}) -> no_return().
+system_replace_state(_Fun, _Process) ->
+    error({notsup, replace_state}).

@@ -9,7 +9,7 @@
 -include("../supervisorring.hrl").
 
 -export([start_link/2, init/3]).
--export([handle/2, finish/2, shown/1, system/1]).
+-export([handle/2, finish/2, system/1]).
 
 %% The port takes frames of 128 MiB, and its heartbeats wait behind each.
 -define(MAX_MESSAGE, (127 * 1024 * 1024)).
@@ -87,12 +87,9 @@ refuse(Message, #proxy{key = Key}) ->
          || {'$gen_call', {_, [alias | Alias]}, _} <- [Message]],
     ok.
 
-%% The program has the state, and the timers that a suspension has to hold.
--spec system({system, gen_server:from(), term()} | resume) -> taken | left.
-system({system, _From, get_state} = Message) -> pass_on(Message), taken;
-system({system, _From, suspend}) -> pass_on({'$suspended', true}), left;
-system(resume) -> pass_on({'$suspended', false}), left;
-system(_Other) -> left.
+%% The program has the state, the timers that a suspension holds, and the terminate callback.
+-spec system({system, gen_server:from(), term()}) -> ok.
+system(Message) -> pass_on(Message).
 
 %% Its supervisor's tree stops: the program has the child end as its specification says, and then
 %% this process. Without a program there is no child; one that dies meanwhile takes this process
@@ -112,6 +109,3 @@ finish(Reason, #proxy{parent = Parent}) ->
      || #child{key = Key} <- [supervisorring_estate:child_of(self())]],
     unlink(Parent),
     exit(Reason).
-
--spec shown(#proxy{}) -> term().
-shown(#proxy{key = Key}) -> {native_child, element(2, Key)}.

@@ -90,10 +90,11 @@ sys_suspends_and_resumes(Config) ->
         ?assertEqual({reply, ok}, gen_server:wait_response(Request, 5000)),
         %% Its timer would have fired 400 times.
         ?assertMatch(Few when Few < 200, Ticks() - Before),
-        ok = sys:suspend(Pid)
+        ok = sys:suspend(Pid),
+        gen_server:cast(Pid, {note, held})
     end),
     engine_kit:drain(Beam, Source, Id),
-    ?assertEqual([late], in(Beam, fun() -> call(Id, heard) end)).
+    ?assertEqual([late, held], in(Beam, fun() -> call(Id, heard) end)).
 
 a_lost_delegate_is_replaced(Config) ->
     {Beam, _} = engine_kit:ring(Config, 1, []),

@@ -42,7 +42,7 @@ observer_chooses_a_program(Config) ->
         ?assertEqual(undefined, rpc:call(?NODE, erlang, process_info, [Backend, links])),
         [?assertMatch({Item, _}, rpc:call(?NODE, erlang, process_info, [Ring, Item]))
          || Item <- [registered_name, messages, dictionary, current_stacktrace]],
-        ?assertMatch([_, _, _],
+        ?assertMatch([_, _, {heap_size, undefined}, _],
                      rpc:call(?NODE, erlang, process_info,
                               [Ring, [binary, garbage_collection, heap_size, monitors]])),
         ?assertEqual(8, rpc:call(?NODE, erlang, system_info, [wordsize])),

@@ -61,7 +61,7 @@ a_native_child_has_a_process(_Config) ->
         ok = gen_server:cast(n1, {set, 7}),
         ?assertEqual(7, gen_server:call(n1, get)),
         ?assertEqual([{n1, Pid, worker, ['Elixir.Counter']}], supervisor:which_children(?SUP)),
-        ?assertEqual({native_child, n1}, sys:get_state(n1)),
+        ?assertEqual(gen_server:call(n1, get), sys:get_state(n1)),
         Monitor = monitor(process, n1),
         os:cmd("kill -KILL " ++ program_pid()),
         receive {'DOWN', Monitor, process, _, Reason} -> ?assertEqual(killed, Reason) end,

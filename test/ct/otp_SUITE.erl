@@ -130,7 +130,7 @@ gen_server_requests_in_all_their_forms(Config) ->
 
 sys_asks_a_child(Config) ->
     in(Config, fun() ->
-        ?assertEqual({cpp, <<"Counter">>}, sys:get_state({c1, ?NODE})),
+        ?assertEqual(gen_server:call({c1, ?NODE}, get), sys:get_state({c1, ?NODE})),
         ?assertMatch({status, _, {module, _}, [_, running | _]}, sys:get_status({c1, ?NODE})),
         ?assertMatch({status, _, {module, _}, [_, running | _]}, sys:get_status(pid_of(?NODE, c1))),
         catch sys:suspend({c1, ?NODE}, 1000),
@@ -151,7 +151,8 @@ gen_server_stop_stops_a_child(Config) ->
         ?assertNotEqual(Pid, pid_of(?NODE, c1)),
         ok = gen_server:stop({c2, ?NODE}, shutdown, 5000),
         eventually:eventually(fun() -> is_integer(gen_server:call({c2, ?NODE}, get)) end, 5000),
-        ?assertExit(noproc, gen_server:stop({missing, ?NODE}))
+        ?assertExit(noproc, gen_server:stop({missing, ?NODE})),
+        ?assertExit({{notsup, terminate}, _}, gen_server:stop({my_sup:name(), ?NODE}))
     end).
 
 %% Observers walk over everything that is registered: each has an answer or none, nobody dies of it.
@@ -272,7 +273,7 @@ meet(Node, Other, Times) ->
     receive {Ref, ready} -> ok end,
     %% A reply on the old connection would be lost with it, as on a BEAM.
     eventually:eventually(fun() ->
-        not lists:member(Other, erpc:call(Node, erlang, nodes, []))
+        not lists:member(Other, erpc:call(Node, erlang, nodes, [connected]))
     end, 5000),
     Pid ! {Ref, go},
     {c2, Node} ! {'$gen_call', {Pid, Ref}, {echo, answer}},

@@ -21,7 +21,7 @@ groups() ->
     Cases = [a_reply_does_not_wait_for_a_later_handler, a_cycle_names_its_ids,
              an_inner_call_counts_once, replies_move_to_side_rows_and_expire,
              a_late_request_does_not_run, a_bad_request_fails_alone,
-             a_stop_causes_no_back_off,
+             a_stop_causes_no_back_off, gen_server_stop_saves_earlier_casts,
              a_broken_link_fails_one_request, a_deferred_reply_counts_once,
              a_busy_server_stays, the_least_recently_used_makes_room, a_server_deletes_itself,
              a_deletion_outlasts_its_instance, idleness_begins_when_a_cast_ends,
@@ -169,6 +169,15 @@ a_stop_causes_no_back_off(Config) ->
         [?assertEqual(Count, Stop(normal)) || Count <- lists:seq(9, 14)],
         ?assertEqual(14, run(Id, [])),
         ?assertNotEqual(Pid, pid(Id))
+    end).
+
+gen_server_stop_saves_earlier_casts(Config) ->
+    each(Config, lasting, fun(Id) ->
+        0 = run(Id, []),
+        Pid = pid(Id),
+        [gen_server:cast(Pid, {run, [{add, 1}]}) || _ <- lists:seq(1, 20)],
+        ok = gen_server:stop(Pid, normal, ?MS),
+        ?assertEqual(20, run(Id, []))
     end).
 
 a_broken_link_fails_one_request(Config) ->

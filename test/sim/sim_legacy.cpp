@@ -337,10 +337,6 @@ void make_legacy(Node& node, LegacyConfig config) {
                        [legacy](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
                          done(Term::binary(external_form(arguments[0], legacy->config.format)));
                        });
-  node.define_function("erlang", "is_process_alive", 1,
-                       [](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
-                         done(Term::boolean(context.is_alive(arguments[0])));
-                       });
   node.define_function("sys", "get_state", 1,
                        [legacy](ProcessContext&, std::vector<Term>, RpcDone done) {
                          done(Term::map({{atom("sup_ref"), atom(legacy->config.supervisor)},

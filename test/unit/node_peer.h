@@ -22,8 +22,11 @@ class NodePeer : public testing::Test, protected ConnectionSink {
   // Opens a new connection of the peer. The last one is forgotten without a word.
   void connect(DistFlags flags, ConnectionId id = kConnection) {
     peer = std::make_unique<Connection>(caller("peer@h", "secret", flags), now.now);
-    id_ = id;
     node.connection_accepted(id, "h", now);
+    exchange_on(id);
+  }
+  void exchange_on(ConnectionId id) {
+    id_ = id;
     exchange();
   }
   // Passes on all that both have to say to each other.

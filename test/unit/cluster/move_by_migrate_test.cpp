@@ -55,10 +55,6 @@ class MoveByMigrate : public SupCluster {
                         new_pid = *context.spawn(std::make_unique<Recorder>(seen), SpawnOptions{}));
             done(start_result);
           });
-      node.define_function("erlang", "is_process_alive", 1,
-                           [this](ProcessContext&, std::vector<Term>, RpcDone done) {
-                             done(Term::boolean(!new_copy_dies));
-                           });
       node.define_function(
           "Elixir.S", "migrate", 3,
           [this](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
@@ -67,6 +63,7 @@ class MoveByMigrate : public SupCluster {
                          [this, done](ProcessContext& context, CallResult answer) {
                            state = answer.value;
                            if (meanwhile) meanwhile(context);
+                           if (new_copy_dies) context.exit_signal(new_pid, atom("kill"));
                            if (no_migrate) return done(RpcError{atom("error"), atom("undef")});
                            if (migrate_fails) return done(RpcError{atom("error"), atom("boom")});
                            done(atom("ok"));

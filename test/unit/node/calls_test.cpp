@@ -126,10 +126,12 @@ TEST_F(NodeCalls, ProcessInfoSaysWhatTheNodeKnowsOfAProcess) {
   EXPECT_EQ(info(b.pid, list({atom("links"), atom("monitors"), atom("monitored_by"),
                               atom("trap_exit"), atom("heap_size")})),
             "ok: [{links,[" + a_pid + "]},{monitors,[{process,{a,a@h1}}]},{monitored_by,[" + a_pid +
-                "]},{trap_exit,true}]");
+                "]},{trap_exit,true},{heap_size,undefined}]");
   EXPECT_EQ(info(b.pid, atom("registered_name")), "ok: {registered_name,b}");
   const char* const badarg = "no: {exception,badarg,[{erlang,process_info,2,[]}]}";
-  EXPECT_EQ(info(b.pid, atom("heap_size")), badarg);
+  EXPECT_EQ(info(b.pid, atom("heap_size")),
+            "no: {exception,{notsup,heap_size},[{erlang,process_info,2,[]}]}");
+  EXPECT_EQ(info(b.pid, list({atom("links"), atom("colour")})), badarg);
   EXPECT_EQ(info(a.pid, atom("links")), badarg);
   EXPECT_EQ(info(atom("b"), atom("links")), badarg);
   const Term pid = b.pid;

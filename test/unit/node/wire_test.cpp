@@ -202,6 +202,34 @@ TEST_F(NodeWire, AnErpcToAPeerWithoutSpawnIsNotsup) {
   EXPECT_EQ(result, "{erpc,notsup}");
 }
 
+// Signals that had waited for a connection were sent whatever its handshake announced.
+TEST_F(NodeWire, QueuedSignalsAreAdaptedToThePeer) {
+  const auto sent_to = [&](const std::string& name, DistFlags flags, ConnectionId id) {
+    got.clear();
+    peer = std::make_unique<Connection>(caller(name, "secret", flags), now.now);
+    node.connection_accepted(id, "h", now);
+    node.bytes_received(id, peer->take_output(now.now), now);
+    std::string result;
+    node.run(
+        [&](ProcessContext& context) {
+          const Term pid = Term::pid(atom(name), 1, 0, 7);
+          context.demonitor(context.monitor(pid));
+          context.monitor(tuple(atom("named"), atom(name)));
+          context.link(pid);
+          context.unlink(pid);
+          context.erpc(
+              atom(name), atom("m"), atom("f"), {}, std::chrono::seconds(5),
+              [&](ProcessContext&, CallResult ended) { result = " " + to_text(ended.value); });
+        },
+        now);
+    exchange_on(id);
+    return names() + result;
+  };
+  EXPECT_EQ(sent_to("java@h", kMandatoryFlags25, 4), "LINK UNLINK {erpc,notsup}");
+  EXPECT_EQ(sent_to("beam@h", kOurFlags, 6),
+            "MONITOR_P DEMONITOR_P MONITOR_P LINK UNLINK_ID SPAWN_REQUEST");
+}
+
 // ---- backlog --------------------------------------------------------------------------------
 
 TEST_F(NodeWire, APeerThatDoesNotKeepUpIsNotReadUntilItHasTaken) {

@@ -156,8 +156,8 @@ TEST_F(NativeChild, SystemMessagesAreAnsweredAsSysExpects) {
     });
     settle();
   }
-  EXPECT_EQ(notes["sys"].mail, (Mail{"{tag,{ok,{cpp,<<\"supervisorring::obedient::Obedient\">>}}}",
-                                     "{tag,{error,{unknown_system_msg,strange}}}"}));
+  EXPECT_EQ(notes["sys"].mail,
+            (Mail{"{tag,{ok,0}}", "{tag,{error,{unknown_system_msg,strange}}}"}));
 }
 
 // gen_server:stop/1 of a native child failed with unknown_system_msg.

@@ -189,7 +189,7 @@ TEST_F(NativeServices, EveryProcessAnswersSystemMessages) {
   ASSERT_EQ(mail.size(), 3u);
   EXPECT_EQ(mail[0], "{tag,{ok,cpp}}");
   EXPECT_TRUE(mail[1].starts_with("{tag,{status,")) << mail[1];
-  EXPECT_EQ(mail[2], "{tag,{error,{unknown_system_msg,suspend}}}");
+  EXPECT_EQ(mail[2], "{tag,{error,{notsup,suspend}}}");
 }
 
 class Saver : public GenServer {

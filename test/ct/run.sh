@@ -43,7 +43,8 @@ if [ $# = 0 ]; then
     [[ $suite = */first_release_SUITE.erl ]] || set -- "$@" "$suite"
   done
   [ ! -d _build/otp/29 ] ||
-    set -- "$@" {checkpoint,server,calls_in_moves,membership,one_member,server_habits}_SUITE-29
+    set -- "$@" {checkpoint,server,calls_in_moves,membership,one_member,server_habits}_SUITE-29 \
+      guest_SUITE-29
 fi
 basename -a -s .erl "$@" | xargs -P "${SUITES_AT_ONCE:-3}" -n 1 bash -c 'run_suite "$@"' _
 while read -r suite; do

@@ -22,13 +22,6 @@ void refuse_operation(const Term& operation, const char* expected) {
   throw BadTerm(std::string("expected ") + expected + ", got " + to_text(operation, 100));
 }
 
-Vclock checked_clock(const Term& payload) {
-  const Term& clock = payload.at("vclock");
-  if (clock.is_proper_list() && clock.size() > kMaxActors)
-    throw BadTerm("a vector clock with " + std::to_string(clock.size()) + " actors");
-  return Vclock(clock);
-}
-
 void check_dots(const Term& dots, const Vclock& clock) {
   if (!dots.is_proper_list()) throw BadTerm("expected dots, got " + to_text(dots, 100));
   for (const Term& dot : dots.elements())
@@ -81,7 +74,11 @@ Result<Term> update(const Term& payload, const Term& operation, const Writer& wr
   } catch (const BadTerm& error) { return Error{error.what()}; }
 }
 
-Term merge(const Term& a, const Term& b) { return type_of(a).merge(a, b); }
+// As in Crdtex, equal payloads stay as they are, and their deferred removals are not repeated.
+Term merge(const Term& a, const Term& b) {
+  const PayloadType& type = type_of(a);
+  return a == b ? a : type.merge(a, b);
+}
 Term value(const Term& payload) { return type_of(payload).value(payload); }
 
 Result<bool> check(const Term& payload) {

@@ -156,7 +156,7 @@ Term value_of_map(const Term& payload) {
 
 void check_map(const Term& payload, int nesting) {
   if (nesting == kMaxNesting) throw BadTerm(kTooManyMaps);
-  const Vclock clock = checked_clock(payload);
+  const Vclock clock(payload.at("vclock"));
   for (const auto& [name, field] : payload.at("entries").pairs()) {
     if (!field.is_tuple(2) || !field[0].is_map() || field[0].size() == 0)
       throw BadTerm("expected {#{Dot => Payload}, Tombstone}, got " + to_text(field, 100));

@@ -71,7 +71,7 @@ Term value_of_set(const Term& payload) {
 }
 
 void check_set(const Term& payload, int) {
-  const Vclock clock = checked_clock(payload);
+  const Vclock clock(payload.at("vclock"));
   for (const auto& [element, dots] : payload.at("entries").pairs()) check_dots(dots, clock);
   check_deferred(payload);
 }

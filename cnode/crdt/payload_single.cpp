@@ -4,6 +4,7 @@
 //   %Crdtex.Flag{vclock, dots: the enables that no disable has seen, deferred: %MapSet{Clock}}
 //   %Crdtex.Reg{val, ts}
 #include "crdt/payload_types.h"
+#include "term/arithmetic.h"
 
 namespace supervisorring::crdt {
 namespace {
@@ -21,20 +22,18 @@ Term counter_of(const Vclock& clock, const Term& entries) {
 Term apply_to_counter(const Term& payload, const Term& operation, const Change& change) {
   const bool has_number = operation.is_tuple(2);
   const Term& what = has_number ? operation[0] : operation;
-  const auto by = has_number ? operation[1].as_int64() : 1;
-  if ((!what.is_atom("increment") && !what.is_atom("decrement")) || !by || *by < -kMaxCount ||
-      *by > kMaxCount)
+  const Term by = has_number ? operation[1] : integer(1);
+  if ((!what.is_atom("increment") && !what.is_atom("decrement")) || !by.is_integer())
     refuse_operation(operation, "increment, decrement, {increment, N} or {decrement, N}");
   Vclock clock(payload.at("vclock"));
   EditedMap entries(payload.at("entries"));
   const Term* before = entries.find(change.actor);
-  std::int64_t added = before == nullptr ? 0 : (*before)[1].to_int64(),
-               subtracted = before == nullptr ? 0 : (*before)[2].to_int64();
-  const bool adds = what.is_atom("increment") == (*by > 0);
-  (adds ? added : subtracted) += *by < 0 ? -*by : *by;
-  if (added > kMaxCount || subtracted > kMaxCount) throw BadTerm("the counter is full");
+  Term added = before == nullptr ? integer(0) : (*before)[1],
+       subtracted = before == nullptr ? integer(0) : (*before)[2];
+  Term& total = what.is_atom("increment") != by.is_negative() ? added : subtracted;
+  total = add_integers(total, by.is_negative() ? negate_integer(by) : by);
   const Term dot = change.enter(clock);
-  entries.put(change.actor, tuple(dot[1], integer(added), integer(subtracted)));
+  entries.put(change.actor, tuple(dot[1], added, subtracted));
   return counter_of(clock, entries.term());
 }
 
@@ -44,7 +43,7 @@ Term merge_counters(const Term& a, const Term& b) {
   walk_maps(a.at("entries"), b.at("entries"),
             [&](const Term& actor, const Term* of_a, const Term* of_b) {
               if (of_a != nullptr && of_b != nullptr) {
-                const bool newer = (*of_b)[0].to_int64() > (*of_a)[0].to_int64();
+                const bool newer = compare(*of_b, *of_a) > 0;
                 return void(entries.emplace_back(actor, newer ? *of_b : *of_a));
               }
               const Term& entry = of_a != nullptr ? *of_a : *of_b;
@@ -57,17 +56,17 @@ Term merge_counters(const Term& a, const Term& b) {
 }
 
 Term value_of_counter(const Term& payload) {
-  std::int64_t sum = 0;
+  Term sum = integer(0);
   for (const auto& [actor, entry] : payload.at("entries").pairs())
-    sum += entry[1].to_int64() - entry[2].to_int64();
-  return integer(sum);
+    sum = add_integers(add_integers(sum, entry[1]), negate_integer(entry[2]));
+  return sum;
 }
 
 void check_counter(const Term& payload, int) {
-  const Vclock clock = checked_clock(payload);
+  const Vclock clock(payload.at("vclock"));
   for (const auto& [actor, entry] : payload.at("entries").pairs()) {
     const auto is_count = [&](int at) {
-      return entry[at].is_int64() && entry[at].to_int64() >= 0 && entry[at].to_int64() <= kMaxCount;
+      return entry[at].is_integer() && !entry[at].is_negative();
     };
     if (!entry.is_tuple(3) || !is_count(1) || !is_count(2))
       throw BadTerm("expected {Event, Added, Subtracted}, got " + to_text(entry, 100));
@@ -120,7 +119,7 @@ Term merge_flags(const Term& a, const Term& b) {
 }
 
 void check_flag(const Term& payload, int) {
-  check_dots(payload.at("dots"), checked_clock(payload));
+  check_dots(payload.at("dots"), Vclock(payload.at("vclock")));
   for (const auto& [seen, nothing] : elements_of(payload.at("deferred")).pairs())
     static_cast<void>(Vclock(seen));
 }
@@ -150,7 +149,8 @@ Term merge_regs(const Term& a, const Term& b) {
   if (at_a != at_b) return at_a > at_b ? a : b;
   const Term &in_a = a.at("val"), &in_b = b.at("val");
   const int order = compare(in_a, in_b);
-  return (order != 0 ? order : compare_exact(in_a, in_b)) >= 0 ? a : b;
+  // Of 1 and 1.0 the integer wins, as in Supervisorring.Crdt.
+  return (order != 0 ? order : compare_exact(in_b, in_a)) >= 0 ? a : b;
 }
 
 void check_reg(const Term& payload, int) {

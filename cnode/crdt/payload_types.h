@@ -12,10 +12,6 @@
 
 namespace supervisorring::crdt {
 
-// Names that one clock may hold: each start of a member that changes something adds one.
-inline constexpr std::size_t kMaxActors = 10'000;
-// What one actor may add to a counter. With that many actors the sum still fits 64 bits.
-inline constexpr std::int64_t kMaxCount = (std::int64_t{1} << 49) - 1;
 // Of a register: a clock in nanoseconds in the year 2116.
 inline constexpr std::int64_t kMaxTimestamp = (std::int64_t{1} << 62) - 1;
 // Maps in maps.
@@ -47,11 +43,13 @@ const PayloadType& type_of(const Term& payload);
 [[noreturn]] void refuse_operation(const Term& operation, const char* expected);
 // Also for a field of a map: [{Actor, Event}], all of them covered by the payload's clock.
 void check_dots(const Term& dots, const Vclock& clock);
-Vclock checked_clock(const Term& payload);
 
 // %MapSet{}, as Elixir 1.14 has it; newer ones read it, too.
 Term map_set(const Term& keys_as_map);
-inline const Term& elements_of(const Term& map_set) { return map_set.at("map"); }
+// A flag that was made as %Crdtex.Flag{} has an empty map in place of the set.
+inline const Term& elements_of(const Term& map_set) {
+  return map_set.pairs().empty() ? map_set : map_set.at("map");
+}
 
 // Entries that were put there by dots, and removals that wait for what they remove: a removal with
 // a clock that has seen more than this copy is done again after each merge, until the copy has seen

@@ -105,7 +105,7 @@ update(#{'__struct__' := ?MAP, vclock := Clock0} = Map, Context, Actor, {update,
 merge(Crdt, Crdt) ->
     Crdt;
 merge(#{'__struct__' := ?REG} = Reg1, #{'__struct__' := ?REG} = Reg2) ->
-    case rank(Reg1) >= rank(Reg2) of
+    case wins(Reg1, Reg2) of
         true -> Reg1;
         false -> Reg2
     end;
@@ -114,7 +114,7 @@ merge(#{'__struct__' := ?FLAG, vclock := Clock1, dots := Dots1, deferred := Defe
     lists:foldl(fun(Context, Now) -> disable(Now, Context) end,
                 Flag#{vclock := join(Clock1, Clock2),
                       dots := surviving(Dots1, Clock1, Dots2, Clock2), deferred := elements([])},
-                lists:usort(list(Deferred1) ++ list(Deferred2)));
+                list(Deferred1) ++ list(Deferred2));
 merge(#{'__struct__' := Type, vclock := Clock1, entries := Entries1} = Crdt1,
       #{'__struct__' := Type, vclock := Clock2, entries := Entries2} = Crdt2) ->
     Merge = fun(Key, Entry1, Entry2) ->
@@ -128,8 +128,18 @@ merge(#{'__struct__' := Type1} = Crdt1, #{'__struct__' := Type2}) when Type1 > T
 merge(#{'__struct__' := _}, #{'__struct__' := _} = Crdt2) ->
     Crdt2.
 
-%% Equal terms that are not the same, as 1 and 1.0, are told apart by their bytes.
-rank(#{val := Value, ts := Time}) -> {Time, Value, term_to_binary(Value)}.
+%% Of values that are equal but not the same, the first with an integer for a float wins.
+wins(#{val := Value1, ts := Time}, #{val := Value2, ts := Time}) when Value1 == Value2 ->
+    number_kinds(Value1) >= number_kinds(Value2);
+wins(#{val := Value1, ts := Time1}, #{val := Value2, ts := Time2}) ->
+    {Time1, Value1} > {Time2, Value2}.
+
+%% A tuple is less than a list, and the bits of a float tell the two zeros apart.
+number_kinds(Float) when is_float(Float) -> {<<Float/float>>};
+number_kinds([Head | Tail]) -> [number_kinds(Head) | number_kinds(Tail)];
+number_kinds(Tuple) when is_tuple(Tuple) -> number_kinds(tuple_to_list(Tuple));
+number_kinds(Map) when is_map(Map) -> maps:map(fun(_Key, Value) -> number_kinds(Value) end, Map);
+number_kinds(_Other) -> [].
 
 %% Merge gets `none' for what a side does not have, and answers it for what nobody has any more.
 merge_entries(Merge, Entries1, Entries2) ->

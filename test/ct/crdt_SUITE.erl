@@ -17,7 +17,8 @@ all() ->
     [everything_is_as_crdtex_does_it, what_crashes_crdtex_is_defined,
      the_order_and_number_of_merges_makes_no_difference, a_name_of_many_types_converges,
      what_was_removed_stays_removed_beside_another_type, removing_waits_for_what_a_context_knew,
-     a_register_follows_its_own_clock, malformed_data_is_told, changes_turn_one_term_into_another].
+     a_register_follows_its_own_clock, malformed_data_is_told, changes_turn_one_term_into_another,
+     a_patch_goes_into_100_maps].
 
 %% ---- beside Crdtex ------------------------------------------------------------------------------
 
@@ -222,6 +223,17 @@ changes_turn_one_term_into_another(_Config) ->
                               andalso New =:= Patch(supervisorring_patch:parts(Whole, Bytes))
                       end),
               [{numtests, 500}, quiet])).
+
+%% A C node refused the deeper patch of a register's value, and every patch after it.
+a_patch_goes_into_100_maps(_Config) ->
+    [Old, New] = [lists:foldl(fun(_, Inner) -> #{k => Inner} end, Leaf, lists:seq(1, 150))
+                  || Leaf <- [old, new]],
+    Patches = supervisorring_patch:parts(supervisorring_patch:diff(Old, New), 20),
+    ?assertEqual(100, lists:max(lists:map(fun patch_depth/1, Patches))),
+    ?assertEqual(New, lists:foldl(fun supervisorring_patch:patch/2, Old, Patches)).
+
+patch_depth({map, #{k := Inner}, []}) -> 1 + patch_depth(Inner);
+patch_depth({set, _}) -> 0.
 
 tree(0) -> oneof([1, x, #{}]);
 tree(Depth) -> ?LET(Pairs, list({range(1, 8), tree(Depth - 1)}), maps:from_list(Pairs)).

@@ -31,7 +31,10 @@ has_digest(Map, Depth) when is_map(Map) ->
         andalso has_digest(maps:values(Map), Depth);
 has_digest(Tuple, Depth) when is_tuple(Tuple) -> has_digest(tuple_to_list(Tuple), Depth);
 has_digest([Head | Tail], Depth) -> has_digest(Head, Depth - 1) andalso has_digest(Tail, Depth);
-has_digest(_Term, _Depth) -> true.
+%% The program hashes a closure as it receives it, with atoms in UTF-8 on every release.
+has_digest(Fun, _Depth) when is_function(Fun) -> erlang:fun_info(Fun, type) =:= {type, external};
+%% Newer releases write every port as V4_PORT_EXT, and the program only one with a large number.
+has_digest(Term, _Depth) -> not is_port(Term).
 
 has_map({First, Second}) -> has_map(First) orelse has_map(Second);
 has_map(Tuple) when is_tuple(Tuple) -> has_map(tuple_to_list(Tuple));

@@ -82,8 +82,9 @@ ServerRequest::Verdict ServerRequest::read(ProcessContext& context, const CallRe
   using Kind = Verdict::Kind;
   const Term& value = answer.value;
   if (!answer.ok) {
-    const bool is_final =
-        value.is_tagged("message_too_large", 2) || value.is_tagged("mailbox_full", 2);
+    const bool is_final = value.is_tagged("message_too_large", 2) ||
+                          value.is_tagged("mailbox_full", 2) ||
+                          value.is_tagged("unsupported_term", 2);
     return {is_final ? Kind::failure : Kind::retry, value};
   }
   if (!value.is_tagged("$served", 3) || !value[2].is_tuple(2)) return {Kind::reply, value};

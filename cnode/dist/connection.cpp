@@ -114,17 +114,17 @@ void Connection::write_tick(Instant now) {
 }
 
 void Connection::handle_message(ConnectionSink& sink) {
-  bool too_many_elements = false;
-  auto message = decode_control(reader_.body(), reader_.owner(), too_many_elements);
+  std::optional<Refusal> refusal;
+  auto message = decode_control(reader_.body(), reader_.owner(), refusal);
   if (message) return sink.on_control(std::move(message).value());
-  if (too_many_elements) return handle_refused(Refusal::too_many_elements, sink);
+  if (refusal) return handle_refused(*refusal, sink);
   handle_bad(message.error(), sink);
 }
 
 void Connection::handle_refused(Refusal why, ConnectionSink& sink) {
   auto head = decode_control_head(reader_.body().substr(0, kKeptHead));
   if (head) return sink.on_refused(std::move(head).value(), why);
-  handle_bad("it is too large, and its head cannot be read: " + head.error(), sink);
+  handle_bad("it is refused, and its head cannot be read: " + head.error(), sink);
 }
 
 void Connection::handle_bad(const std::string& why, ConnectionSink& sink) {

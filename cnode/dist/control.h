@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "dist/limits.h"
 #include "supervisorring/external_format.h"
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"
@@ -109,10 +110,10 @@ const char* name_of(const ControlMessage& message);
 // One frame's body, without its length. Whatever is wrong is an Error.
 Result<ControlMessage> decode_control(BytesView frame_body);
 // The same for bytes that `owner` may keep alive: large binaries then are not copied. Sets
-// `too_many_elements` if the Error is due to kMaxFrameElements.
+// `refusal` if the Error is due to a term that a correct peer may send.
 Result<ControlMessage> decode_control(BytesView frame_body,
                                       const std::shared_ptr<const void>& owner,
-                                      bool& too_many_elements);
+                                      std::optional<Refusal>& refusal);
 // Reads the beginning of a message that was refused. An exit reason and the arguments of a spawn
 // are [], and so is a message, except for what precedes the last element of a pair or a triple.
 Result<ControlMessage> decode_control_head(BytesView head);

@@ -26,7 +26,16 @@ class ControlBody {
 
   void share(const std::shared_ptr<const void>& owner) { bytes_.share(owner); }
   bool is_whole() const { return extent_ == Extent::whole; }
-  bool has_too_many_elements() const { return bytes_.elements() > kMaxFrameElements; }
+  std::optional<Refusal> refusal() const {
+    switch (bytes_.failure()) {
+      case Decoder::Failure::too_many_elements: return Refusal::too_many_elements;
+      case Decoder::Failure::too_deep: return Refusal::too_deep;
+      case Decoder::Failure::equal_keys: return Refusal::equal_keys;
+      case Decoder::Failure::unknown_tag: return Refusal::unknown_tag;
+      case Decoder::Failure::malformed: break;
+    }
+    return std::nullopt;
+  }
   bool ok() const { return !failed_; }
   Error error() && { return std::move(error_); }
   void name(const char* op) { op_ = op; }

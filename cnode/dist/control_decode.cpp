@@ -230,11 +230,11 @@ Result<ControlMessage> decode_control(BytesView frame_body) {
 
 Result<ControlMessage> decode_control(BytesView frame_body,
                                       const std::shared_ptr<const void>& owner,
-                                      bool& too_many_elements) {
+                                      std::optional<Refusal>& refusal) {
   Body body(frame_body, Body::Extent::whole);
   if (owner) body.share(owner);
   Result<ControlMessage> message = read_message(body);
-  too_many_elements = body.has_too_many_elements();
+  if (!message) refusal = body.refusal();
   return message;
 }
 

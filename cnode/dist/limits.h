@@ -28,6 +28,16 @@ inline constexpr std::size_t kMaxFrameElements = 8u << 20;
 // An empty frame buffer gives back what it holds above this.
 inline constexpr std::size_t kKeptFrameBuffer = 1u << 20;
 
+// Why one message is refused, while its connection stays.
+enum class Refusal : std::uint8_t {
+  too_large,
+  no_memory,
+  too_many_elements,
+  too_deep,
+  equal_keys,
+  unknown_tag
+};
+
 // An atom.
 inline constexpr std::size_t kMaxNodeName = 255;
 // The longest packet has 19 bytes and a name; later OTPs may add fields.

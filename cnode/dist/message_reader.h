@@ -25,8 +25,6 @@ struct MessageBudget {
   std::size_t used = 0;
 };
 
-enum class Refusal : std::uint8_t { too_large, no_memory, too_many_elements };
-
 class MessageReader {
  public:
   enum class Status : std::uint8_t {

@@ -68,7 +68,8 @@ Result<std::optional<FirstInput>> read_first_input() {
     if (!term && used > 0) return Error{"the first frame is no term: " + term.error()};
     used += 4 + body.size();
     if (term) return std::optional<FirstInput>(FirstInput{std::move(*term), all.substr(used)});
-    write_order(tuple(atom("unreadable"), Term::binary(body)));  // it comes again, plainer
+    // It comes again, without the exit reasons of the children.
+    write_order(tuple(atom("unreadable"), Term::binary(body.substr(1)), binary(term.error())));
   }
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/kernel.h"
+#include "node/outgoing_terms.h"
 #include "node/peer_abilities.h"
 
 namespace supervisorring {
@@ -47,7 +48,7 @@ bool Connections::send(const Term& node, Connect connect, const Term& sender,
     Channel& channel = *remote->channel;
     if (!adapt_to_peer(kernel_, channel.connection.peer(), message)) return true;
     mark_dirty(channel);
-    channel.connection.send(message, sender);
+    send_if_decodable(kernel_, channel, message, sender);
     const Outbox& outbox = channel.connection.outbox();
     if (channel.unwritten + outbox.frames().size() > kBusyBacklog ||
         outbox.waiting(sender) > kBusyLane)
@@ -440,7 +441,7 @@ void Connections::channel_up(Channel& channel, const Peer& peer) {
       channel.connection.send(global_in_sync(kernel_.identity.pid(0)));
   }
   for (auto& [sender, message] : std::exchange(remote->queued, {}))
-    if (adapt_to_peer(kernel_, peer, message)) channel.connection.send(message, sender);
+    if (adapt_to_peer(kernel_, peer, message)) send_if_decodable(kernel_, channel, message, sender);
   mark_dirty(channel);
 }
 

@@ -1,7 +1,9 @@
 // What each control message of a peer does.
 #include "node/connections.h"
 #include "node/kernel.h"
+#include "node/outgoing_terms.h"
 #include "node/rpc.h"
+#include "term/extent.h"
 
 namespace supervisorring {
 namespace {
@@ -43,6 +45,7 @@ struct RefusalDispatch {
   Kernel& kernel;
   const Term& node;
   const Term& reason;
+  bool is_for_size;
 
   // The node's own protocols rely on a connection that loses nothing, but they handle failed calls.
   bool fail_request(ProcessEntry* to, const Term& message) {
@@ -52,7 +55,7 @@ struct RefusalDispatch {
       return true;
     }
     if (message.is_tuple(2) && message[0].is_reference() && fail_reply(message[0])) return true;
-    return to->process->sends_alone();
+    return is_for_size ? to->process->sends_alone() : !is_member_protocol(message);
   }
   bool fail_reply(const Term& reference) {
     if (!kernel.calls.alias_owner(reference)) return false;
@@ -67,8 +70,9 @@ struct RefusalDispatch {
   }
   bool operator()(AliasSend& head) { return fail_reply(head.alias), true; }
   bool operator()(SpawnRequest& head) {
-    kernel.connections.send(node, Connect::no, {},
-                            SpawnReply{head.request_id, head.from, 0, atom("system_limit")});
+    kernel.connections.send(
+        node, Connect::no, {},
+        SpawnReply{head.request_id, head.from, 0, is_for_size ? atom("system_limit") : reason[0]});
     return true;
   }
   template <class Message>
@@ -83,6 +87,10 @@ struct RefusalDispatch {
 };
 
 std::string describe(Refusal why, std::size_t limit) {
+  if (why == Refusal::too_deep) return "it is nested deeper than " + std::to_string(kMaxTermDepth);
+  if (why == Refusal::equal_keys)
+    return "it contains a map with two equal keys (0.0 and -0.0 count as equal)";
+  if (why == Refusal::unknown_tag) return "it contains a type that this release does not know";
   if (why == Refusal::too_many_elements)
     return "it has more than " + std::to_string(kMaxFrameElements) + " elements";
   const std::string most = std::to_string(limit) + " bytes (--max-message)";
@@ -95,8 +103,11 @@ std::string describe(Refusal why, std::size_t limit) {
 void Connections::channel_refused(Channel& channel, ControlMessage&& head, Refusal why) {
   const std::string text = describe(why, budget_->limit), sender = to_text(channel.node, 300);
   kernel_.log_about(sender, "refused a message from " + sender + ": " + text);
-  const Term reason = tuple(atom("message_too_large"), binary(text));
-  if (std::visit(RefusalDispatch{kernel_, channel.node, reason}, head)) return;
+  const bool is_for_size =
+      why == Refusal::too_large || why == Refusal::no_memory || why == Refusal::too_many_elements;
+  const Term reason =
+      is_for_size ? tuple(atom("message_too_large"), binary(text)) : unsupported_term(text);
+  if (std::visit(RefusalDispatch{kernel_, channel.node, reason, is_for_size}, head)) return;
   channel.connection.close();
   channel_failed(channel, Error{"a message to this node itself was refused: " + text});
 }

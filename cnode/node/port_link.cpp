@@ -6,6 +6,7 @@
 #include "node/kernel.h"
 #include "supervisorring/exit_status.h"
 #include "supervisorring/external_format.h"
+#include "term/decoder.h"
 #include "term/tags.h"
 
 namespace supervisorring {
@@ -167,12 +168,33 @@ void PortLink::refuse(const std::string& line) {
 
 void PortLink::handle_frame(BytesView body) {
   const auto input = decode_whole(body);
-  if (!input) {
-    refuse("a frame cannot be read, and is asked for in plainer terms: " + input.error());
-    return order(tuple(atom("unreadable"), Term::binary(body)));
-  }
+  if (!input) return handle_undecodable(body, input.error());
   if (!input->is_proper_list() || input->is_nil()) return handle_input(*input);
   for (const Term& each : input->elements()) handle_input(each);
+}
+
+// Returns each input that cannot be decoded to the BEAM, and handles the others in their order.
+void PortLink::handle_undecodable(BytesView frame, const std::string& error) {
+  const auto give_back = [this](BytesView inputs, const std::string& why) {
+    refuse("an input cannot be decoded, and fails: " + why);
+    order(tuple(atom("unreadable"), Term::binary(inputs), binary(why)));
+  };
+  constexpr std::size_t kListHead = 6;  // 131, and LIST_EXT with its length
+  if (frame.size() <= kListHead || static_cast<std::uint8_t>(frame[1]) != detail::LIST_EXT)
+    return give_back(frame.substr(1), error);
+  for (BytesView rest = frame.substr(kListHead, frame.size() - kListHead - 1); !rest.empty();) {
+    const auto input = decode_body(rest);
+    if (input) {
+      handle_input(input->term);
+      rest.remove_prefix(input->bytes_used);
+      continue;
+    }
+    // A term of an unknown type has no known end, so the BEAM has to send the rest again.
+    detail::Decoder decoder(rest, kAnyNumber);
+    const std::size_t size = rest.size() - (decoder.pass_over() ? decoder.rest().size() : 0);
+    give_back(rest.substr(0, size), input.error());
+    rest.remove_prefix(size);
+  }
 }
 
 void PortLink::handle_input(const Term& input) {

@@ -72,6 +72,7 @@ class PortLink {
  private:
   void end_frame();
   void handle_frame(BytesView body);
+  void handle_undecodable(BytesView frame, const std::string& error);
   void handle_input(const Term& input);
   void handle_message(const Term& pid, const Term& message);
   void handle_down(const Term& key, const Term& object, const Term& reason);

@@ -4,6 +4,7 @@
 
 #include "replica/limits.h"
 #include "replica/mutation.h"
+#include "term/extent.h"
 
 namespace supervisorring {
 
@@ -287,6 +288,15 @@ static std::size_t size_of(const Change& change) {  // nearly
 }
 
 void Replica::work_in(const Change& change) {
+  // A member on another release of OTP must be able to join once such a value has been removed.
+  const auto is_unportable = [](const Version& old) {
+    return beyond_some_otp(measure(old.value)).has_value();
+  };
+  if (!change.kills.empty() && std::ranges::any_of(map_.find(change.key), is_unportable)) {
+    recent_.clear();
+    recent_sizes_.clear();
+    recent_bytes_ = 0;
+  }
   map_.apply(change);
   recent_.push_back(change);
   recent_sizes_.push_back(size_of(change));

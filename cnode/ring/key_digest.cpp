@@ -5,6 +5,7 @@
 #include <charconv>
 
 #include "ring/sha1.h"
+#include "term/extent.h"
 
 namespace supervisorring {
 
@@ -143,6 +144,9 @@ Result<Digest> child_digest(const Term& supervisor, const Term& id, HashFormat f
   bytes += "\x83\x68\x02";  // the tuple {Supervisor, Id}
   if (auto error = append(supervisor, format, bytes)) return *std::move(error);
   if (auto error = append(id, format, bytes)) return *std::move(error);
+  if (bytes.size() > kMaxSharedDepth)
+    if (const auto cause = too_deep_to_share(measure(id)))
+      return Error{"cannot be placed: " + *cause};
   const Digest own = sha1(bytes);
   if (!node.is_atom()) return own;
   // Of one point only, all would go to the same member when this one is down.

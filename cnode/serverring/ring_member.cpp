@@ -5,6 +5,7 @@
 #include "serverring/limits.h"
 #include "serverring/node_sets.h"
 #include "supervisorring/external_format.h"
+#include "term/extent.h"
 
 namespace supervisorring {
 
@@ -118,6 +119,10 @@ void RingMember::lost(const Term& node) {
 }
 
 Result<bool> RingMember::update(const Term& operation, std::chrono::microseconds wall) {
+  // The OTP releases of the other members are not known here.
+  const TermExtent extent = measure(operation);
+  for (const auto& cause : {too_deep_to_share(extent), beyond_some_otp(extent)})
+    if (cause) return Error{"the operation cannot be replicated: " + *cause};
   auto payload = crdt::update(kept_.payload, operation, {kept_.actor, wall});
   if (!payload) return Error{payload.error()};
   std::size_t bytes = payload_bytes_ + bytes_of(operation);

@@ -97,6 +97,8 @@ class LocalSup : public Process {
   void handle_call(ProcessContext&, const Term& from, const Term& request);
   using Here = std::function<void(ProcessContext&, const Term& request)>;
   void route(ProcessContext&, const Term& request, Here here, Answer elsewhere);
+  void route_by_id(ProcessContext&, const Router::Routed&, const std::pair<Term, Need>&, Here here,
+                   Answer elsewhere);
   void call_here(ProcessContext&, const Term& from, const Term& request);
   void request_here(ProcessContext&, const Term& tag, const Term& request, Answer then);
   void carry_out(ProcessContext&, const Term& tag, const Term& request, Answer then);

@@ -1,6 +1,7 @@
 // What others ask of a supervisor: OTP's requests, from here and from other members, and those of
 // the child manager.
 #include "compat/older_members.h"
+#include "member/shared_terms.h"
 #include "ring/partition.h"
 #include "rules/join_check.h"
 #include "rules/start_answer.h"
@@ -48,8 +49,22 @@ void LocalSup::route(ProcessContext& context, const Term& request, Here here, An
   const Router::Routed routed = Router::unwrap(request);
   const auto need = need_of(routed.request);
   if (!need) return here(context, routed.request);
+  if (need->second == Need::end || need->second == Need::entry || suits_any_member(request))
+    return route_by_id(context, routed, *need, std::move(here), std::move(elsewhere));
+  // Every member receives the id and the spec of a child that starts.
+  const Term failure = atom(routed.request[0].is_atom("activate") ? "failed" : "error");
+  ask_members_to_decode(
+      context, parts_.ring.up(), routed.request,
+      [=, this, need = *need](ProcessContext& in, const std::optional<Term>& refusal) {
+        if (refusal) elsewhere(in, tuple(failure, *refusal));
+        else route_by_id(in, routed, need, here, elsewhere);
+      });
+}
+
+void LocalSup::route_by_id(ProcessContext& context, const Router::Routed& routed,
+                           const std::pair<Term, Need>& need, Here here, Answer elsewhere) {
   sup_->router.route(
-      context, routed, need->first, need->second,
+      context, routed, need.first, need.second,
       [this, routed, here = std::move(here), elsewhere = std::move(elsewhere)](ProcessContext& own,
                                                                                const Route& route) {
         if (route.kind == Route::Kind::here)

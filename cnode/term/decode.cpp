@@ -9,7 +9,7 @@ Result<Decoded> decode_from(BytesView bytes, std::size_t skipped, std::size_t mo
   decoder.skip(skipped);
   Term term;
   if (!decoder.read(term)) return Error{decoder.error()};
-  return Decoded{std::move(term), bytes.size() - decoder.rest().size(), decoder.elements()};
+  return Decoded{std::move(term), bytes.size() - decoder.rest().size(), decoder.extent().elements};
 }
 
 }  // namespace

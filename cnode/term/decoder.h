@@ -16,6 +16,7 @@
 #include "supervisorring/external_format.h"
 #include "term/atom_cache.h"
 #include "term/big_endian.h"
+#include "term/extent.h"
 #include "term/fun_header.h"
 #include "term/small_stack.h"
 #include "term/tags.h"
@@ -25,6 +26,15 @@ namespace supervisorring::detail {
 
 class Decoder {
  public:
+  // Only `malformed` shows that the sender is broken. A BEAM may send any of the others.
+  enum class Failure : std::uint8_t {
+    malformed,
+    too_many_elements,
+    too_deep,
+    equal_keys,
+    unknown_tag
+  };
+
   Decoder(BytesView bytes, std::size_t most_elements)
       : most_elements_(most_elements),
         start_(reinterpret_cast<const unsigned char*>(bytes.data())),
@@ -52,12 +62,22 @@ class Decoder {
     }
   }
 
+  // Moves past the next term, even if it is too deep or has equal keys. Returns as read() does.
+  bool pass_over() {
+    keeps_term_ = false;
+    Term unused;
+    const bool passed = read(unused);
+    keeps_term_ = true;
+    return passed;
+  }
+
   // Large binaries are then views of the bytes, which `owner` keeps alive. It outlives the decoder.
   void share(const std::shared_ptr<const void>& owner) { owner_ = &owner; }
 
   BytesView rest() const { return {reinterpret_cast<const char*>(at_), left()}; }
-  void skip(std::size_t bytes) { at_ += bytes; }      // REQUIRES: there are so many
-  std::size_t elements() const { return elements_; }  // of all its tuples, lists and maps
+  void skip(std::size_t bytes) { at_ += bytes; }        // REQUIRES: there are so many
+  const TermExtent& extent() const { return extent_; }  // of all that has been read
+  Failure failure() const { return failure_; }
   std::string error() const {
     return "external term: " + fault_ + " at byte " + std::to_string(at_ - start_);
   }
@@ -152,7 +172,7 @@ class Decoder {
       case COMPRESSED: return fail("COMPRESSED (80) is not accepted");
       case ATOM_CACHE_REF:
         return fail("ATOM_CACHE_REF (82) is not accepted: no atom cache was agreed on");
-      default: return fail("unknown tag " + std::to_string(tag));
+      default: failure_ = Failure::unknown_tag; return fail("unknown tag " + std::to_string(tag));
     }
   }
 
@@ -183,6 +203,7 @@ class Decoder {
   Step read_big(std::size_t size) {
     if (!has(1 + size)) return Step::failed;
     const bool negative = number<std::uint8_t>() != 0;
+    extent_.integer_bytes = std::max(extent_.integer_bytes, size);
     return give(Term::big(negative, take(size)));
   }
 
@@ -287,8 +308,11 @@ class Decoder {
 
   // Opens a container of `count` terms, at least 1.
   Step open(Kind kind, std::size_t count, const unsigned char* begins = nullptr) {
-    if (frames_.size() >= kMaxTermDepth) [[unlikely]]
+    if (frames_.size() >= kMaxTermDepth && keeps_term_) [[unlikely]] {
+      failure_ = Failure::too_deep;
       return refuse("nested deeper than ", kMaxTermDepth, "");
+    }
+    extent_.depth = std::max(extent_.depth, frames_.size() + 1);
     if (!owe(count)) return Step::failed;
     Term* const whole = place_;
     place_ = make_room(count);
@@ -304,9 +328,10 @@ class Decoder {
     return first;
   }
   bool count(std::size_t more) {
-    elements_ += more;
-    if (elements_ <= most_elements_) [[likely]]
+    extent_.elements += more;
+    if (extent_.elements <= most_elements_) [[likely]]
       return true;
+    failure_ = Failure::too_many_elements;
     refuse("more than ", most_elements_, " elements, which is the limit");
     return false;
   }
@@ -371,6 +396,7 @@ class Decoder {
     if (!has(5)) return Step::failed;
     const std::size_t fields = number<std::uint32_t>();
     take(1);
+    extent_.has_record = true;
     ++open_funs_;
     return open(Kind::record, 2 + 2 * fields, begins);
   }
@@ -379,7 +405,7 @@ class Decoder {
   bool close(const Frame& frame) {
     switch (frame.kind) {
       case Kind::list: return close_list(frame);
-      case Kind::map: return close_map(frame);
+      case Kind::map: return !keeps_term_ || close_map(frame);
       case Kind::fun: return close_fun(frame);
       case Kind::record: return close_record(frame);
       case Kind::tuple: break;
@@ -420,7 +446,8 @@ class Decoder {
     }
     Node* const map = new_map_node(behind<Term::Pair>(node), pairs);
     if (map == nullptr) {
-      fault_ = "a map with two equal keys";
+      failure_ = Failure::equal_keys;
+      fault_ = "a map with two equal keys (0.0 and -0.0 count as equal)";
       return false;
     }
     *frame.whole = TermAccess::adopt(map);
@@ -466,7 +493,9 @@ class Decoder {
   std::string fault_;
   const std::shared_ptr<const void>* owner_ = nullptr;
   const std::size_t most_elements_;
-  std::size_t elements_ = 0;
+  TermExtent extent_;
+  Failure failure_ = Failure::malformed;
+  bool keeps_term_ = true;
   const unsigned char* start_;
   const unsigned char* at_;
   const unsigned char* end_;

@@ -9,6 +9,7 @@
 #include "node/identity.h"
 #include "supervisorring/actor_base.h"
 #include "supervisorring/external_format.h"
+#include "term/extent.h"
 #include "worker/child_strand.h"
 #include "worker/running_child.h"
 
@@ -187,6 +188,8 @@ ChildAction ChildStrand::take_checkpoint() {
   std::vector<Term> replies = std::exchange(work().checkpoint, {}).value_or(std::vector<Term>());
   std::optional<Term> state = object_->save_state();
   if (!state) throw std::logic_error("a checkpoint needs save_state()");
+  if (const auto cause = too_deep_to_share(measure(*state)))
+    throw GenServer::Exit{unsupported_term(*cause)};
   return {Action::checkpoint, {}, tuple(std::move(*state), Term::list(std::move(replies)))};
 }
 

@@ -8,6 +8,7 @@
 #include "supervisorring/external_format.h"
 #include "supervisorring/stored_form.h"
 #include "term/answer.h"
+#include "term/extent.h"
 #include "worker/child_strand.h"
 #include "worker/server_ledger.h"
 
@@ -47,6 +48,12 @@ Term snapshot_of(const Term& state) {
   const Term parts = version_and_state(state);
   const auto bytes = std::make_shared<const Bytes>(external_form(parts[1]));
   return tuple(parts[0], Term::binary_view(*bytes, bytes));
+}
+
+// The next activation could not decode a record with such a state or reply.
+void refuse_if_too_deep(const Term& saved) {
+  if (const auto cause = too_deep_to_share(measure(saved)))
+    throw GenServer::Exit{unsupported_term(*cause)};
 }
 
 bool is_abnormal_stop(const Term& reason) {
@@ -259,6 +266,7 @@ Term ServerLayer::inner_call(const Term& target, Duration timeout, bool blocks) 
 void ServerLayer::step(GenServer& worker) {
   const bool only_read = job_.reads && !job_.may_change && !job_.must_save;
   Term state = only_read ? state_ : current_state(worker);
+  for (const auto& [from, reply] : job_.replies) refuse_if_too_deep(reply);
   Term snapshot;
   if (std::exchange(job_.must_save, false) || !detail::is_identical(state, state_)) {
     snapshot = snapshot_of(state);
@@ -266,6 +274,7 @@ void ServerLayer::step(GenServer& worker) {
       throw GenServer::Exit{tuple(
           atom("not_saved"),
           binary("the state has " + std::to_string(size) + " bytes, and the limit is 1 MiB"))};
+    if (snapshot[1].bytes().size() > kMaxSharedDepth) refuse_if_too_deep(state);
     state_ = std::move(state);
   }
   report_.push_back(tuple(atom("step"), job_.from, snapshot, to_term(job_.inner_calls_kept_until)));

@@ -159,6 +159,12 @@ call_connected(Member, {Kind, Timeout}, Function, Args) ->
 
 %% notsup: the member's connection does not know erpc, so nothing was sent.
 unanswered(_Kind, notsup) -> {next, notsup};
+unanswered(Kind, unsupported_term) ->
+    Reason = {unsupported_term, <<"a C node cannot hold it, and has logged why">>},
+    case Kind of
+        ask -> {no_answer, Reason};
+        change -> {answer, {error, Reason}}
+    end;
 unanswered(ask, noconnection) -> {next, nodedown};
 unanswered(ask, Why) -> {next, Why};
 unanswered(change, noconnection) -> {next, may_have_done_it};

@@ -109,6 +109,18 @@ try_exec(Manager, Id, Fun, Timeout, Retries) ->
 -spec start_child(supervisorring:sup(), supervisorring:child_spec()) ->
           {ok, pid()} | {term(), pid()} | {term(), pid(), Info :: term()} | {error, term()}.
 start_child(Sup, Spec) ->
+    %% An owner on another release of OTP would close the connection.
+    case supervisorring_term:hazards(Spec) of
+        [] ->
+            start_at_owner(Sup, Spec);
+        Hazards ->
+            case supervisorring_term:check(Hazards, supervisorring_ring:up()) of
+                ok -> start_at_owner(Sup, Spec);
+                {error, _} = Error -> Error
+            end
+    end.
+
+start_at_owner(Sup, Spec) ->
     Owner = owner(Sup, Spec),
     case runs_here(Sup) andalso supervisorring_estate:handlers(Sup) =:= [] andalso is_ours(Owner) of
         true -> add_child(Sup, Owner, supervisorring_change:first_attempt(Spec));

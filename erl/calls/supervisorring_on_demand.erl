@@ -67,6 +67,8 @@ activate(Sup, Id, Timeout) ->
         _NotNow -> undefined
     catch
         exit:{noproc, {supervisorring, _, _}} = NoSupervisor -> exit(NoSupervisor);
+        exit:{{Tag, _} = Refusal, _} when Tag =:= unsupported_term; Tag =:= message_too_large ->
+            exit({{not_started, Refusal}, {supervisorring, call, []}});
         exit:_OwnerIsGone -> undefined
     end.
 
@@ -169,7 +171,8 @@ again(#call{pause = Pause} = Call) ->
 is_final(noproc, #call{sup = Sup}) ->
     supervisorring_member:is_here() andalso whereis(Sup) =:= undefined
         andalso supervisorring_client:contact(Sup) =:= none;
-is_final({Tag, _}, _Call) -> lists:member(Tag, [not_started, message_too_large, mailbox_full]);
+is_final({Tag, _}, _Call) ->
+    lists:member(Tag, [not_started, message_too_large, mailbox_full, unsupported_term]);
 is_final(Reason, _Call) -> Reason =:= too_many_waiting_calls orelse Reason =:= calling_self.
 
 without_wrapper({not_started, Reason}) -> Reason;

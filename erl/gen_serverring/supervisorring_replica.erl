@@ -176,7 +176,22 @@ called(Function, Args, #{callback := Callback, shared := #{payload := Payload}} 
     Result = try apply(Callback, Function, Args ++ [Payload])
              catch throw:Thrown -> Thrown
              end,
-    answered(Result, State#{timer := none}).
+    try answered(Result, State#{timer := none})
+    catch throw:{unsupported_term, _} = Reason -> refuse(Reason, Args, Result, State)
+    end.
+
+%% The payload stays as it was, and a call exits with the reason.
+refuse({_, Cause} = Reason, Args, Result, #{name := Name} = State) ->
+    logger:error("GenServerring ~tp: refused a change: ~ts", [Name, Cause]),
+    _ = case Args of
+            [_, {_, [alias | Alias]}] -> Alias ! {'DOWN', Alias, process, self(), Reason};
+            [_, {Caller, Monitor}] -> Caller ! {'DOWN', Monitor, process, self(), Reason};
+            [_NoCall] -> ok
+        end,
+    case element(1, Result) of
+        stop -> {stop, element(2, Result), State};
+        _ -> {noreply, State}
+    end.
 
 answered({reply, Reply, New}, State) -> {reply, Reply, put_payload(New, State)};
 answered({reply, Reply, New, Time}, State) -> {reply, Reply, wait(Time, put_payload(New, State))};
@@ -191,10 +206,14 @@ wait(Time, State) when is_integer(Time) ->
 wait(Never, State) when Never =:= infinity; Never =:= hibernate ->
     State.
 
-put_payload(New, #{shared := Shared0} = State) ->
+put_payload(New, #{shared := #{payload := Old} = Shared0} = State) ->
     case supervisorring_shared:put_payload(New, Shared0) of
         Shared0 -> State;
-        Shared -> publish(State#{shared := Shared})
+        #{payload := Merged} = Shared ->
+            case supervisorring_payload:check(Merged, Old, members(Shared) -- [node()]) of
+                ok -> publish(State#{shared := Shared});
+                {error, Reason} -> throw(Reason)
+            end
     end.
 
 %% ---- changes by this member ---------------------------------------------------------------------

@@ -14,7 +14,7 @@
 -export([input/1, report/1, handoff_done/3, request/2, request_message/2, request_supervisor/1]).
 -export([started/3, child_started/4, child_exited/2, relay_started/0, end_native/1]).
 -export([none/1, open/2, attached/1, take/2, input/2, report/2, ordered/2]).
--export([due/1, waited/1, flush/1, write_again/1, plainer/2]).
+-export([due/1, waited/1, flush/1, write_again/1, take_oversized/1, attach_again/2]).
 
 -record(inputs, {phase = none :: none | starting | attached,
                  port :: port() | undefined,
@@ -30,8 +30,8 @@
 
 %% So many do not wait for more: the program has something to do while others are gathered.
 -define(MAX_GATHERED, 256).
-%% Deeper terms are beyond what the program takes.
--define(MAX_DEPTH, 1000).
+%% The program halts on a larger frame.
+-define(MAX_INPUT_BYTES, (128 bsl 20)).
 
 %% For any process
 
@@ -275,29 +275,30 @@ flush(#inputs{port = Port, gathered = Gathered, unread = Unread} = Inputs) ->
 write_again(#inputs{port = Port, unread = Unread} = Inputs) ->
     Inputs#inputs{unread = supervisorring_program:write_again(Port, Unread)}.
 
-%% The program could not read these: it gets them again, and text in the place of what is too deep
-%% or of a type that is newer than the program. A child's end must reach it, whatever the reason
-%% holds.
--spec plainer(Told :: tuple() | [tuple()], inputs()) -> inputs().
-plainer(Told, Inputs) when is_tuple(Told) ->
-    plainer([Told], Inputs);
-plainer(Told, Inputs) ->
-    case plain(Told, ?MAX_DEPTH) of
-        Told -> Inputs;
-        Plain -> lists:foldl(fun add/2, Inputs, Plain)
+%% Removes the gathered inputs that no frame can hold, and returns them.
+-spec take_oversized(inputs()) -> {[tuple()], inputs()}.
+take_oversized(#inputs{gathered = Gathered, phase = Phase} = Inputs) ->
+    IsOversized = fun(Term) -> erlang:external_size(Term) > ?MAX_INPUT_BYTES end,
+    case Phase =:= attached andalso IsOversized(Gathered) of
+        true ->
+            {Oversized, Others} = lists:partition(IsOversized, Gathered),
+            {lists:reverse(Oversized), Inputs#inputs{gathered = Others, count = length(Others)}};
+        false ->
+            {[], Inputs}
     end.
 
-plain(Term, _) when is_atom(Term); is_number(Term); is_bitstring(Term); is_function(Term);
-                    is_pid(Term); is_port(Term); is_reference(Term); Term =:= [] ->
-    Term;
-plain([Head | Tail], Depth) when Depth > 0 ->
-    [plain(Head, Depth - 1) | plain(Tail, Depth)];
-plain(Term, Depth) when is_tuple(Term), Depth > 0 ->
-    list_to_tuple(plain(tuple_to_list(Term), Depth));
-plain(Term, Depth) when is_map(Term), Depth > 0 ->
-    maps:from_list(plain(maps:to_list(Term), Depth));
-plain(Term, _) ->
-    unicode:characters_to_binary(io_lib:format("~tP", [Term, 30])).
+%% Repeats a first input that the program could not decode. A child's exit must reach the program,
+%% whatever its reason contains.
+-spec attach_again(Attach :: tuple(), inputs()) -> inputs().
+attach_again({attach, Version, #{supervisors := Supervisors} = Attach}, Inputs) ->
+    Replace = fun(Key, Reason) when Key =:= exited; Key =:= failed ->
+                      supervisorring_undecodable:exit_reason(Reason);
+                 (_Key, Value) ->
+                      Value
+              end,
+    Replaced = [Supervisor#{children := [maps:map(Replace, Child) || Child <- Children]}
+                || #{children := Children} = Supervisor <- Supervisors],
+    add({attach, Version, Attach#{supervisors := Replaced}}, Inputs).
 
 %% What a program is told when it starts
 

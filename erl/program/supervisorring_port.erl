@@ -385,8 +385,29 @@ handle_frame(Frame, State) ->
         Other ->
             not_ours(Other, State)
     catch
-        error:badarg -> not_ours(Frame, State)
+        error:badarg -> handle_undecodable(Frame, State)
     end.
+
+handle_undecodable(Frame, State) ->
+    try supervisorring_undecodable:orders(Frame) of
+        Steps -> lists:foldl(fun substitute/2, State, Steps)
+    catch
+        error:_ -> not_ours(Frame, State)
+    end.
+
+fail_input({attach, _, _} = Attach, _Reason, #state{inputs = Inputs} = State) ->
+    State#state{inputs = supervisorring_inputs:attach_again(Attach, Inputs)};
+fail_input(Input, Reason, State) ->
+    lists:foldl(fun substitute/2, State, supervisorring_undecodable:input(Input, Reason)).
+
+substitute({order, Order}, State) -> handle_program(Order, State);
+substitute({input, Input}, State) -> report(Input, State).
+
+decode_all(<<>>) ->
+    [];
+decode_all(Bytes) ->
+    {Term, Used} = binary_to_term(<<131, Bytes/binary>>, [used]),
+    [Term | decode_all(binary_part(Bytes, Used - 1, byte_size(Bytes) - Used + 1))].
 
 not_ours(What, State) ->
     log(error, "~ts is not the program that belongs here, it sends ~tP",
@@ -405,8 +426,9 @@ handle_program({ready}, State) ->
         log(info, "the program, pid ~b, is ready after ~b ms",
             [State#state.os_pid, now_ms() - State#state.started_at]),
     State#state{ready = true, lease = running};
-handle_program({unreadable, Frame}, #state{inputs = Inputs} = State) ->
-    State#state{inputs = supervisorring_inputs:plainer(binary_to_term(Frame), Inputs)};
+handle_program({unreadable, Bytes, Why}, State) ->
+    [Input | Unread] = decode_all(Bytes),
+    lists:foldl(fun report/2, fail_input(Input, {unsupported_term, Why}, State), Unread);
 handle_program({acks, Acks}, State) ->
     supervisorring_estate:set(acks, Acks),
     State;
@@ -457,6 +479,16 @@ report(Input, #state{inputs = Inputs} = State) ->
     State#state{inputs = supervisorring_inputs:report(Input, Inputs)}.
 
 flush(#state{inputs = Inputs} = State) ->
+    case supervisorring_inputs:take_oversized(Inputs) of
+        {[], _} ->
+            write(State);
+        {Oversized, Others} ->
+            Reason = {message_too_large, <<"it is larger than 128 MiB">>},
+            Fail = fun(Input, Acc) -> fail_input(Input, Reason, Acc) end,
+            write(lists:foldl(Fail, State#state{inputs = Others}, Oversized))
+    end.
+
+write(#state{inputs = Inputs} = State) ->
     case supervisorring_inputs:flush(Inputs) of
         {ok, Flushed} ->
             State#state{inputs = Flushed};

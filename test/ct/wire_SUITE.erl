@@ -179,11 +179,17 @@ a_hostile_length_takes_no_memory(Config) ->
 
 a_nesting_without_end_is_refused(Config) ->
     Self = 'deep@127.0.0.1',
+    Before = log_size(Config),
     Socket = raw_peer:up("target", Self),
     Control = term_to_binary({6, raw_peer:pid(Self, 1), '', c1}),
     Body = [<<112>>, Control, <<131>>, binary:copy(<<104, 1>>, 2000000), <<106>>],
     ok = raw_peer:send(Socket, [<<(iolist_size(Body)):32>>, Body]),
-    ?assert(raw_peer:closed(Socket, 10000)),
+    ?assertMatch([_], eventually_logged(Config, Before, ["deep@", "nested deeper than 10000"])),
+    From = {raw_peer:pid(Self, 1), Ref = raw_peer:ref(Self, 1)},
+    ok = raw_peer:send(Socket, raw_peer:frame(binary_to_term(Control),
+                                              {'$gen_call', From, {echo, served}})),
+    ?assertMatch({_, {Ref, served}}, answer(Socket, Ref)),
+    ok = raw_peer:close(Socket),
     is_well(Config).
 
 %% Messages

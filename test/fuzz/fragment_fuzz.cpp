@@ -26,10 +26,10 @@ std::string read_all(BytesView bytes, std::size_t piece) {
         hold(status != refused || reader.body().size() <= kKeptHead, "only a head is kept");
         hold(!reader.owner() || status == refused || reader.body().size() <= kLimit,
              "no assembled message is above the limit");
-        bool too_many = false;
+        std::optional<Refusal> refusal;
         const auto decoded = status == refused
                                  ? decode_control_head(reader.body())
-                                 : decode_control(reader.body(), reader.owner(), too_many);
+                                 : decode_control(reader.body(), reader.owner(), refusal);
         seen += (decoded ? name_of(*decoded) : decoded.error()) + std::string("\n");
       }
     }

@@ -207,6 +207,20 @@ TEST_F(PortLinkTest, AFrameMayHoldAListOfInputsWhichAreProcessedInOrderInOneStep
             std::string::npos);
 }
 
+TEST_F(PortLinkTest, AnInputOfAnUnknownTypeIsReturnedWithThoseAfterIt) {
+  start();
+  bind("bound", pid(50));
+  clear();
+  Bytes frame = frame_of(T("[{message, '$1', one}, {newer}, {last}]", pid(50)));
+  const std::size_t tag = frame.find("newer") - 2;
+  frame[tag] = '\x01';
+  node->port_received(frame, now);
+  drive();
+  EXPECT_EQ(mail, std::vector{atom("one")});
+  frame.pop_back();
+  EXPECT_EQ(order("unreadable")[1], binary(frame.substr(tag - 2)));
+}
+
 TEST_F(PortLinkTest, InputsMayBeCutAnywhere) {
   start();
   bind("bound", pid(50));

@@ -46,8 +46,8 @@ class Fragments : public testing::Test {
       if (status == Status::refused) refusals.push_back(into.refusal());
       else if (status != Status::message) return status;
       else {
-        bool too_many = false;
-        got.push_back(std::get<Send>(*decode_control(into.body(), into.owner(), too_many)).message);
+        std::optional<Refusal> refusal;
+        got.push_back(std::get<Send>(*decode_control(into.body(), into.owner(), refusal)).message);
       }
     }
   }
@@ -90,8 +90,8 @@ TEST_F(Fragments, ALargeBinaryIsCopiedNeitherToBeSentNorToBeDecoded) {
   EXPECT_EQ(owner.use_count(), 1);
   reader.feed(outbox.frames());
   ASSERT_EQ(reader.next(), Status::message);
-  bool too_many = false;
-  const Send decoded = std::get<Send>(*decode_control(reader.body(), reader.owner(), too_many));
+  std::optional<Refusal> refusal;
+  const Send decoded = std::get<Send>(*decode_control(reader.body(), reader.owner(), refusal));
   EXPECT_EQ(decoded.message.bytes().end(), reader.body().end());
   EXPECT_EQ(reader.next(), Status::need_more);
   EXPECT_TRUE(decoded.message.bytes() == *owner);

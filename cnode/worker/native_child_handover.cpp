@@ -3,11 +3,24 @@
 #include <algorithm>
 #include <ranges>
 
+#include "term/extent.h"
 #include "worker/native_child.h"
 
 namespace supervisorring {
 
 namespace {
+
+// Returns the cause as a binary if the target could not decode the state, and otherwise the state.
+// A port program takes any number of elements.
+Term unless_undecodable(const Term& state, bool is_beside_beam) {
+  constexpr std::size_t kMostElements = kMaxFrameElements - 1000;  // leaves room for the message
+  const TermExtent extent = measure(state);
+  if (!too_deep_to_share(extent) && (is_beside_beam || extent.elements <= kMostElements))
+    return state;
+  return binary("save_state() gives a term of " + std::to_string(extent.elements) +
+                " elements and depth " + std::to_string(extent.depth) +
+                ", which a member cannot receive");
+}
 
 // The private pid: the child handles at once what is sent to it.
 class WayIn : public Process {
@@ -147,8 +160,9 @@ void NativeChild::perform_frozen(ProcessContext& context, const ChildAction& act
   if (phase_ != Phase::freezing || action.number != rare().request) return;
   phase_ = Phase::frozen;
   if (rare_->new_pid.is_pid()) return begin_forwarding(context);
-  if (action.term.is_binary()) context.fail_call(*std::exchange(rare_->asker, {}), action.term);
-  else answer_asker(context, action.term);
+  const Term state = unless_undecodable(action.term, has_proxy_);
+  if (state.is_binary()) context.fail_call(*std::exchange(rare_->asker, {}), state);
+  else answer_asker(context, state);
 }
 
 // The child's code ends, and its process stays to hold the messages.

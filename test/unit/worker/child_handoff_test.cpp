@@ -124,6 +124,27 @@ TEST_F(NativeHandoff, AStateLargerThanAMessageDoesNotMove) {
   EXPECT_EQ(ask(kA, pid, "count"), "ok: 1");
 }
 
+TEST_F(NativeHandoff, AStateThatTheTargetCannotDecodeDoesNotMove) {
+  struct Deep : Obedient {
+    std::optional<Term> save_state() override {
+      Term state;
+      for (std::size_t depth = 0; depth < kMaxTermDepth; ++depth) state = tuple(state);
+      return state;
+    }
+  };
+  struct Wide : Obedient {
+    std::optional<Term> save_state() override {
+      return Term::list(std::vector(1000, Term::string(std::string(9000, 'x'))));
+    }
+  };
+  for (const Term& pid : {start<Deep>(kA, "deep"), start<Wide>(kA, "wide")}) {
+    pause(pid);
+    EXPECT_NE(seal(pid).find("a member cannot receive"), std::string::npos) << outcome;
+    resume(pid);
+    EXPECT_EQ(ask(kA, pid, "count"), "ok: 1");
+  }
+}
+
 TEST_F(NativeHandoff, ItAnswersByTheWayInOnlyAndWhatWaitsGoesToTheNewCopyInOrder) {
   const Term old_pid = start<Obedient>(kA);
   ask(kA, old_pid, "count");

@@ -50,7 +50,7 @@ struct RefusalDispatch {
   // The node's own protocols rely on a connection that loses nothing, but they handle failed calls.
   bool fail_request(ProcessEntry* to, const Term& message) {
     if (to == nullptr) return true;
-    if (message.is_tagged("$gen_call", 3)) {
+    if (message.is_tagged("$gen_call", 3) || message.is_tagged("system", 3)) {
       kernel.enter(*to, [&](ProcessContext& context) { context.fail_call(message[1], reason); });
       return true;
     }

@@ -21,7 +21,8 @@ fail_input({request, ReqId, Function, Args}, Reason) ->
     [{order, {answer, ReqId, answer(Function, Args, Reason)}}];
 fail_input({message, _, {'$gen_call', {Gate, {activate, _, _} = Ticket}, _}}, Reason) ->
     [{order, {send, Gate, {Ticket, {failed, Reason}}}}];
-fail_input({message, To, {'$gen_call', {Caller, Tag}, _}}, Reason) ->
+fail_input({message, To, {Label, {Caller, Tag}, _}}, Reason)
+  when Label =:= '$gen_call'; Label =:= system ->
     [{order, fail_call(Caller, Tag, To, Reason)}];
 fail_input({message, _, {'$gen_cast', {onnode, _Id, {Caller, Ref}, _Fun}}}, Reason) ->
     [{order, {send, Caller, {Ref, executed, {error, Reason}}}}];

@@ -113,5 +113,6 @@ add_executable(client_tests client/client_test.cpp)
 target_link_libraries(client_tests PRIVATE sr_io GTest::gtest)
 target_compile_options(client_tests PRIVATE -O0)
 
+add_subdirectory(compiler)
 add_subdirectory(fuzz)
 add_subdirectory(io)

@@ -4,14 +4,14 @@
 #include <utility>
 #include <vector>
 
+#include "supervisorring/any_duration.h"
+
 namespace supervisorring {
 namespace {
 
-// A longer time would overflow a Duration.
-constexpr std::chrono::milliseconds kLongestOption = std::chrono::years(100);
-
 bool read_milliseconds(const Term& term, std::int64_t least, std::chrono::milliseconds& time) {
-  time = std::min(std::chrono::milliseconds(term.as_int64().value_or(-1)), kLongestOption);
+  time = std::chrono::floor<std::chrono::milliseconds>(
+      detail::saturated(std::chrono::milliseconds(term.as_int64().value_or(-1))));
   return time.count() >= least;
 }
 
@@ -39,6 +39,7 @@ std::optional<CallSettings> CallSettings::read(const Term& given) {
   const auto read_one = [&](const Term& option) { return read_call_option(option, settings); };
   const bool is_valid = given.is_proper_list() ? std::ranges::all_of(given.elements(), read_one)
                                                : read_milliseconds(given, 0, settings.timeout);
+  settings.timeout = std::min(settings.timeout, detail::kLongestBeamTimeout);
   return is_valid ? std::optional(std::move(settings)) : std::nullopt;
 }
 

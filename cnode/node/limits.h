@@ -26,9 +26,6 @@ inline constexpr std::size_t kMaxSignalsPerStep = 50'000;
 inline constexpr std::size_t kRunQueueHighWater = 200'000;
 inline constexpr std::size_t kRunQueueLowWater = 50'000;
 
-// Of a timer. erlang:send_after allows 49 days; a longer delay is cut.
-inline constexpr Duration kLongestDelay = std::chrono::hours(24 * 366);
-
 // Kept for a peer that is not connected yet. Beyond it the attempt fails: then whoever holds links
 // and monitors there is told, while dropped messages would go unnoticed.
 inline constexpr std::size_t kMaxSignalsWhileConnecting = 200'000;

@@ -4,6 +4,7 @@
 
 #include "dist/wire.h"
 #include "node/kernel.h"
+#include "supervisorring/any_duration.h"
 #include "supervisorring/exit_status.h"
 #include "supervisorring/external_format.h"
 #include "term/decoder.h"
@@ -17,7 +18,7 @@ const Term kSend = atom("send"), kSendNoconnect = atom("send_noconnect"), kNone 
 Term number(RefKey key) { return Term::unsigned_integer(key); }
 
 Term milliseconds(Duration timeout) {
-  if (timeout > Duration::max() / 2 || timeout > kLongestDelay) return atom("infinity");
+  if (timeout > detail::kLongestBeamTimeout) return atom("infinity");
   return integer(
       std::chrono::ceil<std::chrono::milliseconds>(std::max(timeout, Duration::zero())).count());
 }

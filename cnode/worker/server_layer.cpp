@@ -71,7 +71,8 @@ int inner_depth(const Term& key) {
 
 WallMs wall_time(const ChildStrand& strand) {
   const auto& clock = strand.home().clock;
-  return WallMs{} + (clock ? clock().wall : std::chrono::system_clock::now().time_since_epoch());
+  if (clock) return WallMs{clock().wall / std::chrono::milliseconds(1)};
+  return WallMs{} + std::chrono::system_clock::now().time_since_epoch();
 }
 
 // ---- activation ------------------------------------------------------------------------------

@@ -95,6 +95,30 @@ TEST_F(PortLinkTest, AMonitorOfSomethingElsewhereIsTheBeams) {
   EXPECT_TRUE(logged("error").empty());
 }
 
+// The BEAM raised timeout_value for a call with a timeout between 49 days and a year.
+TEST_F(PortLinkTest, ATimeoutThatTheBeamWouldRefuseIsInfinity) {
+  start();
+  run([&](ProcessContext& context) {
+    context.call(remote(7), atom("slow"), CallOptions{std::chrono::days(50)},
+                 [](ProcessContext&, const CallResult&) {});
+  });
+  EXPECT_EQ(order("call")[4], atom("infinity"));
+}
+
+// A timer fired after 366 days at the latest.
+TEST_F(PortLinkTest, ATimerCanLastForYears) {
+  start();
+  run([&](ProcessContext& context) {
+    ASSERT_TRUE(context.spawn(std::make_unique<Noting>(mail), SpawnOptions{atom("patient")}));
+    context.send_after(std::chrono::years(3), atom("patient"), atom("due"));
+  });
+  for (const int fired : {0, 1}) {
+    now.now += std::chrono::years(2);
+    drive();
+    EXPECT_EQ(std::ranges::count(mail, atom("due")), fired);
+  }
+}
+
 TEST_F(PortLinkTest, ACallElsewhereIsMadeByTheBeamAndAnsweredByNumber) {
   start();
   std::vector<std::string> results;

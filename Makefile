@@ -18,7 +18,7 @@ test check lint-new: export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
 all: setup erl
 
 setup:
-	@.ci/setup
+	@scripts/setup
 
 # The program and the demo's workers, into priv/: what the OTP application ships.
 priv: $(BUILD)/build.ninja
@@ -39,7 +39,7 @@ install: setup priv
 
 # The program for every Linux. The linker warns of loading libraries, which it does not do.
 static: priv
-	@.ci/static-libpq $(BUILD)/libpq
+	@scripts/static-libpq $(BUILD)/libpq
 	@cmake --build $(BUILD) --target ringnode_static >$(BUILD)/static.log || \
 	  { cat $(BUILD)/static.log; exit 1; }
 
@@ -80,7 +80,7 @@ check: build lint-tools
 
 # Every test, and then a list of what has failed, or of what was skipped and why.
 test: setup
-	@.ci/setup $(DOCS_TOOLS)
+	@scripts/setup $(DOCS_TOOLS)
 	@.ci/with-skip-report .ci/with-failure-summary $(MAKE) --no-print-directory test-in-stages
 
 # Tests that mostly wait run beside work that mostly computes. No stage builds anything again.
@@ -106,7 +106,7 @@ newer-otp:
 	@.ci/newer-otp
 
 lint-tools:
-	@.ci/setup clang-format clang-22 clang-tidy-22 shellcheck erlang-dialyzer libzstd-dev
+	@scripts/setup clang-format clang-22 clang-tidy-22 shellcheck erlang-dialyzer libzstd-dev
 
 # The checks of new files: all, or make lint-new CHECKS="xref dialyzer". .ci/lint names them.
 lint-new: lint-tools
@@ -115,7 +115,7 @@ lint-new: lint-tools
 # clang-tidy with the checks of .clang-tidy. Version 22 skips system headers, which makes it three
 # times as fast as version 16.
 tidy: setup
-	@.ci/setup clang-tidy-22
+	@scripts/setup clang-tidy-22
 	@cmake --preset debug -DSUPERVISORRING_TESTS=OFF -DSUPERVISORRING_UNITY=ON \
 	  -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON -B _build/lint >/dev/null
 	@run-clang-tidy-22 -quiet -p _build/lint -j $(JOBS) \
@@ -153,7 +153,7 @@ test-tutorials: erl
 
 # The packages in a fresh Debian: as root, or it is skipped.
 test-packages: release
-	@[ "$$(id -u)" != 0 ] || .ci/setup debootstrap
+	@[ "$$(id -u)" != 0 ] || scripts/setup debootstrap
 	@test/packages/run.sh _build/dist
 
 # All tests on other releases of Debian, and rings of members on several: as root, an hour or more.
@@ -169,7 +169,7 @@ soak: setup erl
 # HTML in _build/docs: the pages, the Elixir and Erlang modules, the C++ classes.
 DOCS_TOOLS = doxygen doxygen-awesome-css
 docs: erl
-	@.ci/setup $(DOCS_TOOLS)
+	@scripts/setup $(DOCS_TOOLS)
 	@rm -rf _build/docs && mkdir -p _build/docs/modules
 	@escript docs/html/modules.escript _build/default/lib/supervisorring _build/docs/modules
 	@doxygen docs/html/Doxyfile
@@ -177,7 +177,7 @@ docs: erl
 
 # All C++ files and the new Elixir files. Erlang keeps to .editorconfig by hand.
 format:
-	@.ci/setup clang-format
+	@scripts/setup clang-format
 	@{ git ls-files '*.h' '*.cpp'; .ci/new-files '*.h' '*.cpp' '*.cc'; } | xargs clang-format -i
 	@.ci/new-files '*.ex' '*.exs' | xargs -r mix format
 
@@ -200,7 +200,7 @@ asan tsan: setup
 # Every fuzz harness for a minute, or SECONDS, guided by coverage. Inputs that reach something new
 # are kept in _build/fuzz/corpus, those that fail in _build/fuzz/found.
 fuzz: setup
-	@.ci/setup clang-16 libclang-rt-16-dev
+	@scripts/setup clang-16 libclang-rt-16-dev
 	@cmake --preset fuzz >/dev/null
 	@cmake --build _build/fuzz -j $(JOBS) --target fuzz_programs
 	@test/fuzz/run.sh _build/fuzz $(or $(SECONDS),60)

@@ -10,7 +10,7 @@ defmodule Mix.Tasks.Compile.Ringnode do
     prebuilt = Application.get_env(:supervisorring, :prebuilt, [])
     environment = for {key, value} <- prebuilt, do: {String.upcase("supervisorring_#{key}"), value}
     options = [into: IO.stream(), stderr_to_stdout: true, env: environment]
-    {_, status} = System.cmd("sh", [".ci/program"], options)
+    {_, status} = System.cmd("sh", ["scripts/program"], options)
     if status != 0, do: Mix.raise("supervisorring: there is no C++ program; see above")
     Mix.Project.build_structure()
   end
@@ -25,7 +25,7 @@ defmodule Mix.Tasks.Compile.Chunks do
   def run(_args) do
     environment = [{"REBAR_BARE_COMPILER_OUTPUT_DIR", Mix.Project.app_path()}]
     if escript = System.find_executable("escript"),
-      do: System.cmd(escript, [".ci/docs.escript"], into: IO.stream(), env: environment)
+      do: System.cmd(escript, ["scripts/docs.escript"], into: IO.stream(), env: environment)
 
     :ok
   end
@@ -60,7 +60,8 @@ defmodule Supervisorring.MixProject do
       links: %{},
       build_tools: ~w(mix rebar3 make cmake),
       files:
-        ~w(.ci CMakeLists.txt CMakePresets.json Makefile cnode erl mix.exs rebar.config) ++
+        ~w(CMakeLists.txt CMakePresets.json Makefile cnode erl mix.exs rebar.config) ++
+          ~w(scripts .ci/setup) ++
           ~w(priv/README.md priv/monitoring guides CHANGELOG.md LICENSE README.md SECURITY.md)
     ]
   end

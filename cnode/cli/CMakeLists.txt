@@ -30,7 +30,7 @@ install(TARGETS ringnode RUNTIME COMPONENT ringnode)
 # For every Linux: with nothing to load, and so without shared objects of workers.
 add_executable(ringnode_static EXCLUDE_FROM_ALL static/linked_libpq.cpp static/without_kerberos.cpp)
 target_include_directories(ringnode_static SYSTEM PRIVATE ${PostgreSQL_INCLUDE_DIR})
-# .ci/static-libpq puts the two libraries there that libpq.a needs.
+# scripts/static-libpq puts the two libraries there that libpq.a needs.
 target_link_directories(ringnode_static PRIVATE ${CMAKE_BINARY_DIR}/libpq)
 target_link_libraries(ringnode_static PRIVATE sr_main pq pgcommon_shlib pgport_shlib ssl crypto)
 target_link_options(ringnode_static PRIVATE -static -s)

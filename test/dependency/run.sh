@@ -180,7 +180,7 @@ cluster_example() {
 
 # The example that streams, built against what `make install` installs.
 zstd_example() {
-  "$root/.ci/setup" libzstd-dev zstd
+  "$root/scripts/setup" libzstd-dev zstd
   mkdir "$dir/zstd" && cd "$dir/zstd"
   step cmake --install "$build" --prefix "$PWD"
   step g++ -std=c++20 -fPIC -shared -I include "$root/cnode/examples/compressor.cpp" -lzstd \

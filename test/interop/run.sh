@@ -42,7 +42,7 @@ test_release() {
   git init -q "$clone"
   git -C "$clone" fetch -q "$root" HEAD
   git -C "$clone" reset -q --hard FETCH_HEAD
-  on "$1" .ci/setup debootstrap doxygen doxygen-awesome-css
+  on "$1" scripts/setup debootstrap doxygen doxygen-awesome-css
   on "$1" test/packages/run.sh
   echo "$1: make test, which takes half an hour or more; see $logs/$1.log"
   on "$1" unshare --net sh -c 'ip link set lo up && nice make -k test' >"$logs/$1.log" 2>&1
@@ -83,7 +83,7 @@ row() {
   printf '%-8s  %-7s  %-7s  %-7s  %-25s  %s\n' "$@"
 }
 
-.ci/setup debootstrap
+scripts/setup debootstrap
 mkdir -p "$systems" "$logs"
 failed=0
 : >"$logs/table"

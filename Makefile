@@ -2,17 +2,18 @@
 # What a developer types besides: make check, format, lint, bench, asan, tsan, fuzz, soak, sim.
 
 JOBS  ?= $(shell nproc)
+SLOTS  = $$((3 * $(JOBS)))
 BUILD ?= _build/release
 # Hex is never asked: the project has no dependency from there.
 export HEX_OFFLINE = 1
 # `make test-tools` puts promtool here.
 export PATH := $(PATH):$(CURDIR)/_build/tools
 # Many BEAMs share few processors here, so their idle schedulers must not spin.
-test check lint-new: export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
+test test-all check lint-new: export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
 
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
-  newer-otp test-tutorials test-first-release earlier-releases \
-  test test-in-stages tidy test-cpp test-erl test-elixir test-dependency test-packages \
+  newer-otp test-tutorials test-first-release \
+  test test-all tidy test-cpp test-erl test-elixir test-dependency test-packages \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim clean
 
 all: setup erl
@@ -74,34 +75,29 @@ build: setup erl $(BUILD)/build.ninja
 CHECK_SUITES = checkpoint child one_member shim
 check: build lint-tools
 	@.ci/lint quick
-	@ctest --test-dir $(BUILD) -j $(JOBS) --output-on-failure -R '^(unit|story|ringsim_replays)$$'
+	@ctest --test-dir $(BUILD) -j $(SLOTS) --output-on-failure -R '^(unit|story|ringsim_replays)$$'
 	@rebar3 ct --suite "$$(echo $(CHECK_SUITES:%=test/ct/%_SUITE) | tr ' ' ,)"
-	@echo "The quick checks passed. 'make test' runs all tests, and 'make lint-new' all checks."
+	@echo "The quick checks passed. 'make test-all' runs all tests, and 'make lint' all checks."
 
-# Every test, and then a list of what has failed, or of what was skipped and why.
-test: setup
+# test/system_tests.cmake lists the tests with BEAM nodes, and explains the slots. A run ends with a
+# list of what has failed, or of what was skipped and why.
+CTEST = MAKEFLAGS= test/with-skip-report ctest --test-dir $(BUILD) -C System \
+  -j $(SLOTS) --output-on-failure --no-tests=error
+
+# The unit tests, the simulator, the main suites, ExUnit and some chaos seeds.
+test: build
+	@$(CTEST) --label-exclude long
+
+# Those, and then the other suites and seeds, the upgrades, the packages and dependent projects.
+test-all: test
 	@scripts/setup $(DOCS_TOOLS)
-	@.ci/with-skip-report .ci/with-failure-summary $(MAKE) --no-print-directory test-in-stages
-
-# Tests that mostly wait run beside work that mostly computes. No stage builds anything again.
-# The rolling upgrade starts from the last release, and `make test-upgrade` also from older ones.
-# The load of a chaos run keeps one CPU busy while it lasts, so the last stages share the CPUs.
-STAGE = $(MAKE) --no-print-directory -o setup -o erl -o priv
-HALF_STAGE = $(STAGE) -o release -o static JOBS=$$((($(JOBS) + 1) / 2))
-test-in-stages: export FROM ?= 6ea0628
-test-in-stages: erl test-cpp
-	@.ci/beside "$(STAGE) test-erl" ".ci/in-background 10 $(STAGE) earlier-releases release"
-	@.ci/beside "$(HALF_STAGE) test-chaos test-upgrade" "$(HALF_STAGE) test-first-release \
-	  test-releases test-elixir test-packages test-dependency test-deploys"
-
-earlier-releases:
-	@for commit in bc717d0 $(if $(EARLIER),,$(FROM)); do test/releases/build.sh $$commit || exit; done
+	@$(CTEST) --label-regex long
 
 # PostgreSQL, Chromium, Node.js and promtool. The tests that need a missing one are skipped.
 test-tools:
 	@.ci/test-tools
 
-# With these, `make test` also runs the main suites on OTP 29, and upgrades to it.
+# With these, `make test-all` also runs the main suites on OTP 29, and upgrades to it.
 newer-otp:
 	@.ci/newer-otp
 
@@ -123,15 +119,13 @@ tidy: setup
 
 test-cpp: $(BUILD)/build.ninja
 	@cmake --build $(BUILD) -j $(JOBS)
-	@ctest --test-dir $(BUILD) -j $(JOBS) --output-on-failure
+	@ctest --test-dir $(BUILD) -j $(SLOTS) --output-on-failure
 
-test-erl: erl
-	@cmake --build $(BUILD) -j $(JOBS) --target client_tests
-	@test/ct/run.sh
+test-erl: build
+	@$(CTEST) -R _SUITE
 
 test-elixir: erl
-	@cd test/legacy && mix test
-	@cd test/elixir && BUILD=$(abspath $(BUILD)) mix test
+	@$(CTEST) -R '^(elixir|legacy_stand_in)$$'
 
 # The examples, exports, commands and flags of the earlier releases.
 test-releases: erl
@@ -140,7 +134,7 @@ test-releases: erl
 # A rolling upgrade from bc717d0, which is too old for the chaos tests.
 test-first-release: erl
 	@built=$${FIRST_RELEASE:-$$(test/releases/build.sh bc717d0)} && \
-	  { [ -z "$$built" ] || FIRST_RELEASE=$$built test/ct/run.sh first_release_SUITE; }
+	  { [ -z "$$built" ] || FIRST_RELEASE=$$built test/ct/suite.sh first_release_SUITE; }
 
 # Small projects that have this one as a dependency: rebar3 (_checkouts, git)
 # and Mix (path, git), built as releases, and CMake. All are run.

@@ -9,3 +9,4 @@ add_test(NAME diagnostics_clang COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/diagnostics.
   -I${Boost_INCLUDE_DIRS})
 set_tests_properties(diagnostics_clang PROPERTIES SKIP_RETURN_CODE 77)
 add_test(NAME old_boost COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/old_boost.sh ${PROJECT_BINARY_DIR})
+set_tests_properties(diagnostics diagnostics_clang old_boost PROPERTIES LABELS long PROCESSORS 3)

@@ -44,8 +44,8 @@ test_release() {
   git -C "$clone" reset -q --hard FETCH_HEAD
   on "$1" scripts/setup debootstrap doxygen doxygen-awesome-css
   on "$1" test/packages/run.sh
-  echo "$1: make test, which takes half an hour or more; see $logs/$1.log"
-  on "$1" unshare --net sh -c 'ip link set lo up && nice make -k test' >"$logs/$1.log" 2>&1
+  echo "$1: make test-all, which takes half an hour or more; see $logs/$1.log"
+  on "$1" unshare --net sh -c 'ip link set lo up && nice make -k test-all' >"$logs/$1.log" 2>&1
 }
 
 # The releases see this machine's compiled suites, since a function runs only where the module is

@@ -1,0 +1,95 @@
+# The tests with real BEAM nodes. They use the application that `make erl` has built, so CTest runs
+# them only with `-C System`. Those with the label `long` are left to `make test-all`.
+#
+# The Makefile gives CTest three slots for each CPU. A test that computes takes three, and one that
+# mostly waits for its nodes takes two.
+
+# sr_system_test(NAME [LONG] [WAITS] [LOCK RESOURCE] [NEEDS FIXTURE] COMMAND ...)
+# The command runs in the root of the project, and may begin with VARIABLE=VALUE.
+function(sr_system_test name)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "LONG;WAITS" "LOCK;NEEDS" COMMAND)
+  add_test(NAME ${name} CONFIGURATIONS System WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
+    COMMAND env BUILD=${PROJECT_BINARY_DIR} ${arg_COMMAND})
+  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800
+    RESOURCE_LOCK "${arg_LOCK}" FIXTURES_REQUIRED "${arg_NEEDS}")
+  if(arg_LONG)
+    set_tests_properties(${name} PROPERTIES LABELS long)
+  endif()
+  if(arg_WAITS)
+    set_tests_properties(${name} PROPERTIES PROCESSORS 2)
+  endif()
+endfunction()
+
+# ---- Common Test -------------------------------------------------------------------------------
+
+set(main_suites actor added calls_in_moves checkpoint child connected crash_loop dist
+  distributed_supervisor documentation everyday exec handoff handoff_cpp membership messages mixed
+  one_member otp port server server_habits settings shim store sup two_languages voters)
+set(suites_on_otp_29 bystanders calls_in_moves checkpoint guest membership one_member server
+  server_habits)
+
+sr_system_test(compile_suites COMMAND test/ct/compile.sh)
+set_tests_properties(compile_suites PROPERTIES FIXTURES_SETUP suites RUN_SERIAL TRUE)
+file(GLOB suites CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/ct ct/*_SUITE.erl)
+list(TRANSFORM suites REPLACE "_SUITE.erl" "")
+# The test first_release builds what that suite needs, and runs it.
+list(REMOVE_ITEM suites first_release)
+foreach(suite ${suites})
+  set(length LONG)
+  if(suite IN_LIST main_suites)
+    set(length "")
+  endif()
+  sr_system_test(${suite}_SUITE ${length} WAITS NEEDS suites COMMAND test/ct/suite.sh ${suite}_SUITE)
+endforeach()
+foreach(suite ${suites_on_otp_29})
+  sr_system_test(${suite}_SUITE-29 LONG WAITS NEEDS suites
+    COMMAND test/ct/suite.sh ${suite}_SUITE-29)
+endforeach()
+
+# ---- ExUnit ------------------------------------------------------------------------------------
+
+# The tests with this lock share the machine's epmd, or build in the project's directories.
+sr_system_test(legacy_stand_in LOCK checkout COMMAND sh -c "cd test/legacy && mix test")
+sr_system_test(elixir LOCK checkout COMMAND sh -c "cd test/elixir && mix test")
+
+# ---- chaos, deploys and upgrades (chaos/README.md) ---------------------------------------------
+
+# The load of a run keeps one CPU busy, so they take turns.
+function(sr_chaos_test name command)
+  cmake_parse_arguments(PARSE_ARGV 2 arg "" "" WITH)
+  sr_system_test(${name} ${arg_UNPARSED_ARGUMENTS} LOCK chaos
+    COMMAND JOBS=1 ${arg_WITH} test/chaos/run.sh ${command})
+endfunction()
+
+sr_chaos_test(chaos_checker unit)
+sr_chaos_test(chaos_first_seeds chaos WITH SEED=428 SEEDS=2)
+sr_chaos_test(chaos_c_nodes chaos WITH SEED=1 SEEDS=2 POLICY=quorum EVENTS=kill_c_nodes)
+sr_chaos_test(chaos_most_faults chaos LONG WITH SEED=430 SEEDS=12)
+sr_chaos_test(chaos_bank chaos LONG WITH SEED=2964 SEEDS=2 POLICY=quorum BANK=1)
+sr_chaos_test(chaos_postgres chaos LONG WITH SEED=104 SEEDS=2 STORE=postgres)
+sr_chaos_test(chaos_postgres_bank chaos LONG WITH SEED=106 SEEDS=2 STORE=postgres BANK=1)
+sr_chaos_test(chaos_large_store chaos LONG
+  WITH SEED=83 EVENTS=replace STATES=200000 KINDS=mixed_on_demand)
+sr_chaos_test(chaos_5100012 chaos LONG WITH SEED=5100012 STATES=0)
+sr_chaos_test(deploys_with_faults chaos LONG WITH SEED=1824 SEEDS=2)
+sr_chaos_test(upgrade upgrade LONG WITH FROM=6ea0628)
+sr_system_test(deploys LONG LOCK checkout
+  COMMAND SEED=1 REPLACEMENTS=14 STATES=2000 test/chaos/run.sh deploys)
+
+# ---- releases, packages and dependent projects -------------------------------------------------
+
+set(make make --no-print-directory -o setup -o erl -o priv JOBS=1)
+sr_system_test(first_release LONG NEEDS suites COMMAND ${make} test-first-release)
+sr_system_test(released_programs LONG COMMAND test/releases/run.sh)
+sr_system_test(packages LONG LOCK checkout COMMAND ${make} test-packages)
+sr_system_test(dependency LONG LOCK checkout COMMAND ${make} test-dependency)
+
+# ---- slots -------------------------------------------------------------------------------------
+
+get_directory_property(tests TESTS)
+foreach(test ${tests})
+  get_test_property(${test} PROCESSORS slots)
+  if(NOT slots)
+    set_tests_properties(${test} PROPERTIES PROCESSORS 3)
+  endif()
+endforeach()

@@ -1,5 +1,10 @@
 cmake_minimum_required(VERSION 3.25)
-project(supervisorring VERSION 0.1.0 LANGUAGES CXX C)
+
+# The version is that of the OTP application.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS erl/supervisorring.app.src)
+file(STRINGS erl/supervisorring.app.src vsn REGEX "{vsn,")
+string(REGEX MATCH "[0-9.]+" vsn "${vsn}")
+project(supervisorring VERSION ${vsn} LANGUAGES CXX C)
 
 option(SUPERVISORRING_TESTS "build the C++ tests" ON)
 option(SUPERVISORRING_BENCH "build the benchmarks" OFF)

@@ -12,7 +12,7 @@ export PATH := $(PATH):$(CURDIR)/_build/tools
 test test-all check lint-new: export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
 
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
-  newer-otp test-tutorials test-first-release \
+  newer-otp test-tutorials \
   test test-all tidy test-cpp test-erl test-elixir test-dependency test-packages \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim clean
 
@@ -130,11 +130,6 @@ test-elixir: erl
 # The examples, exports, commands and flags of the earlier releases.
 test-releases: erl
 	@BUILD=$(abspath $(BUILD)) test/releases/run.sh
-
-# A rolling upgrade from bc717d0, which is too old for the chaos tests.
-test-first-release: erl
-	@built=$${FIRST_RELEASE:-$$(test/releases/build.sh bc717d0)} && \
-	  { [ -z "$$built" ] || FIRST_RELEASE=$$built test/ct/suite.sh first_release_SUITE; }
 
 # Small projects that have this one as a dependency: rebar3 (_checkouts, git)
 # and Mix (path, git), built as releases, and CMake. All are run.

@@ -69,10 +69,6 @@ target_include_directories(sr_io SYSTEM PRIVATE ${PostgreSQL_INCLUDE_DIR})
 set_source_files_properties(${CMAKE_CURRENT_SOURCE_DIR}/io/http_server.cpp
   PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
-# Its using-directive must not reach other sources.
-set_source_files_properties(${CMAKE_CURRENT_SOURCE_DIR}/compat/older_members.cpp
-  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-
 # Compiled for the program alone, all rooms share one precompiled header. A build of one source at
 # a time does without it, and so shows an include that is missing.
 if(SUPERVISORRING_UNITY)
@@ -113,7 +109,7 @@ install(DIRECTORY include/supervisorring ${CMAKE_CURRENT_BINARY_DIR}/include/sup
 include(CMakePackageConfigHelpers)
 configure_package_config_file(cmake/supervisorringConfig.cmake.in ${CMAKE_CURRENT_BINARY_DIR}/supervisorringConfig.cmake
   INSTALL_DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/supervisorring)
-write_basic_package_version_file(${CMAKE_CURRENT_BINARY_DIR}/supervisorringConfigVersion.cmake COMPATIBILITY SameMinorVersion)
+write_basic_package_version_file(${CMAKE_CURRENT_BINARY_DIR}/supervisorringConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/supervisorringConfig.cmake ${CMAKE_CURRENT_BINARY_DIR}/supervisorringConfigVersion.cmake
   DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/supervisorring)
 

@@ -95,7 +95,7 @@ target_include_directories(unit_tests PRIVATE unit)
 target_compile_definitions(unit_tests PRIVATE SR_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
 sr_unity(unit_tests)
 # The tests of modules that need the same headers are one translation unit.
-foreach(group api_beam_cluster_compat_http_persistence actor_dist_node_postgres_worker
+foreach(group api_beam_cluster_http_persistence actor_dist_node_postgres_worker
     handoff_ownership_rules_store crdt_replica_ring_serverring_term_unit)
   string(REPLACE "_" "|" folders ${group})
   set(sources ${unit_sources})

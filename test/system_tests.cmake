@@ -23,8 +23,8 @@ endfunction()
 # ---- Common Test -------------------------------------------------------------------------------
 
 set(main_suites actor added calls_in_moves checkpoint child connected crash_loop dist
-  distributed_supervisor documentation everyday exec handoff handoff_cpp membership messages mixed
-  one_member otp port server server_habits settings shim store sup two_languages voters)
+  distributed_supervisor documentation everyday exec handoff handoff_cpp layers membership messages
+  mixed one_member otp port server server_habits settings shim store sup two_languages voters)
 set(suites_on_otp_29 bystanders calls_in_moves checkpoint guest membership one_member server
   server_habits)
 
@@ -32,14 +32,13 @@ sr_system_test(compile_suites COMMAND test/ct/compile.sh)
 set_tests_properties(compile_suites PROPERTIES FIXTURES_SETUP suites RUN_SERIAL TRUE)
 file(GLOB suites CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/ct ct/*_SUITE.erl)
 list(TRANSFORM suites REPLACE "_SUITE.erl" "")
-# The test first_release builds what that suite needs, and runs it.
-list(REMOVE_ITEM suites first_release)
 foreach(suite ${suites})
   set(length LONG)
   if(suite IN_LIST main_suites)
     set(length "")
   endif()
-  sr_system_test(${suite}_SUITE ${length} WAITS NEEDS suites COMMAND test/ct/suite.sh ${suite}_SUITE)
+  sr_system_test(${suite}_SUITE ${length} WAITS NEEDS suites
+    COMMAND test/ct/suite.sh ${suite}_SUITE)
 endforeach()
 foreach(suite ${suites_on_otp_29})
   sr_system_test(${suite}_SUITE-29 LONG WAITS NEEDS suites
@@ -72,14 +71,13 @@ sr_chaos_test(chaos_large_store chaos LONG
   WITH SEED=83 EVENTS=replace STATES=200000 KINDS=mixed_on_demand)
 sr_chaos_test(chaos_5100012 chaos LONG WITH SEED=5100012 STATES=0)
 sr_chaos_test(deploys_with_faults chaos LONG WITH SEED=1824 SEEDS=2)
-sr_chaos_test(upgrade upgrade LONG WITH FROM=6ea0628)
+sr_chaos_test(upgrade upgrade LONG)
 sr_system_test(deploys LONG LOCK checkout
   COMMAND SEED=1 REPLACEMENTS=14 STATES=2000 test/chaos/run.sh deploys)
 
 # ---- releases, packages and dependent projects -------------------------------------------------
 
 set(make make --no-print-directory -o setup -o erl -o priv JOBS=1)
-sr_system_test(first_release LONG NEEDS suites COMMAND ${make} test-first-release)
 sr_system_test(released_programs LONG COMMAND test/releases/run.sh)
 sr_system_test(packages LONG LOCK checkout COMMAND ${make} test-packages)
 sr_system_test(dependency LONG LOCK checkout COMMAND ${make} test-dependency)

@@ -186,7 +186,7 @@ void api_place(ProcessContext& context, const State& state, const Term& sup, con
                 const Term* const pid = std::get_if<Term>(&found);
                 if (!pid || !pid->is_pid()) return then(ctx, std::move(found));
                 const PeerInfo* const peer = state->peer(pid->node());
-                if (peer && peer->has_gate()) return then(ctx, tuple(atom("gate"), pid->node()));
+                if (peer && peer->is_beam()) return then(ctx, tuple(atom("gate"), pid->node()));
                 const bool known =
                     pid->node() == ctx.node_name() || (peer && (peer->hello || peer->legacy));
                 then(ctx, tuple(atom(known ? "pid" : "unknown"), *pid));

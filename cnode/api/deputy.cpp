@@ -12,8 +12,7 @@ bool Deputy::ask(ProcessContext& context, const Term& supervisor, const char* fu
   const SupervisorState* const sup = supervisors.find(supervisor);
   if (sup == nullptr || stores.database || views.has_older_members()) return false;
   const Term node = views.deputy(*sup);
-  // A member of 6ea0628 lacks most of these functions.
-  if (node.is_nil() || stores.records.is_older_peer(node)) return false;
+  if (node.is_nil()) return false;
   context.erpc(node, atom("supervisorring"), atom(function), arguments, kChangeTimeout,
                [then](ProcessContext& own, const CallResult& answer) {
                  then(own, answer.ok ? answer.value : error_answer(answer.value));

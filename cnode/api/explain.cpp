@@ -46,12 +46,12 @@ bool lacks_supervisor(const ExplainParts& parts, const SupervisorState& sup, con
 // it has seats in the view.
 const char* why_not(const ExplainParts& parts, const SupervisorState& sup, const Ring& eligible,
                     const Term& node) {
+  if (!parts.stores.other_store(node).empty()) return "other_store";
   if (!parts.who_owns.is_to_run(node, sup)) return "no_supervisor";
   if (parts.draining.in_effect(node))
     return parts.draining.is_cordoned(node) ? "cordoned" : "drained";
   if (!eligible.has(node))
     return parts.who_owns.kind_of(node) == MemberKind::unknown ? "kind_unknown" : "members";
-  if (!parts.stores.other_store(node).empty()) return "other_store";
   const bool is_self = node == parts.ring.self();
   const PeerInfo* const peer = is_self ? nullptr : parts.peers.find(node);
   if (is_self ? parts.ring.leaving() : peer && peer->leaving) return "leaving";

@@ -134,8 +134,7 @@ class RemoteCall final : public AtHost {
                    // A read of a server that has been passivated is not to cost a write.
                    if (!answer.ok && answer.value.is_atom("noproc")) request_->undelivered();
                    const auto [kind, value] = request_->read(own, answer);
-                   if (kind == Kind::resend) call(own, pid);
-                   else if (kind == Kind::retry) look_again(own);
+                   if (kind == Kind::retry) look_again(own);
                    else if (kind == Kind::reply) finish(own, value);
                    else fail(own, value);
                  });

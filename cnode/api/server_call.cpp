@@ -46,8 +46,7 @@ class ServerCall final : public RetriedCall {
                  [this, pid](ProcessContext& own, const CallResult& answer) {
                    using Kind = ServerRequest::Verdict::Kind;
                    const auto [kind, value] = request_->read(own, answer);
-                   if (kind == Kind::resend) call(own, pid);
-                   else if (kind == Kind::retry) again(own);
+                   if (kind == Kind::retry) again(own);
                    else if (kind == Kind::reply) finish(own, value);
                    else fail(own, value);
                  });

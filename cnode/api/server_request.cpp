@@ -90,11 +90,6 @@ ServerRequest::Verdict ServerRequest::read(ProcessContext& context, const CallRe
   }
   if (!value.is_tagged("$served", 3) || !value[2].is_tuple(2)) return {Kind::reply, value};
   if (value[1].is_atom("late")) return {Kind::retry};
-  if (!blocked_.is_nil() && !value[1].is_pid() && server::is_expired(value[2])) {
-    blocked_ = Term();
-    undelivered();
-    return {Kind::resend};
-  }
   if (value[1].is_pid() && sent_ == 1 && keep_ == WallMs{})
     context.send(value[1], tuple(atom("$forget"), key_));
   return {value[2][0].is_atom("ok") ? Kind::reply : Kind::failure, value[2][1]};

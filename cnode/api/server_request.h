@@ -27,8 +27,8 @@ struct CallSettings {
 class ServerRequest {
  public:
   struct Verdict {
-    // `resend` goes to the same process at once, and `retry` looks for the server again.
-    enum class Kind : std::uint8_t { reply, failure, resend, retry };
+    // `retry` looks for the server again.
+    enum class Kind : std::uint8_t { reply, failure, retry };
     Kind kind;
     Term value = {};
   };

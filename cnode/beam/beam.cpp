@@ -62,8 +62,7 @@ std::vector<Beam::KeptChild> Beam::kept_children(const Term& supervisor) const {
 }
 
 void Beam::forget(const Term& supervisor) {
-  forget(supervisor,
-         {"child", "history", "ending", "handler", "owners", "handoff", "offered", "lineage"});
+  forget(supervisor, {"child", "history", "ending", "handler", "owners", "handoff", "lineage"});
 }
 
 void Beam::forget_children(const Term& supervisor) {

@@ -16,7 +16,6 @@
 //   {sent, Tag}           the member that was asked for the change of the request Tag
 //   view                  the last view that was installed
 //   {handoff, Sup, Id}    stopping, or a commit that has no answer yet (handoff/source.h)
-//   {offered, Sup, Id}    the older member that may run a blank instance (compat/older_members.h)
 //   {lineage, Sup, Id}    the checkpoints that the instance here has read or merged
 //   checkpoint_lives      the lives of the map in which this member has written, the newest first
 #pragma once

@@ -6,7 +6,6 @@
 #include "beam/beam_global_sup.h"
 #include "supervision/local_sup.h"
 #include "supervision/manager_process.h"
-#include "supervision/native_gate.h"
 #include "supervision/shared_state.h"
 
 namespace supervisorring {
@@ -248,8 +247,6 @@ void PortSupervision::handle_input(ProcessContext& context, const Term& input) {
   if (input.is_tagged("supervisor_gone", 3)) return handle_gone(context, input);
   if (input.is_tagged("leave", 3)) return handle_leave(context, input);
   if (input.is_tagged("handoff_done", 4)) return handle_handoff_done(context, input);
-  if (input.is_tagged("older", 2))
-    return void(pass_to_adapter(context, supervision_.state()->supervisors, input[1]));
   context.log(LogLevel::error, "the port: expected an input, got " + to_text(input, 300));
 }
 

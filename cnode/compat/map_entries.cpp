@@ -62,29 +62,4 @@ std::optional<store::Record> from_map(const replica::Entry& entry) {
   return record;
 }
 
-std::optional<store::Change> from_map(const replica::Change& old) {
-  auto key = stored_key(old.key);
-  if (!key) return std::nullopt;
-  store::Change change{from_map(old.dot), *std::move(key)};
-  for (const replica::Dot& dot : old.kills) change.replaces.push_back(from_map(dot));
-  if (old.value) change.version = from_map(replica::Version{old.dot, *old.value});
-  return change;
-}
-
-replica::Version to_map(const store::Version& version) {
-  Term state;
-  if (const auto& value = version.value) {
-    const Result<Term> decoded = value->bytes ? decode_whole(*value->bytes) : Error{};
-    state = decoded ? tuple(*decoded) : tuple(Term::unsigned_integer(value->size), integer(0));
-  }
-  return {to_map(version.dot), tuple(to_term(version.epoch), integer(version.number), state)};
-}
-
-replica::Change to_map(const store::Change& change) {
-  replica::Change old{to_map(change.dot), key_term(change.key)};
-  for (const store::Dot& dot : change.replaces) old.kills.push_back(to_map(dot));
-  if (change.version) old.value = to_map(*change.version).value;
-  return old;
-}
-
 }  // namespace supervisorring::compat

@@ -11,7 +11,7 @@ Instance read_instance(const Term& step) {
   return {step[1], step[2], step[3].is_atom("true")};
 }
 
-// The intents `shadow` and `imposed` never travel.
+// The intent `shadow` never travels.
 struct StepWriter {
   Term operator()(const Offer& offer) const {
     return tuple(atom("offer"), offer.spec, atom(kIntents[offer.intent == Intent::ask]),

@@ -35,10 +35,9 @@ struct Instance {
 // ---- messages --------------------------------------------------------------------------------
 
 enum class Intent : std::uint8_t {
-  start,    // start a candidate: an instance that serves nobody until the commit
-  ask,      // only say whether one would be started
-  shadow,   // start a candidate from the saved state that has diverged from the holder's
-  imposed,  // as `start`, by an older member, which ends its instance whatever the answer is
+  start,   // start a candidate: an instance that serves nobody until the commit
+  ask,     // only say whether one would be started
+  shadow,  // start a candidate from the saved state that has diverged from the holder's
 };
 
 // From the source.
@@ -53,9 +52,7 @@ struct Commit {
   Term lineage;     // the saved states that the transferred state includes (handoff/saved_states.h)
   Term claim = {};  // as SavedStates::offer_claim() gives it
 };
-struct Open {
-  Term casts;  // those that an older member has held, to be delivered first
-};
+struct Open {};
 struct Abort {};
 
 // From the target.
@@ -110,7 +107,6 @@ struct Stop {
 // Ends a pause. It is not answered.
 struct Resume {
   Term pid;
-  Term casts = {};
 };
 // Passes the held requests on to the successor, and terminates the instance.
 struct Retire {

@@ -44,7 +44,7 @@ void Source::advance(Handoff& handoff, Instant now) {
   const Plan& plan = handoff.plan;
   const Intent intent = plan.purpose == Purpose::replay ? Intent::shadow : Intent::start;
   const bool offers = !handoff.there && plan.order == Order::start_first;
-  // The instance that an older member starts is no candidate, so it must not wait there.
+  // The instance that a legacy member starts is no candidate, so it must not wait there.
   const bool needs_room = !offers || plan.peer != Peer::current;
   if (needs_room && !admit_or_queue(handoff, now)) return;
   if (offers) return offer(handoff, intent, now);

@@ -62,7 +62,7 @@ enum class Purpose : std::uint8_t {
   replay,  // this instance stays, and merges a saved state that no instance has any more
 };
 // Only a current member can discard a candidate and start another. A legacy one keeps it.
-enum class Peer : std::uint8_t { current, older, legacy };
+enum class Peer : std::uint8_t { current, legacy };
 
 struct Plan {
   Term id, spec;

@@ -19,8 +19,8 @@ void Target::received(const Term& node, const Message& message) {
     if (contains(message.id) && source(message.id) == node && awaits_commit(message.id))
       abort(message.id, Term());
     offers_.push_back({node, message.id, message.number, *offer});
-  } else if (const auto* step = std::get_if<Open>(&message.step)) {
-    if (handoff) open(message.id, *handoff, *step);
+  } else if (std::holds_alternative<Open>(message.step)) {
+    if (handoff) open(message.id, *handoff);
   } else if (!handoff) {
     std::erase_if(offers_, [&](const Offered& offered) {
       return offered.source == node && offered.number == message.number;
@@ -28,7 +28,7 @@ void Target::received(const Term& node, const Message& message) {
   } else if (handoff->phase < Phase::adopting) {
     abort(message.id, Term());
   } else {
-    open(message.id, *handoff, Open{});
+    open(message.id, *handoff);
   }
 }
 
@@ -40,13 +40,13 @@ void Target::accept(const Offered& offered) {
   const Offer& offer = offered.offer;
   if (offer.intent == Intent::ask)
     return send(offered.source, offered.id, offered.number, Vacant{});
-  const Handoff handoff{offered.source, offered.number, false, offer.intent == Intent::imposed};
+  const Handoff handoff{offered.source, offered.number, false};
   handoffs_.try_emplace(offered.id, handoff);
   command(offered.id, handoff, Start{offer});
 }
 
 void Target::merge(const Offered& offered, const Term& pid) {
-  Handoff handoff{offered.source, offered.number, true, offered.offer.intent == Intent::imposed};
+  Handoff handoff{offered.source, offered.number, true};
   handoff.pid = pid;
   handoffs_.try_emplace(offered.id, handoff);
   command(offered.id, handoff, Pause{pid, false});
@@ -65,7 +65,7 @@ void Target::commit(const Term& node, const Message& message, const Term& object
                 taken ? Step(Taken{}) : Step(Refused{atom("no_such_move")}));
   }
   if (handoff->phase != Phase::prepared) return;
-  if (!objection.is_nil() && !handoff->imposed) return abort(message.id, objection);
+  if (!objection.is_nil()) return abort(message.id, objection);
   handoff->phase = Phase::adopting;
   if (handoff->merges)
     command(message.id, *handoff, Absorb{handoff->pid, commit.state, commit.lineage});
@@ -89,13 +89,13 @@ void Target::done(const Ticket& ticket, const Done& done) {
   taken_.emplace_back(ticket.number, Taken{done.callback == Callback::conflict});
   if (taken_.size() > kMaxRemembered) taken_.pop_front();
   send(handoff.source, ticket.id, ticket.number, taken_.back().second);
-  if (handoff.open) open(ticket.id, handoff, Open(*handoff.open));
+  if (handoff.may_open) open(ticket.id, handoff);
 }
 
-void Target::open(const Term& id, Handoff& handoff, const Open& step) {
-  if (handoff.phase == Phase::adopting && !handoff.open) handoff.open = step;
+void Target::open(const Term& id, Handoff& handoff) {
+  if (handoff.phase == Phase::adopting) handoff.may_open = true;
   if (handoff.phase != Phase::opening) return;
-  command(id, handoff, Resume{handoff.pid, step.casts});
+  command(id, handoff, Resume{handoff.pid});
   arrivals_.push_back({id, handoff.source, true});
   handoffs_.erase(arrivals_.back().id);
 }
@@ -117,7 +117,7 @@ void Target::interrupted(const Term& node) {
 
 void Target::open_all(const Term& node) {
   for (const Term& id : std::vector<Term>(ids().begin(), ids().end()))
-    if (node.is_nil() || source(id) == node) open(id, handoffs_.at(id), Open{});
+    if (node.is_nil() || source(id) == node) open(id, handoffs_.at(id));
 }
 
 void Target::abandon_all(const Term& why) {

@@ -71,27 +71,26 @@ class Target {
 
   // REQUIRES of these: contains(id).
   const Term& source(const Term& id) const { return handoffs_.at(id).source; }
-  bool is_imposed(const Term& id) const { return handoffs_.at(id).imposed; }
   bool merges(const Term& id) const { return handoffs_.at(id).merges; }
   // Tells whether the source is still the one to serve the child.
   bool awaits_commit(const Term& id) const { return handoffs_.at(id).phase < Phase::adopting; }
 
  private:
-  // Older members repeat a commit without a pid, for at most 64 children each.
+  // A source may repeat the commit of a merge, which has no pid to recognize it by.
   static constexpr std::size_t kMaxRemembered = 1'024;
 
   enum class Phase : std::uint8_t { preparing, prepared, adopting, opening };
   struct Handoff {
     Term source;
     Number number;
-    bool merges, imposed;
+    bool merges;
     Phase phase = Phase::preparing;
     Term pid = {};
-    std::optional<Open> open = {};  // it has come while the child was being adopted
+    bool may_open = false;  // Open has come while the child was being adopted
   };
 
   Handoff* find(const Term& node, const Term& id, Number);
-  void open(const Term& id, Handoff&, const Open&);
+  void open(const Term& id, Handoff&);
   void abort(Term id, const Term& why);
   void command(const Term& id, const Handoff&, Verb);
   void send(const Term& node, const Term& id, Number, Step);

@@ -1,4 +1,4 @@
-// CurrentView: the agreement on views, as the stores and the adapters for older members see it.
+// CurrentView: the agreement on views, as the stores see it.
 //
 // placement/view_driver.h implements it.
 #pragma once
@@ -22,7 +22,7 @@ class CurrentView {
   // Returns null before the first view, and while older members are up.
   virtual const View* view() const = 0;
   virtual bool is_active() const = 0;
-  // A legacy member is up, or one of a release that knows no views.
+  // A legacy member is up, so there are no views.
   virtual bool has_older_members() const = 0;
   virtual bool knows_views(const Term& node) const = 0;
   virtual Kinship kinship_of(const Term& node) const = 0;

@@ -23,7 +23,7 @@ std::optional<ChildKey> child_named(std::string_view name);
 // The part 0 has no state, and counts the epochs that instances ask for.
 inline const std::string kEpochPart{'a', '\0'};
 
-// In backups, lineages and older releases, a key is {Supervisor, Id} or {Supervisor, Id, Part}.
+// In backups, lineages and old files, a key is {Supervisor, Id} or {Supervisor, Id, Part}.
 std::optional<store::Key> stored_key(const Term&);
 Term key_term(const store::Key&);  // [] if it is none of ours
 // For the log: "the saved state of child 7 of Pool".

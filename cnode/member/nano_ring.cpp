@@ -243,15 +243,6 @@ void NanoRing::forget_departed(ProcessContext& from, std::vector<Term> names) {
   });
 }
 
-void NanoRing::remove_departed(ProcessContext& from, const Term& node) {
-  input(from, [node](Membership& core, Time now) { core.remove_departed(node, now); });
-}
-
-bool NanoRing::has_new_name() const {
-  const MembershipConfig& config = shared_->config;
-  return !config.ring_file || !config.ring_file->nodes.contains(config.self);
-}
-
 void NanoRing::majority_is(ProcessContext& from, Majority majority) {
   input(from, [majority](Membership& core, Time) { core.majority_is(majority); });
 }
@@ -259,8 +250,6 @@ void NanoRing::majority_is(ProcessContext& from, Majority majority) {
 void NanoRing::found(ProcessContext& from) {
   input(from, [](Membership& core, Time now) { core.found(now); });
 }
-
-bool NanoRing::looks_up() const { return shared_->config.looks_up; }
 
 void NanoRing::looked_up(ProcessContext& from, std::vector<Term> members) {
   std::ranges::copy(shared_->config.join, std::back_inserter(members));

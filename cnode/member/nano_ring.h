@@ -68,13 +68,8 @@ class NanoRing : public PeerTopic {
   void remove_by_force(ProcessContext&, const Term& node);
   // These are inputs of Membership.
   void forget_departed(ProcessContext&, std::vector<Term> names);
-  void remove_departed(ProcessContext&, const Term& node);
   void majority_is(ProcessContext&, Majority);
   void found(ProcessContext&);
-  // It finds the others by DNS or by their connections.
-  bool looks_up() const;
-  // Its name was not in its ring file when it started.
-  bool has_new_name() const;
   // --join dns: as Membership has it. The node has started.
   void looked_up(ProcessContext&, std::vector<Term> members);
   // `answer`: what the node of a supervisor's definition says to erlang:term_to_binary(a). Its hash

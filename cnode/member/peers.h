@@ -22,14 +22,10 @@ struct PeerInfo {
   bool leaving = false;              // it hands its children over
   Term key;                          // that it was told, see PeerHello
   Term store = {};                   // as Database::name() gives it, or [] for the embedded store
+  // It runs a release before 0.4, and shares only the gossip with this member.
+  bool is_outdated = false;
 
-  // Calls and casts by {Sup, Id} are held there while the child moves
-  // (erl/calls/supervisorring_gate.erl). The gate of release bc717d0 has another protocol.
-  bool has_gate() const { return is_beam() && !hello->is_of_first_release; }
   bool is_beam() const { return hello && hello->kind.is_atom("beam"); }
-  bool is_own_key(const Term& shown) const {
-    return shown.is_reference() ? shown == key : hello && hello->is_of_first_release;
-  }
   // REQUIRES: `hello` or `legacy` is set.
   PeerKind kind_for(const Term& supervisor) const {
     if (!hello) return PeerKind::legacy;

@@ -53,11 +53,4 @@ NodeSet Departures::gone(const NodeSet& kept, std::size_t cluster_size, Instant 
   return names;
 }
 
-NodeSet Departures::stopped() const {
-  NodeSet nodes;
-  for (const auto& [node, down] : down_)
-    if (down.cause == Cause::stopped) nodes.insert(node);
-  return nodes;
-}
-
 }  // namespace supervisorring

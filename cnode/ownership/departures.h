@@ -30,8 +30,6 @@ class Departures {
   NodeSet electorate() const;
   // Returns the names to forget. `cluster_size` is 0 if it is unknown.
   NodeSet gone(const NodeSet& kept, std::size_t cluster_size, Instant now) const;
-  // Returns those that have stopped gracefully, or were never up while this member ran.
-  NodeSet stopped() const;
 
  private:
   enum class Cause : std::uint8_t { stopped, failed_lately, failed };

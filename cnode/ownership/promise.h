@@ -27,7 +27,7 @@ struct Promise {
   std::vector<Seats> seats;
   bool retires = false;  // it leaves for good, and is not to be a voter
 
-  // Without a replica id, a promise has the form of 6ea0628, which lacks all that follows.
+  // Without a replica id, as in a ring without voters, a promise lacks all that follows.
   ReplicaId replica = ReplicaId::none;
   bool is_copy = false;  // its data directory has been copied since its last view
   bool stops = false;    // gracefully

@@ -48,7 +48,7 @@ struct Voters {
   NodeSet current;
   NodeSet previous;  // not empty during a change, which needs a quorum of both sets
 
-  // A view with a member of 6ea0628 lacks what follows.
+  // What follows is missing in the files of release 0.3, and beside a member that keeps all.
   std::map<Term, ReplicaId, Precedes> replicas;
   Term tie_breaker, previous_tie_breaker;  // []: the first name. A rename does not move it
   std::size_t cluster_size = 0;            // as the members last gave it; 0: unknown

@@ -11,7 +11,7 @@ namespace supervisorring {
 namespace {
 
 constexpr std::array kOrigins{"fresh", "learner", "dissolved"};
-// The rings of 6ea0628 are random numbers below this.
+// The rings of release 0.3 are random numbers below this.
 constexpr std::int64_t kFirstDatedRing = std::int64_t{1} << 62;
 constexpr int kRandomBitsOfRing = 19;
 
@@ -43,7 +43,7 @@ std::int64_t new_ring_at(std::chrono::microseconds wall, std::uint64_t random) {
 }
 
 ClusterId cluster_of_ring(std::int64_t ring) {
-  return ring == 0 || ring >= kFirstDatedRing ? ClusterId{ring} : ClusterId::of_6ea0628;
+  return ring == 0 || ring >= kFirstDatedRing ? ClusterId{ring} : ClusterId::undated;
 }
 
 Bytes write_view_file(const ViewRecord& record) {

@@ -8,7 +8,8 @@
 namespace supervisorring {
 
 // Names the cluster to which a member's data belongs. An older cluster has a lower id.
-enum class ClusterId : std::int64_t { none = 0, of_6ea0628 = 1 };
+// All clusters that release 0.3 has founded are `undated`.
+enum class ClusterId : std::int64_t { none = 0, undated = 1 };
 // Stays the same when a directory is moved or mounted elsewhere, and differs for a copy.
 enum class DirectoryId : std::int64_t { unknown = 0 };
 

@@ -213,7 +213,7 @@ void Views::answer_prepare() {
   const ViewNumber taken = std::max(promised_, view_of(around_.highest_epoch));
   if (prepare.number <= taken) return send(prepare.leader, tuple(atom("renew"), to_term(taken)));
   Promise given = promise(prepare.number, prepare.known);
-  if (!quorum_ || around_.of_6ea0628.contains(prepare.leader)) given.replica = ReplicaId::none;
+  if (!quorum_) given.replica = ReplicaId::none;
   send(prepare.leader, tuple(atom("promise"), to_term(prepare.number), to_term(given)));
 }
 

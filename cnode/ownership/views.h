@@ -65,7 +65,6 @@ struct Surroundings {
   std::size_t cluster_size = 0;       // as expected by the user; 0: unknown
   std::int64_t new_ring = 1;          // see ViewRules
   NodeSet removed;                    // likewise
-  NodeSet of_6ea0628;                 // among those that are reachable
   bool stops = false;
   bool stands_down = false;  // it is in a minority, and has forgotten who holds which child
   bool awaits_bootstrap = false;

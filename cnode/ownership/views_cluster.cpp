@@ -86,7 +86,7 @@ void Views::record_view() {
   record_.origin = Origin::fresh;
   if (const Term name = voters().name_of(record_.replica); !name.is_nil() && name != self_)
     outdated_ = std::exchange(record_.replica, birth_.replica) != birth_.replica || outdated_;
-  // Members of 6ea0628 merge with any cluster, and will go by the ring once they are upgraded.
+  // A member that gives no replica id merges with any cluster, so the ring names the result.
   if (voters().exist() && voters().replicas.empty())
     record_.cluster = cluster_of_ring(voters().ring);
   effects_.emplace_back(views::Persist{record_});

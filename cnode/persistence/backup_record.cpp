@@ -69,10 +69,6 @@ Result<BackupRecord> read_backup_record(const Term& term) {
   return *std::move(record);
 }
 
-bool has_side_rows(std::span<const BackupRecord> records) {
-  return std::ranges::any_of(records, [](const auto& each) { return !each.side_rows.empty(); });
-}
-
 std::optional<Term> why_no_backup(const RingView& ring, const CurrentView& views) {
   if (views.has_older_members())
     return error_answer(binary("members of an older release are up: upgrade them first"));

@@ -36,10 +36,6 @@ Term to_term(const BackupRecord&);
 // Reads any version, and verifies the checksum.
 Result<BackupRecord> read_backup_record(const Term&);
 
-bool has_side_rows(std::span<const BackupRecord>);
-inline constexpr const char* kBackupNeedsUpgrade =
-    "the backup has side rows, which members of 6ea0628 cannot keep: upgrade them first";
-
 // Returns {error, Text} unless the member is in a view.
 std::optional<Term> why_no_backup(const RingView&, const CurrentView&);
 

@@ -274,21 +274,11 @@ void Checkpoints::claim_epoch_now(ProcessContext& context, const Child& child, C
 
 // ---- writes ----------------------------------------------------------------------------------
 
-// The first side row keeps members of 6ea0628 out, so one that is only restarting counts too.
-bool Checkpoints::takes_side_rows() const {
-  if (records_.has_older_peers()) return false;
-  const auto is_older = [this](const Term& node) { return records_.is_older_peer(node); };
-  return replica().header().has_had_side_rows ||
-         (records_.has_heard_all() && std::ranges::none_of(ring_.nodes(), is_older));
-}
-
 void Checkpoints::commit(ProcessContext& context, const ChildKey& key, Role role, const Term& part,
                          Commit value, Answer then) {
   const Child child(key);
   const Part stored = stored_part(part);
   if (const auto error = store::check_size(value.state)) return then(context, not_written(*error));
-  if (!value.edits.empty() && !takes_side_rows())
-    return then(context, error_answer(atom("no_side_rows")));
   if (role == Role::retired)
     return then(context, error_answer(child_holders_.store_refusal(child, role)));
   if (role == Role::holder)
@@ -337,7 +327,7 @@ void Checkpoints::write(ProcessContext& context, const Child& child, const Part&
   own.bases[part] = {{*dot}};
   if (has_siblings) changed(record->key);
   if (how != Consistency::older) return records_.await(context, dot->sequence, then);
-  // An older member tells of a newer epoch before it acknowledges the write.
+  // Without views, a newer epoch shows only in what other members send before they acknowledge.
   records_.await(context, dot->sequence, [=, this](ProcessContext& in, const Term& result) {
     const bool superseded =
         result.is_atom("ok") && highest_epoch(replica().find(record->key)->versions) > epoch;

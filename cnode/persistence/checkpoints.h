@@ -119,7 +119,6 @@ class Checkpoints final : public Store, private EmbeddedStore::Listener {
   store::Records records_of(const Child&) const;  // without tombstones
   Consistency consistency() const;
   bool is_available() const;
-  bool takes_side_rows() const;
   void raise_highest(Epoch epoch) { highest_ = std::max(highest_, epoch); }
   bool runs_here(const ChildKey&) const;
   Holding& holding(const Child&, Role);

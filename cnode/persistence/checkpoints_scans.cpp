@@ -170,8 +170,6 @@ void Checkpoints::reserve_epochs(ProcessContext& context, Epoch epoch, Answer th
 
 void Checkpoints::import(ProcessContext& context, std::span<const BackupRecord> records,
                          Overwrite overwrite, Answer then) {
-  if (has_side_rows(records) && !takes_side_rows())
-    return then(context, error_answer(binary(kBackupNeedsUpgrade)));
   struct Progress {
     std::size_t open, skipped = 0;
     Term failure = {};

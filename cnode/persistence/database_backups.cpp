@@ -112,14 +112,6 @@ void DatabaseStore::reserve_epochs(ProcessContext& context, Epoch epoch, Answer 
 
 void DatabaseStore::import(ProcessContext& context, std::span<const BackupRecord> records,
                            Overwrite overwrite, Answer then) {
-  if (!takes_side_rows_ && has_side_rows(records))
-    return enable_side_rows(context, [=, this, kept = std::vector(records.begin(), records.end())](
-                                         ProcessContext& in, const Term& result) {
-      if (result.is_atom("ok")) this->import(in, kept, overwrite, then);
-      else if (result[1].is_atom("no_side_rows"))
-        then(in, error_answer(binary(kBackupNeedsUpgrade)));
-      else then(in, result);
-    });
   postgres::Request request;
   request.statements.push_back({postgres::kOutwaitWriters});
   std::vector<postgres::RowKey> keys;

@@ -1,6 +1,5 @@
 #include "persistence/database_store.h"
 
-#include "store/postgres/schema.h"
 #include "store/postgres/statements.h"
 #include "supervisorring/external_format.h"
 #include "term/answer.h"
@@ -61,7 +60,7 @@ void DatabaseStore::begin(const ChildKey& child, Role role, bool /*shadow*/) {
   const Term name = name_of(child);
   if (role == Role::candidate) candidates_.erase(name);
   else if (const auto own = holdings_.find(name); own != holdings_.end())
-    ++own->second.uses, set_epoch(name, own->second, Epoch::none);
+    set_epoch(name, own->second, Epoch::none);
 }
 
 // follow() sees when a holder has ended.
@@ -86,7 +85,6 @@ std::optional<DatabaseStore::Serial> DatabaseStore::begin_request(ProcessContext
   if (why.is_nil()) {
     const Term name = name_of(child);
     Holding& own = holding(context, name);
-    ++own.uses;
     if (own.phase == Phase::offered) renew(context, name, own);
     if (own.phase != Phase::lost && own.phase != Phase::ended) return own.serial;
     why = atom("superseded");
@@ -142,39 +140,11 @@ Term DatabaseStore::restored(ProcessContext& context, const Term& name, const Te
                        : Term());
 }
 
-void DatabaseStore::enable_side_rows(ProcessContext& context, Answer then) {
-  const auto conclude = [this](ProcessContext&, const Outcome& outcome) {
-    takes_side_rows_ = outcome.results[1].at(0).boolean(0);
-    return takes_side_rows_ ? atom("ok") : error_answer(atom("no_side_rows"));
-  };
-  session_.submit(context, {{{postgres::kEnableSideRows}, {postgres::kTakesSideRows}},
-                            conclude,
-                            std::move(then),
-                            postgres::kWriteTimeout});
-}
-
-// The commit is given up if a later request or instance has overtaken it meanwhile.
-void DatabaseStore::commit_first_side_rows(ProcessContext& context, const ChildKey& child,
-                                           Role role, const Term& part, Commit change,
-                                           Answer then) {
-  if (role != Role::holder) return then(context, error_answer(atom("no_side_rows")));
-  const Holding before = holding(context, name_of(child));
-  enable_side_rows(context, [=, this, change = std::move(change), then = std::move(then)](
-                                ProcessContext& in, const Term& result) {
-    const Holding* const own = find(name_of(child), before.serial);
-    if (!result.is_atom("ok")) then(in, result);
-    else if (!own || own->uses != before.uses) then(in, error_answer(atom("store_unavailable")));
-    else commit(in, child, role, part, change, then);
-  });
-}
-
 void DatabaseStore::commit(ProcessContext& context, const ChildKey& child, Role role,
                            const Term& part, Commit change, Answer then) {
   const Term name = name_of(child);
   if (const auto error = store::check_size(change.state))
     return then(context, error_answer(Term::binary(*error)));
-  if (!change.edits.empty() && !takes_side_rows_)
-    return commit_first_side_rows(context, child, role, part, std::move(change), std::move(then));
   if (role == Role::candidate) {
     candidates_[name].unwritten[part].append(std::move(change));
     return then(context, atom("ok"));

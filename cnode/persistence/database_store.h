@@ -105,7 +105,6 @@ class DatabaseStore final : public Store {
     std::uint64_t writes = 0;
     Serial as_candidate{};     // The instance may have asked for its epoch before it was adopted.
     bool was_offered = false;  // Another member may yet present a hop, and needs the row for it.
-    std::uint32_t uses = 0;    // It counts the instances and their requests.
   };
   // The whole state as a claim has read it, for the first restore(). Any write discards it.
   struct ReadAhead {
@@ -135,10 +134,6 @@ class DatabaseStore final : public Store {
   Holding& holding(ProcessContext&, const Term& name);
   std::optional<Serial> begin_request(ProcessContext&, const ChildKey&, Role, Answer&);
   Term superseded(ProcessContext&, const Term& name, Serial);
-  // Answers ok, {error, no_side_rows} or another error.
-  void enable_side_rows(ProcessContext&, Answer);
-  void commit_first_side_rows(ProcessContext&, const ChildKey&, Role, const Term& part, Commit,
-                              Answer);
   void submit_for_backup(ProcessContext&, postgres::Session&, postgres::Request, Answer);
   void set_epoch(const Term& name, Holding&, Epoch);
   Term restored(ProcessContext&, const Term& name, const Term& part, Serial,
@@ -176,7 +171,6 @@ class DatabaseStore final : public Store {
       to_review_;  // claims that are to be renewed or released, and when
   std::vector<Contended> contended_;
   std::uint64_t serials_ = 0;
-  bool takes_side_rows_ = false;
 };
 
 }  // namespace supervisorring

@@ -13,7 +13,6 @@ namespace supervisorring {
 namespace {
 
 const Term kRecordsTopic = atom("records");
-const Term kOlderTopic = atom("checkpoints");
 const Term kStoreTimer = atom("$store_timer");
 // The others may only be starting.
 constexpr int kSweepsUntilComplaint = 10;
@@ -31,20 +30,11 @@ void EmbeddedStore::start(const EmbeddedOptions& options, std::uint64_t seed) {
   const store::Writer writer{static_cast<std::int64_t>(std::mt19937_64(seed)() >> 5) | 1};
   replica_ = std::make_unique<store::Replica>(store::Member(ring_.self().atom_name()), writer,
                                               has_disk() ? *options.disk : memory_, options.limits);
-  older_ = std::make_unique<compat::MapProtocol>(*replica_, options.sync_disks > 0);
 }
 
 // ---- requests --------------------------------------------------------------------------------
 
 Result<store::Dot> EmbeddedStore::write(ProcessContext& context, store::Write write) {
-  if (has_older_peers()) {
-    if (!write.edits.empty()) return Error{"side rows need all members to be upgraded"};
-    // They take states as terms.
-    if (write.state && write.state->value)
-      if (const auto state = decode_whole(*write.state->value->bytes); !state)
-        return Error{"members of an older release cannot keep this state: " + state.error()};
-    write.floor = Epoch::none;
-  }
   if (!views_.view()) look_at_members();
   const store::Dot dot = replica_->next_dot();
   const auto written = replica_->write(std::move(write), context.time().now);
@@ -102,12 +92,10 @@ std::optional<Term::Pair> EmbeddedStore::entry() const {
 
 Result<bool> EmbeddedStore::heard(ProcessContext& context, const Term& node, const Term& entries) {
   if (settings_.has_database) return true;
-  const Term* const given = entries.find(kRecordsTopic);
-  const Term writer = given ? *given : Term();
-  if (given) older_members_.erase(node);
-  else older_members_.insert(node);
+  const Term* const writer = entries.find(kRecordsTopic);
+  if (writer == nullptr) return gone(context, node), true;
   Connected& known = connected_[node];
-  if (std::exchange(known.writer, writer) != writer) drop_peer(node, known);
+  if (std::exchange(known.writer, *writer) != *writer) drop_peer(node, known);
   ring_changed(context);
   return true;
 }
@@ -125,12 +113,9 @@ void EmbeddedStore::ring_changed(ProcessContext& context) {
 
 std::optional<Result<bool>> EmbeddedStore::handle(ProcessContext& context, const Term& node,
                                                   const Term& body) {
-  if (!body.is_tuple(2) || (body[0] != kRecordsTopic && body[0] != kOlderTopic))
-    return std::nullopt;
+  if (!body.is_tuple(2) || body[0] != kRecordsTopic) return std::nullopt;
   const store::Member member(node.atom_name());
-  if (older_->is_spoken_by(member) != (body[0] == kOlderTopic)) return Result<bool>(true);
   step_soon(context);
-  if (body[0] == kOlderTopic) return older_->received(member, body[1], context.time().now);
   auto message = store::decode_message(body[1].is_binary() ? body[1].bytes() : "");
   if (!message) return Result<bool>(Error{"from " + to_text(node, 120) + ": " + message.error()});
   replica_->received(member, std::move(*message), context.time().now);
@@ -153,7 +138,6 @@ void EmbeddedStore::fence(ProcessContext& context) {
 bool EmbeddedStore::handle_timer(ProcessContext& context, const Term& message) {
   if (message != kStoreTimer) return false;
   timer_at_.reset();
-  if (older_->has_work()) older_->work(context.time().now);
   step_soon(context);
   return true;
 }
@@ -162,8 +146,6 @@ void EmbeddedStore::sweep(ProcessContext& context) {
   if (settings_.has_database) return;
   const Instant now = context.time().now;
   replica_->tick(now, store::Replica::Serves{may_acknowledge()});
-  older_->work(now);
-  older_members_.sweep(now, [this](const Term& node) { return peers_.has_left(node); });
   ring_changed(context);
   look_at_damage(context);
   listener_->swept(context);
@@ -239,30 +221,20 @@ void EmbeddedStore::go_on_erasing(ProcessContext& context) {
   if (!replica_->erase_some()) return;
   fence(context);
   group_ = {};
-  older_.reset();
   start(options_, context.random());
   std::exchange(erased_, nullptr)(context);
 }
 
 void EmbeddedStore::send(ProcessContext& context, const std::vector<store::Send>& sends) {
-  const auto tell = [&](const store::Member& member, const Term& body) {
-    context.send_noconnect(tuple(kPeerName, atom(member)), peer_message(peer_box_.pid(), body));
-  };
   std::map<const store::Message*, Term> encoded;
   for (const auto& [member, message] : sends) {
-    if (older_->is_spoken_by(member)) {
-      older_->send(member, *message);
-      continue;
-    }
     Term& body = encoded[message.get()];
     if (body.is_nil()) {
       const auto bytes = std::make_shared<const std::string>(encode(*message));
       body = tuple(kRecordsTopic, Term::binary_view(*bytes, bytes));
     }
-    tell(member, body);
+    context.send_noconnect(tuple(kPeerName, atom(member)), peer_message(peer_box_.pid(), body));
   }
-  for (const auto& [member, message] : older_->take_sends())
-    tell(member, tuple(kOlderTopic, message));
 }
 
 bool EmbeddedStore::may_acknowledge() const {
@@ -287,7 +259,7 @@ void EmbeddedStore::conclude(ProcessContext& context, const store::RepairEnded& 
 
 void EmbeddedStore::set_timer(ProcessContext& context) {
   const Instant soon = context.time().now + std::chrono::milliseconds(1);
-  const auto at = older_->has_work() || erased_ ? soon : replica_->next_timeout();
+  const auto at = erased_ ? soon : replica_->next_timeout();
   if (!at || (timer_at_ && *timer_at_ <= std::max(*at, soon))) return;
   if (timer_at_) context.cancel_timer(timer_);
   timer_at_ = std::max(*at, soon);

@@ -6,8 +6,6 @@
 
 #include <deque>
 
-#include "compat/map_protocol.h"
-#include "compat/older_replicas.h"
 #include "member/current_view.h"
 #include "member/peer_topic.h"
 #include "member/peers.h"
@@ -58,8 +56,6 @@ class EmbeddedStore final : public PeerTopic {
   bool has_disk() const { return options_.disk != nullptr; }
   // Writes may commit without this member, so a read needs a barrier.
   bool may_lag() const { return !group_.voters.empty(); }
-  bool has_older_peers() const { return older_->is_in_use(); }
-  bool is_older_peer(const Term& node) const { return older_members_.contains(node); }
 
   // ---- requests --------------------------------------------------------------------------------
   // Error: it is not written.
@@ -112,7 +108,7 @@ class EmbeddedStore final : public PeerTopic {
     Answer then;
   };
   struct Connected {
-    Term writer;           // from its hello. []: it speaks the protocol of an older release
+    Term writer;           // from its hello
     bool is_peer = false;  // the replica knows it
   };
 
@@ -141,9 +137,7 @@ class EmbeddedStore final : public PeerTopic {
   EmbeddedOptions options_;
   store::MemoryDisk memory_;
   std::unique_ptr<store::Replica> replica_;
-  std::unique_ptr<compat::MapProtocol> older_;
   std::map<Term, Connected, Precedes> connected_;
-  compat::OlderReplicas older_members_;
   store::Group group_;
 
   std::multimap<store::Sequence, Waiting> waiting_;

@@ -13,7 +13,6 @@ bool has_spoken(const PeerInfo* peer) { return peer != nullptr && (peer->hello |
 
 void EmbeddedStore::drop_peer(const Term& node, Connected& known) {
   known.is_peer = false;
-  older_->disconnected(member_of(node));
   replica_->disconnected(member_of(node));
 }
 
@@ -28,7 +27,6 @@ void EmbeddedStore::look_at_members() {
         !check_.other_store(node).empty() || views_.kinship_of(node) != Kinship::same)
       continue;
     known.is_peer = true;
-    if (known.writer.is_nil()) older_->connected(member_of(node));
     replica_->connected(member_of(node));
   }
   for (auto& [node, known] : connected_) {
@@ -68,9 +66,7 @@ store::Group EmbeddedStore::wanted_group() const {
   const WriteQuorum quorum = view->write_quorum();
   std::ranges::transform(quorum.voters, std::back_inserter(group.present_voters), member_of);
   group.voter_disks = group.sync_disks > 0 ? quorum.size : std::min<std::size_t>(quorum.size, 1);
-  // Members of 6ea0628 read without a barrier, so no write may leave them out.
-  const auto is_older = [this](const Term& node) { return is_older_peer(node); };
-  if (members.size() < 3 || std::ranges::any_of(members, is_older)) return group;
+  if (members.size() < 3) return group;
   // Half of the voters can be a quorum by the tie-break, but no barrier would pass among them.
   if (!view->voters.has_strict_majority(members)) return group;
   for (const NodeSet* const set : {&view->voters.current, &view->voters.previous})

@@ -44,8 +44,6 @@ void SharedMap::note_loss(ProcessContext& context, const Term& node, const Term&
     return offer_copy(context, node);
   }
   lost_peers_.erase(node);
-  // A member of an earlier release cannot tell.
-  if (entries.find("records") == nullptr) intact_peers_.insert(node);
 }
 
 // The clock comes first, since the member may know only one from before this map was copied.

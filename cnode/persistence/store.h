@@ -7,7 +7,6 @@
 //   superseded          not written, since this instance is not the holder
 //   no_quorum           not written, since this member is in no active view
 //   store_unavailable   not written, since the database could not be reached in time
-//   no_side_rows        not written, since a member of 6ea0628 would not keep its side rows
 //   a binary            not written, for the reason that it gives
 //   not_replicated      unknown
 //

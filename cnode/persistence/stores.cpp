@@ -17,12 +17,14 @@ Stores::Stores(const RingView& ring, const MemberSettings& settings, const Peers
 std::string Stores::other_store(const Term& node) const {
   const PeerInfo* const there = peers_.find(node);
   if (!there || !(there->hello || there->has_no_such_process)) return "";
+  if (there->is_outdated)
+    return to_text(node) +
+           " runs a release before 0.4 (upgrade all members to 0.4 first, or stop them all and "
+           "then upgrade)";
   const Term own = database ? database->name() : Term();
   if (own.is_nil() != there->store.is_nil())
     return to_text(node) + (database ? " does not use PostgreSQL, and this node does"
                                      : " uses PostgreSQL, and this node does not");
-  if (records.is_older_peer(node) && records.replica().header().has_had_side_rows)
-    return to_text(node) + " runs an older release, which cannot keep the records of this ring";
   const bool differs = there->store.is_binary() &&
                        (own.is_binary() ? own != there->store : database->session.lacks_tables());
   return differs ? to_text(node) + " uses another PostgreSQL database or schema" : "";

@@ -54,7 +54,7 @@ class StoreCheck {
  public:
   virtual ~StoreCheck() = default;
 
-  // Says how that member's store is known to differ from this one's. Empty: it is not.
+  // Says why that member's store or release keeps it from sharing data. Empty: nothing does.
   virtual std::string other_store(const Term& node) const = 0;
 };
 

@@ -7,7 +7,7 @@ namespace supervisorring {
 
 namespace {
 
-// Older members expect the epoch in the upper half of a number, and read epochs below 2^31 only.
+// Stored numbers have the epoch in their upper half, up to this limit.
 constexpr int kBitsOfWrites = 32;
 constexpr std::int64_t kHighestEpochInNumber = std::int64_t{1} << 30;
 

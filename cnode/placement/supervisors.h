@@ -22,7 +22,6 @@
 namespace supervisorring {
 
 class LocalSup;
-class OlderMembers;
 
 enum class SupervisorPhase : std::uint8_t { reading, running, restarting, down };
 
@@ -56,7 +55,6 @@ struct SupervisorState {
   // Written by the child manager. `manager` lives on while the local supervisor restarts.
   std::unique_ptr<SavedStates> saved;
   std::unique_ptr<ChildManager> manager;
-  OlderMembers* older = nullptr;  // while `manager_box` is open
   Router router{*this};
   std::uint64_t times_fenced = 0;  // as far as the manager has been told
   PostBox manager_box;

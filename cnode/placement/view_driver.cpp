@@ -67,12 +67,13 @@ bool ViewDriver::is_needed_as_voter() const {
 // ---- what this member knows ------------------------------------------------------------------
 
 // An older member ends the guarantees, so it takes proof. A stalled connection is none: silence
-// counts only while gossip sees the member up, and only if it has never shown that it knows views.
+// counts only while gossip sees the member up, and only if it has never said hello.
 bool ViewDriver::is_older(const Term& node, Instant now) const {
-  if (node == ring_.self() || knows_views(node) || stores_.database) return false;
+  if (node == ring_.self() || knows_views(node) || stores_.database || apart_.contains(node))
+    return false;
   const PeerInfo* const peer = peers_.find(node);
   if (!peer || !(peer->hello || peer->legacy)) return older_up_.contains(node);
-  const bool is_ours = knew_views_.contains(node) || voters().current.contains(node) ||
+  const bool is_ours = said_hello_.contains(node) || voters().current.contains(node) ||
                        (view() && view()->find(node));
   if (peer->hello || peer->has_no_such_process)
     return peer->hello || !is_ours || now - peer->since >= kBootingIsNotLegacy;
@@ -180,10 +181,8 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   for (const Term& node : filling_) around.up.erase(node);
   std::erase_if(around.up, [this](const Term& node) { return is_apart(node); });
   around.nodes.insert(ring.nodes().begin(), ring.nodes().end());
-  for (const auto& [node, incarnation] : incarnations_) {
+  for (const auto& [node, incarnation] : incarnations_)
     if (!is_apart(node)) around.reachable.insert(node);
-    if (uses_voters() && is_of_6ea0628(node)) around.of_6ea0628.insert(node);
-  }
   for (const auto& [name, sup] : supervisors_)
     if (const auto seats = seats_of(*sup)) around.seats.push_back(*seats);
   around.stands_down = ring.minority();
@@ -209,6 +208,8 @@ void ViewDriver::look_at_stores(ProcessContext& context) {
     const std::string why = stores_.other_store(node);
     if (why.empty()) continue;
     apart.insert(node);
+    if (peers_.connected.at(node).hello && said_hello_.size() < kMaxRemembered)
+      said_hello_.insert(node);
     if (!apart_.contains(node)) context.log(LogLevel::error, why + ": they share no children");
   }
   apart_ = std::move(apart);
@@ -234,6 +235,8 @@ void ViewDriver::look(ProcessContext& context) {
     context.log(LogLevel::notice, "no older member is up: ownership is recorded from here on");
   }
   look_at_clusters(context);
+  if (switches && uses_voters())
+    for (const auto& [node, theirs] : claims_) stores_.lists.look_at(context, node);
   look_at_departures(context.time().now);
   // A member that has just joined a cluster meets its replicas before it promises anything.
   if (claim() != told_claim_) perform_effects(context);
@@ -266,11 +269,10 @@ std::optional<Term::Pair> ViewDriver::entry() const {
 
 Result<bool> ViewDriver::heard(ProcessContext& context, const Term& node, const Term& entries) {
   const Term* const incarnation = entries.find("views");
-  const Term* const theirs = entries.find("cluster");
-  if (!theirs) claims_.erase(node);
-  else if (auto noted = note_claim(node, *theirs); !noted) return noted;
+  if (const Term* const theirs = entries.find("cluster"))
+    if (auto noted = note_claim(node, *theirs); !noted) return noted;
   if (!incarnation) return incarnations_.erase(node), true;
-  if (knew_views_.size() < kMaxRemembered) knew_views_.insert(node);
+  if (said_hello_.size() < kMaxRemembered) said_hello_.insert(node);
   const auto [known, first] = incarnations_.try_emplace(node, *incarnation);
   if (!first && std::exchange(known->second, *incarnation) == *incarnation) return true;
   for (const auto& [name, sup] : supervisors_)
@@ -280,7 +282,7 @@ Result<bool> ViewDriver::heard(ProcessContext& context, const Term& node, const 
   filling_.erase(node);
   if (is_filling(ring_.self())) tell_filling(context, node);
   // It may have changed since this member's hello.
-  if (theirs && told_claim_ != ClusterClaim{}) tell_claim(context, node);
+  if (told_claim_ != ClusterClaim{}) tell_claim(context, node);
   core_->reconnected(node);
   perform(context);
   return true;

@@ -8,7 +8,6 @@
 #include <optional>
 #include <unordered_map>
 
-#include "compat/replaced_members.h"
 #include "member/current_view.h"
 #include "member/peer_topic.h"
 #include "member/peers.h"
@@ -141,9 +140,6 @@ class ViewDriver final : public PeerTopic, public CurrentView {
 
   // view_driver_clusters.cpp
   bool is_apart(const Term& node) const { return apart_.contains(node) || foreign_.contains(node); }
-  bool is_of_6ea0628(const Term& node) const {
-    return knows_views(node) && !claims_.contains(node);
-  }
   std::optional<OtherCluster> oldest_that_serves() const;
   void look_at_clusters(ProcessContext&);
   Result<bool> note_claim(const Term& node, const Term& term);
@@ -170,19 +166,17 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   DirectoryId directory_ = DirectoryId::unknown;
   std::unique_ptr<Views> core_;  // from started() on
   Term incarnation_;
-  NodeSet knew_views_;                               // the nodes that have ever said so
+  NodeSet said_hello_;                               // the nodes that have ever said hello
   std::unordered_map<Term, Instant> unheard_since_;  // up members that have not said so
   std::unordered_map<Term, Term> incarnations_;      // of the connected members that know views
   NodeSet older_up_;
   NodeSet filling_;                                // this member among them, if it has said so
-  NodeSet apart_;                                  // the up members with another store
+  NodeSet apart_;                                  // the up members with another store or release
   std::map<Term, ClusterClaim, Precedes> claims_;  // of the connected members
   ClusterClaim told_claim_;
   NodeSet foreign_;
-  bool is_mixed_ = false;  // a member of an earlier release is up
   bool is_yielding_ = false;
   Departures departures_;
-  compat::ReplacedMembers replaced_{ring_, settings_, peers_, departures_};
   std::optional<Majority> told_majority_;
   bool awaited_maps_ = false;
   bool began_without_data_ = false;

@@ -13,14 +13,15 @@ ClusterClaim ViewDriver::claim() const {
   return own;
 }
 
-// A member of 6ea0628 shares its data with all, so beside it nobody is kept apart.
+// Beside a legacy member there are no views, so nobody is kept apart.
 Kinship ViewDriver::kinship_of(const Term& node) const {
   if (node == ring_.self()) return Kinship::same;
   const auto found = claims_.find(node);
   const ClusterClaim theirs = found == claims_.end() ? ClusterClaim{} : found->second;
   if (is_yielding_ || theirs.stage == ClusterClaim::Stage::yields) return Kinship::foreign;
   const ClusterId own = claim().cluster;
-  if (!uses_voters() || theirs.cluster == ClusterId::none || theirs.cluster == own || is_mixed_)
+  if (!uses_voters() || theirs.cluster == ClusterId::none || theirs.cluster == own ||
+      has_older_members())
     return Kinship::same;
   return own == ClusterId::none ? Kinship::undecided : Kinship::foreign;
 }
@@ -35,21 +36,16 @@ std::optional<ViewDriver::OtherCluster> ViewDriver::oldest_that_serves() const {
 }
 
 std::optional<ViewDriver::OtherCluster> ViewDriver::older_cluster() const {
-  if (!uses_voters() || is_mixed_ || !ring_.is_up(ring_.self())) return std::nullopt;
+  if (!uses_voters() || has_older_members() || !ring_.is_up(ring_.self())) return std::nullopt;
   const auto oldest = oldest_that_serves();
   return oldest && oldest->cluster < claim().cluster ? oldest : std::nullopt;
 }
 
 void ViewDriver::look_at_clusters(ProcessContext& context) {
-  const bool is_mixed =
-      has_older_members() ||
-      std::ranges::any_of(ring_.up(), [this](const Term& node) { return is_of_6ea0628(node); });
-  const bool was_mixed = std::exchange(is_mixed_, is_mixed);
   if (!uses_voters()) return;
   if (const auto oldest = oldest_that_serves()) core_->meet(claims_.at(oldest->member));
   NodeSet foreign;
   for (const auto& [node, theirs] : claims_) {
-    if (was_mixed != is_mixed) stores_.lists.look_at(context, node);
     if (!std::ranges::binary_search(ring_.nodes(), node, precedes)) continue;
     core_->meet(theirs);
     if (kinship_of(node) != Kinship::foreign || !ring_.is_up(node)) continue;

@@ -78,21 +78,18 @@ NodeSet ViewDriver::removed_members() const {
 }
 
 bool ViewDriver::awaits_vote() const {
-  if (view() == nullptr || !voters().exist()) return false;
-  return !core_->is_admitted() ||
-         (is_mixed_ && replaced_.awaits_removal(*core_, cluster_size(), removed_members()));
+  return view() != nullptr && voters().exist() && !core_->is_admitted();
 }
 
 void ViewDriver::sweep(ProcessContext& context) {
   const auto is_forgotten = [this](const Term& node) {
     return !knows_views(node) && !std::ranges::binary_search(ring_.nodes(), node, precedes);
   };
-  if (knew_views_.size() > incarnations_.size()) std::erase_if(knew_views_, is_forgotten);
+  if (said_hello_.size() > incarnations_.size()) std::erase_if(said_hello_, is_forgotten);
   if (settings_.nano_ring == nullptr || !ring_.settled() || !is_active() || !foreign_.empty())
     return;
   departures_.confirm_majority(context.time().now);
   if (ring_.up() == ring_.nodes()) return;
-  if (is_mixed_) return replaced_.remove_next(context, *core_, cluster_size());
   // A C node beside a database may not have been told the cluster's size.
   if (cluster_size() == 0 && core_->leader() != ring_.self()) return;
   NodeSet kept = view()->nodes();
@@ -108,8 +105,6 @@ void ViewDriver::sweep(ProcessContext& context) {
 
 std::optional<Error> ViewDriver::remove_voter(ProcessContext& context, const Term& node) {
   if (!uses_voters() || has_older_members()) return std::nullopt;
-  if (is_of_6ea0628(core_->leader()))
-    return Error{"the leader runs an earlier release: ask " + to_text(core_->leader(), 100)};
   if (!takes_part())
     return Error{"this node has not joined the ring with all of its data: ask a member that has"};
   peer_box_.put(context, [this, node](ProcessContext& own) {

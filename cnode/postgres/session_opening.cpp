@@ -66,7 +66,12 @@ void Session::inspected(ProcessContext& context, const sql::Row& row) {
                              "drop it to start afresh");
   if (!options_.identity.empty() && row.bytes(0) != options_.identity)
     return refuse_tables(context, "have been replaced");
-  if (row.bigint(1) != 1 && row.bigint(1) != 2)
+  if (row.bigint(1) == 1) {
+    sql::Transaction transaction = begin(Phase::migrating);
+    transaction.push_back({kRaiseVersion});
+    return execute(Phase::migrating, std::move(transaction));
+  }
+  if (row.bigint(1) != 2)
     return lost(context, "the schema " + options_.schema + " has version " +
                              std::to_string(row.bigint(1)) +
                              ", and this release knows only versions 1 and 2");

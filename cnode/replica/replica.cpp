@@ -10,7 +10,7 @@ namespace supervisorring {
 
 using namespace replica;
 
-// Commit 38723a3 gave this number to every cluster, so that two rings took each other for one.
+// Release 0.2 gave this number to every cluster, so that two rings took each other for one.
 constexpr std::int64_t kClusterOfAll = 0x016d'191c'f6f6'aea7;
 
 Replica::Replica(Term self, std::size_t copies, std::function<std::uint64_t()> random,

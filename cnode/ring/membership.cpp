@@ -107,13 +107,6 @@ void Membership::remove_member(const Term& node, Time time) {
   gossip_.announce({node}, time);
 }
 
-void Membership::remove_departed(const Term& node, Time time) {
-  if (!me_.takes_part() || !me_.is_away(node)) return;
-  me_.depart(node, time.wall);
-  sets_change_soon("replaced", time);
-  gossip_.announce({node}, time);
-}
-
 void Membership::handle(const GetSet& call, Time) {
   const LwwSet& set = call.set == RingSet::nodes ? me_.nodes : me_.up;
   me_.emit(Reply{call.from, set.to_term(evidence_.form_of(call.from[0].node()))});

@@ -70,8 +70,6 @@ class Membership {
   void looked_up(std::vector<Term> members, Time);
   // As del_node, but also in a minority.
   void remove_member(const Term& node, Time);
-  // Says of a member that is down what it would have said when leaving for good.
-  void remove_departed(const Term& node, Time);
   // Drops the names of members that are down. Their nodes may join again.
   void forget_departed(const std::vector<Term>& names, Time);
   void majority_is(Majority majority) {

@@ -61,10 +61,6 @@ class ChildManager {
   void set_saved_states(SavedStates* saved) {
     saved_ = saved, out_.set_saved_states(saved), in_.set_saved_states(saved);
   }
-  // Tells which members run a release that knows no views.
-  void set_older(std::function<bool(const Term& node)> is_older) {
-    is_older_ = std::move(is_older);
-  }
   // How many children may be starting at once. REQUIRES: > 0
   void limit_starts(std::size_t most) { max_starts_ = most; }
   void limit_paused(std::size_t most) { out_.limit_paused(most); }
@@ -346,7 +342,6 @@ class ChildManager {
   OrderedTable<Term, std::monostate> to_review_with_room_;  // these need a handoff of their own
   std::unordered_set<Term> duplicated_;  // to review when the other instance has been merged
   SavedStates* saved_ = &no_saved_states();
-  std::function<bool(const Term& node)> is_older_;
   const Supervisor* local_ = nullptr;
   std::function<bool(const ChildSpec&)> native_;
   std::function<SharedSpec(const Term& id)> list_;

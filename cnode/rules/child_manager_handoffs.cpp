@@ -131,9 +131,7 @@ void ChildManager::begin_handoff(const Term& id, const Term& target, handoff::Pu
   const PeerKind kind = members_.kind_of(target);
   Plan plan{id, to_wire(view.spec), {view.pid, view.pid, native}, target};
   plan.purpose = purpose;
-  plan.peer = kind == PeerKind::legacy         ? Peer::legacy
-              : is_older_ && is_older_(target) ? Peer::older
-                                               : Peer::current;
+  plan.peer = kind == PeerKind::legacy ? Peer::legacy : Peer::current;
   plan.beside_beam = native_ != nullptr;
   plan.on_demand = view.spec.is_on_demand();
   // Between C nodes the state travels with the commit, and not through the store.
@@ -248,12 +246,10 @@ void ChildManager::admit(const handoff::Target::Offered& offered) {
 
   if (leaving_) return in_.refuse(offered, atom("not_ready"));
   KnownChild& child = children_.add(spec);
-  if (offered.offer.intent != handoff::Intent::imposed) {
-    if (!settled_) return in_.refuse(offered, atom("not_ready"));
-    if (owner_of(child) != members_.self()) return in_.refuse(offered, atom("not_owner"));
-    child.owner = children_.name(members_.self());
-    child.seen_here = true;
-  }
+  if (!settled_) return in_.refuse(offered, atom("not_ready"));
+  if (owner_of(child) != members_.self()) return in_.refuse(offered, atom("not_owner"));
+  child.owner = children_.name(members_.self());
+  child.seen_here = true;
   if (ownership_ == Ownership::recorded) directory_.add(offered.source, id);
   const auto view = local_->find(id);
   if (out_.contains(id) || starting_.contains(id) || ending_.contains(id) ||

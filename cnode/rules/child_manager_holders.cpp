@@ -222,8 +222,7 @@ Route ChildManager::route(const Term& id, Need need, Instant now) const {
     return out_.is_past_return(id) || !children_.running(id) ? wait : here;
   }
   if (in_.contains(id)) {
-    const bool ends_at_older = in_.is_imposed(id) && (need == Need::end || need == Need::exec);
-    if (!in_.awaits_commit(id) || in_.merges(id) || ends_at_older) return wait;
+    if (!in_.awaits_commit(id) || in_.merges(id)) return wait;
     return {Route::Kind::there, in_.source(id)};
   }
   if (stood_down_ || !local_) return here;

@@ -1,15 +1,11 @@
 #include "rules/peer_messages.h"
 
 #include <algorithm>
-#include <array>
 #include <optional>
 
 namespace supervisorring {
 
 namespace {
-
-constexpr std::array<std::string_view, 8> kSteps = {"offer", "started", "running", "refused",
-                                                    "state", "taken",   "abort",   "done"};
 
 Term from_ids(const std::vector<Term>& ids) { return Term::list(ids); }
 
@@ -36,9 +32,7 @@ Term encode_hello(const PeerHello& hello) {
 
 struct BodyEncoder {
   Term operator()(const PeerHello& hello) const { return encode_hello(hello); }
-  Term operator()(const PeerLeaving& leaving) const {
-    return leaving.key.is_nil() ? tuple(atom("leaving")) : tuple(atom("leaving"), leaving.key);
-  }
+  Term operator()(const PeerLeaving& leaving) const { return tuple(atom("leaving"), leaving.key); }
   Term operator()(const PeerAsk& ask) const {
     return tuple(atom("ask"), ask.supervisor, from_ids(ask.ids));
   }
@@ -53,10 +47,6 @@ struct BodyEncoder {
   Term operator()(const PeerReleased& released) const {
     return tuple(atom("released"), released.supervisor, released.id,
                  Term::boolean(released.deleted));
-  }
-  Term operator()(const PeerMove& move) const {
-    return tuple(atom("move"), atom(to_string(move.step)), move.supervisor,
-                 Term::unsigned_integer(move.move), move.value);
   }
   Term operator()(const PeerOther& other) const { return other.body; }
 };
@@ -120,39 +110,8 @@ Result<PeerBody> decode_hello(const Term& body) {
     hello.partitions = *partitions;
   }
   if (const Term* key = map.find("key")) hello.key = *key;
-  const auto features = to_atoms(map.find("features"));
-  hello.is_of_first_release = features && std::ranges::count(*features, atom("cordon")) > 0;
   hello.entries = map;
   return PeerBody(std::move(hello));
-}
-
-// What must stand in `value` for each step.
-bool value_fits(MoveStep step, const Term& value) {
-  switch (step) {
-    case MoveStep::started:
-    case MoveStep::running:
-    case MoveStep::taken: return value.is_pid();
-    case MoveStep::state: return value.is_atom("none") || value.is_tagged("state", 2);
-    case MoveStep::offer: return value.is_tuple() || value.is_map();
-    case MoveStep::refused:
-    case MoveStep::abort:
-    case MoveStep::done: return true;
-  }
-  return false;
-}
-
-Result<PeerBody> decode_move(const Term& body) {
-  for (std::size_t i = 0; i < kSteps.size(); ++i) {
-    if (!body[1].is_atom(kSteps[i])) continue;
-    const auto step = static_cast<MoveStep>(i);
-    if (!body[2].is_atom()) return expected("a supervisor's name", body[2]);
-    const auto number = body[3].as_int64();
-    if (!number || *number < 0) return expected("the number of a move", body[3]);
-    if (!value_fits(step, body[4]))
-      return expected("what belongs to " + std::string(kSteps[i]), body[4]);
-    return PeerBody(PeerMove{step, body[2], static_cast<std::uint64_t>(*number), body[4]});
-  }
-  return expected("a step of a move", body[1]);
 }
 
 Result<PeerBody> decode_holds(const Term& body) {
@@ -170,8 +129,6 @@ Result<PeerBody> decode_body(const Term& body) {
     return PeerBody(PeerReleased{body[1], body[2], body[3].is_atom("true")});
   if (body.is_tagged("hello", 3) || body.is_tagged("hello_back", 3)) return decode_hello(body);
   if (body.is_tagged("leaving", 2) && body[1].is_reference()) return PeerBody(PeerLeaving{body[1]});
-  if (body.is_tagged("leaving", 1)) return PeerBody(PeerLeaving{});
-  if (body.is_tagged("move", 5)) return decode_move(body);
   if (body.is_tagged("ask", 3) && body[1].is_atom()) {
     if (auto ids = to_ids(body[2])) return PeerBody(PeerAsk{body[1], std::move(*ids)});
   }
@@ -181,7 +138,7 @@ Result<PeerBody> decode_body(const Term& body) {
     if (here && not_here)
       return PeerBody(PeerAnswer{body[1], std::move(*here), std::move(*not_here)});
   }
-  constexpr std::string_view kOwn[] = {"hello", "hello_back", "leaving", "move", "ask", "answer"};
+  constexpr std::string_view kOwn[] = {"hello", "hello_back", "leaving", "ask", "answer"};
   const bool own = !body.is_tuple() || body.size() == 0 || !body[0].is_atom() ||
                    std::ranges::count(kOwn, body[0].atom_name()) > 0;
   if (own) return expected("a message of its grammar", body);
@@ -189,8 +146,6 @@ Result<PeerBody> decode_body(const Term& body) {
 }
 
 }  // namespace
-
-std::string_view to_string(MoveStep step) { return kSteps[static_cast<std::size_t>(step)]; }
 
 Term encode_peer_message(const PeerMessage& message) {
   return peer_message(message.from, std::visit(BodyEncoder{}, message.body));

@@ -48,7 +48,6 @@ struct PeerHello {
   // The map with all of this as it came, or what else is to be in it: entries of topics, which the
   // peer process does not read (member/peer_topic.h).
   Term entries = Term::map({});
-  bool is_of_first_release = false;  // bc717d0, which knows no keys
 
   bool runs(const Term& supervisor) const {
     return std::ranges::count(supervisors, supervisor) > 0;
@@ -58,7 +57,7 @@ struct PeerHello {
   }
 };
 // {leaving, Key}: the sender hands its children over and ends; it owns nothing from here on. The
-// key is from the receiver's hello. Release bc717d0 says {leaving}, and the key is [] then.
+// key is from the receiver's hello.
 struct PeerLeaving {
   Term key;
 };
@@ -88,34 +87,13 @@ struct PeerReleased {
   bool deleted;
 };
 
-// One move of one child between C nodes, of which one is older. Its source numbers it.
-enum class MoveStep : std::uint8_t {
-  offer,    // source: start a held copy        value: the child spec
-  started,  // target: it is held               value: its pid
-  // target: it runs here already     value: its pid. The source may send the state of its copy all
-  // the same
-  running,
-  refused,  // target: not now                  value: the reason
-  state,    // source: here is its state        value: {state, State} or none
-  taken,    // target: it runs, with the state  value: its pid
-  abort,    // source: give up the held copy    value: the reason
-  done,     // source, of release bc717d0 only: the old copy is gone
-};
-// {move, Step, Sup, Move, Value}
-struct PeerMove {
-  MoveStep step;
-  Term supervisor;
-  std::uint64_t move;
-  Term value;
-};
-
 // Of a topic.
 struct PeerOther {
   Term body;
 };
 
-using PeerBody = std::variant<PeerHello, PeerLeaving, PeerAsk, PeerAnswer, PeerHolds, PeerReleased,
-                              PeerMove, PeerOther>;
+using PeerBody =
+    std::variant<PeerHello, PeerLeaving, PeerAsk, PeerAnswer, PeerHolds, PeerReleased, PeerOther>;
 struct PeerMessage {
   Term from;  // a pid
   PeerBody body;
@@ -127,7 +105,5 @@ Result<PeerMessage> decode_peer_message(const Term& message);
 
 // A child spec with all that a start elsewhere needs: a 6-tuple, or a map where it is significant.
 Term to_wire(const ChildSpec& spec);
-
-std::string_view to_string(MoveStep step);
 
 }  // namespace supervisorring

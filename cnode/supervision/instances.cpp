@@ -201,8 +201,6 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
     sup_.local->set_handing_off(resume.pid, false);
     paused_.erase(resume.pid);
     if (native) resume_native(context, native_, resume.pid);
-    if (resume.casts.is_list())
-      for (const Term& cast : resume.casts.elements()) context.cast(resume.pid, cast);
   }
   instruct(ticket, atom("resume"));
 }

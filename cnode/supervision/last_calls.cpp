@@ -28,7 +28,7 @@ void LastCalls::ask(ProcessContext& context, const std::vector<Asked>& nodes) {
 void LastCalls::take_answer(ProcessContext& context, const Asked& asked, const CallResult& answer) {
   const bool lacks_function = !answer.ok && answer.value.is_tagged("exception", 3);
   if (lacks_function && asked.kind == Kind::beam_member)
-    not_before_ = context.time().now + kLastCallsOfEarlierRelease;
+    not_before_ = context.time().now + kLastCallsOfLegacyMember;
   else if ((answer.ok && !answer.value.is_atom("timeout")) || lacks_function)
     acknowledged_.push_back(asked);
   if (--open_ > 0) return;

@@ -15,8 +15,8 @@ namespace supervisorring {
 
 // A node that hangs delays a leave by no more than this.
 inline constexpr Duration kLastCallsTimeout = std::chrono::milliseconds(500);
-// The callers on a member of an earlier release, which cannot acknowledge, get this time.
-inline constexpr Duration kLastCallsOfEarlierRelease = std::chrono::milliseconds(100);
+// The callers on a legacy member, which cannot acknowledge, get this time.
+inline constexpr Duration kLastCallsOfLegacyMember = std::chrono::milliseconds(100);
 
 class LastCalls : public std::enable_shared_from_this<LastCalls> {
  public:

@@ -1,6 +1,5 @@
 // What others ask of a supervisor: OTP's requests, from here and from other members, and those of
 // the child manager.
-#include "compat/older_members.h"
 #include "member/shared_terms.h"
 #include "ring/partition.h"
 #include "rules/join_check.h"
@@ -81,11 +80,6 @@ void LocalSup::route_by_id(ProcessContext& context, const Router::Routed& routed
 }
 
 void LocalSup::handle_call(ProcessContext& context, const Term& from, const Term& request) {
-  if (request.is_tagged("drop_copy", 2))
-    return sup_->manager_box.put(context, [sup = sup_, from, id = request[1]](ProcessContext& own) {
-      sup->older->handle_drop_copy(own, id);
-      own.reply(from, atom("ok"));
-    });
   route(
       context, request,
       [this, from](ProcessContext& own, const Term& here) { call_here(own, from, here); },
@@ -144,11 +138,9 @@ bool LocalSup::add_on_beam(ProcessContext& context, const Term& from, const Term
   });
   if (beam == parts_.peers.connected.end()) return false;
   context.call(
-      tuple(sup_->name, beam->first),
-      tuple(atom(parts_.views.knows_views(beam->first) ? "add_child_here" : "add_child"), spec),
-      {kChangeTimeout}, [this, from, lacks = without_class({*child}, [](const auto&) {
-                                       return false;
-                                     })](ProcessContext& own, const CallResult& answer) {
+      tuple(sup_->name, beam->first), tuple(atom("add_child_here"), spec), {kChangeTimeout},
+      [this, from, lacks = without_class({*child}, [](const auto&) { return false; })](
+          ProcessContext& own, const CallResult& answer) {
         if (answer.ok && read_start_answer(answer.value).kind == StartAnswer::Kind::started)
           parts_.who_owns.leave_to_beams(own, *sup_, lacks);
         own.answer(from, answer);

@@ -124,11 +124,10 @@ bool LocalSup::delegate(ProcessContext& context, const Term& from, const Term& i
   if (!view) return context.reply(from, error_answer(atom("not_ready"))), true;
   const auto answered = [=, this](ProcessContext& own, const CallResult& result) {
     const Term answer = result.ok ? result.value : error_answer(result.value);
-    const bool is_older = answer.is_tagged("error", 2) && answer[1].is_tagged("unknown_call", 2);
-    const bool has_failed = is_older || answer.is_tagged("failed", 2);
+    const bool has_failed = answer.is_tagged("failed", 2);
     // Without an answer, only the declarations of a new view tell whether it holds the server.
     if (!result.ok) parts_.views.renew(own);
-    if ((is_older || answer.is_atom("declined")) && sup_->manager)
+    if (answer.is_atom("declined") && sup_->manager)
       sup_->manager->delegation_declined(id, node, *view);
     if (has_failed) cannot_load_[id].insert(node);
     if (answer.is_tagged("ok", 2)) last_delegate_ = node, cannot_load_.erase(id);

@@ -31,10 +31,6 @@ void ManagerProcess::started(ProcessContext& context) {
   sup_->manager->share_rings(parts_.ring.rings());
   if (first) sup_->saved = parts_.store.states_of(sup_->name);
   sup_->manager->set_saved_states(sup_->saved.get());
-  sup_->manager->set_older([&ring = parts_.ring, &views = parts_.views](const Term& node) {
-    return node != ring.self() && !views.knows_views(node);
-  });
-  sup_->older = &older_;
   promised_before_ = parts_.views.promised();
   parts_.views.renew(context);
   sup_->manager->await_view(context.time().now);

@@ -102,8 +102,7 @@ class ManagerProcess : public Process {
       parts_.settings.host->kind() == MemberKind::beam};
   std::optional<Instant> timer_at_;
 
-  OlderMembers older_{parts_.settings, parts_.peers,  parts_.views,
-                      sup_->name,      sup_->manager, sup_->manager_box};
+  OlderMembers older_{parts_.peers, sup_->name, sup_->manager, sup_->manager_box};
   // This manager's declarations begin with the first view that was promised after it started.
   ViewNumber promised_before_ = ViewNumber::none;
   ViewNumber followed_ = ViewNumber::none, activated_ = ViewNumber::none;

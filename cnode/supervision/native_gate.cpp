@@ -1,31 +1,12 @@
 #include "supervision/native_gate.h"
 
-#include "compat/older_members.h"
 #include "term/answer.h"
 
 namespace supervisorring {
 
-bool pass_to_adapter(ProcessContext& context, const Supervisors& supervisors, const Term& message) {
-  const bool is_call = message.is_tagged("$gen_call", 3);
-  if (!is_call && !message.is_tagged("$gen_cast", 2)) return false;
-  const Term from = is_call ? message[1] : Term();
-  const Term& request = message[is_call ? 2 : 1];
-  if (!request.is_tagged("arriving", 5) && !request.is_tagged("arrived", 4) &&
-      !request.is_tagged("arriving_not", 3))
-    return false;
-  SupervisorState* const sup = request[1].is_tuple(2) ? supervisors.find(request[1][0]) : nullptr;
-  if (!sup || !sup->manager_box.is_open()) context.reply(from, error_answer(atom("noproc")));
-  else
-    sup->manager_box.put(context, [sup, from, request](ProcessContext& own) {
-      sup->older->handle_gate(own, from, request);
-    });
-  return true;
-}
-
 // Answers of other gates and {leave, _, _} come too, and need nothing.
 void NativeGate::handle_message(ProcessContext& context, const Term& message) {
-  if (!pass_to_adapter(context, supervisors_, message) && message.is_tagged("$gen_call", 3))
-    handle_call(context, message[1], message[2]);
+  if (message.is_tagged("$gen_call", 3)) handle_call(context, message[1], message[2]);
 }
 
 void NativeGate::handle_call(ProcessContext& context, const Term& from, const Term& request) {

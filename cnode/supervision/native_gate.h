@@ -13,6 +13,8 @@
 
 namespace supervisorring {
 
+inline const Term kGateName = atom("supervisorring_gate");
+
 class NativeGate : public Process {
  public:
   explicit NativeGate(const Supervisors& supervisors) : supervisors_(supervisors) {}
@@ -24,8 +26,5 @@ class NativeGate : public Process {
 
   const Supervisors& supervisors_;
 };
-
-// Passes on a message to a gate that is about a handoff from an older member. False: it is none.
-bool pass_to_adapter(ProcessContext&, const Supervisors&, const Term& message);
 
 }  // namespace supervisorring

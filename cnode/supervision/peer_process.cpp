@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "compat/older_members.h"
 #include "member/nano_ring.h"
 #include "member/requests.h"
 #include "supervision/join_guard.h"
@@ -13,6 +12,11 @@ namespace {
 
 constexpr Duration kSweep = std::chrono::milliseconds(500);
 const Term kSweepMessage = atom("$peer_sweep");
+
+bool is_hello_or_gossip(const Term& body) {
+  return body.is_tagged("hello", 3) || body.is_tagged("hello_back", 3) ||
+         body.is_tagged("news", 3) || body.is_tagged("digest", 4);
+}
 
 }  // namespace
 
@@ -58,7 +62,7 @@ void PeerProcess::handle_message(ProcessContext& context, const Term& message) {
   // Most messages are about children or checkpoints, and change nothing that a view depends on.
   const bool is_news = !message.is_tagged("supervisorring_peer", 3) ||
                        message[2].is_tagged("hello", 3) || message[2].is_tagged("hello_back", 3) ||
-                       message[2].is_tagged("leaving", 2) || message[2].is_tagged("leaving", 1);
+                       message[2].is_tagged("leaving", 2);
   if (is_news) parts_.views.look(context);
   else parts_.views.check_replicas(context);
 }
@@ -104,7 +108,7 @@ void PeerProcess::handle_down(ProcessContext& context, const Term& monitor, cons
 // Tells the BEAM beside this program whether `node` has a gate, which callers there then use.
 void PeerProcess::tell_gate(const Term& node) {
   parts_.settings.host->keep(tuple(atom("gate"), node),
-                             atom(parts_.peers.connected.at(node).has_gate() ? "true" : "false"));
+                             atom(parts_.peers.connected.at(node).is_beam() ? "true" : "false"));
 }
 
 void PeerProcess::sweep(ProcessContext& context) {
@@ -245,12 +249,9 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
   if (const auto peer = parts_.peers.connected.find(node); peer != parts_.peers.connected.end()) {
     if (!peer->second.key.is_reference()) peer->second.key = context.make_ref();
     hello.key = peer->second.key;
+    if (peer->second.is_outdated) hello.supervisors.clear();
   }
   std::vector<Term::Pair> entries;
-  // Release bc717d0 uses no part of the protocol that a member does not announce.
-  std::vector<Term> features{atom("ask"), atom("members"), atom("drain")};
-  if (hello.named) features.push_back(atom("move"));
-  entries.emplace_back(atom("features"), Term::list(std::move(features)));
   for (const PeerTopic* topic : parts_.topics)
     if (auto entry = topic->entry()) entries.push_back(std::move(*entry));
   hello.entries = Term::map(std::move(entries));
@@ -258,7 +259,7 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
 }
 
 void PeerProcess::tell_leaving(ProcessContext& context, const Term& node, const PeerInfo& peer) {
-  if (peer.hello->key.is_reference() || peer.hello->is_of_first_release)
+  if (peer.hello->key.is_reference())
     context.send(tuple(kPeerName, node),
                  encode_peer_message({context.self(), PeerLeaving{peer.hello->key}}));
 }
@@ -277,14 +278,15 @@ void PeerProcess::became_legacy(ProcessContext& context, const Term& node) {
 }
 
 void PeerProcess::handle_peer_message(ProcessContext& context, const Term& message) {
+  const PeerInfo* const peer = message[1].is_pid() ? parts_.peers.find(message[1].node()) : nullptr;
+  if (peer && peer->is_outdated && !is_hello_or_gossip(message[2])) return;
   auto decoded = decode_peer_message(message);
   if (!decoded) return context.log(LogLevel::warning, decoded.error());
   const Term node = decoded->from.node();
   if (node == context.node_name()) return;
   const PeerBody& body = decoded->body;
   if (auto* hello = std::get_if<PeerHello>(&body)) return handle_hello(context, node, *hello);
-  if (const PeerInfo* peer = parts_.peers.find(node); !peer || !peer->hello)
-    send_hello(context, node, false);
+  if (!peer || !peer->hello) send_hello(context, node, false);
   if (auto* leaving = std::get_if<PeerLeaving>(&body))
     return handle_leaving(context, node, *leaving);
   if (auto* other = std::get_if<PeerOther>(&body)) return handle_other(context, node, other->body);
@@ -293,21 +295,7 @@ void PeerProcess::handle_peer_message(ProcessContext& context, const Term& messa
     return pass_on(context, node, answer->supervisor, body);
   if (auto* holds = std::get_if<PeerHolds>(&body))
     return pass_on(context, node, holds->supervisor, body);
-  if (auto* released = std::get_if<PeerReleased>(&body))
-    return pass_on(context, node, released->supervisor, body);
-  const auto& move = std::get<PeerMove>(body);
-  SupervisorState* sup = parts_.supervisors.find(move.supervisor);
-  if (sup && sup->manager_box.is_open())
-    return sup->manager_box.put(context, [sup, node, move](ProcessContext& own) {
-      sup->older->handle_move(own, node, move);
-    });
-  const auto answer = [&](MoveStep step) {
-    context.send(tuple(kPeerName, node),
-                 encode_peer_message({context.self(), PeerMove{step, move.supervisor, move.move,
-                                                               atom("not_running")}}));
-  };
-  if (move.step == MoveStep::offer || move.step == MoveStep::state) answer(MoveStep::refused);
-  if (move.step == MoveStep::started) answer(MoveStep::abort);
+  pass_on(context, node, std::get<PeerReleased>(body).supervisor, body);
 }
 
 void PeerProcess::handle_ask(ProcessContext& context, const Term& node, const PeerAsk& ask) {
@@ -353,6 +341,12 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
   peer.hello = hello;
   peer.hello->entries = Term();  // the topics keep what they need of them
   peer.legacy = false;
+  peer.is_outdated = hello.entries.find("cluster") == nullptr;
+  if (peer.is_outdated) {
+    peer.hello->supervisors.clear();
+    peer.hello->members.clear();
+    peer.hello->named.emplace();
+  }
   const Term* const store = hello.entries.is_map() ? hello.entries.find("store") : nullptr;
   peer.store = store ? *store : Term();
   tell_gate(node);
@@ -360,11 +354,20 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
   // A hello on a new connection cancels what was said on the one before.
   if (told_leaving_) tell_leaving(context, node, peer);
   parts_.who_owns.heard(node, *peer.hello);
-  for (PeerTopic* topic : parts_.topics)
-    if (const auto heard = topic->heard(context, node, hello.entries); !heard)
-      context.log(LogLevel::warning, "hello of " + to_text(node) + ": " + heard.error());
+  tell_topics(context, node, hello.entries);
   parts_.who_owns.look(context);
   tell_managers(context, node);
+}
+
+// A new node tries to join an outdated member and is refused, instead of founding an empty ring.
+void PeerProcess::tell_topics(ProcessContext& context, const Term& node, const Term& entries) {
+  const bool is_outdated = parts_.peers.connected.at(node).is_outdated;
+  for (PeerTopic* topic : parts_.topics) {
+    if (is_outdated && topic != parts_.settings.nano_ring && topic != &parts_.connected)
+      topic->gone(context, node);
+    else if (const auto heard = topic->heard(context, node, entries); !heard)
+      context.log(LogLevel::warning, "hello of " + to_text(node) + ": " + heard.error());
+  }
 }
 
 void PeerProcess::tell_managers(ProcessContext& context, const Term& node) {
@@ -406,7 +409,7 @@ void PeerProcess::handle_other(ProcessContext& context, const Term& node, const 
 void PeerProcess::handle_leaving(ProcessContext& context, const Term& node,
                                  const PeerLeaving& leaving) {
   const auto peer = parts_.peers.connected.find(node);
-  if (peer == parts_.peers.connected.end() || !peer->second.is_own_key(leaving.key))
+  if (peer == parts_.peers.connected.end() || peer->second.key != leaving.key)
     return context.log(LogLevel::warning, "somebody else says that " + to_text(node) +
                                               " leaves: expected the key that it was told, got " +
                                               to_text(leaving.key, 100));

@@ -5,6 +5,10 @@
 // that says no hello for kHelloTimeout is a legacy member, until it says one: it runs the Elixir
 // libraries. Messages about children go to the child manager of their supervisor. Grammar:
 // rules/peer_messages.h.
+//
+// A member whose hello lacks `cluster` is outdated: it runs a release before 0.4. Only its hello
+// and its gossip are read, and each side sees the other without supervisors, so that neither hands
+// it a child.
 #pragma once
 
 #include <deque>
@@ -67,6 +71,7 @@ class PeerProcess : public Process {
   void handle_nodedown(ProcessContext&, const Term& node);
   void handle_peer_message(ProcessContext&, const Term& message);
   void handle_hello(ProcessContext&, const Term& node, const PeerHello&);
+  void tell_topics(ProcessContext&, const Term& node, const Term& entries);
   void handle_leaving(ProcessContext&, const Term& node, const PeerLeaving&);
   void handle_other(ProcessContext&, const Term& node, const Term& body);
   void handle_handoffs(ProcessContext&, const Term& node, const Term& supervisor,

@@ -1,6 +1,5 @@
 #include "supervision/supervision.h"
 
-#include "compat/older_members.h"
 #include "supervision/global_sup.h"
 #include "supervision/join_guard.h"
 #include "supervision/local_sup.h"

@@ -7,8 +7,6 @@
 namespace supervisorring {
 namespace {
 
-// Without side rows, the limit is that of 6ea0628.
-constexpr std::size_t kMaxInline = 4'096;
 // Every write repeats the inline entries. Those of idempotency keys and inner calls last, so few
 // are tolerated. The bytes leave room for those of some hundred concurrent callers.
 constexpr std::ptrdiff_t kMaxLastingInline = 8;
@@ -17,7 +15,6 @@ constexpr std::size_t kMaxInlineBytes = 64U << 10;
 constexpr std::size_t kMaxReplyRowBytes = 32U << 20;
 // A write erases at most so many more rows than it can add.
 constexpr std::size_t kPrunedRows = 64;
-constexpr Duration kNoRowsFor = std::chrono::seconds(5);
 
 Term reply_row_name(std::uint64_t number) {
   Bytes name = "r";
@@ -62,16 +59,14 @@ std::pair<Admission, Term> RequestTable::check(const Term& key, WallMs expires, 
   if (known != nullptr && known->until > now) return {Admission::retry, known->result};
   if (expires <= std::max(now, horizon_))
     return {Admission::refusal, server::failed(atom("expired"))};
-  if (!key.is_reference() && is_full(now)) {
+  if (!key.is_reference() && is_full()) {
     prune(now);
-    if (is_full(now)) return {Admission::refusal, server::failed(atom("too_many_requests"))};
+    if (is_full()) return {Admission::refusal, server::failed(atom("too_many_requests"))};
   }
   return {Admission::fresh, Term()};
 }
 
-bool RequestTable::is_full(WallMs now) const {
-  return row_bytes_ >= kMaxReplyRowBytes || (now < no_rows_until_ && inline_.size() >= kMaxInline);
-}
+bool RequestTable::is_full() const { return row_bytes_ >= kMaxReplyRowBytes; }
 
 WallMs RequestTable::last_expiry() const {
   WallMs last = by_expiry_.empty() ? WallMs{} : by_expiry_.rbegin()->first.first;
@@ -117,7 +112,6 @@ void RequestTable::prune(WallMs now) {
 std::pair<Bytes, Term> RequestTable::take_write(WallMs now, std::size_t room) {
   prune(now);
   Bytes bytes = encoded();
-  if (now < no_rows_until_) return {std::move(bytes), tuple(Term(), Term())};
   const auto lasts = [](const auto& each) { return !each.first.is_reference(); };
   std::vector<Term> put;
   if (bytes.size() > std::min(room, kMaxInlineBytes) ||
@@ -130,16 +124,6 @@ std::pair<Bytes, Term> RequestTable::take_write(WallMs now, std::size_t room) {
   }
   return {std::move(bytes),
           tuple(Term::list(std::exchange(erased_, {})), Term::list(std::move(put)))};
-}
-
-void RequestTable::rows_refused(const Term& edits, WallMs now) {
-  for (const Term& put : edits[1].elements()) {
-    const Term reply = reply_in(put);
-    if (reply.is_tuple(2) && rows_.contains(reply[0]))
-      add(reply[0], WallMs{reply[1][0].to_int64()}, reply[1][1]);
-  }
-  erased_.assign(edits[0].elements().begin(), edits[0].elements().end());
-  no_rows_until_ = now + kNoRowsFor;
 }
 
 Bytes RequestTable::encoded() const {

@@ -36,16 +36,13 @@ class RequestTable {
   bool has(const Term& key) const { return inline_.contains(key) || rows_.contains(key); }
   WallMs last_expiry() const;  // when all entries will have expired
 
-  // The record of a server that has deleted itself is marked by an inline entry. It has expired, so
-  // a server of 6ea0628 drops it with its next write.
+  // The record of a server that has deleted itself is marked by an inline entry.
   bool is_deleted() const { return is_deleted_; }
   void set_deleted(bool is_deleted) { is_deleted_ = is_deleted; }
 
   // Returns the encoded horizon and inline entries, and the edits (persistence/store.h) that have
   // to commit with them. `room` is what the state leaves of the record.
   std::pair<Bytes, Term> take_write(WallMs now, std::size_t room);
-  // The store has refused these edits, so the entries stay inline for a while.
-  void rows_refused(const Term& edits, WallMs now);
 
   Term horizon() const { return supervisorring::to_term(horizon_); }
   Term to_term() const;  // the inline entries
@@ -64,12 +61,12 @@ class RequestTable {
 
   static Term row_term(const Term& key, const Entry&, std::uint64_t number);
   void add_row(const Term& key, Row);
-  bool is_full(WallMs now) const;
+  bool is_full() const;
   void prune(WallMs now);
   Bytes encoded() const;
 
   bool is_deleted_ = false;
-  WallMs horizon_{}, no_rows_until_{};
+  WallMs horizon_{};
   std::unordered_map<Term, Entry> inline_;
   std::unordered_map<Term, Row> rows_;
   std::map<std::pair<WallMs, std::uint64_t>, Term> by_expiry_;  // the keys of `rows_`

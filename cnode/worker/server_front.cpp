@@ -156,8 +156,7 @@ void ServerFront::advance(ProcessContext& context) {
           const Duration took = own.time().now - began;
           write_time_ += (took - write_time_) / 4;
           const auto open = static_cast<std::int64_t>(ledger_.open_calls());
-          if (ledger_.refuses_messages(answer)) remind(own, "refusal", server::kRefusalPause);
-          else written(own, answer);
+          written(own, answer);
           if (answer.is_atom("ok"))
             emit(own, "save",
                  {{"duration_us", in_microseconds(took)}, {"bytes", bytes}, {"open_calls", open}});
@@ -181,7 +180,7 @@ void ServerFront::send_replies(ProcessContext& context) {
 }
 
 void ServerFront::written(ProcessContext& context, const Term& answer) {
-  if (const auto reason = ledger_.written(answer, wall_now(context))) {
+  if (const auto reason = ledger_.written(answer)) {
     // No caller hears of a cast that is lost.
     const SupervisedChild& own = child_.strand_->child();
     if (const Term& why = (*reason)[1][1]; why.is_binary())
@@ -242,11 +241,6 @@ void ServerFront::remind(ProcessContext& context, const char* what, Duration aft
 
 void ServerFront::reminded(ProcessContext& context, const Term& what) {
   using enum ServerLedger::Deletion;
-  if (what.is_atom("refusal")) {
-    const Term refusal = tuple(atom("error"), atom("no_side_rows"));
-    if (ledger_.refuses_messages(refusal)) written(context, refusal);
-    return;
-  }
   const auto idle = idle_for(context);
   const auto deletion = ledger_.deletion(wall_now(context));
   if (what.is_atom("load")) {

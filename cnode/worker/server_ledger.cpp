@@ -13,8 +13,6 @@ constexpr std::size_t kMaxServerRecordBytes = (1U << 20) - 32;
 // A call without an id has no known deadline.
 constexpr Duration kPlainCallIsOpen = std::chrono::seconds(60);
 constexpr Duration kSweepOpenCalls = std::chrono::seconds(1);
-constexpr const char* kMessagesNeedUpgrade =
-    "timers and messages cannot be saved while the ring has a member of 6ea0628";
 
 std::vector<Term> elements_of(const Term& list) {
   return {list.elements().begin(), list.elements().end()};
@@ -142,14 +140,14 @@ void ServerLedger::conclude(const Call& call, const Term& result) {
 
 void ServerLedger::release(Reply reply) {
   if (unsaved_ == Unsaved::change) waiting_.push_back(std::move(reply));
-  else if (writing_) writing_->replies.push_back(std::move(reply));
+  else if (writing_) writing_->push_back(std::move(reply));
   else released_.push_back(std::move(reply));
 }
 
 Term ServerLedger::served(const Reply& reply, const Term& self) const {
   if (reply.result.is_atom("late"))
     return tuple(atom("$served"), reply.result, server::failed(atom("timeout")));
-  // Without a holder, this result would read as a refusal of the envelope by 6ea0628.
+  // Without a holder, a caller of release 0.4 would repeat an expired call without its envelope.
   const bool holds = (reply.key && requests_.has(*reply.key)) || server::is_expired(reply.result);
   return tuple(atom("$served"), holds ? self : atom("none"), reply.result);
 }
@@ -168,30 +166,19 @@ std::optional<ServerLedger::Write> ServerLedger::take_write(WallMs now) {
   record->reserve(record->size() + state.size() + tail.size());
   record->append(state).append(tail);
   unsaved_ = Unsaved::nothing;
-  writing_ = {edits, std::exchange(waiting_, {}), std::exchange(message_edits_, {})};
-  return Write{Term::binary_view(*record, record), with_row_edits(edits, writing_->message_edits)};
-}
-
-bool ServerLedger::refuses_messages(const Term& answer) const {
-  return answer.is_tuple(2) && answer[1].is_atom("no_side_rows") && writing_ &&
-         !writing_->message_edits.empty();
+  writing_ = std::exchange(waiting_, {});
+  return Write{Term::binary_view(*record, record),
+               with_row_edits(edits, std::exchange(message_edits_, {}))};
 }
 
 // Callers repeat their requests at the successor, unless the store has refused this very record.
 // After a failure the write stays open, so no later reply leaves.
-std::optional<Term> ServerLedger::written(const Term& answer, WallMs now) {
-  std::vector<Reply> replies = std::exchange(writing_->replies, {});
-  refusals_ = refuses_messages(answer) ? refusals_ + 1 : 0;
+std::optional<Term> ServerLedger::written(const Term& answer) {
+  std::vector<Reply> replies = std::exchange(*writing_, {});
   if (answer.is_atom("ok")) {
     for (Reply& reply : replies) released_.push_back(std::move(reply));
-  } else if (answer[1].is_atom("no_side_rows") && refusals_ < server::kMaxRefusals) {
-    message_edits_.merge(writing_->message_edits);
-    requests_.rows_refused(writing_->edits, now);
-    waiting_.insert(waiting_.begin(), replies.begin(), replies.end());
-    unsaved_ = Unsaved::change;
   } else {
-    const Term reason =
-        tuple(atom("not_saved"), refusals_ > 0 ? binary(kMessagesNeedUpgrade) : answer[1]);
+    const Term reason = tuple(atom("not_saved"), answer[1]);
     for (const Reply& reply : replies)
       if (reply.key && reason[1].is_binary())
         released_.push_back({reply.from, reply.key, server::failed(reason)});

@@ -48,7 +48,7 @@ class ServerLedger {
   void edit(const Term& edits, bool has_rows);
   void answer(const Term& from, const Term& result);
   // Takes the store's answer. If it returns a reason, the server has to end.
-  std::optional<Term> written(const Term& answer, WallMs now);
+  std::optional<Term> written(const Term& answer);
   // Closes the deferred calls that nobody waits for any more.
   void sweep(WallMs now);
 
@@ -58,8 +58,6 @@ class ServerLedger {
   // Returns the message for a reply that has a key.
   Term served(const Reply&, const Term& self) const;
 
-  // Tells whether the store is to get a pause before written() takes this answer.
-  bool refuses_messages(const Term& answer) const;
   bool is_open(const Term& from) const { return open_.contains(from); }
   std::size_t open_calls() const { return open_.size(); }
   bool is_settled() const { return unsaved_ != Unsaved::change && !writing_; }
@@ -79,11 +77,6 @@ class ServerLedger {
     std::optional<std::uint64_t> since = {};  // `changes_` before its handler ran. nullopt: queued
   };
   using RowEdits = std::map<Bytes, Term>;  // by name. [] erases the row
-  struct Writing {
-    Term edits;
-    std::vector<Reply> replies;
-    RowEdits message_edits;
-  };
 
   Admission open(const Term& from, Call, WallMs now);
   void conclude(const Call&, const Term& result);
@@ -94,13 +87,12 @@ class ServerLedger {
   std::uint64_t changes_ = 0;
   Unsaved unsaved_ = Unsaved::nothing;
   bool has_message_rows_ = false;
-  int refusals_ = 0;  // of message rows, in a row
   RowEdits message_edits_;
   WallMs swept_at_{};
   std::unordered_map<Term, Call> open_;    // by From
   std::unordered_map<Term, Term> by_key_;  // their Froms
   std::vector<Reply> waiting_, released_;
-  std::optional<Writing> writing_;
+  std::optional<std::vector<Reply>> writing_;  // the replies that wait for the open write
 };
 
 }  // namespace supervisorring

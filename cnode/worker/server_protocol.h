@@ -33,9 +33,6 @@ inline constexpr std::size_t kMaxOpenCalls = 10'000;
 inline constexpr int kMaxIdleCrashes = 3;
 // A report crosses the port, so a server sends one only so often, and only if it has news.
 inline constexpr Duration kReportInterval = std::chrono::seconds(1);
-// The store also refuses side rows for a moment while a member joins, or another one enables them.
-inline constexpr Duration kRefusalPause = std::chrono::milliseconds(100);
-inline constexpr int kMaxRefusals = 20;
 // The store takes 1 MiB, which includes the other fields of the record.
 inline constexpr std::size_t kMaxStateBytes = (1U << 20) - 64;
 
@@ -46,8 +43,7 @@ inline bool has_id(const Term& request) {
 // {'$inner', OuterKey, {Supervisor, Id}, Number}
 inline bool is_inner(const Term& key) { return key.is_tagged("$inner", 4); }
 
-// The envelope of a call names the servers that wait for it, the outermost first. A server of
-// 6ea0628 takes it for an expired request, and then gets the call without it.
+// The envelope of a call names the servers that wait for it, the outermost first.
 inline Term wrap(const Term& blocked, const Term& call) {
   if (blocked.is_nil()) return call;
   return tuple(atom("$request"), tuple(atom("$blocked"), blocked), integer(0), integer(0),

@@ -3,12 +3,12 @@
 #
 #   run.sh chaos                    runs seeded random schedules
 #   run.sh deploys                  takes the README's release through many deploys
-#   run.sh upgrade                  runs a rolling upgrade from each earlier release
+#   run.sh upgrade                  runs a rolling upgrade from the last release, with each store
 #   run.sh unit                     tests the checker and the schedules
 #   run.sh show DIRECTORY [CHILD]   checks a kept run again, or prints the records of one child
 set -eu
 
-releases=${FROM:-38723a3 6ea0628}
+last_release=8dbc4133 # 0.4
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
 built=$(realpath "${BUILT:-$root}")
@@ -66,7 +66,7 @@ cli() {
 upgrade_from() {
   workers=$(compile_workers "$built")
   earlier_workers=$(compile_workers "$1")
-  echo "Upgrading from $1."
+  echo "Upgrading from $1, with STORE=$STORE."
   cli upgrade "$built" "$workers" "$1" "$earlier_workers"
 }
 
@@ -94,14 +94,12 @@ case ${1:-} in
     done
     ;;
   upgrade)
-    require_store test-upgrade
-    if [ -n "${EARLIER:-}" ]; then
-      upgrade_from "$(realpath "$EARLIER")"
-      exit
-    fi
-    for commit in $releases; do
-      earlier=$("$root/test/releases/build.sh" "$commit")
-      [ -z "$earlier" ] || upgrade_from "$earlier"
+    earlier=${EARLIER:-$("$root/test/releases/build.sh" "$last_release")}
+    [ -n "$earlier" ] || exit 0
+    for STORE in ${STORE:-embedded postgres}; do
+      export STORE
+      require_store test-upgrade
+      upgrade_from "$(realpath "$earlier")"
     done
     ;;
   unit)

@@ -25,7 +25,7 @@ groups() ->
              an_activation_leaves_a_timer_its_time],
     [{embedded, Cases ++ [a_full_backlog_fails_the_sender, bad_input_is_named,
                           an_activation_revives_no_deleted_server]},
-     {postgres, [an_older_member_fails_the_sender | Cases]}].
+     {postgres, Cases}].
 
 init_per_suite(Config) -> server_conformance_SUITE:init_per_suite(Config).
 
@@ -260,21 +260,6 @@ bad_input_is_named(Config) ->
          || {Name, Ms} <- [{a, -1}, {a, 1 bsl 49}, {<<0:10000>>, 0}]],
         ?assertMatch({failed, _}, courier(Id, {'$messages', nonsense, [], []})),
         ?assertEqual({0, []}, {run(Id, []), list(Id)})
-    end).
-
-an_older_member_fails_the_sender(Config) ->
-    Psql = fun(Query) -> "" = postgres_servers_SUITE:psql(Config, Query) end,
-    Psql("insert into members values (7, 'older', now() + interval '1 hour')"),
-    each(Config, lasting, fun(Id) ->
-        ?assertExit({{not_saved, <<"timers and messages cannot be saved", _/binary>>}, _},
-                    run(Id, [{add, 1}, {tell, Id, [{add, 1}]}])),
-        ?assertEqual(5, run(Id, [{add, 5}, {cancel, name}]))
-    end),
-    Psql("delete from members where id = 7"),
-    each(Config, [erlang, beside], lasting, fun({Sup, _}) ->
-        Line = lists:concat([Sup, ".*not saved: timers and messages"]),
-        IsIt = fun({_, Text, _}) -> re:run(Text, Line, [unicode]) =/= nomatch end,
-        eventually(fun() -> lists:any(IsIt, log_lines:events()) end, true)
     end).
 
 list({Sup, _} = Id) -> supervisorring_messages:list(Sup, Id).

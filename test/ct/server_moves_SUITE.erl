@@ -1,5 +1,5 @@
 %% How servers on demand move, and what an oversized state does to them, for each kind of server and
-%% each store. If EARLIER_STORE names a built checkout of 6ea0628, it takes part in one more group.
+%% each store.
 -module(server_moves_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 
@@ -23,9 +23,7 @@ groups() ->
     [{Name, Moves ++ [an_oversized_state_fails_one_call]
             ++ [deleted_servers_stay_active || Name =:= Kind]
             ++ [servers_stay_while_no_target_can_load_them || Kind =:= beam]}
-     || {Name, Kind, _} <- ?RINGS]
-        ++ [{earlier, Moves ++ [an_earlier_server_takes_an_inner_call]}
-            || os:getenv("EARLIER_STORE", "") =/= ""].
+     || {Name, Kind, _} <- ?RINGS].
 
 init_per_suite(Config) ->
     [{workers, cpp_workers:compile("test/ct/plain_worker.cpp", [])} | Config].
@@ -34,7 +32,7 @@ end_per_suite(_Config) -> ok.
 init_per_group(Name, Config) ->
     Marked = [{mark, ring_cluster:mark()} | Config],
     Quorum = #{partitions => quorum, cluster_size => 3},
-    case lists:keyfind(Name, 1, [{earlier, earlier, embedded} | ?RINGS]) of
+    case lists:keyfind(Name, 1, ?RINGS) of
         {_, Kind, embedded} -> ring(Kind, Quorum, Marked);
         {_, Kind, keep_all} -> ring(Kind, #{}, Marked);
         {_, Kind, postgres} ->
@@ -60,20 +58,12 @@ ring(Kind, Env, Config) ->
     Names = ["a", "b", "c"],
     Workers = [proplists:get_value(workers, Config) || Kind =:= beside],
     [Beam | _] = Members =
-        [member(Kind, Name, Env#{workers => Workers, join => [node_name("a") || Name =/= "a"]})
+        [ring_cluster:start_dropin(Name, Env#{workers => Workers,
+                                              join => [node_name("a") || Name =/= "a"]})
          || Name <- Names],
     [supervise(Member, Kind, []) || Member <- Members],
     [server_kit:await_owners(Beam, Sup, Names) || Sup <- [plain, timed]],
     [{member, Beam} | Config].
-
-member(earlier, Name, Env) when Name =/= "b" ->
-    Root = os:getenv("EARLIER_STORE"),
-    Beam = ring_cluster:start_beam(Name),
-    true = in(Beam, fun() -> code:add_patha(Root ++ "/_build/default/lib/supervisorring/ebin") end),
-    {ok, _} = ring_cluster:start_application(Beam, Env#{program => Root ++ "/priv/ringnode"}),
-    Beam;
-member(_Kind, Name, Env) ->
-    ring_cluster:start_dropin(Name, Env).
 
 supervise(Member, Kind, Options) ->
     Modules = case lists:member(Kind, [c_node, beside]) of
@@ -116,14 +106,6 @@ deleted_servers_stay_active(Config) ->
         drain([{rate, 50}]),
         ?assertEqual([], [Id || Id <- Ids, supervisorring:whereis(plain, Id) =:= undefined]),
         [ok = supervisorring:remove_child(plain, Id) || Id <- Ids]
-    end).
-
-an_earlier_server_takes_an_inner_call(Config) ->
-    on(Config, fun() ->
-        Options = [{timeout, 30000}, {'$inner', {make_ref(), 0, [{plain, outer}]}}],
-        [?assertEqual(1, erpc:call(node_name("b"), supervisorring, call,
-                                   [plain, {inner, N}, {add, 1}, Options]))
-         || N <- lists:seq(1, 20)]
     end).
 
 %% The senders' pauses differ, so that requests meet every step of a passivation.

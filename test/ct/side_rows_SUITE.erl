@@ -15,7 +15,7 @@ all() -> [{group, embedded}, {group, postgres}].
 
 groups() ->
     Cases = [rows_follow_their_state, a_backup_of_version_2_restores, saved_replies_load],
-    [{embedded, Cases}, {postgres, [postgres_waits_for_older_members | Cases]}].
+    [{embedded, Cases}, {postgres, Cases}].
 
 init_per_group(embedded, Config) -> start(embedded, [{mark, ring_cluster:mark()} | Config]);
 init_per_group(postgres, Config) ->
@@ -24,7 +24,7 @@ init_per_group(postgres, Config) ->
         _ ->
             Mark = ring_cluster:mark(),
             Server = postgres_kit:start("database"),
-            start(postgres_kit:url(Server), [{mark, Mark}, {server, Server} | Config])
+            start(postgres_kit:url(Server), [{mark, Mark} | Config])
     end.
 
 end_per_group(_Group, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
@@ -73,29 +73,6 @@ saved_replies_load(Config) ->
     Add = fun(Key) -> supervisorring:call(replies, 1, {add, 100}, [{idempotency_key, Key}]) end,
     ?assertEqual(lists:seq(1, 20) ++ [120],
                  on(Config, fun() -> lists:map(Add, lists:seq(1, 21)) end)).
-
-%% A member of 6ea0628 has a lease, and leaves the later columns of its row NULL.
-postgres_waits_for_older_members(Config) ->
-    Psql = fun(Query) -> postgres_servers_SUITE:psql(Config, Query) end,
-    "" = Psql("insert into members values (7, 'older', now() + interval '1 hour')"),
-    ?assertEqual({error, no_side_rows}, commit(Config, {[], ?ROWS})),
-    ?assertMatch({9, _}, ringnode(Config, ["restore", store_SUITE:fixture("backup-2")])),
-    ?assertEqual({ok, []}, ask(Config, restore_bytes, [])),
-    ?assertEqual(ok, commit(Config, {[], []})),
-    server_kit:supervise(proplists:get_value(member, Config),
-                         [{name, tallies}, {on_demand, tally_server}]),
-    on(Config, fun() ->
-        Add = fun(Key) -> supervisorring:call(tallies, 1, {add, 1}, [{idempotency_key, Key}]) end,
-        Keys = lists:seq(1, 30),
-        Keys = lists:map(Add, Keys),
-        server_SUITE:kill(tallies, 1),
-        ?assertEqual(Keys, lists:map(Add, Keys)),
-        ok = supervisorring:remove_child(tallies, 1)
-    end),
-    ?assertEqual("1", Psql("select version from supervisorring_store")),
-    "" = Psql("update members set expires = now() where id = 7"),
-    ?assertEqual(ok, commit(Config, {[], ?ROWS})),
-    ?assertEqual("2", Psql("select version from supervisorring_store")).
 
 %% The port program cannot decode it, which used to fail the backup.
 deep_state() -> <<131, (binary:copy(<<104, 1>>, 10100))/binary, 106>>.

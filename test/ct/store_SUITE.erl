@@ -21,8 +21,8 @@ all() ->
      a_store_in_memory_keeps_states_off_the_disk, a_new_member_gets_large_states,
      the_last_member_to_leave_for_good_keeps_its_data, renamed_members_keep_their_votes,
      a_backup_is_restored_into_another_cluster, a_restore_replaces_states_only_if_it_is_told_to,
-     a_damaged_backup_changes_nothing, the_data_of_38723a3_opens,
-     the_data_of_38723a3_opens_after_a_kill, the_first_formats_open].
+     a_damaged_backup_changes_nothing, the_data_of_0_2_opens,
+     the_data_of_0_2_opens_after_a_kill, the_first_formats_open].
 
 %% Restarts
 
@@ -162,13 +162,13 @@ a_damaged_backup_changes_nothing(Config) ->
 
 %% Fixtures. test/golden/README.md says how they were written.
 
-the_data_of_38723a3_opens(_Config) -> open_38723a3([]).
+the_data_of_0_2_opens(_Config) -> open_0_2([]).
 
 %% A first start may be killed at any time, and so leave empty files for the states.
-the_data_of_38723a3_opens_after_a_kill(_Config) -> open_38723a3(["states.db", "states.db-wal"]).
+the_data_of_0_2_opens_after_a_kill(_Config) -> open_0_2(["states.db", "states.db-wal"]).
 
-open_38723a3(Empty) ->
-    copy_fixture("data-38723a3", "store1"),
+open_0_2(Empty) ->
+    copy_fixture("data-0.2", "store1"),
     [ok = file:write_file(filename:join(ring_cluster:data_dir("store1"), File), <<>>)
      || File <- Empty],
     One = start("store1", #{}),

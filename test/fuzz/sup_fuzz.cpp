@@ -170,12 +170,7 @@ std::vector<std::string> fuzz_seeds() {
            PeerHello{true, 1, atom("cnode"), {name}, 26}, PeerLeaving{key},
            PeerAsk{name, {atom("a"), integer(1)}}, PeerAnswer{name, {atom("a")}, {integer(2)}},
            PeerHolds{name, ViewNumber{3}, {atom("a")}, {integer(2)}, true},
-           PeerReleased{name, atom("a"), true}, PeerMove{MoveStep::offer, name, 7, spec},
-           PeerMove{MoveStep::started, name, 7, from},
-           PeerMove{MoveStep::state, name, 7, tuple(atom("state"), integer(42))},
-           PeerMove{MoveStep::refused, name, 7, atom("why")},
-           PeerMove{MoveStep::taken, name, 7, from},
-           PeerOther{parse_term("{news, [], []}").value()}}) {
+           PeerReleased{name, atom("a"), true}, PeerOther{parse_term("{news, [], []}").value()}}) {
     add(encode_peer_message({from, body}));
   }
   return seeds;

@@ -190,8 +190,8 @@ TEST_F(MapFileTest, BothVersionsHaveTheSameRows) {
     for (const auto& [key, value] : kept.value().children.rows) all.push_back(tuple(key, *value));
     return all;
   };
-  EXPECT_GT(rows_of("data-38723a3").size(), 2u);
-  EXPECT_EQ(rows_of("data-38723a3"), rows_of("children-2"));
+  EXPECT_GT(rows_of("data-0.2").size(), 2u);
+  EXPECT_EQ(rows_of("data-0.2"), rows_of("children-2"));
 }
 
 TEST_F(MapFileTest, ALaterVersionIsRefusedAndLeftAlone) {

@@ -23,8 +23,7 @@ unset MAKEFLAGS BUILD SUPERVISORRING_NO_BUILD SUPERVISORRING_RINGNODE
 # in a new session, which loses the priority of .ci/in-background.
 {
   cmake --preset release -DCMAKE_BUILD_TYPE=None -DCMAKE_CXX_FLAGS='-Og -w' \
-    -DSUPERVISORRING_TESTS=OFF -DRELEASE="$commit" \
-    -DCMAKE_PROJECT_INCLUDE="$root/test/releases/larger_units.cmake" && make priv && make erl
+    -DSUPERVISORRING_TESTS=OFF && make priv && make erl
 } >build.log 2>&1 || { cat build.log >&2; exit 2; }
 touch built
 echo "$target"

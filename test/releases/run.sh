@@ -42,15 +42,27 @@ check_commands() {
   done < <(grep -ozP 'add_(option|flag)\(\s*"\K--[a-z-]+' -rh cnode/cli | tr '\0' '\n')
 }
 
-for release in bc717d0 38723a3 6ea0628; do
-  if ! git -C "$root" cat-file -e "$release^{commit}" 2>/dev/null; then
-    printf 'test-releases\tThis checkout lacks commit %s.\n' "$release" \
+# The earlier releases all had the CMake version 0.1.0, which their users may ask for.
+check_cmake() {
+  mkdir "$dir/cmake"
+  cmake --install "$build" --prefix "$dir/installed" >/dev/null
+  printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(user CXX)' \
+    'find_package(supervisorring 0.1 REQUIRED)' >"$dir/cmake/CMakeLists.txt"
+  cmake -S "$dir/cmake" -B "$dir/cmake/build" -DCMAKE_PREFIX_PATH="$dir/installed" >/dev/null
+  echo "find_package(supervisorring 0.1) finds this release"
+}
+
+check_cmake
+for each in 0.1=bc717d0 0.2=38723a3 0.3=6ea0628 0.4=8dbc4133; do
+  release=${each%=*} commit=${each#*=}
+  if ! git -C "$root" cat-file -e "$commit^{commit}" 2>/dev/null; then
+    printf 'test-releases\tThe history of this checkout lacks release %s.\n' "$release" \
       >>"${SKIP_REPORT:-/dev/stdout}"
     continue
   fi
   mkdir "$dir/$release"
   cd "$dir/$release"
-  git -C "$root" archive "$release" README.md cnode erl | tar -x
+  git -C "$root" archive "$commit" README.md cnode erl | tar -x
   check_cpp
   check_beam
   check_commands

@@ -96,7 +96,7 @@ class BeamServer : public BeamChild {
       context.reply(reply.from,
                     reply.key ? ledger_.served(reply, context.self()) : reply.result[1]);
     const auto written = [this](ProcessContext& own, const Term& result) {
-      if (const auto reason = ledger_.written(result, wall(own))) stop_reason_ = reason;
+      if (const auto reason = ledger_.written(result)) stop_reason_ = reason;
       advance(own);
     };
     if (const auto write = ledger_.take_write(wall(context)))

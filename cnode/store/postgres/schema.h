@@ -24,7 +24,7 @@ inline constexpr const char* kCreateTables = R"(
       if not exists (select from pg_tables
                      where schemaname = wanted and tablename = 'supervisorring_store') then
         create table supervisorring_store (version integer not null, identity uuid not null);
-        insert into supervisorring_store values (1, gen_random_uuid());
+        insert into supervisorring_store values (2, gen_random_uuid());
         create table members (
           id bigint primary key, node text not null, expires timestamptz not null);
         create table children (
@@ -169,23 +169,21 @@ inline constexpr std::array kMigrations{kCreateTables, kReviseTables, kReviseFor
 // Returns one statement that applies them, and grants what a member needs to the role, if any.
 std::string migration_script(std::string_view schema, std::string_view role);
 
-// Version 2 has the same tables, and may have side rows. Members of 6ea0628 would ignore those, and
-// they refuse this version when they connect. So it is set only while none of them has a lease or a
-// session. One that is connecting has read the version, and thereby denies the table's lock.
-inline constexpr const char* kEnableSideRows = R"(
+// Version 2 has the same tables as version 1, and may have side rows. Members of release 0.3 would
+// ignore those, and they refuse this version when they connect. So this fails while one of them has
+// a session. One that is connecting has read the version, and thereby delays the table's lock.
+inline constexpr const char* kRaiseVersion = R"(
   do $$
   begin
-    if (select version from supervisorring_store) = 2 then return; end if;
-    lock table supervisorring_store nowait;
-    with held as materialized (
-      select classid::bigint << 32 | objid::bigint as id from pg_locks
-      where locktype = 'advisory' and granted and objsubid = 1)
-    update supervisorring_store set version = 2 where not exists (
-      select from members
-      where (expires > now() or id in (table held)) and pooled is null);
-  exception when lock_not_available then
-    return;
+    set local lock_timeout = '200ms';
+    lock table supervisorring_store;
+    perform fail(node || ' runs a release before 0.4 (upgrade all members to 0.4 first, or stop '
+                         'them all and then upgrade)')
+    from members where pooled is null and id in (
+      select classid::bigint << 32 | objid::bigint from pg_locks
+      where locktype = 'advisory' and granted and objsubid = 1
+        and database = (select oid from pg_database where datname = current_database()));
+    update supervisorring_store set version = 2 where version = 1;
   end $$)";
-inline constexpr const char* kTakesSideRows = "select version = 2 from supervisorring_store";
 
 }  // namespace supervisorring::postgres

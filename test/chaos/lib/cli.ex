@@ -19,10 +19,9 @@ defmodule Chaos.CLI do
 
   def main(["upgrade", checkout, workers, earlier, earlier_workers]) do
     choices = choices()
-    guarantees = if fenced?(earlier), do: :fenced, else: :older
 
     seeds(1, length(choices.policies))
-    |> Enum.map(&Upgrade.plan(&1, choices, guarantees))
+    |> Enum.map(&Upgrade.plan(&1, choices))
     |> then(&(&1 ++ Enum.flat_map(&1, fn plan -> Upgrade.with_new_names(plan) end)))
     |> run_all(%{checkout: earlier, workers: earlier_workers}, %{
       checkout: checkout,
@@ -168,11 +167,6 @@ defmodule Chaos.CLI do
         uniq: true,
         do: name
   end
-
-  # Views and servers on demand came with the same release.
-  defp fenced?(checkout),
-    do:
-      File.exists?("#{checkout}/_build/default/lib/supervisorring/ebin/supervisorring_server.beam")
 
   defp seeds(default_first, default_count) do
     first = number("SEED", default_first)

@@ -10,7 +10,7 @@ defmodule Chaos.Fixture do
   @doc "Returns the rules that the records violate."
   def violated(policy, kind, events, records) do
     children = [%{Child.kind(kind) | id: :child}]
-    plan = %{test: :chaos, guarantees: :fenced, policy: policy, children: children}
+    plan = %{test: :chaos, policy: policy, children: children}
 
     frame = [
       %{type: :plan, at: 0, plan: plan},

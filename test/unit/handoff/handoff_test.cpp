@@ -61,7 +61,7 @@ TEST(HandoffLanguages, ABeamStateIsReportedUnlessMigrateOrTheStoreCarriesIt) {
 }
 
 TEST(HandoffLanguages, TheSourceReportsACppStateIfTheTargetIsTooOldToDoSo) {
-  for (const Peer peer : {Peer::current, Peer::older, Peer::legacy}) {
+  for (const Peer peer : {Peer::current, Peer::legacy}) {
     HandoffPair pair;
     pair.changes_language = true;
     Plan plan = pair.plan();

@@ -86,8 +86,8 @@ TEST_F(HandoffQueue, AMergeIsNotQueuedSinceTheTargetHasPausedItsInstance) {
   EXPECT_EQ(paused(), "12346");
 }
 
-TEST_F(HandoffQueue, AnOlderMemberIsOfferedOnlyWhatCanBePaused) {
-  begin(6, Order::start_first, Peer::older);
+TEST_F(HandoffQueue, ALegacyMemberIsOfferedOnlyWhatCanBePaused) {
+  begin(6, Order::start_first, Peer::legacy);
   EXPECT_EQ(effects.size(), 4u);
   EXPECT_EQ(source.doing(integer(5)), "queued for b");
 }

@@ -99,7 +99,7 @@ TEST(ViewFile, OfVersion1Loads) {
   EXPECT_EQ(record->installed, ViewNumber{4});
   EXPECT_EQ(record->voters,
             (Voters{77, ViewNumber{3}, nodes("['a@h','b@h','c@h']"), nodes("['a@h','b@h']")}));
-  EXPECT_EQ(record->cluster, ClusterId::of_6ea0628);
+  EXPECT_EQ(record->cluster, ClusterId::undated);
 }
 
 // From OTP 25, likewise: {supervisorring_views, 2, 19, 4, {77, 3, [a@h, b@h], [],

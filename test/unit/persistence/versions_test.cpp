@@ -2,6 +2,7 @@
 #include "persistence/versions.h"
 
 #include "compat/map_entries.h"
+#include "supervisorring/external_format.h"
 #include "term_test_kit.h"
 
 namespace supervisorring::versions_test {
@@ -18,7 +19,8 @@ Version by(std::int64_t writer, const char* value) {
 }
 Term restored(const Versions& versions, const Basis& basis, Consistency consistency) {
   const Version* const version = to_restore(versions, basis, consistency);
-  return version ? compat::to_map(*version).value[2] : atom("none");
+  if (version == nullptr) return atom("none");
+  return version->value ? tuple(decode_whole(*version->value->bytes).value()) : Term();
 }
 
 TEST(SavedVersions, OfAChildThatNeverSavedAreNone) {

@@ -107,6 +107,13 @@ TEST(RingFile, OneCutShortAnywhereOrFullOfNoiseIsRefused) {
   EXPECT_FALSE(read_ring_file(external_form(T("#{a => 1}"))));
 }
 
+TEST(RingFacts, OfVersion1Load) {
+  EXPECT_EQ(read_ring_facts("{supervisorring, 1, #{hash_format => 25}}.\n")->format,
+            HashFormat::minor_version_1);
+  EXPECT_EQ(read_ring_facts("{supervisorring, 1, #{hash_format => 26}}.\n")->format,
+            HashFormat::minor_version_2);
+}
+
 TEST(RingFacts, AreReadAsWritten) {
   for (const HashFormat format : {HashFormat::minor_version_1, HashFormat::minor_version_2}) {
     EXPECT_EQ(read_ring_facts(write_ring_facts({format}))->format, format);

@@ -17,16 +17,12 @@ const Term kKey = Term::reference(atom("a@h"), 1, kWords);
 Term message(std::string_view body) { return tuple(atom("supervisorring_peer"), kFrom, T(body)); }
 
 TEST(PeerMessages, WhatIsEncodedIsDecodedAgain) {
-  const PeerBody bodies[] = {
-      PeerHello{true, 1, atom("cnode"), {atom("Elixir.S")}, 26},
-      PeerLeaving{kKey},
-      PeerAsk{atom("Elixir.S"), {atom("a"), integer(1)}},
-      PeerAnswer{atom("Elixir.S"), {atom("a")}, {}},
-      PeerMove{MoveStep::offer, atom("Elixir.S"), 7, T("{a,{m,f,[]},permanent,5000,worker,[m]}")},
-      PeerMove{MoveStep::state, atom("Elixir.S"), 7, T("{state, 42}")},
-      PeerMove{MoveStep::taken, atom("Elixir.S"), 7, kFrom},
-      PeerHello{false, 1, atom("cnode"), {}, 25},
-      PeerOther{T("{news, [], []}")}};
+  const PeerBody bodies[] = {PeerHello{true, 1, atom("cnode"), {atom("Elixir.S")}, 26},
+                             PeerLeaving{kKey},
+                             PeerAsk{atom("Elixir.S"), {atom("a"), integer(1)}},
+                             PeerAnswer{atom("Elixir.S"), {atom("a")}, {}},
+                             PeerHello{false, 1, atom("cnode"), {}, 25},
+                             PeerOther{T("{news, [], []}")}};
   for (const PeerBody& body : bodies) {
     const Term term = encode_peer_message({kFrom, body});
     const auto decoded = decode_peer_message(term);
@@ -45,11 +41,6 @@ TEST(PeerMessages, WhatDoesNotFollowTheGrammarIsRefusedWithWhatCame) {
                           "{ask, \"S\", []}",
                           "{ask, s, [a|b]}",
                           "{answer, s, [], x}",
-                          "{move, offer, s, -1, {}}",
-                          "{move, jump, s, 1, []}",
-                          "{move, taken, s, 1, not_a_pid}",
-                          "{move, state, s, 1, 5}",
-                          "{move, offer, \"s\", 1, {}}",
                           "{leaving, now}"};
   for (const char* body : bodies) {
     const auto decoded = decode_peer_message(message(body));

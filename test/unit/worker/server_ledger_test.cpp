@@ -25,9 +25,9 @@ class LedgerOfAServer : public ::testing::Test {
   void serve_keys(int count) {
     for (int key = 0; key < count; ++key) serve(integer(key));
   }
-  ServerLedger::Write write(const Term& answer = atom("ok")) {
+  ServerLedger::Write write() {
     const ServerLedger::Write taken = ledger.take_write(now).value();
-    EXPECT_FALSE(ledger.written(answer, now));
+    EXPECT_FALSE(ledger.written(atom("ok")));
     return taken;
   }
   static Term record_of(const ServerLedger::Write& write) {
@@ -45,7 +45,7 @@ TEST_F(LedgerOfAServer, WhatRunsDuringAWriteSharesTheNext) {
   serve_keys(5);
   EXPECT_FALSE(ledger.take_write(now));
   EXPECT_TRUE(ledger.take_replies().empty());
-  ledger.written(atom("ok"), now);
+  ledger.written(atom("ok"));
   EXPECT_EQ(ledger.take_replies().size(), 1U);
   write();
   EXPECT_EQ(ledger.take_replies().size(), 5U);
@@ -54,23 +54,9 @@ TEST_F(LedgerOfAServer, WhatRunsDuringAWriteSharesTheNext) {
 TEST_F(LedgerOfAServer, NoReplyLeavesAfterAFailedWrite) {
   serve(atom("key"));
   ASSERT_TRUE(ledger.take_write(now));
-  EXPECT_TRUE(ledger.written(error_answer(atom("superseded")), now));
+  EXPECT_TRUE(ledger.written(error_answer(atom("superseded"))));
   EXPECT_EQ(serve(atom("key")), Admission::retry);
   EXPECT_TRUE(ledger.take_replies().empty());
-}
-
-TEST_F(LedgerOfAServer, RepliesStayInlineBesideAnOlderMember) {
-  serve_keys(4'096);
-  write(error_answer(atom("no_side_rows")));
-  EXPECT_TRUE(ledger.take_replies().empty());
-  const ServerLedger::Write second = write();
-  EXPECT_EQ(second.edits, tuple(Term(), Term()));
-  EXPECT_EQ(record_of(second)[5].size(), 4'096U);
-  EXPECT_EQ(serve(integer(7)), Admission::retry);
-  EXPECT_EQ(serve(atom("more")), Admission::refusal);
-  now = now + std::chrono::seconds(6);
-  EXPECT_EQ(serve(atom("more")), Admission::fresh);
-  EXPECT_EQ(write().edits[1].size(), 4'097U);
 }
 
 TEST_F(LedgerOfAServer, ASlowClockDoesNotRunAPrunedRequestAgain) {

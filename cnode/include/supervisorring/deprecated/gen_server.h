@@ -1,4 +1,4 @@
-// The names that release bc717d0 had for workers. CHANGELOG.md lists their replacements.
+// The names that release 0.1 had for workers. CHANGELOG.md lists their replacements.
 #pragma once
 
 #include "supervisorring/gen_server.h"

@@ -7,21 +7,16 @@ defmodule Chaos.Checker do
   def check(history) do
     per_child =
       for own <- History.per_child(history),
-          check <- child_checks(history.plan.guarantees, own.child),
+          check <- child_checks(own.child),
           violation <- check.check(own),
           do: violation
 
-    per_run = Enum.flat_map(run_checks(history.plan.guarantees), & &1.check(history))
+    per_run = Enum.flat_map([Members, Progress, Stored, Transfers], & &1.check(history))
     Enum.sort_by(per_child ++ per_run ++ idle_children_spared(history), & &1.at)
   end
 
-  # A ring with older members has only their guarantees.
-  defp child_checks(:older, _child), do: [Loss, Epochs]
-  defp child_checks(:fenced, %{on_demand: true}), do: [Loss, Once, Writes]
-  defp child_checks(:fenced, _child), do: [Loss, Holder, Epochs, Writes]
-
-  defp run_checks(:older), do: [Members]
-  defp run_checks(:fenced), do: [Members, Progress, Stored, Transfers]
+  defp child_checks(%{on_demand: true}), do: [Loss, Once, Writes]
+  defp child_checks(_child), do: [Loss, Holder, Epochs, Writes]
 
   defp idle_children_spared(%{plan: %{test: :chaos}}), do: []
 

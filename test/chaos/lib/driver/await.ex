@@ -46,7 +46,7 @@ defmodule Chaos.Await do
 
   @doc """
   Waits until every member sees all others up and, under `quorum`, the right voters. `releases` says
-  what the oldest member runs: `:current`, `:earlier` or `:without_views`.
+  what the oldest member runs: `:current` or `:earlier`.
   """
   def membership(plan, members, releases) do
     wanted = %{up: node_names(members), settled: true, minority: false, drained: []}
@@ -54,9 +54,6 @@ defmodule Chaos.Await do
 
     choices =
       cond do
-        releases == :without_views ->
-          [wanted]
-
         plan.policy != :quorum or plan.store != :embedded ->
           [fenced]
 

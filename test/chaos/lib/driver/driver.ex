@@ -75,7 +75,7 @@ defmodule Chaos.Driver do
     round = mark(round, :healing)
     Event.undo(plan, round)
     members = Round.members_after(round)
-    holders = settle(plan, members, releases(plan, round))
+    holders = settle(plan, members, releases(round))
     for member <- Round.targets(round, [:damage]), do: Await.repaired(plan, member)
     mark(round, :ended)
     # These reads belong to no round, so the next round cannot excuse what this one has lost.
@@ -83,9 +83,8 @@ defmodule Chaos.Driver do
     holders
   end
 
-  defp releases(_plan, %{outdated: []}), do: :current
-  defp releases(%{guarantees: :older}, _round), do: :without_views
-  defp releases(_plan, _round), do: :earlier
+  defp releases(%{outdated: []}), do: :current
+  defp releases(_round), do: :earlier
 
   defp mark(round, phase) do
     round = Map.replace!(round, phase, Journal.now())
@@ -123,7 +122,7 @@ defmodule Chaos.Driver do
 
   defp settle(plan, members, releases) do
     Await.membership(plan, members, releases)
-    if plan.guarantees == :fenced, do: Await.ready(plan, members)
+    Await.ready(plan, members)
     load(members, true)
     Await.placement(plan, members)
     Await.replies(members |> Enum.filter(&Member.beam?/1) |> Enum.random(), plan.children, :call)

@@ -79,7 +79,6 @@ defmodule Chaos.Schedule do
 
     %{
       test: :chaos,
-      guarantees: :fenced,
       seed: seed,
       policy: policy,
       members: hd(rounds).members,

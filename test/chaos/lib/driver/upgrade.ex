@@ -4,33 +4,29 @@ defmodule Chaos.Upgrade do
   its data directory. Then a BEAM node and a C node are killed. Idle children are only read, so
   their one checkpoint was written by the earlier release.
 
-  `guarantees` is what `status` reports while the ring is mixed. With `:older`, the load keeps to
-  calls by id with immediate replies. With `:fenced` every rule applies, so the plan also has most
-  operations, servers on demand, an archive, and a kill of a member of each release in the mixed
-  ring. It ends with a restart of all members from their disks.
+  The plan also has servers on demand, an archive, and a kill of a member of each release in the
+  mixed ring. It ends with a restart of all members from their disks.
   """
-  alias Chaos.{Child, Member, Operation, Round}
+  alias Chaos.{Child, Member, Round}
 
   @members [:a, :b, :c, :x, :y]
   @idle ~w(server_checkpoint server_both cpp_both mixed_both)a
   @busy ~w(server_migrate server_both cpp_migrate cpp_both mixed_migrate mixed_both)a
   @states 5000
 
-  def plan(seed, choices, guarantees) do
+  def plan(seed, choices) do
     :rand.seed(:exsss, seed)
     policy = Enum.at(choices.policies, rem(seed, length(choices.policies)))
-    fenced? = guarantees == :fenced
     empty = %Round{policy: policy, store: choices.store, members: @members}
 
     {rounds, []} =
-      Enum.map_reduce(steps(Enum.shuffle(@members), guarantees), @members, fn {type, hit}, old ->
+      Enum.map_reduce(steps(Enum.shuffle(@members)), @members, fn {type, hit}, old ->
         old = if type == :upgrade, do: old -- hit, else: old
         {%{empty | events: [%{type: type, members: hit, delay_ms: 0}], outdated: old}, old}
       end)
 
     %{
       test: :upgrade,
-      guarantees: guarantees,
       seed: seed,
       policy: policy,
       members: @members,
@@ -38,11 +34,11 @@ defmodule Chaos.Upgrade do
       sync: false,
       connected: false,
       bad_children: false,
-      otp_defaults: fenced?,
-      states: if(fenced?, do: choices.states || @states, else: 0),
+      otp_defaults: true,
+      states: choices.states || @states,
       rounds: rounds,
-      children: if(fenced?, do: children() ++ servers(), else: children()),
-      operations: if(fenced?, do: choices.operations -- Operation.demanding(), else: [:call, :read])
+      children: children() ++ servers(),
+      operations: choices.operations
     }
   end
 
@@ -50,7 +46,7 @@ defmodule Chaos.Upgrade do
   Returns the variants of a plan in which each release has the settings of its README, and the new
   nodes have new names. In one they start before the old ones stop, and in the other on their disks.
   """
-  def with_new_names(%{guarantees: :fenced, policy: :quorum} = plan) do
+  def with_new_names(%{policy: :quorum} = plan) do
     :rand.seed(:exsss, plan.seed)
 
     for type <- [:roll, :rename] do
@@ -72,14 +68,12 @@ defmodule Chaos.Upgrade do
 
   def with_new_names(_plan), do: []
 
-  defp steps(order, :older), do: Enum.map(order, &{:upgrade, [&1]}) ++ [kill: [:b], kill: [:x]]
-
-  defp steps(order, :fenced) do
+  defp steps(order) do
     order
-    |> steps(:older)
+    |> Enum.map(&{:upgrade, [&1]})
     |> List.insert_at(4, {:kill, [List.last(order)]})
     |> List.insert_at(2, {:kill, [hd(order)]})
-    |> Enum.concat(stop_all: @members)
+    |> Enum.concat(kill: [:b], kill: [:x], stop_all: @members)
   end
 
   # The ids do not depend on the seed. They place idle children on the members that are killed.

@@ -9,9 +9,6 @@ defmodule Chaos.Operation do
 
   def all, do: Enum.uniq(@writes ++ @queries ++ @only_on_demand)
 
-  @doc "Returns the operations that servers of 6ea0628 do not handle safely."
-  def demanding, do: @demanding
-
   def write?(name), do: name in @writes
   def applies?(name, %{on_demand: true}), do: name in [:call, :cast, :read | @only_on_demand]
   def applies?(name, _child) when name in @only_on_demand, do: false

@@ -86,7 +86,7 @@ answer(Cause) ->
 ask_member(Node) ->
     try erpc:call(Node, supervisorring, status, [], ?STATUS_MS) of
         #{unavailable := Cause} -> Cause;
-        _OfAnOlderRelease -> <<>>
+        _Error -> <<>>
     catch
         exit:{exception, {{no_program, Why}, _}} when Why =/= left ->
             text("the port program of ~ts does not run (~0tp); see that node's log", [Node, Why]);

@@ -77,7 +77,7 @@ call_process(Pid, Message, Timeout) ->
         exit:{noproc, {gen_server, call, [Pid | _]}} -> {gone, Pid, noproc}
     end.
 
-%% Exits if the request may have reached the instance. If the holder has left or is an older member,
+%% Exits if the request may have reached the instance. If the holder has left or is a legacy member,
 %% the reason is taken at its word.
 confirm_undelivered(Pid, Why, #request{sup = Sup} = Request) ->
     Node = node(Pid),
@@ -252,7 +252,7 @@ enter(Node, Ticket, #request{sup = Sup, id = Id} = Request) ->
     Leave = fun() -> gen_server:cast(Gate, {leave, {Sup, Id}, Ticket}) end,
     try gen_server:call(Gate, {enter, {Sup, Id}, Ticket}, left(Request)) of
         {go, Pid} -> to_process(Pid, Request, Leave);
-        %% The gate of 6ea0628 activates nothing.
+        %% The server runs on another member.
         none when is_tuple(Ticket) -> activate(Request);
         {failed, Reason} -> exit({{not_started, Reason}, {supervisorring, call, []}});
         Other -> sent_on(Other, Request)

@@ -43,8 +43,7 @@ begin_commit(Bytes, Edits) ->
             end,
     {supervisorring_inputs:send_request(commit_bytes, Child ++ [[], Bytes, Edits]), Generation}.
 
--spec commit_result(Message :: tuple(), Generation :: term()) ->
-          ok | {error, no_side_rows | error()}.
+-spec commit_result(Message :: tuple(), Generation :: term()) -> ok | {error, error()}.
 commit_result({_Request, {ok, Result}}, Generation) -> outcome(Result, Generation);
 commit_result(_NoProgram, _Generation) -> {error, not_replicated}.
 

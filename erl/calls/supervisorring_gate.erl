@@ -140,7 +140,7 @@ handle_call(program_gone, _From, #gate{paused = Paused} = State) ->
 handle_call(is_settled, _From, State) ->
     #gate{telling = Telling, waiting = Waiting} = Swept = sweep_waiting(State),
     {reply, Telling =:= #{} andalso supervisorring_waiting:children(Waiting) =:= [], Swept};
-handle_call(Request, From, State) -> {noreply, from_older({'$gen_call', From, Request}, State)}.
+handle_call(_Unknown, _From, State) -> {noreply, State}.
 
 -spec handle_cast(term(), #gate{}) -> {noreply, #gate{}}.
 handle_cast({leave, _Key, Ticket}, State) when is_map_key(Ticket, State#gate.activating) ->
@@ -154,7 +154,7 @@ handle_cast({members_gone, Nodes}, State) ->
 handle_cast({supervisor_gone, Sup}, #gate{paused = Paused} = State) ->
     Keys = [Key || {Of, _} = Key <- maps:keys(Paused), Of =:= Sup],
     {noreply, lists:foldl(fun resume/2, State, Keys)};
-handle_cast(Request, State) -> {noreply, from_older({'$gen_cast', Request}, State)}.
+handle_cast(_Unknown, State) -> {noreply, State}.
 
 -spec handle_info(term(), #gate{}) -> {noreply, #gate{}}.
 handle_info({'DOWN', Monitor, process, _, _}, State) -> {noreply, caller_gone(Monitor, State)};
@@ -181,14 +181,7 @@ handle_info(sweep, State) ->
     erlang:send_after(?SWEEP_MS, self(), sweep),
     #gate{watched = Watched} = Swept = sweep_waiting(State),
     {noreply, Swept#gate{watched = supervisorring_tickets:sweep(Watched)}};
-handle_info({several, Messages}, State) when is_list(Messages) ->
-    {noreply, lists:foldl(fun from_older/2, State, Messages)};
 handle_info(_Late, State) -> {noreply, State}.
-
-%% The gate of an older member hands a child over, which the program's adapter takes care of.
-from_older(Message, State) ->
-    supervisorring_inputs:report({older, Message}),
-    State.
 
 %% Calls
 

@@ -4,8 +4,8 @@
 -module(supervisorring_ledger).
 
 -export([load/1, snapshot/1, admit/4, activated/3, step/3, step/4, answer/3, forget/2]).
--export([take_write/2, written/3, sweep/2, is_open/2, open_calls/1, is_settled/1, deletion/2]).
--export([post/3, hold/3, serve_courier/4, roll_back/1, has_message_edits/1]).
+-export([take_write/2, written/2, sweep/2, is_open/2, open_calls/1, is_settled/1, deletion/2]).
+-export([post/3, hold/3, serve_courier/4, roll_back/1]).
 
 -type from() :: gen_server:from().
 -type time() :: supervisorring_requests:time().
@@ -39,12 +39,10 @@
                  staged = none :: none | {?TABLE:table()},
                  %% What the activation has posted waits here while the server has no saved state.
                  held = [] :: [{?TABLE:post(), time()}] | staged,
-                 %% For the next write, and of the open one.
-                 message_edits = {#{}, #{}} :: {?TABLE:edits(), ?TABLE:edits()},
-                 refusals = 0 :: non_neg_integer(), % of those, in a row
+                 message_edits = #{} :: ?TABLE:edits(), % for the next write
                  %% In both, the newest reply is the first.
                  waiting = [] :: [reply()],
-                 writing = none :: none | {supervisorring_checkpoint:edits(), [reply()]}}).
+                 writing = none :: none | [reply()]}).
 -opaque ledger() :: #ledger{}.
 -export_type([ledger/0, result/0, snapshot/0, step/0]).
 
@@ -54,9 +52,6 @@
 %% A call without an id has no known deadline.
 -define(PLAIN_CALL_MS, 60000).
 -define(SWEEP_MS, 1000).
--define(MAX_REFUSALS, 20).
--define(NEEDS_UPGRADE,
-        <<"timers and messages cannot be saved while the ring has a member of 6ea0628">>).
 %% The key of an expired entry that marks the record of a server that has deleted itself.
 -define(DELETED, '$deleted').
 
@@ -211,8 +206,8 @@ conclude(#call{key = {id, Key}}, _Result, Ledger) ->
 
 release(Reply, #ledger{unsaved = change, waiting = Waiting} = Ledger) ->
     Ledger#ledger{waiting = [Reply | Waiting]};
-release(Reply, #ledger{writing = {Edits, Replies}} = Ledger) ->
-    Ledger#ledger{writing = {Edits, [Reply | Replies]}};
+release(Reply, #ledger{writing = Replies} = Ledger) when is_list(Replies) ->
+    Ledger#ledger{writing = [Reply | Replies]};
 release(Reply, Ledger) ->
     send(Reply, Ledger),
     Ledger.
@@ -220,7 +215,7 @@ release(Reply, Ledger) ->
 send({From, {id, _}, late}, _Ledger) ->
     gen_server:reply(From, {'$served', late, {failed, timeout}});
 send({From, {id, Key}, Result}, #ledger{requests = Requests}) ->
-    %% Without a holder, this result would read as a refusal of the envelope by 6ea0628.
+    %% A caller of 0.4 would repeat an expired request if the reply named no holder.
     Holds = supervisorring_requests:has(Key, Requests) orelse Result =:= {failed, expired},
     Holder = case Holds of true -> self(); false -> none end,
     gen_server:reply(From, {'$served', Holder, Result});
@@ -262,7 +257,7 @@ apply_held(#ledger{held = Held, unsaved = Unsaved} = Ledger) ->
             (edit(Committed, Ledger))#ledger{held = [], unsaved = Next}
     end.
 
-save_posts(#ledger{message_edits = {Next, _}} = Ledger) when map_size(Next) > 0 ->
+save_posts(#ledger{message_edits = Next} = Ledger) when map_size(Next) > 0 ->
     Ledger#ledger{unsaved = change};
 save_posts(Ledger) ->
     Ledger.
@@ -284,13 +279,9 @@ serve_courier(From, Request, Now, #ledger{messages = Messages} = Before) ->
         error:Malformed -> {[], answer(From, {failed, Malformed}, Ledger)}
     end.
 
-edit({Edits, Table}, #ledger{message_edits = {Next, Open}, changes = Changes} = Ledger) ->
-    Ledger#ledger{messages = Table, message_edits = {maps:merge(Next, Edits), Open},
+edit({Edits, Table}, #ledger{message_edits = Next, changes = Changes} = Ledger) ->
+    Ledger#ledger{messages = Table, message_edits = maps:merge(Next, Edits),
                   changes = Changes + 1, unsaved = change}.
-
-%% Tells whether the open write has any.
--spec has_message_edits(ledger()) -> boolean().
-has_message_edits(#ledger{message_edits = {_, Open}}) -> map_size(Open) > 0.
 
 add_edit(Name, erase, {Erase, Put}) -> {[Name | Erase], Put};
 add_edit(_Name, Row, {Erase, Put}) -> {Erase, [Row | Put]}.
@@ -306,10 +297,10 @@ take_write(Clock, #ledger{unsaved = change, writing = none, requests = Before} =
     Room = ?MAX_RECORD_BYTES - iolist_size(State),
     Marks = case Ledger#ledger.is_deleted of true -> #{?DELETED => {0, {ok, []}}}; false -> #{} end,
     {Tail, Edits, Requests} = supervisorring_requests:take_write(Clock(), Room, Marks, Before),
-    {More, _} = Ledger#ledger.message_edits,
+    More = Ledger#ledger.message_edits,
     {iolist_to_binary([head(Version), State, Tail]), maps:fold(fun add_edit/3, Edits, More),
      Ledger#ledger{unsaved = nothing, requests = Requests, waiting = [], is_stored = true,
-                   writing = {Edits, Ledger#ledger.waiting}, message_edits = {#{}, More}}};
+                   writing = Ledger#ledger.waiting, message_edits = #{}}};
 take_write(_Clock, #ledger{}) ->
     none.
 
@@ -322,19 +313,11 @@ head(Version) ->
 
 %% After an error the server has to end. Its callers repeat their requests at the next instance,
 %% unless the store has refused this very record.
--spec written(ok | {error, term()}, time(), ledger()) -> {ok, ledger()} | {not_saved, term()}.
-written(ok, _Now, #ledger{writing = {_, Replies}} = Ledger) ->
+-spec written(ok | {error, term()}, ledger()) -> {ok, ledger()} | {not_saved, term()}.
+written(ok, #ledger{writing = Replies} = Ledger) ->
     [send(Reply, Ledger) || Reply <- lists:reverse(Replies)],
-    {ok, Ledger#ledger{writing = none, refusals = 0}};
-written({error, no_side_rows}, Now, #ledger{refusals = ?MAX_REFUSALS - 1} = Ledger) ->
-    written({error, ?NEEDS_UPGRADE}, Now, Ledger);
-written({error, no_side_rows}, Now, #ledger{writing = {Edits, Replies}} = Ledger) ->
-    Requests = supervisorring_requests:rows_refused(Edits, Now, Ledger#ledger.requests),
-    #ledger{message_edits = {Next, Refused}, refusals = Refusals} = Ledger,
-    {ok, Ledger#ledger{writing = none, unsaved = change, requests = Requests,
-                       message_edits = {maps:merge(Refused, Next), #{}}, refusals = Refusals + 1,
-                       waiting = Ledger#ledger.waiting ++ Replies}};
-written({error, Why}, _Now, #ledger{writing = {_, Replies}} = Ledger) ->
+    {ok, Ledger#ledger{writing = none}};
+written({error, Why}, #ledger{writing = Replies} = Ledger) ->
     [send({From, Key, {failed, {not_saved, Why}}}, Ledger)
      || is_binary(Why), {From, {id, _} = Key, _} <- Replies],
     {not_saved, Why}.

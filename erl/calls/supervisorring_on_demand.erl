@@ -134,7 +134,6 @@ check_cycle([Target | _] = Cycle, Target) -> fail({call_cycle, Cycle ++ [Target]
 check_cycle([_ | Blocked], Target) -> check_cycle(Blocked, Target);
 check_cycle([], _Target) -> ok.
 
-%% A server of 6ea0628 takes the envelope for an expired request, and then gets the call without it.
 wrap([], Call) -> Call;
 wrap(Blocked, Call) -> {'$request', {'$blocked', Blocked}, 0, 0, false, Call}.
 
@@ -149,8 +148,6 @@ attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
     try supervisorring_call:call(Sup, Id, Request, left(Call)) of
         %% Only this clock says when the time is over.
         {'$served', late, _} -> again(Call);
-        {'$served', none, {failed, expired}} when Blocked =/= [] ->
-            attempt(Call#call{blocked = []});
         {'$served', Holder, Result} ->
             is_pid(Holder) andalso Call#call.is_alone andalso
                 erlang:send(Holder, {'$forget', Key}, [noconnect]),

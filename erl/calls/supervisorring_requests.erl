@@ -7,7 +7,7 @@
 %%     whatever the clock of this member says.
 -module(supervisorring_requests).
 
--export([load/3, check/4, add/4, forget/2, has/2, last_expiry/1, take_write/4, rows_refused/3]).
+-export([load/3, check/4, add/4, forget/2, has/2, last_expiry/1, take_write/4]).
 
 -type key() :: term().
 %% Milliseconds since 1970.
@@ -21,17 +21,14 @@
                 by_expiry = gb_trees:empty() :: gb_trees:tree({time(), integer()}, key()),
                 row_bytes = 0 :: integer(),
                 next_row = 0 :: integer(),
-                erased = [] :: [Name :: binary()],
-                no_rows_until = 0 :: time()}).
+                erased = [] :: [Name :: binary()]}).
 -opaque table() :: #table{}.
 -export_type([key/0, time/0, result/0, table/0]).
 
--define(MAX_INLINE, 4096).
 -define(MAX_LASTING_INLINE, 8).
 -define(MAX_INLINE_BYTES, 65536).
 -define(MAX_ROW_BYTES, (32 * 1024 * 1024)).
 -define(PRUNED_ROWS, 64).
--define(NO_ROWS_MS, 5000).
 
 -spec load(Horizon :: time(), #{key() => entry()}, [supervisorring_checkpoint:side_row()]) ->
           table().
@@ -55,14 +52,13 @@ check(Key, Expires, Now, #table{horizon = Horizon} = Table) ->
         _ when Expires =< Now; Expires =< Horizon -> {refusal, {failed, expired}};
         _ when is_reference(Key) -> new;
         _ ->
-            case is_full(Now, Table) andalso is_full(Now, prune(Now, Table)) of
+            case is_full(Table) andalso is_full(prune(Now, Table)) of
                 true -> {refusal, {failed, too_many_requests}};
                 false -> new
             end
     end.
 
-is_full(Now, #table{inline = Inline, row_bytes = Bytes, no_rows_until = NoRowsUntil}) ->
-    Bytes >= ?MAX_ROW_BYTES orelse Now < NoRowsUntil andalso map_size(Inline) >= ?MAX_INLINE.
+is_full(#table{row_bytes = Bytes}) -> Bytes >= ?MAX_ROW_BYTES.
 
 -spec add(key(), Until :: time(), result(), table()) -> table().
 add(Key, Until, Result, #table{rows = Rows} = Table) when is_map_key(Key, Rows) ->
@@ -100,21 +96,12 @@ take_write(Now, Room, Marks, Before) ->
     Spills = byte_size(Bytes) > min(Room, ?MAX_INLINE_BYTES) orelse
         map_size(Inline) > ?MAX_LASTING_INLINE andalso
         length([Key || Key <- maps:keys(Inline), not is_reference(Key)]) > ?MAX_LASTING_INLINE,
-    if
-        Now < Table#table.no_rows_until -> {Bytes, {[], []}, Table};
-        Spills ->
+    case Spills of
+        true ->
             {Rows, Next} = maps:fold(fun spill/3, {[], Table}, Inline),
             {encode(Horizon, Marks), {Erased, Rows}, Next#table{inline = #{}, erased = []}};
-        true -> {Bytes, {Erased, []}, Table#table{erased = []}}
+        false -> {Bytes, {Erased, []}, Table#table{erased = []}}
     end.
-
-%% The store has refused these edits, so the entries stay inline for a while.
--spec rows_refused(supervisorring_checkpoint:edits(), Now :: time(), table()) -> table().
-rows_refused({Erased, Rows}, Now, Table) ->
-    Keys = [element(1, binary_to_term(Bytes)) || {_, _, Bytes} <- Rows],
-    Inlined = maps:fold(fun(Key, {{Until, Result}, _, _}, Acc) -> add(Key, Until, Result, Acc) end,
-                        Table, maps:with(Keys, Table#table.rows)),
-    Inlined#table{erased = Erased, no_rows_until = Now + ?NO_ROWS_MS}.
 
 encode(Horizon, Inline) ->
     <<131, 104, 2, Elements/binary>> = term_to_binary({Horizon, Inline}, [{minor_version, 2}]),

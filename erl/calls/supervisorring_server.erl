@@ -79,7 +79,6 @@
 -define(TRUSTED_LATENESS_MS, 1000).
 -define(MAX_IDLE_CRASHES, 3).
 -define(REPORT_MS, 1000).
--define(REFUSAL_PAUSE_MS, 100).
 -define(LONGEST_TIMER_MS, 4294967295).
 
 %% @doc Sends the message to `handle_cast/2' of that server. It is saved with the state that the
@@ -354,17 +353,9 @@ write(#server{ledger = Before} = Server) ->
                           written = {now_us(), byte_size(Record), Generation}}
     end.
 
-written({_Write, refused}, Server) ->
-    conclude_write({error, no_side_rows}, Server);
-written(Answer, #server{write = Write, written = {_, _, Generation}, ledger = Ledger} = Server) ->
+written(Answer, #server{written = {Began, Bytes, Generation}, ledger = Before} = Server) ->
     Result = supervisorring_checkpoint:commit_result(Answer, Generation),
-    case Result =:= {error, no_side_rows} andalso supervisorring_ledger:has_message_edits(Ledger) of
-        true -> erlang:send_after(?REFUSAL_PAUSE_MS, self(), {Write, refused}), Server;
-        false -> conclude_write(Result, Server)
-    end.
-
-conclude_write(Result, #server{written = {Began, Bytes, _}, ledger = Before} = Server) ->
-    case supervisorring_ledger:written(Result, wall_ms(), Before) of
+    case supervisorring_ledger:written(Result, Before) of
         {ok, Ledger} ->
             Took = now_us() - Began,
             Measured = #{duration_us => Took, bytes => Bytes,

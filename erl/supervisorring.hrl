@@ -4,10 +4,16 @@
 %% for what a user sends.
 -define(ORDER, '$supervisorring').
 
+%% Keys of the process dictionary that more than one module reads.
+-define(KEEPER_KEY, supervisorring_keeper).     % the row of the child that a keeper is starting
+-define(TRANSFER_KEY, supervisorring_transfer). % `runner' while migrate/3 or conflict/3 runs
+-define(HANDLER_KEY, supervisorring_handler).   % the context of a server's callback
+-define(SERVER_KEY, supervisorring_server).     % `deleted' until a server has erased its record
+
 %% A child of a supervisor, from the order to start it until the program has taken note of
-%% its end. One row for each instance, in the table of supervisorring_estate.
+%% its end. One row for each instance, in the table of supervisorring_children.
 -record(child,
-        {key :: supervisorring_estate:row_key() | {term(), '_', '_'} | '_',
+        {key :: supervisorring_children:row_key() | {term(), '_', '_'} | '_',
          kind = keeper :: keeper | proxy | '_',
          spec :: term(),
          token :: integer() | '_',

@@ -358,7 +358,7 @@ local_sup_ref(Sup) -> Sup.
 
 %% @doc The name of the process that knows where children belong.
 -spec child_manager_ref(name()) -> atom().
-child_manager_ref(Sup) -> supervisorring_global:manager_name(Sup).
+child_manager_ref(Sup) -> supervisorring_names:manager_name(Sup).
 
 %% @private
 -spec 'MACRO-__using__'(Caller :: term(), Options :: term()) -> Quoted :: term().

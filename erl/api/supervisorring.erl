@@ -121,25 +121,12 @@ start_link(Options) -> supervisorring_plain:start_link(Options).
 -spec start_link({local, sup()}, module(), term()) -> {ok, pid()} | ignore | {error, term()}.
 start_link({local, Sup}, Module, Args) when is_atom(Sup), is_atom(Module) ->
     Start = fun() -> supervisorring_global:start_link(Sup, Module, Args) end,
-    supervisorring_member:start_supervisor(Start).
+    supervisorring_app:start_supervisor(Start).
 
 %% @doc Returns the member that owns the id, whether or not such a child exists. Exits with
 %% `{{no_member_up, Members}, _}' if no eligible member is up.
 -spec find(sup(), id()) -> node().
-find(Sup, Id) ->
-    case whereis(Sup) of
-        undefined -> ask(find, [Sup, Id]);
-        _ -> found(supervisorring_ring:owner(Sup, Id), Sup, Id)
-    end.
-
-%% Some ids are placed by the program only, and so are the children of a cordoned member.
-found(undecided, Sup, Id) -> ask(find, [Sup, Id]);
-found(Node, Sup, Id) ->
-    case supervisorring_ring:has_own_owners(Sup)
-        andalso supervisorring_estate:get({kept, cordoned}, false) of
-        true -> ask(find, [Sup, Id]);
-        false -> Node
-    end.
+find(Sup, Id) -> supervisorring_lookup:find(Sup, Id).
 
 %% @doc The same as `exec(Sup, Id, Fun, 30000, 3)'.
 -spec exec(sup(), id(), fun(() -> term())) -> term().
@@ -179,7 +166,7 @@ call(Sup, Id, Request) ->
 call(Sup, Id, Request, Options) ->
     try
         case is_list(Options) orelse supervisorring_on_demand:may_be(Sup) of
-            true -> supervisorring_on_demand:call(Sup, Id, Request, Options);
+            true -> supervisorring_server_call:call(Sup, Id, Request, Options);
             false -> supervisorring_call:call(Sup, Id, Request, Options)
         end
     catch
@@ -265,7 +252,7 @@ copy_list(Sup) ->
 %% @private The supervisor's module on this member, and what its init/1 returned.
 -spec definition(sup()) -> {ok, module(), {term(), [term()]}} | undefined.
 definition(Sup) ->
-    case not supervisorring_member:has_left() andalso supervisorring_estate:definition(Sup) of
+    case not supervisorring_member:has_left() andalso supervisorring_supervisors:definition(Sup) of
         #{module := Module, flags := Flags, specs := Specs} -> {ok, Module, {Flags, Specs}};
         _ -> undefined
     end.
@@ -368,7 +355,7 @@ leave(Options) when is_list(Options) ->
                      [{timeout_ms, Ms}] when is_integer(Ms), Ms >= 0 -> Ms;
                      _ -> error(badarg, [Options])
                  end,
-    supervisorring_port:leave(lists:member(forget, Options), HandOverMs).
+    supervisorring_gate:leave_ring(lists:member(forget, Options), HandOverMs).
 
 %% @doc The same as `drain([])'.
 -spec drain() -> ok | {error, term()}.
@@ -421,25 +408,12 @@ uncordon(Options) ->
 
 %% @doc Returns the pid of a running child, for `{via, supervisorring, {Sup, Id}}'.
 -spec whereis_name(child_name()) -> pid() | undefined.
-whereis_name(Name) -> supervisorring_handler:self_if_own(look_up(Name)).
-
-look_up({Sup, Id} = Name) ->
-    %% The name is free for a new instance, although the old one still runs.
-    case supervisorring_keeper:starts(Name) orelse supervisorring_places:pid(Name) of
-        true -> undefined;
-        undefined ->
-            case supervisorring_member:runs(Sup) of
-                true -> supervisorring_member:whereis_child(Sup, Id);
-                false -> supervisorring_client:whereis_child(Sup, Id)
-            end;
-        Pid ->
-            Pid
-    end.
+whereis_name(Name) -> supervisorring_lookup:whereis_name(Name).
 
 %% @doc Returns the pid of the child, on any node, or `undefined' if it does not run.
 -spec whereis(sup(), id()) -> pid() | undefined.
 whereis(Sup, Id) ->
-    whereis_name({Sup, Id}).
+    supervisorring_lookup:whereis_name({Sup, Id}).
 
 %% @private As whereis/2, but it does not wait while the child is paused.
 -spec locate(sup(), id()) -> pid() | undefined.
@@ -473,23 +447,9 @@ unregister_name({_Sup, _Id}) ->
 -spec send(child_name(), Message) -> pid() | no_return() when Message :: term().
 send(Name, Message) -> supervisorring_call:send(Name, Message).
 
-ask(Function, Args) ->
-    case is_answered_here(Function, Args) of
-        true -> supervisorring_member:request(Function, Args);
-        false -> supervisorring_client:ask(Function, Args)
-    end.
+ask(Function, Args) -> supervisorring_lookup:ask(Function, Args).
 
-%% An explanation describes the member that gives it.
-is_answered_here(Function, [Sup | _]) when is_atom(Sup), Function =/= explain ->
-    supervisorring_member:runs(Sup);
-is_answered_here(_Function, _Args) ->
-    supervisorring_member:is_here().
-
-change(Function, Args) ->
-    case is_answered_here(Function, Args) of
-        true -> supervisorring_member:request(Function, Args);
-        false -> supervisorring_client:change(Function, Args)
-    end.
+change(Function, Args) -> supervisorring_lookup:change(Function, Args).
 
 %% @private For `ringnode backup', `restore' and `remove --force' (cnode/api/backup.h).
 -spec store(Request :: tuple() | restart_stale) -> ok | wait | tuple().

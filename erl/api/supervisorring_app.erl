@@ -1,6 +1,6 @@
 %% The application and its supervision tree. The users' supervisors are in the users' own trees.
 %%
-%%   supervisorring_sup             one_for_one; owns the tables of supervisorring_estate
+%%   supervisorring_sup             one_for_one; owns the tables
 %%     places, delegates, events
 %%     supervisorring_member_sup    rest_for_one; runs only on a member
 %%       gate, estate, relays, port
@@ -11,7 +11,7 @@
 -behaviour(application).
 -behaviour(supervisor).
 
--export([start/2, prep_stop/1, stop/1, ensure_member/0]).
+-export([start/2, prep_stop/1, stop/1, ensure_member/0, start_supervisor/1]).
 -export([start_gate/0, init/1]).
 
 -type tree() :: {top, supervisorring_config:role()} | member | relays.
@@ -31,7 +31,7 @@ start(_Type, _Args) ->
 %% A member leaves before it stops; its ring file stays.
 -spec prep_stop(State) -> State when State :: term().
 prep_stop(State) ->
-    _ = try supervisorring:leave()
+    _ = try supervisorring_gate:leave_ring(false, supervisorring_config:leave_timeout_ms())
         catch exit:_NotInTimeOrAClient -> ok
         end,
     State.
@@ -44,13 +44,26 @@ stop(_State) ->
 %% Makes a node on standby a member. Returns false on a client, and without the application.
 -spec ensure_member() -> boolean().
 ensure_member() ->
-    try supervisorring_estate:exists() andalso
+    try supervisorring_supervisors:has_table() andalso
             supervisor:start_child(supervisorring_sup, member()) of
         {ok, _Pid} -> true;
         {error, {already_started, _Pid}} -> true;
         _ -> false
     catch
         exit:_ApplicationHasStopped -> false
+    end.
+
+%% Runs the start function on a member. A client with `join: :connected' shares the members'
+%% supervision tree, and leaves their supervisors out.
+-spec start_supervisor(fun(() -> Started)) -> Started | ignore | {error, no_program}.
+start_supervisor(Start) ->
+    case ensure_member() of
+        true -> Start();
+        false ->
+            case supervisorring_config:joins_connected() andalso supervisorring_config:role() of
+                client -> ignore;
+                _ -> {error, no_program}
+            end
     end.
 
 %% Only the last gate knew which children were paused, and who had cached their locations. So they
@@ -65,7 +78,7 @@ init({top, client}) ->
     tree(one_for_one, [places()]);
 init({top, Role}) ->
     supervisorring_names:await_orphans([supervisorring_member_sup]),
-    supervisorring_estate:new(),
+    create_tables(),
     tree(one_for_one,
          [places() | supervisorring_delegate:child_specs()] ++
              [events('Elixir.NanoRing.Events'), events('Elixir.Supervisorring.Events')
@@ -77,12 +90,23 @@ init(member) ->
          [worker(gate, supervisorring_gate, {?MODULE, start_gate, []}),
           worker(estate, supervisorring_estate, {supervisorring_estate, start_link, []}),
           subtree(relays, supervisorring_relays),
-          worker(port, supervisorring_port, {supervisorring_port, start_link, []})]);
+          worker(port, supervisorring_port,
+                 {supervisorring_port, start_link, [supervisorring_commands]})]);
 init(relays) ->
     Roles = [nano_ring, super_sup, peer],
     supervisorring_names:await_orphans(lists:map(fun supervisorring_relay:name/1, Roles)),
     tree(one_for_one,
          [#{id => Role, start => {supervisorring_relay, start_link, [Role]}} || Role <- Roles]).
+
+create_tables() ->
+    supervisorring_recovery:new(),
+    supervisorring_port_state:new(),
+    supervisorring_pending:new(),
+    supervisorring_children:new(),
+    supervisorring_supervisors:new(),
+    %% Loaded when it is needed first, it would hold up calls for 50 ms.
+    {module, crypto} = code:ensure_loaded(crypto),
+    supervisorring_ring:new().
 
 tree(Strategy, Children) -> {ok, {#{strategy => Strategy, intensity => 3, period => 5}, Children}}.
 

@@ -1,8 +1,12 @@
-%% Registered names across a restart. The children of a killed supervisor terminate on their own,
-%% and may still have their names when that supervisor starts again.
+%% Registered names, also across a restart. The children of a killed supervisor terminate on their
+%% own, and may still have their names when that supervisor starts again.
 -module(supervisorring_names).
 
--export([await_orphans/1, take/1]).
+-export([manager_name/1, await_orphans/1, take/1]).
+
+%% Returns the name of the supervisor's child manager.
+-spec manager_name(supervisorring:sup()) -> atom().
+manager_name(Sup) -> binary_to_atom(<<(atom_to_binary(Sup))/binary, ".ChildManager">>).
 
 %% Waits until no child of the caller's previous incarnation has one of these names. A registered
 %% supervisor calls it from its init/1.

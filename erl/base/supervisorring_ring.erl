@@ -208,7 +208,7 @@ scan_equal(Array, Place, Word, First, <<_:43, Second:59, Third:58>> = Digest) ->
 
 %% The program says where a pinned child lies; of one that waits for its node, which one that is.
 place(Sup, Id, Format) ->
-    case supervisorring_estate:get({kept, {pinned, Sup, Id}}, none) of
+    case supervisorring_routing:pin(Sup, Id) of
         none -> supervisorring_key:digest({Sup, Id}, Format);
         Place -> Place
     end.

@@ -94,7 +94,7 @@ confirm_undelivered(Pid, Why, #request{sup = Sup} = Request) ->
 %% A child's row stays until the program has heard of its exit.
 -spec may_repeat(supervisorring:sup(), pid()) -> boolean() | not_yet.
 may_repeat(Sup, Pid) ->
-    case supervisorring_estate:child_of(Pid) of
+    case supervisorring_children:by_pid(Pid) of
         undefined -> supervisorring_inputs:request(may_repeat, [Sup, Pid]);
         _ -> not_yet
     end.
@@ -125,8 +125,8 @@ send(Name, Message) ->
 
 send_uncached({Sup, Id} = Name, Message) ->
     Found = case {Message, supervisorring_member:runs(Sup)} of
-                {{'$gen_cast', _}, true} -> supervisorring:locate(Sup, Id);
-                _ -> supervisorring:whereis_name(Name)
+                {{'$gen_cast', _}, true} -> supervisorring_lookup:ask(locate, [Sup, Id]);
+                _ -> supervisorring_lookup:whereis_name(Name)
             end,
     is_pid(Found) orelse exit({badarg, {Name, Message}}),
     _ = case Message of
@@ -160,8 +160,8 @@ cast_by_gate(Sup, Id, Request) ->
 %% On a member: for its clients, too.
 -spec place(supervisorring:sup(), supervisorring:id()) -> place().
 place(Sup, Id) ->
-    IsOwner = supervisorring:find(Sup, Id) =:= node(),
-    case IsOwner andalso supervisorring_tickets:running({Sup, Id}) of
+    IsOwner = supervisorring_lookup:find(Sup, Id) =:= node(),
+    case IsOwner andalso supervisorring_children:running({Sup, Id}) of
         Pid when is_pid(Pid) -> {gate, node()};
         _ -> place_of(supervisorring_member:request(locate, [Sup, Id]))
     end.
@@ -171,7 +171,7 @@ place(Sup, Id) ->
 place_of(undefined) ->
     undefined;
 place_of(Pid) ->
-    case supervisorring_gate:is_at(node(Pid)) of
+    case supervisorring_routing:has_gate(node(Pid)) of
         true -> {gate, node(Pid)};
         false -> {pid, Pid};
         unknown -> {unknown, Pid}
@@ -188,10 +188,10 @@ find(#request{sup = Sup} = Request) ->
 %% The owner's gate activates the server and admits the call in one exchange.
 find_on_demand(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
     Owner = try How =:= call andalso supervisorring_member:runs(Sup)
-                    andalso supervisorring:find(Sup, Id)
+                    andalso supervisorring_lookup:find(Sup, Id)
             catch exit:_NoOwner -> false
             end,
-    case Owner =/= false andalso supervisorring_gate:is_at(Owner) of
+    case Owner =/= false andalso supervisorring_routing:has_gate(Owner) of
         true -> enter(Owner, {activate, make_ref(), supervisorring_places:borrower()}, Request);
         _ -> activate(Request)
     end.
@@ -210,7 +210,7 @@ activated(Pid, #request{sup = Sup, id = Id} = Request) ->
     case Place of undefined -> again(Request); _ -> go(Place, Request) end.
 
 find_at_owner(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
-    Owner = supervisorring_member:runs(Sup) andalso supervisorring:find(Sup, Id),
+    Owner = supervisorring_member:runs(Sup) andalso supervisorring_lookup:find(Sup, Id),
     Place = place_at(Owner, Sup, Id, left(Request)),
     (How =:= call orelse Owner =:= node())
         andalso supervisorring_places:learn({Sup, Id}, Place),
@@ -220,7 +220,7 @@ find_at_owner(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
 place_at(false, Sup, Id, Timeout) ->
     supervisorring_client:ask(place, [Sup, Id], Timeout);
 place_at(Owner, Sup, Id, _Timeout) ->
-    case supervisorring_gate:is_at(Owner) of
+    case supervisorring_routing:has_gate(Owner) of
         true -> {gate, Owner};
         _ -> place(Sup, Id)
     end.
@@ -242,7 +242,7 @@ go({unknown, Pid}, #request{since = Since} = Request) ->
         false -> again(Request)
     end;
 go(undefined, #request{what = {cast, Message}, sup = Sup, id = Id} = Request) ->
-    wait_at_owner(supervisorring_member:runs(Sup) andalso supervisorring:find(Sup, Id),
+    wait_at_owner(supervisorring_member:runs(Sup) andalso supervisorring_lookup:find(Sup, Id),
                   Message, Request);
 go(undefined, Request) ->
     not_running(Request).
@@ -325,7 +325,7 @@ wait_at_owner(false, _Message, _Request) ->
     exit(not_now);
 wait_at_owner(Owner, Message, #request{sup = Sup, id = Id} = Request) ->
     Expected = is_expected(Request),
-    case supervisorring_gate:is_at(Owner) of
+    case supervisorring_routing:has_gate(Owner) of
         true when Expected =/= no ->
             try gen_server:call({supervisorring_gate, Owner}, {cast, {Sup, Id}, Message, wait},
                                 left(Request)) of
@@ -363,7 +363,7 @@ pause(#request{pause = Pause} = Request) ->
 %% What the owner says of a child that does not run. An owner that cannot be asked may be on its
 %% way out of the ring.
 is_expected(#request{sup = Sup, id = Id, idle = Idle, what = {How, _}}) ->
-    Owner = supervisorring:find(Sup, Id),
+    Owner = supervisorring_lookup:find(Sup, Id),
     try erpc:call(Owner, supervisorring, explain, [Sup, Id], 5000) of
         #{failure := #{state := State, reason := Reason}} when State =/= retrying, How =:= call ->
             {fails, {State, Reason}};

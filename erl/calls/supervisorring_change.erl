@@ -17,7 +17,10 @@ make(Function, Args) ->
     make(Function, Args, ?PAUSES_MS).
 
 make(Function, Args, Pauses) ->
-    Answer = supervisorring_inputs:request(Function, Args),
+    Answer = case supervisorring_inputs:request_change(Function, Args) of
+                 {ok, Value} -> Value;
+                 {again, Value} -> again(Function, Args, Value)
+             end,
     case is_gone(Answer) andalso Pauses of
         [Pause | Later] ->
             timer:sleep(Pause),
@@ -36,7 +39,7 @@ is_gone(_Answer) -> false.
 -spec again(Function :: atom(), Args :: [term()], Answer :: term()) -> term().
 again(start_child, _, {error, {already_started, Pid}}) -> {ok, Pid};
 again(restart_child, [Sup, Id], {error, running} = Running) ->
-    case supervisorring:whereis(Sup, Id) of
+    case supervisorring_lookup:whereis_name({Sup, Id}) of
         undefined -> Running;
         Pid -> {ok, Pid}
     end;

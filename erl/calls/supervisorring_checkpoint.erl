@@ -36,7 +36,7 @@ save(Part, State) ->
 -spec begin_commit(Encoded :: binary(), edits()) -> {Request :: reference(), Generation :: term()}.
 begin_commit(Bytes, Edits) ->
     Generation = generation(),
-    Child = case supervisorring_keeper:own_child() of
+    Child = case supervisorring_identity:own_child() of
                 {Sup, Id} -> [Sup, Id, holder];
                 {Sup, Id, {Role, _}} -> [Sup, Id, Role];
                 undefined -> exit({shutdown, {not_saved, superseded}})
@@ -69,7 +69,7 @@ epoch() ->
 is_handoff() ->
     case own_child() of
         {_Sup, _Id, {Role, _}} -> Role =:= retired;
-        {Sup, Id} -> supervisorring_estate:get({kept, {handoff, Sup, Id}}, none) =:= stopping;
+        {Sup, Id} -> supervisorring_routing:handoff_phase(Sup, Id) =:= stopping;
         undefined -> false
     end.
 
@@ -89,9 +89,9 @@ ask(Function, Args) ->
 
 own_child() ->
     case supervisorring_member:is_here() of
-        true -> supervisorring_keeper:own_child();
+        true -> supervisorring_identity:own_child();
         false -> undefined
     end.
 
 generation() ->
-    supervisorring_member:is_here() andalso supervisorring_estate:get(generation, 0).
+    supervisorring_member:is_here() andalso supervisorring_port_state:get(generation, 0).

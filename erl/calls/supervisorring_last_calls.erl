@@ -36,7 +36,7 @@ searching(Request) ->
 %% On the leaver itself, it waits for the old instances, which may be passing calls on.
 -spec await(Leaver :: node(), Ms :: non_neg_integer()) -> ok | timeout.
 await(Leaver, Ms) when Leaver =:= node() ->
-    await_all(supervisorring_estate:retired(), fun erlang:is_process_alive/1, now_ms() + Ms);
+    await_all(supervisorring_children:retired(), fun erlang:is_process_alive/1, now_ms() + Ms);
 await(Leaver, Ms) ->
     Until = now_ms() + Ms,
     case ets:whereis(?MODULE) of

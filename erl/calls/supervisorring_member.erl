@@ -5,7 +5,7 @@
 -include("../supervisorring.hrl").
 
 -export([is_here/0, request/2, operate/2, exec/5, start_child/2, delete_child/2, whereis_child/2,
-         child_of/1, is_starting/1, runs/1, has_left/0, start_supervisor/1]).
+         child_of/1, is_starting/1, runs/1, has_left/0]).
 
 -define(OPERATE_TIMEOUT_MS, 5000).
 %% Of a change that another member makes.
@@ -23,20 +23,7 @@ runs(Sup) ->
 
 -spec has_left() -> boolean().
 has_left() ->
-    is_here() andalso supervisorring_estate:get(has_left, false).
-
-%% Runs the start function on a member. A client with `join: :connected' shares the members'
-%% supervision tree, and leaves their supervisors out.
--spec start_supervisor(fun(() -> Started)) -> Started | ignore | {error, no_program}.
-start_supervisor(Start) ->
-    case supervisorring_app:ensure_member() of
-        true -> Start();
-        false ->
-            case supervisorring_config:joins_connected() andalso supervisorring_config:role() of
-                client -> ignore;
-                _ -> {error, no_program}
-            end
-    end.
+    is_here() andalso supervisorring_port_state:get(has_left, false).
 
 %% Asks the program. Exits with noproc when the supervisor does not run here. A member that has left
 %% the ring is a client of those that have not.
@@ -92,7 +79,7 @@ operate(Function, Options) when is_list(Options) ->
            Retries :: non_neg_integer()) -> term().
 exec(Sup, Id, Fun, Timeout, Retries) ->
     runs_here(Sup) orelse exit({noproc, {supervisorring, exec, [Sup, Id, Fun, Timeout, Retries]}}),
-    try_exec(supervisorring_global:manager_name(Sup), Id, Fun, Timeout, Retries).
+    try_exec(supervisorring_names:manager_name(Sup), Id, Fun, Timeout, Retries).
 
 try_exec(_Manager, _Id, _Fun, _Timeout, 0) ->
     exit(ring_unable_to_exec_fun);
@@ -122,7 +109,8 @@ start_child(Sup, Spec) ->
 
 start_at_owner(Sup, Spec) ->
     Owner = owner(Sup, Spec),
-    case runs_here(Sup) andalso supervisorring_estate:handlers(Sup) =:= [] andalso is_ours(Owner) of
+    case runs_here(Sup) andalso supervisorring_supervisors:handlers(Sup) =:= []
+             andalso is_ours(Owner) of
         true -> add_child(Sup, Owner, supervisorring_change:first_attempt(Spec));
         false -> start_and_keep(Sup, Spec)
     end.
@@ -134,7 +122,7 @@ owner(Sup, {Id, _, _, _, _, _}) -> supervisorring_ring:owner(Sup, Id);
 owner(_Sup, _NoSpec) -> undecided.
 
 is_ours(Node) ->
-    Node =:= node() orelse supervisorring_estate:get({kept, {gate, Node}}, none) =/= none.
+    supervisorring_routing:has_gate(Node) =/= unknown.
 
 %% The owner starts the child, and answers when the members have it in their list. One that has just
 %% left the ring, is lost, or has not started the supervisor yet is not the owner.
@@ -195,7 +183,7 @@ in_place_of_ok(Answer, Started) -> setelement(1, Started, Answer).
 %% The first handler of the supervisor that matches the id. Without any handler the members of the
 %% ring keep the list themselves.
 handler(Sup, Id) ->
-    case supervisorring_estate:handlers(Sup) of
+    case supervisorring_supervisors:handlers(Sup) of
         [] -> the_ring;
         Handlers ->
             case lists:search(fun(Module) -> matches(Module, Sup, Id) end, Handlers) of
@@ -225,7 +213,7 @@ not_boolean(Module, Sup, Id, What) ->
 %% The name of the child that has this process, on this member.
 -spec child_of(pid()) -> supervisorring:child_name() | undefined.
 child_of(Pid) ->
-    case supervisorring_estate:child_of(Pid) of
+    case supervisorring_children:by_pid(Pid) of
         #child{key = Name, state = running} -> Name;
         _ -> undefined
     end.
@@ -234,9 +222,9 @@ child_of(Pid) ->
 -spec is_starting(supervisorring:child_name()) -> boolean().
 is_starting({Sup, Id} = Name) ->
     is_here() andalso
-        case supervisorring_keeper:own_child() of
+        case supervisorring_identity:own_child() of
             {Sup, Id, {candidate, _}} -> true;
-            _ -> supervisorring_estate:running(Name) =:= starting
+            _ -> supervisorring_children:running(Name) =:= starting
         end.
 
 %% Of a child that is not known yet (supervisorring_places). While one starts here its name is free:
@@ -244,7 +232,7 @@ is_starting({Sup, Id} = Name) ->
 -spec whereis_child(supervisorring:sup(), supervisorring:id()) -> pid() | undefined.
 whereis_child(Sup, Id) ->
     Name = {Sup, Id},
-    case supervisorring_estate:running(Name) of
+    case supervisorring_children:running(Name) of
         starting -> undefined;
         none -> found(Name, supervisorring_places:find(supervisorring_ring:owner(Sup, Id), Name));
         Pid when is_pid(Pid) -> found(Name, supervisorring_places:find(node(), Name));
@@ -253,8 +241,8 @@ whereis_child(Sup, Id) ->
 
 %% A paused child is waited for, except by those whom its handoff itself is waiting for.
 found({Sup, Id} = Name, undefined) ->
-    InHandoff = supervisorring_transfer:is_callback() orelse
-        supervisorring_keeper:own_child() =:= Name,
+    InHandoff = supervisorring_identity:is_transfer() orelse
+        supervisorring_identity:own_child() =:= Name,
     Found = request(case InHandoff of true -> locate; false -> whereis end, [Sup, Id]),
     is_pid(Found) andalso supervisorring_places:learn(Name, supervisorring_call:place_of(Found)),
     Found;

@@ -16,7 +16,7 @@
          members_gone/1, forget_member/1, has_ticket/1, borrower/0]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
--type key() :: supervisorring_tickets:key().
+-type key() :: supervisorring_children:key().
 
 %% Callers read it without asking. `returning': it is asked back, and has open calls.
 -record(place, {key :: key(),
@@ -47,7 +47,7 @@ start_link() ->
 -spec find(node() | undecided, key()) -> pid() | undefined.
 find(Owner, Key) ->
     Gate = {supervisorring_gate, Owner},
-    try supervisorring_gate:is_at(Owner) =:= true
+    try supervisorring_routing:has_gate(Owner) =:= true
              andalso gen_server:call(Gate, {way, Key, borrower()}, ?FIND_MS) of
         {go, Pid} -> Pid;
         _ -> undefined
@@ -122,7 +122,7 @@ callers(Key) ->
     ets:select(?TICKETS, [{{'$1', '$2'}, [{'=:=', '$2', {const, Key}}], ['$1']}]).
 
 %% The child may be elsewhere by now, so the next caller asks for it.
--spec forget(supervisorring_estate:row_key()) -> ok.
+-spec forget(supervisorring_children:row_key()) -> ok.
 forget(Key) ->
     try ets:update_element(?PLACES, Key, {#place.pid, returning}) of
         true -> gen_server:cast(?MODULE, {forget, Key});
@@ -213,7 +213,7 @@ handle_info(_Late, State) ->
 
 %% It has started on this node since it was lent.
 has_come(Key, Pid) ->
-    node(Pid) =/= node() andalso supervisorring_estate:is_here(Key).
+    node(Pid) =/= node() andalso supervisorring_children:is_here(Key).
 
 add(Key, Pid, Lender) ->
     Monitor = erlang:monitor(process, Pid, [{tag, {ended, Key}}]),

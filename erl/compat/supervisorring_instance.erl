@@ -35,7 +35,7 @@
 start_link(Options) ->
     lists:keymember(name, 1, Options) orelse error({badkey, name, Options}),
     case [Option || Option <- Options, not is_option(Option)] of
-        [] -> supervisorring_member:start_supervisor(fun() -> start(maps:from_list(Options)) end);
+        [] -> supervisorring_app:start_supervisor(fun() -> start(maps:from_list(Options)) end);
         Refused -> {error, {invalid_options, Refused}}
     end.
 

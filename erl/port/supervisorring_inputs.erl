@@ -5,16 +5,23 @@
 %% type inputs() and writes what has gathered there.
 %%
 %% A program that starts is first told what its predecessor left. What comes before it has answered
-%% waits in the estate, with all that nobody has answered yet.
+%% waits in supervisorring_pending, with all that nobody has answered yet.
 -module(supervisorring_inputs).
 
 -include("../supervisorring.hrl").
 
--export([send_request/2]).
+-export([request_change/2, send_request/2]).
 -export([input/1, report/1, handoff_done/3, request/2, request_message/2, request_supervisor/1]).
 -export([started/3, child_started/4, child_exited/2, relay_started/0, end_native/1]).
--export([none/1, open/2, attached/1, take/2, input/2, report/2, ordered/2]).
+-export([none/1, open/3, attached/1, take/2, input/2, report/2, ordered/2]).
 -export([due/1, waited/1, flush/1, write_again/1, take_oversized/1, attach_again/2]).
+
+-type event() :: supervisorring_protocol:event().
+%% The functions of the first part send these to the owner.
+-type message() :: {input | report | result, event()} | {request, supervisorring_pending:seq()}
+                 | {started, supervisorring_protocol:generation(), Token :: integer(), event()}
+                 | {exited, supervisorring_children:row_key(), pid()}
+                 | {end_native, supervisorring:sup(), pid()} | relay_started.
 
 -record(inputs, {phase = none :: none | starting | attached,
                  port :: port() | undefined,
@@ -22,7 +29,7 @@
                  inherited = [] :: [Token :: integer()], % starts that the predecessor ordered
                  awaited = 0 :: non_neg_integer(),       % results of starts and of verbs
                  urgent = false :: boolean(),            % something else has gathered
-                 gathered = [] :: [tuple()],             % the newest first
+                 gathered = [] :: [event()],             % the newest first
                  count = 0 :: non_neg_integer(),
                  unread = supervisorring_program:nothing_unread()}).
 -opaque inputs() :: #inputs{}.
@@ -36,30 +43,36 @@
 %% For any process
 
 %% What the program has to get, once, sooner or later.
--spec input(tuple()) -> ok.
+-spec input(event()) -> ok.
 input(Input) ->
     case whereis(supervisorring_port) of
-        undefined -> _ = supervisorring_estate:add_request(once, Input), ok;
+        undefined -> _ = supervisorring_pending:add(once, Input), ok;
         Owner -> Owner ! {?ORDER, {input, Input}}, ok
     end.
 
 %% What is of interest to the program that runs now, not to a successor.
--spec report(tuple()) -> ok.
+-spec report(event()) -> ok.
 report(Input) ->
     to_owner({report, Input}).
 
 %% The result of a verb of a handoff.
--spec handoff_done(supervisorring_estate:key(), Command :: term(), Result :: term()) -> ok.
+-spec handoff_done(supervisorring_children:key(), Command :: term(),
+                   supervisorring_protocol:verb_result()) -> ok.
 handoff_done({Sup, _Id}, Command, Result) ->
     to_owner({result, {handoff_done, Sup, Command, Result}}).
 
 %% Asks the program, and raises what it answers.
 -spec request(Function :: atom(), Args :: [term()]) -> term().
 request(Function, Args) ->
+    {_, Value} = request_change(Function, Args),
+    Value.
+
+%% The same, with the tag `again' if an earlier program may have made the change already.
+-spec request_change(Function :: atom(), Args :: [term()]) -> {ok | again, term()}.
+request_change(Function, Args) ->
     ReqId = send_request(Function, Args),
     receive
-        {ReqId, {ok, Value}} -> Value;
-        {ReqId, {again, Value}} -> supervisorring_change:again(Function, Args, Value);
+        {ReqId, {Tag, _} = Answer} when Tag =:= ok; Tag =:= again -> Answer;
         {ReqId, {exit, Reason}} -> exit(Reason);
         {ReqId, {error, Reason}} -> error(Reason);
         {ReqId, {throw, Thrown}} -> throw(Thrown);
@@ -73,10 +86,10 @@ send_request(Function, Args) ->
     request_message(ReqId, {request, ReqId, Function, Args}),
     ReqId.
 
-%% A message that somebody waits for the answer of: it is in the estate until that comes.
--spec request_message(supervisorring_estate:tag(), tuple()) -> ok.
+%% A message that somebody waits for the answer of: it is pending until that comes.
+-spec request_message(supervisorring_pending:tag(), supervisorring_pending:entry()) -> ok.
 request_message(Tag, Input) ->
-    case supervisorring_estate:add_request(Tag, Input) of
+    case supervisorring_pending:add(Tag, Input) of
         {ok, Seq} ->
             to_owner({request, Seq});
         full ->
@@ -92,18 +105,18 @@ request_supervisor(Sup) ->
     request_message({supervisor, Sup}, {supervisor, Sup}).
 
 %% How a start went that the program of that generation ordered.
--spec started(pos_integer(), Token :: integer(), Input :: tuple()) -> ok.
+-spec started(pos_integer(), Token :: integer(), event()) -> ok.
 started(Generation, Token, Input) ->
     to_owner({started, Generation, Token, Input}).
 
 %% The same, for a child that runs under a keeper.
--spec child_started(supervisorring_estate:row_key(), pos_integer(), Token :: integer(), term()) ->
-          ok.
+-spec child_started(supervisorring_children:row_key(), pos_integer(), Token :: integer(),
+                    supervisorring_protocol:start_result()) -> ok.
 child_started(Key, Generation, Token, Result) ->
     started(Generation, Token, {child_started, element(1, Key), Token, Result}).
 
 %% A child has ended; its row says how.
--spec child_exited(supervisorring_estate:row_key(), pid()) -> ok.
+-spec child_exited(supervisorring_children:row_key(), pid()) -> ok.
 child_exited(Key, Pid) ->
     to_owner({exited, Key, Pid}).
 
@@ -138,13 +151,13 @@ none(Generation) ->
     #inputs{generation = Generation}.
 
 %% A program of that generation has been started: it is told what there is.
--spec open(port(), Generation :: pos_integer()) -> inputs().
-open(Port, Generation) ->
+-spec open(port(), Generation :: pos_integer(), supervisorring_protocol:relays()) -> inputs().
+open(Port, Generation, Relays) ->
     Children = [Child || #child{kind = keeper, key = {_, _}} = Child
-                             <- supervisorring_estate:children()],
-    [supervisorring_estate:update_child(Key, [{#child.told, Generation}])
+                             <- supervisorring_children:all()],
+    [supervisorring_children:update(Key, [{#child.told, Generation}])
      || #child{key = Key, state = {exited, _}} <- Children],
-    add({attach, supervisorring_config:version(), attach(Generation, Children)},
+    add({attach, supervisorring_config:version(), attach(Generation, Relays, Children)},
         #inputs{phase = starting, port = Port, generation = Generation,
                 inherited = [Token || #child{state = starting, token = Token} <- Children]}).
 
@@ -153,12 +166,12 @@ open(Port, Generation) ->
 -spec attached(inputs()) -> inputs().
 attached(Inputs) ->
     Exited = [Child || #child{kind = keeper, state = {exited, _}} = Child
-                           <- supervisorring_estate:children()],
+                           <- supervisorring_children:all()],
     Inputs1 = lists:foldl(fun add_exit/2, Inputs#inputs{phase = attached}, Exited),
-    lists:foldl(fun add_request/2, Inputs1, supervisorring_estate:requests()).
+    lists:foldl(fun add_request/2, Inputs1, supervisorring_pending:all()).
 
 %% Takes what the functions of the first part have sent.
--spec take(Message :: tuple(), inputs()) -> inputs().
+-spec take(message(), inputs()) -> inputs().
 take({input, Input}, Inputs) ->
     input(Input, Inputs);
 take({report, Input}, Inputs) ->
@@ -179,29 +192,29 @@ take({started, _Older, Token, Input}, #inputs{inherited = Inherited} = Inputs) -
         false -> Inputs
     end;
 take({exited, _Key, Pid}, #inputs{phase = attached} = Inputs) ->
-    case supervisorring_estate:child_of(Pid) of
+    case supervisorring_children:by_pid(Pid) of
         #child{pid = Pid, state = {exited, _}} = Child -> add_exit(Child, Inputs);
         _ -> Inputs
     end;
-take(_WaitsInTheEstate, Inputs) ->
+take(_WaitsInATable, Inputs) ->
     Inputs.
 
 %% As input/1.
--spec input(Input :: tuple(), inputs()) -> inputs().
+-spec input(event(), inputs()) -> inputs().
 input(Input, #inputs{phase = attached} = Inputs) ->
     add(Input, Inputs);
 input(Input, Inputs) ->
-    _ = supervisorring_estate:add_request(once, Input),
+    _ = supervisorring_pending:add(once, Input),
     Inputs.
 
 %% As report/1. A program that has been told what there is has to know what has changed since.
--spec report(Input :: tuple() | none, inputs()) -> inputs().
+-spec report(event() | none, inputs()) -> inputs().
 report(none, Inputs) -> Inputs;
 report(_Input, #inputs{phase = none} = Inputs) -> Inputs;
 report(Input, Inputs) -> input(Input, Inputs).
 
 %% Notes an order of the program, if a result is to follow.
--spec ordered(Order :: term(), inputs()) -> inputs().
+-spec ordered(supervisorring_protocol:command(), inputs()) -> inputs().
 ordered({handoff, _Sup, _Id, _Command, resume}, Inputs) -> Inputs;
 ordered({handoff, _Sup, _Id, _Command, {passivate, _, _}}, Inputs) -> Inputs;
 ordered(Order, #inputs{awaited = Awaited} = Inputs)
@@ -214,25 +227,25 @@ add_exit(#child{told = Generation}, #inputs{generation = Generation} = Inputs) -
     Inputs;
 add_exit(#child{key = Key, pid = Pid, state = {exited, Reason}},
          #inputs{generation = Generation} = Inputs) ->
-    supervisorring_estate:update_child(Key, [{#child.told, Generation}]),
+    supervisorring_children:update(Key, [{#child.told, Generation}]),
     add({child_exited, element(1, Key), Pid, Reason}, Inputs).
 
 add_request(Seq, #inputs{generation = Generation} = Inputs) ->
-    case supervisorring_estate:request(Seq) of
+    case supervisorring_pending:lookup(Seq) of
         none ->
             Inputs;
         {_Tag, _Input, Generation} ->
             Inputs;
         {once, Input, _} ->
-            supervisorring_estate:drop_request(Seq),
+            supervisorring_pending:drop(Seq),
             add(Input, Inputs);
         {_Tag, Input, _} ->
             case current(Input) of
                 none ->
-                    supervisorring_estate:drop_request(Seq),
+                    supervisorring_pending:drop(Seq),
                     Inputs;
                 Current ->
-                    supervisorring_estate:mark_sent(Seq, Generation),
+                    supervisorring_pending:mark_sent(Seq, Generation),
                     add(Current, Inputs)
             end
     end.
@@ -276,7 +289,7 @@ write_again(#inputs{port = Port, unread = Unread} = Inputs) ->
     Inputs#inputs{unread = supervisorring_program:write_again(Port, Unread)}.
 
 %% Removes the gathered inputs that no frame can hold, and returns them.
--spec take_oversized(inputs()) -> {[tuple()], inputs()}.
+-spec take_oversized(inputs()) -> {[event()], inputs()}.
 take_oversized(#inputs{gathered = Gathered, phase = Phase} = Inputs) ->
     IsOversized = fun(Term) -> erlang:external_size(Term) > ?MAX_INPUT_BYTES end,
     case Phase =:= attached andalso IsOversized(Gathered) of
@@ -289,7 +302,7 @@ take_oversized(#inputs{gathered = Gathered, phase = Phase} = Inputs) ->
 
 %% Repeats a first input that the program could not decode. A child's exit must reach the program,
 %% whatever its reason contains.
--spec attach_again(Attach :: tuple(), inputs()) -> inputs().
+-spec attach_again(Attach :: event(), inputs()) -> inputs().
 attach_again({attach, Version, #{supervisors := Supervisors} = Attach}, Inputs) ->
     Replace = fun(Key, Reason) when Key =:= exited; Key =:= failed ->
                       supervisorring_undecodable:exit_reason(Reason);
@@ -302,15 +315,15 @@ attach_again({attach, Version, #{supervisors := Supervisors} = Attach}, Inputs) 
 
 %% What a program is told when it starts
 
-attach(Generation, Children) ->
+attach(Generation, Relays, Children) ->
     Elixir = code:ensure_loaded('Elixir.Supervisor') =:= {module, 'Elixir.Supervisor'},
     #{node => node(),
       otp => otp(),
       generation => Generation,
       lease_ms => supervisorring_config:lease_ms(),
-      relays => supervisorring_relay:pids(),
+      relays => Relays,
       connected => lists:filter(fun supervisorring_long_orders:can_be_member/1, nodes(connected)),
-      kept => supervisorring_estate:kept(),
+      kept => supervisorring_recovery:all(),
       supervisors => supervisors(Children),
       join => supervisorring_config:join(),
       data_dir => supervisorring_data_dir:path(),
@@ -329,11 +342,11 @@ supervisors(Children) ->
                             Acc#{Sup => [Child | maps:get(Sup, Acc, [])]}
                         end, #{}, Children),
     [describe(Info, maps:get(Sup, BySup, []))
-     || #{name := Sup, up := true} = Info <- supervisorring_estate:supervisors()].
+     || #{name := Sup, up := true} = Info <- supervisorring_supervisors:all()].
 
 describe(#{name := Sup} = Info, Children) ->
     Pids = maps:with([global, local, manager], Info),
-    Known = maps:merge(supervisorring_estate:definition(Sup), Pids),
+    Known = maps:merge(supervisorring_supervisors:definition(Sup), Pids),
     Known#{name => Sup, children => [child(Child) || Child <- Children]}.
 
 %% With its end or its failed start, where no program has taken note of it.
@@ -349,8 +362,8 @@ child(#child{key = {_, Id}, state = State, token = Token} = Child) ->
 %% A kept request as it reads now: none when nobody waits for its answer any more. Of a supervisor
 %% other members may have had children started already.
 current({supervisor, Sup}) ->
-    case supervisorring_estate:supervisor(Sup) of
-        #{} = Info -> {supervisor, describe(Info, supervisorring_estate:children(Sup))};
+    case supervisorring_supervisors:lookup(Sup) of
+        #{} = Info -> {supervisor, describe(Info, supervisorring_children:of_supervisor(Sup))};
         undefined -> none
     end;
 current({message, Relay, {'$gen_call', {Caller, _Tag}, _Request}} = Input)
@@ -368,7 +381,7 @@ current(Input) ->
     Input.
 
 mark_begun({'$gen_cast', {onnode, Id, {_, Tag} = From, Fun}} = Message) ->
-    case supervisorring_estate:get({run, Tag}, none) of
+    case supervisorring_port_state:get({run, Tag}, none) of
         none -> Message;
         _ -> {'$gen_cast', {onnode_begun, Id, From, Fun}}
     end;

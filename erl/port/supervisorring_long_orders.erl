@@ -80,14 +80,14 @@ answering(Owner, {Generation, Id}, Fun) ->
 %% Runs Fun() on this node, for the child Key, which stays while it runs, after those that came for
 %% that child before. The answer is {error, moved} if the child has left before Fun's turn.
 -spec run(pid(), id(), fun(() -> term()), timeout(), Tag :: reference(),
-          supervisorring_tickets:key()) -> pid().
+          supervisorring_children:key()) -> pid().
 run(Owner, Id, Fun, Timeout, Tag, Key) ->
-    Before = supervisorring_estate:get({last_run, Key}, none),
-    WasHere = supervisorring_estate:is_here(Key),
+    Before = supervisorring_port_state:get({last_run, Key}, none),
+    WasHere = supervisorring_children:is_here(Key),
     Run = fun() -> with_child(Key, WasHere, Fun, Timeout) end,
     Runner = spawn(?MODULE, run_once, [Run, Tag, Key, Before]),
-    supervisorring_estate:set({last_run, Key}, Runner),
-    supervisorring_estate:set({run, Tag}, {running, Runner}),
+    supervisorring_port_state:set({last_run, Key}, Runner),
+    supervisorring_port_state:set({run, Tag}, {running, Runner}),
     await_run(Owner, Id, Tag).
 
 %% Answers with the result of the function that runs, or has run, under that tag.
@@ -99,7 +99,7 @@ await_run(Owner, Id, Tag) ->
     end.
 
 %% Runs in the process of the function: not before somebody waits for it.
--spec run_once(fun(() -> term()), Tag :: term(), supervisorring_tickets:key(),
+-spec run_once(fun(() -> term()), Tag :: term(), supervisorring_children:key(),
                Before :: pid() | none) -> no_return().
 run_once(Run, Tag, Key, Before) ->
     receive go -> ok end,
@@ -107,10 +107,10 @@ run_once(Run, Tag, Key, Before) ->
     Monitor =:= false orelse
         receive {'DOWN', Monitor, process, _, _} -> ok after ?WAIT_MS -> ok end,
     Result = Run(),
-    supervisorring_estate:unset({last_run, Key}, self()),
+    supervisorring_port_state:unset({last_run, Key}, self()),
     _ = case Result of
-            {error, moved} -> supervisorring_estate:unset({run, Tag}, {running, self()});
-            _ -> supervisorring_estate:finish_run(Tag, Result)
+            {error, moved} -> supervisorring_port_state:unset({run, Tag}, {running, self()});
+            _ -> supervisorring_pending:finish_run(Tag, Result)
         end,
     exit({done, Result}).
 
@@ -127,7 +127,7 @@ await(Runner, Tag) ->
     end.
 
 %% A function that has missed its child leaves no record.
-run_state(Tag) -> supervisorring_estate:get({run, Tag}, {done, {error, moved}}).
+run_state(Tag) -> supervisorring_port_state:get({run, Tag}, {done, {error, moved}}).
 
 %% With a ticket, as a call.
 with_child(Key, WasHere, Fun, Timeout) ->
@@ -138,7 +138,8 @@ with_child(Key, WasHere, Fun, Timeout) ->
             gen_server:cast(supervisorring_gate, {leave, Key, Ticket}),
             Result;
         Answer ->
-            case Answer =:= none andalso (supervisorring_estate:is_here(Key) orelse not WasHere) of
+            case Answer =:= none andalso
+                     (supervisorring_children:is_here(Key) orelse not WasHere) of
                 true -> run_here(Fun, Timeout);
                 false -> {error, moved}
             end

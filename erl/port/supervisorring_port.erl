@@ -11,8 +11,20 @@
 
 -include("../supervisorring.hrl").
 
--export([start_link/0, leave/2, program/0]).
+-export([start_link/1, leave/2, program/0]).
 -export([init/1, handle_continue/2, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
+
+%% The owner reaches the layers above it through a handler module with these callbacks.
+-callback execute(supervisorring_protocol:member_command(),
+                  supervisorring_protocol:generation()) -> Ignored :: term().
+%% Returns the registered processes that a new program speaks for.
+-callback relays() -> supervisorring_protocol:relays().
+%% Runs when a program has ended, and before each one starts.
+-callback program_gone() -> ok.
+%% Runs in a process of its own when the lease ends, and returns the number of children.
+-callback stop_all_children() -> non_neg_integer().
+%% Runs when this member has left the ring.
+-callback left() -> ok.
 
 -define(TICK_MS, 200).
 -define(SILENT_TICKS, 5).           % heartbeats come every 200 ms
@@ -21,14 +33,15 @@
 -define(TELL_TIMEOUT_MS, 10000).    % telling the others, behind handing children over
 
 -record(state,
-        {phase = down :: down | starting | attached | left,
+        {handler :: module(),
+         phase = down :: down | starting | attached | left,
          port :: port() | undefined,
          inputs = supervisorring_inputs:none(0) :: supervisorring_inputs:inputs(),
          os_pid :: non_neg_integer() | undefined,
          process :: supervisorring_program:process() | undefined,
          node :: node() | undefined,           % this node's name when the program attached
          generation = 0 :: non_neg_integer(),
-         orders = supervisorring_orders:new(0) :: supervisorring_orders:orders(),
+         orders :: supervisorring_orders:orders(),
          silent = 0 :: non_neg_integer(),      % ticks
          traffic = 0 :: non_neg_integer(),     % at the last silent tick
          started_at = 0 :: integer(),
@@ -46,9 +59,9 @@
 -type noreply() :: {noreply, #state{}} | {noreply, #state{}, 0 | 1}.
 
 %% Starts the owner, and by it the program.
--spec start_link() -> {ok, pid()} | {error, term()}.
-start_link() ->
-    gen_server:start_link({local, ?MODULE}, ?MODULE, [], []).
+-spec start_link(Handler :: module()) -> {ok, pid()} | {error, term()}.
+start_link(Handler) ->
+    gen_server:start_link({local, ?MODULE}, ?MODULE, Handler, []).
 
 %% Has this member leave the ring, and for good (Forget) or until its next start. Handing children
 %% over may take HandOverMs.
@@ -56,7 +69,7 @@ start_link() ->
 leave(Forget, HandOverMs) ->
     Leave = {leave, Forget, HandOverMs},
     case await(gen_server:send_request(?MODULE, Leave), HandOverMs + ?TELL_TIMEOUT_MS) of
-        {reply, Result} -> supervisorring_gate:settle(), Result;
+        {reply, Result} -> Result;
         {error, {Reason, _}} -> exit({Reason, {gen_server, call, [?MODULE, Leave]}});
         timeout -> exit({timeout, {gen_server, call, [?MODULE, Leave]}})
     end.
@@ -78,17 +91,18 @@ program() ->
 
 %% The process
 
--spec init([]) -> {ok, #state{}, {continue, start}}.
-init([]) ->
+-spec init(Handler :: module()) -> {ok, #state{}, {continue, start}}.
+init(Handler) ->
     process_flag(trap_exit, true),
     process_flag(message_queue_data, off_heap),
     _ = process_flag(priority, high),
     _ = net_kernel:monitor_nodes(true, [{node_type, all}, nodedown_reason]),
     erlang:send_after(?TICK_MS, self(), tick),
-    supervisorring_estate:set(has_left, false),
+    supervisorring_port_state:set(has_left, false),
     %% An owner before this one may have left a program that is stopped.
-    supervisorring_program:kill(supervisorring_estate:get(os_process, undefined)),
-    {ok, #state{generation = supervisorring_estate:get(generation, 0), sign_of_life = now_ms(),
+    supervisorring_program:kill(supervisorring_port_state:get(os_process, undefined)),
+    {ok, #state{handler = Handler, orders = supervisorring_orders:new(Handler, 0),
+                generation = supervisorring_port_state:get(generation, 0), sign_of_life = now_ms(),
                 ticked_at = now_ms()},
      {continue, start}}.
 
@@ -193,9 +207,10 @@ terminate(_Reason, #state{port = Port, process = Process}) ->
 start_program(#state{phase = down, lease = ending} = State) ->
     erlang:send_after(?TICK_MS, self(), start),
     State;
-start_program(#state{phase = down, generation = Before, orders = Orders} = State) ->
+start_program(#state{phase = down, generation = Before, orders = Orders,
+                     handler = Handler} = State) ->
     Generation = Before + 1,
-    supervisorring_estate:set(generation, Generation),
+    supervisorring_port_state:set(generation, Generation),
     Now = now_ms(),
     State1 = State#state{generation = Generation, started_at = Now, at_work_since = Now, silent = 0,
                          ready = false,
@@ -203,9 +218,10 @@ start_program(#state{phase = down, generation = Before, orders = Orders} = State
                          orders = supervisorring_orders:next_life(Generation, Orders)},
     case supervisorring_program:open() of
         {ok, Port, OsPid, Process} ->
-            supervisorring_estate:set(os_process, Process),
+            supervisorring_port_state:set(os_process, Process),
+            Inputs = supervisorring_inputs:open(Port, Generation, Handler:relays()),
             State1#state{phase = starting, port = Port, os_pid = OsPid, process = Process,
-                         node = node(), inputs = supervisorring_inputs:open(Port, Generation)};
+                         node = node(), inputs = Inputs};
         {error, Reason} ->
             program_ended(Reason, State1)
     end;
@@ -239,11 +255,11 @@ program_ended(Reason, #state{at_work_since = Since} = State) ->
 %% A request that each of so many short-lived programs had may be what they die of.
 refuse_fatal(State) ->
     Lives = supervisorring_program:short_lives(),
-    case supervisorring_estate:requests(Lives) of
+    case supervisorring_pending:unanswered_by(Lives) of
         [] ->
             ok;
         Fatal ->
-            [begin refuse(Seq, State), supervisorring_estate:drop_request(Seq) end || Seq <- Fatal],
+            [begin refuse(Seq, State), supervisorring_pending:drop(Seq) end || Seq <- Fatal],
             log(error, "~b requests are given up: ~b programs in a row died having them",
                 [length(Fatal), Lives])
     end.
@@ -257,13 +273,13 @@ level(_Reason, _State) -> error.
 program_left(State) ->
     program_left(ok, State).
 
-program_left(Result, #state{leaving = Leaving} = State) ->
-    supervisorring_estate:end_request(leave),
-    supervisorring_estate:set(has_left, true),
+program_left(Result, #state{leaving = Leaving, handler = Handler} = State) ->
+    supervisorring_pending:answered(leave),
+    supervisorring_port_state:set(has_left, true),
     [gen_server:reply(From, Result) || From <- Leaving],
     supervisorring_program:close(State#state.port, undefined),
-    supervisorring_estate:set(acks, false),
-    supervisorring_estate:in_turn(fun supervisorring_ring:left/0),
+    supervisorring_port_state:set(acks, false),
+    Handler:left(),
     refuse_all(State#state{phase = left, port = undefined, leaving = [], ready = false,
                            inputs = supervisorring_inputs:none(State#state.generation),
                            lease = ended, why_none = left}).
@@ -323,44 +339,45 @@ check_lease(State) ->
 %% within the lease either.
 give_up_early(#state{why_none = Why, lease = running} = State)
   when element(1, Why) =/= exit_status ->
-    case supervisorring_estate:get(acks, false) of
+    case supervisorring_port_state:get(acks, false) of
         false -> end_lease(State);
         true -> State
     end;
 give_up_early(State) ->
     State.
 
-end_lease(State) ->
+end_lease(#state{handler = Handler} = State) ->
     Owner = self(),
-    spawn_link(fun() -> Owner ! {children_stopped, supervisorring_local:stop_all_children()} end),
+    spawn_link(fun() -> Owner ! {children_stopped, Handler:stop_all_children()} end),
     %% One that is silent must not come back to children that are gone.
     kill(State#state{lease = ending}).
 
 lease_ended(Count, State) ->
-    supervisorring_estate:set(acks, false),
+    supervisorring_port_state:set(acks, false),
     log(error, "no program for ~b ms: the lease has ended, ~b children were stopped, gossip is not "
         "acknowledged any more", [now_ms() - State#state.sign_of_life, Count]),
     refuse_all(State#state{lease = ended}).
 
 refuse_all(State) ->
-    [refuse(Seq, State) || Seq <- supervisorring_estate:requests()],
+    [refuse(Seq, State) || Seq <- supervisorring_pending:all()],
     State.
 
 %% What is waited for on this node, maybe without a time-out. Callers elsewhere are answered by the
 %% program that comes, if one does.
-refuse(Seq, #state{why_none = Why}) ->
-    case supervisorring_estate:request(Seq) of
+refuse(Seq, #state{why_none = Why, handler = Handler, generation = Generation}) ->
+    case supervisorring_pending:lookup(Seq) of
         {Tag, {request, ReqId, Function, Args}, _} ->
             ReqId ! {ReqId, {exit, {{no_program, Why}, {supervisorring, Function, Args}}}},
-            supervisorring_estate:end_request(Tag);
+            supervisorring_pending:answered(Tag);
         {_Tag, {supervisor, Sup}, _} ->
-            supervisorring_orders:refuse_supervisor(Sup, {no_program, Why});
+            _ = Handler:execute({supervisor_refused, Sup, {no_program, Why}}, Generation),
+            ok;
         {Tag, {message, To, {'$gen_call', {Caller, _} = From, Request}}, _}
           when node(Caller) =:= node(); Why =:= left ->
-            Locals = [Local || #{local := Local} <- supervisorring_estate:supervisors()],
+            Locals = [Local || #{local := Local} <- supervisorring_supervisors:all()],
             [begin
                  gen_server:reply(From, alone(Request, Why)),
-                 supervisorring_estate:end_request(Tag)
+                 supervisorring_pending:answered(Tag)
              end || lists:member(To, [whereis('Elixir.NanoRing') | Locals])],
             ok;
         _ ->
@@ -414,6 +431,7 @@ not_ours(What, State) ->
         [supervisorring_config:program(), What, 10]),
     kill(State).
 
+-spec handle_program(supervisorring_protocol:command(), #state{}) -> #state{}.
 handle_program({heartbeat}, State) ->
     State;
 handle_program({attached, Version, OsPid}, #state{phase = starting} = State) ->
@@ -421,7 +439,7 @@ handle_program({attached, Version, OsPid}, #state{phase = starting} = State) ->
     State#state{phase = attached, at_work_since = now_ms(),
                 inputs = supervisorring_inputs:attached(State#state.inputs)};
 handle_program({ready}, State) ->
-    supervisorring_estate:set(acks, true),
+    supervisorring_port_state:set(acks, true),
     logger:compare_levels(supervisorring_config:log_level(), info) =:= gt orelse
         log(info, "the program, pid ~b, is ready after ~b ms",
             [State#state.os_pid, now_ms() - State#state.started_at]),
@@ -430,7 +448,7 @@ handle_program({unreadable, Bytes, Why}, State) ->
     [Input | Unread] = decode_all(Bytes),
     lists:foldl(fun report/2, fail_input(Input, {unsupported_term, Why}, State), Unread);
 handle_program({acks, Acks}, State) ->
-    supervisorring_estate:set(acks, Acks),
+    supervisorring_port_state:set(acks, Acks),
     State;
 handle_program({refused, Text}, State) ->
     log(level({refused, Text}, State), "the program refuses to start: ~ts", [text(Text)]),
@@ -447,7 +465,7 @@ handle_program({halt, 14, Why}, State) ->
 handle_program({halt, Status, Why}, State) ->
     log(level({halt, Status, Why}, State), "the program gives up, status ~b: ~ts",
         [Status, text(Why)]),
-    supervisorring_estate:set(acks, false),
+    supervisorring_port_state:set(acks, false),
     State#state{halted = {halt, Status, Why}};
 handle_program(Order, #state{orders = Orders, inputs = Inputs} = State) ->
     try

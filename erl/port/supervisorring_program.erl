@@ -101,7 +101,7 @@ nothing_unread() ->
 %% Writes these inputs in one frame, since a frame costs both sides a call to the system and a turn.
 %% The caller never waits: what the program does not take now is unread, and write_again/2 is due
 %% when the caller gets `write_again'. Bytes is what is unread when that is too much.
--spec write(port(), Inputs :: [tuple(), ...], unread()) ->
+-spec write(port(), [supervisorring_protocol:event(), ...], unread()) ->
           unread() | {over, Bytes :: pos_integer()}.
 write(Port, [Input], Unread) ->
     write_frame(Port, encode(Input), Unread);

@@ -7,12 +7,14 @@
 -export([input/2, exit_reason/1, orders/1]).
 
 -type reason() :: {unsupported_term | message_too_large, Cause :: binary()}.
+-type substitute() :: {input, supervisorring_protocol:event()}
+                    | {order, supervisorring_protocol:command()}.
 -export_type([reason/0]).
 
 %% What the program cannot decode
 
 %% Returns what the program is told in place of the input, or the order that answers it.
--spec input(Input :: tuple(), reason()) -> [{input | order, tuple()}].
+-spec input(supervisorring_protocol:event(), reason()) -> [substitute()].
 input(Input, {_, Cause} = Reason) ->
     logger:warning("supervisorring: the port program cannot take ~0tP: ~ts", [Input, 12, Cause]),
     fail_input(Input, Reason).
@@ -54,7 +56,7 @@ answer(Function, Args, Reason) ->
 
 %% The tag of a call is also its monitor, so this message makes the call exit.
 fail_call(Caller, Tag, Server, Reason) ->
-    supervisorring_estate:end_request(Tag),
+    supervisorring_pending:answered(Tag),
     case Tag of
         [alias | Alias] -> {send, Alias, {'DOWN', Alias, process, Server, Reason}};
         Monitor -> {send, Caller, {'DOWN', Monitor, process, Server, Reason}}
@@ -76,7 +78,7 @@ in_place_of(_Original, Reason) -> Reason.
 
 %% Returns the orders of a frame that binary_to_term/1 rejects, with substitutes for those that
 %% contain the cause. Raises an error if the frame is no list in the external format.
--spec orders(Frame :: binary()) -> [{input | order, tuple()}].
+-spec orders(Frame :: binary()) -> [substitute()].
 orders(<<131, 108, Count:32, Orders/binary>>) ->
     lists:flatmap(fun order/1, split(Count, Orders)).
 

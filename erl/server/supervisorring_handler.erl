@@ -5,9 +5,11 @@
 %% and other messages stay in supervisorring_mailbox.
 -module(supervisorring_handler).
 
+-include("../supervisorring.hrl").
+
 -export([start_link/3, await_activation/1, run/2, get_state/1, set_state/2, stop/2]).
 -export([traps_exits/1, version/1]).
--export([inner_call/2, blocked/0, delete_if_own/1, self_if_own/1, post/1]).
+-export([inner_call/2, blocked/0, delete_if_own/1, post/1]).
 -export([init/4, loop/2]).
 
 -type child() :: {supervisorring:sup(), supervisorring:id()}.
@@ -100,12 +102,12 @@ order(Handler, Order) ->
 -spec inner_call(child(), Expires :: supervisorring_requests:time()) ->
           none | {supervisorring_requests:key(), supervisorring_requests:time()}.
 inner_call(Target, Expires) ->
-    case get(?MODULE) of
+    case get(?HANDLER_KEY) of
         undefined -> none;
         #context{child = Child, request = Request, calls = Calls, kept_until = Until} = Context ->
             Number = maps:get(Target, Calls, 0),
-            put(?MODULE, Context#context{calls = Calls#{Target => Number + 1},
-                                         kept_until = max(Until, Expires)}),
+            put(?HANDLER_KEY, Context#context{calls = Calls#{Target => Number + 1},
+                                              kept_until = max(Until, Expires)}),
             {Outer, Keep} = case Request of none -> {make_ref(), 0}; _ -> Request end,
             {{'$inner', Outer, Child, Number}, Keep}
     end.
@@ -113,7 +115,7 @@ inner_call(Target, Expires) ->
 %% Returns the servers that would wait for a call of this process, the outermost first.
 -spec blocked() -> [child()].
 blocked() ->
-    case get(?MODULE) of
+    case get(?HANDLER_KEY) of
         undefined -> [];
         #context{child = Child, callers = Callers} -> Callers ++ [Child]
     end.
@@ -121,25 +123,19 @@ blocked() ->
 %% If that is the server whose callback runs, it is deleted when the callback returns.
 -spec delete_if_own(child()) -> boolean().
 delete_if_own(Child) ->
-    case get(?MODULE) of
-        #context{child = Child} = Context -> put(?MODULE, Context#context{deletes = true}), true;
+    case get(?HANDLER_KEY) of
+        #context{child = Child} = Context ->
+            put(?HANDLER_KEY, Context#context{deletes = true}),
+            true;
         _ -> false
-    end.
-
-%% A callback that looks up its own server finds self(), as it would in a gen_server.
--spec self_if_own(Found) -> Found when Found :: pid() | undefined.
-self_if_own(Found) ->
-    case get(?MODULE) =/= undefined andalso process_info(self(), parent) of
-        {parent, Found} -> self();
-        _ -> Found
     end.
 
 %% Has the server stage it, to be saved with the step of the callback that runs.
 -spec post(supervisorring_message_table:post()) -> ok | full | no_handler.
 post(Post) ->
-    case get(?MODULE) of
+    case get(?HANDLER_KEY) of
         #context{posts = Posts} = Context when is_list(Posts) ->
-            put(?MODULE, Context#context{posts = [Post | Posts]}),
+            put(?HANDLER_KEY, Context#context{posts = [Post | Posts]}),
             ok;
         #context{posts = staged} ->
             {parent, Server} = process_info(self(), parent),
@@ -158,7 +154,7 @@ post(Post) ->
 init(Server, Module, {_, Id} = Child, Start) ->
     _ = code:ensure_loaded(Module),
     put('$initial_call', {Module, init, 1}),
-    put(?MODULE, #context{child = Child, posts = []}),
+    put(?HANDLER_KEY, #context{child = Child, posts = []}),
     {Loaded, First} = started(load(Module, Id, Start), infinity),
     {State, Action} = started(optional(Module, activate, [Id, Loaded], {ok, Loaded}), First),
     Dump = dump(Module, State),
@@ -217,20 +213,20 @@ expose(#handler{mailbox = Mailbox} = Handler) ->
     Handler#handler{mailbox = supervisorring_mailbox:expose(Mailbox)}.
 
 handle({call, From, Message}, #handler{child = Child} = Handler) ->
-    {Callers, Call} = supervisorring_on_demand:unwrap(Message),
+    {Callers, Call} = supervisorring_server_call:unwrap(Message),
     {Id, Request} = case Call of
                         {'$request', Key, _, Keep, _, Inner} -> {{Key, Keep}, Inner};
                         _ -> {none, Call}
                     end,
-    put(?MODULE, #context{child = Child, request = Id, callers = Callers}),
+    put(?HANDLER_KEY, #context{child = Child, request = Id, callers = Callers}),
     callback(handle_call, [Request, From], Handler);
 handle({saved, Job}, #handler{child = Child} = Handler) ->
-    put(?MODULE, #context{child = Child, deletes = Job =:= delete}),
+    put(?HANDLER_KEY, #context{child = Child, deletes = Job =:= delete}),
     callback(saved, [Job], Handler);
 handle(save, Handler) ->
     callback(none, [], Handler);
 handle({Kind, Message}, #handler{child = Child} = Handler) ->
-    put(?MODULE, #context{child = Child}),
+    put(?HANDLER_KEY, #context{child = Child}),
     callback(case Kind of cast -> handle_cast; info -> handle_info end, [Message], Handler).
 
 callback(Function, Args, #handler{module = Module, child = Child} = Handler) ->
@@ -241,8 +237,8 @@ callback(Function, Args, #handler{module = Module, child = Child} = Handler) ->
                        Dump -> unchanged;
                        _ -> fitting(snapshot(Module, Dump))
                    end,
-        #context{deletes = Deletes, kept_until = KeptUntil} = get(?MODULE),
-        Replies =/= [] andalso put(?MODULE, #context{child = Child}),
+        #context{deletes = Deletes, kept_until = KeptUntil} = get(?HANDLER_KEY),
+        Replies =/= [] andalso put(?HANDLER_KEY, #context{child = Child}),
         Then = case Deletes of true -> deleted; false -> Action end,
         {Then, {step, {Snapshot, KeptUntil}, Replies, next(Then)},
          Handler#handler{state = State, reported = Dump}}
@@ -316,9 +312,9 @@ pass_on(Message, Handler) ->
     Handler#handler{mailbox = Mailbox}.
 
 report_step(Event, Handler) ->
-    case get(?MODULE) of
+    case get(?HANDLER_KEY) of
         #context{posts = [_ | _] = Posts} = Context ->
-            put(?MODULE, Context#context{posts = []}),
+            put(?HANDLER_KEY, Context#context{posts = []}),
             report({activation_posts, lists:reverse(Posts)}, Handler);
         _ -> ok
     end,
@@ -340,7 +336,10 @@ watched(Handler) ->
     Handler.
 
 terminate(Reason, #handler{module = Module, state = State}) ->
-    get(?MODULE) =:= undefined orelse put(?MODULE, (get(?MODULE))#context{posts = refused}),
+    case get(?HANDLER_KEY) of
+        undefined -> ok;
+        Context -> put(?HANDLER_KEY, Context#context{posts = refused})
+    end,
     _ = optional(Module, terminate, [Reason, State], ok),
     ok.
 

@@ -8,8 +8,10 @@
 %% This process is the front of docs/internals/servers.md: it has the queue and the ledger, and runs
 %% no code of the user. supervisorring_handler does that.
 
+-include("../supervisorring.hrl").
+
 -export([tell/3, schedule/3, cancel/1]).
--export([start_link/3, only_serves/2, init/1]).
+-export([start_link/3, init/1]).
 -export([system_continue/3, system_terminate/4, system_get_state/1, system_replace_state/2,
          system_code_change/4]).
 
@@ -104,20 +106,6 @@ start_link(Module, Id, PassivateAfter) ->
     proc_lib:start_link(?MODULE, init, [{self(), Module, Id, PassivateAfter}]).
 
 %% @private
-%% Tells whether this is a server that need not run between requests. Timers and subscriptions are
-%% set up in activate/2, or arrive in handle_info/2. A deleted one has yet to erase its record.
--spec only_serves(Start :: {module(), atom(), [term()]} | module(), pid()) -> boolean().
-only_serves({?MODULE, start_link, [Module | _]}, Pid) ->
-    not lists:any(fun(Callback) -> erlang:function_exported(Module, Callback, 2) end,
-                  [activate, handle_info, migrate]) andalso
-        case process_info(Pid, dictionary) of
-            {dictionary, Dictionary} -> not lists:member({?MODULE, deleted}, Dictionary);
-            undefined -> true
-        end;
-only_serves(_Start, _Pid) ->
-    false.
-
-%% @private
 -spec init({Parent :: pid(), module(), id(), timeout()}) -> no_return().
 init({Parent, Module, Id, PassivateAfter}) ->
     Began = now_us(),
@@ -125,12 +113,12 @@ init({Parent, Module, Id, PassivateAfter}) ->
                           unknown_format -> exit({bad_state, unknown_format});
                           Loaded -> Loaded
                       end,
-    Child = {element(1, supervisorring_keeper:own_child()), Id},
+    Child = {element(1, supervisorring_identity:own_child()), Id},
     Handler = ?HANDLER:start_link(Module, Child, Start),
     Events = ?HANDLER:await_activation(Handler),
     process_flag(trap_exit, true),
     proc_lib:init_ack({ok, self()}),
-    supervisorring_telemetry:server(activation, #{duration_us => now_us() - Began}, Child),
+    supervisorring_emitter:server(activation, #{duration_us => now_us() - Began}, Child),
     remind(idle, PassivateAfter),
     Deletion = supervisorring_ledger:deletion(wall_ms(), Ledger),
     Deletion =:= none orelse await_erasure(),
@@ -183,7 +171,7 @@ debug(Message, #server{debug = Debug, child = Child} = Server) ->
 
 take({'$gen_call', {_, _} = From, Request}, #server{ledger = Before} = Server) ->
     Now = wall_ms(),
-    {_Callers, Call} = supervisorring_on_demand:unwrap(Request),
+    {_Callers, Call} = supervisorring_server_call:unwrap(Request),
     {Verdict, Ledger} = supervisorring_ledger:admit(From, Call, Now, Before),
     Admitted = Server#server{ledger = Ledger},
     case {Verdict, Server#server.phase} of
@@ -360,7 +348,7 @@ written(Answer, #server{written = {Began, Bytes, Generation}, ledger = Before} =
             Took = now_us() - Began,
             Measured = #{duration_us => Took, bytes => Bytes,
                          open_calls => supervisorring_ledger:open_calls(Ledger)},
-            supervisorring_telemetry:server(save, Measured, Server#server.child),
+            supervisorring_emitter:server(save, Measured, Server#server.child),
             Server#server{ledger = Ledger, write = none,
                           write_us = average(Server#server.write_us, Took)};
         {not_saved, Why} = NotSaved ->
@@ -396,7 +384,7 @@ reminded(idle, #server{passivate_after = After} = Server) ->
 reminded(deletion, Server) ->
     Deletion = deletion(Server),
     Deletion =:= due andalso idle_for(Server) =/= busy andalso notify(passivate, self(), Server),
-    erase(?MODULE),
+    erase(?SERVER_KEY),
     Deletion =:= none orelse await_erasure(),
     Server;
 reminded(load, #server{load = Load} = Server) ->
@@ -407,12 +395,12 @@ reminded(load, #server{load = Load} = Server) ->
     case Open of 0 -> Reported; _ -> report_soon(Reported) end.
 
 %% The process dictionary has this while the reminder runs.
-await_erasure() -> put(?MODULE, deleted) =:= deleted orelse remind(deletion, ?REPORT_MS).
+await_erasure() -> put(?SERVER_KEY, deleted) =:= deleted orelse remind(deletion, ?REPORT_MS).
 
 deletion(#server{ledger = Ledger}) -> supervisorring_ledger:deletion(wall_ms(), Ledger).
 
 count(What, #server{child = Child} = Server) ->
-    supervisorring_telemetry:server(What, #{count => 1}, Child),
+    supervisorring_emitter:server(What, #{count => 1}, Child),
     #server{load = Load} = report_soon(Server),
     Server#server{load = Load#{What => maps:get(What, Load, 0) + 1}}.
 
@@ -451,7 +439,7 @@ stop(Reason, #server{handler = Handler, child = Child, load = Load} = Server) ->
     ?HANDLER:stop(Handler, Reason),
     Load =:= none orelse notify(server_load, Load, Server),
     Reason =:= {shutdown, passivated} andalso
-        supervisorring_telemetry:server(passivation, #{count => 1}, Child),
+        supervisorring_emitter:server(passivation, #{count => 1}, Child),
     exit(Reason).
 
 %% Ends without terminate/2. The handler's names are free before a successor can start.

@@ -17,19 +17,12 @@
 -module(supervisorring_gate).
 -behaviour(gen_server).
 
--export([start_link/0, is_at/1, started/1, execute/3, members_gone/1]).
--export([program_gone/0, supervisor_gone/1, settle/0]).
+-export([start_link/0, started/2, execute/3, members_gone/1]).
+-export([program_gone/0, supervisor_gone/1, leave_ring/2]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
 -type key() :: supervisorring_tickets:key().
--type verb() :: {pause, pid(), Suspend :: boolean(), Ms :: pos_integer()}
-              | {transfer, supervisorring_transfer:call(), pid(), Ms :: pos_integer()}
-              | {adopt, pid(), Place :: pos_integer()}
-              | resume
-              | {passivate, pid(), Ms :: pos_integer()}
-              | {passivate_paused, pid()}
-              | {retire, Old :: pid(), Successor :: pid(), ByPid :: boolean()}.
--export_type([verb/0]).
+-type verb() :: supervisorring_protocol:verb().
 
 %% `open' has the calls for which the verb `draining' waits.
 -record(pause, {pid :: pid(),
@@ -54,20 +47,17 @@
 -spec start_link() -> {ok, pid()} | {error, term()}.
 start_link() -> gen_server:start_link({local, ?MODULE}, ?MODULE, [], []).
 
-%% Whether that member has a gate, as it announced. `unknown': it has not said yet.
--spec is_at(node()) -> boolean() | unknown.
-is_at(Node) when Node =:= node() -> true;
-is_at(Node) -> supervisorring_estate:get({kept, {gate, Node}}, unknown).
-
-%% A child runs here from now on.
--spec started(key()) -> ok.
-started(Key) ->
-    case ets:whereis(supervisorring_tickets_shut) of
-        undefined -> ok;
-        _ ->
-            supervisorring_tickets:is_shut(Key) andalso gen_server:cast(?MODULE, {started, Key}),
-            ok
+%% Records that the child runs here, and has the gate deliver what waits for it.
+-spec started(supervisorring_children:row_key(), pid()) -> ok.
+started(Key, Pid) ->
+    case supervisorring_children:started(Key, Pid) andalso is_awaited(Key) of
+        true -> gen_server:cast(?MODULE, {started, Key});
+        false -> ok
     end.
+
+is_awaited(Key) ->
+    ets:whereis(supervisorring_tickets_shut) =/= undefined andalso
+        supervisorring_tickets:is_shut(Key).
 
 %% Executes a verb. The program gets the result together with `Command', its name for it.
 -spec execute(key(), Command :: term(), verb()) -> ok.
@@ -78,7 +68,7 @@ execute(Key, Command, Verb) -> gen_server:cast(?MODULE, {execute, Key, Command, 
 members_gone(Nodes) -> gen_server:cast(?MODULE, {members_gone, Nodes}).
 
 %% Resumes every child whose handoff the next program does not take up. Once this has returned, no
-%% verb of the last program changes the estate any more.
+%% verb of the last program changes the table of children any more.
 -spec program_gone() -> ok.
 program_gone() -> gen_server:call(?MODULE, program_gone, infinity).
 
@@ -86,9 +76,13 @@ program_gone() -> gen_server:call(?MODULE, program_gone, infinity).
 -spec supervisor_gone(supervisorring:sup()) -> ok.
 supervisor_gone(Sup) -> gen_server:cast(?MODULE, {supervisor_gone, Sup}).
 
-%% Waits until the casts that wait here have been passed on: this member has left, and may end.
--spec settle() -> ok.
-settle() -> settle(?SETTLE_TRIES).
+%% Has this member leave the ring, and waits until the casts that are held here have been passed on.
+-spec leave_ring(Forget :: boolean(), HandOverMs :: non_neg_integer()) ->
+          ok | {error, not_replicated}.
+leave_ring(Forget, HandOverMs) ->
+    Result = supervisorring_port:leave(Forget, HandOverMs),
+    settle(?SETTLE_TRIES),
+    Result.
 
 settle(0) -> ok;
 settle(Tries) ->
@@ -135,7 +129,7 @@ handle_call({way, Key, Borrower}, From, State) ->
     {noreply, lend(Way, Key, Borrower, State)};
 handle_call(program_gone, _From, #gate{paused = Paused} = State) ->
     Undone = [Key || {Sup, Id} = Key <- maps:keys(Paused),
-                     not is_tuple(supervisorring_estate:get({kept, {handoff, Sup, Id}}, none))],
+                     supervisorring_routing:handoff_phase(Sup, Id) =/= committing],
     {reply, ok, lists:foldl(fun resume/2, State, Undone)};
 handle_call(is_settled, _From, State) ->
     #gate{telling = Telling, waiting = Waiting} = Swept = sweep_waiting(State),
@@ -226,7 +220,7 @@ execute({transfer, Call, Pid, Ms}, Key, Command, #gate{paused = Paused} = State)
     set_pause(Key, Pause, State);
 execute({adopt, Pid, Place}, Key, Command, #gate{paused = Paused} = State) ->
     Pause = maps:get(Key, Paused, #pause{pid = Pid}),
-    case supervisorring_estate:adopt(Key, Pid, Place) of
+    case supervisorring_children:adopt(Key, Pid, Place) of
         true -> report(Key, Command, adopted), set_pause(Key, Pause, State);
         false -> report(Key, Command, gone), State
     end;
@@ -235,7 +229,7 @@ execute({passivate_paused, Pid}, Key, Command, #gate{paused = Paused} = State) -
         process_info(Pid, message_queue_len) =:= {message_queue_len, 0},
     case Paused of
         #{Key := #pause{pid = Pid, guard = Guard}} when IsIdle, is_pid(Guard) ->
-            supervisorring_estate:retire(Pid),
+            supervisorring_children:retire(Pid),
             report(Key, Command, {passivated, Pid}),
             supervisorring_transfer:passivate(Guard),
             State#gate{paused = maps:remove(Key, Paused)};
@@ -245,7 +239,7 @@ execute({passivate_paused, Pid}, Key, Command, #gate{paused = Paused} = State) -
     end;
 execute(resume, Key, _Command, State) -> resume(Key, State);
 execute({retire, Old, Successor, ByPid}, Key, Command, #gate{paused = Paused} = State) ->
-    supervisorring_estate:retire(Old),
+    supervisorring_children:retire(Old),
     Pause = guarded(Key, maps:get(Key, Paused, #pause{pid = Old})),
     supervisorring_transfer:retire(Pause#pause.guard, Old, Successor),
     Retired = case node(Successor) =:= node() of
@@ -327,7 +321,7 @@ deliver(Key, #gate{waiting = Waiting} = State) ->
 
 %% The callers of the borrower's node then need not come here.
 lend({go, Pid}, Key, Borrower, #gate{watched = Watched} = State) when is_pid(Borrower) ->
-    Others = [{Other, There} || Other <- supervisorring_estate:some_after(Key, ?LENT_ALONG),
+    Others = [{Other, There} || Other <- supervisorring_children:some_after(Key, ?LENT_ALONG),
                                 tuple_size(Other) =:= 2,
                                 not supervisorring_tickets:is_lent(Other, Borrower),
                                 {go, There} <- [way(Other, State)]],

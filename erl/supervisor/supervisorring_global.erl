@@ -10,7 +10,7 @@
 -behaviour(supervisor).
 
 -export([start_link/3, init/1]).
--export([global_name/1, manager_name/1, is_flag/1]).
+-export([global_name/1, is_flag/1]).
 
 -define(MAX_RESTARTS, 2).
 %% What OTP's flag map may hold besides.
@@ -32,11 +32,6 @@ start_link(Sup, Module, Args) ->
 global_name(Sup) ->
     binary_to_atom(<<(atom_to_binary(Sup))/binary, ".GlobalSup">>).
 
-%% <Sup>.ChildManager
--spec manager_name(supervisorring:sup()) -> atom().
-manager_name(Sup) ->
-    binary_to_atom(<<(atom_to_binary(Sup))/binary, ".ChildManager">>).
-
 %% Called by OTP's supervisor. A thrown {stop, Reason} is what gen_server takes for the
 %% result of OTP's own init/1: so the start ends with Reason and nothing around it.
 -spec init({supervisorring:sup(), module(), term()} | [Flags :: term()]) ->
@@ -44,7 +39,7 @@ manager_name(Sup) ->
 init([Flags]) ->
     {ok, {Flags, []}};
 init({Sup, Module, Args}) ->
-    supervisorring_names:await_orphans([Sup, manager_name(Sup)]),
+    supervisorring_names:await_orphans([Sup, supervisorring_names:manager_name(Sup)]),
     case Module:init(Args) of
         {ok, {Flags, Given}} ->
             Specs = complete(Given),

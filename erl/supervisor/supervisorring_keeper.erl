@@ -12,18 +12,17 @@
 
 -include("../supervisorring.hrl").
 
--export([start_link/2, go/1, end_start/1, discard/1, exit_child/4, stop/1, own_child/0]).
--export([starts/1]).
+-export([start_link/2, go/1, end_start/1, discard/1, exit_child/4, stop/1]).
 -export([init/3, loop/2]).
 
 %% A keeper has this key in its dictionary while the start function runs.
 -define(IN_START, supervisorring_in_start).
 
-%% Starts the keeper of a child whose row is in the estate; called by its supervisor.
--spec start_link(supervisorring_estate:child(), pid()) -> pid().
+%% Starts the keeper of a child whose row is in the table; called by its supervisor.
+-spec start_link(supervisorring_children:child(), pid()) -> pid().
 start_link(#child{key = Key, spec = Spec, token = Token, generation = Generation},
            Parent) ->
-    Keeper = #{'$ancestors' => [element(1, Key) | get('$ancestors')], ?MODULE => Key},
+    Keeper = #{'$ancestors' => [element(1, Key) | get('$ancestors')], ?KEEPER_KEY => Key},
     spawn_link(?MODULE, init, [Keeper, {Generation, Token, start_function(Spec)}, Parent]).
 
 %% Lets the keeper begin, once its pid stands in the child's row.
@@ -34,11 +33,11 @@ go(Keeper) ->
 
 %% Kills a child that still starts when its shutdown time is over. The keeper's supervisor reports
 %% that.
--spec end_start(supervisorring_estate:child()) -> ok.
+-spec end_start(supervisorring_children:child()) -> ok.
 end_start(#child{key = Key, token = Token, spec = Spec}) ->
     _ = spawn(fun() ->
         timer:sleep(case shutdown(Spec) of brutal_kill -> 0; Time -> Time end),
-        case supervisorring_estate:child(Key) of
+        case supervisorring_children:lookup(Key) of
             #child{token = Token, state = starting} = Child -> discard(Child);
             _Started ->
                 ok
@@ -47,7 +46,7 @@ end_start(#child{key = Key, token = Token, spec = Spec}) ->
     ok.
 
 %% Kills the child, whether that starts or runs.
--spec discard(supervisorring_estate:child()) -> ok.
+-spec discard(supervisorring_children:child()) -> ok.
 discard(#child{keeper = undefined}) ->
     ok;
 discard(#child{kind = proxy, keeper = Proxy}) ->
@@ -66,22 +65,14 @@ discard(#child{keeper = Keeper, pid = Pid}) ->
 %% function now will report no child, even if it survives.
 abort_start(#child{key = Key, keeper = Keeper}) ->
     Keeper ! {?ORDER, discard},
-    case {lists:keymember(?IN_START, 1, dictionary(Keeper)), whereis(element(1, Key))} of
+    Dictionary = supervisorring_identity:dictionary(Keeper),
+    case {lists:keymember(?IN_START, 1, Dictionary), whereis(element(1, Key))} of
         {true, Parent} when is_pid(Parent) ->
             supervisorring_links:kill_start(Keeper, Parent),
             Parent ! {?ORDER, {start_aborted, Key, Keeper}},
             aborted;
         _ ->
             left_to_keeper
-    end.
-
-%% Whether the calling process is a keeper that runs the start function of that child.
--spec starts(supervisorring_estate:key()) -> boolean().
-starts({Sup, Id}) ->
-    case get(?MODULE) of
-        {Sup, Id} -> true;
-        {Sup, Id, _Candidate} -> true;
-        _ -> false
     end.
 
 %% Has the keeper send its child an exit signal, ordered by the program of that generation.
@@ -93,7 +84,7 @@ exit_child(Keeper, Generation, Pid, Reason) ->
 
 %% Has the child's keeper, or its proxy, end it without the program, and waits for that. A keeper
 %% minds the time itself once its child runs.
--spec stop(supervisorring_estate:child()) -> ok.
+-spec stop(supervisorring_children:child()) -> ok.
 stop(#child{key = Key, keeper = Keeper, spec = Spec, kind = Kind, state = State} = Child) ->
     Monitor = erlang:monitor(process, Keeper, [{alias, reply_demonitor}]),
     Keeper ! {?ORDER, {stop, Key, Spec}},
@@ -115,43 +106,10 @@ await_stop(Child, Monitor, Patience) ->
         end
     end.
 
-%% The child whose process or its ancestor this is, seen from that process. While it starts, its
-%% keeper has the name.
--spec own_child() -> supervisorring_estate:row_key() | undefined.
-own_child() ->
-    own_child([self() | get('$ancestors')]).
-
-own_child([Pid | Older]) when is_pid(Pid), node(Pid) =:= node() ->
-    case supervisorring_estate:child_of(Pid) of
-        #child{key = Key} -> Key;
-        undefined -> starting_child(Pid, Older)
-    end;
-own_child([_ | Older]) -> own_child(Older);
-own_child(_) -> undefined.
-
-starting_child(Pid, Older) ->
-    case [Key || {?MODULE, Key} <- dictionary(Pid), is_keeper(Pid, Key)] of
-        [Key] -> Key;
-        [] -> own_child(Older)
-    end.
-
-%% The keeper of an aborted start has lost its row, maybe to a new instance.
-is_keeper(Pid, Key) ->
-    case supervisorring_estate:child(Key) of
-        #child{keeper = Pid} -> true;
-        _ -> false
-    end.
-
-dictionary(Pid) ->
-    case process_info(Pid, dictionary) of
-        {dictionary, Dictionary} -> Dictionary;
-        undefined -> []
-    end.
-
 %% Runs in the keeper's process.
 -spec init(Dictionary :: #{atom() => term()},
            {pos_integer(), integer(), {module(), atom(), [term()]}}, pid()) -> ok.
-init(#{?MODULE := Key} = Dictionary, {Generation, Token, Start}, Parent) ->
+init(#{?KEEPER_KEY := Key} = Dictionary, {Generation, Token, Start}, Parent) ->
     receive {?ORDER, go} -> ok end,
     process_flag(trap_exit, true),
     maps:foreach(fun put/2, Dictionary),
@@ -172,10 +130,10 @@ init(#{?MODULE := Key} = Dictionary, {Generation, Token, Start}, Parent) ->
 
 report_start(Key, Generation, Token, Result) ->
     case Result of
-        {ok, Pid} -> supervisorring_estate:started(Key, Pid);
-        {ok, Pid, _Info} -> supervisorring_estate:started(Key, Pid);
-        ignore -> Pid = none, supervisorring_estate:failed(Key, Token, ignore);
-        {error, Reason} -> Pid = none, supervisorring_estate:failed(Key, Token, Reason)
+        {ok, Pid} -> supervisorring_gate:started(Key, Pid);
+        {ok, Pid, _Info} -> supervisorring_gate:started(Key, Pid);
+        ignore -> Pid = none, supervisorring_children:failed(Key, Token, ignore);
+        {error, Reason} -> Pid = none, supervisorring_children:failed(Key, Token, Reason)
     end,
     supervisorring_inputs:child_started(Key, Generation, Token, Result),
     Pid.
@@ -187,7 +145,7 @@ start_unless_aborted(Key, Start) ->
                  false -> start(Start)
              end,
     erase(?IN_START),
-    case is_discarded() orelse not is_keeper(self(), Key) of
+    case is_discarded() orelse not supervisorring_identity:is_keeper(self(), Key) of
         false -> Result;
         true when element(1, Result) =:= ok -> exit(element(2, Result), kill), aborted;
         true -> aborted
@@ -254,7 +212,7 @@ linger(Parent) ->
 
 %% A child that has unlinked itself from its parent is still seen to end: by the monitor.
 obey(Pid, Generation, Reason) ->
-    case supervisorring_estate:get(generation, 0) of
+    case supervisorring_port_state:get(generation, 0) of
         Current when Generation >= Current ->
             _ = erlang:monitor(process, Pid),
             exit(Pid, Reason);
@@ -263,9 +221,9 @@ obey(Pid, Generation, Reason) ->
     end.
 
 exited(Pid, Reason) ->
-    case supervisorring_estate:child_of(Pid) of
+    case supervisorring_children:by_pid(Pid) of
         #child{key = Key} ->
-            supervisorring_estate:exited(Key, Reason),
+            supervisorring_children:exited(Key, Reason),
             supervisorring_inputs:child_exited(Key, Pid);
         undefined ->
             ok
@@ -282,7 +240,7 @@ stop_child(Key, Pid, Spec) ->
                  exit(Pid, kill),
                  receive {'DOWN', Monitor, process, Pid, Ended} -> Ended end
              end,
-    tuple_size(Key) =:= 3 andalso supervisorring_estate:remove_child(Key),
+    tuple_size(Key) =:= 3 andalso supervisorring_children:remove(Key),
     report(Key, Pid, Spec, Shutdown, Reason).
 
 timeout(brutal_kill) -> infinity;

@@ -23,8 +23,8 @@ start_link(Sup) ->
 %% Has all supervisors terminate their children without the program. Returns how many there were.
 -spec stop_all_children() -> non_neg_integer().
 stop_all_children() ->
-    Count = length(supervisorring_estate:children()),
-    [stop_children(Sup) || #{name := Sup} <- supervisorring_estate:supervisors()],
+    Count = length(supervisorring_children:all()),
+    [stop_children(Sup) || #{name := Sup} <- supervisorring_supervisors:all()],
     Count.
 
 stop_children(Sup) ->
@@ -40,7 +40,7 @@ stop_children(Sup) ->
 init(Parent, Sup) ->
     process_flag(trap_exit, true),
     _ = erlang:monitor(process, supervisorring_sup, [{tag, ?ORDER}]),
-    case supervisorring_estate:exists() andalso supervisorring_names:take(Sup) of
+    case supervisorring_supervisors:has_table() andalso supervisorring_names:take(Sup) of
         false ->
             proc_lib:init_ack({error, no_program});
         ok ->
@@ -55,7 +55,8 @@ init(Parent, Sup) ->
 %% The keepers of one that was killed end by themselves.
 await_orphans(Sup) ->
     Monitors = [erlang:monitor(process, Keeper)
-                || #child{keeper = Keeper} <- supervisorring_estate:children(Sup), is_pid(Keeper)],
+                || #child{keeper = Keeper} <- supervisorring_children:of_supervisor(Sup),
+                   is_pid(Keeper)],
     [receive {'DOWN', Monitor, process, _, _} -> ok end || Monitor <- Monitors],
     supervisorring_estate:forget_children(Sup).
 
@@ -79,13 +80,13 @@ handle({?ORDER, {start, Key}}, Local) ->
     Local;
 handle({?ORDER, {discard, Key, Token, Pid}}, Local) ->
     Row = case is_pid(Pid) of
-              true -> supervisorring_estate:child_of(Pid);
-              false -> supervisorring_estate:child(Key)
+              true -> supervisorring_children:by_pid(Pid);
+              false -> supervisorring_children:lookup(Key)
           end,
     [discard(Child) || #child{token = Of} = Child <- [Row], Of =:= Token],
     Local;
 handle({?ORDER, {start_aborted, Key, Keeper}}, Local) ->
-    case supervisorring_estate:child(Key) of
+    case supervisorring_children:lookup(Key) of
         #child{keeper = Keeper, state = starting} = Child -> start_failed(Child, killed);
         _ -> ok
     end,
@@ -98,7 +99,7 @@ handle(Message, Local) ->
 
 %% The row is gone when the children were stopped meanwhile.
 start(Key) ->
-    case supervisorring_estate:child(Key) of
+    case supervisorring_children:lookup(Key) of
         #child{kind = keeper, keeper = undefined} = Child ->
             begin_keeper(Key, supervisorring_keeper:start_link(Child, self()));
         #child{kind = proxy, keeper = undefined} = Child ->
@@ -109,11 +110,11 @@ start(Key) ->
 
 %% The program wants to hear nothing more of it.
 discard(#child{key = Key} = Child) ->
-    supervisorring_estate:remove_child(Key),
+    supervisorring_children:remove(Key),
     supervisorring_keeper:discard(Child).
 
 begin_keeper(Key, Keeper) ->
-    supervisorring_estate:update_child(Key, [{#child.keeper, Keeper}]),
+    supervisorring_children:update(Key, [{#child.keeper, Keeper}]),
     supervisorring_keeper:go(Keeper).
 
 %% A keeper ends after its child did, having reported it. One that was killed took its
@@ -121,13 +122,13 @@ begin_keeper(Key, Keeper) ->
 ended(_Sup, _Keeper, normal) ->
     ok;
 ended(Sup, From, Reason) ->
-    case [Child || #child{keeper = Keeper} = Child <- supervisorring_estate:instances(Sup),
+    case [Child || #child{keeper = Keeper} = Child <- supervisorring_children:instances(Sup),
                    Keeper =:= From] of
         [#child{key = Key, kind = keeper, state = running, pid = Pid}] ->
-            supervisorring_estate:exited(Key, Reason),
+            supervisorring_children:exited(Key, Reason),
             supervisorring_inputs:child_exited(Key, Pid);
         [#child{key = Key, kind = proxy}] ->
-            supervisorring_estate:remove_child(Key),
+            supervisorring_children:remove(Key),
             supervisorring_inputs:report({proxy_exit, From, From, Reason});
         [#child{state = starting} = Child] ->
             start_failed(Child, Reason);
@@ -139,8 +140,8 @@ ended(Sup, From, Reason) ->
 
 %% The keeper may still be in the start function, so nobody is to wait for it.
 start_failed(#child{key = Key, generation = Generation, token = Token}, Reason) ->
-    supervisorring_estate:update_child(Key, [{#child.keeper, undefined}]),
-    supervisorring_estate:failed(Key, Token, Reason),
+    supervisorring_children:update(Key, [{#child.keeper, undefined}]),
+    supervisorring_children:failed(Key, Token, Reason),
     supervisorring_inputs:child_started(Key, Generation, Token, {error, Reason}).
 
 -spec finish(Reason :: term(), #local{}) -> no_return().
@@ -151,7 +152,7 @@ finish(Reason, #local{sup = Sup}) ->
 %% One after the other, the newest first, as OTP's supervisor.
 end_children(Sup) ->
     [supervisorring_keeper:stop(Child)
-     || #child{keeper = Keeper} = Child <- lists:reverse(supervisorring_estate:instances(Sup)),
+     || #child{keeper = Keeper} = Child <- lists:reverse(supervisorring_children:instances(Sup)),
         is_pid(Keeper)],
     supervisorring_estate:forget_children(Sup).
 
@@ -159,4 +160,5 @@ end_children(Sup) ->
 -spec shown(#local{}) -> [{supervisorring:id(), pid()}].
 shown(#local{sup = Sup}) ->
     [{Id, Pid}
-     || #child{key = {_, Id}, state = running, pid = Pid} <- supervisorring_estate:children(Sup)].
+     || #child{key = {_, Id}, state = running, pid = Pid}
+            <- supervisorring_children:of_supervisor(Sup)].

@@ -14,16 +14,16 @@
 %% The port takes frames of 128 MiB, and its heartbeats wait behind each.
 -define(MAX_MESSAGE, (127 * 1024 * 1024)).
 
--record(proxy, {key :: supervisorring_estate:row_key(), parent :: pid(),
+-record(proxy, {key :: supervisorring_children:row_key(), parent :: pid(),
                 ending = none :: none | reference()}). % the program's owner is watched
 
-%% Starts the proxy of a child whose row is in the estate; called by its supervisor.
--spec start_link(supervisorring_estate:child(), pid()) -> pid().
+%% Starts the proxy of a child whose row is in the table; called by its supervisor.
+-spec start_link(supervisorring_children:child(), pid()) -> pid().
 start_link(#child{key = Key, spec = Name, token = Token, generation = Generation}, Parent) ->
     proc_lib:spawn_link(?MODULE, init, [{Key, Generation, Token}, Parent, Name]).
 
 %% Runs in the proxy's process.
--spec init({supervisorring_estate:row_key(), pos_integer(), integer()}, pid(), atom() | []) ->
+-spec init({supervisorring_children:row_key(), pos_integer(), integer()}, pid(), atom() | []) ->
           ok | no_return().
 init({Key, Generation, Token}, Parent, Name) ->
     Sup = element(1, Key),
@@ -31,12 +31,12 @@ init({Key, Generation, Token}, Parent, Name) ->
     process_flag(trap_exit, true),
     case named(Name) of
         ok ->
-            supervisorring_estate:started(Key, self()),
+            supervisorring_gate:started(Key, self()),
             supervisorring_inputs:started(Generation, Token,
                                           {proxy_started, Sup, Token, {ok, self()}}),
             supervisorring_process:enter(?MODULE, Parent, #proxy{key = Key, parent = Parent});
         {error, _} = Error ->
-            supervisorring_estate:remove_child(Key),
+            supervisorring_children:remove(Key),
             supervisorring_inputs:started(Generation, Token, {proxy_started, Sup, Token, Error})
     end.
 
@@ -76,7 +76,7 @@ handle(Message, Proxy) ->
     Proxy.
 
 emit(Event, Measurements, #proxy{key = Key}) ->
-    supervisorring_telemetry:server(Event, Measurements, {element(1, Key), element(2, Key)}).
+    supervisorring_emitter:server(Event, Measurements, {element(1, Key), element(2, Key)}).
 
 pass_on(Message) -> supervisorring_inputs:report({message, self(), Message}).
 
@@ -105,7 +105,7 @@ stop(#proxy{key = Key} = Proxy) ->
 -spec finish(Reason :: term(), #proxy{}) -> no_return().
 finish(Reason, #proxy{parent = Parent}) ->
     [unregister(Name) || {registered_name, Name} <- [process_info(self(), registered_name)]],
-    [supervisorring_estate:remove_child(Key)
-     || #child{key = Key} <- [supervisorring_estate:child_of(self())]],
+    [supervisorring_children:remove(Key)
+     || #child{key = Key} <- [supervisorring_children:by_pid(self())]],
     unlink(Parent),
     exit(Reason).

@@ -57,15 +57,14 @@ init({Role, Parent}) ->
           no_return().
 init_manager(Parent, Sup, Module, Args, {Flags, Specs}) ->
     process_flag(trap_exit, true),
-    take_name(supervisorring_global:manager_name(Sup)),
-    case supervisorring_estate:supervisor(Sup) of
+    take_name(supervisorring_names:manager_name(Sup)),
+    case supervisorring_supervisors:lookup(Sup) of
         #{global := Parent, up := true} ->
             Pids = #{local => whereis(Sup), manager => self()},
-            supervisorring_estate:update_supervisor(Sup, Pids),
+            supervisorring_supervisors:update(Sup, Pids),
             supervisorring_inputs:report({supervisor_restarted, Sup, whereis(Sup), self()});
         _ ->
             ok = supervisorring_estate:add_supervisor(
-                   Sup,
                    #{name => Sup, global => Parent, local => whereis(Sup), manager => self(),
                      up => false},
                    #{module => Module, args => Args, flags => Flags, specs => Specs}),
@@ -115,7 +114,7 @@ stop(#relay{role = {manager, _Sup}} = Relay, Reason) ->
     case init:get_status() of
         {stopping, _} ->
             HandOverMs = supervisorring_config:leave_timeout_ms(),
-            Leave = fun() -> supervisorring_port:leave(false, HandOverMs) end,
+            Leave = fun() -> supervisorring_gate:leave_ring(false, HandOverMs) end,
             {_, Monitor} = spawn_monitor(Leave),
             Relay#relay{leaving = {Monitor, Reason}};
         _ ->
@@ -132,7 +131,7 @@ acknowledge(_Role, _Message) ->
     ok.
 
 send_ack(From, Ref) ->
-    case supervisorring_estate:get(acks, false) of
+    case supervisorring_port_state:get(acks, false) of
         true -> _ = erlang:send(From, {Ref, is_up}, [noconnect, nosuspend]), ok;
         false -> ok
     end.
@@ -147,7 +146,7 @@ shown(#relay{role = nano_ring}) ->
     maps:merge(#{'__struct__' => 'Elixir.NanoRing', node_set => none, up_set => none},
                maps:with([node_set, up_set], supervisorring_ring:view()));
 shown(#relay{role = {manager, Sup}}) ->
-    #{module := Module, specs := Specs} = supervisorring_estate:definition(Sup),
+    #{module := Module, specs := Specs} = supervisorring_supervisors:definition(Sup),
     #{'__struct__' => 'Elixir.Supervisorring.GlobalSup.ChildManager.State',
       sup_ref => Sup, child_specs => Specs, callback => Module, ring => nil};
 shown(#relay{role = Role}) ->

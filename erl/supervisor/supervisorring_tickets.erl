@@ -12,7 +12,7 @@
 -export([nobody_watched/0, lend/3, is_lent/2, ask_back/2, revoke/1, unwatch/2]).
 -export([caller_gone/2, borrower_gone/2, sweep/1]).
 
--type key() :: supervisorring_estate:key().
+-type key() :: supervisorring_children:key().
 %% The second form asks the gate to activate a server on demand, or to lend it if it is active.
 -type ticket() :: reference() | {activate, reference(), Borrower :: pid() | nobody}.
 -record(watched,
@@ -38,7 +38,7 @@ new() ->
 %% The child's process, when it runs here.
 -spec running(key()) -> pid() | undefined.
 running(Key) ->
-    case supervisorring_estate:running(Key) of
+    case supervisorring_children:running(Key) of
         Pid when is_pid(Pid) -> Pid;
         _ -> undefined
     end.

@@ -8,13 +8,12 @@
 
 -include("../supervisorring.hrl").
 
--export([start/2, suspend/3, transfer/4, resume/1, retire/3, passivate/1, is_callback/0]).
+-export([start/2, suspend/3, transfer/4, resume/1, retire/3, passivate/1]).
 -export([runner/2]).
 
--type call() :: {module(), migrate | conflict, [Child :: tuple() | pid()]}.
--export_type([call/0]).
+-type call() :: supervisorring_protocol:callback().
 
--record(guard, {key :: supervisorring_estate:key(),
+-record(guard, {key :: supervisorring_children:key(),
                 pid :: pid(),
                 monitor :: reference(),
                 is_otp :: boolean(),
@@ -28,7 +27,7 @@
 
 %% Starts the guard of that instance. It ends after resume/1, retire/3 or passivate/1. It is linked
 %% to the gate, since an instance without its guard would stay suspended.
--spec start(supervisorring_estate:key(), pid()) -> pid().
+-spec start(supervisorring_children:key(), pid()) -> pid().
 start(Key, Pid) ->
     spawn_link(fun() ->
         loop(#guard{key = Key, pid = Pid, monitor = monitor(process, Pid), is_otp = is_otp(Pid)})
@@ -53,10 +52,6 @@ retire(Guard, Old, Successor) -> tell(Guard, {retire, Old, Successor}).
 %% Terminates a suspended server on demand. The program does that for a C++ one.
 -spec passivate(Guard :: pid()) -> ok.
 passivate(Guard) -> tell(Guard, passivate).
-
-%% Whether the calling process runs migrate/3 or conflict/3.
--spec is_callback() -> boolean().
-is_callback() -> get(?MODULE) =:= runner.
 
 tell(Guard, Message) ->
     Guard ! {?ORDER, Message},
@@ -84,15 +79,24 @@ loop(#guard{key = Key, pid = Pid} = Guard) ->
 
 %% The program knows more of a C++ server, once its proxy has passed on all that it was sent.
 paused_or_idle(#guard{key = {Sup, _}, pid = Pid} = Guard, Ms) ->
-    IsIdle = case supervisorring_on_demand:is(Sup, 0) andalso supervisorring_estate:child_of(Pid) of
+    IsIdle = case supervisorring_on_demand:is(Sup, 0) andalso supervisorring_children:by_pid(Pid) of
                  #child{kind = proxy} ->
                      system({debug, {remove, ?MODULE}}, Guard#guard{is_otp = true}, Ms) =:= ok;
-                 #child{spec = #{start := Start}} -> supervisorring_server:only_serves(Start, Pid);
-                 #child{spec = {_, Start, _, _, _, _}} ->
-                     supervisorring_server:only_serves(Start, Pid);
+                 #child{spec = #{start := Start}} -> only_serves(Start, Pid);
+                 #child{spec = {_, Start, _, _, _, _}} -> only_serves(Start, Pid);
                  _ -> false
              end,
     case IsIdle of true -> idle; false -> paused end.
+
+%% Tells whether this is a server that need not run between requests. Timers and subscriptions are
+%% set up in activate/2, or arrive in handle_info/2. A deleted one has yet to erase its record.
+-spec only_serves(Start :: {module(), atom(), [term()]} | module(), pid()) -> boolean().
+only_serves({supervisorring_server, start_link, [Module | _]}, Pid) ->
+    not lists:any(fun(Callback) -> erlang:function_exported(Module, Callback, 2) end,
+                  [activate, handle_info, migrate]) andalso
+        not lists:member({?SERVER_KEY, deleted}, supervisorring_identity:dictionary(Pid));
+only_serves(_Start, _Pid) ->
+    false.
 
 terminate(#guard{pid = Pid, monitor = Monitor} = Guard) ->
     _ = send_system({terminate, {shutdown, passivated}}, Guard),
@@ -109,7 +113,7 @@ release(#guard{pid = Pid, runner = Runner, suspended = Suspended} = Guard) ->
     exit(normal).
 
 stop_if_retired(Pid) ->
-    case supervisorring_estate:child_of(Pid) of
+    case supervisorring_children:by_pid(Pid) of
         #child{key = {_, _, {retired, _}}, kind = keeper} = Child ->
             supervisorring_keeper:stop(Child);
         _ -> ok
@@ -118,8 +122,8 @@ stop_if_retired(Pid) ->
 %% The callback
 
 run({_Module, Function, [_Child | Pids]} = Call, Ms, #guard{key = {Sup, Id}} = Before) ->
-    Event = supervisorring_telemetry:span(#{supervisor => Sup, id => Id, from => node(),
-                                            to => node(lists:last(Pids))}),
+    Event = supervisorring_emitter:span(#{supervisor => Sup, id => Id, from => node(),
+                                          to => node(lists:last(Pids))}),
     {Runner, Monitor} = spawn_monitor(?MODULE, runner, [Call, Event]),
     Guard = Before#guard{runner = Runner},
     Guard#guard.suspended andalso send_system(resume, Guard),
@@ -145,18 +149,18 @@ await(Monitor, Event, Ms, #guard{runner = Runner} = Guard) ->
         {?ORDER, resume} -> release(Guard)
     after Ms ->
         exit(Runner, kill),
-        supervisorring_telemetry:handoff_killed(Event, Ms),
+        supervisorring_emitter:handoff_killed(Event, Ms),
         {error, timeout}
     end.
 
 %% Runs in a process of its own, whose exit reason has the outcome.
 -spec runner(call(), Event :: map()) -> no_return().
 runner({Module, Function, Args}, Event) ->
-    put(?MODULE, runner),
+    put(?TRANSFER_KEY, runner),
     receive go -> ok end,
     Apply = fun() -> apply_callback(Module, Function, Args) end,
     exit({?MODULE, case Function of
-                       migrate -> supervisorring_telemetry:handoff(Event, Apply);
+                       migrate -> supervisorring_emitter:handoff(Event, Apply);
                        conflict -> Apply()
                    end}).
 

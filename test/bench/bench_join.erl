@@ -62,7 +62,8 @@ join_once(Kind, Dir) ->
 
 %% How many children each of the nodes owns when these are up.
 shares(Nodes) ->
-    ets:whereis(supervisorring_ring) =:= undefined andalso supervisorring_ring:new(),
+    [Table:new() || Table <- [supervisorring_recovery, supervisorring_ring],
+                    ets:whereis(Table) =:= undefined],
     ok = supervisorring_ring:put(#{up => Nodes, nodes => Nodes, format => 25, settled => true, node_set => [], up_set => []}),
     Owners = [supervisorring_ring:owner(?SUP, Id) || Id <- lists:seq(1, ?CHILDREN)],
     ok = supervisorring_ring:clear(),

@@ -161,12 +161,12 @@ a_waiting_function_follows_its_child(Config) ->
         Exec = fun(Fun) -> spawn(fun() -> Self ! {ran, supervisorring:exec(Sup, Id, Fun)} end) end,
         Exec(fun() -> Self ! {blocks, self()}, receive go -> first end end),
         Blocking = receive {blocks, Pid} -> Pid end,
-        Turn = fun() -> supervisorring_estate:get({last_run, {Sup, Id}}, none) end,
+        Turn = fun() -> supervisorring_port_state:get({last_run, {Sup, Id}}, none) end,
         FirstTurn = Turn(),
-        Exec(fun() -> {beside_child, is_pid(supervisorring_estate:running({Sup, Id}))} end),
+        Exec(fun() -> {beside_child, is_pid(supervisorring_children:running({Sup, Id}))} end),
         eventually(fun() -> Turn() =/= FirstTurn end, true, 5000),
         ok = supervisorring:drain(),
-        eventually(fun() -> supervisorring_estate:running({Sup, Id}) end, none, 25000),
+        eventually(fun() -> supervisorring_children:running({Sup, Id}) end, none, 25000),
         ok = supervisorring:undrain(),
         eventually(fun() -> supervisorring:find(Sup, Id) end, Owner, 5000),
         Blocking ! go,
@@ -181,7 +181,8 @@ a_function_outlives_the_port_program(Config) ->
         eventually(fun() -> length(supervisorring_ring:up(?SUP)) end, 2, 15000),
         [Running | _] = [Id || Id <- ?IDS, supervisorring:find(?SUP, Id) =:= node()],
         [Unknown | _] = [Id || Id <- lists:seq(1, 100), supervisorring:find(?SUP, Id) =:= node()],
-        eventually(fun() -> is_pid(supervisorring_estate:running({?SUP, Running})) end, true, 5000),
+        eventually(fun() -> is_pid(supervisorring_children:running({?SUP, Running})) end,
+                   true, 5000),
         Runs = [begin_function(Id) || Id <- [Running, Unknown]],
         ok = supervisorring:drain(),
         eventually(fun() -> supervisorring:find(?SUP, Unknown) =:= node() end, false, 5000),
@@ -199,7 +200,7 @@ begin_function(Id) ->
     receive {began, Pid} -> Pid end.
 
 replace_port_program() ->
-    #{os_pid := OsPid, generation := Old} = supervisorring_port:program(),
-    supervisorring_program:kill(OsPid),
+    #{generation := Old} = supervisorring_port:program(),
+    supervisorring_program:kill(supervisorring_port_state:get(os_process, undefined)),
     Life = fun() -> maps:without([os_pid], supervisorring_port:program()) end,
     eventually(Life, #{generation => Old + 1, ready => true}, 10000).

@@ -19,11 +19,12 @@ all() ->
      lww_sets_merge_as_the_original_merges_them, a_change_counts_after_those_it_knows,
      a_set_is_reduced_halted_and_suspended, the_names_of_a_supervisors_processes].
 
-%% The ring's table is one of the estate's.
+%% A lookup also reads the pins in the recovery state.
 init_per_testcase(no_ring_is_no_answer, Config) ->
     Config;
 init_per_testcase(_Case, Config) ->
-    ok = supervisorring_estate:new(),
+    ok = supervisorring_recovery:new(),
+    ok = supervisorring_ring:new(),
     Config.
 
 end_per_testcase(_Case, _Config) ->
@@ -119,7 +120,8 @@ what_only_the_program_may_place_is_left_to_it(_Config) ->
 no_ring_is_no_answer(_Config) ->
     ?assertEqual(undecided, supervisorring_ring:owner(?SUP, c1)),
     ?assertEqual([], supervisorring_ring:up()),
-    ok = supervisorring_estate:new(),
+    ok = supervisorring_recovery:new(),
+    ok = supervisorring_ring:new(),
     ?assertEqual(undecided, supervisorring_ring:owner(?SUP, c1)),
     put_ring([n1, n2], 25),
     ?assert(is_atom(supervisorring_ring:owner(?SUP, c1))),

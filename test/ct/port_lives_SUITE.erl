@@ -72,7 +72,7 @@ when_the_lease_ends_children_stop_before_acks(Config) ->
 a_shim_that_acks_after_its_lease_is_caught(Config) ->
     ?assertEqual(true, in(Config, fun() ->
         mutate(supervisorring_relay,
-               fun({call, _, {remote, _, {atom, _, supervisorring_estate}, {atom, Line, get}},
+               fun({call, _, {remote, _, {atom, _, supervisorring_port_state}, {atom, Line, get}},
                     [{atom, _, acks}, _]}) ->
                        {atom, Line, true};
                   (_) ->

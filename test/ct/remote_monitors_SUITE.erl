@@ -74,7 +74,7 @@ congest(Node) ->
         nosuspend -> ok
     end.
 
-perform(Orders) -> perform(Orders, supervisorring_orders:new(1)).
+perform(Orders) -> perform(Orders, supervisorring_orders:new(supervisorring_commands, 1)).
 
 perform(Orders, State) ->
     _ = application:ensure_all_started(supervisorring),

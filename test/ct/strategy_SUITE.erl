@@ -184,7 +184,7 @@ a_slow_crash_report_keeps_no_name(Config) ->
         {Top, Sup} = start_supervisor(native, {one_for_one, 1, 60}),
         {ok, Pid} = supervisor:start_child(Sup, spec(native, {x, temporary}, none)),
         gen_server:call(Pid, {stop, boom}),
-        eventually(fun() -> supervisorring_estate:child_of(Pid) =:= undefined end, ?WAIT_MS),
+        eventually(fun() -> supervisorring_children:by_pid(Pid) =:= undefined end, ?WAIT_MS),
         stop_top(Top),
         Named = whereis(x),
         ok = logger:remove_primary_filter(slowly),

@@ -1,0 +1,27 @@
+%% The facts that route a request, apart from the hash ring. They are read from the recovery state,
+%% so a caller on a member has them without a request to the port program.
+-module(supervisorring_routing).
+
+-export([has_gate/1, pin/2, has_cordon/0, handoff_phase/2]).
+
+%% Returns `unknown' for a legacy member, and for one that has not announced itself yet.
+-spec has_gate(node()) -> boolean() | unknown.
+has_gate(Node) when Node =:= node() -> true;
+has_gate(Node) -> supervisorring_recovery:get({gate, Node}, unknown).
+
+%% Returns the position of a pinned child on the ring, or the node for which it waits.
+-spec pin(supervisorring:sup(), supervisorring:id()) -> <<_:160>> | node() | none.
+pin(Sup, Id) -> supervisorring_recovery:get({pinned, Sup, Id}, none).
+
+%% Returns whether any member is cordoned.
+-spec has_cordon() -> boolean().
+has_cordon() -> supervisorring_recovery:get(cordoned, false).
+
+%% A child of this member is `stopping' while it is terminated ahead of its new instance, and
+%% `committing' until the target has answered the commit.
+-spec handoff_phase(supervisorring:sup(), supervisorring:id()) -> stopping | committing | none.
+handoff_phase(Sup, Id) ->
+    case supervisorring_recovery:get({handoff, Sup, Id}, none) of
+        Commit when is_tuple(Commit) -> committing;
+        Phase -> Phase
+    end.

@@ -1,0 +1,44 @@
+%% What the port owner publishes to other processes, and finds again after its own restart.
+%%
+%%   generation   the number of the latest port program
+%%   os_process   that program's operating system process
+%%   acks         whether the relays acknowledge gossip
+%%   has_left     whether this member has left the ring
+%%   view         the members of the last view
+%%   run          the state of the function that an `exec' request runs
+%%   last_run     the process of the latest such function for a child
+-module(supervisorring_port_state).
+
+-export([new/0, get/2, set/2, unset/1, unset/2]).
+
+-type key() :: generation | os_process | acks | has_left | view
+             | {run, supervisorring_pending:tag()} | {last_run, supervisorring_children:key()}.
+
+%% Creates the table, which the caller owns.
+-spec new() -> ok.
+new() ->
+    ?MODULE = ets:new(?MODULE, [named_table, public, {read_concurrency, true}]),
+    ok.
+
+-spec get(key(), Default :: term()) -> Value :: term().
+get(Key, Default) ->
+    case ets:lookup(?MODULE, Key) of
+        [{_, Value}] -> Value;
+        [] -> Default
+    end.
+
+-spec set(key(), Value :: term()) -> ok.
+set(Key, Value) ->
+    true = ets:insert(?MODULE, {Key, Value}),
+    ok.
+
+-spec unset(key()) -> ok.
+unset(Key) ->
+    true = ets:delete(?MODULE, Key),
+    ok.
+
+%% Deletes the entry only if it still has that value.
+-spec unset(key(), Value :: term()) -> ok.
+unset(Key, Value) ->
+    true = ets:delete_object(?MODULE, {Key, Value}),
+    ok.

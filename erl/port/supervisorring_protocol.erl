@@ -1,0 +1,111 @@
+%% The types of the port protocol: the commands that the port program sends, and the events that it
+%% receives. docs/internals/port.md describes the framing and the recovery.
+-module(supervisorring_protocol).
+
+-export_type([command/0, lifecycle_command/0, process_command/0, member_command/0, event/0]).
+-export_type([generation/0, relays/0, start_result/0, verb/0, verb_result/0, callback/0]).
+
+-type sup() :: supervisorring:sup().
+-type id() :: supervisorring:id().
+-type destination() :: supervisorring_long_orders:destination().
+%% It counts the starts of the port program.
+-type generation() :: pos_integer().
+%% The port program numbers its monitors, calls and starts, and an event repeats the number.
+-type token() :: non_neg_integer().
+%% It is a child's position in its supervisor's start order.
+-type place() :: non_neg_integer().
+
+%% Commands
+
+-type command() :: lifecycle_command() | process_command() | member_command().
+
+%% supervisorring_port executes these.
+-type lifecycle_command() ::
+        {attached, Version :: binary(), OsPid :: pos_integer()} | {refused, Why :: binary()}
+      | {ready} | {heartbeat} | {acks, boolean()}
+      | {unreadable, Events :: binary(), Why :: binary()}
+      | {halt, Status :: non_neg_integer(), Why :: binary()}.
+
+%% supervisorring_orders executes these. `Self' is the relay or proxy that acts.
+-type process_command() ::
+        {send | send_noconnect, destination(), Message :: term()}
+      | {monitor, token(), destination()} | {demonitor, token()}
+      | {link | unlink, Self :: pid(), pid()}
+      | {exit_signal, Self :: pid() | none, To :: pid(), Reason :: term()}
+      | {call, token(), destination(), Request :: term(), timeout()}
+      | {erpc, token(), node(), module(), Function :: atom(), Args :: [term()], timeout()}
+      | {run, token(), fun(() -> term()), timeout(), Tag :: reference(), {sup(), id()}}
+      | {await_run, token(), Tag :: reference()} | {cancel, token()}
+      | {connect, node()}
+      | {keep, supervisorring_recovery:key(), term()} | {unkeep, supervisorring_recovery:key()}
+      | {answer, reference(), {ok | again | exit | error | throw, term()}}
+      | {log, logger:level(), Text :: binary(), logger:metadata()}.
+
+%% The port owner's handler executes these. A proxy with the name [] is not registered.
+-type member_command() ::
+        {ring, Up :: [node()], All :: [node()], supervisorring_ring:format(), Settled :: boolean(),
+         AllSet :: 'Elixir.LWWElemSet':t(), UpSet :: 'Elixir.LWWElemSet':t()}
+      | {owners, sup(), all | [node()]} | {view, [node()]}
+      | {notify, nano_ring | supervisorring,
+         new_ring | {new_node_set | new_up_set, Before :: [node()], Now :: [node()]}}
+      | {start_child, sup(), token(), id(), supervisorring:child_spec(), Request :: term(), place()}
+      | {start_proxy, sup(), token(), id(), Name :: atom() | [], Request :: term(), place()}
+      | {start_candidate, sup(), token(), id(), keeper | proxy,
+         SpecOrName :: supervisorring:child_spec() | atom() | []}
+      | {discard, sup(), id(), token(), pid() | []} | {end_start, sup(), token()}
+      | {exit_child, sup(), pid(), Reason :: term()} | {end_proxy, pid(), Reason :: term()}
+      | {child_done, sup(), pid() | token()}
+      | {handoff, sup(), id(), Ticket :: term(), verb()}
+      | {state_dropped, sup(), id(), Cause :: binary()}
+      | {child_failed, sup(), id(), Reason :: term(), NextAttempt :: timeout()}
+      | {supervisor_up, sup()}
+      | {supervisor_refused | supervisor_ended | supervisor_done, sup(), Reason :: term()}.
+
+-type verb() :: {pause, pid(), Suspend :: boolean(), Ms :: pos_integer()}
+              | {transfer, callback(), pid(), Ms :: pos_integer()}
+              | {adopt, pid(), place()}
+              | resume
+              | {passivate, pid(), Ms :: pos_integer()}
+              | {passivate_paused, pid()}
+              | {retire, Old :: pid(), Successor :: pid(), ByPid :: boolean()}.
+-type callback() :: {module(), migrate | conflict,
+                     Args :: [{id(), worker | supervisor, [module()] | dynamic} | pid()]}.
+
+%% Events
+
+-type event() ::
+        {attach, Version :: binary(), attach()}
+      | {message, Self :: pid(), Message :: term()}
+      | {exit, Self :: pid(), From :: pid() | port(), Reason :: term()}
+      | {proxy_exit, Proxy :: pid(), Proxy :: pid(), Reason :: term()}
+      | {down, token(), pid() | {atom(), node()}, Reason :: term()}
+      | {called, token(), {ok | error, term()}}
+      | {nodeup, node()} | {nodedown, node(), Why :: binary()}
+      | {request, reference(), Function :: atom(), Args :: [term()]}
+      | {leave, Forget :: boolean(), HandOverMs :: non_neg_integer()}
+      | {supervisor, supervisor()} | {supervisor_gone, sup(), Reason :: term()}
+      | {supervisor_restarted, sup(), Local :: pid(), Manager :: pid()}
+      | {child_started | proxy_started, sup(), token(), start_result()}
+      | {child_exited, sup(), pid(), Reason :: term()} | {end_native, sup(), Proxy :: pid()}
+      | {handoff_done, sup(), Ticket :: term(), verb_result()}.
+
+-type start_result() :: {ok, pid()} | {ok, pid(), Info :: term()} | ignore | {error, term()}.
+-type verb_result() :: {paused | idle | passivated | busy, pid()} | adopted | gone | retired
+                     | {transferred, Ran :: migrate | conflict | none, Disturbed :: boolean()}
+                     | {raised, suspend | migrate | conflict, Reason :: term()}.
+
+-type attach() :: #{node := node(), otp := supervisorring_ring:format(), generation := generation(),
+                    lease_ms := non_neg_integer(), relays := relays(), connected := [node()],
+                    kept := [{supervisorring_recovery:key(), term()}], join := [node()],
+                    supervisors := [supervisor()], data_dir := binary(),
+                    beam := #{elixir := boolean()}}.
+-type relays() :: #{nano_ring | super_sup | peer => pid()}.
+%% The flags and specs are those that the module's init/1 returned.
+-type supervisor() :: #{name := sup(), module := module(), args := term(),
+                        flags := supervisor:sup_flags() | supervisorring:flags(),
+                        specs := [supervisorring:child_spec() | {dyn_child_handler, module()}],
+                        global := pid(), local := pid(), manager := pid(), children := [child()]}.
+%% It has `exited' or `failed' until a port program has sent `child_done'.
+-type child() :: #{id := id(), spec := supervisorring:child_spec() | [], pid := pid() | undefined,
+                   token := token(), request := term(), seq := place(),
+                   exited => Reason :: term(), failed => ignore | (Reason :: term())}.

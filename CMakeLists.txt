@@ -46,7 +46,7 @@ find_package(prometheus-cpp REQUIRED)
 find_package(nlohmann_json REQUIRED)
 find_package(CLI11 REQUIRED)
 find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED)
-include(cnode/cmake/FindErlInterface.cmake)
+include(cnode/program/package/FindErlInterface.cmake)
 
 if(SUPERVISORRING_TESTS)
   enable_testing()

@@ -23,10 +23,10 @@ setup:
 
 # The program and the demo's workers, into priv/: what the OTP application ships.
 priv: $(BUILD)/build.ninja
-	@[ -x $(BUILD)/cnode/cli/ringnode ] || \
+	@[ -x $(BUILD)/cnode/program/cli/ringnode ] || \
 	  echo "building the C++ program, once: about 4 minutes on 2 processors"
 	@cmake --build $(BUILD) -j $(JOBS) --target ringnode counter visits
-	@cmake -E copy_if_different $(BUILD)/cnode/cli/ringnode priv/ringnode
+	@cmake -E copy_if_different $(BUILD)/cnode/program/cli/ringnode priv/ringnode
 	@cmake -E copy_if_different $(BUILD)/cnode/examples/libcounter.so \
 	  $(BUILD)/cnode/examples/libvisits.so priv
 
@@ -54,7 +54,7 @@ package: setup priv docs
 # A release, in _build/dist: the packages, the program for every Linux, the changes, checksums.
 release: package static
 	@rm -rf _build/dist && mkdir _build/dist
-	@cp _build/packages/*.deb $(BUILD)/cnode/cli/ringnode-*-linux-* CHANGELOG.md _build/dist
+	@cp _build/packages/*.deb $(BUILD)/cnode/program/cli/ringnode-*-linux-* CHANGELOG.md _build/dist
 	@cd _build/dist && sha256sum * >SHA256SUMS && cat SHA256SUMS
 
 # The OTP application; its compile hook makes `priv`.

@@ -13,7 +13,7 @@ file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/sim/*.cpp)
 list(FILTER sim_sources EXCLUDE REGEX "_main\\.cpp$")
 add_library(sr_sim STATIC ${sim_sources})
 target_include_directories(sr_sim PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/sim)
-target_link_libraries(sr_sim PUBLIC sr_http)
+target_link_libraries(sr_sim PUBLIC sr_api)
 sr_unity(sr_sim)
 
 # Lives of whole clusters from seeds, see sim/scenario.h. Always the same seeds and one that is new; and that a seed replays.
@@ -49,11 +49,13 @@ add_test(NAME ringsim_replays COMMAND ringsim --seed 3 --seeds 2 --steps 15 --tw
 add_test(NAME ringsim_servers_replay COMMAND ringsim --class servers --seed 2 --twice)
 
 # Deliberately broken cores, each of which a checker has to see. The sources that include
-# crdt/mutation.h are compiled once more, and the linker prefers them to those in the libraries.
+# cluster/crdt/mutation.h are compiled once more, and the linker prefers them to those in the libraries.
 # If one is missing here, its mutant survives and the test fails.
-set(mutants_of_ring ring/membership ring/membership_join ring/ring_records)
-set(mutants_of_others api/call crdt/lww_set handoff/source ownership/candidates ownership/next_view
-  ownership/electorate ownership/views rules/child_manager_handoffs rules/child_manager_holders)
+set(mutants_of_ring cluster/gossip/membership cluster/gossip/membership_join
+  cluster/gossip/ring_records)
+set(mutants_of_others api/rpc/call cluster/crdt/lww_set cluster/views/candidates
+  cluster/views/electorate cluster/views/next_view cluster/views/views placement/handoff/source
+  placement/manager/child_manager_handoffs placement/manager/child_manager_holders)
 add_executable(ringsim_mutants)
 foreach(group mutants_of_ring mutants_of_others)
   list(TRANSFORM ${group} REPLACE ".+" "${PROJECT_SOURCE_DIR}/cnode/\\0.cpp")
@@ -70,11 +72,11 @@ target_link_libraries(ringsim_mutants PRIVATE sr_sim)
 add_test(NAME ringsim_mutants COMMAND ringsim_mutants)
 
 # The replicated map with one rule left out after the other, each of which its judge has to report.
-file(GLOB replica_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/cnode/replica/*.cpp)
-add_executable(replica_mutants ${replica_sources} unit/replica/lives_test.cpp)
+file(GLOB replica_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/cnode/storage/replica/*.cpp)
+add_executable(replica_mutants ${replica_sources} unit/storage/replica/lives_test.cpp)
 sr_unity(replica_mutants)
 target_compile_definitions(replica_mutants PRIVATE SUPERVISORRING_MUTANTS)
-target_link_libraries(replica_mutants PRIVATE sr_term GTest::gtest GTest::gtest_main)
+target_link_libraries(replica_mutants PRIVATE sr_otp GTest::gtest GTest::gtest_main)
 add_test(NAME replica_mutants COMMAND replica_mutants)
 
 # Stories: recorded text, see story/story.h.
@@ -85,21 +87,20 @@ target_compile_definitions(story_tests PRIVATE SR_TEST_DIR="${CMAKE_CURRENT_SOUR
 add_test(NAME story COMMAND story_tests)
 
 # All unit tests are one program.
-file(GLOB unit_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/*.cpp
-  ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/*.cpp)
+file(GLOB_RECURSE unit_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/*.cpp)
 add_executable(unit_tests ${unit_sources})
 target_link_libraries(unit_tests PRIVATE
-  sr_http sr_replica sr_serverring sr_sim ErlInterface::ei prometheus-cpp::core
+  sr_sim ErlInterface::ei prometheus-cpp::core
   GTest::gtest GTest::gtest_main)
 target_include_directories(unit_tests PRIVATE unit)
 target_compile_definitions(unit_tests PRIVATE SR_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
 sr_unity(unit_tests)
 # The tests of modules that need the same headers are one translation unit.
-foreach(group api_beam_cluster_http_persistence actor_dist_node_postgres_worker
-    handoff_ownership_rules_store crdt_replica_ring_serverring_term_unit)
+foreach(group otp_worker cluster_replica manager_handoff_embedded_postgres
+    supervision_api_owners_legacy_checkpoints_specs)
   string(REPLACE "_" "|" folders ${group})
   set(sources ${unit_sources})
-  list(FILTER sources INCLUDE REGEX "/(${folders})/[^/]+$")
+  list(FILTER sources INCLUDE REGEX "/unit/(storage/|placement/)?(${folders})/")
   set_source_files_properties(${sources} PROPERTIES UNITY_GROUP ${group})
 endforeach()
 set_target_properties(unit_tests PROPERTIES UNITY_BUILD_MODE GROUP)
@@ -110,7 +111,7 @@ add_test(NAME unit COMMAND unit_tests)
 
 # ct/twin_SUITE.erl runs it against a cluster.
 add_executable(client_tests client/client_test.cpp)
-target_link_libraries(client_tests PRIVATE sr_io GTest::gtest)
+target_link_libraries(client_tests PRIVATE sr_program GTest::gtest)
 target_compile_options(client_tests PRIVATE -O0)
 
 add_subdirectory(compiler)

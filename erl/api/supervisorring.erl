@@ -424,7 +424,7 @@ locate(Sup, Id) -> ask(locate, [Sup, Id]).
 place(Sup, Id) ->
     supervisorring_call:place(Sup, Id).
 
-%% @private Whether a call that found the process gone may be sent again (cnode/api/call.h).
+%% @private Whether a call that found the process gone may be sent again (cnode/api/rpc/call.h).
 -spec may_repeat(sup(), pid()) -> boolean() | not_yet.
 may_repeat(Sup, Pid) -> supervisorring_call:may_repeat(Sup, Pid).
 
@@ -451,11 +451,11 @@ ask(Function, Args) -> supervisorring_lookup:ask(Function, Args).
 
 change(Function, Args) -> supervisorring_lookup:change(Function, Args).
 
-%% @private For `ringnode backup', `restore' and `remove --force' (cnode/api/backup.h).
+%% @private For `ringnode backup', `restore' and `remove --force' (cnode/api/rpc/backup.h).
 -spec store(Request :: tuple() | restart_stale) -> ok | wait | tuple().
 store(Request) -> ask_own_member(store, Request).
 
-%% @private For `ringnode bootstrap', `displaced' and `remove' (cnode/api/cluster_requests.h).
+%% @private For `ringnode bootstrap', `displaced' and `remove' (cnode/api/rpc/cluster_requests.h).
 -spec cluster(Request :: bootstrap | tuple()) -> ok | already_founded | boolean() | tuple().
 cluster(Request) -> ask_own_member(cluster, Request).
 
@@ -463,7 +463,7 @@ ask_own_member(Function, Request) ->
     supervisorring_member:is_here() orelse exit({no_member, {?MODULE, Function, []}}),
     supervisorring_inputs:request(Function, [Request]).
 
-%% @private For a member that copies the store (cnode/api/deputy.h).
+%% @private For a member that copies the store (cnode/api/rpc/deputy.h).
 -spec keep_child(sup(), id(), child_spec()) -> ok | {error, term()}.
 keep_child(Sup, Id, Spec) -> supervisorring_member:request(keep_child, [Sup, Id, Spec]).
 
@@ -471,6 +471,6 @@ keep_child(Sup, Id, Spec) -> supervisorring_member:request(keep_child, [Sup, Id,
 -spec forget_child(sup(), id()) -> ok | {error, term()}.
 forget_child(Sup, Id) -> supervisorring_member:request(forget_child, [Sup, Id]).
 
-%% @private For the commands of `ringnode' (cnode/api/resolve_id.h).
+%% @private For the commands of `ringnode' (cnode/api/rpc/resolve_id.h).
 -spec resolve_id(sup(), Text :: binary()) -> {ok, id()} | {error, binary()}.
 resolve_id(Sup, Text) -> ask(resolve_id, [Sup, Text]).

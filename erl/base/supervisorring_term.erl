@@ -1,6 +1,6 @@
 %% Finds what some members could not decode in a term, before it is sent to them.
 %%
-%% The limits are those of cnode/term/extent.h and cnode/dist/limits.h. The BEAM has to know them
+%% The limits are those of cnode/otp/term/extent.h and cnode/otp/dist/limits.h. The BEAM has to know them
 %% for what it sends itself, since a node closes the connection on a term that it cannot decode.
 -module(supervisorring_term).
 

@@ -1,7 +1,7 @@
 %% What a child saves of its state, and what the instance that starts after a crash finds.
 %%
 %% These functions run in the child's own process and ask the program's store
-%% (cnode/persistence/store.h). A part is a state of its own, and the part [] is the whole.
+%% (cnode/storage/interface/store.h). A part is a state of its own, and the part [] is the whole.
 -module(supervisorring_checkpoint).
 
 -export([restored/2, save/2, epoch/0, is_handoff/0]).

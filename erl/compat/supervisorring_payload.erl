@@ -4,7 +4,7 @@
 
 -export([check/3]).
 
-%% These are the limits of cnode/serverring/limits.h and cnode/crdt/payload_types.h.
+%% These are the limits of cnode/cluster/serverring/limits.h and cnode/cluster/crdt/payload_types.h.
 -define(MAX_BYTES, (63 bsl 20)).
 -define(MAX_NESTING, 16).
 

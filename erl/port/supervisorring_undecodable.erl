@@ -129,7 +129,7 @@ split(Count, Bytes) ->
     Rest = skip(1, Bytes),
     [binary_part(Bytes, 0, byte_size(Bytes) - byte_size(Rest)) | split(Count - 1, Rest)].
 
-%% Skips N terms. It knows the tags that cnode/term/encode.cpp writes.
+%% Skips N terms. It knows the tags that cnode/otp/term/encode.cpp writes.
 skip(0, Rest) -> Rest;
 skip(N, <<67, Fields:32, _, Rest/binary>>) -> skip(N + 1 + 2 * Fields, Rest);
 skip(N, <<104, Arity, Rest/binary>>) -> skip(N - 1 + Arity, Rest);

@@ -1,6 +1,6 @@
 %% What a server on demand owes its callers and the store: the open calls, the next write, and the
 %% replies that wait for a write. docs/internals/servers.md has the states and the invariants, and
-%% cnode/worker/server_ledger.h is the same for a C++ server.
+%% cnode/worker/server/server_ledger.h is the same for a C++ server.
 -module(supervisorring_ledger).
 
 -export([load/1, snapshot/1, admit/4, activated/3, step/3, step/4, answer/3, forget/2]).

@@ -1,6 +1,6 @@
 %% The timers, messages, receipts and dead letters of an active server, as its next write will leave
 %% them. It executes the operations of docs/internals/messages.md, and the port program's courier
-%% decides on them. cnode/worker/message_table.h is the same for a C++ server, and gives the reasons
+%% decides on them. cnode/worker/server/message_table.h is the same for a C++ server, and gives the reasons
 %% for the limits.
 -module(supervisorring_message_table).
 

@@ -75,7 +75,7 @@
 -type server() :: #server{}.
 
 -define(HANDLER, supervisorring_handler).
-%% cnode/worker/server_protocol.h gives the reasons for these.
+%% cnode/worker/server/server_protocol.h gives the reasons for these.
 -define(FIRST_REQUEST_US, 1000000).
 -define(CLOCK_SKEW_MS, 30000).
 -define(TRUSTED_LATENESS_MS, 1000).

@@ -8,7 +8,7 @@ target_link_libraries(core_bench PRIVATE sr_api ErlInterface::ei benchmark::benc
 add_executable(bench_node bench_node.cpp)
 target_link_libraries(bench_node PRIVATE supervisorring::cnode)
 add_executable(pipelined_client pipelined_client.cpp)
-target_link_libraries(pipelined_client PRIVATE sr_dist)
+target_link_libraries(pipelined_client PRIVATE sr_otp)
 add_executable(bench_supervision bench_supervision.cpp)
 target_link_libraries(bench_supervision PRIVATE supervisorring::cnode)
 # A GenServerring for the row `shared`.

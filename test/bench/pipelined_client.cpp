@@ -1,6 +1,6 @@
 // A pipelined C++ client: keeps a window of calls to native children open and counts the answers.
 //
-// Connects as a distribution node of its own (cnode/dist over a blocking socket), sends
+// Connects as a distribution node of its own (cnode/otp/dist over a blocking socket), sends
 // {'$gen_call', {Pid, Ref}, increment} to the registered names round robin, `window` of them in
 // flight, and writes as many as there are answers in one go. Once every child has answered, answers
 // are recognised by their frames and not decoded: what is measured is the node, not its client.
@@ -22,8 +22,8 @@
 #include <string>
 #include <vector>
 
-#include "dist/connection.h"
-#include "dist/epmd.h"
+#include "otp/dist/connection.h"
+#include "otp/dist/epmd.h"
 
 using namespace supervisorring;
 
@@ -154,8 +154,8 @@ class Client : public ConnectionSink {
     flush();
   }
 
-  // A frame is four bytes of length, a header and {2, '', Pid} for a SEND; a tick is a length of 0. A
-  // part of a frame waits for its rest.
+  // A frame is four bytes of length, a header and {2, '', Pid} for a SEND; a tick is a length of 0.
+  // A part of a frame waits for its rest.
   void count_answers() {
     static constexpr std::string_view kSend("\x83\x44\0h\x03\x61\x02", 7);
     ssize_t n = ::read(fd_, buffer_.data() + partial_, buffer_.size() - partial_);

@@ -2,9 +2,9 @@
 // 100 and of 1,000 members.
 #include <benchmark/benchmark.h>
 
-#include "crdt/lww_set.h"
-#include "ring/consistent_hash.h"
-#include "ring/ring_message.h"
+#include "cluster/crdt/lww_set.h"
+#include "cluster/gossip/ring_message.h"
+#include "cluster/hash_ring/consistent_hash.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {

@@ -44,7 +44,7 @@ mkdir "$dir/join"  # what members need that are not ours
 cp "$dir/ebin/bench.beam" "$dir/ebin/bench_join.beam" "$dir/join"
 
 export BENCH_DIR="$dir" BENCH_EBIN="$dir/ebin" BENCH_JOIN_EBIN="$dir/join"
-export BENCH_RINGNODE="$build/cnode/cli/ringnode" BENCH_WORKERS="$build/cnode/examples/libcounter.so"
+export BENCH_RINGNODE="$build/cnode/program/cli/ringnode" BENCH_WORKERS="$build/cnode/examples/libcounter.so"
 export BENCH_SHARED="$build/test/bench/libshared_set.so"
 export BENCH_ACTORS="$build/test/bench/bench_actors"
 export BENCH_APPLICATION="$PWD/../../erl/supervisorring.app.src" BENCH_ROWS="$rows"

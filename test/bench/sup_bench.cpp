@@ -4,7 +4,7 @@
 
 #include <chrono>
 
-#include "rules/child_manager.h"
+#include "placement/manager/child_manager.h"
 
 namespace supervisorring {
 namespace {

@@ -184,7 +184,7 @@ a_sender_that_cannot_start_is_not_removed(Config) ->
         ?assertMatch([#{kind := message}], list(Id))
     end).
 
-%% The rows are at their last attempt, which test/unit/cluster/messages_test.cpp waits for.
+%% The rows are at their last attempt, which test/unit/supervision/timers/messages_test.cpp waits for.
 a_dead_letter_is_retried_or_dropped(Config) ->
     each(Config, lasting, fun({Sup, _} = Id) ->
         Lane = {message, {Sup, Id}},

@@ -198,7 +198,7 @@ a_change_of_its_members_replaces_no_persistent_term(_Config) ->
     supervisorring_ring:restrict(own, all),
     ?assertEqual(Before, lists:sort(persistent_term:get())).
 
-%% The owners are those of cnode/ring: the points 301..600 of n1 come in.
+%% The owners are those of cnode/cluster/hash_ring: the points 301..600 of n1 come in.
 a_member_that_is_named_twice_owns_twice_as_much(_Config) ->
     put_ring([n1, n2, n3], 25),
     supervisorring_ring:restrict(own, [n1, n1, n2, n3]),

@@ -1,4 +1,4 @@
-%% Side rows and backups, through the interface of cnode/persistence/store.h on both backends.
+%% Side rows and backups, through the interface of cnode/storage/interface/store.h on both backends.
 -module(side_rows_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 

@@ -1,4 +1,4 @@
-%% The contract of cnode/persistence/store.h, as a child sees it. Each case is one store, which
+%% The contract of cnode/storage/interface/store.h, as a child sees it. Each case is one store, which
 %% passes all steps on three members. A new backend adds a case.
 -module(store_conformance_SUITE).
 -include_lib("stdlib/include/assert.hrl").

@@ -135,7 +135,7 @@ refused() {
 
 # By HTTP on a port that is free, until the test ends: $address, which has $sum.
 serve_program() {
-  program=$(ls "$build"/cnode/cli/ringnode-*-linux-*)
+  program=$(ls "$build"/cnode/program/cli/ringnode-*-linux-*)
   sum=$(sha256sum "$program" | cut -d ' ' -f 1)
   another_sum=$(echo another | sha256sum | cut -d ' ' -f 1)
   served=$(mktemp -d -p "$dir")
@@ -206,7 +206,7 @@ static_postgres() {
   step sh -c 'until "$0/pg_isready" -d "$1"; do sleep 0.2; done' "$bin" "$url"
   step epmd -daemon
   step env RELEASE_COOKIE="cookie_$$" timeout --preserve-status 3 \
-    "$build"/cnode/cli/ringnode-*-linux-* run --name "static_$$@127.0.0.1" \
+    "$build"/cnode/program/cli/ringnode-*-linux-* run --name "static_$$@127.0.0.1" \
     --data-dir "$dir/static" --store "$url"
   step "$bin/psql" -XAt -d "$url" -c "select 1 / count(*) from supervisorring.members"
 }

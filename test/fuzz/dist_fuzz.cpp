@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "dist/connection.h"
-#include "dist/epmd.h"
 #include "driver.h"
+#include "otp/dist/connection.h"
+#include "otp/dist/epmd.h"
 
 namespace supervisorring {
 namespace {

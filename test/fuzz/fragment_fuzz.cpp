@@ -1,8 +1,8 @@
 // Whatever a MessageReader is fed, it keeps to its budget, and the cuts in the input change
 // nothing.
-#include "dist/control.h"
-#include "dist/message_reader.h"
 #include "driver.h"
+#include "otp/dist/control.h"
+#include "otp/dist/message_reader.h"
 
 using namespace supervisorring;
 using supervisorring::fuzz::hold;

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "driver.h"
-#include "io/http_server.h"
+#include "program/net/http_server.h"
 #include "sim_cluster.h"
 
 using namespace supervisorring;

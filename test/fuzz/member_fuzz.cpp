@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "dist/control.h"
-#include "dist/frame.h"
 #include "driver.h"
+#include "otp/dist/control.h"
+#include "otp/dist/frame.h"
 #include "sim_cluster.h"
 #include "supervisorring/external_format.h"
 

@@ -8,14 +8,14 @@
 #include <string>
 #include <vector>
 
-#include "api/composition.h"
-#include "beam/port_supervision.h"
-#include "dist/frame.h"
+#include "api/rpc/composition.h"
 #include "driver.h"
-#include "node/node.h"
+#include "otp/dist/frame.h"
+#include "otp/node/node.h"
+#include "supervision/port/port_supervision.h"
 #include "supervisorring/external_format.h"
 #include "supervisorring/version.h"
-#include "worker/inline_worker_pool.h"
+#include "worker/threads/inline_worker_pool.h"
 
 namespace supervisorring {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "driver.h"
-#include "replica/replica.h"
+#include "storage/replica/replica.h"
 #include "supervisorring/external_format.h"
 
 using namespace supervisorring;

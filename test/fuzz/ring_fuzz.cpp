@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
+#include "cluster/gossip/membership.h"
+#include "cluster/gossip/ring_file.h"
+#include "cluster/gossip/ring_message.h"
 #include "driver.h"
-#include "ring/membership.h"
-#include "ring/ring_file.h"
-#include "ring/ring_message.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {

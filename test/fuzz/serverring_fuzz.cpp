@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "cluster/serverring/ring_member.h"
 #include "driver.h"
-#include "serverring/ring_member.h"
 #include "supervisorring/external_format.h"
 
 using namespace supervisorring;

@@ -3,8 +3,8 @@
 // An input is a row of messages, each behind its length in one byte. They get right checksums here.
 // Beyond not crashing: a refusal is one line, and the replica starts again from its disk.
 #include "driver.h"
-#include "store/embedded/memory_disk.h"
-#include "store/embedded/replica.h"
+#include "storage/embedded/memory_disk.h"
+#include "storage/embedded/replica.h"
 
 using namespace supervisorring;
 using namespace supervisorring::store;

@@ -7,12 +7,12 @@
 #include <string>
 #include <vector>
 
+#include "cluster/member/peer_messages.h"
+#include "cluster/views/views.h"
 #include "driver.h"
-#include "handoff/protocol.h"
-#include "ownership/views.h"
-#include "rules/child_spec.h"
-#include "rules/join_check.h"
-#include "rules/peer_messages.h"
+#include "otp/supervisor/child_spec.h"
+#include "placement/handoff/protocol.h"
+#include "supervision/processes/join_check.h"
 #include "supervisorring/external_format.h"
 #include "supervisorring/worker.h"
 

@@ -1,5 +1,5 @@
 // Baton: one thread runs the loop, and another one when it is lent for too long.
-#include "io/baton.h"
+#include "program/runtime/baton.h"
 
 #include <gtest/gtest.h>
 

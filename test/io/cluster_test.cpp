@@ -7,7 +7,7 @@
 #include <array>
 #include <csignal>
 
-#include "io/file_descriptor.h"
+#include "otp/util/file_descriptor.h"
 #include "program.h"
 #include "temporary_directory.h"
 

@@ -1,4 +1,4 @@
-#include "io/cookie.h"
+#include "program/files/cookie.h"
 
 #include "temporary_directory.h"
 

@@ -1,8 +1,8 @@
-#include "io/data_directory.h"
+#include "program/files/data_directory.h"
 
 #include <sys/stat.h>
 
-#include "io/shared_object.h"
+#include "program/runtime/shared_object.h"
 #include "temporary_directory.h"
 
 namespace supervisorring {

@@ -1,10 +1,10 @@
-#include "io/default_directory.h"
+#include "program/files/default_directory.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 
-#include "io/data_directory.h"
+#include "program/files/data_directory.h"
 #include "temporary_directory.h"
 
 namespace supervisorring {

@@ -1,5 +1,5 @@
 // The driver under whole nodes: real sockets on loopback, a real epmd.
-#include "io/driver.h"
+#include "program/runtime/driver.h"
 
 #include <sys/resource.h>
 

@@ -1,4 +1,4 @@
-#include "io/file_writer.h"
+#include "program/files/file_writer.h"
 
 #include <future>
 

@@ -1,5 +1,5 @@
 // The HTTP server as clients meet it, on real sockets.
-#include "io/http_server.h"
+#include "program/net/http_server.h"
 
 #include <future>
 

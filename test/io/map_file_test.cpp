@@ -1,5 +1,5 @@
 // A replicated map on disk: what is wrong with it is one line, and nothing is lost.
-#include "io/map_file.h"
+#include "storage/sqlite/map_file.h"
 
 #include <gtest/gtest.h>
 #include <sqlite3.h>
@@ -10,7 +10,7 @@
 #include <fstream>
 #include <future>
 
-#include "io/kept_ring.h"
+#include "program/files/kept_ring.h"
 #include "ring_of_two.h"
 #include "temporary_directory.h"
 

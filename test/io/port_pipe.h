@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "dist/frame.h"
+#include "otp/dist/frame.h"
 #include "supervisorring/external_format.h"
 
 extern char** environ;

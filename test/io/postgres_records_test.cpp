@@ -1,13 +1,13 @@
-// The operations of store/postgres/records.h, on a real server.
+// The operations of storage/postgres/records.h, on a real server.
 #include <gtest/gtest.h>
 
 #include <future>
 
-#include "io/postgres_connection.h"
 #include "program.h"
-#include "store/postgres/records.h"
-#include "store/postgres/schema.h"
-#include "store/postgres/session_statements.h"
+#include "storage/libpq/postgres_connection.h"
+#include "storage/postgres/records.h"
+#include "storage/postgres/schema.h"
+#include "storage/postgres/session_statements.h"
 #include "temporary_directory.h"
 
 namespace supervisorring::postgres {

@@ -1,5 +1,5 @@
 // The URLs of libpq and Ecto. Nothing here connects.
-#include "io/postgres_url.h"
+#include "storage/libpq/postgres_url.h"
 
 #include <gtest/gtest.h>
 

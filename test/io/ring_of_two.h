@@ -1,7 +1,7 @@
 // Makes a data directory that of a member which knows another one.
 #pragma once
 
-#include "ring/ring_file.h"
+#include "cluster/gossip/ring_file.h"
 #include "temporary_directory.h"
 
 namespace supervisorring::testing {

@@ -9,7 +9,7 @@
 #include <thread>
 #include <vector>
 
-#include "io/driver.h"
+#include "program/runtime/driver.h"
 
 namespace supervisorring::testing {
 

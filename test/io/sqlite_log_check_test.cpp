@@ -1,12 +1,12 @@
 // Damage in a write-ahead log is found, and what a crash leaves is not taken for damage.
-#include "io/sqlite_log_check.h"
+#include "storage/sqlite/sqlite_log_check.h"
 
 #include <gtest/gtest.h>
 
 #include <filesystem>
 #include <random>
 
-#include "io/sqlite_query.h"
+#include "storage/sqlite/sqlite_query.h"
 #include "temporary_directory.h"
 
 namespace supervisorring::sqlite_log_check_test {

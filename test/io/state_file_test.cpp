@@ -1,15 +1,15 @@
 // The file `states.db`: its versions, and what happens when it is damaged.
-#include "io/state_file.h"
+#include "storage/sqlite/state_file.h"
 
 #include <gtest/gtest.h>
 #include <sys/wait.h>
 
 #include <csignal>
 
-#include "io/kept_ring.h"
-#include "member/keys.h"
+#include "program/files/kept_ring.h"
 #include "ring_of_two.h"
-#include "store/embedded/replica.h"
+#include "storage/embedded/replica.h"
+#include "storage/interface/keys.h"
 
 namespace supervisorring::state_file_test {
 namespace {

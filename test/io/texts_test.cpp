@@ -1,6 +1,6 @@
 // What a user writes on the command line: node names, addresses, atoms.
-#include "io/listen_address.h"
-#include "io/node_name.h"
+#include "program/net/listen_address.h"
+#include "program/net/node_name.h"
 
 namespace supervisorring {
 namespace {

@@ -1,4 +1,4 @@
-#include "io/tls.h"
+#include "program/net/tls.h"
 
 #include <gtest/gtest.h>
 #include <openssl/pem.h>
@@ -12,7 +12,7 @@
 #include <tuple>
 #include <vector>
 
-#include "io/tls_session.h"
+#include "program/net/tls_session.h"
 #include "temporary_directory.h"
 
 namespace supervisorring {

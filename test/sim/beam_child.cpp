@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "term/answer.h"
+#include "otp/term/answer.h"
 
 namespace supervisorring::sim {
 

@@ -2,9 +2,9 @@
 #include <algorithm>
 
 #include "beam_child.h"
-#include "term/answer.h"
-#include "worker/message_table.h"
-#include "worker/server_ledger.h"
+#include "otp/term/answer.h"
+#include "worker/server/message_table.h"
+#include "worker/server/server_ledger.h"
 
 namespace supervisorring::sim {
 namespace {

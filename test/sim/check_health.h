@@ -11,7 +11,7 @@ namespace supervisorring::sim {
 
 // Per member and second. Gossip, acks and probes of 30 members are below 20.
 inline constexpr std::uint64_t kMostWritesAtRest = 60;
-// How often a connection ticks (dist/connection.h). Each tick may be answered by another one.
+// How often a connection ticks (otp/dist/connection.h). Each tick may be answered by another one.
 inline constexpr Duration kTickPause = std::chrono::seconds(15);
 
 // Faults explain some errors: children that crash or stop too slowly, and a member that leaves

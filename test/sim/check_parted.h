@@ -1,4 +1,4 @@
-// Parted: each side of a partition runs what the policy says (ring/partition.h).
+// Parted: each side of a partition runs what the policy says (cluster/gossip/partition.h).
 //
 // Under keep_all each side runs every child once. Under quorum only one side does.
 #pragma once
@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "ownership/view.h"
+#include "cluster/views/view.h"
 #include "sim_cluster.h"
 
 namespace supervisorring::sim {

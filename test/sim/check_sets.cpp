@@ -1,6 +1,6 @@
 #include "check_sets.h"
 
-#include "crdt/lww_set.h"
+#include "cluster/crdt/lww_set.h"
 #include "describe.h"
 
 namespace supervisorring::sim {

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "supervisorring/term.h"
-#include "worker/request_table.h"
+#include "worker/server/request_table.h"
 
 namespace supervisorring::sim {
 

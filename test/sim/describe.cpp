@@ -2,8 +2,8 @@
 
 #include <cstdio>
 
-#include "dist/control.h"
-#include "store/embedded/messages.h"
+#include "otp/dist/control.h"
+#include "storage/embedded/messages.h"
 
 namespace supervisorring::sim {
 namespace {

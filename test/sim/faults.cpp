@@ -1,9 +1,9 @@
 // The faults of a Scenario.
 #include <algorithm>
 
+#include "cluster/gossip/ring_file.h"
+#include "cluster/gossip/ring_message.h"
 #include "describe.h"
-#include "ring/ring_file.h"
-#include "ring/ring_message.h"
 #include "scenario.h"
 
 namespace supervisorring::sim {

@@ -1,14 +1,14 @@
 // ringsim_mutants: proves that the simulator's checkers find the faults that they are for.
 //
-// Lives seeds with each deliberately broken core (crdt/mutation.h) until the named checker reports.
-// The core as it is has to pass that same life. Exit status 0: this is so for all of them.
+// Lives seeds with each deliberately broken core (cluster/crdt/mutation.h) until the named checker
+// reports. The core as it is has to pass that same life. Exit status 0: this is so for all of them.
 //
 //   ringsim_mutants [PART [SEEDS]]   the mutants with PART in their name, for so many seeds each
 #include <cstdio>
 #include <cstdlib>
 #include <string_view>
 
-#include "crdt/mutation.h"
+#include "cluster/crdt/mutation.h"
 #include "scenario.h"
 
 namespace supervisorring {

@@ -6,13 +6,13 @@
 // across a split brain, so there only disks and children are disturbed.
 #include <algorithm>
 
+#include "api/http/site.h"
 #include "check_converged.h"
 #include "check_servers.h"
+#include "cluster/gossip/ring_message.h"
 #include "describe.h"
-#include "http/site.h"
-#include "ring/ring_message.h"
 #include "scenario.h"
-#include "worker/message_table.h"
+#include "worker/server/message_table.h"
 
 namespace supervisorring::sim {
 

@@ -3,11 +3,11 @@
 
 #include <algorithm>
 
-#include "beam/port_supervision.h"
 #include "beam_shim.h"
-#include "dist/frame.h"
-#include "supervision/shared_state.h"
-#include "worker/inline_worker_pool.h"
+#include "otp/dist/frame.h"
+#include "supervision/port/port_supervision.h"
+#include "supervision/processes/shared_state.h"
+#include "worker/threads/inline_worker_pool.h"
 
 namespace supervisorring::sim {
 namespace {

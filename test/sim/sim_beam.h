@@ -1,4 +1,4 @@
-// A BEAM member: the real port program (cnode/beam), and a model of the Erlang shim around it.
+// A BEAM member: the real port program, and a model of the Erlang shim around it.
 //
 // A plain simulated node stands for the BEAM. One of its processes owns the program, and exchanges
 // orders and inputs with it as docs/internals/port.md says. Others are the relays, the gate and the
@@ -8,7 +8,7 @@
 
 #include <functional>
 
-#include "api/composition.h"
+#include "api/rpc/composition.h"
 #include "counter_state.h"
 #include "sim_disk.h"
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "cluster/gossip/ring_message.h"
 #include "describe.h"
-#include "ring/ring_message.h"
 #include "sim_beam.h"
 #include "sim_legacy.h"
 #include "sim_state_disk.h"

@@ -14,13 +14,13 @@
 #include <string>
 #include <vector>
 
-#include "api/composition.h"
+#include "api/rpc/composition.h"
 #include "counter_state.h"
 #include "sim_disk.h"
 #include "sim_network.h"
 #include "supervisorring/worker.h"
-#include "worker/inline_worker_pool.h"
-#include "worker/native_process.h"
+#include "worker/child/native_process.h"
+#include "worker/threads/inline_worker_pool.h"
 
 namespace supervisorring::sim {
 
@@ -64,7 +64,7 @@ class SimCluster {
   const SimNetwork& network() const { return net_; }
 
   // Starts a new member, or one that comes back with the files it left. `join`: a member to join
-  // by, or "". `resume`: the sets of a ring that was formed before (ring/membership.h).
+  // by, or "". `resume`: the sets of a ring that was formed before (cluster/gossip/membership.h).
   struct Starting {
     bool has_workers = true, force = false;
     std::optional<HashFormat> format;

@@ -7,7 +7,7 @@
 
 namespace supervisorring::sim {
 
-// As io/kept_ring.h does.
+// As program/files/kept_ring.h does.
 void SimCluster::read_files(const std::string& name, CompositionConfig& config) {
   auto& files = net_.files(name);
   const auto read = [&](const char* file, auto parse, auto& into) {

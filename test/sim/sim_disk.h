@@ -10,7 +10,7 @@
 #include <optional>
 #include <vector>
 
-#include "persistence/replicated_lists.h"
+#include "storage/specs/replicated_lists.h"
 
 namespace supervisorring::sim {
 

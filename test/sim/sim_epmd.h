@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "dist/epmd.h"
+#include "otp/dist/epmd.h"
 
 namespace supervisorring::sim {
 

@@ -5,9 +5,9 @@
 #include <map>
 #include <set>
 
-#include "ring/consistent_hash.h"
-#include "ring/ring_file.h"
-#include "ring/ring_message.h"
+#include "cluster/gossip/ring_file.h"
+#include "cluster/gossip/ring_message.h"
+#include "cluster/hash_ring/consistent_hash.h"
 
 namespace supervisorring::sim {
 namespace {

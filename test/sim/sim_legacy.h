@@ -17,9 +17,9 @@
 #include <string>
 #include <vector>
 
-#include "crdt/lww_set.h"
-#include "node/node.h"
-#include "ring/ring_view.h"
+#include "cluster/crdt/lww_set.h"
+#include "cluster/gossip/ring_view.h"
+#include "otp/node/node.h"
 
 namespace supervisorring::sim {
 

@@ -16,9 +16,9 @@
 #include <unordered_set>
 #include <vector>
 
+#include "cluster/gossip/membership.h"
 #include "event_queue.h"
 #include "random.h"
-#include "ring/membership.h"
 
 namespace supervisorring::sim {
 

@@ -5,8 +5,8 @@
 #include <cstdlib>
 #include <iterator>
 
-#include "ownership/view.h"
-#include "term/hash_seed.h"
+#include "cluster/views/view.h"
+#include "otp/term/hash_seed.h"
 
 namespace supervisorring::sim {
 namespace {

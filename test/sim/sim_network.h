@@ -1,8 +1,8 @@
 // SimNetwork: whole nodes on a simulated network, in virtual time. One seed, one run.
 //
 // add_node(), define what runs on it, start(). Time moves only in drive(), advance() and
-// run_until(). The network carries out what nodes want done (node/effect.h). Like TCP, a connection
-// keeps the order and loses nothing. It can be refused, closed or cut.
+// run_until(). The network carries out what nodes want done (otp/node/effect.h). Like TCP, a
+// connection keeps the order and loses nothing. It can be refused, closed or cut.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "event_queue.h"
-#include "node/node.h"
+#include "otp/node/node.h"
 #include "sim_epmd.h"
 
 namespace supervisorring::sim {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <unordered_set>
 
-#include "crdt/vclock.h"
+#include "cluster/crdt/vclock.h"
 #include "describe.h"
 
 namespace supervisorring::sim {

@@ -17,9 +17,9 @@
 #include <unordered_map>
 #include <vector>
 
+#include "cluster/serverring/ring_member.h"
 #include "event_queue.h"
 #include "random.h"
-#include "serverring/ring_member.h"
 
 namespace supervisorring::sim {
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "sim_disk.h"
-#include "store/embedded/memory_disk.h"
+#include "storage/embedded/memory_disk.h"
 
 namespace supervisorring::sim {
 

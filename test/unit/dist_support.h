@@ -1,4 +1,4 @@
-// What the tests of cnode/dist share: pids and references by name, and the golden frames.
+// What the tests of cnode/otp/dist share: pids and references by name, and the golden frames.
 #pragma once
 
 #include <fstream>

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "node_pair.h"
-#include "worker/inline_worker_pool.h"
-#include "worker/native_process.h"
+#include "worker/child/native_process.h"
+#include "worker/threads/inline_worker_pool.h"
 
 namespace supervisorring {
 

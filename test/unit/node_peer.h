@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "dist/connection.h"
-#include "node/node.h"
+#include "otp/dist/connection.h"
+#include "otp/node/node.h"
 
 namespace supervisorring {
 

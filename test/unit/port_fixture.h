@@ -8,14 +8,14 @@
 
 #include <algorithm>
 
-#include "api/composition.h"
-#include "beam/port_attach.h"
-#include "beam/port_supervision.h"
-#include "dist/frame.h"
-#include "node/node.h"
+#include "api/rpc/composition.h"
+#include "otp/dist/frame.h"
+#include "otp/node/node.h"
+#include "supervision/port/port_attach.h"
+#include "supervision/port/port_supervision.h"
 #include "supervisorring/external_format.h"
 #include "supervisorring/version.h"
-#include "worker/inline_worker_pool.h"
+#include "worker/threads/inline_worker_pool.h"
 
 namespace supervisorring {
 

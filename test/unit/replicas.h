@@ -6,8 +6,8 @@
 #include <random>
 #include <set>
 
-#include "store/embedded/memory_disk.h"
-#include "store/embedded/replica.h"
+#include "storage/embedded/memory_disk.h"
+#include "storage/embedded/replica.h"
 
 namespace supervisorring::store::test {
 

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-#include "member/nano_ring.h"
+#include "cluster/member/nano_ring.h"
 #include "ring_test_kit.h"
 #include "sim_legacy.h"
 #include "sim_network.h"

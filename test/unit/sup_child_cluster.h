@@ -6,7 +6,7 @@
 #include <map>
 #include <set>
 
-#include "rules/child_manager.h"
+#include "placement/manager/child_manager.h"
 #include "term_test_kit.h"
 
 namespace supervisorring::sup_test {
@@ -141,7 +141,7 @@ class ChildManagerCluster : public testing::Test {
     ASSERT_TRUE(decoded) << decoded.error();
     to.received(message.from, decoded->body, now);
   }
-  // Stands for the adapter in compat/older_members.h.
+  // Stands for the adapter in placement/legacy/older_members.h.
   void answer_as_legacy(const Message& message) {
     const auto* const asked = std::get_if<handoff::Message>(&message.body);
     const auto answer = [&](handoff::Step step) {
@@ -222,7 +222,7 @@ class ChildManagerCluster : public testing::Test {
   void perform(Member&, MgrFailing&) {}
   void perform(Member& m, MgrReport& e) { m.reports.push_back(e.text); }
 
-  // ---- commands of handoffs, as supervision/instances.h executes them for C++ children
+  // ---- commands of handoffs, as supervision/processes/instances.h executes them for C++ children
   using Ticket = handoff::Ticket;
   using Done = handoff::Done;
   std::optional<Done> run(Member& m, const Ticket& ticket, const handoff::Pause& pause) {

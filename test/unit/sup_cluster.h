@@ -8,12 +8,12 @@
 #include <string>
 #include <vector>
 
-#include "api/api.h"
-#include "api/status.h"
+#include "api/rpc/api.h"
+#include "api/rpc/status.h"
 #include "sim_network.h"
-#include "supervision/shared_state.h"
-#include "supervision/supervision.h"
-#include "worker/inline_worker_pool.h"
+#include "supervision/processes/shared_state.h"
+#include "supervision/processes/supervision.h"
+#include "worker/threads/inline_worker_pool.h"
 
 namespace supervisorring::sup_test {
 

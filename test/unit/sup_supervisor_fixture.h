@@ -9,7 +9,7 @@
 #include <set>
 #include <string>
 
-#include "rules/supervisor.h"
+#include "otp/supervisor/supervisor.h"
 #include "term_test_kit.h"
 
 namespace supervisorring {

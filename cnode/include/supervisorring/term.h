@@ -53,7 +53,7 @@ enum class TermType : std::uint8_t {
 
 namespace detail {
 
-// What every term on the heap begins with. What follows is in term/term_node.h.
+// What every term on the heap begins with. What follows is in otp/term/term_node.h.
 struct Node {
   // In a dead node that waits to be freed: the address of the next one.
   std::atomic<std::uint64_t> refs;

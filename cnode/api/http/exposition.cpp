@@ -1,0 +1,72 @@
+#include "api/http/exposition.h"
+
+#include <array>
+#include <charconv>
+#include <cmath>
+
+namespace supervisorring {
+namespace {
+
+using prometheus::ClientMetric;
+using prometheus::MetricFamily;
+using prometheus::MetricType;
+
+std::string number(double value) {
+  if (std::isinf(value)) return value > 0 ? "+Inf" : "-Inf";
+  std::array<char, 32> text{};
+  const auto end =
+      std::to_chars(text.data(), text.data() + text.size(), value, std::chars_format::general, 16);
+  return {text.data(), end.ptr};
+}
+
+std::string quoted(const std::string& value) {
+  std::string text = "\"";
+  for (const char c : value) {
+    if (c == '\n') text += "\\n";
+    else if (c == '"' || c == '\\') text += {'\\', c};
+    else text += c;
+  }
+  return text + "\"";
+}
+
+// `within`: of a histogram's bucket, its upper bound.
+std::string line(const std::string& name, const ClientMetric& metric, const std::string& value,
+                 const std::string& within = "") {
+  std::string labels;
+  for (const ClientMetric::Label& each : metric.label)
+    labels += (labels.empty() ? "" : ",") + each.name + "=" + quoted(each.value);
+  if (!within.empty()) labels += (labels.empty() ? "" : ",") + ("le=" + quoted(within));
+  return name + (labels.empty() ? "" : "{" + labels + "}") + " " + value + "\n";
+}
+
+std::string lines_of(const std::string& name, const ClientMetric& metric) {
+  const ClientMetric::Histogram& all = metric.histogram;
+  const std::string count = std::to_string(all.sample_count);
+  std::string text =
+      line(name + "_count", metric, count) + line(name + "_sum", metric, number(all.sample_sum));
+  for (const ClientMetric::Bucket& bucket : all.bucket)
+    text += line(name + "_bucket", metric, std::to_string(bucket.cumulative_count),
+                 number(bucket.upper_bound));
+  return text + line(name + "_bucket", metric, count, "+Inf");
+}
+
+}  // namespace
+
+std::string exposition(const std::vector<MetricFamily>& families) {
+  std::string text;
+  for (const auto& [name, help, type, metrics] : families) {
+    const char* const kind = type == MetricType::Histogram ? "histogram"
+                             : type == MetricType::Counter ? "counter"
+                                                           : "gauge";
+    text += "# HELP " + name + " " + help + "\n# TYPE " + name + " " + kind + "\n";
+    for (const ClientMetric& each : metrics) {
+      if (type == MetricType::Histogram) text += lines_of(name, each);
+      else
+        text += line(name, each,
+                     number(type == MetricType::Counter ? each.counter.value : each.gauge.value));
+    }
+  }
+  return text;
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,226 @@
+#include <algorithm>
+
+#include <limits>
+#include "api/http/exposition.h"
+#include "api/http/json.h"
+#include "api/http/site.h"
+
+namespace supervisorring {
+namespace {
+
+using prometheus::ClientMetric;
+using prometheus::MetricFamily;
+using prometheus::MetricType;
+using Labels = std::vector<ClientMetric::Label>;
+
+double number(const Term& map, const char* key) {
+  const Term* const value = map.find(atom(key));
+  if (value == nullptr) return 0;
+  if (value->is_atom()) return value->is_atom("true") ? 1 : 0;
+  if (value->is_list()) return static_cast<double>(value->size());
+  if (value->is_map()) return number(*value, "count");
+  return value->is_real() ? value->to_double() : static_cast<double>(value->as_int64().value_or(0));
+}
+
+ClientMetric metric(Labels labels, MetricType type, double value) {
+  ClientMetric one;
+  one.label = std::move(labels);
+  if (type == MetricType::Counter) one.counter.value = value;
+  else one.gauge.value = value;
+  return one;
+}
+
+struct OfNode {
+  const char *key, *name, *help;
+};
+constexpr OfNode kOfNode[] = {
+    {"members", "supervisorring_members", "Members of the ring"},
+    {"up", "supervisorring_members_up", "Members that are up"},
+    {"left", "supervisorring_members_left", "Members that left in order, and are not up"},
+    {"settled", "supervisorring_settled", "1: the node knows the ring, and runs its children"},
+    {"leaving", "supervisorring_leaving", "1: the node hands its children over and leaves"},
+    {"minority", "supervisorring_minority",
+     "1: the smaller side of a partition, which runs nothing"},
+    {"unwritten", "supervisorring_unwritten_files", "Files that could not be written to disk"},
+    {"uptime", "supervisorring_uptime_seconds", "Seconds since the program has started"},
+    {"stuck", "supervisorring_stuck_callbacks", "Callbacks of C++ children that do not return"},
+};
+
+constexpr OfNode kOfCatchUp[] = {
+    {"copied", "supervisorring_catch_up_copied_records", "Records that the node has copied so far"},
+    {"total", "supervisorring_catch_up_records", "Records that it has to copy, with those"}};
+constexpr OfNode kOfStore[] = {
+    {"states", "supervisorring_stored_records", "Records in the embedded store"},
+    {"damaged", "supervisorring_damaged_records", "Damaged records without a good copy"},
+    {"repaired", "supervisorring_repaired_records_total", "Records replaced by a good copy"}};
+
+// Children are counted by state: those that run, and those on their way to or from this node.
+constexpr OfNode kStates[] = {{"active", "running", ""},
+                              {"waiting_to_start", "waiting_to_start", ""},
+                              {"starting", "starting", ""},
+                              {"asked_for", "asked_for", ""},
+                              {"waiting_to_move", "waiting_to_move", ""},
+                              {"moving", "moving", ""},
+                              {"arriving", "arriving", ""},
+                              {"restarting", "restarting", ""},
+                              {"quarantined", "quarantined", ""}};
+
+constexpr OfNode kHistory[] = {
+    {"starts", "supervisorring_starts_total", "Starts of children that the ring ordered"},
+    {"failed_starts", "supervisorring_failed_starts_total", "Of those, the ones that failed"},
+    {"moves", "supervisorring_moves_total", "Children that moved from this node to another"}};
+
+constexpr OfNode kDurations[] = {
+    {"starts", "supervisorring_start_duration_seconds",
+     "How long starts took, those that failed too"},
+    {"moves", "supervisorring_move_duration_seconds", "How long children took to move away"}};
+
+// Named as prometheus.erl names those of a BEAM.
+constexpr OfNode kLinks[] = {
+    {"received", "erlang_vm_dist_recv_bytes", "Bytes that came from the other node"},
+    {"sent", "erlang_vm_dist_send_bytes", "Bytes sent to the other node"},
+    {"waiting", "erlang_vm_dist_send_pend_bytes", "Of those, the ones it has not taken yet"}};
+
+// `durations`: as status.h has them.
+ClientMetric histogram(Labels labels, const Term& durations) {
+  ClientMetric one;
+  one.label = std::move(labels);
+  one.histogram.sample_count = static_cast<std::uint64_t>(number(durations, "count"));
+  one.histogram.sample_sum = number(durations, "seconds");
+  if (const Term* const within = durations.find(atom("within")))
+    for (const Term& bound : within->elements())
+      one.histogram.bucket.push_back({static_cast<std::uint64_t>(bound[1].to_int64()),
+                                      static_cast<double>(bound[0].to_int64()) / 1e6});
+  return one;
+}
+
+// A reason is cut short, since the pids in it would make a new series at each attempt.
+ClientMetric next_attempt(ClientMetric::Label supervisor, const Term& failure) {
+  const Term* reason = &failure.at("reason");
+  while (reason->is_tuple() && reason->size() > 0) reason = &(*reason)[0];
+  if (const Term* const name = reason->is_map() ? reason->find("__struct__") : nullptr)
+    reason = name;
+  const auto ms = failure.at("next_attempt_ms").as_int64();
+  return metric({std::move(supervisor),
+                 {"id", to_text(failure.at("id"), 100)},
+                 {"state", text_of(failure.at("state"))},
+                 {"reason", reason->is_atom() || !ms ? text_of(*reason) : "other"}},
+                MetricType::Gauge,
+                ms ? static_cast<double>(*ms) / 1e3 : std::numeric_limits<double>::infinity());
+}
+
+constexpr OfNode kOfServers[] = {
+    {"activations", "supervisorring_server_activations_total", "Activations of servers on demand"},
+    {"passivations", "supervisorring_server_passivations_total", "Passivations of servers"},
+    {"retries", "supervisorring_server_retries_total", "Repeated calls that were deduplicated"},
+    {"refusals", "supervisorring_server_refusals_total", "Calls that were late or refused"},
+    {"crashes", "supervisorring_server_crashes_total", "Crashes of the callbacks of servers"},
+    {"saved_bytes", "supervisorring_server_saved_bytes_total", "Bytes of the records saved"},
+    {"open_calls", "supervisorring_server_open_calls", "Unanswered calls at servers with a queue"},
+    {"pending_messages", "supervisorring_pending_messages",
+     "Saved timers and messages in the ring"},
+    {"overdue_messages", "supervisorring_overdue_messages", "Timers and messages that are late"},
+    {"dead_letters", "supervisorring_dead_letters", "Messages that keep crashing their target"},
+    {"saves", "supervisorring_server_save_duration_seconds", "How long the saves of servers took"}};
+
+MetricFamily server_family(const OfNode& figure, std::span<const Term> supervisors) {
+  const std::string_view name = figure.name;
+  const MetricType type = name.ends_with("_total")     ? MetricType::Counter
+                          : name.ends_with("_seconds") ? MetricType::Histogram
+                                                       : MetricType::Gauge;
+  MetricFamily family{figure.name, figure.help, type, {}};
+  for (const Term& sup : supervisors) {
+    const Term* const servers = sup.find("servers");
+    if (servers == nullptr || !servers->is_map()) continue;
+    const Labels labels{{"supervisor", std::string(sup.at("name").atom_name())}};
+    family.metric.push_back(type == MetricType::Histogram
+                                ? histogram(labels, servers->at(figure.key))
+                                : metric(labels, type, number(*servers, figure.key)));
+  }
+  return family;
+}
+
+}  // namespace
+
+std::string metrics_text(const Term& status) {
+  std::vector<MetricFamily> families;
+  const auto add = [&](const char* name, const char* help, MetricType type) -> MetricFamily& {
+    return families.emplace_back(MetricFamily{name, help, type, {}});
+  };
+  for (const OfNode& each : kOfNode)
+    add(each.name, each.help, MetricType::Gauge)
+        .metric.push_back(metric({}, MetricType::Gauge, number(status, each.key)));
+  const Term* const drain = status.find(atom("drain"));
+  add("supervisorring_drained", "1: the node owns no children until undrain", MetricType::Gauge)
+      .metric.push_back(metric({}, MetricType::Gauge, drain ? number(*drain, "self") : 0));
+
+  add("supervisorring_states_dropped_total", "States of children that this node has dropped",
+      MetricType::Counter)
+      .metric.push_back(metric({}, MetricType::Counter, number(status, "states_dropped")));
+
+  const Term* const copy = status.find("catching_up");
+  const bool copies = copy != nullptr && copy->is_map();
+  add("supervisorring_catching_up", "1: the node lacks data, and is not ready", MetricType::Gauge)
+      .metric.push_back(metric({}, MetricType::Gauge, copies ? 1 : 0));
+  for (const OfNode& each : kOfCatchUp)
+    add(each.name, each.help, MetricType::Gauge)
+        .metric.push_back(metric({}, MetricType::Gauge, copies ? number(*copy, each.key) : 0));
+  const Term* const saved = status.find("saved");
+  for (const OfNode& each : kOfStore) {
+    const bool counts = std::string_view(each.name).ends_with("_total");
+    const MetricType type = counts ? MetricType::Counter : MetricType::Gauge;
+    add(each.name, each.help, type)
+        .metric.push_back(metric({}, type, saved ? number(*saved, each.key) : 0));
+  }
+
+  const Term* const all = status.find(atom("supervisors"));
+  const auto supervisors = all ? all->elements() : std::span<const Term>();
+  const auto name_of = [](const Term& sup) {
+    const Term* const name = sup.find(atom("name"));
+    return ClientMetric::Label{"supervisor", name ? std::string(name->atom_name()) : ""};
+  };
+  MetricFamily& children =
+      add("supervisorring_children", "Children on this node, by state", MetricType::Gauge);
+  for (const Term& sup : supervisors)
+    for (const OfNode& state : kStates)
+      children.metric.push_back(
+          metric({name_of(sup), {"state", state.name}}, MetricType::Gauge, number(sup, state.key)));
+  MetricFamily& attempts =
+      add("supervisorring_child_next_attempt_seconds",
+          "Time until a child that cannot start is tried again", MetricType::Gauge);
+  for (const Term& sup : supervisors)
+    if (const Term* const failures = sup.find("failures"))
+      for (const Term& failure : failures->elements())
+        attempts.metric.push_back(next_attempt(name_of(sup), failure));
+  for (const OfNode& each : kHistory) {
+    MetricFamily& family = add(each.name, each.help, MetricType::Counter);
+    for (const Term& sup : supervisors)
+      if (const Term* const history = sup.find(atom("history")))
+        family.metric.push_back(
+            metric({name_of(sup)}, MetricType::Counter, number(*history, each.key)));
+  }
+  for (const OfNode& each : kDurations) {
+    MetricFamily& family = add(each.name, each.help, MetricType::Histogram);
+    for (const Term& sup : supervisors)
+      if (const Term* const history = sup.find(atom("history")))
+        if (const Term* const durations = history->find(atom(each.key)))
+          family.metric.push_back(histogram({name_of(sup)}, *durations));
+  }
+  for (const OfNode& each : kOfServers)
+    if (MetricFamily family = server_family(each, supervisors); !family.metric.empty())
+      families.push_back(std::move(family));
+  MetricFamily& calls = add("supervisorring_call_duration_seconds",
+                            "How long C++ children took for a call", MetricType::Histogram);
+  if (const Term* const durations = status.find(atom("calls")))
+    calls.metric.push_back(histogram({}, *durations));
+  for (const OfNode& each : kLinks) {
+    MetricFamily& family = add(each.name, each.help, MetricType::Gauge);
+    if (const Term* const links = status.find(atom("links")))
+      for (const auto& [node, link] : links->pairs())
+        family.metric.push_back(metric({{"peer", std::string(node.atom_name())}}, MetricType::Gauge,
+                                       number(link, each.key)));
+  }
+  return exposition(families);
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,163 @@
+#include "api/http/site.h"
+
+#include <charconv>
+#include <span>
+
+#include "api/http/json.h"
+#include "api/http/page.h"
+#include "cluster/member/supervisor_definition.h"
+
+namespace supervisorring {
+namespace {
+
+constexpr const char* kText = "text/plain; charset=utf-8";
+constexpr const char* kJson = "application/json";
+constexpr const char* kPaths =
+    "there are /, /health/live, /health/ready, /metrics, /status, /state, /child, /children and "
+    "/plan\n";
+
+bool has_atom(const Term& map, const char* key, const char* name) {
+  const auto value = map.find(atom(key));
+  return value && value->is_atom(name);
+}
+
+bool is_true(const Term& map, const char* key) { return has_atom(map, key, "true"); }
+
+// Until then its copy does not count, so the ring cannot do without another voter.
+bool awaits_vote(const Term& status) {
+  return is_true(status, "awaits_vote") ||
+         (has_atom(status, "partitions", "quorum") && has_atom(status, "guarantees", "pending"));
+}
+
+std::string decode(std::string_view text) {
+  std::string out;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    unsigned char byte = 0;
+    const char* const digits = text.data() + i + 1;
+    if (text[i] == '%' && i + 2 < text.size() &&
+        std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2)
+      out += static_cast<char>(byte), i += 2;
+    else out += text[i] == '+' ? ' ' : text[i];
+  }
+  return out;
+}
+
+// Of the part behind `?`; empty: it is not there.
+std::string parameter(std::string_view target, std::string_view name) {
+  auto at = target.find('?');
+  while (at != std::string_view::npos) {
+    target.remove_prefix(at + 1);
+    at = target.find('&');
+    const std::string_view pair = target.substr(0, at);
+    if (pair.starts_with(name) && pair.substr(name.size()).starts_with('='))
+      return decode(pair.substr(name.size() + 1));
+  }
+  return {};
+}
+
+// An atom, quoted or not.
+Result<Term> name_parameter(std::string_view target, std::string_view name) {
+  const std::string text = parameter(target, name);
+  const auto parsed = parse_name(text);
+  return parsed ? parsed : parse_term("'" + text + "'");
+}
+
+Question refuse(unsigned status, const std::string& why) {
+  return {{}, [=](const auto&) { return HttpAnswer{status, kText, why}; }};
+}
+
+HttpAnswer json_or_error(const Term& answer, const Term& shown) {
+  if (answer.is_tagged("error", 2)) return {404, kText, text_of(answer[1]) + "\n"};
+  return {200, kJson, json_text(shown)};
+}
+
+Question child(const Term& sup, const Term& id) {
+  const std::vector<Term> both{sup, id};
+  return {{{"explain", both}, {"whereis", both}}, [](const std::vector<Term>& answers) {
+            const Term node = answers[1].is_pid() ? answers[1].node() : atom("undefined");
+            return json_or_error(answers[0],
+                                 Term::map({{atom("child"), answers[0]}, {atom("node"), node}}));
+          }};
+}
+
+Question child(std::string_view target) {
+  if (parameter(target, "sup").empty()) return refuse(400, "sup: the parameter is missing\n");
+  const auto sup = name_parameter(target, "sup");
+  if (!sup) return refuse(400, "sup: " + sup.error() + "\n");
+  return {{{"resolve_id", {*sup, Term::binary(parameter(target, "id"))}}},
+          {},
+          [sup = *sup](const std::vector<Term>& answers) {
+            if (answers[0].is_tagged("ok", 2)) return child(sup, answers[0][1]);
+            return refuse(400, "id: " + text_of(answers[0][1]) + "\n");
+          }};
+}
+
+}  // namespace
+
+std::string json_text(const Term& term) { return text_of(to_json(term), 2); }
+
+std::string why_not_ready(const Term& status) {
+  if (is_true(status, "leaving")) return "the node leaves the ring";
+  if (const auto drain = status.find(atom("drain")); drain && is_true(*drain, "self"))
+    return "the node is drained";
+  const Term* const cause = status.find("unavailable");
+  const std::string unavailable = cause ? text_of(*cause) : "";
+  if (is_true(status, "minority"))
+    return "the node is in a minority, and runs no children" + (cause ? ": " + unavailable : "");
+  if (const auto why = status.find(atom("cannot_run")); !is_true(status, "settled")) {
+    if (why && !text_of(*why).empty()) return "the node stands aside: " + text_of(*why);
+    return unavailable.empty() ? "the node does not know the ring yet" : unavailable;
+  }
+  if (const auto copy = status.find(atom("catching_up")); copy && copy->is_map())
+    return "the node is catching up: " + text_of(copy->at("note"));
+  if (!unavailable.empty()) return unavailable;
+  if (awaits_vote(status)) return "the voters have not admitted the node yet";
+  const auto supervisors = status.find(atom("supervisors"));
+  for (const Term& sup : supervisors ? supervisors->elements() : std::span<const Term>())
+    if (const auto state = sup.find(atom("state")); state && !state->is_atom("running"))
+      return "the supervisor " + to_text(*sup.find(atom("name"))) + " is " + text_of(*state);
+  return {};
+}
+
+Question read_get(std::string_view target) {
+  const std::string_view path = target.substr(0, target.find('?'));
+  const auto of_status = [](HttpAnswer (*answer)(const Term&)) {
+    return Question{{{"status", {}}}, [=](const auto& answers) { return answer(answers[0]); }};
+  };
+  if (path == "/health/live")
+    return of_status([](const Term&) { return HttpAnswer{200, kText, "the node answers\n"}; });
+  if (path == "/health/ready")
+    return of_status([](const Term& status) {
+      const std::string why = why_not_ready(status);
+      return HttpAnswer{why.empty() ? 200u : 503u, kText, (why.empty() ? "ready" : why) + "\n"};
+    });
+  if (path == "/metrics")
+    return of_status([](const Term& status) {
+      return HttpAnswer{200, "text/plain; version=0.0.4", metrics_text(status)};
+    });
+  if (path == "/status")
+    return of_status([](const Term& status) { return HttpAnswer{200, kJson, json_text(status)}; });
+  if (path == "/")
+    return {{}, [](const auto&) {
+              return HttpAnswer{200, "text/html; charset=utf-8", std::string(page_text())};
+            }};
+  if (path == "/state")
+    return {{{"overview", {}}}, [](const auto& answers) {
+              return HttpAnswer{200, kJson, state_text(answers[0])};
+            }};
+  if (path == "/child") return child(target);
+  if (path == "/children")
+    return {{{"find_children", {Term::binary(parameter(target, "text"))}}},
+            [](const auto& answers) {
+              return HttpAnswer{200, kJson, children_text(answers[0])};
+            }};
+  if (path == "/plan") {
+    const auto node = name_parameter(target, "without");
+    if (!node) return refuse(400, "without: " + node.error() + "\n");
+    return {{{"plan", {list({tuple(atom("without"), *node)})}}},
+            [](const auto& answers) { return json_or_error(answers[0], answers[0]); }};
+  }
+  return refuse(404, kPaths);
+}
+
+}  // namespace supervisorring

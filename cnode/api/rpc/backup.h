@@ -1,0 +1,35 @@
+// supervisorring:store/1: what `ringnode backup`, `restore` and `remove --force` ask of a member.
+//
+//   {export, start | Cursor}       {ok, [Record], Cursor | {done, Epoch}, Done, Total}
+//   {reserve, Epoch}               ok once all later epochs are above it, and until then `wait`
+//   {import, [Record], Overwrite}  {ok, Skipped} once the members have acknowledged the others
+//   {read, Supervisor, Id}         as Store::read(), for `ringnode show`
+//   {messages, Supervisor, _}      see api/rpc/message_requests.h
+//   restart_stale                  ok. Instances whose state was imported start again from it
+//   {remove, Node}                 ok. The node is no member and no voter, without a quorum
+//
+// storage/interface/backup_record.h has the formats of a Record. All states come first. A record
+// may come twice, and the later one is then the newer. Any answer may be {error, Text}.
+#pragma once
+
+#include "cluster/gossip/ring_view.h"
+#include "cluster/member/settings.h"
+#include "otp/node/node.h"
+#include "placement/owners/view_driver.h"
+#include "storage/stores.h"
+
+namespace supervisorring {
+
+class Courier;
+
+struct BackupParts {
+  const RingView& ring;
+  const MemberSettings& settings;
+  ViewDriver& views;
+  Stores& stores;
+  const Supervisors& supervisors;
+  Courier& courier;
+};
+void define_backup(Node&, const BackupParts&);
+
+}  // namespace supervisorring

@@ -1,0 +1,298 @@
+#include "api/rpc/composition.h"
+
+#include <utility>
+
+#include "api/rpc/api.h"
+#include "api/rpc/backup.h"
+#include "api/rpc/clear.h"
+#include "api/rpc/cluster_requests.h"
+#include "api/rpc/overview.h"
+#include "api/rpc/status.h"
+#include "cluster/member/nano_ring.h"
+#include "cluster/member/peer_messages.h"
+#include "supervision/port/port_supervision.h"
+#include "supervision/processes/serverrings.h"
+#include "supervision/processes/shared_state.h"
+#include "supervision/processes/supervision.h"
+#include "supervisorring/exit_status.h"
+
+namespace supervisorring {
+
+namespace {
+
+constexpr std::size_t kMaxLeaveOptions = 8;
+constexpr std::chrono::milliseconds kLongestLeave = std::chrono::hours(24);
+
+// The children that a restarted port program adopts must not stop before the views have spoken.
+MembershipConfig with_first_majority(MembershipConfig ring) {
+  if (ring.resume) ring.majority = Majority::present;
+  return ring;
+}
+
+}  // namespace
+
+struct Composition::Impl {
+  Impl(Node& the_node, const WorkerRegistry& registry, NativeRuntime& runtime,
+       CompositionConfig given);
+
+  void start_maps();
+  void flush() const;
+  NanoRingHooks hooks();
+  Supervision::Top top();
+  void may_join(ProcessContext&, std::vector<Term> members, NanoRingHooks::MayJoin then);
+  void guard_said(ProcessContext&, const Result<bool>&);
+  void define_functions();
+  void leave(ProcessContext&, bool forget);
+  RpcFunction answer_leave();
+  Term status(ProcessContext&) const;
+
+  Node& node;
+  CompositionConfig config;
+  RingView view;
+  Supervision supervision;
+  NanoRing nano_ring;
+  Serverrings serverrings;
+  std::unique_ptr<PortSupervision> port;  // beside a BEAM
+  Instant started{};
+  std::string cannot_run;  // what the join guard said last; empty: this node can run everything
+  std::optional<NodeEnd> gave_up;
+  bool guard_asked = false;  // with --force: a question is under way
+};
+
+Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRuntime& runtime,
+                        CompositionConfig given)
+    : node(the_node),
+      config(std::move(given)),
+      view(config.ring.self, config.rings),
+      supervision(node, view, registry, runtime, top(), config.database),
+      nano_ring(with_first_majority(config.ring), view, hooks()),
+      serverrings(runtime, std::move(config.serverrings)) {
+  if (config.max_concurrent_starts > 0)
+    supervision.state()->settings.max_starts = config.max_concurrent_starts;
+  if (config.max_paused) supervision.state()->settings.max_paused = *config.max_paused;
+  nano_ring.add_to(node);
+  supervision.state()->settings.migrate_timeout = config.migrate_timeout;
+  supervision.state()->leave.timeout = config.leave_timeout;
+  supervision.state()->weights.set_own(config.weight);
+  supervision.state()->settings.partitions = config.ring.partitions;
+  supervision.state()->settings.cluster_size = config.cluster_size;
+  supervision.state()->settings.awaits_bootstrap = config.awaits_bootstrap;
+  supervision.state()->connected.set_mode(config.join_mode);
+  supervision.state()->settings.nano_ring = &nano_ring;
+  ViewRecord views = config.views.value_or(ViewRecord{});
+  // A member without a ring file is new to whichever ring it joins. Its epochs still grow.
+  if (!config.ring.ring_file) views.voters = {}, views.installed = ViewNumber::none;
+  supervision.state()->views.set_record(std::move(views), config.directory);
+  start_maps();
+  supervision.state()->faults.start(std::move(config.crashes));
+  supervision.state()->topics.push_back(&nano_ring);
+  define_functions();
+  serverrings.add_to(node);
+  if (config.port) {
+    port = std::make_unique<PortSupervision>(
+        node, supervision, config.port,
+        [this](ProcessContext& context, bool forget) { leave(context, forget); });
+    view.subscribe([this](const RingChange& change) { port->ring_changed(change); });
+  }
+  for (auto& hook : config.on_ring_change) view.subscribe(std::move(hook));
+  node.at_start([this](ProcessContext& context) {
+    started = context.time().now;
+    if (config.on_started) config.on_started();
+  });
+}
+
+void Composition::Impl::start_maps() {
+  SupervisionState& all = *supervision.state();
+  all.stores.lists.set_copies(config.list_copies);
+  if (config.list_sync) all.stores.lists.set_sync(config.list_copies);
+  const auto list = all.stores.lists.start(std::exchange(config.children, {}), config.children_disk,
+                                           config.ring.seed + 1);
+  if (!list) node.log(LogLevel::error, "the list of children on disk is not used: " + list.error());
+  all.stores.records.start(
+      {config.states_disk, config.states_sync ? config.list_copies : 0, config.store_limits},
+      config.ring.seed + 2);
+}
+
+void Composition::Impl::flush() const {
+  supervision.state()->stores.lists.flush();
+  supervision.state()->stores.records.replica().flush();
+}
+
+Supervision::Top Composition::Impl::top() {
+  return {config.top_intensity, [this](ProcessContext& context, const std::string& why) {
+            gave_up = NodeEnd{ExitStatus::top_intensity, why};
+            leave(context, false);
+          }};
+}
+
+NanoRingHooks Composition::Impl::hooks() {
+  NanoRingHooks hooks;
+  hooks.may_join = [this](ProcessContext& context, std::vector<Term> members,
+                          NanoRingHooks::MayJoin then) {
+    may_join(context, std::move(members), std::move(then));
+  };
+  hooks.ring_changed = [this](ProcessContext& context) { supervision.ring_changed(context); };
+  hooks.prepare_leave = [this](ProcessContext& context, NanoRingHooks::Then then) {
+    supervision.prepare_leave(context, [this, then = std::move(then)](ProcessContext& later) {
+      serverrings.stop(later, then);
+    });
+  };
+  hooks.left = [this]() -> std::optional<NodeEnd> {
+    // A BEAM may end, and its program with it, as soon as it hears of this.
+    flush();
+    if (!gave_up && supervision.state()->leave.data_left == DataLeft::not_copied)
+      return NodeEnd{ExitStatus::handoff_failed,
+                     "left the ring before any member that stays had all checkpoints. They are "
+                     "still in this node's data directory: start it again, joining the others"};
+    // A BEAM stops by itself, and takes any other status of its program for a fault.
+    if (gave_up || config.port || !supervision.state()->leave.handoff_failed) return gave_up;
+    return NodeEnd{ExitStatus::handoff_failed,
+                   "left the ring with children that were not handed off"};
+  };
+  hooks.all_ours = [this] { return supervision.state()->who_owns.all_are_ours(); };
+  hooks.children_run = [this] { return supervision.any_child_runs(); };
+  hooks.tell = [](ProcessContext& context, const Term& node, const Term& body) {
+    context.send(tuple(kPeerName, node), peer_message(context.self(), body));
+  };
+  if (config.port)
+    hooks.sets_changed = [this](ProcessContext& context, const Membership& core) {
+      port->sets_changed(context, core);
+    };
+  if (config.on_removed) hooks.removed = [this](ProcessContext&) { config.on_removed(); };
+  return hooks;
+}
+
+// With --force the guard decides nothing. It is asked all the same, for the log and the status.
+void Composition::Impl::may_join(ProcessContext& context, std::vector<Term> members,
+                                 NanoRingHooks::MayJoin then) {
+  if (!config.force) {
+    return supervision.may_join(
+        context, std::move(members),
+        [this, then = std::move(then)](ProcessContext& later, Result<bool> may) {
+          cannot_run = may ? "" : may.error();
+          then(later, std::move(may));
+        });
+  }
+  if (!std::exchange(guard_asked, true)) {
+    supervision.may_join(
+        context, std::move(members),
+        [this](ProcessContext& later, Result<bool> may) { guard_said(later, may); });
+  }
+  then(context, true);
+}
+
+void Composition::Impl::guard_said(ProcessContext& context, const Result<bool>& may) {
+  guard_asked = false;
+  const std::string before = std::exchange(cannot_run, may ? "" : may.error());
+  if (cannot_run == before) return;
+  if (cannot_run.empty()) context.log(LogLevel::notice, "not degraded any more");
+  else context.log(LogLevel::warning, "degraded (--force): " + cannot_run);
+}
+
+void Composition::Impl::define_functions() {
+  SupervisionState& all = *supervision.state();
+  define_api(node, supervision.state());
+  define_backup(node,
+                {all.ring, all.settings, all.views, all.stores, all.supervisors, all.courier});
+  define_cluster_requests(node, all.views, nano_ring, all.merge.states());
+  define_clear(node, all.settings, all.ring, all.views, all.connected, all.stores);
+  node.define_function(
+      "supervisorring", "join_connected", 0,
+      [this](ProcessContext& context, std::vector<Term>, RpcDone done) {
+        done(supervision.state()->connected.join(context));
+      },
+      Callers::operators);
+  node.define_function(
+      "supervisorring", "status", 0,
+      [this](ProcessContext& context, std::vector<Term>, RpcDone done) {
+        serverrings.status(context, [status = status(context), done = std::move(done)](Term rings) {
+          done(with_serverrings(status, std::move(rings)));
+        });
+      });
+  define_overview(node, all.ring, all.supervisors, all.who_owns,
+                  [this](ProcessContext& context) { return status(context); });
+  node.define_function("supervisorring", "leave", 0, answer_leave(), Callers::operators);
+  node.define_function("supervisorring", "leave", 1, answer_leave(), Callers::operators);
+}
+
+// supervisorring:leave/0,1 answers ok, and then does as SIGTERM does. Its options are forget, which
+// also leaves the ring's members, and {timeout_ms, N}.
+RpcFunction Composition::Impl::answer_leave() {
+  return [this](ProcessContext& context, std::vector<Term> arguments, RpcDone done) {
+    const Term options = arguments.empty() ? Term::nil() : arguments[0];
+    bool forget = false;
+    Duration timeout = supervision.state()->leave.timeout;
+    if (!options.is_proper_list() || options.size() > kMaxLeaveOptions)
+      return done(RpcError{atom("error"), atom("badarg")});
+    for (const Term& option : options.elements()) {
+      const auto milliseconds =
+          option.is_tagged("timeout_ms", 2) ? option[1].as_int64() : std::nullopt;
+      if (option.is_atom("forget")) forget = true;
+      else if (milliseconds && *milliseconds >= 0 && *milliseconds <= kLongestLeave.count())
+        timeout = std::chrono::milliseconds(*milliseconds);
+      else return done(RpcError{atom("error"), atom("badarg")});
+    }
+    supervision.state()->leave.timeout = timeout;
+    context.log(LogLevel::notice,
+                forget ? "asked to leave and to forget the ring" : "asked to leave");
+    done(atom("ok"));
+    leave(context, forget);
+  };
+}
+
+void Composition::Impl::leave(ProcessContext& context, bool forget) {
+  nano_ring.leave(context, forget ? Membership::Forget::yes : Membership::Forget::no);
+}
+
+Term Composition::Impl::status(ProcessContext& context) const {
+  const Membership* const membership = nano_ring.membership();
+  return with_program_status(
+      status_term(context, *supervision.state()), node,
+      *supervision.state()->who_owns.ring_of_all(),
+      {context.time().now, context.time().now - started, config.published, config.force, cannot_run,
+       membership == nullptr ? std::vector<Term>() : membership->other_format(),
+       config.port != nullptr, unwritten_maps(*supervision.state())});
+}
+
+Composition::Composition(Node& node, const WorkerRegistry& registry, NativeRuntime& runtime,
+                         CompositionConfig config)
+    : impl_(std::make_unique<Impl>(node, registry, runtime, std::move(config))) {}
+Composition::~Composition() = default;
+
+Result<bool> Composition::define(SupervisorDefinition definition) {
+  return impl_->supervision.define(std::move(definition));
+}
+void Composition::leave(ProcessContext& context, bool forget) { impl_->leave(context, forget); }
+void Composition::looked_up(ProcessContext& context, std::vector<Term> members) {
+  impl_->nano_ring.looked_up(context, std::move(members));
+}
+void Composition::list_written(ProcessContext& context, std::int64_t number) {
+  impl_->supervision.state()->stores.lists.persisted(context, number);
+}
+void Composition::states_written(ProcessContext& context,
+                                 const std::optional<store::DiskError>& error) {
+  impl_->supervision.state()->stores.records.written(context, error);
+}
+void Composition::flush() { impl_->flush(); }
+
+void Composition::from_database(ProcessContext& context, postgres::Purpose purpose,
+                                const sql::Event& event) {
+  impl_->supervision.state()->stores.database->handle_event(context, purpose, event);
+}
+
+void Composition::record_fault(ProcessContext& context, const ChildFault& fault,
+                               std::function<void(bool)> then) {
+  SupervisionState& all = *impl_->supervision.state();
+  all.faults.record(context, fault,
+                    [&all, then = std::move(then)](ProcessContext&, const Term& result) {
+                      all.stores.lists.flush();
+                      then(result.is_atom("ok"));
+                    });
+}
+
+bool Composition::has_left_its_data() const {
+  const SupervisionState& all = *impl_->supervision.state();
+  return impl_->nano_ring.forgets() && all.leave.data_left == DataLeft::with_others;
+}
+
+}  // namespace supervisorring

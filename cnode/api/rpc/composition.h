@@ -1,0 +1,104 @@
+// Composition: one whole node, with its membership, supervisors and the functions for other nodes.
+//
+// Create it, define() supervisors, then start the node. leave() hands the children over, tells the
+// other members, and halts the node. Other nodes ask for that by supervisorring:leave/0,1, and for
+// its state by status/0 (status.h).
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "cluster/gossip/membership.h"
+#include "cluster/member/requests.h"
+#include "cluster/member/supervisor_definition.h"
+#include "cluster/views/view_record.h"
+#include "otp/node/node.h"
+#include "placement/owners/child_faults.h"
+#include "placement/owners/connected_nodes.h"
+#include "storage/embedded/disk.h"
+#include "storage/embedded/limits.h"
+#include "storage/postgres/database.h"
+#include "storage/specs/replicated_lists.h"
+#include "supervision/port/port_attach.h"
+#include "supervision/processes/top_sup.h"
+#include "supervisorring/worker.h"
+#include "worker/child/native_process.h"
+
+namespace supervisorring {
+
+struct CompositionConfig {
+  MembershipConfig ring;
+  JoinMode join_mode = JoinMode::listed;
+  std::size_t cluster_size = 0;  // as expected by the user; 0: unknown
+  bool awaits_bootstrap = false;
+  bool force = false;
+  bool published = false;
+  std::vector<std::function<void(const RingChange&)>> on_ring_change;
+  std::function<void()> on_removed;  // empty: leaves, forgets and ends
+  std::function<void()> on_started;
+  // For a child's migrate, in C++ or Erlang. A child that takes longer stays, and moves later.
+  Duration migrate_timeout = kMigrateTimeout;
+  Duration leave_timeout = kLeaveTimeout;  // for handing children over when this node leaves
+  // If supervisors end more often, the node leaves with ExitStatus::top_intensity. none: a
+  // supervisor that has ended is not started again here.
+  std::optional<TopIntensity> top_intensity;
+  unsigned weight = 1;                    // of this member: 1 to kMaxWeight
+  std::size_t max_concurrent_starts = 0;  // of one supervisor; 0: as many as is usual
+  std::optional<std::size_t> max_paused;  // the simulator lowers handoff::kMaxPaused
+  // Shared by several nodes in one thread; none: the node has its own.
+  std::shared_ptr<RingStore> rings;
+  // The replicated list of children: what the disk holds, and the disk; not owned. Null: none.
+  std::vector<replica::Row> children;
+  ReplicatedLists::Disk* children_disk = nullptr;
+  store::Disk* states_disk = nullptr;  // the same for the checkpoints
+  store::Limits store_limits;
+  // So many members know an added child when start_child answers, on their disks if `list_sync`.
+  std::size_t list_copies = kListCopies;
+  bool list_sync = false;
+  bool states_sync = false;  // a checkpoint is on as many disks when it is acknowledged
+  DatabaseOptions database;  // it takes the place of both maps
+  // What the file `views` holds.
+  std::optional<ViewRecord> views;
+  DirectoryId directory = DirectoryId::unknown;
+  std::vector<ChildFault> crashes;  // what the file `crash` holds
+  // Members of GenServerrings, as Serverrings has them.
+  std::vector<Worker> serverrings;
+  // The BEAM beside which the node runs; none: a C++ node.
+  std::shared_ptr<const PortAttach> port;
+};
+
+class Composition {
+ public:
+  // Before node.start(). The composition and its arguments outlive the node's processes.
+  Composition(Node& node, const WorkerRegistry& registry, NativeRuntime& runtime,
+              CompositionConfig config);
+  ~Composition();
+  Composition(const Composition&) = delete;
+  Composition& operator=(const Composition&) = delete;
+
+  // Before node.start(). Error: the name is defined already.
+  Result<bool> define(SupervisorDefinition);
+  // On the node's thread. A second call changes nothing.
+  void leave(ProcessContext&, bool forget);
+  // The same: NanoRing has it.
+  void looked_up(ProcessContext&, std::vector<Term> members);
+  // The same: the disk has written the list of children up to this number.
+  void list_written(ProcessContext&, std::int64_t number);
+  // The same: the disk has attempted the next transaction of the checkpoints.
+  void states_written(ProcessContext&, const std::optional<store::DiskError>&);
+  // The same, or after the node has halted. It blocks until the disks have attempted all writes.
+  void flush();
+  // The same: the connection to the database reports this.
+  void from_database(ProcessContext&, postgres::Purpose, const sql::Event&);
+  // The same: a child has faulted, and the program is about to end.
+  void record_fault(ProcessContext&, const ChildFault&, std::function<void(bool is_stored)> then);
+  // The node has left for good, and a member that stays has all that it had stored.
+  bool has_left_its_data() const;
+
+ private:
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,18 @@
+// A change of a child outlives the member that was to make it: the child's next owner makes it.
+//
+// The member that is lost may have made the change. So if the next one finds nothing left to do,
+// that is success. erl/calls/supervisorring_change.erl does the same for callers on a BEAM.
+#pragma once
+
+#include "api/rpc/api.h"
+
+namespace supervisorring {
+
+using Change =
+    std::function<void(ProcessContext&, const std::vector<Term>& arguments, ApiAnswer then)>;
+
+// The function of the API that has `change` make it, and make it again as long as the member that
+// was to do it is gone. `name`: start_child, terminate_child, delete_child or restart_child.
+RpcFunction make_change(std::string name, Change change);
+
+}  // namespace supervisorring

@@ -1,0 +1,22 @@
+// What operators ask about timers and messages, by supervisorring:store({messages, Sup, Request}).
+//
+//   {list, Id}                     {ok, [Entry]}
+//   {dead | overdue, Cursor}       {ok, [Id], NextCursor | done}, of the servers that have such
+//                                  rows. The first cursor is `start`, and an id may come again.
+//   {retry | drop, Id, Number}     ok
+//
+// Any may answer {error, Text}. An Entry is as erl/api/supervisorring_messages.erl describes it,
+// but its message is in the external format.
+#pragma once
+
+#include "otp/node/node.h"
+#include "storage/interface/store.h"
+
+namespace supervisorring {
+
+class Courier;
+
+void serve_message_request(ProcessContext&, Courier&, Store&, const Term& supervisor,
+                           const Term& request, const RpcDone&);
+
+}  // namespace supervisorring

@@ -1,0 +1,141 @@
+#include "api/rpc/overview.h"
+
+#include <unordered_map>
+
+#include "api/rpc/explain.h"
+#include "otp/term/typed_id.h"
+
+namespace supervisorring {
+namespace {
+
+constexpr std::size_t kMaxWaitingCounted = 10'000;  // of those that are to move
+
+using Counts = std::unordered_map<Term, std::size_t>;
+
+Term to_term(const Counts& counts) {
+  std::vector<Term::Pair> pairs;
+  for (const auto& [node, count] : counts) pairs.emplace_back(node, Term::unsigned_integer(count));
+  return Term::map(std::move(pairs));
+}
+
+// Of one supervisor, as they were counted last.
+struct Owned {
+  std::shared_ptr<const Ring> ring;
+  Instant at{};
+  Counts counts;
+};
+
+class Overview {
+ public:
+  Overview(const Node& node, const RingView& ring, const Supervisors& supervisors,
+           const WhoOwns& who_owns, std::function<Term(ProcessContext&)> status)
+      : node_(node),
+        ring_(ring),
+        supervisors_(supervisors),
+        who_owns_(who_owns),
+        status_(std::move(status)) {}
+
+  Term look(ProcessContext& context) {
+    Counts owned, moving;
+    std::size_t failing = 0;
+    for (const auto& [name, sup] : supervisors_) {
+      if (!sup->manager) continue;
+      for (const auto& [node, count] : owned_of(name, *sup->manager, context.time().now))
+        owned[node] += count;
+      for (const auto& [node, count] : sup->manager->moving_to(kMaxWaitingCounted))
+        moving[node] += count;
+      failing += sup->manager->failing() + (sup->local ? sup->local->failing().size() : 0);
+    }
+    return Term::map({{atom("status"), status_(context)},
+                      {atom("kinds"), kinds()},
+                      {atom("owned"), to_term(owned)},
+                      {atom("moving"), to_term(moving)},
+                      {atom("failing"), Term::unsigned_integer(failing)},
+                      {atom("log"), log()}});
+  }
+
+ private:
+  const Counts& owned_of(const std::string& name, const ChildManager& manager, Instant now) {
+    Owned& owned = owned_[name];
+    const auto pause = std::chrono::duration<double>(static_cast<double>(manager.known_children()) /
+                                                     static_cast<double>(kCountedASecond));
+    if (owned.ring != manager.placed_by() || now - owned.at >= pause)
+      owned = {manager.placed_by(), now, manager.owned()};
+    return owned.counts;
+  }
+
+  Term kinds() const {
+    std::vector<Term::Pair> kinds;
+    for (const Term& node : ring_.nodes()) {
+      const char* name = "unknown";
+      switch (who_owns_.kind_of(node)) {
+        case MemberKind::native: name = "native"; break;
+        case MemberKind::beam: name = "beam"; break;
+        case MemberKind::foreign: name = "foreign"; break;
+        case MemberKind::unknown: break;
+      }
+      kinds.emplace_back(node, atom(name));
+    }
+    return Term::map(std::move(kinds));
+  }
+
+  Term log() const {
+    static constexpr const char* kLevels[] = {"debug", "info", "notice", "warning", "error"};
+    std::vector<Term> lines;
+    for (const LoggedLine& line : node_.recent_log())
+      lines.push_back(tuple(integer(line.at / std::chrono::milliseconds(1)),
+                            atom(kLevels[static_cast<std::size_t>(line.level)]),
+                            Term::binary(line.text)));
+    return Term::list(std::move(lines));
+  }
+
+  const Node& node_;
+  const RingView& ring_;
+  const Supervisors& supervisors_;
+  const WhoOwns& who_owns_;
+  const std::function<Term(ProcessContext&)> status_;
+  std::unordered_map<std::string, Owned> owned_;
+};
+
+bool has_text(const Term& id, std::string_view text) {
+  if (id.is_atom()) return id.atom_name().find(text) != std::string_view::npos;
+  if (const auto own = id.as_text()) return own->find(text) != std::string::npos;
+  return to_text(id, 300).find(text) != std::string::npos;
+}
+
+Term find_children(const Supervisors& supervisors, const std::string& text) {
+  std::vector<Term> found;
+  std::size_t total = 0;
+  const IdReadings typed = read_id_both_ways(text);
+  for (const auto& [name, sup] : supervisors) {
+    if (!sup->manager) continue;
+    for (const Term& id : sup->manager->known_ids(kMaxPlanned)) {
+      if (!(id == typed.erlang || id == typed.elixir || has_text(id, text)) || ++total > kMaxFound)
+        continue;
+      const auto owner = sup->manager->owner_of(id);
+      found.push_back(tuple(sup->name, id, owner ? *owner : atom("undefined")));
+    }
+  }
+  return Term::map({{atom("total"), Term::unsigned_integer(total)},
+                    {atom("children"), Term::list(std::move(found))}});
+}
+
+}  // namespace
+
+void define_overview(Node& node, const RingView& ring, const Supervisors& supervisors,
+                     const WhoOwns& who_owns, std::function<Term(ProcessContext&)> status) {
+  const auto overview =
+      std::make_shared<Overview>(node, ring, supervisors, who_owns, std::move(status));
+  node.define_function("supervisorring", "overview", 0,
+                       [overview](ProcessContext& context, std::vector<Term>, RpcDone done) {
+                         done(overview->look(context));
+                       });
+  node.define_function("supervisorring", "find_children", 1,
+                       [&supervisors](ProcessContext&, std::vector<Term> a, RpcDone done) {
+                         const auto text = a[0].as_text();
+                         if (!text) return done(RpcError{atom("error"), atom("badarg")});
+                         done(find_children(supervisors, *text));
+                       });
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,31 @@
+// What the operator's page (api/http/page.html) shows of the ring, beyond status/0 and explain.h.
+//
+// overview() answers
+//
+//   #{status => what status/0 says,
+//     kinds => #{Node => native | beam | foreign | unknown},     of the members
+//     owned => #{Node => Count},       children that belong to each member, wherever they run
+//     moving => #{Node => Count},      of this member's children: how many are to move there
+//     failing => Count,                children that this member tries again to start or to move
+//     log => [{Milliseconds, Level, Text}]}                      the last lines, the newest first
+//
+// find_children(Text) answers #{total => Count, children => [{Sup, Id, Owner}]}: those whose id has
+// the text, and the first kMaxFound of them.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "otp/node/node.h"
+#include "placement/owners/supervisors.h"
+
+namespace supervisorring {
+
+inline constexpr std::size_t kMaxFound = 50;
+// Who owns the children is counted anew when the ring changes, and else so many children a second.
+inline constexpr std::size_t kCountedASecond = 10'000;
+
+void define_overview(Node&, const RingView&, const Supervisors&, const WhoOwns&,
+                     std::function<Term(ProcessContext&)> status);
+
+}  // namespace supervisorring

@@ -1,0 +1,279 @@
+#include "api/rpc/remote_requests.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "api/rpc/retried_call.h"
+#include "otp/term/answer.h"
+
+namespace supervisorring {
+namespace {
+
+class AtHost : public RetriedCall {
+ public:
+  explicit AtHost(RemoteRequest request)
+      : RetriedCall({request.supervisor, request.id, request.message,
+                     integer(request.settings.timeout.count())},
+                    std::min(request.settings.timeout, server::kLongestTimeout),
+                    std::chrono::milliseconds(2), std::move(request.done)),
+        remote_(request.remote),
+        settings_(std::move(request.settings)),
+        awaits_supervisor_(request.awaits_supervisor) {}
+
+ protected:
+  using Found = std::function<void(ProcessContext&, const Term& pid)>;
+
+  virtual void attempt_at_host(ProcessContext&) = 0;
+
+  const Term& supervisor() const { return arguments_[0]; }
+  const Term& id() const { return arguments_[1]; }
+  const Term& message() const { return arguments_[2]; }
+  Term child() const { return tuple(supervisor(), id()); }
+  static Term gate_of(const Term& node) { return tuple(atom("supervisorring_gate"), node); }
+
+  // Nobody tells a client that a member hangs. So a step that may be repeated is given up early,
+  // though later each time, since it may just be slow.
+  Duration patience(ProcessContext& context) const {
+    return std::min(left(context), std::max(kHostPatience, elapsed(context) / 2));
+  }
+  void ask(ProcessContext& context, std::string_view function, std::vector<Term> arguments,
+           Duration timeout, CallContinuation then) const {
+    context.erpc(host_.node, atom("supervisorring"), atom(function), std::move(arguments), timeout,
+                 std::move(then));
+  }
+  void try_other_host(ProcessContext& context) {
+    remote_.drop_host(supervisor(), host_.node);
+    again(context);
+  }
+
+  // The host routes this to the server's holder or owner.
+  void activate(ProcessContext& context, Found then) {
+    context.call(tuple(supervisor(), host_.node), tuple(atom("activate"), id()),
+                 {patience(context)},
+                 [this, then = std::move(then)](ProcessContext& own, const CallResult& answer) {
+                   const Term value = answer.ok ? answer.value : Term();
+                   if (value.is_tagged("ok", 2) && value[1].is_pid()) then(own, value[1]);
+                   else if (value.is_tagged("failed", 2)) fail(own, value[1]);
+                   else try_other_host(own);
+                 });
+  }
+
+  void ask_once(ProcessContext& context, std::string_view function, std::vector<Term> arguments) {
+    ask(context, function, std::move(arguments), left(context),
+        [this](ProcessContext& own, const CallResult& answer) {
+          if (answer.ok) return finish(own, answer.value);
+          remote_.drop_host(supervisor(), host_.node);
+          fail(own,
+               answer.value.is_tagged("erpc", 2) ? answer.value[1] : exit_reason(answer.value));
+        });
+  }
+
+  RemoteSupervisors& remote_;
+  const CallSettings settings_;
+  RemoteSupervisors::Host host_{};
+
+ private:
+  void attempt(ProcessContext& context) final {
+    if (const auto host = remote_.host(context, supervisor())) {
+      host_ = *host;
+      return left(context) > Duration{} ? attempt_at_host(context) : again(context);
+    }
+    const auto absence = remote_.absence(supervisor());
+    if (absence && !awaits_supervisor_ &&
+        absence->confirmed_at >= context.time().now - elapsed(context))
+      return fail(context, atom("noproc"));
+    if (absence && left(context) == Duration{})
+      return fail(context, atom(absence->has_answer ? "noproc" : "no_member"));
+    again(context);
+  }
+
+  const bool awaits_supervisor_;
+};
+
+// A call to a server on demand goes straight to its process. Any other is made by the host.
+class RemoteCall final : public AtHost {
+ public:
+  using AtHost::AtHost;
+
+ private:
+  void attempt_at_host(ProcessContext& context) override {
+    if (!host_.is_on_demand) {
+      if (settings_.needs_server()) return fail(context, atom("not_on_demand"));
+      const Term timeout = integer(left(context) / std::chrono::milliseconds(1));
+      return ask_once(context, "call", {supervisor(), id(), message(), timeout});
+    }
+    if (!request_) request_.emplace(context, message(), settings_);
+    if (const auto cycle = request_->cycle(supervisor(), id())) return fail(context, *cycle);
+    const auto place = remote_.place(child());
+    if (!place || !context.is_connected(place->pid.node()))
+      activate(context, [this](ProcessContext& own, const Term& pid) { enter(own, pid.node()); });
+    else if (place->needs_ticket) enter(context, place->pid.node());
+    else call(context, place->pid);
+  }
+
+  // A handoff on a BEAM waits only for the calls that have a ticket. A C node gives none.
+  void enter(ProcessContext& context, const Term& node) {
+    ticket_ = {gate_of(node), context.make_ref()};
+    context.call(ticket_->gate, tuple(atom("enter"), child(), ticket_->reference),
+                 {patience(context)}, [this](ProcessContext& own, const CallResult& answer) {
+                   const Term& way = answer.value;
+                   if (way.is_tagged("pid", 2)) ticket_.reset();
+                   else if (!way.is_tagged("go", 2)) return look_again(own);
+                   if (!way[1].is_pid()) return look_again(own);
+                   remote_.learn_place(child(), {way[1], ticket_.has_value()});
+                   call(own, way[1]);
+                 });
+  }
+
+  void call(ProcessContext& context, const Term& pid) {
+    context.call(pid, request_->next_message(), {patience(context)},
+                 [this, pid](ProcessContext& own, const CallResult& answer) {
+                   using Kind = ServerRequest::Verdict::Kind;
+                   // A read of a server that has been passivated is not to cost a write.
+                   if (!answer.ok && answer.value.is_atom("noproc")) request_->undelivered();
+                   const auto [kind, value] = request_->read(own, answer);
+                   if (kind == Kind::retry) look_again(own);
+                   else if (kind == Kind::reply) finish(own, value);
+                   else fail(own, value);
+                 });
+  }
+
+  void look_again(ProcessContext& context) {
+    return_ticket(context);
+    remote_.drop_place(child());
+    again(context);
+  }
+  void ended(ProcessContext& context, const Term&) override { return_ticket(context); }
+  void return_ticket(ProcessContext& context) {
+    if (const auto ticket = std::exchange(ticket_, std::nullopt))
+      context.send_noconnect(
+          ticket->gate, tuple(atom("$gen_cast"), tuple(atom("leave"), child(), ticket->reference)));
+  }
+
+  struct GateTicket {
+    Term gate, reference;
+  };
+  std::optional<ServerRequest> request_;
+  std::optional<GateTicket> ticket_;
+};
+
+class RemoteCast final : public AtHost {
+ public:
+  using AtHost::AtHost;
+
+ private:
+  void attempt_at_host(ProcessContext& context) override {
+    if (host_.is_on_demand)
+      return activate(context, [this](ProcessContext& own, const Term& pid) { deliver(own, pid); });
+    ask(context, "whereis", {supervisor(), id()}, patience(context),
+        [this](ProcessContext& own, const CallResult& answer) {
+          if (!answer.ok) try_other_host(own);
+          else if (answer.value.is_pid()) deliver(own, answer.value);
+          else if (elapsed(own) > kHostPatience) fail(own, atom("noproc"));
+          else again(own);
+        });
+  }
+
+  // It is sent again only if the gate has refused it. A legacy member has no gate.
+  void deliver(ProcessContext& context, const Term& pid) {
+    if (!context.is_connected(pid.node())) return context.connect(pid.node()), again(context);
+    context.call(gate_of(pid.node()), tuple(atom("cast"), child(), message(), atom("now")),
+                 {left(context)}, [this, pid](ProcessContext& own, const CallResult& answer) {
+                   const bool has_no_gate = !answer.ok && answer.value.is_atom("noproc");
+                   if (has_no_gate && !host_.is_on_demand)
+                     own.cast(pid, message()), finish(own, atom("ok"));
+                   else if (answer.ok && answer.value.is_atom("ok")) finish(own, answer.value);
+                   else if (answer.ok || has_no_gate) again(own);
+                   else fail(own, answer.value);
+                 });
+  }
+};
+
+// As supervisorring_ensure:removed/2. A request may start the child again between the two steps.
+class RemoteRemoval final : public AtHost {
+ public:
+  using AtHost::AtHost;
+
+ private:
+  void attempt_at_host(ProcessContext& context) override {
+    change(context, "terminate_child", [this](ProcessContext& own) {
+      was_terminated_ = true;
+      change(own, "delete_child", [this](ProcessContext& last) { finish(last, atom("ok")); });
+    });
+  }
+
+  // It is not given up early, since a late deletion could hit a state that was saved afterwards.
+  void change(ProcessContext& context, const char* function, ProcessWork then) {
+    ask(context, function, {supervisor(), id()}, left(context),
+        [this, then = std::move(then)](ProcessContext& own, const CallResult& answer) {
+          if (!answer.ok) return try_other_host(own);
+          if (!answer.value.is_tagged("error", 2)) return then(own);
+          const Term& why = answer.value[1];
+          if (why.is_atom("not_found") && was_terminated_) finish(own, atom("ok"));
+          else if (why.is_atom("not_found") || left(own) < 2 * kLongestPause) fail(own, why);
+          else try_other_host(own);
+        });
+  }
+
+  bool was_terminated_ = false;
+};
+
+// A cursor belongs to its member, so another host starts from the beginning.
+class RemoteListing final : public AtHost {
+ public:
+  using AtHost::AtHost;
+
+ private:
+  void attempt_at_host(ProcessContext& context) override {
+    ids_.clear();
+    read_page(context, atom("start"));
+  }
+
+  void read_page(ProcessContext& context, const Term& cursor) {
+    ask(context, "stored_page", {supervisor(), cursor}, patience(context),
+        [this](ProcessContext& own, const CallResult& answer) {
+          const Term& page = answer.value;
+          if (!page.is_tagged("ok", 3) || !page[1].is_proper_list()) return try_other_host(own);
+          ids_.insert(ids_.end(), page[1].elements().begin(), page[1].elements().end());
+          if (!page[2].is_atom("done")) return read_page(own, page[2]);
+          std::ranges::sort(ids_,
+                            [](const Term& a, const Term& b) { return compare_exact(a, b) < 0; });
+          ids_.erase(std::unique(ids_.begin(), ids_.end()), ids_.end());
+          finish(own, Term::list(std::move(ids_)));
+        });
+  }
+
+  std::vector<Term> ids_;
+};
+
+class RemoteApply final : public AtHost {
+ public:
+  using AtHost::AtHost;
+
+ private:
+  void attempt_at_host(ProcessContext& context) override {
+    ask_once(context, message().atom_name(), {supervisor(), id()});
+  }
+};
+
+}  // namespace
+
+std::unique_ptr<Process> make_remote_call(RemoteRequest request) {
+  return std::make_unique<RemoteCall>(std::move(request));
+}
+std::unique_ptr<Process> make_remote_cast(RemoteRequest request) {
+  return std::make_unique<RemoteCast>(std::move(request));
+}
+std::unique_ptr<Process> make_remote_removal(RemoteRequest request) {
+  return std::make_unique<RemoteRemoval>(std::move(request));
+}
+std::unique_ptr<Process> make_remote_listing(RemoteRequest request) {
+  return std::make_unique<RemoteListing>(std::move(request));
+}
+std::unique_ptr<Process> make_remote_apply(RemoteRequest request) {
+  return std::make_unique<RemoteApply>(std::move(request));
+}
+
+}  // namespace supervisorring

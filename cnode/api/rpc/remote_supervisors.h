@@ -1,0 +1,63 @@
+// RemoteSupervisors: what a node has learned about the supervisors that it does not run. It is a
+// cache: a wrong entry costs a retry, and whoever finds one drops it.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <optional>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "otp/node/process.h"
+
+namespace supervisorring {
+
+// A member that takes longer to answer may hang, so the others are asked too.
+inline constexpr Duration kHostPatience = std::chrono::seconds(2);
+
+class RemoteSupervisors {
+ public:
+  struct Host {
+    Term node;
+    bool is_on_demand;
+  };
+  struct Place {
+    Term pid;
+    bool needs_ticket;  // of its member's gate
+  };
+  // What the searches have shown, as long as no host has ever been found.
+  struct Absence {
+    bool has_answer = false;                   // Some node does not run the supervisor.
+    std::optional<Instant> confirmed_at = {};  // No node ran it at that time.
+  };
+
+  // `candidates` returns the nodes that may run supervisors.
+  explicit RemoteSupervisors(std::function<std::vector<Term>()> candidates)
+      : candidates_(std::move(candidates)) {}
+
+  // Returns a connected member that runs the supervisor, or else begins to search for one.
+  std::optional<Host> host(ProcessContext&, const Term& supervisor);
+  void drop_host(const Term& supervisor, const Term& node);
+  std::optional<Absence> absence(const Term& supervisor) { return known_[supervisor].absence; }
+
+  // `child` is {Supervisor, Id}.
+  std::optional<Place> place(const Term& child) const;
+  void learn_place(const Term& child, Place);
+  void drop_place(const Term& child) { places_.erase(child); }
+
+ private:
+  class Search;
+  struct Known {
+    std::vector<Host> hosts;
+    std::vector<Term> asked;  // These nodes have yet to answer.
+    std::optional<Absence> absence = Absence{};
+    Instant next_search{};
+  };
+
+  const std::function<std::vector<Term>()> candidates_;
+  std::unordered_map<Term, Known> known_;
+  std::unordered_map<Term, Place> places_;
+};
+
+}  // namespace supervisorring

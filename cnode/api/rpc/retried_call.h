@@ -1,0 +1,62 @@
+// The base of a process that serves one request by id on a C node or a client. It makes attempts,
+// with growing pauses between them, until the subclass finishes or the time is over.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <variant>
+#include <vector>
+
+#include "otp/node/node.h"
+
+namespace supervisorring {
+
+class RetriedCall : public Process {
+ public:
+  void started(ProcessContext& context) override {
+    begun_ = context.time().now;
+    attempt(context);
+  }
+  void handle_message(ProcessContext& context, const Term&) final { attempt(context); }
+
+ protected:
+  static constexpr Duration kLongestPause = std::chrono::milliseconds(200);
+
+  RetriedCall(std::vector<Term> arguments, Duration timeout, Duration first_pause, RpcDone done)
+      : arguments_(std::move(arguments)),
+        timeout_(timeout),
+        done_(std::move(done)),
+        pause_(first_pause) {}
+
+  // Has to end in again(), fail() or finish().
+  virtual void attempt(ProcessContext&) = 0;
+
+  Duration elapsed(ProcessContext& context) const { return context.time().now - begun_; }
+  Duration left(ProcessContext& context) const {
+    return std::max(Duration{}, timeout_ - elapsed(context));
+  }
+
+  void again(ProcessContext& context) {
+    if (left(context) == Duration{}) return fail(context, atom("timeout"));
+    context.send_after(std::min(pause_, left(context)), context.self(), atom("again"));
+    pause_ = std::min(2 * pause_, kLongestPause);
+  }
+  void fail(ProcessContext& context, const Term& why) {
+    const Term where = tuple(atom("supervisorring"), atom("call"), Term::list(arguments_));
+    finish(context, RpcError{atom("exit"), tuple(why, where)});
+  }
+  void finish(ProcessContext& context, std::variant<Term, RpcError> result) {
+    done_(std::move(result));
+    context.exit(atom("normal"));
+  }
+
+  const std::vector<Term> arguments_;  // Sup, Id, Request, Timeout
+  const Duration timeout_;
+
+ private:
+  const RpcDone done_;
+  Instant begun_{};
+  Duration pause_;
+};
+
+}  // namespace supervisorring

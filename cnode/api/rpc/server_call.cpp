@@ -1,0 +1,70 @@
+#include "api/rpc/server_call.h"
+
+#include <algorithm>
+
+#include "api/rpc/retried_call.h"
+#include "worker/server/server_protocol.h"
+
+namespace supervisorring {
+namespace {
+
+class ServerCall final : public RetriedCall {
+ public:
+  ServerCall(const Supervisors& supervisors, WhoOwns& who_owns, std::vector<Term> arguments,
+             const CallSettings& settings, RpcDone done)
+      : RetriedCall(std::move(arguments), std::min(settings.timeout, server::kLongestTimeout),
+                    kFirstPause, std::move(done)),
+        supervisors_(supervisors),
+        who_owns_(who_owns),
+        settings_(settings) {}
+
+  void started(ProcessContext& context) override {
+    request_.emplace(context, arguments_[2], settings_);
+    if (const auto cycle = request_->cycle(arguments_[0], arguments_[1]))
+      return fail(context, *cycle);
+    RetriedCall::started(context);
+  }
+
+ private:
+  static constexpr Duration kFirstPause = std::chrono::milliseconds(2);
+
+  void attempt(ProcessContext& context) override {
+    const auto owner = who_owns_.owner_of(*supervisors_.find(arguments_[0]), arguments_[1]);
+    if (!owner.node) return again(context);
+    context.call(tuple(arguments_[0], *owner.node), tuple(atom("activate"), arguments_[1]),
+                 {left(context)}, [this](ProcessContext& own, const CallResult& answer) {
+                   if (answer.ok && answer.value.is_tagged("ok", 2))
+                     return call(own, answer.value[1]);
+                   if (answer.ok && answer.value.is_tagged("failed", 2))
+                     return fail(own, answer.value[1]);
+                   again(own);
+                 });
+  }
+
+  void call(ProcessContext& context, const Term& pid) {
+    context.call(pid, request_->next_message(), {left(context)},
+                 [this, pid](ProcessContext& own, const CallResult& answer) {
+                   using Kind = ServerRequest::Verdict::Kind;
+                   const auto [kind, value] = request_->read(own, answer);
+                   if (kind == Kind::retry) again(own);
+                   else if (kind == Kind::reply) finish(own, value);
+                   else fail(own, value);
+                 });
+  }
+
+  const Supervisors& supervisors_;
+  WhoOwns& who_owns_;
+  const CallSettings settings_;
+  std::optional<ServerRequest> request_;
+};
+
+}  // namespace
+
+std::unique_ptr<Process> make_server_call(const Supervisors& supervisors, WhoOwns& who_owns,
+                                          std::vector<Term> arguments, const CallSettings& settings,
+                                          RpcDone done) {
+  return std::make_unique<ServerCall>(supervisors, who_owns, std::move(arguments), settings,
+                                      std::move(done));
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,52 @@
+// ServerRequest: the caller's side of one call to a server on demand, through all its repeats. It
+// makes the envelopes of docs/internals/servers.md and reads the replies. Its user finds the
+// server. erl/server/supervisorring_server_call.erl is the same on a BEAM.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+
+#include "otp/node/process.h"
+#include "worker/server/server_protocol.h"
+
+namespace supervisorring {
+
+struct CallSettings {
+  std::chrono::milliseconds timeout{5000};
+  bool consistent = false;
+  std::optional<Term> idempotency_key = {};
+  std::chrono::milliseconds keep_key = std::chrono::minutes(10);
+  Term inner = {};  // {Key, KeepUntil, Blocked} for a call inside the handler of a server
+
+  // Reads the last argument of supervisorring:call/4.
+  static std::optional<CallSettings> read(const Term& timeout_or_options);
+  bool needs_server() const { return consistent || idempotency_key; }
+};
+
+class ServerRequest {
+ public:
+  struct Verdict {
+    // `retry` looks for the server again.
+    enum class Kind : std::uint8_t { reply, failure, retry };
+    Kind kind;
+    Term value = {};
+  };
+
+  ServerRequest(ProcessContext&, Term request, const CallSettings&);
+
+  // Returns {call_cycle, Servers} if that server waits for this very call.
+  std::optional<Term> cycle(const Term& supervisor, const Term& id) const;
+  Term next_message();
+  // The last message has reached no process, so the next one is no repeat of it.
+  void undelivered() { --sent_; }
+  Verdict read(ProcessContext&, const CallResult&);
+
+ private:
+  Term request_, key_, blocked_;
+  WallMs expires_, keep_{};
+  bool must_save_;
+  int sent_ = 0;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,421 @@
+#include "cluster/gossip/membership.h"
+
+#include <algorithm>
+#include <iterator>
+#include <set>
+#include <utility>
+
+#include "cluster/crdt/mutation.h"
+
+namespace supervisorring {
+
+using namespace membership;
+using namespace ring_message;
+
+Membership::Membership(MembershipConfig config, Term pid, std::function<Term()> make_ref)
+    : config_(std::move(config)),
+      me_(config_.self, config_.seed),
+      gossip_(me_, evidence_, std::move(pid), std::move(make_ref)),
+      verdicts_(me_, evidence_, gossip_,
+                [this](const std::string& why, Time time) { sets_change_soon(why, time); }),
+      hashing_(config_),
+      records_(me_, hashing_, config_),
+      forgetting_(config_.forget_after) {
+  can_be_found_ = std::erase(config_.join, me_.self) > 0;
+  if (config_.ring_file) me_.nodes = std::exchange(config_.ring_file->nodes, {});
+  if (config_.resume) evidence_.reserve(config_.resume->nodes.names());
+}
+
+Effects Membership::take_effects() {
+  gossip_.drop_large_terms();
+  return std::exchange(me_.effects, {});
+}
+
+// ---- messages -------------------------------------------------------------------------------
+
+void Membership::handle_message(const Term& message, Time time) {
+  if (me_.phase == Phase::gone) return;
+  auto parsed = parse_ring_message(message, latest_at(time.wall));
+  if (!parsed) return refuse_input(parsed.error(), time);
+  std::visit([&](auto& one) { handle(one, time); }, *parsed);
+}
+
+void Membership::handle(Reconcile& gossip, Time time) {
+  const Term sender = gossip.from.node();
+  if (forgetting_.is_on() && me_.takes_part()) drop_forgotten(gossip, time);
+  forgetting_.refuse_departed(gossip, me_, time.now);
+  // A leaving member writes the receiver's own pid as the sender; that one needs no ack.
+  const bool is_own = sender == me_.self;
+  if (!is_own) me_.emit(Send{gossip.from, ack_message(gossip.reference)});
+  if (!may_merge(gossip, "gossip of " + to_text(sender), time)) return;
+  const bool was_up = me_.up.is_member(sender), was_away = me_.is_away(sender);
+  if (me_.phase == Phase::asking) note_earlier_life(gossip.nodes);
+  me_.nodes.merge(gossip.nodes);
+  verdicts_.merge_up(gossip.up, sender, time);
+  if (!is_own && me_.knows(sender)) {
+    evidence_.gossiped(gossip.from, gossip.form);
+    verdicts_.heard(sender, time);
+    if (!evidence_.is_ours(sender)) legacy_contact_at_ = time.now;
+  }
+  // A legacy member that was dropped from up_set says so in its gossip, and counts on this to come
+  // back. A member that does not know it is asked: it may have left since it sent this.
+  const bool counts_itself_up = gossip.up.is_member(sender);
+  const bool ask_back = me_.takes_part() && counts_itself_up;
+  if (was_away && !is_own && !ask_back) me_.up.put(sender, time.wall);
+  const bool changed =
+      (!records_.is_recorded() || !me_.up.is_member(me_.self) || me_.phase == Phase::aside) &&
+      sets_changed("gossip of " + to_text(sender), time);
+  // A member that comes in by this one is told to all.
+  if (changed && me_.is_great())
+    gossip_.announce(
+        records_.last_changed(), time,
+        !was_up && me_.up.is_member(sender) ? Gossip::Audience::all : Gossip::Audience::some);
+  if (was_away && !is_own && ask_back) verdicts_.ask_if_away(sender, time);
+  if (me_.phase == Phase::asking && counts_itself_up) found_contact(sender, time);
+  if (me_.phase == Phase::entering && gossip.up.is_member(me_.self))
+    become_member("gossip of " + to_text(sender) + " counts it up", time);
+  if (me_.takes_part() && evidence_.is_ours(sender)) gossip_.tell(sender, me_.lacking_in(gossip));
+}
+
+void Membership::handle(const AddNode& request, Time time) {
+  if (me_.nodes.is_member(request.node)) return;
+  if (me_.nodes.names() >= kMaxLwwNames || me_.up.names() >= kMaxLwwNames) {
+    return refuse_input("add_node of " + to_text(request.node) + ": the ring has used " +
+                            std::to_string(kMaxLwwNames) + " names",
+                        time);
+  }
+  me_.nodes.put(request.node, time.wall);
+  me_.up.put(request.node, time.wall);
+  sets_change_soon("add_node", time);
+  gossip_.announce({request.node}, time);
+}
+
+// It stays in up_set, so that gossip still reaches it and tells it.
+void Membership::handle(const DelNode& request, Time time) {
+  if (!me_.nodes.is_member(request.node)) return;
+  if (records_.is_minority())
+    return refuse_input(
+        "del_node of " + to_text(request.node) + ": this side is a minority (--partitions quorum)",
+        time);
+  remove_member(request.node, time);
+}
+
+void Membership::remove_member(const Term& node, Time time) {
+  if (me_.phase == Phase::gone || !me_.nodes.is_member(node)) return;
+  me_.nodes.remove(node, time.wall);
+  sets_change_soon("del_node", time);
+  gossip_.announce({node}, time);
+}
+
+void Membership::handle(const GetSet& call, Time) {
+  const LwwSet& set = call.set == RingSet::nodes ? me_.nodes : me_.up;
+  me_.emit(Reply{call.from, set.to_term(evidence_.form_of(call.from[0].node()))});
+}
+
+void Membership::handle(const UnknownCall& call, Time) {
+  me_.emit(Reply{call.from, tuple(atom("error"), atom("unknown_call"))});
+}
+
+void Membership::handle(const Ack& ack, Time time) {
+  const auto node = evidence_.acked(ack.reference);
+  if (!node) return;
+  verdicts_.heard(*node, time);
+  if (me_.phase == Phase::entering && *node == contact_) {
+    // Who came in just before may not have been in the contact's sets when it was asked first.
+    if (!std::exchange(confirming_, true)) me_.emit(AskSet{contact_, RingSet::up});
+    return;
+  }
+  // Too late for its round: it was given up and lives.
+  verdicts_.ask_if_away(*node, time);
+}
+
+void Membership::handle_news(const Term& sender, RingSets news, Time time) {
+  if (me_.phase == Phase::gone || sender == me_.self || !is_member_name(sender)) return;
+  if (forgetting_.is_on() && me_.takes_part()) forgetting_.refuse_old(news, me_, time);
+  forgetting_.refuse_departed(news, me_, time.now);
+  if (!may_merge(news, "news of " + to_text(sender), time)) return;
+  const bool was_away = me_.is_away(sender);
+  me_.nodes.merge(news.nodes);
+  verdicts_.merge_up(news.up, sender, time);
+  if (me_.knows(sender)) verdicts_.heard(sender, time);
+  if (!records_.is_recorded() || me_.phase == Phase::aside)
+    sets_change_soon("news of " + to_text(sender), time);
+  if (was_away) verdicts_.ask_if_away(sender, time);
+  if (me_.takes_part() && evidence_.is_ours(sender))
+    gossip_.tell(sender, me_.known_of(news).lacking_in(news));
+}
+
+// A sender that knows something else is sent both sets. A member that is not in yet, or stands
+// aside, learns what it lacks in other ways.
+void Membership::handle_digest(const Term& sender, const SetsDigest& theirs, Time time) {
+  if (me_.phase == Phase::gone || sender == me_.self || theirs.from.node() != sender ||
+      !is_member_name(sender))
+    return;
+  me_.emit(Send{theirs.from, ack_message(theirs.reference)});
+  if (me_.knows(sender)) verdicts_.heard(sender, time);
+  if (!me_.takes_part() || theirs.digest == gossip_.digest()) return;
+  me_.is_away(sender) ? verdicts_.ask_if_away(sender, time) : gossip_.send_sets(sender, time);
+}
+
+bool Membership::may_merge(const RingSets& theirs, const std::string& what, Time time) {
+  if (!me_.have_room_for(theirs)) {
+    refuse_input(
+        what + ": the ring would hold more than " + std::to_string(kMaxLwwNames) + " names", time);
+    return false;
+  }
+  std::set<Term, LwwSet::KeyOrder> healed;
+  for (const auto& names : {theirs.nodes.healed_but_in(me_.nodes), theirs.up.healed_but_in(me_.up)})
+    healed.insert(names.begin(), names.end());
+  if (!healed.empty())
+    me_.log(Level::warning,
+            "healed: " + to_text(*healed.begin()) +
+                (healed.size() == 1 ? "" : " and " + std::to_string(healed.size() - 1) + " more") +
+                " had a time that no clock shows, or a name that no node has (" + what + ")");
+  return true;
+}
+
+void Membership::refuse_input(const std::string& line, Time time) {
+  if (time.now - bad_inputs_since_ >= kBadInputWindow) {
+    if (bad_inputs_ > kMaxBadInputLines) {
+      me_.log(Level::warning, std::to_string(bad_inputs_ - kMaxBadInputLines) +
+                                  " more bad messages to 'Elixir.NanoRing' ignored");
+    }
+    bad_inputs_ = 0;
+    bad_inputs_since_ = time.now;
+  }
+  if (++bad_inputs_ <= kMaxBadInputLines)
+    me_.log(Level::warning, "message to 'Elixir.NanoRing' ignored: " + line);
+}
+
+// ---- connections ----------------------------------------------------------------------------
+
+void Membership::is_ours(const Term& node) {
+  if (me_.phase != Phase::gone && is_member_name(node)) evidence_.set_ours(node);
+}
+
+void Membership::node_up(const Term& node, Time time) {
+  if (!is_member_name(node) || me_.phase == Phase::gone) return;
+  evidence_.connected(node);
+  if (me_.phase == Phase::asking && candidates_.connected(node, time.now)) ask_candidates(time);
+  verdicts_.ask_if_away(node, time);
+}
+
+void Membership::node_down(const Term& node, Time time) {
+  if (me_.phase == Phase::gone) return;
+  doubt_self_when_late(time);
+  const bool was_connected = evidence_.disconnected(node);
+  if (!me_.knows(node)) evidence_.forget(node);
+  if (me_.phase == Phase::asking && candidates_.contains(node)) {
+    if (!evidence_.just_woke(time.now)) candidates_.disconnected(node);
+    return start_if_alone(time);
+  }
+  if ((me_.phase == Phase::guarding || me_.phase == Phase::entering) && node == contact_)
+    return lost_contact("went down", time);
+  if (me_.takes_part() && me_.up.is_member(node)) verdicts_.disconnected(node, was_connected, time);
+}
+
+// ---- changes of the sets --------------------------------------------------------------------
+
+bool Membership::sets_changed(const std::string& why, Time time) {
+  const std::uint64_t changes = records_.changes();
+  me_.record_at.reset();
+  // Before anybody sees a ring without this member.
+  const bool put_back = !mutated(Mutation::no_self_re_add) && me_.is_missed() && may_put_back(time);
+  if (put_back) {
+    note_put_back(time);
+    me_.up.put(me_.self, time.wall);
+    me_.log(Level::info, "another member removed this one from up, and it lives (" + why + ")");
+  }
+  const auto before = records_.record(why);
+  put_self_back(time);
+  if (put_back) gossip_.announce({me_.self}, time);
+  if (before && *before != me_.recorded_up) meet_new_members(*before, time);
+  return records_.changes() != changes;
+}
+
+void Membership::sets_change_soon(const std::string& why, Time time) {
+  constexpr std::string_view kAndMore = " and more";
+  if (!me_.is_great() || !me_.takes_part() || me_.is_missed()) return void(sets_changed(why, time));
+  if (!me_.record_at) me_.record_at = time.now + kChangesPause, soon_why_ = why;
+  else if (soon_why_ != why && !soon_why_.ends_with(kAndMore)) soon_why_ += kAndMore;
+}
+
+void Membership::meet_new_members(const std::vector<Term>& before, Time time) {
+  hashing_.keep_others(me_.up);
+  std::vector<Term> come;
+  std::ranges::set_difference(me_.recorded_up, before, std::back_inserter(come), precedes);
+  std::erase(come, me_.self);
+  verdicts_.connect_to(come, time);
+  if (me_.phase == Phase::guarding || me_.phase == Phase::entering || me_.takes_part())
+    for (const Term& member : come) ask_format(member);
+  if (me_.takes_part()) ask_guard(time);
+}
+
+// A member lives and is not leaving: back into up_set. It stands aside: out again.
+void Membership::put_self_back(Time time) {
+  const bool aside = me_.phase == Phase::aside;
+  if (aside ? !me_.up.is_member(me_.self) : !me_.is_missed() || mutated(Mutation::no_self_re_add))
+    return;
+  if (!may_put_back(time)) {
+    put_back_at_ = put_back_paid_ - kPutBackAhead;
+    return;
+  }
+  note_put_back(time);
+  if (aside) {
+    me_.up.remove(me_.self, time.wall);
+    sets_changed("still standing aside", time);
+    return gossip_.tell_own_removal(me_.others_up());
+  }
+  me_.up.put(me_.self, time.wall);
+  sets_changed("it lives", time);
+  gossip_.announce({me_.self}, time);
+}
+
+void Membership::note_put_back(Time time) {
+  put_back_paid_ = std::max(put_back_paid_, time.now) + kRetryPause;
+}
+
+void Membership::forget(const Term& name) {
+  me_.RingSets::forget(name);
+  evidence_.forget(name);
+}
+
+void Membership::forget_departed(const std::vector<Term>& names, Time time) {
+  if (!me_.takes_part()) return;
+  for (const Term& name : names) {
+    if (name == me_.self || !me_.is_away(name)) continue;
+    forget(name);
+    forgetting_.departed(name, time.now);
+  }
+  sets_changed("departed", time);
+}
+
+void Membership::forget_old_names(Time time) {
+  std::vector<Term> names = forgetting_.look(me_, time);
+  std::erase(names, me_.self);
+  if (names.empty()) return;
+  for (const Term& name : names) forget(name);
+  me_.log(Level::info,
+          "forgot " + std::to_string(names.size()) + " names that were not used for long");
+  sets_changed("names that were not used for long", time);
+}
+
+// Names that the sender has forgotten, and names that were forgotten here.
+void Membership::drop_forgotten(Reconcile& gossip, Time time) {
+  const Term sender = gossip.from.node();
+  const bool knows_us =
+      sender != me_.self && gossip.up.is_member(sender) && gossip.nodes.is_member(me_.self);
+  std::vector<Term> forgotten;
+  if (knows_us) forgotten = forgetting_.forgotten_by(gossip, me_, time);
+  std::erase(forgotten, me_.self);
+  forgetting_.refuse_old(gossip, me_, time);
+  for (const Term& name : forgotten) {
+    if (me_.nodes.is_member(name))
+      me_.log(Level::notice, to_text(name) + " is forgotten: it was not used for long, and " +
+                                 to_text(sender) + " has forgotten it");
+    forget(name);
+  }
+}
+
+// ---- time -----------------------------------------------------------------------------------
+
+void Membership::timeout(Time time) {
+  if (me_.phase == Phase::gone) return;
+  doubt_self_when_late(time);
+  const auto due = [&](std::optional<Instant>& timer) {
+    if (!timer || *timer > time.now) return false;
+    timer.reset();
+    return true;
+  };
+  if (me_.phase == Phase::asking) {
+    ask_candidates(time);
+    if (candidates_.time_is_over(time.now)) start_if_alone(time);
+  }
+  if (due(knock_at_)) knock(time);
+  if (due(gossip_at_)) gossip_round(time);
+  if (due(probe_at_)) probe(time);
+  if (due(guard_at_)) ask_guard(time);
+  if (due(put_back_at_)) put_self_back(time);
+  if (due(removed_at_) && me_.phase == Phase::member && !me_.nodes.is_member(me_.self))
+    tell_removed("another member removed it (del_node)");
+  verdicts_.connect_to(evidence_.due_connects(time.now), time);
+  verdicts_.ask_due(time);
+  if (due(me_.record_at)) record_changes(time);
+  if (gossip_.announce_at() && *gossip_.announce_at() <= time.now) gossip_.announce_now(time);
+  if (forgetting_.is_due(time.now) && me_.takes_part()) forget_old_names(time);
+}
+
+std::optional<Instant> Membership::next_timeout() const {
+  if (me_.phase == Phase::gone) return std::nullopt;
+  std::optional<Instant> next;
+  for (const auto& timer :
+       {knock_at_, gossip_at_, probe_at_, guard_at_, put_back_at_, removed_at_, me_.record_at,
+        gossip_.announce_at(), verdicts_.questions_at(), evidence_.next_timeout(),
+        me_.phase == Phase::asking ? candidates_.next_timeout() : std::nullopt})
+    if (timer && (!next || *timer < *next)) next = timer;
+  return next;
+}
+
+// Answers may stand in the queue behind this input.
+void Membership::doubt_self_when_late(Time time) {
+  const auto next = next_timeout();
+  if (!next || time.now - *next <= kLateTick || mutated(Mutation::blame_after_pause)) return;
+  const Duration late = time.now - *next;
+  candidates_.woke(config_.join_timeout, time.now);
+  if (evidence_.woke(time.now))
+    me_.log(late < kGossipInterval ? Level::info : Level::notice,
+            "this node was held up for " + std::to_string(late / std::chrono::milliseconds(1)) +
+                " ms: nobody is judged by what it missed");
+}
+
+void Membership::record_changes(Time time) {
+  if (sets_changed(std::exchange(soon_why_, {}), time) && me_.is_great())
+    gossip_.announce(records_.last_changed(), time, Gossip::Audience::few);
+}
+
+void Membership::gossip_round(Time time) {
+  if (!me_.takes_part()) return;
+  gossip_at_ = time.now + kGossipInterval;
+  verdicts_.judge_silence(time);
+  check_removed(time);
+  gossip_.round(verdicts_.may_be_cut(time.now), time);
+}
+
+// One of the members that are not up is asked whether it lives. A connection says too little: on a
+// BEAM that lives NanoRing may have stopped.
+void Membership::probe(Time time) {
+  if (me_.phase == Phase::aside) {
+    probe_at_ = time.now + kGossipInterval;
+    const std::vector<Term> others = me_.others_up();
+    if (!others.empty()) ask_sets(others[me_.random() % others.size()]);
+    return;
+  }
+  if (!me_.takes_part()) return;
+  probe_at_ = time.now + kProbeInterval;
+  const auto ask_one_of = [this](std::vector<Term> nodes) {
+    std::erase_if(nodes, [this](const Term& node) {
+      return node == me_.self || me_.up.is_member(node) || evidence_.is_asked(node);
+    });
+    if (!nodes.empty()) verdicts_.ask(nodes[me_.random() % nodes.size()]);
+  };
+  ask_one_of(me_.nodes.members());
+  // However many members are down: who is to be joined may be in a ring of its own.
+  std::vector<Term> strangers = config_.join;
+  std::erase_if(strangers, [this](const Term& node) { return me_.nodes.is_member(node); });
+  ask_one_of(std::move(strangers));
+  ask_silent_legacy_member(time);
+}
+
+// Legacy members gossip only to those that are up, and cannot undo a removal whose timestamp is
+// ahead of their clocks. They still acknowledge, so the removed member has to ask.
+void Membership::ask_silent_legacy_member(Time time) {
+  if (time.now - legacy_contact_at_ < kLegacySilence) return;
+  legacy_contact_at_ = time.now;
+  std::vector<Term> legacy = me_.others_up();
+  std::erase_if(legacy, [this](const Term& node) {
+    return evidence_.is_ours(node) || !evidence_.is_connected(node);
+  });
+  if (!legacy.empty()) verdicts_.ask(legacy[me_.random() % legacy.size()]);
+}
+
+}  // namespace supervisorring

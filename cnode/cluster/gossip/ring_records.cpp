@@ -1,0 +1,139 @@
+#include "cluster/gossip/ring_records.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "cluster/crdt/mutation.h"
+
+namespace supervisorring {
+
+using namespace membership;
+
+namespace {
+
+std::vector<Term> ascending(const LwwSet& set) {
+  std::vector<Term> members = set.members();
+  std::ranges::reverse(members);
+  return members;
+}
+
+// " +a@h -b@h"; empty when both hold the same. The members in it are added to `changed`.
+std::string difference(const std::vector<Term>& before, const std::vector<Term>& after,
+                       std::vector<Term>& changed) {
+  std::string text;
+  const auto add = [&](const std::vector<Term>& of, const std::vector<Term>& but, char sign) {
+    std::vector<Term> only_here;
+    std::ranges::set_difference(of, but, std::back_inserter(only_here), precedes);
+    for (const Term& member : only_here) ((text += ' ') += sign) += std::string(member.atom_name());
+    changed.insert(changed.end(), only_here.begin(), only_here.end());
+  };
+  add(after, before, '+');
+  add(before, after, '-');
+  return text;
+}
+
+}  // namespace
+
+RingRecords::RingRecords(MemberState& me, const HashAgreement& hashing,
+                         const MembershipConfig& config)
+    : me_(me),
+      hashing_(hashing),
+      partitions_(config.partitions),
+      majority_(config.majority),
+      format_(hashing.format()) {
+  if (config.ring_file) {
+    nodes_in_file_ = config.ring_file->nodes.version();
+    file_form_ = config.ring_file->form;
+  }
+  if (config.facts) format_in_file_ = config.facts->format;
+}
+
+void RingRecords::resume() {
+  me_.recorded_nodes = ascending(me_.nodes);
+  me_.recorded_up = ascending(me_.up);
+}
+
+std::optional<std::vector<Term>> RingRecords::record(const std::string& why) {
+  recorded_ = me_.versions();
+  std::optional<std::vector<Term>> before;
+  if (std::exchange(recorded_members_, me_.membership_versions()) != me_.membership_versions()) {
+    before = me_.recorded_up;
+    note_changed(why);
+  }
+  persist_nodes();
+  publish();
+  return before;
+}
+
+void RingRecords::note_changed(const std::string& why) {
+  std::vector<Term> now_nodes = ascending(me_.nodes), now_up = ascending(me_.up), changed;
+  const std::string nodes_text = difference(me_.recorded_nodes, now_nodes, changed),
+                    up_text = difference(me_.recorded_up, now_up, changed);
+  if (!nodes_text.empty()) me_.log(Level::info, "members:" + nodes_text + " (" + why + ")");
+  if (!up_text.empty()) me_.log(Level::info, "up:" + up_text + " (" + why + ")");
+  if (!changed.empty()) ++changes_, last_changed_ = std::move(changed);
+  me_.recorded_nodes = std::move(now_nodes);
+  me_.recorded_up = std::move(now_up);
+}
+
+// Only once this member is in the ring: a file that names no other says that there is none.
+void RingRecords::persist_nodes() {
+  const bool in_ring =
+      me_.phase == MemberPhase::entering || me_.phase == MemberPhase::aside || me_.takes_part();
+  if (!in_ring || nodes_in_file_ == me_.nodes.version()) return;
+  me_.emit(Persist{kRingFileName, write_ring_file(me_.nodes, file_form_, hashing_.format())});
+  nodes_in_file_ = me_.nodes.version();
+}
+
+void RingRecords::format_changed() {
+  persist_format();
+  const HashFormat format = hashing_.format();
+  if (std::exchange(format_, format) != format) {
+    me_.log(Level::notice,
+            "placement as OTP " + std::to_string(otp_of_hash_format(format)) + " hashes");
+    if (std::exchange(nodes_in_file_, std::nullopt)) persist_nodes();
+  }
+  publish();
+}
+
+// A format that is only assumed is not written down: it may turn out otherwise.
+void RingRecords::persist_format() {
+  const HashFormat format = hashing_.format();
+  if (hashing_.source() == FormatSource::none || format_in_file_ == format) return;
+  me_.emit(Persist{kRingFactsFileName, write_ring_facts({format})});
+  format_in_file_ = format;
+}
+
+void RingRecords::publish() {
+  const bool quorum =
+      partitions_ == PartitionPolicy::quorum && me_.takes_part() && !mutated(Mutation::no_quorum);
+  const bool minority =
+      quorum && (majority_ == Majority::by_gossip ? in_minority(me_.recorded_nodes, me_.recorded_up)
+                                                  : majority_ == Majority::absent);
+  if (std::exchange(minority_, minority) != minority) tell_of_minority();
+  const bool leaving = me_.phase == MemberPhase::leaving || me_.phase == MemberPhase::gone;
+  const Shown shown{recorded_members_,
+                    {.settled = me_.settled && !minority,
+                     .leaving = leaving,
+                     .format = hashing_.format(),
+                     .minority = minority},
+                    leaving || me_.phase == MemberPhase::aside};
+  if (shown_ == shown) return;
+  shown_ = shown;
+  RingState state = shown.flags;
+  state.up = me_.recorded_up;
+  state.nodes = me_.recorded_nodes;
+  if (shown.hides_self) std::erase(state.up, me_.self);
+  me_.emit(Publish{std::move(state)});
+}
+
+void RingRecords::tell_of_minority() {
+  const std::string count = std::to_string(me_.recorded_up.size()) + " of " +
+                            std::to_string(me_.recorded_nodes.size()) + " members are up";
+  if (minority_)
+    me_.log(Level::warning, "in a minority: " + count +
+                                "; nothing runs here until there are more (--partitions quorum)");
+  else me_.log(Level::notice, "in a minority no more: " + count);
+}
+
+}  // namespace supervisorring

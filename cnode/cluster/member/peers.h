@@ -1,0 +1,58 @@
+// Peers: what this member knows of the nodes that it is connected to. The peer process writes it.
+#pragma once
+
+#include <optional>
+#include <unordered_set>
+#include "cluster/gossip/ring_view.h"
+#include "cluster/member/peer_kind.h"
+#include "cluster/member/peer_messages.h"
+#include "cluster/views/view.h"
+#include "otp/util/ordered_table.h"
+
+namespace supervisorring {
+
+// What is known of a connected node.
+struct PeerInfo {
+  std::optional<PeerHello> hello;
+  Instant since{};  // of the connection
+  // It has no supervisorring_peer, or has not said hello for too long.
+  bool legacy = false;
+  Term monitor;                      // of its supervisorring_peer
+  bool has_no_such_process = false;  // the monitor says so
+  bool leaving = false;              // it hands its children over
+  Term key;                          // that it was told, see PeerHello
+  Term store = {};                   // as Database::name() gives it, or [] for the embedded store
+  // It runs a release before 0.4, and shares only the gossip with this member.
+  bool is_outdated = false;
+
+  bool is_beam() const { return hello && hello->kind.is_atom("beam"); }
+  // REQUIRES: `hello` or `legacy` is set.
+  PeerKind kind_for(const Term& supervisor) const {
+    if (!hello) return PeerKind::legacy;
+    if (!hello->runs(supervisor)) return PeerKind::lacks_it;
+    return is_beam() ? PeerKind::by_hand : PeerKind::runs_it;
+  }
+};
+
+struct Peers {
+  const RingView& ring;
+  OrderedTable<Term, PeerInfo> connected = {};
+  std::unordered_set<Term> left = {};  // members that said so and are not connected any more
+
+  // In order: it said that it leaves, and is not up since.
+  bool has_left(const Term& node) const {
+    const PeerInfo* const known = find(node);
+    return !ring.is_up(node) && (known ? known->leaving : left.contains(node));
+  }
+  const PeerInfo* find(const Term& node) const {
+    const auto it = connected.find(node);
+    return it == connected.end() ? nullptr : &it->second;
+  }
+  // It runs this program, as this node does, as it has said, or as its place in the view shows.
+  bool is_ours(const Term& node, const View* view) const {
+    const PeerInfo* const there = find(node);
+    return node == ring.self() || (there && there->hello) || (view && view->find(node));
+  }
+};
+
+}  // namespace supervisorring

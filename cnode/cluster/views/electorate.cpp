@@ -1,0 +1,49 @@
+#include "cluster/views/electorate.h"
+
+#include <algorithm>
+
+#include "cluster/crdt/mutation.h"
+
+namespace supervisorring {
+
+std::size_t votes_of_c_nodes(std::size_t beams, std::size_t cluster_size) {
+  if (2 * beams <= cluster_size) return SIZE_MAX;
+  if (beams < kDefaultLeastVoters) return beams;
+  return cluster_size - std::min(cluster_size, beams);
+}
+
+Term tie_breaker_among(const NodeSet& voters, const NodeSet& preferred) {
+  const auto first =
+      std::ranges::find_if(voters, [&](const Term& node) { return preferred.contains(node); });
+  const bool is_default = first == voters.begin() || first == voters.end();
+  return is_default || voters.size() % 2 == 1 ? Term() : *first;
+}
+
+bool Electorate::is(const Term& node, Kind kind) const {
+  const auto found = members_.find(node);
+  return found != members_.end() && found->second.kind == kind;
+}
+
+NodeSet Electorate::beams_among(const NodeSet& nodes) const {
+  NodeSet beams;
+  for (const Term& node : nodes) {
+    if (is(node, Kind::earlier_release) || mutated(Mutation::equal_votes)) return {};
+    if (is(node, Kind::beam)) beams.insert(beams.end(), node);
+  }
+  return beams;
+}
+
+Voters Electorate::voters_among(const NodeSet& nodes) const {
+  const NodeSet beams = beams_among(nodes);
+  Voters voters{.current = beams};
+  for (const auto& [node, member] : members_)
+    if (nodes.contains(node))
+      voters.cluster_size = std::max(voters.cluster_size, member.cluster_size);
+  const std::size_t votes = votes_of_c_nodes(beams.size(), voters.least());
+  for (const Term& node : nodes)
+    if (voters.current.size() - beams.size() < votes) voters.current.insert(node);
+  voters.tie_breaker = tie_breaker_among(voters.current, beams);
+  return voters;
+}
+
+}  // namespace supervisorring

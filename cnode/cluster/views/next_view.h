@@ -1,0 +1,37 @@
+// next_view(): the view that follows from the promises of its members. It is a pure function.
+//
+// Voters change by joint consensus (Ongaro and Ousterhout, "In Search of an Understandable
+// Consensus Algorithm", section 6), one voter at a time. There is no log: the record with the
+// highest stamp among the promises is the one to go on from, as in Paxos.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "cluster/views/promise.h"
+
+namespace supervisorring {
+
+struct ViewRules {
+  bool quorum = false;                 // the policy
+  NodeSet nodes;                       // all members of the ring, up or not, by gossip
+  std::int64_t new_ring = 1;           // the identity of the ring, if this view founds it
+  ViewNumber last = ViewNumber::none;  // the leader's
+  NodeSet synced;   // the members that have caught up in it, and have that on their disks
+  NodeSet removed;  // from the ring, by an operator
+  NodeSet beams;    // see Intentions
+};
+
+struct NextView {
+  View view;
+  std::vector<std::string> warnings;  // about guarantees that this view suspends
+};
+
+// Error: these members may not form a view. The text says what they wait for.
+Result<NextView> next_view(ViewNumber, const Promises&, const ViewRules&);
+
+// These name a cause and its remedy.
+std::string too_few_nodes(std::size_t up, std::size_t cluster_size);
+std::string too_few_voters(const Voters&, const NodeSet& up);
+
+}  // namespace supervisorring

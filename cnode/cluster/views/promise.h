@@ -1,0 +1,56 @@
+// Promise: what a member tells the leader who has asked it to take part in a view.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "cluster/views/view.h"
+
+namespace supervisorring {
+
+// What a member says to a view in which nobody knows any voters. The last in this list prevails.
+enum class Founding : std::uint8_t {
+  allowed,
+  manual,     // it waits for an operator
+  forbidden,  // it has heard of voters
+  resumed,    // its cluster exists, and has run without voters
+  ordered,    // by an operator
+};
+
+struct Promise {
+  ViewNumber installed = ViewNumber::none;  // its last view, which it may know only from its disk
+  // It has every write that was acknowledged from memory up to this view. none: it has restarted.
+  ViewNumber complete = ViewNumber::none;
+  std::optional<View> view;  // its last view, unless the leader has that or a later one
+  Voters voters;
+  std::vector<Seats> seats;
+  bool retires = false;  // it leaves for good, and is not to be a voter
+
+  // Without a replica id, as in a ring without voters, a promise lacks all that follows.
+  ReplicaId replica = ReplicaId::none;
+  bool is_copy = false;  // its data directory has been copied since its last view
+  bool stops = false;    // gracefully
+  std::size_t cluster_size = 0;
+  Founding founding = Founding::allowed;
+  NodeSet forced_out;  // the voters that an operator has removed through this member
+};
+
+using Promises = std::map<Term, Promise, Precedes>;
+
+Term to_term(const Promise&);
+Promise read_promise(const Term&);  // throws BadTerm
+
+template <class Predicate>
+NodeSet members_where(const Promises& promises, Predicate holds) {
+  NodeSet nodes;
+  for (const auto& [node, promise] : promises)
+    if (holds(promise)) nodes.insert(nodes.end(), node);
+  return nodes;
+}
+
+inline NodeSet members_of(const Promises& promises) {
+  return members_where(promises, [](const Promise&) { return true; });
+}
+
+}  // namespace supervisorring

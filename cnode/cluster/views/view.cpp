@@ -1,0 +1,192 @@
+#include "cluster/views/view.h"
+
+#include <algorithm>
+
+namespace supervisorring {
+
+namespace {
+
+constexpr std::int64_t kMaxSeats = 16;
+
+void expect_shape(bool holds, const char* what) {
+  if (!holds) throw BadTerm(std::string("expected ") + what);
+}
+
+std::size_t count_present(const NodeSet& voters, const NodeSet& members) {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(voters, [&](const Term& voter) { return members.contains(voter); }));
+}
+
+bool is_quorum_of(const NodeSet& voters, const Term& tie_breaker, const NodeSet& members) {
+  const std::size_t twice = 2 * count_present(voters, members);
+  if (twice != voters.size()) return twice > voters.size();
+  return !voters.empty() && members.contains(tie_breaker.is_nil() ? *voters.begin() : tie_breaker);
+}
+
+const Seats* seats_of(const View::Member& member, const Term& supervisor) {
+  const auto seats = std::ranges::find(member.seats, supervisor, &Seats::supervisor);
+  return seats == member.seats.end() ? nullptr : &*seats;
+}
+
+}  // namespace
+
+bool Voters::has_quorum(const NodeSet& members) const {
+  return is_quorum_of(current, tie_breaker, members) &&
+         (!changing() || has_previous_quorum(members));
+}
+
+bool Voters::has_previous_quorum(const NodeSet& members) const {
+  return is_quorum_of(previous, previous_tie_breaker, members);
+}
+
+bool Voters::has_strict_majority(const NodeSet& members) const {
+  return 2 * count_present(current, members) > current.size() &&
+         (!changing() || 2 * count_present(previous, members) > previous.size());
+}
+
+Term Voters::name_of(ReplicaId replica) const {
+  for (const auto& [name, each] : replicas)
+    if (each == replica) return name;
+  return {};
+}
+
+const View::Member* View::find(const Term& node) const {
+  const auto member = std::ranges::lower_bound(members, node, precedes, &Member::node);
+  return member != members.end() && member->node == node ? &*member : nullptr;
+}
+
+NodeSet View::nodes() const {
+  NodeSet nodes;
+  for (const Member& member : members) nodes.insert(nodes.end(), member.node);
+  return nodes;
+}
+
+NodeSet View::runners(const Term& supervisor) const {
+  NodeSet nodes;
+  for (const Member& member : members)
+    if (const Seats* const seats = seats_of(member, supervisor); seats && seats->runs)
+      nodes.insert(nodes.end(), member.node);
+  return nodes;
+}
+
+std::vector<Term> View::owners(const Term& supervisor) const {
+  std::vector<Term> nodes;
+  for (const Member& member : members)
+    if (const Seats* const seats = seats_of(member, supervisor))
+      nodes.insert(nodes.end(), seats->count, member.node);
+  return nodes;
+}
+
+WriteQuorum View::write_quorum() const {
+  WriteQuorum quorum;
+  for (const Member& member : members)
+    if (voters.includes(member.node)) quorum.voters.push_back(member.node);
+  for (const NodeSet* const set : {&voters.current, &voters.previous}) {
+    const auto outside = static_cast<std::size_t>(std::ranges::count_if(
+        quorum.voters, [set](const Term& voter) { return !set->contains(voter); }));
+    if (!set->empty()) quorum.size = std::max(quorum.size, set->size() / 2 + 1 + outside);
+  }
+  // All of them are a quorum, or there would be no view.
+  quorum.size = std::min(quorum.size, quorum.voters.size());
+  return quorum;
+}
+
+// ---- terms -----------------------------------------------------------------------------------
+
+Term to_term(ViewNumber number) { return integer(static_cast<std::int64_t>(number)); }
+Term to_term(Epoch epoch) { return integer(static_cast<std::int64_t>(epoch)); }
+
+Term to_term(const NodeSet& nodes) {
+  return Term::list(std::vector<Term>(nodes.begin(), nodes.end()));
+}
+
+Term to_term(const Voters& voters) {
+  std::vector<Term> elements{integer(voters.ring), to_term(voters.stamp), to_term(voters.current),
+                             to_term(voters.previous)};
+  std::vector<Term> replicas;
+  replicas.reserve(voters.replicas.size());
+  for (const auto& [name, replica] : voters.replicas)
+    replicas.push_back(tuple(name, integer(static_cast<std::int64_t>(replica))));
+  if (!replicas.empty())
+    elements.push_back(tuple(Term::list(std::move(replicas)), voters.tie_breaker,
+                             voters.previous_tie_breaker,
+                             Term::unsigned_integer(voters.cluster_size)));
+  return Term::tuple(std::move(elements));
+}
+
+Term to_term(const std::vector<Seats>& all) {
+  std::vector<Term> terms;
+  terms.reserve(all.size());
+  for (const Seats& seats : all)
+    terms.push_back(tuple(seats.supervisor, integer(seats.count), Term::boolean(seats.runs)));
+  return Term::list(std::move(terms));
+}
+
+Term to_term(const View& view) {
+  std::vector<Term> members;
+  members.reserve(view.members.size());
+  for (const View::Member& member : view.members)
+    members.push_back(tuple(member.node, to_term(member.since), to_term(member.seats)));
+  return tuple(to_term(view.number), Term::list(std::move(members)), to_term(view.voters));
+}
+
+ViewNumber read_view_number(const Term& term) {
+  const std::int64_t number = term.to_int64();
+  expect_shape(number >= 0 && number <= kMaxViewNumber, "a view number");
+  return ViewNumber{number};
+}
+
+NodeSet read_nodes(const Term& term) {
+  NodeSet nodes;
+  for (const Term& node : term.elements()) {
+    expect_shape(node.is_atom(), "a node name");
+    nodes.insert(nodes.end(), node);
+  }
+  return nodes;
+}
+
+std::size_t read_cluster_size(const Term& term) {
+  expect_shape(term.to_int64() >= 0, "a cluster size");
+  return static_cast<std::size_t>(term.to_int64());
+}
+
+Voters read_voters(const Term& term) {
+  expect_shape(term.is_tuple(4) || (term.is_tuple(5) && term[4].is_tuple(4)),
+               "{Ring, Stamp, Voters, Previous, ...}");
+  Voters voters{term[0].to_int64(), read_view_number(term[1]), read_nodes(term[2]),
+                read_nodes(term[3])};
+  if (term.is_tuple(4)) return voters;
+  for (const Term& each : term[4][0].elements()) {
+    expect_shape(each.is_tuple(2) && each[0].is_atom(), "{Node, Replica}");
+    voters.replicas.emplace(each[0], ReplicaId{each[1].to_int64()});
+  }
+  voters.tie_breaker = term[4][1];
+  voters.previous_tie_breaker = term[4][2];
+  voters.cluster_size = read_cluster_size(term[4][3]);
+  return voters;
+}
+
+std::vector<Seats> read_seats(const Term& term) {
+  std::vector<Seats> all;
+  for (const Term& seats : term.elements()) {
+    expect_shape(seats.is_tuple(3) && seats[0].is_atom(), "{Supervisor, Seats, Runs}");
+    const std::int64_t count = seats[1].to_int64();
+    expect_shape(count >= 0 && count <= kMaxSeats, "0 to 16 seats");
+    all.push_back({seats[0], static_cast<unsigned>(count), seats[2].is_atom("true")});
+  }
+  return all;
+}
+
+View read_view(const Term& term) {
+  expect_shape(term.is_tuple(3), "{Number, Members, Voters}");
+  View view{read_view_number(term[0]), {}, read_voters(term[2])};
+  for (const Term& member : term[1].elements()) {
+    expect_shape(member.is_tuple(3) && member[0].is_atom(), "{Node, Since, Seats}");
+    expect_shape(view.members.empty() || precedes(view.members.back().node, member[0]),
+                 "members in the order of their names");
+    view.members.push_back({member[0], read_view_number(member[1]), read_seats(member[2])});
+  }
+  return view;
+}
+
+}  // namespace supervisorring

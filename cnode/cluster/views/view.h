@@ -1,0 +1,121 @@
+// View: the members that agree to share the children, in a sequence that is numbered.
+//
+// A view records which members may hold children, and each member's seats on the ring of each
+// supervisor. Its number is the base of all epochs that are claimed in it. views.h says how members
+// agree on the next one, and docs/internals/protocol.md has the grammar.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <vector>
+
+#include "cluster/views/epoch.h"
+#include "supervisorring/result.h"
+#include "supervisorring/term.h"
+
+namespace supervisorring {
+
+using NodeSet = std::set<Term, Precedes>;
+
+enum class ViewNumber : std::int64_t { none = 0 };
+
+// A child that needs more epochs than this gets a new view. The block is small, so that epochs fit
+// into 32 bits for two million views.
+inline constexpr std::int64_t kEpochsInView = 1'024;
+inline constexpr std::int64_t kMaxViewNumber = std::int64_t{1} << 48;
+
+constexpr ViewNumber operator+(ViewNumber number, std::int64_t more) {
+  return ViewNumber{static_cast<std::int64_t>(number) + more};
+}
+constexpr Epoch first_epoch(ViewNumber view) {
+  return Epoch{static_cast<std::int64_t>(view) * kEpochsInView};
+}
+constexpr ViewNumber view_of(Epoch epoch) {
+  return ViewNumber{static_cast<std::int64_t>(epoch) / kEpochsInView};
+}
+
+// Names a member's data, whatever the node is called. It is drawn at random.
+enum class ReplicaId : std::int64_t { none = 0 };
+
+// Without `cluster_size`, the voters shrink to the smallest number that tolerates a failure.
+inline constexpr std::size_t kDefaultLeastVoters = 3;
+
+// The members of which a quorum has to be in a view, under the policy `quorum`.
+struct Voters {
+  std::int64_t ring = 0;                // chosen by the founder; 0: there are no voters
+  ViewNumber stamp = ViewNumber::none;  // the view that last wrote this record
+  NodeSet current;
+  NodeSet previous;  // not empty during a change, which needs a quorum of both sets
+
+  // What follows is missing in the files of release 0.3, and beside a member that keeps all.
+  std::map<Term, ReplicaId, Precedes> replicas;
+  Term tie_breaker, previous_tie_breaker;  // []: the first name. A rename does not move it
+  std::size_t cluster_size = 0;            // as the members last gave it; 0: unknown
+
+  bool exist() const { return ring != 0; }
+  bool changing() const { return !previous.empty(); }
+  bool includes(const Term& node) const {
+    return current.contains(node) || previous.contains(node);
+  }
+  std::size_t least() const { return cluster_size > 0 ? cluster_size : kDefaultLeastVoters; }
+  Term name_of(ReplicaId) const;  // [] if it has no vote
+  // Tells whether `members` has a majority of each set, or half of it with its tie-breaker.
+  bool has_quorum(const NodeSet& members) const;
+  bool has_previous_quorum(const NodeSet& members) const;
+  bool has_strict_majority(const NodeSet& members) const;  // of each set
+  Voters names_only() const { return {ring, stamp, current, previous}; }
+  bool operator==(const Voters&) const = default;
+};
+
+// A member's part in one supervisor.
+struct Seats {
+  Term supervisor;
+  unsigned count = 0;  // its weight on the supervisor's ring, or 0 if it is to own no child
+  bool runs = true;    // false: it keeps its seats, but holds no child and declares none
+  bool operator==(const Seats&) const = default;
+};
+
+// Any `size` of these voters have a member in common with every quorum.
+struct WriteQuorum {
+  std::vector<Term> voters;
+  std::size_t size = 0;
+};
+
+struct View {
+  struct Member {
+    Term node;
+    ViewNumber since;  // it has been in every view from this one on
+    std::vector<Seats> seats;
+  };
+
+  ViewNumber number = ViewNumber::none;
+  std::vector<Member> members;  // in the order of their names
+  Voters voters;
+
+  const Member* find(const Term& node) const;
+  NodeSet nodes() const;
+  // Returns the members that run the supervisor.
+  NodeSet runners(const Term& supervisor) const;
+  // Returns each member once for each of its seats.
+  std::vector<Term> owners(const Term& supervisor) const;
+  // Returns the voters among the members. It is empty if there are no voters.
+  WriteQuorum write_quorum() const;
+};
+
+Term to_term(ViewNumber);
+Term to_term(Epoch);
+Term to_term(const NodeSet&);
+Term to_term(const Voters&);
+Term to_term(const std::vector<Seats>&);
+Term to_term(const View&);
+
+// These throw BadTerm for a term of another shape.
+ViewNumber read_view_number(const Term&);
+std::size_t read_cluster_size(const Term&);
+NodeSet read_nodes(const Term&);
+Voters read_voters(const Term&);
+std::vector<Seats> read_seats(const Term&);
+View read_view(const Term&);
+
+}  // namespace supervisorring

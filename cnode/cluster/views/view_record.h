@@ -1,0 +1,41 @@
+// ViewRecord: what a member keeps in the file `views`. docs/internals/protocol.md has the format.
+#pragma once
+
+#include <chrono>
+
+#include "cluster/views/view.h"
+
+namespace supervisorring {
+
+// Names the cluster to which a member's data belongs. An older cluster has a lower id.
+// All clusters that release 0.3 has founded are `undated`.
+enum class ClusterId : std::int64_t { none = 0, undated = 1 };
+// Stays the same when a directory is moved or mounted elsewhere, and differs for a copy.
+enum class DirectoryId : std::int64_t { unknown = 0 };
+
+// Returns Voters::ring for a ring that is founded at that time since 1970.
+std::int64_t new_ring_at(std::chrono::microseconds wall, std::uint64_t random);
+ClusterId cluster_of_ring(std::int64_t ring);
+
+// Why a member has no voters.
+enum class Origin : std::uint8_t {
+  fresh,      // it has heard of none
+  learner,    // it has joined a cluster that has voters, so it must not found one
+  dissolved,  // its cluster has run without voters, beside older members or under `keep_all`
+};
+
+struct ViewRecord {
+  ViewNumber reserved = ViewNumber::none;   // it has promised no higher number
+  ViewNumber installed = ViewNumber::none;  // its last view with voters
+  Voters voters;
+  ReplicaId replica = ReplicaId::none;
+  DirectoryId directory = DirectoryId::unknown;  // in which it installed that view
+  ClusterId cluster = ClusterId::none;
+  Origin origin = Origin::fresh;
+};
+
+inline constexpr const char* kViewFileName = "views";
+Bytes write_view_file(const ViewRecord&);
+Result<ViewRecord> read_view_file(const Bytes& content);
+
+}  // namespace supervisorring

@@ -1,0 +1,305 @@
+// The part of Views that every member plays. views_leader.cpp has the leader's.
+#include "cluster/views/views.h"
+
+#include <algorithm>
+
+#include "cluster/crdt/mutation.h"
+
+namespace supervisorring {
+
+namespace {
+
+// The file is written once in so many views. A restart skips the rest of the block.
+constexpr std::int64_t kReservedViews = 16;
+// A request for a view is repeated after this many ticks without one.
+constexpr int kTicksUntilAskedAgain = 4;
+// Each refusal lengthens that pause, up to this factor, since every attempt uses up a number.
+constexpr int kMaxBackOff = 30;
+// The pause also grows by what the last view has taken, up to this many ticks. On slow disks, each
+// view would otherwise be replaced before its members had written it down.
+constexpr int kMaxTicksToInstall = 20;
+
+}  // namespace
+
+Views::Views(Term self, bool quorum, views::Birth birth, ViewRecord record,
+             std::optional<View> last)
+    : self_(std::move(self)),
+      birth_(birth),
+      record_(std::move(record)),
+      quorum_(quorum),
+      view_(std::move(last)),
+      promised_(std::max(record_.reserved, view_ ? view_->number : ViewNumber::none)),
+      highest_(promised_) {
+  if (view_ && !view_->find(self_)) view_.reset();
+  if (record_.replica == ReplicaId::none) record_.replica = birth_.replica;
+  if (!quorum_ && voters().exist()) {
+    effects_.emplace_back(views::Warn{
+        "this member ran under quorum before: its voters and their guarantees are dropped"});
+    dissolve_voters();
+  }
+}
+
+// ---- inputs ----------------------------------------------------------------------------------
+
+void Views::observe(views::Surroundings around) {
+  if (around.seats != around_.seats || around.retires != around_.retires ||
+      around.takes_part != around_.takes_part || around.stands_down != around_.stands_down ||
+      (quorum_ && around.stops != around_.stops))
+    outdated_ = true;
+  if (around.up != around_.up || around.nodes != around_.nodes) refusals_ = 0;
+  around_ = std::move(around);
+  if (around_.older_members) {
+    phase_ = Phase::none;
+    view_.reset();
+    outdated_ = true;
+    refusal_.clear();
+    dissolve_voters();
+  }
+  update_candidates();
+  advance();
+}
+
+void Views::update_candidates() {
+  for (const Term& node : candidates_.update(around_.up, around_.reachable, view()))
+    send(node, atom("probe"));
+}
+
+void Views::reconnected(const Term& node) {
+  candidates_.reconnected(node);
+  refusals_ = 0;
+  tell_if_excluded(node);
+  if (proposal_ && proposal_->members.contains(node)) proposal_.reset(), renewal_asked_ = true;
+  if ((view_ && view_->find(node)) || node == asked_) outdated_ = true, asked_ = Term();
+}
+
+void Views::renew() {
+  outdated_ = true;
+  advance();
+}
+
+void Views::say_goodbye() {
+  if (std::exchange(gone_, true)) return;
+  for (const Term& node : around_.reachable) send(node, atom("goodbye"));
+}
+
+void Views::tick() {
+  for (const Term& node : candidates_.tick()) send(node, atom("probe"));
+  const bool is_promised = promised_ > (view_ ? view_->number : ViewNumber::none);
+  if (refusal_.empty() && (is_promised || phase_ == Phase::installed))
+    ticks_installing_ = std::min(ticks_installing_ + 1, kMaxTicksToInstall);
+  // The pause is longer for each member, so that a large ring is not flooded with requests.
+  const auto patience = kTicksUntilAskedAgain * std::max(refusals_, 1) + ticks_of_last_install_ +
+                        static_cast<int>(candidates_.nodes().size() / 8);
+  if (wants_view() && ++ticks_waited_ >= patience) {
+    ticks_waited_ = 0;
+    asked_ = Term();
+    outdated_ = true;
+    if (around_.departing && !around_.up.contains(self_))
+      for (const Term& node : around_.reachable) send(node, atom("hands_off"));
+    if (proposal_)
+      for (const Term& node : proposal_->members)
+        if (node != self_ && !proposal_->promises.contains(node)) send_prepare(node);
+  }
+  advance();
+}
+
+void Views::caught_up() {
+  phase_ = Phase::active;
+  complete_ = view_->number;
+  is_ordered_to_found_ = false;
+  if (!voters().changing()) is_admitted_ = !lacks_vote();
+  std::erase_if(forced_out_, [this](const Term& node) {
+    return !voters().includes(node) || view_->find(node) != nullptr;
+  });
+  // All members have installed these voters, so the founding is complete.
+  if (voters().exist() && record_.cluster == ClusterId::none) {
+    record_.cluster = cluster_of_ring(voters().ring);
+    effects_.emplace_back(views::Persist{record_});
+  }
+  advance();
+}
+
+void Views::synced() {
+  const Term& first = view_->members.front().node;
+  if (first == self_) synced_.insert(self_);
+  else if (view_->voters.exist()) send(first, tuple(atom("active"), to_term(view_->number)));
+  advance();
+}
+
+Result<bool> Views::received(const Term& node, const Term& message) {
+  if (gone_) return true;
+  try {
+    dispatch(node, message);
+  } catch (const BadTerm& error) {
+    return Error{"views, from " + to_text(node, 100) + ": " + error.what() + ", got " +
+                 to_text(message, 200)};
+  }
+  advance();
+  return true;
+}
+
+void Views::dispatch(const Term& node, const Term& message) {
+  if (message.is_tagged("prepare", 4)) {
+    Prepare prepare{node, read_view_number(message[1]), read_view_number(message[2]),
+                    read_nodes(message[3])};
+    if (!prepare.members.contains(self_) || *prepare.members.begin() != node)
+      throw BadTerm("expected this member in the view, and the sender as its first");
+    highest_ = std::max(highest_, prepare.number);
+    // A prepare from a member that is not taken for the leader must not displace the leader's.
+    if (!prepare_ || prepare_->leader != leader() || node == leader())
+      prepare_ = std::move(prepare);
+  } else if (message.is_tagged("promise", 3)) {
+    handle_promise(node, read_view_number(message[1]), read_promise(message[2]));
+  } else if (message.is_tagged("refused", 3) && message[2].is_binary()) {
+    if (read_view_number(message[1]) == promised_) refused(std::string(message[2].bytes()));
+  } else if (message.is_tagged("install", 2)) {
+    handle_install(read_view(message[1]));
+  } else if (message.is_tagged("installed", 2)) {
+    handle_installed(node, read_view_number(message[1]));
+  } else if (message.is_tagged("active", 2)) {
+    if (view_ && view_->number == read_view_number(message[1])) synced_.insert(node);
+  } else if (message.is_tagged("renew", 2)) {
+    handle_renew(node, read_view_number(message[1]));
+  } else if (message.is_tagged("excluded", 2)) {
+    handle_excluded(node, read_view_number(message[1]));
+  } else if (message.is_atom("probe")) {
+    if (around_.departing || around_.up.contains(self_)) send(node, atom("alive"));
+  } else if (message.is_atom("alive")) {
+    candidates_.answered(node);
+  } else if (message.is_atom("hands_off")) {
+    candidates_.hands_off(node);
+    update_candidates();
+  } else if (message.is_atom("goodbye")) {
+    candidates_.said_goodbye(node);
+  } else {
+    throw BadTerm("expected a message of the protocol");
+  }
+}
+
+// ---- agreeing --------------------------------------------------------------------------------
+
+bool Views::wants_view() const {
+  return takes_part() && (outdated_ || phase_ == Phase::none || phase_ == Phase::excluded ||
+                          phase_ == Phase::installed || promised_ > view_->number || proposal_);
+}
+
+void Views::advance() {
+  if (!takes_part() || leader() != self_) proposal_.reset();
+  if (!takes_part()) return;
+  answer_prepare();
+  if (leader() != self_) return ask_for_view();
+  change_voters();
+  propose();
+}
+
+void Views::ask_for_view() {
+  if (!outdated_ || asked_ == leader() || !around_.reachable.contains(leader())) return;
+  asked_ = leader();
+  send(leader(), tuple(atom("renew"), to_term(std::max(promised_, floor()))));
+}
+
+void Views::answer_prepare() {
+  if (!prepare_) return;
+  const NodeSet &members = prepare_->members, &alive = candidates_.nodes();
+  const auto is_known = [&](const Term& node) {
+    return node == self_ || (alive.contains(node) && around_.reachable.contains(node));
+  };
+  const auto is_dropped = [&](const Term& node) {
+    return view() && view_->find(node) && !members.contains(node);
+  };
+  if (!std::ranges::all_of(members, is_known) || std::ranges::any_of(alive, is_dropped)) return;
+
+  const Prepare prepare = *std::exchange(prepare_, std::nullopt);
+  const ViewNumber taken = std::max(promised_, view_of(around_.highest_epoch));
+  if (prepare.number <= taken) return send(prepare.leader, tuple(atom("renew"), to_term(taken)));
+  Promise given = promise(prepare.number, prepare.known);
+  if (!quorum_) given.replica = ReplicaId::none;
+  send(prepare.leader, tuple(atom("promise"), to_term(prepare.number), to_term(given)));
+}
+
+Promise Views::promise(ViewNumber number, ViewNumber leader_knows) {
+  promised_ = number;
+  outdated_ = is_promise_void_ = false;
+  asked_ = Term();
+  ticks_waited_ = 0;
+  if (number > record_.reserved) {
+    record_.reserved = number + kReservedViews;
+    effects_.emplace_back(views::Persist{record_});
+  }
+  const ViewNumber installed = view_ ? view_->number : record_.installed;
+  return {.installed = installed,
+          .complete = complete_,
+          .view = installed != leader_knows ? view_ : std::nullopt,
+          .voters = record_.voters,
+          .seats = around_.seats,
+          .retires = around_.retires,
+          .replica = record_.replica,
+          .is_copy = record_.directory != birth_.directory,
+          .stops = around_.stops,
+          .cluster_size = around_.cluster_size,
+          .founding = founding(),
+          .forced_out = forced_out_};
+}
+
+void Views::refused(std::string why) {
+  refusals_ = why == refusal_ ? std::min(refusals_ + 1, kMaxBackOff) : 0;
+  refusal_ = std::move(why);
+}
+
+void Views::handle_install(View view) {
+  const View::Member* const own = view.find(self_);
+  if (!own || !takes_part() || is_promise_void_ || view.number != promised_ ||
+      (view_ && view_->number == promised_))
+    return;
+  const bool continues = view_ && view_->find(self_)->since == own->since;
+  const bool same_ring = view_ && view.voters.exist() && view_->voters.ring == view.voters.ring;
+  // Every write that is acknowledged from memory reaches all members of its view.
+  if (continues && complete_ == view_->number) complete_ = view.number;
+  is_admitted_ = is_admitted_ && continues;
+  view_ = std::move(view);
+  phase_ = Phase::installed;
+  ticks_waited_ = 0;
+  synced_.clear();
+  refusal_.clear();
+  refusals_ = 0;
+  if (view_->voters.exist() || record_.voters.exist()) record_view();
+  for (const Term& node : around_.reachable) tell_if_excluded(node);
+  const bool fenced = same_ring && !continues && !mutated(Mutation::no_fencing);
+  effects_.emplace_back(views::Installed{fenced});
+  for (const View::Member& member : view_->members)
+    if (member.node != self_) send(member.node, tuple(atom("installed"), to_term(view_->number)));
+  std::erase_if(confirmed_, [this](const auto& each) { return each.second < view_->number; });
+  update_candidates();
+  handle_installed(self_, view_->number);
+}
+
+void Views::handle_installed(const Term& node, ViewNumber number) {
+  confirmed_[node] = number;
+  if (phase_ != Phase::installed || confirmed_.size() < view_->members.size()) return;
+  const auto has_confirmed = [this](const View::Member& member) {
+    const auto confirmed = confirmed_.find(member.node);
+    return confirmed != confirmed_.end() && confirmed->second == view_->number;
+  };
+  if (!std::ranges::all_of(view_->members, has_confirmed)) return;
+  phase_ = Phase::catching_up;
+  ticks_of_last_install_ = std::exchange(ticks_installing_, 0);
+}
+
+void Views::tell_if_excluded(const Term& node) {
+  const ViewNumber installed = view_ ? view_->number : record_.installed;
+  if (installed != ViewNumber::none && !(view_ && view_->find(node)))
+    send(node, tuple(atom("excluded"), to_term(installed)));
+}
+
+void Views::handle_excluded(const Term& node, ViewNumber number) {
+  highest_ = std::max(highest_, number);
+  if (!view() || !view_->find(node) || number <= view_->number) return;
+  outdated_ = true;
+  if (view_->voters.exist() && !mutated(Mutation::no_fencing)) phase_ = Phase::excluded;
+}
+
+void Views::send(const Term& node, Term message) {
+  effects_.emplace_back(views::Send{node, std::move(message)});
+}
+
+}  // namespace supervisorring

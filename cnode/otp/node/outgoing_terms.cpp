@@ -1,0 +1,76 @@
+#include "otp/node/outgoing_terms.h"
+
+#include "otp/node/kernel.h"
+#include "otp/term/extent.h"
+
+namespace supervisorring {
+namespace {
+
+const Term* payload_in(const ControlMessage& message) {
+  return std::visit(
+      [](const auto& signal) -> const Term* {
+        if constexpr (requires { signal.message; }) return &signal.message;
+        else if constexpr (requires { signal.reason; }) return &signal.reason;
+        else if constexpr (requires { signal.arguments; }) return &signal.arguments;
+        else return nullptr;
+      },
+      message);
+}
+
+// Only a BEAM has an atom cache. A C node refuses a single message itself.
+std::optional<std::string> why_undecodable(const ControlMessage& message, DistFlags peer) {
+  const Term* const payload = payload_in(message);
+  if (payload == nullptr || (peer & DFLAG_DIST_HDR_ATOM_CACHE) == 0 || is_member_protocol(*payload))
+    return std::nullopt;
+  TermExtent extent = measure(*payload);
+  if ((peer & DFLAG_NATIVE_RECORDS) != 0) extent.has_record = false;
+  return beyond_some_otp(extent);
+}
+
+// Tells whoever waits for a signal that is not sent.
+struct FailSignal {
+  Kernel& kernel;
+  Channel& channel;
+  const Term& sender;
+  const Term& reason;
+
+  Term down(const Term& reference) const {
+    return tuple(atom("DOWN"), reference, atom("process"), sender, reason);
+  }
+  void fail_if_call(const Term& message) const {
+    if (!message.is_tagged("$gen_call", 3) || !message[1].is_tuple(2)) return;
+    const Term& tag = message[1][1];
+    const Term& reference = tag.is_list() ? tag.tail() : tag;
+    if (reference.is_reference()) kernel.send(sender, reference, down(reference), Connect::no);
+  }
+  void operator()(const AliasSend& reply) const {
+    channel.connection.send(AliasSend{reply.from, reply.alias, down(reply.alias)}, sender);
+  }
+  void operator()(const SpawnRequest& request) const {
+    kernel.calls.handle_spawn_reply({request.request_id, request.from, 0, reason[0]});
+  }
+  template <class Message>
+  void operator()(const Message& signal) const {
+    if constexpr (requires { signal.message; }) {
+      fail_if_call(signal.message);
+    } else if constexpr (requires { signal.reason; }) {
+      Message replaced = signal;
+      replaced.reason = reason;
+      channel.connection.send(replaced, sender);
+    }
+  }
+};
+
+}  // namespace
+
+void send_if_decodable(Kernel& kernel, Channel& channel, const ControlMessage& message,
+                       const Term& sender) {
+  const Peer& peer = channel.connection.peer();
+  const auto cause = why_undecodable(message, peer.flags);
+  if (!cause) return void(channel.connection.send(message, sender));
+  kernel.log_about(peer.name, "refused a message to " + peer.name + ": " + *cause);
+  const Term reason = unsupported_term(*cause);
+  std::visit(FailSignal{kernel, channel, sender, reason}, message);
+}
+
+}  // namespace supervisorring

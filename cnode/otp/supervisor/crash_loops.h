@@ -1,0 +1,76 @@
+// CrashLoops: the restart intensity of single children, and the backoff of those that exceed it.
+//
+// A child is `counted` from its first failure. It is in backoff once it has failed more than
+// `intensity` times within `period`, or has failed to start that often in a row. From then on each
+// failure doubles its delay. It is forgotten when it has run for a whole period.
+//
+// Invariant: a child has at most one timer, for its next attempt or for the end of that period.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <unordered_map>
+
+#include "otp/supervisor/intensity.h"
+#include "supervisorring/term.h"
+
+namespace supervisorring {
+
+inline constexpr Duration kFirstBackoff = std::chrono::milliseconds(500);
+inline constexpr Duration kLongestBackoff = std::chrono::seconds(30);
+
+// Returns between half of `longest` and all of it. Consecutive numbers give unrelated results.
+Duration with_jitter(Duration longest, std::uint64_t number);
+
+// A child that waits for its next attempt to start.
+struct FailingChild {
+  Term id, reason;
+  std::optional<Instant> next_attempt;  // nullopt: one is under way
+  bool exceeds_intensity = true;
+};
+
+class CrashLoops {
+ public:
+  using Place = std::uint64_t;  // of the child in the supervisor's table
+  enum class Failed : std::uint8_t { running, starting };
+
+  CrashLoops(std::int64_t intensity, std::int64_t period_s)
+      : intensity_(intensity), period_s_(period_s) {}
+
+  // Counts the failure. Returns the delay, or nullopt if the child is to be restarted at once.
+  std::optional<Duration> failed(Place, const Term& id, const Term& reason, Failed, Instant now);
+  // Puts the child into backoff whatever its count.
+  void back_off(Place, const Term& id, const Term& reason, Instant now);
+  void attempting(Place);
+  void started(Place, Instant now);
+  void forget(Place);
+  // Returns a child whose next attempt is due.
+  std::optional<Place> take_due(Instant now);
+
+  std::optional<Instant> next_timeout() const;
+  bool is_in_backoff(Place) const;
+  // nullopt: the child is not in backoff, or runs.
+  std::optional<FailingChild> find(Place) const;
+  std::vector<FailingChild> all() const;
+
+ private:
+  struct Loop {
+    RestartIntensity intensity;
+    Term id = {}, reason = {};
+    std::int64_t failed_starts = 0;  // in a row
+    Duration backoff = {};           // before jitter; zero: it is only counted
+    bool runs = false;
+    std::optional<Instant> timer = {};
+  };
+
+  Loop& loop_of(Place, const Term& id, const Term& reason, Instant now);
+  Duration delay(Place, Loop&, Instant now);
+  void set_timer(Place, Loop&, std::optional<Instant>);
+
+  const std::int64_t intensity_, period_s_;
+  std::unordered_map<Place, Loop> loops_;
+  std::set<std::pair<Instant, Place>> timers_;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,68 @@
+#include "placement/handoff/protocol.h"
+
+namespace supervisorring::handoff {
+
+namespace {
+
+constexpr const char* kIntents[] = {"start", "ask"};
+
+Instance read_instance(const Term& step) {
+  if (!step[1].is_pid() || !step[2].is_pid()) throw BadTerm("expected the pids of an instance");
+  return {step[1], step[2], step[3].is_atom("true")};
+}
+
+// The intent `shadow` never travels.
+struct StepWriter {
+  Term operator()(const Offer& offer) const {
+    return tuple(atom("offer"), offer.spec, atom(kIntents[offer.intent == Intent::ask]),
+                 Term::boolean(offer.native));
+  }
+  Term operator()(const Commit& commit) const {
+    return tuple(atom("commit"), commit.candidate, commit.state, commit.lineage, commit.claim);
+  }
+  Term operator()(const Open&) const { return atom("open"); }
+  Term operator()(const Abort&) const { return atom("abort"); }
+  Term operator()(const Vacant&) const { return atom("vacant"); }
+  Term operator()(const Started& step) const {
+    const Instance& it = step.candidate;
+    return tuple(atom("started"), it.pid, it.access, Term::boolean(it.native));
+  }
+  Term operator()(const Running& step) const {
+    const Instance& it = step.instance;
+    return tuple(atom("running"), it.pid, it.access, Term::boolean(it.native), step.lineage);
+  }
+  Term operator()(const Refused& step) const { return tuple(atom("refused"), step.why); }
+  Term operator()(const Taken& step) const {
+    return tuple(atom("taken"), Term::boolean(step.merged));
+  }
+};
+
+Step read_step(const Term& step) {
+  if (step.is_tagged("offer", 4))
+    return Offer{step[1], step[2].is_atom("ask") ? Intent::ask : Intent::start,
+                 step[3].is_atom("true")};
+  if (step.is_tagged("commit", 5) && (step[2].is_nil() || step[2].is_tuple(1)))
+    return Commit{step[1], step[2], step[3], step[4]};
+  if (step.is_atom("open")) return Open{};
+  if (step.is_atom("abort")) return Abort{};
+  if (step.is_atom("vacant")) return Vacant{};
+  if (step.is_tagged("started", 4)) return Started{read_instance(step)};
+  if (step.is_tagged("running", 5)) return Running{read_instance(step), step[4]};
+  if (step.is_tagged("refused", 2)) return Refused{step[1]};
+  if (step.is_tagged("taken", 2)) return Taken{step[1].is_atom("true")};
+  throw BadTerm("expected a step of a handoff");
+}
+
+}  // namespace
+
+Term to_term(const Message& message) {
+  return tuple(message.id, integer(static_cast<std::int64_t>(message.number)),
+               std::visit(StepWriter{}, message.step));
+}
+
+Message read_message(const Term& term) {
+  if (!term.is_tuple(3)) throw BadTerm("expected {Id, Number, Step}");
+  return {term[0], Number{term[1].to_int64()}, read_step(term[2])};
+}
+
+}  // namespace supervisorring::handoff

@@ -1,0 +1,183 @@
+// The vocabulary of a handoff: the messages between its source and its target, and the commands
+// that each of them gives to whatever runs the child's instances.
+//
+// source.h and target.h are the two halves of the state machine. docs/internals/architecture.md has
+// a sequence diagram, and protocol.md the grammar.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "cluster/member/defaults.h"
+#include "supervisorring/term.h"
+#include "supervisorring/time.h"
+
+namespace supervisorring {
+
+// The time for a step of a handoff in which no code of the user runs.
+inline constexpr Duration kMoveStepTimeout = std::chrono::seconds(20);
+
+namespace handoff {
+
+// One attempt. Its source counts from a random number, so no two programs use the same one.
+enum class Number : std::int64_t {};
+
+struct Instance {
+  Term pid;
+  Term access = {};     // the pid for migrate and conflict, which differs for a paused C++ child
+  bool native = false;  // a C++ child
+};
+
+// ---- messages --------------------------------------------------------------------------------
+
+enum class Intent : std::uint8_t {
+  start,   // start a candidate: an instance that serves nobody until the commit
+  ask,     // only say whether one would be started
+  shadow,  // start a candidate from the saved state that has diverged from the holder's
+};
+
+// From the source.
+struct Offer {
+  Term spec;
+  Intent intent = Intent::start;
+  bool native = false;  // from a C node
+};
+struct Commit {
+  Term candidate;   // its pid, or [] in a merge
+  Term state;       // {State} from save_state(), or []
+  Term lineage;     // the saved states that the transferred state includes
+                    // (storage/interface/saved_states.h)
+  Term claim = {};  // as SavedStates::offer_claim() gives it
+};
+struct Open {};
+struct Abort {};
+
+// From the target.
+struct Vacant {};
+struct Started {
+  Instance candidate;
+};
+// The target has an instance already, and has paused it for a merge.
+struct Running {
+  Instance instance;
+  Term lineage = {};  // of that instance
+};
+struct Refused {
+  Term why;  // an atom if the target is only not ready, otherwise a text
+};
+struct Taken {
+  bool merged = true;  // false: the C++ child that stays has no conflict()
+};
+
+using Step = std::variant<Offer, Commit, Open, Abort, Vacant, Started, Running, Refused, Taken>;
+
+struct Message {
+  Term id;
+  Number number;
+  Step step;
+};
+
+Term to_term(const Message&);
+Message read_message(const Term&);  // throws BadTerm
+
+// ---- commands --------------------------------------------------------------------------------
+
+enum class Side : std::uint8_t { source, target };
+enum class Callback : std::uint8_t { none, migrate, conflict };
+
+// Holds new requests, and waits for the open ones. A crash from here on restarts nothing.
+struct Pause {
+  Term pid;
+  bool suspend;  // the instance is not to handle any other message either
+};
+// Carries the state from `from` to `to`, and then suspends the paused one of them.
+struct Transfer {
+  Term spec;
+  Instance from, to;
+  Callback callback;
+  bool from_shadow = false;  // `to` is the paused instance
+};
+// Terminates the paused instance, and goes on holding its requests.
+struct Stop {
+  Instance instance;
+};
+// Ends a pause. It is not answered.
+struct Resume {
+  Term pid;
+};
+// Passes the held requests on to the successor, and terminates the instance.
+struct Retire {
+  Instance instance;
+  Term successor;
+  bool by_pid;  // the successor's member has no gate for calls
+};
+struct Start {
+  Offer offer;
+};
+// Makes the candidate the holder. It stays paused.
+struct Adopt {
+  Term state, lineage;
+  Term claim = {};
+};
+// Merges the state of a duplicate into the paused instance.
+struct Absorb {
+  Term pid, state, lineage;
+};
+// Kills the candidate. It is not answered.
+struct Discard {};
+// Terminates a paused server on demand without a successor, if it is idle: no request waits for it,
+// and it has no timers or subscriptions. Otherwise it stays paused.
+struct Passivate {
+  Instance instance;
+};
+
+using Verb =
+    std::variant<Pause, Transfer, Stop, Resume, Retire, Start, Adopt, Absorb, Discard, Passivate>;
+
+struct Ticket {
+  Side side;
+  Term id;
+  Number number;
+};
+
+struct Command {
+  Ticket ticket;
+  Verb verb;
+};
+
+// The result of a command. A candidate that exits makes its Start fail a second time.
+struct Done {
+  std::optional<std::string> error = {};
+  Instance instance = {};              // Pause, Start
+  Term state = {};                     // Transfer, Stop: as in Commit
+  Callback callback = Callback::none;  // Transfer, Absorb: the function of the user that ran
+  bool disturbed = false;              // Transfer: the instance served another caller meanwhile
+  bool idle = false;                   // Pause: Passivate may succeed. Passivate: it has
+};
+
+// ---- effects ---------------------------------------------------------------------------------
+
+struct Send {
+  Term node;
+  Message message;
+};
+// What the next port program has to know of a handoff. nullopt: nothing any more.
+struct Record {
+  Term id;
+  std::optional<Term> value;
+};
+// A state is lost, which is never to happen in silence.
+struct Dropped {
+  Term id;
+  std::string cause;
+  Term lineage = {};  // the saved states that go with it, so that no restart brings them back
+};
+
+using Effect = std::variant<Send, Command, Record, Dropped>;
+using Effects = std::vector<Effect>;
+
+}  // namespace handoff
+}  // namespace supervisorring

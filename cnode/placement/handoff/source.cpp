@@ -1,0 +1,507 @@
+#include "placement/handoff/source.h"
+
+#include <algorithm>
+
+#include "cluster/crdt/mutation.h"
+#include "supervisorring/external_format.h"
+
+namespace supervisorring::handoff {
+
+namespace {
+
+std::size_t state_bytes(const Term& state) {
+  if (state.is_nil()) return 0;
+  return state[0].is_binary() ? state[0].bytes().size() : external_form(state).size();
+}
+
+}  // namespace
+
+template <class Predicate>
+std::vector<Term> Source::ids_where(Predicate holds) const {
+  std::vector<Term> ids;
+  for (const auto& [id, handoff] : handoffs_)
+    if (holds(handoff)) ids.push_back(id);
+  return ids;
+}
+
+// ---- the way forward -------------------------------------------------------------------------
+
+void Source::begin(Plan plan, Instant now) {
+  const Term id = plan.id;
+  Handoff& handoff = handoffs_.try_emplace(id, Handoff{std::move(plan), now}).first->second;
+  handoff.number = new_number();
+  // A C++ child merges the saved state itself. A shadow could not have its registered name.
+  if (handoff.plan.purpose == Purpose::replay && handoff.plan.instance.native)
+    handoff.there = handoff.plan.instance;
+  const bool asks = handoff.plan.order == Order::stop_first && handoff.plan.target != self_ &&
+                    handoff.plan.peer == Peer::current;
+  if (asks) offer(handoff, Intent::ask, now);
+  else advance(handoff, now);
+}
+
+// Takes the next step that the order of the handoff calls for.
+void Source::advance(Handoff& handoff, Instant now) {
+  const Plan& plan = handoff.plan;
+  const Intent intent = plan.purpose == Purpose::replay ? Intent::shadow : Intent::start;
+  const bool offers = !handoff.there && plan.order == Order::start_first;
+  // The instance that a legacy member starts is no candidate, so it must not wait there.
+  const bool needs_room = !offers || plan.peer != Peer::current;
+  if (needs_room && !admit_or_queue(handoff, now)) return;
+  if (offers) return offer(handoff, intent, now);
+  if (!std::exchange(handoff.paused, true)) {
+    const bool suspend = plan.order != Order::start_first || plan.purpose == Purpose::merge;
+    return command(handoff, Phase::pausing, Pause{plan.instance.pid, suspend});
+  }
+  if (!handoff.there && plan.order == Order::stop_first && !handoff.stopped) {
+    handoff.stopped = true;
+    effects_.emplace_back(Record{plan.id, atom("stopping")});
+    return command(handoff, Phase::stopping, Stop{plan.instance});
+  }
+  if (!handoff.there) return offer(handoff, intent, now);
+  if (handoff.stopped) return await_commit(handoff);
+  transfer(handoff, now);
+}
+
+// In a merge the target has paused its instance already, so that is never queued.
+bool Source::admit_or_queue(Handoff& handoff, Instant now) {
+  if (handoff.admitted) return true;
+  const bool has_room = queued_.empty() && admitted_ < most_paused(now);
+  if (has_room || handoff.plan.purpose == Purpose::merge) return admit(handoff, now), true;
+  handoff.phase = Phase::queued;
+  handoff.deadline.reset();
+  queued_.push_back(handoff.plan.id);
+  return false;
+}
+
+void Source::admit(Handoff& handoff, Instant now) {
+  handoff.admitted = now;
+  ++admitted_;
+  admitted_at_ = now;
+}
+
+std::size_t Source::most_paused(Instant now) const {
+  return now < pauses_are_short_until_ ? 2 * max_paused_ : max_paused_;
+}
+
+void Source::admit_queued(Instant now) {
+  const std::size_t most = most_paused(now);
+  if (admitted_ > most / 2 && now - admitted_at_ < kWaveInterval) return;
+  for (; !queued_.empty() && admitted_ < most; queued_.pop_front()) {
+    const auto found = handoffs_.find(queued_.front());
+    if (found == handoffs_.end() || found->second.phase != Phase::queued) continue;
+    admit(found->second, now);
+    advance(found->second, now);
+  }
+}
+
+void Source::offer(Handoff& handoff, Intent intent, Instant now) {
+  handoff.phase = intent == Intent::ask ? Phase::asking : Phase::offered;
+  handoff.deadline = now + kMoveStepTimeout + migrate_timeout_;
+  handoff.revision = saved_->revision(handoff.plan.id);
+  const Plan& plan = handoff.plan;
+  send(handoff, Offer{plan.spec, intent, plan.instance.native && !plan.beside_beam});
+}
+
+void Source::offer_anew(Handoff& handoff, Instant now) {
+  handoff.number = new_number();
+  handoff.there.reset();
+  offer(handoff, Intent::start, now);
+}
+
+void Source::transfer(Handoff& handoff, Instant now) {
+  const Plan& plan = handoff.plan;
+  ++handoff.transfers;
+  // The first transfer has shown that there is no migrate, so the instance can stay suspended.
+  if (handoff.transfers > 1 && handoff.callback == Callback::none && !plan.instance.native &&
+      plan.purpose == Purpose::move)
+    return transferred(handoff, {}, now);
+  if (plan.purpose == Purpose::replay)
+    return command(handoff, Phase::transferring,
+                   Transfer{plan.spec, *handoff.there, plan.instance, Callback::conflict, true});
+  const Standing standing = saved_->standing(plan.id);
+  // An instance that has merged several saved states, and not saved since, has more than the
+  // target.
+  const bool is_included = standing == Standing::latest && !saved_->has_branches(plan.id);
+  handoff.yields = plan.purpose == Purpose::merge && (is_included || standing == Standing::stale);
+  if (handoff.yields) return await_commit(handoff);
+  const Callback callback = plan.purpose == Purpose::merge ? Callback::conflict : Callback::migrate;
+  command(handoff, Phase::transferring,
+          Transfer{plan.spec, plan.instance, *handoff.there, callback});
+}
+
+void Source::transferred(Handoff& handoff, const Done& done, Instant now) {
+  const Plan& plan = handoff.plan;
+  handoff.callback = done.callback;
+  handoff.state = done.state;
+  if (plan.purpose == Purpose::replay) {
+    if (saved_->standing(plan.id) == Standing::stale)
+      return fail(handoff, "its own saved state has been replaced", true, now);
+    send(handoff, Abort{});
+    resume(handoff);
+    if (done.callback != Callback::conflict)
+      effects_.emplace_back(Dropped{plan.id, "its checkpoints diverged, and it has no conflict"});
+    return finish(handoff, now);
+  }
+  const bool saved_since = done.state.is_nil() && saved_->revision(plan.id) != handoff.revision;
+  const bool outdated = (done.disturbed || saved_since) && !mutated(Mutation::early_read);
+  if (outdated && plan.purpose == Purpose::move && plan.peer == Peer::current &&
+      handoff.transfers < kMaxTransfers) {
+    send(handoff, Abort{});
+    return offer_anew(handoff, now);
+  }
+  const bool lacks_checkpoint =
+      saved_since && done.callback == Callback::none && plan.purpose == Purpose::move;
+  if (done.disturbed || lacks_checkpoint)
+    effects_.emplace_back(Dropped{plan.id, "it was called by its pid while its state was read"});
+  await_commit(handoff);
+}
+
+void Source::await_commit(Handoff& handoff) {
+  handoff.phase = Phase::ready;
+  handoff.deadline.reset();
+  ready_.push_back(handoff.plan.id);
+  commit_ready();
+}
+
+void Source::commit_ready() {
+  std::erase_if(ready_, [this](const Term& id) {
+    const auto found = handoffs_.find(id);
+    if (found == handoffs_.end() || found->second.phase != Phase::ready) return true;
+    Handoff& handoff = found->second;
+    const Plan& plan = handoff.plan;
+    std::size_t& in_flight = bytes_in_flight_[plan.target];
+    if (in_flight >= kMaxBytesInFlight) return false;
+    // Measuring a state takes as long as encoding it, so the window paces that too.
+    handoff.bytes = state_bytes(handoff.state);
+    in_flight += handoff.bytes;
+    handoff.phase = Phase::committing;
+    // A stopped child that is restarted here competes with the first target for the same claim.
+    if (handoff.claim.is_nil()) handoff.claim = saved_->offer_claim(id);
+    if (plan.target != self_ && plan.peer == Peer::current && !plan.instance.native) {
+      const Term record = tuple(integer(static_cast<std::int64_t>(handoff.number)), plan.target,
+                                plan.spec, plan.instance.pid, handoff.there->pid,
+                                Term::boolean(plan.purpose == Purpose::merge), handoff.claim);
+      effects_.emplace_back(Record{id, record});
+    }
+    send_commit(handoff);
+    return true;
+  });
+}
+
+void Source::send_commit(const Handoff& handoff) {
+  const Plan& plan = handoff.plan;
+  const bool merges = plan.purpose == Purpose::merge;
+  const bool carried = handoff.callback != Callback::none || !handoff.state.is_nil();
+  send(handoff, Commit{merges ? Term() : handoff.there->pid, handoff.state,
+                       merges || carried ? saved_->lineage(plan.id) : Term(), handoff.claim});
+}
+
+void Source::leave_commit(Handoff& handoff) {
+  const auto in_flight = bytes_in_flight_.find(handoff.plan.target);
+  if (in_flight != bytes_in_flight_.end() && (in_flight->second -= handoff.bytes) == 0)
+    bytes_in_flight_.erase(in_flight);
+  effects_.emplace_back(Record{handoff.plan.id, std::nullopt});
+}
+
+void Source::finish(Handoff& handoff, Instant now) {
+  const Plan& plan = handoff.plan;
+  outcomes_.push_back(handoff.failed.value_or(
+      Outcome{plan.id, plan.target, plan.purpose, now - handoff.began, std::nullopt}));
+  if (handoff.admitted) {
+    --admitted_;
+    const bool was_short = !handoff.failed && now - *handoff.admitted < kShortPause;
+    pauses_are_short_until_ = was_short ? now + kShortPause : now;
+  }
+  handoffs_.erase(outcomes_.back().id);
+}
+
+// ---- answers ---------------------------------------------------------------------------------
+
+void Source::received(const Term& node, const Message& message, Instant now) {
+  const auto found = handoffs_.find(message.id);
+  const Step& step = message.step;
+  if (found == handoffs_.end() || found->second.number != message.number ||
+      found->second.plan.target != node) {
+    if (std::holds_alternative<Started>(step) || std::holds_alternative<Running>(step))
+      effects_.emplace_back(Send{node, {message.id, message.number, Abort{}}});
+    return;
+  }
+  Handoff& handoff = found->second;
+  const bool waits = handoff.phase == Phase::asking || handoff.phase == Phase::offered;
+  if (const auto* refused = std::get_if<Refused>(&step)) {
+    handle_refused(handoff, refused->why, now);
+  } else if (const auto* taken = std::get_if<Taken>(&step)) {
+    handle_taken(handoff, *taken);
+  } else if (const auto* running = std::get_if<Running>(&step); running && waits) {
+    handle_running(handoff, *running, now);
+  } else if (const auto* started = std::get_if<Started>(&step); started && waits) {
+    handoff.there = started->candidate;
+    advance(handoff, now);
+  } else if (std::holds_alternative<Vacant>(step) && handoff.phase == Phase::asking) {
+    advance(handoff, now);
+  }
+  if (!ready_.empty()) commit_ready();
+}
+
+void Source::handle_running(Handoff& handoff, const Running& running, Instant now) {
+  // A conflict function needs both instances, unless the commit carries a C++ child's state.
+  if (handoff.stopped && (handoff.state.is_nil() || !running.instance.native))
+    return fail(handoff, "another instance has got there first", true, now);
+  handoff.plan.purpose = Purpose::merge;
+  handoff.there = running.instance;
+  handoff.lineage_there = running.lineage;
+  advance(handoff, now);
+}
+
+void Source::handle_refused(Handoff& handoff, const Term& why, Instant now) {
+  if (handoff.phase == Phase::retiring) return;
+  const std::string text = why.is_binary() ? std::string(why.bytes()) : to_text(why, 200);
+  fail(handoff, "refused: " + text, why.is_atom(), now);
+}
+
+void Source::handle_taken(Handoff& handoff, const Taken& taken) {
+  if (handoff.phase != Phase::committing) return;
+  const Plan& plan = handoff.plan;
+  // A C++ child without a state has nothing to merge.
+  const bool by_state =
+      plan.instance.native && handoff.there->native && handoff.callback == Callback::none;
+  const bool merged = by_state ? taken.merged : handoff.callback == Callback::conflict;
+  if (plan.purpose == Purpose::merge && !handoff.yields && !merged) {
+    // In place of conflict, migrate overwrites the target's state.
+    const bool overwritten = handoff.callback == Callback::migrate;
+    effects_.emplace_back(Dropped{plan.id,
+                                  "it also ran on " + to_text(plan.target, 100) +
+                                      ", and no conflict function merged both states",
+                                  overwritten ? handoff.lineage_there : saved_->lineage(plan.id)});
+  }
+  if (plan.purpose == Purpose::move) report_state_left_behind(handoff);
+  leave_commit(handoff);
+  command(handoff, Phase::retiring,
+          Retire{plan.instance, handoff.there->pid, plan.peer == Peer::legacy});
+}
+
+// Only migrate and checkpoints carry a state from one language to the other. A current target
+// itself reports a C++ state that it cannot load.
+void Source::report_state_left_behind(const Handoff& handoff) {
+  const Plan& plan = handoff.plan;
+  if (plan.instance.native == handoff.there->native || handoff.callback != Callback::none ||
+      plan.on_demand)
+    return;
+  const bool can_restore = plan.peer != Peer::legacy && saved_->has_state(plan.id);
+  if (can_restore) return;
+  if (!plan.instance.native)
+    effects_.emplace_back(Dropped{
+        plan.id, "no migrate has run, and a C++ child cannot load the state of a BEAM process"});
+  else if (plan.peer != Peer::current && (!handoff.state.is_nil() || saved_->has_state(plan.id)))
+    effects_.emplace_back(
+        Dropped{plan.id, "no migrate has run, and a BEAM process cannot load a C++ state"});
+}
+
+void Source::done(const Ticket& ticket, const Done& done, Instant now) {
+  const auto found = handoffs_.find(ticket.id);
+  if (found == handoffs_.end() || found->second.number != ticket.number) return;
+  Handoff& handoff = found->second;
+  if (handoff.phase == Phase::retiring) {
+    send(handoff, Open{});
+    return finish(handoff, now);
+  }
+  // A legacy member cannot be told to discard its instance, so that one runs on without the state.
+  const bool goes_on = handoff.plan.peer == Peer::legacy && handoff.phase == Phase::transferring;
+  if (done.error && goes_on) {
+    effects_.emplace_back(Dropped{ticket.id, *done.error});
+    return transferred(handoff, {.callback = Callback::migrate}, now);
+  }
+  if (done.error) {
+    if (handoff.phase == Phase::stopping) handoff.stopped = false;
+    return fail(handoff, *done.error, false, now);
+  }
+  if (handoff.phase == Phase::transferring) return transferred(handoff, done, now);
+  if (handoff.phase == Phase::pausing) handoff.plan.instance = done.instance;
+  else if (handoff.phase == Phase::stopping) handoff.state = done.state;
+  else if (handoff.phase != Phase::passivating) return;
+  if (done.idle && handoff.phase == Phase::passivating) {
+    finish(handoff, now);
+    outcomes_.back().passivated = true;
+    return;
+  }
+  if (done.idle && handoff.plan.may_passivate && !handoff.there)
+    return command(handoff, Phase::passivating, Passivate{handoff.plan.instance});
+  if (handoff.stopped) effects_.emplace_back(Record{ticket.id, std::nullopt});
+  if (std::exchange(handoff.interrupted, false))
+    return fail(handoff, "the connection went", true, now);
+  advance(handoff, now);
+}
+
+// ---- failures --------------------------------------------------------------------------------
+
+void Source::fail(Handoff& handoff, std::string why, bool transient, Instant now) {
+  Plan& plan = handoff.plan;
+  if (handoff.phase == Phase::committing) leave_commit(handoff);
+  if (handoff.phase == Phase::stopping) effects_.emplace_back(Record{plan.id, std::nullopt});
+  send(handoff, Abort{});
+  const bool restarts_here = handoff.stopped && plan.target != self_;
+  if (!handoff.failed)
+    handoff.failed =
+        Outcome{plan.id, plan.target, plan.purpose, now - handoff.began, std::move(why), transient};
+  if (restarts_here) {
+    plan.target = self_, plan.purpose = Purpose::move, plan.peer = Peer::current;
+    return offer_anew(handoff, now);
+  }
+  if (handoff.stopped && !handoff.state.is_nil() && now - handoff.began < kRestartTimeout) {
+    handoff.phase = Phase::stranded;
+    handoff.deadline = now + kRestartInterval;
+    return;
+  }
+  if (handoff.stopped && !handoff.state.is_nil())
+    effects_.emplace_back(Dropped{plan.id, "it was stopped for a handoff, and did not start"});
+  resume(handoff);
+  finish(handoff, now);
+}
+
+void Source::resume(const Handoff& handoff) {
+  const Plan& plan = handoff.plan;
+  // A stale instance is terminated, and must not serve the requests that are held.
+  if (!handoff.paused || (!handoff.stopped && saved_->standing(plan.id) == Standing::stale)) return;
+  effects_.emplace_back(
+      Command{{Side::source, plan.id, handoff.number}, Resume{plan.instance.pid}});
+}
+
+bool Source::is_past_return(const Term& id) const {
+  const Handoff& handoff = handoffs_.at(id);
+  // A conflict function that has begun must not run again, and a legacy member keeps its instance.
+  const bool irrevocable =
+      handoff.there && (handoff.plan.purpose != Purpose::move || handoff.plan.peer == Peer::legacy);
+  return handoff.stopped || irrevocable || handoff.phase >= Phase::committing;
+}
+
+void Source::cancel(const Term& id, const std::string& why, Instant now) {
+  if (!is_past_return(id)) fail(handoffs_.at(id), why, true, now);
+}
+
+// An instance may stop itself in migrate, so the result of a transfer counts more than its exit.
+void Source::instance_is(const Term& id, const Term& pid, Instant now) {
+  Handoff& handoff = handoffs_.at(id);
+  if (handoff.plan.instance.pid != pid && !handoff.stopped && handoff.phase < Phase::transferring)
+    fail(handoff, "it does not run any more", true, now);
+}
+
+void Source::interrupted(const Term& node, Instant now) {
+  for (auto& [id, handoff] : handoffs_)
+    if (handoff.plan.target == node &&
+        (handoff.phase == Phase::stopping || handoff.phase == Phase::passivating))
+      handoff.interrupted = true;
+  const auto is_open = [&](const Handoff& handoff) {
+    return handoff.plan.target == node && handoff.phase < Phase::committing &&
+           handoff.phase != Phase::stopping;
+  };
+  for (const Term& id : ids_where(is_open))
+    fail(handoffs_.at(id), "the connection went", true, now);
+}
+
+void Source::repeat_commits(const Term& node) {
+  for (const auto& [id, handoff] : handoffs_)
+    if (handoff.plan.target == node && handoff.phase == Phase::committing) send_commit(handoff);
+}
+
+void Source::lost(const Term& node, Instant now) {
+  interrupted(node, now);
+  const auto is_undecided = [&](const Handoff& handoff) {
+    return handoff.plan.target == node && handoff.phase == Phase::committing;
+  };
+  for (const Term& id : ids_where(is_undecided))
+    fail(handoffs_.at(id), "the connection went", true, now);
+}
+
+void Source::abandon_all(const std::string& why, Instant now) {
+  for (const Term& id :
+       ids_where([](const Handoff& each) { return each.phase != Phase::retiring; })) {
+    Handoff& handoff = handoffs_.at(id);
+    if (std::exchange(handoff.stopped, false)) effects_.emplace_back(Dropped{id, why});
+    fail(handoff, why, true, now);
+  }
+}
+
+void Source::forget_all() {
+  handoffs_.clear();
+  queued_.clear();
+  ready_.clear();
+  bytes_in_flight_.clear();
+  admitted_ = 0;
+}
+
+void Source::timeout(Instant now) {
+  const auto is_late = [now](const Handoff& each) {
+    return each.deadline && *each.deadline <= now;
+  };
+  for (const Term& id : ids_where(is_late)) {
+    Handoff& handoff = handoffs_.at(id);
+    if (handoff.phase == Phase::stranded) offer_anew(handoff, now);
+    else fail(handoff, "no answer in time", false, now);
+  }
+}
+
+void Source::take_over(const Term& id, const Term& record, Instant now) {
+  if (!record.is_tuple(7) || !record[0].is_int64() || !record[1].is_atom() || !record[4].is_pid())
+    return void(effects_.emplace_back(Record{id, std::nullopt}));
+  const bool merges = record[5].is_atom("true");
+  Handoff handoff{{id, record[2], {record[3], record[3]}, record[1]}, now};
+  handoff.plan.purpose = merges ? Purpose::merge : Purpose::move;
+  handoff.number = Number{record[0].to_int64()};
+  handoff.phase = Phase::committing;
+  handoff.paused = true;
+  handoff.there = Instance{record[4], record[4]};
+  handoff.claim = record[6];
+  handoffs_.try_emplace(id, std::move(handoff));
+}
+
+// ---- helpers ---------------------------------------------------------------------------------
+
+void Source::command(Handoff& handoff, Phase phase, Verb verb) {
+  handoff.phase = phase;
+  handoff.deadline.reset();  // whoever executes a command limits its time
+  effects_.emplace_back(Command{{Side::source, handoff.plan.id, handoff.number}, std::move(verb)});
+}
+
+void Source::send(const Handoff& handoff, Step step) {
+  effects_.emplace_back(
+      Send{handoff.plan.target, {handoff.plan.id, handoff.number, std::move(step)}});
+}
+
+Number Source::new_number() {
+  return std::exchange(next_, Number{static_cast<std::int64_t>(next_) + 1});
+}
+
+std::vector<Term> Source::undecided() const {
+  std::vector<Term> targets;
+  for (const auto& [id, handoff] : handoffs_)
+    if (handoff.phase == Phase::committing && std::ranges::count(targets, handoff.plan.target) == 0)
+      targets.push_back(handoff.plan.target);
+  return targets;
+}
+
+std::size_t Source::begun_since(Instant since, std::size_t limit) const {
+  std::size_t count = 0;
+  for (auto it = handoffs_.end(); it != handoffs_.begin() && count < limit; ++count)
+    if ((--it)->second.began <= since) break;
+  return count;
+}
+
+std::string Source::doing(const Term& id) const {
+  static constexpr const char* kPhases[] = {"offered to ",
+                                            "offered to ",
+                                            "queued for ",
+                                            "being paused for ",
+                                            "being stopped for ",
+                                            "waiting to start again on ",
+                                            "being handed to ",
+                                            "waiting to send its state to ",
+                                            "its state is on the way to ",
+                                            "forwarding to ",
+                                            "being passivated for "};
+  const auto found = handoffs_.find(id);
+  if (found == handoffs_.end()) return "";
+  return kPhases[static_cast<std::size_t>(found->second.phase)] +
+         to_text(found->second.plan.target);
+}
+
+}  // namespace supervisorring::handoff

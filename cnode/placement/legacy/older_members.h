@@ -1,0 +1,51 @@
+// OlderMembers: hands the children of one supervisor off to legacy members.
+//
+// It plays the target of placement/handoff/protocol.h for them: an offer becomes a call of
+// 'Elixir.Supervisor':start_child/2, and a commit checks that the new instance is still alive.
+// It runs in the child manager's process.
+#pragma once
+
+#include <memory>
+#include <unordered_map>
+
+#include "cluster/member/peers.h"
+#include "otp/node/post_box.h"
+#include "placement/handoff/protocol.h"
+#include "placement/manager/child_manager.h"
+
+namespace supervisorring {
+
+class OlderMembers {
+ public:
+  OlderMembers(const Peers& peers, Term supervisor, const std::unique_ptr<ChildManager>& manager,
+               PostBox& manager_box)
+      : peers_(peers),
+        supervisor_(std::move(supervisor)),
+        manager_(manager),
+        manager_box_(manager_box) {}
+
+  // Tells whether the step belongs to a handoff to a legacy member.
+  bool takes(const handoff::Send&) const;
+  // REQUIRES: takes() that step.
+  void send(ProcessContext&, const handoff::Send&);
+
+ private:
+  struct Outgoing {
+    handoff::Number number;
+    Term node;
+    Term pid = {};
+  };
+
+  void offer(ProcessContext&, const handoff::Send&, const handoff::Offer&);
+  void start_answered(ProcessContext&, const Term& id, handoff::Number, const CallResult&);
+  void commit(ProcessContext&, const Term& id, const Outgoing&);
+  void deliver(ProcessContext&, const Term& id, const Outgoing&, handoff::Step);
+
+  const Peers& peers_;
+  const Term supervisor_;
+  const std::unique_ptr<ChildManager>& manager_;
+  PostBox& manager_box_;
+  std::unordered_map<Term, Outgoing> out_;  // by child id
+};
+
+}  // namespace supervisorring

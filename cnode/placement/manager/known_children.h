@@ -1,0 +1,131 @@
+// KnownChildren: the children of one supervisor that this member knows of, wherever they run, and
+// which of them a change of the ring concerns.
+//
+// Keys are hashed once, and children are found by where they lie on the ring, so that a change
+// costs what it moves. to_place() gives the children to look at, in the order in which they became
+// known. changes() and seen() are for those whose list or supervisor has changed.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <unordered_map>
+#include <unordered_set>
+#include <vector>
+
+#include "placement/manager/members_view.h"
+#include "placement/manager/position_index.h"
+#include "placement/manager/retries.h"
+
+namespace supervisorring {
+
+// What a change of the ring reads of every child it concerns comes first.
+struct KnownChild {
+  // On the ring: 64 bits of its digest. The others would decide one child in 10^16.
+  std::uint64_t position = 0;
+  bool has_position : 1 = false;    // false: the id cannot be placed
+  bool wanted : 1 = false;          // static or named by a handler; else only seen running here
+  bool seen_here : 1 = false;       // it has run, or was about to, since it became ours
+  bool waits_for_node : 1 = false;  // as its spec says
+  bool had_other_owner : 1 = false;
+  bool in_table = false;  // false: it is not in the local supervisor's table
+  bool queued_to_start = false;
+  std::uint32_t number = 0;  // in the order in which they became known
+  // By the last settled ring, a name() of KnownChildren; null before the first. []: nobody, since
+  // its node owns nothing
+  const Term* owner = nullptr;
+  SharedSpec spec;  // null: the members' list is asked for it
+
+  bool is_owned_by(const Term& member) const { return owner && *owner == member; }
+  Term node() const { return spec ? spec->node : Term(); }  // that it is pinned to; []: none
+  void keep(const SharedSpec& its) {
+    spec = its->in_list && !its->is_pinned() ? SharedSpec() : its;
+  }
+};
+
+// For its node, which is not on that ring.
+inline bool waits(const KnownChild& child, const Ring& ring) {
+  return child.waits_for_node && !ring.has(child.node());
+}
+// []: nobody, since it waits. REQUIRES: it has a position, and the ring a member.
+Term owner_on(const Ring& ring, const KnownChild& child);
+
+class KnownChildren {
+ public:
+  using Item = std::pair<const Term, KnownChild>;
+
+  KnownChildren(Term self, ChildEffects& effects) : self_(std::move(self)), effects_(effects) {}
+
+  // The supervisor whose table is looked at, or null. All children are to be placed again.
+  void attach(const Supervisor* local) { local_ = local, placed_by_.reset(); }
+  const Supervisor* local() const { return local_; }
+  // As the supervisor's table has it; nullopt: it is not there. running(): or it does not run.
+  std::optional<Supervisor::View> view(const Term& id) const {
+    return local_ ? local_->find(id) : std::nullopt;
+  }
+  std::optional<Supervisor::View> running(const Term& id) const;
+  bool is_busy(const Term& id) const;  // in the supervisor's table and not down
+
+  KnownChild& add(const SharedSpec&);
+  const Term* name(const Term& member) { return &*names_.insert(member).first; }
+  KnownChild* find(const Term& id);  // null: not known
+  const KnownChild* find(const Term& id) const {
+    return const_cast<KnownChildren*>(this)->find(id);
+  }
+  void forget(const Term& id) { forget(children_.find(id)); }
+  template <class Predicate>
+  void forget_if(Predicate&& gone) {
+    for (auto it = children_.begin(); it != children_.end();)
+      it = gone(it->first, it->second) ? forget(it) : std::next(it);
+  }
+  void want_none() {
+    for (auto& [id, child] : children_) child.wanted = false;
+  }
+  std::size_t size() const { return children_.size(); }
+  // How many each member owns. Goes through all.
+  std::unordered_map<Term, std::size_t> owned() const;
+  // Those that wait for their node, as which_children lists them: {Id, undefined, Type, Modules}.
+  std::vector<Term> waiting() const;
+  const std::shared_ptr<const Ring>& placed_by() const { return placed_by_; }
+  auto ids() const { return std::views::keys(children_); }
+  // Where it lies on the ring, as far as is known here: a pin may not be known yet.
+  Result<Digest> key_of(const Term& id, HashFormat) const;
+  Result<Digest> key_of(const Term& id) const { return key_of(id, format_); }
+
+  void set_format(HashFormat);
+  void forget_owners();
+  // `ring_change`: only what that concerns, where it is known.
+  std::vector<Item*> to_place(const std::shared_ptr<const Ring>&, bool ring_change, const Retries&);
+  // The ids of what has changed here since all were placed by this ring. False: not known.
+  bool changes(const std::shared_ptr<const Ring>&, std::vector<Term>& ids) const;
+  void are_placed();
+  // It is known, or it is in the supervisor's table. Null: neither.
+  Item* seen(const Term& id);
+  // To be looked at when the ring changes.
+  void look_again(const Term& id);
+  // Takes up what has changed in the supervisor, before that forgets it.
+  void absorb_changes();
+
+ private:
+  using Table = OrderedTable<Term, KnownChild>;
+  Table::iterator forget(Table::iterator);
+  void put_on_ring(Table::iterator);
+  void unplace(Table::iterator);
+  std::vector<Item*> all();
+  bool changed_since(std::vector<Term>& ids) const;
+  bool find_concerned(const Ring&, const Retries&, std::vector<Item*>& out);
+
+  const Term self_;
+  ChildEffects& effects_;
+  const Supervisor* local_ = nullptr;
+  HashFormat format_ = HashFormat::minor_version_1;
+  Table children_;
+  std::unordered_set<Term> names_;  // of all owners there were
+  PositionIndex places_;            // invariant: one for each child that has a position
+  std::uint32_t next_number_ = 0;
+  // Every child's owner is by this one; null: they are to be placed all
+  std::shared_ptr<const Ring> placed_by_;
+  std::uint64_t placed_until_ = 0;  // of the local supervisor's recent changes
+  std::vector<Term> look_again_;
+};
+
+}  // namespace supervisorring

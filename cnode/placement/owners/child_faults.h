@@ -1,0 +1,107 @@
+// ChildFaults: the store's records of the children that have harmed the cluster.
+//
+// A record never changes, so members can add theirs concurrently. It is kept beside the specs
+// (child_lists.h), as {'$faults', {Supervisor, Id, Token}} => {1, Kind, Text}.
+//
+// A child is quarantined when it has killed two nodes, or one in its first start. A child that has
+// made its supervisor give up everywhere comes back under backoff, and so do all dynamic children
+// that begin a crash loop during the supervisor's probation, since there may be more like it.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "cluster/gossip/ring_view.h"
+#include "cluster/member/peer_topic.h"
+#include "otp/util/ordered_table.h"
+#include "storage/interface/store.h"
+#include "storage/interface/upcalls.h"
+
+namespace supervisorring {
+
+class Stores;
+struct Supervisors;
+struct SupervisorState;
+
+inline constexpr Duration kProbation = std::chrono::seconds(60);
+// The record of an escalation is removed when its child has not failed for this long.
+inline constexpr Duration kRecovered = std::chrono::minutes(10);
+
+struct ChildFault {
+  enum class Kind : std::uint8_t { escalated, killed_node, killed_in_first_start };
+
+  ChildKey child;
+  std::int64_t token = 0;  // tells the records of one child apart
+  Kind kind = Kind::escalated;
+  std::string text;
+};
+
+// The file `crash` has the records that a dying node may not have got into the store.
+inline constexpr const char* kCrashFileName = "crash";
+Bytes write_crash_file(const std::vector<ChildFault>&);
+Result<std::vector<ChildFault>> read_crash_file(const Bytes& content);
+
+class ChildFaults : public PeerTopic, public FaultListener {
+ public:
+  ChildFaults(const RingView& ring, const Supervisors& supervisors, Stores& stores)
+      : ring_(ring), supervisors_(supervisors), stores_(stores) {}
+
+  // Before the node starts, and after the lists have been loaded.
+  void start(std::vector<ChildFault> of_crash_file);
+
+  // ---- asking --------------------------------------------------------------------------------
+  // Returns {quarantined, Text}, or nullopt.
+  std::optional<Term> quarantine(const ChildKey&) const;
+  std::vector<Term> quarantined(const Term& supervisor) const;  // their ids
+  // Tells whether the child's crashes count for itself alone, whatever the supervisor's flags.
+  bool backs_off(const SupervisorState&, const Term& id, Instant now) const;
+  bool has(const ChildKey& child) const {
+    return !by_child_.empty() && by_child_.contains(key(child));
+  }
+
+  // ---- changing. `then` gets ok or {error, Why}, in any process -------------------------------
+  void record(ProcessContext&, const ChildFault&, const Store::Answer& then);
+  void release(ProcessContext&, const ChildKey&, const Store::Answer& then);
+
+  // ---- escalation ----------------------------------------------------------------------------
+  void supervisor_started(const Term& supervisor);
+  void children_known(const Term& supervisor, Instant now);
+  // The local supervisor gives up because of this child.
+  void gave_up(ProcessContext&, const SupervisorState&, const Term& id, const Term& reason);
+
+  // From ChildLists. `name` is {Supervisor, Id, Token}.
+  void changed(const Term& name, const std::optional<Term>& value) override;
+  Result<bool> heard(ProcessContext&, const Term&, const Term&) override { return true; }
+  void sweep(ProcessContext&) override;
+
+ private:
+  struct Known {
+    ChildFault fault;
+    Term pid = {};  // the child's, at every sweep from `quiet_since` on
+    std::optional<Instant> quiet_since = {};
+  };
+  // Of one start of a global supervisor.
+  struct Incarnation {
+    std::optional<Instant> probation_until;  // nullopt: the children are not known yet
+    // Their records do not count yet, since the escalation goes on. They are removed if it stops.
+    OrderedTable<Term, Instant> suspects;
+  };
+
+  static Term key(const ChildKey& child) { return tuple(child.supervisor, child.id); }
+  bool has_escalated(const ChildKey&) const;
+  void remove(ProcessContext&, const ChildFault&, const Store::Answer& then);
+  void publish_crashes(ProcessContext&);
+  bool is_over(Known&, Instant now);
+
+  const RingView& ring_;
+  const Supervisors& supervisors_;
+  Stores& stores_;
+  OrderedTable<Term, std::vector<Known>> by_child_;  // by {Supervisor, Id}
+  std::unordered_map<Term, Incarnation> incarnations_;
+  std::vector<ChildFault> unpublished_;  // they count here already
+  bool publishing_ = false;
+};
+
+}  // namespace supervisorring

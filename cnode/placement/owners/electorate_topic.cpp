@@ -1,0 +1,39 @@
+#include "placement/owners/electorate_topic.h"
+
+#include <algorithm>
+
+namespace supervisorring {
+
+Electorate ElectorateTopic::electorate() const {
+  using enum Electorate::Kind;
+  Electorate all = others_;
+  const bool is_beam = settings_.host->kind() == MemberKind::beam;
+  all.set(peers_.ring.self(), {is_beam ? beam : c_node, settings_.cluster_size});
+  return all;
+}
+
+std::optional<Term::Pair> ElectorateTopic::entry() const {
+  if (settings_.partitions != PartitionPolicy::quorum) return std::nullopt;
+  return Term::Pair{atom("cluster_size"), Term::unsigned_integer(settings_.cluster_size)};
+}
+
+Result<bool> ElectorateTopic::heard(ProcessContext&, const Term& node, const Term& entries) {
+  using enum Electorate::Kind;
+  if (settings_.partitions != PartitionPolicy::quorum) return true;
+  others_.set(node, {earlier_release});
+  try {
+    if (const Term* const size = entries.find("cluster_size"))
+      others_.set(node,
+                  {peers_.connected.at(node).is_beam() ? beam : c_node, read_cluster_size(*size)});
+  } catch (const BadTerm& error) { return Error{std::string("cluster_size: ") + error.what()}; }
+  return true;
+}
+
+void ElectorateTopic::sweep(ProcessContext&) {
+  others_.forget_if([this](const Term& node) {
+    return peers_.find(node) == nullptr &&
+           !std::ranges::binary_search(peers_.ring.nodes(), node, precedes);
+  });
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,31 @@
+// ElectorateTopic: fills the Electorate (cluster/views/electorate.h) from the members' hellos.
+//
+// Under `keep_all` nobody votes, so it announces and records nothing.
+#pragma once
+
+#include "cluster/member/peer_topic.h"
+#include "cluster/member/peers.h"
+#include "cluster/member/settings.h"
+#include "cluster/views/electorate.h"
+
+namespace supervisorring {
+
+class ElectorateTopic final : public PeerTopic {
+ public:
+  ElectorateTopic(const MemberSettings& settings, const Peers& peers)
+      : settings_(settings), peers_(peers) {}
+
+  // Returns what is known of this member and of the others.
+  Electorate electorate() const;
+
+  std::optional<Term::Pair> entry() const override;
+  Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
+  void sweep(ProcessContext&) override;
+
+ private:
+  const MemberSettings& settings_;
+  const Peers& peers_;
+  Electorate others_;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,81 @@
+#include "placement/owners/local_children.h"
+
+namespace supervisorring {
+
+std::vector<Term> LocalChildren::supervisors() const {
+  std::vector<Term> found;
+  for (const auto& [name, sup] : supervisors_) found.push_back(sup->name);
+  return found;
+}
+
+const Supervisor* LocalChildren::table_of(const Term& supervisor) const {
+  const SupervisorState* const sup = supervisors_.find(supervisor);
+  return sup ? sup->local.get() : nullptr;
+}
+
+bool LocalChildren::is_static(const ChildKey& child) const {
+  const SupervisorState* const sup = supervisors_.find(child.supervisor);
+  return sup && sup->is_static(child.id);
+}
+
+bool LocalChildren::is_on_demand(const ChildKey& child) const {
+  const SupervisorState* const sup = supervisors_.find(child.supervisor);
+  return sup && sup->flags.on_demand;
+}
+
+bool LocalChildren::is_unlisted(const ChildKey& child) const {
+  const SupervisorState* const sup = supervisors_.find(child.supervisor);
+  return sup && sup->is_unlisted(child.id);
+}
+
+Term LocalChildren::store_refusal(const ChildKey& child, Role role) const {
+  if (ring_.minority()) return atom("no_quorum");
+  const SupervisorState* const sup = supervisors_.find(child.supervisor);
+  const bool deposed =
+      role == Role::holder && sup && sup->manager && sup->manager->is_deposed(child.id);
+  return deposed || role == Role::retired ? atom("superseded") : Term();
+}
+
+Store::Answer LocalChildren::excusing(const ChildKey& child, Role role, Store::Answer then) {
+  if (role != Role::holder) return then;
+  return [this, child, then = std::move(then)](ProcessContext& context, const Term& result) {
+    const bool refused = result.is_tagged("error", 2) && !result[1].is_binary();
+    const SupervisorState* const sup = supervisors_.find(child.supervisor);
+    if (sup && sup->local) sup->local->set_excused(child.id, refused);
+    if (sup && sup->manager && refused) sup->manager->store_refused(child.id);
+    then(context, result);
+  };
+}
+
+bool LocalChildren::moves(const ChildKey& child) const {
+  const SupervisorState* const sup = supervisors_.find(child.supervisor);
+  return sup && sup->manager && sup->manager->moves(child.id);
+}
+
+bool LocalChildren::is_routed_elsewhere(const ChildKey& child, Instant now) const {
+  const SupervisorState* const sup = supervisors_.find(child.supervisor);
+  return sup->manager && sup->manager->route(child.id, Need::entry, now).kind == Route::Kind::there;
+}
+
+void LocalChildren::diverged(const ChildKey& child) {
+  SupervisorState* const sup = supervisors_.find(child.supervisor);
+  if (sup) sup->diverged.push_back(child.id);
+}
+
+void LocalChildren::review(ProcessContext& context, const ChildKey& child) {
+  SupervisorState* const sup = supervisors_.find(child.supervisor);
+  if (!sup) return;
+  sup->manager_box.put(context, [sup, id = child.id](ProcessContext& in) {
+    sup->manager->review(id, in.time().now);
+  });
+}
+
+void LocalChildren::claim_lost(ProcessContext& context, const ChildKey& child) {
+  SupervisorState* const sup = supervisors_.find(child.supervisor);
+  if (!sup) return;
+  sup->manager_box.put(context, [sup, id = child.id](ProcessContext& in) {
+    sup->manager->claim_lost(id, in.time().now);
+  });
+}
+
+}  // namespace supervisorring

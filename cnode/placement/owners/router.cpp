@@ -1,0 +1,84 @@
+#include "placement/owners/router.h"
+
+#include "cluster/member/requests.h"
+#include "placement/owners/supervisors.h"
+
+namespace supervisorring {
+
+namespace {
+
+// Two members name each other only for as long as a message is on its way between them.
+constexpr std::int64_t kMaxHops = 100;
+
+Duration patience_for(Need need) {
+  return need == Need::process || need == Need::name ? kLookupTimeout : kRouteTimeout;
+}
+
+}  // namespace
+
+Router::Routed Router::unwrap(const Term& request) {
+  if (!request.is_tagged("routed", 3)) return {request};
+  return {request[2], request[1].as_int64().value_or(kMaxHops)};
+}
+
+Route Router::route_now(const Waiting& request, Instant now) const {
+  if (sup_.manager_is_starting) return {Route::Kind::wait};
+  if (!sup_.manager || !sup_.manager_box.is_open()) return {Route::Kind::here};
+  Route route = sup_.manager->route(request.id, request.need, now);
+  if (route.kind == Route::Kind::wait && request.may_go_to_deputy && !deputy_.is_nil())
+    route = {Route::Kind::there, deputy_};
+  return route;
+}
+
+void Router::route(ProcessContext& context, const Term& id, Need need, Then then) {
+  decide(context,
+         {context.self(), id, need, context.time().now + patience_for(need), std::move(then)});
+}
+
+void Router::route(ProcessContext& context, const Routed& routed, const Term& id, Need need,
+                   Then then) {
+  const bool is_for_here = need == Need::start_here || need == Need::start_placed;
+  decide(context, {context.self(), id, need, context.time().now + patience_for(need),
+                   std::move(then), routed.hops == 0 && !is_for_here});
+}
+
+void Router::decide(ProcessContext& context, Waiting request) {
+  const Instant now = context.time().now;
+  const Route route = route_now(request, now);
+  if (route.kind != Route::Kind::wait || now >= request.until ||
+      waiting_.size() >= kMaxWaitingCalls)
+    return request.then(context, route);
+  waiting_.push_back(std::move(request));
+  // The manager's process sets its timer.
+  if (waiting_.size() == 1) sup_.manager_box.put(context, [](ProcessContext&) {});
+}
+
+void Router::retry(ProcessContext& context) {
+  const Instant now = context.time().now;
+  std::erase_if(waiting_, [&](Waiting& request) {
+    if (now < request.until && route_now(request, now).kind == Route::Kind::wait) return false;
+    const Term asker = request.asker;
+    context.run_in(
+        asker, [this, request = std::move(request)](ProcessContext& own) { decide(own, request); });
+    return true;
+  });
+}
+
+void Router::forward(ProcessContext& context, const RingView& ring, const CurrentView& views,
+                     const Term& name, const Term& node, const Routed& routed,
+                     CallContinuation then) {
+  if (routed.hops >= kMaxHops)
+    return then(context, {false, tuple(atom("placement_disagreement"), Term::list(ring.up()))});
+  const Term request = views.knows_views(node)
+                           ? tuple(atom("routed"), integer(routed.hops + 1), routed.request)
+                           : routed.request;
+  // The count also falls when the asking process ends, and with it the call.
+  ++*forwarded_;
+  const std::shared_ptr<void> open(nullptr, [count = forwarded_](void*) { --*count; });
+  context.call(tuple(name, node), request, {kChangeTimeout},
+               [open, then = std::move(then)](ProcessContext& own, CallResult answer) {
+                 then(own, std::move(answer));
+               });
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,73 @@
+// Router: takes a request for a child to the member that holds the child, for one supervisor.
+//
+// The child manager says where that is (placement/manager/route.h). A request that has to wait is
+// asked about again after each of the manager's inputs. It is used on the node's thread only.
+#pragma once
+
+#include <deque>
+#include <functional>
+
+#include "cluster/gossip/ring_view.h"
+#include "cluster/member/current_view.h"
+#include "otp/node/process.h"
+#include "placement/manager/route.h"
+
+namespace supervisorring {
+
+struct SupervisorState;
+
+// This is below the time for which callers wait, so that no request runs after its caller gave up.
+inline constexpr Duration kRouteTimeout = std::chrono::seconds(9);
+inline constexpr Duration kLookupTimeout = std::chrono::milliseconds(4'500);
+
+class Router {
+ public:
+  // A request as it travels between members: {routed, Hops, Request}.
+  struct Routed {
+    Term request;
+    std::int64_t hops = 0;
+  };
+  static Routed unwrap(const Term& request);
+
+  // Gets Kind::wait only if the time is over.
+  using Then = std::function<void(ProcessContext&, const Route&)>;
+
+  explicit Router(SupervisorState& sup) : sup_(sup) {}
+
+  // `then` runs in the calling process, at once or later.
+  void route(ProcessContext&, const Term& id, Need, Then then);
+  // The same for a request that another member can serve. On its first hop, it goes to the deputy
+  // rather than wait.
+  void route(ProcessContext&, const Routed&, const Term& id, Need, Then then);
+  // Calls the process `name` on that member. `then` gets its answer.
+  void forward(ProcessContext&, const RingView&, const CurrentView&, const Term& name,
+               const Term& node, const Routed&, CallContinuation then);
+
+  // For the child manager's process.
+  // A member that copies the store may have no view for minutes, so it names one that has, or [].
+  void set_deputy(Term node) { deputy_ = std::move(node); }
+  void retry(ProcessContext&);
+  bool has_waiting() const { return !waiting_.empty(); }
+  // Counts the requests that wait here, or for another member's answer.
+  std::size_t open() const { return waiting_.size() + *forwarded_; }
+  void forget_callers() { waiting_.clear(); }
+
+ private:
+  struct Waiting {
+    Term asker, id;
+    Need need;
+    Instant until;
+    Then then;
+    bool may_go_to_deputy = false;
+  };
+
+  Route route_now(const Waiting&, Instant now) const;
+  void decide(ProcessContext&, Waiting);
+
+  SupervisorState& sup_;
+  Term deputy_;
+  std::deque<Waiting> waiting_;
+  const std::shared_ptr<std::size_t> forwarded_ = std::make_shared<std::size_t>(0);
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,99 @@
+// Supervisors: the state of each supervisor on this member, which its processes share.
+//
+// On the node's thread only. Everybody may read; who may write stands above the fields.
+#pragma once
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <string>
+#include <unordered_map>
+#include <vector>
+#include "cluster/member/supervisor_definition.h"
+#include "otp/node/post_box.h"
+#include "otp/supervisor/supervisor.h"
+#include "placement/manager/child_manager.h"
+#include "placement/manager/progress.h"
+#include "placement/owners/router.h"
+#include "placement/owners/server_stats.h"
+#include "placement/owners/who_owns.h"
+#include "storage/interface/child_list.h"
+
+namespace supervisorring {
+
+class LocalSup;
+
+enum class SupervisorPhase : std::uint8_t { reading, running, restarting, down };
+
+struct SupervisorState {
+  SupervisorDefinition definition;  // the global supervisor learns its node where none was named
+  const Term name;
+
+  // Written by the global supervisor.
+  SupervisorPhase phase = SupervisorPhase::reading;
+  // While reading: what the last attempt said. When down: what ended it.
+  std::string why;
+  SupervisorFlags flags;
+  SharedSpecs static_children;
+  Term module;                      // whose migrate/3 carries a child's state; []: none
+  std::vector<Term> handlers;       // modules on the definition's node
+  std::unique_ptr<ChildList> list;  // of dynamic children; never null
+  bool ended_by_intensity = false;
+  // Why the last local supervisor ended; its process writes this.
+  SupEndCause local_end = SupEndCause::stopped;
+  std::optional<Instant> down_since;  // when the global supervisor ended
+
+  // Written by the local supervisor.
+  std::unique_ptr<Supervisor> local;  // null while the process does not run
+  LocalSup* local_process = nullptr;  // the same
+  PostBox local_box;
+  // A save that is under way may outlive the supervisor.
+  const std::shared_ptr<ServerStats> servers = std::make_shared<ServerStats>();
+  // Written by the store: children that have restored one of several diverged states.
+  std::vector<Term> diverged;
+
+  // Written by the child manager. `manager` lives on while the local supervisor restarts.
+  std::unique_ptr<SavedStates> saved;
+  std::unique_ptr<ChildManager> manager;
+  Router router{*this};
+  std::uint64_t times_fenced = 0;  // as far as the manager has been told
+  PostBox manager_box;
+  // The manager is spawned, and the local supervisor may get requests before it has started.
+  bool manager_is_starting = false;
+  Progress progress;  // of its starts and moves
+
+  Owners owners;  // who owns the children now (who_owns.h)
+  // The children that were terminated here while they had no owner, and the view in which they
+  // were.
+  std::unordered_map<Term, ViewNumber> terminated_without_owner;
+
+  // Written by WhoOwns::leave_to_beams().
+  std::string without_class;
+
+  // Beside a BEAM: the supervisor's top process there has ended, so what runs here for it will end.
+  bool gone = false;
+  // Beside a BEAM: start_link waits there for the first children, at most until then.
+  std::optional<Instant> up_until;
+
+  bool runs() const { return phase == SupervisorPhase::running; }
+  // A child on demand is in no list, unless the supervisor had it before it got that flag.
+  bool is_unlisted(const Term& id) const { return flags.on_demand && !list->keeps(id); }
+  bool is_static(const Term& id) const {
+    return std::ranges::any_of(static_children,
+                               [&](const SharedSpec& child) { return child->id == id; });
+  }
+};
+
+struct Supervisors {
+  std::map<std::string, std::shared_ptr<SupervisorState>> by_name;
+
+  auto begin() const { return by_name.begin(); }
+  auto end() const { return by_name.end(); }
+  SupervisorState* find(const Term& name) const {
+    if (!name.is_atom()) return nullptr;
+    const auto it = by_name.find(std::string(name.atom_name()));
+    return it == by_name.end() ? nullptr : it->second.get();
+  }
+};
+
+}  // namespace supervisorring

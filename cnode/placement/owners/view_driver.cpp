@@ -1,0 +1,409 @@
+#include "placement/owners/view_driver.h"
+
+#include <algorithm>
+
+#include "cluster/member/nano_ring.h"
+#include "cluster/member/node_names.h"
+#include "cluster/member/requests.h"
+#include "placement/owners/draining.h"
+#include "placement/owners/electorate_topic.h"
+#include "placement/owners/supervisors.h"
+#include "placement/owners/who_owns.h"
+#include "storage/stores.h"
+
+namespace supervisorring {
+
+namespace {
+
+const Term kViewsTopic = atom("views");
+const Term kKeptView = atom("view");
+const Term kFillingTopic = atom("filling");
+const Term kViewTick = atom("$view_tick");
+constexpr std::size_t kMaxRemembered = 10'000;
+
+std::optional<View> kept_view(const Host& host) {
+  const Term* const kept = host.kept(kKeptView);
+  try {
+    return kept ? std::optional(read_view(*kept)) : std::nullopt;
+  } catch (const BadTerm&) { return std::nullopt; }
+}
+
+}  // namespace
+
+void ViewDriver::started(ProcessContext& context) {
+  const auto random = [&] { return static_cast<std::int64_t>(context.random() >> 6) | 1; };
+  incarnation_ = integer(random());
+  // A voter that has lost its checkpoints must not vouch for them.
+  const store::Fill fill = stores_.records.replica().header().fill;
+  began_without_data_ = stores_.records.has_disk() && fill != store::Fill::whole;
+  if (began_without_data_ && (record_.voters.exist() || record_.cluster != ClusterId::none)) {
+    record_.voters = {};
+    record_.origin = fill == store::Fill::empty ? Origin::fresh : Origin::learner;
+    if (fill == store::Fill::empty) record_.cluster = ClusterId::none;
+    context.persist(kViewFileName, write_view_file(record_));
+  }
+  // Nor may it vouch for a lost list. Its file keeps the voters, in case a copy is put back.
+  if (stores_.lists.is_lost() && record_.voters.exist())
+    record_.voters = {}, record_.origin = Origin::learner;
+  if (record_.reserved != ViewNumber::none) stores_.lists.note_earlier_view();
+  core_ = std::make_unique<Views>(context.node_name(), uses_voters(),
+                                  views::Birth{ReplicaId{random()}, directory_}, record_,
+                                  kept_view(*settings_.host));
+  told_claim_ = claim();
+}
+
+bool ViewDriver::is_needed_as_voter() const {
+  if (!view() || !voters().exist() || !ring_.leaving() || !core_->refusal().empty()) return false;
+  if (view()->members.size() == 1 || !has_quorum() || ring_.minority()) return false;
+  const bool votes = voters().includes(ring_.self());
+  if (settings_.nano_ring && settings_.nano_ring->forgets()) return votes || voters().changing();
+  // Whether it keeps its vote is settled by a view that knows of its stop.
+  if (!votes) return core_->phase() == Views::Phase::installed;
+  NodeSet may_vote = view()->nodes();
+  may_vote.insert(voters().current.begin(), voters().current.end());
+  return voters().changing() || (may_vote.size() > voters().least() && !core_->is_stable());
+}
+
+// ---- what this member knows ------------------------------------------------------------------
+
+// An older member ends the guarantees, so it takes proof. A stalled connection is none: silence
+// counts only while gossip sees the member up, and only if it has never said hello.
+bool ViewDriver::is_older(const Term& node, Instant now) const {
+  if (node == ring_.self() || knows_views(node) || stores_.database || apart_.contains(node))
+    return false;
+  const PeerInfo* const peer = peers_.find(node);
+  if (!peer || !(peer->hello || peer->legacy)) return older_up_.contains(node);
+  const bool is_ours = said_hello_.contains(node) || voters().current.contains(node) ||
+                       (view() && view()->find(node));
+  if (peer->hello || peer->has_no_such_process)
+    return peer->hello || !is_ours || now - peer->since >= kBootingIsNotLegacy;
+  return older_up_.contains(node) ||
+         (!is_ours && now - std::max(peer->since, unheard_since_.at(node)) >= kBootingIsNotLegacy);
+}
+
+// A supervisor that has shut itself down keeps its seats: its children are not to run elsewhere.
+std::optional<Seats> ViewDriver::seats_of(SupervisorState& sup) const {
+  const bool runs = sup.runs() || sup.phase == SupervisorPhase::restarting;
+  if (!runs && sup.local_end != SupEndCause::auto_shutdown) return std::nullopt;
+  const std::vector<Term> eligible = sorted_members(*who_owns_.eligible_ring(sup));
+  if (runs && !sup.owners.placed() && !(sup.local && sup.local->size() > 0)) return std::nullopt;
+  const auto count = ring_.settled() ? std::ranges::count(eligible, ring_.self()) : 0;
+  return Seats{sup.name, static_cast<unsigned>(count), runs};
+}
+
+// The others may have installed a view with this member, and wait for it. The promise of a port
+// program binds the one that replaces it.
+bool ViewDriver::has_promised() const {
+  return view() || core_->promised() > record_.reserved ||
+         settings_.host->kept(kKeptView) != nullptr;
+}
+
+// It has promised no view, and holds no child.
+bool ViewDriver::is_new() const {
+  return !has_promised() && !has_older_members() &&
+         std::ranges::none_of(supervisors_, [](const auto& each) {
+           return each.second->local && each.second->local->size() > 0;
+         });
+}
+
+// No other member counts on this one to stay in its view.
+bool ViewDriver::is_outside() const {
+  if (has_older_members()) return false;
+  if (view()) return view()->members.size() == 1 || core_->phase() == Views::Phase::excluded;
+  return began_without_data_ || !settings_.host->kept(kKeptView);
+}
+
+// A member joins a view only with the data, since it may become a voter there.
+bool ViewDriver::awaits_maps() const {
+  if (stores_.database) return is_new() && !stores_.database->lists.is_loaded();
+  return stores_.lists.awaits_copy() || (is_new() && stores_.lists.is_fetching()) ||
+         (is_outside() && stores_.records.is_learner());
+}
+
+bool ViewDriver::is_catching_up() const {
+  if (stores_.database || !core_) return false;
+  if (stores_.lists.awaits_copy()) return true;
+  if (stores_.records.progress()) return awaited_maps_ || !is_active();
+  return !view() && is_outside() && (awaits_maps() || !stores_.records.has_heard_all());
+}
+
+Term ViewDriver::deputy(const SupervisorState& sup) const {
+  if (!stays_out(ring_.self()) || is_active() || (sup.local && sup.local->size() > 0)) return {};
+  for (const Term& node : ring_.up()) {
+    const PeerInfo* const peer = peers_.find(node);
+    if (peer && peer->hello && peer->hello->runs(sup.name) && !peer->leaving && knows_views(node) &&
+        !stays_out(node))
+      return node;
+  }
+  return {};
+}
+
+// The others wait for its promise while that takes a moment, and otherwise go on without it.
+void ViewDriver::announce_filling(ProcessContext& context) {
+  const Term& self = ring_.self();
+  const bool takes_long = stores_.lists.is_filling() || stores_.lists.lacks_source() ||
+                          stores_.records.progress() ||
+                          (stores_.database && stores_.database->session.outage());
+  const bool filling = awaited_maps_ && (takes_long || is_filling(self));
+  if (filling == is_filling(self)) return;
+  if (filling) filling_.insert(self);
+  else filling_.erase(self);
+  context.log(LogLevel::notice, filling ? "fetching the children and checkpoints of the ring"
+                                        : "has fetched the children and checkpoints of the ring");
+  for (const auto& [node, incarnation] : incarnations_) tell_filling(context, node);
+}
+
+void ViewDriver::tell_filling(ProcessContext& context, const Term& node) const {
+  const Term filling = Term::boolean(is_filling(ring_.self()));
+  context.send_noconnect(tuple(kPeerName, node),
+                         peer_message(context.self(), tuple(kFillingTopic, filling)));
+}
+
+// Tells whether this member still needs views when the ring no longer counts it as up.
+bool ViewDriver::has_to_hand_off() const {
+  const auto has_children = [](const auto& each) {
+    return each.second->local && each.second->local->active() > 0;
+  };
+  return has_promised() && (ring_.leaving() || std::ranges::any_of(supervisors_, has_children));
+}
+
+// Only next_view() knows the latest voters, so a member takes part whatever its own record says.
+bool ViewDriver::takes_part() const {
+  if (awaited_maps_ || is_yielding_) return false;
+  if (!uses_voters() && (ring_.minority() || majority() == Majority::absent)) return false;
+  return ring_.is_up(ring_.self()) ? ring_.settled() || ring_.minority() : has_to_hand_off();
+}
+
+views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
+  const RingView& ring = ring_;
+  views::Surroundings around;
+  around.up.insert(ring.up().begin(), ring.up().end());
+  for (const Term& node : filling_) around.up.erase(node);
+  std::erase_if(around.up, [this](const Term& node) { return is_apart(node); });
+  around.nodes.insert(ring.nodes().begin(), ring.nodes().end());
+  for (const auto& [node, incarnation] : incarnations_)
+    if (!is_apart(node)) around.reachable.insert(node);
+  for (const auto& [name, sup] : supervisors_)
+    if (const auto seats = seats_of(*sup)) around.seats.push_back(*seats);
+  around.stands_down = ring.minority();
+  around.takes_part = takes_part();
+  // The others would wait for the promise of a member that answers their probes.
+  around.departing = has_to_hand_off() && !is_filling(ring.self());
+  around.older_members = has_older_members();
+  around.retires = settings_.nano_ring && settings_.nano_ring->forgets();
+  around.highest_epoch = stores_.checkpoints.highest();
+  around.cluster_size = settings_.cluster_size;
+  around.new_ring =
+      new_ring_at(context.time().wall, static_cast<std::uint64_t>(incarnation_.to_int64()));
+  around.removed = removed_members();
+  around.stops = ring.leaving();
+  around.awaits_bootstrap = settings_.awaits_bootstrap;
+  if (uses_voters()) around.electorate = electorate_.electorate();
+  return around;
+}
+
+void ViewDriver::look_at_stores(ProcessContext& context) {
+  NodeSet apart;
+  for (const Term& node : ring_.up()) {
+    const std::string why = stores_.other_store(node);
+    if (why.empty()) continue;
+    apart.insert(node);
+    if (peers_.connected.at(node).hello && said_hello_.size() < kMaxRemembered)
+      said_hello_.insert(node);
+    if (!apart_.contains(node)) context.log(LogLevel::error, why + ": they share no children");
+  }
+  apart_ = std::move(apart);
+}
+
+void ViewDriver::look(ProcessContext& context) {
+  look_at_stores(context);
+  std::erase_if(unheard_since_, [this](const auto& each) {
+    return !ring_.is_up(each.first) || knows_views(each.first);
+  });
+  NodeSet older;
+  for (const Term& node : ring_.up()) {
+    if (!knows_views(node)) unheard_since_.try_emplace(node, context.time().now);
+    if (is_older(node, context.time().now)) older.insert(node);
+  }
+  const bool switches = older.empty() != older_up_.empty();
+  older_up_ = std::move(older);
+  if (switches && has_older_members()) {
+    context.log(LogLevel::notice, "ownership is not recorded while older members are up: " +
+                                      names({older_up_.begin(), older_up_.end()}));
+    forget_kept_view();
+  } else if (switches) {
+    context.log(LogLevel::notice, "no older member is up: ownership is recorded from here on");
+  }
+  look_at_clusters(context);
+  if (switches && uses_voters())
+    for (const auto& [node, theirs] : claims_) stores_.lists.look_at(context, node);
+  look_at_departures(context.time().now);
+  // A member that has just joined a cluster meets its replicas before it promises anything.
+  if (claim() != told_claim_) perform_effects(context);
+  awaited_maps_ = awaits_maps();
+  announce_filling(context);
+  core_->observe(surroundings(context));
+  if (switches) tell_everybody(context);
+  perform(context);
+}
+
+// ---- inputs ----------------------------------------------------------------------------------
+
+void ViewDriver::renew(ProcessContext& context) {
+  peer_box_.put(context, [this](ProcessContext& own) {
+    core_->observe(surroundings(own));
+    core_->renew();
+    perform(own);
+  });
+}
+
+void ViewDriver::say_goodbye(ProcessContext& context) {
+  if (!core_) return;
+  core_->say_goodbye();
+  perform(context);
+}
+
+std::optional<Term::Pair> ViewDriver::entry() const {
+  return Term::Pair{kViewsTopic, incarnation_};
+}
+
+Result<bool> ViewDriver::heard(ProcessContext& context, const Term& node, const Term& entries) {
+  const Term* const incarnation = entries.find("views");
+  if (const Term* const theirs = entries.find("cluster"))
+    if (auto noted = note_claim(node, *theirs); !noted) return noted;
+  if (!incarnation) return incarnations_.erase(node), true;
+  if (said_hello_.size() < kMaxRemembered) said_hello_.insert(node);
+  const auto [known, first] = incarnations_.try_emplace(node, *incarnation);
+  if (!first && std::exchange(known->second, *incarnation) == *incarnation) return true;
+  for (const auto& [name, sup] : supervisors_)
+    sup->manager_box.put(context, [sup = sup, node](ProcessContext& own) {
+      sup->manager->peer_reconnected(node, own.time().now);
+    });
+  filling_.erase(node);
+  if (is_filling(ring_.self())) tell_filling(context, node);
+  // It may have changed since this member's hello.
+  if (told_claim_ != ClusterClaim{}) tell_claim(context, node);
+  core_->reconnected(node);
+  perform(context);
+  return true;
+}
+
+std::optional<Result<bool>> ViewDriver::handle(ProcessContext& context, const Term& node,
+                                               const Term& body) {
+  if (body.is_tuple(2) && body[0] == kFillingTopic) {
+    if (body[1].is_atom("true") && knows_views(node)) filling_.insert(node);
+    else filling_.erase(node);
+    who_owns_.look(context);
+    return look(context), Result<bool>(true);
+  }
+  if (body.is_tagged("cluster", 2)) {
+    if (!knows_views(node)) return Result<bool>(true);
+    Result<bool> noted = note_claim(node, body[1]);
+    look(context);
+    stores_.lists.look_at(context, node);
+    stores_.records.ring_changed(context);
+    who_owns_.look(context);
+    return noted;
+  }
+  if (!body.is_tuple(2) || body[0] != kViewsTopic) return std::nullopt;
+  if (!knows_views(node) || kinship_of(node) == Kinship::foreign) return Result<bool>(true);
+  // A promise has to be above every epoch that has been seen.
+  if (body[1].is_tagged("prepare", 4)) core_->observe(surroundings(context));
+  // Without fencing, the children have run twice, and only a handoff merges them.
+  if (body[1].is_tagged("excluded", 2) && !voters().exist())
+    draining_.end_cordon(context, to_text(node, 100) + " has run children without this member");
+  Result<bool> taken = core_->received(node, body[1]);
+  perform(context);
+  return taken;
+}
+
+bool ViewDriver::handle_tick(ProcessContext& context, const Term& message) {
+  if (message != kViewTick) return false;
+  tick_is_due_ = false;
+  core_->tick();
+  perform(context);
+  return true;
+}
+
+void ViewDriver::check_replicas(ProcessContext& context) {
+  if (awaited_maps_ != awaits_maps()) return look(context);
+  if (awaited_maps_) announce_filling(context);
+  if (unsynced_) return check_synced(context);
+  if (core_->phase() != Views::Phase::catching_up || !stores_.lists.has_caught_up() ||
+      !stores_.records.has_all_of_group())
+    return;
+  if (voters().exist()) {
+    unsynced_ = Unsynced{stores_.records.replica().clock(), stores_.lists.given()};
+    stores_.records.replica().hurry();
+  }
+  core_->caught_up();
+  stores_.lists.ring_changed(context);
+  stores_.records.ring_changed(context);
+  for (const auto& [name, sup] : supervisors_)
+    sup->manager_box.put(context, [](ProcessContext&) {});
+  perform(context);
+}
+
+void ViewDriver::check_synced(ProcessContext& context) {
+  if (!is_active() || stores_.lists.written() < unsynced_->list ||
+      !stores_.records.replica().disk().synced().covers(unsynced_->records))
+    return;
+  unsynced_.reset();
+  core_->synced();
+  perform(context);
+}
+
+// ---- effects ---------------------------------------------------------------------------------
+
+void ViewDriver::perform_effects(ProcessContext& context) {
+  for (const views::Effect& effect : core_->take_effects()) {
+    if (const auto* send = std::get_if<views::Send>(&effect))
+      context.send_noconnect(tuple(kPeerName, send->node),
+                             peer_message(context.self(), tuple(kViewsTopic, send->message)));
+    else if (const auto* persist = std::get_if<views::Persist>(&effect))
+      context.persist(kViewFileName, write_view_file(persist->record));
+    else if (const auto* news = std::get_if<views::Installed>(&effect))
+      installed(context, news->fenced);
+    else context.log(LogLevel::warning, std::get<views::Warn>(effect).text);
+  }
+  announce_claim(context);
+}
+
+void ViewDriver::perform(ProcessContext& context) {
+  perform_effects(context);
+  announce_majority(context);
+  if (core_->needs_tick() && !std::exchange(tick_is_due_, true))
+    context.send_after(views::kTick, kPeerName, kViewTick);
+  check_replicas(context);
+}
+
+void ViewDriver::installed(ProcessContext& context, bool fenced) {
+  unsynced_.reset();
+  if (!view()) return;
+  settings_.host->keep(kKeptView, to_term(*view()));
+  settings_.host->view_is(to_term(view()->nodes()));
+  if (fenced) fence(context);
+  stores_.lists.synchronize(context);
+  stores_.records.ring_changed(context);
+  tell_everybody(context);
+}
+
+void ViewDriver::fence(ProcessContext& context) {
+  ++times_fenced_;
+  stores_.lists.fence(context);
+  stores_.checkpoints.fence(context);
+}
+
+void ViewDriver::forget_kept_view() { settings_.host->unkeep(kKeptView); }
+
+// A child manager looks at the view after every message.
+void ViewDriver::tell_everybody(ProcessContext& context) {
+  who_owns_.look(context);
+  for (const auto& [name, sup] : supervisors_)
+    sup->manager_box.put(context, [](ProcessContext&) {});
+  if (!has_older_members()) return;
+  stores_.lists.ring_changed(context);
+  stores_.records.ring_changed(context);
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,194 @@
+// ViewDriver: connects Views (cluster/views/views.h) to the other members, the disk and the
+// replicas.
+//
+// There is one for each node. It runs in the peer process, which calls look() when the ring, a peer
+// or a supervisor has changed, and check_replicas() after each message.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <unordered_map>
+
+#include "cluster/gossip/ring_view.h"
+#include "cluster/member/current_view.h"
+#include "cluster/member/peer_topic.h"
+#include "cluster/member/peers.h"
+#include "cluster/member/settings.h"
+#include "cluster/views/departures.h"
+#include "cluster/views/views.h"
+#include "otp/node/post_box.h"
+#include "storage/embedded/clock.h"
+
+namespace supervisorring {
+
+class Draining;
+class ElectorateTopic;
+class Stores;
+class WhoOwns;
+struct Supervisors;
+struct SupervisorState;
+
+// A member that knows views may seem to be a legacy member for this long while its BEAM boots.
+inline constexpr Duration kBootingIsNotLegacy = std::chrono::seconds(5);
+
+class ViewDriver final : public PeerTopic, public CurrentView {
+ public:
+  ViewDriver(const RingView& ring, const MemberSettings& settings, const Peers& peers,
+             const ElectorateTopic& electorate, PostBox& peer_box, const Supervisors& supervisors,
+             Stores& stores, Draining& draining, WhoOwns& who_owns)
+      : ring_(ring),
+        settings_(settings),
+        peers_(peers),
+        electorate_(electorate),
+        peer_box_(peer_box),
+        supervisors_(supervisors),
+        stores_(stores),
+        draining_(draining),
+        who_owns_(who_owns) {}
+
+  // Before the node starts: what its file holds.
+  void set_record(ViewRecord record, DirectoryId directory) {
+    record_ = std::move(record), directory_ = directory;
+  }
+
+  // ---- asking --------------------------------------------------------------------------------
+  const View* view() const override { return core_ ? core_->view() : nullptr; }
+  bool is_active() const override {
+    return core_ && core_->phase() == Views::Phase::active && !is_yielding_;
+  }
+  ViewNumber promised() const { return core_ ? core_->promised() : ViewNumber::none; }
+  const Voters& voters() const { return core_ ? core_->voters() : record_.voters; }
+  bool has_quorum() const { return !core_ || core_->has_quorum(); }
+  const Views* core() const { return core_.get(); }  // null before started()
+  // A database takes the place of the voters.
+  bool uses_voters() const {
+    return settings_.partitions == PartitionPolicy::quorum && !settings_.has_database;
+  }
+  std::size_t cluster_size() const;  // 0: unknown
+  NodeSet present() const;           // the members that count towards a quorum
+  // It is in a view, but the ring could not do without another voter yet.
+  bool awaits_vote() const;
+  // This member leaves, and the voters still need it to agree on that.
+  bool is_needed_as_voter() const;
+  // Counts the times at which a view has passed without this member.
+  std::uint64_t times_fenced() const { return times_fenced_; }
+  bool has_older_members() const override { return !older_up_.empty(); }
+  bool knows_views(const Term& node) const override { return incarnations_.contains(node); }
+  // The member is up and stays out of the views: until it has fetched the replicated maps, or
+  // because it uses another store or belongs to another cluster.
+  bool stays_out(const Term& node) const { return is_filling(node) || is_apart(node); }
+
+  // This member lacks data that it needs before it may hold children.
+  bool is_catching_up() const;
+  // Returns the member that serves the supervisor's requests while this one copies, or [].
+  Term deputy(const SupervisorState&) const;
+
+  // ---- other clusters (view_driver_clusters.cpp) ---------------------------------------------
+  struct OtherCluster {
+    ClusterId cluster;
+    Term member;
+  };
+  ClusterClaim claim() const;
+  Kinship kinship_of(const Term& node) const override;
+  const NodeSet& foreign() const { return foreign_; }  // the up members of other clusters
+  std::optional<OtherCluster> older_cluster() const;   // one to which this member has to yield
+  bool is_yielding() const { return is_yielding_; }
+  // These are for ClusterMerge.
+  void set_yielding(ProcessContext&, bool yields);
+  void become_learner_of(ProcessContext&, ClusterId);
+
+  // ---- from any process of the node ----------------------------------------------------------
+  void renew(ProcessContext&) override;
+  std::optional<Error> remove_voter(ProcessContext&, const Term& node);
+  void bootstrap(ProcessContext&);
+  void say_goodbye(ProcessContext&);
+
+  // ---- from the peer process -----------------------------------------------------------------
+  void started(ProcessContext&);
+  void look(ProcessContext&);
+  void check_replicas(ProcessContext&) override;
+  bool handle_tick(ProcessContext&, const Term& message);  // false: it is another message
+
+  std::optional<Term::Pair> entry() const override;
+  Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
+  std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
+  void gone(ProcessContext&, const Term& node) override {
+    incarnations_.erase(node), filling_.erase(node), claims_.erase(node);
+  }
+  void sweep(ProcessContext&) override;
+
+ private:
+  views::Surroundings surroundings(const ProcessContext&);
+  std::optional<Seats> seats_of(SupervisorState&) const;
+  bool has_promised() const;
+  bool has_to_hand_off() const;
+  bool takes_part() const;
+  bool is_new() const;
+  bool is_outside() const;
+  void check_synced(ProcessContext&);
+  bool is_filling(const Term& node) const { return filling_.contains(node); }
+  void look_at_stores(ProcessContext&);
+  bool awaits_maps() const;
+  void announce_filling(ProcessContext&);
+  void tell_filling(ProcessContext&, const Term& node) const;
+  bool is_older(const Term& node, Instant now) const;
+  void perform_effects(ProcessContext&);
+  void perform(ProcessContext&);
+  void installed(ProcessContext&, bool fenced);
+  void tell_everybody(ProcessContext&);
+  void fence(ProcessContext&);
+  void forget_kept_view();
+
+  // view_driver_clusters.cpp
+  bool is_apart(const Term& node) const { return apart_.contains(node) || foreign_.contains(node); }
+  std::optional<OtherCluster> oldest_that_serves() const;
+  void look_at_clusters(ProcessContext&);
+  Result<bool> note_claim(const Term& node, const Term& term);
+  void announce_claim(ProcessContext&);
+  void tell_claim(ProcessContext&, const Term& node) const;
+
+  // view_driver_membership.cpp
+  Majority majority() const;
+  Majority majority_beside_older_members() const;
+  void announce_majority(ProcessContext&);
+  void look_at_departures(Instant now);
+  NodeSet removed_members() const;
+
+  const RingView& ring_;
+  const MemberSettings& settings_;
+  const Peers& peers_;
+  const ElectorateTopic& electorate_;
+  PostBox& peer_box_;
+  const Supervisors& supervisors_;
+  Stores& stores_;
+  Draining& draining_;
+  WhoOwns& who_owns_;
+  ViewRecord record_;
+  DirectoryId directory_ = DirectoryId::unknown;
+  std::unique_ptr<Views> core_;  // from started() on
+  Term incarnation_;
+  NodeSet said_hello_;                               // the nodes that have ever said hello
+  std::unordered_map<Term, Instant> unheard_since_;  // up members that have not said so
+  std::unordered_map<Term, Term> incarnations_;      // of the connected members that know views
+  NodeSet older_up_;
+  NodeSet filling_;                                // this member among them, if it has said so
+  NodeSet apart_;                                  // the up members with another store or release
+  std::map<Term, ClusterClaim, Precedes> claims_;  // of the connected members
+  ClusterClaim told_claim_;
+  NodeSet foreign_;
+  bool is_yielding_ = false;
+  Departures departures_;
+  std::optional<Majority> told_majority_;
+  bool awaited_maps_ = false;
+  bool began_without_data_ = false;
+  // What this member had when it became active, until that is on its disk.
+  struct Unsynced {
+    store::Clock records;
+    std::int64_t list;
+  };
+  std::optional<Unsynced> unsynced_;
+  std::uint64_t times_fenced_ = 0;
+  bool tick_is_due_ = false;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,443 @@
+#include "placement/owners/who_owns.h"
+
+#include <algorithm>
+
+#include "cluster/member/node_names.h"
+#include "cluster/member/requests.h"
+#include "placement/owners/child_faults.h"
+#include "placement/owners/draining.h"
+#include "placement/owners/supervisors.h"
+#include "placement/owners/view_driver.h"
+#include "placement/owners/weights.h"
+
+namespace supervisorring {
+
+namespace {
+
+std::string key_of(const Term& name) { return std::string(name.atom_name()); }
+
+std::string text_of(const OwnerSet& set) { return to_text(to_term(set), 200); }
+
+std::string told_by(const std::vector<MemberFacts>& runners) {
+  std::string text;
+  for (const MemberFacts& each : runners)
+    text += (text.empty() ? "" : ", ") + to_text(each.node, 100) + " says " + text_of(*each.says);
+  return text;
+}
+
+bool may_run(SupervisorPhase phase) {
+  return phase != SupervisorPhase::down && phase != SupervisorPhase::reading;
+}
+
+// Until it is known not to be.
+bool is_ours(const PeerInfo* peer, Instant now) {
+  return peer == nullptr || peer->hello || !peer->legacy ||
+         (!peer->has_no_such_process && now - peer->since < kSilentIsLegacy);
+}
+
+}  // namespace
+
+// ---- facts ----------------------------------------------------------------------------------
+
+MemberKind WhoOwns::kind_of(const Term& node) const {
+  const auto known = kinds_.find(node);
+  return known == kinds_.end() ? MemberKind::unknown : known->second;
+}
+
+bool WhoOwns::places_by_all(const Term& node, const Term& supervisor) const {
+  const auto legacy = legacy_runs_.find({key_of(supervisor), key_of(node)});
+  return legacy != legacy_runs_.end() && legacy->second;
+}
+
+bool WhoOwns::is_to_run(const Term& node, const SupervisorState& supervisor) const {
+  if (node == ring_.self()) return supervisor.without_class.empty();
+  const auto said = said_.find(node);
+  return said == said_.end() || said->second.is_to_run(supervisor.name);
+}
+
+std::vector<MemberFacts> WhoOwns::facts(std::vector<Term> up) const {
+  std::ranges::sort(up, precedes);
+  std::vector<MemberFacts> out;
+  for (const Term& node : up) {
+    const PeerInfo* const peer = node == ring_.self() ? nullptr : peers_.find(node);
+    out.push_back({.node = node,
+                   .kind = kind_of(node),
+                   .is_ours = is_ours(peer, now_),
+                   .leaving = peer && peer->leaving,
+                   .drained = draining_.said(node),
+                   .weight = weights_.of(node)});
+  }
+  return out;
+}
+
+std::vector<MemberFacts> WhoOwns::facts(const SupervisorState& sup, std::vector<Term> up) const {
+  const Term& self = ring_.self();
+  const bool is_up = std::ranges::count(up, self) > 0;
+  if (!is_up) up.push_back(self);
+  std::vector<MemberFacts> out = facts(std::move(up));
+  for (MemberFacts& each : out) {
+    if (each.node == self) {
+      each.up = is_up;
+      each.lacks_it = !sup.without_class.empty();
+      if (sup.owners.previous) each.says = sup.owners.previous;
+      else if (may_run(sup.phase)) each.says = sup.flags.members;
+    }
+    if (each.node == self || sup.owners.previous) continue;
+    each.places_by_all = places_by_all(each.node, sup.name);
+    const auto said = said_.find(each.node);
+    if (said == said_.end()) continue;
+    each.lacks_it = !said->second.is_to_run(sup.name);
+    if (!said->second.runs(sup.name)) continue;
+    const auto& members = said->second.members;
+    const auto set = std::ranges::find(members, sup.name, &std::pair<Term, OwnerSet>::first);
+    each.says = set == members.end() ? OwnerSet{} : set->second;
+  }
+  return out;
+}
+
+bool WhoOwns::any_set(const SupervisorState& sup) const {
+  return !sup.flags.members.is_all() || std::ranges::any_of(said_, [&](const auto& each) {
+    return ring_.is_up(each.first) &&
+           (!each.second.is_to_run(sup.name) ||
+            std::ranges::count(each.second.members, sup.name, &std::pair<Term, OwnerSet>::first));
+  });
+}
+
+bool WhoOwns::everybody_is_known(const Term& supervisor) const {
+  return std::ranges::all_of(ring_.up(), [&](const Term& node) {
+    return node == ring_.self() || said_.contains(node) ||
+           legacy_runs_.contains({key_of(supervisor), key_of(node)});
+  });
+}
+
+bool WhoOwns::all_are_ours() const {
+  const auto ours = [this](const Term& node) {
+    return node == ring_.self() || kind_of(node) == MemberKind::native ||
+           kind_of(node) == MemberKind::beam;
+  };
+  return std::ranges::all_of(ring_.up(), ours) &&
+         std::ranges::none_of(ring_.nodes(), [this](const Term& node) {
+           return kind_of(node) == MemberKind::foreign;
+         });
+}
+
+// ---- who owns -------------------------------------------------------------------------------
+
+std::shared_ptr<const Ring> WhoOwns::ring_of(const Eligible& who,
+                                             const std::shared_ptr<const Ring>& up) const {
+  return ring_.rings()->of(who.members, up);
+}
+
+// True in most clusters: nobody is drained or has a weight, no supervisor has `members`, and every
+// C++ node is to run it.
+bool WhoOwns::all_own(const SupervisorState& sup) const {
+  return announce_sets_ == 0 && sup.flags.members.is_all() && !draining_.any() && !weights_.any() &&
+         sup.without_class.empty() && std::ranges::all_of(said_, [&](const auto& each) {
+           return each.second.is_to_run(sup.name);
+         });
+}
+
+void WhoOwns::refresh(SupervisorState& sup) {
+  const auto& up = ring_.ring();
+  Owners& now = sup.owners;
+  Owners::Basis basis{up, facts_, sup.phase, sup.flags.members, now.previous.has_value()};
+  if (now.basis == basis) return;
+  now.basis = std::move(basis);
+  if (all_own(sup) && !now.previous) {
+    now.who = {};
+    now.ring = up;
+    return;
+  }
+  const auto members = up->members();
+  now.who = eligible(facts(sup, {members.begin(), members.end()}));
+  if (!now.ring || sorted_members(*now.ring) != now.who.members) now.ring = ring_of(now.who, up);
+}
+
+std::shared_ptr<const Ring> WhoOwns::ring_of(SupervisorState& sup) {
+  refresh(sup);
+  const auto agreed = ring_.minority() ? nullptr : agreed_ring(sup);
+  return agreed && !agreed->empty() ? agreed : eligible_ring(sup);
+}
+
+std::shared_ptr<const Ring> WhoOwns::agreed_ring(SupervisorState& sup) {
+  const View* const view = views_.view();
+  if (!view) return nullptr;
+  // A member that stands aside with no children takes no part in views, so its last one is stale.
+  const bool holds_any = sup.local && sup.local->size() > 0;
+  if (!ring_.is_up(ring_.self()) && !ring_.leaving() && !holds_any) return nullptr;
+  Owners& owners = sup.owners;
+  if (std::exchange(owners.view, view->number) == view->number) return owners.agreed;
+  const std::vector<Term> seats = view->owners(sup.name);
+  if (!view->runners(sup.name).contains(ring_.self())) owners.agreed.reset();
+  else if (!owners.agreed || sorted_members(*owners.agreed) != seats)
+    owners.agreed = ring_.rings()->of(seats, ring_.ring());
+  return owners.agreed;
+}
+
+std::shared_ptr<const Ring> WhoOwns::eligible_ring(SupervisorState& sup) {
+  static const auto kNone = Ring::make({});
+  refresh(sup);
+  return sup.owners.placed() ? sup.owners.ring : kNone;
+}
+
+std::shared_ptr<const Ring> WhoOwns::ring_of_all() const {
+  if (!draining_.any() && !weights_.any()) return ring_.ring();
+  return ring_of(eligible(facts(ring_.up())), ring_.ring());
+}
+
+std::shared_ptr<const Ring> WhoOwns::would_be(const SupervisorState& sup,
+                                              std::shared_ptr<const Ring> up) const {
+  const auto members = up->members();
+  return ring_of(eligible(facts(sup, {members.begin(), members.end()})), up);
+}
+
+bool WhoOwns::settled(SupervisorState& sup) {
+  refresh(sup);
+  return ring_.settled() && sup.owners.placed();
+}
+
+WhoOwns::Owner WhoOwns::owner_of(SupervisorState& sup, const Term& id) {
+  const auto ring = ring_of(sup);
+  if (!sup.owners.placed())
+    return {std::nullopt, Term::binary("the members have not all said yet who they are")};
+  // `all`: this member has not joined, and another may know.
+  if (ring->empty())
+    return {std::nullopt, tuple(atom("no_member_up"),
+                                ring_.ring()->empty() ? atom("all") : to_term(sup.owners.who.set))};
+  const HashFormat format = ring_.format();
+  const auto key =
+      sup.manager ? sup.manager->key_of(id, format) : child_digest(sup.name, id, format);
+  if (!key) return {std::nullopt, Term::binary(key.error())};
+  if (const Term node = sup.manager ? sup.manager->waits_for(id, *ring) : Term(); node.is_atom())
+    return {std::nullopt, tuple(atom("no_member_up"), list({node}))};
+  return {ring->owner(*key), Term()};
+}
+
+bool WhoOwns::nobody_holds(SupervisorState& sup) {
+  if (!sup.manager || !settled(sup) || !views_.is_active() || ring_.minority() || ring_.leaving() ||
+      !ring_of(sup)->empty() || !eligible_ring(sup)->empty())
+    return false;
+  return std::ranges::all_of(views_.view()->members, [this](const View::Member& member) {
+    const PeerInfo* const peer = peers_.find(member.node);
+    return ring_.is_up(member.node) && !(peer && peer->leaving);
+  });
+}
+
+bool WhoOwns::runs_nowhere(SupervisorState& sup, const Term& id) {
+  if (!sup.manager || !settled(sup)) return false;
+  if (sup.manager->waits_for(id, *ring_of(sup)).is_atom()) return true;
+  // No change of a static child would outlast the arrival of a member.
+  return nobody_holds(sup) &&
+         ((sup.manager->spec_of(id) && !sup.is_static(id)) || faults_.has({sup.name, id}));
+}
+
+WhoOwns::Owner WhoOwns::owner_of(SupervisorState& sup, const ChildSpec& new_child) {
+  if (!new_child.is_pinned()) return owner_of(sup, new_child.id);
+  if (!sup.list->spreads_itself())
+    return {std::nullopt, tuple(atom("cannot_be_pinned"), new_child.id)};
+  // One that is there already has its owner, who says so.
+  if (sup.list->keeps(new_child.id)) return owner_of(sup, new_child.id);
+  if (!ring_of(sup)->has(new_child.node))
+    return {std::nullopt, tuple(atom("no_member_up"), list({new_child.node}))};
+  return {new_child.node, Term()};
+}
+
+bool WhoOwns::only_here(const SupervisorState& sup, Without without) const {
+  if (sup.owners.previous) return false;  // the others have not said yet what they run
+  const auto is_self = [this](const MemberFacts& each) { return each.node == ring_.self(); };
+  const auto members = ring_.ring()->members();
+  auto then = facts(sup, {members.begin(), members.end()});
+  if (without == Without::left) std::erase_if(then, is_self);
+  else std::ranges::find_if(then, is_self)->drained = true;
+  const auto owners = eligible(then).members;
+  return std::ranges::count(owners, ring_.self()) > 0 ||
+         std::ranges::none_of(then, [&](const MemberFacts& each) {
+           return (each.says || each.places_by_all) && !each.leaving && !is_self(each) &&
+                  std::ranges::count(owners, each.node) > 0;
+         });
+}
+
+std::string WhoOwns::note(SupervisorState& sup) {
+  const bool nobody = settled(sup) && ring_of(sup)->empty();
+  const Eligible& who = sup.owners.who;
+  if (!sup.without_class.empty())
+    return "its children are left to the BEAM nodes: there is no C++ class here (--workers) for " +
+           sup.without_class;
+  if (!who.by_all.empty() && sup.flags.members.is_all())
+    return names(who.by_all) +
+           " gives its children to all members, also to C nodes that are not to run it: those "
+           "children do not start";
+  if (!who.by_all.empty())
+    return "members => " + text_of(sup.flags.members) + " is not kept while " + names(who.by_all) +
+           " runs it, which places by all members: all own its children";
+  if (!who.differ.empty())
+    return "the members disagree about who owns its children: " + told_by(who.differ) +
+           "; they go by " + text_of(who.set) + " until they agree";
+  if (nobody && !who.set.is_all())
+    return "no member of " + text_of(who.set) + " is up: its children run nowhere";
+  return "";
+}
+
+// ---- telling --------------------------------------------------------------------------------
+
+void WhoOwns::started(ProcessContext& context) { is(context.node_name(), settings_.host->kind()); }
+
+void WhoOwns::is(const Term& node, MemberKind kind) {
+  MemberKind& known = kinds_[node];
+  if (std::exchange(known, kind) != kind) ++facts_;
+}
+
+void WhoOwns::heard(const Term& node, const PeerHello& hello) {
+  is(node, hello.kind.is_atom("cnode")  ? MemberKind::native
+           : hello.kind.is_atom("beam") ? MemberKind::beam
+                                        : MemberKind::foreign);
+  forget_said(node);
+  ++facts_;
+  said_.insert_or_assign(node, hello);
+  announce_sets_ += hello.members.empty() ? 0 : 1;
+  std::erase_if(legacy_runs_,
+                [name = key_of(node)](const auto& each) { return each.first.second == name; });
+}
+
+void WhoOwns::is_legacy(const Term& node) {
+  is(node, MemberKind::foreign);
+  forget_said(node);
+  asked_at_.reset();
+}
+
+void WhoOwns::forget_said(const Term& node) {
+  const auto said = said_.find(node);
+  if (said == said_.end()) return;
+  announce_sets_ -= said->second.members.empty() ? 0 : 1;
+  said_.erase(said);
+  ++facts_;
+}
+
+// What a node has said counts while it is a member or connected.
+void WhoOwns::forget_strangers(ProcessContext& context) {
+  if (forgot_at_ && context.time().now - *forgot_at_ < kForgetStrangersInterval) return;
+  forgot_at_ = context.time().now;
+  const auto stranger = [this](const Term& node) {
+    return !peers_.connected.contains(node) && node != ring_.self() &&
+           !std::ranges::binary_search(ring_.nodes(), node, precedes);
+  };
+  draining_.forget_if(stranger);
+  weights_.forget_if(stranger);
+  std::vector<Term> gone;
+  for (const auto& [node, kind] : kinds_)
+    if (stranger(node)) gone.push_back(node);
+  for (const Term& node : gone) kinds_.erase(node), forget_said(node), ++facts_;
+  tell_of_absent(context);
+}
+
+// One that starts or stops it is not worth a line.
+void WhoOwns::tell_of_absent(ProcessContext& context) {
+  for (const auto& [name, sup] : supervisors_) {
+    std::vector<Term> absent;
+    const auto owners = sup->runs() ? eligible_ring(*sup) : nullptr;
+    for (const Term& node : ring_.up())
+      if (const PeerInfo* const peer = peers_.find(node);
+          peer && peer->hello && !peer->hello->runs(sup->name) && owners && owners->has(node))
+        absent.push_back(node);
+    std::string now = absent.empty() ? "" : names(absent);
+    Owners& known = sup->owners;
+    if (now == known.absent && now != known.told_absent) {
+      known.told_absent = now;
+      if (!now.empty())
+        context.log(LogLevel::warning,
+                    "supervisor " + to_text(sup->name, 200) + " does not run on " + now +
+                        (views_.view() ? ": its share of the children runs on the other members"
+                                       : ": the children that belong there run nowhere"));
+    }
+    known.absent = std::move(now);
+  }
+}
+
+void WhoOwns::sweep(ProcessContext& context) {
+  forget_strangers(context);
+  facts_ += std::erase_if(
+      legacy_runs_, [this](const auto& each) { return !ring_.is_up(atom(each.first.second)); });
+  look(context);
+}
+
+void WhoOwns::look(ProcessContext& context) {
+  now_ = context.time().now;
+  bool others_own = weights_.any();
+  if (draining_.any() || weights_.any()) {
+    const auto up = facts(ring_.up());
+    if (draining_.any()) others_own = draining_.look(context, up) || others_own;
+    weights_.look(context, up);
+    ++facts_;
+  }
+  for (const auto& [name, sup] : supervisors_) {
+    if (!may_run(sup->phase)) continue;
+    const bool was_all = sup->owners.who.set.is_all();
+    decide(context, *sup);
+    // The child manager looks at the ring after every message.
+    if (others_own || !was_all || !sup->owners.who.set.is_all())
+      sup->manager_box.put(context, [](ProcessContext&) {});
+  }
+}
+
+void WhoOwns::decide(ProcessContext& context, SupervisorState& sup) {
+  Owners& now = sup.owners;
+  const bool plain = all_own(sup);
+  if (!plain && ring_.settled() && everybody_is_known(sup.name)) now.surveyed = true;
+  if (plain || now.surveyed) now.previous.reset();
+  report(context, sup);
+  tell_host(sup);
+}
+
+void WhoOwns::report(ProcessContext& context, SupervisorState& sup) {
+  const std::string before = std::exchange(sup.owners.note, note(sup));
+  const std::string& now = sup.owners.note;
+  if (before == now) return;
+  const std::string whose = "supervisor " + to_text(sup.name, 200) + ": ";
+  if (now.empty())
+    context.log(LogLevel::notice, whose + "its children are placed by members => " +
+                                      text_of(sup.owners.who.set) + " again");
+  else
+    context.log(sup.owners.who.differ.empty() ? LogLevel::warning : LogLevel::error, whose + now);
+}
+
+// Callers on the BEAM look up owners themselves, among all up members or those named here.
+void WhoOwns::tell_host(SupervisorState& sup) {
+  if (settings_.host->kind() != MemberKind::beam) return;
+  Owners& owners = sup.owners;
+  if (owners.previous) return;  // the predecessor has told it
+  const Term key = tuple(atom("owners"), sup.name);
+  // Requests find their way from any member, so callers may go by gossip until the view follows.
+  const View* const view = views_.view();
+  const bool lags = view && std::ranges::any_of(ring_.up(), [&](const Term& node) {
+                      return !view->find(node) && !views_.stays_out(node);
+                    });
+  if (lags && owners.told_kind == Owners::Told::listed && !ring_.minority()) return;
+  const bool is_gone = view && view->members.size() > ring_.up().size() && !ring_.leaving();
+  const auto ring = lags || is_gone ? eligible_ring(sup) : ring_of(sup);
+  if (owners.who.set.is_all() && (ring == ring_.ring() || sorted_members(*ring) == ring_.up())) {
+    if (owners.told_kind != Owners::Told::all) settings_.host->owners_are(sup.name, atom("all"));
+    any_set(sup) ? settings_.host->keep(key, atom("all")) : settings_.host->unkeep(key);
+    owners.told_kind = Owners::Told::all;
+    return owners.told.clear();
+  }
+  auto members = sorted_members(*ring);
+  if (owners.told_kind == Owners::Told::listed && owners.told == members) return;
+  owners.told_kind = Owners::Told::listed;
+  owners.told = std::move(members);
+  settings_.host->owners_are(sup.name, Term::list(owners.told));
+  settings_.host->keep(key, Term::list(owners.told));
+}
+
+void WhoOwns::ended(SupervisorState& sup) {
+  if (sup.owners.told_kind != Owners::Told::all) settings_.host->owners_are(sup.name, atom("all"));
+  sup.owners = Owners{};
+}
+
+void WhoOwns::leave_to_beams(ProcessContext& context, SupervisorState& sup, std::string these) {
+  if (these == sup.without_class) return;
+  sup.without_class = std::move(these);
+  ++facts_;
+  context.send(kPeerName, atom("$announce"));
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,44 @@
+// What the commands that ask a running node share: connecting, and the texts for its refusals.
+#pragma once
+
+#include <functional>
+#include <iosfwd>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "program/cli/admin_commands.h"
+#include "program/cli/ei_client.h"
+
+namespace supervisorring::admin {
+
+struct Refusal {
+  ExitStatus status;
+  std::string why;
+};
+
+std::variant<EiClient, Refusal> connect(const AdminOptions&);
+
+// Runs a command that may throw Refusal. Prints the refusal and returns its status.
+ExitStatus run_command(const char* name, std::ostream& errors, const std::function<void()>& run);
+// These throw Refusal, unless the node has answered and not with an error.
+EiClient client_for(const AdminOptions&);
+Term ask_node(EiClient&, const AdminOptions&, const std::string& function,
+              const std::vector<Term>& arguments);
+
+// Returns why the application of a BEAM exits, or [] if it does not.
+Term exit_reason(const Term& answer);
+// A BEAM goes on when its member has left, and its application says so.
+bool has_left(const Term& status);
+// For {badrpc, _}: the node runs something else, or an older version of this library.
+std::optional<std::string> refused(const Term& answer, const std::string& function);
+Refusal as_it_says(const Term& why);
+std::string why_not_done(const Term& answer);
+
+// Returns the id that the text means among the node's children (api/rpc/resolve_id.h). For a node
+// that cannot say, it goes by the text alone.
+Result<Term> resolve_id(EiClient&, const AdminOptions&, const Term& supervisor,
+                        const std::string& text);
+
+}  // namespace supervisorring::admin

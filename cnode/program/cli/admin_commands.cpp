@@ -1,0 +1,315 @@
+#include "program/cli/admin_commands.h"
+
+#include <algorithm>
+#include <functional>
+#include <ostream>
+#include <thread>
+
+#include "api/http/site.h"
+#include "cluster/member/supervisor_definition.h"
+#include "otp/term/typed_id.h"
+#include "program/cli/admin_client.h"
+#include "program/cli/explain_view.h"
+#include "program/cli/fields.h"
+#include "program/cli/status_view.h"
+
+namespace supervisorring {
+namespace {
+
+using namespace admin;
+
+// {badrpc, {'EXIT', {noproc, _}}}: the supervisor is not defined on the node.
+bool is_unknown_supervisor(const Term& answer) { return exit_reason(answer).is_atom("noproc"); }
+
+using Text = std::function<std::string(const Term&)>;    // of an answer
+using WhyNot = std::function<Refusal(const Term& why)>;  // of {error, Why}
+
+// Calls the function of the command's name. Prints its answer, or one line that says why not.
+ExitStatus ask(std::variant<EiClient, Refusal>& connected, const AdminOptions& options,
+               const std::string& command, const std::vector<Term>& arguments, const Text& text,
+               std::ostream& out, std::ostream& errors, const WhyNot& why_not = as_it_says) {
+  const auto fail = [&](const Refusal& refusal) {
+    errors << "ringnode " << command << ": " << refusal.why << '\n';
+    return refusal.status;
+  };
+  if (const auto* refusal = std::get_if<Refusal>(&connected)) return fail(*refusal);
+  const auto answer =
+      std::get<EiClient>(connected).rpc("supervisorring", command, arguments, options.timeout);
+  if (!answer) return fail({ExitStatus::no_answer, answer.error()});
+  if (!arguments.empty() && is_unknown_supervisor(*answer))
+    return fail({ExitStatus::usage, options.name + " runs no supervisor " +
+                                        to_text(arguments[0], 200) +
+                                        "; ask a node that does (--name)"});
+  if (const auto why = refused(*answer, command + "/" + std::to_string(arguments.size())))
+    return fail({ExitStatus::no_answer, *why});
+  if (answer->is_tagged("error", 2)) return fail(why_not((*answer)[1]));
+  out << text(*answer);
+  return ExitStatus::ok;
+}
+
+ExitStatus ask(const AdminOptions& options, const std::string& command,
+               const std::vector<Term>& arguments, const Text& text, std::ostream& out,
+               std::ostream& errors, const WhyNot& why_not = as_it_says) {
+  auto connected = admin::connect(options);
+  return ask(connected, options, command, arguments, text, out, errors, why_not);
+}
+
+Text line(std::string text) {
+  return [text = std::move(text)](const Term&) { return text; };
+}
+
+Text view(bool as_term, std::string (*text)(const Term&)) {
+  if (as_term) return [](const Term& term) { return to_text(term) + "\n"; };
+  return text;
+}
+
+}  // namespace
+
+ExitStatus explain(const AdminOptions& options, const std::string& supervisor,
+                   const std::string& id, bool as_term, std::ostream& out, std::ostream& errors) {
+  const auto usage = [&](const std::string& why) {
+    errors << "ringnode explain: " << why << '\n';
+    return ExitStatus::usage;
+  };
+  const auto name = parse_name(supervisor);
+  if (!name) return usage(name.error());
+  auto connected = admin::connect(options);
+  auto* const client = std::get_if<EiClient>(&connected);
+  const auto term = client ? resolve_id(*client, options, *name, id) : read_id(id);
+  if (!term) return usage(term.error());
+  return ask(connected, options, "explain", {*name, *term}, view(as_term, explain_text), out,
+             errors);
+}
+
+ExitStatus plan(const AdminOptions& options, const std::vector<std::string>& without,
+                const std::vector<std::string>& with, bool as_term, std::ostream& out,
+                std::ostream& errors) {
+  std::vector<Term> changes;
+  const auto read = [&](const char* how,
+                        const std::vector<std::string>& nodes) -> std::optional<std::string> {
+    for (const std::string& node : nodes) {
+      const auto name = parse_node_name(node);
+      if (!name) return name.error();
+      changes.push_back(tuple(atom(how), atom(name->whole())));
+    }
+    return std::nullopt;
+  };
+  auto why = read("without", without);
+  if (!why) why = read("with", with);
+  if (!why && changes.empty()) why = "expected --without Node or --with Node, or several";
+  if (why) {
+    errors << "ringnode plan: " << *why << '\n';
+    return ExitStatus::usage;
+  }
+  return ask(options, "plan", {Term::list(std::move(changes))}, view(as_term, plan_text), out,
+             errors);
+}
+
+ExitStatus print_status(const AdminOptions& options, StatusForm form, std::ostream& out,
+                        std::ostream& errors) {
+  const auto text = form == StatusForm::json ? json_text : status_text;
+  return ask(options, "status", {}, view(form == StatusForm::term, text), out, errors);
+}
+
+ExitStatus ready(const AdminOptions& options, std::ostream& out, std::ostream& errors) {
+  std::string why;
+  const auto say = [&why](const Term& status) {
+    why = why_not_ready(status);
+    return (why.empty() ? "ready" : why) + "\n";
+  };
+  const ExitStatus answered = ask(options, "status", {}, say, out, errors);
+  return answered == ExitStatus::ok && !why.empty() ? ExitStatus::not_ready : answered;
+}
+
+namespace {
+
+enum class Count : std::uint8_t { all, only_here };
+
+// How many children run on the node; only_here: that no other member could take over.
+std::int64_t children_on(const Term& status, Count count = Count::all) {
+  std::int64_t children = 0;
+  const Term* supervisors = field(status, "supervisors");
+  if (supervisors == nullptr || !supervisors->is_list()) return 0;
+  for (const Term& each : supervisors->elements()) {
+    const Term* active = field(each, "active");
+    const Term* only_here = field(each, "only_here");
+    const bool counts = count == Count::all || (only_here && only_here->is_atom("true"));
+    if (active != nullptr && counts) children += active->as_int64().value_or(0);
+  }
+  return children;
+}
+
+using Clock = std::chrono::steady_clock;
+// Most moves are over before that.
+constexpr auto kProgress = std::chrono::seconds(5);
+
+void tell_progress(const std::string& name, std::int64_t children, Clock::time_point& next_line,
+                   std::ostream& out) {
+  if (children == 0 || Clock::now() < next_line) return;
+  next_line = Clock::now() + kProgress;
+  out << name << ": handing over, " << children << " children to go" << std::endl;
+}
+
+enum class Left { ended, runs_on, not_yet };
+
+Left wait_for_end(EiClient& client, const std::string& name, const AdminOptions& options,
+                  std::chrono::milliseconds wait, std::ostream& out) {
+  const auto until = Clock::now() + wait;
+  for (auto next_line = Clock::now() + kProgress;;) {
+    const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(until - Clock::now());
+    if (left.count() <= 0) return Left::not_yet;
+    if (client.wait_closed(std::min(left, std::chrono::milliseconds(1000)))) return Left::ended;
+    const auto status = client.rpc("supervisorring", "status", {}, options.timeout);
+    if (status && has_left(*status)) return Left::runs_on;
+    if (status) tell_progress(name, children_on(*status), next_line, out);
+  }
+}
+
+}  // namespace
+
+ExitStatus leave(const AdminOptions& options, const LeaveOptions& how, std::ostream& out,
+                 std::ostream& errors) {
+  const auto fail = [&](const Refusal& refusal) {
+    errors << "ringnode leave: " << refusal.why << '\n';
+    return refusal.status;
+  };
+  auto connected = admin::connect(options);
+  if (const auto* refusal = std::get_if<Refusal>(&connected)) return fail(*refusal);
+  auto& client = std::get<EiClient>(connected);
+  std::vector<Term> arguments;
+  if (how.forget) arguments.push_back(atom("forget"));
+  if (how.limited) arguments.push_back(tuple(atom("timeout_ms"), integer(how.timeout.count())));
+  const auto before = client.rpc("supervisorring", "status", {}, options.timeout);
+  const std::int64_t ending = before ? children_on(*before, Count::only_here) : 0;
+  // A C node answers at once, a BEAM when it has left.
+  const auto answer = client.rpc("supervisorring", "leave", {Term::list(std::move(arguments))},
+                                 std::max(options.timeout, how.wait));
+  if (!answer) return fail({ExitStatus::no_answer, answer.error()});
+  if (const auto why = refused(*answer, "leave/1")) return fail({ExitStatus::no_answer, *why});
+  if (!answer->is_atom("ok")) return fail({ExitStatus::no_answer, why_not_done(*answer)});
+  const Left left = wait_for_end(client, options.name, options, how.wait, out);
+  if (left == Left::not_yet)
+    return fail({ExitStatus::no_answer, options.name + " is leaving, and has not ended after " +
+                                            std::to_string(how.wait.count() / 1000) + " s"});
+  out << options.name << (how.forget ? " has left and forgotten the ring" : " has left")
+      << (left == Left::runs_on ? "; the BEAM itself runs on\n" : "\n");
+  if (ending > 0) out << ending << " children run nowhere now: no other member could take them\n";
+  return ExitStatus::ok;
+}
+
+ExitStatus remove(const AdminOptions& options, const std::string& member, Force force,
+                  std::ostream& out, std::ostream& errors) {
+  const auto fail = [&](const Refusal& refusal) {
+    errors << "ringnode remove: " << refusal.why << '\n';
+    return refusal.status;
+  };
+  auto connected = admin::connect(options);
+  if (const auto* refusal = std::get_if<Refusal>(&connected)) return fail(*refusal);
+  auto& client = std::get<EiClient>(connected);
+  const auto status = client.rpc("supervisorring", "status", {}, options.timeout);
+  if (!status) return fail({ExitStatus::no_answer, status.error()});
+  const auto lists = [&](std::string_view key) {
+    const Term* const nodes = field(*status, key);
+    return nodes && nodes->is_list() && std::ranges::count(nodes->elements(), atom(member)) > 0;
+  };
+  if (!lists("members") && !(force == Force::yes && lists("voters"))) {
+    const auto departed = client.rpc("supervisorring", "cluster",
+                                     {tuple(atom("has_departed"), atom(member))}, options.timeout);
+    if (!departed || !departed->is_atom("true"))
+      return fail({ExitStatus::usage, member + " is no member of the ring of " + options.name});
+    out << member << " is removed from the ring already\n";
+    return ExitStatus::ok;
+  }
+  if (lists("up"))
+    return fail({ExitStatus::usage, member + " is up: ringnode leave --forget --name " + member +
+                                        " takes it out, and its children move"});
+  const auto answer =
+      force == Force::yes
+          ? client.rpc("supervisorring", "store", {tuple(atom("remove"), atom(member))},
+                       options.timeout)
+          : client.rpc("Elixir.NanoRing", "del_node", {Term::binary(member)}, options.timeout);
+  if (!answer) return fail({ExitStatus::no_answer, answer.error()});
+  if (answer->is_tagged("error", 2) && (*answer)[1].is_tagged("minority", 3))
+    return fail({ExitStatus::usage, why_not_done(*answer) + ": if a quorum is lost for good, "
+                                                            "--force removes the member anyway"});
+  if (!answer->is_atom("ok")) return fail({ExitStatus::usage, why_not_done(*answer)});
+  out << member << " is removed from the ring; if it still runs somewhere, it ends\n";
+  return ExitStatus::ok;
+}
+
+namespace {
+
+std::string listed(const Term& nodes) {
+  std::string text;
+  if (nodes.is_list())
+    for (const Term& node : nodes.elements()) text += (text.empty() ? "" : ", ") + shown(node);
+  return text;
+}
+
+// The text for {error, Why}.
+std::string why_not_drained(const std::string& name, const Term& why) {
+  if (why.is_tagged("legacy_members", 2))
+    return listed(why[1]) + " runs the Elixir library, which places children by all up members";
+  if (why.is_tagged("not_heard_yet", 2))
+    return listed(why[1]) + " has not said yet what it is; try again";
+  if (why.is_atom("older_members")) return "members of an older release are up: upgrade them first";
+  if (why.is_atom("no_other_member")) return name + " is the only member that owns children";
+  if (why.is_tagged("only_owner", 2))
+    return name + " is the only member up that can run the children of " + listed(why[1]);
+  if (why.is_atom("not_up")) return name + " is not up in its ring; ringnode status says why";
+  return as_it_says(why).why;
+}
+
+}  // namespace
+
+ExitStatus drain(const AdminOptions& options, const DrainOptions& how, std::ostream& out,
+                 std::ostream& errors) {
+  const auto fail = [&](const Refusal& refusal) {
+    errors << "ringnode drain: " << refusal.why << '\n';
+    return refusal.status;
+  };
+  auto connected = admin::connect(options);
+  if (const auto* refusal = std::get_if<Refusal>(&connected)) return fail(*refusal);
+  auto& client = std::get<EiClient>(connected);
+  const Term rate = how.rate > 0 ? list({tuple(atom("rate"), integer(how.rate))}) : Term::nil();
+  const auto answer = client.rpc("supervisorring", "drain", {rate}, options.timeout);
+  if (!answer) return fail({ExitStatus::no_answer, answer.error()});
+  if (const auto why = refused(*answer, "drain/1")) return fail({ExitStatus::no_answer, *why});
+  if (answer->is_tagged("error", 2))
+    return fail({ExitStatus::not_drained, why_not_drained(options.name, (*answer)[1])});
+  out << options.name << " is drained: it owns no children\n" << std::flush;
+  const auto until = Clock::now() + how.wait;
+  for (auto next_line = Clock::now() + kProgress; how.wait.count() > 0;) {
+    const auto status = client.rpc("supervisorring", "status", {}, options.timeout);
+    if (!status) return fail({ExitStatus::no_answer, status.error()});
+    const std::int64_t left = children_on(*status);
+    if (left == 0) break;
+    if (Clock::now() >= until)
+      return fail({ExitStatus::not_drained,
+                   std::to_string(left) + " children still run on " + options.name});
+    tell_progress(options.name, left, next_line, out);
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+  if (how.wait.count() > 0) out << options.name << ": no child runs there any more\n";
+  return ExitStatus::ok;
+}
+
+ExitStatus cordon(const AdminOptions& options, std::ostream& out, std::ostream& errors) {
+  const auto why_not = [&](const Term& why) {
+    return Refusal{ExitStatus::not_drained, why_not_drained(options.name, why)};
+  };
+  return ask(options, "cordon", {},
+             line(options.name + " is cordoned: it keeps its children and gets no new ones\n"), out,
+             errors, why_not);
+}
+
+ExitStatus undrain(const AdminOptions& options, const std::string& command, std::ostream& out,
+                   std::ostream& errors) {
+  const auto why_not = [](const Term& why) {
+    return Refusal{ExitStatus::no_answer, as_it_says(why).why};
+  };
+  return ask(options, command, {}, line(options.name + " owns children again\n"), out, errors,
+             why_not);
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,151 @@
+#include "program/cli/backup_commands.h"
+
+#include <ostream>
+#include <thread>
+#include <unordered_map>
+
+#include "cluster/views/view.h"
+#include "program/cli/admin_client.h"
+#include "program/cli/backup_file.h"
+
+namespace supervisorring {
+namespace {
+
+using admin::Refusal;
+
+// The cluster that was backed up has gone on, and may have given out epochs of so many more views.
+constexpr std::int64_t kViewsAfterBackup = 65'536;
+constexpr std::chrono::seconds kLongestImport{30};
+constexpr std::chrono::seconds kBackupProgress{2};
+
+class StoreCommand {
+ public:
+  StoreCommand(const AdminOptions& options, std::ostream& out) : options_(options), out_(out) {}
+
+  // These throw Refusal.
+  void backup(const std::string& path);
+  void restore(const std::string& path, Overwrite);
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  // A child or a state can be in the file twice. The last record counts.
+  using LastRecords = std::unordered_map<Term, std::size_t>;
+
+  template <class T>
+  static T checked(Result<T> result) {
+    if (!result) throw Refusal{ExitStatus::bad_input, result.error()};
+    return std::move(result).value();
+  }
+  static void check(const std::optional<Error>& error) {
+    if (error) throw Refusal{ExitStatus::data_dir, error->text};
+  }
+  static bool is_child(const Term& record) {
+    return record.is_tagged("child", 4) || record.is_tagged("child", 5);
+  }
+  static Term name_of(const Term& record) {
+    if (!record.is_tuple() || record.size() < 3)
+      throw Refusal{ExitStatus::bad_input, "expected a record, got " + to_text(record, 200)};
+    return tuple(record[0], record[1], is_child(record) ? record[2] : Term());
+  }
+  Term ask(const Term& request, std::chrono::milliseconds timeout);
+  void reserve_epochs(std::int64_t epoch);
+  void tell_progress(const std::string& done, const std::string& total);
+
+  const AdminOptions& options_;
+  std::ostream& out_;
+  std::optional<EiClient> client_;
+  Clock::time_point next_line_ = Clock::now() + kBackupProgress;
+};
+
+Term StoreCommand::ask(const Term& request, std::chrono::milliseconds timeout) {
+  if (!client_) client_.emplace(admin::client_for(options_));
+  AdminOptions options = options_;
+  options.timeout = timeout;
+  return admin::ask_node(*client_, options, "store", {request});
+}
+
+void StoreCommand::tell_progress(const std::string& done, const std::string& total) {
+  if (Clock::now() < next_line_) return;
+  next_line_ = Clock::now() + kBackupProgress;
+  out_ << done << " of " << total << " records\n" << std::flush;
+}
+
+void StoreCommand::backup(const std::string& path) {
+  auto created = BackupWriter::create(path);
+  if (!created) check(Error{created.error()});
+  BackupWriter& file = **created;
+  std::size_t children = 0, states = 0;
+  Term cursor = atom("start");
+  while (!cursor.is_tagged("done", 2)) {
+    const Term page = ask(tuple(atom("export"), cursor), options_.timeout);
+    if (!page.is_tagged("ok", 5) || !page[1].is_proper_list())
+      throw Refusal{ExitStatus::no_answer, admin::why_not_done(page)};
+    for (const Term& record : page[1].elements()) ++(is_child(record) ? children : states);
+    check(file.add(page[1]));
+    cursor = page[2];
+    tell_progress(to_text(page[3]), to_text(page[4]));
+  }
+  check(file.finish(cursor[1]));
+  out_ << path << " has " << children << " children and " << states << " states\n";
+}
+
+void StoreCommand::reserve_epochs(std::int64_t epoch) {
+  const Term request = tuple(atom("reserve"), integer(epoch + kViewsAfterBackup * kEpochsInView));
+  const auto until = Clock::now() + kLongestImport;
+  while (!ask(request, options_.timeout).is_atom("ok")) {
+    if (Clock::now() >= until)
+      throw Refusal{ExitStatus::no_answer, "the members do not agree on a new view"};
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  }
+}
+
+void StoreCommand::restore(const std::string& path, Overwrite overwrite) {
+  LastRecords last;
+  std::size_t total = 0;
+  BackupReader first_pass = checked(BackupReader::open(path));
+  while (const auto records = checked(first_pass.next()))
+    for (const Term& record : records->elements()) last[name_of(record)] = ++total;
+  reserve_epochs(first_pass.epoch());
+
+  std::size_t position = 0, skipped = 0;
+  const auto import = [&](std::vector<Term> records) {
+    if (records.empty()) return;
+    const Term answer = ask(tuple(atom("import"), Term::list(std::move(records)),
+                                  Term::boolean(overwrite == Overwrite::yes)),
+                            kLongestImport);
+    if (answer.is_tagged("ok", 2))
+      skipped += static_cast<std::size_t>(answer[1].as_int64().value_or(0));
+  };
+  BackupReader reader = checked(BackupReader::open(path));
+  while (const auto records = checked(reader.next())) {
+    // No child is to start before every member has its state.
+    std::vector<Term> states, children;
+    for (const Term& record : records->elements())
+      if (last[name_of(record)] == ++position)
+        (is_child(record) ? children : states).push_back(record);
+    import(std::move(states));
+    import(std::move(children));
+    tell_progress(std::to_string(position), std::to_string(total));
+  }
+  ask(atom("restart_stale"), options_.timeout);
+  out_ << "restored " << last.size() - skipped << " records";
+  if (skipped > 0)
+    out_ << ", and skipped " << skipped << " that the cluster has"
+         << (overwrite == Overwrite::yes ? "" : " (--overwrite replaces its states)");
+  out_ << '\n';
+}
+
+}  // namespace
+
+ExitStatus backup(const AdminOptions& options, const std::string& path, std::ostream& out,
+                  std::ostream& errors) {
+  return admin::run_command("backup", errors, [&] { StoreCommand(options, out).backup(path); });
+}
+
+ExitStatus restore(const AdminOptions& options, const std::string& path, Overwrite overwrite,
+                   std::ostream& out, std::ostream& errors) {
+  return admin::run_command("restore", errors,
+                            [&] { StoreCommand(options, out).restore(path, overwrite); });
+}
+
+}  // namespace supervisorring

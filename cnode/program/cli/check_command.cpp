@@ -1,0 +1,124 @@
+#include "program/cli/check_command.h"
+
+#include <optional>
+#include <ostream>
+#include <unordered_map>
+
+#include "cluster/member/supervisor_definition.h"
+#include "program/cli/admin_client.h"
+#include "program/runtime/shared_object.h"
+#include "storage/interface/backup_record.h"
+#include "supervisorring/external_format.h"
+#include "worker/child/trial_load.h"
+
+namespace supervisorring {
+namespace {
+
+// Its functions throw admin::Refusal.
+class StateCheck {
+ public:
+  StateCheck(const AdminOptions& options, Term supervisor, const WorkerRegistry& registry)
+      : options_(options),
+        supervisor_(std::move(supervisor)),
+        registry_(registry),
+        client_(admin::client_for(options)) {}
+
+  void run(std::ostream& out);
+
+ private:
+  static constexpr std::size_t kShown = 1000;
+
+  Term ask(const char* function, const std::vector<Term>& arguments) {
+    return admin::ask_node(client_, options_, function, arguments);
+  }
+  void read_definition();
+  void read_dynamic_children();
+  std::optional<std::string> why_refused(const Term& id, BytesView stored) const;
+
+  const AdminOptions& options_;
+  const Term supervisor_;
+  const WorkerRegistry& registry_;
+  EiClient client_;
+  std::optional<OnDemand> on_demand_;
+  std::unordered_map<Term, Term> starts_;  // of other children, by id
+};
+
+void StateCheck::read_definition() {
+  const Term definition = ask("definition", {supervisor_});
+  const auto checked = check_init(
+      supervisor_, tuple(atom("ok"), definition.is_tagged("ok", 3) ? definition[2] : Term()));
+  const auto* const init = std::get_if<SupervisorInit>(&checked);
+  if (init == nullptr)
+    throw admin::Refusal{ExitStatus::usage,
+                         options_.name + " runs no supervisor " + to_text(supervisor_)};
+  on_demand_ = init->flags.on_demand;
+  for (const SharedSpec& spec : init->children) starts_[spec->id] = spec->start;
+  if (!on_demand_) return read_dynamic_children();
+  if (const auto worker = registry_.resolve(on_demand_->spec_for(Term()).start); !worker)
+    throw admin::Refusal{ExitStatus::workers, worker.error()};
+}
+
+// Only a backup has the specs of children that do not run.
+void StateCheck::read_dynamic_children() {
+  for (Term cursor = atom("start"); !cursor.is_tagged("done", 2);) {
+    const Term page = ask("store", {tuple(atom("export"), cursor)});
+    for (const Term& term : page[1].elements()) {
+      if (!term[0].is_atom("child") || term[1] != supervisor_) continue;
+      const auto record = read_backup_record(term);
+      if (!record) throw admin::Refusal{ExitStatus::no_answer, record.error()};
+      const auto spec = check_child_spec(*decode_whole(*record->value.bytes), std::nullopt);
+      starts_[record->child.id] = std::get<ChildSpec>(spec).start;
+    }
+    cursor = page[2];
+  }
+}
+
+std::optional<std::string> StateCheck::why_refused(const Term& id, BytesView stored) const {
+  if (!on_demand_ && !starts_.contains(id)) return "the store has no child spec for it";
+  const Result<Term> state = decode_whole(stored);
+  if (!state) return state.error();
+  const Term start = on_demand_ ? on_demand_->spec_for(id).start : starts_.at(id);
+  const std::optional<Term> reason = trial_load(registry_, {supervisor_, id}, start, *state);
+  if (!reason) return std::nullopt;
+  const Term& cause = reason->is_tagged("bad_state", 2) ? (*reason)[1] : *reason;
+  return cause.is_binary() ? std::string(cause.bytes()) : to_text(cause, kShown);
+}
+
+void StateCheck::run(std::ostream& out) {
+  read_definition();
+  std::size_t states = 0, refused = 0;
+  for (Term cursor = atom("start"); !cursor.is_atom("done");) {
+    const Term page = ask("stored_page", {supervisor_, cursor});
+    for (const Term& id : page[1].elements()) {
+      const Term saved = ask("store", {tuple(atom("read"), supervisor_, id)})[1];
+      if (saved.is_nil()) continue;
+      ++states;
+      const auto why = why_refused(id, saved[0].bytes());
+      if (!why) continue;
+      ++refused;
+      out << to_text(id, kShown) << '\t' << *why << '\n' << std::flush;
+    }
+    cursor = page[2];
+  }
+  if (refused > 0)
+    throw admin::Refusal{
+        ExitStatus::bad_input,
+        std::to_string(refused) + " of " + std::to_string(states) + " states would be refused"};
+  out << "all " << states << " states load\n";
+}
+
+}  // namespace
+
+ExitStatus check_states(const CheckOptions& options, std::ostream& out, std::ostream& errors) {
+  return admin::run_command("check", errors, [&] {
+    const auto supervisor = parse_name(options.supervisor);
+    if (!supervisor) throw admin::Refusal{ExitStatus::usage, supervisor.error()};
+    WorkerRegistry registry;
+    for (const std::string& path : options.workers)
+      if (const auto loaded = load_shared_object(path, registry); !loaded)
+        throw admin::Refusal{ExitStatus::workers, loaded.error()};
+    StateCheck(options.node, *supervisor, registry).run(out);
+  });
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,30 @@
+// Lets erl_interface talk to a node over IPv6 and TLS too, by the callbacks that it has for other
+// carriers. Call connect_carrier(), and then have ei connect to any address.
+#pragma once
+
+#include <ei.h>
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "otp/util/file_descriptor.h"
+#include "program/net/tls.h"
+
+namespace supervisorring {
+
+// What ei calls the setup context. It has to outlive the connection.
+struct EiCarrier {
+  std::shared_ptr<Tls> tls;  // null: none
+  std::string host;          // that is called
+  std::string failure;       // what ei has no error for
+  FileDescriptor socket;     // until ei takes it
+};
+
+// Opens the TCP connection, to the first address of the host that accepts. Returns 0 or an errno.
+int connect_carrier(EiCarrier&, std::uint16_t port, std::chrono::milliseconds timeout);
+
+ei_socket_callbacks* ei_carrier_callbacks();
+
+}  // namespace supervisorring

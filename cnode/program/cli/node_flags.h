@@ -1,0 +1,239 @@
+// The flags of `ringnode run` and `ringnode port`. They are inline, since each source that includes
+// CLI11 takes long to compile.
+#pragma once
+
+#include <CLI/CLI.hpp>
+
+#include "placement/owners/eligible.h"
+#include "program/cli/run_command.h"
+#include "program/runtime/port_program.h"
+
+namespace supervisorring {
+
+// A number with its unit, as the smallest of the units. `example` shows one.
+inline CLI::Validator time_in(std::map<std::string, int> units, const std::string& example) {
+  const auto read = [units = std::move(units), example](std::string& text) -> std::string {
+    const std::string given = text;
+    try {
+      const CLI::AsNumberWithUnit number(units, CLI::AsNumberWithUnit::UNIT_REQUIRED);
+      if (number(text).empty()) return {};
+    } catch (const CLI::ValidationError&) {  // what it says names no unit
+    }
+    return "expected a time as " + example + ", got " + given;
+  };
+  return {read, "TIME"};
+}
+
+inline CLI::Validator in_ms() { return time_in({{"ms", 1}, {"s", 1000}}, "30s or 500ms"); }
+
+// Takes 27, 27.1 and 27.1.2 for the release 27.
+inline CLI::Validator otp_release() {
+  const auto read = [](std::string& text) -> std::string {
+    const std::string major = text.substr(0, text.find('.'));
+    if (major.size() != 2 ||
+        !std::ranges::all_of(major, [](char c) { return c >= '0' && c <= '9'; }) || major < "17")
+      return "expected an OTP release from 17 on, such as 27, got " + text;
+    text = major < "26" ? "25" : "26";
+    return {};
+  };
+  return {read, "RELEASE"};
+}
+
+inline void add_tls(CLI::App& command, std::string& file) {
+  command.add_option("--tls", file,
+                     "enable TLS, with an options file like a BEAM's -ssl_dist_optfile");
+}
+
+inline void add_node_port(CLI::App& command, std::uint16_t& port) {
+  command
+      .add_option(
+          "--node-port", port,
+          "port of all nodes without epmd, like a BEAM's -erl_epmd_port (default: use epmd)")
+      ->check(CLI::Range(1, 65535));
+}
+
+inline void add_max_concurrent_starts(CLI::App& command, unsigned& most) {
+  command
+      .add_option("--max-concurrent-starts", most,
+                  "how many children of a supervisor may be starting at once (default: 256)")
+      ->check(CLI::Range(1, 1'000'000));
+}
+
+inline void add_migrate_timeout(CLI::App& command, std::chrono::milliseconds& timeout) {
+  command
+      .add_option("--migrate-timeout", timeout,
+                  "time for migrate in a handoff, 1s to 600s (default: 10s)")
+      ->transform(in_ms())
+      ->check(CLI::Range(1000, 600'000));
+}
+
+inline void add_forget_names(CLI::App& command, std::chrono::seconds& after) {
+  command
+      .add_option("--forget-names-after", after,
+                  "retention of former members' names, in h or d; 0d is forever (default: 30d)")
+      ->transform(time_in({{"h", 3600}, {"d", 86'400}}, "12h or 30d"))
+      ->check(CLI::Range(0, 315'360'000));
+}
+
+inline CLI::Option* add_leave_timeout(CLI::App& command, std::chrono::milliseconds& timeout) {
+  return command
+      .add_option("--leave-timeout", timeout,
+                  "time for handoffs in a graceful shutdown, 0s to 86400s (default: 30s)")
+      ->transform(in_ms())
+      ->check(CLI::Range(0, 86'400'000));
+}
+
+inline void add_partitions(CLI::App& command, CNodeOptions& options) {
+  command
+      .add_option("--partitions", options.partitions,
+                  "network partition policy, the same on all members: with keep-all (the default) "
+                  "each side runs all children, and with quorum a minority stops")
+      ->check(CLI::IsMember({"keep-all", "quorum"}));
+  command
+      .add_option("--cluster-size", options.cluster_size,
+                  "under quorum, the least number of voters (default: as other members say, or 3)")
+      ->check(CLI::Range(1, 4096));
+  command
+      .add_option(
+          "--bootstrap", options.bootstrap,
+          "with manual, empty nodes found a cluster only by ringnode bootstrap (default: auto)")
+      ->check(CLI::IsMember({"auto", "manual"}));
+}
+
+inline void add_store(CLI::App& command, CNodeOptions& options) {
+  command
+      .add_option(
+          "--store", options.store,
+          "where checkpoints are kept: embedded (the default), on the disk of every member, "
+          "memory, or postgres://user:password@host/database")
+      ->envname("SUPERVISORRING_STORE");
+  command.add_option("--store-schema", options.store_schema,
+                     "the schema of this cluster in PostgreSQL (default: supervisorring)");
+  command.add_option("--cluster-name", options.cluster_name,
+                     "refuse a schema in PostgreSQL that a cluster with another name uses");
+  command.add_flag("--sync", options.sync,
+                   "acknowledge children and checkpoints only when they are on disk");
+  command
+      .add_option("--list-copies", options.list_copies,
+                  "replicas that must acknowledge a dynamic child (default: 2)")
+      ->check(CLI::Range(1, 1000));
+  command.add_flag("--list-sync", options.list_sync, "as --sync, for children only");
+}
+
+inline void add_weight(CLI::App& command, unsigned& weight) {
+  command
+      .add_option("--weight", weight,
+                  "1 to 16: a node of weight 2 owns twice as many children as one of weight 1 "
+                  "(default: 1)")
+      ->check(CLI::Range(1u, kMaxWeight));
+}
+
+inline void add_http(CLI::App& command, std::string& address) {
+  command.add_option("--http", address,
+                     "ADDRESS:PORT for the dashboard, health checks and metrics (default: none)");
+}
+
+inline void add_join(CLI::App& command, std::vector<std::string>& join) {
+  command
+      .add_option("--join", join,
+                  "a member to join, or dns:NAME for DNS discovery; may be repeated")
+      ->take_all()
+      ->allow_extra_args(false);
+}
+
+inline CLI::App* add_run(CLI::App& app, RunOptions& options) {
+  CLI::App* run = app.add_subcommand("run", "run a node in the foreground until it leaves");
+  CNodeOptions& node = options.node;
+  run->add_option("--name", node.name, "name@host of this node")->required();
+  run->add_option("--cookie-file", node.cookie_file,
+                  "cookie file (default: $RELEASE_COOKIE, then ~/.erlang.cookie)");
+  add_join(*run, node.join);
+  run->add_option("--data-dir", node.data_dir,
+                  "for the membership, children and checkpoints (default: data/NAME@HOST)");
+  run->add_option("--listen", node.listen,
+                  "ADDRESS[:PORT] for other nodes (default: from the name's host; a free port)");
+  run->add_option("--allow", node.allow,
+                  "remote nodes that may connect: NAME@HOST, HOST, NAME@, "
+                  "ADDRESS or NETWORK/BITS; may be repeated (default: all)")
+      ->take_all()
+      ->allow_extra_args(false);
+  run->add_option("--operators", node.operators,
+                  "remote nodes that may request leave, drain, undrain and remove; like --allow "
+                  "(default: all)")
+      ->take_all()
+      ->allow_extra_args(false);
+  add_tls(*run, node.tls);
+  run->add_option(
+         "--supervisor", options.supervisors,
+         "a supervisor of the ring, as its members define it; or [Name=]Module@Node[=Arg]: as "
+         "Module:init(Arg) at Node does; may be repeated")
+      ->take_all()
+      ->allow_extra_args(false);
+  run->add_option("--workers", options.workers, "shared object with C++ children; may be repeated")
+      ->take_all()
+      ->allow_extra_args(false);
+  run->add_option("--threads", node.threads,
+                  "threads for C++ children (default: one less than there are processors)")
+      ->check(CLI::Range(1, 1024));
+  run->add_option("--otp", node.otp,
+                  "the OTP release whose placement to use; otherwise learnt from the cluster")
+      ->transform(otp_release());
+  run->add_flag("--force", node.force,
+                "join although this node cannot run every supervisor of the cluster");
+  run->add_option("--join-timeout", node.join_timeout,
+                  "time to wait for a stored member that is silent (default: 5s)")
+      ->transform(in_ms());
+  run->add_option("--tick-time", node.tick_time,
+                  "net_ticktime in seconds, the same on all nodes (default: 60)")
+      ->check(CLI::Range(1, 3600));
+  run->add_option("--max-message", node.max_message,
+                  "the largest message, and the memory for incomplete ones (default: 1GiB)")
+      ->transform(CLI::AsSizeValue(true));
+  add_migrate_timeout(*run, node.migrate_timeout);
+  add_leave_timeout(*run, node.leave_timeout);
+  add_forget_names(*run, node.forget_names_after);
+  add_max_concurrent_starts(*run, node.max_concurrent_starts);
+  add_partitions(*run, node);
+  add_store(*run, node);
+  add_weight(*run, node.weight);
+  add_http(*run, node.http);
+  run->add_option("--top-intensity", options.top_intensity,
+                  "RESTARTS/SECONDS of supervisors before the node exits with status 11, or never "
+                  "(default: 3/5)");
+  run->add_flag("--published", node.published, "be visible in nodes(); otherwise hidden");
+  run->add_option("--epmd-port", node.epmd_port, "default: $ERL_EPMD_PORT, then 4369")
+      ->check(CLI::Range(1, 65535));
+  add_node_port(*run, node.node_port);
+  run->add_option("--log-level", node.log_level,
+                  "debug, info, notice, warning or error (default: info)")
+      ->check(CLI::IsMember({"debug", "info", "notice", "warning", "error"}));
+  return run;
+}
+
+inline CLI::App* add_port(CLI::App& app, PortOptions& options) {
+  CLI::App* port = app.add_subcommand("port", "run as the port program of a BEAM node (internal)");
+  port->add_option("--workers", options.workers, "shared object with C++ children; may be repeated")
+      ->take_all()
+      ->allow_extra_args(false);
+  port->add_option("--threads", options.threads,
+                   "threads for C++ children (default: one less than there are processors)")
+      ->check(CLI::Range(1, 1024));
+  add_join(*port, options.join);
+  port->add_flag("--join-connected", options.join_connected, "join the connected nodes");
+  port->add_flag("--hidden", options.hidden,
+                 "the BEAM is hidden, so connected nodes do not join it");
+  add_migrate_timeout(*port, options.migrate_timeout);
+  add_leave_timeout(*port, options.leave_timeout);
+  add_forget_names(*port, options.forget_names_after);
+  add_max_concurrent_starts(*port, options.max_concurrent_starts);
+  add_partitions(*port, options);
+  add_store(*port, options);
+  add_weight(*port, options.weight);
+  add_http(*port, options.http);
+  port->add_option("--log-level", options.log_level,
+                   "debug, info, notice, warning or error (default: info)")
+      ->check(CLI::IsMember({"debug", "info", "notice", "warning", "error"}));
+  return port;
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,94 @@
+#include "program/files/cookie.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+#include <vector>
+
+#include "otp/util/file_descriptor.h"
+
+namespace supervisorring {
+namespace {
+
+constexpr std::size_t kMaxCookie = 255;                    // an atom in OTP
+constexpr const char* kServiceHome = "/var/lib/ringnode";  // of the Debian package
+
+std::optional<std::string> environment(const char* name) {
+  const char* value = std::getenv(name);
+  if (value == nullptr || *value == '\0') return std::nullopt;
+  return value;
+}
+
+std::string cookie_in(const std::string& home) { return home + "/.erlang.cookie"; }
+bool is_there(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
+
+// The files at which OTP looks, in its order.
+std::vector<std::string> cookie_files(const CookieSources& sources) {
+  std::vector<std::string> files;
+  if (sources.home) files.push_back(cookie_in(*sources.home));
+  if (sources.config_home) files.push_back(cookie_in(*sources.config_home + "/erlang"));
+  else if (sources.home) files.push_back(cookie_in(*sources.home + "/.config/erlang"));
+  return files;
+}
+
+}  // namespace
+
+CookieSources cookie_sources(std::string file) {
+  CookieSources sources{std::move(file), environment("RELEASE_COOKIE"), environment("HOME"),
+                        environment("XDG_CONFIG_HOME")};
+  if (std::ranges::none_of(cookie_files(sources), is_there) && is_there(cookie_in(kServiceHome)))
+    sources.home = kServiceHome;
+  return sources;
+}
+
+Result<std::string> find_cookie(const CookieSources& sources) {
+  if (!sources.file.empty()) return read_cookie_file(sources.file);
+  if (sources.release_cookie) return check_cookie(*sources.release_cookie, "RELEASE_COOKIE");
+  const std::vector<std::string> files = cookie_files(sources);
+  if (files.empty())
+    return Error{
+        "no cookie: give --cookie-file, or set RELEASE_COOKIE or HOME (for ~/.erlang.cookie)"};
+  if (const auto file = std::ranges::find_if(files, is_there); file != files.end())
+    return read_cookie_file(*file);
+  return Error{"no cookie: --cookie-file is not given, RELEASE_COOKIE is not set and there is no " +
+               files[0] + (files.size() > 1 ? " or " + files[1] : "")};
+}
+
+Result<std::string> read_cookie_file(const std::string& path) {
+  FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  if (!file) return system_error("cookie file " + path);
+  struct stat status {};
+  if (::fstat(file.get(), &status) != 0) return system_error("cookie file " + path);
+  if (!S_ISREG(status.st_mode)) return Error{"cookie file " + path + " is not a regular file"};
+  if ((status.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
+    std::array<char, 8> mode{};
+    std::snprintf(mode.data(), mode.size(), "%04o", static_cast<unsigned>(status.st_mode & 07777));
+    return Error{"cookie file " + path + " is accessible to others (mode " + mode.data() +
+                 "): chmod 600 " + path};
+  }
+  std::array<char, 4096> buffer{};
+  const ssize_t size = ::read(file.get(), buffer.data(), buffer.size());
+  if (size < 0) return system_error("cookie file " + path);
+  return check_cookie(std::string_view(buffer.data(), static_cast<std::size_t>(size)),
+                      "cookie file " + path);
+}
+
+Result<std::string> check_cookie(std::string_view text, const std::string& where) {
+  // As in OTP, spaces in the first line belong to the cookie, and white space may follow that line.
+  const std::size_t line_end = text.find_first_of("\r\n");
+  if (text.find_first_not_of("\r\n ", line_end) == std::string_view::npos)
+    text = text.substr(0, line_end);
+  if (text.empty()) return Error{where + " is empty: expected a cookie"};
+  if (text.size() > kMaxCookie)
+    return Error{where + " is longer than a cookie may be (255 characters)"};
+  if (!std::all_of(text.begin(), text.end(), [](char c) { return c >= ' ' && c <= '~'; }))
+    return Error{where +
+                 " has characters that no cookie may have: expected printable ASCII on one line"};
+  return std::string(text);
+}
+
+}  // namespace supervisorring

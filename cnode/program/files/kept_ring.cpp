@@ -1,0 +1,195 @@
+#include "program/files/kept_ring.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include <cstdio>
+#include <filesystem>
+
+#include "otp/util/file_descriptor.h"
+#include "program/runtime/driver.h"
+#include "storage/sqlite/sqlite_log_check.h"
+#include "worker/child/ring_process.h"
+
+namespace supervisorring {
+namespace {
+
+// A file that cannot be parsed is set aside.
+template <class Parsed, class Parse>
+Result<std::optional<Parsed>> read_one(const DataDirectory& directory, const std::string& name,
+                                       Parse parse, std::vector<std::string>& warnings) {
+  const auto content = directory.read(name);
+  if (!content) return Error{content.error()};
+  if (!*content) return std::optional<Parsed>();
+  Result<Parsed> parsed = parse(**content);
+  if (parsed) return std::optional<Parsed>(std::move(*parsed));
+  const auto aside = directory.set_aside(name);
+  if (!aside) return Error{aside.error()};
+  warnings.push_back(directory.path() + "/" + name + " cannot be understood and is kept as " +
+                     *aside + ": " + parsed.error());
+  return std::optional<Parsed>();
+}
+
+// The lock file is never replaced, so its inode and birth time stay while it is on its file system.
+DirectoryId identity_of(const DataDirectory& directory) {
+  struct statx lock {};
+  const std::string path = directory.path() + "/lock";
+  if (::statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_BTIME, &lock) != 0)
+    return DirectoryId::unknown;
+  std::string text = std::to_string(lock.stx_ino);
+  if ((lock.stx_mask & STATX_BTIME) != 0)
+    text +=
+        " " + std::to_string(lock.stx_btime.tv_sec) + " " + std::to_string(lock.stx_btime.tv_nsec);
+  return DirectoryId{static_cast<std::int64_t>(store::checksum_of(text))};
+}
+
+// Finds the damage that SQLite would pass over. It takes a file of at most one byte for a new one,
+// and deletes its log, but a member makes its files before its first view.
+template <class File>
+std::optional<std::string> hidden_damage(const DataDirectory& directory, const KeptRing& kept) {
+  const std::string path = directory.path() + "/" + File::kName;
+  std::error_code missing;
+  if (std::filesystem::exists(directory.path() + "/" + File::kCondemnedName, missing))
+    return path + " was found corrupt";
+  const auto size = std::filesystem::file_size(path, missing);
+  if (missing) return std::nullopt;
+  if (kept.views && size <= 1) return path + " is empty";
+  return sqlite::damage_in_log(path);
+}
+
+enum class IsLost : bool { no, yes };
+
+MapFile::OrFailure<KeptMap> open_map(const DataDirectory& directory, IsLost is_lost) {
+  auto opened = MapFile::open(directory.path());
+  if (auto* failure = std::get_if<MapFile::Failure>(&opened)) return std::move(*failure);
+  auto& file = std::get<std::unique_ptr<MapFile>>(opened);
+  if (is_lost == IsLost::yes)
+    if (auto failure = file->mark_as_lost()) return *std::move(failure);
+  auto rows = file->read_all();
+  if (auto* failure = std::get_if<MapFile::Failure>(&rows)) return std::move(*failure);
+  return KeptMap{std::move(file), std::get<std::vector<replica::Row>>(std::move(rows))};
+}
+
+// The write-ahead log has the latest rows, so it goes along. SQLite rebuilds the other file.
+Result<std::string> set_map_aside(const DataDirectory& directory, const std::string& name) {
+  auto aside = directory.set_aside(name);
+  if (!aside) return aside;
+  const std::string log = directory.path() + "/" + name + "-wal";
+  if (std::rename(log.c_str(), (*aside + "-wal").c_str()) != 0 && errno != ENOENT)
+    return system_error("cannot set " + log + " aside");
+  if (const auto failed = directory.remove(name + "-shm")) return *failed;
+  return aside;
+}
+
+// A corrupt file is replaced only if another member can have its data. The marker has to stay until
+// the new file says that it lacks the data, so that a kill cannot leave one that seems new.
+template <class File>
+std::optional<Error> condemn(const DataDirectory& directory, const std::string& why,
+                             KeptRing& kept) {
+  if (!kept.ring || kept.ring->nodes.members().size() <= 1)
+    return Error{why + ". No other member has a copy. Put back a copy of the file, or delete " +
+                 File::kName + "* and use ringnode restore"};
+  if (auto failed = directory.write(File::kCondemnedName, "")) return failed;
+  std::error_code ignored;
+  if (!std::filesystem::exists(directory.path() + "/" + File::kName, ignored)) return std::nullopt;
+  const auto aside = set_map_aside(directory, File::kName);
+  if (!aside) return Error{aside.error()};
+  kept.warnings.push_back(why + "; it is kept as " + *aside);
+  return std::nullopt;
+}
+
+Result<KeptMap> replace_map(const DataDirectory& directory, const std::string& why,
+                            KeptRing& kept) {
+  if (const auto failed = condemn<MapFile>(directory, why, kept)) return *failed;
+  auto map = open_map(directory, IsLost::yes);
+  if (const auto* failure = std::get_if<MapFile::Failure>(&map)) return Error{failure->text};
+  if (const auto failed = directory.remove(MapFile::kCondemnedName)) return *failed;
+  return std::get<KeptMap>(std::move(map));
+}
+
+Result<KeptMap> read_map(const DataDirectory& directory, KeptRing& kept) {
+  if (const auto why = hidden_damage<MapFile>(directory, kept))
+    return replace_map(directory, *why, kept);
+  auto map = open_map(directory, IsLost::no);
+  if (const auto* failure = std::get_if<MapFile::Failure>(&map))
+    return failure->is_corrupt ? replace_map(directory, failure->text, kept) : Error{failure->text};
+  return std::get<KeptMap>(std::move(map));
+}
+
+Result<bool> replace_states(const DataDirectory& directory, const std::string& why,
+                            KeptRing& kept) {
+  if (const auto failed = condemn<StateFile>(directory, why, kept)) return *failed;
+  try {
+    kept.states = std::make_unique<StateFile>(directory.path(), store::Fill::partial, nullptr);
+  } catch (const store::DiskError& error) { return Error{error.text}; }
+  if (const auto failed = directory.remove(StateFile::kCondemnedName)) return *failed;
+  return true;
+}
+
+Result<bool> open_states(const DataDirectory& directory, const std::function<void()>& busy,
+                         KeptRing& kept) {
+  if (const auto why = hidden_damage<StateFile>(directory, kept))
+    return replace_states(directory, *why, kept);
+  try {
+    kept.states = std::make_unique<StateFile>(directory.path(), store::Fill::empty, busy);
+  } catch (const store::DiskError& error) {
+    return error.is_corrupt ? replace_states(directory, error.text, kept) : Error{error.text};
+  }
+  return true;
+}
+
+}  // namespace
+
+Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps,
+                                 const std::function<void()>& busy) {
+  KeptRing kept;
+  const auto read_ring = [](const Bytes& content) {
+    return read_ring_file(content, latest_at(Driver::now().wall));
+  };
+  auto ring = read_one<RingFile>(directory, kRingFileName, read_ring, kept.warnings);
+  if (!ring) return Error{ring.error()};
+  auto facts = read_one<RingFacts>(directory, kRingFactsFileName, read_ring_facts, kept.warnings);
+  if (!facts) return Error{facts.error()};
+  kept.ring = std::move(*ring);
+  kept.facts = *facts;
+  auto views = read_one<ViewRecord>(directory, kViewFileName, read_view_file, kept.warnings);
+  if (!views) return Error{views.error()};
+  kept.views = std::move(*views);
+  kept.directory = identity_of(directory);
+  auto crashes =
+      read_one<std::vector<ChildFault>>(directory, kCrashFileName, read_crash_file, kept.warnings);
+  if (!crashes) return Error{crashes.error()};
+  if (*crashes) kept.crashes = std::move(**crashes);
+  auto tables = read_one<postgres::KnownTables>(directory, postgres::kIdentityFileName,
+                                                postgres::read_identity_file, kept.warnings);
+  if (!tables) return Error{tables.error()};
+  kept.tables = std::move(*tables);
+  kept.tables_path = directory.path() + "/" + postgres::kIdentityFileName;
+  if (maps == KeptMaps::none) return kept;
+  auto children = read_map(directory, kept);
+  if (!children) return Error{children.error()};
+  kept.children = std::move(*children);
+  if (maps == KeptMaps::children) return kept;
+  if (const auto opened = open_states(directory, busy, kept); !opened) return Error{opened.error()};
+  return kept;
+}
+
+std::optional<Error> read_serverring_files(const DataDirectory& directory,
+                                           std::vector<Worker>& rings) {
+  for (Worker& ring : rings) {
+    const auto content = directory.read(ring_file_name(ring.name));
+    if (!content) return Error{content.error()};
+    if (*content) ring.argument = binary(**content);
+  }
+  return std::nullopt;
+}
+
+void forget_store(const DataDirectory& directory) {
+  for (const char* const name : {MapFile::kName, StateFile::kName})
+    for (const char* part : {"-wal", "-shm", ""}) directory.remove(std::string(name) + part);
+  directory.remove(kViewFileName);
+  directory.remove(MapFile::kCondemnedName);
+  directory.remove(StateFile::kCondemnedName);
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,22 @@
+#include "program/files/trusted_file.h"
+
+#include <unistd.h>
+
+#include <array>
+#include <cstdio>
+
+namespace supervisorring {
+
+std::optional<std::string> who_else_writes(const struct stat& status, const std::string& path) {
+  if (status.st_uid != ::geteuid() && status.st_uid != 0 && ::geteuid() != 0)
+    return "it belongs to another user (" + std::to_string(status.st_uid) + ")";
+  const bool everybody = (status.st_mode & S_IWOTH) != 0;
+  const bool group = (status.st_mode & S_IWGRP) != 0 && status.st_gid != ::getegid();
+  if (!everybody && !group) return std::nullopt;
+  std::array<char, 8> mode{};
+  std::snprintf(mode.data(), mode.size(), "%04o", static_cast<unsigned>(status.st_mode & 07777));
+  return std::string(everybody ? "everybody" : "another group") + " may write it (mode " +
+         mode.data() + "): chmod go-w " + path;
+}
+
+}  // namespace supervisorring

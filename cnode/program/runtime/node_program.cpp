@@ -1,0 +1,214 @@
+#include "program/runtime/node_program.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <random>
+#include <thread>
+
+#include "program/net/listen_address.h"
+#include "program/runtime/fault_handler.h"
+#include "program/runtime/fault_reporter.h"
+#include "program/runtime/log.h"
+#include "program/runtime/thread_probe.h"
+
+namespace supervisorring {
+namespace {
+
+// PostgreSQL would cut a longer name short.
+constexpr std::size_t kLongestSchema = 63;
+
+unsigned threads_for(const CNodeOptions& options) {
+  if (options.threads > 0) return options.threads;
+  return std::max(2u, std::thread::hardware_concurrency()) - 1;
+}
+
+}  // namespace
+
+std::uint64_t system_random() {
+  std::random_device random;
+  return static_cast<std::uint64_t>(random()) << 32 | random();
+}
+
+std::optional<Error> check_store(const CNodeOptions& options) {
+  if (options.bootstrap != "auto" && options.bootstrap != "manual")
+    return Error{"bootstrap: expected auto or manual, got " + options.bootstrap};
+  if (options.bootstrap == "manual" && options.partitions != "quorum")
+    return Error{
+        "bootstrap manual needs partitions quorum, since any node may run alone otherwise"};
+  if (options.store == "embedded" || options.store == "memory") return std::nullopt;
+  if (!is_postgres_url(options.store)) {
+    const bool is_word = options.store.find_first_of(":=@/ ") == std::string::npos;
+    return Error{
+        "store: expected embedded, memory or a URL that begins with postgres:// or ecto://" +
+        (is_word ? ", got " + options.store : "")};
+  }
+  if (options.store_schema.empty() || options.store_schema.size() > kLongestSchema)
+    return Error{"store schema: expected a name of 1 to 63 bytes, got \"" + options.store_schema +
+                 '"'};
+  const Result<PostgresUrl> url = parse_postgres_url(options.store);
+  return url ? std::nullopt : std::optional(Error{"store: " + url.error()});
+}
+
+NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CNodeOptions& options,
+                         KeptRing kept, NodeConfig node, CompositionConfig composition)
+    : driver_(driver),
+      warnings_(std::move(kept.warnings)),
+      pool_(
+          threads_for(options), [&driver] { driver.wake_workers(); }, system_thread_probe()),
+      runtime_(pool_),
+      list_(std::move(kept.children.file)),
+      states_(std::move(kept.states)),
+      list_sync_(options.list_sync || options.sync),
+      handles_faults_(options.handle_faults) {
+  node.seed = system_random();
+  node.secret_random = system_random;
+  MembershipConfig& ring = composition.ring;
+  ring.seed = node.seed + 1;
+  ring.ring_file = std::move(kept.ring);
+  ring.facts = kept.facts;
+  for (const std::string& member : options.join)
+    if (is_join_name(member)) ring.looks_up = true;
+    else ring.join.push_back(Term::atom(member));
+  if (options.forget_names_after.count() > 0 &&
+      detail::saturated(options.forget_names_after) < kForever)
+    ring.forget_after = options.forget_names_after;
+  if (options.partitions == "quorum") ring.partitions = PartitionPolicy::quorum;
+  composition.children = std::move(kept.children.rows);
+  composition.children_disk = list_.get();
+  composition.states_disk = states_.get();
+  composition.views = std::move(kept.views);
+  composition.directory = kept.directory;
+  if (options.partitions == "quorum") composition.cluster_size = options.cluster_size;
+  composition.awaits_bootstrap = options.bootstrap == "manual";
+  composition.crashes = std::move(kept.crashes);
+  composition.migrate_timeout = detail::saturated(options.migrate_timeout);
+  composition.leave_timeout = detail::saturated(options.leave_timeout);
+  composition.weight = options.weight;
+  composition.list_copies = options.list_copies;
+  composition.list_sync = list_sync_;
+  composition.states_sync = options.sync;
+  composition.max_concurrent_starts = options.max_concurrent_starts;
+  if (is_postgres_url(options.store)) composition.database = connect_database(options, kept);
+  node_ = std::make_unique<Node>(std::move(node), &pool_);
+  composition_ = std::make_unique<Composition>(*node_, workers, runtime_, std::move(composition));
+}
+
+void NodeProgram::start_files() {
+  const auto on_node = [this](std::function<void(ProcessContext&)> work) {
+    driver_.post([this, work = std::move(work)] { node_->run(work, Driver::now()); });
+  };
+  if (states_)
+    states_->start([this, on_node](const std::optional<store::DiskError>& error) {
+      on_node([this, error](ProcessContext& in) { composition_->states_written(in, error); });
+    });
+  if (!list_) return;
+  list_->start(
+      [this, on_node](std::int64_t number) {
+        on_node([this, number](ProcessContext& in) { composition_->list_written(in, number); });
+      },
+      [on_node](const std::string& line) {
+        on_node([line](ProcessContext& context) { context.log(LogLevel::warning, line); });
+      },
+      list_sync_ ? std::chrono::milliseconds(0) : MapFile::kGather);
+}
+
+DatabaseOptions NodeProgram::connect_database(const CNodeOptions& options, const KeptRing& kept) {
+  const PostgresUrl url = *parse_postgres_url(options.store);
+  const auto connect = [&](postgres::Purpose purpose) {
+    return make_postgres_connection(
+        url, [this, purpose](sql::Event event) { from_database(purpose, std::move(event)); });
+  };
+  database_ = connect(postgres::Purpose::member);
+  database_scans_ = connect(postgres::Purpose::scans);
+  const std::string location = url.location() + "/" + options.store_schema;
+  const std::string identity =
+      kept.tables && kept.tables->location == location ? kept.tables->identity : "";
+  return {database_.get(),
+          database_scans_.get(),
+          {options.store_schema, options.cluster_name, identity, kept.tables_path},
+          location,
+          url.ignored};
+}
+
+void NodeProgram::from_database(postgres::Purpose purpose, sql::Event event) {
+  driver_.post([this, purpose, event = std::make_shared<const sql::Event>(std::move(event))] {
+    node_->run(
+        [this, purpose, event](ProcessContext& context) {
+          composition_->from_database(context, purpose, *event);
+        },
+        Driver::now());
+  });
+}
+
+Result<bool> NodeProgram::look_up(const std::vector<std::string>& join) {
+  if (std::ranges::none_of(join, is_join_name)) return true;
+  const auto self = parse_node_name(node_->name().atom_name());
+  if (!self) return Error{self.error()};
+  std::vector<NodeName> names;
+  for (const std::string& member : join) {
+    if (!is_join_name(member)) continue;
+    const auto name = parse_join_name(member, *self);
+    if (!name) return Error{name.error()};
+    names.push_back(*name);
+  }
+  const auto changed = [this](LogLevel level, const std::string& line,
+                              const std::vector<std::string>& found) {
+    driver_.post([this, level, line, found] {
+      node_->log(level, line);
+      std::vector<Term> members;
+      for (const std::string& member : found) members.push_back(Term::atom(member));
+      node_->run(
+          [this, members](ProcessContext& context) { composition_->looked_up(context, members); },
+          Driver::now());
+    });
+  };
+  node_->at_start([this, names, self = *self, changed](ProcessContext&) {
+    names_ = std::make_unique<JoinNames>(names, self, changed);
+  });
+  return true;
+}
+
+Result<bool> NodeProgram::serve_http(const std::string& address) {
+  if (address.empty()) return true;
+  const auto where = parse_listen_address(address);
+  if (!where) return Error{"http: " + where.error()};
+  const auto ask = [this](const NodeCall& call, const HttpServer::Then& then) {
+    driver_.post([this, call, then] {
+      node_->run(
+          [this, call, then](ProcessContext& context) {
+            const RpcFunction& function = *node_->function(
+                atom("supervisorring"), atom(call.function), call.arguments.size());
+            function(context, call.arguments, [then](const std::variant<Term, RpcError>& answer) {
+              const auto* const failed = std::get_if<RpcError>(&answer);
+              then(failed ? tuple(atom("error"), failed->reason) : std::get<Term>(answer));
+            });
+          },
+          Driver::now());
+    });
+  };
+  auto server = HttpServer::start(where->address, where->port, ask);
+  if (!server) return Error{server.error()};
+  http_ = std::move(*server);
+  return true;
+}
+
+int NodeProgram::run(DataDirectory& files, std::chrono::milliseconds grace) {
+  for (const std::string& warning : warnings_) node_->log(LogLevel::warning, warning);
+  start_files();
+  FaultReporter reporter(driver_, *node_, *composition_, files);
+  runtime_.set_on_fault([&reporter](const StrandFault& fault) { reporter.report(fault); });
+  if (handles_faults_) install_fault_handler();
+  const int status = driver_.run(*node_, &files, &pool_);
+  composition_->flush();
+  list_.reset();
+  states_.reset();
+  if (composition_->has_left_its_data()) forget_store(files);
+  const bool returned = pool_.shut_down(grace);
+  if (driver_.wait_for_children(returned ? grace : std::chrono::milliseconds(0)) && returned)
+    return status;
+  write_log(LogLevel::warning, "ending although the code of a child has not returned");
+  stop_log();
+  std::_Exit(status);
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,69 @@
+// NodeProgram: one node with its supervisors and C++ children, from the start of a program to its
+// end.
+//
+// Make it, prepare node() and composition(), then call run() once. cnode.cpp runs a node of its own
+// in this way, port_program.cpp one beside a BEAM.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+
+#include "api/rpc/composition.h"
+#include "program/files/kept_ring.h"
+#include "program/net/http_server.h"
+#include "program/net/join_names.h"
+#include "program/runtime/driver.h"
+#include "storage/libpq/postgres_connection.h"
+#include "supervisorring/cnode.h"
+
+namespace supervisorring {
+
+std::uint64_t system_random();
+
+inline KeptMaps kept_maps(const CNodeOptions& options) {
+  if (is_postgres_url(options.store)) return KeptMaps::none;
+  return options.store == "memory" ? KeptMaps::children : KeptMaps::both;
+}
+
+// No error repeats what may have a password.
+std::optional<Error> check_store(const CNodeOptions&);
+
+class NodeProgram {
+ public:
+  // Completes both configurations by what every program takes from its options and files.
+  // REQUIRES: check_store() has passed them.
+  NodeProgram(Driver& driver, const WorkerRegistry& workers, const CNodeOptions& options,
+              KeptRing kept, NodeConfig node, CompositionConfig composition);
+
+  Node& node() { return *node_; }
+  Composition& composition() { return *composition_; }
+
+  // Before run(): of `join`, what is to be looked up (--join dns:). Error: one of them is no name.
+  Result<bool> look_up(const std::vector<std::string>& join);
+  // Before run(): answers HTTP at that address, ADDRESS:PORT. Empty: does not.
+  Result<bool> serve_http(const std::string& address);
+  // Blocks until the node halts; returns its status. Children's code then has `grace` to return.
+  // Where it does not, the whole program ends here: that code uses what would be destroyed.
+  int run(DataDirectory& files, std::chrono::milliseconds grace);
+
+ private:
+  void start_files();
+  DatabaseOptions connect_database(const CNodeOptions&, const KeptRing&);
+  void from_database(postgres::Purpose, sql::Event);
+
+  Driver& driver_;
+  std::vector<std::string> warnings_;
+  ThreadWorkerPool pool_;
+  NativeRuntime runtime_;
+  std::unique_ptr<MapFile> list_;
+  std::unique_ptr<StateFile> states_;
+  const bool list_sync_, handles_faults_;
+  std::unique_ptr<Composition> composition_;
+  std::unique_ptr<Node> node_;  // goes early: its processes refer to the composition
+  std::unique_ptr<HttpServer> http_;
+  std::unique_ptr<JoinNames> names_;
+  std::unique_ptr<sql::Connection> database_, database_scans_;
+};
+
+}  // namespace supervisorring

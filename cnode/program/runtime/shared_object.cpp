@@ -1,0 +1,66 @@
+#include "program/runtime/shared_object.h"
+
+#include <dlfcn.h>
+#include <sys/auxv.h>
+
+#include <exception>
+
+#include "program/files/trusted_file.h"
+
+namespace supervisorring {
+namespace {
+
+std::string loader_error() {
+  const char* text = ::dlerror();
+  return text == nullptr ? "unknown error" : text;
+}
+
+}  // namespace
+
+// Without a loader of the system, the address of that is 0.
+bool can_load_shared_objects() { return ::getauxval(AT_BASE) != 0; }
+
+Result<std::string> load_shared_object(const std::string& path, WorkerRegistry& registry) {
+  const auto fail = [&](const std::string& why) {
+    return Error{"cannot load workers from " + path + ": " + why};
+  };
+  if (!can_load_shared_objects())
+    return fail(
+        "this is the ringnode for every Linux, which cannot load any: build one, or install the "
+        "package");
+  // Without a slash the loader would search its own directories instead of the working directory.
+  const std::string file = path.find('/') == std::string::npos ? "./" + path : path;
+  struct stat status {};
+  if (::stat(file.c_str(), &status) == 0)  // if not, the loader says why
+    if (const auto who = who_else_writes(status, file)) return fail(*who);
+  void* handle = ::dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL);
+  if (handle == nullptr) {
+    // The loader fails before the version can be read, for a symbol of ours that is gone.
+    const std::string error = loader_error();
+    if (error.find("14supervisorring", error.find("undefined symbol: _Z")) == std::string::npos)
+      return fail(error);
+    return fail("it was built against ABI version (unknown), this program has " +
+                std::to_string(kWorkersAbi) + ": build it again");
+  }
+  if (::dlsym(handle, kLibrarySymbol) != nullptr)
+    return fail(
+        "it contains the library, which this program has already: link it with nothing, or with "
+        "CMake's target supervisorring::worker");
+  const auto abi = reinterpret_cast<WorkersAbiFunction*>(::dlsym(handle, kWorkersAbiSymbol));
+  const auto workers = reinterpret_cast<WorkersFunction*>(::dlsym(handle, kWorkersSymbol));
+  if (abi == nullptr || workers == nullptr)
+    return fail(
+        "it has no entry point: expected SUPERVISORRING_WORKERS(registry) { … } in one of its "
+        "sources");
+  if (const std::uint32_t version = abi(); version != kWorkersAbi)
+    return fail("it was built against ABI version " + std::to_string(version) +
+                ", this program has " + std::to_string(kWorkersAbi) + ": build it again");
+  try {
+    workers(registry);
+  } catch (const std::exception& exception) {
+    return fail(std::string("its entry point threw: ") + exception.what());
+  } catch (...) { return fail("its entry point threw"); }
+  return path;
+}
+
+}  // namespace supervisorring

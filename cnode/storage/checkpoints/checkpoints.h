@@ -1,0 +1,193 @@
+// Checkpoints: the Store on the records that all members keep (embedded_store.h).
+//
+// storage/checkpoints/versions.h says which of concurrent versions counts, and
+// checkpoints_lineage.cpp tracks on which of them each instance here is based.
+// checkpoints_scans.cpp lists and imports.
+//
+// Invariants:
+//   - Where this member may lag, an instance reads or writes only after a barrier has passed that
+//     began when it was the holder. From then on, nobody else writes its records.
+//   - The requests of one child run in their order.
+//   - A damaged record is repaired or is an error. It never counts as absent.
+#pragma once
+
+#include <deque>
+#include <unordered_map>
+#include <unordered_set>
+#include <variant>
+
+#include "cluster/gossip/ring_view.h"
+#include "cluster/member/current_view.h"
+#include "cluster/member/settings.h"
+#include "otp/util/ordered_table.h"
+#include "storage/checkpoints/embedded_store.h"
+#include "storage/checkpoints/versions.h"
+#include "storage/interface/store.h"
+#include "storage/interface/upcalls.h"
+
+namespace supervisorring {
+
+class ReplicatedLists;
+
+class Checkpoints final : public Store, private EmbeddedStore::Listener {
+ public:
+  Checkpoints(const RingView& ring, const MemberSettings& settings, CurrentView& views,
+              const ChildTables& tables, ChildHolders& holders, EmbeddedStore& records,
+              ReplicatedLists& lists)
+      : ring_(ring),
+        settings_(settings),
+        views_(views),
+        tables_(tables),
+        child_holders_(holders),
+        records_(records),
+        lists_(lists) {
+    records.set_listener(*this);
+  }
+
+  Epoch highest() const { return std::max(highest_, replica().header().highest_epoch); }
+  // Returns the children of the supervisor that have saved anything.
+  std::unordered_set<Term> ids_of(const Term& supervisor) const;
+
+  void export_page(ProcessContext&, const Term& cursor, Answer) override;
+  void reserve_epochs(ProcessContext&, Epoch, Answer) override;
+  void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer) override;
+
+  void look(ProcessContext&, const ChildKey&, Role, Answer) override;
+  void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) override;
+  void commit(ProcessContext&, const ChildKey&, Role, const Term& part, Commit, Answer) override;
+  void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) override;
+
+  void follow(ProcessContext&, const Term& supervisor, std::uint64_t since) override;
+  bool may_have(const ChildKey&) const override;
+  void begin(const ChildKey&, Role, bool shadow = false) override;
+  void end(const ChildKey&, Role) override;
+  void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) override;
+  void absorb(const ChildKey&, const Term& lineage) override;
+  void discard(ProcessContext&, const ChildKey&, const Term& lineage) override;
+  Result<Term> diverged_state(const ChildKey&) override;
+  void remove(ProcessContext&, const ChildKey&, Answer) override;
+  void read(ProcessContext&, const ChildKey&, Answer) override;
+  void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) override;
+  void due(ProcessContext&, store::DueTime, const store::DueRow&, std::size_t, DuePage) override;
+  std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
+
+  // A view has passed without this member.
+  void fence(ProcessContext&);
+  void forget_callers() { records_.forget_callers(), waiting_.clear(), again_.clear(); }
+
+ private:
+  class OfSupervisor;
+  using Part = std::string;  // as in a store::Key
+  using Run = std::function<void(ProcessContext&, const Answer&)>;
+
+  struct Child : ChildKey {
+    std::string name;
+    Child(const ChildKey& key) : ChildKey(key), name(stored_name(key)) {}
+  };
+  // Names an instance that has asked for an epoch, also after it has become the holder.
+  enum class Claimant : std::uint32_t { none };
+  // What the store knows of an instance on this member.
+  struct Holding {
+    struct Based {
+      Basis basis;
+      bool is_presumed = false;  // it is what was here when the instance began, which has not read
+    };
+    std::map<Part, Based> bases;
+    Epoch epoch = Epoch::none;  // the one that it has asked for
+    std::uint64_t writes = 0;
+    bool shadow = false;
+    bool is_current = false;  // its barrier has passed
+    Claimant claimant = Claimant::none;
+    std::vector<std::pair<Part, Commit>> unwritten;  // a candidate's states
+    // The diverged versions that are being merged into this instance.
+    std::vector<std::pair<Part, store::Dot>> merging;
+
+    const Basis& basis(const Part&) const;
+    void merges(const Part&, const store::Version*);
+  };
+  // A request that waits until the store is available and its barrier has passed.
+  struct Waiting {
+    std::string name;
+    store::Round barrier;
+    Instant since;
+    std::optional<Duration> patience;  // none: for as long as this member may get a view
+    Run run;
+    Answer then;
+  };
+
+  store::Replica& replica() const { return records_.replica(); }
+  bool is_unused() const;
+  store::Records records_of(const Child&) const;  // without tombstones
+  Consistency consistency() const;
+  bool is_available() const;
+  void raise_highest(Epoch epoch) { highest_ = std::max(highest_, epoch); }
+  bool runs_here(const ChildKey&) const;
+  Holding& holding(const Child&, Role);
+  const Holding& holder(const Child&) const;
+
+  // checkpoints_queue.cpp
+  enum class Barrier : bool { no, yes };
+  void when_readable(ProcessContext&, const std::string& name, Barrier, std::optional<Duration>,
+                     Answer, Run);
+  void for_instance(ProcessContext&, const Child&, Role, std::optional<Duration>, Answer, Run);
+  void run_repaired(ProcessContext&, const std::string& name, const Part& from, const Run&,
+                    const Answer&);
+  Waiting next_waiting();
+  void stepped(ProcessContext&) override;
+  void swept(ProcessContext&) override;
+
+  // checkpoints.cpp
+  void claim_early(ProcessContext&, const Child&, Role);
+  Result<store::Sequence> claim_parts(ProcessContext&, const Child&);
+  Result<store::Dot> claim(ProcessContext&, const Child&, Role, const store::Record&, Epoch);
+  void restore_part(ProcessContext&, const Child&, Role, const Part&, Answer);
+  void restore_now(ProcessContext&, const Child&, Role, const Part&, const Answer&);
+  void restore_again(ProcessContext&, const Child&, Role, const Part&, const Answer&);
+  void claim_restored(ProcessContext&, const Child&, const store::Record&, const Term& restored,
+                      const Answer&);
+  Role role_of(const Child&, Claimant) const;
+  void claim_epoch_of(ProcessContext&, const Child&, Claimant, Answer);
+  void claim_epoch_now(ProcessContext&, const Child&, Claimant, const Answer&);
+  Epoch least_epoch(const store::Record&) const;
+  void save_value(ProcessContext&, const Child&, const Part&, Commit, Answer);
+  void write(ProcessContext&, const Child&, const Part&, const Commit&, const Answer&);
+  Result<store::Sequence> erase(ProcessContext&, const store::Records&, Epoch below);
+
+  // checkpoints_lineage.cpp
+  void presume_bases(const Child&, Holding&);
+  Term lineage_of(const Child&) const;
+  void inherit();
+  void inherit(const Child&);
+  void keep_lineage(const Child&);
+  void keep_writer();
+  void changed(const store::Key&) override;
+
+  // checkpoints_scans.cpp
+  void export_states(ProcessContext&, const store::Key& first, std::size_t done, const Answer&);
+  Term export_specs(const Term& position, std::size_t done) const;
+  Term specs_cursor(std::size_t left, std::size_t done) const;
+  Term exported(std::vector<Term> records, const Term& next, std::size_t done) const;
+  void import_state(ProcessContext&, const BackupRecord&, Overwrite, Answer);
+
+  const RingView& ring_;
+  const MemberSettings& settings_;
+  CurrentView& views_;
+  const ChildTables& tables_;
+  ChildHolders& child_holders_;
+  EmbeddedStore& records_;
+  ReplicatedLists& lists_;
+  std::unordered_map<std::string, Holding> holders_, candidates_;           // by name
+  std::unordered_map<Term, OrderedTable<Term, std::monostate>> contested_;  // ids, by supervisor
+  std::deque<Waiting> waiting_;
+  std::unordered_map<std::string, std::size_t> waiting_of_;  // how many, by name
+  std::vector<ProcessWork> again_;                           // claims that did not succeed
+  Epoch highest_ = Epoch::none;                              // of those that are not stored
+  Epoch of_removed_ = Epoch::none;  // no child that was removed had a higher one
+  std::uint32_t claimants_ = 0;
+  bool inherited_ = false, keeps_writer_ = false;
+};
+
+// Returns the state of a loaded version as {State}, or [] if there is none.
+Result<Term> state_of(const store::Version*);
+
+}  // namespace supervisorring

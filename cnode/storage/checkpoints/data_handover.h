@@ -1,0 +1,34 @@
+// DataHandover: whether a member that leaves may go, as far as the embedded store is concerned.
+//
+// One that keeps its files waits until a member that stays has all of its records. One that leaves
+// for good waits until all of them have synced its records, since one may be its replacement.
+#pragma once
+
+#include "storage/checkpoints/embedded_store.h"
+
+namespace supervisorring {
+
+class DataHandover {
+ public:
+  // Make it when the member has stopped writing.
+  DataHandover(EmbeddedStore& records, bool is_for_good)
+      : records_(records), clock_(records.replica().clock()), is_for_good_(is_for_good) {}
+
+  // Asks those that stay, and returns true once there is nothing to wait for.
+  bool is_over(ProcessContext& context) {
+    using enum EmbeddedStore::Kept;
+    heirs_ = records_.heirs(context, clock_, is_for_good_ ? on_disk : in_memory);
+    return heirs_.without_data.empty() || (!is_for_good_ && !heirs_.with_data.empty());
+  }
+  const NodeSet& with_data() const { return heirs_.with_data; }
+  // Members stay, and none of them has the data.
+  bool has_failed() const { return heirs_.with_data.empty() && !heirs_.without_data.empty(); }
+
+ private:
+  EmbeddedStore& records_;
+  const store::Clock clock_;
+  const bool is_for_good_;
+  EmbeddedStore::Heirs heirs_;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,226 @@
+#include "storage/checkpoints/foreign_states.h"
+
+#include <algorithm>
+
+#include "otp/term/answer.h"
+#include "storage/checkpoints/versions.h"
+#include "supervisorring/external_format.h"
+
+namespace supervisorring {
+
+namespace {
+
+constexpr std::size_t kForeignPageRecords = 500, kForeignPageBytes = 1 << 20;
+
+Term cluster_term(ClusterId cluster) { return integer(static_cast<std::int64_t>(cluster)); }
+Term displaced_supervisor() { return atom("$displaced"); }
+std::string merged_name(ClusterId cluster) {
+  return stored_name({atom("$merged"), cluster_term(cluster)});
+}
+
+// Returns the version that counts, if it has a state.
+const store::Version* state_in(const store::Record& record) {
+  const store::Version* const version = to_restore(record.versions, {}, Consistency::fenced);
+  return version != nullptr && version->value ? version : nullptr;
+}
+
+bool have_same_values(const auto& some, const auto& others) {
+  return std::ranges::equal(some, others, [](const auto& one, const auto& other) {
+    return one.first == other.first && one.second.value == other.second.value;
+  });
+}
+
+std::int64_t last_number(const auto& parts) {
+  std::int64_t number = 0;
+  for (const auto& [part, version] : parts) number = std::max(number, version.number);
+  return number;
+}
+
+Result<Term> term_in(const store::Version& version) {
+  return version.value ? decode_whole(*version.value->bytes) : Result<Term>(Term());
+}
+
+}  // namespace
+
+Result<store::Page> ForeignStates::read_page(const store::Key& from) const {
+  store::Replica& replica = records_.replica();
+  const auto heads = replica.scan(from, kForeignPageRecords);
+  if (!heads) return Error{heads.error()};
+  store::Page page{.is_last = heads->empty(), .next = from};
+  std::size_t bytes = 0;
+  for (const store::RecordPtr& head : *heads) {
+    if (head->key < page.next || bytes >= kForeignPageBytes) continue;
+    for (const store::RecordPtr& record : replica.group(head->key.name))
+      if (has_state(*record))
+        bytes += page.records.emplace_back(replica.load(*record)).loaded_bytes();
+    page.next = {head->key.name + '\0', {}};
+  }
+  return page;
+}
+
+ForeignStates::Parts ForeignStates::parts_of(const std::string& name) const {
+  Parts parts;
+  for (const store::RecordPtr& head : records_.replica().group(name)) {
+    const store::Record record = records_.replica().load(*head);
+    if (record.is_damaged()) throw Error{describe_key(record.key) + " is damaged"};
+    if (const store::Version* const version = state_in(record)) parts[record.key.part] = *version;
+  }
+  return parts;
+}
+
+// Without a fence, a holder's write at the same time outranks this one.
+void ForeignStates::put(ProcessContext& context, const std::string& name, const Parts& parts,
+                        Fences fences) {
+  Parts all = parts;
+  for (const auto& [part, version] : parts_of(name)) all.try_emplace(part);
+  for (const auto& [part, version] : all) {
+    store::Write write{{name, part}};
+    const Epoch taken = highest_epoch(records_.replica().find(write.key)->versions);
+    const ViewNumber view = views_.view()->number;
+    Epoch epoch =
+        std::max({taken, records_.replica().header().highest_floor, epoch_of_claims(view)});
+    if (fences == Fences::yes)
+      write.floor = epoch = std::max(epoch, next(std::max(taken, epoch_of_writes(view))));
+    if (version.value) write.state = {epoch, version.number, version.value};
+    if (version.side_rows.all) write.edits.put = *version.side_rows.all;
+    if (const auto dot = records_.write_for_holder(context, std::move(write)); !dot)
+      throw Error{dot.error()};
+  }
+}
+
+store::Clock ForeignStates::taken_from(ClusterId cluster) const {
+  store::Clock clock;
+  for (const auto& [part, version] : parts_of(merged_name(cluster))) {
+    const Result<Term> term = term_in(version);
+    if (!term || !term->is_tuple(2) || (*term)[0] != integer(1)) continue;
+    for (const Term& dot : (*term)[1].elements())
+      clock.raise({store::Writer{dot[0].to_int64()}, dot[1].to_int64()});
+  }
+  return clock;
+}
+
+void ForeignStates::note_taken(ProcessContext& context, ClusterId cluster,
+                               const store::Clock& more) {
+  store::Clock clock = taken_from(cluster);
+  if (clock.covers(more)) return;
+  clock.raise(more);
+  std::vector<Term> dots;
+  for (const store::Dot& dot : clock.dots())
+    dots.push_back(tuple(integer(static_cast<std::int64_t>(dot.writer)), integer(dot.sequence)));
+  const Bytes bytes = external_form(tuple(integer(1), Term::list(std::move(dots))));
+  put(context, merged_name(cluster), {{"", {.value = store::Value::of(bytes)}}}, Fences::no);
+}
+
+void ForeignStates::settle(ProcessContext& context, ClusterId cluster, const Children& children) {
+  store::Clock known = taken_from(cluster);
+  known.raise(records_.replica().clock());
+  const auto is_known = [&](const auto& part) { return known.covers(part.second.dot); };
+  std::vector<store::Key> displaced;
+  for (const auto& [name, theirs] : children) {
+    const auto child = child_named(name);
+    if (!child || std::ranges::all_of(theirs, is_known)) continue;
+    const Parts own = parts_of(name);
+    if (own.empty()) put(context, name, theirs, Fences::no);
+    if (own.empty() || have_same_values(own, theirs)) continue;
+    const std::string aside = stored_name(
+        {displaced_supervisor(), tuple(cluster_term(cluster), child->supervisor, child->id)});
+    // The members of one cluster may bring different versions.
+    const Parts kept = parts_of(aside);
+    if (have_same_values(kept, theirs) || last_number(kept) > last_number(theirs)) continue;
+    put(context, aside, theirs, Fences::no);
+    displaced.push_back({name, {}});
+  }
+  if (displaced.empty()) return;
+  context.log(LogLevel::warning,
+              "another cluster has also held " + std::to_string(displaced.size()) +
+                  " states, such as " + describe_key(displaced.front()) +
+                  ". Those of this older cluster stay, and ringnode displaced has the others");
+}
+
+void ForeignStates::commit(ProcessContext& context, std::function<Term(ProcessContext&)> work,
+                           Answer then) {
+  records_.after_barrier(context, [this, work = std::move(work), then = std::move(then)](
+                                      ProcessContext& in, const Term& passed) {
+    if (!passed.is_atom("ok")) return then(in, passed);
+    Term result;
+    try {
+      result = work(in);
+    } catch (const Error& error) { return then(in, error_answer(binary(error.text))); }
+    records_.await(in, records_.replica().outbox().last(),
+                   [result, then](ProcessContext& later, const Term& written) {
+                     then(later, written.is_atom("ok") ? result : written);
+                   });
+  });
+}
+
+// The second round displaces the states that have lost against a holder's first write.
+void ForeignStates::take(ProcessContext& context, ClusterId from, store::Page page, Answer then) {
+  const auto children = std::make_shared<Children>();
+  for (const store::Record& record : page.records)
+    if (const store::Version* const version = state_in(record); version && version->is_loaded())
+      (*children)[record.key.name][record.key.part] = *version;
+  const auto round = [this, from, children, clock = std::move(page.clock)](ProcessContext& in) {
+    settle(in, from, *children);
+    note_taken(in, from, clock);
+    return atom("ok");
+  };
+  commit(context, round,
+         [this, round, then = std::move(then)](ProcessContext& in, const Term& result) {
+           if (result.is_atom("ok")) commit(in, round, then);
+           else then(in, result);
+         });
+}
+
+Term ForeignStates::act(ProcessContext& context, DisplacedAction action,
+                        const std::optional<ChildKey>& only, const store::Key& from) {
+  const std::string prefix = stored_prefix(displaced_supervisor());
+  const auto page = read_page(std::max(from, store::Key{prefix, {}}));
+  if (!page) throw Error{page.error()};
+  std::set<std::string> asides;
+  for (const store::Record& record : page->records)
+    if (record.key.name.starts_with(prefix)) asides.insert(record.key.name);
+  std::vector<Term> found;
+  for (const std::string& aside : asides) {
+    const auto named = child_named(aside);
+    const Parts theirs = parts_of(aside);
+    if (!named || !named->id.is_tuple(3) || theirs.empty()) continue;
+    const std::string name = stored_name({named->id[1], named->id[2]});
+    if (only && stored_name(*only) != name) continue;
+    const Result<Term> state = term_in(theirs.begin()->second);
+    found.push_back(tuple(named->id[1], named->id[2], binary(state ? to_text(*state, 200) : "")));
+    if (action == DisplacedAction::list) continue;
+    const Parts own = action == DisplacedAction::swap ? parts_of(name) : Parts();
+    if (action == DisplacedAction::swap) put(context, name, theirs, Fences::yes);
+    put(context, aside, own, Fences::no);
+  }
+  const bool goes_on = !page->is_last && page->next.name.starts_with(prefix);
+  return tuple(atom("ok"), Term::list(std::move(found)),
+               goes_on ? binary(page->next.name) : atom("done"));
+}
+
+void ForeignStates::displaced(ProcessContext& context, DisplacedAction action,
+                              const std::optional<ChildKey>& only, const std::string& cursor,
+                              Answer then) {
+  commit(
+      context,
+      [=, this](ProcessContext& in) {
+        return act(in, action, only, {cursor, {}});
+      },
+      std::move(then));
+}
+
+// Status asks often, so only the first page is looked at.
+bool ForeignStates::has_displaced() const {
+  const std::string prefix = stored_prefix(displaced_supervisor());
+  for (const std::size_t count : {std::size_t{1}, kForeignPageRecords}) {
+    auto heads = records_.replica().scan({prefix, {}}, count);
+    if (!heads) return false;
+    for (const store::RecordPtr& head : *heads) {
+      if (!head->key.name.starts_with(prefix)) return false;
+      if (has_state(*head)) return true;
+    }
+  }
+  return false;
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,57 @@
+// ForeignStates: the states that a younger cluster hands to an older one when the two meet.
+//
+// The histories of two clusters are never merged. The older one takes each state by an ordinary
+// write: under the child's own name if it has none, and otherwise as a *displaced* state, which is
+// that of the child {Cluster, Supervisor, Id} of the supervisor '$displaced'. Taking a page twice
+// changes nothing. The child Cluster of '$merged' records what has been taken, so that a member
+// that comes late brings back nothing that has changed since.
+#pragma once
+
+#include "cluster/views/view_record.h"
+#include "storage/checkpoints/embedded_store.h"
+#include "storage/interface/keys.h"
+
+namespace supervisorring {
+
+enum class DisplacedAction : std::uint8_t { list, swap, drop };
+
+class ForeignStates {
+ public:
+  using Answer = EmbeddedStore::Answer;
+  ForeignStates(EmbeddedStore& records, const CurrentView& views)
+      : records_(records), views_(views) {}
+
+  // Returns the loaded states of some children, each with all its parts. Only `records`, `next` and
+  // `is_last` are set.
+  Result<store::Page> read_page(const store::Key& from) const;
+  // Answers ok once the states have committed. `clock` is what the pages up to this one cover.
+  void take(ProcessContext&, ClusterId from, store::Page, Answer);
+
+  // Acts on a page of the displaced states, or only on those of one child. The first cursor is "".
+  // Answers {ok, [{Supervisor, Id, Text}], Cursor | done} or {error, Why}.
+  void displaced(ProcessContext&, DisplacedAction, const std::optional<ChildKey>& only,
+                 const std::string& cursor, Answer);
+  bool has_displaced() const;
+
+ private:
+  // A child's loaded states, by their parts.
+  using Parts = std::map<std::string, store::Version>;
+  using Children = std::map<std::string, Parts>;  // by their names
+  enum class Fences : bool { no, yes };
+
+  // These throw Error.
+  Parts parts_of(const std::string& name) const;
+  void put(ProcessContext&, const std::string& name, const Parts&, Fences);
+  store::Clock taken_from(ClusterId) const;
+  void note_taken(ProcessContext&, ClusterId, const store::Clock&);
+  void settle(ProcessContext&, ClusterId, const Children&);
+  Term act(ProcessContext&, DisplacedAction, const std::optional<ChildKey>&, const store::Key&);
+
+  // Runs `work` after a barrier, and answers with its result when its writes have committed.
+  void commit(ProcessContext&, std::function<Term(ProcessContext&)> work, Answer);
+
+  EmbeddedStore& records_;
+  const CurrentView& views_;
+};
+
+}  // namespace supervisorring

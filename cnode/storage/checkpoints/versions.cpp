@@ -1,0 +1,86 @@
+#include "storage/checkpoints/versions.h"
+
+#include <algorithm>
+#include <tuple>
+
+namespace supervisorring {
+
+namespace {
+
+// Stored numbers have the epoch in their upper half, up to this limit.
+constexpr int kBitsOfWrites = 32;
+constexpr std::int64_t kHighestEpochInNumber = std::int64_t{1} << 30;
+
+bool includes(const Basis& basis, const store::Version& version) {
+  return std::ranges::count(basis, version.dot) > 0;
+}
+
+template <class Rank>
+const store::Version* best(const store::Versions& versions, Rank rank) {
+  const auto found = std::ranges::max_element(versions, {}, rank);
+  return found == versions.end() ? nullptr : &*found;
+}
+
+auto by_epoch(const store::Version& version) {
+  return std::tuple(version.epoch, version.number, version.dot);
+}
+
+}  // namespace
+
+bool has_state(const store::Record& record) {
+  return record.lost || diverged_from(record.versions, {}) != nullptr;
+}
+
+Epoch highest_epoch(const store::Versions& versions) {
+  const store::Version* const highest = best(versions, by_epoch);
+  return highest ? highest->epoch : Epoch::none;
+}
+
+std::int64_t next_number(const store::Versions& versions, Epoch epoch) {
+  std::int64_t number = std::min(static_cast<std::int64_t>(epoch), kHighestEpochInNumber)
+                        << kBitsOfWrites;
+  for (const store::Version& version : versions) number = std::max(number, version.number);
+  return number + 1;
+}
+
+const store::Version* to_restore(const store::Versions& versions, const Basis& basis,
+                                 Consistency consistency) {
+  if (consistency == Consistency::fenced) return best(versions, by_epoch);
+  return best(versions, [&](const store::Version& version) {
+    const bool own = consistency == Consistency::branching && includes(basis, version);
+    return std::tuple(version.value.has_value(), own, version.number, version.dot);
+  });
+}
+
+const store::Version* diverged_from(const store::Versions& versions, const Basis& basis) {
+  const auto found = std::ranges::find_if(versions, [&](const store::Version& version) {
+    return !includes(basis, version) && version.value.has_value();
+  });
+  return found == versions.end() ? nullptr : &*found;
+}
+
+Basis basis_of_new(const store::Versions& versions, const Basis& before, Consistency consistency) {
+  const store::Version* const restored = to_restore(versions, before, consistency);
+  Basis basis;
+  // A claim copies the state and its number, so equal versions are one state.
+  for (const store::Version& version : versions) {
+    const bool same = !version.value || &version == restored ||
+                      (version.number == restored->number && version.value == restored->value);
+    if (same || consistency != Consistency::branching) basis.push_back(version.dot);
+  }
+  return basis;
+}
+
+Standing standing_of(const store::Versions& versions, const Basis& basis, Consistency consistency) {
+  const auto has_value = [](const auto& version) { return version.value.has_value(); };
+  const Standing current =
+      std::ranges::any_of(versions, has_value) ? Standing::latest : Standing::unsaved;
+  if (versions.empty()) return current;
+  if (consistency != Consistency::branching)
+    return includes(basis, *best(versions, by_epoch)) ? current : Standing::stale;
+  if (!diverged_from(versions, basis)) return current;
+  const auto is_own = [&](const auto& each) { return includes(basis, each) && has_value(each); };
+  return std::ranges::any_of(versions, is_own) ? Standing::diverged : Standing::stale;
+}
+
+}  // namespace supervisorring

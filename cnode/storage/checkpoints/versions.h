@@ -1,0 +1,44 @@
+// What an instance that is based on some versions of a saved state may do.
+//
+// A record has several versions when it was written concurrently. A Basis names those that an
+// instance has read, written or merged. These are pure functions.
+#pragma once
+
+#include <vector>
+
+#include "cluster/views/view.h"
+#include "storage/embedded/record.h"
+#include "storage/interface/saved_states.h"
+
+namespace supervisorring {
+
+enum class Consistency : std::uint8_t {
+  // `quorum`: the version with the highest epoch counts. Others were never acknowledged.
+  fenced,
+  // `keep_all`: a write replaces only its basis, so concurrent versions stay until they are merged.
+  branching,
+  // Beside older members: the highest epoch may write, and the highest number has the state.
+  older,
+};
+
+using Basis = std::vector<store::Dot>;
+
+// A claim outranks all writes of earlier views, and none of its own. An active member has all that
+// committed in earlier views, so it may claim before it knows whether its copy is the latest.
+constexpr Epoch epoch_of_claims(ViewNumber view) { return first_epoch(view); }
+constexpr Epoch epoch_of_writes(ViewNumber view) { return next(epoch_of_claims(view)); }
+
+// A record that is lost may have had one.
+bool has_state(const store::Record&);
+Epoch highest_epoch(const store::Versions&);
+// Returns the number of the next write under that epoch.
+std::int64_t next_number(const store::Versions&, Epoch);
+// Returns the version from which a new instance starts, or null. It prefers one of `basis`.
+const store::Version* to_restore(const store::Versions&, const Basis& basis, Consistency);
+// Returns a version with a state outside `basis`, or null.
+const store::Version* diverged_from(const store::Versions&, const Basis& basis);
+// Returns the basis of an instance that starts from to_restore().
+Basis basis_of_new(const store::Versions&, const Basis& before, Consistency);
+Standing standing_of(const store::Versions&, const Basis&, Consistency);
+
+}  // namespace supervisorring

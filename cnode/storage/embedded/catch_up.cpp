@@ -1,0 +1,123 @@
+#include "storage/embedded/catch_up.h"
+
+namespace supervisorring::store {
+
+namespace {
+
+// It pauses only after a page during which changes have arrived.
+Duration pause_of_first_copy(const Peers& peers, Duration page) {
+  const auto has_written = [](const auto& each) { return !each.second.inbox.empty(); };
+  if (std::ranges::none_of(peers.all, has_written)) return Duration::zero();
+  return std::min(kCopyPauseFactor * page, kLongestCopyPause);
+}
+
+}  // namespace
+
+// A partial copy cannot be completed from a store that has nothing to do with its first source.
+bool CatchUp::is_source(const Peer& peer) const {
+  const Header& header = copy_.header();
+  if (!peer.is_whole()) return false;
+  if (header.fill != Fill::partial) return !peer.ahead.empty();
+  return !header.snapshot || !header.snapshot->base.meet(peer.clock).empty();
+}
+
+bool CatchUp::is_fetching() const {
+  return std::ranges::any_of(peers_.all, [](const auto& each) {
+    return each.second.request || each.second.has_more_pages;
+  });
+}
+
+std::optional<CopyProgress> CatchUp::progress() const {
+  if (progress_ || copy_.header().fill != Fill::partial) return progress_;
+  return CopyProgress{{}, copy_.header().records, copy_.header().records};
+}
+
+// Changes that keep arriving from their writers are not fetched.
+void CatchUp::review(Peer& peer, Instant now) {
+  const Clock& clock = copy_.clock();
+  peer.ahead.erase_covered_by(clock);
+  peer.at_first.erase_covered_by(disk_.failure() ? clock : disk_.synced());
+  if (!peer.at_first.empty() && clock.covers(peer.at_first)) disk_.hurry();
+  if (peer.request && now - peer.request->sent_at >= kPageIsLost) peer.request.reset();
+  if (!is_source(peer)) {
+    peer.fetch_at.reset();
+    peer.has_more_pages = false;
+    peer.overdue = {};
+    return;
+  }
+  if (peer.has_more_pages || (peer.fetch_at && peer.overdue.empty())) return;
+  if (peer.fetch_at && peer.overdue.meet(clock) == peer.had_of_overdue) return;
+  if (clock.covers(peer.overdue)) peer.overdue = peer.ahead;
+  peer.had_of_overdue = peer.overdue.meet(clock);
+  peer.fetch_at = now + kAwaitChanges;
+}
+
+void CatchUp::step(Instant now) {
+  next_.reset();
+  const Duration patience = copy_.header().snapshot ? kAwaitPageOfSnapshot : kAwaitPage;
+  Instant free_at = now;
+  std::pair<const Member, Peer>* best = nullptr;
+  const auto rank = [](const Peer& peer) {
+    return std::pair(!peer.has_more_pages, *peer.fetch_at);
+  };
+  for (auto& each : peers_.all) {
+    Peer& peer = each.second;
+    review(peer, now);
+    if (peer.request) free_at = std::max(free_at, peer.request->sent_at + patience);
+    else if (peer.fetch_at && (!best || rank(peer) < rank(best->second))) best = &each;
+  }
+  if (best &&
+      !disk_.is_behind_by(progress_ ? limits_.backlog_of_pages : limits_.backlog_of_changes)) {
+    const Instant due =
+        std::max(best->second.has_more_pages ? now : free_at, *best->second.fetch_at);
+    if (due <= now) fetch(best->first, best->second, now);
+    next_ = due <= now ? now + patience : due;
+  }
+  if (is_fetching()) return;
+  progress_.reset();
+  // What was only in the memory of the source is gone with it.
+  if (!best && disk_.state() == DiskState::none && copy_.header().fill == Fill::partial)
+    copy_.table().change_header().fill = Fill::whole;
+}
+
+void CatchUp::fetch(const Member& member, Peer& peer, Instant now) {
+  const Header& header = copy_.header();
+  if (!peer.has_more_pages) peer.delta = {}, peer.left = SIZE_MAX, peer.growth = 1;
+  peer.request = Peer::Request{++requests_, now};
+  peers_.send(member, Fetch{requests_, header.clock, peer.delta,
+                            header.snapshot ? header.snapshot->next : Key{},
+                            header.fill == Fill::partial, peer.growth});
+}
+
+void CatchUp::received(const Member& member, Peer& peer, const Page& page, Instant now) {
+  if (!peer.request || peer.request->id != page.id) return;
+  const Duration took = now - peer.request->sent_at;
+  peer.request.reset();
+  peer.fetch_at.reset();
+  peer.overdue = {};
+  peer.has_more_pages = false;
+  peer.has(page.clock);
+  if (!copy_.take(page, peer.status->fence) || (page.is_last && copy_.clock().covers(page.clock)))
+    return;
+
+  // A snapshot of several pages is followed by a delta.
+  for (auto& [name, other] : peers_.all) other.has_more_pages = false;
+  peer.has_more_pages = true;
+  peer.fetch_at =
+      copy_.header().fill == Fill::partial ? now + pause_of_first_copy(peers_, took) : now;
+  peer.delta = page.delta;
+  if (!progress_) progress_.emplace();
+  progress_->source = member;
+  if (page.is_snapshot) {
+    const auto& snapshot = copy_.header().snapshot;
+    progress_->copied = snapshot ? std::min(snapshot->records, page.total) : page.total;
+    progress_->total = page.total;
+    return;
+  }
+  progress_->copied += page.records.size();
+  progress_->total = progress_->copied + page.total;
+  if (std::exchange(peer.left, page.total) <= page.total)
+    peer.growth = std::min(2 * peer.growth, limits_.max_page_growth);
+}
+
+}  // namespace supervisorring::store

@@ -1,0 +1,109 @@
+// LocalCopy: one replica's data, and what changes and pages do to it. It knows no peers.
+//
+// Invariants:
+//   - If the clock covers a change, then the record of its key reflects it.
+//   - The clock takes over that of a source only with the last page.
+//   - A damaged record is never taken for an absent one, and no change is applied on top of it.
+//
+// Every function may throw DiskError, and leaves the invariants intact if it does.
+#pragma once
+
+#include <utility>
+
+#include "storage/embedded/messages.h"
+#include "storage/embedded/table.h"
+
+namespace supervisorring::store {
+
+// What the holder of a key asks for.
+struct Write {
+  struct State {
+    Epoch epoch = Epoch::none;
+    std::int64_t number = 0;
+    std::optional<Value> value;
+  };
+  Key key;
+  std::optional<State> state;                // none: a deletion
+  std::optional<std::vector<Dot>> replaces;  // none: all versions
+  Epoch floor = Epoch::none;
+  std::optional<Dot> base;  // the replaced version whose side rows stay
+  SideRowEdits edits;
+};
+
+class LocalCopy {
+ public:
+  LocalCopy(Disk& disk, const Limits& limits) : table_(disk, limits), limits_(limits) {}
+
+  Table& table() { return table_; }
+  const Table& table() const { return table_; }
+  const Header& header() const { return table_.header(); }
+  const Clock& clock() const { return header().clock; }
+
+  // Returns the record with the values and side rows of the versions that `known` does not cover.
+  Record inspect(const Record&, const Clock& known = {});
+  // The same, and damage makes it a suspect.
+  Record load(const Record&, const Clock& known = {});
+
+  // ---- changes ---------------------------------------------------------------------------------
+  // Applies a write of this member. Error: nothing has changed. REQUIRES: it is not partial.
+  Result<Change> write(const Dot&, Write);
+  // Tells whether the changes that have to precede it are here.
+  bool is_ready(const Change&) const;
+  // False: the whole record is needed instead. REQUIRES: it is its writer's next change.
+  bool apply(const Change&);
+
+  // ---- catching up -----------------------------------------------------------------------------
+  Page page_for(const Fetch&);
+  // False: it does not continue the snapshot, and was ignored.
+  bool take(const Page&, const Fence& of_source);
+  // Tells whether the tombstones may be gone that would void the late writes of that replica.
+  bool has_left_behind(const Fence&, const Clock&) const;
+  // Returns the deletions of such writes, which take() has found here or in its page.
+  std::vector<Write> take_late_writes() { return std::exchange(late_writes_, {}); }
+  // Returns false if this record has to wait for a later copy.
+  bool take(const Copy&);
+
+  // ---- housekeeping ----------------------------------------------------------------------------
+  // Checks the next records for damage, and drops the tombstones behind the horizon. A pass begins
+  // at the start, and after each age().
+  void scrub();
+  void age();
+  // Forgets the clock and some records. The copy is partial until it is empty.
+  void erase_page();
+  // Moves the horizon past these changes, so that records and the history drop their writers.
+  void retire(const Clock& changes) { table_.change_header().history.raise_horizon(changes); }
+
+  // Returns the keys that have changed, other than by write().
+  std::vector<Key> take_changed() { return std::exchange(changed_, {}); }
+  // Returns the keys that were found damaged.
+  std::vector<Key> take_suspects() { return std::exchange(suspects_, {}); }
+
+ private:
+  // A version below this epoch is void if its key is absent here, or at the source.
+  struct AbsentFloors {
+    Epoch here, there;
+  };
+
+  AbsentFloors absent_floors(const Page&, const Fence& of_source) const;
+  bool has_seen(const Key&, const Dot&) const;
+  Clock needed_by(const Record& lost) const;
+  bool is_forgettable(const Dot&) const;
+  bool apply_to(const Record& old, const Change&);
+  void put(const Record& old, Record);
+  void merge_into(const Record& old, const Record& theirs, const Clock& their_clock,
+                  AbsentFloors = {});
+  void fill_snapshot(Page&, const Fetch&);
+  void fill_delta(Page&, const Fetch&, Position start);
+  void take_snapshot(const Page&, AbsentFloors);
+  void adopt(const Clock&);
+
+  Table table_;
+  const Limits limits_;
+  std::optional<Key> scrub_from_ = Key{};
+  std::size_t new_tombstones_ = 0;
+  std::vector<Key> changed_;
+  std::vector<Key> suspects_;
+  std::vector<Write> late_writes_;
+};
+
+}  // namespace supervisorring::store

@@ -1,0 +1,215 @@
+#include "storage/embedded/outbox.h"
+
+#include <utility>
+
+namespace supervisorring::store {
+
+namespace {
+
+constexpr std::size_t kMessageOverhead = 256;
+
+// Returns the highest number that `count` of them reach, or all if there are fewer.
+std::int64_t reached_by(std::size_t count, std::vector<std::int64_t> numbers) {
+  std::ranges::sort(numbers, std::greater());
+  return numbers[std::min(count, numbers.size()) - 1];
+}
+
+}  // namespace
+
+void Outbox::add(Change change, Instant now) {
+  last_ = change.dot.sequence;
+  // While a member or a disk hangs, the writes that follow need no time of their own.
+  for (std::deque<Made>* const times : {&unconfirmed_, &unsynced_}) {
+    const bool is_stuck = times->size() > 1 && now - times->front().at > 10 * kLagTime;
+    if (is_stuck && now - times->back().at < kLagTime) times->back().last = last_;
+    else times->push_back({last_, now});
+  }
+  if (!gathered_since_) gathered_since_ = now;
+  gathered_bytes_ += change.size();
+  gathered_.push_back(std::move(change));
+  if (gathered_bytes_ >= limits_.page_bytes) cut();
+}
+
+Round Outbox::add_barrier(Instant now) {
+  if (group_.voters.empty()) return passed_;
+  if (!gathered_since_) gathered_since_ = now;
+  if (barriers_.empty() || barriers_.back().round <= round_) barriers_.push_back({round_ + 1});
+  return round_ + 1;
+}
+
+void Outbox::view_changed() {
+  send_now();
+  barriers_.clear();
+  passed_ = round_;
+}
+
+// ---- sending ---------------------------------------------------------------------------------
+
+void Outbox::cut() {
+  gathered_since_.reset();
+  const bool hurries = lags_ || group_.sync_disks > 0;
+  if (hurries) disk_.hurry();
+  Changes changes{writer_, ++round_, hurries, std::exchange(gathered_, {})};
+  bursts_.push_back({std::make_shared<const Message>(std::move(changes)),
+                     {round_, last_, kMessageOverhead + std::exchange(gathered_bytes_, 0)}});
+  burst_bytes_ += bursts_.back().facts.bytes;
+}
+
+void Outbox::send_now() {
+  if (gathered_since_) cut();
+  transmit();
+}
+
+void Outbox::remind(Instant now) {
+  if (!barriers_.empty() && !gathered_since_) gathered_since_ = now;
+}
+
+// Tells whether those on whom a write waits have answered the last message.
+bool Outbox::is_answered() const {
+  if (lags_)
+    return of_majorities(round_, [](const Peer& peer) { return peer.confirmed; }) == round_;
+  return std::ranges::all_of(group_.others, [this](const Member& member) {
+    const Peer* const peer = peers_.heard(member);
+    return !peer || peer->in_flight.empty();
+  });
+}
+
+void Outbox::transmit() {
+  Round sent_to_all = round_;
+  const Round first = round_ + 1 - std::ssize(bursts_);
+  for (auto& [member, peer] : peers_.all) {
+    if (!peer.status) continue;
+    peer.sent = std::max(peer.sent, first - 1);
+    while (peer.sent < round_ && peer.bytes_in_flight < limits_.window_bytes) {
+      const Burst& burst = bursts_[static_cast<std::size_t>(++peer.sent - first)];
+      peers_.sends.push_back({member, burst.message});
+      peer.in_flight.push_back(burst.facts);
+      peer.bytes_in_flight += burst.facts.bytes;
+      peer.told = std::max(peer.told, burst.facts.last);
+    }
+    sent_to_all = std::min(sent_to_all, peer.sent);
+  }
+  // Uncommitted writes stay for longer, since their callers limit them.
+  for (; !bursts_.empty(); bursts_.pop_front()) {
+    const Peer::InFlight& oldest = bursts_.front().facts;
+    const std::size_t room = limits_.outbox_bytes * (oldest.last <= committed_ ? 1 : 16);
+    if (oldest.round > sent_to_all && burst_bytes_ <= room) break;
+    burst_bytes_ -= oldest.bytes;
+  }
+}
+
+void Outbox::step(const Clock& clock, Instant now) {
+  for (auto& [member, peer] : peers_.all) {
+    // A message that was lost is never confirmed, but its changes are fetched.
+    const Sequence has = peer.clock.of(writer_);
+    for (; !peer.in_flight.empty(); peer.in_flight.pop_front()) {
+      const Peer::InFlight& oldest = peer.in_flight.front();
+      if (oldest.round > peer.confirmed && oldest.last >= has) break;
+      peer.bytes_in_flight -= oldest.bytes;
+    }
+  }
+  commit(now);
+  if (gathered_since_ && (is_answered() || now - *gathered_since_ >= kGatherChanges)) cut();
+  transmit();
+  pass_barriers(clock);
+}
+
+// ---- committing ------------------------------------------------------------------------------
+
+// Returns the highest number that a majority of each set of voters has reached in this view.
+template <class Progress>
+std::int64_t Outbox::of_majorities(std::int64_t own, Progress progress) const {
+  std::int64_t reached = INT64_MAX;
+  for (const std::vector<Member>& voters : group_.voters) {
+    std::vector<std::int64_t> numbers;
+    for (const Member& voter : voters) {
+      const Peer* const peer = peers_.heard(voter);
+      const bool counts =
+          peer && peer->view == group_.view && std::ranges::count(group_.others, voter) > 0;
+      numbers.push_back(voter == self_ ? own : counts ? progress(*peer) : 0);
+    }
+    reached = std::min(reached, reached_by(voters.size() / 2 + 1, std::move(numbers)));
+  }
+  return reached;
+}
+
+// Returns the last write that enough disks have.
+Sequence Outbox::on_disks() const {
+  const auto synced_by = [this](const Member& member) -> Sequence {
+    if (member == self_) return disk_.synced().of(writer_);
+    const Peer* const peer = peers_.heard(member);
+    return peer ? peer->synced : 0;
+  };
+  std::vector<Sequence> members{synced_by(self_)}, voters;
+  std::ranges::transform(group_.others, std::back_inserter(members), synced_by);
+  const Sequence synced =
+      reached_by(std::max<std::size_t>(1, group_.sync_disks), std::move(members));
+  if (group_.voter_disks == 0) return synced;
+  std::ranges::transform(group_.present_voters, std::back_inserter(voters), synced_by);
+  return std::min(synced, reached_by(group_.voter_disks, std::move(voters)));
+}
+
+void Outbox::commit(Instant now) {
+  if (committed_ == last_ && unconfirmed_.empty() && unsynced_.empty()) return;
+  Sequence with_all = last_;
+  for (const Member& member : group_.others) {
+    const Peer* const peer = peers_.heard(member);
+    with_all = std::min(with_all, peer ? peer->clock.of(writer_) : 0);
+  }
+  const Sequence synced = on_disks();
+  while (!unconfirmed_.empty() && unconfirmed_.front().last <= with_all) unconfirmed_.pop_front();
+  while (!unsynced_.empty() && unsynced_.front().last <= synced) unsynced_.pop_front();
+
+  const bool disks_lag = !unsynced_.empty() && now - unsynced_.front().at >= kMaxUnsyncedTime;
+  Sequence safe = group_.sync_disks > 0 || disks_lag ? std::min(with_all, synced) : with_all;
+  const Sequence own = disk_.synced().of(writer_);
+  lags_ =
+      !group_.voters.empty() && !unconfirmed_.empty() && now - unconfirmed_.front().at >= kLagTime;
+  if (lags_) {
+    const Sequence by_majority = of_majorities(
+        disk_.state() == DiskState::none ? 0 : own,
+        [](const Peer& peer) { return peer.status->disk == DiskState::none ? 0 : peer.synced; });
+    safe = std::max(safe, std::min({by_majority, synced, last_}));
+  }
+  if (disk_.is_behind_by(limits_.backlog_of_changes)) safe = std::min(safe, own);
+  committed_ = std::max(committed_, safe);
+}
+
+// It also waits for the writes that a member has only announced. Its successor as a key's holder
+// must not write concurrently with them.
+void Outbox::pass_barriers(const Clock& clock) {
+  if (barriers_.empty()) return;
+  const Round answered = of_majorities(round_, [](const Peer& peer) { return peer.confirmed; });
+  for (Barrier& barrier : barriers_) {
+    if (barrier.needs || barrier.round > answered) continue;
+    barrier.needs.emplace();
+    for (const Member& member : group_.others)
+      if (const Peer* const peer = peers_.heard(member)) barrier.needs->raise(peer->ahead);
+  }
+  for (; !barriers_.empty(); barriers_.pop_front()) {
+    const Barrier& first = barriers_.front();
+    if (!first.needs || !clock.covers(*first.needs)) break;
+    passed_ = first.round;
+  }
+}
+
+std::optional<Instant> Outbox::unsynced_since() const {
+  return unsynced_.empty() ? std::nullopt : std::optional(unsynced_.front().at);
+}
+
+std::vector<Member> Outbox::awaited() const {
+  std::vector<Member> members = group_.others;
+  std::erase_if(members, [this](const Member& member) {
+    const Peer* const peer = peers_.heard(member);
+    return peer && peer->clock.of(writer_) >= last_;
+  });
+  return members;
+}
+
+std::optional<Instant> Outbox::next_timeout() const {
+  if (gathered_since_) return *gathered_since_ + kGatherChanges;
+  if (lags_ || group_.voters.empty() || unconfirmed_.empty()) return std::nullopt;
+  return unconfirmed_.front().at + kLagTime;
+}
+
+}  // namespace supervisorring::store

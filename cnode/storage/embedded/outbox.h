@@ -1,0 +1,94 @@
+// Outbox: how this member's writes and read barriers reach the others, and when they are done.
+//
+// A write commits in one of two ways:
+//   1. Every member of the view has it, and the disks are less than kMaxUnsyncedTime behind. With
+//      `sync`, Group::sync_disks of them have synced it. Only voters count toward a quorum.
+//   2. While a member lags, a strict majority of each set of voters has synced it, and has said so
+//      in this member's view.
+// Writes commit in their order.
+//
+// A member may therefore lack a committed write. A barrier passes when a majority has answered a
+// later message and all that it had is here, as with Raft's ReadIndex.
+#pragma once
+
+#include "storage/embedded/group_commit.h"
+#include "storage/embedded/peers.h"
+
+namespace supervisorring::store {
+
+class Outbox {
+ public:
+  Outbox(Member self, Writer writer, const Group& group, Peers& peers, GroupCommit& disk,
+         const Limits& limits)
+      : self_(std::move(self)),
+        writer_(writer),
+        group_(group),
+        peers_(peers),
+        disk_(disk),
+        limits_(limits) {}
+
+  void add(Change, Instant now);
+  // The barrier has passed when passed() reaches the result.
+  Round add_barrier(Instant now);
+  // The peer has just been told the clock, so it needs only what follows.
+  void begin_with(Peer& peer) const { peer.sent = round_, peer.told = last_; }
+  // A member is active in a view only when it has all earlier writes, so the barriers pass.
+  void view_changed();
+  // Sends what has gathered.
+  void send_now();
+  // Asks again for answers that may have been lost.
+  void remind(Instant now);
+  void step(const Clock&, Instant now);
+
+  Sequence last() const { return last_; }
+  Sequence committed() const { return committed_; }
+  Round passed() const { return passed_; }
+  bool somebody_lags() const { return lags_; }
+  // Returns when the oldest write was made that too few disks have.
+  std::optional<Instant> unsynced_since() const;
+  std::vector<Member> awaited() const;
+  std::optional<Instant> next_timeout() const;
+
+ private:
+  struct Burst {
+    std::shared_ptr<const Message> message;
+    Peer::InFlight facts;
+  };
+  struct Made {
+    Sequence last;
+    Instant at;
+  };
+  struct Barrier {
+    Round round;
+    std::optional<Clock> needs;
+  };
+
+  void cut();
+  bool is_answered() const;
+  void transmit();
+  void commit(Instant now);
+  void pass_barriers(const Clock&);
+  template <class Progress>
+  std::int64_t of_majorities(std::int64_t own, Progress) const;
+  Sequence on_disks() const;
+
+  const Member self_;
+  const Writer writer_;
+  const Group& group_;
+  Peers& peers_;
+  GroupCommit& disk_;
+  const Limits limits_;
+
+  std::vector<Change> gathered_;
+  std::size_t gathered_bytes_ = 0;
+  std::optional<Instant> gathered_since_;
+  std::deque<Burst> bursts_;  // those that some peer has not been sent, by consecutive rounds
+  std::size_t burst_bytes_ = 0;
+  Round round_ = 0, passed_ = 0;
+  Sequence last_ = 0, committed_ = 0;
+  std::deque<Made> unconfirmed_, unsynced_;
+  std::deque<Barrier> barriers_;
+  bool lags_ = false;
+};
+
+}  // namespace supervisorring::store

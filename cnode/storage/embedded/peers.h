@@ -1,0 +1,91 @@
+// What a replica knows of the other members, and the messages that it has for them.
+#pragma once
+
+#include <deque>
+#include <map>
+
+#include "storage/embedded/messages.h"
+#include "supervisorring/time.h"
+
+namespace supervisorring::store {
+
+using Member = std::string;  // a node's name
+
+// The members on which a write depends.
+struct Group {
+  ViewId view = ViewId::none;
+  std::vector<Member> others;  // the other members of the view
+  // A write also commits on the disks of a majority of each of these sets. Empty: it does not.
+  std::vector<std::vector<Member>> voters;
+  std::size_t sync_disks = 0;  // with `sync`, a write waits for so many disks
+  bool has_absentees = false;  // a member of the ring is not connected
+  // The voters in the view. A write is on disk only when `voter_disks` of them have synced it.
+  std::vector<Member> present_voters;
+  std::size_t voter_disks = 0;
+
+  bool operator==(const Group&) const = default;
+};
+
+// A member that is connected. All of it is forgotten when that member reconnects or restarts.
+struct Peer {
+  std::optional<Status> status;  // the last one. Until the first, other messages are ignored
+  ViewId view = ViewId::none;
+  Clock clock;  // all that it is known to have
+
+  // For Outbox.
+  struct InFlight {
+    Round round;
+    Sequence last;
+    std::size_t bytes;
+  };
+  Round sent = 0, confirmed = 0;
+  std::deque<InFlight> in_flight;
+  std::size_t bytes_in_flight = 0;
+  Sequence told = 0;    // it has heard of own changes up to this one
+  Sequence synced = 0;  // and has these on its disk
+
+  // For Replica: its changes that cannot be applied yet.
+  std::deque<Change> inbox;
+  std::size_t inbox_bytes = 0;
+  Round received = 0;
+  Ack last_ack;
+  std::optional<Instant> ack_by;  // Until then, the next Ack waits for the disk.
+
+  // For CatchUp.
+  struct Request {
+    std::int64_t id;
+    Instant sent_at;
+  };
+  Clock at_first;  // what it had when it was first heard, as far as that is not synced here
+  Clock ahead;     // the entries of `clock` that are not covered here
+  Clock overdue, had_of_overdue;
+  std::optional<Instant> fetch_at;
+  std::optional<Request> request;
+  DeltaCursor delta;
+  std::size_t left = 0, growth = 1;
+  bool has_more_pages = false;
+
+  Writer writer() const { return status ? status->writer : Writer::none; }
+  bool is_whole() const { return status && status->fill == Fill::whole; }
+  void has(const auto& dot_or_clock) { clock.raise(dot_or_clock), ahead.raise(dot_or_clock); }
+};
+
+struct Send {
+  Member to;
+  std::shared_ptr<const Message> message;  // several sends may share it
+};
+
+struct Peers {
+  std::map<Member, Peer, std::less<>> all;
+  std::vector<Send> sends;
+
+  const Peer* heard(std::string_view member) const {
+    const auto found = all.find(member);
+    return found != all.end() && found->second.status ? &found->second : nullptr;
+  }
+  void send(const Member& to, Message message) {
+    sends.push_back({to, std::make_shared<const Message>(std::move(message))});
+  }
+};
+
+}  // namespace supervisorring::store

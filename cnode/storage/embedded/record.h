@@ -1,0 +1,90 @@
+// Record: what a replica has of one key. It is a multi-value register with dotted versions.
+//
+// A version that a replica has seen and does not have was replaced or deleted. A replica has seen
+// what its own clock covers, or the record's. So two records can be merged one at a time, and a
+// transfer may be interrupted anywhere. These are pure functions.
+#pragma once
+
+#include <functional>
+
+#include "storage/embedded/clock.h"
+#include "storage/interface/types.h"
+
+namespace supervisorring::store {
+
+// The side rows of one version.
+struct SideRows {
+  std::size_t bytes = 0;
+  std::uint64_t digest = 0;  // the sum of their checksums
+  Dot branch;                // they are stored under this name, which differs between replicas
+  std::shared_ptr<const std::vector<SideRow>> all;  // only in a record that is transferred
+
+  bool exist() const { return bytes > 0; }
+  void add(const SideRow&);
+  void remove(const SideRow&);
+  bool match(const std::vector<SideRow>&) const;
+};
+
+struct Version {
+  Dot dot;
+  Epoch epoch = Epoch::none;
+  std::int64_t number = 0;     // it grows with each write, and a claim keeps it
+  std::optional<Value> value;  // none for a mere claim
+  SideRows side_rows;
+  bool damaged = false;  // this replica lacks its value or its side rows
+
+  bool is_loaded() const {
+    return !damaged && (!value || value->bytes) && (!side_rows.exist() || side_rows.all);
+  }
+};
+using Versions = std::vector<Version>;
+
+// Counts the changes of one replica's table.
+enum class Position : std::int64_t { none = 0 };
+constexpr Position operator+(Position position, std::int64_t more) {
+  return Position{static_cast<std::int64_t>(position) + more};
+}
+constexpr std::int64_t operator-(Position a, Position b) {
+  return static_cast<std::int64_t>(a) - static_cast<std::int64_t>(b);
+}
+
+struct Record {
+  Key key;
+  Versions versions;          // by dot. Several are concurrent, and none make a tombstone
+  Clock seen;                 // the changes of this key, except for those behind the horizon
+  Epoch floor = Epoch::none;  // versions of lower epochs are void, even if they were never seen
+  bool lost = false;          // only its key is known, and `seen` is an upper bound or empty
+  Position position = Position::none;  // of its last change here
+
+  const Version* find(const Dot&) const;
+  bool is_damaged() const;
+  bool is_absent() const { return versions.empty() && seen.empty() && !lost; }
+  std::size_t value_bytes() const;
+  std::size_t loaded_bytes() const;  // roughly what it takes in memory or in a message
+};
+using RecordPtr = std::shared_ptr<const Record>;
+
+// One write. It is applied in its writer's order, and after the versions that it replaces.
+struct Change {
+  Dot dot;
+  Key key;
+  std::vector<Dot> replaces;
+  Epoch floor = Epoch::none;
+  std::optional<Version> version;  // none for a deletion
+  // The version has the side rows of this one, which it replaces, after `edits`.
+  std::optional<Dot> base;
+  bool keeps_value = false;  // it also has the value of `base`, which is therefore not sent
+  SideRowEdits edits;
+
+  std::size_t size() const;
+};
+
+using HasSeen = std::function<bool(const Dot&)>;
+
+// Merges the record of a replica that has `their_clock`. Returns false if `mine` stays as it is.
+// REQUIRES: neither record is lost.
+bool merge(Record& mine, const HasSeen& by_me, const Record& theirs, const Clock& their_clock);
+// Sorts the versions, and drops those below the floor.
+void normalize(Record&);
+
+}  // namespace supervisorring::store

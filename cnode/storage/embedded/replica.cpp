@@ -1,0 +1,398 @@
+#include "storage/embedded/replica.h"
+
+namespace supervisorring::store {
+
+namespace {
+
+// A member that has missed the last changes of a writer learns of them within this time.
+constexpr std::int64_t kTicksPerStatus = 20;
+
+// So few departed writers cost little, and a member that was removed can return with a delta.
+constexpr std::size_t kRetiredAtOnce = 4;
+
+RecordPtr lost_record(const Key& key) {
+  return std::make_shared<const Record>(Record{.key = key, .lost = true});
+}
+
+void fetch_now(Peer& peer, Instant now) {
+  if (peer.has_more_pages) return;
+  peer.fetch_at = std::min(now, peer.fetch_at.value_or(now));
+  peer.overdue = {};
+}
+
+}  // namespace
+
+Replica::Replica(Member self, Writer writer, Disk& disk, const Limits& limits)
+    : writer_(writer),
+      limits_(limits),
+      disk_(disk),
+      copy_(disk, limits),
+      disk_writes_(copy_.table(), disk, limits),
+      outbox_(std::move(self), writer, group_, peers_, disk_writes_, limits),
+      catch_up_(copy_, peers_, disk_writes_, limits),
+      repairs_(copy_, peers_),
+      announced_(header().fill, disk_writes_.state()) {}
+
+template <class Work>
+std::optional<Error> Replica::attempt(Work work) {
+  try {
+    work();
+    return std::nullopt;
+  } catch (const DiskError& error) {
+    if (error.is_corrupt && !corruption_) corruption_ = error.text;
+    return Error{error.text};
+  }
+}
+
+// ---- reading ---------------------------------------------------------------------------------
+
+Records Replica::group(const std::string& name) {
+  Records records;
+  if (attempt([&] { records = copy_.table().group(name); })) return {lost_record({name, {}})};
+  return records;
+}
+
+RecordPtr Replica::find(const Key& key) {
+  RecordPtr record;
+  return attempt([&] { record = copy_.table().find(key); }) ? lost_record(key) : record;
+}
+
+Record Replica::load(const Record& stored) {
+  Record record;
+  if (attempt([&] { record = copy_.load(stored); })) return *lost_record(stored.key);
+  return record;
+}
+
+Result<Records> Replica::scan(const Key& first, std::size_t count) {
+  Records records;
+  if (auto error = attempt([&] { records = copy_.table().from(first, count); })) return *error;
+  return records;
+}
+
+Result<std::vector<DueRow>> Replica::due(DueTime until, const DueRow& cursor, std::size_t count) {
+  std::vector<DueRow> rows;
+  const auto visit = [&](DueRow&& row) {
+    if (row.due > until || rows.size() == count) return false;
+    if (rows.empty() || rows.back() != row) rows.push_back(std::move(row));
+    return true;
+  };
+  if (auto error = attempt([&] { disk_.due_after(cursor, visit); })) return *error;
+  return rows;
+}
+
+Result<Page> Replica::page_for(const Fetch& fetch) {
+  if (header().fill == Fill::partial) return Error{"this member has only a part of the store"};
+  Page page;
+  if (auto error = attempt([&] { page = copy_.page_for(fetch); })) return *error;
+  return page;
+}
+
+// ---- requests --------------------------------------------------------------------------------
+
+Result<Sequence> Replica::write(Write write, Instant now) {
+  if (header().fill == Fill::partial) return Error{"this member has only a part of the store"};
+  const auto unsynced = outbox_.unsynced_since();
+  if (write.state && disk_writes_.failure() && unsynced && now - *unsynced > kRetryDisk)
+    return Error{"too few members can write: " + disk_writes_.failure()->error.text};
+  Result<Change> change = Error{};
+  if (auto error = attempt([&] { change = copy_.write(next_dot(), std::move(write)); }))
+    return *error;
+  if (!change) return Error{change.error()};
+  attempt([&] { repairs_.changed(change->key); });
+  if (observer_) observer_(*change);
+  outbox_.add(std::move(*change), now);
+  return outbox_.last();
+}
+
+void Replica::expect(const Dot& dot) {
+  for (auto& [member, peer] : peers_.all)
+    if (peer.writer() == dot.writer) peer.has(dot);
+}
+
+bool Replica::repair(const Key& key, Instant now) {
+  return !attempt([&] { repairs_.begin(key, now); });
+}
+
+std::vector<Send> Replica::announce_writes() {
+  outbox_.send_now();
+  for (auto& [member, peer] : peers_.all)
+    if (peer.status && peer.told < outbox_.last()) send_status(member, peer, Asks::no);
+  return std::exchange(peers_.sends, {});
+}
+
+bool Replica::erase_some() {
+  if (!disk_writes_.is_idle()) return false;
+  if (header().fill == Fill::empty) return true;
+  attempt([&] { copy_.erase_page(); });
+  disk_writes_.hurry();
+  return false;
+}
+
+void Replica::ask_for_status(const Member& member) {
+  if (const auto peer = peers_.all.find(member); peer != peers_.all.end())
+    send_status(member, peer->second, Asks::yes);
+}
+
+// ---- members ---------------------------------------------------------------------------------
+
+void Replica::set_group(Group group) {
+  const bool is_new_view = group.view != group_.view;
+  group_ = std::move(group);
+  if (!is_new_view) return;
+  outbox_.view_changed();
+  recent_ = {};
+  if (group_.view != ViewId::none && header().fill == Fill::empty)
+    copy_.table().change_header().fill = Fill::whole;
+  for (auto& [member, peer] : peers_.all) send_status(member, peer, Asks{!peer.status});
+  announced_ = {header().fill, disk_writes_.state()};
+}
+
+// A ring is named after the first writer among its founders. Rings that merge keep the first name.
+void Replica::activated(Epoch epoch) {
+  if (epoch == header().fence.epoch || header().fill != Fill::whole) return;
+  const auto proposal = [](const Fence& fence, Writer writer) {
+    return fence.ring == Writer::none ? std::pair(true, writer) : std::pair(false, fence.ring);
+  };
+  auto first = proposal(header().fence, writer_);
+  for (const Member& member : group_.others)
+    if (const Peer* const peer = peers_.heard(member))
+      first = std::min(first, proposal(peer->status->fence, peer->writer()));
+  copy_.table().change_header().fence = {first.second, epoch};
+}
+
+void Replica::connected(const Member& member) {
+  send_status(member, peers_.all[member] = {}, Asks::yes);
+}
+
+void Replica::send_status(const Member& member, Peer& peer, Asks asks) {
+  outbox_.send_now();
+  peer.told = outbox_.last();
+  peers_.send(member, Status{writer_, group_.view, header().fill, disk_writes_.state(), clock(),
+                             disk_writes_.synced(), asks == Asks::yes, header().fence});
+}
+
+bool Replica::has_all_of(std::string_view member) const {
+  const Peer* const peer = peers_.heard(member);
+  return peer && header().fill != Fill::partial && clock().covers(peer->status->clock);
+}
+
+bool Replica::has_copied_from(std::string_view member) const {
+  const Peer* const peer = peers_.heard(member);
+  return peer && header().fill != Fill::partial && peer->at_first.empty();
+}
+
+// ---- messages --------------------------------------------------------------------------------
+
+void Replica::received(const Member& member, Message message, Instant now) {
+  const auto peer = peers_.all.find(member);
+  if (peer == peers_.all.end()) return;
+  if (!peer->second.status && !std::holds_alternative<Status>(message)) return;
+  attempt(
+      [&] { std::visit([&](auto& body) { handle(member, peer->second, body, now); }, message); });
+}
+
+bool Replica::is_on_its_way(const Dot& dot) const {
+  return std::ranges::any_of(peers_.all,
+                             [&](const auto& each) { return each.second.writer() == dot.writer; });
+}
+
+void Replica::handle(const Member& member, Peer& peer, Status& status, Instant now) {
+  if (status.writer == writer_ || status.clock.of(writer_) > outbox_.last()) return;
+  const bool is_first = !peer.status || peer.writer() != status.writer;
+  if (is_first) peer = {.at_first = status.clock};
+  if (is_first || status.asks) send_status(member, peer, Asks::no);
+  if (is_first) outbox_.begin_with(peer);
+  if (status.asks) disk_writes_.hurry();
+  peer.view = status.view;
+  peer.synced = status.synced.of(writer_);
+  peer.has(status.clock);
+  const auto is_missed = [&](const Dot& dot) {
+    return !clock().covers(dot) && !is_on_its_way(dot);
+  };
+  if (is_first || std::ranges::any_of(status.clock.dots(), is_missed)) fetch_now(peer, now);
+  peer.status = std::move(status);
+}
+
+void Replica::handle(const Member&, Peer& peer, Changes& message, Instant now) {
+  if (message.writer != peer.writer()) return;
+  peer.received = message.round;
+  is_hurried_ = is_hurried_ || message.hurries;
+  if (message.hurries && !message.changes.empty() && !peer.ack_by && disk_writes_.is_quick())
+    peer.ack_by = now + kAwaitSync;
+  for (Change& change : message.changes) {
+    if (change.dot.writer != message.writer) return;
+    peer.has(change.dot);
+    peer.inbox_bytes += change.size();
+    peer.inbox.push_back(std::move(change));
+  }
+}
+
+void Replica::handle(const Member&, Peer& peer, const Ack& ack, Instant) {
+  if (ack.writer != writer_ || ack.recent.of(writer_) > outbox_.last()) return;
+  peer.view = ack.view;
+  peer.confirmed = ack.round;
+  peer.synced = ack.synced;
+  peer.has(ack.recent);
+}
+
+void Replica::handle(const Member& member, Peer&, const Fetch& fetch, Instant) {
+  if (auto page = page_for(fetch)) peers_.send(member, std::move(*page));
+}
+
+// The pages that follow bring what the source has, so the inboxes need not keep it.
+void Replica::handle(const Member& member, Peer& peer, const Page& page, Instant now) {
+  if (page.clock.of(writer_) > outbox_.last()) return;
+  for (const Dot& dot : page.clock.dots())
+    if (!clock().covers(dot)) recent_.raise(dot);
+  catch_up_.received(member, peer, page, now);
+  for (Write& deletion : copy_.take_late_writes()) (void)write(std::move(deletion), now);
+  for (auto& [name, each] : peers_.all)
+    for (; !each.inbox.empty() && page.clock.covers(each.inbox.front().dot); each.inbox.pop_front())
+      each.inbox_bytes -= each.inbox.front().size();
+}
+
+void Replica::handle(const Member& member, Peer&, const Repair& repair, Instant) {
+  if (header().fill == Fill::whole) peers_.send(member, Copy{load(*find(repair.key)), clock()});
+}
+
+void Replica::handle(const Member& member, Peer&, const Copy& copy, Instant) {
+  repairs_.received(member, copy);
+}
+
+// ---- the changes of others -------------------------------------------------------------------
+
+void Replica::replay(const Change& change) {
+  if (change.dot.writer == writer_ || clock().of(change.dot.writer) != change.dot.sequence - 1)
+    return;
+  attempt([&] { apply(change); });
+}
+
+bool Replica::apply(const Change& change) {
+  if (!copy_.apply(change)) return false;
+  recent_.raise(change.dot);
+  if (observer_) observer_(change);
+  return true;
+}
+
+// Such a change is fetched instead, because pages are checked for late writes.
+bool Replica::may_be_late(const Peer& peer, const Change& change) const {
+  return change.version && change.version->epoch < header().fence.epoch &&
+         copy_.has_left_behind(peer.status->fence, peer.clock);
+}
+
+// Returns true if it has applied a change, for which that of another member may have waited.
+bool Replica::apply_inbox(Peer& peer, Instant now) {
+  // A first copy begins with a snapshot, and the clock stays empty until that is complete.
+  const bool may_apply = header().fill != Fill::partial && !is_congested() &&
+                         (!clock().empty() || peer.at_first.empty());
+  bool has_applied = false;
+  for (; !peer.inbox.empty(); peer.inbox.pop_front()) {
+    const Change& change = peer.inbox.front();
+    if (!clock().covers(change.dot)) {
+      const bool is_ready = may_apply && copy_.is_ready(change);
+      bool is_applied = false;
+      if (is_ready && !may_be_late(peer, change)) attempt([&] { is_applied = apply(change); });
+      if (!is_applied && (is_ready || clock().of(change.dot.writer) < change.dot.sequence - 1))
+        fetch_now(peer, now);
+      if (!is_applied && peer.inbox_bytes <= limits_.inbox_bytes) break;
+      has_applied = has_applied || is_applied;
+    }
+    peer.inbox_bytes -= change.size();
+  }
+  return has_applied;
+}
+
+void Replica::apply_inboxes(Instant now) {
+  for (bool again = true; std::exchange(again, false);)
+    for (auto& [member, peer] : peers_.all) again = apply_inbox(peer, now) || again;
+  if (std::exchange(is_hurried_, false)) disk_writes_.hurry();
+}
+
+// A congested member confirms no message, which stops its sender.
+void Replica::acknowledge(const Member& member, Peer& peer, Instant now) {
+  const Writer writer = peer.writer();
+  const Ack& last = peer.last_ack;
+  Ack ack{writer, group_.view, is_congested() ? last.round : peer.received,
+          disk_writes_.synced().of(writer)};
+  if (peer.ack_by && now < *peer.ack_by && ack.synced == last.synced) return;
+  peer.ack_by.reset();
+  if (ack.round == last.round && ack.synced == last.synced &&
+      clock().of(writer) == last.recent.of(writer))
+    return;
+  ack.recent = recent_.meet(clock());
+  ack.recent.raise(Dot{writer, clock().of(writer)});
+  // If this member hangs next, a barrier would wait in vain for a write that it has not sent.
+  ack.recent.raise(Dot{writer_, outbox_.committed()});
+  peers_.send(member, peer.last_ack = std::move(ack));
+}
+
+// ---- time ------------------------------------------------------------------------------------
+
+void Replica::written(const std::optional<DiskError>& error, Instant now) {
+  if (error && error->is_corrupt && !corruption_) corruption_ = error->text;
+  disk_writes_.written(error, now);
+}
+
+// Once every member has synced the changes of a departed writer, no delta needs them any more.
+void Replica::move_horizon() {
+  copy_.table().count_tick();
+  if (header().ticks_since_aging >=
+      (group_.has_absentees ? limits_.ticks_per_age_with_absentees : limits_.ticks_per_age))
+    copy_.age();
+  const auto is_heard = [this](const Member& member) { return peers_.heard(member) != nullptr; };
+  if (group_.view == ViewId::none || group_.has_absentees ||
+      !std::ranges::all_of(group_.others, is_heard))
+    return;
+  Clock departed = disk_writes_.synced();
+  departed.erase_covered_by(header().history.horizon);
+  departed.erase_if([this](const Dot& dot) { return dot.writer == writer_ || is_on_its_way(dot); });
+  if (departed.dots().size() < kRetiredAtOnce) return;
+  for (const auto& [member, peer] : peers_.all)
+    departed = peer.status ? departed.meet(peer.status->synced) : Clock{};
+  if (!header().history.horizon.covers(departed)) copy_.retire(departed);
+}
+
+void Replica::tick(Instant now, Serves serves) {
+  ++ticks_;
+  const bool is_stuck = std::exchange(written_at_tick_, outbox_.last()) > outbox_.committed();
+  for (auto& [member, peer] : peers_.all)
+    if (!peer.status || is_stuck || peer.told < outbox_.last() || ticks_ % kTicksPerStatus == 0)
+      send_status(member, peer, Asks{!peer.status || is_stuck});
+  outbox_.remind(now);
+  if (header().fill != Fill::whole) return;
+  if (serves == Serves::yes) move_horizon();
+  attempt([&] { copy_.scrub(); });
+  attempt([&] { repairs_.tick(now); });
+}
+
+Effects Replica::step(Instant now) {
+  apply_inboxes(now);
+  catch_up_.step(now);
+  Effects effects{{}, copy_.take_changed(), {}};
+  attempt([&] {
+    for (const Key& key : effects.changed) repairs_.changed(key);
+    repairs_.step(now);
+  });
+  const std::pair state(header().fill, disk_writes_.state());
+  if (std::exchange(announced_, state) != state)
+    for (auto& [member, peer] : peers_.all) send_status(member, peer, Asks::no);
+  outbox_.step(clock(), now);
+  disk_writes_.step(now);
+  for (auto& [member, peer] : peers_.all)
+    if (peer.status) acknowledge(member, peer, now);
+  effects.sends = std::exchange(peers_.sends, {});
+  effects.repairs = repairs_.take_ended();
+  return effects;
+}
+
+std::optional<Instant> Replica::next_timeout() const {
+  std::optional<Instant> next;
+  for (const auto& each :
+       {outbox_.next_timeout(), catch_up_.next_timeout(), disk_writes_.next_timeout()})
+    if (each && (!next || *each < *next)) next = each;
+  for (const auto& [member, peer] : peers_.all)
+    if (peer.ack_by && (!next || *peer.ack_by < *next)) next = peer.ack_by;
+  return next;
+}
+
+}  // namespace supervisorring::store

@@ -1,0 +1,139 @@
+// Replica: one member's part of the embedded store, in which every member has every record.
+//
+// A member applies its own writes at once and sends them to all others (outbox.h). What it has
+// missed, it fetches in pages (catch_up.h), and what is damaged, from a good copy (repairs.h).
+//
+// Invariants:
+//   - A member tells its clock before it answers anything in a new view. So a member that has
+//     caught up with all members of a view has every write that committed in an earlier one.
+//   - A partial replica is not read, confirms no write and is nobody's source.
+//   - Memory depends on the limits, and not on the number of records.
+//
+// It is a sans-IO state machine, but for the reads of its Disk. Call step() after the inputs and at
+// next_timeout(), and tick() every kTick. Only the constructor throws DiskError.
+#pragma once
+
+#include "storage/embedded/catch_up.h"
+#include "storage/embedded/outbox.h"
+#include "storage/embedded/repairs.h"
+
+namespace supervisorring::store {
+
+struct Effects {
+  std::vector<Send> sends;
+  std::vector<Key> changed;  // by other members
+  std::vector<RepairEnded> repairs;
+};
+
+class Replica {
+ public:
+  Replica(Member self, Writer, Disk&, const Limits& = {});
+  Replica(const Replica&) = delete;
+  Replica& operator=(const Replica&) = delete;
+
+  // ---- reading. What cannot be read is a lost record -------------------------------------------
+  // These return the local copy, with tombstones. Pass a barrier first to read what has committed.
+  Records group(const std::string& name);
+  RecordPtr find(const Key&);
+  Record load(const Record&);
+  Result<Records> scan(const Key& first, std::size_t count);
+  // Returns the side rows after the cursor that are due by then, as far as they are on the disk.
+  Result<std::vector<DueRow>> due(DueTime until, const DueRow& cursor, std::size_t count);
+
+  // ---- requests --------------------------------------------------------------------------------
+  // The write has committed when committed() reaches the result. Error: it is not written.
+  Result<Sequence> write(Write, Instant now);
+  Round barrier(Instant now) { return outbox_.add_barrier(now); }
+  // The next barrier also waits for this write, if its writer is still in the view.
+  void expect(const Dot&);
+  // Its end is an effect. False: it cannot begin.
+  bool repair(const Key&, Instant now);
+  // Returns the messages by which all members hear of the writes so far.
+  std::vector<Send> announce_writes();
+  void ask_for_status(const Member&);
+  // Erases a page without tombstones. Returns true when the disk is as new, and this object is then
+  // of no further use. REQUIRES: it has no peers.
+  bool erase_some();
+  // Blocks until the disk has attempted all writes.
+  void flush() { disk_writes_.flush(); }
+  void hurry() { disk_writes_.hurry(); }
+
+  // ---- inputs ----------------------------------------------------------------------------------
+  void set_group(Group);
+  // The member is active in its view, which has voters and begins with that epoch.
+  void activated(Epoch);
+  void connected(const Member&);
+  void disconnected(const Member& member) { peers_.all.erase(member); }
+  void received(const Member&, Message, Instant now);
+  // Applies a change that another member has relayed, if it is its writer's next one.
+  void replay(const Change&);
+  void written(const std::optional<DiskError>&, Instant now);
+  // The horizon stands still while the member cannot acknowledge writes.
+  enum class Serves : bool { no, yes };
+  void tick(Instant now, Serves = Serves::yes);
+  // The observer sees each change as it is applied.
+  void observe(std::function<void(const Change&)> observer) { observer_ = std::move(observer); }
+
+  // ---- outputs ---------------------------------------------------------------------------------
+  Effects step(Instant now);
+  std::optional<Instant> next_timeout() const;
+  Result<Page> page_for(const Fetch&);
+
+  const Header& header() const { return copy_.header(); }
+  const Clock& clock() const { return copy_.clock(); }
+  Dot next_dot() const { return {writer_, outbox_.last() + 1}; }
+  const Outbox& outbox() const { return outbox_; }
+  const GroupCommit& disk() const { return disk_writes_; }
+  const CatchUp& catch_up() const { return catch_up_; }
+  const Repairs& repairs() const { return repairs_; }
+  const Peers& peers() const { return peers_; }
+  // Tells whether all is here that the member had at its last Status.
+  bool has_all_of(std::string_view member) const;
+  // Tells whether all is synced here that the member had when it connected.
+  bool has_copied_from(std::string_view member) const;
+  // The disk is corrupt beyond single records.
+  const std::optional<std::string>& corruption() const { return corruption_; }
+
+ private:
+  template <class Work>
+  std::optional<Error> attempt(Work);
+  void handle(const Member&, Peer&, Status&, Instant now);
+  void handle(const Member&, Peer&, Changes&, Instant now);
+  void handle(const Member&, Peer&, const Ack&, Instant now);
+  void handle(const Member&, Peer&, const Fetch&, Instant now);
+  void handle(const Member&, Peer&, const Page&, Instant now);
+  void handle(const Member&, Peer&, const Repair&, Instant now);
+  void handle(const Member&, Peer&, const Copy&, Instant now);
+
+  enum class Asks : bool { no, yes };
+  void send_status(const Member&, Peer&, Asks);
+  bool is_congested() const { return disk_writes_.is_behind_by(limits_.backlog_of_changes); }
+  bool is_on_its_way(const Dot&) const;
+  bool apply(const Change&);
+  void apply_inboxes(Instant now);
+  bool apply_inbox(Peer&, Instant now);
+  void acknowledge(const Member&, Peer&, Instant now);
+  bool may_be_late(const Peer&, const Change&) const;
+  void move_horizon();
+
+  const Writer writer_;
+  const Limits limits_;
+  Disk& disk_;
+  Group group_;
+  Peers peers_;
+  LocalCopy copy_;
+  GroupCommit disk_writes_;
+  Outbox outbox_;
+  CatchUp catch_up_;
+  Repairs repairs_;
+
+  Clock recent_;  // the writers that have been heard of in this view
+  std::pair<Fill, DiskState> announced_;
+  bool is_hurried_ = false;
+  std::int64_t ticks_ = 0;
+  Sequence written_at_tick_ = 0;
+  std::optional<std::string> corruption_;
+  std::function<void(const Change&)> observer_;
+};
+
+}  // namespace supervisorring::store

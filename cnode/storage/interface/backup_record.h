@@ -1,0 +1,42 @@
+// The records of a backup, which are the same for every backend.
+//
+//   version 2   {state, Key, Bytes, [SideRow], Checksum} | {child, Supervisor, Id, Bytes, Checksum}
+//   version 1   {state, Key, State} | {child, Supervisor, Id, Spec}
+//
+// Key is as in storage/interface/keys.h. A state stays the bytes that its owner has encoded, and
+// the checksum is derived from the one that the owner has computed.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "cluster/gossip/ring_view.h"
+#include "cluster/member/current_view.h"
+#include "storage/interface/keys.h"
+#include "storage/interface/types.h"
+#include "supervisorring/result.h"
+#include "supervisorring/term.h"
+
+namespace supervisorring {
+
+struct BackupRecord {
+  enum class Kind : bool { state, spec };
+  Kind kind = Kind::state;
+  ChildKey child;
+  Term part;
+  store::Value value;  // in the external term format
+  std::vector<store::SideRow> side_rows = {};
+
+  store::Key key() const { return {stored_name(child), stored_part(part)}; }
+};
+
+// Returns it in the current version.
+Term to_term(const BackupRecord&);
+// Reads any version, and verifies the checksum.
+Result<BackupRecord> read_backup_record(const Term&);
+
+// Returns {error, Text} unless the member is in a view.
+std::optional<Term> why_no_backup(const RingView&, const CurrentView&);
+
+}  // namespace supervisorring

@@ -1,0 +1,86 @@
+// ChildList: where a supervisor's dynamic children are written down.
+//
+// make_child_list() makes one for each supervisor. start_child adds a child to it, delete_child
+// removes one. The child manager reads it every few seconds and when the ring changes, and places
+// the children that it names.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "cluster/member/supervisor_definition.h"
+#include "otp/node/process.h"
+#include "otp/supervisor/child_spec.h"
+#include "storage/interface/named_change.h"
+#include "supervisorring/result.h"
+
+namespace supervisorring {
+
+class Host;
+class ChildLists;
+
+inline constexpr Duration kHandlerTimeout = std::chrono::seconds(10);
+
+class ChildList {
+ public:
+  using Then = std::function<void(ProcessContext&)>;
+  using Answer = std::function<void(ProcessContext&, Term)>;
+  // What keeps the child: a module on a BEAM, [] for a C++ ChildHandler, nullopt for nothing.
+  using Found = std::function<void(ProcessContext&, Result<std::optional<Term>>)>;
+
+  virtual ~ChildList() = default;
+
+  // ---- for the child manager's process ------------------------------------------------------
+  // The child manager has started anew: answers to its predecessor will not come.
+  virtual void started() { changed_ = true; }
+  // Calls `then` when the children have been read, at once or later.
+  virtual void read(ProcessContext&, Then then) = 0;
+  virtual bool reading() const { return false; }
+  // True: a child that runs and is not named has been deleted.
+  virtual bool complete() const { return true; }
+  virtual SharedSpecs children() const = 0;
+  // One that is `in_list`; null: it is not there any more.
+  virtual SharedSpec find(const Term& /*id*/) const { return {}; }
+  // Somebody has written that child down in the members' list.
+  virtual bool keeps(const Term& /*id*/) const { return false; }
+  // False: this member has written it down, and too few others are known to have that.
+  virtual bool is_confirmed(const Term& /*id*/) const { return true; }
+  // A later attempt of the request that brings this spec has succeeded
+  // (otp/supervisor/start_attempt.h).
+  virtual bool is_void(const Term& /*spec*/) const { return false; }
+  // True: members hear of a change by themselves, and what is not written down may not run.
+  virtual bool spreads_itself() const { return false; }
+  // True: add() may begin before the child has started, and is retracted if the start fails.
+  virtual bool adds_while_starting() const { return true; }
+  // What has changed since this was asked last. nullopt: that is not known; see children().
+  virtual std::optional<NamedChanges> changes() {
+    return std::exchange(changed_, false) ? std::nullopt : std::optional(NamedChanges());
+  }
+
+  // ---- for everybody ------------------------------------------------------------------------
+  virtual void find_keeper(ProcessContext&, const Term& id, Found then) = 0;
+  // `then` gets the keeper's answer, or {error, Why}.
+  virtual void add(ProcessContext&, const Term& id, const Term& spec, Answer then) = 0;
+  virtual void remove(ProcessContext&, const Term& id, Answer then) = 0;
+  // Takes back this member's add(), and leaves what another member has written for the id.
+  virtual void retract(ProcessContext& context, const Term& id, Answer then) {
+    remove(context, id, std::move(then));
+  }
+  // Answers as add() would for a child that keeps() names, without adding it again. A second add()
+  // would undo a deletion that this member has not heard of.
+  virtual void confirm(ProcessContext& context, const Term& /*id*/, Answer then) {
+    then(context, Term::atom("ok"));
+  }
+
+ protected:
+  bool changed_ = true;
+};
+
+// Reads a C++ ChildHandler (supervisor_definition.h), or the dyn_child_handler modules on a BEAM.
+// Where there is neither, the members keep the list (child_lists.h).
+std::unique_ptr<ChildList> make_child_list(const SupervisorDefinition&,
+                                           const std::vector<Term>& handlers, Host&, ChildLists&);
+
+}  // namespace supervisorring

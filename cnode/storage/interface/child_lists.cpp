@@ -1,0 +1,181 @@
+#include "storage/interface/child_lists.h"
+
+#include <algorithm>
+
+#include "cluster/member/requests.h"
+#include "otp/term/answer.h"
+
+namespace supervisorring {
+
+namespace {
+
+// Null: there is none, or it is no child spec.
+SharedSpec child_in(const std::optional<Term>& stored) {
+  if (!stored) return {};
+  auto checked = check_child_spec(*stored, std::nullopt);
+  auto* const spec = std::get_if<ChildSpec>(&checked);
+  if (spec == nullptr) return {};
+  spec->in_list = true;
+  return std::move(*spec);
+}
+
+// The ChildList of one supervisor: its part of the common map.
+class ListOfSupervisor : public ChildList {
+ public:
+  ListOfSupervisor(ChildLists& lists, Term supervisor)
+      : lists_(lists), supervisor_(std::move(supervisor)) {}
+
+  void started() override {
+    changed_ = true;
+    ++life_;
+    reading_ = false;
+  }
+  void read(ProcessContext& context, Then then) override {
+    if (std::exchange(reading_, true)) return;
+    const auto read = [this, life = life_, then = std::move(then)](ProcessContext& own) {
+      if (life != life_) return;
+      reading_ = false;
+      then(own);
+    };
+    lists_.when_complete(context, [read, pid = context.self()](ProcessContext& in) {
+      if (in.self() == pid) read(in);
+      else in.run_in(pid, read);
+    });
+  }
+  bool reading() const override { return reading_; }
+  bool complete() const override { return lists_.is_complete(); }
+  SharedSpecs children() const override { return lists_.children(supervisor_); }
+  SharedSpec find(const Term& id) const override { return lists_.find(supervisor_, id); }
+  std::optional<NamedChanges> changes() override {
+    auto changes = lists_.changes(supervisor_, read_);
+    return std::exchange(changed_, false) ? std::nullopt : std::move(changes);
+  }
+  bool spreads_itself() const override { return !lists_.legacy_member_up(); }
+  bool adds_while_starting() const override { return lists_.adds_while_starting(); }
+  bool keeps(const Term& id) const override { return lists_.keeps(supervisor_, id); }
+  bool is_confirmed(const Term& id) const override { return lists_.is_confirmed(supervisor_, id); }
+  bool is_void(const Term& spec) const override { return lists_.is_void(spec); }
+
+  void find_keeper(ProcessContext& context, const Term&, Found then) override {
+    then(context, std::optional<Term>());  // of the modules that legacy members ask for
+  }
+  // No other member may start a temporary child when its own is lost, so none has to know it.
+  void add(ProcessContext& context, const Term& id, const Term& spec, Answer then) override {
+    const auto checked = check_child_spec(spec, std::nullopt);
+    const auto* const child = std::get_if<ChildSpec>(&checked);
+    if (child && child->restart == RestartType::temporary) return then(context, atom("ok"));
+    write(context, id, spec, std::move(then));
+  }
+  void remove(ProcessContext& context, const Term& id, Answer then) override {
+    write(context, id, std::nullopt, std::move(then));
+  }
+  void retract(ProcessContext& context, const Term& id, Answer then) override {
+    lists_.retract(context, supervisor_, id, std::move(then));
+  }
+  void confirm(ProcessContext& context, const Term& id, Answer then) override {
+    lists_.confirm(context, supervisor_, id, std::move(then));
+  }
+
+ private:
+  void write(ProcessContext& context, const Term& id, const std::optional<Term>& spec,
+             Answer then) {
+    if (lists_.legacy_member_up())
+      return then(context, error_answer(tuple(atom("cannot_match_handler"), id)));
+    lists_.write(context, supervisor_, id, spec, std::move(then));
+  }
+
+  ChildLists& lists_;
+  const Term supervisor_;
+  std::uint64_t read_ = 0;  // of the changes
+  std::uint64_t life_ = 0;  // of the child manager
+  bool reading_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<ChildList> ChildLists::list_of(const Term& supervisor) {
+  return std::make_unique<ListOfSupervisor>(*this, supervisor);
+}
+
+SharedSpecs ChildLists::children(const Term& supervisor) const {
+  SharedSpecs all;
+  visit_specs([&](const Term& key, const Term& spec) {
+    if (!key.is_tuple(2) || key[0] != supervisor) return;
+    if (SharedSpec child = child_in(spec)) all.push_back(std::move(child));
+  });
+  return all;
+}
+
+SharedSpec ChildLists::find(const Term& supervisor, const Term& id) const {
+  return child_in(spec_of(tuple(supervisor, id)));
+}
+
+SharedSpecs ChildLists::one_of_each_module(const Term& supervisor) {
+  auto& modules = supervisors_[supervisor].modules;
+  SharedSpecs found;
+  if (modules)
+    for (const auto& [module, id] : *modules)
+      if (SharedSpec child = find(supervisor, id); child && start_target(*child).module == module)
+        found.push_back(std::move(child));
+  if (modules && found.size() == modules->size()) return found;
+  modules.emplace();
+  found.clear();
+  for (const SharedSpec& child : children(supervisor))
+    if (modules->try_emplace(start_target(*child).module, child->id).second) found.push_back(child);
+  return found;
+}
+
+std::optional<NamedChanges> ChildLists::changes(const Term& supervisor, std::uint64_t& read) {
+  Children& children = supervisors_[supervisor];
+  children.told = false;
+  std::vector<Term> ids;
+  const bool known = children.changes.since(read, ids);
+  read = children.changes.count();
+  if (!known) return std::nullopt;
+  NamedChanges changes;
+  changes.reserve(ids.size());
+  for (const Term& id : ids) {
+    if (is_static(supervisor, id)) return std::nullopt;
+    const SharedSpec child = find(supervisor, id);
+    changes.push_back({id, child ? std::optional(child) : std::nullopt});
+  }
+  return changes;
+}
+
+bool ChildLists::legacy_member_up() const {
+  return std::ranges::any_of(peers_.ring.up(), [&](const Term& node) {
+    const PeerInfo* const peer = peers_.find(node);
+    return peer != nullptr && peer->legacy;
+  });
+}
+
+bool ChildLists::is_static(const Term& supervisor, const Term& id) const {
+  return tables_.is_static({supervisor, id});
+}
+
+void ChildLists::visit_faults(const std::function<void(const Term&, const Term&)>& visit) const {
+  visit_specs([&](const Term& key, const Term& value) {
+    if (key.is_tagged(kFaultsKey, 2)) visit(key[1], value);
+  });
+}
+
+void ChildLists::spec_changed(ProcessContext& context, const Term& key) {
+  if (!key.is_tuple(2) || !key[0].is_atom())
+    return context.log(
+        LogLevel::warning,
+        "the list of added children: expected {Supervisor, Id}, got " + to_text(key, 200));
+  const std::optional<Term> spec = spec_of(key);
+  if (key[0].is_atom(kFaultsKey)) return fault_listener_.changed(key[1], spec);
+  const SharedSpec child = child_in(spec);
+  if (spec && !child)
+    return context.log(LogLevel::warning, "an added child of " + to_text(key[0], 100) +
+                                              ": expected a child spec, got " +
+                                              to_text(*spec, 200));
+  Children& children = supervisors_[key[0]];
+  children.changes.add(key[1]);
+  if (child && children.modules) (*children.modules)[start_target(*child).module] = key[1];
+  if (std::exchange(children.told, true)) return;
+  context.cast(name_of_child_manager(key[0]), atom("sync_children"));
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,83 @@
+// ChildLists: the dynamic children of all supervisors that name no handler, whatever the backend.
+//
+// There is one for each node, on its thread. A backend maps {Supervisor, Id} to the spec, and calls
+// spec_changed() for each key that has another value. list_of() makes a supervisor's ChildList.
+#pragma once
+
+#include <memory>
+#include <unordered_map>
+
+#include "cluster/member/peers.h"
+#include "otp/util/ordered_table.h"
+#include "storage/interface/child_list.h"
+#include "storage/interface/upcalls.h"
+
+namespace supervisorring {
+
+// Stands in the place of the supervisor in the key of a fault's record.
+inline constexpr const char* kFaultsKey = "$faults";
+
+class ChildLists {
+ public:
+  using Answer = ChildList::Answer;
+
+  ChildLists(const Peers& peers, const ChildTables& tables, FaultListener& fault_listener)
+      : peers_(peers), tables_(tables), fault_listener_(fault_listener) {}
+  virtual ~ChildLists() = default;
+
+  std::unique_ptr<ChildList> list_of(const Term& supervisor);
+
+  // A member runs the Elixir library: it would end children that no handler names.
+  bool legacy_member_up() const;
+  SharedSpecs children(const Term& supervisor) const;
+  SharedSpec find(const Term& supervisor, const Term& id) const;  // null: it is not there
+  bool keeps(const Term& supervisor, const Term& id) const {
+    return spec_of(tuple(supervisor, id)).has_value();
+  }
+  // One child for each module that starts any: for a node that asks whether it can run them all.
+  SharedSpecs one_of_each_module(const Term& supervisor);
+  // Those after the first `read` changes, which becomes the number of all. nullopt: some of them
+  // are not known any more, or concern a static child.
+  std::optional<NamedChanges> changes(const Term& supervisor, std::uint64_t& read);
+
+  // The lists also keep the records of child_faults.h. `name` is {Supervisor, Id, Token}.
+  void visit_faults(const std::function<void(const Term& name, const Term& value)>&) const;
+
+  // ---- the backend -----------------------------------------------------------------------------
+  // This member knows all the children that there are.
+  virtual bool is_complete() const = 0;
+  virtual void when_complete(ProcessContext&, ProcessWork then) = 0;
+  // Without a spec the child is removed. `then` gets ok when it is acknowledged, or {error, Why}.
+  // Why is `superseded` for a void attempt (otp/supervisor/start_attempt.h).
+  virtual void write(ProcessContext&, const Term& supervisor, const Term& id,
+                     const std::optional<Term>& spec, Answer then) = 0;
+  // These are as those of ChildList.
+  virtual bool adds_while_starting() const = 0;
+  virtual void retract(ProcessContext&, const Term& supervisor, const Term& id, Answer then) = 0;
+  virtual void confirm(ProcessContext&, const Term& supervisor, const Term& id, Answer then) = 0;
+  virtual bool is_confirmed(const Term& supervisor, const Term& id) const = 0;
+  virtual bool is_void(const Term& /*spec*/) const { return false; }
+
+ protected:
+  using Visit = std::function<void(const Term& key, const Term& spec)>;
+  virtual std::optional<Term> spec_of(const Term& key) const = 0;
+  virtual void visit_specs(const Visit&) const = 0;
+
+  void spec_changed(ProcessContext&, const Term& key);
+  bool is_static(const Term& supervisor, const Term& id) const;
+
+ private:
+  struct Children {
+    RecentChanges changes;
+    // Modules that start children, each with one of them; none: they are to be looked for.
+    std::optional<OrderedTable<Term, Term>> modules;
+    bool told = false;  // the child manager here knows that there are changes
+  };
+
+  const Peers& peers_;
+  const ChildTables& tables_;
+  FaultListener& fault_listener_;
+  std::unordered_map<Term, Children> supervisors_;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,140 @@
+// Store: where the children's checkpoints and epochs are kept, whatever the backend.
+//
+// An instance claims a part of its child's state by restore(), or by its first save(). A save is
+// conditional: it is refused once another instance has replaced this one. Errors tell "not written"
+// from "unknown":
+//
+//   superseded          not written, since this instance is not the holder
+//   no_quorum           not written, since this member is in no active view
+//   store_unavailable   not written, since the database could not be reached in time
+//   a binary            not written, for the reason that it gives
+//   not_replicated      unknown
+//
+// A state is bytes in the external term format, which its instance has encoded. Its side rows
+// (storage/interface/types.h) are written, restored, backed up and deleted together with it.
+//
+// It is used on the node's thread only. An answer comes in any process, at once or later.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "otp/node/process.h"
+#include "storage/interface/keys.h"
+#include "storage/interface/saved_states.h"
+
+namespace supervisorring {
+
+// What an instance is to its child.
+enum class Role : std::uint8_t {
+  holder,
+  candidate,  // its saves are written when it becomes the holder
+  retired,    // it has been handed off
+};
+
+// The child is started because the list of dynamic children names it.
+enum class Listed : bool { no, yes };
+
+// It is below the timeouts of the commands that read a state.
+inline constexpr Duration kReadTimeout = std::chrono::seconds(2);
+
+struct BackupRecord;
+
+// What one write changes, all of it or nothing.
+struct Commit {
+  store::Value state;
+  store::SideRowEdits edits = {};
+
+  // Makes this one stand for both.
+  void append(Commit later);
+};
+
+class Store {
+ public:
+  using Answer = std::function<void(ProcessContext&, const Term&)>;
+  virtual ~Store() = default;
+
+  // ---- for a child's instance. `part` is an atom, or [] for the whole state --------------------
+  // Waits until may_have() can be sure, and answers {ok, Boolean}. It claims nothing.
+  virtual void look(ProcessContext&, const ChildKey&, Role, Answer) = 0;
+  // Answers {ok, {Bytes, [SideRow]}}, {ok, []} if nothing was saved, or {error, Why}.
+  virtual void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) = 0;
+  // Answers ok or {error, Why}.
+  virtual void commit(ProcessContext&, const ChildKey&, Role, const Term& part, Commit, Answer) = 0;
+  // The same, and the side rows stay as they are.
+  void save(ProcessContext& context, const ChildKey& child, Role role, const Term& part,
+            store::Value state, Answer then) {
+    commit(context, child, role, part, {std::move(state)}, std::move(then));
+  }
+  // Answers {ok, Epoch} with an epoch above all of the child's, or {error, Why}.
+  virtual void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) = 0;
+
+  // ---- for the supervisor --------------------------------------------------------------------
+  // False: a start has to wait for admit(), which answers ok or {error, Why}.
+  virtual bool may_start(const ChildKey&) const { return true; }
+  virtual void admit(ProcessContext& context, const ChildKey&, Listed, Answer then) {
+    then(context, atom("ok"));
+  }
+  // The supervisor's table has changed after that count of its recent_changes(), or is gone.
+  virtual void follow(ProcessContext&, const Term& /*supervisor*/, std::uint64_t /*since*/) {}
+  // Tells whether a new instance has to wait for restore(), since something may have been saved.
+  virtual bool may_have(const ChildKey&) const = 0;
+  // A new instance starts. A shadow is a candidate that restores a state that has diverged.
+  virtual void begin(const ChildKey&, Role, bool shadow = false) = 0;
+  virtual void end(const ChildKey&, Role) = 0;
+  // The candidate becomes the holder. `lineage` and `claim` are as SavedStates gives them. The
+  // former is [] if the candidate has only what it has restored.
+  virtual void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) = 0;
+  // The child is deleted, or has ended for good. Answers ok or {error, Why}.
+  virtual void remove(ProcessContext&, const ChildKey&, Answer) = 0;
+  // Lists the supervisor's children that have a saved state. The first cursor is `start`. Answers
+  // {ok, Ids, NextCursor | done} or {error, Why}.
+  virtual void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) = 0;
+  // Reads the whole state on any member, and claims nothing. It answers as restore() does.
+  virtual void read(ProcessContext&, const ChildKey&, Answer) = 0;
+
+  // ---- for the courier -------------------------------------------------------------------------
+  struct Due {
+    store::DueRow row;  // Its key is the backend's own.
+    ChildKey child;     // Both fields are [] if the key cannot be read.
+  };
+  using DuePage = std::function<void(ProcessContext&, const Result<std::vector<Due>>&)>;
+  // Lists at most `count` side rows that follow `after` and are due by then. They are only hints:
+  // the list may lag, and may have rows that never commit.
+  virtual void due(ProcessContext&, store::DueTime until, const store::DueRow& after,
+                   std::size_t count, DuePage) = 0;
+
+  // ---- for backups. api/rpc/backup.h has the answers
+  // -----------------------------------------------
+  enum class Overwrite : bool { no, yes };
+  virtual void export_page(ProcessContext&, const Term& cursor, Answer) = 0;
+  virtual void reserve_epochs(ProcessContext&, Epoch, Answer) = 0;
+  // Writes them, whoever holds their children. The spec of a child that exists stays.
+  virtual void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer) = 0;
+  virtual std::size_t max_records_per_import() const { return SIZE_MAX; }
+
+  // ---- for a store in which states can diverge -------------------------------------------------
+  // The holder has merged the states that `lineage` names.
+  virtual void absorb(const ChildKey&, const Term& /*lineage*/) {}
+  // Removes the states that `lineage` names, where another one has diverged from them.
+  virtual void discard(ProcessContext&, const ChildKey&, const Term& /*lineage*/) {}
+  // Returns the whole state that a shadow would restore, as {State}, or [] if there is none.
+  virtual Result<Term> diverged_state(const ChildKey&) { return Term(); }
+
+  // Returns the store as the child manager of that supervisor sees it.
+  virtual std::unique_ptr<SavedStates> states_of(const Term& supervisor) = 0;
+};
+
+Result<Term> decode_state(BytesView);
+
+// A SideRow is {Name, Due, Bytes}, and Edits are {Erase :: [Name], Put :: [SideRow]}. The readers
+// return nullopt for anything else.
+Term side_rows_term(std::span<const store::SideRow>);
+std::optional<std::vector<store::SideRow>> side_rows_in(const Term&);
+std::optional<Commit> commit_in(const Term& bytes, const Term& edits);
+
+}  // namespace supervisorring

@@ -1,0 +1,85 @@
+// What every backend of the store keeps. The store knows neither supervisors nor Erlang terms: keys
+// and values are bytes, which their owner has encoded.
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cluster/views/epoch.h"
+
+namespace supervisorring {
+
+namespace store {
+
+// A value travels in one message, and 1 MiB delays a heartbeat by 8 ms on a link of 1 Gbit/s.
+inline constexpr std::size_t kMaxValueBytes = 1 << 20;
+// A member that catches up receives all side rows of a state in one message.
+inline constexpr std::size_t kMaxSideRowBytes = 64 << 20;
+
+// The records of one `name` belong to one holder, and are read together.
+struct Key {
+  std::string name, part;
+  auto operator<=>(const Key&) const = default;
+};
+
+// XXH3 with 64 bits. It is part of the stored formats.
+enum class Checksum : std::uint64_t {};
+Checksum checksum_of(std::string_view bytes, Checksum seed = {});
+Checksum checksum_of(const Key&);
+
+// A state, with the checksum that its owner has computed.
+struct Value {
+  std::size_t size = 0;
+  Checksum checksum{};
+  std::shared_ptr<const std::string> bytes;  // null: they have not been loaded, or are damaged
+
+  static Value of(std::string bytes);
+  bool matches(std::string_view found) const {
+    return found.size() == size && checksum_of(found) == checksum;
+  }
+  bool operator==(const Value& other) const {
+    return size == other.size && checksum == other.checksum;
+  }
+};
+
+// Returns why the value is too large, if it is.
+std::optional<std::string> check_size(const Value&);
+
+// Milliseconds since 1970.
+enum class DueTime : std::int64_t { never = 0 };
+
+// A row that is written atomically with a state, at a cost that does not depend on the other rows.
+// Users of the store tell their kinds of rows apart by a prefix of the name.
+struct SideRow {
+  std::string name;
+  DueTime due = DueTime::never;
+  std::string bytes;
+
+  std::size_t size() const { return name.size() + sizeof(due) + bytes.size(); }
+  bool operator==(const SideRow&) const = default;
+};
+Checksum checksum_of(const SideRow&);
+
+// The rows are erased first, and then put in their order.
+struct SideRowEdits {
+  std::vector<std::string> erase;
+  std::vector<SideRow> put;
+
+  bool empty() const { return erase.empty() && put.empty(); }
+};
+
+// An entry of the index by due time. It is only a hint, so claim the key and read the row.
+struct DueRow {
+  DueTime due = DueTime::never;
+  Key key;
+  std::string name;
+  auto operator<=>(const DueRow&) const = default;
+};
+
+}  // namespace store
+}  // namespace supervisorring

@@ -1,0 +1,23 @@
+#include "storage/libpq/libpq.h"
+
+#include <dlfcn.h>
+
+#include <string>
+
+namespace supervisorring {
+
+Result<Libpq> load_libpq() {
+  if (linked_libpq != nullptr) return linked_libpq();
+  const std::string needed = "PostgreSQL needs libpq 14 or later (the Debian package libpq5): ";
+  void* const library = ::dlopen("libpq.so.5", RTLD_NOW | RTLD_LOCAL);
+  if (library == nullptr) return Error{needed + ::dlerror()};
+  Libpq pq{};
+#define SUPERVISORRING_LOAD(name)                                         \
+  pq.name = reinterpret_cast<decltype(pq.name)>(::dlsym(library, #name)); \
+  if (pq.name == nullptr) return Error{needed + #name " is missing"};
+  SUPERVISORRING_LIBPQ(SUPERVISORRING_LOAD)
+#undef SUPERVISORRING_LOAD
+  return pq;
+}
+
+}  // namespace supervisorring

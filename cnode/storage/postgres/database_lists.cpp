@@ -1,0 +1,143 @@
+#include "storage/postgres/database_lists.h"
+
+#include <unordered_set>
+
+#include "otp/supervisor/start_attempt.h"
+#include "otp/term/answer.h"
+#include "storage/postgres/records.h"
+#include "storage/postgres/statements.h"
+#include "storage/replica/limits.h"
+#include "supervisorring/external_format.h"
+
+namespace supervisorring {
+
+std::optional<Term> DatabaseLists::spec_of(const Term& name) const {
+  if (const auto adding = adding_.find(name); adding != adding_.end()) return adding->second.spec;
+  const auto found = specs_.find(name);
+  return found == specs_.end() ? std::nullopt : std::optional(found->second);
+}
+
+void DatabaseLists::visit_specs(const Visit& visit) const {
+  for (const auto& [name, spec] : specs_)
+    if (!adding_.contains(name)) visit(name, spec);
+  for (const auto& [name, adding] : adding_) visit(name, adding.spec);
+}
+
+std::optional<Term> DatabaseLists::name_of(const postgres::RowKey& key) const {
+  const auto found = names_.find(key.digest);
+  return found == names_.end() ? std::nullopt : std::optional(found->second);
+}
+
+// ---- what the database says ------------------------------------------------------------------
+
+void DatabaseLists::reload(ProcessContext& context) {
+  if (std::exchange(reloading_, true)) return;
+  const auto conclude = [this](ProcessContext& in, const postgres::Outcome& outcome) {
+    std::unordered_set<Term> gone;
+    for (const auto& [name, spec] : specs_) gone.insert(name);
+    for (const sql::Row& row : outcome.results[0])
+      if (const Result<Term> name = decode_whole(row.bytes(0))) {
+        gone.erase(*name);
+        stored(in, *name, row.bytes(1));
+      }
+    for (const Term& name : gone) set_spec(in, name, std::nullopt);
+    loaded_ = true;
+    return Term();
+  };
+  const auto answer = [this](ProcessContext& in, const Term&) {
+    reloading_ = false;
+    if (!loaded_) return;
+    for (const ProcessWork& then : std::exchange(waiting_, {})) then(in);
+  };
+  session_.submit(context, {{{postgres::kAllSpecs}}, conclude, answer});
+}
+
+// A member that has lost its connection goes on with the children that it knows.
+void DatabaseLists::when_complete(ProcessContext& context, ProcessWork then) {
+  if (loaded_) then(context);
+  else waiting_.push_back(std::move(then));
+}
+
+void DatabaseLists::stored(ProcessContext& context, const Term& name, BytesView spec) {
+  if (spec.empty()) return set_spec(context, name, std::nullopt);
+  const Result<Term> decoded = decode_whole(spec);
+  // spec_changed() reports what is no spec.
+  set_spec(context, name, decoded ? *decoded : Term::binary(spec));
+}
+
+void DatabaseLists::set_spec(ProcessContext& context, const Term& name,
+                             const std::optional<Term>& spec) {
+  const auto known = specs_.find(name);
+  if (known == specs_.end() ? !spec : known->second == spec) return;
+  const std::optional<Term> before = spec_of(name);
+  if (spec) {
+    specs_[name] = *spec;
+    names_.emplace(postgres::row_key(name).digest, name);
+  } else {
+    specs_.erase(known);
+    names_.erase(postgres::row_key(name).digest);
+  }
+  if (spec_of(name) != before) spec_changed(context, name);
+}
+
+// ---- writing ---------------------------------------------------------------------------------
+
+void DatabaseLists::write(ProcessContext& context, const Term& supervisor, const Term& id,
+                          const std::optional<Term>& spec, Answer then) {
+  const Term name = tuple(supervisor, id);
+  if (spec) return add(context, name, *spec, std::move(then));
+  if (!keeps(supervisor, id) || session_.outage()) return then(context, atom("ok"));
+  // The holder has deleted the child. The caller is not to find it on this member afterwards.
+  const auto conclude = [this, name](ProcessContext& in, const postgres::Outcome& outcome) {
+    return stored(in, name, postgres::describe_result(outcome.results[0]).spec), Term();
+  };
+  session_.submit(context, {{postgres::describe(postgres::row_key(name).digest)},
+                            conclude,
+                            [then](ProcessContext& in, const Term&) { then(in, atom("ok")); },
+                            std::chrono::seconds(1)});
+}
+
+void DatabaseLists::add(ProcessContext& context, const Term& name, const Term& given, Answer then) {
+  const StartAttempt attempt = attempt_in(given).value_or(StartAttempt{});
+  const Term spec = with_attempt(given, std::nullopt);
+  Bytes encoded = external_form(spec);
+  if (encoded.size() > replica::kMaxEntryBytes)
+    return then(context, error_answer(Term::binary("the child spec has more than 1 MiB")));
+  Adding& adding = adding_[name];
+  adding.spec = spec;
+  ++adding.requests;
+  spec_changed(context, name);
+  const auto conclude = [=, this](ProcessContext& in, const postgres::Outcome& outcome) {
+    const sql::Row& row = outcome.results[0].at(0);
+    if (row.boolean(1)) return error_answer(atom("superseded"));
+    if (row.boolean(0) || !specs_.contains(name)) set_spec(in, name, spec);
+    return atom("ok");
+  };
+  const auto answer = [=, this](ProcessContext& in, const Term& result) {
+    const std::optional<Term> before = spec_of(name);
+    if (--adding_.at(name).requests == 0) adding_.erase(name);
+    if (spec_of(name) != before) spec_changed(in, name);
+    then(in, result);
+  };
+  const sql::Parameter request = sql::bytea(external_form(attempt.request));
+  sql::Transaction statements{
+      {postgres::kAddSpec,
+       {postgres::row_key(name).parameter(), sql::bytea(external_form(name)),
+        sql::bytea(std::move(encoded)), request, sql::bigint(attempt.number)}}};
+  if (attempt.is_repeat())
+    statements.push_back({postgres::kVoidAttempts, {request, sql::bigint(attempt.number)}});
+  session_.submit(context, {std::move(statements), conclude, answer, postgres::kWriteTimeout});
+}
+
+// It is answered after the child's earlier requests.
+void DatabaseLists::confirm(ProcessContext& context, const Term& supervisor, const Term& id,
+                            Answer then) {
+  const auto answer = [this, name = tuple(supervisor, id), then](ProcessContext& in, const Term&) {
+    then(in, specs_.contains(name) ? atom("ok") : error_answer(atom("not_replicated")));
+  };
+  session_.submit(context, {.answer = answer,
+                            .timeout = postgres::kWriteTimeout,
+                            .subject = postgres::row_key(tuple(supervisor, id)).digest});
+}
+
+}  // namespace supervisorring

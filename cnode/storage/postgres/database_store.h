@@ -1,0 +1,176 @@
+// DatabaseStore: the Store in PostgreSQL, where the database says which member holds a child.
+//
+// A member claims a child before it starts an instance, and every write is conditional on that
+// claim. The database grants a claim if the holder has released the child or is dead
+// (storage/postgres/schema.h). A handoff does not wait for the database: its commit carries the
+// next hop of the source's claim, which the target presents before its first write.
+//
+// Invariants:
+//   - A claim that has been offered is renewed before its member writes or offers it again. That
+//     voids the hop, so either the source or the target goes on, and never both.
+//   - A child that has left the supervisor's table is released.
+//   - An instance whose claim is lost is terminated.
+//
+// database_store.cpp has the requests of instances, database_claims.cpp the life of a claim, and
+// database_backups.cpp the backups.
+#pragma once
+
+#include <unordered_map>
+
+#include "cluster/member/current_view.h"
+#include "cluster/member/settings.h"
+#include "cluster/views/view.h"
+#include "storage/interface/store.h"
+#include "storage/interface/upcalls.h"
+#include "storage/postgres/database_lists.h"
+#include "storage/postgres/records.h"
+
+namespace supervisorring {
+
+// Says that this part of {Supervisor, Id} is damaged, and what to do. The part 0 is the epoch.
+std::string damage_in_database(const Term& name, const Term& part);
+
+class DatabaseStore final : public Store {
+ public:
+  DatabaseStore(const MemberSettings& settings, const CurrentView& views, const ChildTables& tables,
+                ChildHolders& holders, postgres::Session& session, postgres::Session& scans,
+                DatabaseLists& lists)
+      : settings_(settings),
+        views_(views),
+        tables_(tables),
+        holders_(holders),
+        session_(session),
+        scans_(scans),
+        lists_(lists) {}
+
+  // Takes up the claims of the previous port program.
+  void inherit(ProcessContext&);
+  // The lease has lapsed, so any claim may have been taken.
+  void doubt_claims();
+  // Terminates instances of the chosen supervisors, whose claims are void or free for others.
+  enum class Which : bool { saved, all };
+  void give_up(ProcessContext&, Which, const std::function<bool(const Term& supervisor)>&);
+  struct RowFacts {
+    bool held_here = false;
+    Epoch highest = Epoch::none;
+  };
+  void row_changed(ProcessContext&, const Term& name, RowFacts);
+  // Reads the rows of these children again.
+  void refresh(ProcessContext&, const std::vector<postgres::RowKey>&);
+  void sweep(ProcessContext&);
+  void forget_callers() { contended_.clear(); }
+
+  bool may_start(const ChildKey&) const override;
+  void admit(ProcessContext&, const ChildKey&, Listed, Answer) override;
+  void follow(ProcessContext&, const Term& supervisor, std::uint64_t since) override;
+  void look(ProcessContext&, const ChildKey&, Role, Answer) override;
+  void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) override;
+  void commit(ProcessContext&, const ChildKey&, Role, const Term& part, Commit, Answer) override;
+  void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) override;
+  bool may_have(const ChildKey&) const override;
+  void begin(const ChildKey&, Role, bool shadow) override;
+  void end(const ChildKey&, Role) override;
+  void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) override;
+  void remove(ProcessContext&, const ChildKey&, Answer) override;
+  void read(ProcessContext&, const ChildKey&, Answer) override;
+  void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) override;
+  void due(ProcessContext&, store::DueTime, const store::DueRow&, std::size_t, DuePage) override;
+  void export_page(ProcessContext&, const Term& cursor, Answer) override;
+  void reserve_epochs(ProcessContext&, Epoch, Answer) override;
+  void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer) override;
+  // A transaction holds up the member's saves and the renewal of its lease. One that outlasted the
+  // lease would be aborted and repeated for ever.
+  std::size_t max_records_per_import() const override { return 100; }
+  std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
+
+ private:
+  class OfSupervisor;
+
+  enum class Phase : std::uint8_t {
+    held,
+    doubted,   // it may have been taken, and is renewed when no handoff is under way
+    offered,   // its next hop may be with another member
+    renewing,  // the database has been asked
+    ended,     // the child has left the table, and the claim is about to be released
+    lost,
+  };
+  // Tells the answers about one claim from those about the next.
+  enum class Serial : std::uint64_t {};
+  struct Holding {
+    Serial serial;
+    Phase phase = Phase::held;
+    std::int64_t claim = 0, hop = 0;
+    bool has_state = false;
+    Epoch epoch = Epoch::none, highest = Epoch::none;  // of this instance, and of any
+    std::uint64_t writes = 0;
+    Serial as_candidate{};     // The instance may have asked for its epoch before it was adopted.
+    bool was_offered = false;  // Another member may yet present a hop, and needs the row for it.
+  };
+  // The whole state as a claim has read it, for the first restore(). Any write discards it.
+  struct ReadAhead {
+    Serial serial{};
+    Instant until;
+    std::optional<postgres::Record> record;  // nullopt: the claim is under way
+  };
+  struct Candidate {
+    Serial serial{};  // of its last request for an epoch
+    Epoch epoch = Epoch::none;
+    std::unordered_map<Term, Commit> unwritten;  // states, by part
+  };
+  // A start that waits for a member of the view to release the child.
+  struct Contended {
+    ChildKey child;
+    Listed listed;
+    Instant until;
+    Answer then;
+  };
+
+  static Term name_of(const ChildKey& child) { return tuple(child.supervisor, child.id); }
+  static Term kept_key(const char* kind, const Term& name) {
+    return tuple(atom(kind), name[0], name[1]);
+  }
+  Serial next_serial() { return Serial{++serials_}; }
+  Holding* find(const Term& name, Serial);
+  Holding& holding(ProcessContext&, const Term& name);
+  std::optional<Serial> begin_request(ProcessContext&, const ChildKey&, Role, Answer&);
+  Term superseded(ProcessContext&, const Term& name, Serial);
+  void submit_for_backup(ProcessContext&, postgres::Session&, postgres::Request, Answer);
+  void set_epoch(const Term& name, Holding&, Epoch);
+  Term restored(ProcessContext&, const Term& name, const Term& part, Serial,
+                const postgres::Record&);
+  postgres::Takeover takeover(Instant now) const {
+    return {session_.may_take_over(now), postgres::kLease};
+  }
+
+  void claim(ProcessContext&, Contended);
+  bool is_about_to_release(BytesView holder, const ChildKey&, Instant now) const;
+  void take_hop(ProcessContext&, const Term& name, const Term& offered);
+  void renew(ProcessContext&, const Term& name, Holding&);
+  void submit_claim(ProcessContext&, const Term& name, sql::Statement);
+  void describe(ProcessContext&, const Term& name, Holding*, const postgres::Description&);
+  void raise_highest(ProcessContext&, const Term& name, Holding&, Epoch);
+  void lose(ProcessContext&, const Term& name, Holding&);
+  void review_later(const Term& name, Instant when);
+  void review(ProcessContext&, const Term& name, std::vector<postgres::Released>& released);
+  void release(ProcessContext&, const std::vector<postgres::Released>&);
+  void erase(const Term& name);
+  bool is_in_table(const Term& name) const;
+  bool moves(const Term& name) const;
+
+  const MemberSettings& settings_;
+  const CurrentView& views_;
+  const ChildTables& tables_;
+  ChildHolders& holders_;
+  postgres::Session& session_;
+  postgres::Session& scans_;  // for reads that may be slow
+  DatabaseLists& lists_;
+  std::unordered_map<Term, Holding> holdings_;  // by {Supervisor, Id}
+  std::unordered_map<Term, Candidate> candidates_;
+  std::unordered_map<Term, ReadAhead> read_ahead_;
+  std::unordered_map<Term, Instant>
+      to_review_;  // claims that are to be renewed or released, and when
+  std::vector<Contended> contended_;
+  std::uint64_t serials_ = 0;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,195 @@
+#include "storage/postgres/records.h"
+
+#include <algorithm>
+#include <functional>
+
+#include "storage/postgres/statements.h"
+
+namespace supervisorring::postgres {
+namespace {
+
+template <class Number>
+sql::Parameter as_bigint(Number number) {
+  return sql::bigint(static_cast<std::int64_t>(number));
+}
+
+// Returns the column `checksum`, which binds the owner's checksum to the key.
+std::string sealed(const store::Key& key, store::Checksum owners) {
+  return as_bigint(store::checksum_of(as_bigint(owners).value, store::checksum_of(key))).value;
+}
+
+// The row begins with the state and its checksum. Returns nullopt if they do not match.
+std::optional<store::Value> verified_state(const store::Key& key, const sql::Row& row) {
+  store::Value state = store::Value::of(std::string(row.bytes(0)));
+  if (!row.is_null(1) && row.bytes(1) != sealed(key, state.checksum)) return std::nullopt;
+  return state;
+}
+
+std::vector<sql::Parameter> takeover_parameters(const std::string& name, Takeover takeover) {
+  return {sql::bytea(name), sql::boolean(takeover.is_allowed),
+          sql::bigint(takeover.after_server_start.count())};
+}
+
+sql::Statement prepare_import(const std::string& name, std::string label, Overwrite overwrite,
+                              std::string part = {}) {
+  return {kPrepareImport,
+          {sql::bytea(name), sql::bytea(std::move(label)),
+           sql::boolean(overwrite == Overwrite::yes), sql::bytea(std::move(part))}};
+}
+
+template <class Field>
+sql::Parameter column_of(std::span<const store::SideRow> rows, Field field) {
+  std::vector<std::string> values;
+  for (const store::SideRow& row : rows) values.push_back(std::invoke(field, row));
+  return sql::bytea_array({values.begin(), values.end()});
+}
+
+}  // namespace
+
+// ---- reading ---------------------------------------------------------------------------------
+
+sql::Transaction read(const store::Key& key, Asker asker) {
+  return {{kRead,
+           {sql::bytea(key.name), sql::bytea(key.part), sql::boolean(asker == Asker::candidate)}}};
+}
+
+Record read_result(const store::Key& key, Replies replies) {
+  if (replies[0].empty()) return {Status::superseded};
+  Record record;
+  for (const sql::Row& row : replies[0]) {
+    if (!row.is_null(2)) {
+      store::SideRow side{std::string(row.bytes(2)), store::DueTime{row.bigint(3)},
+                          std::string(row.bytes(0))};
+      if (row.bytes(1) != sealed(key, store::checksum_of(side))) return {Status::damaged};
+      record.side_rows.push_back(std::move(side));
+    } else if (!row.is_null(0)) {
+      record.state = verified_state(key, row);
+      if (!record.state) return {Status::damaged};
+    }
+  }
+  std::ranges::sort(record.side_rows, {}, &store::SideRow::name);
+  return record;
+}
+
+sql::Transaction scan(const store::Key& after, PageLimits limits) {
+  return {{kExportStates,
+           {sql::bytea(after.name), sql::bytea(after.part), sql::bigint(limits.rows),
+            sql::bigint(limits.bytes)}}};
+}
+
+std::vector<Scanned> scan_result(Replies replies) {
+  std::vector<Scanned> page;
+  for (const sql::Row& row : replies[0]) {
+    const store::Key key{std::string(row.bytes(2)), std::string(row.bytes(3))};
+    if (row.is_null(5)) {
+      page.push_back({key, std::string(row.bytes(4)), verified_state(key, row)});
+      continue;
+    }
+    store::SideRow side{std::string(row.bytes(5)), store::DueTime{row.bigint(6)},
+                        std::string(row.bytes(0))};
+    if (row.bytes(1) != sealed(key, store::checksum_of(side))) page.back().state.reset();
+    page.back().side_rows.push_back(std::move(side));
+  }
+  return page;
+}
+
+sql::Transaction due(store::DueTime until, const store::DueRow& after, std::int64_t rows) {
+  return {{kDue,
+           {as_bigint(after.due), sql::bytea(after.key.name), sql::bytea(after.key.part),
+            sql::bytea(after.name), as_bigint(until), sql::bigint(rows)}}};
+}
+
+std::vector<Due> due_result(Replies replies) {
+  std::vector<Due> page;
+  for (const sql::Row& row : replies[0]) {
+    const auto text = [&](std::size_t column) { return std::string(row.bytes(column)); };
+    page.push_back({{store::DueTime{row.bigint(0)}, {text(1), text(2)}, text(3)}, text(4)});
+  }
+  return page;
+}
+
+// ---- claims ----------------------------------------------------------------------------------
+
+sql::Statement describe(const std::string& name) { return {kDescribe, {sql::bytea(name)}}; }
+
+Description describe_result(const sql::Rows& rows) {
+  if (rows.empty()) return {};
+  return {std::string(rows[0].bytes(0)), rows[0].boolean(1), Epoch{rows[0].bigint(2)}};
+}
+
+sql::Transaction claim(const store::Key& key, std::string label, Takeover takeover,
+                       NeedsSpec needs_spec) {
+  sql::Statement take{kClaim, takeover_parameters(key.name, takeover)};
+  take.parameters.push_back(sql::bytea(std::move(label)));
+  take.parameters.push_back(sql::boolean(needs_spec == NeedsSpec::yes));
+  return {std::move(take), describe(key.name), read(key, Asker::holder).front()};
+}
+
+Claimed claim_result(const store::Key& key, Replies replies) {
+  const sql::Row& row = replies[0].at(0);
+  return {row.is_null(0) ? std::nullopt : std::optional(row.bigint(0)), std::string(row.bytes(1)),
+          describe_result(replies[1]), read_result(key, replies.subspan(2))};
+}
+
+sql::Statement batched_release(const Released& claim) {
+  return {kRelease, {sql::bytea(claim.name), sql::bytea(claim.is_dropped_if_empty ? "1" : "")}};
+}
+
+sql::Transaction next_epoch(const std::string& name, Asker asker) {
+  return {{kNextEpoch, {sql::bytea(name), sql::boolean(asker == Asker::candidate)}}};
+}
+
+NextEpoch next_epoch_result(Replies replies) {
+  if (replies[0].empty()) return {Status::superseded};
+  const sql::Row& row = replies[0].front();
+  return {row.is_null(0) ? Status::damaged : Status::ok, Epoch{row.bigint(0)}};
+}
+
+// ---- writing ---------------------------------------------------------------------------------
+
+sql::Statement batched_commit(const store::Key& key, const store::Value& state) {
+  sql::Statement statement{kSave, {sql::bytea(key.name), sql::bytea(key.part)}};
+  statement.parameters.push_back(sql::bytea(*state.bytes));  // A braced list would copy it again.
+  statement.parameters.push_back(sql::bytea(sealed(key, state.checksum)));
+  return statement;
+}
+
+sql::Transaction commit(const store::Key& key, const store::Value& state,
+                        const store::SideRowEdits& edits) {
+  sql::Transaction statements;
+  for (sql::Parameter& parameter : statements.emplace_back(batched_commit(key, state)).parameters)
+    parameter = sql::bytea_array({parameter.value});
+  const sql::Parameter name = sql::bytea(key.name), part = sql::bytea(key.part);
+  for (const std::string& row : edits.erase)
+    statements.push_back({kEraseSideRow, {name, part, sql::bytea(row)}});
+  for (const store::SideRow& row : edits.put)
+    statements.push_back(
+        {kPutSideRow,
+         {name, part, sql::bytea(row.name), as_bigint(row.due), sql::bytea(row.bytes),
+          sql::bytea(sealed(key, store::checksum_of(row)))}});
+  return statements;
+}
+
+sql::Transaction remove(const std::string& name, Takeover takeover) {
+  return {{kDelete, takeover_parameters(name, takeover)}};
+}
+
+sql::Transaction import_state(const store::Key& key, std::string label, const store::Value& state,
+                              Overwrite overwrite, std::span<const store::SideRow> rows) {
+  const auto due = [](const store::SideRow& row) { return as_bigint(row.due).value; };
+  const auto sum = [&](const store::SideRow& row) { return sealed(key, store::checksum_of(row)); };
+  return {prepare_import(key.name, std::move(label), overwrite, key.part),
+          {kImportState,
+           {sql::bytea(key.name), sql::bytea(key.part), sql::bytea(*state.bytes),
+            sql::bytea(sealed(key, state.checksum)), sql::boolean(overwrite == Overwrite::yes),
+            column_of(rows, &store::SideRow::name), column_of(rows, due),
+            column_of(rows, &store::SideRow::bytes), column_of(rows, sum)}}};
+}
+
+sql::Transaction import_spec(const std::string& name, std::string label, std::string spec,
+                             Overwrite overwrite) {
+  return {prepare_import(name, std::move(label), overwrite),
+          {kImportSpec, {sql::bytea(name), sql::bytea(std::move(spec))}}};
+}
+
+}  // namespace supervisorring::postgres

@@ -1,0 +1,71 @@
+// RequestQueue: decides which requests share a transaction, so that a locked row delays only the
+// requests of its subject.
+//
+// When a statement does not get a lock in time, its requests become suspects. Transactions of
+// suspects take turns with those of the other requests, and each failure halves their size. A
+// suspect that has failed on its own is parked until the next sweep.
+//
+// Invariants:
+//   - The waiting and the sent requests are each in the order of add().
+//   - No request is sent while an earlier one of its subject waits.
+#pragma once
+
+#include <cstdint>
+#include <list>
+
+#include "storage/postgres/request.h"
+
+namespace supervisorring::postgres {
+
+class RequestQueue {
+ public:
+  void add(Request, Instant now);
+  bool is_empty() const { return waiting_.empty() && sent_.empty(); }
+  void clear() { waiting_.clear(), sent_.clear(); }
+  // Answers the requests whose time is up, and lets the parked ones try again.
+  void sweep(ProcessContext&);
+
+  // Chooses the requests of the next transaction, and returns false if there are none.
+  bool choose();
+  // True: there are suspects, so a row is probably locked.
+  bool expects_locks() const { return expects_locks_; }
+  void append_chosen(sql::Transaction&);
+
+  // One of these follows each transaction. Those with a `statement` return whether it belonged to a
+  // request.
+  void committed(ProcessContext&, const sql::Results&);
+  bool contended(std::size_t statement);
+  bool refused(ProcessContext&, std::size_t statement, const std::string& why);
+  void rolled_back();
+  void outcome_lost();
+
+ private:
+  enum class Standing : std::uint8_t { ordinary, suspect, parked };
+  struct Queued {
+    Request request;
+    std::uint64_t number = 0;
+    std::optional<Instant> until;
+    Attempt attempt = Attempt::first;
+    Standing standing = Standing::ordinary;
+    std::size_t company = 0;  // the most requests in its transaction
+    // While it is sent: its first statement, and its position in that one's arrays.
+    std::size_t statement = 0;
+    std::int64_t position = 0;
+
+    bool has(std::size_t index) const {
+      return index >= statement && index < statement + request.statements.size();
+    }
+  };
+  using Queue = std::list<Queued>;
+
+  void choose(Standing);
+  Queue::iterator append_by_arrays(sql::Transaction&, Queue::iterator next);
+
+  Queue waiting_, sent_;
+  std::uint64_t numbers_ = 0;
+  Standing turn_ = Standing::ordinary;
+  bool expects_locks_ = false;
+  bool has_untried_ = false;  // The last turn of the suspects has found some.
+};
+
+}  // namespace supervisorring::postgres

@@ -1,0 +1,201 @@
+#include "storage/postgres/session.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "storage/postgres/session_statements.h"
+
+namespace supervisorring::postgres {
+
+namespace {
+
+// Behind a pooler a renewal also polls for changes, so each sweep has one.
+constexpr Duration kRenewalInterval = std::chrono::milliseconds(900);
+constexpr Duration kPollingInterval = std::chrono::milliseconds(400);
+constexpr Duration kScansStayOpen = std::chrono::seconds(5);
+
+// A deadlock, or a lock that was not granted in time.
+bool is_contention(const std::string& code) { return code.starts_with("40") || code == "55P03"; }
+
+// The statement has failed because of its data, so others can succeed.
+bool is_about_data(const std::string& code) {
+  return std::ranges::any_of(std::array{"22", "23", "54", "XX"},
+                             [&](const char* kind) { return code.starts_with(kind); });
+}
+
+}  // namespace
+
+void Session::start(ProcessContext& context, MemberId member) {
+  member_ = member;
+  node_ = context.node_name().atom_name();
+  open();
+}
+
+void Session::submit(ProcessContext& context, Request request) {
+  requests_.add(std::move(request), context.time().now);
+  if (phase_ == Phase::closed && !is_member()) open();
+  else send(context.time().now);
+}
+
+bool Session::may_take_over(Instant now) const {
+  return !outage_ && now >= patient_until_ && has_lease(now);
+}
+
+void Session::sweep(ProcessContext& context) {
+  const Instant now = context.time().now;
+  requests_.sweep(context);
+  const bool is_needed = is_member() ? !node_.empty() : !requests_.is_empty();
+  if (phase_ == Phase::closed && is_needed) open();
+  else if (phase_ == Phase::idle && !is_needed && now - committed_ >= kScansStayOpen) close();
+  else send(now);
+}
+
+// ---- sending ---------------------------------------------------------------------------------
+
+sql::Statement Session::configuration(Phase phase) const {
+  return {kConfigure,
+          {sql::text(options_.schema), sql::boolean(is_pooled_),
+           sql::boolean(phase == Phase::busy && is_member())}};
+}
+
+sql::Transaction Session::begin(Phase phase) const {
+  return is_pooled_ ? sql::Transaction{configuration(phase)} : sql::Transaction{};
+}
+
+void Session::execute(Phase phase, sql::Transaction transaction) {
+  for (sql::Statement& each : transaction)
+    each.parameters.insert(each.parameters.begin(),
+                           sql::bigint(static_cast<std::int64_t>(member_)));
+  phase_ = phase;
+  connection_.execute(std::move(transaction));
+}
+
+void Session::append_renewal(sql::Transaction& transaction, Instant now) {
+  renewing_ = Renewal{now, transaction.size()};
+  transaction.push_back({kRenewLease,
+                         {sql::text(node_), sql::bigint(kLease.count()), sql::boolean(is_pooled_),
+                          sql::text(options_.cluster)}});
+  transaction.push_back({kLiveMembers});
+}
+
+void Session::send(Instant now) {
+  if (phase_ != Phase::idle) return;
+  const bool renews =
+      is_member() && now - renewed_ >= (is_pooled_ ? kPollingInterval : kRenewalInterval);
+  // Requests that keep failing must not cost the lease.
+  const bool has_requests = !(renews && was_aborted_) && requests_.choose();
+  if (!has_requests && !renews) return;
+  sql::Transaction transaction = begin(Phase::busy);
+  renewing_.reset();
+  if (renews) {
+    transaction.push_back({kEndSessions, {sql::boolean(false)}});
+    append_renewal(transaction, now);
+    if (is_pooled_) transaction.push_back({kReadChanges, {sql::text(changes_cursor_)}});
+  }
+  if (requests_.expects_locks()) transaction.push_back({kWaitBriefly});
+  requests_.append_chosen(transaction);
+  if (is_member())
+    transaction.push_back({kNextReceipt, {sql::bigint(receipt_), sql::bytea(server_start_)}});
+  execute(Phase::busy, std::move(transaction));
+}
+
+// ---- outcomes --------------------------------------------------------------------------------
+
+void Session::handle(ProcessContext& context, const sql::Event& event) {
+  if (phase_ == Phase::closed) return;
+  if (const auto* news = std::get_if<sql::Notified>(&event)) {
+    listener_.notified(context, news->payloads);
+  } else if (const auto* end = std::get_if<sql::Lost>(&event)) {
+    requests_.outcome_lost();
+    lost(context, end->why);
+  } else if (const auto* abort = std::get_if<sql::Aborted>(&event)) {
+    if (phase_ == Phase::busy) aborted(context, *abort);
+    else opening_failed(context, *abort);
+  } else if (const auto* opened = std::get_if<sql::Opened>(&event)) {
+    connected(*opened);
+  } else {
+    committed(context, std::get<sql::Committed>(event).results);
+  }
+  send(context.time().now);
+}
+
+void Session::committed(ProcessContext& context, const sql::Results& results) {
+  const auto last_row = [&] { return results.back().empty() ? sql::Row{} : results.back()[0]; };
+  switch (phase_) {
+    case Phase::finding: return found(context, last_row());
+    case Phase::migrating: return inspect();
+    case Phase::inspecting: return inspected(context, last_row());
+    case Phase::registering: return registered(context, results);
+    case Phase::busy: return concluded(context, results);
+    case Phase::closed:
+    case Phase::connecting:
+    case Phase::idle: return;
+  }
+}
+
+// The phase stays `busy` until all are answered, so that what they submit shares a transaction.
+void Session::concluded(ProcessContext& context, const sql::Results& results) {
+  const Instant now = committed_ = context.time().now;
+  ++receipt_;
+  was_aborted_ = false;
+  if (std::exchange(outage_, std::nullopt) && is_member())
+    context.log(LogLevel::notice, "PostgreSQL is available again");
+  if (const auto renewal = renewing_) {
+    const bool has_lapsed = !has_lease(now);
+    renewed(*renewal, results, now);
+    if (is_pooled_) pass_on_changes(context, results.at(renewal->statement + 2));
+    if (has_lapsed) {
+      patient_until_ = now + kLease;
+      listener_.resumed(context);
+    }
+  }
+  requests_.committed(context, results);
+  phase_ = Phase::idle;
+}
+
+void Session::renewed(const Renewal& renewal, const sql::Results& results, Instant now) {
+  renewed_ = renewal.sent;
+  for (const sql::Row& row : results.at(renewal.statement))
+    if (row.bigint(0) > least_epoch(now)) least_epoch_ = row.bigint(0), least_epoch_at_ = now;
+  live_nodes_.clear();
+  for (const sql::Row& row : results.at(renewal.statement + 1))
+    live_nodes_.emplace_back(row.bytes(0));
+}
+
+void Session::pass_on_changes(ProcessContext& context, const sql::Rows& rows) {
+  changes_cursor_ = rows.at(0).bytes(0);
+  std::vector<std::string> payloads;
+  for (const sql::Row& row : std::span(rows).subspan(1)) payloads.emplace_back(row.bytes(0));
+  listener_.notified(context, payloads);
+}
+
+void Session::aborted(ProcessContext& context, const sql::Aborted& abort) {
+  was_aborted_ = true;
+  if (is_contention(abort.code)) {
+    if (!requests_.contended(abort.statement) && !has_lease(context.time().now))
+      return lost(context, abort.why);
+  } else if (is_about_data(abort.code) && requests_.refused(context, abort.statement, abort.why)) {
+    context.log(LogLevel::error, "PostgreSQL has refused a request: " + abort.why);
+  } else {
+    return lost(context, abort.why);
+  }
+  phase_ = Phase::idle;
+}
+
+void Session::close() {
+  connection_.close();
+  phase_ = Phase::closed;
+  requests_.rolled_back();
+}
+
+void Session::lost(ProcessContext& context, const std::string& why) {
+  close();
+  live_nodes_.clear();
+  if (!outage_ || outage_->why != why)
+    context.log(LogLevel::warning, std::string("PostgreSQL is not available") +
+                                       (is_member() ? ": " : " for a backup or listing: ") + why);
+  outage_ = Outage{why, outage_ ? outage_->since : context.time().now};
+}
+
+}  // namespace supervisorring::postgres

@@ -1,0 +1,113 @@
+#include "storage/sqlite/sqlite_buffered_log.h"
+
+#include <sqlite3.h>
+
+#include <cstddef>
+#include <memory>
+#include <new>
+#include <string>
+
+namespace supervisorring::sqlite {
+
+namespace {
+
+// The default VFS writes less than 128 KiB at a time.
+constexpr std::size_t kLogBufferBytes = 127 << 10;
+
+// The file of the default VFS follows it in the same allocation.
+struct BufferedLog : sqlite3_file {
+  std::string buffer;
+  sqlite3_int64 offset = 0;  // of the buffer in the file
+
+  static BufferedLog& of(sqlite3_file* file) { return *static_cast<BufferedLog*>(file); }
+  sqlite3_file* inner() { return reinterpret_cast<sqlite3_file*>(this + 1); }
+
+  // An error fails the transaction, so its bytes are not needed again.
+  int flush() {
+    if (buffer.empty()) return SQLITE_OK;
+    const int status =
+        inner()->pMethods->xWrite(inner(), buffer.data(), static_cast<int>(buffer.size()), offset);
+    buffer.clear();
+    return status;
+  }
+};
+
+template <auto kMethod, class... Arguments>
+int pass_on(sqlite3_file* file, Arguments... arguments) {
+  sqlite3_file* const inner = BufferedLog::of(file).inner();
+  return (inner->pMethods->*kMethod)(inner, arguments...);
+}
+
+template <auto kMethod, class... Arguments>
+int flush_first(sqlite3_file* file, Arguments... arguments) {
+  const int status = BufferedLog::of(file).flush();
+  return status == SQLITE_OK ? pass_on<kMethod>(file, arguments...) : status;
+}
+
+int write_to_log(sqlite3_file* file, const void* bytes, int count, sqlite3_int64 offset) {
+  BufferedLog& log = BufferedLog::of(file);
+  const auto size = static_cast<std::size_t>(count);
+  if (offset != log.offset + std::ssize(log.buffer) || log.buffer.size() + size > kLogBufferBytes) {
+    if (const int status = log.flush(); status != SQLITE_OK) return status;
+    log.offset = offset;
+  }
+  log.buffer.append(static_cast<const char*>(bytes), size);
+  return SQLITE_OK;
+}
+
+// What is still in the buffer belongs to a transaction that was rolled back.
+int close_log(sqlite3_file* file) {
+  const int status = pass_on<&sqlite3_io_methods::xClose>(file);
+  std::destroy_at(&BufferedLog::of(file).buffer);
+  return status;
+}
+
+constexpr sqlite3_io_methods log_methods() {
+  using Methods = sqlite3_io_methods;
+  Methods methods{};
+  methods.iVersion = 1;
+  methods.xClose = close_log;
+  methods.xWrite = write_to_log;
+  methods.xRead = flush_first<&Methods::xRead>;
+  methods.xTruncate = flush_first<&Methods::xTruncate>;
+  methods.xSync = flush_first<&Methods::xSync>;
+  methods.xFileSize = flush_first<&Methods::xFileSize>;
+  methods.xLock = pass_on<&Methods::xLock>;
+  methods.xUnlock = pass_on<&Methods::xUnlock>;
+  methods.xCheckReservedLock = pass_on<&Methods::xCheckReservedLock>;
+  methods.xFileControl = pass_on<&Methods::xFileControl>;
+  methods.xSectorSize = pass_on<&Methods::xSectorSize>;
+  methods.xDeviceCharacteristics = pass_on<&Methods::xDeviceCharacteristics>;
+  return methods;
+}
+
+sqlite3_vfs* default_vfs() {
+  static sqlite3_vfs* const vfs = sqlite3_vfs_find(nullptr);
+  return vfs;
+}
+
+int open_buffered(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags, int* out_flags) {
+  static constexpr sqlite3_io_methods kMethods = log_methods();
+  sqlite3_vfs* const vfs = default_vfs();
+  if ((flags & SQLITE_OPEN_WAL) == 0) return vfs->xOpen(vfs, name, file, flags, out_flags);
+  auto* const log = ::new (file) BufferedLog{};
+  const int status = vfs->xOpen(vfs, name, log->inner(), flags, out_flags);
+  if (status == SQLITE_OK) log->pMethods = &kMethods;
+  return status;
+}
+
+}  // namespace
+
+const char* buffered_log_vfs() {
+  static const char* const name = [] {
+    static sqlite3_vfs vfs = *default_vfs();
+    vfs.zName = "supervisorring-buffered-log";
+    vfs.szOsFile += static_cast<int>(sizeof(BufferedLog));
+    vfs.xOpen = open_buffered;
+    sqlite3_vfs_register(&vfs, 0);
+    return vfs.zName;
+  }();
+  return name;
+}
+
+}  // namespace supervisorring::sqlite

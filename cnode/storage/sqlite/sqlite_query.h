@@ -1,0 +1,114 @@
+// A connection to SQLite that caches its statements. Every error is thrown as a store::DiskError.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <unordered_map>
+
+#include "storage/embedded/disk.h"
+#include "storage/sqlite/sqlite.h"
+
+namespace supervisorring::sqlite {
+
+class Connection {
+ public:
+  // `subject` begins the text of each error. Only one thread at a time may use the connection.
+  Connection(const std::string& path, int flags, std::string subject)
+      : database_(open(path, flags | SQLITE_OPEN_NOMUTEX)), subject_(std::move(subject)) {
+    if (sqlite3_errcode(get()) != SQLITE_OK) fail();
+  }
+
+  sqlite3* get() const { return database_.get(); }
+  void set_subject(std::string subject) { subject_ = std::move(subject); }
+  void execute(const char* sql) {
+    if (!sqlite::execute(get(), sql)) fail();
+  }
+  // `sql` has to be a literal, since its address names the statement.
+  sqlite3_stmt* prepared(const char* sql) {
+    Statement& statement = statements_[sql];
+    if (!statement) statement = prepare(get(), sql);
+    if (!statement) fail();
+    return statement.get();
+  }
+  [[noreturn]] void fail() const {
+    throw store::DiskError{subject_ + ": " + sqlite3_errmsg(get()), is_corrupt(get())};
+  }
+  [[noreturn]] void fail_as_corrupt(const std::string& why) const {
+    throw store::DiskError{subject_ + ": " + why, true};
+  }
+
+ private:
+  Database database_;
+  std::unordered_map<const char*, Statement> statements_;
+  std::string subject_;
+};
+
+// One run of a statement. Its parameters have to outlive it.
+class Query {
+ public:
+  Query(Connection& connection, const char* sql, const auto&... parameters)
+      : connection_(connection), statement_(connection.prepared(sql)) {
+    [[maybe_unused]] int at = 0;
+    (bind(++at, parameters), ...);
+  }
+  Query(const Query&) = delete;
+  Query& operator=(const Query&) = delete;
+  ~Query() { sqlite3_reset(statement_); }
+
+  // False: there is no more row.
+  bool next() {
+    const int status = sqlite3_step(statement_);
+    if (status != SQLITE_ROW && status != SQLITE_DONE) connection_.fail();
+    return status == SQLITE_ROW;
+  }
+  bool is_null(int column) const { return sqlite3_column_type(statement_, column) == SQLITE_NULL; }
+  template <class Number>
+  Number number(int column) const {
+    return static_cast<Number>(sqlite3_column_int64(statement_, column));
+  }
+  std::string bytes(int column) const {
+    const auto* const data = static_cast<const char*>(sqlite3_column_blob(statement_, column));
+    if (data == nullptr) return {};
+    return {data, static_cast<std::size_t>(sqlite3_column_bytes(statement_, column))};
+  }
+
+ private:
+  void bind(int at, const std::string& bytes) {
+    sqlite3_bind_blob64(statement_, at, bytes.data(), bytes.size(), SQLITE_STATIC);
+  }
+  template <class Number>
+  void bind(int at, const Number& number) {
+    sqlite3_bind_int64(statement_, at, static_cast<sqlite3_int64>(number));
+  }
+
+  Connection& connection_;
+  sqlite3_stmt* const statement_;
+};
+
+// Makes commits durable and returns the file's version, which is 0 for a new one. A file of a later
+// version than `known` is an error, and is left alone.
+inline int open_for_writing(Connection& file, const std::string& name, int known) {
+  int found = 0;
+  if (Query version(file, "PRAGMA user_version"); version.next()) found = version.number<int>(0);
+  if (found > known)
+    throw store::DiskError{name + " has version " + std::to_string(found) +
+                           ", and this program knows version " + std::to_string(known) +
+                           ": start the release that wrote it"};
+  file.execute("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL");
+  return found;
+}
+
+// Runs `work` in a transaction. Returns the error after which it was rolled back, if any.
+std::optional<store::DiskError> transact(Connection& file, const auto& work) {
+  try {
+    Query(file, "BEGIN IMMEDIATE").next();
+    work();
+    Query(file, "COMMIT").next();
+    return std::nullopt;
+  } catch (const store::DiskError& error) {
+    execute(file.get(), "ROLLBACK");
+    return error;
+  }
+}
+
+}  // namespace supervisorring::sqlite

@@ -1,0 +1,264 @@
+#include "supervision/port/beam_children.h"
+
+#include <unordered_set>
+
+namespace supervisorring {
+
+namespace {
+
+Term child_key(const Term& supervisor, const Term& id) {
+  return tuple(atom("child"), supervisor, id);
+}
+
+std::chrono::seconds wall_second(Instant at, const Time& time) {
+  return std::chrono::floor<std::chrono::seconds>(
+      time.wall - std::chrono::duration_cast<std::chrono::microseconds>(time.now - at));
+}
+
+}  // namespace
+
+// ---- taking over ----------------------------------------------------------------------------
+
+BeamChildren::BeamChildren(Beam& beam, LocalSup& local, const WorkerRegistry& workers,
+                           std::shared_ptr<SupervisorState> sup)
+    : ChildHost(local), beam_(beam), workers_(workers), sup_(std::move(sup)) {
+  beam_.children.insert_or_assign(sup_->name, this);
+}
+
+BeamChildren::~BeamChildren() {
+  if (const auto it = beam_.children.find(sup_->name);
+      it != beam_.children.end() && it->second == this)
+    beam_.children.erase(it);
+}
+
+void BeamChildren::started(ProcessContext& context) {
+  sup_->local->track_changes();
+  sup_->local->tokens_above(beam_.next_token_base());
+  take_over_history(context);
+  take_over_children(context, context.time().now);
+  beam_.takeover.erase(sup_->name);
+  local_.perform(context);
+}
+
+// Why a predecessor was ending this supervisor; `stopped`: it was not.
+SupEndCause BeamChildren::kept_end() const {
+  const Term* const kept = beam_.kept(tuple(atom("ending"), sup_->name));
+  if (kept == nullptr) return SupEndCause::stopped;
+  return kept->is_atom("auto_shutdown") ? SupEndCause::auto_shutdown : SupEndCause::gave_up;
+}
+
+void BeamChildren::take_over_history(ProcessContext& context) {
+  const Term* const kept = beam_.kept(tuple(atom("history"), sup_->name));
+  if (kept == nullptr) return;
+  const Time time = context.time();
+  RestartIntensity::History restarts;
+  for (const Term& second : kept->elements()) {
+    const auto at = second.is_tuple(2) ? second[0].as_int64() : std::nullopt;
+    if (!at || *at < 0 || std::chrono::seconds(*at) > time.wall) continue;
+    restarts.emplace_back(
+        time.now - (time.wall - std::chrono::microseconds(std::chrono::seconds(*at))),
+        second[1].as_int64().value_or(1));
+  }
+  sup_->local->take_over_history(restarts);
+}
+
+void BeamChildren::take_over_children(ProcessContext& context, Instant now) {
+  using Takeover = Supervisor::Takeover;
+  std::unordered_map<Term, Term> states;
+  std::unordered_set<Term> held;  // ids of the children that keepers hold
+  const auto kept = beam_.kept_children(sup_->name);
+  for (const auto& child : kept) states.emplace(child.id, child.state);
+  for (const PortChild& child : beam_.takeover[sup_->name]) held.insert(child.id);
+  const auto take = [&](Takeover how, const Term& id, const Term& written, const Term& pid,
+                        StartToken token, std::uint64_t place) {
+    const auto spec = check_child_spec(written, sup_->flags.auto_shutdown);
+    if (const auto* good = std::get_if<ChildSpec>(&spec); good != nullptr && !sup_->local->find(id))
+      return sup_->local->take_over(how, *good, pid, token, place, now);
+    context.log(LogLevel::error, "child " + to_text(id, 200) + " of " + to_text(sup_->name) +
+                                     " could not be taken over: " + to_text(written, 300));
+  };
+  for (const auto& child : kept) {
+    if (held.contains(child.id)) continue;
+    const bool again = child.state.is_atom("restarting") || child.state.is_atom("to_restart");
+    take(again ? Takeover::restarting : Takeover::terminated, child.id, child.spec, Term(), 0,
+         child.place);
+  }
+  for (const PortChild& child : beam_.takeover[sup_->name]) {
+    const auto state = states.find(child.id);
+    const auto is = [&](const char* kept_state) {
+      return state != states.end() && state->second.is_atom(kept_state);
+    };
+    const Takeover of_pid = is("stopping") ? Takeover::stopping : Takeover::running;
+    const Takeover of_start = is("restarting") ? Takeover::restarting : Takeover::starting;
+    const Takeover how = is("to_restart")     ? Takeover::to_restart
+                         : child.pid.is_pid() ? of_pid
+                                              : of_start;
+    take(how, child.id, child.spec, child.pid, child.token.value_or(0), child.place);
+    if (!child.request.is_nil()) adopted_requests_.emplace(child.request, child.id);
+  }
+  sup_->local->taken_over(now, kept_end());
+  for (const PortChild& child : beam_.takeover[sup_->name]) {
+    if (child.exited) beam_exited(context, child.pid, *child.exited);
+    else if (child.failed && !child.pid.is_pid())
+      beam_started(
+          context, *child.token,
+          child.failed->is_atom("ignore") ? *child.failed : tuple(atom("error"), *child.failed));
+  }
+}
+
+ChildHost::Begun BeamChildren::begun_before(const Term& tag, CallId call) {
+  const auto begun = adopted_requests_.find(tag);
+  if (begun == adopted_requests_.end()) return {};
+  const Term id = begun->second;
+  adopted_requests_.erase(begun);
+  const auto view = sup_->local->find(id);
+  if (view && view->state == Supervisor::ChildState::running) return {tuple(atom("ok"), view->pid)};
+  return {std::nullopt, sup_->local->adopt_call(call, id)};
+}
+
+// The estate has the children that do not run. Keepers know those that do.
+void BeamChildren::changed(ProcessContext& context) {
+  if (!sup_->local) return;
+  const auto changes = sup_->local->take_changes();
+  for (const Term& id : changes.ids) {
+    const auto view = sup_->local->find(id);
+    const Term key = child_key(sup_->name, id);
+    const auto keep = [&](const char* state) {
+      beam_.keep(key, tuple(to_wire(view->spec), atom(state), Term::unsigned_integer(view->place)));
+    };
+    if (sup_->local->is_to_restart(id)) keep("to_restart");
+    else if (!view || view->state == Supervisor::ChildState::running) beam_.unkeep(key);
+    else if (view->state == Supervisor::ChildState::down) keep("terminated");
+    else if (view->state == Supervisor::ChildState::stopping) keep("stopping");
+    else if (view->state == Supervisor::ChildState::restarting) keep("restarting");
+  }
+  if (const SupEndCause cause = sup_->local->end_cause(); cause != SupEndCause::stopped)
+    beam_.keep(tuple(atom("ending"), sup_->name),
+               atom(cause == SupEndCause::gave_up ? "gave_up" : "auto_shutdown"));
+  if (!changes.restarts) return;
+  const Time time = context.time();
+  std::vector<Term> seconds;
+  for (const auto& [at, restarts] : sup_->local->intensity().history())
+    seconds.push_back(tuple(integer(wall_second(at, time).count()), integer(restarts)));
+  beam_.keep(tuple(atom("history"), sup_->name), Term::list(std::move(seconds)));
+}
+
+// ---- starting -------------------------------------------------------------------------------
+
+bool BeamChildren::start(ProcessContext&, const SupStart& start, Role role) {
+  if (has_class_for(workers_, *start.spec)) return false;
+  if (role == Role::candidate) {
+    beam_.order(tuple(atom("start_candidate"), sup_->name, Term::unsigned_integer(start.token),
+                      start.spec->id, atom("keeper"), to_wire(*start.spec)));
+    return true;
+  }
+  beam_.order(tuple(atom("start_child"), sup_->name, Term::unsigned_integer(start.token),
+                    start.spec->id, to_wire(*start.spec), local_.tag_of(start.call),
+                    Term::unsigned_integer(start.place)));
+  return true;
+}
+
+void BeamChildren::instruct(const Term& id, const Term& ticket, const Term& verb) {
+  beam_.order(tuple(atom("handoff"), sup_->name, id, ticket, verb));
+}
+
+void BeamChildren::discard(const Term& id, StartToken token, const Term& pid) {
+  beam_.order(tuple(atom("discard"), sup_->name, id, Term::unsigned_integer(token), pid));
+}
+
+void BeamChildren::end_start(StartToken token) {
+  beam_.order(tuple(atom("end_start"), sup_->name, Term::unsigned_integer(token)));
+}
+
+// A C++ child is a process here, by the pid of its proxy.
+bool BeamChildren::exit_child(ProcessContext& context, const SupExitChild& exit) {
+  if (context.is_alive(exit.pid)) return false;
+  beam_.order(tuple(atom("exit_child"), sup_->name, exit.pid, exit.reason));
+  return true;
+}
+
+void BeamChildren::beam_started(ProcessContext& context, StartToken token, const Term& result) {
+  const Instant now = context.time().now;
+  const bool with_info = result.is_tagged("ok", 3);
+  const Term reason = result.is_tagged("error", 2) ? result[1] : result;
+  if ((result.is_tagged("ok", 2) || with_info) && result[1].is_pid()) {
+    if (!local_.instances().started(context, token, result[1]))
+      sup_->local->started(token, result[1], now,
+                           with_info ? std::optional<Term>(result[2]) : std::nullopt);
+    return local_.perform(context);
+  }
+  if (local_.instances().started(context, token, Error{to_text(reason, 200)})) {
+  } else if (result.is_atom("ignore")) {
+    sup_->local->started(token, atom("undefined"), now);
+  } else {
+    sup_->local->start_failed(token, reason, now);
+  }
+  local_.perform(context);
+  beam_.order(tuple(atom("child_done"), sup_->name, Term::unsigned_integer(token)));
+}
+
+void BeamChildren::beam_exited(ProcessContext& context, const Term& pid, const Term& reason) {
+  local_.exited(context, pid, reason);
+  local_.perform(context);
+  beam_.order(tuple(atom("child_done"), sup_->name, pid));
+}
+
+// ---- native children ------------------------------------------------------------------------
+
+// A name is free on the BEAM when its last proxy has ended there.
+void BeamChildren::start_native(ProcessContext& context, const SupStart& start, NativeStart native,
+                                Role role) {
+  const Term name = local_name(native.worker);
+  awaiting_proxy_.emplace(start.token, std::move(native));
+  const Term order =
+      role == Role::candidate
+          ? tuple(atom("start_candidate"), sup_->name, Term::unsigned_integer(start.token),
+                  start.spec->id, atom("proxy"), name)
+          : tuple(atom("start_proxy"), sup_->name, Term::unsigned_integer(start.token),
+                  start.spec->id, name, local_.tag_of(start.call),
+                  Term::unsigned_integer(start.place));
+  const auto last = name.is_atom() ? proxies_.find(name) : proxies_.end();
+  if (last == proxies_.end() || context.is_alive(last->second)) return beam_.order(order);
+  proxy_waits_.emplace(context.monitor(last->second), ProxyWait{name, order});
+}
+
+bool BeamChildren::handle_message(ProcessContext&, const Term& message) {
+  if (!message.is_tagged("DOWN", 5)) return false;
+  const auto waited = proxy_waits_.extract(message[1]);
+  if (waited.empty()) return true;
+  proxies_.erase(waited.mapped().name);
+  beam_.order(waited.mapped().order);
+  return true;
+}
+
+// Ends a proxy that no process here is bound to: nobody else would.
+void BeamChildren::end_proxy(const Term& started) {
+  if (started.is_tagged("ok", 2)) beam_.order(tuple(atom("end_proxy"), started[1], atom("normal")));
+}
+
+// The supervisor's tree on the BEAM is being stopped, child by child.
+void BeamChildren::end_native(ProcessContext& context, const Term& pid) {
+  if (!sup_->local->end_child(pid, context.time().now))
+    beam_.order(tuple(atom("end_proxy"), pid, atom("shutdown")));
+  local_.perform(context);
+}
+
+void BeamChildren::proxy_started(ProcessContext& context, StartToken token, const Term& result) {
+  auto waiting = awaiting_proxy_.extract(token);
+  if (waiting.empty()) return end_proxy(result);
+  const bool ok = result.is_tagged("ok", 2) && result[1].is_pid();
+  if (!ok) {
+    const Term why = result.is_tagged("error", 2) ? result[1] : result;
+    const bool taken = why.is_tagged("already_registered", 2);
+    local_.start_answered(context, token,
+                          NativeStartFailed{taken ? tuple(atom("already_started"), why[1]) : why});
+    return local_.perform(context);
+  }
+  NativeStart native = std::move(waiting.mapped());
+  native.proxy = result[1];
+  if (native.worker.name.is_atom()) proxies_.insert_or_assign(native.worker.name, result[1]);
+  local_.start_here(context, token, std::move(native));
+  if (!context.is_alive(result[1])) end_proxy(result);
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,66 @@
+// PortSupervision: connects the BEAM to the supervision in the program beside it.
+//
+// Each supervisor that starts on the BEAM is checked, and then runs here as a BeamGlobalSup.
+// Reports of children and proxies go to their local supervisor, and API requests to PortRequests.
+// The BEAM is told the ring, so that find/2 works there without asking. It also keeps the
+// membership's sets for a successor of this program.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "cluster/gossip/membership.h"
+#include "otp/node/node.h"
+#include "supervision/port/beam.h"
+#include "supervision/port/port_requests.h"
+#include "supervision/processes/supervision.h"
+
+namespace supervisorring {
+
+class PortSupervision {
+ public:
+  using Leave = PortRequests::Leave;
+  // Before the node starts. The arguments outlive this object and the node's processes.
+  PortSupervision(Node&, Supervision&, std::shared_ptr<const PortAttach> attach, Leave leave);
+
+  // In the membership's process, after each change of its sets or of the view.
+  void sets_changed(ProcessContext&, const Membership&);
+  void ring_changed(const RingChange&);
+
+ private:
+  void take_over(ProcessContext&);
+  void handle_input(ProcessContext&, const Term& input);
+  void handle_supervisor(ProcessContext&, const Term& supervisor);
+  void define_beside_others(ProcessContext&, PortSupervisor);
+  void define(ProcessContext&, PortSupervisor, bool taken_over);
+  void handle_restarted(ProcessContext&, const Term& input);
+  void handle_gone(ProcessContext&, const Term& input);
+  void handle_child_started(ProcessContext&, const Term& input);
+  void handle_child_exited(ProcessContext&, const Term& input);
+  void handle_proxy_started(ProcessContext&, const Term& input);
+  void handle_end_native(ProcessContext&, const Term& input);
+  void handle_handoff_done(ProcessContext&, const Term& input);
+  void handle_leave(ProcessContext&, const Term& input);
+  SupervisorState* running(const Term& name) const;  // with a local supervisor; else null
+  void send_ring(const Membership&);
+
+  Node& node_;
+  Supervision& supervision_;
+  const std::shared_ptr<const PortAttach> attach_;
+  const Leave leave_;
+  Beam beam_;
+  PortRequests requests_;
+  std::optional<MembershipConfig::Sets> before_;  // what a predecessor saw, until the first view
+  Term sets_;                                     // {NodeSet, UpSet} as they are
+  // Supervisors that wait until the other members have said what they run: by name, the pid of
+  // their <Sup>.GlobalSup.
+  std::unordered_map<Term, Term> asked_about_;
+  std::vector<Term> events_;  // for the BEAM's event managers, sent after the ring
+  bool acks_ = true;          // the BEAM answers gossip while no program does
+};
+
+// The sets of a predecessor that was in the ring when it died.
+std::optional<MembershipConfig::Sets> kept_sets(const PortAttach&);
+
+}  // namespace supervisorring

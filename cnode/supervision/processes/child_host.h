@@ -1,0 +1,78 @@
+// ChildHost and HostFactory: the parts of supervision that depend on the host
+// (cluster/member/host.h).
+//
+// These base classes are those of a C++ node.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <vector>
+#include "otp/supervisor/supervisor.h"
+#include "storage/interface/store.h"
+#include "supervisorring/worker.h"
+#include "worker/child/native_process.h"
+
+namespace supervisorring {
+
+class JoinGuard;
+class LocalSup;
+struct JoinGuardParts;
+struct SupervisorState;
+
+inline bool has_class_for(const WorkerRegistry& workers, const ChildSpec& spec) {
+  return !workers.empty() && workers.resolve(spec.start);
+}
+
+// The children of one local supervisor.
+class ChildHost {
+ public:
+  explicit ChildHost(LocalSup& local) : local_(local) {}
+  virtual ~ChildHost() = default;
+
+  // The local supervisor has started with an empty table: take over what a predecessor left.
+  virtual void started(ProcessContext&) {}
+  // True: the child is no C++ object, and is started elsewhere. Answered by Supervisor::started()
+  // or start_failed().
+  virtual bool start(ProcessContext&, const SupStart&, Role) { return false; }
+  // A child that was not wanted any more is still being started: it has its shutdown time.
+  virtual void end_start(StartToken) {}
+  // The child is a C++ object: calls LocalSup::start_here(), at once or when its name is free.
+  virtual void start_native(ProcessContext&, const SupStart&, NativeStart, Role);
+  // Has the BEAM execute a verb of a handoff (docs/internals/port.md).
+  virtual void instruct(const Term& /*id*/, const Term& /*ticket*/, const Term& /*verb*/) {}
+  // Kills a candidate that runs elsewhere. `pid` is [] while it starts.
+  virtual void discard(const Term& /*id*/, StartToken, const Term& /*pid*/) {}
+  // True: it runs elsewhere, and has been told. Answered by Supervisor::exited().
+  virtual bool exit_child(ProcessContext&, const SupExitChild&) { return false; }
+  // True: the message was for the host.
+  virtual bool handle_message(ProcessContext&, const Term&) { return false; }
+  // A request that a predecessor began to carry out: its answer, or that it answers `call` when the
+  // start is done.
+  struct Begun {
+    std::optional<Term> answer;
+    bool under_way = false;
+  };
+  virtual Begun begun_before(const Term& /*tag*/, CallId /*call*/) { return {}; }
+  // After each turn: what has changed in the supervisor's table.
+  virtual void changed(ProcessContext&) {}
+
+ protected:
+  LocalSup& local_;
+};
+
+class HostFactory {
+ public:
+  virtual ~HostFactory() = default;
+
+  virtual std::unique_ptr<ChildHost> children_of(LocalSup&, const WorkerRegistry&,
+                                                 std::shared_ptr<SupervisorState>);
+  virtual std::unique_ptr<JoinGuard> join_guard(const JoinGuardParts&, const Term& from,
+                                                std::vector<Term> members);
+};
+
+inline HostFactory& c_node_factory() {
+  static HostFactory factory;
+  return factory;
+}
+
+}  // namespace supervisorring

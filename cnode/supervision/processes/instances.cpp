@@ -1,0 +1,292 @@
+// The commands for an instance that holds its child. instances_candidates.cpp has the others.
+#include "supervision/processes/instances.h"
+
+#include "supervision/processes/local_sup.h"
+
+namespace supervisorring {
+
+namespace {
+
+using handoff::Callback;
+
+const char* name_of(Callback callback) {
+  return callback == Callback::conflict ? "conflict" : "migrate";
+}
+
+Term in_milliseconds(Duration time) {
+  return integer(std::chrono::duration_cast<std::chrono::milliseconds>(time).count());
+}
+
+// Returns {Id, Type, Modules}, the first argument of migrate/3.
+Term child_for_callback(const Term& spec) {
+  const auto checked = check_child_spec(spec, std::nullopt);
+  const auto* const child = std::get_if<ChildSpec>(&checked);
+  return child ? tuple(child->id, to_term(child->type), child->modules) : Term();
+}
+
+// Tells whether the call failed because `module` does not define `function`.
+bool is_undefined(const Term& error, const Term& module, const char* function) {
+  if (!error.is_tagged("exception", 3) || !error[1].is_atom("undef") || !error[2].is_list() ||
+      error[2].elements().empty())
+    return false;
+  const Term& top = error[2].elements()[0];
+  return top.is_tuple(4) && top[0] == module && top[1].is_atom(function);
+}
+
+// A supervisor's own function may have passed the work on, and say to what (supervisorring_plain).
+Callback callback_that_ran(Callback called, const Term& result) {
+  if (!result.is_tagged("$supervisorring_ran", 2)) return called;
+  if (result[1].is_atom("conflict")) return Callback::conflict;
+  return result[1].is_atom("migrate") ? Callback::migrate : Callback::none;
+}
+
+}  // namespace
+
+void Instances::execute(ProcessContext& context, const handoff::Command& command) {
+  std::visit([&](const auto& verb) { run(context, command.ticket, verb); }, command.verb);
+}
+
+bool Instances::is_native(const Term& id) const {
+  if (settings_.host->kind() == MemberKind::native || halted_.contains(id)) return true;
+  const auto view = sup_.local->find(id);
+  return view && has_class_for(workers_, view->spec);
+}
+
+void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff::Pause& pause) {
+  if (sup_.local->id_of(pause.pid) != ticket.id)
+    return fail(context, ticket, "it does not run any more");
+  sup_.local->set_handing_off(pause.pid, true);
+  if (settings_.host->kind() == MemberKind::beam)
+    return instruct(ticket, tuple(atom("pause"), pause.pid, Term::boolean(pause.suspend),
+                                  in_milliseconds(settings_.migrate_timeout)));
+  pause_native(context, native_, pause.pid, settings_.migrate_timeout,
+               [this, ticket, pid = pause.pid](ProcessContext& own, const Result<Term>& access) {
+                 if (!access) return fail(own, ticket, access.error());
+                 report(own, ticket, {.instance = {pid, *access, true}, .idle = true});
+               });
+}
+
+// Beside a BEAM the gate holds the requests. A C++ instance goes on answering, since migrate calls
+// it by its own pid, until a step needs it paused.
+void Instances::when_paused(ProcessContext& context, const Term& pid, ProcessWork then) {
+  if (settings_.host->kind() == MemberKind::native || paused_.contains(pid)) return then(context);
+  paused_.insert(pid);
+  pause_native(context, native_, pid, settings_.migrate_timeout,
+               [then = std::move(then)](ProcessContext& own, const Result<Term>&) { then(own); });
+}
+
+void Instances::run(ProcessContext& context, const Ticket& ticket,
+                    const handoff::Transfer& transfer) {
+  const auto &from = transfer.from, &to = transfer.to;
+  if (transfer.from_shadow && to.native) {
+    const Result<Term> state = store_.diverged_state(key_of(ticket));
+    if (!state) return fail(context, ticket, state.error());
+    return run(context, ticket, handoff::Absorb{to.pid, state->is_nil() ? tuple(Term()) : *state});
+  }
+  if (settings_.host->kind() == MemberKind::native) {
+    const PeerInfo* const peer = peers_.find(to.pid.node());
+    if (to.native && !(peer && peer->is_beam()))
+      return seal(context, ticket, from.pid, NativeSeal::with_state, {});
+    unseal_native(context, native_, from.pid);
+    return call_on_target(context, ticket, transfer, transfer.callback);
+  }
+  if (paused_.erase(from.pid) > 0) resume_native(context, native_, from.pid);
+  const Term call = tuple(sup_.module, atom(name_of(transfer.callback)),
+                          list({child_for_callback(transfer.spec), from.access, to.access}));
+  instruct(ticket, tuple(atom("transfer"), call, transfer.from_shadow ? to.pid : from.pid,
+                         in_milliseconds(settings_.migrate_timeout)));
+}
+
+// Where a BEAM takes part, a C++ child's state goes by the supervisor's function. Without one it
+// goes by save_state().
+void Instances::transferred_on_beam(ProcessContext& context, const Ticket& ticket,
+                                    handoff::Done done) {
+  const auto view = sup_.local->find(ticket.id);
+  if (!view || !view->pid.is_pid() || !is_native(ticket.id))
+    return report(context, ticket, std::move(done));
+  const auto how = done.callback == Callback::none ? NativeSeal::with_state : NativeSeal::bare;
+  when_paused(context, view->pid, [=, this, pid = view->pid](ProcessContext& own) {
+    seal(own, ticket, pid, how, done);
+  });
+}
+
+void Instances::call_on_target(ProcessContext& context, const Ticket& ticket,
+                               const handoff::Transfer& transfer, Callback callback) {
+  if (!sup_.module.is_atom()) return seal_without_callback(context, ticket, transfer);
+  const char* const function = name_of(callback);
+  const Term node = transfer.to.pid.node();
+  context.erpc(
+      node, sup_.module, atom(function),
+      {child_for_callback(transfer.spec), transfer.from.access, transfer.to.access},
+      settings_.migrate_timeout, [=, this](ProcessContext& own, const CallResult& answer) {
+        const bool undefined = !answer.ok && is_undefined(answer.value, sup_.module, function);
+        if (undefined && callback == Callback::conflict)
+          return call_on_target(own, ticket, transfer, Callback::migrate);
+        if (!answer.ok && !undefined)
+          return fail(own, ticket,
+                      to_text(sup_.module) + ":" + function + "/3 on " + to_text(node) + ": " +
+                          to_text(answer.value, 200));
+        const Callback ran = undefined ? Callback::none : callback_that_ran(callback, answer.value);
+        if (ran == Callback::none) seal_without_callback(own, ticket, transfer);
+        else seal(own, ticket, transfer.from.pid, NativeSeal::bare, {.callback = ran});
+      });
+}
+
+// A BEAM process cannot load the result of save_state(). Unless a checkpoint takes its place, the
+// commit carries an empty state, so that the loss is reported.
+void Instances::seal_without_callback(ProcessContext& context, const Ticket& ticket,
+                                      const handoff::Transfer& transfer) {
+  const Term& pid = transfer.from.pid;
+  if (transfer.to.native) return seal(context, ticket, pid, NativeSeal::with_state, {});
+  if (sup_.flags.on_demand || sup_.saved->has_state(ticket.id))
+    return seal(context, ticket, pid, NativeSeal::bare, {});
+  seal_native(context, native_, pid, NativeSeal::with_state, settings_.migrate_timeout,
+              [this, ticket, pid](ProcessContext& own, const Result<Term>& state) {
+                const bool is_lost =
+                    !(state && state->is_nil()) && !sup_.saved->has_state(ticket.id);
+                const handoff::Done done{.state = is_lost ? tuple(Term()) : Term()};
+                // A state that is too large to be taken must not prevent this handoff.
+                if (state) report(own, ticket, done);
+                else seal(own, ticket, pid, NativeSeal::bare, done);
+              });
+}
+
+void Instances::seal(ProcessContext& context, const Ticket& ticket, const Term& pid, NativeSeal how,
+                     handoff::Done done) {
+  seal_native(context, native_, pid, how, settings_.migrate_timeout,
+              [=, this](ProcessContext& own, const Result<Term>& state) mutable {
+                // An instance may stop itself once migrate has its state.
+                if (!state && done.callback == Callback::none)
+                  return fail(own, ticket, "its state could not be taken: " + state.error());
+                if (state && how == NativeSeal::with_state) done.state = *state;
+                report(own, ticket, std::move(done));
+              });
+}
+
+void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff::Stop& stop) {
+  const Term& pid = stop.instance.pid;
+  if (!stop.instance.native) {
+    const auto view = sup_.local->find(ticket.id);
+    if (view && view->pid == pid && view->spec.shutdown != ShutdownKind::brutal_kill)
+      terminating_.insert_or_assign(pid, key_of(ticket));
+    local_.call(context, tuple(atom("terminate_child"), ticket.id), [](auto&, const auto&) {});
+    return local_.call(
+        context, tuple(atom("delete_child"), ticket.id),
+        [this, ticket](ProcessContext& own, const Term&) { report(own, ticket, {}); });
+  }
+  when_paused(context, pid, [=, this](ProcessContext& own) { halt(own, ticket, pid); });
+}
+
+void Instances::halt(ProcessContext& context, const Ticket& ticket, const Term& pid) {
+  seal_native(context, native_, pid, NativeSeal::with_state, settings_.migrate_timeout,
+              [=, this](ProcessContext& own, const Result<Term>& state) {
+                if (!state)
+                  return fail(own, ticket, "its state could not be taken: " + state.error());
+                halt_native(own, native_, pid, settings_.migrate_timeout,
+                            [=, this](ProcessContext& in) {
+                              halted_.insert_or_assign(ticket.id, pid);
+                              if (sup_.local->id_of(pid))
+                                sup_.local->moved_away(ticket.id, in.time().now);
+                              report(in, ticket, {.state = *state});
+                              local_.perform(in);
+                            });
+              });
+}
+
+void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff::Resume& resume) {
+  const bool native = is_native(ticket.id);
+  if (const auto halted = halted_.extract(ticket.id); !halted.empty())
+    stop_native(context, native_, halted.mapped(), NativeKill{}, [](auto&, const auto&) {});
+  if (resume.pid.is_pid()) {
+    sup_.local->set_handing_off(resume.pid, false);
+    paused_.erase(resume.pid);
+    if (native) resume_native(context, native_, resume.pid);
+  }
+  instruct(ticket, atom("resume"));
+}
+
+void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff::Retire& retire) {
+  const Term& pid = retire.instance.pid;
+  halted_.erase(ticket.id);
+  if (sup_.local->id_of(pid)) sup_.local->moved_away(ticket.id, context.time().now);
+  if (!sup_.local->find(ticket.id)) store_.end(key_of(ticket), Role::holder);
+  const Term verb = tuple(atom("retire"), pid, retire.successor, Term::boolean(retire.by_pid));
+  if (!retire.instance.native) return instruct(ticket, verb);
+  ++passing_on_;
+  const auto forwarded = [this, ticket, verb](ProcessContext& own) {
+    if (settings_.host->kind() == MemberKind::native) report(own, ticket, {});
+    else instruct(ticket, verb);
+  };
+  when_paused(context, pid, [this, retire, forwarded](ProcessContext& own) {
+    paused_.erase(retire.instance.pid);
+    forward_native(own, native_, retire.instance.pid, retire.successor, forwarded,
+                   [this](ProcessContext&, const Term&) { --passing_on_; });
+  });
+}
+
+void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff::Absorb& absorb) {
+  if (sup_.local->id_of(absorb.pid) != ticket.id)
+    return fail(context, ticket, "it does not run any more");
+  if (absorb.state.is_nil() || !is_native(ticket.id)) {
+    store_.absorb(key_of(ticket), absorb.lineage);
+    return report(context, ticket, {.callback = Callback::conflict});
+  }
+  const auto merged = [this, ticket, lineage = absorb.lineage](ProcessContext& own,
+                                                               const Result<Term>& answer) {
+    if (!answer) return fail(own, ticket, answer.error());
+    store_.absorb(key_of(ticket), lineage);
+    report(own, ticket,
+           {.callback = answer->is_atom("true") ? Callback::conflict : Callback::none});
+  };
+  when_paused(context, absorb.pid, [this, absorb, merged](ProcessContext& own) {
+    conflict_native(own, native_, absorb.pid, absorb.state[0], settings_.migrate_timeout, merged);
+  });
+}
+
+// ---- the BEAM --------------------------------------------------------------------------------
+
+void Instances::instruct(const Ticket& ticket, const Term& verb) {
+  host_.instruct(ticket.id,
+                 tuple(Term::boolean(ticket.side == handoff::Side::source), ticket.id,
+                       integer(static_cast<std::int64_t>(ticket.number))),
+                 verb);
+}
+
+void Instances::host_done(ProcessContext& context, const Term& term, const Term& result) {
+  if (!term.is_tuple(3) || !term[2].is_int64()) return;
+  const Ticket ticket{term[0].is_atom("true") ? handoff::Side::source : handoff::Side::target,
+                      term[1], handoff::Number{term[2].to_int64()}};
+  if (result.is_tagged("paused", 2) || result.is_tagged("idle", 2))
+    return report(context, ticket,
+                  {.instance = {result[1], result[1], is_native(ticket.id)},
+                   .idle = result[0].is_atom("idle")});
+  if (result.is_tagged("passivated", 2)) return passivated(context, ticket, result[1]);
+  if (result.is_tagged("busy", 2)) return not_passivated(context, ticket, result[1]);
+  if (result.is_tagged("transferred", 3)) {
+    const Callback ran =
+        callback_that_ran(Callback::none, tuple(atom("$supervisorring_ran"), result[1]));
+    return transferred_on_beam(context, ticket,
+                               {.callback = ran, .disturbed = result[2].is_atom("true")});
+  }
+  if (result.is_atom("adopted")) return adopted(context, ticket);
+  if (result.is_atom("retired")) return report(context, ticket, {});
+  if (result.is_tagged("raised", 3))
+    return fail(context, ticket,
+                to_text(sup_.module) + ":" + to_text(result[1]) + "/3 on " +
+                    to_text(context.node_name()) + ": " + to_text(result[2], 200));
+  fail(context, ticket, "it does not run any more");
+}
+
+// ---- reporting -------------------------------------------------------------------------------
+
+void Instances::report(ProcessContext& context, const Ticket& ticket, handoff::Done done) {
+  local_.to_manager(context, [ticket, done = std::move(done)](ChildManager& manager, Instant now) {
+    manager.command_done(ticket, done, now);
+  });
+}
+
+void Instances::fail(ProcessContext& context, const Ticket& ticket, std::string why) {
+  report(context, ticket, {.error = std::move(why)});
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,115 @@
+#include "supervision/processes/keep_child.h"
+
+#include "cluster/member/requests.h"
+#include "otp/supervisor/start_answer.h"
+#include "otp/supervisor/start_attempt.h"
+#include "otp/term/answer.h"
+
+namespace supervisorring {
+
+void ChildKeeper::stop_again(ProcessContext& context, const Term& sup, const SharedSpec& child,
+                             ChildList::Then then) {
+  const auto owner = who_owns_.owner_of(*supervisors_.find(sup), *child);
+  const auto retract = [=, this](ProcessContext& in) {
+    supervisors_.find(sup)->list->retract(in, child->id, [](ProcessContext&, const Term&) {});
+  };
+  // A pinned child has its owner only while it is on the list.
+  if (!child->is_pinned() || !owner.node) retract(context);
+  if (!owner.node) return then(context);
+  const Term at = tuple(sup, *owner.node);
+  context.call(at, tuple(atom("terminate_child"), child->id), CallOptions{kChangeTimeout},
+               [=](ProcessContext& later, const CallResult&) {
+                 later.call(at, tuple(atom("delete_child"), child->id), CallOptions{kChangeTimeout},
+                            [=](ProcessContext& last, const CallResult&) {
+                              if (child->is_pinned()) retract(last);
+                              then(last);
+                            });
+               });
+}
+
+void ChildKeeper::keep(ProcessContext& context, const Term& sup, const Term& spec,
+                       ChildList::Answer then) {
+  auto checked = check_child_spec(spec, std::nullopt);
+  if (const Term* reason = std::get_if<Term>(&checked)) return then(context, error_answer(*reason));
+  const SharedSpec child(std::get<ChildSpec>(std::move(checked)));
+  // A child that was on the list before stays, and so does its saved state.
+  const SupervisorState& before = *supervisors_.find(sup);
+  const bool is_new = !before.list->keeps(child->id);
+  const bool repeats = is_repeat(spec);
+  if (repeats && before.is_static(child->id)) return then(context, atom("ok"));
+  // A repeat may have found the child running under the spec of another request.
+  const SharedSpec listed = repeats ? before.list->find(child->id) : SharedSpec();
+  const Term to_list = listed ? with_attempt(to_wire(*listed), attempt_in(spec)) : spec;
+  const ViewNumber promised = views_.promised();
+  const auto kept = [=, this](ProcessContext& in, const Term& result) {
+    list_changed(in, sup);
+    SupervisorState& of = *supervisors_.find(sup);
+    const bool is_kept = !result.is_tagged("error", 2);
+    // Who calls a pinned child next is to find it: the child manager hears of the pin first.
+    if (is_kept && child->is_pinned() && of.manager_box.is_open())
+      return of.manager_box.put(in, [=](ProcessContext& later) { then(later, result); });
+    if (is_kept || !is_new || !of.list->spreads_itself()) return then(in, result);
+    // In another view, a repeat of the request may have been acknowledged by another member.
+    const bool in_doubt =
+        views_.promised() != promised || ring_.minority() || (views_.view() && !views_.is_active());
+    if ((in_doubt && !result[1].is_binary()) || result[1].is_atom("superseded"))
+      return then(in, result);
+    stop_again(in, sup, child, [=](ProcessContext& end) { then(end, result); });
+  };
+  closures_.check(context, sup, *child);
+  before.list->add(context, child->id, to_list, kept);
+}
+
+void AddedChild::keep(ProcessContext& context) {
+  keeps_ = true;
+  keeper_.keep(context, sup_->name, spec_, when_kept());
+}
+
+ChildList::Answer AddedChild::when_kept() {
+  return [self = shared_from_this()](ProcessContext& in, const Term& result) {
+    self->kept_ = result;
+    if (self->started_) self->answer(in);
+  };
+}
+
+void AddedChild::started(ProcessContext& context, const Term& answer) {
+  started_ = answer;
+  if (keeps_) return kept_ ? this->answer(context) : void();
+  const StartAnswer::Kind kind = read_start_answer(answer).kind;
+  const Term* const id = id_in(spec_);
+  const bool is_listed = id && sup_->list->keeps(*id);
+  // A port program repeats the request that its predecessor has begun.
+  const bool was_begun = kind == StartAnswer::Kind::started && was_there_ && is_listed;
+  // Whoever repeats a start_child takes `already_started` for success, also without an attempt.
+  const bool is_early =
+      kind == StartAnswer::Kind::ran_already && is_listed && !sup_->list->is_confirmed(*id);
+  if (kind == StartAnswer::Kind::ran_already && is_repeat(spec_))
+    keeper_.keep(context, sup_->name, spec_, when_kept());
+  else if (was_begun || is_early) sup_->list->confirm(context, *id, when_kept());
+  else if (kind == StartAnswer::Kind::started) keep(context);
+  else context.reply(from_, answer);
+}
+
+void AddedChild::answer(ProcessContext& context) {
+  const bool runs = read_start_answer(*started_).kind == StartAnswer::Kind::started;
+  const bool is_kept = !kept_->is_tagged("error", 2);
+  if (!keeps_) return context.reply(from_, is_kept ? *started_ : *kept_);
+  const Term result = runs && !is_kept ? *kept_ : *started_;
+  if (runs || !is_kept) return context.reply(from_, result);
+  const Term id = *id_in(spec_);
+  // Somebody else has added it since, and written it down.
+  const auto there = sup_->local ? sup_->local->find(id) : std::nullopt;
+  if (there && there->state == Supervisor::ChildState::running) return context.reply(from_, result);
+  sup_->list->retract(
+      context, id, [=, from = from_](ProcessContext& in, const Term&) { in.reply(from, result); });
+}
+
+void ChildKeeper::list_changed(ProcessContext& context, const Term& sup) const {
+  if (supervisors_.find(sup)->list->spreads_itself()) return;
+  context.cast(name_of_child_manager(sup), atom("sync_children"));
+  for (const Term& node : ring_.up())
+    if (const PeerInfo* peer = peers_.find(node); peer && peer->hello)
+      context.cast(tuple(name_of_child_manager(sup), node), atom("sync_children"));
+}
+
+}  // namespace supervisorring

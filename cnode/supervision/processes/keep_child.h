@@ -1,0 +1,71 @@
+// ChildKeeper: writes a child that starts or runs into its supervisor's list (child_list.h).
+//
+// Where our members keep the list and not enough of them know of the child, it is stopped again: it
+// would be lost with its owner. That is not safe once the view has changed, so the child then
+// stays, and the error means that the outcome is unknown.
+#pragma once
+
+#include <memory>
+
+#include "cluster/gossip/ring_view.h"
+#include "cluster/member/peers.h"
+#include "placement/owners/supervisors.h"
+#include "placement/owners/view_driver.h"
+#include "placement/owners/who_owns.h"
+#include "supervision/processes/closure_warning.h"
+
+namespace supervisorring {
+
+class ChildKeeper {
+ public:
+  ChildKeeper(const RingView& ring, const Peers& peers, const Supervisors& supervisors,
+              const ViewDriver& views, WhoOwns& who_owns)
+      : ring_(ring), peers_(peers), supervisors_(supervisors), views_(views), who_owns_(who_owns) {}
+
+  // `then` gets the list's answer, or {error, Why}. REQUIRES: the supervisor is known here.
+  void keep(ProcessContext&, const Term& sup, const Term& spec, ChildList::Answer then);
+  // Where members do not hear of a change by themselves, their child managers read the list again.
+  void list_changed(ProcessContext&, const Term& sup) const;
+
+ private:
+  void stop_again(ProcessContext&, const Term& sup, const SharedSpec&, ChildList::Then then);
+
+  const RingView& ring_;
+  const Peers& peers_;
+  const Supervisors& supervisors_;
+  const ViewDriver& views_;
+  WhoOwns& who_owns_;
+  ClosureWarning closures_;
+};
+
+// A child that somebody adds. It is written down while it starts, so that this takes no longer than
+// the slower of both; then the caller is answered. What did not start is taken out again.
+class AddedChild : public std::enable_shared_from_this<AddedChild> {
+ public:
+  // `spec`: what the list is to say of it. `was_there`: the supervisor's table has the id already.
+  AddedChild(ChildKeeper& keeper, std::shared_ptr<SupervisorState> sup, Term from, Term spec,
+             bool was_there)
+      : keeper_(keeper),
+        sup_(std::move(sup)),
+        from_(std::move(from)),
+        spec_(std::move(spec)),
+        was_there_(was_there) {}
+
+  // Unless it is called before, started() does.
+  void keep(ProcessContext&);
+  void started(ProcessContext&, const Term& answer);  // the supervisor's to start_child
+  bool is_started() const { return started_.has_value(); }
+
+ private:
+  ChildList::Answer when_kept();
+  void answer(ProcessContext&);
+
+  ChildKeeper& keeper_;
+  const std::shared_ptr<SupervisorState> sup_;
+  const Term from_, spec_;
+  const bool was_there_;
+  bool keeps_ = false;
+  std::optional<Term> started_, kept_;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,24 @@
+// LeaveState: the time limit of a member's graceful leave, and its outcome.
+#pragma once
+
+#include <cstdint>
+
+#include "cluster/member/requests.h"
+#include "supervisorring/time.h"
+
+namespace supervisorring {
+
+// Where the data of the embedded store is when this member has left.
+enum class DataLeft : std::uint8_t {
+  here,         // so its files have to stay
+  with_others,  // a member that stays has all of it
+  not_copied,   // the same as `here`, although members stay that were to copy it
+};
+
+struct LeaveState {
+  Duration timeout = kLeaveTimeout;
+  bool handoff_failed = false;  // This member has left children that another one was to take.
+  DataLeft data_left = DataLeft::here;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,402 @@
+#include "supervision/processes/local_sup.h"
+
+#include <algorithm>
+
+#include "cluster/gossip/evidence.h"
+#include "cluster/gossip/partition.h"
+#include "otp/supervisor/start_answer.h"
+#include "supervision/processes/keep_child.h"
+#include "supervision/processes/listeners.h"
+#include "worker/server/server_protocol.h"
+
+namespace supervisorring {
+
+namespace {
+
+const Term kSupervisorTimeout = atom("$supervisor_timeout");
+
+}  // namespace
+
+void LocalSup::started(ProcessContext& context) {
+  sup_->local = std::make_unique<Supervisor>(sup_->name, sup_->flags);
+  sup_->local->limit_starts(parts_.settings.max_starts);
+  // Plain pointers, because both own the supervisor.
+  sup_->local->set_backs_off(
+      [&faults = parts_.faults, sup = sup_.get()](const Term& id, Instant now) {
+        return faults.backs_off(*sup, id, now);
+      });
+  sup_->local_process = this;
+  sup_->local_end = SupEndCause::stopped;
+  sup_->local_box.open(context.self());
+  sup_->manager_is_starting = !sup_->manager_box.is_open();
+  host_ = parts_.factory.children_of(*this, parts_.workers, sup_);
+  instances_ =
+      std::make_unique<Instances>(*this, *host_, *sup_, parts_.settings, parts_.peers, parts_.store,
+                                  parts_.faults, parts_.dropped, parts_.workers, parts_.native);
+  host_->started(context);
+}
+
+void LocalSup::ended(ProcessContext& context, const Term&) {
+  sup_->local_box.close();
+  sup_->local_process = nullptr;
+  if (sup_->manager) sup_->manager->attach(nullptr, context.time().now);
+  sup_->local.reset();
+  parts_.store.follow(context, sup_->name, 0);
+}
+
+void LocalSup::handle_message(ProcessContext& context, const Term& message) {
+  if (sup_->local_box.handle(context, message)) {
+  } else if (message.is_tagged("$gen_call", 3)) {
+    handle_call(context, message[1], message[2]);
+  } else if (message.is_tagged("EXIT", 3)) {
+    handle_exit(context, message[1], message[2]);
+  } else if (host_->handle_message(context, message)) {
+  } else if (sup_->flags.on_demand && handle_on_demand_message(context, message)) {
+  } else if (message == kSupervisorTimeout) {
+    const Instant now = context.time().now;
+    const Duration late = now - std::exchange(timer_at_, std::nullopt).value_or(now);
+    if (late > kLateTick) sup_->local->was_paused(late);
+    sup_->local->timeout(now);
+  } else if (!message.is_tagged("$gen_cast", 2)) {
+    context.log(LogLevel::warning,
+                to_text(sup_->name) + " received an unexpected message: " + to_text(message, 200));
+  }
+  perform(context);
+}
+
+void LocalSup::handle_exit(ProcessContext& context, const Term& pid, const Term& reason) {
+  const Instant now = context.time().now;
+  if (pid == parent_) return sup_->local->stop(reason, now);
+  if (!stopping_.contains(pid)) exited(context, pid, reason);
+}
+
+void LocalSup::exited(ProcessContext& context, const Term& pid, const Term& reason) {
+  if (instances_->exited(context, pid, reason)) return;
+  if (sup_->local->id_of(pid)) parts_.ambiguous_exits.note(pid, reason);
+  if (const auto id = sup_->flags.on_demand ? sup_->local->id_of(pid) : std::nullopt)
+    server_exited(*id, reason);
+  sup_->local->exited(pid, reason, context.time().now);
+}
+
+void LocalSup::execute(ProcessContext& context, const std::vector<handoff::Command>& commands) {
+  for (const handoff::Command& command : commands) instances_->execute(context, command);
+  perform(context);
+}
+
+std::optional<std::pair<Term, Role>> LocalSup::identify(const Term& pid) const {
+  if (auto id = sup_->local->id_of(pid)) return std::pair(*std::move(id), Role::holder);
+  if (auto id = instances_->candidate_of(pid)) return std::pair(*std::move(id), Role::candidate);
+  const auto starting = starting_ids_.find(pid);
+  if (starting == starting_ids_.end()) return std::nullopt;
+  return std::pair(starting->second, Role::holder);
+}
+
+void LocalSup::start_children(ProcessContext& context, const std::vector<MgrStart>& starts) {
+  const Instant now = context.time().now;
+  for (const MgrStart& start : starts) {
+    const CallId id = next_call_++;
+    starts_.emplace(id, start.spec->id);
+    if (start.is_there) sup_->local->call(id, tuple(atom("restart_child"), start.spec->id), now);
+    // The supervisor itself checks whether it takes significant children.
+    else if (start.spec->significant)
+      sup_->local->call(id, tuple(atom("start_child"), to_wire(*start.spec)), now);
+    else sup_->local->start_child(id, start.spec, now);
+  }
+  perform(context);
+}
+
+void LocalSup::tell_starts_done(ProcessContext& context) {
+  to_manager(context, [done = std::exchange(starts_done_, {})](ChildManager& manager, Instant now) {
+    for (const StartDone& each : done) manager.start_done(each.id, each.result, now);
+  });
+}
+
+// ---- effects --------------------------------------------------------------------------------
+
+void LocalSup::perform(ProcessContext& context) {
+  for (auto effects = sup_->local->take_effects(); !effects.empty();
+       effects = sup_->local->take_effects()) {
+    for (const SupEffect& effect : effects) {
+      if (auto* e = std::get_if<SupStart>(&effect)) start(context, *e);
+      else if (auto* e = std::get_if<SupAbandon>(&effect)) end_start(context, *e);
+      else if (auto* e = std::get_if<SupExitChild>(&effect)) exit_child(context, *e);
+      else if (auto* e = std::get_if<SupEndedForGood>(&effect)) forget(context, e->id);
+      else if (auto* e = std::get_if<SupFailing>(&effect)) tell_of_failure(context, *e);
+      else if (auto* e = std::get_if<SupReply>(&effect)) answer(context, e->call, e->value);
+      else if (auto* e = std::get_if<SupReport>(&effect))
+        context.log(e->level == SupReport::Level::error ? LogLevel::error : LogLevel::notice,
+                    e->text);
+      else if (auto* e = std::get_if<SupEnd>(&effect))
+        sup_->local_end = e->cause, context.exit(e->reason);
+    }
+  }
+  host_->changed(context);
+  if (!starts_done_.empty()) tell_starts_done(context);
+  tell_of_table(context);
+  set_timer(context);
+}
+
+void LocalSup::tell_of_table(ProcessContext& context) {
+  const std::uint64_t changes = sup_->local->recent_changes().count();
+  if (changes_told_ == changes) return;
+  parts_.store.follow(context, sup_->name, std::exchange(changes_told_, changes));
+  if (!sup_->manager) return;
+  if (sup_->manager->watches_table() || sup_->router.has_waiting())
+    to_manager(context, [](ChildManager& manager, Instant now) { manager.table_changed(now); });
+  std::erase_if(sup_->diverged, [&](const Term& id) {
+    const auto view = sup_->local->find(id);
+    if (view && view->state == Supervisor::ChildState::running)
+      to_manager(context, [id](ChildManager& manager, Instant now) { manager.review(id, now); });
+    return !view || view->state == Supervisor::ChildState::running;
+  });
+}
+
+void LocalSup::set_timer(ProcessContext& context) {
+  auto at = sup_->local->next_timeout();
+  // Only a timer that is due during a pause reveals it.
+  if (sup_->local->has_shutdown_timeouts()) at = std::min(*at, context.time().now + kLateTick);
+  if (!at || (timer_at_ && *timer_at_ <= *at)) return;
+  timer_at_ = at;
+  context.send_after(std::max(Duration::zero(), *at - context.time().now), context.self(),
+                     kSupervisorTimeout);
+}
+
+void LocalSup::start(ProcessContext& context, const SupStart& start) {
+  const ChildKey child{sup_->name, start.spec->id};
+  if (parts_.store.may_start(child) || parts_.faults.quarantine(child))
+    return start_admitted(context, start);
+  unadmitted_.insert(start.token);
+  const auto admitted = [this, start, self = context.self()](ProcessContext& in,
+                                                             const Term& result) {
+    in.run_in(self, [this, start, result](ProcessContext& own) {
+      if (unadmitted_.erase(start.token) == 0) return;
+      if (result.is_atom("ok")) start_admitted(own, start);
+      else sup_->local->start_failed(start.token, result[1], own.time().now);
+      perform(own);
+    });
+  };
+  parts_.store.admit(context, child, Listed{start.spec->in_list}, admitted);
+}
+
+void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
+  const ChildKey child{sup_->name, start.spec->id};
+  if (const auto quarantine = parts_.faults.quarantine(child))
+    return sup_->local->start_failed(start.token, *quarantine, context.time().now);
+  parts_.store.begin(child, Role::holder);
+  if (host_->start(context, start, Role::holder)) return;
+  auto worker = parts_.workers.resolve(start.spec->start);
+  const Instant now = context.time().now;
+  if (!worker) {
+    context.log(LogLevel::error, "child " + to_text(start.spec->id, 200) + " of " +
+                                     to_text(sup_->name) + ": " + worker.error());
+    const auto [module, function] = start_target(*start.spec);
+    const bool has_class = parts_.workers.has(module.atom_name()) &&
+                           (function.is_atom("start_link") || function.is_atom("start"));
+    return sup_->local->start_failed(start.token,
+                                     has_class
+                                         ? tuple(atom("bad_start"), binary(worker.error()))
+                                         : tuple(atom("no_cpp_class"), module, context.node_name()),
+                                     now);
+  }
+  NativeStart native{std::move(*worker), context.self()};
+  native.child = {child.supervisor, child.id};
+  native.is_first = is_first_start(start);
+  native.server = server_options(start.spec->start);
+  // One that a legacy member has started here gets its state by migrate/3. One that has run here
+  // is started again by restart_child.
+  const bool restores =
+      (!callers_.contains(start.call) || start.replaces.is_pid()) && parts_.store.may_have(child);
+  if (restores) native.held = NativeHeld::yes;
+  native_starts_.emplace(start.token, NativeStarting{start.spec->id, restores});
+  if (!parts_.native.stuck(start.replaces))
+    return host_->start_native(context, start, std::move(native), Role::holder);
+  waiting_.insert(start.token);
+  when_released(context, parts_.native, start.replaces, [this, start, native](ProcessContext& own) {
+    if (waiting_.erase(start.token) > 0) host_->start_native(own, start, native, Role::holder);
+  });
+}
+
+// A dynamic child that the manager starts has run before, since start_child has succeeded for it.
+bool LocalSup::is_first_start(const SupStart& start) const {
+  const Term& id = start.spec->id;
+  if (start.call == 0 || start.replaces.is_pid()) return false;
+  if (start.spec->is_on_demand()) return !sup_->saved->has_state(id);
+  if (!starts_.contains(start.call)) return true;
+  return sup_->is_static(id) && !sup_->manager->has_failed_over(id) && !sup_->saved->has_state(id);
+}
+
+void LocalSup::start_here(ProcessContext& context, StartToken token, NativeStart native) {
+  const auto answered = [this, token](ProcessContext& own, const NativeStartResult& result) {
+    start_answered(own, token, result);
+    perform(own);
+  };
+  const SupervisedChild child = native.child;
+  Term& name = native.worker.name;
+  const Term via = name.is_tagged("via", 3) ? std::exchange(name, Term()) : Term();
+  if (!via.is_nil() && via[2] != tuple(child.supervisor, child.id))
+    return answered(context, NativeStartFailed{tuple(atom("name_is_not_child_id"), via[2])});
+  Term pid = start_native(context, parts_.native, std::move(native), answered);
+  if (!pid.is_pid()) return;
+  if (is_listened_to(via))
+    announce_instance(context, parts_.settings.host->kind(), parts_.peers, child, pid);
+  instances_->begun(token, pid);
+  const auto starting = native_starts_.find(token);
+  if (starting == native_starts_.end()) return;
+  starting_ids_.emplace(pid, starting->second.id);
+  in_init_.emplace(token, std::move(pid));
+}
+
+void LocalSup::start_answered(ProcessContext& context, StartToken token,
+                              const NativeStartResult& result) {
+  const auto* const started = std::get_if<NativeStarted>(&result);
+  const auto* const failed = std::get_if<NativeStartFailed>(&result);
+  const auto starting = native_starts_.extract(token);
+  if (starting.empty()) {
+    const Result<Term> pid = started ? Result<Term>(started->pid)
+                                     : Error{failed ? to_text(failed->reason, 200) : "ignore"};
+    if (!instances_->started(context, token, pid) && started)
+      stop_native(context, parts_.native, started->pid, NativeKill{}, [](auto&, const auto&) {});
+    return;
+  }
+  if (started && starting.mapped().restores)
+    return give_state(context, token, starting.mapped().id, started->pid);
+  if (failed) native_started(context, token, Term(), failed->reason);
+  else native_started(context, token, started ? started->pid : atom("undefined"), Term());
+}
+
+// `pid`: [] if the start has failed for that reason.
+void LocalSup::native_started(ProcessContext& context, StartToken token, const Term& pid,
+                              const Term& reason) {
+  if (const auto child = in_init_.extract(token); !child.empty())
+    starting_ids_.erase(child.mapped());
+  if (pid.is_nil()) sup_->local->start_failed(token, reason, context.time().now);
+  else sup_->local->started(token, pid, context.time().now);
+}
+
+void LocalSup::restore(ProcessContext& context, const Term& id, Role role, Restored then) {
+  if (!parts_.store.may_have({sup_->name, id})) return then(context, std::optional<Term>());
+  const Store::Answer restored = [self = context.self(), then = std::move(then)](
+                                     ProcessContext& in, const Term& result) {
+    in.run_in(self, [then, result](ProcessContext& own) {
+      if (result.is_tagged("error", 2))
+        return then(own, Error{result[1].as_text().value_or(to_text(result[1], 200))});
+      if (!result[1].is_tuple(2)) return then(own, std::optional<Term>());
+      const Result<Term> state = decode_state(result[1][0].bytes());
+      if (state) then(own, std::optional(server::with_side_rows(*state, result[1][1])));
+      else then(own, Error{state.error()});
+    });
+  };
+  const ChildKey child{sup_->name, id};
+  parts_.store.look(context, child, role,
+                    [=, &store = parts_.store](ProcessContext& in, const Term& found) {
+                      if (found.is_tagged("ok", 2) && found[1].is_atom("true"))
+                        store.restore(in, child, role, Term(), restored);
+                      else restored(in, found);
+                    });
+}
+
+void LocalSup::give_state(ProcessContext& context, StartToken token, const Term& id,
+                          const Term& pid) {
+  // The next attempt needs the instance's registered name.
+  const auto fail = [this, token, pid](ProcessContext& own, const Term& why) {
+    stop_native(own, parts_.native, pid, NativeKill{},
+                [this, token, why](ProcessContext& in, const Term&) {
+                  native_started(in, token, Term(), why);
+                  perform(in);
+                });
+  };
+  const auto loaded = [this, token, pid, fail](ProcessContext& own, const CallResult& result) {
+    if (!result.ok)
+      return fail(own, sup_->flags.on_demand
+                           ? result.value
+                           : binary("the new instance ended: " + to_text(result.value, 500)));
+    native_started(own, token, pid, Term());
+    perform(own);
+  };
+  restore(context, id, Role::holder,
+          [=, this](ProcessContext& own, const Result<std::optional<Term>>& state) {
+            if (state) load_native(own, parts_.native, pid, *state, kForever, loaded);
+            else fail(own, binary(state.error()));
+          });
+}
+
+// An init that has not returned by then is left behind, as a callback is that does not return.
+void LocalSup::end_start(ProcessContext& context, const SupAbandon& start) {
+  if (unadmitted_.erase(start.token) > 0)
+    return sup_->local->start_failed(start.token, atom("killed"), context.time().now);
+  if (const auto child = in_init_.find(start.token); child != in_init_.end()) {
+    const ChildSpec& spec = *start.spec;
+    const NativeShutdown how = spec.shutdown == ShutdownKind::brutal_kill
+                                   ? NativeShutdown(NativeKill{})
+                               : spec.shutdown == ShutdownKind::infinity
+                                   ? kForever
+                                   : NativeShutdown(std::min(spec.shutdown_ms, kMostShutdownMs));
+    // After its init, the start may be waiting for a store that does not answer.
+    stop_native(context, parts_.native, child->second, how,
+                [this, token = start.token](ProcessContext& own, const Term& reason) {
+                  if (!in_init_.contains(token) || native_starts_.contains(token)) return;
+                  native_started(own, token, Term(), reason);
+                  perform(own);
+                });
+  }
+  if (waiting_.erase(start.token) == 0) return host_->end_start(start.token);
+  start_answered(context, start.token, NativeStartFailed{atom("abandoned")});
+}
+
+void LocalSup::exit_child(ProcessContext& context, const SupExitChild& exit) {
+  if (host_->exit_child(context, exit)) return;
+  const bool kill = exit.reason.is_atom("kill");
+  if (!stopping_.insert(exit.pid).second) {
+    if (kill) context.exit_signal(exit.pid, exit.reason);
+    return;
+  }
+  const NativeShutdown how = kill ? NativeShutdown(NativeKill{}) : NativeShutdown(kForever);
+  stop_native(context, parts_.native, exit.pid, how,
+              [this, pid = exit.pid](ProcessContext& ctx, Term reason) {
+                stopping_.erase(pid);
+                if (sup_->local->id_of(pid)) parts_.ambiguous_exits.note(pid, reason);
+                sup_->local->exited(pid, reason, ctx.time().now);
+                perform(ctx);
+              });
+}
+
+// An added child that has ended for good. Others stay in the table, as with OTP's supervisor, and
+// start again when the ring changes, as with the original. In a supervisor without a module all are
+// added: the list may not name yet what ended at once.
+void LocalSup::forget(ProcessContext& context, const Term& id) {
+  if (sup_->is_unlisted(id)) return forget_passivated(context, id);
+  parts_.store.remove(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
+  parts_.faults.release(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
+  // A temporary child is in no list, and in the table no more.
+  if (!sup_->list->spreads_itself() || !sup_->local->find(id)) return;
+  const bool has_no_module = sup_->module.is_atom("supervisorring_plain") && !sup_->is_static(id);
+  if (!has_no_module && !sup_->list->keeps(id)) return;
+  sup_->local->call(next_call_++, tuple(atom("delete_child"), id), context.time().now);
+  to_manager(context,
+             [id](ChildManager& manager, Instant now) { manager.delete_requested(id, now); });
+  sup_->list->remove(context, id, [](ProcessContext&, const Term&) {});
+}
+
+void LocalSup::answer(ProcessContext& context, CallId call, const Term& value) {
+  if (!tags_.empty()) tags_.erase(call);
+  if (const auto start = starts_.find(call); start != starts_.end()) {
+    starts_done_.push_back({std::move(start->second), value});
+    starts_.erase(start);
+  } else if (const auto caller = callers_.find(call); caller != callers_.end()) {
+    context.reply(caller->second, value);
+    callers_.erase(caller);
+  } else if (const auto it = answers_.find(call); it != answers_.end()) {
+    Answer then = std::move(it->second);
+    answers_.erase(it);
+    then(context, value);
+  }
+}
+
+void LocalSup::to_manager(ProcessContext& context,
+                          std::function<void(ChildManager&, Instant)> what) {
+  sup_->manager_box.put(context, [sup = sup_, what = std::move(what)](ProcessContext& ctx) {
+    what(*sup->manager, ctx.time().now);
+  });
+}
+
+}  // namespace supervisorring

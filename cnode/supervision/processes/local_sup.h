@@ -1,0 +1,190 @@
+// LocalSup: the process `<Sup>`. Drives a Supervisor (otp/supervisor/supervisor.h), which starts
+// and stops the children on this member.
+//
+// GlobalSup starts it. An exit signal from there ends the children in order, then this process. It
+// answers OTP's supervisor calls, from here and from other members, and {add_child, Spec}. Those
+// for a child that another member holds go there (router.h). The child manager calls it through
+// SupervisorState::local_box.
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <unordered_map>
+#include <unordered_set>
+#include <variant>
+
+#include "cluster/gossip/ring_view.h"
+#include "cluster/member/peers.h"
+#include "cluster/member/settings.h"
+#include "otp/node/ambiguous_exits.h"
+#include "otp/node/process.h"
+#include "placement/owners/child_faults.h"
+#include "placement/owners/view_driver.h"
+#include "placement/owners/who_owns.h"
+#include "storage/interface/dropped_states.h"
+#include "storage/interface/store.h"
+#include "supervision/processes/child_host.h"
+#include "supervision/processes/evictions.h"
+#include "supervision/processes/instances.h"
+#include "supervision/processes/keep_child.h"
+#include "supervisorring/worker.h"
+#include "worker/child/native_process.h"
+
+namespace supervisorring {
+
+class Courier;
+
+class LocalSup : public Process {
+ public:
+  struct Parts {
+    const RingView& ring;
+    const MemberSettings& settings;
+    const Peers& peers;
+    ViewDriver& views;
+    WhoOwns& who_owns;
+    ChildFaults& faults;
+    Store& store;
+    DroppedStates& dropped;
+    const WorkerRegistry& workers;
+    NativeRuntime& native;
+    AmbiguousExits& ambiguous_exits;
+    HostFactory& factory;
+    ChildKeeper& keeper;
+    Courier& courier;
+  };
+  LocalSup(const Parts& parts, std::shared_ptr<SupervisorState> sup, Term parent)
+      : parts_(parts), sup_(std::move(sup)), parent_(std::move(parent)) {}
+
+  void started(ProcessContext&) override;
+  void handle_message(ProcessContext&, const Term& message) override;
+  void ended(ProcessContext&, const Term& reason) override;
+  using Answer = std::function<void(ProcessContext&, const Term& result)>;
+  Term state_for_sys() const override {
+    return sup_->local ? sup_->local->which_children() : Term();
+  }
+
+  // Like call(), for a request that a predecessor of this program may have begun. `tag` names it.
+  void request(ProcessContext&, const Term& tag, const Term& request, Answer then);
+  // For the ChildHost, in this process's context.
+  void start_here(ProcessContext&, StartToken, NativeStart);
+  void start_answered(ProcessContext&, StartToken, const NativeStartResult&);
+  void exited(ProcessContext&, const Term& pid, const Term& reason);
+  Instances& instances() { return *instances_; }
+  void perform(ProcessContext&);
+  Term tag_of(CallId) const;  // of the request that `call` carries out, or `none`
+
+  // For the child manager. Calls and answers come in this process's context.
+  void call(ProcessContext&, const Term& request, Answer then);
+  // Each start is answered by ChildManager::start_done().
+  void start_children(ProcessContext&, const std::vector<MgrStart>&);
+  void execute(ProcessContext&, const std::vector<handoff::Command>&);
+  void forget_holding(const Term& id) { parts_.store.end({sup_->name, id}, Role::holder); }
+  void passivate(ProcessContext&, const Term& id, const Term& pid);
+
+  // For Instances, in this process's context.
+  void to_manager(ProcessContext&, std::function<void(ChildManager&, Instant)>);
+  // `then` gets what a C++ instance is to begin with.
+  using Restored = std::function<void(ProcessContext&, Result<std::optional<Term>>)>;
+  void restore(ProcessContext&, const Term& id, Role, Restored then);
+
+  // Returns the child to which that C++ instance belongs, unless it has been retired.
+  std::optional<std::pair<Term, Role>> identify(const Term& pid) const;
+  // Old copies of moved children that still pass answers on.
+  std::size_t passing_on() const { return instances_->passing_on(); }
+
+ private:
+  void handle_exit(ProcessContext&, const Term& pid, const Term& reason);
+  void handle_call(ProcessContext&, const Term& from, const Term& request);
+  using Here = std::function<void(ProcessContext&, const Term& request)>;
+  void route(ProcessContext&, const Term& request, Here here, Answer elsewhere);
+  void route_by_id(ProcessContext&, const Router::Routed&, const std::pair<Term, Need>&, Here here,
+                   Answer elsewhere);
+  void call_here(ProcessContext&, const Term& from, const Term& request);
+  void request_here(ProcessContext&, const Term& tag, const Term& request, Answer then);
+  void carry_out(ProcessContext&, const Term& tag, const Term& request, Answer then);
+  bool is_in_minority() const;
+  void add_child(ProcessContext&, const Term& from, const Term& spec);
+  Answer after_forgetting(const Term& id, Answer then);
+  bool add_on_beam(ProcessContext&, const Term& from, const Term& spec);
+  Term to_keep(const Term& spec) const;
+  // local_sup_on_demand.cpp
+  void activate(ProcessContext&, const Term& from, const Term& id);
+  bool handle_on_demand_message(ProcessContext&, const Term& message);
+  void start_server(ProcessContext&, const Term& id, Answer then);
+  bool delegate(ProcessContext&, const Term& from, const Term& id);
+  void activate_for(ProcessContext&, const Term& from, const Term& request);
+  void make_room(ProcessContext&);
+  void evict(ProcessContext&, std::size_t count);
+  void check_late_passivation(ProcessContext&, const Term& pid);
+  void server_exited(const Term& id, const Term& reason);
+  void forget_passivated(ProcessContext&, const Term& id);
+  bool is_passive(const Term& id) const;
+  // local_sup_deletion.cpp
+  void delete_server(ProcessContext&, const Term& tag, const Term& id, const Answer& then);
+  // local_sup_failing.cpp
+  void release_first(ProcessContext&, const Term& request, Here here, Answer failed);
+  void prepare_failing(ProcessContext&, const Term& request);
+  void take_up_failing(ProcessContext&, const Term& request);
+  void terminate_here(ProcessContext&, const Term& id);
+  void tell_of_failure(ProcessContext&, const SupFailing&);
+
+  bool is_first_start(const SupStart&) const;
+  void start(ProcessContext&, const SupStart&);
+  void start_admitted(ProcessContext&, const SupStart&);
+  void give_state(ProcessContext&, StartToken, const Term& id, const Term& pid);
+  void end_start(ProcessContext&, const SupAbandon&);
+  void exit_child(ProcessContext&, const SupExitChild&);
+  void forget(ProcessContext&, const Term& id);
+  void answer(ProcessContext&, CallId, const Term& value);
+  void tell_starts_done(ProcessContext&);
+  void tell_of_table(ProcessContext&);
+  void native_started(ProcessContext&, StartToken, const Term& pid, const Term& reason);
+  void set_timer(ProcessContext&);
+  void note_end_requested(ProcessContext&, const Term& request);
+  std::optional<Term> answered_at_once(const Term& request) const;
+
+  const Parts parts_;
+  std::shared_ptr<SupervisorState> sup_;
+  const Term parent_;
+  CallId next_call_ = 1;
+  std::unordered_map<CallId, Term> callers_;  // From
+  std::unordered_map<CallId, Answer> answers_;
+  std::unordered_map<CallId, Term> tags_;    // of request()s
+  std::unordered_map<CallId, Term> starts_;  // of start_children(): the child's id
+  struct StartDone {
+    Term id, result;
+  };
+  std::vector<StartDone> starts_done_;         // since the child manager was told last
+  std::unordered_set<StartToken> unadmitted_;  // starts that wait for the store
+  std::unordered_set<StartToken> waiting_;  // for the code of the C++ child's last copy to return
+  std::unordered_map<StartToken, Term> in_init_;  // pids of C++ children
+  struct NativeStarting {
+    Term id;
+    bool restores;  // it is held until it has what its child has saved
+  };
+  std::unordered_map<StartToken, NativeStarting> native_starts_;
+  std::unordered_map<Term, Term> starting_ids_;  // of these, by pid
+  std::unordered_set<Term> stopping_;            // pids
+  std::uint64_t changes_told_ = 0;               // of the table, to the child manager
+  std::optional<Instant> timer_at_;
+  struct Activation {
+    Term from, id;
+    Instant until;
+  };
+  std::deque<Activation> awaiting_room_;
+  bool room_timer_is_set_ = false;
+  Evictions evictions_;
+  std::unordered_set<Term> erased_;  // servers that have deleted themselves, and have just ended
+  std::unordered_map<Term, NodeSet> cannot_load_;  // the members that have been tried, by id
+  Term last_delegate_;
+  std::unordered_multiset<Term> deleting_;  // servers whose records delete_server() is reading
+
+  std::unique_ptr<ChildHost> host_;
+  std::unique_ptr<Instances> instances_;
+};
+
+// Returns `then`, and has the save counted if it is that of a server on demand.
+Store::Answer counting_save(ProcessContext&, const SupervisorState&, const Term& id, const Commit&,
+                            Store::Answer then);
+
+}  // namespace supervisorring

@@ -1,0 +1,99 @@
+// SupervisionState: owns the parts of a member and connects them.
+//
+// Only the code that assembles a member or reports on all of it sees this struct. Each part and
+// each process is given the parts that it uses, on the node's thread only. A part does not call
+// them while it is constructed, and a process does not while it is destroyed.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "cluster/gossip/ring_view.h"
+#include "cluster/member/peers.h"
+#include "cluster/member/settings.h"
+#include "otp/node/ambiguous_exits.h"
+#include "otp/node/post_box.h"
+#include "placement/owners/availability.h"
+#include "placement/owners/child_faults.h"
+#include "placement/owners/cluster_merge.h"
+#include "placement/owners/connected_nodes.h"
+#include "placement/owners/database_watch.h"
+#include "placement/owners/draining.h"
+#include "placement/owners/electorate_topic.h"
+#include "placement/owners/local_children.h"
+#include "placement/owners/supervisors.h"
+#include "placement/owners/view_driver.h"
+#include "placement/owners/weights.h"
+#include "placement/owners/who_owns.h"
+#include "storage/interface/dropped_states.h"
+#include "storage/stores.h"
+#include "supervision/processes/child_host.h"
+#include "supervision/processes/keep_child.h"
+#include "supervision/processes/leave_state.h"
+#include "supervision/processes/top_sup.h"
+#include "supervision/timers/courier.h"
+#include "supervisorring/worker.h"
+#include "worker/child/native_process.h"
+
+namespace supervisorring {
+
+struct SupervisionState {
+  SupervisionState(RingView& view, const WorkerRegistry& registry, NativeRuntime& runtime,
+                   const DatabaseOptions& options)
+      : ring(view),
+        workers(registry),
+        native(runtime),
+        settings{.has_database = options.connection != nullptr},
+        stores(ring, settings, peers, peer_box, views, local_children, local_children, faults,
+               options) {
+    topics.push_back(&courier);
+    if (!stores.database) return;
+    topics.push_back(stores.database.get());
+    topics.push_back(&database_watch.emplace(ring, views, draining, *stores.database));
+  }
+
+  RingView& ring;
+  const WorkerRegistry& workers;
+  NativeRuntime& native;
+  MemberSettings settings;
+  HostFactory* factory = &c_node_factory();  // not owned
+  Supervisors supervisors;
+  LocalChildren local_children{ring, supervisors};
+  Peers peers{ring};
+  PostBox peer_box;
+  TopSupHandle top;
+  LeaveState leave;
+  MoveRate move_rate;  // of children that move away, while this member is drained
+  ElectorateTopic electorate{settings, peers};
+  ViewDriver views{ring,        settings, peers,    electorate, peer_box,
+                   supervisors, stores,   draining, who_owns};
+  Draining draining{ring, settings, peers, views, supervisors, move_rate, who_owns};
+  Weights weights{ring, settings};
+  ConnectedNodes connected{ring, settings, peers, supervisors};
+  DroppedStates dropped;
+  AmbiguousExits ambiguous_exits;
+  ChildFaults faults{ring, supervisors, stores};
+  Stores stores;
+  std::optional<DatabaseWatch> database_watch;
+  ClusterMerge merge{views, stores.records, peer_box};
+  Availability availability{ring, views, connected, stores};
+  // They are not owned. A member has to hear of the views before it hears of the maps.
+  std::vector<PeerTopic*> topics{&electorate,     &views,  &draining,  &weights, &stores.lists,
+                                 &stores.records, &faults, &connected, &merge,   &availability};
+  WhoOwns who_owns{ring, settings, peers, views, supervisors, draining, weights, faults};
+  ChildKeeper keeper{ring, peers, supervisors, views, who_owns};
+  Courier courier{peers, views, supervisors, who_owns, stores.store};
+
+  // Call it before the node starts.
+  void set_host(Host& host, HostFactory& its_factory) {
+    settings.host = &host;
+    factory = &its_factory;
+  }
+
+  SupervisorState* find(const Term& name) const { return supervisors.find(name); }
+  const PeerInfo* peer(const Term& node) const { return peers.find(node); }
+  bool is_ours(const Term& node) const { return peers.is_ours(node, views.view()); }
+};
+
+}  // namespace supervisorring

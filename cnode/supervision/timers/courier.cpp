@@ -1,0 +1,311 @@
+#include "supervision/timers/courier.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+
+#include "cluster/member/peer_messages.h"
+#include "cluster/member/requests.h"
+#include "storage/interface/backup_record.h"
+
+namespace supervisorring {
+namespace {
+
+// What is due later is left to the scan, which by then finds it on the disk.
+constexpr Duration kAlarmHorizon = std::chrono::seconds(3);
+// The scan pauses at the first number. Beyond the second, hints are dropped for it to find again.
+constexpr std::size_t kAlarmsOfScan = 5'000, kMaxAlarms = 20'000;
+// Other work gets the node's thread between two pages.
+constexpr Duration kPagePause = std::chrono::milliseconds(10);
+// In a burst, calls compete with so many activations, and wait for so many timers of their server.
+constexpr std::size_t kMaxWaking = 32, kTimersAtOnce = 8;
+// A server that takes longer is slow by itself, and must not hold up the others.
+constexpr Duration kWakingCountsFor = std::chrono::milliseconds(500);
+constexpr std::size_t kMaxVisits = 20'000, kMaxErrandsOfVisit = 1'024;
+constexpr Duration kRevisitAfter = std::chrono::milliseconds(100);
+// A page of a restore is written by then, or has failed.
+constexpr Duration kRestorePause = std::chrono::seconds(5);
+
+// Throws BadTerm.
+std::vector<DueLane> lanes_in(const Term& listing) {
+  if (!listing.is_tuple(2)) throw BadTerm("expected a listing, got " + to_text(listing, 100));
+  std::vector<DueLane> lanes;
+  for (const Term& listed : listing[0].elements()) {
+    DueLane lane{{}, static_cast<std::size_t>(listed[1].to_int64())};
+    for (const Term& row : listed[2].elements()) {
+      lane.rows.push_back(
+          {listed[0], row[0].to_int64(), row[1], WallMs{row[2].to_int64()}, row[3]});
+      check_row(lane.rows.back());
+    }
+    if (!lane.rows.empty()) lanes.push_back(std::move(lane));
+  }
+  return lanes;
+}
+
+}  // namespace
+
+class Courier::Clock final : public Process {
+ public:
+  explicit Clock(Courier& courier) : courier_(courier) {}
+  void handle_message(ProcessContext& context, const Term&) override {
+    courier_.timer_.reset();
+    courier_.advance(context);
+  }
+
+ private:
+  Courier& courier_;
+};
+
+Courier::Courier(const Peers& peers, const CurrentView& views, const Supervisors& supervisors,
+                 WhoOwns& who_owns, Store& store)
+    : peers_(peers),
+      views_(views),
+      supervisors_(supervisors),
+      who_owns_(who_owns),
+      access_(peers, supervisors, who_owns, store),
+      senders_([this](ProcessContext& own, const Term& sender, ServerAccess::Rows then) {
+        access_.read(own, sender, std::move(then), RowKind::message);
+      }),
+      scanner_(store, [this](ProcessContext& in, const auto& page) { found(in, page); }) {}
+
+// ---- hints -----------------------------------------------------------------------------------
+
+Store::Answer Courier::watching(ProcessContext& context, const ChildKey& child, Role role,
+                                const Commit& commit, Store::Answer then) {
+  WallMs first = kParked;
+  for (const store::SideRow& row : commit.edits.put)
+    if (kind_of_row(row.name)) first = std::min(first, wall_ms(row.due));
+  if (first == kParked || role != Role::holder) return then;
+  return [this, child, first, began = wall_ms(context), then = std::move(then)](
+             ProcessContext& in, const Term& result) {
+    if (result.is_atom("ok")) set_alarm(in, tuple(child.supervisor, child.id), first, began);
+    then(in, result);
+  };
+}
+
+void Courier::restoring(ProcessContext& context, std::span<const BackupRecord> records) {
+  const auto has_rows = [](const BackupRecord& record) {
+    return std::ranges::any_of(record.side_rows,
+                               [](const auto& row) { return kind_of_row(row.name).has_value(); });
+  };
+  if (context.time().now >= restored_at_ && std::ranges::none_of(records, has_rows)) return;
+  await_restore(context);
+  const Term sender = context.whereis(kPeerName).value_or(context.self());
+  for (const auto& [node, peer] : peers_.connected)
+    if (peer.hello)
+      context.send(tuple(kPeerName, node), peer_message(sender, tuple(atom("restoring"))));
+}
+
+std::optional<Result<bool>> Courier::handle(ProcessContext& context, const Term&,
+                                            const Term& body) {
+  if (!body.is_tagged("restoring", 1)) return std::nullopt;
+  await_restore(context);
+  return Result<bool>(true);
+}
+
+void Courier::await_restore(ProcessContext& context) {
+  restored_at_ = context.time().now + kRestorePause;
+  senders_.clear();
+  scanner_.rewind();
+}
+
+bool Courier::can_work() const { return views_.view() != nullptr && !peers_.ring.minority(); }
+
+// A visit may be waiting for a member that has failed, so all begin again with new owners.
+void Courier::sweep(ProcessContext& context) {
+  const auto has_servers = [&](const auto& each) {
+    return access_.supervisor(each.second->name) != nullptr;
+  };
+  if (!can_work() || std::ranges::none_of(supervisors_, has_servers)) return void(placement_ = {});
+  if (!pid_) return scanner_.probe(context);
+  Placement current{views_.view()->number, views_.is_active(), {}};
+  for (const auto& each : supervisors_)
+    if (has_servers(each)) current.rings.push_back(who_owns_.ring_of(*each.second));
+  if (std::exchange(placement_, current) != current) {
+    access_.forget_pids();
+    scanner_.rewind();
+    while (!visits_.empty()) end_visit(context, VisitPtr(visits_.begin()->second), Retry::yes);
+  }
+  senders_.expire(context.time().now);
+  scanner_.count(context);
+  nudge(context);
+}
+
+void Courier::found(ProcessContext& context, const std::vector<Store::Due>& page) {
+  if (context.time().now < restored_at_) return;
+  for (const auto& [row, child] : page) {
+    const Term server = tuple(child.supervisor, child.id);
+    if (kind_of_row(row.name) && access_.owns(context, server))
+      set_alarm(context, server, wall_ms(row.due));
+  }
+  scan_at_ = context.time().now + kPagePause;
+  nudge(context);
+}
+
+// A server has one alarm, and the visit learns when the next row is due.
+void Courier::set_alarm(ProcessContext& context, const Term& server, WallMs due, WallMs confirmed) {
+  if (due > wall_ms(context) + kAlarmHorizon) return;
+  if (const auto known = alarms_.find(server); known != alarms_.end())
+    due = std::min(due, known->second.entry->first);
+  else if (alarms_.size() >= kMaxAlarms) return;
+  confirmed = std::max(confirmed, take_alarm(server));
+  alarms_.emplace(server, Alarm{agenda_.emplace(due, server), confirmed});
+  nudge(context);
+}
+
+// Returns its `confirmed`.
+WallMs Courier::take_alarm(const Term& server) {
+  const auto alarm = alarms_.extract(server);
+  if (alarm.empty()) return {};
+  agenda_.erase(alarm.mapped().entry);
+  return alarm.mapped().confirmed;
+}
+
+void Courier::nudge(ProcessContext& context) {
+  if (!pid_) pid_ = context.spawn(std::make_unique<Clock>(*this), {.of_the_node = true});
+  if (!pid_ || std::exchange(is_nudged_, true)) return;
+  context.run_in(*pid_, [this](ProcessContext& own) {
+    is_nudged_ = false;
+    advance(own);
+  });
+}
+
+void Courier::advance(ProcessContext& context) {
+  if (!can_work()) return;
+  const Instant now = context.time().now;
+  if (now < scan_at_) wake_at(context, scan_at_ - now);
+  else if (now >= restored_at_ && alarms_.size() < kAlarmsOfScan) scanner_.scan(context);
+  std::erase_if(waking_, [&](const VisitPtr& visit) {
+    return visit->phase == Visit::Phase::over || now - visit->began >= kWakingCountsFor ||
+           (visit->phase == Visit::Phase::running_errands && visit->timers == 0);
+  });
+  while (!agenda_.empty()) {
+    const auto [due, server] = *agenda_.begin();
+    if (due > wall_ms(context))
+      return wake_at(
+          context, std::chrono::milliseconds(static_cast<std::int64_t>(due)) - context.time().wall);
+    if (const auto open = visits_.find(server); open != visits_.end()) {
+      const VisitPtr visit = open->second;
+      visit->confirmed = std::max(visit->confirmed, take_alarm(server));
+      visit->has_news = true;
+      go_on(context, visit);
+    } else if (waking_.size() < kMaxWaking && visits_.size() < kMaxVisits) {
+      begin_visit(context, server, take_alarm(server));
+    } else {
+      return;
+    }
+  }
+}
+
+void Courier::wake_at(ProcessContext& context, Duration delay) {
+  const Instant at = context.time().now + delay;
+  if (timer_ && timer_->first <= at) return;
+  if (timer_) context.cancel_timer(timer_->second);
+  timer_.emplace(at, context.send_after(delay, context.self(), atom("alarm")));
+}
+
+// ---- visits ----------------------------------------------------------------------------------
+
+void Courier::begin_visit(ProcessContext& context, const Term& server, WallMs confirmed) {
+  if (access_.supervisor(server[0]) == nullptr) return;
+  const auto visit = std::make_shared<Visit>(Visit{server, context.time().now, confirmed});
+  visits_[server] = visit;
+  waking_.push_back(visit);
+  const auto cached = access_.recent_pid(context, server);
+  if (!cached) return activate(context, visit);
+  visit->pid = *cached;
+  visit->is_cached_pid = true;
+  visit->phase = Visit::Phase::running_errands;
+  go_on(context, visit);
+}
+
+// A server that cannot start is left to the next scan.
+void Courier::activate(ProcessContext& context, const VisitPtr& visit) {
+  visit->phase = Visit::Phase::activating;
+  visit->has_news = true;
+  access_.activate(context, visit->server, [this, visit](ProcessContext& own, const auto& answer) {
+    if (visit->phase == Visit::Phase::over) return;
+    if (answer.kind != ServerAnswer::Kind::replied)
+      return end_visit(own, visit, Retry{answer.kind == ServerAnswer::Kind::unavailable});
+    visit->pid = answer.value;
+    visit->phase = Visit::Phase::running_errands;
+    go_on(own, visit);
+  });
+}
+
+void Courier::go_on(ProcessContext& context, const VisitPtr& visit) {
+  if (visit->phase != Visit::Phase::running_errands || visit->timers > 0) return;
+  if (!visit->has_news && visit->busy.empty()) return end_visit(context, visit, Retry::no);
+  if (!visit->has_news || visit->busy.size() >= kMaxErrandsOfVisit) return nudge(context);
+  visit->has_news = false;
+  visit->phase = Visit::Phase::listing;
+  ++visit->listings;
+  const WallMs confirmed = visit->pid.node() == context.node_name() ? visit->confirmed : WallMs{};
+  std::vector<Term> busy(visit->busy.begin(), visit->busy.end());
+  std::ranges::sort(busy, precedes);  // The simulator replays the bytes.
+  access_.ask(context, visit->pid, tuple(atom("$messages"), Term::list(std::move(busy))),
+              wall_ms(context),
+              [this, visit, confirmed](ProcessContext& own, const ServerAnswer& answer) {
+                if (visit->phase == Visit::Phase::over) return;
+                const bool was_cached = std::exchange(visit->is_cached_pid, false);
+                if (answer.kind == ServerAnswer::Kind::replied)
+                  listed(own, visit, answer.value, confirmed);
+                else if (was_cached) activate(own, visit);
+                else end_visit(own, visit, Retry::yes);
+              });
+}
+
+void Courier::listed(ProcessContext& context, const VisitPtr& visit, const Term& listing,
+                     WallMs confirmed) {
+  std::vector<DueLane> lanes;
+  try {
+    lanes = lanes_in(listing);
+  } catch (const BadTerm& error) {
+    context.log(LogLevel::error, "the timers and messages of " + to_text(visit->server, 300) +
+                                     " cannot be read: " + error.what());
+    return end_visit(context, visit, Retry::no);
+  }
+  const bool is_here = visit->pid.node() == context.node_name();
+  if (listing[1].is_int64() && (is_here || access_.owns(context, visit->server))) {
+    // The server goes by its own clock, which may be behind this one.
+    const Duration pause = !lanes.empty() ? Duration{}
+                           : is_here      ? std::chrono::milliseconds(1)
+                                          : kRevisitAfter;
+    set_alarm(context, visit->server,
+              std::max(WallMs{listing[1].to_int64()}, wall_ms(context) + pause));
+  }
+  visit->phase = Visit::Phase::running_errands;
+  for (DueLane& lane : lanes) run_errand(context, visit, std::move(lane), confirmed);
+  go_on(context, visit);
+}
+
+void Courier::run_errand(ProcessContext& context, const VisitPtr& visit, DueLane lane,
+                         WallMs confirmed) {
+  const Term name = lane.rows[0].lane;
+  const bool is_timer = kind_of_lane(name) == RowKind::timer;
+  if (is_timer && visit->timers == kTimersAtOnce) return void(visit->has_news = true);
+  if (is_timer) ++visit->timers;
+  visit->busy.insert(name);
+  const auto done = [this, visit, name, is_timer, listing = visit->listings](ProcessContext& own,
+                                                                             Errand::End end) {
+    if (end == Errand::End::lost) return end_visit(own, visit, Retry::yes);
+    if (is_timer) --visit->timers;
+    visit->busy.erase(name);
+    // A later listing has left this lane out.
+    if (end == Errand::End::changed || listing != visit->listings) visit->has_news = true;
+    go_on(own, visit);
+  };
+  std::make_shared<Errand>(access_, senders_, visit->server, visit->pid, std::move(lane), done)
+      ->start(context, confirmed);
+}
+
+// The scan of a new owner finds what is left.
+void Courier::end_visit(ProcessContext& context, const VisitPtr& visit, Retry retry) {
+  if (std::exchange(visit->phase, Visit::Phase::over) == Visit::Phase::over) return;
+  visits_.erase(visit->server);
+  if (retry == Retry::yes && access_.owns(context, visit->server))
+    set_alarm(context, visit->server, wall_ms(context) + kRevisitAfter);
+  nudge(context);
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,112 @@
+// Courier: fires the timers and delivers the messages of this member's servers, in every language
+// and on every backend. docs/internals/messages.md has the protocol.
+//
+// A hint from a commit or from the index (due_scanner.h) sets an alarm for a server. The courier
+// then visits it: it activates the server, lists its due lanes, and runs an errand (errand.h) for
+// each. It keeps nothing that it could not lose, and has no process until the first hint.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <unordered_map>
+#include <unordered_set>
+#include <utility>
+#include <vector>
+
+#include "cluster/member/current_view.h"
+#include "cluster/member/peer_topic.h"
+#include "otp/util/ordered_table.h"
+#include "supervision/timers/due_scanner.h"
+#include "supervision/timers/errand.h"
+#include "supervision/timers/server_access.h"
+
+namespace supervisorring {
+
+class Courier final : public PeerTopic {
+ public:
+  Courier(const Peers&, const CurrentView&, const Supervisors&, WhoOwns&, Store&);
+
+  // Returns `then`, and takes the rows of a holder's commit as hints once it has succeeded.
+  Store::Answer watching(ProcessContext&, const ChildKey&, Role, const Commit&, Store::Answer then);
+  // The server has been deleted, and is not to be activated for a timer that it had.
+  void forget(const ChildKey& server) { take_alarm(tuple(server.supervisor, server.id)); }
+  // A page of a backup is about to be restored. A message that it brings could create a target that
+  // a later page has, so no member reads the index until the pages have stopped coming.
+  void restoring(ProcessContext&, std::span<const BackupRecord>);
+
+  ServerAccess& access() { return access_; }
+  std::vector<Term::Pair> figures(const Term& name) const { return scanner_.figures(name); }
+
+  Result<bool> heard(ProcessContext&, const Term&, const Term&) override { return true; }
+  std::optional<Result<bool>> handle(ProcessContext&, const Term&, const Term& body) override;
+  void sweep(ProcessContext&) override;
+
+ private:
+  class Clock;
+  using Agenda = std::multimap<WallMs, Term>;
+  struct Alarm {
+    Agenda::iterator entry;
+    WallMs confirmed{};  // the start of the server's last commit on this member
+  };
+  struct Visit {
+    enum class Phase : std::uint8_t { activating, listing, running_errands, over };
+    Term server;
+    Instant began;
+    WallMs confirmed{};
+    Term pid = {};
+    bool is_cached_pid = false;  // and it has not answered yet
+    Phase phase = Phase::activating;
+    bool has_news = true;  // Another listing is needed.
+    std::uint64_t listings = 0;
+    std::unordered_set<Term> busy = {};  // the lanes that have an errand
+    std::size_t timers = 0;              // among those
+  };
+  using VisitPtr = std::shared_ptr<Visit>;
+  // What the owners depend on.
+  struct Placement {
+    ViewNumber view = ViewNumber::none;
+    bool is_active = false;
+    std::vector<std::shared_ptr<const Ring>> rings;
+    bool operator==(const Placement&) const = default;
+  };
+
+  bool can_work() const;
+  void await_restore(ProcessContext&);
+  void found(ProcessContext&, const std::vector<Store::Due>&);
+  void set_alarm(ProcessContext&, const Term& server, WallMs due, WallMs confirmed = {});
+  WallMs take_alarm(const Term& server);
+  void nudge(ProcessContext&);
+  // These run in the courier's process.
+  void advance(ProcessContext&);
+  void wake_at(ProcessContext&, Duration delay);
+  void begin_visit(ProcessContext&, const Term& server, WallMs confirmed);
+  void activate(ProcessContext&, const VisitPtr&);
+  void go_on(ProcessContext&, const VisitPtr&);
+  void listed(ProcessContext&, const VisitPtr&, const Term& listing, WallMs confirmed);
+  void run_errand(ProcessContext&, const VisitPtr&, DueLane, WallMs confirmed);
+  enum class Retry : bool { no, yes };
+  void end_visit(ProcessContext&, const VisitPtr&, Retry);
+
+  const Peers& peers_;
+  const CurrentView& views_;
+  const Supervisors& supervisors_;
+  WhoOwns& who_owns_;
+  ServerAccess access_;
+  SenderCache senders_;
+  DueScanner scanner_;
+  Placement placement_;
+  std::optional<Term> pid_;
+  bool is_nudged_ = false;
+  std::optional<std::pair<Instant, Term>> timer_;
+  Instant scan_at_{}, restored_at_{};
+  Agenda agenda_;
+  std::unordered_map<Term, Alarm> alarms_;  // by server
+  OrderedTable<Term, VisitPtr> visits_;     // by server
+  std::vector<VisitPtr> waking_;            // the visits that count against the burst limit
+};
+
+}  // namespace supervisorring

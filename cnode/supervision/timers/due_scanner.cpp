@@ -1,0 +1,100 @@
+#include "supervision/timers/due_scanner.h"
+
+namespace supervisorring {
+namespace {
+
+// A page holds up the node's thread, or the session in PostgreSQL, for some milliseconds.
+constexpr std::size_t kWakingPage = 500, kCountedPage = 2'000;
+constexpr Duration kIndexProbeInterval = std::chrono::seconds(1);
+// The scan runs twice a second, so it may miss a turn without making a timer late.
+constexpr Duration kScanAhead = std::chrono::milliseconds(1'500);
+constexpr Duration kScanPause = std::chrono::milliseconds(400);
+constexpr Duration kRescanPause = std::chrono::seconds(10);
+constexpr Duration kOverdueAfter = std::chrono::seconds(5);
+
+}  // namespace
+
+store::DueRow first_of(Backlog backlog) {
+  return {due_time(backlog == Backlog::dead ? kParked : WallMs{}), {}, {}};
+}
+
+WallMs last_of(Backlog backlog, WallMs now) {
+  return backlog == Backlog::overdue ? now + kLongestPostponement : kParked;
+}
+
+// A message is due when it is told, so one with a later time has been postponed.
+bool is_in(Backlog backlog, RowKind kind, WallMs due, WallMs now) {
+  if (backlog == Backlog::dead) return kind == RowKind::dead;
+  if (kind != RowKind::timer && kind != RowKind::message) return false;
+  return backlog == Backlog::pending || due < now + -kOverdueAfter ||
+         (kind == RowKind::message && due > now);
+}
+
+void DueScanner::read(ProcessContext& context, Cursor& cursor, WallMs until, std::size_t rows,
+                      Page then) {
+  if (cursor.is_reading || context.time().now < cursor.next_at) return;
+  cursor.is_reading = true;
+  store_.due(context, due_time(until), cursor.after, rows,
+             [&cursor, rows, then = std::move(then)](ProcessContext& in,
+                                                     const Result<std::vector<Store::Due>>& page) {
+               cursor.is_reading = false;
+               if (!page) return void(cursor.next_at = in.time().now + kScanPause);
+               if (!page->empty()) cursor.after = page->back().row;
+               then(in, *page, page->size() < rows);
+             });
+}
+
+void DueScanner::probe(ProcessContext& context) {
+  read(context, probe_, kParked, 1, [this](ProcessContext& in, const auto& page, bool) {
+    probe_ = {.next_at = in.time().now + kIndexProbeInterval};
+    if (!page.empty()) found_(in, page);
+  });
+}
+
+void DueScanner::scan(ProcessContext& context) {
+  const WallMs now = wall_ms(context);
+  const bool clock_went_back = wall_ms(ahead_.after.due) > now + kScanAhead;
+  if ((ahead_.rewinds || clock_went_back) && !ahead_.is_reading)
+    ahead_ = {.after = {due_time(now), {}, {}}, .rewinds = false};
+  if (behind_.rewinds && !behind_.is_reading) behind_ = {.rewinds = false};
+  read(context, ahead_, now + kScanAhead, kWakingPage,
+       [this](ProcessContext& in, const auto& page, bool is_last) {
+         if (is_last) ahead_.next_at = in.time().now + kScanPause;
+         if (!page.empty()) found_(in, page);
+       });
+  read(context, behind_, now, kWakingPage,
+       [this](ProcessContext& in, const auto& page, bool is_last) {
+         if (is_last) behind_ = {{}, in.time().now + kRescanPause, false, behind_.rewinds};
+         if (!page.empty()) found_(in, page);
+       });
+}
+
+void DueScanner::count(ProcessContext& context) {
+  turn_ = (turn_ + 1) % censuses_.size();
+  const auto backlog = static_cast<Backlog>(turn_);
+  Census& census = censuses_.at(turn_);
+  if (std::exchange(census.cursor.rewinds, false)) census.cursor.after = first_of(backlog);
+  read(context, census.cursor, last_of(backlog, wall_ms(context)), kCountedPage,
+       [&census, backlog](ProcessContext& in, const auto& page, bool is_last) {
+         for (const auto& [row, child] : page) {
+           const auto kind = kind_of_row(row.name);
+           if (kind && is_in(backlog, *kind, wall_ms(row.due), wall_ms(in)))
+             ++census.partial[child.supervisor];
+         }
+         census.cursor.rewinds = is_last;
+         if (is_last) census.complete = std::exchange(census.partial, {});
+       });
+}
+
+std::vector<Term::Pair> DueScanner::figures(const Term& supervisor) const {
+  const auto figure = [&](const char* name, Backlog backlog) {
+    const auto& counts = censuses_.at(static_cast<std::size_t>(backlog)).complete;
+    const auto found = counts.find(supervisor);
+    return Term::Pair(atom(name),
+                      Term::unsigned_integer(found == counts.end() ? 0 : found->second));
+  };
+  return {figure("pending_messages", Backlog::pending),
+          figure("overdue_messages", Backlog::overdue), figure("dead_letters", Backlog::dead)};
+}
+
+}  // namespace supervisorring

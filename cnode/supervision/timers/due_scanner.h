@@ -1,0 +1,76 @@
+// DueScanner: reads the store's index of due times in pages, to wake servers and to count their
+// timers and messages. Its memory does not depend on the number of rows.
+//
+// One cursor runs a little ahead of the clock. The index is only a hint that may lag, so a second
+// cursor reads all that is overdue again and again.
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "storage/interface/store.h"
+#include "worker/server/message_rows.h"
+
+namespace supervisorring {
+
+// The longest time for which the courier postpones a message or a timer.
+inline constexpr Duration kLongestPostponement = std::chrono::seconds(30);
+
+// The rows that operators ask for.
+enum class Backlog : std::uint8_t { pending, overdue, dead };
+// They are between these two in the index.
+store::DueRow first_of(Backlog);
+WallMs last_of(Backlog, WallMs now);
+bool is_in(Backlog, RowKind, WallMs due, WallMs now);
+
+inline WallMs wall_ms(const ProcessContext& context) { return WallMs{} + context.time().wall; }
+inline WallMs wall_ms(store::DueTime time) { return WallMs{static_cast<std::int64_t>(time)}; }
+inline store::DueTime due_time(WallMs time) {
+  return store::DueTime{static_cast<std::int64_t>(time)};
+}
+
+class DueScanner {
+ public:
+  // It is called in any process, with each page that is not empty.
+  using Found = std::function<void(ProcessContext&, const std::vector<Store::Due>&)>;
+  DueScanner(Store& store, Found found) : store_(store), found_(std::move(found)) {}
+
+  // Looks whether the store has any row with a due time.
+  void probe(ProcessContext&);
+  // Reads the next pages if it is time for them.
+  void scan(ProcessContext&);
+  // The owners have changed, so rows that were passed over may be this member's now.
+  void rewind() { ahead_.rewinds = behind_.rewinds = true; }
+  // Counts one more page.
+  void count(ProcessContext&);
+  // Returns the figures of the last complete counts, as api/rpc/status.h names them.
+  std::vector<Term::Pair> figures(const Term& supervisor) const;
+
+ private:
+  struct Cursor {
+    store::DueRow after = {};
+    Instant next_at = {};
+    bool is_reading = false, rewinds = true;
+  };
+  struct Census {
+    Cursor cursor;
+    std::unordered_map<Term, std::uint64_t> partial, complete;  // by supervisor
+  };
+  using Page = std::function<void(ProcessContext&, const std::vector<Store::Due>&, bool is_last)>;
+
+  void read(ProcessContext&, Cursor&, WallMs until, std::size_t rows, Page then);
+
+  Store& store_;
+  const Found found_;
+  Cursor probe_, ahead_, behind_;
+  std::array<Census, 3> censuses_;  // by Backlog
+  std::size_t turn_ = 0;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,133 @@
+#include "supervision/timers/server_access.h"
+
+#include <chrono>
+#include <utility>
+
+namespace supervisorring {
+namespace {
+
+constexpr Duration kActivationTimeout = std::chrono::seconds(10);
+// A handler may take long, and the courier does not wait for this when a member fails.
+constexpr Duration kDeliveryTimeout = std::chrono::minutes(10);
+// Only busy servers gain from a cached pid, so the cache is small and is often emptied.
+constexpr Duration kPidIsRecent = std::chrono::seconds(10);
+constexpr std::size_t kMaxRecentPids = 4'096;
+
+ServerAnswer read_served(const CallResult& result) {
+  using enum ServerAnswer::Kind;
+  const Term& served = result.value;
+  if (!result.ok || !served.is_tagged("$served", 3) || !served[2].is_tuple(2))
+    return {unavailable, served};
+  const Term& value = served[2][1];
+  if (served[2][0].is_atom("ok")) return {replied, value};
+  const bool is_refusal = served[1].is_atom("late") || value.is_atom("expired") ||
+                          value.is_atom("overloaded") || value.is_tagged("mailbox_full", 2);
+  return {is_refusal ? unavailable : failed, value};
+}
+
+Result<std::vector<MessageRow>> message_rows_in(const Term& read, std::optional<RowKind> only) {
+  if (!read.is_tagged("ok", 2)) return Error{read[1].as_text().value_or(to_text(read[1], 200))};
+  std::vector<MessageRow> rows;
+  if (read[1].is_nil()) return rows;
+  try {
+    for (const Term& side_row : read[1][1].elements())
+      if (const auto kind = kind_of_row(side_row[0].bytes()); kind && (!only || kind == only))
+        rows.push_back(MessageRow::decode(side_row));
+  } catch (const BadTerm& error) { return Error{error.what()}; }
+  return rows;
+}
+
+}  // namespace
+
+Term table_change(const Term& guard, std::vector<Term> operations, const Term& job) {
+  return tuple(atom("$messages"), guard, Term::list(std::move(operations)), job);
+}
+
+SupervisorState* ServerAccess::supervisor(const Term& name) const {
+  SupervisorState* const sup = supervisors_.find(name);
+  return sup != nullptr && sup->runs() && sup->flags.on_demand ? sup : nullptr;
+}
+
+bool ServerAccess::owns(ProcessContext& context, const Term& server) const {
+  SupervisorState* const sup = supervisor(server[0]);
+  return sup != nullptr && who_owns_.owner_of(*sup, server[1]).node == context.node_name();
+}
+
+void ServerAccess::activate(ProcessContext& context, const Term& server, const Then& then) {
+  using enum ServerAnswer::Kind;
+  recent_.erase(server);
+  const auto activated = [this, server, then](ProcessContext& own, const CallResult& result) {
+    const Term& value = result.value;
+    if (result.ok && value.is_tagged("failed", 2)) return then(own, {failed, value[1]});
+    if (!result.ok || !value.is_tagged("ok", 2) || !value[1].is_pid())
+      return then(own, {unavailable, value});
+    if (own.time().now >= recent_until_ || recent_.size() == kMaxRecentPids) {
+      forget_pids();
+      recent_until_ = own.time().now + kPidIsRecent;
+    }
+    recent_.insert_or_assign(server, value[1]);
+    then(own, {replied, value[1]});
+  };
+  const auto at_owner = [server, activated](ProcessContext& own, const CallResult& owner) {
+    if (!owner.ok || !owner.value.is_atom()) return activated(own, {false, owner.value});
+    own.call(tuple(server[0], owner.value), tuple(atom("activate"), server[1]),
+             {kActivationTimeout}, activated);
+  };
+  if (SupervisorState* const sup = supervisors_.find(server[0]); sup != nullptr && sup->runs()) {
+    const auto owner = who_owns_.owner_of(*sup, server[1]);
+    return at_owner(context, {owner.node.has_value(), owner.node.value_or(owner.why)});
+  }
+  for (const auto& [node, peer] : peers_.connected)
+    if (peer.hello && peer.hello->runs(server[0]) && peers_.ring.is_up(node))
+      return context.erpc(node, atom("supervisorring"), atom("find"), {server[0], server[1]},
+                          kActivationTimeout, at_owner);
+  then(context, {failed, binary("no member runs that supervisor")});
+}
+
+std::optional<Term> ServerAccess::recent_pid(ProcessContext& context, const Term& server) const {
+  const auto found = recent_.find(server);
+  if (found == recent_.end() || context.time().now >= recent_until_) return std::nullopt;
+  return found->second;
+}
+
+// No request is sent twice under one key, so the server may forget each at once.
+void ServerAccess::ask(ProcessContext& context, const Term& pid, const Term& request, WallMs as_of,
+                       Then then) {
+  const Term key = context.make_ref();
+  const Term expires = to_term(as_of + kRequestLife);
+  ++open_[pid];
+  context.call(
+      pid, tuple(atom("$request"), key, expires, expires, atom("false"), request),
+      {kDeliveryTimeout},
+      [this, pid, key, then = std::move(then)](ProcessContext& own, const CallResult& result) {
+        if (--open_[pid] == 0) open_.erase(pid);
+        if (result.value.is_tagged("$served", 3) && result.value[1].is_pid())
+          own.send_noconnect(result.value[1], tuple(atom("$forget"), key));
+        then(own, read_served(result));
+      });
+}
+
+void ServerAccess::activate_and_ask(ProcessContext& context, const Term& server,
+                                    const Term& request, const Then& then) {
+  activate(context, server, [=, this](ProcessContext& own, const ServerAnswer& pid) {
+    if (pid.kind != ServerAnswer::Kind::replied) then(own, pid);
+    else ask(own, pid.value, request, WallMs{} + own.time().wall, then);
+  });
+}
+
+std::size_t ServerAccess::open_requests(const Term& pid) const {
+  const auto found = open_.find(pid);
+  return found == open_.end() ? 0 : found->second;
+}
+
+void ServerAccess::read(ProcessContext& context, const Term& server, Rows then,
+                        std::optional<RowKind> only) const {
+  store_.read(context, {server[0], server[1]},
+              [only, self = context.self(), then = std::move(then)](ProcessContext& in,
+                                                                    const Term& result) {
+                in.run_in(self,
+                          [=](ProcessContext& own) { then(own, message_rows_in(result, only)); });
+              });
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,69 @@
+// ServerAccess: how the courier and operators reach the message table of a server on any member.
+// Each function makes one attempt, and answers in the process that has called it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <unordered_map>
+#include <vector>
+
+#include "cluster/member/peers.h"
+#include "placement/owners/supervisors.h"
+#include "storage/interface/store.h"
+#include "worker/server/message_rows.h"
+
+namespace supervisorring {
+
+struct ServerAnswer {
+  enum class Kind : std::uint8_t {
+    replied,
+    failed,       // The server cannot start, or its handler has crashed.
+    unavailable,  // It is worth trying again. The request may have had its effect.
+  };
+  Kind kind = Kind::unavailable;
+  Term value;  // the reply, or the reason
+
+  bool is(const char* reply) const { return kind == Kind::replied && value.is_atom(reply); }
+};
+
+// Returns the request that applies the operations if the guard holds, together with the job.
+Term table_change(const Term& guard, std::vector<Term> operations, const Term& job = {});
+
+// A `server` is {Supervisor, Id}.
+class ServerAccess {
+ public:
+  using Then = std::function<void(ProcessContext&, const ServerAnswer&)>;
+  using Rows = std::function<void(ProcessContext&, const Result<std::vector<MessageRow>>&)>;
+
+  ServerAccess(const Peers& peers, const Supervisors& supervisors, WhoOwns& who_owns, Store& store)
+      : peers_(peers), supervisors_(supervisors), who_owns_(who_owns), store_(store) {}
+
+  // Returns null unless this member runs it, with servers on demand.
+  SupervisorState* supervisor(const Term& name) const;
+  bool owns(ProcessContext&, const Term& server) const;
+  // The reply is the pid.
+  void activate(ProcessContext&, const Term& server, const Then&);
+  // Returns the pid that a recent activate() has given. That instance may have ended since.
+  std::optional<Term> recent_pid(ProcessContext&, const Term& server) const;
+  void forget_pids() { recent_ = decltype(recent_)(); }
+  // The server refuses the request once kRequestLife has passed since `as_of`.
+  void ask(ProcessContext&, const Term& pid, const Term& request, WallMs as_of, Then);
+  static constexpr Duration kRequestLife = 2 * server::kClockSkew;
+  void activate_and_ask(ProcessContext&, const Term& server, const Term& request, const Then&);
+  std::size_t open_requests(const Term& pid) const;
+  // Reads the rows from the store, and activates nothing.
+  void read(ProcessContext&, const Term& server, Rows, std::optional<RowKind> only = {}) const;
+
+ private:
+  const Peers& peers_;
+  const Supervisors& supervisors_;
+  WhoOwns& who_owns_;
+  Store& store_;
+  std::unordered_map<Term, std::size_t> open_;  // by pid
+  std::unordered_map<Term, Term> recent_;       // by server
+  Instant recent_until_{};
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,58 @@
+#include "supervisorring/actor_base.h"
+
+#include <stdexcept>
+
+#include "worker/child/child_strand.h"
+
+namespace supervisorring {
+
+ActorBase& ActorBase::current() {
+  ActorBase* const actor = ChildStrand::running().actor();
+  if (actor == nullptr) throw std::logic_error("co_await was used in a worker that is no Actor");
+  return *actor;
+}
+
+void ActorBase::after_delay(detail::AnyDuration delay, Continuation then) {
+  ChildStrand::running().request(
+      {ChildAction::Kind::start_timer, {}, {}, 0, detail::saturated(delay)}, std::move(then));
+}
+
+void ActorBase::after_checkpoint(Continuation then) {
+  ChildStrand& strand = ChildStrand::running();
+  strand.before_awaited_checkpoint();
+  strand.request(strand.take_checkpoint(), std::move(then));
+}
+
+void ActorBase::reply_after_checkpoint(const std::optional<From>& from, Term value) {
+  if (!from) return checkpoint();
+  ChildStrand::running().checkpoint(tuple(from->term, std::move(value)));
+}
+
+void ActorBase::note_handler(bool only_reads, bool is_coroutine) {
+  if (ChildStrand::runs_any()) ChildStrand::running().note_handler(only_reads, is_coroutine);
+}
+
+void ActorBase::warn_of_hook(std::string text) {
+  if (ChildStrand::runs_any()) process().log(Severity::warning, std::move(text));
+}
+
+void ActorBase::note_missing_setup() {
+  if (ChildStrand::runs_any())
+    process().log(Severity::info, "setup is not called, since this final class has no public one");
+}
+
+void ActorBase::run(Task<> handler) {
+  if (handler_) throw std::logic_error("a handler was started while another one is suspended");
+  ChildStrand::running().before_coroutine();
+  handler_.emplace(std::move(handler)).await_ready();
+  continued();
+}
+
+void ActorBase::continued() {
+  if (!handler_ || !handler_->is_done()) return;
+  Task<> finished = *std::move(handler_);
+  handler_.reset();
+  finished.await_resume();
+}
+
+}  // namespace supervisorring

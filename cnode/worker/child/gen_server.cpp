@@ -1,0 +1,161 @@
+#include "supervisorring/gen_server.h"
+
+#include <algorithm>
+#include <stdexcept>
+
+#include "otp/term/answer.h"
+#include "supervisorring/actor_base.h"
+#include "worker/child/child_strand.h"
+#include "worker/child/native_process.h"
+
+namespace supervisorring {
+namespace {
+
+using Kind = ChildAction::Kind;
+
+// For a change the owner may have to take the child first
+constexpr Duration kAskTimeout = std::chrono::seconds(30);
+
+}  // namespace
+
+void detail::fail_if_durable(std::string_view why) {
+  const ServerLayer* const server = ChildStrand::running().server();
+  if (server != nullptr && server->is_delivery())
+    throw GenServer::Exit{tuple(atom("bad_request"), binary(why))};
+}
+
+GenServer::Process GenServer::process() const {
+  if (!strand_) throw std::logic_error("process() was used before init()");
+  if (!strand_->runs_here())
+    throw std::logic_error(
+        "process() or reply() was used outside of this worker's callbacks: a thread of its own "
+        "calls what process().when_done() returns");
+  return Process(*strand_);
+}
+
+GenServer::CallReaction GenServer::handle_call(const Term& request, const From&) {
+  return stop(tuple(atom("bad_call"), request));
+}
+
+GenServer::Reaction GenServer::handle_cast(const Term& request) {
+  if (strand_) detail::fail_if_durable("the class has no handle_cast");
+  return stop(tuple(atom("bad_cast"), request));
+}
+
+GenServer::Reaction GenServer::handle_info(const Term& message) {
+  detail::fail_if_durable("the class has no handle_info");
+  process().log(Severity::notice, "unexpected message: " + to_text(message, 500));
+  return noreply();
+}
+
+void GenServer::reply(const From& from, Term value) {
+  process().strand_.reply(from.term, std::move(value));
+}
+
+void GenServer::checkpoint() { process().strand_.checkpoint(std::nullopt); }
+
+void GenServer::conflict(const Term&) {
+  if (strand_) strand_->note_no_conflict();
+}
+
+bool GenServer::is_handoff() const { return process().strand_.is_handed_off(); }
+
+const Term& GenServer::Process::self() const { return strand_.pid(); }
+const Term& GenServer::Process::node_name() const { return strand_.node(); }
+Term GenServer::Process::make_ref() { return strand_.make_ref(); }
+
+void GenServer::Process::send(const Term& to, Term message) {
+  strand_.act({Kind::send, to, std::move(message)});
+}
+void GenServer::Process::cast(const Term& to, Term request) {
+  strand_.act({Kind::cast, to, std::move(request)});
+}
+
+void GenServer::Process::call(const Term& to, Term request, detail::AnyDuration timeout,
+                              Continuation then) {
+  strand_.request({Kind::call, to, std::move(request), 0, detail::saturated(timeout)},
+                  std::move(then));
+}
+
+void GenServer::Process::call_child(const Term& supervisor, const Term& id, Term request,
+                                    detail::AnyDuration timeout, Continuation then) {
+  const auto ms = std::min(std::chrono::ceil<std::chrono::milliseconds>(detail::saturated(timeout)),
+                           detail::kLongestBeamTimeout);
+  Term options = integer(ms.count());
+  if (ServerLayer* const server = strand_.server())
+    options = list({tuple(atom("timeout"), options),
+                    tuple(atom("$inner"),
+                          server->inner_call(tuple(supervisor, id), ms, strand_.is_suspended()))});
+  erpc(node_name(), "supervisorring", "call", {supervisor, id, std::move(request), options},
+       kForever, [then = std::move(then)](const Answer& answer) {
+         then({answer.ok, answer.ok ? answer.value : exit_reason(answer.value)});
+       });
+}
+
+std::function<void(Term)> GenServer::Process::when_done(Continuation then) {
+  return strand_.when_done(std::move(then));
+}
+
+void GenServer::Process::epoch(Continuation then) {
+  strand_.request({Kind::epoch, {}, atom("epoch")}, std::move(then));
+}
+
+void GenServer::Process::erpc(const Term& node, std::string_view module, std::string_view function,
+                              std::vector<Term> arguments, detail::AnyDuration timeout,
+                              Continuation then) {
+  Term what = tuple(atom(module), atom(function), Term::list(std::move(arguments)));
+  strand_.request({Kind::erpc, node, std::move(what), 0, detail::saturated(timeout)},
+                  std::move(then));
+}
+
+void GenServer::Process::join(const Term& membership, Continuation then) {
+  strand_.request({Kind::join, {}, membership}, std::move(then));
+}
+void GenServer::Process::leave(const Term& membership) {
+  strand_.act({Kind::leave, {}, membership});
+}
+
+void GenServer::Process::ask(std::string_view function, const Term& supervisor, const Term& what,
+                             Continuation then) {
+  const SupervisedChild& own = strand_.child();
+  if (strand_.server() && function == "delete_child" && supervisor == own.supervisor &&
+      what == own.id) {
+    strand_.server()->delete_itself();
+    return when_done(std::move(then))(atom("ok"));
+  }
+  // A C node that does not run the supervisor answers `noproc`. A BEAM looks for a host by itself,
+  // and has no at_host/3.
+  const auto answered = [process = *this, name = atom(function), supervisor, what,
+                         then = std::move(then)](const Answer& here) {
+    if (here.ok || !exit_reason(here.value).is_atom("noproc")) return then(here);
+    Process(process).erpc(process.node_name(), "supervisorring", "at_host",
+                          {supervisor, name, what}, kAskTimeout, [here, then](const Answer& there) {
+                            then(!there.ok && there.value.is_tagged("exception", 3) ? here : there);
+                          });
+  };
+  erpc(node_name(), "supervisorring", function, {supervisor, what}, kAskTimeout, answered);
+}
+
+GenServer::Timer GenServer::Process::send_after(detail::AnyDuration delay, Term message) {
+  return strand_.start_timer(detail::saturated(delay), std::nullopt, std::move(message));
+}
+GenServer::Timer GenServer::Process::send_after(detail::AnyDuration delay, const Term& to,
+                                                Term message) {
+  return strand_.start_timer(detail::saturated(delay), to, std::move(message));
+}
+bool GenServer::Process::cancel_timer(Timer timer) { return strand_.cancel_timer(timer); }
+
+Term GenServer::Process::monitor(const Term& target) { return strand_.monitor(target); }
+void GenServer::Process::demonitor(const Term& reference) { strand_.demonitor(reference); }
+void GenServer::Process::link(const Term& pid) { strand_.act({Kind::link, pid, {}}); }
+void GenServer::Process::unlink(const Term& pid) { strand_.act({Kind::unlink, pid, {}}); }
+void GenServer::Process::trap_exit(bool trap) { strand_.trap_exit(trap); }
+void GenServer::Process::exit(const Term& pid, Term reason) {
+  strand_.act({Kind::exit_signal, pid, std::move(reason)});
+}
+
+void GenServer::Process::log(Severity severity, std::string text) {
+  strand_.act({Kind::log, {}, binary(text), static_cast<std::uint64_t>(severity)});
+}
+
+}  // namespace supervisorring

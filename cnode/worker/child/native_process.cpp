@@ -1,0 +1,230 @@
+#include "worker/child/native_process.h"
+
+#include "worker/child/native_child.h"
+
+namespace supervisorring {
+namespace {
+
+// Hears from the pool when the code of a killed child has returned, and tells those who wait. Also
+// when a thread of its own has done something for a child.
+class Janitor : public Process {
+ public:
+  explicit Janitor(NativeRuntime::Impl& runtime) : runtime_(runtime) {}
+
+  // {'$gen_call', From, {Control, released, Pid}}: answered when Pid's code does not run.
+  void handle_message(ProcessContext& context, const Term& message) override {
+    if (!message.is_tagged("$gen_call", 3) || !message[2].is_tuple(3) ||
+        !(message[2][0] == runtime_.control))
+      return;
+    const Term& pid = message[2][2];
+    if (!runtime_.dying.contains(pid)) return context.reply(message[1], atom("ok"));
+    runtime_.waiting[pid].push_back(message[1]);
+  }
+
+  void worker_ready(ProcessContext& context) override {
+    runtime_.home->hand_on_done();
+    std::vector<Term> released;
+    {
+      std::lock_guard lock(runtime_.home->mutex);
+      released.swap(runtime_.home->released);
+    }
+    for (const Term& pid : released) {
+      runtime_.dying.erase(pid);
+      const auto waiting = runtime_.waiting.extract(pid);
+      if (waiting.empty()) continue;
+      for (const Term& from : waiting.mapped()) context.reply(from, atom("ok"));
+    }
+  }
+
+ private:
+  NativeRuntime::Impl& runtime_;
+};
+
+template <class... Arguments>
+Term control(NativeRuntime& runtime, const char* what, Arguments&&... arguments) {
+  return tuple(runtime.impl().control, atom(what), std::forward<Arguments>(arguments)...);
+}
+
+// For calls that the child answers by its end: `then` gets the reason.
+CallContinuation when_ended(NativeStopContinuation then) {
+  return [then = std::move(then)](ProcessContext& own, CallResult result) {
+    then(own, std::move(result.value));
+  };
+}
+
+// `then` gets the reply, or `what` and the reason why there is none.
+CallContinuation replying(NativeContinuation then, const char* what) {
+  return [then = std::move(then), what](ProcessContext& own, CallResult result) {
+    if (result.ok) then(own, std::move(result.value));
+    else then(own, Error{std::string(what) + ": " + to_text(result.value, 500)});
+  };
+}
+
+void kill_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                 NativeStopContinuation then) {
+  context.exit_signal(pid, atom("kill"));
+  context.call(pid, control(runtime, "wait"), {kForever}, when_ended(std::move(then)));
+}
+
+}  // namespace
+
+bool NativeRuntime::Impl::ensure_janitor(ProcessContext& context) {
+  if (!home->janitor.is_nil()) return true;
+  control = context.make_ref();
+  home->node = context.node_name();
+  SpawnOptions options;
+  options.of_the_node = true;
+  const auto pid = context.spawn(std::make_unique<Janitor>(*this), options);
+  if (pid) home->janitor = *pid;
+  return pid.has_value();
+}
+
+NativeRuntime::NativeRuntime(StrandPool& pool) : impl_(std::make_unique<Impl>(pool)) {}
+NativeRuntime::~NativeRuntime() {
+  std::lock_guard lock(impl_->home->mutex);
+  impl_->home->over = true;
+}
+
+void NativeRuntime::set_clock(std::function<Time()> clock) {
+  impl_->home->clock = std::move(clock);
+}
+
+void NativeRuntime::set_checkpoint(Checkpoint checkpoint) {
+  impl_->checkpoint = std::move(checkpoint);
+}
+
+void NativeRuntime::set_commit(CommitServer commit) { impl_->commit = std::move(commit); }
+
+void NativeRuntime::set_beams(Beams beams) { impl_->beams = std::move(beams); }
+
+bool NativeRuntime::stuck(const Term& pid) const { return impl_->dying.contains(pid); }
+
+std::vector<StuckChild> NativeRuntime::stuck_children() const {
+  std::vector<StuckChild> children;
+  for (const auto& [pid, child] : impl_->dying) children.push_back(child);
+  for (StuckChild& child : impl_->callbacks.stuck())
+    if (!stuck(child.pid)) children.push_back(std::move(child));
+  return children;
+}
+
+void NativeRuntime::look_at_callbacks(ProcessContext& context) {
+  impl_->callbacks.look(context, *impl_->home);
+}
+
+void NativeRuntime::set_on_fault(std::function<void(const StrandFault&)> on_fault) {
+  impl_->home->on_fault = std::move(on_fault);
+}
+
+std::size_t NativeRuntime::running() const { return impl_->running; }
+Durations NativeRuntime::calls() const { return impl_->home->calls.read(); }
+
+std::optional<ServerOptions> server_options(const Term& start) {
+  if (!start[0].is_atom("supervisorring_server") || start[2].size() != 3) return std::nullopt;
+  const auto milliseconds = start[2][2].as_int64();
+  if (!milliseconds) return ServerOptions{};
+  constexpr std::int64_t kLongest = 4'294'967'295;
+  return ServerOptions{std::chrono::milliseconds(std::min(*milliseconds, kLongest))};
+}
+
+Term start_native(ProcessContext& context, NativeRuntime& runtime, NativeStart start,
+                  NativeStartContinuation then) {
+  const Term name = local_name(start.worker);
+  if (!name.is_nil()) {
+    if (const auto holder = context.whereis(name)) {
+      then(context, NativeStartFailed{tuple(atom("already_started"), *holder)});
+      return {};
+    }
+  }
+  const SpawnOptions options{name, TrapExit::no, start.parent, start.proxy};
+  if (runtime.impl().ensure_janitor(context)) {
+    auto child =
+        std::make_unique<NativeChild>(runtime.impl(), std::move(start), context.self(), then);
+    if (auto pid = context.spawn(std::move(child), options)) return *std::move(pid);
+  }
+  then(context, NativeStartFailed{atom("system_limit")});
+  return {};
+}
+
+void stop_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                 NativeShutdown how, NativeStopContinuation then, const Term& reason) {
+  context.unlink(pid);
+  if (std::holds_alternative<NativeKill>(how))
+    return kill_native(context, runtime, pid, std::move(then));
+  const auto gone = [&runtime, pid, then = std::move(then)](ProcessContext& own,
+                                                            CallResult result) {
+    if (result.value.is_atom("timeout") && own.is_alive(pid))
+      return kill_native(own, runtime, pid, then);
+    then(own, result.value);
+  };
+  context.call(pid, control(runtime, "stop", reason), {std::get<Duration>(how)}, gone);
+}
+
+void when_released(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                   std::function<void(ProcessContext&)> then) {
+  if (!runtime.stuck(pid)) return then(context);
+  context.call(runtime.impl().home->janitor, control(runtime, "released", pid), {kForever},
+               [then = std::move(then)](ProcessContext& own, CallResult) { then(own); });
+}
+
+void load_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                 std::optional<Term> state, Duration timeout, CallContinuation then) {
+  context.call(pid, control(runtime, "release", state ? tuple(std::move(*state)) : Term()),
+               {timeout}, std::move(then));
+}
+
+void release_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                    std::optional<Term> state, Duration timeout, NativeContinuation then) {
+  load_native(context, runtime, pid, std::move(state), timeout,
+              replying(std::move(then), "the new instance ended"));
+}
+
+// The child minds the time itself.
+void pause_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                  Duration timeout, NativeContinuation then) {
+  const auto patience = std::chrono::duration_cast<std::chrono::milliseconds>(timeout);
+  context.call(pid, control(runtime, "pause", integer(patience.count())), {kForever},
+               replying(std::move(then), "it could not be paused"));
+}
+
+void resume_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid) {
+  context.send(pid, control(runtime, "resume"));
+}
+
+void is_native_idle(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                    Duration timeout, NativeContinuation then) {
+  context.call(pid, control(runtime, "is_idle"), {timeout}, replying(std::move(then), "it ended"));
+}
+
+void seal_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid, NativeSeal how,
+                 Duration timeout, NativeContinuation then) {
+  context.call(pid, control(runtime, "seal", Term::boolean(how == NativeSeal::with_state)),
+               {timeout}, replying(std::move(then), "save_state()"));
+}
+
+void unseal_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid) {
+  context.send(pid, control(runtime, "unseal"));
+}
+
+void conflict_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid, Term state,
+                     Duration timeout, NativeContinuation then) {
+  context.call(pid, control(runtime, "conflict", tuple(std::move(state))), {timeout},
+               replying(std::move(then), "conflict()"));
+}
+
+void halt_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid, Duration timeout,
+                 ProcessWork then) {
+  context.call(pid, control(runtime, "halt"), {timeout},
+               [then = std::move(then)](ProcessContext& own, const CallResult&) { then(own); });
+}
+
+void forward_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
+                    const Term& new_pid, ProcessWork forwarded, NativeStopContinuation ended) {
+  context.unlink(pid);
+  context.call(pid, control(runtime, "wait"), {kForever}, when_ended(std::move(ended)));
+  context.call(pid, control(runtime, "forward", new_pid), {kForever},
+               [forwarded = std::move(forwarded)](ProcessContext& own, const CallResult&) {
+                 forwarded(own);
+               });
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,189 @@
+// What a supervisor does with a C++ child: start it, stop it, move it.
+//
+// Begin with start_native(). End with stop_native(), or with a handoff: the old instance is paused
+// and sealed, the new one is started held and released with the state, and the old one forwards
+// what still comes.
+// Everything is asynchronous: a callback runs once, in the process that asked, unless that has
+// ended.
+//
+// A child has two halves: its process (native_child.h) and its code (child_strand.h).
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "otp/node/process.h"
+#include "otp/term/durations.h"
+#include "supervisorring/result.h"
+#include "supervisorring/worker.h"
+
+namespace supervisorring {
+
+class StrandPool;
+
+// Longer than any run, and still addable to an Instant: the time-out `infinity`.
+inline constexpr Duration kForever = std::chrono::hours(24 * 365 * 50);
+
+// A child whose callback has run for long, or has not returned although the child is dead.
+struct StuckChild {
+  Term pid;
+  Term name;    // an atom, or []
+  Term module;  // the registered module
+  Term reason;  // why it died, as the cluster was told, or `running`
+  Instant since;
+  Term supervisor = {}, id = {};
+  std::string callback = {};
+};
+
+// Which child an instance belongs to. The supervisor is [] for a process that has none.
+struct SupervisedChild {
+  Term supervisor = {}, id = {};
+};
+
+struct StrandFault;
+
+// What all C++ children of a node share. It outlives the node's processes, and the pool outlives
+// it.
+class NativeRuntime {
+ public:
+  // Saves the state of the child that calls it; nullopt: the child wants its epoch. `then` runs in
+  // the child, and gets what the Store answers.
+  using Checkpoint = std::function<void(ProcessContext&, std::optional<Term> state,
+                                        std::function<void(ProcessContext&, const Term&)> then)>;
+  void set_checkpoint(Checkpoint);  // before the first child starts
+  // The same. It saves the encoded record of a server on demand, with the edits of its side rows.
+  using CommitServer = std::function<void(ProcessContext&, const Term& record, const Term& edits,
+                                          std::function<void(ProcessContext&, const Term&)> then)>;
+  void set_commit(CommitServer);
+  // The same. Returns the BEAM members that are up, in the order in which this child asks them.
+  using Beams = std::function<std::vector<Term>(const Term& id)>;
+  void set_beams(Beams);
+  // The same. It runs on a thread of its own, while the faulting one waits.
+  void set_on_fault(std::function<void(const StrandFault&)>);
+  // The same. Servers on demand read this clock instead of the system's, on their own threads.
+  void set_clock(std::function<Time()>);
+
+  explicit NativeRuntime(StrandPool& pool);
+  ~NativeRuntime();
+
+  // The child `pid` has ended but its code still runs, so its replacement has to wait.
+  bool stuck(const Term& pid) const;
+  std::vector<StuckChild> stuck_children() const;
+  void look_at_callbacks(ProcessContext&);  // twice a second
+  std::size_t running() const;              // living children
+  Durations calls() const;                  // how long their handle_call() took
+
+  struct Impl;
+  Impl& impl() { return *impl_; }
+
+ private:
+  std::unique_ptr<Impl> impl_;
+};
+
+enum class NativeHeld : bool { no, yes };
+
+// Of a child on demand (server_layer.h).
+struct ServerOptions {
+  std::optional<Duration> passivate_after;
+};
+// Returns nullopt for the start of any other child.
+std::optional<ServerOptions> server_options(const Term& start);
+
+struct NativeStart {
+  Worker worker;                     // from WorkerRegistry::resolve()
+  Term parent;                       // the supervisor's pid, which is linked; [] for none
+  NativeHeld held = NativeHeld::no;  // yes: after init it handles no message until it is released
+  Term proxy = {};                   // beside a BEAM: the BEAM process that stands for the child
+  SupervisedChild child = {};
+  bool is_first = false;      // no instance of the child is known to have run
+  bool is_candidate = false;  // another instance holds the child until a handoff commits
+  std::optional<ServerOptions> server = {};
+};
+
+// The atom under which the worker is registered on its node, or [].
+inline Term local_name(const Worker& worker) {
+  return worker.name.is_atom() ? worker.name : Term();
+}
+
+struct NativeStarted {
+  Term pid;
+};
+struct NativeIgnored {};
+// The reason is {already_started, Pid}, that of init's stop, {cpp_exception, What} or system_limit.
+struct NativeStartFailed {
+  Term reason;
+};
+using NativeStartResult = std::variant<NativeStarted, NativeIgnored, NativeStartFailed>;
+using NativeStartContinuation = std::function<void(ProcessContext&, NativeStartResult)>;
+
+// As gen_server:start_link/4. A failed or ignored start sends the parent no 'EXIT'. `then` may run
+// before this returns: {already_started, Pid} is known at once. Gives the pid of the child whose
+// init begins now; []: none does.
+Term start_native(ProcessContext&, NativeRuntime&, NativeStart, NativeStartContinuation then);
+
+// As in a child spec: a time, kForever for `infinity`, NativeKill for `brutal_kill`.
+struct NativeKill {};
+using NativeShutdown = std::variant<NativeKill, Duration>;
+using NativeStopContinuation = std::function<void(ProcessContext&, Term reason)>;
+
+// As supervisor:shutdown/2, but terminate(shutdown) is called whether the child traps exits or not.
+// `then` gets the exit reason, `noproc` when the child was gone already. No 'EXIT' arrives from it.
+// REQUIRES: called by the child's parent.
+void stop_native(ProcessContext&, NativeRuntime&, const Term& pid, NativeShutdown,
+                 NativeStopContinuation then, const Term& reason = atom("shutdown"));
+
+// `then` runs as soon as the code of the ended child `pid` has returned.
+void when_released(ProcessContext&, NativeRuntime&, const Term& pid,
+                   std::function<void(ProcessContext&)> then);
+
+// ---- handoffs: each fails if the child has ended, or is not done within `timeout` ------------
+
+using NativeContinuation = std::function<void(ProcessContext&, Result<Term>)>;
+
+// Calls load_state() if there is a state, and lets a child run that was started held.
+void release_native(ProcessContext&, NativeRuntime&, const Term& pid, std::optional<Term> state,
+                    Duration timeout, NativeContinuation then);
+// The same, but a failure is the child's exit reason.
+void load_native(ProcessContext&, NativeRuntime&, const Term& pid, std::optional<Term> state,
+                 Duration timeout, CallContinuation then);
+
+// Holds new messages, and waits for the replies that the child has deferred, at most for `timeout`.
+// `then` gets a private pid, by which migrate still reaches the child.
+void pause_native(ProcessContext&, NativeRuntime&, const Term& pid, Duration timeout,
+                  NativeContinuation then);
+// The child handles the messages that were held, in order.
+void resume_native(ProcessContext&, NativeRuntime&, const Term& pid);
+
+// REQUIRES of all that follow: the child is paused.
+
+// `then` gets true for a server on demand that is nothing but its saved state: no message waits for
+// it, and it has arranged for none to come.
+void is_native_idle(ProcessContext&, NativeRuntime&, const Term& pid, Duration timeout,
+                    NativeContinuation then);
+
+// Stops the child between two messages. `then` gets {State} from save_state(), or [].
+enum class NativeSeal : bool { bare, with_state };
+void seal_native(ProcessContext&, NativeRuntime&, const Term& pid, NativeSeal, Duration timeout,
+                 NativeContinuation then);
+void unseal_native(ProcessContext&, NativeRuntime&, const Term& pid);
+
+// Calls conflict(). `then` gets false if the child does not override that.
+void conflict_native(ProcessContext&, NativeRuntime&, const Term& pid, Term state, Duration timeout,
+                     NativeContinuation then);
+
+// Calls terminate() of a sealed child. Its process stays, and goes on holding messages.
+void halt_native(ProcessContext&, NativeRuntime&, const Term& pid, Duration timeout,
+                 ProcessWork then);
+
+// Held and later messages go to `new_pid`, and replies to calls back to their callers. `forwarded`
+// runs when the held ones have been sent. terminate(shutdown) is called, and the process ends when
+// no forwarded call is open, at the latest after kForwardLimit. No 'EXIT' arrives from it.
+inline constexpr Duration kForwardLimit = std::chrono::seconds(30);
+void forward_native(ProcessContext&, NativeRuntime&, const Term& pid, const Term& new_pid,
+                    ProcessWork forwarded, NativeStopContinuation ended);
+
+}  // namespace supervisorring

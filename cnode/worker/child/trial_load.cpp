@@ -1,0 +1,36 @@
+#include "worker/child/trial_load.h"
+
+#include <memory>
+#include <mutex>
+
+#include "worker/child/child_strand.h"
+#include "worker/threads/inline_worker_pool.h"
+
+namespace supervisorring {
+
+std::optional<Term> trial_load(const WorkerRegistry& registry, const SupervisedChild& child,
+                               const Term& start, const Term& stored) {
+  const Result<Worker> worker = registry.resolve(start);
+  if (!worker) return binary(worker.error());
+  InlineWorkerPool pool;
+  const auto home = std::make_shared<StrandHome>(pool);
+  home->node = atom("check@localhost");
+  const auto strand = std::make_shared<ChildStrand>(
+      home, *worker,
+      ChildStrand::Identity{.pid = Term::pid(home->node, 1, 0, 1),
+                            .held = true,
+                            .child = child,
+                            .is_server = server_options(start).has_value()});
+  strand->push_urgent({ChildEvent::Kind::release, 0, 0, tuple(stored)});
+  pool.run();
+  std::optional<Term> reason;
+  for (const ChildAction& action : strand->take_actions())
+    if (action.kind == ChildAction::Kind::end) reason = action.term;
+  strand->kill();
+  pool.run();
+  const std::lock_guard lock(home->mutex);
+  home->over = true;
+  return reason;
+}
+
+}  // namespace supervisorring

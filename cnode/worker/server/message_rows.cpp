@@ -1,0 +1,109 @@
+#include "worker/server/message_rows.h"
+
+#include <cstddef>
+#include <string>
+
+#include "supervisorring/external_format.h"
+
+namespace supervisorring {
+namespace {
+
+constexpr std::int64_t kMessageRowFormat = 1;
+constexpr std::size_t kMessageRowNameBytes = 9;
+
+void expect_of_row(bool holds, const char* what, const Term& found) {
+  if (!holds) throw BadTerm(std::string("expected ") + what + ", got " + to_text(found, 100));
+}
+
+std::int64_t row_figure(const Term& term) {
+  const std::int64_t value = term.to_int64();
+  expect_of_row(value >= 0 && WallMs{value} < kParked, "a count or a time", term);
+  return value;
+}
+
+const Term& row_bytes(const Term& term) {
+  expect_of_row(term.is_binary(), "a binary", term);
+  return term;
+}
+
+void expect_tagged_pair(const Term& term) {
+  expect_of_row(term.is_tuple(2) && term[0].is_atom(), "an atom and a term", term);
+}
+
+}  // namespace
+
+std::optional<RowKind> kind_of_row(std::string_view name) {
+  using enum RowKind;
+  if (name.size() != kMessageRowNameBytes) return std::nullopt;
+  for (const RowKind kind : {timer, message, receipt, dead})
+    if (name[0] == static_cast<char>(kind)) return kind;
+  return std::nullopt;
+}
+
+RowKind kind_of_lane(const Term& lane) {
+  if (lane.is_tagged("timer", 2)) return RowKind::timer;
+  if (lane.is_tagged("message", 2)) return RowKind::message;
+  if (lane.is_tagged("receipt", 2)) return RowKind::receipt;
+  expect_of_row(lane.is_tagged("dead", 2), "a lane", lane);
+  return RowKind::dead;
+}
+
+MessageRow MessageRow::decode(const Term& side_row) {
+  const Result<Term> decoded = decode_whole(side_row[2].bytes());
+  if (!decoded) throw BadTerm(decoded.error());
+  const Term& content = *decoded;
+  expect_of_row(content.is_tuple(4) && content[0] == integer(kMessageRowFormat),
+                "a row of format 1", content);
+  std::uint64_t number = 0;
+  for (const char byte : side_row[0].bytes().substr(1))
+    number = number << 8 | static_cast<unsigned char>(byte);
+  MessageRow row{content[1], static_cast<std::int64_t>(number), content[2],
+                 WallMs{side_row[1].to_int64()}, content[3]};
+  check_row(row);
+  return row;
+}
+
+Term MessageRow::encode() const {
+  return tuple(name(), to_term(due),
+               binary(external_form(tuple(integer(kMessageRowFormat), lane, id, body))));
+}
+
+Term MessageRow::name() const {
+  Bytes bytes(1, static_cast<char>(kind_of_lane(lane)));
+  for (int shift = 56; shift >= 0; shift -= 8) bytes.push_back(static_cast<char>(number >> shift));
+  return binary(bytes);
+}
+
+TimerBody TimerBody::from(const Term& body) {
+  return {body[0], row_bytes(body[1]), WallMs{row_figure(body[2])}, row_figure(body[3]),
+          row_figure(body[4])};
+}
+
+MessageBody MessageBody::from(const Term& body) {
+  return {row_bytes(body[0]), row_figure(body[1]), row_figure(body[2])};
+}
+
+DeadBody DeadBody::from(const Term& body) {
+  expect_tagged_pair(body[2]);
+  return {body[0], row_bytes(body[1]), body[2], row_bytes(body[3]), WallMs{row_figure(body[4])}};
+}
+
+void check_row(const MessageRow& row) {
+  row_figure(integer(row.number));
+  row_figure(row.id[1]);
+  switch (kind_of_lane(row.lane)) {
+    case RowKind::timer: TimerBody::from(row.body); break;
+    case RowKind::dead: DeadBody::from(row.body); break;
+    case RowKind::message:
+      expect_tagged_pair(row.lane[1]);
+      MessageBody::from(row.body);
+      break;
+    case RowKind::receipt:
+      expect_tagged_pair(row.lane[1][0]);
+      row_bytes(row.lane[1][1]);
+      ReceiptBody::from(row.body);
+      break;
+  }
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,209 @@
+#include "worker/server/message_table.h"
+
+#include <algorithm>
+#include <unordered_set>
+#include <vector>
+
+#include "supervisorring/external_format.h"
+
+namespace supervisorring {
+namespace {
+
+// With the replies, all kinds together stay below what the store takes for one state.
+constexpr std::size_t kMaxBacklogBytes = 4U << 20, kMaxReceiptBytes = 12U << 20;
+// One answer to the courier has at most so many lanes, and so many rows of each.
+constexpr std::size_t kListedLanes = 128, kListedRows = 128;
+
+}  // namespace
+
+MessageTable::MessageTable(Term origin, const Term& side_rows) : origin_(std::move(origin)) {
+  for (const Term& side_row : side_rows.elements()) {
+    if (!kind_of_row(side_row[0].bytes())) continue;
+    const MessageRow row = MessageRow::decode(side_row);
+    replace(row.number, Entry{row, side_row[2].bytes().size()});
+    next_ = std::max(next_, row.number + 1);
+  }
+}
+
+bool MessageTable::has_any(const Term& side_rows) {
+  return std::ranges::any_of(side_rows.elements(), [](const Term& side_row) {
+    return kind_of_row(side_row[0].bytes()).has_value();
+  });
+}
+
+Term MessageTable::side_rows() const {
+  std::vector<Term> encoded;
+  encoded.reserve(rows_.size());
+  for (const auto& [number, entry] : rows_) encoded.push_back(entry.row.encode());
+  return Term::list(std::move(encoded));
+}
+
+// ---- for handlers ----------------------------------------------------------------------------
+
+Term MessageTable::tell(const Term& target, const Term& message, WallMs now) {
+  return tuple(atom("append"), tuple(atom("message"), target), to_term(now),
+               MessageBody{binary(external_form(message))}.term());
+}
+
+Term MessageTable::schedule(const Term& name, const Term& message, WallMs at,
+                            std::int64_t every_ms) {
+  return tuple(atom("set"), tuple(atom("timer"), name), to_term(at),
+               TimerBody{atom("info"), binary(external_form(message)), at, every_ms}.term());
+}
+
+Term MessageTable::cancel(const Term& name) {
+  return tuple(atom("clear"), tuple(atom("timer"), name));
+}
+
+void MessageTable::ensure(const Term& operation) {
+  const MessageRow* const old = operation[0].is_atom("set") ? head_of(operation[1]) : nullptr;
+  if (old == nullptr) return void(apply(operation, Limit::never));
+  const auto wanted = TimerBody::from(operation[3]);
+  auto timer = TimerBody::from(old->body);
+  if (timer.every_ms != wanted.every_ms) apply(operation, Limit::never);
+  else if (std::exchange(timer.bytes, wanted.bytes) != wanted.bytes)
+    apply(old->update(old->due, timer.term()), Limit::never);
+}
+
+void MessageTable::drop_own() {
+  for (auto next = rows_.begin(); next != rows_.end();) {
+    const MessageRow& row = (next++)->second.row;
+    const RowKind kind = kind_of_lane(row.lane);
+    if (kind == RowKind::timer || kind == RowKind::dead) stage(row.number, std::nullopt);
+  }
+}
+
+// ---- for the courier -------------------------------------------------------------------------
+
+MessageTable::Served MessageTable::serve(const Term& request, WallMs now) {
+  if (request.is_tuple(2)) return {due_lanes(request[1], now)};
+  const Term& guard = request[1];
+  if (guard.is_tagged("next", 5)) {
+    const MessageRow* const receipt = head_of(guard[1]);
+    const std::int64_t seen = receipt != nullptr ? ReceiptBody::from(receipt->body).counter : 0;
+    const std::int64_t counter = guard[3].to_int64();
+    if (seen < guard[2].to_int64()) return {atom("early")};
+    const Term body = ReceiptBody{std::max(seen, counter)}.term();
+    if (!apply(tuple(atom("set"), guard[1], guard[4], body), Limit::for_new_rows))
+      return {atom("full")};
+    if (counter <= seen) return {atom("done"), true};
+  } else if (!guard.is_atom("always") && find(guard[1], guard[2]) == nullptr) {
+    return {atom("stale")};
+  }
+  for (const Term& operation : request[2].elements())
+    if (!apply(operation, Limit::for_new_rows)) {
+      roll_back();
+      return {atom("full")};
+    }
+  return {atom("done"), true, request[3]};
+}
+
+Term MessageTable::due_lanes(const Term& busy, WallMs now) const {
+  const std::unordered_set<Term> skipped(busy.elements().begin(), busy.elements().end());
+  std::vector<Term> listed;
+  for (const auto& [due, head] : heads_) {
+    const Term& lane = rows_.at(head).row.lane;
+    if (skipped.contains(lane)) continue;
+    if (due > now || listed.size() == kListedLanes)
+      return tuple(Term::list(std::move(listed)), to_term(due));
+    const auto& numbers = lanes_.at(lane);
+    std::vector<Term> rows;
+    for (const std::int64_t number : numbers) {
+      if (rows.size() == kListedRows) break;
+      const MessageRow& row = rows_.at(number).row;
+      rows.push_back(tuple(integer(number), row.id, to_term(row.due), row.body));
+    }
+    listed.push_back(
+        tuple(lane, Term::unsigned_integer(numbers.size()), Term::list(std::move(rows))));
+  }
+  return tuple(Term::list(std::move(listed)), atom("none"));
+}
+
+// ---- changes ---------------------------------------------------------------------------------
+
+const MessageRow* MessageTable::find(const Term& number, const Term& id) const {
+  const auto found = rows_.find(number.to_int64());
+  return found != rows_.end() && found->second.row.id == id ? &found->second.row : nullptr;
+}
+
+const MessageRow* MessageTable::head_of(const Term& lane) const {
+  const auto found = lanes_.find(lane);
+  return found == lanes_.end() ? nullptr : &rows_.at(*found->second.begin()).row;
+}
+
+bool MessageTable::apply(const Term& operation, Limit limit) {
+  if (operation.is_tagged("append", 4) || operation.is_tagged("set", 4)) {
+    const MessageRow* const old = operation[0].is_atom("set") ? head_of(operation[1]) : nullptr;
+    const std::int64_t counter = next_++;
+    return put({operation[1], old != nullptr ? old->number : counter,
+                tuple(origin_, integer(counter)), WallMs{operation[2].to_int64()}, operation[3]},
+               limit);
+  }
+  if (operation.is_tagged("clear", 2)) {
+    while (const MessageRow* const head = head_of(operation[1])) stage(head->number, std::nullopt);
+  } else if (const MessageRow* const row = find(operation[1], operation[2])) {
+    if (!operation.is_tagged("erase", 3))
+      return put({row->lane, row->number, row->id, WallMs{operation[3].to_int64()}, operation[4]},
+                 limit);
+    stage(row->number, std::nullopt);
+  }
+  return true;
+}
+
+bool MessageTable::put(const MessageRow& row, Limit limit) {
+  check_row(row);
+  const RowKind kind = kind_of_lane(row.lane);
+  const std::size_t bytes = row.encode()[2].bytes().size();
+  const auto old = rows_.find(row.number);
+  const bool is_new = old == rows_.end();
+  const std::size_t total = bytes_[kind] + bytes - (is_new ? 0 : old->second.bytes);
+  if ((limit == Limit::always || (is_new && limit == Limit::for_new_rows)) &&
+      total > (kind == RowKind::receipt ? kMaxReceiptBytes : kMaxBacklogBytes))
+    return false;
+  stage(row.number, Entry{row, bytes});
+  return true;
+}
+
+void MessageTable::stage(std::int64_t number, std::optional<Entry> entry) {
+  undo_.try_emplace(number, replace(number, std::move(entry)));
+}
+
+// Returns what the number had before.
+std::optional<MessageTable::Entry> MessageTable::replace(std::int64_t number,
+                                                         std::optional<Entry> entry) {
+  const auto in_lane = [this](const Term& lane, const auto& change) {
+    if (const MessageRow* const head = head_of(lane)) heads_.erase({head->due, head->number});
+    change(lanes_[lane]);
+    if (lanes_[lane].empty()) lanes_.erase(lane);
+    if (const MessageRow* const head = head_of(lane)) heads_.emplace(head->due, head->number);
+  };
+  std::optional<Entry> old;
+  if (const auto found = rows_.find(number); found != rows_.end()) {
+    old = found->second;
+    in_lane(old->row.lane, [&](auto& numbers) { numbers.erase(number); });
+    bytes_[kind_of_lane(old->row.lane)] -= old->bytes;
+    rows_.erase(found);
+  }
+  if (entry) {
+    const Entry& added = rows_.emplace(number, *std::move(entry)).first->second;
+    in_lane(added.row.lane, [&](auto& numbers) { numbers.insert(number); });
+    bytes_[kind_of_lane(added.row.lane)] += added.bytes;
+  }
+  return old;
+}
+
+Term MessageTable::commit() {
+  std::vector<Term> erased, written;
+  for (const auto& [number, old] : std::exchange(undo_, {})) {
+    if (const auto found = rows_.find(number); found != rows_.end())
+      written.push_back(found->second.row.encode());
+    else if (old) erased.push_back(old->row.name());
+  }
+  return tuple(Term::list(std::move(erased)), Term::list(std::move(written)));
+}
+
+void MessageTable::roll_back() {
+  for (auto& [number, old] : std::exchange(undo_, {})) replace(number, std::move(old));
+}
+
+}  // namespace supervisorring

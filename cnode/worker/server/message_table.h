@@ -1,0 +1,81 @@
+// MessageTable: the timers, messages, receipts and dead letters of an active server, as its next
+// write will leave them. It executes the operations of docs/internals/messages.md, and the courier
+// (supervision/timers/courier.h) decides on them. erl/server/supervisorring_message_table.erl is
+// the same table on a BEAM.
+//
+// Changes are staged until commit() or roll_back(). Malformed terms throw BadTerm.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <unordered_map>
+#include <utility>
+
+#include "supervisorring/term.h"
+#include "worker/server/message_rows.h"
+
+namespace supervisorring {
+
+class MessageTable {
+ public:
+  // `origin` is a binary that no other instance of this server has had.
+  MessageTable(Term origin, const Term& side_rows);
+  static bool has_any(const Term& side_rows);
+
+  // Returns the operations for a handler.
+  static Term tell(const Term& target, const Term& message, WallMs now);
+  static Term schedule(const Term& name, const Term& message, WallMs at, std::int64_t every_ms);
+  static Term cancel(const Term& name);
+  // Returns false, and changes nothing, if the backlog is full.
+  bool post(const Term& operation) { return apply(operation, Limit::always); }
+  // The same for an activation. A timer keeps its time unless its period has changed, since it may
+  // be what has woken the server. There is no limit, since only an active server can work off its
+  // backlog.
+  void ensure(const Term& operation);
+  // The server has deleted itself, so its timers and dead letters go.
+  void drop_own();
+
+  struct Served {
+    Term reply;
+    bool writes = false;  // The reply has to wait for a write, even if no row has changed.
+    Term job = {};        // {cast | info, Bytes} or `delete` to run before the commit, or []
+  };
+  // Serves a request of the courier. REQUIRES: nothing is staged.
+  Served serve(const Term& request, WallMs now);
+
+  bool is_staged() const { return !undo_.empty(); }
+  // Returns the edits of storage/interface/store.h.
+  Term commit();
+  void roll_back();
+
+  bool empty() const { return rows_.empty(); }
+  Term side_rows() const;
+
+ private:
+  enum class Limit : std::uint8_t { never, for_new_rows, always };
+  struct Entry {
+    MessageRow row;
+    std::size_t bytes = 0;
+  };
+
+  Term due_lanes(const Term& busy, WallMs now) const;
+  const MessageRow* find(const Term& number, const Term& id) const;
+  const MessageRow* head_of(const Term& lane) const;
+  bool apply(const Term& operation, Limit);
+  bool put(const MessageRow&, Limit);
+  void stage(std::int64_t number, std::optional<Entry>);
+  std::optional<Entry> replace(std::int64_t number, std::optional<Entry>);
+
+  const Term origin_;
+  std::int64_t next_ = 1;               // the next number, and the next counter
+  std::map<std::int64_t, Entry> rows_;  // by number
+  std::unordered_map<Term, std::set<std::int64_t>> lanes_;
+  std::set<std::pair<WallMs, std::int64_t>> heads_;  // the first row of each lane
+  std::map<RowKind, std::size_t> bytes_;
+  std::map<std::int64_t, std::optional<Entry>> undo_;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,157 @@
+#include "worker/server/request_table.h"
+
+#include <algorithm>
+
+#include "supervisorring/external_format.h"
+
+namespace supervisorring {
+namespace {
+
+// Every write repeats the inline entries. Those of idempotency keys and inner calls last, so few
+// are tolerated. The bytes leave room for those of some hundred concurrent callers.
+constexpr std::ptrdiff_t kMaxLastingInline = 8;
+constexpr std::size_t kMaxInlineBytes = 64U << 10;
+// It is half of what the store takes for one state.
+constexpr std::size_t kMaxReplyRowBytes = 32U << 20;
+// A write erases at most so many more rows than it can add.
+constexpr std::size_t kPrunedRows = 64;
+
+Term reply_row_name(std::uint64_t number) {
+  Bytes name = "r";
+  for (int shift = 56; shift >= 0; shift -= 8) name.push_back(static_cast<char>(number >> shift));
+  return binary(name);
+}
+
+std::uint64_t reply_row_number(BytesView name) {
+  std::uint64_t number = 0;
+  for (const char byte : name.substr(1)) number = number << 8 | static_cast<unsigned char>(byte);
+  return number;
+}
+
+// Returns {Key, {Until, Result}}, or [].
+Term reply_in(const Term& row) {
+  const Result<Term> content = decode_whole(row[2].bytes());
+  return content ? *content : Term();
+}
+
+}  // namespace
+
+RequestTable::RequestTable(const Term& horizon, const Term& entries, const Term& side_rows)
+    : horizon_{horizon.to_int64()} {
+  for (const Term& row : side_rows.elements()) {
+    if (!row[0].bytes().starts_with('r')) continue;
+    const Term reply = reply_in(row);
+    forget(reply[0]);
+    add_row(reply[0], {{WallMs{reply[1][0].to_int64()}, reply[1][1]},
+                       reply_row_number(row[0].bytes()),
+                       row[2].bytes().size()});
+  }
+  for (const auto& [key, entry] : entries.pairs()) {
+    if (key.is_atom(server::kDeletedMark)) is_deleted_ = true;
+    else add(key, WallMs{entry[0].to_int64()}, entry[1]);
+  }
+}
+
+std::pair<Admission, Term> RequestTable::check(const Term& key, WallMs expires, WallMs now) {
+  const Entry* known = nullptr;
+  if (const auto entry = inline_.find(key); entry != inline_.end()) known = &entry->second;
+  else if (const auto row = rows_.find(key); row != rows_.end()) known = &row->second.entry;
+  if (known != nullptr && known->until > now) return {Admission::retry, known->result};
+  if (expires <= std::max(now, horizon_))
+    return {Admission::refusal, server::failed(atom("expired"))};
+  if (!key.is_reference() && is_full()) {
+    prune(now);
+    if (is_full()) return {Admission::refusal, server::failed(atom("too_many_requests"))};
+  }
+  return {Admission::fresh, Term()};
+}
+
+bool RequestTable::is_full() const { return row_bytes_ >= kMaxReplyRowBytes; }
+
+WallMs RequestTable::last_expiry() const {
+  WallMs last = by_expiry_.empty() ? WallMs{} : by_expiry_.rbegin()->first.first;
+  for (const auto& [key, entry] : inline_) last = std::max(last, entry.until);
+  return last;
+}
+
+void RequestTable::add(const Term& key, WallMs until, const Term& result) {
+  if (rows_.contains(key)) forget(key);
+  inline_.insert_or_assign(key, Entry{until, result});
+}
+
+void RequestTable::add_row(const Term& key, Row row) {
+  by_expiry_.emplace(std::pair(row.entry.until, row.number), key);
+  row_bytes_ += row.bytes;
+  next_row_ = std::max(next_row_, row.number + 1);
+  rows_.emplace(key, std::move(row));
+}
+
+void RequestTable::forget(const Term& key) {
+  if (inline_.erase(key) > 0) return;
+  const auto found = rows_.extract(key);
+  if (found.empty()) return;
+  const Row& row = found.mapped();
+  row_bytes_ -= row.bytes;
+  erased_.push_back(reply_row_name(row.number));
+  by_expiry_.erase({row.entry.until, row.number});
+}
+
+void RequestTable::prune(WallMs now) {
+  for (std::size_t left = kPrunedRows + inline_.size(); left > 0 && !by_expiry_.empty(); --left) {
+    const auto [when, key] = *by_expiry_.begin();
+    if (when.first > now) break;
+    horizon_ = std::max(horizon_, when.first);
+    forget(key);
+  }
+  std::erase_if(inline_, [&](const auto& each) {
+    if (each.second.until <= now) horizon_ = std::max(horizon_, each.second.until);
+    return each.second.until <= now;
+  });
+}
+
+std::pair<Bytes, Term> RequestTable::take_write(WallMs now, std::size_t room) {
+  prune(now);
+  Bytes bytes = encoded();
+  const auto lasts = [](const auto& each) { return !each.first.is_reference(); };
+  std::vector<Term> put;
+  if (bytes.size() > std::min(room, kMaxInlineBytes) ||
+      std::ranges::count_if(inline_, lasts) > kMaxLastingInline) {
+    for (const auto& [key, entry] : std::exchange(inline_, {})) {
+      put.push_back(row_term(key, entry, next_row_));
+      add_row(key, {entry, next_row_, put.back()[2].bytes().size()});
+    }
+    bytes = encoded();
+  }
+  return {std::move(bytes),
+          tuple(Term::list(std::exchange(erased_, {})), Term::list(std::move(put)))};
+}
+
+Bytes RequestTable::encoded() const {
+  Bytes bytes;
+  encode_body(horizon(), AtomEncoding::minor_version_2, bytes);
+  encode_body(to_term(), AtomEncoding::minor_version_2, bytes);
+  return bytes;
+}
+
+Term RequestTable::to_term() const {
+  std::vector<Term::Pair> pairs;
+  for (const auto& [key, entry] : inline_)
+    pairs.emplace_back(key, tuple(supervisorring::to_term(entry.until), entry.result));
+  if (is_deleted_)
+    pairs.emplace_back(atom(server::kDeletedMark), tuple(integer(0), tuple(atom("ok"), Term())));
+  return Term::map(std::move(pairs));
+}
+
+// A reply needs nobody to wake up for it, so its row has no due time.
+Term RequestTable::row_term(const Term& key, const Entry& entry, std::uint64_t number) {
+  const Term content = tuple(key, tuple(supervisorring::to_term(entry.until), entry.result));
+  return tuple(reply_row_name(number), integer(0), binary(external_form(content)));
+}
+
+Term RequestTable::side_rows() const {
+  std::vector<Term> rows;
+  for (const auto& [key, row] : rows_) rows.push_back(row_term(key, row.entry, row.number));
+  return Term::list(std::move(rows));
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,78 @@
+// RequestTable: the requests that a server on demand has served, so that a repeat gets the same
+// reply. erl/server/supervisorring_requests.erl is the same table on a BEAM.
+//
+// Most entries are forgotten a moment after their reply, so new ones are inline, which is in the
+// state's record. Once they add up they move to side rows, and cost later writes nothing.
+//
+// Invariants:
+//   - An entry is either inline or in one side row.
+//   - A request whose entry has been pruned expires at or before the horizon, so it is refused,
+//     whatever the clock of this member says.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "supervisorring/term.h"
+#include "worker/server/server_protocol.h"
+
+namespace supervisorring {
+
+enum class Admission : std::uint8_t { fresh, retry, refusal };
+
+class RequestTable {
+ public:
+  RequestTable() = default;
+  // Throws BadTerm unless the terms are like those of horizon(), to_term() and side_rows().
+  RequestTable(const Term& horizon, const Term& entries, const Term& side_rows);
+
+  // Unless the request is fresh it must not run, and gets that result.
+  std::pair<Admission, Term> check(const Term& key, WallMs expires, WallMs now);
+  void add(const Term& key, WallMs until, const Term& result);
+  void forget(const Term& key);
+  bool has(const Term& key) const { return inline_.contains(key) || rows_.contains(key); }
+  WallMs last_expiry() const;  // when all entries will have expired
+
+  // The record of a server that has deleted itself is marked by an inline entry.
+  bool is_deleted() const { return is_deleted_; }
+  void set_deleted(bool is_deleted) { is_deleted_ = is_deleted; }
+
+  // Returns the encoded horizon and inline entries, and the edits (storage/interface/store.h) that
+  // have to commit with them. `room` is what the state leaves of the record.
+  std::pair<Bytes, Term> take_write(WallMs now, std::size_t room);
+
+  Term horizon() const { return supervisorring::to_term(horizon_); }
+  Term to_term() const;  // the inline entries
+  Term side_rows() const;
+
+ private:
+  struct Entry {
+    WallMs until;
+    Term result;  // {ok, Reply} or {failed, Reason}
+  };
+  struct Row {
+    Entry entry;
+    std::uint64_t number;
+    std::size_t bytes;
+  };
+
+  static Term row_term(const Term& key, const Entry&, std::uint64_t number);
+  void add_row(const Term& key, Row);
+  bool is_full() const;
+  void prune(WallMs now);
+  Bytes encoded() const;
+
+  bool is_deleted_ = false;
+  WallMs horizon_{};
+  std::unordered_map<Term, Entry> inline_;
+  std::unordered_map<Term, Row> rows_;
+  std::map<std::pair<WallMs, std::uint64_t>, Term> by_expiry_;  // the keys of `rows_`
+  std::size_t row_bytes_ = 0;
+  std::uint64_t next_row_ = 0;
+  std::vector<Term> erased_;  // names, for the next write
+};
+
+}  // namespace supervisorring

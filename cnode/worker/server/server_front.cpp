@@ -1,0 +1,296 @@
+#include "worker/server/server_front.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "worker/child/native_child.h"
+
+namespace supervisorring {
+namespace {
+
+WallMs wall_now(ProcessContext& context) { return WallMs{} + context.time().wall; }
+
+std::int64_t in_microseconds(Duration time) { return time / std::chrono::microseconds(1); }
+
+}  // namespace
+
+ServerFront::ServerFront(ProcessContext& context, NativeChild& child, ServerOptions options)
+    : child_(child),
+      options_(options),
+      started_at_(context.time().now),
+      used_at_(context.time().now + server::kFirstRequest) {
+  if (options_.passivate_after) remind(context, "idle", *options_.passivate_after);
+}
+
+Term ServerFront::load(const Term& state) {
+  try {
+    if (state.is_tuple(1) && server::is_record(state[0])) ledger_.load(state[0]);
+    return state;
+  } catch (const BadTerm&) { return tuple(atom("unreadable")); }
+}
+
+// ---- messages --------------------------------------------------------------------------------
+
+bool ServerFront::handle_at_once(ProcessContext& context, const Term& message) {
+  if (message.is_tagged("$server_reminder", 2)) {
+    if (child_.phase_ != NativeChild::Phase::forwarding) reminded(context, message[1]);
+  } else if (message.is_tagged("$gen_call", 3) && message[2].is_atom("$last_use")) {
+    // The supervisor waits for a busy handler, but not for terminate().
+    if (is_terminating_) return context.reply(message[1], atom("terminating")), true;
+    const Term last_use = integer(in_microseconds(used_at_.time_since_epoch()));
+    context.reply(message[1], idle_for(context) ? last_use : atom("busy"));
+  } else if (message.is_tagged("EXIT", 3) && message[1] != child_.parent_ && !worker_traps_exits_) {
+    if (!message[2].is_atom("normal"))
+      child_.strand_->push_urgent({ChildEvent::Kind::crash, 0, 0, message[2]});
+  } else {
+    return false;
+  }
+  return true;
+}
+
+bool ServerFront::take(ProcessContext& context, const Term& message) {
+  if (!is_active_) return before_activation_.push_back(message), true;
+  if (message.is_tagged("$forget", 2)) return ledger_.forget(message[1]), true;
+  const bool is_call = message.is_tagged("$gen_call", 3) && message[1].is_tuple(2);
+  if (is_call ? !is_from_courier(message[2]) : message.is_tagged("$gen_cast", 2))
+    used_at_ = context.time().now;
+  if (is_call) admit(context, message);
+  return is_call;
+}
+
+// Only a call that has to wait gets a deadline. A handoff waits for each call until its reply.
+void ServerFront::admit(ProcessContext& context, const Term& call) {
+  const Term& from = call[1];
+  const Term request = server::unwrap(call[2]).call;
+  const WallMs now = wall_now(context);
+  const Admission admission = ledger_.admit(from, request, now);
+  if (admission != Admission::refusal)
+    child_.note_deferred(context, {ChildAction::Kind::deferred, from});
+  if (admission != Admission::fresh) {
+    if (admission == Admission::retry) count(context, "retry", &Load::retries);
+    else count(context, "refusal", &Load::refusals);
+    return advance(context);
+  }
+  WallMs deadline{};
+  if (server::has_id(request) && child_.strand_->is_busy()) {
+    load_report(context);
+    const WallMs given = WallMs{request[2].to_int64()} + -server::kClockSkew;
+    if (given + server::kTrustedLateness > now) deadline = given + -2 * write_time_;
+  }
+  if (child_.strand_->push(
+          {ChildEvent::Kind::message, 0, static_cast<std::uint64_t>(deadline), call}))
+    return;
+  ledger_.answer(from, server::failed(tuple(atom("mailbox_full"), context.self())));
+  advance(context);
+}
+
+// ---- what the strand reports -----------------------------------------------------------------
+
+bool ServerFront::perform(ProcessContext& context, const ChildAction& action) {
+  using Kind = ChildAction::Kind;
+  // A link that breaks is to cost the worker's object, and not this process with its queue.
+  if (action.kind == Kind::link || action.kind == Kind::trap_exit) context.trap_exit(TrapExit::yes);
+  if (action.kind == Kind::trap_exit) {
+    worker_traps_exits_ = action.number != 0;
+  } else if (action.kind == Kind::server_report) {
+    for (const Term& event : action.term.elements()) apply(context, event);
+    if (action.number != 0) checkpoints_.push_back(action.number);
+    for (Term& message : std::exchange(before_activation_, {}))
+      child_.enqueue(context, std::move(message));
+  } else if (action.kind == Kind::frozen && action.term.is_tuple(1)) {
+    if (!is_deleted())
+      ledger_.step(Term(), Term(), {});  // The successor takes the state for saved.
+    frozen_ = action;
+  } else {
+    return false;
+  }
+  advance(context);
+  return true;
+}
+
+void ServerFront::apply(ProcessContext& context, const Term& event) {
+  const Term& what = event[0];
+  if (what.is_atom("step")) {
+    ledger_.step(event[1], event[2], WallMs{event[3].to_int64()});
+  } else if (what.is_atom("answer")) {
+    used_at_ = context.time().now;
+    if (event[2].is_atom("late")) count(context, "refusal", &Load::refusals);
+    ledger_.answer(event[1], event[2]);
+  } else if (what.is_atom("edit")) {
+    ledger_.edit(event[1], event[2].is_atom("true"));
+  } else if (what.is_atom("tended")) {
+    ledger_.answer(event[1], event[2]);
+  } else if (what.is_atom("fail")) {
+    if (ledger_.is_open(event[1])) ledger_.answer(event[1], server::failed(event[2]));
+  } else if (what.is_atom("activated")) {
+    activated(context, static_cast<ServerLedger::Activation>(event[1].to_int64()), event[2]);
+  } else if (what.is_atom("used")) {
+    used_at_ = context.time().now;
+  } else if (what.is_atom("crashed")) {
+    count(context, "crash", &Load::crashes);
+  } else {
+    stop_reason_ = event[1];
+  }
+}
+
+void ServerFront::activated(ProcessContext& context, ServerLedger::Activation how,
+                            const Term& snapshot) {
+  ledger_.activated(how, snapshot);
+  await_erasure(context);
+  if (std::exchange(is_active_, true)) return;
+  emit(context, "activation", {{"duration_us", in_microseconds(context.time().now - started_at_)}});
+  used_at_ = context.time().now;
+  if (ledger_.deletion(wall_now(context)) != ServerLedger::Deletion::due)
+    used_at_ += server::kFirstRequest;
+}
+
+void ServerFront::advance(ProcessContext& context) {
+  send_replies(context);
+  if (const auto write = ledger_.take_write(wall_now(context)))
+    child_.runtime_.commit(
+        context, write->record, write->edits,
+        [this, began = context.time().now, bytes = std::ssize(write->record.bytes())](
+            ProcessContext& own, const Term& answer) {
+          const Duration took = own.time().now - began;
+          write_time_ += (took - write_time_) / 4;
+          const auto open = static_cast<std::int64_t>(ledger_.open_calls());
+          written(own, answer);
+          if (answer.is_atom("ok"))
+            emit(own, "save",
+                 {{"duration_us", in_microseconds(took)}, {"bytes", bytes}, {"open_calls", open}});
+        });
+  if (ledger_.is_settled()) settled(context);
+}
+
+void ServerFront::send_replies(ProcessContext& context) {
+  for (const ServerLedger::Reply& reply : ledger_.take_replies()) {
+    const Term& from = reply.from;
+    if (reply.key) context.reply(from, ledger_.served(reply, context.self()));
+    else if (reply.result.is_tagged("ok", 2)) context.reply(from, reply.result[1]);
+    else if (!reply.result.is_tuple(2)) continue;
+    // A caller without an alias waits for the monitor that its tag names.
+    else if (from[1].is_reference())
+      context.send(from[0],
+                   tuple(atom("DOWN"), from[1], atom("process"), context.self(), reply.result[1]));
+    else context.fail_call(from, reply.result[1]);
+    child_.rare().deferred.erase(from);
+  }
+}
+
+void ServerFront::written(ProcessContext& context, const Term& answer) {
+  if (const auto reason = ledger_.written(answer)) {
+    // No caller hears of a cast that is lost.
+    const SupervisedChild& own = child_.strand_->child();
+    if (const Term& why = (*reason)[1][1]; why.is_binary())
+      context.log(LogLevel::error, "server " + to_text(tuple(own.supervisor, own.id), 300) +
+                                       ": not saved: " + std::string(why.bytes()));
+    child_.strand_->push_urgent({ChildEvent::Kind::abort, 0, 0, *reason});
+  }
+  advance(context);
+}
+
+void ServerFront::settled(ProcessContext& context) {
+  for (const std::uint64_t number : std::exchange(checkpoints_, {}))
+    child_.strand_->push({ChildEvent::Kind::answer_ok, 0, number, {}});
+  if (auto frozen = std::exchange(frozen_, std::nullopt)) {
+    frozen->term =
+        tuple(ledger_.record(frozen->term[0][0], frozen->term[0][1], frozen->term[0][2]));
+    child_.perform_frozen(context, *frozen);
+  }
+  if (auto reason = std::exchange(stop_reason_, std::nullopt)) {
+    if (*reason == tuple(atom("shutdown"), atom("passivated")))
+      reason = passivation_reason(context);
+    report_load(context);
+    is_terminating_ = true;
+    child_.strand_->push_urgent({ChildEvent::Kind::abort, 0, 0, *reason});
+  }
+  child_.check_drained(context);
+}
+
+// ---- what the supervisor is told -------------------------------------------------------------
+
+Term ServerFront::passivation_reason(ProcessContext& context) {
+  using enum ServerLedger::Deletion;
+  const WallMs now = wall_now(context);
+  const auto deletion = ledger_.deletion(now);
+  if (deletion == pending)
+    tell(
+        context, "activate_after",
+        integer(static_cast<std::int64_t>(ledger_.last_expiry()) - static_cast<std::int64_t>(now)));
+  return tuple(atom("shutdown"), atom(deletion == due ? "erased" : "passivated"));
+}
+
+void ServerFront::await_erasure(ProcessContext& context) {
+  if (is_deleted() && !std::exchange(awaits_erasure_, true))
+    remind(context, "deletion", server::kReportInterval);
+}
+
+std::optional<Duration> ServerFront::idle_for(ProcessContext& context) {
+  ledger_.sweep(wall_now(context));
+  const Instant now = context.time().now;
+  const bool is_busy = now < used_at_ || !ledger_.is_settled() || ledger_.open_calls() > 0 ||
+                       !child_.rare().stream_monitors.empty() || child_.strand_->is_busy();
+  return is_busy ? std::nullopt : std::optional(now - used_at_);
+}
+
+void ServerFront::remind(ProcessContext& context, const char* what, Duration after) {
+  context.send_after(after, context.self(), tuple(atom("$server_reminder"), atom(what)));
+}
+
+void ServerFront::reminded(ProcessContext& context, const Term& what) {
+  using enum ServerLedger::Deletion;
+  const auto idle = idle_for(context);
+  const auto deletion = ledger_.deletion(wall_now(context));
+  if (what.is_atom("load")) {
+    report_load(context);
+    if (ledger_.open_calls() > 0) load_report(context);
+  } else if (what.is_atom("deletion")) {
+    if (deletion == due && idle) tell(context, "passivate", context.self());
+    awaits_erasure_ = false;
+    await_erasure(context);
+  } else if (const auto& period = options_.passivate_after) {
+    if (idle && *idle < *period) return remind(context, "idle", *period - *idle);
+    if (idle && deletion == none) tell(context, "passivate", context.self());
+    remind(context, "idle", *period);
+  }
+}
+
+ServerFront::Load& ServerFront::load_report(ProcessContext& context) {
+  if (load_) return *load_;
+  remind(context, "load", server::kReportInterval);
+  return load_.emplace();
+}
+
+void ServerFront::count(ProcessContext& context, const char* event, std::int64_t Load::*counter) {
+  ++(load_report(context).*counter);
+  emit(context, event, {{"count", 1}});
+}
+
+// The child's proxy on the BEAM emits the telemetry event. It sees a passivation itself.
+void ServerFront::emit(ProcessContext& context, const char* event,
+                       std::initializer_list<std::pair<const char*, std::int64_t>> measurements) {
+  if (!child_.has_proxy_) return;
+  std::vector<Term::Pair> pairs;
+  pairs.reserve(measurements.size());
+  for (const auto& [name, value] : measurements) pairs.emplace_back(atom(name), integer(value));
+  context.send(atom("supervisorring_telemetry"),
+               tuple(context.self(), atom(event), Term::map(std::move(pairs))));
+}
+
+void ServerFront::report_load(ProcessContext& context) {
+  if (const auto load = std::exchange(load_, std::nullopt))
+    tell(context, "server_load",
+         Term::map({{atom("retry"), integer(load->retries)},
+                    {atom("refusal"), integer(load->refusals)},
+                    {atom("crash"), integer(load->crashes)},
+                    {atom("open_calls"), Term::unsigned_integer(ledger_.open_calls())}}));
+}
+
+void ServerFront::tell(ProcessContext& context, const char* tag, const Term& value) {
+  const SupervisedChild& own = child_.strand_->child();
+  context.send(own.supervisor, tuple(atom(tag), own.id, value));
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,75 @@
+// ServerFront: the front of docs/internals/servers.md for a C++ worker. It runs in the child's
+// process on the node's thread, so it admits, saves and replies while a callback runs.
+// erl/server/supervisorring_server.erl does the same for a module.
+#pragma once
+
+#include <cstdint>
+#include <initializer_list>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "otp/node/process.h"
+#include "worker/child/child_strand.h"
+#include "worker/server/server_ledger.h"
+
+namespace supervisorring {
+
+class NativeChild;
+
+class ServerFront {
+ public:
+  ServerFront(ProcessContext&, NativeChild&, ServerOptions);
+
+  // These return false if the message is not theirs. Only take() keeps to the order of the queue.
+  bool handle_at_once(ProcessContext&, const Term& message);
+  bool take(ProcessContext&, const Term& message);
+  // Returns false if the child has to perform it.
+  bool perform(ProcessContext&, const ChildAction&);
+  // Takes the requests out of {Record} or [], and returns what the worker is to load.
+  Term load(const Term& state);
+  bool is_settled() const { return ledger_.is_settled(); }
+  bool is_deleted() const { return ledger_.is_deleted(); }
+
+ private:
+  struct Load {
+    std::int64_t retries = 0, refusals = 0, crashes = 0;
+  };
+
+  void admit(ProcessContext&, const Term& call);
+  void apply(ProcessContext&, const Term& event);
+  void activated(ProcessContext&, ServerLedger::Activation, const Term& snapshot);
+  void advance(ProcessContext&);
+  void send_replies(ProcessContext&);
+  void written(ProcessContext&, const Term& answer);
+  void settled(ProcessContext&);
+  Term passivation_reason(ProcessContext&);
+  void await_erasure(ProcessContext&);
+  std::optional<Duration> idle_for(ProcessContext&);
+  void remind(ProcessContext&, const char* what, Duration);
+  void reminded(ProcessContext&, const Term& what);
+  Load& load_report(ProcessContext&);
+  void count(ProcessContext&, const char* event, std::int64_t Load::*);
+  void emit(ProcessContext&, const char* event,
+            std::initializer_list<std::pair<const char*, std::int64_t>> measurements);
+  void report_load(ProcessContext&);
+  void tell(ProcessContext&, const char* tag, const Term& value);
+
+  NativeChild& child_;
+  const ServerOptions options_;
+  ServerLedger ledger_;
+  const Instant started_at_;
+  Instant used_at_;
+  Duration write_time_{};  // a moving average
+  std::optional<Load> load_;
+  // No call is admitted before the saved requests have been loaded.
+  std::vector<Term> before_activation_;
+  bool is_active_ = false, is_terminating_ = false, worker_traps_exits_ = false;
+  bool awaits_erasure_ = false;  // its reminder runs
+  // These wait until everything is saved.
+  std::vector<std::uint64_t> checkpoints_;
+  std::optional<ChildAction> frozen_;
+  std::optional<Term> stop_reason_;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,337 @@
+#include "worker/server/server_layer.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+
+#include "otp/term/answer.h"
+#include "otp/term/extent.h"
+#include "supervisorring/actor_base.h"
+#include "supervisorring/external_format.h"
+#include "supervisorring/stored_form.h"
+#include "worker/child/child_strand.h"
+#include "worker/server/server_ledger.h"
+
+namespace supervisorring {
+namespace {
+
+constexpr const char* kStateVersion = "__version__";
+// Workers that do not wait for their calls can pass one on for ever, and its id must not grow so.
+constexpr int kMaxInnerDepth = 64;
+// The call itself reads the clock a moment later.
+constexpr Duration kInnerCallStarts = std::chrono::seconds(1);
+
+Instant steady_time(const ChildStrand& strand) {
+  const auto& clock = strand.home().clock;
+  return clock ? clock().now : std::chrono::steady_clock::now();
+}
+
+const Term* version_in(const Term& state) {
+  return state.is_map() ? state.find(kStateVersion) : nullptr;
+}
+
+// The state of an Actor has its version in it, and the record has it beside the state.
+Term with_version(const Term& state, const std::optional<Term>& version) {
+  std::vector<Term::Pair> pairs;
+  for (const Term::Pair& pair : state.pairs())
+    if (!pair.first.is_atom(kStateVersion)) pairs.push_back(pair);
+  if (version) pairs.emplace_back(atom(kStateVersion), *version);
+  return Term::map(std::move(pairs));
+}
+
+Term version_and_state(const Term& state) {
+  const Term* const version = version_in(state);
+  return version ? tuple(*version, with_version(state, std::nullopt)) : tuple(integer(1), state);
+}
+
+Term snapshot_of(const Term& state) {
+  const Term parts = version_and_state(state);
+  const auto bytes = std::make_shared<const Bytes>(external_form(parts[1]));
+  return tuple(parts[0], Term::binary_view(*bytes, bytes));
+}
+
+// The next activation could not decode a record with such a state or reply.
+void refuse_if_too_deep(const Term& saved) {
+  if (const auto cause = too_deep_to_share(measure(saved)))
+    throw GenServer::Exit{unsupported_term(*cause)};
+}
+
+bool is_abnormal_stop(const Term& reason) {
+  return !reason.is_atom("normal") && !reason.is_atom("shutdown") &&
+         !reason.is_tagged("shutdown", 2);
+}
+
+int inner_depth(const Term& key) {
+  int depth = 0;
+  for (const Term* link = &key; server::is_inner(*link); link = &(*link)[1]) ++depth;
+  return depth;
+}
+
+}  // namespace
+
+WallMs wall_time(const ChildStrand& strand) {
+  const auto& clock = strand.home().clock;
+  if (clock) return WallMs{clock().wall / std::chrono::milliseconds(1)};
+  return WallMs{} + std::chrono::system_clock::now().time_since_epoch();
+}
+
+// ---- activation ------------------------------------------------------------------------------
+
+Term ServerLayer::current_state(GenServer& worker) {
+  std::optional<Term> state = worker.save_state();
+  if (!state) return unclaimed_;
+  if (!unclaimed_.is_atom("nil")) unclaimed_ = atom("nil");
+  return *std::move(state);
+}
+
+void ServerLayer::activate(GenServer& worker, const Term& record) {
+  load_messages(record);
+  if (record.is_tuple(1)) {
+    if (!server::is_record(record[0]))
+      throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
+    const Term &version = record[0][2], &state = record[0][3];
+    const bool has_version = version_in(current_state(worker)) != nullptr && state.is_map();
+    if (!has_version && version != integer(1))
+      throw GenServer::Exit{tuple(atom("bad_state"), tuple(atom("version"), version))};
+    if (version_in(state) != nullptr)
+      throw GenServer::Exit{tuple(atom("bad_state"), binary("__version__: the key is reserved"))};
+    unclaimed_ = state;
+    stored_ = record[0][5].find(server::kDeletedMark) != nullptr ? Stored::deletion : Stored::state;
+    worker.load_state(has_version ? with_version(state, version) : state);
+  }
+  run_activate(worker);
+}
+
+void ServerLayer::reactivate(GenServer& worker) {
+  if (job_.deletes) unclaimed_ = atom("nil");
+  // A change by activate() that was never saved is made again, together with its posts.
+  else if (stored_ == Stored::state || !activation_has_changed_) worker.load_state(state_);
+  run_activate(worker);
+}
+
+void ServerLayer::run_activate(GenServer& worker) {
+  const Term loaded = current_state(worker);
+  auto* const activated = dynamic_cast<Activated*>(&worker);
+  if (activated != nullptr) activated->activate();
+  state_ = activated != nullptr ? current_state(worker) : loaded;
+  report_activation(loaded);
+}
+
+void ServerLayer::finish_setup(GenServer& worker) {
+  report_activation(std::exchange(state_, current_state(worker)));
+}
+
+void ServerLayer::report_activation(const Term& loaded) {
+  using enum ServerLedger::Activation;
+  const auto how = job_.deletes                           ? deleted
+                   : detail::is_identical(state_, loaded) ? unchanged
+                                                          : changed;
+  if (job_.deletes)
+    report_.push_back(tuple(atom("step"), job_.from, Term(), to_term(job_.inner_calls_kept_until)));
+  report_.push_back(tuple(atom("activated"), integer(static_cast<int>(how)), snapshot_of(state_)));
+  if (how != unchanged) activation_has_changed_ = how == changed;
+  if (job_.deletes) stored_ = Stored::deletion;
+  if (job_.deletes && messages_) messages_->drop_own();
+  if (messages_ && messages_->is_staged()) report_edits();
+  hold_posts();
+  report_replies();
+  job_ = {};
+}
+
+Term ServerLayer::state_in(const Term& record) {
+  if (!server::is_record(record)) return record;
+  return record[3].is_map() ? with_version(record[3], record[2]) : record[3];
+}
+
+Term ServerLayer::last_good() const {
+  const Term parts = version_and_state(state_);
+  return tuple(parts[0], parts[1], messages_ ? messages_->side_rows() : Term());
+}
+
+// ---- timers and messages ---------------------------------------------------------------------
+
+MessageTable& ServerLayer::messages(const Term& side_rows) {
+  if (messages_) return *messages_;
+  const Term origin = tuple(strand_.make_ref(), to_term(wall_time(strand_)));
+  messages_ = std::make_unique<MessageTable>(binary(external_form(origin)), side_rows);
+  return *messages_;
+}
+
+void ServerLayer::load_messages(const Term& record) {
+  messages_.reset();
+  if (!record.is_tuple(1) || !record[0].is_tuple(7)) return;
+  try {
+    if (MessageTable::has_any(record[0][6])) messages(record[0][6]);
+  } catch (const BadTerm&) {
+    throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
+  }
+}
+
+void ServerLayer::close_posts() {
+  posts_ = Posts::refused;
+  job_.activation_posts.clear();
+  held_.clear();
+}
+
+bool ServerLayer::post(const Term& operation) {
+  if (posts_ == Posts::held) return job_.activation_posts.push_back(operation), true;
+  report_held();
+  if (!held_.empty()) force_save();
+  stage_held();
+  return messages().post(operation);
+}
+
+// A suspended setup() is still part of the activation.
+void ServerLayer::hold_posts() {
+  if (posts_ != Posts::held) return;
+  for (Term& each : std::exchange(job_.activation_posts, {})) held_.push_back(std::move(each));
+  if (!strand_.is_suspended()) posts_ = Posts::staged;
+}
+
+void ServerLayer::stage_held() {
+  for (const Term& operation : std::exchange(held_, {})) messages().ensure(operation);
+}
+
+void ServerLayer::report_held() {
+  if (held_.empty() || stored_ != Stored::state) return;
+  stage_held();
+  if (messages_->is_staged()) report_edits();
+}
+
+void ServerLayer::prepare_handoff() {
+  if (activation_has_changed_ && stored_ == Stored::nothing) stored_ = Stored::state;
+  report_held();
+}
+
+void ServerLayer::report_edits() {
+  if (stored_ == Stored::nothing) stored_ = Stored::state;
+  report_.push_back(tuple(atom("edit"), messages_->commit(), Term::boolean(!messages_->empty())));
+}
+
+Term ServerLayer::serve_courier(const Term& request) {
+  report_held();
+  const auto [reply, writes, job] = messages().serve(request, wall_time(strand_));
+  if (job.is_nil()) {
+    if (writes) report_edits(), report_held();
+    report_.push_back(tuple(atom("tended"), job_.from, ok_answer(reply)));
+    job_.has_no_handler = true;
+    return {};
+  }
+  job_.is_delivery = true;
+  job_.key.reset();
+  job_.replies.emplace_back(job_.from, reply);
+  if (job.is_atom("delete")) {
+    delete_itself();
+    return {};
+  }
+  return tuple(job[0], decode_whole(job[1].bytes()).value());
+}
+
+// ---- one message -----------------------------------------------------------------------------
+
+std::optional<Term> ServerLayer::begin_call(const Term& from, const Term& message,
+                                            WallMs deadline) {
+  if (deadline != WallMs{} && wall_time(strand_) + 2 * handler_time_ >= deadline) {
+    report_.push_back(tuple(atom("answer"), from, atom("late")));
+    return std::nullopt;
+  }
+  job_.began = steady_time(strand_);
+  job_.from = from;
+  const auto [callers, request] = server::unwrap(message);
+  job_.callers = callers;
+  if (!server::has_id(request)) return request;
+  job_.key = request[1];
+  job_.keep = WallMs{request[3].to_int64()};
+  job_.is_confirmed = request[4].is_atom("true");
+  return request[5];
+}
+
+void ServerLayer::begin_cast() { job_.began = steady_time(strand_); }
+
+Term ServerLayer::inner_call(const Term& target, Duration timeout, bool blocks) {
+  const Duration lasts =
+      std::min<Duration>(timeout, server::kLongestTimeout) + server::kClockSkew + kInnerCallStarts;
+  job_.inner_calls_kept_until = std::max(job_.inner_calls_kept_until, wall_time(strand_) + lasts);
+  const bool derives = job_.key && (blocks || inner_depth(*job_.key) < kMaxInnerDepth);
+  const Term own = tuple(strand_.child().supervisor, strand_.child().id);
+  const Term key = tuple(atom("$inner"), derives ? *job_.key : strand_.make_ref(), own,
+                         integer(job_.inner_calls[target]++));
+  std::vector<Term> blocked;
+  if (blocks) {
+    blocked.assign(job_.callers.elements().begin(), job_.callers.elements().end());
+    blocked.push_back(own);
+  }
+  return tuple(key, to_term(derives ? job_.keep : WallMs{}), Term::list(std::move(blocked)));
+}
+
+void ServerLayer::step(GenServer& worker) {
+  const bool only_read = job_.reads && !job_.may_change && !job_.must_save;
+  Term state = only_read ? state_ : current_state(worker);
+  for (const auto& [from, reply] : job_.replies) refuse_if_too_deep(reply);
+  Term snapshot;
+  if (std::exchange(job_.must_save, false) || !detail::is_identical(state, state_)) {
+    snapshot = snapshot_of(state);
+    if (const std::size_t size = snapshot[1].bytes().size(); size > server::kMaxStateBytes)
+      throw GenServer::Exit{tuple(
+          atom("not_saved"),
+          binary("the state has " + std::to_string(size) + " bytes, and the limit is 1 MiB"))};
+    if (snapshot[1].bytes().size() > kMaxSharedDepth) refuse_if_too_deep(state);
+    state_ = std::move(state);
+  }
+  report_.push_back(tuple(atom("step"), job_.from, snapshot, to_term(job_.inner_calls_kept_until)));
+  if (messages_ && messages_->is_staged()) report_edits();
+  if (std::exchange(activation_has_changed_, false) || !snapshot.is_nil() ||
+      (job_.is_confirmed && stored_ == Stored::nothing))
+    stored_ = Stored::state;
+  hold_posts();
+  report_held();
+  report_replies();
+}
+
+void ServerLayer::report_replies() {
+  for (auto& [from, value] : std::exchange(job_.replies, {}))
+    report_.push_back(tuple(atom("answer"), from, ok_answer(std::move(value))));
+}
+
+bool ServerLayer::finish(GenServer& worker) {
+  if (job_.has_no_handler) return job_ = {}, true;
+  if (job_.deletes) {
+    stop_reason_.reset();
+    if (stored_ == Stored::state) stage_held();
+    return false;
+  }
+  // A step would save a change by activate(), and so bring a deleted server back.
+  if (stored_ != Stored::deletion || stop_reason_ != tuple(atom("shutdown"), atom("passivated")))
+    step(worker);
+  if (job_.began) {
+    if (stop_reason_ && is_abnormal_stop(*stop_reason_)) throw GenServer::Exit{*stop_reason_};
+    handler_time_ += (steady_time(strand_) - *job_.began - handler_time_) / 4;
+    idle_crashes_ = 0;
+    if (job_.from.is_nil()) report_.push_back(tuple(atom("used")));
+  }
+  if (stop_reason_) give_up(*stop_reason_);
+  job_ = {};
+  return true;
+}
+
+// A reply that the handler has made may show a state that is lost now.
+bool ServerLayer::crashed(const Term& reason) {
+  const Job job = std::exchange(job_, {});
+  stop_reason_.reset();
+  if (messages_) messages_->roll_back();
+  report_held();
+  report_.push_back(tuple(atom("crashed")));
+  report_.push_back(tuple(atom("fail"), job.from, reason));
+  for (const auto& [from, value] : job.replies)
+    report_.push_back(tuple(atom("fail"), from, reason));
+  idle_crashes_ = job.began ? 0 : idle_crashes_ + 1;
+  return idle_crashes_ <= server::kMaxIdleCrashes;
+}
+
+void ServerLayer::give_up(const Term& reason) {
+  report_.push_back(tuple(atom("fail"), job_.from, reason));
+  report_.push_back(tuple(atom("stop"), reason));
+  stop_reason_ = report_.back()[1];
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,136 @@
+// ServerLayer: the handler of docs/internals/servers.md for a C++ worker with save_state(). It
+// lives on the worker's strand, and tells the front (server_front.h) what each callback has done.
+// erl/server/supervisorring_handler.erl does the same for a module.
+//
+// A report is a list of these, which the front applies together:
+//
+//   {activated, ServerLedger::Activation, Snapshot}
+//   {step, From | [], Snapshot | [], InnerCallsKeptUntil}
+//   {answer, From, Result}      {fail, From, Reason}, if that call is still open
+//   {crashed}                   {stop, Reason}, once everything is saved
+//   {used}, at the end of a cast
+//   {edit, Edits, HasRows}, of the message table
+//   {tended, From, Result}, for a request of the courier that ran no handler
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "supervisorring/gen_server.h"
+#include "worker/server/message_table.h"
+#include "worker/server/server_protocol.h"
+
+namespace supervisorring {
+
+WallMs wall_time(const ChildStrand&);
+
+class ServerLayer {
+ public:
+  // `posts` are the operations of the first object's init().
+  ServerLayer(ChildStrand& strand, std::vector<Term> posts) : strand_(strand) {
+    job_.activation_posts = std::move(posts);
+  }
+
+  // ---- activation. These call the worker, and may throw what it throws --------------------------
+  // After init(). `record` is [] if nothing was saved, and otherwise {Record}.
+  void activate(GenServer&, const Term& record);
+  // For the object that replaces one that has crashed or was deleted.
+  void reactivate(GenServer&);
+  // For a setup() that was still suspended at the activation.
+  void finish_setup(GenServer&);
+  static Term state_in(const Term& record);
+  Term last_good() const;  // {Version, State, MessageRows}
+
+  // ---- one message -----------------------------------------------------------------------------
+  // Returns the request for the worker, or nullopt if the call is too late. 0 is no deadline.
+  std::optional<Term> begin_call(const Term& from, const Term& message, WallMs deadline);
+  void begin_cast();
+  // The state is not encoded after a message for which only the first of these was called.
+  void only_reads() { job_.reads = true; }
+  void may_change() { job_.may_change = true; }
+  // Follows begin_call(). Returns {cast | info, Message} for the worker, or [].
+  Term serve_courier(const Term& request);
+  // The handler runs for a saved timer or message.
+  bool is_delivery() const { return job_.is_delivery; }
+  void reply(const Term& from, Term value) { job_.replies.emplace_back(from, std::move(value)); }
+  void force_save() { job_.must_save = true; }
+  void delete_itself() { job_.deletes = true; }
+  void stop(Term reason) { stop_reason_ = std::move(reason); }
+  // Returns {Key, KeepUntil, BlockedServers} for a call to that {Supervisor, Id}.
+  Term inner_call(const Term& target, Duration timeout, bool blocks);
+  // Notes the state and the replies so far. Throws Exit if the state is too large.
+  void step(GenServer&);
+  // The handler is done. Returns false if the server has deleted itself, and needs a new object.
+  // Throws Exit if a request has returned an abnormal stop, which then counts as a crash.
+  bool finish(GenServer&);
+  // Returns false if the server gives up, instead of going on with a new object.
+  bool crashed(const Term& reason);
+  void give_up(const Term& reason);
+
+  // ---- timers and messages ---------------------------------------------------------------------
+  // The old object is about to terminate, and a new one to be made.
+  void close_posts();
+  void open_posts() { posts_ = Posts::held; }
+  bool may_post() const { return posts_ != Posts::refused; }
+  // Takes an operation for the next step. Returns false if the backlog is full.
+  bool post(const Term& operation);
+  // The successor takes the state for saved, so it needs what the activation has posted with it.
+  void prepare_handoff();
+
+  Term take_report() { return Term::list(std::exchange(report_, {})); }
+  bool is_stopping() const { return stop_reason_.has_value(); }
+
+ private:
+  enum class Posts : std::uint8_t {
+    held,
+    staged,
+    refused
+  };  // in an activation, after it, at the end
+  enum class Stored : std::uint8_t { nothing, deletion, state };  // once the reports are saved
+  struct Job {
+    std::optional<Instant> began;  // of a request
+    bool reads = false, may_change = false;
+    Term from;
+    Term callers;  // the servers that wait for the request
+    std::optional<Term> key;
+    WallMs keep{}, inner_calls_kept_until{};
+    std::unordered_map<Term, std::int64_t> inner_calls;  // how many, by target
+    std::vector<std::pair<Term, Term>> replies;
+    std::vector<Term> activation_posts;
+    bool must_save = false, deletes = false;
+    bool is_confirmed = false;  // The ledger writes the state, even if it is unchanged.
+    bool is_delivery = false, has_no_handler = false;
+  };
+
+  Term current_state(GenServer&);
+  void run_activate(GenServer&);
+  void report_activation(const Term& loaded);
+  void report_replies();
+  MessageTable& messages(const Term& side_rows = {});
+  void load_messages(const Term& record);
+  void report_edits();
+  void hold_posts();
+  void stage_held();
+  void report_held();
+
+  ChildStrand& strand_;
+  Term state_;                    // the last good one, as save_state() gives it
+  Term unclaimed_ = atom("nil");  // the stored state, for as long as save_state() gives none
+  Job job_;
+  std::vector<Term> report_;
+  std::optional<Term> stop_reason_;
+  Duration handler_time_{};  // a moving average
+  int idle_crashes_ = 0;
+  Posts posts_ = Posts::held;
+  Stored stored_ = Stored::nothing;
+  bool activation_has_changed_ = false;  // and no step has followed
+  // What the activation has posted waits for the first step at which the server has a saved state.
+  std::vector<Term> held_;
+  std::unique_ptr<MessageTable> messages_;  // null until it is needed
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,98 @@
+// ServerLedger: what a server on demand owes its callers and the store. It has the open calls, the
+// next write, and the replies that wait for a write.
+//
+// docs/internals/servers.md has the states and the invariants, and
+// erl/server/supervisorring_ledger.erl is the same on a BEAM. The caller passes the time.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "worker/server/request_table.h"
+
+namespace supervisorring {
+
+// A snapshot is {Version, EncodedState}. A result is {ok, Reply}, {failed, Reason}, or `late` for a
+// request that has not run because its caller was about to give up.
+class ServerLedger {
+ public:
+  struct Reply {
+    Term from;
+    std::optional<Term> key;  // nullopt for a call without an id
+    Term result;
+  };
+  struct Write {
+    Term record, edits;  // as commit_in() of storage/interface/store.h takes them
+  };
+  enum class Activation : std::uint8_t { unchanged, changed, deleted };
+  enum class Deletion : std::uint8_t { none, pending, due };
+
+  // Takes over the requests of a record. Throws BadTerm. REQUIRES: server::is_record().
+  void load(const Term& record);
+  // Returns the record for a handoff. REQUIRES: is_settled().
+  Term record(const Term& version, const Term& state, const Term& message_rows = {}) const;
+
+  // ---- inputs ----------------------------------------------------------------------------------
+  // Only a fresh call is to be run.
+  Admission admit(const Term& from, const Term& request, WallMs now);
+  void forget(const Term& key) { requests_.forget(key); }
+  void activated(Activation, const Term& snapshot);
+  // A callback has returned. `from` is [] unless it was for a call, and `snapshot` unless it has
+  // changed the state.
+  void step(const Term& from, const Term& snapshot, WallMs inner_calls_kept_until);
+  // The message table has changed, with the last step or on its own. It causes a write in any case.
+  void edit(const Term& edits, bool has_rows);
+  void answer(const Term& from, const Term& result);
+  // Takes the store's answer. If it returns a reason, the server has to end.
+  std::optional<Term> written(const Term& answer);
+  // Closes the deferred calls that nobody waits for any more.
+  void sweep(WallMs now);
+
+  // ---- outputs ---------------------------------------------------------------------------------
+  std::optional<Write> take_write(WallMs now);
+  std::vector<Reply> take_replies() { return std::exchange(released_, {}); }
+  // Returns the message for a reply that has a key.
+  Term served(const Reply&, const Term& self) const;
+
+  bool is_open(const Term& from) const { return open_.contains(from); }
+  std::size_t open_calls() const { return open_.size(); }
+  bool is_settled() const { return unsaved_ != Unsaved::change && !writing_; }
+  // The record of a server that has deleted itself stays for as long as it has replies. One
+  // that has rows in its message table is passivated as usual, since the courier comes back.
+  Deletion deletion(WallMs now) const;
+  bool is_deleted() const { return requests_.is_deleted(); }
+  WallMs last_expiry() const { return requests_.last_expiry(); }
+
+ private:
+  enum class Unsaved : std::uint8_t { nothing, activation, change };
+  struct Call {
+    std::optional<Term> key;
+    WallMs keep{};
+    bool must_save = false;
+    std::vector<Term> retries = {};
+    std::optional<std::uint64_t> since = {};  // `changes_` before its handler ran. nullopt: queued
+  };
+  using RowEdits = std::map<Bytes, Term>;  // by name. [] erases the row
+
+  Admission open(const Term& from, Call, WallMs now);
+  void conclude(const Call&, const Term& result);
+  void release(Reply);
+
+  RequestTable requests_;
+  Term snapshot_;
+  std::uint64_t changes_ = 0;
+  Unsaved unsaved_ = Unsaved::nothing;
+  bool has_message_rows_ = false;
+  RowEdits message_edits_;
+  WallMs swept_at_{};
+  std::unordered_map<Term, Call> open_;    // by From
+  std::unordered_map<Term, Term> by_key_;  // their Froms
+  std::vector<Reply> waiting_, released_;
+  std::optional<std::vector<Reply>> writing_;  // the replies that wait for the open write
+};
+
+}  // namespace supervisorring

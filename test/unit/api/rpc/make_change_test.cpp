@@ -1,0 +1,54 @@
+#include "three_members.h"
+
+namespace supervisorring {
+namespace {
+
+// The function, and how many microseconds after the call the member that makes the change is
+// killed: before it hears of it, while it makes it, or after it has answered.
+using KilledAfter = std::tuple<const char*, int>;
+
+class ChangeOfAChild : public sim::ThreeMembers, public testing::WithParamInterface<KilledAfter> {
+ protected:
+  ChangeOfAChild() : ThreeMembers({.children = 0, .keeps_list = true}) {}
+
+  std::string answer(const std::string& function, const Term& argument, int killed_after = -1) {
+    std::string answer;
+    cluster.order(kN1, function, {atom("counters"), argument},
+                  [&](ProcessContext&, const Term& said) { answer = to_text(said); });
+    if (killed_after >= 0) {
+      cluster.advance(std::chrono::microseconds(killed_after));
+      cluster.crash(kN3);
+    }
+    cluster.run_until([&] { return !answer.empty(); }, std::chrono::seconds(20));
+    return answer;
+  }
+};
+
+TEST_P(ChangeOfAChild, OutlivesTheMemberThatMakesIt) {
+  const auto [function, killed_after] = GetParam();
+  const std::string change = function;
+  std::string name = "c";
+  while (cluster.owner(kN1, name) != kN3) name += "c";
+  const Term spec = sim::SimCluster::spec_of(name), id = atom(name);
+  const bool is_new = change == "start_child", ends = change == "terminate_child";
+  const std::string started = is_new ? "" : answer("start_child", spec);
+  EXPECT_EQ(started.empty(), is_new);
+  const std::string ended = is_new || ends ? "ok" : answer("terminate_child", id);
+  EXPECT_EQ(ended, "ok");
+  const std::string said = answer(change, is_new ? spec : id, killed_after);
+  EXPECT_EQ(said.substr(0, ends ? 2 : 5), ends ? "ok" : "{ok,<") << said;
+  const auto runs = [&] { return cluster.count(kN1, name).has_value(); };
+  EXPECT_TRUE(ends || cluster.run_until(runs, std::chrono::seconds(5)));
+}
+
+INSTANTIATE_TEST_SUITE_P(Killed, ChangeOfAChild,
+                         testing::Combine(testing::Values("start_child", "restart_child",
+                                                          "terminate_child"),
+                                          testing::Range(0, 1000, 50)),
+                         [](const auto& param) {
+                           return std::get<0>(param.param) + std::string("_after_") +
+                                  std::to_string(std::get<1>(param.param));
+                         });
+
+}  // namespace
+}  // namespace supervisorring

@@ -1,0 +1,142 @@
+// Epochs, quorums, and a view as a term and in its file.
+#include "cluster/views/view.h"
+
+#include "cluster/views/next_view.h"
+#include "cluster/views/view_record.h"
+#include "term_test_kit.h"
+
+namespace supervisorring::view_test {
+namespace {
+
+using test::T;
+
+NodeSet nodes(const char* text) { return read_nodes(T(text)); }
+std::string error_of_file(const char* text) {
+  const auto record = read_view_file(external_form(T(text)));
+  return record ? "no error" : record.error();
+}
+
+// From OTP 25: term_to_binary({supervisorring_views, 1, 19, 4, {77, 3, [a@h, b@h, c@h],
+// [a@h, b@h]}}, [{minor_version, 2}]). Every later release has to read it.
+const Bytes kVersion1 = test::from_hex(
+    "836805771473757065727669736f7272696e675f76696577736101611361046804614d61036c00000003770361"
+    "4068770362406877036340686a6c00000002770361406877036240686a");
+
+TEST(Epochs, OfALaterViewAreAboveAllOfAnEarlierOne) {
+  Epoch last = first_epoch(ViewNumber{7});
+  EXPECT_EQ(last, Epoch{7 * 1024});
+  for (int i = 1; i < kEpochsInView; ++i) last = next(last);
+  EXPECT_EQ(view_of(last), ViewNumber{7});
+  EXPECT_EQ(next(last), first_epoch(ViewNumber{8}));
+}
+
+TEST(QuorumOfVoters, IsAMajorityOrHalfWithTheFirstName) {
+  const Voters three{1, {}, nodes("[a,b,c]")}, four{1, {}, nodes("[a,b,c,d]")};
+  EXPECT_TRUE(three.has_quorum(nodes("[b,c]")));
+  EXPECT_FALSE(three.has_quorum(nodes("[a,x,y]")));
+  EXPECT_TRUE(four.has_quorum(nodes("[a,d]")));
+  EXPECT_FALSE(four.has_quorum(nodes("[b,c]")));
+  EXPECT_FALSE(Voters{}.has_quorum(nodes("[a]")));
+}
+
+TEST(QuorumOfVoters, IsNotFoundedByHalfOfTheClusterSize) {
+  const ViewRules rules{true, nodes("[a,b]"), 7};
+  Promises promises{{T("a"), {}}, {T("b"), {.cluster_size = 4}}};
+  EXPECT_FALSE(next_view(ViewNumber{1}, promises, rules));
+  // The founder has installed a view that never became active.
+  promises[T("a")].voters = {7, ViewNumber{1}, nodes("[a,b]")};
+  EXPECT_FALSE(next_view(ViewNumber{2}, promises, rules));
+  promises[T("c")] = {};
+  EXPECT_TRUE(next_view(ViewNumber{2}, promises, rules));
+}
+
+TEST(QuorumOfVoters, DuringAChangeIsOneOfBothSets) {
+  const Voters joint{1, {}, nodes("[a,b,c,d]"), nodes("[b,c,d]")};
+  EXPECT_FALSE(joint.has_quorum(nodes("[a,b]")));
+  EXPECT_FALSE(joint.has_quorum(nodes("[b,c]")));
+  EXPECT_TRUE(joint.has_quorum(nodes("[a,b,c]")));
+}
+
+TEST(QuorumOfVoters, IsNeverOnBothSidesOfAPartition) {
+  const auto subset = [](unsigned bits) {
+    NodeSet set;
+    for (unsigned i = 0; i < 6; ++i)
+      if (bits >> i & 1) set.insert(atom("n" + std::to_string(i)));
+    return set;
+  };
+  for (unsigned voters = 1; voters < 64; ++voters)
+    for (unsigned side = 0; side < 32; ++side) {
+      const Voters all{1, {}, subset(voters)};
+      ASSERT_NE(all.has_quorum(subset(side)), all.has_quorum(subset(~side)));
+    }
+}
+
+TEST(ViewTerm, SaysWhoRunsASupervisorAndWhoOwnsItsChildren) {
+  const Term term =
+      T("{4, [{a, 1, [{s, 2, true}]}, {b, 4, [{s, 0, true}, {t, 1, true}]},"
+        " {c, 2, [{s, 1, false}]}], {9, 3, [a, b], [a]}}");
+  const View view = read_view(term);
+  EXPECT_EQ(to_term(view), term);
+  EXPECT_EQ(view.runners(atom("s")), nodes("[a,b]"));
+  EXPECT_EQ(Term::list(view.owners(atom("s"))), T("[a,a,c]"));
+  EXPECT_EQ(view.find(atom("c"))->since, ViewNumber{2});
+  EXPECT_EQ(view.find(atom("bb")), nullptr);
+}
+
+TEST(ViewTerm, OfAnotherShapeIsRefused) {
+  for (const char* text :
+       {"view", "{-1, [], {0,0,[],[]}}", "{281474976710657, [], {0,0,[],[]}}",
+        "{1, [{b,1,[]}, {a,1,[]}], {0,0,[],[]}}", "{1, [{a,1,[]}, {a,1,[]}], {0,0,[],[]}}",
+        "{1, [{a,1,[{s,17,true}]}], {0,0,[],[]}}", "{1, [{7,1,[]}], {0,0,[],[]}}",
+        "{1, members, {0,0,[],[]}}", "{1, [], {0,0,[1],[]}}"})
+    EXPECT_THROW(read_view(T(text)), BadTerm) << text;
+}
+
+TEST(ViewFile, OfVersion1Loads) {
+  const auto record = read_view_file(kVersion1);
+  ASSERT_TRUE(record) << record.error();
+  EXPECT_EQ(record->reserved, ViewNumber{19});
+  EXPECT_EQ(record->installed, ViewNumber{4});
+  EXPECT_EQ(record->voters,
+            (Voters{77, ViewNumber{3}, nodes("['a@h','b@h','c@h']"), nodes("['a@h','b@h']")}));
+  EXPECT_EQ(record->cluster, ClusterId::undated);
+}
+
+// From OTP 25, likewise: {supervisorring_views, 2, 19, 4, {77, 3, [a@h, b@h], [],
+// {[{a@h, 5}, {b@h, 6}], b@h, [], 2}}, 5, 8, 9, learner}.
+TEST(ViewFile, OfVersion2Loads) {
+  const Bytes file = test::from_hex(
+      "836809771473757065727669736f7272696e675f76696577736102611361046805614d61036c0000000277036140"
+      "6877036240686a6a68046c000000026802770361406861056802770362406861066a77036240686a610261056108"
+      "610977076c6561726e6572");
+  const ViewRecord record = read_view_file(file).value();
+  EXPECT_EQ(record.voters.name_of(record.replica), atom("a@h"));
+  EXPECT_TRUE(record.voters.has_quorum(nodes("['b@h']")));
+  EXPECT_EQ(record.voters.least(), 2U);
+  EXPECT_EQ(std::tuple(record.directory, record.cluster, record.origin),
+            std::tuple(DirectoryId{8}, ClusterId{9}, Origin::learner));
+  EXPECT_EQ(decode_whole(write_view_file(record)).value(), decode_whole(file).value());
+}
+
+TEST(ViewFile, ThatIsCutShortOrTooLongIsAnError) {
+  for (std::size_t size = 0; size < kVersion1.size(); ++size)
+    EXPECT_FALSE(read_view_file(kVersion1.substr(0, size))) << size;
+  EXPECT_FALSE(read_view_file(kVersion1 + "x"));
+}
+
+TEST(ViewFile, ThatIsDamagedSaysWhatWasExpected) {
+  EXPECT_EQ(error_of_file("{other, 1}"), "expected {supervisorring_views, ...}, got {other,1}");
+  EXPECT_TRUE(error_of_file("{supervisorring_views, 1, -5, 0, {0,0,[],[]}}")
+                  .starts_with("expected a view number, got "));
+}
+
+TEST(ViewFile, OfANewerVersionSaysSoWhateverItsShape) {
+  for (const char* text : {"{supervisorring_views, 3, 19, 4, {0,0,[],[]}}",
+                           "{supervisorring_views, 3, 19, 4, {0,0,[],[]}, more}"})
+    EXPECT_TRUE(
+        error_of_file(text).starts_with("expected version 1 or 2, got {supervisorring_views,3,"))
+        << error_of_file(text);
+}
+
+}  // namespace
+}  // namespace supervisorring::view_test

@@ -1,0 +1,118 @@
+// A hook of an Actor is called or reported, and a helper that has its name still compiles.
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <string>
+
+#include "supervisorring/actor.h"
+#include "supervisorring/testing.h"
+#include "term_test_kit.h"
+#include "worker/child/child_strand.h"
+#include "worker/threads/inline_worker_pool.h"
+
+namespace supervisorring::hooks_test {
+
+using test::T;
+
+// Starts an instance with that state, and returns the first word of each line that it logs,
+// followed by the reason if it fails.
+template <class Class>
+std::string start(const char* state = "#{'__version__' => 2}") {
+  InlineWorkerPool pool;
+  const auto make =
+      std::make_shared<const GenServerFactory>([] { return std::make_unique<Class>(); });
+  const auto strand = std::make_shared<ChildStrand>(
+      std::make_shared<StrandHome>(pool), Worker{make, {}, atom("test"), {}, {}},
+      ChildStrand::Identity{.pid = Term::pid(atom("test@localhost"), 1, 0, 1), .held = true});
+  strand->push_urgent({ChildEvent::Kind::release, 0, 0, tuple(T(state))});
+  strand->push({ChildEvent::Kind::message, 0, 0, atom("cents")});
+  pool.run();
+  std::string seen;
+  for (const ChildAction& action : strand->take_actions()) {
+    if (action.kind == ChildAction::Kind::end) seen += to_text(action.term);
+    if (action.kind == ChildAction::Kind::log)
+      seen += action.term.bytes().substr(0, action.term.bytes().find(' ') + 1);
+  }
+  return seen;
+}
+
+struct Price {
+  int cents = 0;
+};
+SR_STATE(Price, 2, cents);
+
+class PrivateHooks : public Actor<PrivateHooks, Price> {
+ public:
+  int cents() const { return state.cents; }
+
+ private:
+  void setup();
+  Price upgrade(std::int64_t, const Term&);
+  void activate();
+};
+SR_HANDLERS(PrivateHooks, cents);
+
+TEST(ActorHooks, PrivateOnesAreLoggedOnceAndRefuseAnOlderState) {
+  EXPECT_EQ(start<PrivateHooks>(), "setup upgrade activate ");
+  EXPECT_EQ(start<PrivateHooks>(), "");
+  EXPECT_TRUE(start<PrivateHooks>("#{cents => 1}").starts_with("{bad_state,"));
+}
+
+// The using-declarations only keep the compilers from warning.
+class Mistyped final : public Actor<Mistyped, Price> {
+ public:
+  int cents() const { return state.cents; }
+  using Actor::conflict;
+  void conflict(Term, int);
+
+ private:
+  using Actor::terminate;
+  void terminate();
+  void setup();
+  InitResult init(const Term&) override { return ok(); }
+  Reaction handle_info(const Term& message) override { return Actor::handle_info(message); }
+};
+SR_HANDLERS(Mistyped, cents);
+
+TEST(ActorHooks, AMistypedCallbackIsToldFromAPrivateOverride) {
+  EXPECT_EQ(start<Mistyped>(), "setup terminate conflict ");
+}
+
+struct Hookless : Actor<Hookless, Price> {
+  int cents() const { return state.cents; }
+};
+SR_HANDLERS(Hookless, cents);
+
+TEST(ActorHooks, WithoutUpgradeAnOlderStateIsLosslessOrRefused) {
+  EXPECT_EQ(start<Hookless>("#{}"), "");
+  EXPECT_EQ(start<Hookless>("#{cents => 1}"), "");
+  EXPECT_TRUE(start<Hookless>("#{euros => 1}").starts_with("{bad_state,"));
+  EXPECT_TRUE(start<Hookless>("#{cents => 1.5}").starts_with("{bad_state,"));
+}
+
+struct Prepared {
+  void setup() { is_prepared = true; }
+  bool is_prepared = false;
+};
+struct InheritedHook final : Actor<InheritedHook, Price>, Prepared {
+  bool prepared() const { return is_prepared; }
+};
+SR_HANDLERS(InheritedHook, prepared);
+
+class FriendlyHook : public Actor<FriendlyHook> {
+ public:
+  bool prepared() const { return is_prepared_; }
+
+ private:
+  friend Actor<FriendlyHook>;
+  void setup() { is_prepared_ = true; }
+  bool is_prepared_ = false;
+};
+SR_HANDLERS(FriendlyHook, prepared);
+
+TEST(ActorHooks, RunFromASecondBaseAndForAFriend) {
+  EXPECT_EQ(TestWorker<InheritedHook>().call(T("prepared")), T("true"));
+  EXPECT_EQ(TestWorker<FriendlyHook>().call(T("prepared")), T("true"));
+}
+
+}  // namespace supervisorring::hooks_test

@@ -1,0 +1,84 @@
+// What the conformance suite cannot bring about: refused writes, full tables and other clocks.
+#include "worker/server/server_ledger.h"
+
+#include <gtest/gtest.h>
+
+#include "otp/term/answer.h"
+#include "supervisorring/external_format.h"
+
+namespace supervisorring {
+namespace {
+
+class LedgerOfAServer : public ::testing::Test {
+ protected:
+  static Term request(const Term& key) {
+    return tuple(atom("$request"), key, integer(60'000), integer(60'000), atom("false"), Term());
+  }
+  Admission serve(const Term& key) {
+    const Term from = integer(++calls);
+    const Admission admission = ledger.admit(from, request(key), now);
+    if (admission != Admission::fresh) return admission;
+    ledger.step(from, tuple(integer(1), binary(external_form(from))), {});
+    ledger.answer(from, ok_answer(from));
+    return admission;
+  }
+  void serve_keys(int count) {
+    for (int key = 0; key < count; ++key) serve(integer(key));
+  }
+  ServerLedger::Write write() {
+    const ServerLedger::Write taken = ledger.take_write(now).value();
+    EXPECT_FALSE(ledger.written(atom("ok")));
+    return taken;
+  }
+  static Term record_of(const ServerLedger::Write& write) {
+    return decode_whole(write.record.bytes()).value();
+  }
+
+  ServerLedger ledger;
+  WallMs now{1'000};
+  std::int64_t calls = 0;
+};
+
+TEST_F(LedgerOfAServer, WhatRunsDuringAWriteSharesTheNext) {
+  serve(atom("first"));
+  ASSERT_TRUE(ledger.take_write(now));
+  serve_keys(5);
+  EXPECT_FALSE(ledger.take_write(now));
+  EXPECT_TRUE(ledger.take_replies().empty());
+  ledger.written(atom("ok"));
+  EXPECT_EQ(ledger.take_replies().size(), 1U);
+  write();
+  EXPECT_EQ(ledger.take_replies().size(), 5U);
+}
+
+TEST_F(LedgerOfAServer, NoReplyLeavesAfterAFailedWrite) {
+  serve(atom("key"));
+  ASSERT_TRUE(ledger.take_write(now));
+  EXPECT_TRUE(ledger.written(error_answer(atom("superseded"))));
+  EXPECT_EQ(serve(atom("key")), Admission::retry);
+  EXPECT_TRUE(ledger.take_replies().empty());
+}
+
+TEST_F(LedgerOfAServer, ASlowClockDoesNotRunAPrunedRequestAgain) {
+  serve_keys(20);
+  write();
+  now = WallMs{60'000};
+  ledger.step(Term(), tuple(integer(1), binary(external_form(Term()))), {});
+  const ServerLedger::Write pruned = write();
+  EXPECT_EQ(pruned.edits[0].size(), 20U);
+  ServerLedger successor;
+  successor.load(record_of(pruned));
+  EXPECT_EQ(successor.admit(atom("from"), request(integer(7)), WallMs{1'000}), Admission::refusal);
+}
+
+TEST_F(LedgerOfAServer, AHandoffCarriesTheSideRows) {
+  serve_keys(20);
+  write();
+  ServerLedger successor;
+  successor.load(ledger.record(integer(1), Term()));
+  EXPECT_EQ(successor.admit(atom("from"), request(integer(7)), now), Admission::retry);
+  EXPECT_EQ(successor.take_replies().at(0).result, ok_answer(integer(8)));
+}
+
+}  // namespace
+}  // namespace supervisorring

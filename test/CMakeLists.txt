@@ -51,8 +51,7 @@ add_test(NAME ringsim_servers_replay COMMAND ringsim --class servers --seed 2 --
 # Deliberately broken cores, each of which a checker has to see. The sources that include
 # cluster/crdt/mutation.h are compiled once more, and the linker prefers them to those in the libraries.
 # If one is missing here, its mutant survives and the test fails.
-set(mutants_of_ring cluster/gossip/membership cluster/gossip/membership_join
-  cluster/gossip/ring_records)
+set(mutants_of_ring cluster/gossip/membership cluster/gossip/ring_records)
 set(mutants_of_others api/rpc/call cluster/crdt/lww_set cluster/views/candidates
   cluster/views/electorate cluster/views/next_view cluster/views/views placement/handoff/source
   placement/manager/child_manager_handoffs placement/manager/child_manager_holders)

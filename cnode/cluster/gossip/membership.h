@@ -105,7 +105,7 @@ class Membership {
   const std::vector<Term>& other_format() const { return hashing_.others(); }
 
  private:
-  // membership.cpp: messages, changes of the sets, time
+  // messages, changes of the sets, time
   void handle(ring_message::Reconcile&, Time);
   void handle(const ring_message::AddNode&, Time);
   void handle(const ring_message::DelNode&, Time);
@@ -131,7 +131,7 @@ class Membership {
   void forget_old_names(Time);
   void drop_forgotten(ring_message::Reconcile&, Time);
 
-  // membership_join.cpp: asking, guarding, entering
+  // asking, guarding, entering
   bool joins() const { return config_.looks_up || !config_.join.empty(); }
   bool knows_others() const;
   bool is_removed() const {
@@ -157,7 +157,7 @@ class Membership {
   void become_member(const std::string& why, Time);
   void refuse(const std::string& why, Time);
 
-  // membership_leave.cpp: standing aside, being removed
+  // standing aside, being removed
   void ask_guard(Time);
   void stand_aside(const std::string& why, Time);
   void come_back(Time);

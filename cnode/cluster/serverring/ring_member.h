@@ -133,7 +133,6 @@ class RingMember {
   bool is_forced_down(const Term& node) const;
   std::int64_t missing_in(const Peer&) const;
 
-  // ring_messages.cpp
   const Told& now();
   bool is_of_ours(const Term& node, const Peer&) const;
   const Term* relay() const;

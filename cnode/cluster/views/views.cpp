@@ -1,9 +1,10 @@
-// The part of Views that every member plays. views_leader.cpp has the leader's.
 #include "cluster/views/views.h"
 
 #include <algorithm>
+#include <array>
 
 #include "cluster/crdt/mutation.h"
+#include "cluster/views/enum_atoms.h"
 
 namespace supervisorring {
 
@@ -18,6 +19,8 @@ constexpr int kMaxBackOff = 30;
 // The pause also grows by what the last view has taken, up to this many ticks. On slow disks, each
 // view would otherwise be replaced before its members had written it down.
 constexpr int kMaxTicksToInstall = 20;
+
+constexpr std::array kStages{"unfounded", "learns", "has_voters", "serves", "yields"};
 
 }  // namespace
 
@@ -300,6 +303,185 @@ void Views::handle_excluded(const Term& node, ViewNumber number) {
 
 void Views::send(const Term& node, Term message) {
   effects_.emplace_back(views::Send{node, std::move(message)});
+}
+
+// ---- the leader ------------------------------------------------------------------------------
+
+void Views::handle_renew(const Term& node, ViewNumber above) {
+  highest_ = std::max(highest_, above);
+  if (!candidates_.nodes().contains(node)) return;
+  // A member that has yet to answer the prepare will put its news into the promise.
+  const bool is_asked = proposal_ && proposal_->number > above &&
+                        proposal_->members.contains(node) && !proposal_->promises.contains(node);
+  if (is_asked) send_prepare(node);
+  else renewal_asked_ = true;
+}
+
+// A member whose disk is slow or fails holds up no change, as long as a quorum has synced.
+void Views::change_voters() {
+  if (phase_ != Phase::active || proposal_ || !voters().exist()) return;
+  if (view_->members.front().node != self_) return;
+  Voters now = voters();
+  if (now.cluster_size == 0) now.cluster_size = intentions_.cluster_size;
+  const auto joint = now.changing() ? now : next_change(now, intentions_, around_.removed);
+  if (joint && joint->has_quorum(synced_)) renewal_asked_ = true;
+}
+
+void Views::propose() {
+  const NodeSet& members = candidates_.nodes();
+  const bool same_members =
+      proposal_ ? proposal_->members == members
+                : view() && std::ranges::equal(view_->members, members, {}, &View::Member::node);
+  // The leader promises last, so its own news gets into a proposal that is under way.
+  const bool own_news = outdated_ && (!proposal_ || proposal_->refused);
+  const bool overtaken = proposal_ && !proposal_->refused && proposal_->number <= promised_;
+  if (same_members && !own_news && !overtaken && !renewal_asked_) return conclude();
+
+  proposal_.reset();
+  renewal_asked_ = true;
+  const auto is_reachable = [this](const Term& node) {
+    return node == self_ || around_.reachable.contains(node);
+  };
+  if (!std::ranges::all_of(members, is_reachable)) return;
+  renewal_asked_ = false;
+  highest_ = floor() + 1;
+  proposal_ = Proposal{highest_, members};
+  for (const Term& node : members)
+    if (node != self_) send_prepare(node);
+  conclude();
+}
+
+void Views::send_prepare(const Term& node) {
+  send(node, tuple(atom("prepare"), to_term(proposal_->number),
+                   to_term(view_ ? view_->number : ViewNumber::none), to_term(proposal_->members)));
+}
+
+void Views::handle_promise(const Term& node, ViewNumber number, Promise promise) {
+  if (proposal_ && proposal_->number == number && proposal_->members.contains(node))
+    proposal_->promises.insert_or_assign(node, std::move(promise));
+}
+
+void Views::conclude() {
+  if (!proposal_ || proposal_->refused ||
+      proposal_->promises.size() + 1 < proposal_->members.size())
+    return;
+  Promises& promises = proposal_->promises;
+  promises.insert_or_assign(self_, promise(proposal_->number, ViewNumber::none));
+  const NodeSet beams = around_.electorate.beams_among(proposal_->members);
+  auto next =
+      next_view(proposal_->number, promises,
+                {quorum_, around_.nodes, around_.new_ring, view_ ? view_->number : ViewNumber::none,
+                 synced_, around_.removed, beams});
+  if (!next) {
+    proposal_->refused = true;
+    for (const auto& [node, promise] : promises)
+      if (node != self_ && promise.replica != ReplicaId::none)
+        send(node, tuple(atom("refused"), to_term(proposal_->number), binary(next.error())));
+    return refused(next.error());
+  }
+  intentions_ = intentions_of(promises, beams);
+  proposal_.reset();
+  for (std::string& warning : next->warnings)
+    effects_.emplace_back(views::Warn{std::move(warning)});
+  const Term install = tuple(atom("install"), to_term(next->view));
+  for (const View::Member& member : next->view.members)
+    if (member.node != self_) send(member.node, install);
+  handle_install(std::move(next->view));
+}
+
+// ---- the cluster and its operators -----------------------------------------------------------
+
+Term to_term(const ClusterClaim& claim) {
+  return tuple(integer(static_cast<std::int64_t>(claim.cluster)), enum_atom(claim.stage, kStages));
+}
+
+ClusterClaim read_cluster_claim(const Term& term) {
+  if (!term.is_tuple(2)) throw BadTerm("expected {Cluster, Stage}");
+  return {ClusterId{term[0].to_int64()}, read_enum<ClusterClaim::Stage>(term[1], kStages)};
+}
+
+ClusterClaim Views::claim() const {
+  using enum ClusterClaim::Stage;
+  if (!quorum_ || record_.cluster == ClusterId::none) return {};
+  if (!voters().exist())
+    return {record_.cluster, record_.origin == Origin::learner ? learns : unfounded};
+  const bool has_view = has_been_active() && phase_ != Phase::excluded && refusal_.empty();
+  return {record_.cluster, has_view && !around_.stands_down ? serves : has_voters};
+}
+
+void Views::meet(const ClusterClaim& other) {
+  using enum ClusterClaim::Stage;
+  if (!quorum_ || other.cluster == ClusterId::none || other.stage == yields) return;
+  const bool is_new = record_.cluster == ClusterId::none;
+  if (!is_new && record_.cluster != other.cluster) return;
+  if (is_new && cluster_of_ring(voters().ring) != other.cluster) leave_voters();
+  const bool learns_now = !voters().exist() && record_.origin == Origin::fresh &&
+                          other.stage != unfounded && !around_.older_members;
+  if (!is_new && !learns_now) return;
+  record_.cluster = other.cluster;
+  if (learns_now) record_.origin = Origin::learner;
+  effects_.emplace_back(views::Persist{record_});
+}
+
+void Views::become_learner_of(ClusterId cluster) {
+  leave_voters();
+  record_.cluster = cluster;
+  record_.origin = Origin::learner;
+  effects_.emplace_back(views::Persist{record_});
+}
+
+// A view that this member has promised may be the founding of another cluster.
+void Views::leave_voters() {
+  phase_ = Phase::none;
+  view_.reset();
+  complete_ = record_.installed = ViewNumber::none;
+  record_.voters = {};
+  is_promise_void_ = outdated_ = true;
+  is_ordered_to_found_ = false;
+  asked_ = Term();
+  refusal_.clear();
+}
+
+// Members come and go without the voters' consent from here on.
+void Views::dissolve_voters() {
+  const bool had_voters = std::exchange(record_.voters, {}).exist();
+  if (!had_voters && (!quorum_ || record_.origin == Origin::dissolved)) return;
+  record_.origin = Origin::dissolved;
+  effects_.emplace_back(views::Persist{record_});
+}
+
+Founding Views::founding() const {
+  if (is_ordered_to_found_) return Founding::ordered;
+  if (record_.origin == Origin::dissolved) return Founding::resumed;
+  if (record_.origin == Origin::learner) return Founding::forbidden;
+  return around_.awaits_bootstrap ? Founding::manual : Founding::allowed;
+}
+
+// Of two copies of a directory, the one without the vote becomes a replica of its own.
+void Views::record_view() {
+  record_.installed = view_->number;
+  record_.voters = view_->voters;
+  record_.directory = birth_.directory;
+  record_.origin = Origin::fresh;
+  if (const Term name = voters().name_of(record_.replica); !name.is_nil() && name != self_)
+    outdated_ = std::exchange(record_.replica, birth_.replica) != birth_.replica || outdated_;
+  // A member that gives no replica id merges with any cluster, so the ring names the result.
+  if (voters().exist() && voters().replicas.empty())
+    record_.cluster = cluster_of_ring(voters().ring);
+  effects_.emplace_back(views::Persist{record_});
+}
+
+void Views::bootstrap() {
+  if (has_been_active()) return;
+  is_ordered_to_found_ = true;
+  asked_ = Term();
+  renew();
+}
+
+void Views::remove_voter(const Term& node) {
+  forced_out_.insert(node);
+  asked_ = Term();
+  renew();
 }
 
 }  // namespace supervisorring

@@ -14,6 +14,8 @@ bool is_quiet(const Term& reason) {
   return reason.is_atom("normal") || reason.is_atom("shutdown") || reason.is_tagged("shutdown", 2);
 }
 
+Term error(std::string_view reason) { return tuple(atom("error"), atom(reason)); }
+
 }  // namespace
 
 // ---- starting -------------------------------------------------------------------------------
@@ -473,6 +475,315 @@ void Supervisor::report_error(std::string_view what, const Child& child, const T
   text += ": child " + to_text(child.spec->id, 200) + " of " + to_text(name_, 200) + ": " +
           to_text(reason, 500);
   effects_.push_back(SupReport{SupReport::Level::error, std::move(text)});
+}
+
+// ---- calls -----------------------------------------------------------------------------------
+
+void Supervisor::call(CallId call, const Term& request, Instant now) {
+  if (stop_reason_) return;  // the caller sees the supervisor end
+  if (request.is_atom("which_children")) return reply(call, which_children());
+  if (request.is_atom("count_children")) return reply(call, count_children());
+  if (request.is_tagged("start_child", 2) || request.is_tagged("start_new_child", 2))
+    return handle_start_child(call, request, now);
+  if (request.is_tagged("terminate_child", 2)) return handle_terminate_child(call, request, now);
+  if (request.is_tagged("restart_child", 2)) return handle_restart_child(call, request);
+  if (request.is_tagged("delete_child", 2)) return handle_delete_child(call, request, now);
+  if (request.is_tagged("get_childspec", 2)) return handle_get_childspec(call, request);
+  reply(call, tuple(atom("error"), tuple(atom("unknown_call"), request)));
+}
+
+void Supervisor::handle_start_child(CallId call, const Term& request, Instant now) {
+  auto checked = check_child_spec(request[1], flags_.auto_shutdown);
+  if (auto* reason = std::get_if<Term>(&checked)) return reply(call, tuple(atom("error"), *reason));
+  auto& spec = std::get<ChildSpec>(checked);
+  if (request[0].is_atom("start_new_child") && is_full() && !find_child(spec.id))
+    return reply(call, error("max_children"));
+  start_child(call, std::move(spec), now);
+}
+
+// By what runs and what starts.
+bool Supervisor::is_full() const {
+  return flags_.max_children && active() + starting() >= *flags_.max_children;
+}
+
+void Supervisor::start_child(CallId call, const SharedSpec& spec, Instant) {
+  if (stop_reason_) return;
+  Child* child = find_child(spec->id);
+  if (!child) {
+    const Seq seq = next_seq_++;
+    Child& fresh = add_child(seq, spec);
+    answer_by(fresh, call);
+    return attempt(seq, fresh, StartKind::first);
+  }
+  if (child->state == ChildState::running)
+    return reply(call, tuple(atom("error"), tuple(atom("already_started"), child->pid)));
+  if (child->token() != 0 || child->state == ChildState::stopping)
+    return wait(*child, {call, atom("start_child"), spec});
+  reply(call, error("already_present"));
+}
+
+bool Supervisor::wait_for_child(CallId call, const Term& id, const Term& request) {
+  Child* child = find_child(id);
+  if (!child || (child->token() == 0 && child->state != ChildState::stopping)) return false;
+  wait(*child, {call, request, SharedSpec()});
+  return true;
+}
+
+void Supervisor::handle_terminate_child(CallId call, const Term& request, Instant now) {
+  const Term& id = request[1];
+  if (wait_for_child(call, id, request)) {
+    // A start that is under way is given up instead of waited for.
+    if (Child* child = find_child(id);
+        child && child->token() != 0 && !std::exchange(child->busy->abandoned, true))
+      effects_.push_back(SupAbandon{child->token(), child->spec});
+    return;
+  }
+  const auto item = find_item(id);
+  if (!item) return reply(call, error("not_found"));
+  auto& [seq, child] = *item;
+  if (child.state == ChildState::running) {
+    answer_by(child, call);
+    return begin_stopping(seq, child, now);
+  }
+  clear(seq, child);
+  reply(call, atom("ok"));
+}
+
+bool Supervisor::end_child(const Term& pid, Instant now) {
+  const auto item = find_by_pid(pid);
+  if (!item) return false;
+  leave_group(item->first);
+  if (item->second.state == ChildState::running) begin_stopping(item->first, item->second, now);
+  return true;
+}
+
+Supervisor::Children::Item* Supervisor::find_down(CallId call, const Term& request) {
+  if (wait_for_child(call, request[1], request)) return nullptr;
+  Children::Item* const item = find_item(request[1]);
+  if (!item) return reply(call, error("not_found")), nullptr;
+  const ChildState state = item->second.state;
+  if (state == ChildState::running) return reply(call, error("running")), nullptr;
+  if (state == ChildState::restarting) return reply(call, error("restarting")), nullptr;
+  return item;
+}
+
+void Supervisor::handle_restart_child(CallId call, const Term& request) {
+  if (awaits_attempt(request[1])) {
+    auto& [seq, child] = *find_item(request[1]);
+    answer_by(child, call);
+    return attempt(seq, child, StartKind::restart);
+  }
+  Children::Item* const item = find_down(call, request);
+  if (!item) return;
+  answer_by(item->second, call);
+  attempt(item->first, item->second, StartKind::on_call);
+}
+
+void Supervisor::handle_delete_child(CallId call, const Term& request, Instant now) {
+  const Children::Item* const item = find_down(call, request);
+  if (!item) return;
+  reply(call, atom("ok"));
+  forget(item->first, Term(request[1]), now);
+}
+
+void Supervisor::handle_get_childspec(CallId call, const Term& request) {
+  if (wait_for_child(call, request[1], request)) return;
+  const Child* child = find_child(request[1]);
+  if (!child) return reply(call, error("not_found"));
+  reply(call, tuple(atom("ok"), to_map(*child->spec)));
+}
+
+void Supervisor::wait(Child& child, Waiting request) {
+  if (waiting_ >= kMaxWaitingCalls) return reply(request.call, error("too_many_waiting_calls"));
+  ++waiting_;
+  make_busy(child).waiting.push_back(std::move(request));
+}
+
+// What its start or stop comes to is the answer to `call`.
+void Supervisor::answer_by(Child& child, CallId call) {
+  Busy& busy = make_busy(child);
+  busy.call = call;
+  busy.answer = true;
+}
+
+std::vector<Supervisor::Waiting> Supervisor::take_waiting(Child& child) {
+  return child.busy ? std::exchange(child.busy->waiting, {}) : std::vector<Waiting>();
+}
+
+void Supervisor::run_waiting(const Term& id, Instant now) {
+  Child* const child = find_child(id);
+  if (!child) return;
+  auto waiting = take_waiting(*child);
+  if (child->state == ChildState::running) child->busy.reset();
+  run_all(std::move(waiting), now);
+}
+
+// In order. One that makes the child busy again leaves the rest waiting, still in order: they queue
+// up behind it.
+void Supervisor::run_all(std::vector<Waiting> waiting, Instant now) {
+  for (Waiting& next : waiting) {
+    --waiting_;
+    if (stop_reason_) continue;
+    if (next.spec) start_child(next.call, next.spec, now);
+    else call(next.call, next.request, now);
+  }
+}
+
+// ---- group restarts --------------------------------------------------------------------------
+
+// Group restarts: the strategies one_for_all and rest_for_one.
+//
+// The group are all children, or the one that ended and those after it in the table. Those that run
+// end one by one, the newest first. Then all start one by one, the oldest first, also those that
+// were down before. Temporary children are forgotten. Until its turn a child reads `restarting`.
+// When one does not start, its group is restarted, which counts as a restart. Three kinds do not
+// take part: children that a call is stopping, that are being handed off, or that are in backoff.
+
+void Supervisor::restart_group(Seq failed, Instant now) {
+  const auto first =
+      flags_.strategy == Strategy::one_for_all ? children_.begin() : children_.find(failed);
+  for (auto it = first; it != children_.end(); ++it) {
+    auto& [seq, child] = *it;
+    const bool runs = child.state == ChildState::running;
+    const bool starts = child.token() != 0;
+    if (child.state == ChildState::stopping || (runs && handing_off_.contains(child.pid)) ||
+        group_stops_.contains(seq) || loops_.find(seq))
+      continue;
+    if (runs || starts) {
+      group_starts_.erase(seq);
+      group_stops_.insert(seq);
+      changed(child.spec->id);
+    } else {
+      await_turn(seq, child);
+    }
+  }
+  go_on_with_group(now);
+}
+
+void Supervisor::await_turn(Seq seq, Child& child) {
+  group_stops_.erase(seq);
+  group_starts_.insert(seq);
+  child.state = ChildState::restarting;
+  make_busy(child).start_kind = StartKind::restart;
+  changed(child.spec->id);
+}
+
+void Supervisor::go_on_with_group(Instant now) {
+  if (stop_reason_) return;
+  while (!group_stops_.empty()) {
+    const Seq seq = *group_stops_.rbegin();
+    Child& child = children_.at(seq);
+    if (child.state == ChildState::running) begin_stopping(seq, child, now);
+    if (child.state == ChildState::stopping || child.token() != 0) return;
+    await_turn(seq, child);  // its start, which was under way, came to nothing
+  }
+  if (group_starts_.empty()) return;
+  const Seq seq = *group_starts_.begin();
+  Child& child = children_.at(seq);
+  if (child.token() == 0) attempt(seq, child, StartKind::restart);
+}
+
+// A member that ended before it was told to: no restart of its own.
+void Supervisor::ended_in_group(Seq seq, Child& child, const Term& reason, Instant now) {
+  report_shutdown(child, reason);
+  if (child.spec->restart == RestartType::temporary) return forget(seq, Term(child.spec->id), now);
+  await_turn(seq, child);
+  go_on_with_group(now);
+}
+
+// When the member `failed` has not started: those after it are down until it is tried again, which
+// takes them in again.
+void Supervisor::others_stay_down(Seq failed) {
+  if (!group_stops_.empty()) return;
+  for (const Seq seq : std::exchange(group_starts_, {})) {
+    if (seq == failed) continue;
+    Child& child = children_.at(seq);
+    child.state = ChildState::down;
+    changed(child.spec->id);
+  }
+}
+
+void Supervisor::leave_group(Seq seq) {
+  group_stops_.erase(seq);
+  group_starts_.erase(seq);
+}
+
+bool Supervisor::is_to_restart(const Term& id) const {
+  const auto item = find_item(id);
+  return item && group_stops_.contains(item->first);
+}
+
+// ---- backoff ---------------------------------------------------------------------------------
+
+// Children whose crash loop concerns only themselves (crash_loops.h).
+//
+// While such a child waits for its next attempt it reads `restarting`, and has no start under way.
+// It takes no part in its siblings' group restarts and causes none.
+
+bool Supervisor::counts_alone(Seq seq, const Child& child, Instant now) const {
+  return flags_.on_crash_loop == OnCrashLoop::backoff || loops_.is_in_backoff(seq) ||
+         (backs_off_ && backs_off_(child.spec->id, now));
+}
+
+bool Supervisor::back_off(Seq seq, Child& child, const Term& reason, CrashLoops::Failed how,
+                          Instant now) {
+  const Term& id = child.spec->id;
+  if (excused_.contains(id) || !counts_alone(seq, child, now)) return false;
+  const bool is_first = !loops_.is_in_backoff(seq);
+  const auto delay = loops_.failed(seq, id, reason, how, now);
+  if (!delay) return false;
+  await_attempt(seq, child);
+  if (is_first)
+    effects_.emplace_back(
+        SupReport{SupReport::Level::error, "crash loop: child " + to_text(id, 200) + " of " +
+                                               to_text(name_, 200) + " restarts with backoff"});
+  effects_.emplace_back(SupFailing{id, reason, delay});
+  return true;
+}
+
+void Supervisor::await_attempt(Seq seq, Child& child) {
+  leave_group(seq);
+  child.state = ChildState::restarting;
+  make_busy(child).start_kind = StartKind::restart;
+  changed(child.spec->id);
+}
+
+void Supervisor::adopt_failing(const SharedSpec& spec, const Term& reason, Instant now) {
+  const Children::Item* const item = find_item(spec->id);
+  if (stop_reason_ || (item && item->second.state != ChildState::down)) return;
+  const Seq seq = item ? item->first : next_seq_++;
+  await_attempt(seq, item ? children_.at(seq) : add_child(seq, spec));
+  loops_.back_off(seq, spec->id, reason, now);
+}
+
+void Supervisor::keep_if_start_fails(const Term& id) {
+  if (Child* const child = find_child(id); child != nullptr && child->starts_first())
+    child->busy->start_kind = StartKind::on_call;
+}
+
+bool Supervisor::awaits_attempt(Seq seq, const Child& child) const {
+  return child.state == ChildState::restarting && child.token() == 0 &&
+         !group_starts_.contains(seq) && loops_.is_in_backoff(seq);
+}
+
+bool Supervisor::awaits_attempt(const Term& id) const {
+  const Children::Item* const item = find_item(id);
+  return item != nullptr && awaits_attempt(item->first, item->second);
+}
+
+bool Supervisor::has_room_for_attempt() const { return !stop_reason_ && starting() < max_starts_; }
+
+void Supervisor::attempt_due(Instant now) {
+  while (has_room_for_attempt()) {
+    const auto seq = loops_.take_due(now);
+    if (!seq) return;
+    attempt(*seq, children_.at(*seq), StartKind::restart);
+  }
+}
+
+std::optional<FailingChild> Supervisor::failing(const Term& id) const {
+  const Children::Item* const item = find_item(id);
+  return item ? loops_.find(item->first) : std::nullopt;
 }
 
 }  // namespace supervisorring

@@ -3,7 +3,7 @@
 // Follows OTP 25's supervisor, answer for answer, without simple_one_for_one. One thing differs:
 // while a child starts or stops, only requests for that child wait, not all. Inputs are calls with
 // the time; after each, take_effects() says what is to be done. Group restarts:
-// supervisor_group.cpp. Backoff: supervisor_backoff.cpp.
+// supervisor.cpp, which also describes backoff.
 #pragma once
 
 #include <cstdint>
@@ -286,7 +286,6 @@ class Supervisor {
   void restart(Seq, Child&, const Term& reason, Instant now);
   void give_up(Child&, const Term& reason, Instant now);
   void end(const Term& reason, SupEndCause cause, Instant now);
-  // supervisor_backoff.cpp
   bool counts_alone(Seq, const Child&, Instant now) const;
   // Counts the failure if the child counts alone. True: it waits for its next attempt.
   bool back_off(Seq, Child&, const Term& reason, CrashLoops::Failed, Instant now);
@@ -294,7 +293,6 @@ class Supervisor {
   bool awaits_attempt(Seq, const Child&) const;
   bool has_room_for_attempt() const;
   void attempt_due(Instant now);
-  // supervisor_group.cpp
   void restart_group(Seq failed, Instant now);
   void await_turn(Seq, Child&);
   void go_on_with_group(Instant now);

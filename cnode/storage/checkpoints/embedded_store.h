@@ -74,7 +74,7 @@ class EmbeddedStore final : public PeerTopic {
   void announce_writes(ProcessContext&);
   void forget_callers() { waiting_.clear(), repairing_.clear(), reading_.clear(); }
 
-  // ---- who has the data (embedded_store_members.cpp) -------------------------------------------
+  // ---- who has the data ------------------------------------------------------------------------
   // This member lacks some of what the members that are up had when it met them.
   bool is_learner() const;
   // Returns nullopt unless catching up takes more than a moment.

@@ -10,9 +10,6 @@
 //     voids the hop, so either the source or the target goes on, and never both.
 //   - A child that has left the supervisor's table is released.
 //   - An instance whose claim is lost is terminated.
-//
-// database_store.cpp has the requests of instances, database_claims.cpp the life of a claim, and
-// database_backups.cpp the backups.
 #pragma once
 
 #include <unordered_map>

@@ -14,8 +14,7 @@
 //   - Behind a pooler, no setting or lock outlasts its transaction.
 //   - A member whose transactions the server has lost goes on under a new id, without its claims.
 //
-// It is used on the node's thread only, and owns no socket or clock. session_opening.cpp has the
-// phases before `idle`.
+// It is used on the node's thread only, and owns no socket or clock.
 #pragma once
 
 #include "storage/postgres/request_queue.h"

@@ -157,7 +157,7 @@ class Replica {
   };
   using Peers = std::map<Term, Peer, Order>;
 
-  // replica.cpp: changes, acknowledgements, the disk
+  // changes, acknowledgements, the disk
   Result<bool> handle(const Term&, Peer&, const replica::Digest&);
   Result<bool> handle(const Term&, Peer&, const replica::SayClock&);
   Result<bool> handle(const Term&, Peer&, const replica::Changes&);
@@ -180,7 +180,7 @@ class Replica {
   void send_changes();
   void acknowledge(bool on_disk, std::int64_t& told, replica::Effects&) const;
 
-  // replica_fill.cpp: getting and giving what somebody lacks
+  // getting and giving what somebody lacks
   Result<bool> handle(const Term&, Peer&, const replica::Want&);
   Result<bool> handle(const Term&, Peer&, const replica::Missed&);
   Result<bool> handle(const Term&, Peer&, const replica::Part&);
@@ -194,7 +194,7 @@ class Replica {
   Result<bool> take_fill(const Term& member, Peer&, const replica::Standing&);
   void start_anew(const replica::Entries&, const replica::Standing&);
 
-  // replica_rounds.cpp: forgetting lives
+  // forgetting lives
   Result<bool> handle(const Term&, Peer&, const replica::Ask&);
   Result<bool> handle(const Term&, Peer&, const replica::Yes&);
   void ask_members();

@@ -76,7 +76,7 @@ class SharedMap : public PeerTopic {
   bool is_fetching() const { return map_.is_fetching(); }
   bool is_filling() const { return map_.is_filling(); }  // it gets the whole map, in many parts
 
-  // The map here is lost from a corrupt file until it has been copied (shared_map_loss.cpp).
+  // The map here is lost from a corrupt file until it has been copied.
   bool is_lost() const { return is_lost_; }
   // It is lost, or this member is new and would take a lost one for an empty one.
   bool awaits_copy() const;
@@ -145,7 +145,6 @@ class SharedMap : public PeerTopic {
   void perform_one(ProcessContext&, replica::Effect&);
   void answer(ProcessContext&, std::int64_t up_to, const Term& result);
 
-  // shared_map_loss.cpp
   bool is_new() const;
   void note_loss(ProcessContext&, const Term& node, const Term& entries);
   void offer_copy(ProcessContext&, const Term& node);

@@ -46,7 +46,6 @@ class StateFile final : public store::Disk {
   store::Key checked_key(const sqlite::Query&) const;
   store::Row row_of(const sqlite::Query&) const;
   void write_rows(const store::Transaction&);
-  // state_file_migration.cpp
   void migrate(const std::function<void()>& busy);
 
   const std::string directory_, path_;

@@ -83,12 +83,10 @@ class Instances {
   void seal_without_callback(ProcessContext&, const Ticket&, const handoff::Transfer&);
   void seal(ProcessContext&, const Ticket&, const Term& pid, NativeSeal, handoff::Done);
 
-  // instances_passivation.cpp
   void run(ProcessContext&, const Ticket&, const handoff::Passivate&);
   void passivated(ProcessContext&, const Ticket&, const Term& pid);
   void not_passivated(ProcessContext&, const Ticket&, const Term& pid);
 
-  // instances_candidates.cpp
   void run(ProcessContext&, const Ticket&, const handoff::Start&);
   void run(ProcessContext&, const Ticket&, const handoff::Adopt&);
   void run(ProcessContext&, const Ticket&, const handoff::Discard&);

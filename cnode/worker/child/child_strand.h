@@ -324,7 +324,6 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   Next finish_turn(int handled);
   void clean_up();
 
-  // child_strand_server.cpp
   void serve(const GenServer::From& from, const Term& request, WallMs deadline);
   void activate_in_test();
   void finish_server_job();

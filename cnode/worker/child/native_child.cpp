@@ -2,11 +2,15 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 
 #include "otp/node/ambiguous_exits.h"
 #include "otp/node/system_message.h"
+#include "otp/term/extent.h"
+#include "worker/child/open_stream.h"
 
 namespace supervisorring {
+
 namespace {
 
 using Event = ChildEvent::Kind;
@@ -21,6 +25,41 @@ bool is_call(const Term& message) {
 
 bool is_quiet(const Term& reason) {
   return reason.is_atom("normal") || reason.is_atom("shutdown") || reason.is_tagged("shutdown", 2);
+}
+
+// Returns the cause as a binary if the target could not decode the state, and otherwise the state.
+// A port program takes any number of elements.
+Term unless_undecodable(const Term& state, bool is_beside_beam) {
+  constexpr std::size_t kMostElements = kMaxFrameElements - 1000;  // leaves room for the message
+  const TermExtent extent = measure(state);
+  if (!too_deep_to_share(extent) && (is_beside_beam || extent.elements <= kMostElements))
+    return state;
+  return binary("save_state() gives a term of " + std::to_string(extent.elements) +
+                " elements and depth " + std::to_string(extent.depth) +
+                ", which a member cannot receive");
+}
+
+// The private pid: the child handles at once what is sent to it.
+class WayIn : public Process {
+ public:
+  WayIn(Term control, Term child) : control_(std::move(control)), child_(std::move(child)) {}
+
+  void started(ProcessContext& context) override { monitor_ = context.monitor(child_); }
+  bool handles_system_messages() const override { return true; }
+
+  void handle_message(ProcessContext& context, const Term& message) override {
+    if (message.is_tagged("DOWN", 5) && message[1] == monitor_) return context.exit(message[4]);
+    if (message.is_tuple(2) && message[0] == control_) return context.exit(atom("normal"));
+    context.send(child_, tuple(control_, atom("by_way_in"), message));
+  }
+
+ private:
+  const Term control_, child_;
+  Term monitor_;
+};
+
+bool is_request(const Term& message) {
+  return message.is_tagged("$gen_call", 3) || message.is_tagged("$gen_cast", 2);
 }
 
 }  // namespace
@@ -441,6 +480,279 @@ void NativeChild::finish_end(ProcessContext& context) {
     context.log(LogLevel::error, describe() + " ended: " + to_text(reason, 500));
   }
   context.exit(phase_ == Phase::forwarding ? reason_after_forwarding(context) : reason);
+}
+
+// ---- open calls ------------------------------------------------------------------------------
+
+void NativeChild::note_deferred(ProcessContext& context, const ChildAction& action) {
+  auto& deferred = rare().deferred;
+  if (deferred.size() >= kMaxDeferredCalls) {
+    deferred.erase(deferred.begin());
+    rare_->lost_track = true;
+  }
+  const Duration patience = action.number == 0 ? kDeferredCallIsOpen : Duration::zero();
+  deferred.try_emplace(action.to, context.time().now + patience);
+}
+
+bool NativeChild::has_open_calls(Instant now) const {
+  return rare_->open_forwards > 0 || !rare_->stream_monitors.empty() ||
+         (server() && !server()->is_settled()) ||
+         std::ranges::any_of(rare_->deferred,
+                             [now](const auto& call) { return call.second > now; });
+}
+
+// ---- pausing ---------------------------------------------------------------------------------
+
+void NativeChild::handle_control_pause(ProcessContext& context, const Term& from,
+                                       const Term& patience_ms) {
+  if (phase_ != Phase::running) return context.fail_call(from, atom("busy"));
+  const auto way_in = context.spawn(std::make_unique<WayIn>(runtime_.control, context.self()), {});
+  if (!way_in) return context.fail_call(from, atom("system_limit"));
+  phase_ = Phase::flushing;
+  if (strand_->is_blocked(kSuspension)) resume_proxy(context);
+  strand_->unblock(kSuspension | ChildStrand::congested);
+  rare().handing = std::make_unique<Handing>();
+  rare_->handing->way_in = *way_in;
+  rare_->asker = from;
+  strand_->push({ChildEvent::Kind::flush, 0, ++rare_->request, {}});
+  context.send_after(std::chrono::milliseconds(patience_ms.to_int64()), context.self(),
+                     tuple(runtime_.control, atom("pause_limit"), *way_in));
+}
+
+// The messages from before the pause have been handled. Open calls may need other messages.
+void NativeChild::flushed(ProcessContext& context, const ChildAction& action) {
+  if (phase_ != Phase::flushing || action.number != rare_->request) return;
+  rare_->handing->was_idle =
+      action.term.is_atom("true") && !server()->is_deleted() && !has_open_calls(context.time().now);
+  phase_ = Phase::draining;
+  check_drained(context);
+  if (phase_ != Phase::draining) return;
+  rare_->handing->bytes = 0;
+  for (Term& message : std::exchange(rare_->handing->waiting, {}))
+    deliver(context, std::move(message));
+}
+
+bool NativeChild::is_idle() const {
+  return phase_ == Phase::paused && rare_->handing->was_idle && rare_->handing->waiting.empty();
+}
+
+void NativeChild::check_drained(ProcessContext& context) {
+  if (phase_ != Phase::draining || has_open_calls(context.time().now)) return;
+  phase_ = Phase::paused;
+  answer_asker(context, rare_->handing->way_in);
+}
+
+void NativeChild::answer_asker(ProcessContext& context, const Term& value) {
+  if (const auto asker = std::exchange(rare().asker, std::nullopt)) context.reply(*asker, value);
+}
+
+// {Control, by_way_in, Message} or {Control, pause_limit, WayIn}
+void NativeChild::handle_hand_message(ProcessContext& context, const Term& message) {
+  if (message[1].is_atom("pause_limit")) {
+    if (!rare().handing || rare_->handing->way_in != message[2]) return;
+    // An endless stream must not keep the child on a member that leaves.
+    if (phase_ == Phase::flushing || phase_ == Phase::draining)
+      strand_->cancel_streams(atom("handoff"));
+    if (phase_ == Phase::flushing) context.fail_call(*rare_->asker, atom("timeout"));
+    if (phase_ != Phase::draining) return;
+    phase_ = Phase::paused;
+    return answer_asker(context, rare_->handing->way_in);
+  }
+  const Term& inner = message[2];
+  if (phase_ != Phase::paused) return deliver(context, Term(inner));
+  if (inner.is_tagged("system", 3)) return handle_system(context, inner);
+  enqueue(context, Term(inner));
+}
+
+void NativeChild::keep_waiting(ProcessContext& context, Term message) {
+  if (phase_ == Phase::draining && !is_request(message))
+    return enqueue(context, std::move(message));
+  Handing& handing = *rare_->handing;
+  const std::size_t size = std::min(approximate_size(message), kMostMessageCost);
+  if (handing.waiting.size() >= kMaxMailboxMessages || handing.bytes + size > kMaxMailboxBytes)
+    return refuse(context, message);
+  handing.bytes += size;
+  handing.waiting.push_back(std::move(message));
+}
+
+// ---- sealing ---------------------------------------------------------------------------------
+
+void NativeChild::freeze(const Term& from, bool with_state) {
+  unseal();
+  phase_ = Phase::freezing;
+  rare().asker = from;
+  strand_->push_urgent(
+      {ChildEvent::Kind::freeze, 0, ++rare_->request, with_state ? Term() : atom("no_state")});
+}
+
+void NativeChild::unseal() {
+  if (phase_ != Phase::freezing && phase_ != Phase::frozen) return;
+  phase_ = Phase::paused;
+  strand_->push_urgent({ChildEvent::Kind::unfreeze});
+}
+
+void NativeChild::perform_frozen(ProcessContext& context, const ChildAction& action) {
+  if (phase_ != Phase::freezing || action.number != rare().request) return;
+  phase_ = Phase::frozen;
+  if (rare_->new_pid.is_pid()) return begin_forwarding(context);
+  const Term state = unless_undecodable(action.term, has_proxy_);
+  if (state.is_binary()) context.fail_call(*std::exchange(rare_->asker, {}), state);
+  else answer_asker(context, state);
+}
+
+// The child's code ends, and its process stays to hold the messages.
+void NativeChild::handle_control_halt(ProcessContext& context, const Term& from) {
+  if (phase_ != Phase::frozen) return context.fail_call(from, atom("busy"));
+  phase_ = Phase::halted;
+  rare_->asker = from;
+  take_back_mailbox();
+  strand_->push_urgent({ChildEvent::Kind::stop, 0, 1, atom("shutdown")});
+}
+
+void NativeChild::take_back_mailbox() {
+  auto& waiting = rare_->handing->waiting;
+  std::vector<ChildEvent> mailbox = strand_->take_mailbox();
+  for (ChildEvent& event : mailbox | std::views::reverse)
+    if (event.kind == ChildEvent::Kind::message) waiting.push_front(std::move(event.term));
+}
+
+// ---- the end of a handoff --------------------------------------------------------------------
+
+// The child stays and handles what has waited.
+void NativeChild::resume(ProcessContext& context) {
+  if (!rare_ || !rare_->handing || rare_->new_pid.is_pid() || phase_ == Phase::halted) return;
+  unseal();
+  const auto handing = std::move(rare_->handing);
+  phase_ = Phase::running;
+  answer_asker(context, Term());
+  context.send(handing->way_in, tuple(runtime_.control, atom("over")));
+  for (Term& message : handing->waiting) deliver(context, std::move(message));
+}
+
+void NativeChild::handle_control_forward(ProcessContext& context, const Term& from,
+                                         const Term& new_pid) {
+  if (!rare_ || !rare_->handing) return context.fail_call(from, atom("not_paused"));
+  rare_->new_pid = new_pid;
+  if (phase_ != Phase::frozen && phase_ != Phase::halted) return freeze(from, false);
+  rare_->asker = from;
+  begin_forwarding(context);
+}
+
+void NativeChild::begin_forwarding(ProcessContext& context) {
+  if (phase_ == Phase::frozen) {
+    take_back_mailbox();
+    strand_->push_urgent({ChildEvent::Kind::stop, 0, 1, atom("shutdown")});
+  }
+  phase_ = Phase::forwarding;
+  const auto handing = std::move(rare_->handing);
+  for (const Term& message : handing->waiting) forward(context, message);
+  if (rare_->memberships) rare_->memberships->pass_to(context, rare_->new_pid);
+  context.send(handing->way_in, tuple(runtime_.control, atom("over")));
+  answer_asker(context, atom("ok"));
+  context.send_after(kForwardLimit, context.self(), tuple(runtime_.control, atom("forward_limit")));
+  finish_end(context);
+}
+
+// Callers repeat a call that ends with {shutdown, {moved, _}}. So a call that this instance has
+// taken and not answered has to end with another reason.
+Term NativeChild::reason_after_forwarding(ProcessContext& context) {
+  for (const auto& [from, open_until] : rare_->deferred) {
+    context.fail_call(from, atom("shutdown"));
+    // A caller without an alias learns only the exit reason.
+    if (from.is_tuple(2) && from[1].is_reference()) rare_->lost_track = true;
+  }
+  if (rare_->open_forwards > 0 || rare_->lost_track) return *rare_->end_reason;
+  return tuple(atom("shutdown"), tuple(atom("moved"), rare_->new_pid));
+}
+
+// ---- names -----------------------------------------------------------------------------------
+
+Memberships& NativeChild::memberships() {
+  if (!rare().memberships)
+    rare_->memberships =
+        std::make_unique<Memberships>(runtime_.beams, strand_->child(), is_candidate_);
+  return *rare_->memberships;
+}
+
+// As in OTP, the name is taken before init() runs.
+void NativeChild::begin_with_global_name(ProcessContext& context) {
+  memberships().join(context, strand_->worker().name,
+                     [this](ProcessContext& own, const CallResult& result) {
+                       if (result.ok) return strand_->begin();
+                       if (!starting_) return own.exit(result.value);
+                       finish_start(own, tuple(atom("error"), result.value));
+                       own.exit(atom("normal"));
+                     });
+}
+
+void NativeChild::perform_membership(ProcessContext& context, const ChildAction& action) {
+  if (phase_ == Phase::forwarding) return;
+  if (action.kind == ChildAction::Kind::leave) return memberships().leave(context, action.term);
+  memberships().join(context, action.term, answering(action.number));
+}
+
+Term NativeChild::any_beam() const {
+  const std::vector<Term> beams = runtime_.beams(strand_->child().id);
+  return beams.empty() ? Term() : beams.front();
+}
+
+// The names are looked up one after the other, so that the messages keep their order.
+void NativeChild::send_to_global(ProcessContext& context, ChildAction&& action) {
+  rare().to_global.push_back(std::move(action));
+  if (rare_->to_global.size() == 1) look_up_global(context);
+}
+
+void NativeChild::look_up_global(ProcessContext& context) {
+  const auto found = [this](ProcessContext& own, const CallResult& result) {
+    ChildAction action = std::move(rare_->to_global.front());
+    rare_->to_global.pop_front();
+    action.to = result.value;
+    if (result.ok && result.value.is_pid()) perform(own, action);
+    else if (action.kind == ChildAction::Kind::call)
+      answering(action.number)(own, {false, result.ok ? atom("noproc") : result.value});
+    if (rare_->to_global.empty()) finish_end(own);
+    else look_up_global(own);
+  };
+  const Term beam = any_beam();
+  if (beam.is_nil())
+    return context.run_in(context.self(), [found](ProcessContext& own) {
+      found(own, {false, atom("no_beam")});
+    });
+  context.erpc(beam, atom("global"), atom("whereis_name"), {rare_->to_global.front().to[1]},
+               CallOptions{}.timeout, found);
+}
+
+// ---- streams ---------------------------------------------------------------------------------
+
+void NativeChild::perform_stream(ProcessContext& context, const ChildAction& action) {
+  const Term& alias = action.to;
+  if (action.kind == ChildAction::Kind::open_stream) {
+    const Term monitor = context.monitor(action.term);
+    rare().stream_monitors.emplace(alias, monitor);
+    rare_->streams_by_monitor.emplace(monitor, alias);
+    return context.send(alias, tuple(alias, tuple(atom("open"), context.self())));
+  }
+  if (!action.term.is_nil()) context.send(alias, tuple(alias, action.term));
+  strand_->forget_stream(alias);
+  const auto monitor = rare().stream_monitors.extract(alias);
+  if (monitor.empty()) return;
+  context.demonitor(monitor.mapped());
+  rare_->streams_by_monitor.erase(monitor.mapped());
+  check_drained(context);
+}
+
+// These bypass the mailbox, since a callback may be waiting for them.
+bool NativeChild::handle_stream_message(const Term& message) {
+  if (message.is_tagged("$stream_credit", 3)) {
+    if (const auto stream = strand_->find_stream(message[1]))
+      stream->add_credit(message[2].as_int64().value_or(0));
+    return true;
+  }
+  if (!rare_ || !message.is_tagged("DOWN", 5)) return false;
+  const auto alias = rare_->streams_by_monitor.find(message[1]);
+  if (alias == rare_->streams_by_monitor.end()) return false;
+  if (const auto stream = strand_->find_stream(alias->second)) stream->end(std::nullopt);
+  return true;
 }
 
 }  // namespace supervisorring

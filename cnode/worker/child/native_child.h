@@ -85,7 +85,6 @@ class NativeChild : public MailboxProcess {
   static constexpr std::uint8_t kSuspension = ChildStrand::suspended | ChildStrand::suspend_asked;
 
   void handle_control(ProcessContext&, const Term& from, const Term& request);
-  // native_child_handover.cpp
   void note_deferred(ProcessContext&, const ChildAction&);
   bool has_open_calls(Instant now) const;
   void handle_control_pause(ProcessContext&, const Term& from, const Term& patience_ms);
@@ -104,11 +103,9 @@ class NativeChild : public MailboxProcess {
   void begin_forwarding(ProcessContext&);
   Term reason_after_forwarding(ProcessContext&);
 
-  // child_streams.cpp
   void perform_stream(ProcessContext&, const ChildAction& action);
   bool handle_stream_message(const Term& message);
 
-  // native_child_names.cpp
   Memberships& memberships();
   void begin_with_global_name(ProcessContext&);
   void perform_membership(ProcessContext&, const ChildAction& action);

@@ -3,7 +3,7 @@
 
 #include <memory>
 #include <string>
-#include "storage/checkpoints/checkpoints.h"
+#include "storage/checkpoints/embedded_store.h"
 #include "storage/postgres/database.h"
 #include "storage/specs/replicated_lists.h"
 
@@ -19,10 +19,10 @@ class Stores final : public StoreCheck {
 
   // The embedded store, which stays empty on a member with a database.
   ReplicatedLists lists;
-  EmbeddedStore records;
-  Checkpoints checkpoints;
+  ReplicaDriver records;
+  EmbeddedStore checkpoints;
   const std::unique_ptr<Database> database;
-  ChildLists& children = database ? static_cast<ChildLists&>(database->lists) : lists;
+  SpecStore& children = database ? static_cast<SpecStore&>(database->lists) : lists;
   Store& store = database ? static_cast<Store&>(database->store) : checkpoints;
 
  private:

@@ -333,7 +333,7 @@ is_settled(#ledger{unsaved = Unsaved, writing = Writing}) ->
     Unsaved =/= change andalso Writing =:= none.
 
 %% The record of a server that has deleted itself stays for as long as it has replies. One that has
-%% rows in its message table is passivated as usual, since the courier comes back.
+%% rows in its message table is passivated as usual, since the dispatcher comes back.
 -spec deletion(time(), ledger()) -> none | {pending, Ms :: pos_integer()} | due.
 deletion(Now, #ledger{is_deleted = true, requests = Requests, messages = Messages}) ->
     case ?TABLE:is_empty(Messages) andalso supervisorring_requests:last_expiry(Requests) - Now of

@@ -1,5 +1,5 @@
 %% The timers, messages, receipts and dead letters of an active server, as its next write will leave
-%% them. It executes the operations of docs/internals/messages.md, and the port program's courier
+%% them. It executes the operations of docs/internals/messages.md, and the port program's dispatcher
 %% decides on them. cnode/worker/server/message_table.h is the same for a C++ server, and gives the reasons
 %% for the limits.
 -module(supervisorring_message_table).
@@ -115,7 +115,7 @@ drop_own(#table{rows = Rows} = Table) ->
                 [Number || {Number, #row{lane = {Kind, _}}} <- maps:to_list(Rows),
                            Kind =:= timer orelse Kind =:= dead]).
 
-%% For the courier
+%% For the dispatcher
 
 %% After `done', the table has to commit together with the job.
 -spec serve(Request :: tuple(), Now :: time(), table()) ->

@@ -1,22 +1,22 @@
 #include "api/rpc/api.h"
 
 #include "api/rpc/call.h"
-#include "api/rpc/deputy.h"
 #include "api/rpc/drain.h"
 #include "api/rpc/exec.h"
 #include "api/rpc/explain.h"
 #include "api/rpc/make_change.h"
 #include "api/rpc/resolve_id.h"
+#include "api/rpc/store_proxy.h"
 #include "cluster/member/peer_messages.h"
 #include "otp/supervisor/start_answer.h"
 #include "otp/supervisor/start_attempt.h"
 #include "otp/term/answer.h"
 #include "supervision/processes/change_request.h"
 #include "supervision/processes/failing_children.h"
-#include "supervision/processes/keep_child.h"
 #include "supervision/processes/local_sup.h"
 #include "supervision/processes/manager_process.h"
 #include "supervision/processes/shared_state.h"
+#include "supervision/processes/spec_writer.h"
 
 namespace supervisorring {
 
@@ -24,7 +24,7 @@ namespace {
 
 using State = std::shared_ptr<SupervisionState>;
 
-Deputy deputy_of(const SupervisionState& state) {
+StoreProxy deputy_of(const SupervisionState& state) {
   return {state.supervisors, state.views, state.stores};
 }
 
@@ -42,7 +42,7 @@ std::variant<Term, RpcError> owner_of(SupervisionState& state, const Term& name,
   SupervisorState* const sup = state.find(name);
   if (!sup)
     return noproc(name.is_atom() ? name_of_child_manager(name) : name, tuple(atom("get_node"), id));
-  const auto owner = state.who_owns.owner_of(*sup, child);
+  const auto owner = state.resolver.owner_of(*sup, child);
   if (owner.node) return *owner.node;
   if (owner.why.is_tuple(2))
     return RpcError{atom("exit"), tuple(owner.why, tuple(atom("supervisorring"), atom("find"),
@@ -75,7 +75,7 @@ void change_at(ProcessContext& context, const SupervisionState& state,
 void change(ProcessContext& context, const State& state, const Term& sup, const Term& id,
             const Term& request, ApiAnswer then) {
   SupervisorState* const of = state->find(sup);
-  if (of && change_without_owner(context, state->who_owns, state->views, state->faults,
+  if (of && change_without_owner(context, state->resolver, state->views, state->faults,
                                  state->stores.store, *of, request, then))
     return;
   change_at(context, *state, owner_of(*state, sup, id), sup, request, std::move(then));
@@ -326,7 +326,7 @@ void define_supervisorring(Node& node, const State& state) {
     Store::Answer then = to_store_answer(std::move(done));
     if (const SupervisorState* const sup = state->find(a[0]))
       then = counting_save(ctx, *sup, a[1], *commit, std::move(then));
-    then = state->courier.watching(ctx, {a[0], a[1]}, role_of(a[2]), *commit, std::move(then));
+    then = state->dispatcher.watching(ctx, {a[0], a[1]}, role_of(a[2]), *commit, std::move(then));
     state->stores.store.commit(ctx, {a[0], a[1]}, role_of(a[2]), a[3], *std::move(commit),
                                std::move(then));
   });
@@ -336,7 +336,7 @@ void define_supervisorring(Node& node, const State& state) {
                   [state, sup = a[0], done](ProcessContext&, std::vector<Term> lists) {
                     if (SupervisorState* const known = state->find(sup))
                       lists.push_back(Term::list(
-                          children_without_owner(state->who_owns, state->views, *known, lists)));
+                          children_without_owner(state->resolver, state->views, *known, lists)));
                     done(concatenated(lists));
                   });
   });
@@ -465,9 +465,9 @@ void api_start_child(ProcessContext& context, std::shared_ptr<SupervisionState> 
 void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
   define_supervisorring(node, state);
   define_elixir_supervisor(node, state);
-  define_call(node, state->supervisors, state->who_owns, state->ambiguous_exits,
+  define_call(node, state->supervisors, state->resolver, state->ambiguous_exits,
               state->availability, state->ring);
-  define_explain(node, {state->ring, state->peers, state->supervisors, state->who_owns,
+  define_explain(node, {state->ring, state->peers, state->supervisors, state->resolver,
                         state->draining, state->faults, state->stores, state->workers});
   define_resolve_id(node, state->supervisors, state->stores.store, deputy_of(*state));
   define_exec(node, state->supervisors);

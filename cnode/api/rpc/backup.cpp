@@ -1,12 +1,12 @@
 #include "api/rpc/backup.h"
 
-#include "api/rpc/deputy.h"
 #include "api/rpc/message_requests.h"
+#include "api/rpc/store_proxy.h"
 #include "cluster/gossip/ring_message.h"
 #include "cluster/member/nano_ring.h"
 #include "otp/term/answer.h"
 #include "storage/interface/backup_record.h"
-#include "supervision/timers/courier.h"
+#include "supervision/timers/dispatcher.h"
 
 namespace supervisorring {
 namespace {
@@ -49,7 +49,7 @@ void import_rest(ProcessContext& context, const BackupParts& parts,
   std::span<const BackupRecord> slice = std::span(page->records).subspan(page->next);
   slice = slice.first(std::min(slice.size(), parts.stores.store.max_records_per_import()));
   page->next += slice.size();
-  parts.courier.restoring(context, slice);
+  parts.dispatcher.restoring(context, slice);
   const auto imported = [parts, page](ProcessContext& in, const Term& result) {
     if (!result.is_tagged("ok", 2)) return page->done(result);
     page->skipped += result[1].to_int64();
@@ -74,7 +74,7 @@ void import_records(ProcessContext& context, const BackupParts& parts, const Ter
 
 void read_state(ProcessContext& context, const BackupParts& parts, const Term& request,
                 const RpcDone& done) {
-  const Deputy deputy{parts.supervisors, parts.views, parts.stores};
+  const StoreProxy deputy{parts.supervisors, parts.views, parts.stores};
   if (!deputy.ask(context, request[1], "store", {request}, to_operator(done)))
     parts.stores.store.read(context, {request[1], request[2]}, to_operator(done));
 }
@@ -99,7 +99,7 @@ void define_backup(Node& node, const BackupParts& parts) {
       return import_records(context, parts, request[1], request[2].is_atom("true"), done);
     if (request.is_tagged("read", 3)) return read_state(context, parts, request, done);
     if (request.is_tagged("messages", 3))
-      return serve_message_request(context, parts.courier, parts.stores.store, request[1],
+      return serve_message_request(context, parts.dispatcher, parts.stores.store, request[1],
                                    request[2], done);
     if (request.is_atom("restart_stale")) return parts.views.renew(context), done(atom("ok"));
     if (request.is_tagged("remove", 2)) return done(remove_by_force(context, parts, request[1]));

@@ -20,7 +20,7 @@
 
 namespace supervisorring {
 
-class Courier;
+class Dispatcher;
 
 struct BackupParts {
   const RingView& ring;
@@ -28,7 +28,7 @@ struct BackupParts {
   ViewDriver& views;
   Stores& stores;
   const Supervisors& supervisors;
-  Courier& courier;
+  Dispatcher& dispatcher;
 };
 void define_backup(Node&, const BackupParts&);
 

@@ -104,7 +104,7 @@ class ChildCall final : public RetriedCall {
 
 struct CallParts {
   const Supervisors& supervisors;
-  WhoOwns& who_owns;
+  OwnerResolver& resolver;
   RemoteSupervisors& remote;
 };
 
@@ -150,7 +150,7 @@ void begin_call(ProcessContext& context, CallParts parts, std::vector<Term> argu
     call = std::make_unique<CallAfterDefinition>(parts, std::move(arguments), settings, done);
   else if (sup && sup->flags.on_demand)
     call =
-        make_server_call(parts.supervisors, parts.who_owns, std::move(arguments), settings, done);
+        make_server_call(parts.supervisors, parts.resolver, std::move(arguments), settings, done);
   else if (settings.needs_server()) return done(RpcError{atom("error"), atom("not_on_demand")});
   else call = std::make_unique<ChildCall>(std::move(arguments), settings.timeout, done);
   if (!context.spawn(std::move(call), {})) done(RpcError{atom("error"), atom("system_limit")});
@@ -199,7 +199,7 @@ void at_host(ProcessContext& context, const Node& node, CallParts parts,
 
 }  // namespace
 
-void define_call(Node& node, const Supervisors& supervisors, WhoOwns& who_owns,
+void define_call(Node& node, const Supervisors& supervisors, OwnerResolver& resolver,
                  const AmbiguousExits& ambiguous_exits, const Availability& availability,
                  const RingView& ring) {
   node.define_function(
@@ -210,15 +210,15 @@ void define_call(Node& node, const Supervisors& supervisors, WhoOwns& who_owns,
   const auto remote = std::make_shared<RemoteSupervisors>([&ring] { return ring.up(); });
   node.define_function(
       "supervisorring", "at_host", 3,
-      [&node, &supervisors, &who_owns, remote](
+      [&node, &supervisors, &resolver, remote](
           ProcessContext& context, const std::vector<Term>& arguments, const RpcDone& done) {
-        at_host(context, node, {supervisors, who_owns, *remote}, arguments, done);
+        at_host(context, node, {supervisors, resolver, *remote}, arguments, done);
       });
-  const auto call = [&supervisors, &who_owns, &availability, remote](
+  const auto call = [&supervisors, &resolver, &availability, remote](
                         ProcessContext& context, std::vector<Term> arguments, const RpcDone& done) {
     const auto settings = CallSettings::read(arguments[3]);
     if (!settings) return done(RpcError{atom("error"), atom("badarg")});
-    begin_call(context, {supervisors, who_owns, *remote}, std::move(arguments), *settings,
+    begin_call(context, {supervisors, resolver, *remote}, std::move(arguments), *settings,
                naming_outage(availability, context.time().now, done));
   };
   node.define_function("supervisorring", "call", 4, call);

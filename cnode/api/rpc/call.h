@@ -20,7 +20,7 @@ namespace supervisorring {
 
 class Availability;
 
-void define_call(Node&, const Supervisors&, WhoOwns&, const AmbiguousExits&, const Availability&,
-                 const RingView&);
+void define_call(Node&, const Supervisors&, OwnerResolver&, const AmbiguousExits&,
+                 const Availability&, const RingView&);
 
 }  // namespace supervisorring

@@ -149,7 +149,7 @@ NanoRingHooks Composition::Impl::hooks() {
     return NodeEnd{ExitStatus::handoff_failed,
                    "left the ring with children that were not handed off"};
   };
-  hooks.all_ours = [this] { return supervision.state()->who_owns.all_are_ours(); };
+  hooks.all_ours = [this] { return supervision.state()->resolver.all_are_ours(); };
   hooks.children_run = [this] { return supervision.any_child_runs(); };
   hooks.tell = [](ProcessContext& context, const Term& node, const Term& body) {
     context.send(tuple(kPeerName, node), peer_message(context.self(), body));
@@ -193,7 +193,7 @@ void Composition::Impl::define_functions() {
   SupervisionState& all = *supervision.state();
   define_api(node, supervision.state());
   define_backup(node,
-                {all.ring, all.settings, all.views, all.stores, all.supervisors, all.courier});
+                {all.ring, all.settings, all.views, all.stores, all.supervisors, all.dispatcher});
   define_cluster_requests(node, all.views, nano_ring, all.merge.states());
   define_clear(node, all.settings, all.ring, all.views, all.connected, all.stores);
   node.define_function(
@@ -209,7 +209,7 @@ void Composition::Impl::define_functions() {
           done(with_serverrings(status, std::move(rings)));
         });
       });
-  define_overview(node, all.ring, all.supervisors, all.who_owns,
+  define_overview(node, all.ring, all.supervisors, all.resolver,
                   [this](ProcessContext& context) { return status(context); });
   node.define_function("supervisorring", "leave", 0, answer_leave(), Callers::operators);
   node.define_function("supervisorring", "leave", 1, answer_leave(), Callers::operators);
@@ -248,7 +248,7 @@ Term Composition::Impl::status(ProcessContext& context) const {
   const Membership* const membership = nano_ring.membership();
   return with_program_status(
       status_term(context, *supervision.state()), node,
-      *supervision.state()->who_owns.ring_of_all(),
+      *supervision.state()->resolver.ring_of_all(),
       {context.time().now, context.time().now - started, config.published, config.force, cannot_run,
        membership == nullptr ? std::vector<Term>() : membership->other_format(),
        config.port != nullptr, unwritten_maps(*supervision.state())});

@@ -47,11 +47,11 @@ bool lacks_supervisor(const ExplainParts& parts, const SupervisorState& sup, con
 const char* why_not(const ExplainParts& parts, const SupervisorState& sup, const Ring& eligible,
                     const Term& node) {
   if (!parts.stores.other_store(node).empty()) return "other_store";
-  if (!parts.who_owns.is_to_run(node, sup)) return "no_supervisor";
+  if (!parts.resolver.is_to_run(node, sup)) return "no_supervisor";
   if (parts.draining.in_effect(node))
     return parts.draining.is_cordoned(node) ? "cordoned" : "drained";
   if (!eligible.has(node))
-    return parts.who_owns.kind_of(node) == MemberKind::unknown ? "kind_unknown" : "members";
+    return parts.resolver.kind_of(node) == MemberKind::unknown ? "kind_unknown" : "members";
   const bool is_self = node == parts.ring.self();
   const PeerInfo* const peer = is_self ? nullptr : parts.peers.find(node);
   if (is_self ? parts.ring.leaving() : peer && peer->leaving) return "leaving";
@@ -61,7 +61,7 @@ const char* why_not(const ExplainParts& parts, const SupervisorState& sup, const
 // Members that own none of the children, and why.
 Term excluded(const ExplainParts& parts, SupervisorState& sup, const std::vector<Term>& leaving,
               const std::vector<Term>& not_in_set) {
-  const auto eligible = parts.who_owns.eligible_ring(sup);
+  const auto eligible = parts.resolver.eligible_ring(sup);
   std::vector<Term> out;
   for (const Term& node : not_in_set)
     if (std::ranges::count(leaving, node) == 0)
@@ -90,12 +90,12 @@ std::variant<Term, RpcError> explain(ProcessContext& context, const ExplainParts
     return error_text(to_text(name, 200) + " has not started here yet" +
                       (sup->why.empty() ? "" : ": " + sup->why));
   const Term failure = failure_of(parts.faults, *sup, id, context.time().now);
-  const Term node = sup->manager->waits_for(id, *parts.who_owns.ring_of(*sup));
+  const Term node = sup->manager->waits_for(id, *parts.resolver.ring_of(*sup));
   if (node.is_atom())
     return error_text("child " + to_text(id, 200) + " of " + to_text(name, 200) + " waits for " +
                       to_text(node) + ", which " +
                       (parts.ring.is_up(node) ? "owns no children now" : "is not up"));
-  if (const auto owner = parts.who_owns.owner_of(*sup, id); owner.why.is_tagged("no_member_up", 2))
+  if (const auto owner = parts.resolver.owner_of(*sup, id); owner.why.is_tagged("no_member_up", 2))
     return error_text(to_text(name, 200) + ": no member of " + to_text(owner.why[1], 300) +
                       " is up: its children run nowhere" +
                       (failure.is_map() ? "; this one is " + describe_failure(failure) : ""));
@@ -155,7 +155,7 @@ Result<std::vector<MemberChange>> read_changes(const Term& changes) {
 // Members that would be up and own none of the children.
 Term excluded_then(const ExplainParts& parts, const SupervisorState& sup,
                    const std::shared_ptr<const Ring>& up, const Ring& owners) {
-  const auto eligible = parts.who_owns.would_be(sup, up);
+  const auto eligible = parts.resolver.would_be(sup, up);
   std::vector<Term> out;
   for (const Term& node : sorted_members(*up))
     if (!owners.has(node)) out.push_back(tuple(node, atom(why_not(parts, sup, *eligible, node))));
@@ -227,8 +227,8 @@ void Planner::next_supervisor(ProcessContext& context) {
 }
 
 void Planner::begin(SupervisorState& sup, const std::vector<Term>& lists) {
-  const auto before = parts_.who_owns.ring_of(sup);
-  const auto after = up_then_ == up_ ? before : parts_.who_owns.would_be(sup, up_then_);
+  const auto before = parts_.resolver.ring_of(sup);
+  const auto after = up_then_ == up_ ? before : parts_.resolver.would_be(sup, up_then_);
   children_.emplace(
       Children{sup.name,
                MovesPlan(before, after, kMaxPlannedIds),

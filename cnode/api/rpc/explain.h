@@ -36,8 +36,8 @@
 #include "otp/node/node.h"
 #include "placement/owners/child_faults.h"
 #include "placement/owners/draining.h"
+#include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
-#include "placement/owners/who_owns.h"
 #include "storage/stores.h"
 #include "supervisorring/worker.h"
 
@@ -53,7 +53,7 @@ struct ExplainParts {
   const RingView& ring;
   const Peers& peers;
   const Supervisors& supervisors;
-  WhoOwns& who_owns;
+  OwnerResolver& resolver;
   Draining& draining;
   ChildFaults& faults;
   const Stores& stores;

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "otp/term/answer.h"
-#include "supervision/timers/courier.h"
+#include "supervision/timers/dispatcher.h"
 
 namespace supervisorring {
 namespace {
@@ -103,9 +103,9 @@ void retry_or_drop(ProcessContext& context, ServerAccess& access, const Term& se
 
 }  // namespace
 
-void serve_message_request(ProcessContext& context, Courier& courier, Store& store,
+void serve_message_request(ProcessContext& context, Dispatcher& dispatcher, Store& store,
                            const Term& supervisor, const Term& request, const RpcDone& done) {
-  ServerAccess& access = courier.access();
+  ServerAccess& access = dispatcher.access();
   if (access.supervisor(supervisor) == nullptr)
     return done(message_error("this member runs no supervisor " + to_text(supervisor, 100) +
                               " with servers on demand"));

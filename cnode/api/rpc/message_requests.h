@@ -14,9 +14,9 @@
 
 namespace supervisorring {
 
-class Courier;
+class Dispatcher;
 
-void serve_message_request(ProcessContext&, Courier&, Store&, const Term& supervisor,
+void serve_message_request(ProcessContext&, Dispatcher&, Store&, const Term& supervisor,
                            const Term& request, const RpcDone&);
 
 }  // namespace supervisorring

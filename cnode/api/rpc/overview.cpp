@@ -28,11 +28,11 @@ struct Owned {
 class Overview {
  public:
   Overview(const Node& node, const RingView& ring, const Supervisors& supervisors,
-           const WhoOwns& who_owns, std::function<Term(ProcessContext&)> status)
+           const OwnerResolver& resolver, std::function<Term(ProcessContext&)> status)
       : node_(node),
         ring_(ring),
         supervisors_(supervisors),
-        who_owns_(who_owns),
+        resolver_(resolver),
         status_(std::move(status)) {}
 
   Term look(ProcessContext& context) {
@@ -68,7 +68,7 @@ class Overview {
     std::vector<Term::Pair> kinds;
     for (const Term& node : ring_.nodes()) {
       const char* name = "unknown";
-      switch (who_owns_.kind_of(node)) {
+      switch (resolver_.kind_of(node)) {
         case MemberKind::native: name = "native"; break;
         case MemberKind::beam: name = "beam"; break;
         case MemberKind::foreign: name = "foreign"; break;
@@ -92,7 +92,7 @@ class Overview {
   const Node& node_;
   const RingView& ring_;
   const Supervisors& supervisors_;
-  const WhoOwns& who_owns_;
+  const OwnerResolver& resolver_;
   const std::function<Term(ProcessContext&)> status_;
   std::unordered_map<std::string, Owned> owned_;
 };
@@ -123,9 +123,9 @@ Term find_children(const Supervisors& supervisors, const std::string& text) {
 }  // namespace
 
 void define_overview(Node& node, const RingView& ring, const Supervisors& supervisors,
-                     const WhoOwns& who_owns, std::function<Term(ProcessContext&)> status) {
+                     const OwnerResolver& resolver, std::function<Term(ProcessContext&)> status) {
   const auto overview =
-      std::make_shared<Overview>(node, ring, supervisors, who_owns, std::move(status));
+      std::make_shared<Overview>(node, ring, supervisors, resolver, std::move(status));
   node.define_function("supervisorring", "overview", 0,
                        [overview](ProcessContext& context, std::vector<Term>, RpcDone done) {
                          done(overview->look(context));

@@ -25,7 +25,7 @@ inline constexpr std::size_t kMaxFound = 50;
 // Who owns the children is counted anew when the ring changes, and else so many children a second.
 inline constexpr std::size_t kCountedASecond = 10'000;
 
-void define_overview(Node&, const RingView&, const Supervisors&, const WhoOwns&,
+void define_overview(Node&, const RingView&, const Supervisors&, const OwnerResolver&,
                      std::function<Term(ProcessContext&)> status);
 
 }  // namespace supervisorring

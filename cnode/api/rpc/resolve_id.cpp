@@ -83,7 +83,7 @@ void resolve_server_id(ProcessContext& context, Store& store, const Term& superv
 }  // namespace
 
 void define_resolve_id(Node& node, const Supervisors& supervisors, Store& store,
-                       const Deputy& deputy) {
+                       const StoreProxy& deputy) {
   const auto resolve = [&supervisors, &store](ProcessContext& context,
                                               const std::vector<Term>& arguments,
                                               const RpcDone& done) {

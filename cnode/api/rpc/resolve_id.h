@@ -8,13 +8,13 @@
 
 #include <memory>
 
-#include "api/rpc/deputy.h"
+#include "api/rpc/store_proxy.h"
 #include "otp/node/node.h"
 #include "placement/owners/supervisors.h"
 #include "storage/interface/store.h"
 
 namespace supervisorring {
 
-void define_resolve_id(Node&, const Supervisors&, Store&, const Deputy&);
+void define_resolve_id(Node&, const Supervisors&, Store&, const StoreProxy&);
 
 }  // namespace supervisorring

@@ -10,12 +10,12 @@ namespace {
 
 class ServerCall final : public RetriedCall {
  public:
-  ServerCall(const Supervisors& supervisors, WhoOwns& who_owns, std::vector<Term> arguments,
+  ServerCall(const Supervisors& supervisors, OwnerResolver& resolver, std::vector<Term> arguments,
              const CallSettings& settings, RpcDone done)
       : RetriedCall(std::move(arguments), std::min(settings.timeout, server::kLongestTimeout),
                     kFirstPause, std::move(done)),
         supervisors_(supervisors),
-        who_owns_(who_owns),
+        resolver_(resolver),
         settings_(settings) {}
 
   void started(ProcessContext& context) override {
@@ -29,7 +29,7 @@ class ServerCall final : public RetriedCall {
   static constexpr Duration kFirstPause = std::chrono::milliseconds(2);
 
   void attempt(ProcessContext& context) override {
-    const auto owner = who_owns_.owner_of(*supervisors_.find(arguments_[0]), arguments_[1]);
+    const auto owner = resolver_.owner_of(*supervisors_.find(arguments_[0]), arguments_[1]);
     if (!owner.node) return again(context);
     context.call(tuple(arguments_[0], *owner.node), tuple(atom("activate"), arguments_[1]),
                  {left(context)}, [this](ProcessContext& own, const CallResult& answer) {
@@ -53,17 +53,17 @@ class ServerCall final : public RetriedCall {
   }
 
   const Supervisors& supervisors_;
-  WhoOwns& who_owns_;
+  OwnerResolver& resolver_;
   const CallSettings settings_;
   std::optional<ServerRequest> request_;
 };
 
 }  // namespace
 
-std::unique_ptr<Process> make_server_call(const Supervisors& supervisors, WhoOwns& who_owns,
+std::unique_ptr<Process> make_server_call(const Supervisors& supervisors, OwnerResolver& resolver,
                                           std::vector<Term> arguments, const CallSettings& settings,
                                           RpcDone done) {
-  return std::make_unique<ServerCall>(supervisors, who_owns, std::move(arguments), settings,
+  return std::make_unique<ServerCall>(supervisors, resolver, std::move(arguments), settings,
                                       std::move(done));
 }
 

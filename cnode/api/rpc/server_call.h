@@ -12,7 +12,8 @@ namespace supervisorring {
 
 // The process activates the child, and repeats the request under one id until it has an answer.
 // `arguments` are those of supervisorring:call/4.
-std::unique_ptr<Process> make_server_call(const Supervisors&, WhoOwns&, std::vector<Term> arguments,
-                                          const CallSettings&, RpcDone done);
+std::unique_ptr<Process> make_server_call(const Supervisors&, OwnerResolver&,
+                                          std::vector<Term> arguments, const CallSettings&,
+                                          RpcDone done);
 
 }  // namespace supervisorring

@@ -48,11 +48,11 @@ Term history_of(const ChildManager::History& history) {
                     {atom("moves"), durations_term(history.moves)}});
 }
 
-Term servers_of(const SupervisorState& sup, const Courier& courier, Instant now) {
+Term servers_of(const SupervisorState& sup, const Dispatcher& dispatcher, Instant now) {
   if (!sup.flags.on_demand) return atom("false");
   std::vector<Term::Pair> figures = sup.servers->figures(now);
   figures.emplace_back(atom("saves"), durations_term(sup.servers->saves()));
-  for (Term::Pair& figure : courier.figures(sup.name)) figures.push_back(std::move(figure));
+  for (Term::Pair& figure : dispatcher.figures(sup.name)) figures.push_back(std::move(figure));
   return Term::map(std::move(figures));
 }
 
@@ -60,30 +60,30 @@ Term status_of(const SupervisionState& state, const SupervisorState& sup, Instan
   const auto count = [](std::size_t n) { return Term::unsigned_integer(n); };
   const ChildManager::Status moves = sup.manager ? sup.manager->status() : ChildManager::Status{};
   Failures failures = failures_of(state.faults, sup, kMaxPendingInStatus, now);
-  return Term::map(
-      {{atom("name"), sup.name},
-       {atom("state"), atom(phase_name(sup.phase))},
-       {atom("why"), Term::binary(sup.why)},
-       {atom("children"), count(sup.local ? sup.local->size() : 0)},
-       {atom("active"), count(sup.local ? sup.local->active() : 0)},
-       {atom("known"), count(sup.manager ? sup.manager->known_children() : 0)},
-       {atom("waiting_to_start"), count(moves.waiting_to_start)},
-       {atom("starting"), count(moves.starting)},
-       {atom("asked_for"), count(moves.asked_for)},
-       {atom("waiting_to_move"), count(moves.waiting_to_move)},
-       {atom("moving"), count(moves.moving)},
-       {atom("arriving"), count(moves.arriving)},
-       {atom("members"), to_term(sup.flags.members)},
-       {atom("members_note"), Term::binary(sup.owners.note)},
-       {atom("only_here"), Term::boolean(state.who_owns.only_here(sup, WhoOwns::Without::left))},
-       {atom("progress"), Term::binary(sup.progress.now_left(now))},
-       {atom("history"),
-        history_of(sup.manager ? sup.manager->history() : ChildManager::History{})},
-       {atom("servers"), servers_of(sup, state.courier, now)},
-       {atom("restarting"), count(failures.restarting)},
-       {atom("quarantined"), count(failures.quarantined)},
-       {atom("failures"), Term::list(std::move(failures.listed))},
-       {atom("pending"), pending_of(sup)}});
+  return Term::map({{atom("name"), sup.name},
+                    {atom("state"), atom(phase_name(sup.phase))},
+                    {atom("why"), Term::binary(sup.why)},
+                    {atom("children"), count(sup.local ? sup.local->size() : 0)},
+                    {atom("active"), count(sup.local ? sup.local->active() : 0)},
+                    {atom("known"), count(sup.manager ? sup.manager->known_children() : 0)},
+                    {atom("waiting_to_start"), count(moves.waiting_to_start)},
+                    {atom("starting"), count(moves.starting)},
+                    {atom("asked_for"), count(moves.asked_for)},
+                    {atom("waiting_to_move"), count(moves.waiting_to_move)},
+                    {atom("moving"), count(moves.moving)},
+                    {atom("arriving"), count(moves.arriving)},
+                    {atom("members"), to_term(sup.flags.members)},
+                    {atom("members_note"), Term::binary(sup.owners.note)},
+                    {atom("only_here"),
+                     Term::boolean(state.resolver.only_here(sup, OwnerResolver::Without::left))},
+                    {atom("progress"), Term::binary(sup.progress.now_left(now))},
+                    {atom("history"),
+                     history_of(sup.manager ? sup.manager->history() : ChildManager::History{})},
+                    {atom("servers"), servers_of(sup, state.dispatcher, now)},
+                    {atom("restarting"), count(failures.restarting)},
+                    {atom("quarantined"), count(failures.quarantined)},
+                    {atom("failures"), Term::list(std::move(failures.listed))},
+                    {atom("pending"), pending_of(sup)}});
 }
 
 Term stuck_of(const SupervisionState& state, Instant now) {

@@ -1,7 +1,7 @@
 // ChildFaults: the store's records of the children that have harmed the cluster.
 //
 // A record never changes, so members can add theirs concurrently. It is kept beside the specs
-// (child_lists.h), as {'$faults', {Supervisor, Id, Token}} => {1, Kind, Text}.
+// (spec_store.h), as {'$faults', {Supervisor, Id, Token}} => {1, Kind, Text}.
 //
 // A child is quarantined when it has killed two nodes, or one in its first start. A child that has
 // made its supervisor give up everywhere comes back under backoff, and so do all dynamic children
@@ -71,7 +71,7 @@ class ChildFaults : public PeerTopic, public FaultListener {
   // The local supervisor gives up because of this child.
   void gave_up(ProcessContext&, const SupervisorState&, const Term& id, const Term& reason);
 
-  // From ChildLists. `name` is {Supervisor, Id, Token}.
+  // From SpecStore. `name` is {Supervisor, Id, Token}.
   void changed(const Term& name, const std::optional<Term>& value) override;
   Result<bool> heard(ProcessContext&, const Term&, const Term&) override { return true; }
   void sweep(ProcessContext&) override;

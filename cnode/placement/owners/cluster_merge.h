@@ -19,7 +19,7 @@ namespace supervisorring {
 
 class ClusterMerge final : public PeerTopic {
  public:
-  ClusterMerge(ViewDriver& views, EmbeddedStore& records, const PostBox& peer_box)
+  ClusterMerge(ViewDriver& views, ReplicaDriver& records, const PostBox& peer_box)
       : views_(views), records_(records), peer_box_(peer_box), states_(records, views) {}
 
   ForeignStates& states() { return states_; }
@@ -45,7 +45,7 @@ class ClusterMerge final : public PeerTopic {
   void tell(ProcessContext&, const Term& node, const Term& body) const;
 
   ViewDriver& views_;
-  EmbeddedStore& records_;
+  ReplicaDriver& records_;
   const PostBox& peer_box_;
   ForeignStates states_;
 

@@ -55,7 +55,7 @@ void DatabaseWatch::look_at_lease(ProcessContext& context) {
     return std::ranges::count(owners, ring_.self()) == 0 &&
            std::ranges::any_of(owners, [&](const Term& it) { return with_database_.contains(it); });
   };
-  using Which = DatabaseStore::Which;
+  using Which = PostgresStore::Which;
   database_.store.give_up(context, now - since < kCutOffEndsAll ? Which::saved : Which::all,
                           has_successor);
 }

@@ -5,8 +5,8 @@
 #include "cluster/member/node_names.h"
 #include "cluster/member/requests.h"
 #include "otp/term/answer.h"
+#include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
-#include "placement/owners/who_owns.h"
 
 namespace supervisorring {
 
@@ -24,14 +24,14 @@ bool is_drain_value(const Term& value) {
 
 Draining::Draining(const RingView& ring, const MemberSettings& settings, const Peers& peers,
                    const CurrentView& views, const Supervisors& supervisors, MoveRate& move_rate,
-                   WhoOwns& who_owns)
+                   OwnerResolver& resolver)
     : ring_(ring),
       settings_(settings),
       peers_(peers),
       views_(views),
       supervisors_(supervisors),
       move_rate_(move_rate),
-      who_owns_(who_owns),
+      resolver_(resolver),
       drains_(ring.self(), atom("false")) {}
 
 // ---- asking ---------------------------------------------------------------------------------
@@ -132,7 +132,7 @@ Term Draining::refusal(ProcessContext& context) const {
   if (others == 0) return atom("no_other_member");
   std::vector<Term> only_here;
   for (const auto& [name, sup] : supervisors_)
-    if (who_owns_.only_here(*sup, WhoOwns::Without::drained)) only_here.push_back(sup->name);
+    if (resolver_.only_here(*sup, OwnerResolver::Without::drained)) only_here.push_back(sup->name);
   return only_here.empty() ? Term::nil()
                            : tuple(atom("only_owner"), Term::list(std::move(only_here)));
 }

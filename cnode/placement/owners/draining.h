@@ -23,14 +23,14 @@
 
 namespace supervisorring {
 
-class WhoOwns;
+class OwnerResolver;
 struct Supervisors;
 
 class Draining : public PeerTopic {
  public:
   Draining(const RingView& ring, const MemberSettings& settings, const Peers& peers,
            const CurrentView& views, const Supervisors& supervisors, MoveRate& move_rate,
-           WhoOwns& who_owns);
+           OwnerResolver& resolver);
 
   // ---- asking -------------------------------------------------------------------------------
   // A member is drained, or was at the last look().
@@ -80,7 +80,7 @@ class Draining : public PeerTopic {
   const CurrentView& views_;
   const Supervisors& supervisors_;
   MoveRate& move_rate_;
-  WhoOwns& who_owns_;
+  OwnerResolver& resolver_;
   MemberWords drains_;
   std::vector<Term> in_effect_;
   std::string note_;

@@ -14,10 +14,10 @@
 #include "otp/supervisor/supervisor.h"
 #include "placement/manager/child_manager.h"
 #include "placement/manager/progress.h"
+#include "placement/owners/owner_resolver.h"
 #include "placement/owners/router.h"
 #include "placement/owners/server_stats.h"
-#include "placement/owners/who_owns.h"
-#include "storage/interface/child_list.h"
+#include "storage/interface/spec_source.h"
 
 namespace supervisorring {
 
@@ -35,9 +35,9 @@ struct SupervisorState {
   std::string why;
   SupervisorFlags flags;
   SharedSpecs static_children;
-  Term module;                      // whose migrate/3 carries a child's state; []: none
-  std::vector<Term> handlers;       // modules on the definition's node
-  std::unique_ptr<ChildList> list;  // of dynamic children; never null
+  Term module;                       // whose migrate/3 carries a child's state; []: none
+  std::vector<Term> handlers;        // modules on the definition's node
+  std::unique_ptr<SpecSource> list;  // of dynamic children; never null
   bool ended_by_intensity = false;
   // Why the last local supervisor ended; its process writes this.
   SupEndCause local_end = SupEndCause::stopped;
@@ -62,12 +62,12 @@ struct SupervisorState {
   bool manager_is_starting = false;
   Progress progress;  // of its starts and moves
 
-  Owners owners;  // who owns the children now (who_owns.h)
+  Owners owners;  // who owns the children now (owner_resolver.h)
   // The children that were terminated here while they had no owner, and the view in which they
   // were.
   std::unordered_map<Term, ViewNumber> terminated_without_owner;
 
-  // Written by WhoOwns::leave_to_beams().
+  // Written by OwnerResolver::leave_to_beams().
   std::string without_class;
 
   // Beside a BEAM: the supervisor's top process there has ended, so what runs here for it will end.

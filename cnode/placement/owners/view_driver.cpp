@@ -7,8 +7,8 @@
 #include "cluster/member/requests.h"
 #include "placement/owners/draining.h"
 #include "placement/owners/electorate_topic.h"
+#include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
-#include "placement/owners/who_owns.h"
 #include "storage/stores.h"
 
 namespace supervisorring {
@@ -85,7 +85,7 @@ bool ViewDriver::is_older(const Term& node, Instant now) const {
 std::optional<Seats> ViewDriver::seats_of(SupervisorState& sup) const {
   const bool runs = sup.runs() || sup.phase == SupervisorPhase::restarting;
   if (!runs && sup.local_end != SupEndCause::auto_shutdown) return std::nullopt;
-  const std::vector<Term> eligible = sorted_members(*who_owns_.eligible_ring(sup));
+  const std::vector<Term> eligible = sorted_members(*resolver_.eligible_ring(sup));
   if (runs && !sup.owners.placed() && !(sup.local && sup.local->size() > 0)) return std::nullopt;
   const auto count = ring_.settled() ? std::ranges::count(eligible, ring_.self()) : 0;
   return Seats{sup.name, static_cast<unsigned>(count), runs};
@@ -293,7 +293,7 @@ std::optional<Result<bool>> ViewDriver::handle(ProcessContext& context, const Te
   if (body.is_tuple(2) && body[0] == kFillingTopic) {
     if (body[1].is_atom("true") && knows_views(node)) filling_.insert(node);
     else filling_.erase(node);
-    who_owns_.look(context);
+    resolver_.look(context);
     return look(context), Result<bool>(true);
   }
   if (body.is_tagged("cluster", 2)) {
@@ -302,7 +302,7 @@ std::optional<Result<bool>> ViewDriver::handle(ProcessContext& context, const Te
     look(context);
     stores_.lists.look_at(context, node);
     stores_.records.ring_changed(context);
-    who_owns_.look(context);
+    resolver_.look(context);
     return noted;
   }
   if (!body.is_tuple(2) || body[0] != kViewsTopic) return std::nullopt;
@@ -398,7 +398,7 @@ void ViewDriver::forget_kept_view() { settings_.host->unkeep(kKeptView); }
 
 // A child manager looks at the view after every message.
 void ViewDriver::tell_everybody(ProcessContext& context) {
-  who_owns_.look(context);
+  resolver_.look(context);
   for (const auto& [name, sup] : supervisors_)
     sup->manager_box.put(context, [](ProcessContext&) {});
   if (!has_older_members()) return;

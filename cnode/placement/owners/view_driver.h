@@ -24,7 +24,7 @@ namespace supervisorring {
 class Draining;
 class ElectorateTopic;
 class Stores;
-class WhoOwns;
+class OwnerResolver;
 struct Supervisors;
 struct SupervisorState;
 
@@ -35,7 +35,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
  public:
   ViewDriver(const RingView& ring, const MemberSettings& settings, const Peers& peers,
              const ElectorateTopic& electorate, PostBox& peer_box, const Supervisors& supervisors,
-             Stores& stores, Draining& draining, WhoOwns& who_owns)
+             Stores& stores, Draining& draining, OwnerResolver& resolver)
       : ring_(ring),
         settings_(settings),
         peers_(peers),
@@ -44,7 +44,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
         supervisors_(supervisors),
         stores_(stores),
         draining_(draining),
-        who_owns_(who_owns) {}
+        resolver_(resolver) {}
 
   // Before the node starts: what its file holds.
   void set_record(ViewRecord record, DirectoryId directory) {
@@ -162,7 +162,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   const Supervisors& supervisors_;
   Stores& stores_;
   Draining& draining_;
-  WhoOwns& who_owns_;
+  OwnerResolver& resolver_;
   ViewRecord record_;
   DirectoryId directory_ = DirectoryId::unknown;
   std::unique_ptr<Views> core_;  // from started() on

@@ -5,8 +5,8 @@
 #include "cluster/member/nano_ring.h"
 #include "cluster/member/requests.h"
 #include "placement/owners/electorate_topic.h"
+#include "placement/owners/owner_resolver.h"
 #include "placement/owners/view_driver.h"
-#include "placement/owners/who_owns.h"
 #include "storage/stores.h"
 
 namespace supervisorring {
@@ -96,7 +96,7 @@ void ViewDriver::sweep(ProcessContext& context) {
   for (const Term& node : ring_.nodes())
     if (voters().includes(node) || knows_views(node)) kept.insert(node);
   const NodeSet gone = departures_.gone(kept, cluster_size(), context.time().now);
-  if (gone.empty() || !who_owns_.all_are_ours()) return;
+  if (gone.empty() || !resolver_.all_are_ours()) return;
   const Term message = peer_message(context.self(), tuple(atom("departed"), to_term(gone)));
   for (const auto& [node, theirs] : claims_)
     if (ring_.is_up(node)) context.send_noconnect(tuple(kPeerName, node), message);

@@ -1,7 +1,7 @@
 // Which versions of a child's saved state each instance on this member is based on.
 #include <algorithm>
 
-#include "storage/checkpoints/checkpoints.h"
+#include "storage/checkpoints/embedded_store.h"
 
 namespace supervisorring {
 
@@ -37,34 +37,34 @@ std::map<std::string, Basis> bases_in(const Term& lineage) {
 
 }  // namespace
 
-const Basis& Checkpoints::Holding::basis(const Part& part) const {
+const Basis& EmbeddedStore::Holding::basis(const Part& part) const {
   static const Basis kNone;
   const auto found = bases.find(part);
   return found == bases.end() ? kNone : found->second.basis;
 }
 
-void Checkpoints::Holding::merges(const Part& part, const store::Version* version) {
+void EmbeddedStore::Holding::merges(const Part& part, const store::Version* version) {
   std::erase_if(merging, [&](const auto& each) { return each.first == part; });
   if (version) merging.emplace_back(part, version->dot);
 }
 
-Checkpoints::Holding& Checkpoints::holding(const Child& child, Role role) {
+EmbeddedStore::Holding& EmbeddedStore::holding(const Child& child, Role role) {
   return (role == Role::candidate ? candidates_ : holders_)[child.name];
 }
 
-const Checkpoints::Holding& Checkpoints::holder(const Child& child) const {
+const EmbeddedStore::Holding& EmbeddedStore::holder(const Child& child) const {
   static const Holding kNone;
   const auto found = holders_.find(child.name);
   return found == holders_.end() ? kNone : found->second;
 }
 
-bool Checkpoints::runs_here(const ChildKey& child) const {
+bool EmbeddedStore::runs_here(const ChildKey& child) const {
   const Supervisor* const local = tables_.table_of(child.supervisor);
   const auto view = local ? local->find(child.id) : std::nullopt;
   return view && view->state != Supervisor::ChildState::down;
 }
 
-void Checkpoints::changed(const store::Key& key) {
+void EmbeddedStore::changed(const store::Key& key) {
   if (key.part == kEpochPart && replica().find(key)->versions.empty()) of_removed_ = highest();
   const auto child = child_named(key.name);
   if (!child || !runs_here(*child)) return;
@@ -79,7 +79,7 @@ void Checkpoints::changed(const store::Key& key) {
 // ---- the life of an instance -----------------------------------------------------------------
 
 // An instance may overwrite a part that it has not read.
-void Checkpoints::presume_bases(const Child& child, Holding& own) {
+void EmbeddedStore::presume_bases(const Child& child, Holding& own) {
   for (const store::RecordPtr& record : records_of(child)) {
     const Part& part = record->key.part;
     if (const auto known = own.bases.find(part);
@@ -89,7 +89,7 @@ void Checkpoints::presume_bases(const Child& child, Holding& own) {
   }
 }
 
-void Checkpoints::begin(const ChildKey& key, Role role, bool shadow) {
+void EmbeddedStore::begin(const ChildKey& key, Role role, bool shadow) {
   if (is_unused()) return;
   const Child child(key);
   Holding fresh{.shadow = shadow};
@@ -104,7 +104,7 @@ void Checkpoints::begin(const ChildKey& key, Role role, bool shadow) {
   if (role == Role::holder) keep_lineage(child);
 }
 
-void Checkpoints::end(const ChildKey& child, Role role) {
+void EmbeddedStore::end(const ChildKey& child, Role role) {
   auto& holdings = role == Role::candidate ? candidates_ : holders_;
   if (!holdings.empty()) holdings.erase(stored_name(child));
   if (role != Role::holder || settings_.host->kind() != MemberKind::beam) return;
@@ -112,8 +112,8 @@ void Checkpoints::end(const ChildKey& child, Role role) {
   settings_.host->unkeep(kept_epoch_key(child));
 }
 
-void Checkpoints::adopt(ProcessContext& context, const ChildKey& key, const Term& lineage,
-                        const Term& /*claim*/) {
+void EmbeddedStore::adopt(ProcessContext& context, const ChildKey& key, const Term& lineage,
+                          const Term& /*claim*/) {
   if (is_unused() && lineage.is_nil()) return;
   const Child child(key);
   Holding adopted = std::move(holding(child, Role::candidate));
@@ -139,7 +139,7 @@ void Checkpoints::adopt(ProcessContext& context, const ChildKey& key, const Term
 // ---- what a BEAM keeps for the next port program ---------------------------------------------
 
 // It has the parts whose records have yet to arrive here, too.
-Term Checkpoints::lineage_of(const Child& child) const {
+Term EmbeddedStore::lineage_of(const Child& child) const {
   const Holding& own = holder(child);
   std::map<Part, Holding::Based> bases = own.bases;
   for (const store::RecordPtr& record : records_of(child))
@@ -159,7 +159,7 @@ Term Checkpoints::lineage_of(const Child& child) const {
 // The next port program finds an instance's epoch. Where states can diverge it also finds its
 // basis, in two parts: what the instance has read or merged, and the writers that this member has
 // been. So a save keeps nothing more.
-void Checkpoints::keep_lineage(const Child& child) {
+void EmbeddedStore::keep_lineage(const Child& child) {
   if (settings_.host->kind() != MemberKind::beam) return;
   const Term lineage = consistency() == Consistency::fenced ? Term() : lineage_of(child);
   if (lineage.is_nil()) settings_.host->unkeep(lineage_key(child));
@@ -169,7 +169,7 @@ void Checkpoints::keep_lineage(const Child& child) {
   else settings_.host->keep(kept_epoch_key(child), to_term(epoch));
 }
 
-void Checkpoints::keep_writer() {
+void EmbeddedStore::keep_writer() {
   if (settings_.host->kind() != MemberKind::beam || std::exchange(keeps_writer_, true)) return;
   std::vector<Term> writers{writer_term(replica().next_dot())};
   if (const Term* const kept = settings_.host->kept(kKeptWriters))
@@ -179,7 +179,7 @@ void Checkpoints::keep_writer() {
 }
 
 // The instances beside a BEAM outlive the port program, which has forgotten what they have read.
-void Checkpoints::inherit() {
+void EmbeddedStore::inherit() {
   if (std::exchange(inherited_, true)) return;
   for (const Term& supervisor : tables_.supervisors()) {
     const Supervisor* const local = tables_.table_of(supervisor);
@@ -196,7 +196,7 @@ void Checkpoints::inherit() {
   }
 }
 
-void Checkpoints::inherit(const Child& child) {
+void EmbeddedStore::inherit(const Child& child) {
   const store::Records records = records_of(child);
   if (records.empty()) return;
   const auto kept = [this](const Term& key) {
@@ -225,7 +225,7 @@ void Checkpoints::inherit(const Child& child) {
 
 // ---- merges ----------------------------------------------------------------------------------
 
-void Checkpoints::absorb(const ChildKey& key, const Term& lineage) {
+void EmbeddedStore::absorb(const ChildKey& key, const Term& lineage) {
   const Child child(key);
   auto merged = bases_in(lineage);
   for (const store::RecordPtr& record : records_of(child)) {
@@ -237,7 +237,7 @@ void Checkpoints::absorb(const ChildKey& key, const Term& lineage) {
   keep_lineage(child);
 }
 
-void Checkpoints::discard(ProcessContext& context, const ChildKey& child, const Term& lineage) {
+void EmbeddedStore::discard(ProcessContext& context, const ChildKey& child, const Term& lineage) {
   if (consistency() != Consistency::branching) return;
   for (const auto& [part, lost] : bases_in(lineage)) {
     const store::Key key{stored_name(child), part};
@@ -248,7 +248,7 @@ void Checkpoints::discard(ProcessContext& context, const ChildKey& child, const 
   }
 }
 
-Result<Term> Checkpoints::diverged_state(const ChildKey& key) {
+Result<Term> EmbeddedStore::diverged_state(const ChildKey& key) {
   const Child child(key);
   const store::Record record = replica().load(*replica().find({child.name, {}}));
   if (record.lost) return Error{"its saved state is damaged"};
@@ -259,9 +259,9 @@ Result<Term> Checkpoints::diverged_state(const ChildKey& key) {
 
 // ---- for the child manager -------------------------------------------------------------------
 
-class Checkpoints::OfSupervisor final : public SavedStates {
+class EmbeddedStore::OfSupervisor final : public SavedStates {
  public:
-  OfSupervisor(Checkpoints& store, Term supervisor)
+  OfSupervisor(EmbeddedStore& store, Term supervisor)
       : store_(store), supervisor_(std::move(supervisor)) {}
 
   bool has(const Term& id) const override { return !states(id).empty(); }
@@ -348,11 +348,11 @@ class Checkpoints::OfSupervisor final : public SavedStates {
            });
   }
 
-  Checkpoints& store_;
+  EmbeddedStore& store_;
   const Term supervisor_;
 };
 
-std::unique_ptr<SavedStates> Checkpoints::states_of(const Term& supervisor) {
+std::unique_ptr<SavedStates> EmbeddedStore::states_of(const Term& supervisor) {
   return std::make_unique<OfSupervisor>(*this, supervisor);
 }
 

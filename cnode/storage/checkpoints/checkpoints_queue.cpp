@@ -1,17 +1,17 @@
-// When the requests to Checkpoints may run.
+// When the requests to EmbeddedStore may run.
 #include "otp/term/answer.h"
-#include "storage/checkpoints/checkpoints.h"
+#include "storage/checkpoints/embedded_store.h"
 
 namespace supervisorring {
 
-bool Checkpoints::is_available() const {
+bool EmbeddedStore::is_available() const {
   if (views_.has_older_members()) return records_.has_all_of_group();
   return views_.is_active() && replica().header().fill != store::Fill::partial;
 }
 
 // An empty name is that of a scan.
-void Checkpoints::when_readable(ProcessContext& context, const std::string& name, Barrier barrier,
-                                std::optional<Duration> patience, Answer then, Run run) {
+void EmbeddedStore::when_readable(ProcessContext& context, const std::string& name, Barrier barrier,
+                                  std::optional<Duration> patience, Answer then, Run run) {
   const bool asks = barrier == Barrier::yes && records_.may_lag();
   if (!asks && is_available() && (waiting_of_.empty() || !waiting_of_.contains(name)))
     return inherit(), run_repaired(context, name, {}, run, then);
@@ -20,8 +20,8 @@ void Checkpoints::when_readable(ProcessContext& context, const std::string& name
                       std::move(run), std::move(then)});
 }
 
-void Checkpoints::for_instance(ProcessContext& context, const Child& child, Role role,
-                               std::optional<Duration> patience, Answer then, Run run) {
+void EmbeddedStore::for_instance(ProcessContext& context, const Child& child, Role role,
+                                 std::optional<Duration> patience, Answer then, Run run) {
   if (const Term why = child_holders_.store_refusal(child, role); !why.is_nil())
     return then(context, error_answer(why));
   const bool is_current = role == Role::holder && holder(child).is_current;
@@ -41,8 +41,8 @@ void Checkpoints::for_instance(ProcessContext& context, const Child& child, Role
 }
 
 // The request runs even if a record stays lost, since it may replace or delete that.
-void Checkpoints::run_repaired(ProcessContext& context, const std::string& name, const Part& from,
-                               const Run& run, const Answer& then) {
+void EmbeddedStore::run_repaired(ProcessContext& context, const std::string& name, const Part& from,
+                                 const Run& run, const Answer& then) {
   for (const store::RecordPtr& record : name.empty() ? store::Records() : replica().group(name))
     if (record->lost && record->key.part >= from)
       return records_.repair(context, record->key, [=, this](ProcessContext& in, const Term&) {
@@ -52,7 +52,7 @@ void Checkpoints::run_repaired(ProcessContext& context, const std::string& name,
   run(context, then);
 }
 
-Checkpoints::Waiting Checkpoints::next_waiting() {
+EmbeddedStore::Waiting EmbeddedStore::next_waiting() {
   Waiting first = std::move(waiting_.front());
   waiting_.pop_front();
   const auto count = waiting_of_.find(first.name);
@@ -60,7 +60,7 @@ Checkpoints::Waiting Checkpoints::next_waiting() {
   return first;
 }
 
-void Checkpoints::stepped(ProcessContext& context) {
+void EmbeddedStore::stepped(ProcessContext& context) {
   if (!inherited_ && is_available()) inherit();
   // Beside older members, one that stays silent is waited for only so long.
   const auto may_run = [&](const Waiting& first) {
@@ -75,13 +75,13 @@ void Checkpoints::stepped(ProcessContext& context) {
   }
 }
 
-void Checkpoints::fence(ProcessContext& context) {
+void EmbeddedStore::fence(ProcessContext& context) {
   records_.fence(context);
   for (std::size_t left = waiting_.size(); left > 0; --left)
     next_waiting().then(context, error_answer(atom("superseded")));
 }
 
-void Checkpoints::swept(ProcessContext& context) {
+void EmbeddedStore::swept(ProcessContext& context) {
   for (const ProcessWork& claim : std::exchange(again_, {})) claim(context);
   std::vector<Answer> refused;
   for (std::size_t left = waiting_.size(); left > 0; --left) {

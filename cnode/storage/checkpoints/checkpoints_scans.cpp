@@ -1,6 +1,6 @@
-// The requests to Checkpoints that are about many children: lists, and backups.
+// The requests to EmbeddedStore that are about many children: lists, and backups.
 #include "otp/term/answer.h"
-#include "storage/checkpoints/checkpoints.h"
+#include "storage/checkpoints/embedded_store.h"
 #include "storage/interface/backup_record.h"
 #include "storage/specs/replicated_lists.h"
 #include "supervisorring/external_format.h"
@@ -24,7 +24,7 @@ std::optional<store::Key> key_at(const Term& cursor) {
 
 }  // namespace
 
-std::unordered_set<Term> Checkpoints::ids_of(const Term& supervisor) const {
+std::unordered_set<Term> EmbeddedStore::ids_of(const Term& supervisor) const {
   const std::string prefix = stored_prefix(supervisor);
   std::unordered_set<Term> ids;
   for (store::Key first{prefix, {}};;) {
@@ -40,8 +40,8 @@ std::unordered_set<Term> Checkpoints::ids_of(const Term& supervisor) const {
   }
 }
 
-void Checkpoints::list_ids(ProcessContext& context, const Term& supervisor, const Term& cursor,
-                           Answer then) {
+void EmbeddedStore::list_ids(ProcessContext& context, const Term& supervisor, const Term& cursor,
+                             Answer then) {
   const auto first = key_at(cursor);
   if (!first) return then(context, error_answer(atom("member_restarted")));
   const auto list = [this, first, prefix = stored_prefix(supervisor)](ProcessContext& in,
@@ -61,8 +61,8 @@ void Checkpoints::list_ids(ProcessContext& context, const Term& supervisor, cons
   when_readable(context, {}, Barrier::yes, kScanPatience, std::move(then), list);
 }
 
-void Checkpoints::due(ProcessContext& context, store::DueTime until, const store::DueRow& after,
-                      std::size_t count, DuePage then) {
+void EmbeddedStore::due(ProcessContext& context, store::DueTime until, const store::DueRow& after,
+                        std::size_t count, DuePage then) {
   if (!is_available()) return then(context, Error{"this member is in no active view"});
   std::vector<Due> page;
   if (!replica().header().has_had_side_rows) return then(context, page);
@@ -76,7 +76,7 @@ void Checkpoints::due(ProcessContext& context, store::DueTime until, const store
 // ---- backups ---------------------------------------------------------------------------------
 
 // After `start`, the cursor is {states, Key, Done} and then {children, {Life, Left}, Done}.
-void Checkpoints::export_page(ProcessContext& context, const Term& cursor, Answer then) {
+void EmbeddedStore::export_page(ProcessContext& context, const Term& cursor, Answer then) {
   if (const auto why = why_no_backup(ring_, views_)) return then(context, *why);
   const bool goes_on = cursor.is_tuple(3);
   const auto done = static_cast<std::size_t>(goes_on ? cursor[2].as_int64().value_or(0) : 0);
@@ -89,15 +89,15 @@ void Checkpoints::export_page(ProcessContext& context, const Term& cursor, Answe
                 });
 }
 
-Term Checkpoints::exported(std::vector<Term> records, const Term& next, std::size_t done) const {
+Term EmbeddedStore::exported(std::vector<Term> records, const Term& next, std::size_t done) const {
   const std::size_t total = replica().header().records + lists_.size();
   return tuple(atom("ok"), Term::list(std::move(records)), next, Term::unsigned_integer(done),
                Term::unsigned_integer(std::max(done, total)));
 }
 
 // Of states that have diverged, a backup has the one from which a new instance would start.
-void Checkpoints::export_states(ProcessContext& context, const store::Key& first,
-                                std::size_t before, const Answer& then) {
+void EmbeddedStore::export_states(ProcessContext& context, const store::Key& first,
+                                  std::size_t before, const Answer& then) {
   const auto records = replica().scan(first, kScannedRecords + 1);
   if (!records) return then(context, error_answer(binary(records.error())));
   std::vector<Term> states;
@@ -130,7 +130,7 @@ void Checkpoints::export_states(ProcessContext& context, const store::Key& first
   then(context, exported(std::move(states), next, done));
 }
 
-Term Checkpoints::specs_cursor(std::size_t left, std::size_t done) const {
+Term EmbeddedStore::specs_cursor(std::size_t left, std::size_t done) const {
   if (left == 0) return tuple(atom("done"), to_term(highest()));
   return tuple(atom("children"), tuple(integer(lists_.life()), Term::unsigned_integer(left)),
                Term::unsigned_integer(done));
@@ -138,7 +138,7 @@ Term Checkpoints::specs_cursor(std::size_t left, std::size_t done) const {
 
 // The list is read from its last entry to the first. When one is erased the last takes its place,
 // so none is missed.
-Term Checkpoints::export_specs(const Term& position, std::size_t done) const {
+Term EmbeddedStore::export_specs(const Term& position, std::size_t done) const {
   if (!position.is_tuple(2) || position[0] != integer(lists_.life()))
     return error_answer(binary("the node has restarted during the backup"));
   std::size_t left =
@@ -159,7 +159,7 @@ Term Checkpoints::export_specs(const Term& position, std::size_t done) const {
   return exported(std::move(specs), specs_cursor(left, done), done);
 }
 
-void Checkpoints::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {
+void EmbeddedStore::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {
   if (const auto why = why_no_backup(ring_, views_)) return then(context, *why);
   if (views_.view()->number > view_of(epoch))
     return then(context, atom(views_.is_active() ? "ok" : "wait"));
@@ -168,8 +168,8 @@ void Checkpoints::reserve_epochs(ProcessContext& context, Epoch epoch, Answer th
   then(context, atom("wait"));
 }
 
-void Checkpoints::import(ProcessContext& context, std::span<const BackupRecord> records,
-                         Overwrite overwrite, Answer then) {
+void EmbeddedStore::import(ProcessContext& context, std::span<const BackupRecord> records,
+                           Overwrite overwrite, Answer then) {
   struct Progress {
     std::size_t open, skipped = 0;
     Term failure = {};
@@ -192,8 +192,8 @@ void Checkpoints::import(ProcessContext& context, std::span<const BackupRecord> 
 }
 
 // The floor voids what the holder writes at the same time.
-void Checkpoints::import_state(ProcessContext& context, const BackupRecord& state,
-                               Overwrite overwrite, Answer then) {
+void EmbeddedStore::import_state(ProcessContext& context, const BackupRecord& state,
+                                 Overwrite overwrite, Answer then) {
   const store::Key key = state.key();
   const auto write = [=, this](ProcessContext& in, const Answer& answer) {
     const View* const view = views_.view();

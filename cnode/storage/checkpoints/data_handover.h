@@ -4,19 +4,19 @@
 // for good waits until all of them have synced its records, since one may be its replacement.
 #pragma once
 
-#include "storage/checkpoints/embedded_store.h"
+#include "storage/checkpoints/replica_driver.h"
 
 namespace supervisorring {
 
 class DataHandover {
  public:
   // Make it when the member has stopped writing.
-  DataHandover(EmbeddedStore& records, bool is_for_good)
+  DataHandover(ReplicaDriver& records, bool is_for_good)
       : records_(records), clock_(records.replica().clock()), is_for_good_(is_for_good) {}
 
   // Asks those that stay, and returns true once there is nothing to wait for.
   bool is_over(ProcessContext& context) {
-    using enum EmbeddedStore::Kept;
+    using enum ReplicaDriver::Kept;
     heirs_ = records_.heirs(context, clock_, is_for_good_ ? on_disk : in_memory);
     return heirs_.without_data.empty() || (!is_for_good_ && !heirs_.with_data.empty());
   }
@@ -25,10 +25,10 @@ class DataHandover {
   bool has_failed() const { return heirs_.with_data.empty() && !heirs_.without_data.empty(); }
 
  private:
-  EmbeddedStore& records_;
+  ReplicaDriver& records_;
   const store::Clock clock_;
   const bool is_for_good_;
-  EmbeddedStore::Heirs heirs_;
+  ReplicaDriver::Heirs heirs_;
 };
 
 }  // namespace supervisorring

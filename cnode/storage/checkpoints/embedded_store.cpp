@@ -1,400 +1,400 @@
 #include "storage/checkpoints/embedded_store.h"
 
-#include <random>
+#include <algorithm>
 
-#include "cluster/member/peer_messages.h"
-#include "cluster/member/requests.h"
 #include "otp/term/answer.h"
-#include "storage/interface/keys.h"
-#include "supervisorring/exit_status.h"
+#include "supervisorring/external_format.h"
 
 namespace supervisorring {
 
 namespace {
 
-const Term kRecordsTopic = atom("records");
-const Term kStoreTimer = atom("$store_timer");
-// The others may only be starting.
-constexpr int kSweepsUntilComplaint = 10;
+constexpr Epoch kAnyEpoch{INT64_MAX};
 
-std::string no_good_copy(const store::Key& key) {
-  return describe_key(key) +
-         " is damaged, and no member that is up has a good copy. Start one that has, or use "
-         "ringnode restore --overwrite, or delete the child";
+bool has_rival(const store::Versions& versions, Epoch epoch) {
+  return std::ranges::count(versions, epoch, &store::Version::epoch) > 1;
 }
 
-store::Member member_of(const Term& node) { return store::Member(node.atom_name()); }
+Term not_written(const std::string& why) { return error_answer(binary(why)); }
 
-bool has_spoken(const PeerInfo* peer) { return peer != nullptr && (peer->hello || peer->legacy); }
+Term restore_answer(const store::Version* version) {
+  const auto bytes = version && version->value ? version->value->bytes : nullptr;
+  if (!bytes) return ok_answer(Term());
+  const auto& rows = version->side_rows.all;
+  return ok_answer(tuple(Term::binary_view(*bytes, bytes), rows ? side_rows_term(*rows) : Term()));
+}
 
 }  // namespace
 
-void EmbeddedStore::start(const EmbeddedOptions& options, std::uint64_t seed) {
-  options_ = options;
-  const store::Writer writer{static_cast<std::int64_t>(std::mt19937_64(seed)() >> 5) | 1};
-  replica_ = std::make_unique<store::Replica>(store::Member(ring_.self().atom_name()), writer,
-                                              has_disk() ? *options.disk : memory_, options.limits);
+Result<Term> state_of(const store::Version* version) {
+  if (version == nullptr || !version->value) return Term();
+  if (version->damaged) return Error{"its saved state is damaged"};
+  const Result<Term> state = decode_state(*version->value->bytes);
+  return state ? tuple(*state) : state;
 }
 
-// ---- requests --------------------------------------------------------------------------------
-
-Result<store::Dot> EmbeddedStore::write(ProcessContext& context, store::Write write) {
-  if (!views_.view()) look_at_members();
-  const store::Dot dot = replica_->next_dot();
-  const auto written = replica_->write(std::move(write), context.time().now);
-  step_soon(context);
-  return written ? Result<store::Dot>(dot) : Error{written.error()};
+bool EmbeddedStore::is_unused() const {
+  return replica().header().history.last() == store::Position::none && holders_.empty() &&
+         candidates_.empty();
 }
 
-Result<store::Dot> EmbeddedStore::write_for_holder(ProcessContext& context, store::Write change) {
-  const store::Key key = change.key;
-  auto dot = write(context, std::move(change));
-  if (dot) listener_->changed(key);
+store::Records EmbeddedStore::records_of(const Child& child) const {
+  store::Records records = replica().group(child.name);
+  std::erase_if(records, [](const auto& each) { return each->versions.empty() && !each->lost; });
+  return records;
+}
+
+bool EmbeddedStore::may_have(const ChildKey& child) const {
+  return records_.may_lag() || !is_available() || (!is_unused() && !records_of(child).empty());
+}
+
+Consistency EmbeddedStore::consistency() const {
+  const View* const view = views_.view();
+  if (!view) return Consistency::older;
+  return view->voters.exist() ? Consistency::fenced : Consistency::branching;
+}
+
+// Another member may still have the floor of a tombstone that has been collected here.
+Epoch EmbeddedStore::least_epoch(const store::Record& record) const {
+  if (record.lost) return highest();
+  if (record.versions.empty()) return replica().header().highest_floor;
+  return highest_epoch(record.versions);
+}
+
+// ---- claims ----------------------------------------------------------------------------------
+
+// A claim copies the state, so that a late write of a fenced instance does not replace it.
+Result<store::Dot> EmbeddedStore::claim(ProcessContext& context, const Child& child, Role role,
+                                        const store::Record& loaded, Epoch epoch) {
+  store::Write write{loaded.key, store::Write::State{epoch}};
+  if (const store::Version* const version = to_restore(loaded.versions, {}, consistency())) {
+    write.state = {epoch, version->number, version->value};
+    write.base = version->dot;
+  }
+  keep_writer();
+  const auto dot = records_.write(context, std::move(write));
+  if (dot) holding(child, role).bases[loaded.key.part] = {{*dot}};
   return dot;
 }
 
-void EmbeddedStore::await(ProcessContext& context, store::Sequence write, Answer then) {
-  if (write <= replica_->outbox().committed() && may_acknowledge())
-    return then(context, atom("ok"));
-  waiting_.emplace_hint(waiting_.end(), write,
-                        Waiting{context.time().now + kStoreTimeout, std::move(then)});
-}
-
-store::Round EmbeddedStore::barrier(ProcessContext& context) {
-  step_soon(context);
-  return replica_->barrier(context.time().now);
-}
-
-void EmbeddedStore::after_barrier(ProcessContext& context, Answer then) {
-  reading_.emplace(may_lag() ? barrier(context) : 0,
-                   Waiting{context.time().now + kStoreTimeout, std::move(then)});
-  step_soon(context);
-}
-
-void EmbeddedStore::erase_all(ProcessContext& context, ProcessWork then) {
-  erased_ = std::move(then);
-  step_soon(context);
-}
-
-void EmbeddedStore::repair(ProcessContext& context, const store::Key& key, Answer then) {
-  if (!replica_->repair(key, context.time().now))
-    return then(context, error_answer(binary(no_good_copy(key))));
-  repairing_.emplace(key, std::move(then));
-  step_soon(context);
-}
-
-void EmbeddedStore::announce_writes(ProcessContext& context) {
-  send(context, replica_->announce_writes());
-}
-
-// ---- inputs ----------------------------------------------------------------------------------
-
-std::optional<Term::Pair> EmbeddedStore::entry() const {
-  if (settings_.has_database) return std::nullopt;
-  return Term::Pair{kRecordsTopic, integer(static_cast<std::int64_t>(replica_->next_dot().writer))};
-}
-
-Result<bool> EmbeddedStore::heard(ProcessContext& context, const Term& node, const Term& entries) {
-  if (settings_.has_database) return true;
-  const Term* const writer = entries.find(kRecordsTopic);
-  if (writer == nullptr) return gone(context, node), true;
-  Connected& known = connected_[node];
-  if (std::exchange(known.writer, *writer) != *writer) drop_peer(node, known);
-  ring_changed(context);
-  return true;
-}
-
-void EmbeddedStore::gone(ProcessContext& context, const Term& node) {
-  if (auto known = connected_.extract(node)) drop_peer(node, known.mapped());
-  ring_changed(context);
-}
-
-void EmbeddedStore::ring_changed(ProcessContext& context) {
-  if (settings_.has_database) return;
-  look_at_members();
-  step(context);
-}
-
-std::optional<Result<bool>> EmbeddedStore::handle(ProcessContext& context, const Term& node,
-                                                  const Term& body) {
-  if (!body.is_tuple(2) || body[0] != kRecordsTopic) return std::nullopt;
-  const store::Member member(node.atom_name());
-  step_soon(context);
-  auto message = store::decode_message(body[1].is_binary() ? body[1].bytes() : "");
-  if (!message) return Result<bool>(Error{"from " + to_text(node, 120) + ": " + message.error()});
-  replica_->received(member, std::move(*message), context.time().now);
-  return Result<bool>(true);
-}
-
-void EmbeddedStore::written(ProcessContext& context, const std::optional<store::DiskError>& error) {
-  const auto& before = replica_->disk().failure();
-  if (error && (!before || before->error.text != error->text))
-    context.log(LogLevel::warning, error->text + "; trying again");
-  if (!error && before) context.log(LogLevel::warning, "the store of checkpoints is written again");
-  replica_->written(error, context.time().now);
-  step_soon(context);
-}
-
-void EmbeddedStore::fence(ProcessContext& context) {
-  answer(context, replica_->outbox().last(), error_answer(atom("not_replicated")));
-}
-
-bool EmbeddedStore::handle_timer(ProcessContext& context, const Term& message) {
-  if (message != kStoreTimer) return false;
-  timer_at_.reset();
-  step_soon(context);
-  return true;
-}
-
-void EmbeddedStore::sweep(ProcessContext& context) {
-  if (settings_.has_database) return;
-  const Instant now = context.time().now;
-  replica_->tick(now, store::Replica::Serves{may_acknowledge()});
-  ring_changed(context);
-  look_at_damage(context);
-  listener_->swept(context);
-  std::optional<store::Sequence> late;
-  for (const auto& [write, waiting] : waiting_)
-    if (waiting.until <= now) late = write;
-  if (!late) return;
-  std::vector<Term> awaited;
-  for (const store::Member& member : replica_->outbox().awaited()) awaited.push_back(atom(member));
-  context.log(LogLevel::warning,
-              "what children have saved: a change was not confirmed in time by " +
-                  to_text(Term::list(std::move(awaited)), 500));
-  answer(context, *late, error_answer(atom("not_replicated")));
-}
-
-// A corrupt file is given up only when another member has all that was in it.
-void EmbeddedStore::look_at_damage(ProcessContext& context) {
-  sweeps_without_source_ = lacks_source() && !erased_ ? sweeps_without_source_ + 1 : 0;
-  if (sweeps_without_source_ == kSweepsUntilComplaint)
-    context.log(LogLevel::error, kNoSourceRemedy);
-  const auto& corruption = replica_->corruption();
-  if (!corruption || !has_disk()) return;
-  if (!clock_at_corruption_) {
-    clock_at_corruption_ = replica_->clock();
-    context.log(LogLevel::error, *corruption +
-                                     ". It is replaced once another member has the data. Without "
-                                     "one, put back a copy of the file, or restore a backup");
-  }
-  if (heirs(context, *clock_at_corruption_, Kept::on_disk).with_data.empty()) return;
-  options_.disk->condemn();
-  context.halt(to_int(ExitStatus::data_dir),
-               "states.db is corrupt: the next start copies it from the other members");
-}
-
-// ---- effects ---------------------------------------------------------------------------------
-
-// The inputs that are already queued share this step, and so their messages.
-void EmbeddedStore::step_soon(ProcessContext& context) {
-  if (!peer_box_.is_open() || std::exchange(step_is_due_, true)) return;
-  context.run_in(peer_box_.pid(), [this](ProcessContext& own) {
-    step_is_due_ = false;
-    if (erased_) go_on_erasing(own);
-    step(own);
-    views_.check_replicas(own);
-  });
-}
-
-void EmbeddedStore::step(ProcessContext& context) {
-  if (const View* const view = views_.view(); view && view->voters.exist() && views_.is_active())
-    replica_->activated(first_epoch(view->number));
-  const store::Effects effects = replica_->step(context.time().now);
-  send(context, effects.sends);
-  for (const store::Key& key : effects.changed) listener_->changed(key);
-  for (const store::RepairEnded& ended : effects.repairs) conclude(context, ended);
-  if (may_acknowledge()) answer(context, replica_->outbox().committed(), atom("ok"));
-  listener_->stepped(context);
-  answer_readers(context);
-  set_timer(context);
-}
-
-void EmbeddedStore::answer_readers(ProcessContext& context) {
-  while (!reading_.empty()) {
-    const auto& [round, first] = *reading_.begin();
-    const bool may_read = views_.is_active() && round <= replica_->outbox().passed();
-    if (!may_read && context.time().now < first.until) return;
-    reading_.extract(reading_.begin())
-        .mapped()
-        .then(context, may_read ? atom("ok") : error_answer(atom("no_quorum")));
-  }
-}
-
-void EmbeddedStore::go_on_erasing(ProcessContext& context) {
-  if (!replica_->erase_some()) return;
-  fence(context);
-  group_ = {};
-  start(options_, context.random());
-  std::exchange(erased_, nullptr)(context);
-}
-
-void EmbeddedStore::send(ProcessContext& context, const std::vector<store::Send>& sends) {
-  std::map<const store::Message*, Term> encoded;
-  for (const auto& [member, message] : sends) {
-    Term& body = encoded[message.get()];
-    if (body.is_nil()) {
-      const auto bytes = std::make_shared<const std::string>(encode(*message));
-      body = tuple(kRecordsTopic, Term::binary_view(*bytes, bytes));
-    }
-    context.send_noconnect(tuple(kPeerName, atom(member)), peer_message(peer_box_.pid(), body));
-  }
-}
-
-bool EmbeddedStore::may_acknowledge() const {
-  return settings_.partitions != PartitionPolicy::quorum || views_.has_older_members() ||
-         views_.is_active();
-}
-
-void EmbeddedStore::answer(ProcessContext& context, store::Sequence up_to, const Term& result) {
-  while (!waiting_.empty() && waiting_.begin()->first <= up_to)
-    waiting_.extract(waiting_.begin()).mapped().then(context, result);
-}
-
-void EmbeddedStore::conclude(ProcessContext& context, const store::RepairEnded& ended) {
-  if (ended.is_news && ended.is_good)
-    context.log(LogLevel::warning, describe_key(ended.key) + " was damaged here, and is repaired");
-  else if (ended.is_news) context.log(LogLevel::error, no_good_copy(ended.key));
-  for (std::size_t left = repairing_.count(ended.key); left > 0; --left)
-    repairing_.extract(repairing_.lower_bound(ended.key))
-        .mapped()(context,
-                  ended.is_good ? atom("ok") : error_answer(binary(no_good_copy(ended.key))));
-}
-
-void EmbeddedStore::set_timer(ProcessContext& context) {
-  const Instant soon = context.time().now + std::chrono::milliseconds(1);
-  const auto at = erased_ ? soon : replica_->next_timeout();
-  if (!at || (timer_at_ && *timer_at_ <= std::max(*at, soon))) return;
-  if (timer_at_) context.cancel_timer(timer_);
-  timer_at_ = std::max(*at, soon);
-  timer_ = context.send_after(*timer_at_ - context.time().now, kPeerName, kStoreTimer);
-}
-
-// ---- members ---------------------------------------------------------------------------------
-
-void EmbeddedStore::drop_peer(const Term& node, Connected& known) {
-  known.is_peer = false;
-  replica_->disconnected(member_of(node));
-}
-
-// A member that has been removed from the ring still hands its children and its data over.
-void EmbeddedStore::look_at_members() {
-  const View* const view = views_.view();
-  const auto belongs = [&](const Term& node) {
-    return std::ranges::binary_search(ring_.nodes(), node, precedes) || (view && view->find(node));
-  };
-  for (auto& [node, known] : connected_) {
-    if (known.is_peer || !belongs(node) || !(belongs(ring_.self()) || ring_.leaving()) ||
-        !check_.other_store(node).empty() || views_.kinship_of(node) != Kinship::same)
+// Parts that are read later, or never, need the same protection as the first. Returns the last
+// write of this member on which they depend.
+Result<store::Sequence> EmbeddedStore::claim_parts(ProcessContext& context, const Child& child) {
+  const Epoch epoch = epoch_of_claims(views_.view()->number);
+  store::Sequence last = 0;
+  for (const store::RecordPtr& record : replica().group(child.name)) {
+    last = std::max(last, record->seen.of(replica().next_dot().writer));
+    if (record->key.part == kEpochPart || record->versions.empty() ||
+        highest_epoch(record->versions) >= epoch)
       continue;
-    known.is_peer = true;
-    replica_->connected(member_of(node));
+    const store::Record loaded = replica().load(*record);
+    if (loaded.lost || to_restore(loaded.versions, {}, Consistency::fenced)->damaged) continue;
+    const auto dot = claim(context, child, Role::holder, loaded, epoch);
+    if (!dot) return Error{dot.error()};
+    last = dot->sequence;
   }
-  for (auto& [node, known] : connected_) {
-    const PeerInfo* const peer = peers_.find(node);
-    const bool hands_over = peer && peer->leaving && replica_->catch_up().is_fetching();
-    if (known.is_peer &&
-        ((!belongs(node) && !hands_over) || views_.kinship_of(node) == Kinship::foreign))
-      drop_peer(node, known);
-  }
-  if (store::Group group = wanted_group(); group != group_) replica_->set_group(group_ = group);
+  return last;
 }
 
-store::Group EmbeddedStore::wanted_group() const {
-  const Term& self = ring_.self();
-  const auto is_connected = [&](const Term& node) {
-    const auto known = connected_.find(node);
-    return node == self || (known != connected_.end() && known->second.is_peer);
+// The claims share a message with the barrier, so an activation takes one round.
+void EmbeddedStore::claim_early(ProcessContext& context, const Child& child, Role role) {
+  if (role == Role::holder && records_.may_lag() && inherited_ && is_available() &&
+      !holder(child).is_current && !waiting_of_.contains(child.name) &&
+      child_holders_.store_refusal(child, role).is_nil())
+    (void)claim_parts(context, child);  // restore_now() tries again, and reports an error
+}
+
+void EmbeddedStore::look(ProcessContext& context, const ChildKey& key, Role role, Answer then) {
+  const Child child(key);
+  claim_early(context, child, role);
+  for_instance(context, child, role, std::nullopt,
+               child_holders_.excusing(child, role, std::move(then)),
+               [this, child](ProcessContext& in, const Answer& answer) {
+                 answer(in, ok_answer(Term::boolean(!records_of(child).empty())));
+               });
+}
+
+void EmbeddedStore::restore(ProcessContext& context, const ChildKey& key, Role role,
+                            const Term& part, Answer then) {
+  const Child child(key);
+  claim_early(context, child, role);
+  restore_part(context, child, role, stored_part(part),
+               child_holders_.excusing(child, role, std::move(then)));
+}
+
+void EmbeddedStore::read(ProcessContext& context, const ChildKey& child, Answer then) {
+  const store::Key key{stored_name(child), {}};
+  const auto read_now = [this, key](ProcessContext& in, const Answer& answer) {
+    const store::Record record = replica().load(*replica().find(key));
+    if (record.is_damaged()) answer(in, error_answer(binary(describe_key(key) + " is damaged")));
+    else answer(in, restore_answer(to_restore(record.versions, {}, consistency())));
   };
-  const View* const view = views_.view();
-  const store::ViewId id{view ? static_cast<std::int64_t>(view->number) : 0};
-  const bool is_known = view && id == group_.view;
-  store::Group group =
-      is_known ? group_ : store::Group{.view = id, .sync_disks = options_.sync_disks};
-  group.has_absentees = !std::ranges::all_of(ring_.nodes(), is_connected);
-  if (is_known) return group;
-  if (!view) {
-    for (const Term& node : ring_.up())
-      if (node != self && (is_connected(node) || !has_spoken(peers_.find(node))))
-        group.others.push_back(member_of(node));
-    return group;
-  }
-  const NodeSet members = view->nodes();
-  for (const Term& node : members)
-    if (node != self) group.others.push_back(member_of(node));
-  if (!view->voters.exist()) return group;
-
-  const WriteQuorum quorum = view->write_quorum();
-  std::ranges::transform(quorum.voters, std::back_inserter(group.present_voters), member_of);
-  group.voter_disks = group.sync_disks > 0 ? quorum.size : std::min<std::size_t>(quorum.size, 1);
-  if (members.size() < 3) return group;
-  // Half of the voters can be a quorum by the tie-break, but no barrier would pass among them.
-  if (!view->voters.has_strict_majority(members)) return group;
-  for (const NodeSet* const set : {&view->voters.current, &view->voters.previous})
-    if (!set->empty())
-      std::ranges::transform(*set, std::back_inserter(group.voters.emplace_back()), member_of);
-  return group;
+  when_readable(context, key.name, Barrier::yes, kReadTimeout, std::move(then), read_now);
 }
 
-// ---- who has the data ------------------------------------------------------------------------
+void EmbeddedStore::restore_part(ProcessContext& context, const Child& child, Role role,
+                                 const Part& part, Answer then) {
+  for_instance(context, child, role, std::nullopt, std::move(then),
+               [=, this](ProcessContext& in, const Answer& answer) {
+                 restore_now(in, child, role, part, answer);
+               });
+}
 
-// A new member must not found an empty store beside one that has a part of the real one.
-bool EmbeddedStore::lacks_source() const {
-  const store::Fill fill = replica_->header().fill;
-  if (fill != store::Fill::empty)
-    return fill == store::Fill::partial && !replica_->catch_up().is_fetching();
-  const auto any_is = [this](store::Fill wanted) {
-    return std::ranges::any_of(replica_->peers().all, [wanted](const auto& each) {
-      return each.second.status && each.second.status->fill == wanted;
+void EmbeddedStore::restore_now(ProcessContext& context, const Child& child, Role role,
+                                const Part& part, const Answer& then) {
+  const store::Record record = replica().load(*replica().find({child.name, part}));
+  Holding& own = holding(child, role);
+  const Basis preferred = holder(child).basis(part);
+  const store::Version* version = own.shadow ? diverged_from(record.versions, preferred) : nullptr;
+  if (version) holding(child, Role::holder).merges(part, version);
+  if (!version) version = to_restore(record.versions, preferred, consistency());
+  if (record.lost || (version && version->damaged))
+    return records_.repair(context, record.key, [=, this](ProcessContext& in, const Term& result) {
+      if (result.is_atom("ok")) restore_again(in, child, role, part, then);
+      else then(in, result);
+    });
+  const Term restored = restore_answer(version);
+  own.bases[part] = {basis_of_new(record.versions, preferred, consistency())};
+  if (role != Role::holder) return then(context, restored);
+  if (consistency() != Consistency::branching)
+    return claim_restored(context, child, record, restored, then);
+  keep_lineage(child);
+  if (record.versions.size() > 1) child_holders_.diverged(child);
+  then(context, restored);
+}
+
+// A claim for a start that was given up meanwhile would fence the holder elsewhere.
+void EmbeddedStore::restore_again(ProcessContext& context, const Child& child, Role role,
+                                  const Part& part, const Answer& then) {
+  if (role != Role::holder || runs_here(child)) restore_part(context, child, role, part, then);
+  else then(context, error_answer(atom("superseded")));
+}
+
+// Any id of a server on demand can be read, so nothing is stored for one that was never written.
+void EmbeddedStore::claim_restored(ProcessContext& context, const Child& child,
+                                   const store::Record& record, const Term& restored,
+                                   const Answer& then) {
+  const bool is_fenced = consistency() == Consistency::fenced;
+  const Epoch epoch = is_fenced
+                          ? std::max(least_epoch(record), epoch_of_claims(views_.view()->number))
+                          : next(least_epoch(record));
+  Result<store::Sequence> last = is_fenced ? claim_parts(context, child) : store::Sequence{0};
+  if (last && (record.versions.empty() ? !tables_.is_unlisted(child) : !is_fenced)) {
+    const auto dot = claim(context, child, Role::holder, record, epoch);
+    last = dot ? Result<store::Sequence>(dot->sequence) : Error{dot.error()};
+  }
+  keep_lineage(child);
+  const auto claimed = [=, this, key = record.key](ProcessContext& in, const Term& result) {
+    if (result.is_atom("ok") && (is_fenced || !has_rival(replica().find(key)->versions, epoch)))
+      return then(in, restored);
+    again_.push_back([=, this](ProcessContext& own) {
+      restore_again(own, child, Role::holder, key.part, then);
     });
   };
-  return any_is(store::Fill::partial) && !any_is(store::Fill::whole);
+  if (last) records_.await(context, *last, claimed);
+  else claimed(context, not_written(last.error()));
 }
 
-std::optional<store::CopyProgress> EmbeddedStore::progress() const {
-  const auto progress = replica_->catch_up().progress();
-  return progress || !lacks_source() ? progress : store::CopyProgress{};
+// ---- epochs ----------------------------------------------------------------------------------
+
+void EmbeddedStore::claim_epoch(ProcessContext& context, const ChildKey& key, Role role,
+                                Answer then) {
+  const Child child(key);
+  // A shadow only lends its state to the holder, and must not outrank it.
+  const auto candidate = role == Role::candidate ? candidates_.find(child.name) : candidates_.end();
+  if (candidate != candidates_.end() && candidate->second.shadow &&
+      holder(child).epoch != Epoch::none)
+    return then(context, ok_answer(to_term(holder(child).epoch)));
+  if (role == Role::retired)
+    return then(context, error_answer(child_holders_.store_refusal(child, role)));
+  Claimant& claimant = holding(child, role).claimant;
+  while (claimant == Claimant::none) claimant = Claimant{++claimants_};
+  // A refusal excuses the instance that has asked, and not its successor.
+  const auto answer = [=, this, then = std::move(then)](ProcessContext& in, const Term& result) {
+    child_holders_.excusing(child, role_of(child, claimant), then)(in, result);
+  };
+  claim_epoch_of(context, child, claimant, answer);
 }
 
-bool EmbeddedStore::is_learner() const {
-  return progress() || std::ranges::any_of(connected_, [this](const auto& each) {
-           const auto& [node, known] = each;
-           const bool is_heard = replica_->peers().heard(node.atom_name()) != nullptr;
-           const PeerInfo* const peer = peers_.find(node);
-           return known.is_peer && !replica_->has_copied_from(node.atom_name()) &&
-                  (ring_.is_up(node) || (is_heard && peer && peer->leaving));
-         });
+Role EmbeddedStore::role_of(const Child& child, Claimant claimant) const {
+  if (holder(child).claimant == claimant) return Role::holder;
+  const auto candidate = candidates_.find(child.name);
+  const bool is_candidate =
+      candidate != candidates_.end() && candidate->second.claimant == claimant;
+  return is_candidate ? Role::candidate : Role::retired;
 }
 
-bool EmbeddedStore::has_heard_all() const {
-  return std::ranges::all_of(ring_.up(), [this](const Term& node) {
-    return node == ring_.self() || has_spoken(peers_.find(node));
+// A candidate elsewhere may have taken an epoch, so even a holder needs a barrier.
+void EmbeddedStore::claim_epoch_of(ProcessContext& context, const Child& child, Claimant claimant,
+                                   Answer then) {
+  if (const Term why = child_holders_.store_refusal(child, role_of(child, claimant)); !why.is_nil())
+    return then(context, error_answer(why));
+  when_readable(context, child.name, Barrier::yes, std::nullopt, std::move(then),
+                [=, this](ProcessContext& in, const Answer& answer) {
+                  claim_epoch_now(in, child, claimant, answer);
+                });
+}
+
+// While its request waits or is repeated, an instance may become the holder, or end. An epoch that
+// is claimed after its end would outrank its successor.
+void EmbeddedStore::claim_epoch_now(ProcessContext& context, const Child& child, Claimant claimant,
+                                    const Answer& then) {
+  const Role role = role_of(child, claimant);
+  if (const Term why = child_holders_.store_refusal(child, role); !why.is_nil())
+    return then(context, error_answer(why));
+  const ProcessWork again = [=, this](ProcessContext& in) {
+    claim_epoch_of(in, child, claimant, then);
+  };
+  const store::RecordPtr record = replica().find({child.name, kEpochPart});
+  Epoch epoch =
+      next(std::max(least_epoch(*record), record->versions.empty() ? of_removed_ : Epoch::none));
+  if (const View* const view = views_.view()) {
+    epoch = std::max(epoch, first_epoch(view->number));
+    if (view_of(epoch) > view->number) {
+      raise_highest(epoch);
+      views_.renew(context);
+      return again_.push_back(again);
+    }
+  }
+  const auto dot = claim(context, child, role, store::Record{record->key}, epoch);
+  if (!dot) return again_.push_back(again);
+  holding(child, role).epoch = epoch;
+  if (role == Role::holder) keep_lineage(child);
+  // Two that claim at the same time can take the same epoch. Both try again, a moment later.
+  const Run conclude = [=, this](ProcessContext& in, const Answer& answer) {
+    if (has_rival(replica().find(record->key)->versions, epoch)) again_.push_back(again);
+    else answer(in, ok_answer(to_term(epoch)));
+  };
+  records_.await(context, dot->sequence, [=, this](ProcessContext& in, const Term& result) {
+    if (!result.is_atom("ok")) again_.push_back(again);
+    else if (!records_.may_lag()) conclude(in, then);
+    else when_readable(in, child.name, Barrier::yes, std::nullopt, then, conclude);
   });
 }
 
-bool EmbeddedStore::has_all_of_group() const {
-  return replica_->header().fill != store::Fill::partial &&
-         std::ranges::all_of(group_.others, [this](const store::Member& member) {
-           return replica_->has_all_of(member);
-         });
+// ---- writes ----------------------------------------------------------------------------------
+
+void EmbeddedStore::commit(ProcessContext& context, const ChildKey& key, Role role,
+                           const Term& part, Commit value, Answer then) {
+  const Child child(key);
+  const Part stored = stored_part(part);
+  if (const auto error = store::check_size(value.state)) return then(context, not_written(*error));
+  if (role == Role::retired)
+    return then(context, error_answer(child_holders_.store_refusal(child, role)));
+  if (role == Role::holder)
+    return save_value(context, child, stored, std::move(value), std::move(then));
+  auto& unwritten = holding(child, role).unwritten;
+  const auto earlier = std::ranges::find(unwritten, stored, &std::pair<Part, Commit>::first);
+  if (earlier != unwritten.end()) earlier->second.append(std::move(value));
+  else unwritten.emplace_back(stored, std::move(value));
+  then(context, atom("ok"));
 }
 
-EmbeddedStore::Heirs EmbeddedStore::heirs(ProcessContext& context, const store::Clock& clock,
-                                          Kept kept) {
-  Heirs heirs;
-  for (const auto& [node, known] : connected_) {
-    const PeerInfo* const info = peers_.find(node);
-    if (!known.is_peer || !ring_.is_up(node) || !info || info->leaving) continue;
-    const store::Peer* const peer = replica_->peers().heard(node.atom_name());
-    if (peer && kept == Kept::on_disk && peer->status->disk == store::DiskState::failing) continue;
-    const bool has_data =
-        peer ? (kept == Kept::on_disk ? peer->status->synced : peer->clock).covers(clock)
-             : clock.empty();
-    (has_data ? heirs.with_data : heirs.without_data).insert(node);
-    if (!has_data) replica_->ask_for_status(member_of(node));
+void EmbeddedStore::save_value(ProcessContext& context, const Child& child, const Part& part,
+                               Commit value, Answer then) {
+  for_instance(context, child, Role::holder, kStoreTimeout,
+               child_holders_.excusing(child, Role::holder, std::move(then)),
+               [=, this, value = std::move(value)](ProcessContext& in, const Answer& answer) {
+                 write(in, child, part, value, answer);
+               });
+}
+
+void EmbeddedStore::write(ProcessContext& context, const Child& child, const Part& part,
+                          const Commit& value, const Answer& then) {
+  const Consistency how = consistency();
+  const store::RecordPtr record = replica().find({child.name, part});
+  const store::Versions& versions = record->versions;
+  Holding& own = holding(child, Role::holder);
+  const Basis& basis = own.basis(part);
+  // Under `keep_all` a stale instance begins a branch, unless an import has replaced its state.
+  const bool may_branch = how == Consistency::branching && highest_epoch(versions) > record->floor;
+  if (!may_branch && standing_of(versions, basis, how) == Standing::stale)
+    return then(context, error_answer(atom("superseded")));
+
+  Epoch epoch = least_epoch(*record);
+  if (how != Consistency::older) epoch = std::max(epoch, epoch_of_writes(views_.view()->number));
+  else if (own.writes == 0 || epoch == Epoch::none) epoch = next(epoch);
+  store::Write write{record->key, {{epoch, next_number(versions, epoch), value.state}}};
+  write.edits = value.edits;
+  if (how == Consistency::branching) write.replaces = basis;
+  const store::Version* const base = to_restore(versions, basis, how);
+  if (base && std::ranges::count(basis, base->dot) > 0) write.base = base->dot;
+  keep_writer();
+  const auto dot = records_.write(context, std::move(write));
+  if (!dot) return then(context, not_written(dot.error()));
+  ++own.writes;
+  const bool has_siblings = how == Consistency::branching && diverged_from(versions, basis);
+  own.bases[part] = {{*dot}};
+  if (has_siblings) changed(record->key);
+  if (how != Consistency::older) return records_.await(context, dot->sequence, then);
+  // Without views, a newer epoch shows only in what other members send before they acknowledge.
+  records_.await(context, dot->sequence, [=, this](ProcessContext& in, const Term& result) {
+    const bool superseded =
+        result.is_atom("ok") && highest_epoch(replica().find(record->key)->versions) > epoch;
+    then(in, superseded ? error_answer(atom("superseded")) : result);
+  });
+}
+
+// The next holder of a child that has left the table must hear of its last write first.
+void EmbeddedStore::follow(ProcessContext& context, const Term& supervisor, std::uint64_t since) {
+  if (replica().outbox().committed() == replica().outbox().last()) return;
+  const Supervisor* const local = tables_.table_of(supervisor);
+  std::vector<Term> ids;
+  if (!local || !local->recent_changes().since(since, ids) ||
+      !std::ranges::all_of(ids, [&](const Term& id) {
+        return runs_here({supervisor, id});
+      }))
+    records_.announce_writes(context);
+}
+
+// ---- deletions -------------------------------------------------------------------------------
+
+// Returns the last write of this member on which their absence depends. Under `quorum` the floor
+// keeps a late write of a fenced instance from bringing a record back.
+Result<store::Sequence> EmbeddedStore::erase(ProcessContext& context, const store::Records& records,
+                                             Epoch below) {
+  store::Sequence last = 0;
+  for (const store::RecordPtr& record : records) {
+    last = std::max(last, record->seen.of(replica().next_dot().writer));
+    if ((record->versions.empty() && !record->lost) || highest_epoch(record->versions) >= below)
+      continue;
+    store::Write write{record->key};
+    if (consistency() == Consistency::fenced) write.floor = epoch_of_writes(views_.view()->number);
+    const auto dot = records_.write(context, std::move(write));
+    if (!dot) return Error{dot.error()};
+    if (record->key.part == kEpochPart) of_removed_ = highest();
+    last = dot->sequence;
   }
-  step_soon(context);
-  return heirs;
+  return last;
+}
+
+// What is here goes at once, since the child has ended. What this member may lack goes after a
+// barrier, unless a later view has written it.
+void EmbeddedStore::remove(ProcessContext& context, const ChildKey& key, Answer then) {
+  const Child child(key);
+  const bool is_current = holder(child).is_current || !records_.may_lag();
+  end(child, Role::holder);
+  const auto conclude = [this](ProcessContext& in, const Result<store::Sequence>& last,
+                               const Answer& answer) {
+    if (!last) answer(in, not_written(last.error()));
+    else if (*last == 0) answer(in, atom("ok"));
+    else records_.await(in, *last, answer);
+  };
+  store::Records records = replica().group(child.name);
+  const bool is_intact = std::erase_if(records, [](const auto& each) { return each->lost; }) == 0;
+  const auto last = erase(context, records, kAnyEpoch);
+  if (!last || (is_current && is_intact && !waiting_of_.contains(child.name)))
+    return conclude(context, last, then);
+  const View* const view = views_.view();
+  const Epoch below = view ? first_epoch(view->number + 1) : kAnyEpoch;
+  const auto answer = [then = std::move(then)](ProcessContext& in, const Term& result) {
+    const bool is_unknown = result.is_tuple(2) && result[1].is_atom();
+    then(in, is_unknown ? error_answer(atom("not_replicated")) : result);
+  };
+  when_readable(context, child.name, Barrier::yes, kStoreTimeout, answer,
+                [=, this](ProcessContext& in, const Answer& done) {
+                  conclude(in, erase(in, replica().group(child.name), below), done);
+                });
 }
 
 }  // namespace supervisorring

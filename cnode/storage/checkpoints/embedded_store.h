@@ -1,159 +1,193 @@
-// EmbeddedStore: connects this member's replica (storage/embedded/replica.h) to the other members,
-// the views and the timers, and answers those who wait for it.
+// EmbeddedStore: the Store on the records that all members keep (replica_driver.h).
 //
-// It runs in the peer process. Requests may come from any process, and answers come in any.
+// storage/checkpoints/versions.h says which of concurrent versions counts, and
+// checkpoints_lineage.cpp tracks on which of them each instance here is based.
+// checkpoints_scans.cpp lists and imports.
+//
+// Invariants:
+//   - Where this member may lag, an instance reads or writes only after a barrier has passed that
+//     began when it was the holder. From then on, nobody else writes its records.
+//   - The requests of one child run in their order.
+//   - A damaged record is repaired or is an error. It never counts as absent.
 #pragma once
 
 #include <deque>
+#include <unordered_map>
+#include <unordered_set>
+#include <variant>
 
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/current_view.h"
-#include "cluster/member/peer_topic.h"
-#include "cluster/member/peers.h"
 #include "cluster/member/settings.h"
-#include "cluster/views/view.h"
-#include "otp/node/post_box.h"
-#include "storage/embedded/memory_disk.h"
-#include "storage/embedded/replica.h"
+#include "otp/util/ordered_table.h"
+#include "storage/checkpoints/replica_driver.h"
+#include "storage/checkpoints/versions.h"
+#include "storage/interface/store.h"
 #include "storage/interface/upcalls.h"
 
 namespace supervisorring {
 
-// A write that has not committed by then is answered with `not_replicated`.
-inline constexpr Duration kStoreTimeout = std::chrono::seconds(5);
+class ReplicatedLists;
 
-struct EmbeddedOptions {
-  store::Disk* disk = nullptr;  // not owned. Null: the records are kept in memory
-  std::size_t sync_disks = 0;   // with `sync`: a write waits for so many disks, or for a quorum
-  store::Limits limits;
-};
-
-class EmbeddedStore final : public PeerTopic {
+class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
  public:
-  // Gets ok or {error, Why}.
-  using Answer = std::function<void(ProcessContext&, const Term&)>;
-  class Listener {
-   public:
-    virtual ~Listener() = default;
-    virtual void changed(const store::Key&) = 0;  // by another member
-    virtual void stepped(ProcessContext&) = 0;    // barriers may have passed
-    virtual void swept(ProcessContext&) = 0;
-  };
-
-  EmbeddedStore(const RingView& ring, const MemberSettings& settings, const Peers& peers,
-                PostBox& peer_box, CurrentView& views, const StoreCheck& check)
+  EmbeddedStore(const RingView& ring, const MemberSettings& settings, CurrentView& views,
+                const ChildTables& tables, ChildHolders& holders, ReplicaDriver& records,
+                ReplicatedLists& lists)
       : ring_(ring),
         settings_(settings),
-        peers_(peers),
-        peer_box_(peer_box),
         views_(views),
-        check_(check) {}
-  // Call both before the node starts.
-  void set_listener(Listener& listener) { listener_ = &listener; }
-  void start(const EmbeddedOptions&, std::uint64_t seed);
+        tables_(tables),
+        child_holders_(holders),
+        records_(records),
+        lists_(lists) {
+    records.set_listener(*this);
+  }
 
-  store::Replica& replica() const { return *replica_; }
-  bool has_disk() const { return options_.disk != nullptr; }
-  // Writes may commit without this member, so a read needs a barrier.
-  bool may_lag() const { return !group_.voters.empty(); }
+  Epoch highest() const { return std::max(highest_, replica().header().highest_epoch); }
+  // Returns the children of the supervisor that have saved anything.
+  std::unordered_set<Term> ids_of(const Term& supervisor) const;
 
-  // ---- requests --------------------------------------------------------------------------------
-  // Error: it is not written.
-  Result<store::Dot> write(ProcessContext&, store::Write);
-  // The same for a key that an instance here may hold, which then finds its state replaced.
-  Result<store::Dot> write_for_holder(ProcessContext&, store::Write);
-  // Answers when that write of this member has committed.
-  void await(ProcessContext&, store::Sequence, Answer);
-  store::Round barrier(ProcessContext&);
-  // Answers ok when this member is active and has all that has committed.
-  void after_barrier(ProcessContext&, Answer);
-  // Makes this a new, empty replica. REQUIRES: it shares its records with nobody until `then`.
-  void erase_all(ProcessContext&, ProcessWork then);
-  // Answers ok when the record is good, and otherwise with a text that says what to do.
-  void repair(ProcessContext&, const store::Key&, Answer);
-  void announce_writes(ProcessContext&);
-  void forget_callers() { waiting_.clear(), repairing_.clear(), reading_.clear(); }
+  void export_page(ProcessContext&, const Term& cursor, Answer) override;
+  void reserve_epochs(ProcessContext&, Epoch, Answer) override;
+  void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer) override;
 
-  // ---- who has the data ------------------------------------------------------------------------
-  // This member lacks some of what the members that are up had when it met them.
-  bool is_learner() const;
-  // Returns nullopt unless catching up takes more than a moment.
-  std::optional<store::CopyProgress> progress() const;
-  bool has_heard_all() const;  // the members that are up
-  bool has_all_of_group() const;
-  enum class Kept : bool { in_memory, on_disk };
-  struct Heirs {
-    NodeSet with_data, without_data;
-  };
-  // Tells which of the members that stay have all that `clock` covers, and asks the others again.
-  Heirs heirs(ProcessContext&, const store::Clock&, Kept);
+  void look(ProcessContext&, const ChildKey&, Role, Answer) override;
+  void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) override;
+  void commit(ProcessContext&, const ChildKey&, Role, const Term& part, Commit, Answer) override;
+  void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) override;
 
-  // ---- inputs ----------------------------------------------------------------------------------
-  // A view has passed without this member, so no write that waits will be acknowledged.
+  void follow(ProcessContext&, const Term& supervisor, std::uint64_t since) override;
+  bool may_have(const ChildKey&) const override;
+  void begin(const ChildKey&, Role, bool shadow = false) override;
+  void end(const ChildKey&, Role) override;
+  void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) override;
+  void absorb(const ChildKey&, const Term& lineage) override;
+  void discard(ProcessContext&, const ChildKey&, const Term& lineage) override;
+  Result<Term> diverged_state(const ChildKey&) override;
+  void remove(ProcessContext&, const ChildKey&, Answer) override;
+  void read(ProcessContext&, const ChildKey&, Answer) override;
+  void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) override;
+  void due(ProcessContext&, store::DueTime, const store::DueRow&, std::size_t, DuePage) override;
+  std::unique_ptr<SavedStates> states_of(const Term& supervisor) override;
+
+  // A view has passed without this member.
   void fence(ProcessContext&);
-  void written(ProcessContext&, const std::optional<store::DiskError>&);
-  bool handle_timer(ProcessContext&, const Term& message);  // false: it is another message
-
-  std::optional<Term::Pair> entry() const override;
-  Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
-  std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
-  void gone(ProcessContext&, const Term& node) override;
-  // Also for each new view, whose members get the clock before this returns.
-  void ring_changed(ProcessContext&) override;
-  void sweep(ProcessContext&) override;
+  void forget_callers() { records_.forget_callers(), waiting_.clear(), again_.clear(); }
 
  private:
+  class OfSupervisor;
+  using Part = std::string;  // as in a store::Key
+  using Run = std::function<void(ProcessContext&, const Answer&)>;
+
+  struct Child : ChildKey {
+    std::string name;
+    Child(const ChildKey& key) : ChildKey(key), name(stored_name(key)) {}
+  };
+  // Names an instance that has asked for an epoch, also after it has become the holder.
+  enum class Claimant : std::uint32_t { none };
+  // What the store knows of an instance on this member.
+  struct Holding {
+    struct Based {
+      Basis basis;
+      bool is_presumed = false;  // it is what was here when the instance began, which has not read
+    };
+    std::map<Part, Based> bases;
+    Epoch epoch = Epoch::none;  // the one that it has asked for
+    std::uint64_t writes = 0;
+    bool shadow = false;
+    bool is_current = false;  // its barrier has passed
+    Claimant claimant = Claimant::none;
+    std::vector<std::pair<Part, Commit>> unwritten;  // a candidate's states
+    // The diverged versions that are being merged into this instance.
+    std::vector<std::pair<Part, store::Dot>> merging;
+
+    const Basis& basis(const Part&) const;
+    void merges(const Part&, const store::Version*);
+  };
+  // A request that waits until the store is available and its barrier has passed.
   struct Waiting {
-    Instant until;
+    std::string name;
+    store::Round barrier;
+    Instant since;
+    std::optional<Duration> patience;  // none: for as long as this member may get a view
+    Run run;
     Answer then;
   };
-  struct Connected {
-    Term writer;           // from its hello
-    bool is_peer = false;  // the replica knows it
-  };
 
-  void look_at_members();
-  store::Group wanted_group() const;
-  void drop_peer(const Term& node, Connected&);
-  bool lacks_source() const;
-  void step_soon(ProcessContext&);
-  void step(ProcessContext&);
-  void send(ProcessContext&, const std::vector<store::Send>&);
-  bool may_acknowledge() const;
-  void answer(ProcessContext&, store::Sequence up_to, const Term& result);
-  void conclude(ProcessContext&, const store::RepairEnded&);
-  void answer_readers(ProcessContext&);
-  void go_on_erasing(ProcessContext&);
-  void set_timer(ProcessContext&);
-  void look_at_damage(ProcessContext&);
+  store::Replica& replica() const { return records_.replica(); }
+  bool is_unused() const;
+  store::Records records_of(const Child&) const;  // without tombstones
+  Consistency consistency() const;
+  bool is_available() const;
+  void raise_highest(Epoch epoch) { highest_ = std::max(highest_, epoch); }
+  bool runs_here(const ChildKey&) const;
+  Holding& holding(const Child&, Role);
+  const Holding& holder(const Child&) const;
+
+  // checkpoints_queue.cpp
+  enum class Barrier : bool { no, yes };
+  void when_readable(ProcessContext&, const std::string& name, Barrier, std::optional<Duration>,
+                     Answer, Run);
+  void for_instance(ProcessContext&, const Child&, Role, std::optional<Duration>, Answer, Run);
+  void run_repaired(ProcessContext&, const std::string& name, const Part& from, const Run&,
+                    const Answer&);
+  Waiting next_waiting();
+  void stepped(ProcessContext&) override;
+  void swept(ProcessContext&) override;
+
+  // embedded_store.cpp
+  void claim_early(ProcessContext&, const Child&, Role);
+  Result<store::Sequence> claim_parts(ProcessContext&, const Child&);
+  Result<store::Dot> claim(ProcessContext&, const Child&, Role, const store::Record&, Epoch);
+  void restore_part(ProcessContext&, const Child&, Role, const Part&, Answer);
+  void restore_now(ProcessContext&, const Child&, Role, const Part&, const Answer&);
+  void restore_again(ProcessContext&, const Child&, Role, const Part&, const Answer&);
+  void claim_restored(ProcessContext&, const Child&, const store::Record&, const Term& restored,
+                      const Answer&);
+  Role role_of(const Child&, Claimant) const;
+  void claim_epoch_of(ProcessContext&, const Child&, Claimant, Answer);
+  void claim_epoch_now(ProcessContext&, const Child&, Claimant, const Answer&);
+  Epoch least_epoch(const store::Record&) const;
+  void save_value(ProcessContext&, const Child&, const Part&, Commit, Answer);
+  void write(ProcessContext&, const Child&, const Part&, const Commit&, const Answer&);
+  Result<store::Sequence> erase(ProcessContext&, const store::Records&, Epoch below);
+
+  // checkpoints_lineage.cpp
+  void presume_bases(const Child&, Holding&);
+  Term lineage_of(const Child&) const;
+  void inherit();
+  void inherit(const Child&);
+  void keep_lineage(const Child&);
+  void keep_writer();
+  void changed(const store::Key&) override;
+
+  // checkpoints_scans.cpp
+  void export_states(ProcessContext&, const store::Key& first, std::size_t done, const Answer&);
+  Term export_specs(const Term& position, std::size_t done) const;
+  Term specs_cursor(std::size_t left, std::size_t done) const;
+  Term exported(std::vector<Term> records, const Term& next, std::size_t done) const;
+  void import_state(ProcessContext&, const BackupRecord&, Overwrite, Answer);
 
   const RingView& ring_;
   const MemberSettings& settings_;
-  const Peers& peers_;
-  PostBox& peer_box_;
   CurrentView& views_;
-  const StoreCheck& check_;
-  Listener* listener_ = nullptr;
-  EmbeddedOptions options_;
-  store::MemoryDisk memory_;
-  std::unique_ptr<store::Replica> replica_;
-  std::map<Term, Connected, Precedes> connected_;
-  store::Group group_;
-
-  std::multimap<store::Sequence, Waiting> waiting_;
-  std::multimap<store::Key, Answer> repairing_;
-  std::multimap<store::Round, Waiting> reading_;
-  ProcessWork erased_;  // while erase_all() is under way
-  bool step_is_due_ = false;
-  std::optional<Instant> timer_at_;
-  Term timer_;
-  std::optional<store::Clock> clock_at_corruption_;
-  int sweeps_without_source_ = 0;
+  const ChildTables& tables_;
+  ChildHolders& child_holders_;
+  ReplicaDriver& records_;
+  ReplicatedLists& lists_;
+  std::unordered_map<std::string, Holding> holders_, candidates_;           // by name
+  std::unordered_map<Term, OrderedTable<Term, std::monostate>> contested_;  // ids, by supervisor
+  std::deque<Waiting> waiting_;
+  std::unordered_map<std::string, std::size_t> waiting_of_;  // how many, by name
+  std::vector<ProcessWork> again_;                           // claims that did not succeed
+  Epoch highest_ = Epoch::none;                              // of those that are not stored
+  Epoch of_removed_ = Epoch::none;  // no child that was removed had a higher one
+  std::uint32_t claimants_ = 0;
+  bool inherited_ = false, keeps_writer_ = false;
 };
 
-// What an operator can do while no member can give this one the data.
-inline constexpr const char* kNoSourceRemedy =
-    "no member that is up has all checkpoints. Start one that has them. If none is left, stop the "
-    "nodes, and put back a copy of states.db, or delete that file and use ringnode restore";
+// Returns the state of a loaded version as {State}, or [] if there is none.
+Result<Term> state_of(const store::Version*);
 
 }  // namespace supervisorring

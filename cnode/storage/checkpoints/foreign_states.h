@@ -8,7 +8,7 @@
 #pragma once
 
 #include "cluster/views/view_record.h"
-#include "storage/checkpoints/embedded_store.h"
+#include "storage/checkpoints/replica_driver.h"
 #include "storage/interface/keys.h"
 
 namespace supervisorring {
@@ -17,8 +17,8 @@ enum class DisplacedAction : std::uint8_t { list, swap, drop };
 
 class ForeignStates {
  public:
-  using Answer = EmbeddedStore::Answer;
-  ForeignStates(EmbeddedStore& records, const CurrentView& views)
+  using Answer = ReplicaDriver::Answer;
+  ForeignStates(ReplicaDriver& records, const CurrentView& views)
       : records_(records), views_(views) {}
 
   // Returns the loaded states of some children, each with all its parts. Only `records`, `next` and
@@ -50,7 +50,7 @@ class ForeignStates {
   // Runs `work` after a barrier, and answers with its result when its writes have committed.
   void commit(ProcessContext&, std::function<Term(ProcessContext&)> work, Answer);
 
-  EmbeddedStore& records_;
+  ReplicaDriver& records_;
   const CurrentView& views_;
 };
 

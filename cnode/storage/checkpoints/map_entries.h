@@ -1,6 +1,6 @@
-// Checkpoints as version 1 of states.db stores them: entries of a replicated map (replica/), whose
-// values are {Epoch, Number, {State} | [] | {Bytes, Hash}}. The last is the stub of a large state
-// that is stored apart.
+// Checkpoints as version 1 of states.db stores them: entries of a replicated map
+// (storage/replica/), whose values are {Epoch, Number, {State} | [] | {Bytes, Hash}}. The last is
+// the stub of a large state that is stored apart.
 #pragma once
 
 #include "storage/embedded/record.h"

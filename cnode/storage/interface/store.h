@@ -97,7 +97,8 @@ class Store {
   // Reads the whole state on any member, and claims nothing. It answers as restore() does.
   virtual void read(ProcessContext&, const ChildKey&, Answer) = 0;
 
-  // ---- for the courier -------------------------------------------------------------------------
+  // ---- for the dispatcher
+  // -------------------------------------------------------------------------
   struct Due {
     store::DueRow row;  // Its key is the backend's own.
     ChildKey child;     // Both fields are [] if the key cannot be read.

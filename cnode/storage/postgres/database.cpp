@@ -78,7 +78,7 @@ void Database::resumed(ProcessContext& context) {
 void Database::rewound(ProcessContext& context, postgres::MemberId id) {
   ++rewinds_;
   keep_id(id);
-  store.give_up(context, DatabaseStore::Which::all, [](const Term&) { return true; });
+  store.give_up(context, PostgresStore::Which::all, [](const Term&) { return true; });
 }
 
 // A new node without a volume must not hide that the tables of its cluster have vanished.

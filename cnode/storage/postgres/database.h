@@ -8,7 +8,7 @@
 #include "cluster/member/settings.h"
 #include "otp/node/post_box.h"
 #include "storage/postgres/database_lists.h"
-#include "storage/postgres/database_store.h"
+#include "storage/postgres/postgres_store.h"
 #include "storage/postgres/session.h"
 
 namespace supervisorring {
@@ -43,7 +43,7 @@ class Database final : public PeerTopic, private postgres::Session::Listener {
 
   postgres::Session session, scans;
   DatabaseLists lists;
-  DatabaseStore store;
+  PostgresStore store;
 
  private:
   void resumed(ProcessContext&) override;

@@ -1,20 +1,20 @@
-// DatabaseLists: the ChildLists whose specs are in PostgreSQL.
+// DatabaseLists: the SpecStore whose specs are in PostgreSQL.
 //
 // Every member has a copy of all specs. It reads them at each new connection, and reads a row again
 // when it is notified of a change. Store::remove() deletes a spec together with its child's states.
 #pragma once
 
-#include "storage/interface/child_lists.h"
+#include "storage/interface/spec_store.h"
 #include "storage/postgres/keys.h"
 #include "storage/postgres/session.h"
 
 namespace supervisorring {
 
-class DatabaseLists final : public ChildLists {
+class DatabaseLists final : public SpecStore {
  public:
   DatabaseLists(const Peers& peers, const ChildTables& tables, FaultListener& fault_listener,
                 postgres::Session& session)
-      : ChildLists(peers, tables, fault_listener), session_(session) {}
+      : SpecStore(peers, tables, fault_listener), session_(session) {}
 
   void reload(ProcessContext&);
   bool is_loaded() const { return loaded_; }

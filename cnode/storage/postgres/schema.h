@@ -8,7 +8,7 @@
 namespace supervisorring::postgres {
 
 // `name` is {Supervisor, Id}. It, `spec`, `part` and `state` are in the external term format.
-// `claim` and `hop` are described in storage/postgres/database_store.h, `repeats` in
+// `claim` and `hop` are described in storage/postgres/postgres_store.h, `repeats` in
 // otp/supervisor/start_attempt.h.
 inline constexpr const char* kCreateTables = R"(
   do $$

@@ -86,7 +86,7 @@ void ReplicatedLists::forget_repeats(ProcessContext& context) {
 // ---- writing --------------------------------------------------------------------------------
 
 void ReplicatedLists::write(ProcessContext& context, const Term& supervisor, const Term& id,
-                            const std::optional<Term>& spec, ChildList::Answer then) {
+                            const std::optional<Term>& spec, SpecSource::Answer then) {
   if (spec && is_void(*spec)) return then(context, error_answer(atom("superseded")));
   const auto attempt = spec ? attempt_in(*spec) : std::nullopt;
   if (attempt && attempt->is_repeat() && !views_.has_older_members()) {
@@ -108,7 +108,7 @@ void ReplicatedLists::write(ProcessContext& context, const Term& supervisor, con
 }
 
 void ReplicatedLists::retract(ProcessContext& context, const Term& supervisor, const Term& id,
-                              ChildList::Answer then) {
+                              SpecSource::Answer then) {
   const Term key = tuple(supervisor, id);
   std::vector<replica::Dot> own;
   for (const replica::Version& version : map().find(key))
@@ -118,7 +118,7 @@ void ReplicatedLists::retract(ProcessContext& context, const Term& supervisor, c
 }
 
 void ReplicatedLists::confirm(ProcessContext& context, const Term& supervisor, const Term& id,
-                              ChildList::Answer then) {
+                              SpecSource::Answer then) {
   const auto confirmed = [this, supervisor, id, then = std::move(then)](ProcessContext& in,
                                                                         const Term& result) {
     then(in, keeps(supervisor, id) ? result : error_answer(atom("not_replicated")));

@@ -1,4 +1,4 @@
-// ReplicatedLists: the ChildLists that all our members keep, as one replicated map (replica/).
+// ReplicatedLists: the SpecStore that all our members keep, as one replicated map (replica/).
 //
 // The key {Supervisor, Id} has the spec. {Supervisor, Id, Request} has the number of an attempt
 // that has voided the earlier ones (otp/supervisor/start_attempt.h), until no member can still
@@ -8,7 +8,7 @@
 
 #include <vector>
 
-#include "storage/interface/child_lists.h"
+#include "storage/interface/spec_store.h"
 #include "storage/specs/shared_map.h"
 
 namespace supervisorring {
@@ -18,16 +18,16 @@ inline constexpr std::size_t kListCopies = 2;
 // A repeat is forgotten when all members have been in the view with it for this long.
 inline constexpr Duration kRememberRepeats = std::chrono::seconds(60);
 
-class ReplicatedLists : public SharedMap, public ChildLists {
+class ReplicatedLists : public SharedMap, public SpecStore {
  public:
-  using Answer = ChildLists::Answer;
+  using Answer = SpecStore::Answer;
 
   ReplicatedLists(const RingView& ring, const MemberSettings& settings, const Peers& peers,
                   CurrentView& views, const ChildTables& tables, FaultListener& fault_listener,
                   const StoreCheck& check)
       : SharedMap(ring, settings, peers, views, check, "children", "the list of added children",
                   kListCopies),
-        ChildLists(peers, tables, fault_listener) {}
+        SpecStore(peers, tables, fault_listener) {}
 
   Result<bool> start(const std::vector<replica::Row>& rows, Disk* disk, std::uint64_t seed);
 
@@ -59,7 +59,7 @@ class ReplicatedLists : public SharedMap, public ChildLists {
   struct Unheard {
     Term supervisor, id;
     Instant until;
-    ChildList::Answer then;
+    SpecSource::Answer then;
   };
 
   struct Repeat {

@@ -106,7 +106,7 @@ void BeamGlobalSup::ended(ProcessContext& context, const Term& reason) {
   sup_->down_since = context.time().now;
   sup_->why = "it ended: " + to_text(reason, 200);
   beam_.forget(sup_->name);
-  parts_.who_owns.ended(*sup_);
+  parts_.resolver.ended(*sup_);
   context.send(kPeerName, atom("$announce"));
 }
 

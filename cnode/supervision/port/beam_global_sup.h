@@ -10,7 +10,7 @@
 
 #include "otp/node/process.h"
 #include "placement/owners/child_faults.h"
-#include "placement/owners/who_owns.h"
+#include "placement/owners/owner_resolver.h"
 #include "supervision/port/beam.h"
 #include "supervision/processes/process_factory.h"
 
@@ -19,7 +19,7 @@ namespace supervisorring {
 class BeamGlobalSup : public Process {
  public:
   struct Parts {
-    WhoOwns& who_owns;
+    OwnerResolver& resolver;
     ChildFaults& faults;
     ProcessFactory& processes;
   };

@@ -84,12 +84,12 @@ void PortRequests::handle_change(ProcessContext& context, const Term& id, const 
   if (!sup) return answer(id, noproc(function, arguments));
   const Term* const sent = beam_.kept(sent_key(id));
   if (sent) return change_there(context, change, *sent);
-  const auto owner = started ? parts_.who_owns.owner_of(*sup, *started)
-                             : parts_.who_owns.owner_of(*sup, arguments[1]);
+  const auto owner = started ? parts_.resolver.owner_of(*sup, *started)
+                             : parts_.resolver.owner_of(*sup, arguments[1]);
   const auto changed = [this, id](ProcessContext&, const Term& result) {
     answer(id, ok_answer(result));
   };
-  if (change_without_owner(context, parts_.who_owns, parts_.views, parts_.faults, parts_.store,
+  if (change_without_owner(context, parts_.resolver, parts_.views, parts_.faults, parts_.store,
                            *sup, change.request, changed))
     return;
   if (!owner.node)

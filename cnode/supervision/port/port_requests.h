@@ -11,9 +11,9 @@
 
 #include "cluster/member/peers.h"
 #include "placement/owners/child_faults.h"
+#include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
 #include "placement/owners/view_driver.h"
-#include "placement/owners/who_owns.h"
 #include "storage/interface/store.h"
 #include "supervision/port/beam.h"
 
@@ -25,7 +25,7 @@ class PortRequests {
     const Peers& peers;
     const Supervisors& supervisors;
     ViewDriver& views;
-    WhoOwns& who_owns;
+    OwnerResolver& resolver;
     ChildFaults& faults;
     Store& store;
   };

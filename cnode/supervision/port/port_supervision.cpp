@@ -15,7 +15,7 @@ namespace {
 const Term kSetsKey = tuple(atom("nano_ring"), atom("sets"));
 
 PortRequests::Parts request_parts(SupervisionState& all) {
-  return {all.peers, all.supervisors, all.views, all.who_owns, all.faults, all.stores.store};
+  return {all.peers, all.supervisors, all.views, all.resolver, all.faults, all.stores.store};
 }
 
 Result<LwwSet> read_set(const Term& term) {
@@ -100,7 +100,7 @@ void PortSupervision::define_beside_others(ProcessContext& context, PortSupervis
     return define(context, std::move(given), false);
   const Term name = given.name, set = to_term(good->flags.members), global = given.global;
   asked_about_.insert_or_assign(name, global);
-  supervision_.state()->who_owns.find_by_all(
+  supervision_.state()->resolver.find_by_all(
       context, name,
       [this, given = std::move(given), set](ProcessContext& later,
                                             std::vector<Term> found) mutable {
@@ -135,8 +135,8 @@ void PortSupervision::define(ProcessContext& context, PortSupervisor given, bool
   sup->flags = good->flags;
   sup->static_children = std::move(good->children);
   sup->handlers = std::move(good->handlers);
-  sup->list = make_child_list(sup->definition, sup->handlers, *state->settings.host,
-                              state->stores.children);
+  sup->list = make_spec_source(sup->definition, sup->handlers, *state->settings.host,
+                               state->stores.children);
   beam_.takeover.insert_or_assign(name, std::move(given.children));
   if (taken_over) {
     sup->owners.told_kind = Owners::Told::unknown;  // what the predecessor has told the BEAM
@@ -149,7 +149,7 @@ void PortSupervision::define(ProcessContext& context, PortSupervisor given, bool
   beam_.stand_in(name, given.local);
   beam_.stand_in(name_of_child_manager(name), given.manager);
   const SpawnOptions options{name_of_global_sup(name), TrapExit::yes, Term()};
-  const BeamGlobalSup::Parts parts{state->who_owns, state->faults, supervision_};
+  const BeamGlobalSup::Parts parts{state->resolver, state->faults, supervision_};
   if (!context.spawn(std::make_unique<BeamGlobalSup>(beam_, parts, sup), options)) {
     sup->phase = SupervisorPhase::down;
     return beam_.order(tuple(atom("supervisor_refused"), name, atom("already_running")));

@@ -113,10 +113,10 @@ Term count_children_here(const SupervisorState& sup) {
                count("workers", [](const Term& child) { return child[2].is_atom("worker"); })});
 }
 
-bool change_without_owner(ProcessContext& context, WhoOwns& who_owns, const ViewDriver& views,
+bool change_without_owner(ProcessContext& context, OwnerResolver& resolver, const ViewDriver& views,
                           ChildFaults& faults, Store& store, SupervisorState& sup,
                           const Term& request, const Store::Answer& then) {
-  if (request[0].is_atom("start_child") || !who_owns.runs_nowhere(sup, request[1])) return false;
+  if (request[0].is_atom("start_child") || !resolver.runs_nowhere(sup, request[1])) return false;
   const ChildKey child{sup.name, request[1]};
   const bool restarts = request[0].is_atom("restart_child");
   if (restarts && !faults.has(child)) return false;
@@ -125,7 +125,7 @@ bool change_without_owner(ProcessContext& context, WhoOwns& who_owns, const View
     return then(context, atom("ok")), true;
   }
   // As in OTP, a child that is merely away has to be terminated first.
-  const bool waits_for_node = sup.manager->waits_for(child.id, *who_owns.ring_of(sup)).is_atom();
+  const bool waits_for_node = sup.manager->waits_for(child.id, *resolver.ring_of(sup)).is_atom();
   if (!restarts && !waits_for_node && !is_terminated(views, sup, child.id) &&
       !faults.quarantine(child))
     return then(context, error_answer(atom("restarting"))), true;
@@ -138,10 +138,10 @@ bool change_without_owner(ProcessContext& context, WhoOwns& who_owns, const View
   return true;
 }
 
-std::vector<Term> children_without_owner(WhoOwns& who_owns, const ViewDriver& views,
+std::vector<Term> children_without_owner(OwnerResolver& resolver, const ViewDriver& views,
                                          SupervisorState& sup, const std::vector<Term>& lists) {
   if (!sup.manager) return {};
-  if (!who_owns.nobody_holds(sup)) return sup.manager->waiting();
+  if (!resolver.nobody_holds(sup)) return sup.manager->waiting();
   std::unordered_set<Term> listed;
   for (const Term& list : lists)
     for (const Term& child : list.elements())

@@ -15,7 +15,7 @@
 #include "otp/node/process.h"
 #include "otp/supervisor/intensity.h"
 #include "placement/owners/child_faults.h"
-#include "storage/interface/child_lists.h"
+#include "storage/interface/spec_store.h"
 #include "supervision/processes/process_factory.h"
 
 namespace supervisorring {
@@ -27,7 +27,7 @@ class GlobalSup : public Process {
     const MemberSettings& settings;
     const Peers& peers;
     ChildFaults& faults;
-    ChildLists& children;
+    SpecStore& children;
     ProcessFactory& processes;
   };
   GlobalSup(const Parts& parts, std::shared_ptr<SupervisorState> sup)

@@ -121,7 +121,7 @@ std::vector<ChildSpec> JoinGuard::known_children(const Term& supervisor) const {
   return children;
 }
 
-// Goes by the `members` that the other member announced. who_owns.h reports a disagreement.
+// Goes by the `members` that the other member announced. owner_resolver.h reports a disagreement.
 bool JoinGuard::owned_here(const PeerHello& hello, const Term& supervisor) const {
   const SupervisorState* const sup = parts_.supervisors.find(supervisor);
   if (!sup) return false;
@@ -133,7 +133,7 @@ bool JoinGuard::owned_here(const PeerHello& hello, const Term& supervisor) const
          std::ranges::count(set->second.nodes, parts_.ring.self()) > 0;
 }
 
-// Only before this node is up: later its supervisors are placed by all members (who_owns.h).
+// Only before this node is up: later its supervisors are placed by all members (owner_resolver.h).
 std::string JoinGuard::refused(const Term& legacy, const Term& supervisor) const {
   const SupervisorState* const sup = parts_.supervisors.find(supervisor);
   if (parts_.ring.is_up(parts_.ring.self()) || !sup || sup->flags.members.is_all()) return "";
@@ -237,7 +237,7 @@ void JoinGuard::leave_to_beams(ProcessContext& context) {
   if (missing.size() == parts_.supervisors.by_name.size() && !parts_.ring.is_up(parts_.ring.self()))
     missing.clear();
   for (const auto& [name, sup] : parts_.supervisors)
-    parts_.who_owns.leave_to_beams(context, *sup, std::move(missing[sup->name]));
+    parts_.resolver.leave_to_beams(context, *sup, std::move(missing[sup->name]));
   std::erase_if(found_, [&](const RemoteSupervisor& found) {
     const SupervisorState* const sup = parts_.supervisors.find(found.name);
     return sup && !sup->without_class.empty();

@@ -16,8 +16,8 @@
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/peers.h"
 #include "otp/node/process.h"
+#include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
-#include "placement/owners/who_owns.h"
 #include "storage/stores.h"
 #include "supervision/processes/join_check.h"
 #include "supervision/processes/top_sup.h"
@@ -29,7 +29,7 @@ struct JoinGuardParts {
   const RingView& ring;
   const Peers& peers;
   const Supervisors& supervisors;
-  WhoOwns& who_owns;
+  OwnerResolver& resolver;
   Stores& stores;
   const WorkerRegistry& workers;
   TopSupHandle& top;

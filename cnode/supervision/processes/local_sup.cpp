@@ -5,8 +5,8 @@
 #include "cluster/gossip/evidence.h"
 #include "cluster/gossip/partition.h"
 #include "otp/supervisor/start_answer.h"
-#include "supervision/processes/keep_child.h"
 #include "supervision/processes/listeners.h"
+#include "supervision/processes/spec_writer.h"
 #include "worker/server/server_protocol.h"
 
 namespace supervisorring {

@@ -19,20 +19,20 @@
 #include "otp/node/ambiguous_exits.h"
 #include "otp/node/process.h"
 #include "placement/owners/child_faults.h"
+#include "placement/owners/owner_resolver.h"
 #include "placement/owners/view_driver.h"
-#include "placement/owners/who_owns.h"
 #include "storage/interface/dropped_states.h"
 #include "storage/interface/store.h"
 #include "supervision/processes/child_host.h"
 #include "supervision/processes/evictions.h"
 #include "supervision/processes/instances.h"
-#include "supervision/processes/keep_child.h"
+#include "supervision/processes/spec_writer.h"
 #include "supervisorring/worker.h"
 #include "worker/child/native_process.h"
 
 namespace supervisorring {
 
-class Courier;
+class Dispatcher;
 
 class LocalSup : public Process {
  public:
@@ -41,7 +41,7 @@ class LocalSup : public Process {
     const MemberSettings& settings;
     const Peers& peers;
     ViewDriver& views;
-    WhoOwns& who_owns;
+    OwnerResolver& resolver;
     ChildFaults& faults;
     Store& store;
     DroppedStates& dropped;
@@ -49,8 +49,8 @@ class LocalSup : public Process {
     NativeRuntime& native;
     AmbiguousExits& ambiguous_exits;
     HostFactory& factory;
-    ChildKeeper& keeper;
-    Courier& courier;
+    SpecWriter& keeper;
+    Dispatcher& dispatcher;
   };
   LocalSup(const Parts& parts, std::shared_ptr<SupervisorState> sup, Term parent)
       : parts_(parts), sup_(std::move(sup)), parent_(std::move(parent)) {}

@@ -7,9 +7,9 @@
 #include "supervision/processes/change_request.h"
 #include "supervision/processes/failing_children.h"
 #include "supervision/processes/join_check.h"
-#include "supervision/processes/keep_child.h"
 #include "supervision/processes/local_sup.h"
-#include "supervision/timers/courier.h"
+#include "supervision/processes/spec_writer.h"
+#include "supervision/timers/dispatcher.h"
 
 namespace supervisorring {
 
@@ -132,7 +132,7 @@ bool LocalSup::add_on_beam(ProcessContext& context, const Term& from, const Term
   const auto checked = check_child_spec(spec, std::nullopt);
   const auto* const child = std::get_if<ChildSpec>(&checked);
   if (!child || has_class_for(parts_.workers, *child)) return false;
-  const auto owners = parts_.who_owns.ring_of(*sup_);
+  const auto owners = parts_.resolver.ring_of(*sup_);
   const auto beam = std::ranges::find_if(parts_.peers.connected, [&](const auto& each) {
     return each.second.is_beam() && each.second.hello->runs(sup_->name) && owners->has(each.first);
   });
@@ -142,7 +142,7 @@ bool LocalSup::add_on_beam(ProcessContext& context, const Term& from, const Term
       [this, from, lacks = without_class({*child}, [](const auto&) { return false; })](
           ProcessContext& own, const CallResult& answer) {
         if (answer.ok && read_start_answer(answer.value).kind == StartAnswer::Kind::started)
-          parts_.who_owns.leave_to_beams(own, *sup_, lacks);
+          parts_.resolver.leave_to_beams(own, *sup_, lacks);
         own.answer(from, answer);
       });
   return true;
@@ -216,7 +216,7 @@ LocalSup::Answer LocalSup::after_forgetting(const Term& id, Answer then) {
     const auto removed = [=, self = context.self()](ProcessContext& in, const Term& result) {
       in.run_in(self, [=](ProcessContext& own) { then(own, result); });
     };
-    parts_.courier.forget({sup_->name, id});
+    parts_.dispatcher.forget({sup_->name, id});
     parts_.store.remove(context, {sup_->name, id}, removed);
   };
 }

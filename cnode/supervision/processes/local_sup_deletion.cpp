@@ -7,7 +7,7 @@
 
 #include "otp/term/answer.h"
 #include "supervision/processes/local_sup.h"
-#include "supervision/timers/courier.h"
+#include "supervision/timers/dispatcher.h"
 
 namespace supervisorring {
 namespace {
@@ -40,7 +40,7 @@ void LocalSup::delete_server(ProcessContext& context, const Term& tag, const Ter
     deleting_.erase(deleting_.find(id));
     if (read.is_tagged("error", 2) && read[1].is_atom()) return then(own, read);
     if (has_unsent_messages(read))
-      return parts_.courier.access().activate_and_ask(
+      return parts_.dispatcher.access().activate_and_ask(
           own, tuple(sup_->name, id), table_change(atom("always"), {}, atom("delete")),
           [then](ProcessContext& in, const auto& answer) { then(in, deletion_answer(answer)); });
     // The owner may have changed during the read.

@@ -10,7 +10,7 @@
 #include "otp/supervisor/start_answer.h"
 #include "otp/term/answer.h"
 #include "supervision/processes/local_sup.h"
-#include "supervision/timers/courier.h"
+#include "supervision/timers/dispatcher.h"
 
 namespace supervisorring {
 
@@ -112,7 +112,7 @@ void LocalSup::start_server(ProcessContext& context, const Term& id, Answer then
 // Another member may have newer code. Each attempt of a caller tries one, and this returns false
 // when all have failed.
 bool LocalSup::delegate(ProcessContext& context, const Term& from, const Term& id) {
-  const auto owners = parts_.who_owns.ring_of(*sup_);
+  const auto owners = parts_.resolver.ring_of(*sup_);
   std::vector<Term> members(owners->members().begin(), owners->members().end());
   const NodeSet& tried = cannot_load_[id];
   std::erase_if(members, [&](const Term& node) {
@@ -239,7 +239,7 @@ bool LocalSup::handle_on_demand_message(ProcessContext& context, const Term& mes
     context.send_after(delay + kReactivationMargin, context.self(),
                        tuple(atom("$reactivate"), message[1]));
   } else if (message.is_tagged("$reactivate", 2)) {
-    reactivate(context, sup_->name, parts_.who_owns.owner_of(*sup_, message[1]).node, message[1]);
+    reactivate(context, sup_->name, parts_.resolver.owner_of(*sup_, message[1]).node, message[1]);
   } else if (message.is_tagged("server_load", 3)) {
     sup_->servers->reported(message[1], message[2], context.time().now);
   } else {
@@ -264,7 +264,7 @@ void LocalSup::forget_passivated(ProcessContext& context, const Term& id) {
   sup_->local->call(next_call_++, tuple(atom("delete_child"), id), context.time().now);
   // If this fails, what stays is the initial state.
   if (erased_.erase(id) > 0) {
-    parts_.courier.forget({sup_->name, id});
+    parts_.dispatcher.forget({sup_->name, id});
     parts_.store.remove(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
   }
   forget_holding(id);

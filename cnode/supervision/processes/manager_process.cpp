@@ -39,7 +39,7 @@ void ManagerProcess::started(ProcessContext& context) {
   sup_->manager_box.open(context.self());
   sup_->manager_is_starting = false;
   sup_->list->started();
-  parts_.who_owns.decide(context, *sup_);
+  parts_.resolver.decide(context, *sup_);
   // The manager outlives this process.
   if (parts_.settings.host->kind() == MemberKind::beam)
     sup_->manager->set_native([&workers = parts_.workers](const ChildSpec& spec) {
@@ -100,7 +100,7 @@ void ManagerProcess::handle_message(ProcessContext& context, const Term& message
 
 void ManagerProcess::handle_call(ProcessContext& context, const Term& from, const Term& request) {
   if (request.is_tagged("get_node", 2)) {
-    const auto owner = parts_.who_owns.owner_of(*sup_, request[1]);
+    const auto owner = parts_.resolver.owner_of(*sup_, request[1]);
     return context.reply(from, owner.node ? *owner.node : tuple(atom("error"), owner.why));
   }
   const Router::Routed routed = Router::unwrap(request);
@@ -147,7 +147,7 @@ void ManagerProcess::handle_onnode(ProcessContext& context, const Term& request)
     context.send(from[0], tuple(from[1], atom("executed"), tuple(atom("error"), std::move(error))));
   };
   if (parts_.ring.minority()) return executed(minority_term(parts_.ring.nodes(), parts_.ring.up()));
-  const auto owner = parts_.who_owns.owner_of(*sup_, request[1]);
+  const auto owner = parts_.resolver.owner_of(*sup_, request[1]);
   if (!owner.node) return executed(owner.why);
   // An owner that copies the store would only send the request back.
   const bool owner_copies = parts_.views.stays_out(*owner.node) && parts_.ring.settled() &&
@@ -201,8 +201,8 @@ Term ManagerProcess::state_for_sys() const {
 // ---- ring and children ----------------------------------------------------------------------
 
 std::shared_ptr<const Ring> ManagerProcess::owners() const {
-  const auto agreed = parts_.ring.minority() ? nullptr : parts_.who_owns.agreed_ring(*sup_);
-  return agreed ? agreed : parts_.who_owns.eligible_ring(*sup_);
+  const auto agreed = parts_.ring.minority() ? nullptr : parts_.resolver.agreed_ring(*sup_);
+  return agreed ? agreed : parts_.resolver.eligible_ring(*sup_);
 }
 
 void ManagerProcess::follow_views(ProcessContext& context) {
@@ -234,7 +234,7 @@ void ManagerProcess::activate_view(ProcessContext& context) {
 bool ManagerProcess::ring_is_new() const {
   const RingView& view = parts_.ring;
   return view.ring() != last_ring_ || owners() != last_owners_ || view.format() != last_format_ ||
-         parts_.who_owns.settled(*sup_) != last_settled_ || view.leaving() != last_leaving_ ||
+         parts_.resolver.settled(*sup_) != last_settled_ || view.leaving() != last_leaving_ ||
          view.minority() != last_minority_;
 }
 
@@ -264,7 +264,7 @@ void ManagerProcess::handle_ring(ProcessContext& context) {
 void ManagerProcess::take_ring(ProcessContext& context) {
   const RingView& view = parts_.ring;
   last_ring_ = view.ring(), last_owners_ = owners(), last_format_ = view.format(),
-  last_settled_ = parts_.who_owns.settled(*sup_), last_leaving_ = view.leaving();
+  last_settled_ = parts_.resolver.settled(*sup_), last_leaving_ = view.leaving();
   if (view.minority() != last_minority_)
     sup_->manager->stand_down(last_minority_ = view.minority(), context.time().now);
   forwarder_.ring_changed();
@@ -332,7 +332,7 @@ void ManagerProcess::set_timer(ProcessContext& context) {
 void ManagerProcess::tell_up(ProcessContext& context) {
   const ChildManager::Status status = sup_->manager->status();
   const bool busy = sup_->list->reading() || !sup_->manager->knows_holders() ||
-                    !parts_.who_owns.settled(*sup_) || status.waiting_to_start > 0 ||
+                    !parts_.resolver.settled(*sup_) || status.waiting_to_start > 0 ||
                     status.starting > 0 || status.asked_for > 0;
   const bool ends_soon = parts_.ring.settled() || parts_.connected.joins_connected();
   if (busy && ends_soon && context.time().now < *sup_->up_until) return;

@@ -19,10 +19,10 @@
 #include "placement/owners/child_faults.h"
 #include "placement/owners/connected_nodes.h"
 #include "placement/owners/draining.h"
+#include "placement/owners/owner_resolver.h"
 #include "placement/owners/view_driver.h"
-#include "placement/owners/who_owns.h"
-#include "storage/interface/child_lists.h"
 #include "storage/interface/dropped_states.h"
+#include "storage/interface/spec_store.h"
 #include "storage/interface/store.h"
 #include "supervisorring/worker.h"
 
@@ -39,12 +39,12 @@ class ManagerProcess : public Process {
     const MemberSettings& settings;
     const Peers& peers;
     ViewDriver& views;
-    WhoOwns& who_owns;
+    OwnerResolver& resolver;
     Draining& draining;
     ConnectedNodes& connected;
     ChildFaults& faults;
     Store& store;
-    ChildLists& children;
+    SpecStore& children;
     DroppedStates& dropped;
     const WorkerRegistry& workers;
     MoveRate& move_rate;
@@ -89,7 +89,7 @@ class ManagerProcess : public Process {
 
   const Parts parts_;
   std::shared_ptr<SupervisorState> sup_;
-  // The ring of all up members, and of those that own the children (who_owns.h).
+  // The ring of all up members, and of those that own the children (owner_resolver.h).
   std::shared_ptr<const Ring> last_ring_, last_owners_;
   HashFormat last_format_ = HashFormat::minor_version_1;
   bool last_settled_ = false, last_leaving_ = false, last_minority_ = false;

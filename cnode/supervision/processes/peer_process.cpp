@@ -22,7 +22,7 @@ bool is_hello_or_gossip(const Term& body) {
 
 void PeerProcess::started(ProcessContext& context) {
   parts_.peer_box.open(context.self());
-  parts_.who_owns.started(context);
+  parts_.resolver.started(context);
   parts_.draining.started(context);
   parts_.weights.started();
   parts_.connected.started(context);
@@ -118,8 +118,8 @@ void PeerProcess::sweep(ProcessContext& context) {
   });
   for (PeerTopic* topic : parts_.topics) topic->sweep(context);
   parts_.native.look_at_callbacks(context);
-  parts_.who_owns.forget_strangers(context);
-  parts_.who_owns.ask_legacy(context);
+  parts_.resolver.forget_strangers(context);
+  parts_.resolver.ask_legacy(context);
   if (nudge_at_ && *nudge_at_ <= context.time().now) nudge_legacy(context);
   context.send_after(kSweep, context.self(), kSweepMessage);
 }
@@ -140,7 +140,7 @@ void PeerProcess::look_at_all(ProcessContext& context) {
     all_known_ = false;
     context.connect(node);
   }
-  parts_.who_owns.sweep(context);
+  parts_.resolver.sweep(context);
   tell_of_partitions(context);
 }
 
@@ -198,7 +198,7 @@ void PeerProcess::nudge_if_needed(ProcessContext& context, const Term& node,
                  if (!answer.ok || !answer.value.is_proper_list() || !sup->runs()) return;
                  const auto is_anothers = [&](const Term& child) {
                    if (!child.is_tuple(4) || !child[1].is_pid()) return false;
-                   const auto owner = parts_.who_owns.owner_of(*sup, child[0]);
+                   const auto owner = parts_.resolver.owner_of(*sup, child[0]);
                    return owner.node && *owner.node != node;
                  };
                  if (std::ranges::any_of(answer.value.elements(), is_anothers))
@@ -220,7 +220,7 @@ void PeerProcess::handle_ring(ProcessContext& context) {
   all_known_ = false;
   last_ring_ = parts_.ring.ring();
   for (PeerTopic* topic : parts_.topics) topic->ring_changed(context);
-  parts_.who_owns.sweep(context);
+  parts_.resolver.sweep(context);
   nudge_at_ = context.time().now + kNudgeAfter;
   nudge_again_ = true;
   for (const Term& node : parts_.ring.up())
@@ -267,13 +267,13 @@ void PeerProcess::tell_leaving(ProcessContext& context, const Term& node, const 
 void PeerProcess::handle_announce(ProcessContext& context) {
   all_known_ = false;
   for (const auto& [node, peer] : parts_.peers.connected) send_hello(context, node, false);
-  parts_.who_owns.look(context);
+  parts_.resolver.look(context);
 }
 
 void PeerProcess::became_legacy(ProcessContext& context, const Term& node) {
-  parts_.who_owns.is_legacy(node);
-  parts_.who_owns.look(context);
-  parts_.who_owns.ask_legacy(context);
+  parts_.resolver.is_legacy(node);
+  parts_.resolver.look(context);
+  parts_.resolver.ask_legacy(context);
   tell_managers(context, node);
 }
 
@@ -353,9 +353,9 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
   if (!hello.answer) send_hello(context, node, true);
   // A hello on a new connection cancels what was said on the one before.
   if (told_leaving_) tell_leaving(context, node, peer);
-  parts_.who_owns.heard(node, *peer.hello);
+  parts_.resolver.heard(node, *peer.hello);
   tell_topics(context, node, hello.entries);
-  parts_.who_owns.look(context);
+  parts_.resolver.look(context);
   tell_managers(context, node);
 }
 
@@ -415,7 +415,7 @@ void PeerProcess::handle_leaving(ProcessContext& context, const Term& node,
                                               to_text(leaving.key, 100));
   all_known_ = false;
   peer->second.leaving = true;
-  parts_.who_owns.look(context);  // those that are drained may be the only ones that stay
+  parts_.resolver.look(context);  // those that are drained may be the only ones that stay
   for (const auto& [name, sup] : parts_.supervisors)
     sup->manager_box.put(context, [sup = sup, node](ProcessContext& ctx) {
       sup->manager->peer_is_leaving(node, ctx.time().now);

@@ -23,10 +23,10 @@
 #include "otp/node/process.h"
 #include "placement/owners/connected_nodes.h"
 #include "placement/owners/draining.h"
+#include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
 #include "placement/owners/view_driver.h"
 #include "placement/owners/weights.h"
-#include "placement/owners/who_owns.h"
 #include "storage/stores.h"
 #include "supervision/processes/process_factory.h"
 #include "worker/child/native_process.h"
@@ -49,7 +49,7 @@ class PeerProcess : public Process {
     Peers& peers;
     const Supervisors& supervisors;
     ViewDriver& views;
-    WhoOwns& who_owns;
+    OwnerResolver& resolver;
     Draining& draining;
     Weights& weights;
     ConnectedNodes& connected;

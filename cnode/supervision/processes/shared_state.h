@@ -22,17 +22,17 @@
 #include "placement/owners/draining.h"
 #include "placement/owners/electorate_topic.h"
 #include "placement/owners/local_children.h"
+#include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
 #include "placement/owners/view_driver.h"
 #include "placement/owners/weights.h"
-#include "placement/owners/who_owns.h"
 #include "storage/interface/dropped_states.h"
 #include "storage/stores.h"
 #include "supervision/processes/child_host.h"
-#include "supervision/processes/keep_child.h"
 #include "supervision/processes/leave_state.h"
+#include "supervision/processes/spec_writer.h"
 #include "supervision/processes/top_sup.h"
-#include "supervision/timers/courier.h"
+#include "supervision/timers/dispatcher.h"
 #include "supervisorring/worker.h"
 #include "worker/child/native_process.h"
 
@@ -47,7 +47,7 @@ struct SupervisionState {
         settings{.has_database = options.connection != nullptr},
         stores(ring, settings, peers, peer_box, views, local_children, local_children, faults,
                options) {
-    topics.push_back(&courier);
+    topics.push_back(&dispatcher);
     if (!stores.database) return;
     topics.push_back(stores.database.get());
     topics.push_back(&database_watch.emplace(ring, views, draining, *stores.database));
@@ -67,8 +67,8 @@ struct SupervisionState {
   MoveRate move_rate;  // of children that move away, while this member is drained
   ElectorateTopic electorate{settings, peers};
   ViewDriver views{ring,        settings, peers,    electorate, peer_box,
-                   supervisors, stores,   draining, who_owns};
-  Draining draining{ring, settings, peers, views, supervisors, move_rate, who_owns};
+                   supervisors, stores,   draining, resolver};
+  Draining draining{ring, settings, peers, views, supervisors, move_rate, resolver};
   Weights weights{ring, settings};
   ConnectedNodes connected{ring, settings, peers, supervisors};
   DroppedStates dropped;
@@ -81,9 +81,9 @@ struct SupervisionState {
   // They are not owned. A member has to hear of the views before it hears of the maps.
   std::vector<PeerTopic*> topics{&electorate,     &views,  &draining,  &weights, &stores.lists,
                                  &stores.records, &faults, &connected, &merge,   &availability};
-  WhoOwns who_owns{ring, settings, peers, views, supervisors, draining, weights, faults};
-  ChildKeeper keeper{ring, peers, supervisors, views, who_owns};
-  Courier courier{peers, views, supervisors, who_owns, stores.store};
+  OwnerResolver resolver{ring, settings, peers, views, supervisors, draining, weights, faults};
+  SpecWriter keeper{ring, peers, supervisors, views, resolver};
+  Dispatcher dispatcher{peers, views, supervisors, resolver, stores.store};
 
   // Call it before the node starts.
   void set_host(Host& host, HostFactory& its_factory) {

@@ -87,7 +87,7 @@ void SuperSup::handle_prepare_leave(ProcessContext& context, const Term& from) {
 bool SuperSup::may_be_taken(SupervisorState& sup, Instant now) const {
   if (parts_.ring.minority() || !parts_.views.has_quorum() || sup.manager->nobody_takes(now))
     return false;
-  const auto eligible = parts_.who_owns.eligible_ring(sup);
+  const auto eligible = parts_.resolver.eligible_ring(sup);
   return !sup.manager->nobody_owns() ||
          std::ranges::any_of(eligible->members(), [&](const Term& node) {
            const PeerInfo* const peer = parts_.peers.find(node);
@@ -154,8 +154,8 @@ void SuperSup::skip_pause(Instant now) {
 // Returns true once they are over. A member that has been declared down is not asked.
 bool SuperSup::await_last_calls(ProcessContext& context) {
   if (last_calls_) return last_calls_->are_over(context.time().now);
-  using enum LastCalls::Kind;
-  std::vector<LastCalls::Asked> nodes;
+  using enum CallerDrain::Kind;
+  std::vector<CallerDrain::Asked> nodes;
   if (parts_.settings.host->kind() == MemberKind::beam)
     nodes.push_back({context.node_name(), beam_member});
   for (const auto& [node, peer] : parts_.peers.connected) {
@@ -163,7 +163,7 @@ bool SuperSup::await_last_calls(ProcessContext& context) {
       nodes.push_back({node, peer.hello && !peer.is_beam() ? c_node : beam_member});
     else if (std::ranges::count(parts_.ring.nodes(), node) == 0) nodes.push_back({node, other});
   }
-  last_calls_ = std::make_shared<LastCalls>([this](ProcessContext& own) { check_leave(own); });
+  last_calls_ = std::make_shared<CallerDrain>([this](ProcessContext& own) { check_leave(own); });
   last_calls_->ask(context, nodes);
   return last_calls_->are_over(context.time().now);
 }

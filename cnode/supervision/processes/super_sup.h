@@ -13,13 +13,13 @@
 #include "cluster/member/peers.h"
 #include "cluster/member/settings.h"
 #include "otp/node/process.h"
+#include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
 #include "placement/owners/view_driver.h"
-#include "placement/owners/who_owns.h"
 #include "storage/checkpoints/data_handover.h"
 #include "storage/interface/dropped_states.h"
 #include "storage/stores.h"
-#include "supervision/processes/last_calls.h"
+#include "supervision/processes/caller_drain.h"
 #include "supervision/processes/leave_state.h"
 
 namespace supervisorring {
@@ -35,7 +35,7 @@ class SuperSup : public Process {
     const Peers& peers;
     const Supervisors& supervisors;
     ViewDriver& views;
-    WhoOwns& who_owns;
+    OwnerResolver& resolver;
     Stores& stores;
     DroppedStates& dropped;
     LeaveState& leave;
@@ -69,8 +69,8 @@ class SuperSup : public Process {
   const Parts parts_;
   std::vector<std::pair<Term, Term>> monitors_;  // reference, name of the global supervisor
   std::vector<Leaver> leavers_;
-  std::shared_ptr<LastCalls> last_calls_;  // null until the children are gone
-  std::optional<DataHandover> data_;       // the same
+  std::shared_ptr<CallerDrain> last_calls_;  // null until the children are gone
+  std::optional<DataHandover> data_;         // the same
   bool has_handed_over_ = false, check_is_due_ = false;
   Instant checked_at_{};
 };

@@ -52,10 +52,10 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
     };
     SupervisionState& all = *state_;
     const SuperSup::Parts super_sup{all.ring,        all.settings, all.peers,
-                                    all.supervisors, all.views,    all.who_owns,
+                                    all.supervisors, all.views,    all.resolver,
                                     all.stores,      all.dropped,  all.leave};
     const PeerProcess::Parts peer{all.ring,      all.settings, all.peers,    all.supervisors,
-                                  all.views,     all.who_owns, all.draining, all.weights,
+                                  all.views,     all.resolver, all.draining, all.weights,
                                   all.connected, all.stores,   all.native,   all.peer_box,
                                   all.topics,    *this};
     spawn(std::make_unique<SuperSup>(super_sup), kSuperSupName, TrapExit::no);
@@ -81,8 +81,8 @@ Result<bool> Supervision::define(SupervisorDefinition definition) {
     return Error{"expected an atom as a supervisor's name, got " + to_text(name, 100)};
   const auto sup =
       std::shared_ptr<SupervisorState>(new SupervisorState{std::move(definition), name});
-  sup->list = make_child_list(sup->definition, sup->handlers, *state_->settings.host,
-                              state_->stores.children);
+  sup->list = make_spec_source(sup->definition, sup->handlers, *state_->settings.host,
+                               state_->stores.children);
   if (!state_->supervisors.by_name.emplace(std::string(name.atom_name()), sup).second)
     return Error{"the supervisor " + to_text(name) + " is defined twice"};
   return true;
@@ -105,17 +105,17 @@ std::unique_ptr<Process> Supervision::global_sup(std::shared_ptr<SupervisorState
 
 std::unique_ptr<Process> Supervision::local_sup(std::shared_ptr<SupervisorState> sup, Term parent) {
   SupervisionState& all = *state_;
-  const LocalSup::Parts parts{all.ring,     all.settings, all.peers,           all.views,
-                              all.who_owns, all.faults,   all.stores.store,    all.dropped,
-                              all.workers,  all.native,   all.ambiguous_exits, *all.factory,
-                              all.keeper,   all.courier};
+  const LocalSup::Parts parts{all.ring,     all.settings,  all.peers,           all.views,
+                              all.resolver, all.faults,    all.stores.store,    all.dropped,
+                              all.workers,  all.native,    all.ambiguous_exits, *all.factory,
+                              all.keeper,   all.dispatcher};
   return std::make_unique<LocalSup>(parts, std::move(sup), std::move(parent));
 }
 
 std::unique_ptr<Process> Supervision::manager(std::shared_ptr<SupervisorState> sup) {
   SupervisionState& all = *state_;
   const ManagerProcess::Parts parts{
-      all.ring,     all.settings,  all.peers,    all.views,        all.who_owns,
+      all.ring,     all.settings,  all.peers,    all.views,        all.resolver,
       all.draining, all.connected, all.faults,   all.stores.store, all.stores.children,
       all.dropped,  all.workers,   all.move_rate};
   return std::make_unique<ManagerProcess>(parts, std::move(sup));
@@ -123,7 +123,7 @@ std::unique_ptr<Process> Supervision::manager(std::shared_ptr<SupervisorState> s
 
 std::unique_ptr<Process> Supervision::join_guard(const Term& from, std::vector<Term> members) {
   SupervisionState& all = *state_;
-  const JoinGuardParts parts{all.ring,   all.peers,   all.supervisors, all.who_owns,
+  const JoinGuardParts parts{all.ring,   all.peers,   all.supervisors, all.resolver,
                              all.stores, all.workers, all.top};
   return all.factory->join_guard(parts, from, std::move(members));
 }
@@ -141,8 +141,8 @@ void Supervision::save(ProcessContext& context, std::optional<Commit> commit,
     const ChildKey key{sup->name, instance->first};
     if (!commit) return state_->stores.store.claim_epoch(context, key, instance->second, tell);
     const Store::Answer saved =
-        state_->courier.watching(context, key, instance->second, *commit,
-                                 counting_save(context, *sup, key.id, *commit, tell));
+        state_->dispatcher.watching(context, key, instance->second, *commit,
+                                    counting_save(context, *sup, key.id, *commit, tell));
     // A candidate that has its state serves the callers that have found it by its registered name.
     // Their replies must wait for a real write.
     const auto as_holder = [all = state_.get(), key, commit, saved](ProcessContext& in) {

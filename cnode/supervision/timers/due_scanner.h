@@ -19,7 +19,7 @@
 
 namespace supervisorring {
 
-// The longest time for which the courier postpones a message or a timer.
+// The longest time for which the dispatcher postpones a message or a timer.
 inline constexpr Duration kLongestPostponement = std::chrono::seconds(30);
 
 // The rows that operators ask for.

@@ -7,7 +7,7 @@ namespace supervisorring {
 namespace {
 
 constexpr Duration kActivationTimeout = std::chrono::seconds(10);
-// A handler may take long, and the courier does not wait for this when a member fails.
+// A handler may take long, and the dispatcher does not wait for this when a member fails.
 constexpr Duration kDeliveryTimeout = std::chrono::minutes(10);
 // Only busy servers gain from a cached pid, so the cache is small and is often emptied.
 constexpr Duration kPidIsRecent = std::chrono::seconds(10);
@@ -50,7 +50,7 @@ SupervisorState* ServerAccess::supervisor(const Term& name) const {
 
 bool ServerAccess::owns(ProcessContext& context, const Term& server) const {
   SupervisorState* const sup = supervisor(server[0]);
-  return sup != nullptr && who_owns_.owner_of(*sup, server[1]).node == context.node_name();
+  return sup != nullptr && resolver_.owner_of(*sup, server[1]).node == context.node_name();
 }
 
 void ServerAccess::activate(ProcessContext& context, const Term& server, const Then& then) {
@@ -74,7 +74,7 @@ void ServerAccess::activate(ProcessContext& context, const Term& server, const T
              {kActivationTimeout}, activated);
   };
   if (SupervisorState* const sup = supervisors_.find(server[0]); sup != nullptr && sup->runs()) {
-    const auto owner = who_owns_.owner_of(*sup, server[1]);
+    const auto owner = resolver_.owner_of(*sup, server[1]);
     return at_owner(context, {owner.node.has_value(), owner.node.value_or(owner.why)});
   }
   for (const auto& [node, peer] : peers_.connected)

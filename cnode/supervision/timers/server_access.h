@@ -1,4 +1,4 @@
-// ServerAccess: how the courier and operators reach the message table of a server on any member.
+// ServerAccess: how the dispatcher and operators reach the message table of a server on any member.
 // Each function makes one attempt, and answers in the process that has called it.
 #pragma once
 
@@ -37,8 +37,9 @@ class ServerAccess {
   using Then = std::function<void(ProcessContext&, const ServerAnswer&)>;
   using Rows = std::function<void(ProcessContext&, const Result<std::vector<MessageRow>>&)>;
 
-  ServerAccess(const Peers& peers, const Supervisors& supervisors, WhoOwns& who_owns, Store& store)
-      : peers_(peers), supervisors_(supervisors), who_owns_(who_owns), store_(store) {}
+  ServerAccess(const Peers& peers, const Supervisors& supervisors, OwnerResolver& resolver,
+               Store& store)
+      : peers_(peers), supervisors_(supervisors), resolver_(resolver), store_(store) {}
 
   // Returns null unless this member runs it, with servers on demand.
   SupervisorState* supervisor(const Term& name) const;
@@ -59,7 +60,7 @@ class ServerAccess {
  private:
   const Peers& peers_;
   const Supervisors& supervisors_;
-  WhoOwns& who_owns_;
+  OwnerResolver& resolver_;
   Store& store_;
   std::unordered_map<Term, std::size_t> open_;  // by pid
   std::unordered_map<Term, Term> recent_;       // by server

@@ -12,7 +12,7 @@
 namespace supervisorring::durable {
 namespace {
 
-// The courier names the timers that it is busy with in each request.
+// The dispatcher names the timers that it is busy with in each request.
 constexpr std::size_t kMaxTimerNameBytes = 1024;
 
 void post(const Term& operation) {

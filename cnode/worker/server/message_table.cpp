@@ -11,7 +11,7 @@ namespace {
 
 // With the replies, all kinds together stay below what the store takes for one state.
 constexpr std::size_t kMaxBacklogBytes = 4U << 20, kMaxReceiptBytes = 12U << 20;
-// One answer to the courier has at most so many lanes, and so many rows of each.
+// One answer to the dispatcher has at most so many lanes, and so many rows of each.
 constexpr std::size_t kListedLanes = 128, kListedRows = 128;
 
 }  // namespace
@@ -73,7 +73,7 @@ void MessageTable::drop_own() {
   }
 }
 
-// ---- for the courier -------------------------------------------------------------------------
+// ---- for the dispatcher -------------------------------------------------------------------------
 
 MessageTable::Served MessageTable::serve(const Term& request, WallMs now) {
   if (request.is_tuple(2)) return {due_lanes(request[1], now)};

@@ -1,7 +1,7 @@
 // MessageTable: the timers, messages, receipts and dead letters of an active server, as its next
-// write will leave them. It executes the operations of docs/internals/messages.md, and the courier
-// (supervision/timers/courier.h) decides on them. erl/server/supervisorring_message_table.erl is
-// the same table on a BEAM.
+// write will leave them. It executes the operations of docs/internals/messages.md, and the
+// dispatcher (supervision/timers/dispatcher.h) decides on them.
+// erl/server/supervisorring_message_table.erl is the same table on a BEAM.
 //
 // Changes are staged until commit() or roll_back(). Malformed terms throw BadTerm.
 #pragma once
@@ -43,7 +43,7 @@ class MessageTable {
     bool writes = false;  // The reply has to wait for a write, even if no row has changed.
     Term job = {};        // {cast | info, Bytes} or `delete` to run before the commit, or []
   };
-  // Serves a request of the courier. REQUIRES: nothing is staged.
+  // Serves a request of the dispatcher. REQUIRES: nothing is staged.
   Served serve(const Term& request, WallMs now);
 
   bool is_staged() const { return !undo_.empty(); }

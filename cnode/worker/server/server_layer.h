@@ -10,7 +10,7 @@
 //   {crashed}                   {stop, Reason}, once everything is saved
 //   {used}, at the end of a cast
 //   {edit, Edits, HasRows}, of the message table
-//   {tended, From, Result}, for a request of the courier that ran no handler
+//   {tended, From, Result}, for a request of the dispatcher that ran no handler
 #pragma once
 
 #include <cstdint>

@@ -62,7 +62,7 @@ class ServerLedger {
   std::size_t open_calls() const { return open_.size(); }
   bool is_settled() const { return unsaved_ != Unsaved::change && !writing_; }
   // The record of a server that has deleted itself stays for as long as it has replies. One
-  // that has rows in its message table is passivated as usual, since the courier comes back.
+  // that has rows in its message table is passivated as usual, since the dispatcher comes back.
   Deletion deletion(WallMs now) const;
   bool is_deleted() const { return requests_.is_deleted(); }
   WallMs last_expiry() const { return requests_.last_expiry(); }

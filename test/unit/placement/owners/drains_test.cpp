@@ -137,7 +137,7 @@ class SupDrain : public SupCluster {
     return *members.at(name)->supervision->state();
   }
   std::string owner_by(const std::string& asked, const Term& id) {
-    const auto owner = state(asked).who_owns.owner_of(*state(asked).find(atom("Elixir.S")), id);
+    const auto owner = state(asked).resolver.owner_of(*state(asked).find(atom("Elixir.S")), id);
     return owner.node ? std::string(owner.node->atom_name()) : "none";
   }
   void start(const std::vector<ChildSpec>& specs, const std::vector<std::string>& names = kThree) {

@@ -15,7 +15,7 @@ class SupWeights : public SupCluster {
   }
   std::string owner_by(const std::string& asked, const Term& id) {
     SupervisionState& state = *members.at(asked)->supervision->state();
-    const auto owner = state.who_owns.owner_of(*state.find(atom("Elixir.S")), id);
+    const auto owner = state.resolver.owner_of(*state.find(atom("Elixir.S")), id);
     return owner.node ? std::string(owner.node->atom_name()) : "none";
   }
   // Each child runs once, where all say that it belongs.

@@ -1,5 +1,5 @@
-// A supervisor whose children belong to some members only (placement/owners/who_owns.h): nodes of
-// ours, and what stands in for BEAMs with and without a program.
+// A supervisor whose children belong to some members only (placement/owners/owner_resolver.h):
+// nodes of ours, and what stands in for BEAMs with and without a program.
 #include <algorithm>
 
 #include "sup_cluster.h"

@@ -1,7 +1,7 @@
-// What children save (storage/checkpoints/checkpoints.h), on whole members. Lives with kills:
+// What children save (storage/checkpoints/embedded_store.h), on whole members. Lives with kills:
 // ringsim
 // --class killed.
-#include "storage/checkpoints/checkpoints.h"
+#include "storage/checkpoints/embedded_store.h"
 
 #include <gtest/gtest.h>
 

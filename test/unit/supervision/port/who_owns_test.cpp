@@ -1,5 +1,5 @@
 // What a BEAM is told of a supervisor whose children belong to some members
-// (placement/owners/who_owns.h), and which of its starts are refused.
+// (placement/owners/owner_resolver.h), and which of its starts are refused.
 #include "port_fixture.h"
 
 namespace supervisorring {

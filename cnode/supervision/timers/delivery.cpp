@@ -1,4 +1,4 @@
-#include "supervision/timers/errand.h"
+#include "supervision/timers/delivery.h"
 
 #include <algorithm>
 #include <chrono>
@@ -36,14 +36,14 @@ std::string server_text(const Term& server) {
 
 }  // namespace
 
-void Errand::start(ProcessContext& context, WallMs confirmed) {
+void Delivery::start(ProcessContext& context, WallMs confirmed) {
   const Term lane = rows_[0].lane;
   const RowKind kind = kind_of_lane(lane);
   if (kind == RowKind::timer) {
     const auto timer = TimerBody::from(rows_[0].body);
     const Term job = tuple(timer.callback, timer.bytes);
     access_.ask(context, pid_, table_change(rows_[0].is_present(), {after_firing(context)}, job),
-                wall_ms(context), next(&Errand::fired));
+                wall_ms(context), next(&Delivery::fired));
   } else if (kind == RowKind::message) {
     // Each origin has a receipt of its own, so only its messages can guard each other's order.
     const auto is_of_another = [&](const MessageRow& row) { return row.id[0] != rows_[0].id[0]; };
@@ -52,25 +52,25 @@ void Errand::start(ProcessContext& context, WallMs confirmed) {
     const auto cached = access_.recent_pid(context, target());
     is_cached_pid_ = cached.has_value();
     if (cached) target_activated(context, {ServerAnswer::Kind::replied, *cached});
-    else access_.activate(context, target(), next(&Errand::target_activated));
+    else access_.activate(context, target(), next(&Delivery::target_activated));
   } else if (kind == RowKind::receipt) {
     const std::int64_t counter = ReceiptBody::from(rows_[0].body).counter;
     senders_.check(context, {lane[1][0], server_, lane[1][1], counter},
-                   std::bind_front(&Errand::sender_checked, shared_from_this()));
+                   std::bind_front(&Delivery::sender_checked, shared_from_this()));
   } else {
     conclude(context, {rows_[0].update(kParked, rows_[0].body)});
   }
 }
 
-ServerAccess::Then Errand::next(Step step) {
+ServerAccess::Then Delivery::next(Step step) {
   return [self = shared_from_this(), step](ProcessContext& own, const ServerAnswer& answer) {
     ((*self).*step)(own, answer);
   };
 }
 
-// The server may have been passivated or moved while the errand has waited for another one.
-void Errand::ask_own(ProcessContext& context, const MessageRow& guard, std::vector<Term> operations,
-                     Step step) {
+// The server may have been passivated or moved while the delivery has waited for another one.
+void Delivery::ask_own(ProcessContext& context, const MessageRow& guard,
+                       std::vector<Term> operations, Step step) {
   const Term request = table_change(guard.is_present(), std::move(operations));
   const ServerAccess::Then then = next(step);
   const auto again = [this, request, then](ProcessContext& own, const ServerAnswer& activated) {
@@ -85,21 +85,21 @@ void Errand::ask_own(ProcessContext& context, const MessageRow& guard, std::vect
               });
 }
 
-void Errand::conclude(ProcessContext& context, std::vector<Term> operations) {
-  ask_own(context, rows_[0], std::move(operations), &Errand::concluded);
+void Delivery::conclude(ProcessContext& context, std::vector<Term> operations) {
+  ask_own(context, rows_[0], std::move(operations), &Delivery::concluded);
 }
 
-void Errand::concluded(ProcessContext& context, const ServerAnswer& answer) {
+void Delivery::concluded(ProcessContext& context, const ServerAnswer& answer) {
   done_(context, answer.is("done") ? end_ : answer.is("stale") ? End::changed : End::lost);
 }
 
-Term Errand::burial(ProcessContext& context, const Term& callback, const Term& bytes,
-                    const Term& source) const {
+Term Delivery::burial(ProcessContext& context, const Term& callback, const Term& bytes,
+                      const Term& source) const {
   const DeadBody dead{callback, bytes, source, binary(to_text(crash_, 500)), wall_ms(context)};
   return tuple(atom("append"), tuple(atom("dead"), Term()), to_term(kParked), dead.term());
 }
 
-void Errand::log_burial(ProcessContext& context, const Term& server) const {
+void Delivery::log_burial(ProcessContext& context, const Term& server) const {
   context.log(LogLevel::error, server_text(server) + " has a dead letter, see ringnode messages: " +
                                    to_text(crash_, 500));
 }
@@ -107,7 +107,7 @@ void Errand::log_burial(ProcessContext& context, const Term& server) const {
 // ---- timers ----------------------------------------------------------------------------------
 
 // A periodic timer keeps its phase, and skips the periods that it has missed.
-Term Errand::after_firing(ProcessContext& context) const {
+Term Delivery::after_firing(ProcessContext& context) const {
   auto timer = TimerBody::from(rows_[0].body);
   if (timer.every_ms == 0) return rows_[0].erase();
   const auto at = static_cast<std::int64_t>(timer.at);
@@ -117,7 +117,7 @@ Term Errand::after_firing(ProcessContext& context) const {
   return tuple(atom("set"), rows_[0].lane, to_term(timer.at), timer.term());
 }
 
-void Errand::fired(ProcessContext& context, const ServerAnswer& answer) {
+void Delivery::fired(ProcessContext& context, const ServerAnswer& answer) {
   const auto timer = TimerBody::from(rows_[0].body);
   if (answer.kind != ServerAnswer::Kind::failed) {
     if (timer.every_ms == 0 && length_ == 1) end_ = End::drained;
@@ -130,16 +130,16 @@ void Errand::fired(ProcessContext& context, const ServerAnswer& answer) {
   const Term source = is_retry ? name[1] : tuple(atom("name"), name);
   ask_own(context, rows_[0],
           {after_firing(context), burial(context, timer.callback, timer.bytes, source)},
-          &Errand::timer_buried);
+          &Delivery::timer_buried);
 }
 
-void Errand::timer_buried(ProcessContext& context, const ServerAnswer& answer) {
+void Delivery::timer_buried(ProcessContext& context, const ServerAnswer& answer) {
   if (answer.is("full")) return postpone_timer(context);
   if (answer.is("done")) log_burial(context, server_);
   concluded(context, answer);
 }
 
-void Errand::postpone_timer(ProcessContext& context) {
+void Delivery::postpone_timer(ProcessContext& context) {
   auto timer = TimerBody::from(rows_[0].body);
   const WallMs due = after_backoff(context, kFirstCrashBackoff, timer.crashes++);
   conclude(context, {rows_[0].update(due, timer.term())});
@@ -148,29 +148,29 @@ void Errand::postpone_timer(ProcessContext& context) {
 // ---- messages --------------------------------------------------------------------------------
 
 // A fenced instance may list messages whose receipts are long gone, but it cannot write.
-void Errand::target_activated(ProcessContext& context, const ServerAnswer& answer) {
+void Delivery::target_activated(ProcessContext& context, const ServerAnswer& answer) {
   if (answer.kind != ServerAnswer::Kind::replied)
     return acknowledge(context, ServerAnswer{.value = answer.value});
   target_pid_ = answer.value;
   const WallMs now = wall_ms(context);
   if (confirmed_ <= now && now < confirmed_ + kConfirmationLasts) return deliver(context);
   confirmed_ = now;
-  ask_own(context, rows_[0], {}, &Errand::confirmed);
+  ask_own(context, rows_[0], {}, &Delivery::confirmed);
 }
 
-void Errand::confirmed(ProcessContext& context, const ServerAnswer& answer) {
+void Delivery::confirmed(ProcessContext& context, const ServerAnswer& answer) {
   if (answer.is("done")) deliver(context);
   else concluded(context, answer);
 }
 
-Term Errand::in_turn(ProcessContext& context, std::size_t index) const {
+Term Delivery::in_turn(ProcessContext& context, std::size_t index) const {
   const Term& id = rows_[index].id;
   return tuple(atom("next"), tuple(atom("receipt"), tuple(server_, id[0])),
                index == delivered_ ? integer(0) : rows_[index - 1].id[1], id[1],
                to_term(wall_ms(context) + kReceiptIsKept));
 }
 
-void Errand::deliver(ProcessContext& context) {
+void Delivery::deliver(ProcessContext& context) {
   if (access_.open_requests(target_pid_) >= kMaxOpenDeliveries)
     return acknowledge(context, ServerAnswer{.value = atom("overloaded")});
   answers_.resize(rows_.size());
@@ -186,30 +186,30 @@ void Errand::deliver(ProcessContext& context) {
 }
 
 // The requests may have overtaken each other, but the first of them is never early.
-void Errand::delivered(ProcessContext& context) {
+void Delivery::delivered(ProcessContext& context) {
   while (delivered_ < rows_.size() && answers_[delivered_].is("done")) ++delivered_;
   if (delivered_ == rows_.size()) return acknowledge(context, std::nullopt);
   const ServerAnswer answer = answers_[delivered_];
   if (answer.is("early")) return deliver(context);
   if (answer.kind == ServerAnswer::Kind::unavailable && std::exchange(is_cached_pid_, false))
-    return access_.activate(context, target(), next(&Errand::target_activated));
+    return access_.activate(context, target(), next(&Delivery::target_activated));
   const auto message = MessageBody::from(rows_[delivered_].body);
   if (answer.kind != ServerAnswer::Kind::failed || message.crashes + 1 < kMaxMessageCrashes)
     return acknowledge(context, answer);
   crash_ = answer.value;
   confirmed_ = wall_ms(context);  // The handler may have outlasted the last confirmation.
-  ask_own(context, rows_[delivered_], {}, &Errand::bury_message);
+  ask_own(context, rows_[delivered_], {}, &Delivery::bury_message);
 }
 
-void Errand::bury_message(ProcessContext& context, const ServerAnswer& confirmation) {
+void Delivery::bury_message(ProcessContext& context, const ServerAnswer& confirmation) {
   if (!confirmation.is("done")) return concluded(context, confirmation);
   const Term bury = burial(context, atom("cast"), MessageBody::from(rows_[delivered_].body).bytes,
                            tuple(atom("from"), server_));
   access_.ask(context, target_pid_, table_change(in_turn(context, delivered_), {bury}), confirmed_,
-              next(&Errand::message_buried));
+              next(&Delivery::message_buried));
 }
 
-void Errand::message_buried(ProcessContext& context, const ServerAnswer& answer) {
+void Delivery::message_buried(ProcessContext& context, const ServerAnswer& answer) {
   if (!answer.is("done")) return acknowledge(context, answer);
   log_burial(context, target());
   ++delivered_;
@@ -217,7 +217,7 @@ void Errand::message_buried(ProcessContext& context, const ServerAnswer& answer)
 }
 
 // Erases what has been delivered, and postpones the next message if it has met an obstacle.
-void Errand::acknowledge(ProcessContext& context, const std::optional<ServerAnswer>& obstacle) {
+void Delivery::acknowledge(ProcessContext& context, const std::optional<ServerAnswer>& obstacle) {
   std::vector<Term> operations;
   operations.reserve(delivered_ + 1);
   for (std::size_t index = 0; index < delivered_; ++index)
@@ -240,7 +240,7 @@ void Errand::acknowledge(ProcessContext& context, const std::optional<ServerAnsw
 
 // ---- receipts --------------------------------------------------------------------------------
 
-void Errand::sender_checked(ProcessContext& context, bool is_needed) {
+void Delivery::sender_checked(ProcessContext& context, bool is_needed) {
   const MessageRow& row = rows_[0];
   auto receipt = ReceiptBody::from(row.body);
   if (!is_needed && receipt.is_released) return conclude(context, {row.erase()});

@@ -1,7 +1,7 @@
-// ChildLists: the dynamic children of all supervisors that name no handler, whatever the backend.
+// SpecStore: the dynamic children of all supervisors that name no handler, whatever the backend.
 //
 // There is one for each node, on its thread. A backend maps {Supervisor, Id} to the spec, and calls
-// spec_changed() for each key that has another value. list_of() makes a supervisor's ChildList.
+// spec_changed() for each key that has another value. list_of() makes a supervisor's SpecSource.
 #pragma once
 
 #include <memory>
@@ -9,7 +9,7 @@
 
 #include "cluster/member/peers.h"
 #include "otp/util/ordered_table.h"
-#include "storage/interface/child_list.h"
+#include "storage/interface/spec_source.h"
 #include "storage/interface/upcalls.h"
 
 namespace supervisorring {
@@ -17,15 +17,15 @@ namespace supervisorring {
 // Stands in the place of the supervisor in the key of a fault's record.
 inline constexpr const char* kFaultsKey = "$faults";
 
-class ChildLists {
+class SpecStore {
  public:
-  using Answer = ChildList::Answer;
+  using Answer = SpecSource::Answer;
 
-  ChildLists(const Peers& peers, const ChildTables& tables, FaultListener& fault_listener)
+  SpecStore(const Peers& peers, const ChildTables& tables, FaultListener& fault_listener)
       : peers_(peers), tables_(tables), fault_listener_(fault_listener) {}
-  virtual ~ChildLists() = default;
+  virtual ~SpecStore() = default;
 
-  std::unique_ptr<ChildList> list_of(const Term& supervisor);
+  std::unique_ptr<SpecSource> list_of(const Term& supervisor);
 
   // A member runs the Elixir library: it would end children that no handler names.
   bool legacy_member_up() const;
@@ -51,7 +51,7 @@ class ChildLists {
   // Why is `superseded` for a void attempt (otp/supervisor/start_attempt.h).
   virtual void write(ProcessContext&, const Term& supervisor, const Term& id,
                      const std::optional<Term>& spec, Answer then) = 0;
-  // These are as those of ChildList.
+  // These are as those of SpecSource.
   virtual bool adds_while_starting() const = 0;
   virtual void retract(ProcessContext&, const Term& supervisor, const Term& id, Answer then) = 0;
   virtual void confirm(ProcessContext&, const Term& supervisor, const Term& id, Answer then) = 0;

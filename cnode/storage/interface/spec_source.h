@@ -1,6 +1,6 @@
-// ChildList: where a supervisor's dynamic children are written down.
+// SpecSource: where a supervisor's dynamic children are written down.
 //
-// make_child_list() makes one for each supervisor. start_child adds a child to it, delete_child
+// make_spec_source() makes one for each supervisor. start_child adds a child to it, delete_child
 // removes one. The child manager reads it every few seconds and when the ring changes, and places
 // the children that it names.
 #pragma once
@@ -19,18 +19,18 @@
 namespace supervisorring {
 
 class Host;
-class ChildLists;
+class SpecStore;
 
 inline constexpr Duration kHandlerTimeout = std::chrono::seconds(10);
 
-class ChildList {
+class SpecSource {
  public:
   using Then = std::function<void(ProcessContext&)>;
   using Answer = std::function<void(ProcessContext&, Term)>;
   // What keeps the child: a module on a BEAM, [] for a C++ ChildHandler, nullopt for nothing.
   using Found = std::function<void(ProcessContext&, Result<std::optional<Term>>)>;
 
-  virtual ~ChildList() = default;
+  virtual ~SpecSource() = default;
 
   // ---- for the child manager's process ------------------------------------------------------
   // The child manager has started anew: answers to its predecessor will not come.
@@ -79,8 +79,8 @@ class ChildList {
 };
 
 // Reads a C++ ChildHandler (supervisor_definition.h), or the dyn_child_handler modules on a BEAM.
-// Where there is neither, the members keep the list (child_lists.h).
-std::unique_ptr<ChildList> make_child_list(const SupervisorDefinition&,
-                                           const std::vector<Term>& handlers, Host&, ChildLists&);
+// Where there is neither, the members keep the list (spec_store.h).
+std::unique_ptr<SpecSource> make_spec_source(const SupervisorDefinition&,
+                                             const std::vector<Term>& handlers, Host&, SpecStore&);
 
 }  // namespace supervisorring

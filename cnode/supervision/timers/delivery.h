@@ -1,7 +1,7 @@
-// Errand: the courier's work on one lane whose first row is due. It fires a timer, delivers
+// Delivery: the dispatcher's work on one lane whose first row is due. It fires a timer, delivers
 // messages, or lets a receipt go. docs/internals/messages.md has the steps and their invariants.
 //
-// Every step is guarded, so an errand may be abandoned, or run beside another one for its lane.
+// Every step is guarded, so a delivery may be abandoned, or run beside another one for its lane.
 #pragma once
 
 #include <cstddef>
@@ -22,7 +22,7 @@ struct DueLane {
   std::size_t length = 0;
 };
 
-class Errand : public std::enable_shared_from_this<Errand> {
+class Delivery : public std::enable_shared_from_this<Delivery> {
  public:
   enum class End : std::uint8_t {
     drained,  // The lane is empty, unless it has got new rows.
@@ -31,7 +31,8 @@ class Errand : public std::enable_shared_from_this<Errand> {
   };
   using Done = std::function<void(ProcessContext&, End)>;
 
-  Errand(ServerAccess& access, SenderCache& senders, Term server, Term pid, DueLane lane, Done done)
+  Delivery(ServerAccess& access, SenderCache& senders, Term server, Term pid, DueLane lane,
+           Done done)
       : access_(access),
         senders_(senders),
         server_(std::move(server)),
@@ -44,7 +45,7 @@ class Errand : public std::enable_shared_from_this<Errand> {
   void start(ProcessContext&, WallMs confirmed);
 
  private:
-  using Step = void (Errand::*)(ProcessContext&, const ServerAnswer&);
+  using Step = void (Delivery::*)(ProcessContext&, const ServerAnswer&);
   ServerAccess::Then next(Step);
   void ask_own(ProcessContext&, const MessageRow& guard, std::vector<Term> operations, Step);
   void conclude(ProcessContext&, std::vector<Term> operations);

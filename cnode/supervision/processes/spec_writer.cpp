@@ -1,4 +1,4 @@
-#include "supervision/processes/keep_child.h"
+#include "supervision/processes/spec_writer.h"
 
 #include "cluster/member/requests.h"
 #include "otp/supervisor/start_answer.h"
@@ -7,9 +7,9 @@
 
 namespace supervisorring {
 
-void ChildKeeper::stop_again(ProcessContext& context, const Term& sup, const SharedSpec& child,
-                             ChildList::Then then) {
-  const auto owner = who_owns_.owner_of(*supervisors_.find(sup), *child);
+void SpecWriter::stop_again(ProcessContext& context, const Term& sup, const SharedSpec& child,
+                            SpecSource::Then then) {
+  const auto owner = resolver_.owner_of(*supervisors_.find(sup), *child);
   const auto retract = [=, this](ProcessContext& in) {
     supervisors_.find(sup)->list->retract(in, child->id, [](ProcessContext&, const Term&) {});
   };
@@ -27,8 +27,8 @@ void ChildKeeper::stop_again(ProcessContext& context, const Term& sup, const Sha
                });
 }
 
-void ChildKeeper::keep(ProcessContext& context, const Term& sup, const Term& spec,
-                       ChildList::Answer then) {
+void SpecWriter::keep(ProcessContext& context, const Term& sup, const Term& spec,
+                      SpecSource::Answer then) {
   auto checked = check_child_spec(spec, std::nullopt);
   if (const Term* reason = std::get_if<Term>(&checked)) return then(context, error_answer(*reason));
   const SharedSpec child(std::get<ChildSpec>(std::move(checked)));
@@ -65,7 +65,7 @@ void AddedChild::keep(ProcessContext& context) {
   keeper_.keep(context, sup_->name, spec_, when_kept());
 }
 
-ChildList::Answer AddedChild::when_kept() {
+SpecSource::Answer AddedChild::when_kept() {
   return [self = shared_from_this()](ProcessContext& in, const Term& result) {
     self->kept_ = result;
     if (self->started_) self->answer(in);
@@ -104,7 +104,7 @@ void AddedChild::answer(ProcessContext& context) {
       context, id, [=, from = from_](ProcessContext& in, const Term&) { in.reply(from, result); });
 }
 
-void ChildKeeper::list_changed(ProcessContext& context, const Term& sup) const {
+void SpecWriter::list_changed(ProcessContext& context, const Term& sup) const {
   if (supervisors_.find(sup)->list->spreads_itself()) return;
   context.cast(name_of_child_manager(sup), atom("sync_children"));
   for (const Term& node : ring_.up())

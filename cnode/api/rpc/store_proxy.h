@@ -1,4 +1,4 @@
-// Deputy: has another member read or write the store while this one copies it.
+// StoreProxy: has another member read or write the store while this one copies it.
 //
 // A copy can take minutes, in which this member has no view, so that it can neither read nor have a
 // write acknowledged. Requests for a child's process take placement/owners/router.h instead.
@@ -13,7 +13,7 @@
 
 namespace supervisorring {
 
-struct Deputy {
+struct StoreProxy {
   const Supervisors& supervisors;
   const ViewDriver& views;
   const Stores& stores;

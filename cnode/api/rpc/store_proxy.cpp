@@ -1,4 +1,4 @@
-#include "api/rpc/deputy.h"
+#include "api/rpc/store_proxy.h"
 
 #include <utility>
 
@@ -7,8 +7,8 @@
 
 namespace supervisorring {
 
-bool Deputy::ask(ProcessContext& context, const Term& supervisor, const char* function,
-                 const std::vector<Term>& arguments, const Store::Answer& then) const {
+bool StoreProxy::ask(ProcessContext& context, const Term& supervisor, const char* function,
+                     const std::vector<Term>& arguments, const Store::Answer& then) const {
   const SupervisorState* const sup = supervisors.find(supervisor);
   if (sup == nullptr || stores.database || views.has_older_members()) return false;
   const Term node = views.deputy(*sup);
@@ -20,7 +20,7 @@ bool Deputy::ask(ProcessContext& context, const Term& supervisor, const char* fu
   return true;
 }
 
-RpcFunction Deputy::or_else(const char* function, RpcFunction here) const {
+RpcFunction StoreProxy::or_else(const char* function, RpcFunction here) const {
   return [*this, function, here = std::move(here)](ProcessContext& context,
                                                    std::vector<Term> arguments, RpcDone done) {
     const auto answer = [done](ProcessContext&, const Term& result) { done(result); };

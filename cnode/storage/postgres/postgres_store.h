@@ -1,4 +1,4 @@
-// DatabaseStore: the Store in PostgreSQL, where the database says which member holds a child.
+// PostgresStore: the Store in PostgreSQL, where the database says which member holds a child.
 //
 // A member claims a child before it starts an instance, and every write is conditional on that
 // claim. The database grants a claim if the holder has released the child or is dead
@@ -27,9 +27,9 @@ namespace supervisorring {
 // Says that this part of {Supervisor, Id} is damaged, and what to do. The part 0 is the epoch.
 std::string damage_in_database(const Term& name, const Term& part);
 
-class DatabaseStore final : public Store {
+class PostgresStore final : public Store {
  public:
-  DatabaseStore(const MemberSettings& settings, const CurrentView& views, const ChildTables& tables,
+  PostgresStore(const MemberSettings& settings, const CurrentView& views, const ChildTables& tables,
                 ChildHolders& holders, postgres::Session& session, postgres::Session& scans,
                 DatabaseLists& lists)
       : settings_(settings),

@@ -1,4 +1,4 @@
-#include "supervision/timers/courier.h"
+#include "supervision/timers/dispatcher.h"
 
 #include <algorithm>
 #include <chrono>
@@ -44,25 +44,25 @@ std::vector<DueLane> lanes_in(const Term& listing) {
 
 }  // namespace
 
-class Courier::Clock final : public Process {
+class Dispatcher::Clock final : public Process {
  public:
-  explicit Clock(Courier& courier) : courier_(courier) {}
+  explicit Clock(Dispatcher& dispatcher) : dispatcher_(dispatcher) {}
   void handle_message(ProcessContext& context, const Term&) override {
-    courier_.timer_.reset();
-    courier_.advance(context);
+    dispatcher_.timer_.reset();
+    dispatcher_.advance(context);
   }
 
  private:
-  Courier& courier_;
+  Dispatcher& dispatcher_;
 };
 
-Courier::Courier(const Peers& peers, const CurrentView& views, const Supervisors& supervisors,
-                 WhoOwns& who_owns, Store& store)
+Dispatcher::Dispatcher(const Peers& peers, const CurrentView& views, const Supervisors& supervisors,
+                       OwnerResolver& resolver, Store& store)
     : peers_(peers),
       views_(views),
       supervisors_(supervisors),
-      who_owns_(who_owns),
-      access_(peers, supervisors, who_owns, store),
+      resolver_(resolver),
+      access_(peers, supervisors, resolver, store),
       senders_([this](ProcessContext& own, const Term& sender, ServerAccess::Rows then) {
         access_.read(own, sender, std::move(then), RowKind::message);
       }),
@@ -70,8 +70,8 @@ Courier::Courier(const Peers& peers, const CurrentView& views, const Supervisors
 
 // ---- hints -----------------------------------------------------------------------------------
 
-Store::Answer Courier::watching(ProcessContext& context, const ChildKey& child, Role role,
-                                const Commit& commit, Store::Answer then) {
+Store::Answer Dispatcher::watching(ProcessContext& context, const ChildKey& child, Role role,
+                                   const Commit& commit, Store::Answer then) {
   WallMs first = kParked;
   for (const store::SideRow& row : commit.edits.put)
     if (kind_of_row(row.name)) first = std::min(first, wall_ms(row.due));
@@ -83,7 +83,7 @@ Store::Answer Courier::watching(ProcessContext& context, const ChildKey& child, 
   };
 }
 
-void Courier::restoring(ProcessContext& context, std::span<const BackupRecord> records) {
+void Dispatcher::restoring(ProcessContext& context, std::span<const BackupRecord> records) {
   const auto has_rows = [](const BackupRecord& record) {
     return std::ranges::any_of(record.side_rows,
                                [](const auto& row) { return kind_of_row(row.name).has_value(); });
@@ -96,23 +96,23 @@ void Courier::restoring(ProcessContext& context, std::span<const BackupRecord> r
       context.send(tuple(kPeerName, node), peer_message(sender, tuple(atom("restoring"))));
 }
 
-std::optional<Result<bool>> Courier::handle(ProcessContext& context, const Term&,
-                                            const Term& body) {
+std::optional<Result<bool>> Dispatcher::handle(ProcessContext& context, const Term&,
+                                               const Term& body) {
   if (!body.is_tagged("restoring", 1)) return std::nullopt;
   await_restore(context);
   return Result<bool>(true);
 }
 
-void Courier::await_restore(ProcessContext& context) {
+void Dispatcher::await_restore(ProcessContext& context) {
   restored_at_ = context.time().now + kRestorePause;
   senders_.clear();
   scanner_.rewind();
 }
 
-bool Courier::can_work() const { return views_.view() != nullptr && !peers_.ring.minority(); }
+bool Dispatcher::can_work() const { return views_.view() != nullptr && !peers_.ring.minority(); }
 
 // A visit may be waiting for a member that has failed, so all begin again with new owners.
-void Courier::sweep(ProcessContext& context) {
+void Dispatcher::sweep(ProcessContext& context) {
   const auto has_servers = [&](const auto& each) {
     return access_.supervisor(each.second->name) != nullptr;
   };
@@ -120,7 +120,7 @@ void Courier::sweep(ProcessContext& context) {
   if (!pid_) return scanner_.probe(context);
   Placement current{views_.view()->number, views_.is_active(), {}};
   for (const auto& each : supervisors_)
-    if (has_servers(each)) current.rings.push_back(who_owns_.ring_of(*each.second));
+    if (has_servers(each)) current.rings.push_back(resolver_.ring_of(*each.second));
   if (std::exchange(placement_, current) != current) {
     access_.forget_pids();
     scanner_.rewind();
@@ -131,7 +131,7 @@ void Courier::sweep(ProcessContext& context) {
   nudge(context);
 }
 
-void Courier::found(ProcessContext& context, const std::vector<Store::Due>& page) {
+void Dispatcher::found(ProcessContext& context, const std::vector<Store::Due>& page) {
   if (context.time().now < restored_at_) return;
   for (const auto& [row, child] : page) {
     const Term server = tuple(child.supervisor, child.id);
@@ -143,7 +143,8 @@ void Courier::found(ProcessContext& context, const std::vector<Store::Due>& page
 }
 
 // A server has one alarm, and the visit learns when the next row is due.
-void Courier::set_alarm(ProcessContext& context, const Term& server, WallMs due, WallMs confirmed) {
+void Dispatcher::set_alarm(ProcessContext& context, const Term& server, WallMs due,
+                           WallMs confirmed) {
   if (due > wall_ms(context) + kAlarmHorizon) return;
   if (const auto known = alarms_.find(server); known != alarms_.end())
     due = std::min(due, known->second.entry->first);
@@ -154,14 +155,14 @@ void Courier::set_alarm(ProcessContext& context, const Term& server, WallMs due,
 }
 
 // Returns its `confirmed`.
-WallMs Courier::take_alarm(const Term& server) {
+WallMs Dispatcher::take_alarm(const Term& server) {
   const auto alarm = alarms_.extract(server);
   if (alarm.empty()) return {};
   agenda_.erase(alarm.mapped().entry);
   return alarm.mapped().confirmed;
 }
 
-void Courier::nudge(ProcessContext& context) {
+void Dispatcher::nudge(ProcessContext& context) {
   if (!pid_) pid_ = context.spawn(std::make_unique<Clock>(*this), {.of_the_node = true});
   if (!pid_ || std::exchange(is_nudged_, true)) return;
   context.run_in(*pid_, [this](ProcessContext& own) {
@@ -170,7 +171,7 @@ void Courier::nudge(ProcessContext& context) {
   });
 }
 
-void Courier::advance(ProcessContext& context) {
+void Dispatcher::advance(ProcessContext& context) {
   if (!can_work()) return;
   const Instant now = context.time().now;
   if (now < scan_at_) wake_at(context, scan_at_ - now);
@@ -197,7 +198,7 @@ void Courier::advance(ProcessContext& context) {
   }
 }
 
-void Courier::wake_at(ProcessContext& context, Duration delay) {
+void Dispatcher::wake_at(ProcessContext& context, Duration delay) {
   const Instant at = context.time().now + delay;
   if (timer_ && timer_->first <= at) return;
   if (timer_) context.cancel_timer(timer_->second);
@@ -206,7 +207,7 @@ void Courier::wake_at(ProcessContext& context, Duration delay) {
 
 // ---- visits ----------------------------------------------------------------------------------
 
-void Courier::begin_visit(ProcessContext& context, const Term& server, WallMs confirmed) {
+void Dispatcher::begin_visit(ProcessContext& context, const Term& server, WallMs confirmed) {
   if (access_.supervisor(server[0]) == nullptr) return;
   const auto visit = std::make_shared<Visit>(Visit{server, context.time().now, confirmed});
   visits_[server] = visit;
@@ -220,7 +221,7 @@ void Courier::begin_visit(ProcessContext& context, const Term& server, WallMs co
 }
 
 // A server that cannot start is left to the next scan.
-void Courier::activate(ProcessContext& context, const VisitPtr& visit) {
+void Dispatcher::activate(ProcessContext& context, const VisitPtr& visit) {
   visit->phase = Visit::Phase::activating;
   visit->has_news = true;
   access_.activate(context, visit->server, [this, visit](ProcessContext& own, const auto& answer) {
@@ -233,7 +234,7 @@ void Courier::activate(ProcessContext& context, const VisitPtr& visit) {
   });
 }
 
-void Courier::go_on(ProcessContext& context, const VisitPtr& visit) {
+void Dispatcher::go_on(ProcessContext& context, const VisitPtr& visit) {
   if (visit->phase != Visit::Phase::running_errands || visit->timers > 0) return;
   if (!visit->has_news && visit->busy.empty()) return end_visit(context, visit, Retry::no);
   if (!visit->has_news || visit->busy.size() >= kMaxErrandsOfVisit) return nudge(context);
@@ -255,8 +256,8 @@ void Courier::go_on(ProcessContext& context, const VisitPtr& visit) {
               });
 }
 
-void Courier::listed(ProcessContext& context, const VisitPtr& visit, const Term& listing,
-                     WallMs confirmed) {
+void Dispatcher::listed(ProcessContext& context, const VisitPtr& visit, const Term& listing,
+                        WallMs confirmed) {
   std::vector<DueLane> lanes;
   try {
     lanes = lanes_in(listing);
@@ -279,28 +280,28 @@ void Courier::listed(ProcessContext& context, const VisitPtr& visit, const Term&
   go_on(context, visit);
 }
 
-void Courier::run_errand(ProcessContext& context, const VisitPtr& visit, DueLane lane,
-                         WallMs confirmed) {
+void Dispatcher::run_errand(ProcessContext& context, const VisitPtr& visit, DueLane lane,
+                            WallMs confirmed) {
   const Term name = lane.rows[0].lane;
   const bool is_timer = kind_of_lane(name) == RowKind::timer;
   if (is_timer && visit->timers == kTimersAtOnce) return void(visit->has_news = true);
   if (is_timer) ++visit->timers;
   visit->busy.insert(name);
   const auto done = [this, visit, name, is_timer, listing = visit->listings](ProcessContext& own,
-                                                                             Errand::End end) {
-    if (end == Errand::End::lost) return end_visit(own, visit, Retry::yes);
+                                                                             Delivery::End end) {
+    if (end == Delivery::End::lost) return end_visit(own, visit, Retry::yes);
     if (is_timer) --visit->timers;
     visit->busy.erase(name);
     // A later listing has left this lane out.
-    if (end == Errand::End::changed || listing != visit->listings) visit->has_news = true;
+    if (end == Delivery::End::changed || listing != visit->listings) visit->has_news = true;
     go_on(own, visit);
   };
-  std::make_shared<Errand>(access_, senders_, visit->server, visit->pid, std::move(lane), done)
+  std::make_shared<Delivery>(access_, senders_, visit->server, visit->pid, std::move(lane), done)
       ->start(context, confirmed);
 }
 
 // The scan of a new owner finds what is left.
-void Courier::end_visit(ProcessContext& context, const VisitPtr& visit, Retry retry) {
+void Dispatcher::end_visit(ProcessContext& context, const VisitPtr& visit, Retry retry) {
   if (std::exchange(visit->phase, Visit::Phase::over) == Visit::Phase::over) return;
   visits_.erase(visit->server);
   if (retry == Retry::yes && access_.owns(context, visit->server))

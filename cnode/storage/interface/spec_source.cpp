@@ -1,4 +1,4 @@
-#include "storage/interface/child_list.h"
+#include "storage/interface/spec_source.h"
 
 #include <algorithm>
 #include <map>
@@ -8,7 +8,7 @@
 #include "cluster/member/host.h"
 #include "cluster/member/requests.h"
 #include "otp/term/answer.h"
-#include "storage/interface/child_lists.h"
+#include "storage/interface/spec_store.h"
 
 namespace supervisorring {
 
@@ -62,7 +62,7 @@ bool take_list(SharedSpecs& children, const Term& list, std::string& fault) {
 
 // ---- in C++ ---------------------------------------------------------------------------------
 
-class ObjectList : public ChildList {
+class ObjectList : public SpecSource {
  public:
   explicit ObjectList(std::shared_ptr<ChildHandler> handler) : handler_(std::move(handler)) {}
 
@@ -97,7 +97,7 @@ class ObjectList : public ChildList {
 
 // ---- dyn_child_handler modules on a BEAM ----------------------------------------------------
 
-class ModuleList : public ChildList {
+class ModuleList : public SpecSource {
  public:
   ModuleList(Host& host, Term supervisor, Term node, std::vector<Term> modules)
       : host_(host), supervisor_(std::move(supervisor)), node_(std::move(node)) {
@@ -226,9 +226,9 @@ void ModuleList::tell(ProcessContext& context, const Term& id, std::string funct
 
 }  // namespace
 
-std::unique_ptr<ChildList> make_child_list(const SupervisorDefinition& definition,
-                                           const std::vector<Term>& handlers, Host& host,
-                                           ChildLists& lists) {
+std::unique_ptr<SpecSource> make_spec_source(const SupervisorDefinition& definition,
+                                             const std::vector<Term>& handlers, Host& host,
+                                             SpecStore& lists) {
   if (const auto* local = std::get_if<LocalDefinition>(&definition.source)) {
     if (local->handler) return std::make_unique<ObjectList>(local->handler);
   } else if (!handlers.empty()) {

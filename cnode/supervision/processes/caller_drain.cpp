@@ -1,10 +1,10 @@
-#include "supervision/processes/last_calls.h"
+#include "supervision/processes/caller_drain.h"
 
 #include <utility>
 
 namespace supervisorring {
 
-void LastCalls::ask(ProcessContext& context, const std::vector<Asked>& nodes) {
+void CallerDrain::ask(ProcessContext& context, const std::vector<Asked>& nodes) {
   ++round_;
   const Term& self = context.node_name();
   const auto limit = std::chrono::duration_cast<std::chrono::milliseconds>(kLastCallsTimeout);
@@ -25,7 +25,8 @@ void LastCalls::ask(ProcessContext& context, const std::vector<Asked>& nodes) {
   }
 }
 
-void LastCalls::take_answer(ProcessContext& context, const Asked& asked, const CallResult& answer) {
+void CallerDrain::take_answer(ProcessContext& context, const Asked& asked,
+                              const CallResult& answer) {
   const bool lacks_function = !answer.ok && answer.value.is_tagged("exception", 3);
   if (lacks_function && asked.kind == Kind::beam_member)
     not_before_ = context.time().now + kLastCallsOfLegacyMember;

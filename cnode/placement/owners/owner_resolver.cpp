@@ -1,4 +1,4 @@
-#include "placement/owners/who_owns.h"
+#include "placement/owners/owner_resolver.h"
 
 #include <algorithm>
 #include <utility>
@@ -41,23 +41,23 @@ bool is_ours(const PeerInfo* peer, Instant now) {
 
 // ---- facts ----------------------------------------------------------------------------------
 
-MemberKind WhoOwns::kind_of(const Term& node) const {
+MemberKind OwnerResolver::kind_of(const Term& node) const {
   const auto known = kinds_.find(node);
   return known == kinds_.end() ? MemberKind::unknown : known->second;
 }
 
-bool WhoOwns::places_by_all(const Term& node, const Term& supervisor) const {
+bool OwnerResolver::places_by_all(const Term& node, const Term& supervisor) const {
   const auto legacy = legacy_runs_.find({key_of(supervisor), key_of(node)});
   return legacy != legacy_runs_.end() && legacy->second;
 }
 
-bool WhoOwns::is_to_run(const Term& node, const SupervisorState& supervisor) const {
+bool OwnerResolver::is_to_run(const Term& node, const SupervisorState& supervisor) const {
   if (node == ring_.self()) return supervisor.without_class.empty();
   const auto said = said_.find(node);
   return said == said_.end() || said->second.is_to_run(supervisor.name);
 }
 
-std::vector<MemberFacts> WhoOwns::facts(std::vector<Term> up) const {
+std::vector<MemberFacts> OwnerResolver::facts(std::vector<Term> up) const {
   std::ranges::sort(up, precedes);
   std::vector<MemberFacts> out;
   for (const Term& node : up) {
@@ -72,7 +72,8 @@ std::vector<MemberFacts> WhoOwns::facts(std::vector<Term> up) const {
   return out;
 }
 
-std::vector<MemberFacts> WhoOwns::facts(const SupervisorState& sup, std::vector<Term> up) const {
+std::vector<MemberFacts> OwnerResolver::facts(const SupervisorState& sup,
+                                              std::vector<Term> up) const {
   const Term& self = ring_.self();
   const bool is_up = std::ranges::count(up, self) > 0;
   if (!is_up) up.push_back(self);
@@ -97,7 +98,7 @@ std::vector<MemberFacts> WhoOwns::facts(const SupervisorState& sup, std::vector<
   return out;
 }
 
-bool WhoOwns::any_set(const SupervisorState& sup) const {
+bool OwnerResolver::any_set(const SupervisorState& sup) const {
   return !sup.flags.members.is_all() || std::ranges::any_of(said_, [&](const auto& each) {
     return ring_.is_up(each.first) &&
            (!each.second.is_to_run(sup.name) ||
@@ -105,14 +106,14 @@ bool WhoOwns::any_set(const SupervisorState& sup) const {
   });
 }
 
-bool WhoOwns::everybody_is_known(const Term& supervisor) const {
+bool OwnerResolver::everybody_is_known(const Term& supervisor) const {
   return std::ranges::all_of(ring_.up(), [&](const Term& node) {
     return node == ring_.self() || said_.contains(node) ||
            legacy_runs_.contains({key_of(supervisor), key_of(node)});
   });
 }
 
-bool WhoOwns::all_are_ours() const {
+bool OwnerResolver::all_are_ours() const {
   const auto ours = [this](const Term& node) {
     return node == ring_.self() || kind_of(node) == MemberKind::native ||
            kind_of(node) == MemberKind::beam;
@@ -125,21 +126,21 @@ bool WhoOwns::all_are_ours() const {
 
 // ---- who owns -------------------------------------------------------------------------------
 
-std::shared_ptr<const Ring> WhoOwns::ring_of(const Eligible& who,
-                                             const std::shared_ptr<const Ring>& up) const {
+std::shared_ptr<const Ring> OwnerResolver::ring_of(const Eligible& who,
+                                                   const std::shared_ptr<const Ring>& up) const {
   return ring_.rings()->of(who.members, up);
 }
 
 // True in most clusters: nobody is drained or has a weight, no supervisor has `members`, and every
 // C++ node is to run it.
-bool WhoOwns::all_own(const SupervisorState& sup) const {
+bool OwnerResolver::all_own(const SupervisorState& sup) const {
   return announce_sets_ == 0 && sup.flags.members.is_all() && !draining_.any() && !weights_.any() &&
          sup.without_class.empty() && std::ranges::all_of(said_, [&](const auto& each) {
            return each.second.is_to_run(sup.name);
          });
 }
 
-void WhoOwns::refresh(SupervisorState& sup) {
+void OwnerResolver::refresh(SupervisorState& sup) {
   const auto& up = ring_.ring();
   Owners& now = sup.owners;
   Owners::Basis basis{up, facts_, sup.phase, sup.flags.members, now.previous.has_value()};
@@ -155,13 +156,13 @@ void WhoOwns::refresh(SupervisorState& sup) {
   if (!now.ring || sorted_members(*now.ring) != now.who.members) now.ring = ring_of(now.who, up);
 }
 
-std::shared_ptr<const Ring> WhoOwns::ring_of(SupervisorState& sup) {
+std::shared_ptr<const Ring> OwnerResolver::ring_of(SupervisorState& sup) {
   refresh(sup);
   const auto agreed = ring_.minority() ? nullptr : agreed_ring(sup);
   return agreed && !agreed->empty() ? agreed : eligible_ring(sup);
 }
 
-std::shared_ptr<const Ring> WhoOwns::agreed_ring(SupervisorState& sup) {
+std::shared_ptr<const Ring> OwnerResolver::agreed_ring(SupervisorState& sup) {
   const View* const view = views_.view();
   if (!view) return nullptr;
   // A member that stands aside with no children takes no part in views, so its last one is stale.
@@ -176,29 +177,29 @@ std::shared_ptr<const Ring> WhoOwns::agreed_ring(SupervisorState& sup) {
   return owners.agreed;
 }
 
-std::shared_ptr<const Ring> WhoOwns::eligible_ring(SupervisorState& sup) {
+std::shared_ptr<const Ring> OwnerResolver::eligible_ring(SupervisorState& sup) {
   static const auto kNone = Ring::make({});
   refresh(sup);
   return sup.owners.placed() ? sup.owners.ring : kNone;
 }
 
-std::shared_ptr<const Ring> WhoOwns::ring_of_all() const {
+std::shared_ptr<const Ring> OwnerResolver::ring_of_all() const {
   if (!draining_.any() && !weights_.any()) return ring_.ring();
   return ring_of(eligible(facts(ring_.up())), ring_.ring());
 }
 
-std::shared_ptr<const Ring> WhoOwns::would_be(const SupervisorState& sup,
-                                              std::shared_ptr<const Ring> up) const {
+std::shared_ptr<const Ring> OwnerResolver::would_be(const SupervisorState& sup,
+                                                    std::shared_ptr<const Ring> up) const {
   const auto members = up->members();
   return ring_of(eligible(facts(sup, {members.begin(), members.end()})), up);
 }
 
-bool WhoOwns::settled(SupervisorState& sup) {
+bool OwnerResolver::settled(SupervisorState& sup) {
   refresh(sup);
   return ring_.settled() && sup.owners.placed();
 }
 
-WhoOwns::Owner WhoOwns::owner_of(SupervisorState& sup, const Term& id) {
+OwnerResolver::Owner OwnerResolver::owner_of(SupervisorState& sup, const Term& id) {
   const auto ring = ring_of(sup);
   if (!sup.owners.placed())
     return {std::nullopt, Term::binary("the members have not all said yet who they are")};
@@ -215,7 +216,7 @@ WhoOwns::Owner WhoOwns::owner_of(SupervisorState& sup, const Term& id) {
   return {ring->owner(*key), Term()};
 }
 
-bool WhoOwns::nobody_holds(SupervisorState& sup) {
+bool OwnerResolver::nobody_holds(SupervisorState& sup) {
   if (!sup.manager || !settled(sup) || !views_.is_active() || ring_.minority() || ring_.leaving() ||
       !ring_of(sup)->empty() || !eligible_ring(sup)->empty())
     return false;
@@ -225,7 +226,7 @@ bool WhoOwns::nobody_holds(SupervisorState& sup) {
   });
 }
 
-bool WhoOwns::runs_nowhere(SupervisorState& sup, const Term& id) {
+bool OwnerResolver::runs_nowhere(SupervisorState& sup, const Term& id) {
   if (!sup.manager || !settled(sup)) return false;
   if (sup.manager->waits_for(id, *ring_of(sup)).is_atom()) return true;
   // No change of a static child would outlast the arrival of a member.
@@ -233,7 +234,7 @@ bool WhoOwns::runs_nowhere(SupervisorState& sup, const Term& id) {
          ((sup.manager->spec_of(id) && !sup.is_static(id)) || faults_.has({sup.name, id}));
 }
 
-WhoOwns::Owner WhoOwns::owner_of(SupervisorState& sup, const ChildSpec& new_child) {
+OwnerResolver::Owner OwnerResolver::owner_of(SupervisorState& sup, const ChildSpec& new_child) {
   if (!new_child.is_pinned()) return owner_of(sup, new_child.id);
   if (!sup.list->spreads_itself())
     return {std::nullopt, tuple(atom("cannot_be_pinned"), new_child.id)};
@@ -244,7 +245,7 @@ WhoOwns::Owner WhoOwns::owner_of(SupervisorState& sup, const ChildSpec& new_chil
   return {new_child.node, Term()};
 }
 
-bool WhoOwns::only_here(const SupervisorState& sup, Without without) const {
+bool OwnerResolver::only_here(const SupervisorState& sup, Without without) const {
   if (sup.owners.previous) return false;  // the others have not said yet what they run
   const auto is_self = [this](const MemberFacts& each) { return each.node == ring_.self(); };
   const auto members = ring_.ring()->members();
@@ -259,7 +260,7 @@ bool WhoOwns::only_here(const SupervisorState& sup, Without without) const {
          });
 }
 
-std::string WhoOwns::note(SupervisorState& sup) {
+std::string OwnerResolver::note(SupervisorState& sup) {
   const bool nobody = settled(sup) && ring_of(sup)->empty();
   const Eligible& who = sup.owners.who;
   if (!sup.without_class.empty())
@@ -282,14 +283,16 @@ std::string WhoOwns::note(SupervisorState& sup) {
 
 // ---- telling --------------------------------------------------------------------------------
 
-void WhoOwns::started(ProcessContext& context) { is(context.node_name(), settings_.host->kind()); }
+void OwnerResolver::started(ProcessContext& context) {
+  is(context.node_name(), settings_.host->kind());
+}
 
-void WhoOwns::is(const Term& node, MemberKind kind) {
+void OwnerResolver::is(const Term& node, MemberKind kind) {
   MemberKind& known = kinds_[node];
   if (std::exchange(known, kind) != kind) ++facts_;
 }
 
-void WhoOwns::heard(const Term& node, const PeerHello& hello) {
+void OwnerResolver::heard(const Term& node, const PeerHello& hello) {
   is(node, hello.kind.is_atom("cnode")  ? MemberKind::native
            : hello.kind.is_atom("beam") ? MemberKind::beam
                                         : MemberKind::foreign);
@@ -301,13 +304,13 @@ void WhoOwns::heard(const Term& node, const PeerHello& hello) {
                 [name = key_of(node)](const auto& each) { return each.first.second == name; });
 }
 
-void WhoOwns::is_legacy(const Term& node) {
+void OwnerResolver::is_legacy(const Term& node) {
   is(node, MemberKind::foreign);
   forget_said(node);
   asked_at_.reset();
 }
 
-void WhoOwns::forget_said(const Term& node) {
+void OwnerResolver::forget_said(const Term& node) {
   const auto said = said_.find(node);
   if (said == said_.end()) return;
   announce_sets_ -= said->second.members.empty() ? 0 : 1;
@@ -316,7 +319,7 @@ void WhoOwns::forget_said(const Term& node) {
 }
 
 // What a node has said counts while it is a member or connected.
-void WhoOwns::forget_strangers(ProcessContext& context) {
+void OwnerResolver::forget_strangers(ProcessContext& context) {
   if (forgot_at_ && context.time().now - *forgot_at_ < kForgetStrangersInterval) return;
   forgot_at_ = context.time().now;
   const auto stranger = [this](const Term& node) {
@@ -333,7 +336,7 @@ void WhoOwns::forget_strangers(ProcessContext& context) {
 }
 
 // One that starts or stops it is not worth a line.
-void WhoOwns::tell_of_absent(ProcessContext& context) {
+void OwnerResolver::tell_of_absent(ProcessContext& context) {
   for (const auto& [name, sup] : supervisors_) {
     std::vector<Term> absent;
     const auto owners = sup->runs() ? eligible_ring(*sup) : nullptr;
@@ -355,14 +358,14 @@ void WhoOwns::tell_of_absent(ProcessContext& context) {
   }
 }
 
-void WhoOwns::sweep(ProcessContext& context) {
+void OwnerResolver::sweep(ProcessContext& context) {
   forget_strangers(context);
   facts_ += std::erase_if(
       legacy_runs_, [this](const auto& each) { return !ring_.is_up(atom(each.first.second)); });
   look(context);
 }
 
-void WhoOwns::look(ProcessContext& context) {
+void OwnerResolver::look(ProcessContext& context) {
   now_ = context.time().now;
   bool others_own = weights_.any();
   if (draining_.any() || weights_.any()) {
@@ -381,7 +384,7 @@ void WhoOwns::look(ProcessContext& context) {
   }
 }
 
-void WhoOwns::decide(ProcessContext& context, SupervisorState& sup) {
+void OwnerResolver::decide(ProcessContext& context, SupervisorState& sup) {
   Owners& now = sup.owners;
   const bool plain = all_own(sup);
   if (!plain && ring_.settled() && everybody_is_known(sup.name)) now.surveyed = true;
@@ -390,7 +393,7 @@ void WhoOwns::decide(ProcessContext& context, SupervisorState& sup) {
   tell_host(sup);
 }
 
-void WhoOwns::report(ProcessContext& context, SupervisorState& sup) {
+void OwnerResolver::report(ProcessContext& context, SupervisorState& sup) {
   const std::string before = std::exchange(sup.owners.note, note(sup));
   const std::string& now = sup.owners.note;
   if (before == now) return;
@@ -403,7 +406,7 @@ void WhoOwns::report(ProcessContext& context, SupervisorState& sup) {
 }
 
 // Callers on the BEAM look up owners themselves, among all up members or those named here.
-void WhoOwns::tell_host(SupervisorState& sup) {
+void OwnerResolver::tell_host(SupervisorState& sup) {
   if (settings_.host->kind() != MemberKind::beam) return;
   Owners& owners = sup.owners;
   if (owners.previous) return;  // the predecessor has told it
@@ -430,12 +433,13 @@ void WhoOwns::tell_host(SupervisorState& sup) {
   settings_.host->keep(key, Term::list(owners.told));
 }
 
-void WhoOwns::ended(SupervisorState& sup) {
+void OwnerResolver::ended(SupervisorState& sup) {
   if (sup.owners.told_kind != Owners::Told::all) settings_.host->owners_are(sup.name, atom("all"));
   sup.owners = Owners{};
 }
 
-void WhoOwns::leave_to_beams(ProcessContext& context, SupervisorState& sup, std::string these) {
+void OwnerResolver::leave_to_beams(ProcessContext& context, SupervisorState& sup,
+                                   std::string these) {
   if (these == sup.without_class) return;
   sup.without_class = std::move(these);
   ++facts_;
@@ -444,7 +448,7 @@ void WhoOwns::leave_to_beams(ProcessContext& context, SupervisorState& sup, std:
 
 // ---- legacy members --------------------------------------------------------------------------
 
-void WhoOwns::ask_legacy(ProcessContext& context) {
+void OwnerResolver::ask_legacy(ProcessContext& context) {
   const Instant now = context.time().now;
   if (asked_at_ && now - *asked_at_ < kAskLegacy) return;
   asked_at_ = now;
@@ -468,8 +472,8 @@ void WhoOwns::ask_legacy(ProcessContext& context) {
   }
 }
 
-void WhoOwns::find_by_all(ProcessContext& context, const Term& supervisor,
-                          std::function<void(ProcessContext&, std::vector<Term>)> then) {
+void OwnerResolver::find_by_all(ProcessContext& context, const Term& supervisor,
+                                std::function<void(ProcessContext&, std::vector<Term>)> then) {
   struct Asked {
     std::size_t open = 1;
     std::vector<Term> found;

@@ -1,4 +1,4 @@
-// WhoOwns: which members own the children of each supervisor here.
+// OwnerResolver: which members own the children of each supervisor here.
 //
 // There is one for each node. The peer process tells it what members say, with heard() and
 // is_legacy(), then calls look(). placement/owners/eligible.h decides; changes are logged, and told
@@ -39,7 +39,7 @@ inline constexpr Duration kForgetStrangersInterval = std::chrono::seconds(10);
 // A member that could say hello, but has not for so long, is a legacy member here.
 inline constexpr Duration kSilentIsLegacy = std::chrono::seconds(5);
 
-// What is decided for one supervisor. Written by WhoOwns.
+// What is decided for one supervisor. Written by OwnerResolver.
 struct Owners {
   // The decision holds while these are the same.
   struct Basis {
@@ -71,11 +71,11 @@ struct Owners {
   bool placed() const { return who.set.is_all() || surveyed || previous; }
 };
 
-class WhoOwns {
+class OwnerResolver {
  public:
-  WhoOwns(const RingView& ring, const MemberSettings& settings, const Peers& peers,
-          const ViewDriver& views, const Supervisors& supervisors, Draining& draining,
-          Weights& weights, ChildFaults& faults)
+  OwnerResolver(const RingView& ring, const MemberSettings& settings, const Peers& peers,
+                const ViewDriver& views, const Supervisors& supervisors, Draining& draining,
+                Weights& weights, ChildFaults& faults)
       : ring_(ring),
         settings_(settings),
         peers_(peers),

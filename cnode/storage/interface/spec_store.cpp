@@ -1,4 +1,4 @@
-#include "storage/interface/child_lists.h"
+#include "storage/interface/spec_store.h"
 
 #include <algorithm>
 
@@ -19,10 +19,10 @@ SharedSpec child_in(const std::optional<Term>& stored) {
   return std::move(*spec);
 }
 
-// The ChildList of one supervisor: its part of the common map.
-class ListOfSupervisor : public ChildList {
+// The SpecSource of one supervisor: its part of the common map.
+class ListOfSupervisor : public SpecSource {
  public:
-  ListOfSupervisor(ChildLists& lists, Term supervisor)
+  ListOfSupervisor(SpecStore& lists, Term supervisor)
       : lists_(lists), supervisor_(std::move(supervisor)) {}
 
   void started() override {
@@ -84,7 +84,7 @@ class ListOfSupervisor : public ChildList {
     lists_.write(context, supervisor_, id, spec, std::move(then));
   }
 
-  ChildLists& lists_;
+  SpecStore& lists_;
   const Term supervisor_;
   std::uint64_t read_ = 0;  // of the changes
   std::uint64_t life_ = 0;  // of the child manager
@@ -93,11 +93,11 @@ class ListOfSupervisor : public ChildList {
 
 }  // namespace
 
-std::unique_ptr<ChildList> ChildLists::list_of(const Term& supervisor) {
+std::unique_ptr<SpecSource> SpecStore::list_of(const Term& supervisor) {
   return std::make_unique<ListOfSupervisor>(*this, supervisor);
 }
 
-SharedSpecs ChildLists::children(const Term& supervisor) const {
+SharedSpecs SpecStore::children(const Term& supervisor) const {
   SharedSpecs all;
   visit_specs([&](const Term& key, const Term& spec) {
     if (!key.is_tuple(2) || key[0] != supervisor) return;
@@ -106,11 +106,11 @@ SharedSpecs ChildLists::children(const Term& supervisor) const {
   return all;
 }
 
-SharedSpec ChildLists::find(const Term& supervisor, const Term& id) const {
+SharedSpec SpecStore::find(const Term& supervisor, const Term& id) const {
   return child_in(spec_of(tuple(supervisor, id)));
 }
 
-SharedSpecs ChildLists::one_of_each_module(const Term& supervisor) {
+SharedSpecs SpecStore::one_of_each_module(const Term& supervisor) {
   auto& modules = supervisors_[supervisor].modules;
   SharedSpecs found;
   if (modules)
@@ -125,7 +125,7 @@ SharedSpecs ChildLists::one_of_each_module(const Term& supervisor) {
   return found;
 }
 
-std::optional<NamedChanges> ChildLists::changes(const Term& supervisor, std::uint64_t& read) {
+std::optional<NamedChanges> SpecStore::changes(const Term& supervisor, std::uint64_t& read) {
   Children& children = supervisors_[supervisor];
   children.told = false;
   std::vector<Term> ids;
@@ -142,24 +142,24 @@ std::optional<NamedChanges> ChildLists::changes(const Term& supervisor, std::uin
   return changes;
 }
 
-bool ChildLists::legacy_member_up() const {
+bool SpecStore::legacy_member_up() const {
   return std::ranges::any_of(peers_.ring.up(), [&](const Term& node) {
     const PeerInfo* const peer = peers_.find(node);
     return peer != nullptr && peer->legacy;
   });
 }
 
-bool ChildLists::is_static(const Term& supervisor, const Term& id) const {
+bool SpecStore::is_static(const Term& supervisor, const Term& id) const {
   return tables_.is_static({supervisor, id});
 }
 
-void ChildLists::visit_faults(const std::function<void(const Term&, const Term&)>& visit) const {
+void SpecStore::visit_faults(const std::function<void(const Term&, const Term&)>& visit) const {
   visit_specs([&](const Term& key, const Term& value) {
     if (key.is_tagged(kFaultsKey, 2)) visit(key[1], value);
   });
 }
 
-void ChildLists::spec_changed(ProcessContext& context, const Term& key) {
+void SpecStore::spec_changed(ProcessContext& context, const Term& key) {
   if (!key.is_tuple(2) || !key[0].is_atom())
     return context.log(
         LogLevel::warning,

@@ -1,9 +1,9 @@
-// Courier: fires the timers and delivers the messages of this member's servers, in every language
-// and on every backend. docs/internals/messages.md has the protocol.
+// Dispatcher: fires the timers and delivers the messages of this member's servers, in every
+// language and on every backend. docs/internals/messages.md has the protocol.
 //
-// A hint from a commit or from the index (due_scanner.h) sets an alarm for a server. The courier
-// then visits it: it activates the server, lists its due lanes, and runs an errand (errand.h) for
-// each. It keeps nothing that it could not lose, and has no process until the first hint.
+// A hint from a commit or from the index (due_scanner.h) sets an alarm for a server. The dispatcher
+// then visits it: it activates the server, lists its due lanes, and runs a delivery (delivery.h)
+// for each. It keeps nothing that it could not lose, and has no process until the first hint.
 #pragma once
 
 #include <cstddef>
@@ -20,15 +20,15 @@
 #include "cluster/member/current_view.h"
 #include "cluster/member/peer_topic.h"
 #include "otp/util/ordered_table.h"
+#include "supervision/timers/delivery.h"
 #include "supervision/timers/due_scanner.h"
-#include "supervision/timers/errand.h"
 #include "supervision/timers/server_access.h"
 
 namespace supervisorring {
 
-class Courier final : public PeerTopic {
+class Dispatcher final : public PeerTopic {
  public:
-  Courier(const Peers&, const CurrentView&, const Supervisors&, WhoOwns&, Store&);
+  Dispatcher(const Peers&, const CurrentView&, const Supervisors&, OwnerResolver&, Store&);
 
   // Returns `then`, and takes the rows of a holder's commit as hints once it has succeeded.
   Store::Answer watching(ProcessContext&, const ChildKey&, Role, const Commit&, Store::Answer then);
@@ -62,7 +62,7 @@ class Courier final : public PeerTopic {
     Phase phase = Phase::activating;
     bool has_news = true;  // Another listing is needed.
     std::uint64_t listings = 0;
-    std::unordered_set<Term> busy = {};  // the lanes that have an errand
+    std::unordered_set<Term> busy = {};  // the lanes that have a delivery
     std::size_t timers = 0;              // among those
   };
   using VisitPtr = std::shared_ptr<Visit>;
@@ -80,7 +80,7 @@ class Courier final : public PeerTopic {
   void set_alarm(ProcessContext&, const Term& server, WallMs due, WallMs confirmed = {});
   WallMs take_alarm(const Term& server);
   void nudge(ProcessContext&);
-  // These run in the courier's process.
+  // These run in the dispatcher's process.
   void advance(ProcessContext&);
   void wake_at(ProcessContext&, Duration delay);
   void begin_visit(ProcessContext&, const Term& server, WallMs confirmed);
@@ -94,7 +94,7 @@ class Courier final : public PeerTopic {
   const Peers& peers_;
   const CurrentView& views_;
   const Supervisors& supervisors_;
-  WhoOwns& who_owns_;
+  OwnerResolver& resolver_;
   ServerAccess access_;
   SenderCache senders_;
   DueScanner scanner_;

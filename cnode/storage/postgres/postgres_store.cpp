@@ -1,4 +1,4 @@
-#include "storage/postgres/database_store.h"
+#include "storage/postgres/postgres_store.h"
 
 #include <unordered_set>
 
@@ -112,14 +112,14 @@ postgres::Asker asker_for(Role role) {
 
 }  // namespace
 
-DatabaseStore::Holding* DatabaseStore::find(const Term& name, Serial serial) {
+PostgresStore::Holding* PostgresStore::find(const Term& name, Serial serial) {
   const auto found = holdings_.find(name);
   return found != holdings_.end() && found->second.serial == serial ? &found->second : nullptr;
 }
 
 // An instance without a holding is one of the previous port program, which may have offered its
 // claim, or not yet presented its hop.
-DatabaseStore::Holding& DatabaseStore::holding(ProcessContext& context, const Term& name) {
+PostgresStore::Holding& PostgresStore::holding(ProcessContext& context, const Term& name) {
   if (const auto found = holdings_.find(name); found != holdings_.end()) return found->second;
   if (const Term* const hop = settings_.host->kept(kept_key("hop", name)))
     take_hop(context, name, Term(*hop));
@@ -132,7 +132,7 @@ DatabaseStore::Holding& DatabaseStore::holding(ProcessContext& context, const Te
   return inherited;
 }
 
-void DatabaseStore::set_epoch(const Term& name, Holding& own, Epoch epoch) {
+void PostgresStore::set_epoch(const Term& name, Holding& own, Epoch epoch) {
   if (std::exchange(own.epoch, epoch) == epoch) return;
   if (epoch == Epoch::none) settings_.host->unkeep(kept_key("epoch", name));
   else settings_.host->keep(kept_key("epoch", name), to_term(epoch));
@@ -140,7 +140,7 @@ void DatabaseStore::set_epoch(const Term& name, Holding& own, Epoch epoch) {
 
 // ---- instances -------------------------------------------------------------------------------
 
-void DatabaseStore::begin(const ChildKey& child, Role role, bool /*shadow*/) {
+void PostgresStore::begin(const ChildKey& child, Role role, bool /*shadow*/) {
   const Term name = name_of(child);
   if (role == Role::candidate) candidates_.erase(name);
   else if (const auto own = holdings_.find(name); own != holdings_.end())
@@ -148,11 +148,11 @@ void DatabaseStore::begin(const ChildKey& child, Role role, bool /*shadow*/) {
 }
 
 // follow() sees when a holder has ended.
-void DatabaseStore::end(const ChildKey& child, Role role) {
+void PostgresStore::end(const ChildKey& child, Role role) {
   if (role == Role::candidate) candidates_.erase(name_of(child));
 }
 
-bool DatabaseStore::may_have(const ChildKey& child) const {
+bool PostgresStore::may_have(const ChildKey& child) const {
   const auto found = holdings_.find(name_of(child));
   return found == holdings_.end() || found->second.phase != Phase::held || found->second.has_state;
 }
@@ -160,7 +160,7 @@ bool DatabaseStore::may_have(const ChildKey& child) const {
 // ---- their requests --------------------------------------------------------------------------
 
 // Returns nullopt if it has answered with a refusal.
-std::optional<DatabaseStore::Serial> DatabaseStore::begin_request(ProcessContext& context,
+std::optional<PostgresStore::Serial> PostgresStore::begin_request(ProcessContext& context,
                                                                   const ChildKey& child, Role role,
                                                                   Answer& then) {
   then = holders_.excusing(child, role, std::move(then));
@@ -177,16 +177,16 @@ std::optional<DatabaseStore::Serial> DatabaseStore::begin_request(ProcessContext
   return std::nullopt;
 }
 
-Term DatabaseStore::superseded(ProcessContext& context, const Term& name, Serial serial) {
+Term PostgresStore::superseded(ProcessContext& context, const Term& name, Serial serial) {
   if (Holding* const own = find(name, serial)) lose(context, name, *own);
   return error_answer(atom("superseded"));
 }
 
-void DatabaseStore::look(ProcessContext& context, const ChildKey& child, Role role, Answer then) {
+void PostgresStore::look(ProcessContext& context, const ChildKey& child, Role role, Answer then) {
   then(context, ok_answer(Term::boolean(role == Role::candidate || may_have(child))));
 }
 
-void DatabaseStore::restore(ProcessContext& context, const ChildKey& child, Role role,
+void PostgresStore::restore(ProcessContext& context, const ChildKey& child, Role role,
                             const Term& part, Answer then) {
   const auto serial = begin_request(context, child, role, then);
   if (!serial) return;
@@ -204,7 +204,7 @@ void DatabaseStore::restore(ProcessContext& context, const ChildKey& child, Role
   session_.submit(context, {postgres::read(key, asker_for(role)), conclude, std::move(then)});
 }
 
-void DatabaseStore::read(ProcessContext& context, const ChildKey& child, Answer then) {
+void PostgresStore::read(ProcessContext& context, const ChildKey& child, Answer then) {
   const Term name = name_of(child);
   const store::Key key = postgres::record_key(name, Term());
   const auto conclude = [=, this](ProcessContext& in, const Outcome& outcome) {
@@ -215,7 +215,7 @@ void DatabaseStore::read(ProcessContext& context, const ChildKey& child, Answer 
                             std::move(then), kReadTimeout});
 }
 
-Term DatabaseStore::restored(ProcessContext& context, const Term& name, const Term& part,
+Term PostgresStore::restored(ProcessContext& context, const Term& name, const Term& part,
                              Serial serial, const postgres::Record& record) {
   if (record.status == postgres::Status::superseded) return superseded(context, name, serial);
   if (record.status == postgres::Status::damaged) return report_damaged_row(context, name, part);
@@ -224,7 +224,7 @@ Term DatabaseStore::restored(ProcessContext& context, const Term& name, const Te
                        : Term());
 }
 
-void DatabaseStore::commit(ProcessContext& context, const ChildKey& child, Role role,
+void PostgresStore::commit(ProcessContext& context, const ChildKey& child, Role role,
                            const Term& part, Commit change, Answer then) {
   const Term name = name_of(child);
   if (const auto error = store::check_size(change.state))
@@ -255,7 +255,7 @@ void DatabaseStore::commit(ProcessContext& context, const ChildKey& child, Role 
   session_.submit(context, std::move(request));
 }
 
-void DatabaseStore::claim_epoch(ProcessContext& context, const ChildKey& child, Role role,
+void PostgresStore::claim_epoch(ProcessContext& context, const ChildKey& child, Role role,
                                 Answer then) {
   auto serial = begin_request(context, child, role, then);
   if (!serial) return;
@@ -279,7 +279,7 @@ void DatabaseStore::claim_epoch(ProcessContext& context, const ChildKey& child, 
 }
 
 // A deletion that is not confirmed in time still takes place, since the child has ended already.
-void DatabaseStore::remove(ProcessContext& context, const ChildKey& child, Answer then) {
+void PostgresStore::remove(ProcessContext& context, const ChildKey& child, Answer then) {
   const Term name = name_of(child);
   erase(name);
   read_ahead_.erase(name);
@@ -297,7 +297,7 @@ void DatabaseStore::remove(ProcessContext& context, const ChildKey& child, Answe
 }
 
 // The cursor is the last key that was read.
-void DatabaseStore::list_ids(ProcessContext& context, const Term& supervisor, const Term& cursor,
+void PostgresStore::list_ids(ProcessContext& context, const Term& supervisor, const Term& cursor,
                              Answer then) {
   const auto conclude = [supervisor](ProcessContext&, const Outcome& outcome) {
     std::vector<Term> ids;
@@ -317,7 +317,7 @@ void DatabaseStore::list_ids(ProcessContext& context, const Term& supervisor, co
                 {{std::move(statement)}, conclude, std::move(then), postgres::kWriteTimeout});
 }
 
-void DatabaseStore::due(ProcessContext& context, store::DueTime until, const store::DueRow& after,
+void PostgresStore::due(ProcessContext& context, store::DueTime until, const store::DueRow& after,
                         std::size_t count, DuePage then) {
   const auto page = std::make_shared<std::vector<Due>>();
   const auto conclude = [page](ProcessContext&, const Outcome& outcome) {
@@ -338,9 +338,9 @@ void DatabaseStore::due(ProcessContext& context, store::DueTime until, const sto
 
 // ---- for handoffs ----------------------------------------------------------------------------
 
-class DatabaseStore::OfSupervisor final : public SavedStates {
+class PostgresStore::OfSupervisor final : public SavedStates {
  public:
-  OfSupervisor(DatabaseStore& store, Term supervisor)
+  OfSupervisor(PostgresStore& store, Term supervisor)
       : store_(store), supervisor_(std::move(supervisor)) {}
 
   bool arbitrates() const override { return true; }
@@ -379,38 +379,38 @@ class DatabaseStore::OfSupervisor final : public SavedStates {
     return found == store_.holdings_.end() ? kNone : found->second;
   }
 
-  DatabaseStore& store_;
+  PostgresStore& store_;
   const Term supervisor_;
 };
 
-std::unique_ptr<SavedStates> DatabaseStore::states_of(const Term& supervisor) {
+std::unique_ptr<SavedStates> PostgresStore::states_of(const Term& supervisor) {
   return std::make_unique<OfSupervisor>(*this, supervisor);
 }
 
 // ---- claims ----------------------------------------------------------------------------------
 
-bool DatabaseStore::is_in_table(const Term& name) const {
+bool PostgresStore::is_in_table(const Term& name) const {
   const Supervisor* const local = tables_.table_of(name[0]);
   return local && local->find(name[1]);
 }
 
-bool DatabaseStore::moves(const Term& name) const { return holders_.moves({name[0], name[1]}); }
+bool PostgresStore::moves(const Term& name) const { return holders_.moves({name[0], name[1]}); }
 
 // ---- taking a claim --------------------------------------------------------------------------
 
-bool DatabaseStore::may_start(const ChildKey& child) const {
+bool PostgresStore::may_start(const ChildKey& child) const {
   const auto found = holdings_.find(name_of(child));
   return found != holdings_.end() &&
          (found->second.phase == Phase::held || found->second.phase == Phase::doubted);
 }
 
-void DatabaseStore::admit(ProcessContext& context, const ChildKey& child, Listed listed,
+void PostgresStore::admit(ProcessContext& context, const ChildKey& child, Listed listed,
                           Answer then) {
   claim(context, {child, listed, context.time().now + postgres::kWriteTimeout,
                   holders_.excusing(child, Role::holder, std::move(then))});
 }
 
-void DatabaseStore::claim(ProcessContext& context, Contended start) {
+void PostgresStore::claim(ProcessContext& context, Contended start) {
   const Term name = name_of(start.child);
   const Instant now = context.time().now;
   const store::Key key = postgres::record_key(name, Term());
@@ -451,7 +451,7 @@ void DatabaseStore::claim(ProcessContext& context, Contended start) {
 }
 
 // A member of the view that has not declared the child does not run it.
-bool DatabaseStore::is_about_to_release(BytesView holder, const ChildKey& child,
+bool PostgresStore::is_about_to_release(BytesView holder, const ChildKey& child,
                                         Instant now) const {
   if (holders_.is_routed_elsewhere(child, now)) return false;
   const View* const view = views_.view();
@@ -459,7 +459,7 @@ bool DatabaseStore::is_about_to_release(BytesView holder, const ChildKey& child,
   return holder.empty() || (view && std::ranges::any_of(view->members, is_holder));
 }
 
-void DatabaseStore::adopt(ProcessContext& context, const ChildKey& child, const Term& /*lineage*/,
+void PostgresStore::adopt(ProcessContext& context, const ChildKey& child, const Term& /*lineage*/,
                           const Term& claim) {
   const Term name = name_of(child);
   const Candidate candidate = std::move(candidates_[name]);
@@ -473,7 +473,7 @@ void DatabaseStore::adopt(ProcessContext& context, const ChildKey& child, const 
 }
 
 // `offered` is {Claim, Hop, HasState}. A BEAM keeps it until the database has it.
-void DatabaseStore::take_hop(ProcessContext& context, const Term& name, const Term& offered) {
+void PostgresStore::take_hop(ProcessContext& context, const Term& name, const Term& offered) {
   Holding& own = holdings_[name] = {next_serial(), Phase::held};
   if (offered.is_tuple(3)) {
     own.claim = offered[0].as_int64().value_or(0);
@@ -486,14 +486,14 @@ void DatabaseStore::take_hop(ProcessContext& context, const Term& name, const Te
                 {row_key(name).parameter(), sql::bigint(own.claim), sql::bigint(own.hop)}});
 }
 
-void DatabaseStore::renew(ProcessContext& context, const Term& name, Holding& own) {
+void PostgresStore::renew(ProcessContext& context, const Term& name, Holding& own) {
   own.phase = Phase::renewing;
   read_ahead_.erase(name);
   submit_claim(context, name, {postgres::kRenewClaim, {row_key(name).parameter()}});
 }
 
 // The statement returns the claim and its hop, unless this member has lost the child.
-void DatabaseStore::submit_claim(ProcessContext& context, const Term& name,
+void PostgresStore::submit_claim(ProcessContext& context, const Term& name,
                                  sql::Statement statement) {
   const bool renews = statement.text == postgres::kRenewClaim;
   const auto conclude = [this, name, renews, serial = holdings_.at(name).serial](
@@ -517,7 +517,7 @@ void DatabaseStore::submit_claim(ProcessContext& context, const Term& name,
                   {{std::move(statement), postgres::describe(row_key(name).digest)}, conclude});
 }
 
-void DatabaseStore::describe(ProcessContext& context, const Term& name, Holding* own,
+void PostgresStore::describe(ProcessContext& context, const Term& name, Holding* own,
                              const postgres::Description& description) {
   lists_.stored(context, name, description.spec);
   if (!own) return;
@@ -525,7 +525,7 @@ void DatabaseStore::describe(ProcessContext& context, const Term& name, Holding*
   raise_highest(context, name, *own, description.highest);
 }
 
-void DatabaseStore::inherit(ProcessContext& context) {
+void PostgresStore::inherit(ProcessContext& context) {
   const auto conclude = [this](ProcessContext& in, const Outcome& outcome) {
     for (const sql::Row& row : outcome.results[0]) {
       const Result<Term> name = decode_whole(row.bytes(0));
@@ -540,12 +540,12 @@ void DatabaseStore::inherit(ProcessContext& context) {
 
 // ---- what others have done -------------------------------------------------------------------
 
-void DatabaseStore::doubt_claims() {
+void PostgresStore::doubt_claims() {
   for (auto& [name, own] : holdings_)
     if (own.phase == Phase::held) own.phase = Phase::doubted, review_later(name, {});
 }
 
-void DatabaseStore::give_up(ProcessContext& context, Which which,
+void PostgresStore::give_up(ProcessContext& context, Which which,
                             const std::function<bool(const Term&)>& is_chosen) {
   for (const Term& supervisor : tables_.supervisors()) {
     if (!is_chosen(supervisor)) continue;
@@ -556,7 +556,7 @@ void DatabaseStore::give_up(ProcessContext& context, Which which,
   }
 }
 
-void DatabaseStore::refresh(ProcessContext& context, const std::vector<postgres::RowKey>& keys) {
+void PostgresStore::refresh(ProcessContext& context, const std::vector<postgres::RowKey>& keys) {
   std::vector<BytesView> digests;
   for (const postgres::RowKey& key : keys) digests.push_back(key.digest);
   const auto conclude = [this, keys](ProcessContext& in, const postgres::Outcome& outcome) {
@@ -580,7 +580,7 @@ void DatabaseStore::refresh(ProcessContext& context, const std::vector<postgres:
     session_.submit(context, {{{postgres::kReadChildren, {sql::bytea_array(digests)}}}, conclude});
 }
 
-void DatabaseStore::row_changed(ProcessContext& context, const Term& name, RowFacts facts) {
+void PostgresStore::row_changed(ProcessContext& context, const Term& name, RowFacts facts) {
   const auto found = holdings_.find(name);
   if (found == holdings_.end()) return;
   Holding& own = found->second;
@@ -591,14 +591,14 @@ void DatabaseStore::row_changed(ProcessContext& context, const Term& name, RowFa
   else renew(context, name, own);
 }
 
-void DatabaseStore::raise_highest(ProcessContext& context, const Term& name, Holding& own,
+void PostgresStore::raise_highest(ProcessContext& context, const Term& name, Holding& own,
                                   Epoch epoch) {
   own.highest = std::max(own.highest, epoch);
   if (own.epoch == Epoch::none || own.epoch >= own.highest) return;
   holders_.review(context, {name[0], name[1]});
 }
 
-void DatabaseStore::lose(ProcessContext& context, const Term& name, Holding& own) {
+void PostgresStore::lose(ProcessContext& context, const Term& name, Holding& own) {
   if (own.phase == Phase::lost || own.phase == Phase::ended) return;
   own.phase = Phase::lost;
   holders_.claim_lost(context, {name[0], name[1]});
@@ -606,7 +606,7 @@ void DatabaseStore::lose(ProcessContext& context, const Term& name, Holding& own
 
 // ---- renewing and releasing ------------------------------------------------------------------
 
-void DatabaseStore::follow(ProcessContext& context, const Term& supervisor, std::uint64_t since) {
+void PostgresStore::follow(ProcessContext& context, const Term& supervisor, std::uint64_t since) {
   const Supervisor* const local = tables_.table_of(supervisor);
   std::vector<Term> ids;
   if (!local || !local->recent_changes().since(since, ids)) {
@@ -633,12 +633,12 @@ void DatabaseStore::follow(ProcessContext& context, const Term& supervisor, std:
   release(context, released);
 }
 
-void DatabaseStore::review_later(const Term& name, Instant when) {
+void PostgresStore::review_later(const Term& name, Instant when) {
   Instant& due = to_review_[name];
   due = std::max(due, when);
 }
 
-void DatabaseStore::sweep(ProcessContext& context) {
+void PostgresStore::sweep(ProcessContext& context) {
   for (Contended& start : std::exchange(contended_, {}))
     if (is_in_table(name_of(start.child))) claim(context, std::move(start));
   const Instant now = context.time().now;
@@ -652,7 +652,7 @@ void DatabaseStore::sweep(ProcessContext& context) {
   release(context, released);
 }
 
-void DatabaseStore::review(ProcessContext& context, const Term& name,
+void PostgresStore::review(ProcessContext& context, const Term& name,
                            std::vector<postgres::Released>& released) {
   const auto found = holdings_.find(name);
   if (found == holdings_.end()) return;
@@ -668,13 +668,13 @@ void DatabaseStore::review(ProcessContext& context, const Term& name,
   }
 }
 
-void DatabaseStore::release(ProcessContext& context,
+void PostgresStore::release(ProcessContext& context,
                             const std::vector<postgres::Released>& claims) {
   for (const postgres::Released& each : claims)
     session_.submit(context, {.statements = {postgres::batched_release(each)}, .by_arrays = true});
 }
 
-void DatabaseStore::erase(const Term& name) {
+void PostgresStore::erase(const Term& name) {
   if (holdings_.erase(name) == 0) return;
   to_review_.erase(name);
   settings_.host->unkeep(kept_key("epoch", name));
@@ -683,7 +683,7 @@ void DatabaseStore::erase(const Term& name) {
 
 // ---- backups ---------------------------------------------------------------------------------
 
-void DatabaseStore::submit_for_backup(ProcessContext& context, postgres::Session& session,
+void PostgresStore::submit_for_backup(ProcessContext& context, postgres::Session& session,
                                       postgres::Request request, Answer then) {
   if (const auto& outage = session_.outage())
     return then(context, error_answer(Term::binary("PostgreSQL is not available: " + outage->why)));
@@ -693,7 +693,7 @@ void DatabaseStore::submit_for_backup(ProcessContext& context, postgres::Session
   session.submit(context, std::move(request));
 }
 
-void DatabaseStore::export_page(ProcessContext& context, const Term& position, Answer then) {
+void PostgresStore::export_page(ProcessContext& context, const Term& position, Answer then) {
   const auto cursor = read_page_cursor(position);
   if (!cursor)
     return then(context, error_answer(Term::binary("no cursor: " + to_text(position, 100))));
@@ -706,7 +706,7 @@ void DatabaseStore::export_page(ProcessContext& context, const Term& position, A
   submit_for_backup(context, scans_, std::move(request), std::move(then));
 }
 
-void DatabaseStore::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {
+void PostgresStore::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {
   const sql::Parameter above = sql::bigint(static_cast<std::int64_t>(epoch));
   submit_for_backup(
       context, session_,
@@ -714,7 +714,7 @@ void DatabaseStore::reserve_epochs(ProcessContext& context, Epoch epoch, Answer 
       std::move(then));
 }
 
-void DatabaseStore::import(ProcessContext& context, std::span<const BackupRecord> records,
+void PostgresStore::import(ProcessContext& context, std::span<const BackupRecord> records,
                            Overwrite overwrite, Answer then) {
   postgres::Request request;
   request.statements.push_back({postgres::kOutwaitWriters});

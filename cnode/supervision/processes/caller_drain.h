@@ -1,4 +1,4 @@
-// LastCalls: a leaver's wait for the callers that have looked up one of its children.
+// CallerDrain: a leaver's wait for the callers that have looked up one of its children.
 //
 // Such a caller has to learn from this node that the child is gone. A connection that closes would
 // leave open whether the child had the request. So each connected node acknowledges that none of
@@ -18,7 +18,7 @@ inline constexpr Duration kLastCallsTimeout = std::chrono::milliseconds(500);
 // The callers on a legacy member, which cannot acknowledge, get this time.
 inline constexpr Duration kLastCallsOfLegacyMember = std::chrono::milliseconds(100);
 
-class LastCalls : public std::enable_shared_from_this<LastCalls> {
+class CallerDrain : public std::enable_shared_from_this<CallerDrain> {
  public:
   enum class Kind : std::uint8_t { beam_member, c_node, other };
   struct Asked {
@@ -27,7 +27,7 @@ class LastCalls : public std::enable_shared_from_this<LastCalls> {
   };
 
   // `answered` runs in the calling process after the last answer, unless this object is gone.
-  explicit LastCalls(ProcessWork answered) : answered_(std::move(answered)) {}
+  explicit CallerDrain(ProcessWork answered) : answered_(std::move(answered)) {}
 
   // REQUIRES: a std::shared_ptr owns this object.
   void ask(ProcessContext&, const std::vector<Asked>&);

@@ -1,4 +1,4 @@
-// ChildKeeper: writes a child that starts or runs into its supervisor's list (child_list.h).
+// SpecWriter: writes a child that starts or runs into its supervisor's list (spec_source.h).
 //
 // Where our members keep the list and not enough of them know of the child, it is stopped again: it
 // would be lost with its owner. That is not safe once the view has changed, so the child then
@@ -9,32 +9,32 @@
 
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/peers.h"
+#include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
 #include "placement/owners/view_driver.h"
-#include "placement/owners/who_owns.h"
 #include "supervision/processes/closure_warning.h"
 
 namespace supervisorring {
 
-class ChildKeeper {
+class SpecWriter {
  public:
-  ChildKeeper(const RingView& ring, const Peers& peers, const Supervisors& supervisors,
-              const ViewDriver& views, WhoOwns& who_owns)
-      : ring_(ring), peers_(peers), supervisors_(supervisors), views_(views), who_owns_(who_owns) {}
+  SpecWriter(const RingView& ring, const Peers& peers, const Supervisors& supervisors,
+             const ViewDriver& views, OwnerResolver& resolver)
+      : ring_(ring), peers_(peers), supervisors_(supervisors), views_(views), resolver_(resolver) {}
 
   // `then` gets the list's answer, or {error, Why}. REQUIRES: the supervisor is known here.
-  void keep(ProcessContext&, const Term& sup, const Term& spec, ChildList::Answer then);
+  void keep(ProcessContext&, const Term& sup, const Term& spec, SpecSource::Answer then);
   // Where members do not hear of a change by themselves, their child managers read the list again.
   void list_changed(ProcessContext&, const Term& sup) const;
 
  private:
-  void stop_again(ProcessContext&, const Term& sup, const SharedSpec&, ChildList::Then then);
+  void stop_again(ProcessContext&, const Term& sup, const SharedSpec&, SpecSource::Then then);
 
   const RingView& ring_;
   const Peers& peers_;
   const Supervisors& supervisors_;
   const ViewDriver& views_;
-  WhoOwns& who_owns_;
+  OwnerResolver& resolver_;
   ClosureWarning closures_;
 };
 
@@ -43,7 +43,7 @@ class ChildKeeper {
 class AddedChild : public std::enable_shared_from_this<AddedChild> {
  public:
   // `spec`: what the list is to say of it. `was_there`: the supervisor's table has the id already.
-  AddedChild(ChildKeeper& keeper, std::shared_ptr<SupervisorState> sup, Term from, Term spec,
+  AddedChild(SpecWriter& keeper, std::shared_ptr<SupervisorState> sup, Term from, Term spec,
              bool was_there)
       : keeper_(keeper),
         sup_(std::move(sup)),
@@ -57,10 +57,10 @@ class AddedChild : public std::enable_shared_from_this<AddedChild> {
   bool is_started() const { return started_.has_value(); }
 
  private:
-  ChildList::Answer when_kept();
+  SpecSource::Answer when_kept();
   void answer(ProcessContext&);
 
-  ChildKeeper& keeper_;
+  SpecWriter& keeper_;
   const std::shared_ptr<SupervisorState> sup_;
   const Term from_, spec_;
   const bool was_there_;

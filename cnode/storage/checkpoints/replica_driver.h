@@ -1,0 +1,159 @@
+// ReplicaDriver: connects this member's replica (storage/embedded/replica.h) to the other members,
+// the views and the timers, and answers those who wait for it.
+//
+// It runs in the peer process. Requests may come from any process, and answers come in any.
+#pragma once
+
+#include <deque>
+
+#include "cluster/gossip/ring_view.h"
+#include "cluster/member/current_view.h"
+#include "cluster/member/peer_topic.h"
+#include "cluster/member/peers.h"
+#include "cluster/member/settings.h"
+#include "cluster/views/view.h"
+#include "otp/node/post_box.h"
+#include "storage/embedded/memory_disk.h"
+#include "storage/embedded/replica.h"
+#include "storage/interface/upcalls.h"
+
+namespace supervisorring {
+
+// A write that has not committed by then is answered with `not_replicated`.
+inline constexpr Duration kStoreTimeout = std::chrono::seconds(5);
+
+struct EmbeddedOptions {
+  store::Disk* disk = nullptr;  // not owned. Null: the records are kept in memory
+  std::size_t sync_disks = 0;   // with `sync`: a write waits for so many disks, or for a quorum
+  store::Limits limits;
+};
+
+class ReplicaDriver final : public PeerTopic {
+ public:
+  // Gets ok or {error, Why}.
+  using Answer = std::function<void(ProcessContext&, const Term&)>;
+  class Listener {
+   public:
+    virtual ~Listener() = default;
+    virtual void changed(const store::Key&) = 0;  // by another member
+    virtual void stepped(ProcessContext&) = 0;    // barriers may have passed
+    virtual void swept(ProcessContext&) = 0;
+  };
+
+  ReplicaDriver(const RingView& ring, const MemberSettings& settings, const Peers& peers,
+                PostBox& peer_box, CurrentView& views, const StoreCheck& check)
+      : ring_(ring),
+        settings_(settings),
+        peers_(peers),
+        peer_box_(peer_box),
+        views_(views),
+        check_(check) {}
+  // Call both before the node starts.
+  void set_listener(Listener& listener) { listener_ = &listener; }
+  void start(const EmbeddedOptions&, std::uint64_t seed);
+
+  store::Replica& replica() const { return *replica_; }
+  bool has_disk() const { return options_.disk != nullptr; }
+  // Writes may commit without this member, so a read needs a barrier.
+  bool may_lag() const { return !group_.voters.empty(); }
+
+  // ---- requests --------------------------------------------------------------------------------
+  // Error: it is not written.
+  Result<store::Dot> write(ProcessContext&, store::Write);
+  // The same for a key that an instance here may hold, which then finds its state replaced.
+  Result<store::Dot> write_for_holder(ProcessContext&, store::Write);
+  // Answers when that write of this member has committed.
+  void await(ProcessContext&, store::Sequence, Answer);
+  store::Round barrier(ProcessContext&);
+  // Answers ok when this member is active and has all that has committed.
+  void after_barrier(ProcessContext&, Answer);
+  // Makes this a new, empty replica. REQUIRES: it shares its records with nobody until `then`.
+  void erase_all(ProcessContext&, ProcessWork then);
+  // Answers ok when the record is good, and otherwise with a text that says what to do.
+  void repair(ProcessContext&, const store::Key&, Answer);
+  void announce_writes(ProcessContext&);
+  void forget_callers() { waiting_.clear(), repairing_.clear(), reading_.clear(); }
+
+  // ---- who has the data ------------------------------------------------------------------------
+  // This member lacks some of what the members that are up had when it met them.
+  bool is_learner() const;
+  // Returns nullopt unless catching up takes more than a moment.
+  std::optional<store::CopyProgress> progress() const;
+  bool has_heard_all() const;  // the members that are up
+  bool has_all_of_group() const;
+  enum class Kept : bool { in_memory, on_disk };
+  struct Heirs {
+    NodeSet with_data, without_data;
+  };
+  // Tells which of the members that stay have all that `clock` covers, and asks the others again.
+  Heirs heirs(ProcessContext&, const store::Clock&, Kept);
+
+  // ---- inputs ----------------------------------------------------------------------------------
+  // A view has passed without this member, so no write that waits will be acknowledged.
+  void fence(ProcessContext&);
+  void written(ProcessContext&, const std::optional<store::DiskError>&);
+  bool handle_timer(ProcessContext&, const Term& message);  // false: it is another message
+
+  std::optional<Term::Pair> entry() const override;
+  Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
+  std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
+  void gone(ProcessContext&, const Term& node) override;
+  // Also for each new view, whose members get the clock before this returns.
+  void ring_changed(ProcessContext&) override;
+  void sweep(ProcessContext&) override;
+
+ private:
+  struct Waiting {
+    Instant until;
+    Answer then;
+  };
+  struct Connected {
+    Term writer;           // from its hello
+    bool is_peer = false;  // the replica knows it
+  };
+
+  void look_at_members();
+  store::Group wanted_group() const;
+  void drop_peer(const Term& node, Connected&);
+  bool lacks_source() const;
+  void step_soon(ProcessContext&);
+  void step(ProcessContext&);
+  void send(ProcessContext&, const std::vector<store::Send>&);
+  bool may_acknowledge() const;
+  void answer(ProcessContext&, store::Sequence up_to, const Term& result);
+  void conclude(ProcessContext&, const store::RepairEnded&);
+  void answer_readers(ProcessContext&);
+  void go_on_erasing(ProcessContext&);
+  void set_timer(ProcessContext&);
+  void look_at_damage(ProcessContext&);
+
+  const RingView& ring_;
+  const MemberSettings& settings_;
+  const Peers& peers_;
+  PostBox& peer_box_;
+  CurrentView& views_;
+  const StoreCheck& check_;
+  Listener* listener_ = nullptr;
+  EmbeddedOptions options_;
+  store::MemoryDisk memory_;
+  std::unique_ptr<store::Replica> replica_;
+  std::map<Term, Connected, Precedes> connected_;
+  store::Group group_;
+
+  std::multimap<store::Sequence, Waiting> waiting_;
+  std::multimap<store::Key, Answer> repairing_;
+  std::multimap<store::Round, Waiting> reading_;
+  ProcessWork erased_;  // while erase_all() is under way
+  bool step_is_due_ = false;
+  std::optional<Instant> timer_at_;
+  Term timer_;
+  std::optional<store::Clock> clock_at_corruption_;
+  int sweeps_without_source_ = 0;
+};
+
+// What an operator can do while no member can give this one the data.
+inline constexpr const char* kNoSourceRemedy =
+    "no member that is up has all checkpoints. Start one that has them. If none is left, stop the "
+    "nodes, and put back a copy of states.db, or delete that file and use ringnode restore";
+
+}  // namespace supervisorring

@@ -7,7 +7,6 @@
 // SupervisorState::local_box.
 #pragma once
 
-#include <deque>
 #include <memory>
 #include <unordered_map>
 #include <unordered_set>
@@ -24,7 +23,6 @@
 #include "storage/interface/dropped_states.h"
 #include "storage/interface/store.h"
 #include "supervision/processes/child_host.h"
-#include "supervision/processes/evictions.h"
 #include "supervision/processes/instances.h"
 #include "supervision/processes/spec_writer.h"
 #include "supervisorring/worker.h"
@@ -32,6 +30,7 @@
 
 namespace supervisorring {
 
+class Activator;
 class Dispatcher;
 
 class LocalSup : public Process {
@@ -52,8 +51,8 @@ class LocalSup : public Process {
     SpecWriter& keeper;
     Dispatcher& dispatcher;
   };
-  LocalSup(const Parts& parts, std::shared_ptr<SupervisorState> sup, Term parent)
-      : parts_(parts), sup_(std::move(sup)), parent_(std::move(parent)) {}
+  LocalSup(const Parts& parts, std::shared_ptr<SupervisorState> sup, Term parent);
+  ~LocalSup() override;
 
   void started(ProcessContext&) override;
   void handle_message(ProcessContext&, const Term& message) override;
@@ -81,11 +80,15 @@ class LocalSup : public Process {
   void forget_holding(const Term& id) { parts_.store.end({sup_->name, id}, Role::holder); }
   void passivate(ProcessContext&, const Term& id, const Term& pid);
 
-  // For Instances, in this process's context.
+  // For Instances and the Activator, in this process's context.
   void to_manager(ProcessContext&, std::function<void(ChildManager&, Instant)>);
   // `then` gets what a C++ instance is to begin with.
   using Restored = std::function<void(ProcessContext&, Result<std::optional<Term>>)>;
   void restore(ProcessContext&, const Term& id, Role, Restored then);
+  // `then` gets the answer of start_child.
+  void start_server(ProcessContext&, const SharedSpec&, Answer then);
+  // Removes a terminated child from the supervisor's table, and from nowhere else.
+  void delete_entry(ProcessContext&, const Term& id);
 
   // Returns the child to which that C++ instance belongs, unless it has been retired.
   std::optional<std::pair<Term, Role>> identify(const Term& pid) const;
@@ -101,27 +104,14 @@ class LocalSup : public Process {
                    Answer elsewhere);
   void call_here(ProcessContext&, const Term& from, const Term& request);
   void request_here(ProcessContext&, const Term& tag, const Term& request, Answer then);
+  void delete_server(ProcessContext&, const Term& tag, const Term& id, const Answer& then);
   void carry_out(ProcessContext&, const Term& tag, const Term& request, Answer then);
   bool is_in_minority() const;
   void add_child(ProcessContext&, const Term& from, const Term& spec);
   Answer after_forgetting(const Term& id, Answer then);
   bool add_on_beam(ProcessContext&, const Term& from, const Term& spec);
   Term to_keep(const Term& spec) const;
-  // local_sup_on_demand.cpp
-  void activate(ProcessContext&, const Term& from, const Term& id);
-  bool handle_on_demand_message(ProcessContext&, const Term& message);
-  void start_server(ProcessContext&, const Term& id, Answer then);
-  bool delegate(ProcessContext&, const Term& from, const Term& id);
-  void activate_for(ProcessContext&, const Term& from, const Term& request);
-  void make_room(ProcessContext&);
-  void evict(ProcessContext&, std::size_t count);
-  void check_late_passivation(ProcessContext&, const Term& pid);
-  void server_exited(const Term& id, const Term& reason);
-  void forget_passivated(ProcessContext&, const Term& id);
-  bool is_passive(const Term& id) const;
-  // local_sup_deletion.cpp
-  void delete_server(ProcessContext&, const Term& tag, const Term& id, const Answer& then);
-  // local_sup_failing.cpp
+
   void release_first(ProcessContext&, const Term& request, Here here, Answer failed);
   void prepare_failing(ProcessContext&, const Term& request);
   void take_up_failing(ProcessContext&, const Term& request);
@@ -167,20 +157,10 @@ class LocalSup : public Process {
   std::unordered_set<Term> stopping_;            // pids
   std::uint64_t changes_told_ = 0;               // of the table, to the child manager
   std::optional<Instant> timer_at_;
-  struct Activation {
-    Term from, id;
-    Instant until;
-  };
-  std::deque<Activation> awaiting_room_;
-  bool room_timer_is_set_ = false;
-  Evictions evictions_;
-  std::unordered_set<Term> erased_;  // servers that have deleted themselves, and have just ended
-  std::unordered_map<Term, NodeSet> cannot_load_;  // the members that have been tried, by id
-  Term last_delegate_;
-  std::unordered_multiset<Term> deleting_;  // servers whose records delete_server() is reading
 
   std::unique_ptr<ChildHost> host_;
   std::unique_ptr<Instances> instances_;
+  std::unique_ptr<Activator> activator_;
 };
 
 // Returns `then`, and has the save counted if it is that of a server on demand.

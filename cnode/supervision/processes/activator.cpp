@@ -1,8 +1,5 @@
-// Activation and passivation of children on demand.
-//
-// The call {activate, Id} is answered with {ok, Pid}, with {failed, Reason}, or with anything else
-// if the caller should try again. An idle instance sends {passivate, Id, Pid}. One that has deleted
-// itself, and is evicted before it can erase its record, sends {activate_after, Id, Ms}.
+#include "supervision/processes/activator.h"
+
 #include <algorithm>
 #include <cstdint>
 #include <optional>
@@ -58,40 +55,54 @@ void reactivate(ProcessContext& context, const Term& supervisor, const std::opti
                answered);
 }
 
-}  // namespace
-
-bool LocalSup::is_passive(const Term& id) const {
-  return sup_->is_unlisted(id) && !sup_->local->find(id) && !parts_.ring.minority() &&
-         !parts_.ring.leaving() && sup_->manager && sup_->manager->knows_holders();
+// Takes the answer of Store::read(). A damaged record has none, so that it can be deleted.
+bool has_unsent_messages(const Term& read) {
+  return read.is_tagged("ok", 2) && read[1].is_tuple(2) &&
+         std::ranges::any_of(read[1][1].elements(), [](const Term& side_row) {
+           return kind_of_row(side_row[0].bytes()) == RowKind::message;
+         });
 }
 
-void LocalSup::activate(ProcessContext& context, const Term& from, const Term& id) {
-  const auto& on_demand = sup_->flags.on_demand;
+// remove_child tries again after `restarting`.
+Term deletion_answer(const ServerAnswer& answer) {
+  if (answer.is("done")) return atom("ok");
+  if (answer.kind != ServerAnswer::Kind::failed) return error_answer(atom("restarting"));
+  return error_answer(tuple(atom("unsent_messages"), answer.value));
+}
+
+}  // namespace
+
+bool Activator::is_passive(const Term& id) const {
+  return sup_.is_unlisted(id) && !sup_.local->find(id) && !parts_.ring.minority() &&
+         !parts_.ring.leaving() && sup_.manager && sup_.manager->knows_holders();
+}
+
+void Activator::activate(ProcessContext& context, const Term& from, const Term& id) {
+  const auto& on_demand = sup_.flags.on_demand;
   if (!on_demand) return context.reply(from, tuple(atom("failed"), atom("not_on_demand")));
-  const auto view = sup_->local->find(id);
+  const auto view = sup_.local->find(id);
   if (view && view->state == Supervisor::ChildState::running)
     return context.reply(from, ok_answer(view->pid));
-  if (const auto failing = sup_->local->failing(id))
+  if (const auto failing = sup_.local->failing(id))
     return context.reply(from, tuple(atom("failed"), tuple(atom("backoff"), failing->reason)));
   // Only the owner in a view knows that nobody else holds the child.
-  const auto owner = sup_->manager ? sup_->manager->owner_of(id) : Error{"there is no manager"};
+  const auto owner = sup_.manager ? sup_.manager->owner_of(id) : Error{"there is no manager"};
   // The entry of a terminated server would keep its new owner from activating it.
   if (owner && *owner != context.node_name() && view &&
-      view->state == Supervisor::ChildState::down && sup_->is_unlisted(id))
+      view->state == Supervisor::ChildState::down && sup_.is_unlisted(id))
     forget_passivated(context, id);
   if (!owner || *owner != context.node_name() || !parts_.views.view() ||
-      !sup_->manager->knows_holders() || deleting_.contains(id))
+      !sup_.manager->knows_holders() || deleting_.contains(id))
     return context.reply(from, error_answer(atom("not_ready")));
   const bool is_new = !view || view->state == Supervisor::ChildState::down;
   if (is_new && on_demand->max_active &&
-      sup_->local->active() + sup_->local->starting() >= *on_demand->max_active) {
+      sup_.local->active() + sup_.local->starting() >= *on_demand->max_active) {
     if (awaiting_room_.size() >= kMaxWaitingCalls)
       return context.reply(from, tuple(atom("failed"), atom("max_active")));
     awaiting_room_.push_back({from, id, context.time().now + kRoomPatience});
     return make_room(context);
   }
-  if (view && is_new)
-    sup_->local->call(next_call_++, tuple(atom("delete_child"), id), context.time().now);
+  if (view && is_new) local_.delete_entry(context, id);
   start_server(context, id, [this, from, id](ProcessContext& own, const Term& answer) {
     const bool cannot_load = answer.is_tagged("failed", 2) && answer[1].is_tagged("bad_state", 2);
     if (cannot_load && delegate(own, from, id)) return;
@@ -100,64 +111,62 @@ void LocalSup::activate(ProcessContext& context, const Term& from, const Term& i
   });
 }
 
-void LocalSup::start_server(ProcessContext& context, const Term& id, Answer then) {
-  request_here(context, atom("none"),
-               tuple(atom("start_child"), to_wire(sup_->flags.on_demand->spec_for(id))),
-               [this, then = std::move(then)](ProcessContext& own, const Term& started) {
-                 if (started.is_tagged("ok", 2)) sup_->servers->activated();
-                 then(own, activation_answer(started));
-               });
+void Activator::start_server(ProcessContext& context, const Term& id, Answer then) {
+  local_.start_server(context, sup_.flags.on_demand->spec_for(id),
+                      [this, then = std::move(then)](ProcessContext& own, const Term& started) {
+                        if (started.is_tagged("ok", 2)) sup_.servers->activated();
+                        then(own, activation_answer(started));
+                      });
 }
 
 // Another member may have newer code. Each attempt of a caller tries one, and this returns false
 // when all have failed.
-bool LocalSup::delegate(ProcessContext& context, const Term& from, const Term& id) {
-  const auto owners = parts_.resolver.ring_of(*sup_);
+bool Activator::delegate(ProcessContext& context, const Term& from, const Term& id) {
+  const auto owners = parts_.resolver.ring_of(sup_);
   std::vector<Term> members(owners->members().begin(), owners->members().end());
   const NodeSet& tried = cannot_load_[id];
   std::erase_if(members, [&](const Term& node) {
     return node == context.node_name() || tried.contains(node);
   });
-  if (members.empty() || !sup_->manager) return false;
+  if (members.empty() || !sup_.manager) return false;
   const Term node = std::ranges::count(members, last_delegate_) > 0 ? last_delegate_ : members[0];
-  const auto view = sup_->manager->delegate(id, node);
+  const auto view = sup_.manager->delegate(id, node);
   if (!view) return context.reply(from, error_answer(atom("not_ready"))), true;
   const auto answered = [=, this](ProcessContext& own, const CallResult& result) {
     const Term answer = result.ok ? result.value : error_answer(result.value);
     const bool has_failed = answer.is_tagged("failed", 2);
     // Without an answer, only the declarations of a new view tell whether it holds the server.
     if (!result.ok) parts_.views.renew(own);
-    if (answer.is_atom("declined") && sup_->manager)
-      sup_->manager->delegation_declined(id, node, *view);
+    if (answer.is_atom("declined") && sup_.manager)
+      sup_.manager->delegation_declined(id, node, *view);
     if (has_failed) cannot_load_[id].insert(node);
     if (answer.is_tagged("ok", 2)) last_delegate_ = node, cannot_load_.erase(id);
     own.reply(from, has_failed ? error_answer(atom("not_ready")) : answer);
   };
-  context.call(tuple(sup_->name, node),
+  context.call(tuple(sup_.name, node),
                tuple(atom("activate_for"), id, context.node_name(), to_term(*view)),
                {kDelegationTimeout}, answered);
   return true;
 }
 
-// `request` is {activate_for, Id, Owner, View}.
-void LocalSup::activate_for(ProcessContext& context, const Term& from, const Term& request) {
-  const auto& on_demand = sup_->flags.on_demand;
-  if (!on_demand || !sup_->manager) return context.reply(from, atom("declined"));
+void Activator::activate_for(ProcessContext& context, const Term& from, const Term& request) {
+  const auto& on_demand = sup_.flags.on_demand;
+  if (!on_demand || !sup_.manager) return context.reply(from, atom("declined"));
   const bool is_full = on_demand->max_active &&
-                       sup_->local->active() + sup_->local->starting() >= *on_demand->max_active;
+                       sup_.local->active() + sup_.local->starting() >= *on_demand->max_active;
   if (is_full) evict(context, 1);
-  if (is_full || !sup_->manager->accept_delegation(request[1], request[2],
-                                                   ViewNumber{request[3].as_int64().value_or(0)}))
+  if (is_full || !sup_.manager->accept_delegation(request[1], request[2],
+                                                  ViewNumber{request[3].as_int64().value_or(0)}))
     return context.reply(from, atom("declined"));
   start_server(context, request[1],
                [from](ProcessContext& own, const Term& answer) { own.reply(from, answer); });
 }
 
 // Each activation is routed again, since the ring may have changed while it has waited.
-void LocalSup::make_room(ProcessContext& context) {
+void Activator::make_room(ProcessContext& context) {
   if (awaiting_room_.empty()) return;
-  const std::uint64_t most = *sup_->flags.on_demand->max_active;
-  const std::uint64_t used = sup_->local->active() + sup_->local->starting();
+  const std::uint64_t most = *sup_.flags.on_demand->max_active;
+  const std::uint64_t used = sup_.local->active() + sup_.local->starting();
   std::uint64_t room = most - std::min(most, used);
   for (; !awaiting_room_.empty(); awaiting_room_.pop_front()) {
     const Activation& first = awaiting_room_.front();
@@ -180,17 +189,17 @@ void LocalSup::make_room(ProcessContext& context) {
 }
 
 // `count` includes the servers that are being passivated already.
-void LocalSup::evict(ProcessContext& context, std::size_t count) {
-  if (!sup_->manager || count <= sup_->manager->passivating()) return;
+void Activator::evict(ProcessContext& context, std::size_t count) {
+  if (!sup_.manager || count <= sup_.manager->passivating()) return;
   std::vector<Evictions::Question> questions;
   if (evictions_.needs_survey(context.time().now)) {
-    sup_->local->for_each([&](const Supervisor::View& view) {
+    sup_.local->for_each([&](const Supervisor::View& view) {
       if (view.pid.is_pid() && view.spec.is_on_demand())
         questions.push_back({view.spec.id, view.pid});
     });
     questions = evictions_.survey(std::move(questions));
   } else {
-    questions = evictions_.confirm(count - sup_->manager->passivating());
+    questions = evictions_.confirm(count - sup_.manager->passivating());
   }
   for (const Evictions::Question& asked : questions)
     context.call(asked.pid, atom("$last_use"), {kIdleAnswerTimeout},
@@ -198,14 +207,14 @@ void LocalSup::evict(ProcessContext& context, std::size_t count) {
                    const Instant now = own.time().now;
                    if (!evictions_.answered(asked, answer.ok ? answer.value : Term(), now))
                      return make_room(own);
-                   if (sup_->manager) sup_->manager->passivate(asked.id, asked.pid, now);
-                   to_manager(own, [](ChildManager&, Instant) {});
+                   if (sup_.manager) sup_.manager->passivate(asked.id, asked.pid, now);
+                   local_.to_manager(own, [](ChildManager&, Instant) {});
                  });
 }
 
 // A request may have slipped in just before the passivation, and is not cut short.
-void LocalSup::check_late_passivation(ProcessContext& context, const Term& pid) {
-  if (!sup_->local->id_of(pid)) return;
+void Activator::check_late_passivation(ProcessContext& context, const Term& pid) {
+  if (!sup_.local->id_of(pid)) return;
   context.call(pid, atom("$last_use"), {kIdleAnswerTimeout},
                [pid](ProcessContext& own, const CallResult& answer) {
                  if (!answer.value.is_atom("busy")) own.exit_signal(pid, atom("kill"));
@@ -214,21 +223,21 @@ void LocalSup::check_late_passivation(ProcessContext& context, const Term& pid) 
                });
 }
 
-void LocalSup::server_exited(const Term& id, const Term& reason) {
+void Activator::server_exited(const Term& id, const Term& reason) {
   erased_.erase(id);
   if (!reason.is_tagged("shutdown", 2)) return;
-  if (reason[1].is_atom("passivated")) sup_->servers->passivated();
-  const auto view = sup_->local->find(id);
+  if (reason[1].is_atom("passivated")) sup_.servers->passivated();
+  const auto view = sup_.local->find(id);
   if (reason[1].is_atom("erased") && view && view->state == Supervisor::ChildState::running)
     erased_.insert(id);
 }
 
-bool LocalSup::handle_on_demand_message(ProcessContext& context, const Term& message) {
+bool Activator::handle_message(ProcessContext& context, const Term& message) {
   if (message.is_atom("$look_for_room")) {
     room_timer_is_set_ = false;
     make_room(context);
   } else if (message.is_tagged("passivate", 3)) {
-    to_manager(context, [message](ChildManager& manager, Instant now) {
+    local_.to_manager(context, [message](ChildManager& manager, Instant now) {
       manager.passivate(message[1], message[2], now);
     });
   } else if (message.is_tagged("$passivation_is_late", 2)) {
@@ -239,9 +248,9 @@ bool LocalSup::handle_on_demand_message(ProcessContext& context, const Term& mes
     context.send_after(delay + kReactivationMargin, context.self(),
                        tuple(atom("$reactivate"), message[1]));
   } else if (message.is_tagged("$reactivate", 2)) {
-    reactivate(context, sup_->name, parts_.resolver.owner_of(*sup_, message[1]).node, message[1]);
+    reactivate(context, sup_.name, parts_.resolver.owner_of(sup_, message[1]).node, message[1]);
   } else if (message.is_tagged("server_load", 3)) {
-    sup_->servers->reported(message[1], message[2], context.time().now);
+    sup_.servers->reported(message[1], message[2], context.time().now);
   } else {
     return false;
   }
@@ -250,35 +259,42 @@ bool LocalSup::handle_on_demand_message(ProcessContext& context, const Term& mes
 
 // The instance ends itself, so that the messages before this one are handled. Beside a BEAM the
 // gate sends it, when no other request is on its way.
-void LocalSup::passivate(ProcessContext& context, const Term& id, const Term& pid) {
+void Activator::passivate(ProcessContext& context, const Term& id, const Term& pid) {
   const auto patience =
       std::chrono::duration_cast<std::chrono::milliseconds>(parts_.settings.migrate_timeout);
   if (parts_.settings.host->kind() == MemberKind::native) context.cast(pid, atom("$passivate"));
-  else host_->instruct(id, atom("none"), tuple(atom("passivate"), pid, integer(patience.count())));
+  else host_.instruct(id, atom("none"), tuple(atom("passivate"), pid, integer(patience.count())));
   context.send_after(patience + kLastWords, context.self(),
                      tuple(atom("$passivation_is_late"), pid));
 }
 
-// Unlike any other child that has ended for good, it keeps its saved state.
-void LocalSup::forget_passivated(ProcessContext& context, const Term& id) {
-  sup_->local->call(next_call_++, tuple(atom("delete_child"), id), context.time().now);
+void Activator::forget_passivated(ProcessContext& context, const Term& id) {
+  local_.delete_entry(context, id);
   // If this fails, what stays is the initial state.
   if (erased_.erase(id) > 0) {
-    parts_.dispatcher.forget({sup_->name, id});
-    parts_.store.remove(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
+    parts_.dispatcher.forget({sup_.name, id});
+    parts_.store.remove(context, {sup_.name, id}, [](ProcessContext&, const Term&) {});
   }
-  forget_holding(id);
+  local_.forget_holding(id);
   make_room(context);
 }
 
-Store::Answer counting_save(ProcessContext& context, const SupervisorState& sup, const Term& id,
-                            const Commit& commit, Store::Answer then) {
-  if (!sup.flags.on_demand) return then;
-  return [stats = sup.servers, id, bytes = commit.state.size, began = context.time().now,
-          then = std::move(then)](ProcessContext& in, const Term& result) {
-    if (result.is_atom("ok")) stats->saved(id, bytes, in.time().now - began, in.time().now);
-    then(in, result);
+void Activator::delete_server(ProcessContext& context, const Term& id,
+                              const ProcessWork& delete_child, const Answer& then) {
+  const auto decide = [=, this](ProcessContext& own, const Term& read) {
+    deleting_.erase(deleting_.find(id));
+    if (read.is_tagged("error", 2) && read[1].is_atom()) return then(own, read);
+    if (has_unsent_messages(read))
+      return parts_.dispatcher.access().activate_and_ask(
+          own, tuple(sup_.name, id), table_change(atom("always"), {}, atom("delete")),
+          [then](ProcessContext& in, const auto& answer) { then(in, deletion_answer(answer)); });
+    delete_child(own);
   };
+  deleting_.insert(id);
+  parts_.store.read(context, {sup_.name, id},
+                    [decide, self = context.self()](ProcessContext& in, const Term& read) {
+                      in.run_in(self, [=](ProcessContext& own) { decide(own, read); });
+                    });
 }
 
 }  // namespace supervisorring

@@ -77,9 +77,10 @@ void Supervisor::start_failed(StartToken token, const Term& reason, Instant now)
   changed(id);
   if (kind == StartKind::first) {
     if (child.busy->abandoned && reason.is_atom("killed")) answer_terminated(child);
-    if (answer)
-      reply(call,
-            tuple(atom("error"), tuple(reason, to_child_record(*child.spec, atom("undefined")))));
+    if (answer) {
+      const Term why = tuple(reason, to_child_record(*child.spec, atom("undefined")));
+      effects_.emplace_back(SupReply{call, tuple(atom("error"), why), reason});
+    }
     return forget(seq, id, now);
   }
   if (kind == StartKind::on_call) {

@@ -66,6 +66,8 @@ struct SupFailing {
 struct SupReply {
   CallId call;
   Term value;
+  // If the first start of a child has failed, this is the Reason of {error, {Reason, Child}}.
+  std::optional<Term> start_failure = {};
 };
 struct SupReport {
   enum class Level { notice, error } level;

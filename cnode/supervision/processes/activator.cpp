@@ -33,12 +33,12 @@ bool is_no_fault_of_the_child(const Term& reason) {
          (reason.is_tuple(2) && reason[0].is_tagged("no_program", 2));
 }
 
-Term activation_answer(const Term& started) {
-  if (started.is_tagged("ok", 2)) return started;
-  const Term why = started.is_tagged("error", 2) ? started[1] : Term();
-  if (why.is_tagged("already_started", 2)) return ok_answer(why[1]);
-  const bool has_failed = why.is_tuple(2) && why[1].is_tagged("child", 9);
-  return has_failed && !is_no_fault_of_the_child(why[0]) ? tuple(atom("failed"), why[0]) : started;
+Term activation_answer(const SupReply& reply) {
+  const Term& answer = reply.value;
+  if (read_start_answer(answer).kind == StartAnswer::Kind::ran_already)
+    return ok_answer(answer[1][1]);
+  const std::optional<Term>& reason = reply.start_failure;
+  return reason && !is_no_fault_of_the_child(*reason) ? tuple(atom("failed"), *reason) : answer;
 }
 
 // It tries again while the owner is unknown, not ready or full.
@@ -113,9 +113,9 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
 
 void Activator::start_server(ProcessContext& context, const Term& id, Answer then) {
   local_.start_server(context, sup_.flags.on_demand->spec_for(id),
-                      [this, then = std::move(then)](ProcessContext& own, const Term& started) {
-                        if (started.is_tagged("ok", 2)) sup_.servers->activated();
-                        then(own, activation_answer(started));
+                      [this, then = std::move(then)](ProcessContext& own, const SupReply& reply) {
+                        if (reply.value.is_tagged("ok", 2)) sup_.servers->activated();
+                        then(own, activation_answer(reply));
                       });
 }
 

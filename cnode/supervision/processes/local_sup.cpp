@@ -52,6 +52,10 @@ bool is_change_of_entry(const Term& request) {
          request.is_tagged("delete_child", 2);
 }
 
+Term minority_refusal(const RingView& ring) {
+  return error_answer(minority_term(ring.nodes(), ring.up()));
+}
+
 }  // namespace
 
 LocalSup::LocalSup(const Parts& parts, std::shared_ptr<SupervisorState> sup, Term parent)
@@ -150,8 +154,12 @@ void LocalSup::start_children(ProcessContext& context, const std::vector<MgrStar
   perform(context);
 }
 
-void LocalSup::start_server(ProcessContext& context, const SharedSpec& spec, Answer then) {
-  carry_out(context, atom("none"), tuple(atom("start_child"), to_wire(*spec)), std::move(then));
+void LocalSup::start_server(ProcessContext& context, const SharedSpec& spec, Started then) {
+  const CallId id = next_call_++;
+  if (is_in_minority()) return then(context, {id, minority_refusal(parts_.ring)});
+  server_starts_.emplace(id, std::move(then));
+  sup_->local->start_child(id, spec, context.time().now);
+  perform(context);
 }
 
 void LocalSup::passivate(ProcessContext& context, const Term& id, const Term& pid) {
@@ -179,7 +187,7 @@ void LocalSup::perform(ProcessContext& context) {
       else if (auto* e = std::get_if<SupExitChild>(&effect)) exit_child(context, *e);
       else if (auto* e = std::get_if<SupEndedForGood>(&effect)) forget(context, e->id);
       else if (auto* e = std::get_if<SupFailing>(&effect)) tell_of_failure(context, *e);
-      else if (auto* e = std::get_if<SupReply>(&effect)) answer(context, e->call, e->value);
+      else if (auto* e = std::get_if<SupReply>(&effect)) answer(context, *e);
       else if (auto* e = std::get_if<SupReport>(&effect))
         context.log(e->level == SupReport::Level::error ? LogLevel::error : LogLevel::notice,
                     e->text);
@@ -434,7 +442,9 @@ void LocalSup::forget(ProcessContext& context, const Term& id) {
   sup_->list->remove(context, id, [](ProcessContext&, const Term&) {});
 }
 
-void LocalSup::answer(ProcessContext& context, CallId call, const Term& value) {
+void LocalSup::answer(ProcessContext& context, const SupReply& reply) {
+  const CallId call = reply.call;
+  const Term& value = reply.value;
   if (!tags_.empty()) tags_.erase(call);
   if (const auto start = starts_.find(call); start != starts_.end()) {
     starts_done_.push_back({std::move(start->second), value});
@@ -446,6 +456,8 @@ void LocalSup::answer(ProcessContext& context, CallId call, const Term& value) {
     Answer then = std::move(it->second);
     answers_.erase(it);
     then(context, value);
+  } else if (const auto server = server_starts_.extract(call)) {
+    server.mapped()(context, reply);
   }
 }
 
@@ -616,7 +628,7 @@ std::optional<Term> LocalSup::answered_at_once(const Term& request) const {
                       request.is_tagged("start_new_child", 2) ||
                       request.is_tagged("restart_child", 2);
   if (!minority || !(starts || deletes)) return std::nullopt;
-  return tuple(atom("error"), minority_term(parts_.ring.nodes(), parts_.ring.up()));
+  return minority_refusal(parts_.ring);
 }
 
 void LocalSup::note_end_requested(ProcessContext& context, const Term& request) {

@@ -85,8 +85,9 @@ class LocalSup : public Process {
   // `then` gets what a C++ instance is to begin with.
   using Restored = std::function<void(ProcessContext&, Result<std::optional<Term>>)>;
   void restore(ProcessContext&, const Term& id, Role, Restored then);
-  // `then` gets the answer of start_child.
-  void start_server(ProcessContext&, const SharedSpec&, Answer then);
+  // `then` gets the supervisor's reply, or the refusal of a minority.
+  using Started = std::function<void(ProcessContext&, const SupReply&)>;
+  void start_server(ProcessContext&, const SharedSpec&, Started then);
   // Removes a terminated child from the supervisor's table, and from nowhere else.
   void delete_entry(ProcessContext&, const Term& id);
 
@@ -125,7 +126,7 @@ class LocalSup : public Process {
   void end_start(ProcessContext&, const SupAbandon&);
   void exit_child(ProcessContext&, const SupExitChild&);
   void forget(ProcessContext&, const Term& id);
-  void answer(ProcessContext&, CallId, const Term& value);
+  void answer(ProcessContext&, const SupReply&);
   void tell_starts_done(ProcessContext&);
   void tell_of_table(ProcessContext&);
   void native_started(ProcessContext&, StartToken, const Term& pid, const Term& reason);
@@ -139,6 +140,7 @@ class LocalSup : public Process {
   CallId next_call_ = 1;
   std::unordered_map<CallId, Term> callers_;  // From
   std::unordered_map<CallId, Answer> answers_;
+  std::unordered_map<CallId, Started> server_starts_;
   std::unordered_map<CallId, Term> tags_;    // of request()s
   std::unordered_map<CallId, Term> starts_;  // of start_children(): the child's id
   struct StartDone {

@@ -432,34 +432,34 @@ bool owner_keeps(const SupervisionState& state, const Term& sup, const ChildSpec
 
 void api_start_child(ProcessContext& context, std::shared_ptr<SupervisionState> state,
                      const Term& sup, const Term& spec, ApiAnswer then) {
-  const auto checked = check_child_spec(spec, std::nullopt);
+  auto checked = check_child_spec(spec, std::nullopt);
   if (auto* reason = std::get_if<Term>(&checked)) return then(context, error_answer(*reason));
-  const auto& child = std::get<ChildSpec>(checked);
-  const auto owner = owner_of(*state, sup, child.id, child);
-  if (owner_keeps(*state, sup, child, owner))
+  const SharedSpec child(std::get<ChildSpec>(std::move(checked)));
+  const auto owner = owner_of(*state, sup, child->id, *child);
+  if (owner_keeps(*state, sup, *child, owner))
     return change_at(context, *state, owner, sup, tuple(atom("add_child"), spec), std::move(then));
   const Term* const node = std::get_if<Term>(&owner);
   const Term request = tuple(atom("start_child"), spec);
-  change_at(context, *state, owner, sup,
-            node ? asked_by_user(state->peers, state->views.view(), *node, request) : request,
-            [state, sup, id = child.id, spec, then](ProcessContext& ctx,
-                                                    std::variant<Term, RpcError> answer) {
-              const Term* value = std::get_if<Term>(&answer);
-              if (value && is_repeat(spec) &&
-                  read_start_answer(*value).kind == StartAnswer::Kind::ran_already)
-                answer = ok_answer((*value)[1][1]);
-              if (!value || !is_started(*value)) return then(ctx, answer);
-              const auto kept = [then, started = *value](ProcessContext& in, const Term& result) {
-                if (result.is_tagged("error", 2)) return then(in, result);
-                const auto pid_and_info = started.elements().subspan(1);
-                std::vector<Term> told{result};
-                told.insert(told.end(), pid_and_info.begin(), pid_and_info.end());
-                then(in, Term::tuple(std::move(told)));
-              };
-              if (!state->find(sup)->list->spreads_itself() ||
-                  !deputy_of(*state).ask(ctx, sup, "keep_child", {sup, id, spec}, kept))
-                state->keeper.keep(ctx, sup, spec, kept);
-            });
+  change_at(
+      context, *state, owner, sup,
+      node ? asked_by_user(state->peers, state->views.view(), *node, request) : request,
+      [state, sup, child, spec, then](ProcessContext& ctx, std::variant<Term, RpcError> answer) {
+        const Term* value = std::get_if<Term>(&answer);
+        if (value && is_repeat(spec) &&
+            read_start_answer(*value).kind == StartAnswer::Kind::ran_already)
+          answer = ok_answer((*value)[1][1]);
+        if (!value || !is_started(*value)) return then(ctx, answer);
+        const auto kept = [then, started = *value](ProcessContext& in, const Term& result) {
+          if (result.is_tagged("error", 2)) return then(in, result);
+          const auto pid_and_info = started.elements().subspan(1);
+          std::vector<Term> told{result};
+          told.insert(told.end(), pid_and_info.begin(), pid_and_info.end());
+          then(in, Term::tuple(std::move(told)));
+        };
+        if (!state->find(sup)->list->spreads_itself() ||
+            !deputy_of(*state).ask(ctx, sup, "keep_child", {sup, child->id, spec}, kept))
+          state->keeper.keep(ctx, sup, spec, kept, child);
+      });
 }
 
 void define_api(Node& node, std::shared_ptr<SupervisionState> state) {

@@ -480,12 +480,12 @@ void Supervisor::report_error(std::string_view what, const Child& child, const T
 
 // ---- calls -----------------------------------------------------------------------------------
 
-void Supervisor::call(CallId call, const Term& request, Instant now) {
+void Supervisor::call(CallId call, const Term& request, Instant now, const SharedSpec& parsed) {
   if (stop_reason_) return;  // the caller sees the supervisor end
   if (request.is_atom("which_children")) return reply(call, which_children());
   if (request.is_atom("count_children")) return reply(call, count_children());
   if (request.is_tagged("start_child", 2) || request.is_tagged("start_new_child", 2))
-    return handle_start_child(call, request, now);
+    return handle_start_child(call, request, parsed, now);
   if (request.is_tagged("terminate_child", 2)) return handle_terminate_child(call, request, now);
   if (request.is_tagged("restart_child", 2)) return handle_restart_child(call, request);
   if (request.is_tagged("delete_child", 2)) return handle_delete_child(call, request, now);
@@ -493,13 +493,18 @@ void Supervisor::call(CallId call, const Term& request, Instant now) {
   reply(call, tuple(atom("error"), tuple(atom("unknown_call"), request)));
 }
 
-void Supervisor::handle_start_child(CallId call, const Term& request, Instant now) {
-  auto checked = check_child_spec(request[1], flags_.auto_shutdown);
-  if (auto* reason = std::get_if<Term>(&checked)) return reply(call, tuple(atom("error"), *reason));
-  auto& spec = std::get<ChildSpec>(checked);
-  if (request[0].is_atom("start_new_child") && is_full() && !find_child(spec.id))
+void Supervisor::handle_start_child(CallId call, const Term& request, SharedSpec spec,
+                                    Instant now) {
+  // Only the flags tell whether a significant child is valid.
+  if (!spec || (spec->significant && flags_.auto_shutdown == AutoShutdown::never)) {
+    auto checked = check_child_spec(request[1], flags_.auto_shutdown);
+    if (auto* reason = std::get_if<Term>(&checked))
+      return reply(call, tuple(atom("error"), *reason));
+    spec = std::get<ChildSpec>(std::move(checked));
+  }
+  if (request[0].is_atom("start_new_child") && is_full() && !find_child(spec->id))
     return reply(call, error("max_children"));
-  start_child(call, std::move(spec), now);
+  start_child(call, spec, now);
 }
 
 // By what runs and what starts.

@@ -111,8 +111,9 @@ class Supervisor {
 
   // ---- inputs -----------------------------------------------------------------------------------
   // One of OTP's supervisor calls. Answered by one SupReply, unless the supervisor ends first.
-  // {start_new_child, Spec} is {start_child, Spec} within `max_children`.
-  void call(CallId, const Term& request, Instant now);
+  // {start_new_child, Spec} is {start_child, Spec} within `max_children`. A caller that has
+  // parsed that Spec passes the result as `parsed`.
+  void call(CallId, const Term& request, Instant now, const SharedSpec& parsed = {});
   // As {start_child, Spec} with a spec that has been checked.
   void start_child(CallId, const SharedSpec& spec, Instant now);
   // `pid`: a pid, or `undefined` when the child's start function answered `ignore`.
@@ -259,7 +260,7 @@ class Supervisor {
   using Seq = std::uint64_t;
   using Children = SeqTable<Child>;
 
-  void handle_start_child(CallId, const Term& request, Instant now);
+  void handle_start_child(CallId, const Term& request, SharedSpec, Instant now);
   bool is_full() const;
   void handle_terminate_child(CallId, const Term& request, Instant now);
   void handle_restart_child(CallId, const Term& request);

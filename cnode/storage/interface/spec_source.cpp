@@ -76,9 +76,9 @@ class ObjectList : public SpecSource {
   void find_keeper(ProcessContext& context, const Term& id, Found then) override {
     then(context, keeps(id) ? std::optional<Term>(Term()) : std::nullopt);
   }
-  void add(ProcessContext& context, const Term& id, const Term& spec, Answer then) override {
-    if (!keeps(id)) return then(context, no_keeper(id));
-    then(context, handler_->add(std::get<ChildSpec>(check_child_spec(spec, std::nullopt))));
+  void add(ProcessContext& context, const ChildSpec& child, const Term&, Answer then) override {
+    if (!keeps(child.id)) return then(context, no_keeper(child.id));
+    then(context, handler_->add(child));
   }
   void remove(ProcessContext& context, const Term& id, Answer then) override {
     then(context, keeps(id) ? handler_->del(id) : no_keeper(id));
@@ -125,8 +125,9 @@ class ModuleList : public SpecSource {
     for (const Module& each : modules_) names.push_back(each.name);
     ask(context, node_, std::move(names), id, std::move(then));
   }
-  void add(ProcessContext& context, const Term& id, const Term& spec, Answer then) override {
-    tell(context, id, "add", spec, std::move(then));
+  void add(ProcessContext& context, const ChildSpec& child, const Term& spec,
+           Answer then) override {
+    tell(context, child.id, "add", spec, std::move(then));
   }
   void remove(ProcessContext& context, const Term& id, Answer then) override {
     tell(context, id, "del", id, std::move(then));

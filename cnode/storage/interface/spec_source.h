@@ -61,8 +61,8 @@ class SpecSource {
 
   // ---- for everybody ------------------------------------------------------------------------
   virtual void find_keeper(ProcessContext&, const Term& id, Found then) = 0;
-  // `then` gets the keeper's answer, or {error, Why}.
-  virtual void add(ProcessContext&, const Term& id, const Term& spec, Answer then) = 0;
+  // `then` gets the keeper's answer, or {error, Why}. REQUIRES: `child` is `spec`, parsed.
+  virtual void add(ProcessContext&, const ChildSpec& child, const Term& spec, Answer then) = 0;
   virtual void remove(ProcessContext&, const Term& id, Answer then) = 0;
   // Takes back this member's add(), and leaves what another member has written for the id.
   virtual void retract(ProcessContext& context, const Term& id, Answer then) {

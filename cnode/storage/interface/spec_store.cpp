@@ -60,11 +60,10 @@ class ListOfSupervisor : public SpecSource {
     then(context, std::optional<Term>());  // of the modules that legacy members ask for
   }
   // No other member may start a temporary child when its own is lost, so none has to know it.
-  void add(ProcessContext& context, const Term& id, const Term& spec, Answer then) override {
-    const auto checked = check_child_spec(spec, std::nullopt);
-    const auto* const child = std::get_if<ChildSpec>(&checked);
-    if (child && child->restart == RestartType::temporary) return then(context, atom("ok"));
-    write(context, id, spec, std::move(then));
+  void add(ProcessContext& context, const ChildSpec& child, const Term& spec,
+           Answer then) override {
+    if (child.restart == RestartType::temporary) return then(context, atom("ok"));
+    write(context, child.id, spec, std::move(then));
   }
   void remove(ProcessContext& context, const Term& id, Answer then) override {
     write(context, id, std::nullopt, std::move(then));

@@ -73,7 +73,7 @@ void PortRequests::call_function(ProcessContext& context, const Term& id, const 
 void PortRequests::handle_change(ProcessContext& context, const Term& id, const Term& function,
                                  const Term& arguments) {
   const Change change{id, arguments[0], tuple(function, arguments[1])};
-  std::optional<ChildSpec> started;
+  SharedSpec started;
   if (function.is_atom("start_child")) {
     auto checked = check_child_spec(arguments[1], std::nullopt);
     if (const auto* reason = std::get_if<Term>(&checked))
@@ -95,20 +95,23 @@ void PortRequests::handle_change(ProcessContext& context, const Term& id, const 
   if (!owner.node)
     return answer(
         id, owner.why.is_tuple() ? ok_answer(error_answer(owner.why)) : error_answer(owner.why));
-  if (*owner.node == context.node_name()) change_here(context, change);
+  if (*owner.node == context.node_name()) change_here(context, change, started);
   else change_there(context, change, *owner.node);
 }
 
-void PortRequests::change_here(ProcessContext& context, const Change& change) {
+void PortRequests::change_here(ProcessContext& context, const Change& change,
+                               const SharedSpec& started) {
   SupervisorState* sup = parts_.supervisors.find(change.sup);
   if (!sup->local_box.is_open()) return answer(change.id, ok_answer(error_answer(atom("noproc"))));
-  sup->local_box.put(context, [this, sup, change](ProcessContext& own) {
+  sup->local_box.put(context, [this, sup, change, started](ProcessContext& own) {
     const Term request =
         asked_by_user(parts_.peers, parts_.views.view(), own.node_name(), change.request);
-    sup->local_process->request(own, change.id, request,
-                                [this, id = change.id](ProcessContext&, const Term& result) {
-                                  answer(id, ok_answer(result));
-                                });
+    sup->local_process->request(
+        own, change.id, request,
+        [this, id = change.id](ProcessContext&, const Term& result) {
+          answer(id, ok_answer(result));
+        },
+        started);
   });
 }
 

@@ -43,7 +43,7 @@ class PortRequests {
   // Tells no handler: the application does that, in the caller's process.
   void handle_change(ProcessContext&, const Term& id, const Term& function, const Term& arguments);
   // The local supervisor gets the request's id. By it a successor's knows what was begun before.
-  void change_here(ProcessContext&, const Change&);
+  void change_here(ProcessContext&, const Change&, const SharedSpec& started);
   // Notes the owner in the estate first, so that a successor asks the same member again.
   void change_there(ProcessContext&, const Change&, const Term& owner);
   void call_function(ProcessContext&, const Term& id, const Term& function, const Term& arguments);

@@ -551,25 +551,30 @@ void LocalSup::call_here(ProcessContext& context, const Term& from, const Term& 
 void LocalSup::add_child(ProcessContext& context, const Term& from, const Term& spec) {
   if (sup_->flags.on_demand) return context.reply(from, error_answer(atom("on_demand")));
   if (sup_->list->is_void(spec)) return context.reply(from, error_answer(atom("superseded")));
-  if (add_on_beam(context, from, spec)) return;
+  // The supervisor refuses an invalid spec, since the reason depends on its flags.
+  auto checked = check_child_spec(spec, std::nullopt);
+  auto* const valid = std::get_if<ChildSpec>(&checked);
+  const SharedSpec parsed = valid ? SharedSpec(std::move(*valid)) : SharedSpec();
+  if (parsed && add_on_beam(context, from, spec, *parsed)) return;
   const Term* const id = id_in(spec);
   const bool was_there = id && sup_->local->find(*id);
   const bool is_new = id && !was_there && !sup_->list->keeps(*id);
+  const auto [listed, child] = to_keep(spec, parsed);
   const auto added =
-      std::make_shared<AddedChild>(parts_.keeper, sup_, from, to_keep(spec), was_there);
-  request_here(context, from[1], tuple(atom("start_new_child"), spec),
-               [added](ProcessContext& own, const Term& answer) { added->started(own, answer); });
+      std::make_shared<AddedChild>(parts_.keeper, sup_, from, listed, child, was_there);
+  request_here(
+      context, from[1], tuple(atom("start_new_child"), spec),
+      [added](ProcessContext& own, const Term& answer) { added->started(own, answer); }, parsed);
   if (is_new && !added->is_started() && sup_->local->find(*id) && sup_->list->adds_while_starting())
     added->keep(context);
 }
 
 // A child that has no C++ class here is started by a BEAM that may own it. Its supervisor's other
 // children then go there, too.
-bool LocalSup::add_on_beam(ProcessContext& context, const Term& from, const Term& spec) {
+bool LocalSup::add_on_beam(ProcessContext& context, const Term& from, const Term& spec,
+                           const ChildSpec& child) {
   if (parts_.settings.host->kind() != MemberKind::native) return false;
-  const auto checked = check_child_spec(spec, std::nullopt);
-  const auto* const child = std::get_if<ChildSpec>(&checked);
-  if (!child || has_class_for(parts_.workers, *child)) return false;
+  if (has_class_for(parts_.workers, child)) return false;
   const auto owners = parts_.resolver.ring_of(*sup_);
   const auto beam = std::ranges::find_if(parts_.peers.connected, [&](const auto& each) {
     return each.second.is_beam() && each.second.hello->runs(sup_->name) && owners->has(each.first);
@@ -577,7 +582,7 @@ bool LocalSup::add_on_beam(ProcessContext& context, const Term& from, const Term
   if (beam == parts_.peers.connected.end()) return false;
   context.call(
       tuple(sup_->name, beam->first), tuple(atom("add_child_here"), spec), {kChangeTimeout},
-      [this, from, lacks = without_class({*child}, [](const auto&) { return false; })](
+      [this, from, lacks = without_class({child}, [](const auto&) { return false; })](
           ProcessContext& own, const CallResult& answer) {
         if (answer.ok && read_start_answer(answer.value).kind == StartAnswer::Kind::started)
           parts_.resolver.leave_to_beams(own, *sup_, lacks);
@@ -588,14 +593,13 @@ bool LocalSup::add_on_beam(ProcessContext& context, const Term& from, const Term
 
 // What the list says of a child that runs here. One that does not move when a member joins is
 // pinned to this member.
-Term LocalSup::to_keep(const Term& spec) const {
-  auto checked = check_child_spec(spec, std::nullopt);
-  auto* const child = std::get_if<ChildSpec>(&checked);
-  if (sup_->flags.rebalance == Rebalance::join || !child ||
-      child->restart == RestartType::temporary)
-    return spec;
-  child->node = parts_.ring.self();
-  return with_attempt(to_map(*child), attempt_in(spec));
+std::pair<Term, SharedSpec> LocalSup::to_keep(const Term& spec, const SharedSpec& parsed) const {
+  if (sup_->flags.rebalance == Rebalance::join || !parsed ||
+      parsed->restart == RestartType::temporary)
+    return {spec, parsed};
+  ChildSpec pinned = *parsed;
+  pinned.node = parts_.ring.self();
+  return {with_attempt(to_map(pinned), attempt_in(spec)), pinned};
 }
 
 bool LocalSup::is_in_minority() const {
@@ -659,20 +663,21 @@ LocalSup::Answer LocalSup::after_forgetting(const Term& id, Answer then) {
   };
 }
 
-void LocalSup::request(ProcessContext& context, const Term& tag, const Term& request, Answer then) {
+void LocalSup::request(ProcessContext& context, const Term& tag, const Term& request, Answer then,
+                       const SharedSpec& parsed) {
   route(
       context, request,
-      [this, tag, then](ProcessContext& own, const Term& here) {
-        request_here(own, tag, here, then);
+      [this, tag, then, parsed](ProcessContext& own, const Term& here) {
+        request_here(own, tag, here, then, parsed);
       },
       then);
 }
 
 void LocalSup::request_here(ProcessContext& context, const Term& tag, const Term& request,
-                            Answer then) {
+                            Answer then, const SharedSpec& parsed) {
   if (request.is_tagged("delete_child", 2) && sup_->is_unlisted(request[1]))
     delete_server(context, tag, request[1], then);
-  else carry_out(context, tag, request, std::move(then));
+  else carry_out(context, tag, request, std::move(then), parsed);
 }
 
 void LocalSup::delete_server(ProcessContext& context, const Term& tag, const Term& id,
@@ -689,8 +694,8 @@ void LocalSup::delete_server(ProcessContext& context, const Term& tag, const Ter
   activator_->delete_server(context, id, route_again, then);
 }
 
-void LocalSup::carry_out(ProcessContext& context, const Term& tag, const Term& request,
-                         Answer then) {
+void LocalSup::carry_out(ProcessContext& context, const Term& tag, const Term& request, Answer then,
+                         const SharedSpec& parsed) {
   if (request.is_tagged("delete_child", 2)) then = after_forgetting(request[1], std::move(then));
   prepare_failing(context, request);
   const CallId id = next_call_++;
@@ -702,7 +707,7 @@ void LocalSup::carry_out(ProcessContext& context, const Term& tag, const Term& r
   tags_[id] = tag;
   if (begun.under_way) return;
   note_end_requested(context, request);
-  sup_->local->call(id, request, context.time().now);
+  sup_->local->call(id, request, context.time().now, parsed);
   perform(context);
 }
 

@@ -63,7 +63,9 @@ class LocalSup : public Process {
   }
 
   // Like call(), for a request that a predecessor of this program may have begun. `tag` names it.
-  void request(ProcessContext&, const Term& tag, const Term& request, Answer then);
+  // `parsed` is as for Supervisor::call().
+  void request(ProcessContext&, const Term& tag, const Term& request, Answer then,
+               const SharedSpec& parsed = {});
   // For the ChildHost, in this process's context.
   void start_here(ProcessContext&, StartToken, NativeStart);
   void start_answered(ProcessContext&, StartToken, const NativeStartResult&);
@@ -104,14 +106,16 @@ class LocalSup : public Process {
   void route_by_id(ProcessContext&, const Router::Routed&, const std::pair<Term, Need>&, Here here,
                    Answer elsewhere);
   void call_here(ProcessContext&, const Term& from, const Term& request);
-  void request_here(ProcessContext&, const Term& tag, const Term& request, Answer then);
+  void request_here(ProcessContext&, const Term& tag, const Term& request, Answer then,
+                    const SharedSpec& parsed = {});
   void delete_server(ProcessContext&, const Term& tag, const Term& id, const Answer& then);
-  void carry_out(ProcessContext&, const Term& tag, const Term& request, Answer then);
+  void carry_out(ProcessContext&, const Term& tag, const Term& request, Answer then,
+                 const SharedSpec& parsed = {});
   bool is_in_minority() const;
   void add_child(ProcessContext&, const Term& from, const Term& spec);
   Answer after_forgetting(const Term& id, Answer then);
-  bool add_on_beam(ProcessContext&, const Term& from, const Term& spec);
-  Term to_keep(const Term& spec) const;
+  bool add_on_beam(ProcessContext&, const Term& from, const Term& spec, const ChildSpec&);
+  std::pair<Term, SharedSpec> to_keep(const Term& spec, const SharedSpec& parsed) const;
 
   void release_first(ProcessContext&, const Term& request, Here here, Answer failed);
   void prepare_failing(ProcessContext&, const Term& request);

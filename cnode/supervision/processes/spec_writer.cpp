@@ -28,10 +28,13 @@ void SpecWriter::stop_again(ProcessContext& context, const Term& sup, const Shar
 }
 
 void SpecWriter::keep(ProcessContext& context, const Term& sup, const Term& spec,
-                      SpecSource::Answer then) {
-  auto checked = check_child_spec(spec, std::nullopt);
-  if (const Term* reason = std::get_if<Term>(&checked)) return then(context, error_answer(*reason));
-  const SharedSpec child(std::get<ChildSpec>(std::move(checked)));
+                      SpecSource::Answer then, SharedSpec child) {
+  if (!child) {
+    auto checked = check_child_spec(spec, std::nullopt);
+    if (const Term* reason = std::get_if<Term>(&checked))
+      return then(context, error_answer(*reason));
+    child = std::get<ChildSpec>(std::move(checked));
+  }
   // A child that was on the list before stays, and so does its saved state.
   const SupervisorState& before = *supervisors_.find(sup);
   const bool is_new = !before.list->keeps(child->id);
@@ -57,12 +60,12 @@ void SpecWriter::keep(ProcessContext& context, const Term& sup, const Term& spec
     stop_again(in, sup, child, [=](ProcessContext& end) { then(end, result); });
   };
   closures_.check(context, sup, *child);
-  before.list->add(context, child->id, to_list, kept);
+  before.list->add(context, listed ? *listed : *child, to_list, kept);
 }
 
 void AddedChild::keep(ProcessContext& context) {
   keeps_ = true;
-  keeper_.keep(context, sup_->name, spec_, when_kept());
+  keeper_.keep(context, sup_->name, spec_, when_kept(), parsed_);
 }
 
 SpecSource::Answer AddedChild::when_kept() {
@@ -84,7 +87,7 @@ void AddedChild::started(ProcessContext& context, const Term& answer) {
   const bool is_early =
       kind == StartAnswer::Kind::ran_already && is_listed && !sup_->list->is_confirmed(*id);
   if (kind == StartAnswer::Kind::ran_already && is_repeat(spec_))
-    keeper_.keep(context, sup_->name, spec_, when_kept());
+    keeper_.keep(context, sup_->name, spec_, when_kept(), parsed_);
   else if (was_begun || is_early) sup_->list->confirm(context, *id, when_kept());
   else if (kind == StartAnswer::Kind::started) keep(context);
   else context.reply(from_, answer);

@@ -22,8 +22,10 @@ class SpecWriter {
              const ViewDriver& views, OwnerResolver& resolver)
       : ring_(ring), peers_(peers), supervisors_(supervisors), views_(views), resolver_(resolver) {}
 
-  // `then` gets the list's answer, or {error, Why}. REQUIRES: the supervisor is known here.
-  void keep(ProcessContext&, const Term& sup, const Term& spec, SpecSource::Answer then);
+  // `then` gets the list's answer, or {error, Why}. A caller that has parsed `spec` passes the
+  // result as `child`. REQUIRES: the supervisor is known here.
+  void keep(ProcessContext&, const Term& sup, const Term& spec, SpecSource::Answer then,
+            SharedSpec child = {});
   // Where members do not hear of a change by themselves, their child managers read the list again.
   void list_changed(ProcessContext&, const Term& sup) const;
 
@@ -42,13 +44,15 @@ class SpecWriter {
 // the slower of both; then the caller is answered. What did not start is taken out again.
 class AddedChild : public std::enable_shared_from_this<AddedChild> {
  public:
-  // `spec`: what the list is to say of it. `was_there`: the supervisor's table has the id already.
+  // `spec` is what the list is to say of it, and `parsed` is null if that is invalid. `was_there`
+  // tells that the supervisor's table has the id already.
   AddedChild(SpecWriter& keeper, std::shared_ptr<SupervisorState> sup, Term from, Term spec,
-             bool was_there)
+             SharedSpec parsed, bool was_there)
       : keeper_(keeper),
         sup_(std::move(sup)),
         from_(std::move(from)),
         spec_(std::move(spec)),
+        parsed_(std::move(parsed)),
         was_there_(was_there) {}
 
   // Unless it is called before, started() does.
@@ -63,6 +67,7 @@ class AddedChild : public std::enable_shared_from_this<AddedChild> {
   SpecWriter& keeper_;
   const std::shared_ptr<SupervisorState> sup_;
   const Term from_, spec_;
+  const SharedSpec parsed_;
   const bool was_there_;
   bool keeps_ = false;
   std::optional<Term> started_, kept_;

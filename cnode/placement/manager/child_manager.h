@@ -5,7 +5,7 @@
 // to the local supervisor, tell it of peers and of the ring, and give it the list of children.
 // A child belongs to the owner of {Supervisor, Id} on the supervisor's ring. One that belongs
 // elsewhere is handed off (placement/handoff/source.h). One that belongs here is started, unless
-// another member holds it (placement/manager/directory.h).
+// another member holds it (placement/manager/holders.h).
 #pragma once
 
 #include <deque>
@@ -17,11 +17,10 @@
 #include "placement/handoff/source.h"
 #include "placement/handoff/target.h"
 #include "placement/manager/activation_trials.h"
-#include "placement/manager/directory.h"
+#include "placement/manager/holders.h"
 #include "placement/manager/move_rate.h"
 #include "placement/manager/named_children.h"
 #include "placement/manager/route.h"
-#include "placement/manager/who_runs_it.h"
 
 namespace supervisorring {
 
@@ -99,7 +98,7 @@ class ChildManager {
   // It has connected, or its program has restarted.
   void peer_reconnected(const Term& node, Instant now);
 
-  // ---- inputs: how holders are known (child_manager_holders.cpp) -------------------------------
+  // ---- inputs: how holders are known ------------------------------------------------------------
 
   // Nothing starts or moves until view_activated(). Call it before the view's ring_changed().
   void await_view(Instant now);
@@ -135,13 +134,15 @@ class ChildManager {
   // The local supervisor's table has changed.
   void table_changed(Instant now) { pump(now); }
   // Whether table_changed() may have something to do.
-  bool watches_table() const { return out_.size() + declared_to_.size() + passivating_.size() > 0; }
+  bool watches_table() const {
+    return out_.size() + holders_.declared_count() + passivating_.size() > 0;
+  }
   // Takes ask, answer, holds and released of this supervisor.
   void received(const Term& node, const PeerBody& body, Instant now);
   void received(const Term& node, std::span<const handoff::Message>, Instant now);
   void timeout(Instant now);
 
-  // ---- children on demand (child_manager_passivation.cpp) ---------------------------------------
+  // ---- children on demand -----------------------------------------------------------------------
   // Stops an idle instance. Its requests wait until it has left the table, and then activate the
   // child again. Nothing happens to an instance that is being handed off.
   void passivate(const Term& id, const Term& pid, Instant now);
@@ -162,8 +163,7 @@ class ChildManager {
   std::vector<MgrEffect> take_effects() { return effects_.take(); }
   std::optional<Instant> next_timeout() const;
 
-  // ---- looking (child_manager_explain.cpp)
-  // --------------------------------------------------------------
+  // ---- looking ----------------------------------------------------------------------------------
   Result<Term> owner_of(const Term& id) const;  // by the ring without the members that leave
   // The member that the child waits for, as it is not on that ring; []: it does not wait.
   Term waits_for(const Term& id, const Ring&) const;
@@ -177,7 +177,7 @@ class ChildManager {
   // its owner, which is this member. False: it may run elsewhere, or be about to start.
   bool is_gone_for_good(const Term& id) const;
   // False: it is not known yet which children other members hold.
-  bool knows_holders() const;
+  bool knows_holders() const { return holders_.are_known(); }
   bool keeps_children() const { return keeps_children_; }
   bool stands_down() const { return stood_down_; }
   // Its instance here is being terminated because it is not the holder.
@@ -237,7 +237,7 @@ class ChildManager {
   std::unordered_map<Term, std::size_t> moving_to(std::size_t limit) const;
   std::size_t failing() const;  // children whose start or move is tried again
 
-  // ---- children whose start has failed (child_manager_failing.cpp) ------------------------------
+  // ---- children whose start has failed ----------------------------------------------------------
   std::optional<FailingChild> failing_start(const Term& id) const;
   std::vector<FailingChild> failing_starts() const;
   bool fails_by_itself(const Term& id) const;  // and not because of the store
@@ -275,7 +275,7 @@ class ChildManager {
   // It runs here, and has been deleted: nobody is to get it.
   bool is_over(const Term& id, const KnownChild& child) const;
 
-  // child_manager_handoffs.cpp
+  // Handoffs
   void deliver(const Term& node, const handoff::Message&, Instant now);
   void pump_handoffs(Instant now);
   std::size_t most_handoffs() const;
@@ -294,12 +294,12 @@ class ChildManager {
   void review_instance(const Term& id, Instant now);
   void depose(const Term& id);
 
-  // child_manager_passivation.cpp
+  // Children on demand
   // Returns nullopt for a child that only a handoff can move. REQUIRES: it runs here.
   std::optional<ActivationTrials::Subject> trial_for(const Term& id, const Term& target) const;
   void follow_passivation(const Term& id, Instant now);
 
-  // child_manager_holders.cpp
+  // Holders and routing
   bool holds(const Term& id, Instant now) const;
   void pump_directory(Instant now);
   void declare(Instant now);
@@ -319,17 +319,9 @@ class ChildManager {
   KnownChildren children_{members_.self(), effects_};
   NamedChildren names_{children_};
   Retries retries_{effects_};
-  WhoRunsIt asks_{members_, effects_};
+  Holders holders_{members_, effects_};
   std::uint64_t followed_until_ = 0;  // of the local supervisor's recent changes
 
-  enum class Ownership : std::uint8_t { pending, recorded, inferred };
-  enum class Declaration : std::uint8_t { none, due, sent };  // of this member, in the view
-  Ownership ownership_ = Ownership::inferred;
-  Declaration declaration_ = Declaration::none;
-  Directory directory_;
-  bool directory_was_complete_ = false;
-  NodeSet others_;                        // that run the supervisor in the view
-  OrderedTable<Term, Term> declared_to_;  // the owners of the children that are held for others
   OrderedTable<Term, std::monostate> awaited_;  // children that belong here and are held elsewhere
 
   handoff::Effects handoff_effects_;

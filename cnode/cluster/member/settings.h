@@ -21,6 +21,9 @@ struct MemberSettings {
   bool awaits_bootstrap = false;  // only an operator founds a cluster
   Host* host = &c_node_host();    // not owned
   NanoRing* nano_ring = nullptr;  // not owned. Null: the node has no ring of its own
+
+  // A database takes the place of the voters.
+  bool uses_voters() const { return partitions == PartitionPolicy::quorum && !has_database; }
 };
 
 }  // namespace supervisorring

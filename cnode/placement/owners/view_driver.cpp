@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/gossip/partition.h"
 #include "cluster/member/nano_ring.h"
 #include "cluster/member/node_names.h"
 #include "cluster/member/requests.h"
@@ -19,7 +20,6 @@ const Term kViewsTopic = atom("views");
 const Term kKeptView = atom("view");
 const Term kFillingTopic = atom("filling");
 const Term kViewTick = atom("$view_tick");
-constexpr std::size_t kMaxRemembered = 10'000;
 
 std::optional<View> kept_view(const Host& host) {
   const Term* const kept = host.kept(kKeptView);
@@ -49,7 +49,7 @@ void ViewDriver::started(ProcessContext& context) {
   core_ = std::make_unique<Views>(context.node_name(), uses_voters(),
                                   views::Birth{ReplicaId{random()}, directory_}, record_,
                                   kept_view(*settings_.host));
-  told_claim_ = claim();
+  claims_.start(*core_);
 }
 
 bool ViewDriver::is_needed_as_voter() const {
@@ -65,21 +65,6 @@ bool ViewDriver::is_needed_as_voter() const {
 }
 
 // ---- what this member knows ------------------------------------------------------------------
-
-// An older member ends the guarantees, so it takes proof. A stalled connection is none: silence
-// counts only while gossip sees the member up, and only if it has never said hello.
-bool ViewDriver::is_older(const Term& node, Instant now) const {
-  if (node == ring_.self() || knows_views(node) || stores_.database || apart_.contains(node))
-    return false;
-  const PeerInfo* const peer = peers_.find(node);
-  if (!peer || !(peer->hello || peer->legacy)) return older_up_.contains(node);
-  const bool is_ours = said_hello_.contains(node) || voters().current.contains(node) ||
-                       (view() && view()->find(node));
-  if (peer->hello || peer->has_no_such_process)
-    return peer->hello || !is_ours || now - peer->since >= kBootingIsNotLegacy;
-  return older_up_.contains(node) ||
-         (!is_ours && now - std::max(peer->since, unheard_since_.at(node)) >= kBootingIsNotLegacy);
-}
 
 // A supervisor that has shut itself down keeps its seats: its children are not to run elsewhere.
 std::optional<Seats> ViewDriver::seats_of(SupervisorState& sup) const {
@@ -169,7 +154,7 @@ bool ViewDriver::has_to_hand_off() const {
 
 // Only next_view() knows the latest voters, so a member takes part whatever its own record says.
 bool ViewDriver::takes_part() const {
-  if (awaited_maps_ || is_yielding_) return false;
+  if (awaited_maps_ || is_yielding()) return false;
   if (!uses_voters() && (ring_.minority() || majority() == Majority::absent)) return false;
   return ring_.is_up(ring_.self()) ? ring_.settled() || ring_.minority() : has_to_hand_off();
 }
@@ -208,8 +193,7 @@ void ViewDriver::look_at_stores(ProcessContext& context) {
     const std::string why = stores_.other_store(node);
     if (why.empty()) continue;
     apart.insert(node);
-    if (peers_.connected.at(node).hello && said_hello_.size() < kMaxRemembered)
-      said_hello_.insert(node);
+    if (peers_.connected.at(node).hello) legacy_.on_hello(node);
     if (!apart_.contains(node)) context.log(LogLevel::error, why + ": they share no children");
   }
   apart_ = std::move(apart);
@@ -217,29 +201,22 @@ void ViewDriver::look_at_stores(ProcessContext& context) {
 
 void ViewDriver::look(ProcessContext& context) {
   look_at_stores(context);
-  std::erase_if(unheard_since_, [this](const auto& each) {
-    return !ring_.is_up(each.first) || knows_views(each.first);
-  });
-  NodeSet older;
-  for (const Term& node : ring_.up()) {
-    if (!knows_views(node)) unheard_since_.try_emplace(node, context.time().now);
-    if (is_older(node, context.time().now)) older.insert(node);
-  }
-  const bool switches = older.empty() != older_up_.empty();
-  older_up_ = std::move(older);
+  const LegacyDetector::Facts facts{incarnations_, apart_, voters().current, view(),
+                                    stores_.database != nullptr};
+  const bool switches = legacy_.refresh(facts, context.time().now);
   if (switches && has_older_members()) {
     context.log(LogLevel::notice, "ownership is not recorded while older members are up: " +
-                                      names({older_up_.begin(), older_up_.end()}));
+                                      names({legacy_.up().begin(), legacy_.up().end()}));
     forget_kept_view();
   } else if (switches) {
     context.log(LogLevel::notice, "no older member is up: ownership is recorded from here on");
   }
-  look_at_clusters(context);
+  claims_.refresh(context);
   if (switches && uses_voters())
-    for (const auto& [node, theirs] : claims_) stores_.lists.look_at(context, node);
+    for (const Term& node : claims_.nodes()) stores_.lists.look_at(context, node);
   look_at_departures(context.time().now);
   // A member that has just joined a cluster meets its replicas before it promises anything.
-  if (claim() != told_claim_) perform_effects(context);
+  if (!claims_.is_announced()) perform_effects(context);
   awaited_maps_ = awaits_maps();
   announce_filling(context);
   core_->observe(surroundings(context));
@@ -270,9 +247,9 @@ std::optional<Term::Pair> ViewDriver::entry() const {
 Result<bool> ViewDriver::heard(ProcessContext& context, const Term& node, const Term& entries) {
   const Term* const incarnation = entries.find("views");
   if (const Term* const theirs = entries.find("cluster"))
-    if (auto noted = note_claim(node, *theirs); !noted) return noted;
+    if (auto noted = claims_.on_claim(node, *theirs); !noted) return noted;
   if (!incarnation) return incarnations_.erase(node), true;
-  if (said_hello_.size() < kMaxRemembered) said_hello_.insert(node);
+  legacy_.on_hello(node);
   const auto [known, first] = incarnations_.try_emplace(node, *incarnation);
   if (!first && std::exchange(known->second, *incarnation) == *incarnation) return true;
   for (const auto& [name, sup] : supervisors_)
@@ -281,8 +258,7 @@ Result<bool> ViewDriver::heard(ProcessContext& context, const Term& node, const 
     });
   filling_.erase(node);
   if (is_filling(ring_.self())) tell_filling(context, node);
-  // It may have changed since this member's hello.
-  if (told_claim_ != ClusterClaim{}) tell_claim(context, node);
+  claims_.repeat_to(context, node);
   core_->reconnected(node);
   perform(context);
   return true;
@@ -298,7 +274,7 @@ std::optional<Result<bool>> ViewDriver::handle(ProcessContext& context, const Te
   }
   if (body.is_tagged("cluster", 2)) {
     if (!knows_views(node)) return Result<bool>(true);
-    Result<bool> noted = note_claim(node, body[1]);
+    Result<bool> noted = claims_.on_claim(node, body[1]);
     look(context);
     stores_.lists.look_at(context, node);
     stores_.records.ring_changed(context);
@@ -404,6 +380,141 @@ void ViewDriver::tell_everybody(ProcessContext& context) {
   if (!has_older_members()) return;
   stores_.lists.ring_changed(context);
   stores_.records.ring_changed(context);
+}
+
+// ---- majorities, voters and departed members -------------------------------------------------
+
+NodeSet ViewDriver::present() const {
+  NodeSet nodes = uses_voters() ? core_->candidates() : NodeSet{ring_.self()};
+  for (const Term& node : ring_.up())
+    if (!is_apart(node)) nodes.insert(node);
+  return nodes;
+}
+
+// A database fences by itself. So there a side only has to give way to a larger one.
+Majority ViewDriver::majority() const {
+  if (settings_.partitions != PartitionPolicy::quorum) return Majority::by_gossip;
+  if (has_older_members()) return majority_beside_older_members();
+  if (is_yielding()) return Majority::absent;
+  const NodeSet up = present();
+  if (voters().exist()) return voters().has_quorum(up) ? Majority::present : Majority::absent;
+  if (uses_voters()) return claims_.oldest_that_serves() ? Majority::present : Majority::by_gossip;
+  const Electorate electorate = electorate_.electorate();
+  const Voters recent = electorate.voters_among(departures_.electorate());
+  if (recent.has_quorum(up) && 2 * up.size() > recent.least()) return Majority::present;
+  const Voters all = electorate.voters_among({ring_.nodes().begin(), ring_.nodes().end()});
+  return all.has_quorum(up) ? Majority::present : Majority::absent;
+}
+
+// Nothing fences here, so only a C node that has said so loses its vote.
+Majority ViewDriver::majority_beside_older_members() const {
+  using enum Electorate::Kind;
+  Electorate electorate = electorate_.electorate();
+  const NodeSet nodes(ring_.nodes().begin(), ring_.nodes().end());
+  for (const Term& node : nodes)
+    if (!electorate.knows(node)) electorate.set(node, {beam});
+  const Voters voters = electorate.voters_among(nodes);
+  if (voters.current == nodes && voters.tie_breaker.is_nil()) return Majority::by_gossip;
+  return voters.has_quorum({ring_.up().begin(), ring_.up().end()}) ? Majority::present
+                                                                   : Majority::absent;
+}
+
+std::size_t ViewDriver::cluster_size() const {
+  return std::max(settings_.cluster_size, voters().cluster_size);
+}
+
+void ViewDriver::look_at_departures(Instant now) {
+  NodeSet up(ring_.up().begin(), ring_.up().end()), left;
+  up.insert(ring_.self());
+  if (ring_.up() != ring_.nodes())
+    for (const Term& node : ring_.nodes())
+      if (peers_.has_left(node)) left.insert(node);
+  departures_.observe({ring_.nodes().begin(), ring_.nodes().end()}, up, left, now);
+}
+
+void ViewDriver::announce_majority(ProcessContext& context) {
+  if (settings_.partitions != PartitionPolicy::quorum || settings_.nano_ring == nullptr ||
+      !(ring_.is_up(ring_.self()) || ring_.leaving()))
+    return;
+  if (const Majority now = majority(); std::exchange(told_majority_, now) != now)
+    settings_.nano_ring->majority_is(context, now);
+}
+
+NodeSet ViewDriver::removed_members() const {
+  NodeSet removed;
+  const Membership* const gossip =
+      settings_.nano_ring != nullptr ? settings_.nano_ring->membership() : nullptr;
+  if (gossip != nullptr && uses_voters())
+    for (const auto& [node, stamps] : gossip->node_set().entries())
+      if (!stamps.is_member()) removed.insert(node);
+  return removed;
+}
+
+bool ViewDriver::awaits_vote() const {
+  return view() != nullptr && voters().exist() && !core_->is_admitted();
+}
+
+void ViewDriver::sweep(ProcessContext& context) {
+  legacy_.prune(incarnations_);
+  if (settings_.nano_ring == nullptr || !ring_.settled() || !is_active() || !foreign().empty())
+    return;
+  departures_.confirm_majority(context.time().now);
+  if (ring_.up() == ring_.nodes()) return;
+  // A C node beside a database may not have been told the cluster's size.
+  if (cluster_size() == 0 && core_->leader() != ring_.self()) return;
+  NodeSet kept = view()->nodes();
+  for (const Term& node : ring_.nodes())
+    if (voters().includes(node) || knows_views(node)) kept.insert(node);
+  const NodeSet gone = departures_.gone(kept, cluster_size(), context.time().now);
+  if (gone.empty() || !resolver_.all_are_ours()) return;
+  const Term message = peer_message(context.self(), tuple(atom("departed"), to_term(gone)));
+  for (const Term& node : claims_.nodes())
+    if (ring_.is_up(node)) context.send_noconnect(tuple(kPeerName, node), message);
+  settings_.nano_ring->forget_departed(context, {gone.begin(), gone.end()});
+}
+
+std::optional<Error> ViewDriver::remove_voter(ProcessContext& context, const Term& node) {
+  if (!uses_voters() || has_older_members()) return std::nullopt;
+  if (!takes_part())
+    return Error{"this node has not joined the ring with all of its data: ask a member that has"};
+  peer_box_.put(context, [this, node](ProcessContext& own) {
+    core_->remove_voter(node);
+    perform(own);
+  });
+  return std::nullopt;
+}
+
+void ViewDriver::bootstrap(ProcessContext& context) {
+  settings_.nano_ring->found(context);
+  peer_box_.put(context, [this](ProcessContext& own) {
+    core_->bootstrap();
+    perform(own);
+  });
+}
+
+// ---- other clusters --------------------------------------------------------------------------
+
+// The others hear of this member's cluster before they get any data of it.
+void ViewDriver::announce_claim(ProcessContext& context) {
+  if (!claims_.announce(context)) return;
+  for (const Term& node : claims_.nodes()) stores_.lists.look_at(context, node);
+  stores_.records.ring_changed(context);
+}
+
+void ViewDriver::set_yielding(ProcessContext& context, bool yields) {
+  claims_.set_yielding(yields);
+  // A member whose children have stopped must not be taken for one that continues.
+  if (yields) fence(context);
+  else context.send(kPeerName, atom("$announce"));
+  look(context);
+}
+
+void ViewDriver::become_learner_of(ProcessContext& context, ClusterId cluster) {
+  core_->become_learner_of(cluster);
+  began_without_data_ = true;
+  forget_kept_view();
+  look(context);
+  tell_everybody(context);
 }
 
 }  // namespace supervisorring

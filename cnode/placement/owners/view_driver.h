@@ -7,7 +7,6 @@
 
 #include <memory>
 #include <optional>
-#include <unordered_map>
 
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/current_view.h"
@@ -17,6 +16,8 @@
 #include "cluster/views/departures.h"
 #include "cluster/views/views.h"
 #include "otp/node/post_box.h"
+#include "placement/legacy/legacy_detector.h"
+#include "placement/owners/cluster_claims.h"
 #include "storage/embedded/clock.h"
 
 namespace supervisorring {
@@ -27,9 +28,6 @@ class Stores;
 class OwnerResolver;
 struct Supervisors;
 struct SupervisorState;
-
-// A member that knows views may seem to be a legacy member for this long while its BEAM boots.
-inline constexpr Duration kBootingIsNotLegacy = std::chrono::seconds(5);
 
 class ViewDriver final : public PeerTopic, public CurrentView {
  public:
@@ -54,16 +52,13 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   // ---- asking --------------------------------------------------------------------------------
   const View* view() const override { return core_ ? core_->view() : nullptr; }
   bool is_active() const override {
-    return core_ && core_->phase() == Views::Phase::active && !is_yielding_;
+    return core_ && core_->phase() == Views::Phase::active && !is_yielding();
   }
   ViewNumber promised() const { return core_ ? core_->promised() : ViewNumber::none; }
   const Voters& voters() const { return core_ ? core_->voters() : record_.voters; }
   bool has_quorum() const { return !core_ || core_->has_quorum(); }
   const Views* core() const { return core_.get(); }  // null before started()
-  // A database takes the place of the voters.
-  bool uses_voters() const {
-    return settings_.partitions == PartitionPolicy::quorum && !settings_.has_database;
-  }
+  bool uses_voters() const { return settings_.uses_voters(); }
   std::size_t cluster_size() const;  // 0: unknown
   NodeSet present() const;           // the members that count towards a quorum
   // It is in a view, but the ring could not do without another voter yet.
@@ -72,7 +67,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   bool is_needed_as_voter() const;
   // Counts the times at which a view has passed without this member.
   std::uint64_t times_fenced() const { return times_fenced_; }
-  bool has_older_members() const override { return !older_up_.empty(); }
+  bool has_older_members() const override { return legacy_.any(); }
   bool knows_views(const Term& node) const override { return incarnations_.contains(node); }
   // The member is up and stays out of the views: until it has fetched the replicated maps, or
   // because it uses another store or belongs to another cluster.
@@ -83,16 +78,14 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   // Returns the member that serves the supervisor's requests while this one copies, or [].
   Term deputy(const SupervisorState&) const;
 
-  // ---- other clusters (view_driver_clusters.cpp) ---------------------------------------------
-  struct OtherCluster {
-    ClusterId cluster;
-    Term member;
-  };
-  ClusterClaim claim() const;
-  Kinship kinship_of(const Term& node) const override;
-  const NodeSet& foreign() const { return foreign_; }  // the up members of other clusters
-  std::optional<OtherCluster> older_cluster() const;   // one to which this member has to yield
-  bool is_yielding() const { return is_yielding_; }
+  // ---- other clusters (cluster_claims.h) ------------------------------------------------------
+  ClusterClaim claim() const { return claims_.claim(); }
+  Kinship kinship_of(const Term& node) const override { return claims_.kinship_of(node); }
+  const NodeSet& foreign() const { return claims_.foreign(); }
+  std::optional<ClusterClaims::OtherCluster> older_cluster() const {
+    return claims_.older_cluster();
+  }
+  bool is_yielding() const { return claims_.is_yielding(); }
   // These are for ClusterMerge.
   void set_yielding(ProcessContext&, bool yields);
   void become_learner_of(ProcessContext&, ClusterId);
@@ -113,7 +106,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void gone(ProcessContext&, const Term& node) override {
-    incarnations_.erase(node), filling_.erase(node), claims_.erase(node);
+    incarnations_.erase(node), filling_.erase(node), claims_.forget(node);
   }
   void sweep(ProcessContext&) override;
 
@@ -131,7 +124,6 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   bool awaits_maps() const;
   void announce_filling(ProcessContext&);
   void tell_filling(ProcessContext&, const Term& node) const;
-  bool is_older(const Term& node, Instant now) const;
   void perform_effects(ProcessContext&);
   void perform(ProcessContext&);
   void installed(ProcessContext&, bool fenced);
@@ -139,15 +131,11 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   void fence(ProcessContext&);
   void forget_kept_view();
 
-  // view_driver_clusters.cpp
-  bool is_apart(const Term& node) const { return apart_.contains(node) || foreign_.contains(node); }
-  std::optional<OtherCluster> oldest_that_serves() const;
-  void look_at_clusters(ProcessContext&);
-  Result<bool> note_claim(const Term& node, const Term& term);
+  bool is_apart(const Term& node) const {
+    return apart_.contains(node) || foreign().contains(node);
+  }
   void announce_claim(ProcessContext&);
-  void tell_claim(ProcessContext&, const Term& node) const;
 
-  // view_driver_membership.cpp
   Majority majority() const;
   Majority majority_beside_older_members() const;
   void announce_majority(ProcessContext&);
@@ -167,16 +155,11 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   DirectoryId directory_ = DirectoryId::unknown;
   std::unique_ptr<Views> core_;  // from started() on
   Term incarnation_;
-  NodeSet said_hello_;                               // the nodes that have ever said hello
-  std::unordered_map<Term, Instant> unheard_since_;  // up members that have not said so
-  std::unordered_map<Term, Term> incarnations_;      // of the connected members that know views
-  NodeSet older_up_;
-  NodeSet filling_;                                // this member among them, if it has said so
-  NodeSet apart_;                                  // the up members with another store or release
-  std::map<Term, ClusterClaim, Precedes> claims_;  // of the connected members
-  ClusterClaim told_claim_;
-  NodeSet foreign_;
-  bool is_yielding_ = false;
+  LegacyDetector::Incarnations incarnations_;
+  NodeSet filling_;  // this member among them, if it has said so
+  NodeSet apart_;    // the up members with another store or release
+  LegacyDetector legacy_{ring_, peers_};
+  ClusterClaims claims_{ring_, settings_, legacy_};
   Departures departures_;
   std::optional<Majority> told_majority_;
   bool awaited_maps_ = false;

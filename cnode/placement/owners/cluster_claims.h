@@ -1,0 +1,69 @@
+// ClusterClaims: tells the members of this cluster from those of another.
+//
+// Every member claims a cluster in its hello, and announces each change. This class keeps and
+// compares the claims. ClusterMerge (cluster_merge.h) moves a member to an older cluster.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <ranges>
+
+#include "cluster/member/current_view.h"
+#include "cluster/member/settings.h"
+#include "cluster/views/views.h"
+#include "placement/legacy/legacy_detector.h"
+
+namespace supervisorring {
+
+class ClusterClaims {
+ public:
+  struct OtherCluster {
+    ClusterId cluster;
+    Term member;
+  };
+
+  ClusterClaims(const RingView& ring, const MemberSettings& settings, const LegacyDetector& legacy)
+      : ring_(ring), settings_(settings), legacy_(legacy) {}
+  // This member claims no cluster before this call. `core` is not owned.
+  void start(Views& core);
+
+  // ---- this member ------------------------------------------------------------------------------
+  ClusterClaim claim() const;
+  bool is_yielding() const { return is_yielding_; }
+  void set_yielding(bool yields) { is_yielding_ = yields; }
+  bool is_announced() const { return claim() == announced_; }
+  // Sends a changed claim to all nodes(). Returns false if it has not changed.
+  bool announce(ProcessContext&);
+  // Sends the claim to a member that has just connected, since it may be newer than the hello.
+  void repeat_to(ProcessContext&, const Term& node) const;
+
+  // ---- the other members ------------------------------------------------------------------------
+  // Returns an error if `term` is not a claim.
+  Result<bool> on_claim(const Term& node, const Term& term);
+  void forget(const Term& node) { claims_.erase(node); }
+  // Passes the claims to the core, and updates foreign(). REQUIRES: start() has been called.
+  void refresh(ProcessContext&);
+
+  // Returns the connected members that have sent a claim.
+  auto nodes() const { return std::views::keys(claims_); }
+  // Returns the up members of other clusters.
+  const NodeSet& foreign() const { return foreign_; }
+  Kinship kinship_of(const Term& node) const;
+  std::optional<OtherCluster> oldest_that_serves() const;
+  // Returns the cluster to which this member has to yield, if there is one.
+  std::optional<OtherCluster> older_cluster() const;
+
+ private:
+  void send_to(ProcessContext&, const Term& node) const;
+
+  const RingView& ring_;
+  const MemberSettings& settings_;
+  const LegacyDetector& legacy_;
+  Views* core_ = nullptr;
+  ClusterClaim announced_;
+  bool is_yielding_ = false;
+  std::map<Term, ClusterClaim, Precedes> claims_;
+  NodeSet foreign_;
+};
+
+}  // namespace supervisorring

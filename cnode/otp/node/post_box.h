@@ -6,6 +6,8 @@
 
 #include <deque>
 #include <functional>
+#include <type_traits>
+#include <utility>
 
 #include "otp/node/process.h"
 
@@ -16,13 +18,14 @@ class PostBox {
   using Work = std::function<void(ProcessContext&)>;
 
   // ---- the owner ------------------------------------------------------------------------------
-  void open(const Term& pid) { pid_ = pid, work_.clear(); }
-  void close() { pid_ = Term(), work_.clear(); }
+  void open(const Term& pid) { pid_ = pid, work_.clear(), is_signalled_ = false; }
+  void close() { pid_ = Term(), work_.clear(), is_signalled_ = false; }
   // True: `message` said that something is in the box, and that has been done.
   bool handle(ProcessContext& context, const Term& message) {
     if (!message.is_atom("$supervisorring_post")) return false;
     std::deque<Work> work;
     work.swap(work_);
+    is_signalled_ = false;
     for (Work& each : work) each(context);
     return true;
   }
@@ -33,11 +36,23 @@ class PostBox {
   void put(ProcessContext& from, Work work) {
     if (!is_open()) return;
     work_.push_back(std::move(work));
-    if (work_.size() == 1) from.send(pid_, atom("$supervisorring_post"));
+    wake_owner(from);
+  }
+  // Wakes the owner, which reads the current state itself. The event names the cause and is not
+  // stored, so all events that are pending share one message.
+  template <class Event>
+  requires std::is_enum_v<Event>
+  void notify(ProcessContext& from, Event) {
+    if (is_open()) wake_owner(from);
   }
 
  private:
+  void wake_owner(ProcessContext& from) {
+    if (!std::exchange(is_signalled_, true)) from.send(pid_, atom("$supervisorring_post"));
+  }
+
   Term pid_;
+  bool is_signalled_ = false;
   std::deque<Work> work_;
 };
 

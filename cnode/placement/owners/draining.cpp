@@ -111,8 +111,7 @@ void Draining::changed(ProcessContext& context) {
   settings_.host->keep(kDrainedKey, tuple(Term::unsigned_integer(own.number), own.value,
                                           rate ? integer(*rate) : atom("none")));
   context.send(kPeerName, atom("$announce"));
-  for (const auto& [name, sup] : supervisors_)
-    sup->manager_box.put(context, [](ProcessContext&) {});
+  supervisors_.notify_managers(context, MemberEvent::drain_changed);
 }
 
 Term Draining::refusal(ProcessContext& context) const {

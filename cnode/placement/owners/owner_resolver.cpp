@@ -378,9 +378,8 @@ void OwnerResolver::look(ProcessContext& context) {
     if (!may_run(sup->phase)) continue;
     const bool was_all = sup->owners.who.set.is_all();
     decide(context, *sup);
-    // The child manager looks at the ring after every message.
     if (others_own || !was_all || !sup->owners.who.set.is_all())
-      sup->manager_box.put(context, [](ProcessContext&) {});
+      sup->manager_box.notify(context, MemberEvent::owners_changed);
   }
 }
 

@@ -50,7 +50,7 @@ void Router::decide(ProcessContext& context, Waiting request) {
     return request.then(context, route);
   waiting_.push_back(std::move(request));
   // The manager's process sets its timer.
-  if (waiting_.size() == 1) sup_.manager_box.put(context, [](ProcessContext&) {});
+  if (waiting_.size() == 1) sup_.manager_box.notify(context, MemberEvent::request_queued);
 }
 
 void Router::retry(ProcessContext& context) {

@@ -9,6 +9,7 @@
 #include <string>
 #include <unordered_map>
 #include <vector>
+#include "cluster/member/member_event.h"
 #include "cluster/member/supervisor_definition.h"
 #include "otp/node/post_box.h"
 #include "otp/supervisor/supervisor.h"
@@ -93,6 +94,9 @@ struct Supervisors {
     if (!name.is_atom()) return nullptr;
     const auto it = by_name.find(std::string(name.atom_name()));
     return it == by_name.end() ? nullptr : it->second.get();
+  }
+  void notify_managers(ProcessContext& from, MemberEvent event) const {
+    for (const auto& [name, sup] : by_name) sup->manager_box.notify(from, event);
   }
 };
 

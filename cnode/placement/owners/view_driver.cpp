@@ -315,8 +315,7 @@ void ViewDriver::check_replicas(ProcessContext& context) {
   core_->caught_up();
   stores_.lists.ring_changed(context);
   stores_.records.ring_changed(context);
-  for (const auto& [name, sup] : supervisors_)
-    sup->manager_box.put(context, [](ProcessContext&) {});
+  supervisors_.notify_managers(context, MemberEvent::view_activated);
   perform(context);
 }
 
@@ -372,11 +371,9 @@ void ViewDriver::fence(ProcessContext& context) {
 
 void ViewDriver::forget_kept_view() { settings_.host->unkeep(kKeptView); }
 
-// A child manager looks at the view after every message.
 void ViewDriver::tell_everybody(ProcessContext& context) {
   resolver_.look(context);
-  for (const auto& [name, sup] : supervisors_)
-    sup->manager_box.put(context, [](ProcessContext&) {});
+  supervisors_.notify_managers(context, MemberEvent::view_changed);
   if (!has_older_members()) return;
   stores_.lists.ring_changed(context);
   stores_.records.ring_changed(context);

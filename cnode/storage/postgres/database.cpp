@@ -1,5 +1,6 @@
 #include "storage/postgres/database.h"
 
+#include "cluster/member/member_event.h"
 #include "cluster/member/requests.h"
 #include "storage/postgres/identity_file.h"
 
@@ -57,7 +58,7 @@ void Database::handle_event(ProcessContext& context, postgres::Purpose purpose,
     context.send(kPeerName, atom("$announce"));
   }
   // The peer process then looks whether this member can take part in a view.
-  if (was_loaded != lists.is_loaded()) peer_box_.put(context, [](ProcessContext&) {});
+  if (was_loaded != lists.is_loaded()) peer_box_.notify(context, MemberEvent::spec_store_changed);
 }
 
 void Database::sweep(ProcessContext& context) {

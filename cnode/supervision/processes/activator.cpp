@@ -208,7 +208,7 @@ void Activator::evict(ProcessContext& context, std::size_t count) {
                    if (!evictions_.answered(asked, answer.ok ? answer.value : Term(), now))
                      return make_room(own);
                    if (sup_.manager) sup_.manager->passivate(asked.id, asked.pid, now);
-                   local_.to_manager(own, [](ChildManager&, Instant) {});
+                   sup_.manager_box.notify(own, MemberEvent::passivation_requested);
                  });
 }
 

@@ -648,7 +648,7 @@ void LocalSup::note_end_requested(ProcessContext& context, const Term& request) 
   sup_->manager->end_requested(request[1], context.time().now);
   if (forget && view->state == Supervisor::ChildState::down)
     sup_->manager->delete_requested(request[1], context.time().now);
-  to_manager(context, [](ChildManager&, Instant) {});
+  sup_->manager_box.notify(context, MemberEvent::end_requested);
 }
 
 // What a deleted child has saved goes before the answer: one that is added under its id is new.

@@ -28,7 +28,7 @@ void PeerProcess::started(ProcessContext& context) {
   parts_.connected.started(context);
   parts_.views.started(context);
   if (parts_.stores.database) parts_.stores.database->started(context);
-  parts_.peer_box.put(context, [](ProcessContext&) {});
+  parts_.peer_box.notify(context, MemberEvent::member_started);
   if (parts_.supervisors.by_name.empty() && parts_.settings.host->kind() == MemberKind::native)
     context.log(LogLevel::notice, "this node runs no children: it was given no --supervisor");
   context.monitor_nodes();
@@ -225,9 +225,7 @@ void PeerProcess::handle_ring(ProcessContext& context) {
   nudge_again_ = true;
   for (const Term& node : parts_.ring.up())
     if (node != context.node_name() && !context.is_connected(node)) context.connect(node);
-  for (const auto& [name, sup] : parts_.supervisors)
-    // The child manager looks at the ring after every message.
-    sup->manager_box.put(context, [](ProcessContext&) {});
+  parts_.supervisors.notify_managers(context, MemberEvent::ring_changed);
   answer_early_asks(context);
 }
 

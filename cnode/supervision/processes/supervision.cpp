@@ -160,9 +160,8 @@ void Supervision::save(ProcessContext& context, std::optional<Commit> commit,
 void Supervision::ring_changed(ProcessContext& context) {
   // These processes look at the ring after every message. The peer process comes first: it
   // announces a leave before the moves begin.
-  state_->peer_box.put(context, [](ProcessContext&) {});
-  for (const auto& [name, sup] : state_->supervisors)
-    sup->manager_box.put(context, [](ProcessContext&) {});
+  state_->peer_box.notify(context, MemberEvent::ring_changed);
+  state_->supervisors.notify_managers(context, MemberEvent::ring_changed);
 }
 
 void Supervision::may_join(ProcessContext& context, std::vector<Term> members,

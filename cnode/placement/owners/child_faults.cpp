@@ -71,7 +71,7 @@ Result<std::vector<ChildFault>> read_crash_file(const Bytes& content) {
 // ---- the records -----------------------------------------------------------------------------
 
 void ChildFaults::start(std::vector<ChildFault> of_crash_file) {
-  stores_.children.visit_faults(
+  stores_->children.visit_faults(
       [this](const Term& name, const Term& value) { changed(name, value); });
   unpublished_ = std::move(of_crash_file);
   for (const ChildFault& fault : unpublished_) changed(fault_name(fault), fault_value(fault));
@@ -91,7 +91,7 @@ void ChildFaults::changed(const Term& name, const std::optional<Term>& value) {
 
 void ChildFaults::record(ProcessContext& context, const ChildFault& fault,
                          const Store::Answer& then) {
-  stores_.children.write(context, atom(kFaultsKey), fault_name(fault), fault_value(fault), then);
+  stores_->children.write(context, atom(kFaultsKey), fault_name(fault), fault_value(fault), then);
 }
 
 void ChildFaults::remove(ProcessContext& context, const ChildFault& fault,
@@ -100,10 +100,10 @@ void ChildFaults::remove(ProcessContext& context, const ChildFault& fault,
   const auto is_it = [&](const ChildFault& each) { return fault_name(each) == name; };
   if (std::erase_if(unpublished_, is_it) > 0 && unpublished_.empty())
     context.remove_file(kCrashFileName);
-  if (!stores_.children.keeps(atom(kFaultsKey), name))
+  if (!stores_->children.keeps(atom(kFaultsKey), name))
     return changed(name, std::nullopt), then(context, atom("ok"));
-  if (stores_.database) stores_.store.remove(context, {atom(kFaultsKey), name}, then);
-  else stores_.children.write(context, atom(kFaultsKey), name, std::nullopt, then);
+  if (stores_->database) stores_->store.remove(context, {atom(kFaultsKey), name}, then);
+  else stores_->children.write(context, atom(kFaultsKey), name, std::nullopt, then);
 }
 
 void ChildFaults::release(ProcessContext& context, const ChildKey& child,
@@ -117,7 +117,7 @@ void ChildFaults::release(ProcessContext& context, const ChildKey& child,
 }
 
 void ChildFaults::publish_crashes(ProcessContext& context) {
-  if (unpublished_.empty() || !ring_.settled() || !stores_.children.is_complete() ||
+  if (unpublished_.empty() || !ring_.settled() || !stores_->children.is_complete() ||
       std::exchange(publishing_, true))
     return;
   const ChildFault fault = unpublished_.back();

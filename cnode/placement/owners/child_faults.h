@@ -45,8 +45,10 @@ Result<std::vector<ChildFault>> read_crash_file(const Bytes& content);
 
 class ChildFaults : public PeerTopic, public FaultListener {
  public:
-  ChildFaults(const RingView& ring, const Supervisors& supervisors, Stores& stores)
-      : ring_(ring), supervisors_(supervisors), stores_(stores) {}
+  ChildFaults(const RingView& ring, const Supervisors& supervisors)
+      : ring_(ring), supervisors_(supervisors) {}
+  // Call it once, before any other method. The stores are not owned.
+  void connect(Stores& stores) { stores_ = &stores; }
 
   // Before the node starts, and after the lists have been loaded.
   void start(std::vector<ChildFault> of_crash_file);
@@ -97,7 +99,7 @@ class ChildFaults : public PeerTopic, public FaultListener {
 
   const RingView& ring_;
   const Supervisors& supervisors_;
-  Stores& stores_;
+  Stores* stores_ = nullptr;
   OrderedTable<Term, std::vector<Known>> by_child_;  // by {Supervisor, Id}
   std::unordered_map<Term, Incarnation> incarnations_;
   std::vector<ChildFault> unpublished_;  // they count here already

@@ -23,15 +23,13 @@ bool is_drain_value(const Term& value) {
 }  // namespace
 
 Draining::Draining(const RingView& ring, const MemberSettings& settings, const Peers& peers,
-                   const CurrentView& views, const Supervisors& supervisors, MoveRate& move_rate,
-                   OwnerResolver& resolver)
+                   const CurrentView& views, const Supervisors& supervisors, MoveRate& move_rate)
     : ring_(ring),
       settings_(settings),
       peers_(peers),
       views_(views),
       supervisors_(supervisors),
       move_rate_(move_rate),
-      resolver_(resolver),
       drains_(ring.self(), atom("false")) {}
 
 // ---- asking ---------------------------------------------------------------------------------
@@ -131,7 +129,7 @@ Term Draining::refusal(ProcessContext& context) const {
   if (others == 0) return atom("no_other_member");
   std::vector<Term> only_here;
   for (const auto& [name, sup] : supervisors_)
-    if (resolver_.only_here(*sup, OwnerResolver::Without::drained)) only_here.push_back(sup->name);
+    if (resolver_->only_here(*sup, OwnerResolver::Without::drained)) only_here.push_back(sup->name);
   return only_here.empty() ? Term::nil()
                            : tuple(atom("only_owner"), Term::list(std::move(only_here)));
 }

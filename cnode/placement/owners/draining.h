@@ -29,8 +29,9 @@ struct Supervisors;
 class Draining : public PeerTopic {
  public:
   Draining(const RingView& ring, const MemberSettings& settings, const Peers& peers,
-           const CurrentView& views, const Supervisors& supervisors, MoveRate& move_rate,
-           OwnerResolver& resolver);
+           const CurrentView& views, const Supervisors& supervisors, MoveRate& move_rate);
+  // Call it once, before any other method. The resolver is not owned.
+  void connect(OwnerResolver& resolver) { resolver_ = &resolver; }
 
   // ---- asking -------------------------------------------------------------------------------
   // A member is drained, or was at the last look().
@@ -80,7 +81,7 @@ class Draining : public PeerTopic {
   const CurrentView& views_;
   const Supervisors& supervisors_;
   MoveRate& move_rate_;
-  OwnerResolver& resolver_;
+  OwnerResolver* resolver_ = nullptr;
   MemberWords drains_;
   std::vector<Term> in_effect_;
   std::string note_;

@@ -34,8 +34,8 @@ void ViewDriver::started(ProcessContext& context) {
   const auto random = [&] { return static_cast<std::int64_t>(context.random() >> 6) | 1; };
   incarnation_ = integer(random());
   // A voter that has lost its checkpoints must not vouch for them.
-  const store::Fill fill = stores_.records.replica().header().fill;
-  began_without_data_ = stores_.records.has_disk() && fill != store::Fill::whole;
+  const store::Fill fill = stores_->records.replica().header().fill;
+  began_without_data_ = stores_->records.has_disk() && fill != store::Fill::whole;
   if (began_without_data_ && (record_.voters.exist() || record_.cluster != ClusterId::none)) {
     record_.voters = {};
     record_.origin = fill == store::Fill::empty ? Origin::fresh : Origin::learner;
@@ -43,9 +43,9 @@ void ViewDriver::started(ProcessContext& context) {
     context.persist(kViewFileName, write_view_file(record_));
   }
   // Nor may it vouch for a lost list. Its file keeps the voters, in case a copy is put back.
-  if (stores_.lists.is_lost() && record_.voters.exist())
+  if (stores_->lists.is_lost() && record_.voters.exist())
     record_.voters = {}, record_.origin = Origin::learner;
-  if (record_.reserved != ViewNumber::none) stores_.lists.note_earlier_view();
+  if (record_.reserved != ViewNumber::none) stores_->lists.note_earlier_view();
   core_ = std::make_unique<Views>(context.node_name(), uses_voters(),
                                   views::Birth{ReplicaId{random()}, directory_}, record_,
                                   kept_view(*settings_.host));
@@ -70,7 +70,7 @@ bool ViewDriver::is_needed_as_voter() const {
 std::optional<Seats> ViewDriver::seats_of(SupervisorState& sup) const {
   const bool runs = sup.runs() || sup.phase == SupervisorPhase::restarting;
   if (!runs && sup.local_end != SupEndCause::auto_shutdown) return std::nullopt;
-  const std::vector<Term> eligible = sorted_members(*resolver_.eligible_ring(sup));
+  const std::vector<Term> eligible = sorted_members(*resolver_->eligible_ring(sup));
   if (runs && !sup.owners.placed() && !(sup.local && sup.local->size() > 0)) return std::nullopt;
   const auto count = ring_.settled() ? std::ranges::count(eligible, ring_.self()) : 0;
   return Seats{sup.name, static_cast<unsigned>(count), runs};
@@ -100,16 +100,16 @@ bool ViewDriver::is_outside() const {
 
 // A member joins a view only with the data, since it may become a voter there.
 bool ViewDriver::awaits_maps() const {
-  if (stores_.database) return is_new() && !stores_.database->lists.is_loaded();
-  return stores_.lists.awaits_copy() || (is_new() && stores_.lists.is_fetching()) ||
-         (is_outside() && stores_.records.is_learner());
+  if (stores_->database) return is_new() && !stores_->database->lists.is_loaded();
+  return stores_->lists.awaits_copy() || (is_new() && stores_->lists.is_fetching()) ||
+         (is_outside() && stores_->records.is_learner());
 }
 
 bool ViewDriver::is_catching_up() const {
-  if (stores_.database || !core_) return false;
-  if (stores_.lists.awaits_copy()) return true;
-  if (stores_.records.progress()) return awaited_maps_ || !is_active();
-  return !view() && is_outside() && (awaits_maps() || !stores_.records.has_heard_all());
+  if (stores_->database || !core_) return false;
+  if (stores_->lists.awaits_copy()) return true;
+  if (stores_->records.progress()) return awaited_maps_ || !is_active();
+  return !view() && is_outside() && (awaits_maps() || !stores_->records.has_heard_all());
 }
 
 Term ViewDriver::deputy(const SupervisorState& sup) const {
@@ -126,9 +126,9 @@ Term ViewDriver::deputy(const SupervisorState& sup) const {
 // The others wait for its promise while that takes a moment, and otherwise go on without it.
 void ViewDriver::announce_filling(ProcessContext& context) {
   const Term& self = ring_.self();
-  const bool takes_long = stores_.lists.is_filling() || stores_.lists.lacks_source() ||
-                          stores_.records.progress() ||
-                          (stores_.database && stores_.database->session.outage());
+  const bool takes_long = stores_->lists.is_filling() || stores_->lists.lacks_source() ||
+                          stores_->records.progress() ||
+                          (stores_->database && stores_->database->session.outage());
   const bool filling = awaited_maps_ && (takes_long || is_filling(self));
   if (filling == is_filling(self)) return;
   if (filling) filling_.insert(self);
@@ -176,7 +176,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   around.departing = has_to_hand_off() && !is_filling(ring.self());
   around.older_members = has_older_members();
   around.retires = settings_.nano_ring && settings_.nano_ring->forgets();
-  around.highest_epoch = stores_.checkpoints.highest();
+  around.highest_epoch = stores_->checkpoints.highest();
   around.cluster_size = settings_.cluster_size;
   around.new_ring =
       new_ring_at(context.time().wall, static_cast<std::uint64_t>(incarnation_.to_int64()));
@@ -190,7 +190,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
 void ViewDriver::look_at_stores(ProcessContext& context) {
   NodeSet apart;
   for (const Term& node : ring_.up()) {
-    const std::string why = stores_.other_store(node);
+    const std::string why = stores_->other_store(node);
     if (why.empty()) continue;
     apart.insert(node);
     if (peers_.connected.at(node).hello) legacy_.on_hello(node);
@@ -202,7 +202,7 @@ void ViewDriver::look_at_stores(ProcessContext& context) {
 void ViewDriver::look(ProcessContext& context) {
   look_at_stores(context);
   const LegacyDetector::Facts facts{incarnations_, apart_, voters().current, view(),
-                                    stores_.database != nullptr};
+                                    stores_->database != nullptr};
   const bool switches = legacy_.refresh(facts, context.time().now);
   if (switches && has_older_members()) {
     context.log(LogLevel::notice, "ownership is not recorded while older members are up: " +
@@ -213,7 +213,7 @@ void ViewDriver::look(ProcessContext& context) {
   }
   claims_.refresh(context);
   if (switches && uses_voters())
-    for (const Term& node : claims_.nodes()) stores_.lists.look_at(context, node);
+    for (const Term& node : claims_.nodes()) stores_->lists.look_at(context, node);
   look_at_departures(context.time().now);
   // A member that has just joined a cluster meets its replicas before it promises anything.
   if (!claims_.is_announced()) perform_effects(context);
@@ -269,16 +269,16 @@ std::optional<Result<bool>> ViewDriver::handle(ProcessContext& context, const Te
   if (body.is_tuple(2) && body[0] == kFillingTopic) {
     if (body[1].is_atom("true") && knows_views(node)) filling_.insert(node);
     else filling_.erase(node);
-    resolver_.look(context);
+    resolver_->look(context);
     return look(context), Result<bool>(true);
   }
   if (body.is_tagged("cluster", 2)) {
     if (!knows_views(node)) return Result<bool>(true);
     Result<bool> noted = claims_.on_claim(node, body[1]);
     look(context);
-    stores_.lists.look_at(context, node);
-    stores_.records.ring_changed(context);
-    resolver_.look(context);
+    stores_->lists.look_at(context, node);
+    stores_->records.ring_changed(context);
+    resolver_->look(context);
     return noted;
   }
   if (!body.is_tuple(2) || body[0] != kViewsTopic) return std::nullopt;
@@ -287,7 +287,7 @@ std::optional<Result<bool>> ViewDriver::handle(ProcessContext& context, const Te
   if (body[1].is_tagged("prepare", 4)) core_->observe(surroundings(context));
   // Without fencing, the children have run twice, and only a handoff merges them.
   if (body[1].is_tagged("excluded", 2) && !voters().exist())
-    draining_.end_cordon(context, to_text(node, 100) + " has run children without this member");
+    draining_->end_cordon(context, to_text(node, 100) + " has run children without this member");
   Result<bool> taken = core_->received(node, body[1]);
   perform(context);
   return taken;
@@ -305,23 +305,23 @@ void ViewDriver::check_replicas(ProcessContext& context) {
   if (awaited_maps_ != awaits_maps()) return look(context);
   if (awaited_maps_) announce_filling(context);
   if (unsynced_) return check_synced(context);
-  if (core_->phase() != Views::Phase::catching_up || !stores_.lists.has_caught_up() ||
-      !stores_.records.has_all_of_group())
+  if (core_->phase() != Views::Phase::catching_up || !stores_->lists.has_caught_up() ||
+      !stores_->records.has_all_of_group())
     return;
   if (voters().exist()) {
-    unsynced_ = Unsynced{stores_.records.replica().clock(), stores_.lists.given()};
-    stores_.records.replica().hurry();
+    unsynced_ = Unsynced{stores_->records.replica().clock(), stores_->lists.given()};
+    stores_->records.replica().hurry();
   }
   core_->caught_up();
-  stores_.lists.ring_changed(context);
-  stores_.records.ring_changed(context);
+  stores_->lists.ring_changed(context);
+  stores_->records.ring_changed(context);
   supervisors_.notify_managers(context, MemberEvent::view_activated);
   perform(context);
 }
 
 void ViewDriver::check_synced(ProcessContext& context) {
-  if (!is_active() || stores_.lists.written() < unsynced_->list ||
-      !stores_.records.replica().disk().synced().covers(unsynced_->records))
+  if (!is_active() || stores_->lists.written() < unsynced_->list ||
+      !stores_->records.replica().disk().synced().covers(unsynced_->records))
     return;
   unsynced_.reset();
   core_->synced();
@@ -358,25 +358,25 @@ void ViewDriver::installed(ProcessContext& context, bool fenced) {
   settings_.host->keep(kKeptView, to_term(*view()));
   settings_.host->view_is(to_term(view()->nodes()));
   if (fenced) fence(context);
-  stores_.lists.synchronize(context);
-  stores_.records.ring_changed(context);
+  stores_->lists.synchronize(context);
+  stores_->records.ring_changed(context);
   tell_everybody(context);
 }
 
 void ViewDriver::fence(ProcessContext& context) {
   ++times_fenced_;
-  stores_.lists.fence(context);
-  stores_.checkpoints.fence(context);
+  stores_->lists.fence(context);
+  stores_->checkpoints.fence(context);
 }
 
 void ViewDriver::forget_kept_view() { settings_.host->unkeep(kKeptView); }
 
 void ViewDriver::tell_everybody(ProcessContext& context) {
-  resolver_.look(context);
+  resolver_->look(context);
   supervisors_.notify_managers(context, MemberEvent::view_changed);
   if (!has_older_members()) return;
-  stores_.lists.ring_changed(context);
-  stores_.records.ring_changed(context);
+  stores_->lists.ring_changed(context);
+  stores_->records.ring_changed(context);
 }
 
 // ---- majorities, voters and departed members -------------------------------------------------
@@ -463,7 +463,7 @@ void ViewDriver::sweep(ProcessContext& context) {
   for (const Term& node : ring_.nodes())
     if (voters().includes(node) || knows_views(node)) kept.insert(node);
   const NodeSet gone = departures_.gone(kept, cluster_size(), context.time().now);
-  if (gone.empty() || !resolver_.all_are_ours()) return;
+  if (gone.empty() || !resolver_->all_are_ours()) return;
   const Term message = peer_message(context.self(), tuple(atom("departed"), to_term(gone)));
   for (const Term& node : claims_.nodes())
     if (ring_.is_up(node)) context.send_noconnect(tuple(kPeerName, node), message);
@@ -494,8 +494,8 @@ void ViewDriver::bootstrap(ProcessContext& context) {
 // The others hear of this member's cluster before they get any data of it.
 void ViewDriver::announce_claim(ProcessContext& context) {
   if (!claims_.announce(context)) return;
-  for (const Term& node : claims_.nodes()) stores_.lists.look_at(context, node);
-  stores_.records.ring_changed(context);
+  for (const Term& node : claims_.nodes()) stores_->lists.look_at(context, node);
+  stores_->records.ring_changed(context);
 }
 
 void ViewDriver::set_yielding(ProcessContext& context, bool yields) {

@@ -32,17 +32,19 @@ struct SupervisorState;
 class ViewDriver final : public PeerTopic, public CurrentView {
  public:
   ViewDriver(const RingView& ring, const MemberSettings& settings, const Peers& peers,
-             const ElectorateTopic& electorate, PostBox& peer_box, const Supervisors& supervisors,
-             Stores& stores, Draining& draining, OwnerResolver& resolver)
+             const ElectorateTopic& electorate, PostBox& peer_box, const Supervisors& supervisors)
       : ring_(ring),
         settings_(settings),
         peers_(peers),
         electorate_(electorate),
         peer_box_(peer_box),
-        supervisors_(supervisors),
-        stores_(stores),
-        draining_(draining),
-        resolver_(resolver) {}
+        supervisors_(supervisors) {}
+  // Call it once, before any other method. The parts are not owned.
+  void connect(Stores& stores, Draining& draining, OwnerResolver& resolver) {
+    stores_ = &stores;
+    draining_ = &draining;
+    resolver_ = &resolver;
+  }
 
   // Before the node starts: what its file holds.
   void set_record(ViewRecord record, DirectoryId directory) {
@@ -148,9 +150,9 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   const ElectorateTopic& electorate_;
   PostBox& peer_box_;
   const Supervisors& supervisors_;
-  Stores& stores_;
-  Draining& draining_;
-  OwnerResolver& resolver_;
+  Stores* stores_ = nullptr;
+  Draining* draining_ = nullptr;
+  OwnerResolver* resolver_ = nullptr;
   ViewRecord record_;
   DirectoryId directory_ = DirectoryId::unknown;
   std::unique_ptr<Views> core_;  // from started() on

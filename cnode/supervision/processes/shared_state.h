@@ -1,8 +1,11 @@
 // SupervisionState: owns the parts of a member and connects them.
 //
 // Only the code that assembles a member or reports on all of it sees this struct. Each part and
-// each process is given the parts that it uses, on the node's thread only. A part does not call
-// them while it is constructed, and a process does not while it is destroyed.
+// each process is given the parts that it uses, on the node's thread only. A process does not call
+// them while it is destroyed.
+//
+// A part's constructor gets only parts that are declared above it. The three parts that also call
+// later ones are connected to them when all have been constructed.
 #pragma once
 
 #include <memory>
@@ -47,6 +50,9 @@ struct SupervisionState {
         settings{.has_database = options.connection != nullptr},
         stores(ring, settings, peers, peer_box, views, local_children, local_children, faults,
                options) {
+    views.connect(stores, draining, resolver);
+    draining.connect(resolver);
+    faults.connect(stores);
     topics.push_back(&dispatcher);
     if (!stores.database) return;
     topics.push_back(stores.database.get());
@@ -66,14 +72,13 @@ struct SupervisionState {
   LeaveState leave;
   MoveRate move_rate;  // of children that move away, while this member is drained
   ElectorateTopic electorate{settings, peers};
-  ViewDriver views{ring,        settings, peers,    electorate, peer_box,
-                   supervisors, stores,   draining, resolver};
-  Draining draining{ring, settings, peers, views, supervisors, move_rate, resolver};
+  ViewDriver views{ring, settings, peers, electorate, peer_box, supervisors};
+  Draining draining{ring, settings, peers, views, supervisors, move_rate};
   Weights weights{ring, settings};
   ConnectedNodes connected{ring, settings, peers, supervisors};
   DroppedStates dropped;
   AmbiguousExits ambiguous_exits;
-  ChildFaults faults{ring, supervisors, stores};
+  ChildFaults faults{ring, supervisors};
   Stores stores;
   std::optional<DatabaseWatch> database_watch;
   ClusterMerge merge{views, stores.records, peer_box};

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "otp/term/answer.h"
+#include "storage/checkpoints/scan_cursor.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {
@@ -24,6 +25,34 @@ Term restore_answer(const store::Version* version) {
   return ok_answer(tuple(Term::binary_view(*bytes, bytes), rows ? side_rows_term(*rows) : Term()));
 }
 
+const Term kKeptWriters = atom("checkpoint_lives");
+constexpr std::size_t kMaxKeptWriters = 64;
+
+Term lineage_key(const ChildKey& child) {
+  return tuple(atom("lineage"), child.supervisor, child.id);
+}
+
+Term kept_epoch_key(const ChildKey& child) {
+  return tuple(atom("epoch"), child.supervisor, child.id);
+}
+
+Term writer_term(const store::Dot& dot) { return integer(static_cast<std::int64_t>(dot.writer)); }
+
+// A lineage is {[{Key, [{Writer, Sequence}]}]}. Returns its bases by their parts.
+std::map<std::string, Basis> bases_in(const Term& lineage) {
+  std::map<std::string, Basis> bases;
+  if (!lineage.is_tuple(1) || !lineage[0].is_list()) return bases;
+  for (const Term& part : lineage[0].elements()) {
+    const auto key = part.is_tuple(2) && part[1].is_list() ? stored_key(part[0]) : std::nullopt;
+    if (!key) continue;
+    Basis& basis = bases[key->part];
+    for (const Term& dot : part[1].elements())
+      if (dot.is_tuple(2) && dot[0].is_int64() && dot[1].is_int64())
+        basis.push_back({store::Writer{dot[0].to_int64()}, dot[1].to_int64()});
+  }
+  return bases;
+}
+
 }  // namespace
 
 Result<Term> state_of(const store::Version* version) {
@@ -31,6 +60,20 @@ Result<Term> state_of(const store::Version* version) {
   if (version->damaged) return Error{"its saved state is damaged"};
   const Result<Term> state = decode_state(*version->value->bytes);
   return state ? tuple(*state) : state;
+}
+
+EmbeddedStore::EmbeddedStore(const RingView& ring, const MemberSettings& settings,
+                             CurrentView& views, const ChildTables& tables, ChildHolders& holders,
+                             ReplicaDriver& records, ReplicatedLists& lists)
+    : settings_(settings),
+      views_(views),
+      tables_(tables),
+      child_holders_(holders),
+      records_(records),
+      epochs_(records),
+      queue_(ring, views, records, [this] { inherit(); }),
+      backup_(ring, views, records, lists, queue_, epochs_) {
+  records.set_listener(*this);
 }
 
 bool EmbeddedStore::is_unused() const {
@@ -45,20 +88,40 @@ store::Records EmbeddedStore::records_of(const Child& child) const {
 }
 
 bool EmbeddedStore::may_have(const ChildKey& child) const {
-  return records_.may_lag() || !is_available() || (!is_unused() && !records_of(child).empty());
+  return records_.may_lag() || !queue_.is_available() ||
+         (!is_unused() && !records_of(child).empty());
 }
 
-Consistency EmbeddedStore::consistency() const {
-  const View* const view = views_.view();
-  if (!view) return Consistency::older;
-  return view->voters.exist() ? Consistency::fenced : Consistency::branching;
+// ---- waiting ---------------------------------------------------------------------------------
+
+void EmbeddedStore::for_instance(ProcessContext& context, const Child& child, Role role,
+                                 std::optional<Duration> patience, Answer then, Run run) {
+  if (const Term why = child_holders_.store_refusal(child, role); !why.is_nil())
+    return then(context, error_answer(why));
+  const bool is_current = role == Role::holder && holder(child).is_current;
+  queue_.when_readable(
+      context, child.name, Barrier{!is_current}, patience, std::move(then),
+      [this, child, role, is_current, run = std::move(run)](ProcessContext& in,
+                                                            const Answer& answer) {
+        if (const Term why = child_holders_.store_refusal(child, role); !why.is_nil())
+          return answer(in, error_answer(why));
+        if (!is_current && role == Role::holder && runs_here(child)) {
+          Holding& own = holding(child, role);
+          if (!std::exchange(own.is_current, true) && consistency() == Consistency::fenced)
+            presume_bases(child, own);
+        }
+        run(in, answer);
+      });
 }
 
-// Another member may still have the floor of a tombstone that has been collected here.
-Epoch EmbeddedStore::least_epoch(const store::Record& record) const {
-  if (record.lost) return highest();
-  if (record.versions.empty()) return replica().header().highest_floor;
-  return highest_epoch(record.versions);
+void EmbeddedStore::fence(ProcessContext& context) {
+  records_.fence(context);
+  queue_.fence(context);
+}
+
+void EmbeddedStore::swept(ProcessContext& context) {
+  for (const ProcessWork& claim : std::exchange(again_, {})) claim(context);
+  queue_.expire(context);
 }
 
 // ---- claims ----------------------------------------------------------------------------------
@@ -98,8 +161,8 @@ Result<store::Sequence> EmbeddedStore::claim_parts(ProcessContext& context, cons
 
 // The claims share a message with the barrier, so an activation takes one round.
 void EmbeddedStore::claim_early(ProcessContext& context, const Child& child, Role role) {
-  if (role == Role::holder && records_.may_lag() && inherited_ && is_available() &&
-      !holder(child).is_current && !waiting_of_.contains(child.name) &&
+  if (role == Role::holder && records_.may_lag() && queue_.has_been_available() &&
+      queue_.is_available() && !holder(child).is_current && !queue_.has_waiting(child.name) &&
       child_holders_.store_refusal(child, role).is_nil())
     (void)claim_parts(context, child);  // restore_now() tries again, and reports an error
 }
@@ -129,7 +192,7 @@ void EmbeddedStore::read(ProcessContext& context, const ChildKey& child, Answer 
     if (record.is_damaged()) answer(in, error_answer(binary(describe_key(key) + " is damaged")));
     else answer(in, restore_answer(to_restore(record.versions, {}, consistency())));
   };
-  when_readable(context, key.name, Barrier::yes, kReadTimeout, std::move(then), read_now);
+  queue_.when_readable(context, key.name, Barrier::yes, kReadTimeout, std::move(then), read_now);
 }
 
 void EmbeddedStore::restore_part(ProcessContext& context, const Child& child, Role role,
@@ -175,9 +238,9 @@ void EmbeddedStore::claim_restored(ProcessContext& context, const Child& child,
                                    const store::Record& record, const Term& restored,
                                    const Answer& then) {
   const bool is_fenced = consistency() == Consistency::fenced;
-  const Epoch epoch = is_fenced
-                          ? std::max(least_epoch(record), epoch_of_claims(views_.view()->number))
-                          : next(least_epoch(record));
+  const Epoch epoch =
+      is_fenced ? std::max(epochs_.least_for(record), epoch_of_claims(views_.view()->number))
+                : next(epochs_.least_for(record));
   Result<store::Sequence> last = is_fenced ? claim_parts(context, child) : store::Sequence{0};
   if (last && (record.versions.empty() ? !tables_.is_unlisted(child) : !is_fenced)) {
     const auto dot = claim(context, child, Role::holder, record, epoch);
@@ -229,10 +292,10 @@ void EmbeddedStore::claim_epoch_of(ProcessContext& context, const Child& child, 
                                    Answer then) {
   if (const Term why = child_holders_.store_refusal(child, role_of(child, claimant)); !why.is_nil())
     return then(context, error_answer(why));
-  when_readable(context, child.name, Barrier::yes, std::nullopt, std::move(then),
-                [=, this](ProcessContext& in, const Answer& answer) {
-                  claim_epoch_now(in, child, claimant, answer);
-                });
+  queue_.when_readable(context, child.name, Barrier::yes, std::nullopt, std::move(then),
+                       [=, this](ProcessContext& in, const Answer& answer) {
+                         claim_epoch_now(in, child, claimant, answer);
+                       });
 }
 
 // While its request waits or is repeated, an instance may become the holder, or end. An epoch that
@@ -246,12 +309,12 @@ void EmbeddedStore::claim_epoch_now(ProcessContext& context, const Child& child,
     claim_epoch_of(in, child, claimant, then);
   };
   const store::RecordPtr record = replica().find({child.name, kEpochPart});
-  Epoch epoch =
-      next(std::max(least_epoch(*record), record->versions.empty() ? of_removed_ : Epoch::none));
+  Epoch epoch = next(
+      std::max(epochs_.least_for(*record), record->versions.empty() ? of_removed_ : Epoch::none));
   if (const View* const view = views_.view()) {
     epoch = std::max(epoch, first_epoch(view->number));
     if (view_of(epoch) > view->number) {
-      raise_highest(epoch);
+      epochs_.reserve(epoch);
       views_.renew(context);
       return again_.push_back(again);
     }
@@ -268,7 +331,7 @@ void EmbeddedStore::claim_epoch_now(ProcessContext& context, const Child& child,
   records_.await(context, dot->sequence, [=, this](ProcessContext& in, const Term& result) {
     if (!result.is_atom("ok")) again_.push_back(again);
     else if (!records_.may_lag()) conclude(in, then);
-    else when_readable(in, child.name, Barrier::yes, std::nullopt, then, conclude);
+    else queue_.when_readable(in, child.name, Barrier::yes, std::nullopt, then, conclude);
   });
 }
 
@@ -311,7 +374,7 @@ void EmbeddedStore::write(ProcessContext& context, const Child& child, const Par
   if (!may_branch && standing_of(versions, basis, how) == Standing::stale)
     return then(context, error_answer(atom("superseded")));
 
-  Epoch epoch = least_epoch(*record);
+  Epoch epoch = epochs_.least_for(*record);
   if (how != Consistency::older) epoch = std::max(epoch, epoch_of_writes(views_.view()->number));
   else if (own.writes == 0 || epoch == Epoch::none) epoch = next(epoch);
   store::Write write{record->key, {{epoch, next_number(versions, epoch), value.state}}};
@@ -383,7 +446,7 @@ void EmbeddedStore::remove(ProcessContext& context, const ChildKey& key, Answer 
   store::Records records = replica().group(child.name);
   const bool is_intact = std::erase_if(records, [](const auto& each) { return each->lost; }) == 0;
   const auto last = erase(context, records, kAnyEpoch);
-  if (!last || (is_current && is_intact && !waiting_of_.contains(child.name)))
+  if (!last || (is_current && is_intact && !queue_.has_waiting(child.name)))
     return conclude(context, last, then);
   const View* const view = views_.view();
   const Epoch below = view ? first_epoch(view->number + 1) : kAnyEpoch;
@@ -391,10 +454,381 @@ void EmbeddedStore::remove(ProcessContext& context, const ChildKey& key, Answer 
     const bool is_unknown = result.is_tuple(2) && result[1].is_atom();
     then(in, is_unknown ? error_answer(atom("not_replicated")) : result);
   };
-  when_readable(context, child.name, Barrier::yes, kStoreTimeout, answer,
-                [=, this](ProcessContext& in, const Answer& done) {
-                  conclude(in, erase(in, replica().group(child.name), below), done);
-                });
+  queue_.when_readable(context, child.name, Barrier::yes, kStoreTimeout, answer,
+                       [=, this](ProcessContext& in, const Answer& done) {
+                         conclude(in, erase(in, replica().group(child.name), below), done);
+                       });
+}
+
+// ---- scans -----------------------------------------------------------------------------------
+
+std::unordered_set<Term> EmbeddedStore::ids_of(const Term& supervisor) const {
+  const std::string prefix = stored_prefix(supervisor);
+  std::unordered_set<Term> ids;
+  for (store::Key first{prefix, {}};;) {
+    const auto records = replica().scan(first, kScannedRecords);
+    if (!records) return ids;
+    for (const store::RecordPtr& record : *records) {
+      if (!record->key.name.starts_with(prefix)) return ids;
+      const auto child = child_named(record->key.name);
+      if (child && (record->lost || !record->versions.empty())) ids.insert(child->id);
+    }
+    if (records->size() < kScannedRecords) return ids;
+    first = records->back()->key;
+  }
+}
+
+void EmbeddedStore::list_ids(ProcessContext& context, const Term& supervisor, const Term& cursor,
+                             Answer then) {
+  const auto first = key_at(cursor);
+  if (!first) return then(context, error_answer(atom("member_restarted")));
+  const auto list = [this, first, prefix = stored_prefix(supervisor)](ProcessContext& in,
+                                                                      const Answer& answer) {
+    auto records = replica().scan(std::max(*first, store::Key{prefix, {}}), kScannedRecords + 1);
+    if (!records) return answer(in, error_answer(binary(records.error())));
+    std::erase_if(*records, [&](const auto& each) { return !each->key.name.starts_with(prefix); });
+    Term next = atom("done");
+    if (records->size() > kScannedRecords)
+      next = cursor_at(records->back()->key), records->pop_back();
+    std::vector<Term> ids;
+    for (const store::RecordPtr& record : *records)
+      if (record->key.part.empty() && has_state(*record))
+        if (const auto child = child_named(record->key.name)) ids.push_back(child->id);
+    answer(in, tuple(atom("ok"), Term::list(std::move(ids)), next));
+  };
+  queue_.when_readable(context, {}, Barrier::yes, kScanPatience, std::move(then), list);
+}
+
+void EmbeddedStore::due(ProcessContext& context, store::DueTime until, const store::DueRow& after,
+                        std::size_t count, DuePage then) {
+  if (!queue_.is_available()) return then(context, Error{"this member is in no active view"});
+  std::vector<Due> page;
+  if (!replica().header().has_had_side_rows) return then(context, page);
+  const auto rows = replica().due(until, after, count);
+  if (!rows) return then(context, Error{rows.error()});
+  for (const store::DueRow& row : *rows)
+    page.push_back({row, child_named(row.key.name).value_or(ChildKey{})});
+  then(context, std::move(page));
+}
+
+// ---- the versions on which an instance is based ----------------------------------------------
+
+const Basis& EmbeddedStore::Holding::basis(const Part& part) const {
+  static const Basis kNone;
+  const auto found = bases.find(part);
+  return found == bases.end() ? kNone : found->second.basis;
+}
+
+void EmbeddedStore::Holding::merges(const Part& part, const store::Version* version) {
+  std::erase_if(merging, [&](const auto& each) { return each.first == part; });
+  if (version) merging.emplace_back(part, version->dot);
+}
+
+EmbeddedStore::Holding& EmbeddedStore::holding(const Child& child, Role role) {
+  return (role == Role::candidate ? candidates_ : holders_)[child.name];
+}
+
+const EmbeddedStore::Holding& EmbeddedStore::holder(const Child& child) const {
+  static const Holding kNone;
+  const auto found = holders_.find(child.name);
+  return found == holders_.end() ? kNone : found->second;
+}
+
+bool EmbeddedStore::runs_here(const ChildKey& child) const {
+  const Supervisor* const local = tables_.table_of(child.supervisor);
+  const auto view = local ? local->find(child.id) : std::nullopt;
+  return view && view->state != Supervisor::ChildState::down;
+}
+
+void EmbeddedStore::changed(const store::Key& key) {
+  if (key.part == kEpochPart && replica().find(key)->versions.empty()) of_removed_ = highest();
+  const auto child = child_named(key.name);
+  if (!child || !runs_here(*child)) return;
+  const store::RecordPtr record = replica().find(key);
+  const store::Versions& versions = record->versions;
+  if (versions.empty()) return;
+  if (versions.size() > 1 ||
+      std::ranges::count(holder(*child).basis(key.part), versions[0].dot) == 0)
+    contested_[child->supervisor].try_emplace(child->id);
+}
+
+// ---- the life of an instance -----------------------------------------------------------------
+
+// An instance may overwrite a part that it has not read.
+void EmbeddedStore::presume_bases(const Child& child, Holding& own) {
+  for (const store::RecordPtr& record : records_of(child)) {
+    const Part& part = record->key.part;
+    if (const auto known = own.bases.find(part);
+        known == own.bases.end() || known->second.is_presumed)
+      own.bases[part] = {basis_of_new(record->versions, holder(child).basis(part), consistency()),
+                         true};
+  }
+}
+
+void EmbeddedStore::begin(const ChildKey& key, Role role, bool shadow) {
+  if (is_unused()) return;
+  const Child child(key);
+  Holding fresh{.shadow = shadow};
+  presume_bases(child, fresh);
+  for (const store::RecordPtr& record : shadow ? records_of(child) : store::Records()) {
+    const Part& part = record->key.part;
+    Holding& held = holding(child, Role::holder);
+    held.merges(part, diverged_from(record->versions, held.basis(part)));
+  }
+  if (fresh.bases.empty()) return end(child, role);
+  holding(child, role) = std::move(fresh);
+  if (role == Role::holder) keep_lineage(child);
+}
+
+void EmbeddedStore::end(const ChildKey& child, Role role) {
+  auto& holdings = role == Role::candidate ? candidates_ : holders_;
+  if (!holdings.empty()) holdings.erase(stored_name(child));
+  if (role != Role::holder || settings_.host->kind() != MemberKind::beam) return;
+  settings_.host->unkeep(lineage_key(child));
+  settings_.host->unkeep(kept_epoch_key(child));
+}
+
+void EmbeddedStore::adopt(ProcessContext& context, const ChildKey& key, const Term& lineage,
+                          const Term& /*claim*/) {
+  if (is_unused() && lineage.is_nil()) return;
+  const Child child(key);
+  Holding adopted = std::move(holding(child, Role::candidate));
+  end(child, Role::candidate);
+  const bool older = consistency() == Consistency::older;
+  for (const store::RecordPtr& record : records_of(child)) {
+    Holding::Based& based = adopted.bases[record->key.part];
+    if (older || based.basis.empty())
+      based = {basis_of_new(record->versions, based.basis, consistency()), true};
+  }
+  for (auto& [part, basis] : bases_in(older ? Term() : lineage)) {
+    for (const store::Dot& dot : basis) replica().expect(dot);
+    adopted.bases[part] = {std::move(basis)};
+  }
+  const auto unwritten = std::exchange(adopted.unwritten, {});
+  if (adopted.bases.empty() && adopted.claimant == Claimant::none) end(child, Role::holder);
+  else holding(child, Role::holder) = std::move(adopted);
+  keep_lineage(child);
+  for (const auto& [part, value] : unwritten)
+    save_value(context, child, part, value, [](ProcessContext&, const Term&) {});
+}
+
+// ---- what a BEAM keeps for the next port program ---------------------------------------------
+
+// It has the parts whose records have yet to arrive here, too.
+Term EmbeddedStore::lineage_of(const Child& child) const {
+  const Holding& own = holder(child);
+  std::map<Part, Holding::Based> bases = own.bases;
+  for (const store::RecordPtr& record : records_of(child))
+    bases.try_emplace(record->key.part, Holding::Based{{}, true});
+  bases.erase(kEpochPart);
+  std::vector<Term> parts;
+  for (const auto& [part, based] : bases) {
+    if (based.is_presumed && !own.is_current && consistency() == Consistency::fenced) continue;
+    std::vector<Term> dots;
+    for (const store::Dot& dot : based.basis)
+      dots.push_back(tuple(writer_term(dot), integer(dot.sequence)));
+    parts.push_back(tuple(key_term({child.name, part}), Term::list(std::move(dots))));
+  }
+  return parts.empty() ? Term() : tuple(Term::list(std::move(parts)));
+}
+
+// The next port program finds an instance's epoch. Where states can diverge it also finds its
+// basis, in two parts: what the instance has read or merged, and the writers that this member has
+// been. So a save keeps nothing more.
+void EmbeddedStore::keep_lineage(const Child& child) {
+  if (settings_.host->kind() != MemberKind::beam) return;
+  const Term lineage = consistency() == Consistency::fenced ? Term() : lineage_of(child);
+  if (lineage.is_nil()) settings_.host->unkeep(lineage_key(child));
+  else settings_.host->keep(lineage_key(child), lineage);
+  const Epoch epoch = holder(child).epoch;
+  if (epoch == Epoch::none) settings_.host->unkeep(kept_epoch_key(child));
+  else settings_.host->keep(kept_epoch_key(child), to_term(epoch));
+}
+
+void EmbeddedStore::keep_writer() {
+  if (settings_.host->kind() != MemberKind::beam || std::exchange(keeps_writer_, true)) return;
+  std::vector<Term> writers{writer_term(replica().next_dot())};
+  if (const Term* const kept = settings_.host->kept(kKeptWriters))
+    writers.insert(writers.end(), kept->elements().begin(), kept->elements().end());
+  if (writers.size() > kMaxKeptWriters) writers.pop_back();
+  settings_.host->keep(kKeptWriters, Term::list(std::move(writers)));
+}
+
+// The instances beside a BEAM outlive the port program, which has forgotten what they have read.
+void EmbeddedStore::inherit() {
+  for (const Term& supervisor : tables_.supervisors()) {
+    const Supervisor* const local = tables_.table_of(supervisor);
+    const auto epochs = settings_.host->kept_for("epoch", supervisor);
+    if (local && !is_unused())
+      local->for_each([this, supervisor](const Supervisor::View& view) {
+        if (view.state != Supervisor::ChildState::down) inherit(ChildKey{supervisor, view.spec.id});
+      });
+    for (const auto& [id, epoch] : epochs) {
+      const Child child({supervisor, id});
+      holding(child, Role::holder).epoch = Epoch{epoch.as_int64().value_or(0)};
+      keep_lineage(child);
+    }
+  }
+}
+
+void EmbeddedStore::inherit(const Child& child) {
+  const store::Records records = records_of(child);
+  if (records.empty()) return;
+  const auto kept = [this](const Term& key) {
+    const Term* const value = settings_.host->kept(key);
+    return value ? *value : Term();
+  };
+  const Term writers = kept(kKeptWriters);
+  auto bases = bases_in(kept(lineage_key(child)));
+  const Claimant claimant = holder(child).claimant;
+  begin(child, Role::holder);
+  Holding& own = holding(child, Role::holder);
+  own.claimant = claimant;
+  own.is_current = true;
+  if (settings_.host->kind() != MemberKind::beam || consistency() != Consistency::branching) return;
+  // Under `keep_all` the latest version may be that of an instance on another member.
+  for (const store::RecordPtr& record : records) {
+    Basis& basis = bases[record->key.part];
+    for (const store::Version& version : record->versions)
+      if (std::ranges::count(basis, version.dot) == 0 &&
+          (!version.value || std::ranges::count(writers.elements(), writer_term(version.dot)) > 0))
+        basis.push_back(version.dot);
+    own.bases[record->key.part] = {basis};
+  }
+  keep_lineage(child);
+}
+
+// ---- merges ----------------------------------------------------------------------------------
+
+void EmbeddedStore::absorb(const ChildKey& key, const Term& lineage) {
+  const Child child(key);
+  auto merged = bases_in(lineage);
+  for (const store::RecordPtr& record : records_of(child)) {
+    Basis& basis = holding(child, Role::holder).bases[record->key.part].basis;
+    if (consistency() != Consistency::branching)
+      basis = basis_of_new(record->versions, basis, consistency());
+    std::ranges::copy(merged[record->key.part], std::back_inserter(basis));
+  }
+  keep_lineage(child);
+}
+
+void EmbeddedStore::discard(ProcessContext& context, const ChildKey& child, const Term& lineage) {
+  if (consistency() != Consistency::branching) return;
+  for (const auto& [part, lost] : bases_in(lineage)) {
+    const store::Key key{stored_name(child), part};
+    // If this fails, they stay and are merged later.
+    if (diverged_from(replica().find(key)->versions, lost) &&
+        records_.write(context, {.key = key, .replaces = lost}))
+      changed(key);
+  }
+}
+
+Result<Term> EmbeddedStore::diverged_state(const ChildKey& key) {
+  const Child child(key);
+  const store::Record record = replica().load(*replica().find({child.name, {}}));
+  if (record.lost) return Error{"its saved state is damaged"};
+  const store::Version* const version = diverged_from(record.versions, holder(child).basis({}));
+  holding(child, Role::holder).merges({}, version);
+  return state_of(version);
+}
+
+// ---- for the child manager -------------------------------------------------------------------
+
+class EmbeddedStore::OfSupervisor final : public SavedStates {
+ public:
+  OfSupervisor(EmbeddedStore& store, Term supervisor)
+      : store_(store), supervisor_(std::move(supervisor)) {}
+
+  bool has(const Term& id) const override { return !states(id).empty(); }
+
+  bool has_state(const Term& id) const override {
+    return std::ranges::any_of(states(id),
+                               [](const auto& each) { return supervisorring::has_state(*each); });
+  }
+
+  // The worst of all parts counts. Older members do not keep what tells it.
+  Standing standing(const Term& id) const override {
+    const Consistency how = store_.consistency();
+    Standing worst = Standing::unsaved;
+    if (how == Consistency::older || !store_.queue_.has_been_available()) return worst;
+    for (const store::RecordPtr& record : states(id)) {
+      const Holding& own = holder(id);
+      Standing part = standing_of(record->versions, own.basis(record->key.part), how);
+      if (part == Standing::stale && is_known(own, record->key.part)) return part;
+      if (part == Standing::stale) part = Standing::latest;
+      worst = std::max(worst, part);
+    }
+    return worst;
+  }
+
+  bool has_branches(const Term& id) const override {
+    if (store_.consistency() != Consistency::branching) return false;
+    return std::ranges::any_of(states(id), [](const store::RecordPtr& record) {
+      const store::Versions& versions = record->versions;
+      return diverged_from(versions, basis_of_new(versions, {}, Consistency::branching)) != nullptr;
+    });
+  }
+
+  bool is_outranked(const Term& id) const override {
+    if (store_.holders_.empty()) return false;
+    const Epoch own = holder(id).epoch;
+    return own != Epoch::none &&
+           highest_epoch(store_.replica().find({child(id).name, kEpochPart})->versions) > own;
+  }
+
+  Revision revision(const Term& id) const override {
+    return Revision{store_.holders_.empty() ? 0 : holder(id).writes};
+  }
+
+  Term lineage(const Term& id) const override {
+    return store_.is_unused() ? Term() : store_.lineage_of(child(id));
+  }
+
+  std::vector<Term> take_contested() override {
+    std::vector<Term> ids;
+    for (const auto& [id, nothing] : store_.contested_[supervisor_]) ids.push_back(id);
+    store_.contested_.erase(supervisor_);
+    return ids;
+  }
+
+  // Only the versions that were read count. Their writer may have saved again since.
+  void settle(const Term& id) override {
+    Holding& own = store_.holding(child(id), Role::holder);
+    if (own.merging.empty())
+      for (const store::RecordPtr& record : states(id))
+        own.merges(record->key.part, diverged_from(record->versions, own.basis(record->key.part)));
+    for (const auto& [part, dot] : std::exchange(own.merging, {}))
+      own.bases[part].basis.push_back(dot);
+    store_.keep_lineage(child(id));
+  }
+
+ private:
+  Child child(const Term& id) const { return ChildKey{supervisor_, id}; }
+  const Holding& holder(const Term& id) const { return store_.holder(child(id)); }
+
+  store::Records states(const Term& id) const {
+    if (store_.is_unused()) return {};
+    store::Records records = store_.records_of(child(id));
+    std::erase_if(records, [](const auto& each) { return each->key.part == kEpochPart; });
+    return records;
+  }
+
+  // False: the instance may only seem stale, because this member lags or did when it began.
+  bool is_known(const Holding& own, const Part& part) const {
+    if (own.is_current || !store_.records_.may_lag()) return true;
+    const auto based = own.bases.find(part);
+    return based != own.bases.end() && !based->second.is_presumed &&
+           std::ranges::all_of(based->second.basis, [this](const store::Dot& dot) {
+             return store_.replica().clock().covers(dot);
+           });
+  }
+
+  EmbeddedStore& store_;
+  const Term supervisor_;
+};
+
+std::unique_ptr<SavedStates> EmbeddedStore::states_of(const Term& supervisor) {
+  return std::make_unique<OfSupervisor>(*this, supervisor);
 }
 
 }  // namespace supervisorring

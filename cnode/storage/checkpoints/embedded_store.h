@@ -1,8 +1,8 @@
 // EmbeddedStore: the Store on the records that all members keep (replica_driver.h).
 //
-// storage/checkpoints/versions.h says which of concurrent versions counts, and
-// checkpoints_lineage.cpp tracks on which of them each instance here is based.
-// checkpoints_scans.cpp lists and imports.
+// storage/checkpoints/versions.h says which of concurrent versions counts. This class tracks on
+// which of them each instance here is based. Requests wait in read_queue.h, and backup.h exports
+// and imports.
 //
 // Invariants:
 //   - Where this member may lag, an instance reads or writes only after a barrier has passed that
@@ -11,7 +11,6 @@
 //   - A damaged record is repaired or is an error. It never counts as absent.
 #pragma once
 
-#include <deque>
 #include <unordered_map>
 #include <unordered_set>
 #include <variant>
@@ -20,6 +19,9 @@
 #include "cluster/member/current_view.h"
 #include "cluster/member/settings.h"
 #include "otp/util/ordered_table.h"
+#include "storage/checkpoints/backup.h"
+#include "storage/checkpoints/epoch_bounds.h"
+#include "storage/checkpoints/read_queue.h"
 #include "storage/checkpoints/replica_driver.h"
 #include "storage/checkpoints/versions.h"
 #include "storage/interface/store.h"
@@ -27,30 +29,25 @@
 
 namespace supervisorring {
 
-class ReplicatedLists;
-
 class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
  public:
-  EmbeddedStore(const RingView& ring, const MemberSettings& settings, CurrentView& views,
-                const ChildTables& tables, ChildHolders& holders, ReplicaDriver& records,
-                ReplicatedLists& lists)
-      : ring_(ring),
-        settings_(settings),
-        views_(views),
-        tables_(tables),
-        child_holders_(holders),
-        records_(records),
-        lists_(lists) {
-    records.set_listener(*this);
-  }
+  EmbeddedStore(const RingView&, const MemberSettings&, CurrentView&, const ChildTables&,
+                ChildHolders&, ReplicaDriver&, ReplicatedLists&);
 
-  Epoch highest() const { return std::max(highest_, replica().header().highest_epoch); }
+  Epoch highest() const { return epochs_.highest(); }
   // Returns the children of the supervisor that have saved anything.
   std::unordered_set<Term> ids_of(const Term& supervisor) const;
 
-  void export_page(ProcessContext&, const Term& cursor, Answer) override;
-  void reserve_epochs(ProcessContext&, Epoch, Answer) override;
-  void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer) override;
+  void export_page(ProcessContext& context, const Term& cursor, Answer then) override {
+    backup_.export_page(context, cursor, std::move(then));
+  }
+  void reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) override {
+    backup_.reserve_epochs(context, epoch, std::move(then));
+  }
+  void import(ProcessContext& context, std::span<const BackupRecord> records, Overwrite overwrite,
+              Answer then) override {
+    backup_.import(context, records, overwrite, std::move(then));
+  }
 
   void look(ProcessContext&, const ChildKey&, Role, Answer) override;
   void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) override;
@@ -73,12 +70,13 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
 
   // A view has passed without this member.
   void fence(ProcessContext&);
-  void forget_callers() { records_.forget_callers(), waiting_.clear(), again_.clear(); }
+  void forget_callers() { records_.forget_callers(), queue_.forget_callers(), again_.clear(); }
 
  private:
   class OfSupervisor;
   using Part = std::string;  // as in a store::Key
-  using Run = std::function<void(ProcessContext&, const Answer&)>;
+  using Run = ReadQueue::Run;
+  using Barrier = ReadQueue::Barrier;
 
   struct Child : ChildKey {
     std::string name;
@@ -105,38 +103,19 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
     const Basis& basis(const Part&) const;
     void merges(const Part&, const store::Version*);
   };
-  // A request that waits until the store is available and its barrier has passed.
-  struct Waiting {
-    std::string name;
-    store::Round barrier;
-    Instant since;
-    std::optional<Duration> patience;  // none: for as long as this member may get a view
-    Run run;
-    Answer then;
-  };
 
   store::Replica& replica() const { return records_.replica(); }
   bool is_unused() const;
   store::Records records_of(const Child&) const;  // without tombstones
-  Consistency consistency() const;
-  bool is_available() const;
-  void raise_highest(Epoch epoch) { highest_ = std::max(highest_, epoch); }
+  Consistency consistency() const { return consistency_in(views_.view()); }
   bool runs_here(const ChildKey&) const;
   Holding& holding(const Child&, Role);
   const Holding& holder(const Child&) const;
 
-  // checkpoints_queue.cpp
-  enum class Barrier : bool { no, yes };
-  void when_readable(ProcessContext&, const std::string& name, Barrier, std::optional<Duration>,
-                     Answer, Run);
   void for_instance(ProcessContext&, const Child&, Role, std::optional<Duration>, Answer, Run);
-  void run_repaired(ProcessContext&, const std::string& name, const Part& from, const Run&,
-                    const Answer&);
-  Waiting next_waiting();
-  void stepped(ProcessContext&) override;
+  void stepped(ProcessContext& context) override { queue_.run_ready(context); }
   void swept(ProcessContext&) override;
 
-  // embedded_store.cpp
   void claim_early(ProcessContext&, const Child&, Role);
   Result<store::Sequence> claim_parts(ProcessContext&, const Child&);
   Result<store::Dot> claim(ProcessContext&, const Child&, Role, const store::Record&, Epoch);
@@ -148,12 +127,10 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   Role role_of(const Child&, Claimant) const;
   void claim_epoch_of(ProcessContext&, const Child&, Claimant, Answer);
   void claim_epoch_now(ProcessContext&, const Child&, Claimant, const Answer&);
-  Epoch least_epoch(const store::Record&) const;
   void save_value(ProcessContext&, const Child&, const Part&, Commit, Answer);
   void write(ProcessContext&, const Child&, const Part&, const Commit&, const Answer&);
   Result<store::Sequence> erase(ProcessContext&, const store::Records&, Epoch below);
 
-  // checkpoints_lineage.cpp
   void presume_bases(const Child&, Holding&);
   Term lineage_of(const Child&) const;
   void inherit();
@@ -162,29 +139,20 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   void keep_writer();
   void changed(const store::Key&) override;
 
-  // checkpoints_scans.cpp
-  void export_states(ProcessContext&, const store::Key& first, std::size_t done, const Answer&);
-  Term export_specs(const Term& position, std::size_t done) const;
-  Term specs_cursor(std::size_t left, std::size_t done) const;
-  Term exported(std::vector<Term> records, const Term& next, std::size_t done) const;
-  void import_state(ProcessContext&, const BackupRecord&, Overwrite, Answer);
-
-  const RingView& ring_;
   const MemberSettings& settings_;
   CurrentView& views_;
   const ChildTables& tables_;
   ChildHolders& child_holders_;
   ReplicaDriver& records_;
-  ReplicatedLists& lists_;
+  EpochBounds epochs_;
+  ReadQueue queue_;
+  Backup backup_;
   std::unordered_map<std::string, Holding> holders_, candidates_;           // by name
   std::unordered_map<Term, OrderedTable<Term, std::monostate>> contested_;  // ids, by supervisor
-  std::deque<Waiting> waiting_;
-  std::unordered_map<std::string, std::size_t> waiting_of_;  // how many, by name
-  std::vector<ProcessWork> again_;                           // claims that did not succeed
-  Epoch highest_ = Epoch::none;                              // of those that are not stored
+  std::vector<ProcessWork> again_;  // claims that did not succeed
   Epoch of_removed_ = Epoch::none;  // no child that was removed had a higher one
   std::uint32_t claimants_ = 0;
-  bool inherited_ = false, keeps_writer_ = false;
+  bool keeps_writer_ = false;
 };
 
 // Returns the state of a loaded version as {State}, or [] if there is none.

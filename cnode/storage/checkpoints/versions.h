@@ -21,6 +21,12 @@ enum class Consistency : std::uint8_t {
   older,
 };
 
+// `view` is null while this member is in none.
+inline Consistency consistency_in(const View* view) {
+  if (!view) return Consistency::older;
+  return view->voters.exist() ? Consistency::fenced : Consistency::branching;
+}
+
 using Basis = std::vector<store::Dot>;
 
 // A claim outranks all writes of earlier views, and none of its own. An active member has all that

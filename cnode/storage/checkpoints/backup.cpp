@@ -1,6 +1,7 @@
-// The requests to EmbeddedStore that are about many children: lists, and backups.
+#include "storage/checkpoints/backup.h"
+
 #include "otp/term/answer.h"
-#include "storage/checkpoints/embedded_store.h"
+#include "storage/checkpoints/scan_cursor.h"
 #include "storage/interface/backup_record.h"
 #include "storage/specs/replicated_lists.h"
 #include "supervisorring/external_format.h"
@@ -9,95 +10,33 @@ namespace supervisorring {
 
 namespace {
 
-constexpr std::size_t kScannedRecords = 2'000, kExportedBytes = 1 << 20;
-// It is below the timeouts of those who ask.
-constexpr Duration kScanPatience = std::chrono::seconds(3);
-
-// A cursor is `start`, or the next key. Any member can go on from it.
-Term cursor_at(const store::Key& key) { return tuple(binary(key.name), binary(key.part)); }
-
-std::optional<store::Key> key_at(const Term& cursor) {
-  if (cursor.is_atom("start")) return store::Key{};
-  if (!cursor.is_tuple(2) || !cursor[0].is_binary() || !cursor[1].is_binary()) return std::nullopt;
-  return store::Key{std::string(cursor[0].bytes()), std::string(cursor[1].bytes())};
-}
+constexpr std::size_t kExportedBytes = 1 << 20;
 
 }  // namespace
 
-std::unordered_set<Term> EmbeddedStore::ids_of(const Term& supervisor) const {
-  const std::string prefix = stored_prefix(supervisor);
-  std::unordered_set<Term> ids;
-  for (store::Key first{prefix, {}};;) {
-    const auto records = replica().scan(first, kScannedRecords);
-    if (!records) return ids;
-    for (const store::RecordPtr& record : *records) {
-      if (!record->key.name.starts_with(prefix)) return ids;
-      const auto child = child_named(record->key.name);
-      if (child && (record->lost || !record->versions.empty())) ids.insert(child->id);
-    }
-    if (records->size() < kScannedRecords) return ids;
-    first = records->back()->key;
-  }
-}
-
-void EmbeddedStore::list_ids(ProcessContext& context, const Term& supervisor, const Term& cursor,
-                             Answer then) {
-  const auto first = key_at(cursor);
-  if (!first) return then(context, error_answer(atom("member_restarted")));
-  const auto list = [this, first, prefix = stored_prefix(supervisor)](ProcessContext& in,
-                                                                      const Answer& answer) {
-    auto records = replica().scan(std::max(*first, store::Key{prefix, {}}), kScannedRecords + 1);
-    if (!records) return answer(in, error_answer(binary(records.error())));
-    std::erase_if(*records, [&](const auto& each) { return !each->key.name.starts_with(prefix); });
-    Term next = atom("done");
-    if (records->size() > kScannedRecords)
-      next = cursor_at(records->back()->key), records->pop_back();
-    std::vector<Term> ids;
-    for (const store::RecordPtr& record : *records)
-      if (record->key.part.empty() && has_state(*record))
-        if (const auto child = child_named(record->key.name)) ids.push_back(child->id);
-    answer(in, tuple(atom("ok"), Term::list(std::move(ids)), next));
-  };
-  when_readable(context, {}, Barrier::yes, kScanPatience, std::move(then), list);
-}
-
-void EmbeddedStore::due(ProcessContext& context, store::DueTime until, const store::DueRow& after,
-                        std::size_t count, DuePage then) {
-  if (!is_available()) return then(context, Error{"this member is in no active view"});
-  std::vector<Due> page;
-  if (!replica().header().has_had_side_rows) return then(context, page);
-  const auto rows = replica().due(until, after, count);
-  if (!rows) return then(context, Error{rows.error()});
-  for (const store::DueRow& row : *rows)
-    page.push_back({row, child_named(row.key.name).value_or(ChildKey{})});
-  then(context, std::move(page));
-}
-
-// ---- backups ---------------------------------------------------------------------------------
-
 // After `start`, the cursor is {states, Key, Done} and then {children, {Life, Left}, Done}.
-void EmbeddedStore::export_page(ProcessContext& context, const Term& cursor, Answer then) {
+void Backup::export_page(ProcessContext& context, const Term& cursor, Answer then) {
   if (const auto why = why_no_backup(ring_, views_)) return then(context, *why);
   const bool goes_on = cursor.is_tuple(3);
   const auto done = static_cast<std::size_t>(goes_on ? cursor[2].as_int64().value_or(0) : 0);
   if (cursor.is_tagged("children", 3)) return then(context, export_specs(cursor[1], done));
   const auto first = key_at(goes_on ? cursor[1] : cursor);
   if (!first) return then(context, error_answer(binary("no cursor: " + to_text(cursor, 100))));
-  when_readable(context, {}, Barrier::yes, kScanPatience, std::move(then),
-                [=, this](ProcessContext& in, const Answer& answer) {
-                  export_states(in, *first, done, answer);
-                });
+  queue_.when_readable(context, {}, ReadQueue::Barrier::yes, kScanPatience, std::move(then),
+                       [=, this](ProcessContext& in, const Answer& answer) {
+                         export_states(in, *first, done, answer);
+                       });
 }
 
-Term EmbeddedStore::exported(std::vector<Term> records, const Term& next, std::size_t done) const {
+Term Backup::exported(std::vector<Term> records, const Term& next, std::size_t done) const {
   const std::size_t total = replica().header().records + lists_.size();
   return tuple(atom("ok"), Term::list(std::move(records)), next, Term::unsigned_integer(done),
                Term::unsigned_integer(std::max(done, total)));
 }
 
 // Of states that have diverged, a backup has the one from which a new instance would start.
-void EmbeddedStore::export_states(ProcessContext& context, const store::Key& first,
-                                  std::size_t before, const Answer& then) {
+void Backup::export_states(ProcessContext& context, const store::Key& first, std::size_t before,
+                           const Answer& then) {
   const auto records = replica().scan(first, kScannedRecords + 1);
   if (!records) return then(context, error_answer(binary(records.error())));
   std::vector<Term> states;
@@ -105,7 +44,8 @@ void EmbeddedStore::export_states(ProcessContext& context, const store::Key& fir
   for (; looked < std::min(records->size(), kScannedRecords) && bytes < kExportedBytes; ++looked) {
     const store::Record record = replica().load(*(*records)[looked]);
     if (record.key.part == kEpochPart) continue;
-    const store::Version* const version = to_restore(record.versions, {}, consistency());
+    const store::Version* const version =
+        to_restore(record.versions, {}, consistency_in(views_.view()));
     if (record.lost || (version && version->damaged))
       return records_.repair(context, record.key, [=, this](ProcessContext& in, const Term& done) {
         if (done.is_atom("ok")) export_states(in, first, before, then);
@@ -130,15 +70,15 @@ void EmbeddedStore::export_states(ProcessContext& context, const store::Key& fir
   then(context, exported(std::move(states), next, done));
 }
 
-Term EmbeddedStore::specs_cursor(std::size_t left, std::size_t done) const {
-  if (left == 0) return tuple(atom("done"), to_term(highest()));
+Term Backup::specs_cursor(std::size_t left, std::size_t done) const {
+  if (left == 0) return tuple(atom("done"), to_term(epochs_.highest()));
   return tuple(atom("children"), tuple(integer(lists_.life()), Term::unsigned_integer(left)),
                Term::unsigned_integer(done));
 }
 
 // The list is read from its last entry to the first. When one is erased the last takes its place,
 // so none is missed.
-Term EmbeddedStore::export_specs(const Term& position, std::size_t done) const {
+Term Backup::export_specs(const Term& position, std::size_t done) const {
   if (!position.is_tuple(2) || position[0] != integer(lists_.life()))
     return error_answer(binary("the node has restarted during the backup"));
   std::size_t left =
@@ -159,17 +99,17 @@ Term EmbeddedStore::export_specs(const Term& position, std::size_t done) const {
   return exported(std::move(specs), specs_cursor(left, done), done);
 }
 
-void EmbeddedStore::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {
+void Backup::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {
   if (const auto why = why_no_backup(ring_, views_)) return then(context, *why);
   if (views_.view()->number > view_of(epoch))
     return then(context, atom(views_.is_active() ? "ok" : "wait"));
-  raise_highest(epoch);
+  epochs_.reserve(epoch);
   views_.renew(context);
   then(context, atom("wait"));
 }
 
-void EmbeddedStore::import(ProcessContext& context, std::span<const BackupRecord> records,
-                           Overwrite overwrite, Answer then) {
+void Backup::import(ProcessContext& context, std::span<const BackupRecord> records,
+                    Overwrite overwrite, Answer then) {
   struct Progress {
     std::size_t open, skipped = 0;
     Term failure = {};
@@ -192,8 +132,8 @@ void EmbeddedStore::import(ProcessContext& context, std::span<const BackupRecord
 }
 
 // The floor voids what the holder writes at the same time.
-void EmbeddedStore::import_state(ProcessContext& context, const BackupRecord& state,
-                                 Overwrite overwrite, Answer then) {
+void Backup::import_state(ProcessContext& context, const BackupRecord& state, Overwrite overwrite,
+                          Answer then) {
   const store::Key key = state.key();
   const auto write = [=, this](ProcessContext& in, const Answer& answer) {
     const View* const view = views_.view();
@@ -201,20 +141,20 @@ void EmbeddedStore::import_state(ProcessContext& context, const BackupRecord& st
     const store::RecordPtr record = replica().find(key);
     if (overwrite == Overwrite::no && has_state(*record)) return answer(in, atom("skipped"));
     // Without `overwrite`, a first write at the same time outranks the import.
-    Epoch epoch = std::max(least_epoch(*record), epoch_of_claims(view->number));
+    Epoch epoch = std::max(epochs_.least_for(*record), epoch_of_claims(view->number));
     if (overwrite == Overwrite::yes)
       epoch = std::max(
           epoch, next(std::max(highest_epoch(record->versions), epoch_of_writes(view->number))));
-    const auto dot =
-        records_.write(in, {.key = key,
-                            .state = {{epoch, next_number(record->versions, epoch), state.value}},
-                            .floor = overwrite == Overwrite::yes ? epoch : Epoch::none,
-                            .edits = {.put = state.side_rows}});
+    const auto dot = records_.write_for_holder(
+        in, {.key = key,
+             .state = {{epoch, next_number(record->versions, epoch), state.value}},
+             .floor = overwrite == Overwrite::yes ? epoch : Epoch::none,
+             .edits = {.put = state.side_rows}});
     if (!dot) return answer(in, error_answer(binary(describe_key(key) + ": " + dot.error())));
-    changed(key);
     records_.await(in, dot->sequence, answer);
   };
-  when_readable(context, key.name, Barrier::yes, kStoreTimeout, std::move(then), write);
+  queue_.when_readable(context, key.name, ReadQueue::Barrier::yes, kStoreTimeout, std::move(then),
+                       write);
 }
 
 }  // namespace supervisorring

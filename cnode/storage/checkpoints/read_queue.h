@@ -1,0 +1,75 @@
+// ReadQueue: holds the requests to the embedded store until this member's replica may be read.
+//
+// A request runs when the store is available, its barrier has passed, and the repair of its child's
+// lost records has ended. The requests of one child run in their order.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <optional>
+#include <string>
+#include <unordered_map>
+
+#include "cluster/gossip/ring_view.h"
+#include "cluster/member/current_view.h"
+#include "storage/checkpoints/replica_driver.h"
+#include "storage/interface/store.h"
+
+namespace supervisorring {
+
+class ReadQueue {
+ public:
+  using Answer = Store::Answer;
+  using Run = std::function<void(ProcessContext&, const Answer&)>;
+  enum class Barrier : bool { no, yes };
+
+  // `on_first_available` runs once, before the first request that finds the store available.
+  ReadQueue(const RingView& ring, const CurrentView& views, ReplicaDriver& records,
+            std::function<void()> on_first_available)
+      : ring_(ring),
+        views_(views),
+        records_(records),
+        on_first_available_(std::move(on_first_available)) {}
+
+  bool is_available() const;
+  bool has_been_available() const { return has_been_available_; }
+  bool has_waiting(const std::string& name) const { return waiting_of_.contains(name); }
+
+  // Passes `then` to `run`, or gives it an error. `name` is the child's stored name, and is empty
+  // for a scan. Without `patience`, the request waits for as long as this member may get a view.
+  void when_readable(ProcessContext&, const std::string& name, Barrier,
+                     std::optional<Duration> patience, Answer then, Run run);
+  // Runs the requests whose barriers have passed.
+  void run_ready(ProcessContext&);
+  // Refuses the requests that have waited too long, and in a minority all of them.
+  void expire(ProcessContext&);
+  // Refuses all requests, since a view has passed without this member.
+  void fence(ProcessContext&);
+  void forget_callers() { waiting_.clear(); }
+
+ private:
+  struct Waiting {
+    std::string name;
+    store::Round barrier;
+    Instant since;
+    std::optional<Duration> patience;
+    Run run;
+    Answer then;
+  };
+
+  store::Replica& replica() const { return records_.replica(); }
+  void note_available();
+  void run_repaired(ProcessContext&, const std::string& name, const std::string& first_part,
+                    const Run&, const Answer&);
+  Waiting next_waiting();
+
+  const RingView& ring_;
+  const CurrentView& views_;
+  ReplicaDriver& records_;
+  const std::function<void()> on_first_available_;
+  bool has_been_available_ = false;
+  std::deque<Waiting> waiting_;
+  std::unordered_map<std::string, std::size_t> waiting_of_;  // It counts them by name.
+};
+
+}  // namespace supervisorring

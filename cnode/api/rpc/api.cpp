@@ -221,7 +221,9 @@ ApiAnswer to_done(RpcDone done) {
 }
 
 Store::Answer to_store_answer(RpcDone done) {
-  return [done = std::move(done)](ProcessContext&, const Term& result) { done(result); };
+  return [done = std::move(done)](ProcessContext&, const StoreResult& result) {
+    done(result.to_term());
+  };
 }
 
 Role role_of(const Term& role) {

@@ -13,19 +13,21 @@ namespace {
 
 Term not_done(const std::string& text) { return error_answer(Term::binary(text)); }
 
-Store::Answer to_operator(const RpcDone& done) {
+TermAnswer to_operator(const RpcDone& done) {
   return [done](ProcessContext&, const Term& result) { done(result); };
 }
 
 // The epoch at the end is also above those that the members may be giving out in their views.
 void export_records(ProcessContext& context, const BackupParts& parts, const Term& cursor,
                     const RpcDone& done) {
-  parts.stores.store.export_page(context, cursor, [parts, done](ProcessContext&, const Term& page) {
-    if (!page.is_tagged("ok", 5) || !page[2].is_tagged("done", 2)) return done(page);
-    const Epoch epoch =
-        std::max(Epoch{page[2][1].to_int64()}, first_epoch(parts.views.promised() + 1));
-    done(tuple(page[0], page[1], tuple(atom("done"), to_term(epoch)), page[3], page[4]));
-  });
+  parts.stores.store.export_page(
+      context, cursor, [parts, done](ProcessContext&, const StoreResult& result) {
+        const Term page = result.to_term();
+        if (!result || !page[2].is_tagged("done", 2)) return done(page);
+        const Epoch epoch =
+            std::max(Epoch{page[2][1].to_int64()}, first_epoch(parts.views.promised() + 1));
+        done(tuple(page[0], page[1], tuple(atom("done"), to_term(epoch)), page[3], page[4]));
+      });
 }
 
 void reserve_epochs(ProcessContext& context, const BackupParts& parts, const Term& number,
@@ -33,7 +35,7 @@ void reserve_epochs(ProcessContext& context, const BackupParts& parts, const Ter
   const Epoch epoch{number.as_int64().value_or(-1)};
   if (epoch < Epoch::none || view_of(epoch) >= ViewNumber{kMaxViewNumber / 2})
     return done(not_done("expected an epoch, got " + to_text(number, 100)));
-  parts.stores.store.reserve_epochs(context, epoch, to_operator(done));
+  parts.stores.store.reserve_epochs(context, epoch, answer_as_term(to_operator(done)));
 }
 
 struct PageImport {
@@ -50,9 +52,9 @@ void import_rest(ProcessContext& context, const BackupParts& parts,
   slice = slice.first(std::min(slice.size(), parts.stores.store.max_records_per_import()));
   page->next += slice.size();
   parts.dispatcher.restoring(context, slice);
-  const auto imported = [parts, page](ProcessContext& in, const Term& result) {
-    if (!result.is_tagged("ok", 2)) return page->done(result);
-    page->skipped += result[1].to_int64();
+  const auto imported = [parts, page](ProcessContext& in, const StoreResult& result) {
+    if (!result) return page->done(result.to_term());
+    page->skipped += result.value().to_int64();
     if (page->next < page->records.size()) import_rest(in, parts, page);
     else page->done(ok_answer(integer(page->skipped)));
   };
@@ -61,7 +63,7 @@ void import_rest(ProcessContext& context, const BackupParts& parts,
 
 void import_records(ProcessContext& context, const BackupParts& parts, const Term& terms,
                     bool overwrite, const RpcDone& done) {
-  if (const auto why = why_no_backup(parts.ring, parts.views)) return done(*why);
+  if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
   std::vector<BackupRecord> records;
   for (const Term& term : terms.elements()) {
     Result<BackupRecord> record = read_backup_record(term);
@@ -76,7 +78,7 @@ void read_state(ProcessContext& context, const BackupParts& parts, const Term& r
                 const RpcDone& done) {
   const StoreProxy deputy{parts.supervisors, parts.views, parts.stores};
   if (!deputy.ask(context, request[1], "store", {request}, to_operator(done)))
-    parts.stores.store.read(context, {request[1], request[2]}, to_operator(done));
+    parts.stores.store.read(context, {request[1], request[2]}, answer_as_term(to_operator(done)));
 }
 
 Term remove_by_force(ProcessContext& context, const BackupParts& parts, const Term& node) {

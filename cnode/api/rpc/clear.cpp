@@ -30,9 +30,9 @@ void clear_supervisor(ProcessContext& context, const RingView& ring, const Curre
   for (const Term& id : ids)
     stores.store.remove(
         context, {supervisor, id},
-        [&stores, supervisor, id, cleared](ProcessContext& later, const Term& result) {
-          if (!result.is_atom("ok") || !stores.children.keeps(supervisor, id))
-            return cleared(later, result);
+        [&stores, supervisor, id, cleared](ProcessContext& later, const StoreResult& result) {
+          if (!result || !stores.children.keeps(supervisor, id))
+            return cleared(later, result.to_term());
           stores.children.write(later, supervisor, id, std::nullopt, cleared);
         });
   cleared(context, atom("ok"));

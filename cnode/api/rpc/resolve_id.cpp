@@ -68,9 +68,9 @@ void resolve_server_id(ProcessContext& context, Store& store, const Term& superv
   };
   const auto search = std::make_shared<Search>(Search{readings.size()});
   for (const Term& id : readings)
-    store.read(context, {supervisor, id}, [=](ProcessContext&, const Term& result) {
-      if (result[1].is_atom()) search->failure = result[1];
-      else if (!result[1].is_nil()) search->stored.push_back(id);
+    store.read(context, {supervisor, id}, [=](ProcessContext&, const StoreResult& result) {
+      if (result.is_temporary()) search->failure = result.reason();
+      else if (!result || !result.value().is_nil()) search->stored.push_back(id);
       if (--search->open > 0) return;
       if (search->failure.is_nil())
         done(search->stored.empty() ? otherwise : only_id(search->stored, text));

@@ -8,7 +8,7 @@
 namespace supervisorring {
 
 bool StoreProxy::ask(ProcessContext& context, const Term& supervisor, const char* function,
-                     const std::vector<Term>& arguments, const Store::Answer& then) const {
+                     const std::vector<Term>& arguments, const TermAnswer& then) const {
   const SupervisorState* const sup = supervisors.find(supervisor);
   if (sup == nullptr || stores.database || views.has_older_members()) return false;
   const Term node = views.deputy(*sup);

@@ -21,7 +21,7 @@ struct StoreProxy {
   // Calls supervisorring:`function` there. `then` gets the result, or {error, Why}. Returns false,
   // and does nothing, if this member has to serve the supervisor's request itself.
   bool ask(ProcessContext&, const Term& supervisor, const char* function,
-           const std::vector<Term>& arguments, const Store::Answer& then) const;
+           const std::vector<Term>& arguments, const TermAnswer& then) const;
   // Returns a function that asks the deputy or else runs `here`. Its first argument is a
   // supervisor.
   RpcFunction or_else(const char* function, RpcFunction here) const;

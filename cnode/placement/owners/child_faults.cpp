@@ -89,25 +89,23 @@ void ChildFaults::changed(const Term& name, const std::optional<Term>& value) {
   if (records.empty()) by_child_.erase(child);
 }
 
-void ChildFaults::record(ProcessContext& context, const ChildFault& fault,
-                         const Store::Answer& then) {
+void ChildFaults::record(ProcessContext& context, const ChildFault& fault, const TermAnswer& then) {
   stores_->children.write(context, atom(kFaultsKey), fault_name(fault), fault_value(fault), then);
 }
 
-void ChildFaults::remove(ProcessContext& context, const ChildFault& fault,
-                         const Store::Answer& then) {
+void ChildFaults::remove(ProcessContext& context, const ChildFault& fault, const TermAnswer& then) {
   const Term name = fault_name(fault);
   const auto is_it = [&](const ChildFault& each) { return fault_name(each) == name; };
   if (std::erase_if(unpublished_, is_it) > 0 && unpublished_.empty())
     context.remove_file(kCrashFileName);
   if (!stores_->children.keeps(atom(kFaultsKey), name))
     return changed(name, std::nullopt), then(context, atom("ok"));
-  if (stores_->database) stores_->store.remove(context, {atom(kFaultsKey), name}, then);
+  if (stores_->database)
+    stores_->store.remove(context, {atom(kFaultsKey), name}, answer_as_term(then));
   else stores_->children.write(context, atom(kFaultsKey), name, std::nullopt, then);
 }
 
-void ChildFaults::release(ProcessContext& context, const ChildKey& child,
-                          const Store::Answer& then) {
+void ChildFaults::release(ProcessContext& context, const ChildKey& child, const TermAnswer& then) {
   if (!has(child)) return then(context, atom("ok"));
   remove(context, ChildFault(by_child_.at(key(child)).back().fault),
          [this, child, then](ProcessContext& in, const Term& result) {

@@ -28,18 +28,19 @@ bool LocalChildren::is_unlisted(const ChildKey& child) const {
   return sup && sup->is_unlisted(child.id);
 }
 
-Term LocalChildren::store_refusal(const ChildKey& child, Role role) const {
-  if (ring_.minority()) return atom("no_quorum");
+std::optional<StoreError> LocalChildren::store_refusal(const ChildKey& child, Role role) const {
+  if (ring_.minority()) return StoreError::no_quorum;
   const SupervisorState* const sup = supervisors_.find(child.supervisor);
   const bool deposed =
       role == Role::holder && sup && sup->manager && sup->manager->is_deposed(child.id);
-  return deposed || role == Role::retired ? atom("superseded") : Term();
+  if (deposed || role == Role::retired) return StoreError::superseded;
+  return std::nullopt;
 }
 
 Store::Answer LocalChildren::excusing(const ChildKey& child, Role role, Store::Answer then) {
   if (role != Role::holder) return then;
-  return [this, child, then = std::move(then)](ProcessContext& context, const Term& result) {
-    const bool refused = result.is_tagged("error", 2) && !result[1].is_binary();
+  return [this, child, then = std::move(then)](ProcessContext& context, const StoreResult& result) {
+    const bool refused = result.is_temporary();
     const SupervisorState* const sup = supervisors_.find(child.supervisor);
     if (sup && sup->local) sup->local->set_excused(child.id, refused);
     if (sup && sup->manager && refused) sup->manager->store_refused(child.id);

@@ -18,7 +18,7 @@ class LocalChildren final : public ChildTables, public ChildHolders {
   bool is_on_demand(const ChildKey&) const override;
   bool is_unlisted(const ChildKey&) const override;
 
-  Term store_refusal(const ChildKey&, Role) const override;
+  std::optional<StoreError> store_refusal(const ChildKey&, Role) const override;
   Store::Answer excusing(const ChildKey&, Role, Store::Answer then) override;
   bool moves(const ChildKey&) const override;
   bool is_routed_elsewhere(const ChildKey&, Instant now) const override;

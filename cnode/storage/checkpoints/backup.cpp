@@ -1,6 +1,5 @@
 #include "storage/checkpoints/backup.h"
 
-#include "otp/term/answer.h"
 #include "storage/checkpoints/scan_cursor.h"
 #include "storage/interface/backup_record.h"
 #include "storage/specs/replicated_lists.h"
@@ -21,24 +20,24 @@ void Backup::export_page(ProcessContext& context, const Term& cursor, Answer the
   const auto done = static_cast<std::size_t>(goes_on ? cursor[2].as_int64().value_or(0) : 0);
   if (cursor.is_tagged("children", 3)) return then(context, export_specs(cursor[1], done));
   const auto first = key_at(goes_on ? cursor[1] : cursor);
-  if (!first) return then(context, error_answer(binary("no cursor: " + to_text(cursor, 100))));
+  if (!first) return then(context, StoreResult::permanent("no cursor: " + to_text(cursor, 100)));
   queue_.when_readable(context, {}, ReadQueue::Barrier::yes, kScanPatience, std::move(then),
                        [=, this](ProcessContext& in, const Answer& answer) {
                          export_states(in, *first, done, answer);
                        });
 }
 
-Term Backup::exported(std::vector<Term> records, const Term& next, std::size_t done) const {
+StoreResult Backup::exported(std::vector<Term> records, const Term& next, std::size_t done) const {
   const std::size_t total = replica().header().records + lists_.size();
-  return tuple(atom("ok"), Term::list(std::move(records)), next, Term::unsigned_integer(done),
-               Term::unsigned_integer(std::max(done, total)));
+  return StoreResult::ok(Term::list(std::move(records)), next, Term::unsigned_integer(done),
+                         Term::unsigned_integer(std::max(done, total)));
 }
 
 // Of states that have diverged, a backup has the one from which a new instance would start.
 void Backup::export_states(ProcessContext& context, const store::Key& first, std::size_t before,
                            const Answer& then) {
   const auto records = replica().scan(first, kScannedRecords + 1);
-  if (!records) return then(context, error_answer(binary(records.error())));
+  if (!records) return then(context, StoreResult::permanent(records.error()));
   std::vector<Term> states;
   std::size_t bytes = 0, looked = 0;
   for (; looked < std::min(records->size(), kScannedRecords) && bytes < kExportedBytes; ++looked) {
@@ -47,13 +46,14 @@ void Backup::export_states(ProcessContext& context, const store::Key& first, std
     const store::Version* const version =
         to_restore(record.versions, {}, consistency_in(views_.view()));
     if (record.lost || (version && version->damaged))
-      return records_.repair(context, record.key, [=, this](ProcessContext& in, const Term& done) {
-        if (done.is_atom("ok")) export_states(in, first, before, then);
-        else then(in, done);
-      });
+      return records_.repair(context, record.key,
+                             [=, this](ProcessContext& in, const StoreResult& done) {
+                               if (done) export_states(in, first, before, then);
+                               else then(in, done);
+                             });
     if (!version || !version->value) continue;
     const Term key = key_term(record.key);
-    if (key.is_nil()) return then(context, error_answer(binary("a stored key cannot be read")));
+    if (key.is_nil()) return then(context, StoreResult::permanent("a stored key cannot be read"));
     BackupRecord state{BackupRecord::Kind::state,
                        {key[0], key[1]},
                        key.is_tuple(3) ? key[2] : Term(),
@@ -78,9 +78,9 @@ Term Backup::specs_cursor(std::size_t left, std::size_t done) const {
 
 // The list is read from its last entry to the first. When one is erased the last takes its place,
 // so none is missed.
-Term Backup::export_specs(const Term& position, std::size_t done) const {
+StoreResult Backup::export_specs(const Term& position, std::size_t done) const {
   if (!position.is_tuple(2) || position[0] != integer(lists_.life()))
-    return error_answer(binary("the node has restarted during the backup"));
+    return StoreResult::permanent("the node has restarted during the backup");
   std::size_t left =
       std::min(static_cast<std::size_t>(position[1].as_int64().value_or(0)), lists_.size());
   std::vector<Term> specs;
@@ -102,33 +102,36 @@ Term Backup::export_specs(const Term& position, std::size_t done) const {
 void Backup::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {
   if (const auto why = why_no_backup(ring_, views_)) return then(context, *why);
   if (views_.view()->number > view_of(epoch))
-    return then(context, atom(views_.is_active() ? "ok" : "wait"));
+    return then(context, StoreResult(atom(views_.is_active() ? "ok" : "wait")));
   epochs_.reserve(epoch);
   views_.renew(context);
-  then(context, atom("wait"));
+  then(context, StoreResult(atom("wait")));
 }
 
 void Backup::import(ProcessContext& context, std::span<const BackupRecord> records,
                     Overwrite overwrite, Answer then) {
   struct Progress {
     std::size_t open, skipped = 0;
-    Term failure = {};
+    std::optional<StoreResult> failure = {};
   };
   const auto progress = std::make_shared<Progress>(Progress{records.size() + 1});
-  const auto written = [progress, then = std::move(then)](ProcessContext& in, const Term& result) {
+  const auto written = [progress, then = std::move(then)](ProcessContext& in,
+                                                          const StoreResult& result) {
     auto& [open, skipped, failure] = *progress;
-    if (result.is_tagged("error", 2)) failure = result;
-    if (result.is_atom("skipped")) ++skipped;
-    if (--open == 0)
-      then(in, failure.is_nil() ? ok_answer(Term::unsigned_integer(skipped)) : failure);
+    if (!result) failure = result;
+    else if (result.to_term().is_atom("skipped")) ++skipped;
+    if (--open == 0) then(in, failure.value_or(StoreResult::ok(Term::unsigned_integer(skipped))));
+  };
+  const auto spec_written = [written](ProcessContext& in, const Term& answer) {
+    written(in, StoreResult::from_term(answer));
   };
   for (const BackupRecord& record : records) {
     const auto& [supervisor, id] = record.child;
     if (record.kind == BackupRecord::Kind::state) import_state(context, record, overwrite, written);
-    else if (lists_.keeps(supervisor, id)) written(context, atom("skipped"));
-    else lists_.write(context, supervisor, id, *decode_whole(*record.value.bytes), written);
+    else if (lists_.keeps(supervisor, id)) written(context, StoreResult(atom("skipped")));
+    else lists_.write(context, supervisor, id, *decode_whole(*record.value.bytes), spec_written);
   }
-  written(context, atom("ok"));
+  written(context, StoreResult::ok());
 }
 
 // The floor voids what the holder writes at the same time.
@@ -137,9 +140,10 @@ void Backup::import_state(ProcessContext& context, const BackupRecord& state, Ov
   const store::Key key = state.key();
   const auto write = [=, this](ProcessContext& in, const Answer& answer) {
     const View* const view = views_.view();
-    if (!view) return answer(in, error_answer(atom("no_quorum")));
+    if (!view) return answer(in, StoreError::no_quorum);
     const store::RecordPtr record = replica().find(key);
-    if (overwrite == Overwrite::no && has_state(*record)) return answer(in, atom("skipped"));
+    if (overwrite == Overwrite::no && has_state(*record))
+      return answer(in, StoreResult(atom("skipped")));
     // Without `overwrite`, a first write at the same time outranks the import.
     Epoch epoch = std::max(epochs_.least_for(*record), epoch_of_claims(view->number));
     if (overwrite == Overwrite::yes)
@@ -150,7 +154,7 @@ void Backup::import_state(ProcessContext& context, const BackupRecord& state, Ov
              .state = {{epoch, next_number(record->versions, epoch), state.value}},
              .floor = overwrite == Overwrite::yes ? epoch : Epoch::none,
              .edits = {.put = state.side_rows}});
-    if (!dot) return answer(in, error_answer(binary(describe_key(key) + ": " + dot.error())));
+    if (!dot) return answer(in, StoreResult::permanent(describe_key(key) + ": " + dot.error()));
     records_.await(in, dot->sequence, answer);
   };
   queue_.when_readable(context, key.name, ReadQueue::Barrier::yes, kStoreTimeout, std::move(then),

@@ -34,9 +34,9 @@ class Backup {
  private:
   store::Replica& replica() const { return records_.replica(); }
   void export_states(ProcessContext&, const store::Key& first, std::size_t done, const Answer&);
-  Term export_specs(const Term& position, std::size_t done) const;
+  StoreResult export_specs(const Term& position, std::size_t done) const;
   Term specs_cursor(std::size_t left, std::size_t done) const;
-  Term exported(std::vector<Term> records, const Term& next, std::size_t done) const;
+  StoreResult exported(std::vector<Term> records, const Term& next, std::size_t done) const;
   void import_state(ProcessContext&, const BackupRecord&, Overwrite, Answer);
 
   const RingView& ring_;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "otp/term/answer.h"
 #include "storage/checkpoints/scan_cursor.h"
 #include "supervisorring/external_format.h"
 
@@ -16,13 +15,12 @@ bool has_rival(const store::Versions& versions, Epoch epoch) {
   return std::ranges::count(versions, epoch, &store::Version::epoch) > 1;
 }
 
-Term not_written(const std::string& why) { return error_answer(binary(why)); }
-
-Term restore_answer(const store::Version* version) {
+StoreResult restore_answer(const store::Version* version) {
   const auto bytes = version && version->value ? version->value->bytes : nullptr;
-  if (!bytes) return ok_answer(Term());
+  if (!bytes) return StoreResult::ok(Term());
   const auto& rows = version->side_rows.all;
-  return ok_answer(tuple(Term::binary_view(*bytes, bytes), rows ? side_rows_term(*rows) : Term()));
+  return StoreResult::ok(
+      tuple(Term::binary_view(*bytes, bytes), rows ? side_rows_term(*rows) : Term()));
 }
 
 const Term kKeptWriters = atom("checkpoint_lives");
@@ -96,15 +94,13 @@ bool EmbeddedStore::may_have(const ChildKey& child) const {
 
 void EmbeddedStore::for_instance(ProcessContext& context, const Child& child, Role role,
                                  std::optional<Duration> patience, Answer then, Run run) {
-  if (const Term why = child_holders_.store_refusal(child, role); !why.is_nil())
-    return then(context, error_answer(why));
+  if (const auto why = child_holders_.store_refusal(child, role)) return then(context, *why);
   const bool is_current = role == Role::holder && holder(child).is_current;
   queue_.when_readable(
       context, child.name, Barrier{!is_current}, patience, std::move(then),
       [this, child, role, is_current, run = std::move(run)](ProcessContext& in,
                                                             const Answer& answer) {
-        if (const Term why = child_holders_.store_refusal(child, role); !why.is_nil())
-          return answer(in, error_answer(why));
+        if (const auto why = child_holders_.store_refusal(child, role)) return answer(in, *why);
         if (!is_current && role == Role::holder && runs_here(child)) {
           Holding& own = holding(child, role);
           if (!std::exchange(own.is_current, true) && consistency() == Consistency::fenced)
@@ -163,7 +159,7 @@ Result<store::Sequence> EmbeddedStore::claim_parts(ProcessContext& context, cons
 void EmbeddedStore::claim_early(ProcessContext& context, const Child& child, Role role) {
   if (role == Role::holder && records_.may_lag() && queue_.has_been_available() &&
       queue_.is_available() && !holder(child).is_current && !queue_.has_waiting(child.name) &&
-      child_holders_.store_refusal(child, role).is_nil())
+      !child_holders_.store_refusal(child, role))
     (void)claim_parts(context, child);  // restore_now() tries again, and reports an error
 }
 
@@ -173,7 +169,7 @@ void EmbeddedStore::look(ProcessContext& context, const ChildKey& key, Role role
   for_instance(context, child, role, std::nullopt,
                child_holders_.excusing(child, role, std::move(then)),
                [this, child](ProcessContext& in, const Answer& answer) {
-                 answer(in, ok_answer(Term::boolean(!records_of(child).empty())));
+                 answer(in, StoreResult::ok(Term::boolean(!records_of(child).empty())));
                });
 }
 
@@ -189,7 +185,7 @@ void EmbeddedStore::read(ProcessContext& context, const ChildKey& child, Answer 
   const store::Key key{stored_name(child), {}};
   const auto read_now = [this, key](ProcessContext& in, const Answer& answer) {
     const store::Record record = replica().load(*replica().find(key));
-    if (record.is_damaged()) answer(in, error_answer(binary(describe_key(key) + " is damaged")));
+    if (record.is_damaged()) answer(in, StoreResult::permanent(describe_key(key) + " is damaged"));
     else answer(in, restore_answer(to_restore(record.versions, {}, consistency())));
   };
   queue_.when_readable(context, key.name, Barrier::yes, kReadTimeout, std::move(then), read_now);
@@ -212,11 +208,12 @@ void EmbeddedStore::restore_now(ProcessContext& context, const Child& child, Rol
   if (version) holding(child, Role::holder).merges(part, version);
   if (!version) version = to_restore(record.versions, preferred, consistency());
   if (record.lost || (version && version->damaged))
-    return records_.repair(context, record.key, [=, this](ProcessContext& in, const Term& result) {
-      if (result.is_atom("ok")) restore_again(in, child, role, part, then);
-      else then(in, result);
-    });
-  const Term restored = restore_answer(version);
+    return records_.repair(context, record.key,
+                           [=, this](ProcessContext& in, const StoreResult& result) {
+                             if (result) restore_again(in, child, role, part, then);
+                             else then(in, result);
+                           });
+  const StoreResult restored = restore_answer(version);
   own.bases[part] = {basis_of_new(record.versions, preferred, consistency())};
   if (role != Role::holder) return then(context, restored);
   if (consistency() != Consistency::branching)
@@ -230,12 +227,12 @@ void EmbeddedStore::restore_now(ProcessContext& context, const Child& child, Rol
 void EmbeddedStore::restore_again(ProcessContext& context, const Child& child, Role role,
                                   const Part& part, const Answer& then) {
   if (role != Role::holder || runs_here(child)) restore_part(context, child, role, part, then);
-  else then(context, error_answer(atom("superseded")));
+  else then(context, StoreError::superseded);
 }
 
 // Any id of a server on demand can be read, so nothing is stored for one that was never written.
 void EmbeddedStore::claim_restored(ProcessContext& context, const Child& child,
-                                   const store::Record& record, const Term& restored,
+                                   const store::Record& record, const StoreResult& restored,
                                    const Answer& then) {
   const bool is_fenced = consistency() == Consistency::fenced;
   const Epoch epoch =
@@ -247,15 +244,15 @@ void EmbeddedStore::claim_restored(ProcessContext& context, const Child& child,
     last = dot ? Result<store::Sequence>(dot->sequence) : Error{dot.error()};
   }
   keep_lineage(child);
-  const auto claimed = [=, this, key = record.key](ProcessContext& in, const Term& result) {
-    if (result.is_atom("ok") && (is_fenced || !has_rival(replica().find(key)->versions, epoch)))
+  const auto claimed = [=, this, key = record.key](ProcessContext& in, const StoreResult& result) {
+    if (result && (is_fenced || !has_rival(replica().find(key)->versions, epoch)))
       return then(in, restored);
     again_.push_back([=, this](ProcessContext& own) {
       restore_again(own, child, Role::holder, key.part, then);
     });
   };
   if (last) records_.await(context, *last, claimed);
-  else claimed(context, not_written(last.error()));
+  else claimed(context, StoreResult::permanent(last.error()));
 }
 
 // ---- epochs ----------------------------------------------------------------------------------
@@ -267,13 +264,15 @@ void EmbeddedStore::claim_epoch(ProcessContext& context, const ChildKey& key, Ro
   const auto candidate = role == Role::candidate ? candidates_.find(child.name) : candidates_.end();
   if (candidate != candidates_.end() && candidate->second.shadow &&
       holder(child).epoch != Epoch::none)
-    return then(context, ok_answer(to_term(holder(child).epoch)));
+    return then(context, StoreResult::ok(to_term(holder(child).epoch)));
   if (role == Role::retired)
-    return then(context, error_answer(child_holders_.store_refusal(child, role)));
+    return then(context,
+                child_holders_.store_refusal(child, role).value_or(StoreError::superseded));
   Claimant& claimant = holding(child, role).claimant;
   while (claimant == Claimant::none) claimant = Claimant{++claimants_};
   // A refusal excuses the instance that has asked, and not its successor.
-  const auto answer = [=, this, then = std::move(then)](ProcessContext& in, const Term& result) {
+  const auto answer = [=, this, then = std::move(then)](ProcessContext& in,
+                                                        const StoreResult& result) {
     child_holders_.excusing(child, role_of(child, claimant), then)(in, result);
   };
   claim_epoch_of(context, child, claimant, answer);
@@ -290,8 +289,8 @@ Role EmbeddedStore::role_of(const Child& child, Claimant claimant) const {
 // A candidate elsewhere may have taken an epoch, so even a holder needs a barrier.
 void EmbeddedStore::claim_epoch_of(ProcessContext& context, const Child& child, Claimant claimant,
                                    Answer then) {
-  if (const Term why = child_holders_.store_refusal(child, role_of(child, claimant)); !why.is_nil())
-    return then(context, error_answer(why));
+  if (const auto why = child_holders_.store_refusal(child, role_of(child, claimant)))
+    return then(context, *why);
   queue_.when_readable(context, child.name, Barrier::yes, std::nullopt, std::move(then),
                        [=, this](ProcessContext& in, const Answer& answer) {
                          claim_epoch_now(in, child, claimant, answer);
@@ -303,8 +302,7 @@ void EmbeddedStore::claim_epoch_of(ProcessContext& context, const Child& child, 
 void EmbeddedStore::claim_epoch_now(ProcessContext& context, const Child& child, Claimant claimant,
                                     const Answer& then) {
   const Role role = role_of(child, claimant);
-  if (const Term why = child_holders_.store_refusal(child, role); !why.is_nil())
-    return then(context, error_answer(why));
+  if (const auto why = child_holders_.store_refusal(child, role)) return then(context, *why);
   const ProcessWork again = [=, this](ProcessContext& in) {
     claim_epoch_of(in, child, claimant, then);
   };
@@ -326,10 +324,10 @@ void EmbeddedStore::claim_epoch_now(ProcessContext& context, const Child& child,
   // Two that claim at the same time can take the same epoch. Both try again, a moment later.
   const Run conclude = [=, this](ProcessContext& in, const Answer& answer) {
     if (has_rival(replica().find(record->key)->versions, epoch)) again_.push_back(again);
-    else answer(in, ok_answer(to_term(epoch)));
+    else answer(in, StoreResult::ok(to_term(epoch)));
   };
-  records_.await(context, dot->sequence, [=, this](ProcessContext& in, const Term& result) {
-    if (!result.is_atom("ok")) again_.push_back(again);
+  records_.await(context, dot->sequence, [=, this](ProcessContext& in, const StoreResult& result) {
+    if (!result) again_.push_back(again);
     else if (!records_.may_lag()) conclude(in, then);
     else queue_.when_readable(in, child.name, Barrier::yes, std::nullopt, then, conclude);
   });
@@ -341,16 +339,18 @@ void EmbeddedStore::commit(ProcessContext& context, const ChildKey& key, Role ro
                            const Term& part, Commit value, Answer then) {
   const Child child(key);
   const Part stored = stored_part(part);
-  if (const auto error = store::check_size(value.state)) return then(context, not_written(*error));
+  if (const auto error = store::check_size(value.state))
+    return then(context, StoreResult::permanent(*error));
   if (role == Role::retired)
-    return then(context, error_answer(child_holders_.store_refusal(child, role)));
+    return then(context,
+                child_holders_.store_refusal(child, role).value_or(StoreError::superseded));
   if (role == Role::holder)
     return save_value(context, child, stored, std::move(value), std::move(then));
   auto& unwritten = holding(child, role).unwritten;
   const auto earlier = std::ranges::find(unwritten, stored, &std::pair<Part, Commit>::first);
   if (earlier != unwritten.end()) earlier->second.append(std::move(value));
   else unwritten.emplace_back(stored, std::move(value));
-  then(context, atom("ok"));
+  then(context, StoreResult::ok());
 }
 
 void EmbeddedStore::save_value(ProcessContext& context, const Child& child, const Part& part,
@@ -372,7 +372,7 @@ void EmbeddedStore::write(ProcessContext& context, const Child& child, const Par
   // Under `keep_all` a stale instance begins a branch, unless an import has replaced its state.
   const bool may_branch = how == Consistency::branching && highest_epoch(versions) > record->floor;
   if (!may_branch && standing_of(versions, basis, how) == Standing::stale)
-    return then(context, error_answer(atom("superseded")));
+    return then(context, StoreError::superseded);
 
   Epoch epoch = epochs_.least_for(*record);
   if (how != Consistency::older) epoch = std::max(epoch, epoch_of_writes(views_.view()->number));
@@ -384,17 +384,16 @@ void EmbeddedStore::write(ProcessContext& context, const Child& child, const Par
   if (base && std::ranges::count(basis, base->dot) > 0) write.base = base->dot;
   keep_writer();
   const auto dot = records_.write(context, std::move(write));
-  if (!dot) return then(context, not_written(dot.error()));
+  if (!dot) return then(context, StoreResult::permanent(dot.error()));
   ++own.writes;
   const bool has_siblings = how == Consistency::branching && diverged_from(versions, basis);
   own.bases[part] = {{*dot}};
   if (has_siblings) changed(record->key);
   if (how != Consistency::older) return records_.await(context, dot->sequence, then);
   // Without views, a newer epoch shows only in what other members send before they acknowledge.
-  records_.await(context, dot->sequence, [=, this](ProcessContext& in, const Term& result) {
-    const bool superseded =
-        result.is_atom("ok") && highest_epoch(replica().find(record->key)->versions) > epoch;
-    then(in, superseded ? error_answer(atom("superseded")) : result);
+  records_.await(context, dot->sequence, [=, this](ProcessContext& in, const StoreResult& result) {
+    const bool superseded = result && highest_epoch(replica().find(record->key)->versions) > epoch;
+    then(in, superseded ? StoreError::superseded : result);
   });
 }
 
@@ -439,8 +438,8 @@ void EmbeddedStore::remove(ProcessContext& context, const ChildKey& key, Answer 
   end(child, Role::holder);
   const auto conclude = [this](ProcessContext& in, const Result<store::Sequence>& last,
                                const Answer& answer) {
-    if (!last) answer(in, not_written(last.error()));
-    else if (*last == 0) answer(in, atom("ok"));
+    if (!last) answer(in, StoreResult::permanent(last.error()));
+    else if (*last == 0) answer(in, StoreResult::ok());
     else records_.await(in, *last, answer);
   };
   store::Records records = replica().group(child.name);
@@ -450,9 +449,8 @@ void EmbeddedStore::remove(ProcessContext& context, const ChildKey& key, Answer 
     return conclude(context, last, then);
   const View* const view = views_.view();
   const Epoch below = view ? first_epoch(view->number + 1) : kAnyEpoch;
-  const auto answer = [then = std::move(then)](ProcessContext& in, const Term& result) {
-    const bool is_unknown = result.is_tuple(2) && result[1].is_atom();
-    then(in, is_unknown ? error_answer(atom("not_replicated")) : result);
+  const auto answer = [then = std::move(then)](ProcessContext& in, const StoreResult& result) {
+    then(in, result.is_temporary() ? StoreError::not_replicated : result);
   };
   queue_.when_readable(context, child.name, Barrier::yes, kStoreTimeout, answer,
                        [=, this](ProcessContext& in, const Answer& done) {
@@ -481,11 +479,11 @@ std::unordered_set<Term> EmbeddedStore::ids_of(const Term& supervisor) const {
 void EmbeddedStore::list_ids(ProcessContext& context, const Term& supervisor, const Term& cursor,
                              Answer then) {
   const auto first = key_at(cursor);
-  if (!first) return then(context, error_answer(atom("member_restarted")));
+  if (!first) return then(context, StoreError::member_restarted);
   const auto list = [this, first, prefix = stored_prefix(supervisor)](ProcessContext& in,
                                                                       const Answer& answer) {
     auto records = replica().scan(std::max(*first, store::Key{prefix, {}}), kScannedRecords + 1);
-    if (!records) return answer(in, error_answer(binary(records.error())));
+    if (!records) return answer(in, StoreResult::permanent(records.error()));
     std::erase_if(*records, [&](const auto& each) { return !each->key.name.starts_with(prefix); });
     Term next = atom("done");
     if (records->size() > kScannedRecords)
@@ -494,7 +492,7 @@ void EmbeddedStore::list_ids(ProcessContext& context, const Term& supervisor, co
     for (const store::RecordPtr& record : *records)
       if (record->key.part.empty() && has_state(*record))
         if (const auto child = child_named(record->key.name)) ids.push_back(child->id);
-    answer(in, tuple(atom("ok"), Term::list(std::move(ids)), next));
+    answer(in, StoreResult::ok(Term::list(std::move(ids)), next));
   };
   queue_.when_readable(context, {}, Barrier::yes, kScanPatience, std::move(then), list);
 }
@@ -609,7 +607,7 @@ void EmbeddedStore::adopt(ProcessContext& context, const ChildKey& key, const Te
   else holding(child, Role::holder) = std::move(adopted);
   keep_lineage(child);
   for (const auto& [part, value] : unwritten)
-    save_value(context, child, part, value, [](ProcessContext&, const Term&) {});
+    save_value(context, child, part, value, [](ProcessContext&, const StoreResult&) {});
 }
 
 // ---- what a BEAM keeps for the next port program ---------------------------------------------

@@ -122,8 +122,8 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   void restore_part(ProcessContext&, const Child&, Role, const Part&, Answer);
   void restore_now(ProcessContext&, const Child&, Role, const Part&, const Answer&);
   void restore_again(ProcessContext&, const Child&, Role, const Part&, const Answer&);
-  void claim_restored(ProcessContext&, const Child&, const store::Record&, const Term& restored,
-                      const Answer&);
+  void claim_restored(ProcessContext&, const Child&, const store::Record&,
+                      const StoreResult& restored, const Answer&);
   Role role_of(const Child&, Claimant) const;
   void claim_epoch_of(ProcessContext&, const Child&, Claimant, Answer);
   void claim_epoch_now(ProcessContext&, const Child&, Claimant, const Answer&);

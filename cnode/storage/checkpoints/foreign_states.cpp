@@ -140,15 +140,15 @@ void ForeignStates::settle(ProcessContext& context, ClusterId cluster, const Chi
 void ForeignStates::commit(ProcessContext& context, std::function<Term(ProcessContext&)> work,
                            Answer then) {
   records_.after_barrier(context, [this, work = std::move(work), then = std::move(then)](
-                                      ProcessContext& in, const Term& passed) {
-    if (!passed.is_atom("ok")) return then(in, passed);
+                                      ProcessContext& in, const StoreResult& passed) {
+    if (!passed) return then(in, passed.to_term());
     Term result;
     try {
       result = work(in);
     } catch (const Error& error) { return then(in, error_answer(binary(error.text))); }
     records_.await(in, records_.replica().outbox().last(),
-                   [result, then](ProcessContext& later, const Term& written) {
-                     then(later, written.is_atom("ok") ? result : written);
+                   [result, then](ProcessContext& later, const StoreResult& written) {
+                     then(later, written ? result : written.to_term());
                    });
   });
 }

@@ -17,7 +17,7 @@ enum class DisplacedAction : std::uint8_t { list, swap, drop };
 
 class ForeignStates {
  public:
-  using Answer = ReplicaDriver::Answer;
+  using Answer = TermAnswer;
   ForeignStates(ReplicaDriver& records, const CurrentView& views)
       : records_(records), views_(views) {}
 

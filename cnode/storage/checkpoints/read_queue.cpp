@@ -3,8 +3,6 @@
 #include <utility>
 #include <vector>
 
-#include "otp/term/answer.h"
-
 namespace supervisorring {
 
 bool ReadQueue::is_available() const {
@@ -31,10 +29,12 @@ void ReadQueue::run_repaired(ProcessContext& context, const std::string& name,
                              const std::string& first_part, const Run& run, const Answer& then) {
   for (const store::RecordPtr& record : name.empty() ? store::Records() : replica().group(name))
     if (record->lost && record->key.part >= first_part)
-      return records_.repair(context, record->key, [=, this](ProcessContext& in, const Term&) {
-        if (is_available()) run_repaired(in, name, record->key.part + '\0', run, then);
-        else when_readable(in, name, Barrier::no, kStoreTimeout, then, run);
-      });
+      return records_.repair(context, record->key,
+                             [=, this](ProcessContext& in, const StoreResult&) {
+                               if (is_available())
+                                 run_repaired(in, name, record->key.part + '\0', run, then);
+                               else when_readable(in, name, Barrier::no, kStoreTimeout, then, run);
+                             });
   run(context, then);
 }
 
@@ -63,7 +63,7 @@ void ReadQueue::run_ready(ProcessContext& context) {
 
 void ReadQueue::fence(ProcessContext& context) {
   for (std::size_t left = waiting_.size(); left > 0; --left)
-    next_waiting().then(context, error_answer(atom("superseded")));
+    next_waiting().then(context, StoreError::superseded);
 }
 
 void ReadQueue::expire(ProcessContext& context) {
@@ -74,7 +74,7 @@ void ReadQueue::expire(ProcessContext& context) {
       refused.push_back(std::move(first.then));
     else ++waiting_of_[first.name], waiting_.push_back(std::move(first));
   }
-  for (const Answer& then : refused) then(context, error_answer(atom("no_quorum")));
+  for (const Answer& then : refused) then(context, StoreError::no_quorum);
 }
 
 }  // namespace supervisorring

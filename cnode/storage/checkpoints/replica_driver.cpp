@@ -4,7 +4,6 @@
 
 #include "cluster/member/peer_messages.h"
 #include "cluster/member/requests.h"
-#include "otp/term/answer.h"
 #include "storage/interface/keys.h"
 #include "supervisorring/exit_status.h"
 
@@ -55,7 +54,7 @@ Result<store::Dot> ReplicaDriver::write_for_holder(ProcessContext& context, stor
 
 void ReplicaDriver::await(ProcessContext& context, store::Sequence write, Answer then) {
   if (write <= replica_->outbox().committed() && may_acknowledge())
-    return then(context, atom("ok"));
+    return then(context, StoreResult::ok());
   waiting_.emplace_hint(waiting_.end(), write,
                         Waiting{context.time().now + kStoreTimeout, std::move(then)});
 }
@@ -78,7 +77,7 @@ void ReplicaDriver::erase_all(ProcessContext& context, ProcessWork then) {
 
 void ReplicaDriver::repair(ProcessContext& context, const store::Key& key, Answer then) {
   if (!replica_->repair(key, context.time().now))
-    return then(context, error_answer(binary(no_good_copy(key))));
+    return then(context, StoreResult::permanent(no_good_copy(key)));
   repairing_.emplace(key, std::move(then));
   step_soon(context);
 }
@@ -136,7 +135,7 @@ void ReplicaDriver::written(ProcessContext& context, const std::optional<store::
 }
 
 void ReplicaDriver::fence(ProcessContext& context) {
-  answer(context, replica_->outbox().last(), error_answer(atom("not_replicated")));
+  answer(context, replica_->outbox().last(), StoreError::not_replicated);
 }
 
 bool ReplicaDriver::handle_timer(ProcessContext& context, const Term& message) {
@@ -162,7 +161,7 @@ void ReplicaDriver::sweep(ProcessContext& context) {
   context.log(LogLevel::warning,
               "what children have saved: a change was not confirmed in time by " +
                   to_text(Term::list(std::move(awaited)), 500));
-  answer(context, *late, error_answer(atom("not_replicated")));
+  answer(context, *late, StoreError::not_replicated);
 }
 
 // A corrupt file is given up only when another member has all that was in it.
@@ -204,7 +203,7 @@ void ReplicaDriver::step(ProcessContext& context) {
   send(context, effects.sends);
   for (const store::Key& key : effects.changed) listener_->changed(key);
   for (const store::RepairEnded& ended : effects.repairs) conclude(context, ended);
-  if (may_acknowledge()) answer(context, replica_->outbox().committed(), atom("ok"));
+  if (may_acknowledge()) answer(context, replica_->outbox().committed(), StoreResult::ok());
   listener_->stepped(context);
   answer_readers(context);
   set_timer(context);
@@ -217,7 +216,7 @@ void ReplicaDriver::answer_readers(ProcessContext& context) {
     if (!may_read && context.time().now < first.until) return;
     reading_.extract(reading_.begin())
         .mapped()
-        .then(context, may_read ? atom("ok") : error_answer(atom("no_quorum")));
+        .then(context, may_read ? StoreResult::ok() : StoreError::no_quorum);
   }
 }
 
@@ -246,7 +245,8 @@ bool ReplicaDriver::may_acknowledge() const {
          views_.is_active();
 }
 
-void ReplicaDriver::answer(ProcessContext& context, store::Sequence up_to, const Term& result) {
+void ReplicaDriver::answer(ProcessContext& context, store::Sequence up_to,
+                           const StoreResult& result) {
   while (!waiting_.empty() && waiting_.begin()->first <= up_to)
     waiting_.extract(waiting_.begin()).mapped().then(context, result);
 }
@@ -257,8 +257,8 @@ void ReplicaDriver::conclude(ProcessContext& context, const store::RepairEnded& 
   else if (ended.is_news) context.log(LogLevel::error, no_good_copy(ended.key));
   for (std::size_t left = repairing_.count(ended.key); left > 0; --left)
     repairing_.extract(repairing_.lower_bound(ended.key))
-        .mapped()(context,
-                  ended.is_good ? atom("ok") : error_answer(binary(no_good_copy(ended.key))));
+        .mapped()(context, ended.is_good ? StoreResult::ok()
+                                         : StoreResult::permanent(no_good_copy(ended.key)));
 }
 
 void ReplicaDriver::set_timer(ProcessContext& context) {

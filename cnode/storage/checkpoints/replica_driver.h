@@ -15,6 +15,7 @@
 #include "otp/node/post_box.h"
 #include "storage/embedded/memory_disk.h"
 #include "storage/embedded/replica.h"
+#include "storage/interface/store_result.h"
 #include "storage/interface/upcalls.h"
 
 namespace supervisorring {
@@ -30,8 +31,8 @@ struct EmbeddedOptions {
 
 class ReplicaDriver final : public PeerTopic {
  public:
-  // Gets ok or {error, Why}.
-  using Answer = std::function<void(ProcessContext&, const Term&)>;
+  // Gets ok or an error.
+  using Answer = StoreAnswer;
   class Listener {
    public:
     virtual ~Listener() = default;
@@ -120,7 +121,7 @@ class ReplicaDriver final : public PeerTopic {
   void step(ProcessContext&);
   void send(ProcessContext&, const std::vector<store::Send>&);
   bool may_acknowledge() const;
-  void answer(ProcessContext&, store::Sequence up_to, const Term& result);
+  void answer(ProcessContext&, store::Sequence up_to, const StoreResult& result);
   void conclude(ProcessContext&, const store::RepairEnded&);
   void answer_readers(ProcessContext&);
   void go_on_erasing(ProcessContext&);

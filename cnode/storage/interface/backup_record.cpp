@@ -8,7 +8,6 @@
 #include <variant>
 
 #include "otp/supervisor/child_spec.h"
-#include "otp/term/answer.h"
 #include "storage/interface/store.h"
 #include "supervisorring/external_format.h"
 
@@ -69,11 +68,11 @@ Result<BackupRecord> read_backup_record(const Term& term) {
   return *std::move(record);
 }
 
-std::optional<Term> why_no_backup(const RingView& ring, const CurrentView& views) {
+std::optional<StoreResult> why_no_backup(const RingView& ring, const CurrentView& views) {
   if (views.has_older_members())
-    return error_answer(binary("members of an older release are up: upgrade them first"));
+    return StoreResult::permanent("members of an older release are up: upgrade them first");
   if (ring.minority() || !views.view())
-    return error_answer(binary("the node is in no view: ringnode status says why"));
+    return StoreResult::permanent("the node is in no view: ringnode status says why");
   return std::nullopt;
 }
 

@@ -14,6 +14,7 @@
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/current_view.h"
 #include "storage/interface/keys.h"
+#include "storage/interface/store_result.h"
 #include "storage/interface/types.h"
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"
@@ -36,7 +37,7 @@ Term to_term(const BackupRecord&);
 // Reads any version, and verifies the checksum.
 Result<BackupRecord> read_backup_record(const Term&);
 
-// Returns {error, Text} unless the member is in a view.
-std::optional<Term> why_no_backup(const RingView&, const CurrentView&);
+// Returns an error unless the member is in a view.
+std::optional<StoreResult> why_no_backup(const RingView&, const CurrentView&);
 
 }  // namespace supervisorring

@@ -1,14 +1,8 @@
 // Store: where the children's checkpoints and epochs are kept, whatever the backend.
 //
 // An instance claims a part of its child's state by restore(), or by its first save(). A save is
-// conditional: it is refused once another instance has replaced this one. Errors tell "not written"
-// from "unknown":
-//
-//   superseded          not written, since this instance is not the holder
-//   no_quorum           not written, since this member is in no active view
-//   store_unavailable   not written, since the database could not be reached in time
-//   a binary            not written, for the reason that it gives
-//   not_replicated      unknown
+// conditional: it is refused once another instance has replaced this one. store_result.h has the
+// errors, which tell "not written" from "unknown".
 //
 // A state is bytes in the external term format, which its instance has encoded. Its side rows
 // (storage/interface/types.h) are written, restored, backed up and deleted together with it.
@@ -26,6 +20,7 @@
 #include "otp/node/process.h"
 #include "storage/interface/keys.h"
 #include "storage/interface/saved_states.h"
+#include "storage/interface/store_result.h"
 
 namespace supervisorring {
 
@@ -55,29 +50,29 @@ struct Commit {
 
 class Store {
  public:
-  using Answer = std::function<void(ProcessContext&, const Term&)>;
+  using Answer = StoreAnswer;
   virtual ~Store() = default;
 
   // ---- for a child's instance. `part` is an atom, or [] for the whole state --------------------
   // Waits until may_have() can be sure, and answers {ok, Boolean}. It claims nothing.
   virtual void look(ProcessContext&, const ChildKey&, Role, Answer) = 0;
-  // Answers {ok, {Bytes, [SideRow]}}, {ok, []} if nothing was saved, or {error, Why}.
+  // Answers {ok, {Bytes, [SideRow]}}, {ok, []} if nothing was saved, or an error.
   virtual void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) = 0;
-  // Answers ok or {error, Why}.
+  // Answers ok or an error.
   virtual void commit(ProcessContext&, const ChildKey&, Role, const Term& part, Commit, Answer) = 0;
   // The same, and the side rows stay as they are.
   void save(ProcessContext& context, const ChildKey& child, Role role, const Term& part,
             store::Value state, Answer then) {
     commit(context, child, role, part, {std::move(state)}, std::move(then));
   }
-  // Answers {ok, Epoch} with an epoch above all of the child's, or {error, Why}.
+  // Answers {ok, Epoch} with an epoch above all of the child's, or an error.
   virtual void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) = 0;
 
   // ---- for the supervisor --------------------------------------------------------------------
-  // False: a start has to wait for admit(), which answers ok or {error, Why}.
+  // False: a start has to wait for admit(), which answers ok or an error.
   virtual bool may_start(const ChildKey&) const { return true; }
   virtual void admit(ProcessContext& context, const ChildKey&, Listed, Answer then) {
-    then(context, atom("ok"));
+    then(context, StoreResult::ok());
   }
   // The supervisor's table has changed after that count of its recent_changes(), or is gone.
   virtual void follow(ProcessContext&, const Term& /*supervisor*/, std::uint64_t /*since*/) {}
@@ -89,16 +84,15 @@ class Store {
   // The candidate becomes the holder. `lineage` and `claim` are as SavedStates gives them. The
   // former is [] if the candidate has only what it has restored.
   virtual void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) = 0;
-  // The child is deleted, or has ended for good. Answers ok or {error, Why}.
+  // The child is deleted, or has ended for good. Answers ok or an error.
   virtual void remove(ProcessContext&, const ChildKey&, Answer) = 0;
   // Lists the supervisor's children that have a saved state. The first cursor is `start`. Answers
-  // {ok, Ids, NextCursor | done} or {error, Why}.
+  // {ok, Ids, NextCursor | done} or an error.
   virtual void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) = 0;
   // Reads the whole state on any member, and claims nothing. It answers as restore() does.
   virtual void read(ProcessContext&, const ChildKey&, Answer) = 0;
 
-  // ---- for the dispatcher
-  // -------------------------------------------------------------------------
+  // ---- for the dispatcher ---------------------------------------------------------------------
   struct Due {
     store::DueRow row;  // Its key is the backend's own.
     ChildKey child;     // Both fields are [] if the key cannot be read.
@@ -109,8 +103,7 @@ class Store {
   virtual void due(ProcessContext&, store::DueTime until, const store::DueRow& after,
                    std::size_t count, DuePage) = 0;
 
-  // ---- for backups. api/rpc/backup.h has the answers
-  // -----------------------------------------------
+  // ---- for backups. api/rpc/backup.h has the answers ------------------------------------------
   enum class Overwrite : bool { no, yes };
   virtual void export_page(ProcessContext&, const Term& cursor, Answer) = 0;
   virtual void reserve_epochs(ProcessContext&, Epoch, Answer) = 0;

@@ -29,8 +29,8 @@ class ChildHolders {
  public:
   virtual ~ChildHolders() = default;
 
-  // Returns why the instance may not use any store, or [].
-  virtual Term store_refusal(const ChildKey&, Role) const = 0;
+  // Returns why the instance may not use any store, if it may not.
+  virtual std::optional<StoreError> store_refusal(const ChildKey&, Role) const = 0;
   // Wraps the answer, so that an exit after an error of the store is not held against the child.
   virtual Store::Answer excusing(const ChildKey&, Role, Store::Answer then) = 0;
   virtual bool moves(const ChildKey&) const = 0;

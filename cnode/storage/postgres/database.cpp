@@ -101,7 +101,7 @@ void Database::notified(ProcessContext& context, const std::vector<std::string>&
 void Database::flush(ProcessContext& context, ProcessWork then) {
   if (session.outage()) return then(context);
   const auto answer = [self = context.self(), then = std::move(then)](
-                          ProcessContext& in, const Term&) { in.run_in(self, then); };
+                          ProcessContext& in, const StoreResult&) { in.run_in(self, then); };
   session.submit(context, {.answer = answer, .timeout = std::chrono::seconds(2)});
 }
 

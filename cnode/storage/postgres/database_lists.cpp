@@ -42,9 +42,9 @@ void DatabaseLists::reload(ProcessContext& context) {
       }
     for (const Term& name : gone) set_spec(in, name, std::nullopt);
     loaded_ = true;
-    return Term();
+    return StoreResult::ok();
   };
-  const auto answer = [this](ProcessContext& in, const Term&) {
+  const auto answer = [this](ProcessContext& in, const StoreResult&) {
     reloading_ = false;
     if (!loaded_) return;
     for (const ProcessWork& then : std::exchange(waiting_, {})) then(in);
@@ -89,12 +89,13 @@ void DatabaseLists::write(ProcessContext& context, const Term& supervisor, const
   if (!keeps(supervisor, id) || session_.outage()) return then(context, atom("ok"));
   // The holder has deleted the child. The caller is not to find it on this member afterwards.
   const auto conclude = [this, name](ProcessContext& in, const postgres::Outcome& outcome) {
-    return stored(in, name, postgres::describe_result(outcome.results[0]).spec), Term();
+    return stored(in, name, postgres::describe_result(outcome.results[0]).spec), StoreResult::ok();
   };
-  session_.submit(context, {{postgres::describe(postgres::row_key(name).digest)},
-                            conclude,
-                            [then](ProcessContext& in, const Term&) { then(in, atom("ok")); },
-                            std::chrono::seconds(1)});
+  session_.submit(context,
+                  {{postgres::describe(postgres::row_key(name).digest)},
+                   conclude,
+                   [then](ProcessContext& in, const StoreResult&) { then(in, atom("ok")); },
+                   std::chrono::seconds(1)});
 }
 
 void DatabaseLists::add(ProcessContext& context, const Term& name, const Term& given, Answer then) {
@@ -109,15 +110,15 @@ void DatabaseLists::add(ProcessContext& context, const Term& name, const Term& g
   spec_changed(context, name);
   const auto conclude = [=, this](ProcessContext& in, const postgres::Outcome& outcome) {
     const sql::Row& row = outcome.results[0].at(0);
-    if (row.boolean(1)) return error_answer(atom("superseded"));
+    if (row.boolean(1)) return StoreResult(StoreError::superseded);
     if (row.boolean(0) || !specs_.contains(name)) set_spec(in, name, spec);
-    return atom("ok");
+    return StoreResult::ok();
   };
-  const auto answer = [=, this](ProcessContext& in, const Term& result) {
+  const auto answer = [=, this](ProcessContext& in, const StoreResult& result) {
     const std::optional<Term> before = spec_of(name);
     if (--adding_.at(name).requests == 0) adding_.erase(name);
     if (spec_of(name) != before) spec_changed(in, name);
-    then(in, result);
+    then(in, result.to_term());
   };
   const sql::Parameter request = sql::bytea(external_form(attempt.request));
   sql::Transaction statements{
@@ -132,7 +133,8 @@ void DatabaseLists::add(ProcessContext& context, const Term& name, const Term& g
 // It is answered after the child's earlier requests.
 void DatabaseLists::confirm(ProcessContext& context, const Term& supervisor, const Term& id,
                             Answer then) {
-  const auto answer = [this, name = tuple(supervisor, id), then](ProcessContext& in, const Term&) {
+  const auto answer = [this, name = tuple(supervisor, id), then](ProcessContext& in,
+                                                                 const StoreResult&) {
     then(in, specs_.contains(name) ? atom("ok") : error_answer(atom("not_replicated")));
   };
   session_.submit(context, {.answer = answer,

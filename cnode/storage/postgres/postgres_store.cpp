@@ -2,7 +2,6 @@
 
 #include <unordered_set>
 
-#include "otp/term/answer.h"
 #include "storage/interface/backup_record.h"
 #include "storage/postgres/statements.h"
 #include "supervisorring/external_format.h"
@@ -73,12 +72,12 @@ Result<Term> record_of(const postgres::Scanned& row, bool is_spec) {
       BackupRecord::Kind{is_spec}, {(*name)[0], (*name)[1]}, *part, *row.state, row.side_rows});
 }
 
-Term page_of(PageCursor cursor, const Outcome& outcome) {
+StoreResult page_of(PageCursor cursor, const Outcome& outcome) {
   if (outcome.results.size() > 2) cursor.total = outcome.row(2)->bigint(0);
   std::vector<Term> records;
   for (const postgres::Scanned& row : rows_of_page(cursor, outcome)) {
     const Result<Term> record = record_of(row, cursor.in_specs);
-    if (!record) return error_answer(Term::binary(record.error()));
+    if (!record) return StoreResult::permanent(record.error());
     if (!(*record)[1].is_atom(kFaultsKey)) records.push_back(*record);
     cursor.key = row.key.name, cursor.part = row.key.part;
     ++cursor.done;
@@ -87,8 +86,8 @@ Term page_of(PageCursor cursor, const Outcome& outcome) {
   if (outcome.results[0].empty()) cursor = {true, {}, {}, cursor.done, cursor.total};
   const Term next =
       is_done ? tuple(atom("done"), integer(outcome.row(1)->bigint(0) + 1)) : cursor.to_term();
-  return tuple(atom("ok"), Term::list(std::move(records)), next, integer(cursor.done),
-               integer(std::max(cursor.done, cursor.total)));
+  return StoreResult::ok(Term::list(std::move(records)), next, integer(cursor.done),
+                         integer(std::max(cursor.done, cursor.total)));
 }
 
 }  // namespace
@@ -100,10 +99,10 @@ std::string damage_in_database(const Term& name, const Term& part) {
 
 namespace {
 
-Term report_damaged_row(ProcessContext& context, const Term& name, const Term& part) {
+StoreResult report_damaged_row(ProcessContext& context, const Term& name, const Term& part) {
   const std::string text = damage_in_database(name, part);
   context.log(LogLevel::error, text);
-  return error_answer(Term::binary(text));
+  return StoreResult::permanent(text);
 }
 
 postgres::Asker asker_for(Role role) {
@@ -164,26 +163,26 @@ std::optional<PostgresStore::Serial> PostgresStore::begin_request(ProcessContext
                                                                   const ChildKey& child, Role role,
                                                                   Answer& then) {
   then = holders_.excusing(child, role, std::move(then));
-  Term why = holders_.store_refusal(child, role);
-  if (why.is_nil() && role == Role::candidate) return Serial{};
-  if (why.is_nil()) {
+  std::optional<StoreError> why = holders_.store_refusal(child, role);
+  if (!why && role == Role::candidate) return Serial{};
+  if (!why) {
     const Term name = name_of(child);
     Holding& own = holding(context, name);
     if (own.phase == Phase::offered) renew(context, name, own);
     if (own.phase != Phase::lost && own.phase != Phase::ended) return own.serial;
-    why = atom("superseded");
+    why = StoreError::superseded;
   }
-  then(context, error_answer(why));
+  then(context, *why);
   return std::nullopt;
 }
 
-Term PostgresStore::superseded(ProcessContext& context, const Term& name, Serial serial) {
+StoreResult PostgresStore::superseded(ProcessContext& context, const Term& name, Serial serial) {
   if (Holding* const own = find(name, serial)) lose(context, name, *own);
-  return error_answer(atom("superseded"));
+  return StoreError::superseded;
 }
 
 void PostgresStore::look(ProcessContext& context, const ChildKey& child, Role role, Answer then) {
-  then(context, ok_answer(Term::boolean(role == Role::candidate || may_have(child))));
+  then(context, StoreResult::ok(Term::boolean(role == Role::candidate || may_have(child))));
 }
 
 void PostgresStore::restore(ProcessContext& context, const ChildKey& child, Role role,
@@ -208,30 +207,30 @@ void PostgresStore::read(ProcessContext& context, const ChildKey& child, Answer 
   const Term name = name_of(child);
   const store::Key key = postgres::record_key(name, Term());
   const auto conclude = [=, this](ProcessContext& in, const Outcome& outcome) {
-    if (outcome.results[0].empty()) return ok_answer(Term());
+    if (outcome.results[0].empty()) return StoreResult::ok(Term());
     return restored(in, name, Term(), Serial{}, postgres::read_result(key, outcome.results));
   };
   session_.submit(context, {postgres::read(key, postgres::Asker::candidate), conclude,
                             std::move(then), kReadTimeout});
 }
 
-Term PostgresStore::restored(ProcessContext& context, const Term& name, const Term& part,
-                             Serial serial, const postgres::Record& record) {
+StoreResult PostgresStore::restored(ProcessContext& context, const Term& name, const Term& part,
+                                    Serial serial, const postgres::Record& record) {
   if (record.status == postgres::Status::superseded) return superseded(context, name, serial);
   if (record.status == postgres::Status::damaged) return report_damaged_row(context, name, part);
-  return ok_answer(record.state
-                       ? tuple(Term::binary(*record.state->bytes), side_rows_term(record.side_rows))
-                       : Term());
+  return StoreResult::ok(
+      record.state ? tuple(Term::binary(*record.state->bytes), side_rows_term(record.side_rows))
+                   : Term());
 }
 
 void PostgresStore::commit(ProcessContext& context, const ChildKey& child, Role role,
                            const Term& part, Commit change, Answer then) {
   const Term name = name_of(child);
   if (const auto error = store::check_size(change.state))
-    return then(context, error_answer(Term::binary(*error)));
+    return then(context, StoreResult::permanent(*error));
   if (role == Role::candidate) {
     candidates_[name].unwritten[part].append(std::move(change));
-    return then(context, atom("ok"));
+    return then(context, StoreResult::ok());
   }
   const auto serial = begin_request(context, child, role, then);
   if (!serial) return;
@@ -246,11 +245,11 @@ void PostgresStore::commit(ProcessContext& context, const ChildKey& child, Role 
   if (request.by_arrays) request.statements.push_back(postgres::batched_commit(key, change.state));
   else request.statements = postgres::commit(key, change.state, change.edits);
   request.conclude = [this, name, serial](ProcessContext& in, const Outcome& outcome) {
-    if (postgres::is_committed(outcome.results)) return atom("ok");
-    const Term refused = superseded(in, name, *serial);
+    if (postgres::is_committed(outcome.results)) return StoreResult::ok();
+    const StoreResult refused = superseded(in, name, *serial);
     // The first attempt may have committed before the claim was lost.
     const bool is_known = outcome.attempt == postgres::Attempt::first;
-    return is_known ? refused : error_answer(atom("not_replicated"));
+    return is_known ? refused : StoreError::not_replicated;
   };
   session_.submit(context, std::move(request));
 }
@@ -272,7 +271,7 @@ void PostgresStore::claim_epoch(ProcessContext& context, const ChildKey& child, 
       if (own.serial == serial || own.as_candidate == serial) set_epoch(name, own, epoch);
       raise_highest(in, name, own, epoch);
     }
-    return ok_answer(to_term(epoch));
+    return StoreResult::ok(to_term(epoch));
   };
   session_.submit(context, {postgres::next_epoch(row_key(name).digest, asker_for(role)), conclude,
                             std::move(then)});
@@ -284,9 +283,10 @@ void PostgresStore::remove(ProcessContext& context, const ChildKey& child, Answe
   erase(name);
   read_ahead_.erase(name);
   const auto conclude = [this, name](ProcessContext& in, const Outcome& outcome) {
-    if (postgres::is_removed(outcome.results)) return lists_.stored(in, name, {}), atom("ok");
+    if (postgres::is_removed(outcome.results))
+      return lists_.stored(in, name, {}), StoreResult::ok();
     const bool is_known = outcome.attempt == postgres::Attempt::first;
-    return error_answer(atom(is_known ? "running" : "not_replicated"));
+    return StoreResult(is_known ? StoreError::running : StoreError::not_replicated);
   };
   session_.submit(
       context, {.statements = postgres::remove(row_key(name).digest, takeover(context.time().now)),
@@ -308,7 +308,7 @@ void PostgresStore::list_ids(ProcessContext& context, const Term& supervisor, co
         ids.push_back((*name)[1]);
       next = Term::binary(row.bytes(0));
     }
-    return tuple(atom("ok"), Term::list(std::move(ids)), next);
+    return StoreResult::ok(Term::list(std::move(ids)), next);
   };
   sql::Statement statement{postgres::kListChildren,
                            {sql::bytea(Bytes(cursor.is_binary() ? cursor.bytes() : "")),
@@ -326,11 +326,12 @@ void PostgresStore::due(ProcessContext& context, store::DueTime until, const sto
       const bool is_named = name && name->is_tuple(2);
       page->push_back({std::move(row), is_named ? ChildKey{(*name)[0], (*name)[1]} : ChildKey{}});
     }
-    return atom("ok");
+    return StoreResult::ok();
   };
-  const auto answer = [page, then = std::move(then)](ProcessContext& in, const Term& result) {
-    if (result.is_atom("ok")) then(in, std::exchange(*page, {}));
-    else then(in, Error{"PostgreSQL has not answered: " + to_text(result, 200)});
+  const auto answer = [page, then = std::move(then)](ProcessContext& in,
+                                                     const StoreResult& result) {
+    if (result) then(in, std::exchange(*page, {}));
+    else then(in, Error{"PostgreSQL has not answered: " + to_text(result.to_term(), 200)});
   };
   session_.submit(context, {postgres::due(until, after, static_cast<std::int64_t>(count)), conclude,
                             answer, postgres::kWriteTimeout});
@@ -422,8 +423,8 @@ void PostgresStore::claim(ProcessContext& context, Contended start) {
     const auto known = holdings_.find(name);
     if (!claimed.claim || (known != holdings_.end() && known->second.serial > serial)) {
       describe(in, name, nullptr, claimed.description);
-      if (is_listed && claimed.description.spec.empty()) return error_answer(atom("deleted"));
-      return error_answer(tuple(atom("held_by"), Term::binary(claimed.previous_holder)));
+      if (is_listed && claimed.description.spec.empty()) return StoreResult(StoreError::deleted);
+      return StoreResult::held_by(claimed.previous_holder);
     }
     const auto ahead = read_ahead_.find(name);
     if (ahead != read_ahead_.end() && ahead->second.serial == serial)
@@ -432,15 +433,13 @@ void PostgresStore::claim(ProcessContext& context, Contended start) {
     erase(name);
     describe(in, name, &(holdings_[name] = {serial, phase, *claimed.claim}), claimed.description);
     if (phase == Phase::ended) review_later(name, {});
-    return atom("ok");
+    return StoreResult::ok();
   };
-  const auto answer = [this, start](ProcessContext& in, const Term& result) {
-    const Term why = result.is_tuple(2) ? result[1] : Term();
-    if (why.is_atom("not_replicated"))
-      return start.then(in, error_answer(atom("store_unavailable")));
-    if (!why.is_tagged("held_by", 2)) return start.then(in, result);
+  const auto answer = [this, start](ProcessContext& in, const StoreResult& result) {
+    if (result.is(StoreError::not_replicated)) return start.then(in, StoreError::store_unavailable);
+    if (!result.is(StoreError::held_by)) return start.then(in, result);
     if (in.time().now < start.until &&
-        is_about_to_release(why[1].bytes(), start.child, in.time().now))
+        is_about_to_release(result.detail().bytes(), start.child, in.time().now))
       contended_.push_back(start);
     else start.then(in, result);
   };
@@ -469,7 +468,7 @@ void PostgresStore::adopt(ProcessContext& context, const ChildKey& child, const 
   set_epoch(name, holdings_.at(name), candidate.epoch);
   holdings_.at(name).as_candidate = candidate.serial;
   for (const auto& [part, state] : candidate.unwritten)
-    commit(context, child, Role::holder, part, state, [](ProcessContext&, const Term&) {});
+    commit(context, child, Role::holder, part, state, [](ProcessContext&, const StoreResult&) {});
 }
 
 // `offered` is {Claim, Hop, HasState}. A BEAM keeps it until the database has it.
@@ -501,9 +500,9 @@ void PostgresStore::submit_claim(ProcessContext& context, const Term& name,
     Holding* const own = find(name, serial);
     describe(in, name, outcome.row(0) ? own : nullptr,
              postgres::describe_result(outcome.results[1]));
-    if (!own) return Term();
+    if (!own) return StoreResult::ok();
     if (!renews) settings_.host->unkeep(kept_key("hop", name));
-    if (!outcome.row(0)) return lose(in, name, *own), Term();
+    if (!outcome.row(0)) return lose(in, name, *own), StoreResult::ok();
     own->claim = outcome.row(0)->bigint(0);
     own->hop = outcome.row(0)->bigint(1);
     if (renews && own->phase == Phase::renewing) {
@@ -511,7 +510,7 @@ void PostgresStore::submit_claim(ProcessContext& context, const Term& name,
       own->was_offered = false;
     }
     raise_highest(in, name, *own, Epoch::none);
-    return Term();
+    return StoreResult::ok();
   };
   session_.submit(context,
                   {{std::move(statement), postgres::describe(row_key(name).digest)}, conclude});
@@ -533,7 +532,7 @@ void PostgresStore::inherit(ProcessContext& context) {
       holding(in, *name);
       review_later(*name, in.time().now + kTablesAreTakenOver);
     }
-    return Term();
+    return StoreResult::ok();
   };
   session_.submit(context, {{{postgres::kHeldNames}}, conclude});
 }
@@ -574,7 +573,7 @@ void PostgresStore::refresh(ProcessContext& context, const std::vector<postgres:
       lists_.stored(in, *name, {});
       row_changed(in, *name, {});
     }
-    return Term();
+    return StoreResult::ok();
   };
   if (!keys.empty())
     session_.submit(context, {{{postgres::kReadChildren, {sql::bytea_array(digests)}}}, conclude});
@@ -686,7 +685,7 @@ void PostgresStore::erase(const Term& name) {
 void PostgresStore::submit_for_backup(ProcessContext& context, postgres::Session& session,
                                       postgres::Request request, Answer then) {
   if (const auto& outage = session_.outage())
-    return then(context, error_answer(Term::binary("PostgreSQL is not available: " + outage->why)));
+    return then(context, StoreResult::permanent("PostgreSQL is not available: " + outage->why));
   request.timeout = 4 * postgres::kWriteTimeout;
   request.answer = std::move(then);
   request.subject = "backup";
@@ -695,8 +694,7 @@ void PostgresStore::submit_for_backup(ProcessContext& context, postgres::Session
 
 void PostgresStore::export_page(ProcessContext& context, const Term& position, Answer then) {
   const auto cursor = read_page_cursor(position);
-  if (!cursor)
-    return then(context, error_answer(Term::binary("no cursor: " + to_text(position, 100))));
+  if (!cursor) return then(context, StoreResult::permanent("no cursor: " + to_text(position, 100)));
   postgres::Request request{read_page(*cursor)};
   request.statements.push_back({postgres::kLastEpoch});
   if (position.is_atom()) request.statements.push_back({postgres::kCountRecords});
@@ -735,7 +733,7 @@ void PostgresStore::import(ProcessContext& context, std::span<const BackupRecord
     std::size_t skipped = 0;
     for (std::size_t i = 1; i < outcome.results.size(); i += postgres::kStatementsOfAnImport)
       if (!postgres::is_imported(outcome.results.subspan(i))) ++skipped;
-    return ok_answer(Term::unsigned_integer(skipped));
+    return StoreResult::ok(Term::unsigned_integer(skipped));
   };
   submit_for_backup(context, session_, std::move(request), std::move(then));
 }

@@ -130,11 +130,11 @@ class PostgresStore final : public Store {
   Holding* find(const Term& name, Serial);
   Holding& holding(ProcessContext&, const Term& name);
   std::optional<Serial> begin_request(ProcessContext&, const ChildKey&, Role, Answer&);
-  Term superseded(ProcessContext&, const Term& name, Serial);
+  StoreResult superseded(ProcessContext&, const Term& name, Serial);
   void submit_for_backup(ProcessContext&, postgres::Session&, postgres::Request, Answer);
   void set_epoch(const Term& name, Holding&, Epoch);
-  Term restored(ProcessContext&, const Term& name, const Term& part, Serial,
-                const postgres::Record&);
+  StoreResult restored(ProcessContext&, const Term& name, const Term& part, Serial,
+                       const postgres::Record&);
   postgres::Takeover takeover(Instant now) const {
     return {session_.may_take_over(now), postgres::kLease};
   }

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "otp/node/process.h"
+#include "storage/interface/store_result.h"
 #include "storage/postgres/sql.h"
 
 namespace supervisorring::postgres {
@@ -24,11 +25,11 @@ struct Outcome {
 };
 
 struct Request {
-  using Answer = std::function<void(ProcessContext&, const Term&)>;
+  using Answer = StoreAnswer;
 
   sql::Transaction statements;  // their parameters begin with $2
   // Takes up the results once they are committed, and returns the answer.
-  std::function<Term(ProcessContext&, const Outcome&)> conclude = {};
+  std::function<StoreResult(ProcessContext&, const Outcome&)> conclude = {};
   Answer answer = {};
   std::optional<Duration> timeout = {};
   bool outlasts_timeout = false;

@@ -5,8 +5,6 @@
 #include <unordered_set>
 #include <utility>
 
-#include "otp/term/answer.h"
-
 namespace supervisorring::postgres {
 namespace {
 
@@ -39,7 +37,7 @@ void RequestQueue::add(Request request, Instant now) {
 
 void RequestQueue::sweep(ProcessContext& context) {
   const Instant now = context.time().now;
-  std::vector<std::pair<Request::Answer, const char*>> answers;
+  std::vector<std::pair<Request::Answer, StoreError>> answers;
   // Returns true if the request is dropped.
   const auto time_out = [&](Queued& each, bool is_sent) {
     if (!each.until || *each.until > now) return false;
@@ -47,7 +45,7 @@ void RequestQueue::sweep(ProcessContext& context) {
     const bool stays =
         is_sent || each.attempt == Attempt::repeated || each.request.outlasts_timeout;
     answers.emplace_back(std::exchange(each.request.answer, {}),
-                         stays ? "not_replicated" : "store_unavailable");
+                         stays ? StoreError::not_replicated : StoreError::store_unavailable);
     return !stays;
   };
   for (Queued& each : sent_) time_out(each, true);
@@ -59,7 +57,7 @@ void RequestQueue::sweep(ProcessContext& context) {
     if (have_all_tried && each.standing == Standing::parked)
       each.standing = Standing::suspect, expects_locks_ = true;
   for (const auto& [answer, why] : answers)
-    if (answer) answer(context, error_answer(atom(why)));
+    if (answer) answer(context, why);
 }
 
 // ---- sending ---------------------------------------------------------------------------------
@@ -141,7 +139,8 @@ void RequestQueue::committed(ProcessContext& context, const sql::Results& result
     const Outcome outcome{
         request.by_arrays ? std::span(&one, 1) : std::span(first, request.statements.size()),
         each.attempt};
-    const Term answer = request.conclude ? request.conclude(context, outcome) : atom("ok");
+    const StoreResult answer =
+        request.conclude ? request.conclude(context, outcome) : StoreResult::ok();
     if (request.answer) request.answer(context, answer);
   }
 }
@@ -167,9 +166,9 @@ bool RequestQueue::refused(ProcessContext& context, std::size_t statement, const
   rolled_back();
   for (const Queued& each : culprits)
     if (each.request.answer)
-      each.request.answer(
-          context, error_answer(each.attempt == Attempt::first ? Term::binary("PostgreSQL: " + why)
-                                                               : atom("not_replicated")));
+      each.request.answer(context, each.attempt == Attempt::first
+                                       ? StoreResult::permanent("PostgreSQL: " + why)
+                                       : StoreError::not_replicated);
   return !culprits.empty();
 }
 

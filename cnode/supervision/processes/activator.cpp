@@ -23,12 +23,10 @@ constexpr Duration kDelegationTimeout = std::chrono::seconds(60);
 // The evicted instance has to be gone before the next one is activated.
 constexpr Duration kReactivationMargin = std::chrono::seconds(1);
 
-// The start of a C++ child gives the store's errors as text.
+// The start of a C++ child gives its errors as text.
 bool is_no_fault_of_the_child(const Term& reason) {
   const auto text = reason.is_atom() || reason.is_binary() ? reason.as_text() : std::nullopt;
-  static constexpr const char* kPassing[] = {"no_quorum",      "superseded", "store_unavailable",
-                                             "not_replicated", "killed",     "noproc"};
-  return (text && std::ranges::count(kPassing, *text) > 0) || reason.is_tagged("held_by", 2) ||
+  return is_refused_claim(reason) || text == "killed" || text == "noproc" ||
          reason.is_tagged("already_started", 2) || reason.is_tagged("no_program", 2) ||
          (reason.is_tuple(2) && reason[0].is_tagged("no_program", 2));
 }
@@ -56,9 +54,9 @@ void reactivate(ProcessContext& context, const Term& supervisor, const std::opti
 }
 
 // Takes the answer of Store::read(). A damaged record has none, so that it can be deleted.
-bool has_unsent_messages(const Term& read) {
-  return read.is_tagged("ok", 2) && read[1].is_tuple(2) &&
-         std::ranges::any_of(read[1][1].elements(), [](const Term& side_row) {
+bool has_unsent_messages(const StoreResult& read) {
+  return read && read.value().is_tuple(2) &&
+         std::ranges::any_of(read.value()[1].elements(), [](const Term& side_row) {
            return kind_of_row(side_row[0].bytes()) == RowKind::message;
          });
 }
@@ -273,7 +271,7 @@ void Activator::forget_passivated(ProcessContext& context, const Term& id) {
   // If this fails, what stays is the initial state.
   if (erased_.erase(id) > 0) {
     parts_.dispatcher.forget({sup_.name, id});
-    parts_.store.remove(context, {sup_.name, id}, [](ProcessContext&, const Term&) {});
+    parts_.store.remove(context, {sup_.name, id}, [](ProcessContext&, const StoreResult&) {});
   }
   local_.forget_holding(id);
   make_room(context);
@@ -281,9 +279,9 @@ void Activator::forget_passivated(ProcessContext& context, const Term& id) {
 
 void Activator::delete_server(ProcessContext& context, const Term& id,
                               const ProcessWork& delete_child, const Answer& then) {
-  const auto decide = [=, this](ProcessContext& own, const Term& read) {
+  const auto decide = [=, this](ProcessContext& own, const StoreResult& read) {
     deleting_.erase(deleting_.find(id));
-    if (read.is_tagged("error", 2) && read[1].is_atom()) return then(own, read);
+    if (read.is_temporary()) return then(own, read.to_term());
     if (has_unsent_messages(read))
       return parts_.dispatcher.access().activate_and_ask(
           own, tuple(sup_.name, id), table_change(atom("always"), {}, atom("delete")),
@@ -292,7 +290,7 @@ void Activator::delete_server(ProcessContext& context, const Term& id,
   };
   deleting_.insert(id);
   parts_.store.read(context, {sup_.name, id},
-                    [decide, self = context.self()](ProcessContext& in, const Term& read) {
+                    [decide, self = context.self()](ProcessContext& in, const StoreResult& read) {
                       in.run_in(self, [=](ProcessContext& own) { decide(own, read); });
                     });
 }

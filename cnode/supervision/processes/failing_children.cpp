@@ -115,7 +115,7 @@ Term count_children_here(const SupervisorState& sup) {
 
 bool change_without_owner(ProcessContext& context, OwnerResolver& resolver, const ViewDriver& views,
                           ChildFaults& faults, Store& store, SupervisorState& sup,
-                          const Term& request, const Store::Answer& then) {
+                          const Term& request, const TermAnswer& then) {
   if (request[0].is_atom("start_child") || !resolver.runs_nowhere(sup, request[1])) return false;
   const ChildKey child{sup.name, request[1]};
   const bool restarts = request[0].is_atom("restart_child");
@@ -133,7 +133,7 @@ bool change_without_owner(ProcessContext& context, OwnerResolver& resolver, cons
   faults.release(context, child, [=, &store](ProcessContext& in, const Term& result) {
     if (!result.is_atom("ok")) then(in, result);
     else if (restarts) then(in, ok_answer(atom("undefined")));
-    else store.remove(in, child, then);
+    else store.remove(in, child, answer_as_term(then));
   });
   return true;
 }

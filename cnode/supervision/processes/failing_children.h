@@ -40,7 +40,7 @@ Term count_children_here(const SupervisorState&);
 // Carries out terminate_child, restart_child or delete_child for a child that no member can own.
 // False: it is another request or another child, and `then` is not called.
 bool change_without_owner(ProcessContext&, OwnerResolver&, const ViewDriver&, ChildFaults&, Store&,
-                          SupervisorState&, const Term& request, const Store::Answer& then);
+                          SupervisorState&, const Term& request, const TermAnswer& then);
 
 // Returns the children that have no owner and are in none of the members' `lists`.
 std::vector<Term> children_without_owner(OwnerResolver&, const ViewDriver&, SupervisorState&,

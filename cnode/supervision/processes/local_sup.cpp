@@ -232,11 +232,11 @@ void LocalSup::start(ProcessContext& context, const SupStart& start) {
     return start_admitted(context, start);
   unadmitted_.insert(start.token);
   const auto admitted = [this, start, self = context.self()](ProcessContext& in,
-                                                             const Term& result) {
+                                                             const StoreResult& result) {
     in.run_in(self, [this, start, result](ProcessContext& own) {
       if (unadmitted_.erase(start.token) == 0) return;
-      if (result.is_atom("ok")) start_admitted(own, start);
-      else sup_->local->start_failed(start.token, result[1], own.time().now);
+      if (result) start_admitted(own, start);
+      else sup_->local->start_failed(start.token, result.reason(), own.time().now);
       perform(own);
     });
   };
@@ -341,20 +341,20 @@ void LocalSup::native_started(ProcessContext& context, StartToken token, const T
 void LocalSup::restore(ProcessContext& context, const Term& id, Role role, Restored then) {
   if (!parts_.store.may_have({sup_->name, id})) return then(context, std::optional<Term>());
   const Store::Answer restored = [self = context.self(), then = std::move(then)](
-                                     ProcessContext& in, const Term& result) {
+                                     ProcessContext& in, const StoreResult& result) {
     in.run_in(self, [then, result](ProcessContext& own) {
-      if (result.is_tagged("error", 2))
-        return then(own, Error{result[1].as_text().value_or(to_text(result[1], 200))});
-      if (!result[1].is_tuple(2)) return then(own, std::optional<Term>());
-      const Result<Term> state = decode_state(result[1][0].bytes());
-      if (state) then(own, std::optional(server::with_side_rows(*state, result[1][1])));
+      if (!result)
+        return then(own, Error{result.reason().as_text().value_or(to_text(result.reason(), 200))});
+      if (!result.value().is_tuple(2)) return then(own, std::optional<Term>());
+      const Result<Term> state = decode_state(result.value()[0].bytes());
+      if (state) then(own, std::optional(server::with_side_rows(*state, result.value()[1])));
       else then(own, Error{state.error()});
     });
   };
   const ChildKey child{sup_->name, id};
   parts_.store.look(context, child, role,
-                    [=, &store = parts_.store](ProcessContext& in, const Term& found) {
-                      if (found.is_tagged("ok", 2) && found[1].is_atom("true"))
+                    [=, &store = parts_.store](ProcessContext& in, const StoreResult& found) {
+                      if (found && found.value().is_atom("true"))
                         store.restore(in, child, role, Term(), restored);
                       else restored(in, found);
                     });
@@ -430,7 +430,7 @@ void LocalSup::exit_child(ProcessContext& context, const SupExitChild& exit) {
 // added: the list may not name yet what ended at once.
 void LocalSup::forget(ProcessContext& context, const Term& id) {
   if (sup_->is_unlisted(id)) return activator_->forget_passivated(context, id);
-  parts_.store.remove(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
+  parts_.store.remove(context, {sup_->name, id}, [](ProcessContext&, const StoreResult&) {});
   parts_.faults.release(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
   // A temporary child is in no list, and in the table no more.
   if (!sup_->list->spreads_itself() || !sup_->local->find(id)) return;
@@ -472,8 +472,8 @@ Store::Answer counting_save(ProcessContext& context, const SupervisorState& sup,
                             const Commit& commit, Store::Answer then) {
   if (!sup.flags.on_demand) return then;
   return [stats = sup.servers, id, bytes = commit.state.size, began = context.time().now,
-          then = std::move(then)](ProcessContext& in, const Term& result) {
-    if (result.is_atom("ok")) stats->saved(id, bytes, in.time().now - began, in.time().now);
+          then = std::move(then)](ProcessContext& in, const StoreResult& result) {
+    if (result) stats->saved(id, bytes, in.time().now - began, in.time().now);
     then(in, result);
   };
 }
@@ -659,7 +659,7 @@ LocalSup::Answer LocalSup::after_forgetting(const Term& id, Answer then) {
       in.run_in(self, [=](ProcessContext& own) { then(own, result); });
     };
     parts_.dispatcher.forget({sup_->name, id});
-    parts_.store.remove(context, {sup_->name, id}, removed);
+    parts_.store.remove(context, {sup_->name, id}, answer_as_term(removed));
   };
 }
 

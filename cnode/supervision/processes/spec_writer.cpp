@@ -55,7 +55,8 @@ void SpecWriter::keep(ProcessContext& context, const Term& sup, const Term& spec
     // In another view, a repeat of the request may have been acknowledged by another member.
     const bool in_doubt =
         views_.promised() != promised || ring_.minority() || (views_.view() && !views_.is_active());
-    if ((in_doubt && !result[1].is_binary()) || result[1].is_atom("superseded"))
+    const StoreResult error = StoreResult::from_term(result);
+    if ((in_doubt && error.is_temporary()) || error.is(StoreError::superseded))
       return then(in, result);
     stop_again(in, sup, child, [=](ProcessContext& end) { then(end, result); });
   };

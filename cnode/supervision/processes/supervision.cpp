@@ -41,7 +41,7 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
     else save(context, std::nullopt, std::move(then));
   });
   native.set_commit(
-      [this](ProcessContext& context, const Term& record, const Term& edits, Store::Answer then) {
+      [this](ProcessContext& context, const Term& record, const Term& edits, TermAnswer then) {
         save(context, commit_in(record, edits), std::move(then));
       });
   node.at_start([this, top = std::move(top)](ProcessContext& context) {
@@ -135,8 +135,9 @@ void Supervision::save(ProcessContext& context, std::optional<Commit> commit,
   for (const auto& [name, sup] : state_->supervisors) {
     const auto instance = sup->local_process ? sup->local_process->identify(child) : std::nullopt;
     if (!instance) continue;
-    const auto tell = [child, then = std::move(then)](ProcessContext& in, const Term& result) {
-      in.run_in(child, [then, result](ProcessContext& own) { then(own, result); });
+    const auto tell = [child, then = std::move(then)](ProcessContext& in,
+                                                      const StoreResult& result) {
+      in.run_in(child, [then, result](ProcessContext& own) { then(own, result.to_term()); });
     };
     const ChildKey key{sup->name, instance->first};
     if (!commit) return state_->stores.store.claim_epoch(context, key, instance->second, tell);

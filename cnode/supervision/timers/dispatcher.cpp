@@ -77,8 +77,8 @@ Store::Answer Dispatcher::watching(ProcessContext& context, const ChildKey& chil
     if (kind_of_row(row.name)) first = std::min(first, wall_ms(row.due));
   if (first == kParked || role != Role::holder) return then;
   return [this, child, first, began = wall_ms(context), then = std::move(then)](
-             ProcessContext& in, const Term& result) {
-    if (result.is_atom("ok")) set_alarm(in, tuple(child.supervisor, child.id), first, began);
+             ProcessContext& in, const StoreResult& result) {
+    if (result) set_alarm(in, tuple(child.supervisor, child.id), first, began);
     then(in, result);
   };
 }

@@ -25,12 +25,13 @@ ServerAnswer read_served(const CallResult& result) {
   return {is_refusal ? unavailable : failed, value};
 }
 
-Result<std::vector<MessageRow>> message_rows_in(const Term& read, std::optional<RowKind> only) {
-  if (!read.is_tagged("ok", 2)) return Error{read[1].as_text().value_or(to_text(read[1], 200))};
+Result<std::vector<MessageRow>> message_rows_in(const StoreResult& read,
+                                                std::optional<RowKind> only) {
+  if (!read) return Error{read.reason().as_text().value_or(to_text(read.reason(), 200))};
   std::vector<MessageRow> rows;
-  if (read[1].is_nil()) return rows;
+  if (read.value().is_nil()) return rows;
   try {
-    for (const Term& side_row : read[1][1].elements())
+    for (const Term& side_row : read.value()[1].elements())
       if (const auto kind = kind_of_row(side_row[0].bytes()); kind && (!only || kind == only))
         rows.push_back(MessageRow::decode(side_row));
   } catch (const BadTerm& error) { return Error{error.what()}; }
@@ -124,7 +125,7 @@ void ServerAccess::read(ProcessContext& context, const Term& server, Rows then,
                         std::optional<RowKind> only) const {
   store_.read(context, {server[0], server[1]},
               [only, self = context.self(), then = std::move(then)](ProcessContext& in,
-                                                                    const Term& result) {
+                                                                    const StoreResult& result) {
                 in.run_in(self,
                           [=](ProcessContext& own) { then(own, message_rows_in(result, only)); });
               });

@@ -18,7 +18,7 @@ TEST_F(CandidateEpochs, OneThatIsGrantedAfterTheAdoptionBelongsToTheHolder) {
   const auto claim = [&](ProcessContext& context) {
     state->stores.checkpoints.claim_epoch(
         context, child, Role::candidate,
-        [&](ProcessContext&, const Term& answer) { epochs.push_back(answer); });
+        [&](ProcessContext&, const StoreResult& answer) { epochs.push_back(answer.to_term()); });
   };
   // The store is unavailable from the installation of a view until all members have confirmed it.
   net.run("a@h", [&](ProcessContext& context) { state->views.renew(context); });

@@ -27,9 +27,11 @@ class DatabaseSession : public NodePair, private sql::Connection, private Sessio
     Request request{{{text, {sql::bytea(key), sql::bytea("part")}}}};
     request.conclude = [](ProcessContext&, const Outcome& outcome) {
       const bool is_first = outcome.attempt == Attempt::first;
-      return atom(outcome.row() ? "row" : is_first ? "none" : "repeated");
+      return StoreResult(atom(outcome.row() ? "row" : is_first ? "none" : "repeated"));
     };
-    request.answer = [this](ProcessContext&, const Term& it) { answers += to_text(it) + " "; };
+    request.answer = [this](ProcessContext&, const StoreResult& it) {
+      answers += to_text(it.to_term()) + " ";
+    };
     request.timeout = kWriteTimeout;
     request.by_arrays = text == kByArrays;
     net.run(kA, [&](ProcessContext& context) { session.submit(context, request); });
@@ -159,7 +161,7 @@ TEST_F(DatabaseSession, ALockedRowDelaysOnlyTheRequestsOfItsChildWhichKeepTheirO
   for (const char* key : {"a", "b", "c", "locked", "d", "e"}) submit(kByArrays, key);
   submit(kTwo, "locked");
   submit(kOne, "b");
-  const auto flushed = [this](ProcessContext&, const Term&) { answers += "flushed"; };
+  const auto flushed = [this](ProcessContext&, const StoreResult&) { answers += "flushed"; };
   net.run(kA, [&](ProcessContext& context) { session.submit(context, {.answer = flushed}); });
   serve("locked");
   EXPECT_EQ(std::exchange(answers, ""), "none none none none none none ");

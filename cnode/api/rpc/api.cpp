@@ -318,19 +318,15 @@ void define_supervisorring(Node& node, const State& state) {
   });
   define("save_bytes", 5, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!a[4].is_binary()) return done(RpcError{atom("error"), atom("badarg")});
-    state->stores.store.save(ctx, {a[0], a[1]}, role_of(a[2]), a[3],
-                             store::Value::of(Bytes(a[4].bytes())),
-                             to_store_answer(std::move(done)));
+    state->committer.commit(ctx, Committer::Source::beam_checkpoint, {a[0], a[1]}, role_of(a[2]),
+                            a[3], {store::Value::of(Bytes(a[4].bytes()))},
+                            to_store_answer(std::move(done)));
   });
   define("commit_bytes", 6, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     auto commit = commit_in(a[4], a[5]);
     if (!commit) return done(RpcError{atom("error"), atom("badarg")});
-    Store::Answer then = to_store_answer(std::move(done));
-    if (const SupervisorState* const sup = state->find(a[0]))
-      then = counting_save(ctx, *sup, a[1], *commit, std::move(then));
-    then = state->dispatcher.watching(ctx, {a[0], a[1]}, role_of(a[2]), *commit, std::move(then));
-    state->stores.store.commit(ctx, {a[0], a[1]}, role_of(a[2]), a[3], *std::move(commit),
-                               std::move(then));
+    state->committer.commit(ctx, Committer::Source::beam_server, {a[0], a[1]}, role_of(a[2]), a[3],
+                            *std::move(commit), to_store_answer(std::move(done)));
   });
   define("which_children", 1, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!a[0].is_atom()) return done(RpcError{atom("error"), atom("badarg")});

@@ -60,11 +60,6 @@ class Store {
   virtual void restore(ProcessContext&, const ChildKey&, Role, const Term& part, Answer) = 0;
   // Answers ok or an error.
   virtual void commit(ProcessContext&, const ChildKey&, Role, const Term& part, Commit, Answer) = 0;
-  // The same, and the side rows stay as they are.
-  void save(ProcessContext& context, const ChildKey& child, Role role, const Term& part,
-            store::Value state, Answer then) {
-    commit(context, child, role, part, {std::move(state)}, std::move(then));
-  }
   // Answers {ok, Epoch} with an epoch above all of the child's, or an error.
   virtual void claim_epoch(ProcessContext&, const ChildKey&, Role, Answer) = 0;
 

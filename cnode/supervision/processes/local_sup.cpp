@@ -468,16 +468,6 @@ void LocalSup::to_manager(ProcessContext& context,
   });
 }
 
-Store::Answer counting_save(ProcessContext& context, const SupervisorState& sup, const Term& id,
-                            const Commit& commit, Store::Answer then) {
-  if (!sup.flags.on_demand) return then;
-  return [stats = sup.servers, id, bytes = commit.state.size, began = context.time().now,
-          then = std::move(then)](ProcessContext& in, const StoreResult& result) {
-    if (result) stats->saved(id, bytes, in.time().now - began, in.time().now);
-    then(in, result);
-  };
-}
-
 // ---- requests --------------------------------------------------------------------------------
 
 // `here` carries the request out if this member holds the child, or is to start it. Otherwise

@@ -169,8 +169,4 @@ class LocalSup : public Process {
   std::unique_ptr<Activator> activator_;
 };
 
-// Returns `then`, and has the save counted if it is that of a server on demand.
-Store::Answer counting_save(ProcessContext&, const SupervisorState&, const Term& id, const Commit&,
-                            Store::Answer then);
-
 }  // namespace supervisorring

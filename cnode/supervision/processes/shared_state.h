@@ -32,6 +32,7 @@
 #include "storage/interface/dropped_states.h"
 #include "storage/stores.h"
 #include "supervision/processes/child_host.h"
+#include "supervision/processes/committer.h"
 #include "supervision/processes/leave_state.h"
 #include "supervision/processes/spec_writer.h"
 #include "supervision/processes/top_sup.h"
@@ -89,6 +90,7 @@ struct SupervisionState {
   OwnerResolver resolver{ring, settings, peers, views, supervisors, draining, weights, faults};
   SpecWriter keeper{ring, peers, supervisors, views, resolver};
   Dispatcher dispatcher{peers, views, supervisors, resolver, stores.store};
+  Committer committer{supervisors, dispatcher, stores.store};
 
   // Call it before the node starts.
   void set_host(Host& host, HostFactory& its_factory) {

@@ -29,20 +29,60 @@ std::vector<Term> beams_for(const SupervisionState& all, const Term& id) {
   return beams;
 }
 
+struct CallingChild {
+  ChildKey key;
+  Role role;
+};
+
+// Finds the C++ child in whose process `context` is.
+std::optional<CallingChild> calling_child(ProcessContext& context, const Supervisors& supervisors) {
+  for (const auto& [name, sup] : supervisors) {
+    if (!sup->local_process) continue;
+    if (const auto instance = sup->local_process->identify(context.self()))
+      return CallingChild{{sup->name, instance->first}, instance->second};
+  }
+  return std::nullopt;
+}
+
+Store::Answer answer_in_caller(ProcessContext& context, TermAnswer then) {
+  return [child = context.self(), then = std::move(then)](ProcessContext& in,
+                                                          const StoreResult& result) {
+    in.run_in(child, [then, answer = result.to_term()](ProcessContext& own) { then(own, answer); });
+  };
+}
+
+void claim_epoch_for_caller(ProcessContext& context, SupervisionState& all, TermAnswer then) {
+  const auto child = calling_child(context, all.supervisors);
+  if (!child) return then(context, error_answer(atom("no_supervisor")));
+  all.stores.store.claim_epoch(context, child->key, child->role,
+                               answer_in_caller(context, std::move(then)));
+}
+
+void commit_for_caller(ProcessContext& context, SupervisionState& all, Commit commit,
+                       TermAnswer then) {
+  const auto child = calling_child(context, all.supervisors);
+  if (!child) return then(context, error_answer(atom("no_supervisor")));
+  all.committer.commit(context, Committer::Source::native, child->key, child->role, Term(),
+                       std::move(commit), answer_in_caller(context, std::move(then)));
+}
+
 }  // namespace
 
 Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& workers,
                          NativeRuntime& native, Top top, const DatabaseOptions& database)
     : state_(std::make_shared<SupervisionState>(view, workers, native, database)) {
   native.set_beams([all = state_.get()](const Term& id) { return beams_for(*all, id); });
-  native.set_checkpoint([this](ProcessContext& context, std::optional<Term> state,
-                               std::function<void(ProcessContext&, const Term&)> then) {
-    if (state) save(context, Commit{store::Value::of(external_form(*state))}, std::move(then));
-    else save(context, std::nullopt, std::move(then));
+  native.set_claim_epoch([this](ProcessContext& context, TermAnswer then) {
+    claim_epoch_for_caller(context, *state_, std::move(then));
+  });
+  native.set_checkpoint([this](ProcessContext& context, const Term& state, TermAnswer then) {
+    commit_for_caller(context, *state_, {store::Value::of(external_form(state))}, std::move(then));
   });
   native.set_commit(
       [this](ProcessContext& context, const Term& record, const Term& edits, TermAnswer then) {
-        save(context, commit_in(record, edits), std::move(then));
+        auto commit = commit_in(record, edits);
+        if (!commit) return then(context, error_answer(binary("the server's record is malformed")));
+        commit_for_caller(context, *state_, *std::move(commit), std::move(then));
       });
   node.at_start([this, top = std::move(top)](ProcessContext& context) {
     const auto spawn = [&](std::unique_ptr<Process> process, const Term& name, TrapExit trap) {
@@ -126,36 +166,6 @@ std::unique_ptr<Process> Supervision::join_guard(const Term& from, std::vector<T
   const JoinGuardParts parts{all.ring,   all.peers,   all.supervisors, all.resolver,
                              all.stores, all.workers, all.top};
   return all.factory->join_guard(parts, from, std::move(members));
-}
-
-// For the C++ child that calls it.
-void Supervision::save(ProcessContext& context, std::optional<Commit> commit,
-                       std::function<void(ProcessContext&, const Term&)> then) {
-  const Term child = context.self();
-  for (const auto& [name, sup] : state_->supervisors) {
-    const auto instance = sup->local_process ? sup->local_process->identify(child) : std::nullopt;
-    if (!instance) continue;
-    const auto tell = [child, then = std::move(then)](ProcessContext& in,
-                                                      const StoreResult& result) {
-      in.run_in(child, [then, result](ProcessContext& own) { then(own, result.to_term()); });
-    };
-    const ChildKey key{sup->name, instance->first};
-    if (!commit) return state_->stores.store.claim_epoch(context, key, instance->second, tell);
-    const Store::Answer saved =
-        state_->dispatcher.watching(context, key, instance->second, *commit,
-                                    counting_save(context, *sup, key.id, *commit, tell));
-    // A candidate that has its state serves the callers that have found it by its registered name.
-    // Their replies must wait for a real write.
-    const auto as_holder = [all = state_.get(), key, commit, saved](ProcessContext& in) {
-      all->stores.store.commit(in, key, Role::holder, Term(), *commit, saved);
-    };
-    if (instance->second == Role::candidate &&
-        sup->local_process->instances().run_when_adopted(key.id, as_holder))
-      return;
-    return state_->stores.store.commit(context, key, instance->second, Term(), *std::move(commit),
-                                       saved);
-  }
-  then(context, error_answer(atom("no_supervisor")));
 }
 
 void Supervision::ring_changed(ProcessContext& context) {

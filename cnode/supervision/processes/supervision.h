@@ -53,9 +53,6 @@ class Supervision final : public ProcessFactory {
   std::unique_ptr<Process> join_guard(const Term& from, std::vector<Term> members) override;
 
  private:
-  void save(ProcessContext&, std::optional<Commit> commit,
-            std::function<void(ProcessContext&, const Term&)> then);
-
   std::shared_ptr<SupervisionState> state_;
 };
 

@@ -421,7 +421,7 @@ void NativeChild::perform_epoch(ProcessContext& context, const ChildAction& acti
     strand_->push({Event::answer_ok, 0, number, result[1]});
   };
   if (rare().number > 0) answer(context, tuple(atom("ok"), integer(rare().number)));
-  else runtime_.checkpoint(context, std::nullopt, answer);
+  else runtime_.claim_epoch(context, answer);
 }
 
 void NativeChild::perform_checkpoint(ProcessContext& context, const ChildAction& action) {

@@ -29,6 +29,7 @@ struct NativeRuntime::Impl {
   Term control;  // a reference, once there is a janitor
   Checkpoint checkpoint;
   CommitServer commit;
+  ClaimEpoch claim_epoch;
   Beams beams = [](const Term&) { return std::vector<Term>(); };
   StuckCallbacks callbacks;
   std::size_t running = 0;

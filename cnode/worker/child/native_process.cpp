@@ -95,6 +95,8 @@ void NativeRuntime::set_checkpoint(Checkpoint checkpoint) {
 
 void NativeRuntime::set_commit(CommitServer commit) { impl_->commit = std::move(commit); }
 
+void NativeRuntime::set_claim_epoch(ClaimEpoch claim) { impl_->claim_epoch = std::move(claim); }
+
 void NativeRuntime::set_beams(Beams beams) { impl_->beams = std::move(beams); }
 
 bool NativeRuntime::stuck(const Term& pid) const { return impl_->dying.contains(pid); }

@@ -202,7 +202,7 @@ class Saver : public GenServer {
 
 // With nobody who waits for it, nobody heard of it.
 TEST_F(NativeNodes, AStateThatCannotBeSavedIsWorthALine) {
-  runtimes.at(kA).set_checkpoint([](ProcessContext& context, std::optional<Term>,
+  runtimes.at(kA).set_checkpoint([](ProcessContext& context, const Term&,
                                     const std::function<void(ProcessContext&, const Term&)>& then) {
     then(context, parse_term("{error, <<\"too large\">>}").value());
   });

@@ -8,7 +8,7 @@
 
 -type time() :: supervisorring_requests:time().
 -type kind() :: timer | message | receipt | dead.
--type lane() :: {kind(), Key :: term()}.
+-type queue_id() :: {kind(), Key :: term()}.
 -type id() :: {Origin :: binary(), Counter :: pos_integer()}.
 %% What a handler asks for. Its message is in the external format.
 -type post() :: {tell, supervisorring:child_name(), binary()}
@@ -17,7 +17,7 @@
 -type job() :: {cast | info, binary()} | delete.
 -type edits() :: #{Name :: binary() => supervisorring_checkpoint:side_row() | erase}.
 
--record(row, {lane :: lane(),
+-record(row, {queue :: queue_id(),
               id :: id(),
               due :: time(),
               body :: tuple(),
@@ -26,8 +26,8 @@
 -record(table, {origin :: binary(),
                 next = 1 :: pos_integer(), % the next number, and the next counter
                 rows = #{} :: #{Number :: pos_integer() => #row{}},
-                lanes = #{} :: #{lane() => gb_sets:set(pos_integer())},
-                %% It has the first row of each lane.
+                queues = #{} :: #{queue_id() => gb_sets:set(pos_integer())},
+                %% It has the first row of each queue.
                 heads :: gb_sets:set({time(), pos_integer()}),
                 bytes = #{} :: #{kind() => non_neg_integer()},
                 edits = #{} :: edits()}).
@@ -49,8 +49,8 @@ load_row({<<Letter, Number:64>>, Due, Bytes}, Before)
   when Letter =:= $t; Letter =:= $m; Letter =:= $i; Letter =:= $d ->
     #table{next = Next} = Table = used(Before),
     case binary_to_term(Bytes) of
-        {?FORMAT, Lane, Id, Body} ->
-            Row = #row{lane = Lane, id = Id, due = Due, body = Body, bytes = byte_size(Bytes)},
+        {?FORMAT, Queue, Id, Body} ->
+            Row = #row{queue = Queue, id = Id, due = Due, body = Body, bytes = byte_size(Bytes)},
             insert(Number, Row, remove(Number, Table#table{next = max(Next, Number + 1)}));
         _ -> exit({bad_state, unknown_format})
     end;
@@ -87,8 +87,8 @@ activate(Posts, Table) ->
     Execute = fun({Post, Now}, Acc) -> ensure(operation(Post, Now), Acc) end,
     lists:foldl(Execute, used(Table), Posts).
 
-ensure({set, Lane, _, {_, Bytes, _, Every, _}} = Operation, #table{rows = Rows} = Table) ->
-    case [{Number, map_get(Number, Rows)} || {_, Number} <- head(Lane, Table)] of
+ensure({set, Queue, _, {_, Bytes, _, Every, _}} = Operation, #table{rows = Rows} = Table) ->
+    case [{Number, map_get(Number, Rows)} || {_, Number} <- head(Queue, Table)] of
         [{_, #row{body = {_, Bytes, _, Every, _}}}] -> Table;
         [{Number, #row{body = {Callback, _, At, Every, Crashes}} = Row}] ->
             put_row(Number, Row#row{body = {Callback, Bytes, At, Every, Crashes}}, never, Table);
@@ -112,7 +112,7 @@ drop_own(unused) ->
     unused;
 drop_own(#table{rows = Rows} = Table) ->
     lists:foldl(fun erase_row/2, Table,
-                [Number || {Number, #row{lane = {Kind, _}}} <- maps:to_list(Rows),
+                [Number || {Number, #row{queue = {Kind, _}}} <- maps:to_list(Rows),
                            Kind =:= timer orelse Kind =:= dead]).
 
 %% For the dispatcher
@@ -122,7 +122,7 @@ drop_own(#table{rows = Rows} = Table) ->
           {reply, term()} | {done, job() | [], table()}.
 serve({'$messages', Busy}, Now, Before) ->
     #table{heads = Heads} = Table = used(Before),
-    {reply, due_lanes(gb_sets:iterator(Heads), maps:from_keys(Busy, []), Now, [], Table)};
+    {reply, due_queues(gb_sets:iterator(Heads), maps:from_keys(Busy, []), Now, [], Table)};
 serve({'$messages', Guard, Operations, Job}, _Now, Before) ->
     Execute = fun(Operation, Table) -> execute(Operation, for_new_rows, Table) end,
     try
@@ -142,31 +142,31 @@ guard({has, Number, Id}, #table{rows = Rows} = Table) ->
         #{Number := #row{id = Id}} -> {holds, Table};
         #{} -> stale
     end;
-guard({next, Lane, Previous, Counter, Due}, #table{rows = Rows} = Table) ->
-    Seen = case head(Lane, Table) of
+guard({next, Queue, Previous, Counter, Due}, #table{rows = Rows} = Table) ->
+    Seen = case head(Queue, Table) of
                [{_, Number}] -> element(1, (map_get(Number, Rows))#row.body);
                [] -> 0
            end,
-    Receipt = {set, Lane, Due, {max(Seen, Counter), false}},
+    Receipt = {set, Queue, Due, {max(Seen, Counter), false}},
     if
         Seen < Previous -> early;
         Counter =< Seen -> {repeated, execute(Receipt, for_new_rows, Table)};
         true -> {holds, execute(Receipt, for_new_rows, Table)}
     end.
 
-due_lanes(Heads, Busy, Now, Listed, #table{rows = Rows, lanes = Lanes} = Table) ->
+due_queues(Heads, Busy, Now, Listed, #table{rows = Rows, queues = Queues} = Table) ->
     case gb_sets:next(Heads) of
         none -> {lists:reverse(Listed), none};
         {{Due, Head}, Rest} ->
-            #row{lane = Lane} = map_get(Head, Rows),
+            #row{queue = Queue} = map_get(Head, Rows),
             if
-                is_map_key(Lane, Busy) -> due_lanes(Rest, Busy, Now, Listed, Table);
+                is_map_key(Queue, Busy) -> due_queues(Rest, Busy, Now, Listed, Table);
                 Due > Now; length(Listed) =:= ?LISTED_LANES -> {lists:reverse(Listed), Due};
                 true ->
-                    Numbers = map_get(Lane, Lanes),
+                    Numbers = map_get(Queue, Queues),
                     First = first_rows(gb_sets:iterator(Numbers), ?LISTED_ROWS, Rows),
-                    Entry = {Lane, gb_sets:size(Numbers), First},
-                    due_lanes(Rest, Busy, Now, [Entry | Listed], Table)
+                    Entry = {Queue, gb_sets:size(Numbers), First},
+                    due_queues(Rest, Busy, Now, [Entry | Listed], Table)
             end
     end.
 
@@ -180,12 +180,12 @@ first_rows(Numbers, Left, Rows) ->
 
 %% Changes. They throw `full'.
 
-execute({Verb, Lane, Due, Body}, Limit, #table{origin = Origin, next = Next} = Table) ->
-    Number = case {Verb, head(Lane, Table)} of {set, [{_, Old}]} -> Old; _ -> Next end,
-    put_row(Number, #row{lane = Lane, id = {Origin, Next}, due = Due, body = Body}, Limit,
+execute({Verb, Queue, Due, Body}, Limit, #table{origin = Origin, next = Next} = Table) ->
+    Number = case {Verb, head(Queue, Table)} of {set, [{_, Old}]} -> Old; _ -> Next end,
+    put_row(Number, #row{queue = Queue, id = {Origin, Next}, due = Due, body = Body}, Limit,
             Table#table{next = Next + 1});
-execute({clear, Lane}, _Limit, #table{lanes = Lanes} = Table) ->
-    gb_sets:fold(fun erase_row/2, Table, maps:get(Lane, Lanes, gb_sets:new()));
+execute({clear, Queue}, _Limit, #table{queues = Queues} = Table) ->
+    gb_sets:fold(fun erase_row/2, Table, maps:get(Queue, Queues, gb_sets:new()));
 execute({erase, Number, Id}, _Limit, #table{rows = Rows} = Table) ->
     case Rows of
         #{Number := #row{id = Id}} -> erase_row(Number, Table);
@@ -198,8 +198,8 @@ execute({update, Number, Id, Due, Body}, Limit, #table{rows = Rows} = Table) ->
         #{} -> Table
     end.
 
-put_row(Number, #row{lane = {Kind, _} = Lane, id = Id, due = Due} = Row, Limit, Before) ->
-    Bytes = term_to_binary({?FORMAT, Lane, Id, Row#row.body}, [{minor_version, 2}]),
+put_row(Number, #row{queue = {Kind, _} = Queue, id = Id, due = Due} = Row, Limit, Before) ->
+    Bytes = term_to_binary({?FORMAT, Queue, Id, Row#row.body}, [{minor_version, 2}]),
     #table{bytes = #{Kind := Total}, edits = Edits} = Table =
         insert(Number, Row#row{bytes = byte_size(Bytes)}, remove(Number, Before)),
     IsLimited = Limit =:= always orelse
@@ -214,34 +214,35 @@ limit(_Kind) -> ?MAX_BACKLOG_BYTES.
 erase_row(Number, #table{rows = Rows, edits = Edits} = Table) ->
     remove(Number, Table#table{edits = Edits#{name(Number, map_get(Number, Rows)) => erase}}).
 
-name(Number, #row{lane = {Kind, _}}) ->
+name(Number, #row{queue = {Kind, _}}) ->
     <<(map_get(Kind, #{timer => $t, message => $m, receipt => $i, dead => $d})), Number:64>>.
 
 %% The indexes
 
-insert(Number, #row{lane = Lane, bytes = Bytes} = Row, #table{rows = Rows} = Table) ->
-    Numbers = maps:get(Lane, Table#table.lanes, gb_sets:new()),
-    set_lane(Lane, gb_sets:insert(Number, Numbers), Rows#{Number => Row}, Bytes, Table).
+insert(Number, #row{queue = Queue, bytes = Bytes} = Row, #table{rows = Rows} = Table) ->
+    Numbers = maps:get(Queue, Table#table.queues, gb_sets:new()),
+    set_queue(Queue, gb_sets:insert(Number, Numbers), Rows#{Number => Row}, Bytes, Table).
 
-remove(Number, #table{rows = Rows, lanes = Lanes} = Table) ->
+remove(Number, #table{rows = Rows, queues = Queues} = Table) ->
     case maps:take(Number, Rows) of
-        {#row{lane = Lane, bytes = Bytes}, Rest} ->
-            set_lane(Lane, gb_sets:delete(Number, map_get(Lane, Lanes)), Rest, -Bytes, Table);
+        {#row{queue = Queue, bytes = Bytes}, Rest} ->
+            set_queue(Queue, gb_sets:delete(Number, map_get(Queue, Queues)), Rest, -Bytes, Table);
         error -> Table
     end.
 
-set_lane({Kind, _} = Lane, Numbers, Rows, Growth, #table{lanes = Lanes, bytes = Bytes} = Before) ->
+set_queue({Kind, _} = Queue, Numbers, Rows, Growth,
+          #table{queues = Queues, bytes = Bytes} = Before) ->
     Table = Before#table{rows = Rows, bytes = Bytes#{Kind => maps:get(Kind, Bytes, 0) + Growth},
-                         lanes = case gb_sets:is_empty(Numbers) of
-                                     true -> maps:remove(Lane, Lanes);
-                                     false -> Lanes#{Lane => Numbers}
-                                 end},
-    Others = lists:foldl(fun gb_sets:delete/2, Before#table.heads, head(Lane, Before)),
-    Table#table{heads = lists:foldl(fun gb_sets:insert/2, Others, head(Lane, Table))}.
+                         queues = case gb_sets:is_empty(Numbers) of
+                                      true -> maps:remove(Queue, Queues);
+                                      false -> Queues#{Queue => Numbers}
+                                  end},
+    Others = lists:foldl(fun gb_sets:delete/2, Before#table.heads, head(Queue, Before)),
+    Table#table{heads = lists:foldl(fun gb_sets:insert/2, Others, head(Queue, Table))}.
 
-head(Lane, #table{lanes = Lanes, rows = Rows}) ->
-    case Lanes of
-        #{Lane := Numbers} ->
+head(Queue, #table{queues = Queues, rows = Rows}) ->
+    case Queues of
+        #{Queue := Numbers} ->
             Number = gb_sets:smallest(Numbers),
             [{(map_get(Number, Rows))#row.due, Number}];
         #{} -> []

@@ -56,7 +56,7 @@ static std::vector<std::string> fuzz_seeds() {
   clock.raise(dot), clock.raise(own);
   const Version version{dot, Epoch{2}, 2, Value::of("w")};
   const Record record{{"k", ""}, {version}, clock}, lost{{"l", ""}, {}, clock, Epoch::none, true};
-  const Status status{dot.writer, ViewId{1}, Fill::whole, DiskState::working, clock, clock};
+  const Status status{dot.writer, ViewId{1}, CopyState::whole, DiskState::working, clock, clock};
   const Change change{dot, record.key, {own}, {}, version, own, true, {{"a"}, {{"b", {}, "c"}}}};
   return {bytes({status, Changes{dot.writer, 1, true, {change}},
                  Ack{own.writer, ViewId{1}, 2, 2, clock}, Fetch{1, clock}, Repair{record.key}}),

@@ -61,7 +61,7 @@ class StatesOnDisk : public ::testing::Test {
     return tuple(integer(id), binary(id % 500 == 0 ? std::string(3'000, 'L') : "small"));
   }
   void expect_fixture() {
-    EXPECT_EQ(replica->header().fill, store::Fill::whole);
+    EXPECT_EQ(replica->header().copy_state, store::CopyState::whole);
     EXPECT_EQ(replica->header().records, 2'501u);
     for (int id = 1; id <= 2'500; ++id) ASSERT_EQ(get(integer(id)), state_in_fixture(id));
     EXPECT_EQ(get(parse_term("#{tenant => <<\"x\">>, id => 1}").value()), atom("of_a_map"));
@@ -153,7 +153,7 @@ TEST_F(StatesOnDisk, ThatAreCondemnedLeaveAPartialReplicaAtEveryStart) {
   file->condemn();
   for (int start = 0; start < 2; ++start) {
     open();
-    EXPECT_EQ(replica->header().fill, store::Fill::partial);
+    EXPECT_EQ(replica->header().copy_state, store::CopyState::partial);
   }
   EXPECT_TRUE(fs::exists(directory.path("states.db.damaged")));
   EXPECT_FALSE(fs::exists(directory.path("states.db.damaged.1")));
@@ -165,7 +165,7 @@ TEST_F(StatesOnDisk, ThatAreCondemnedAndForgottenLeaveANewStore) {
   close();
   forget_store(DataDirectory::open(directory.path()).value());
   open();
-  EXPECT_EQ(replica->header().fill, store::Fill::empty);
+  EXPECT_EQ(replica->header().copy_state, store::CopyState::empty);
 }
 
 TEST_F(StatesOnDisk, AreReadFromTheLogAfterATransactionLargerThanTheCache) {
@@ -212,7 +212,7 @@ TEST_F(StatesOnDisk, OfVersion1AreMigratedAlsoWhenKilledMidway) {
   for (int kills = 0; kills < 2; ++kills) {
     const pid_t child = fork();
     if (child == 0) {
-      const StateFile migrated(directory.path(), store::Fill::empty, [] { raise(SIGKILL); });
+      const StateFile migrated(directory.path(), store::CopyState::empty, [] { raise(SIGKILL); });
       _exit(0);
     }
     int status = 0;

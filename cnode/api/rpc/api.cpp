@@ -24,7 +24,7 @@ namespace {
 
 using State = std::shared_ptr<SupervisionState>;
 
-StoreProxy deputy_of(const SupervisionState& state) {
+StoreProxy proxy_of(const SupervisionState& state) {
   return {state.supervisors, state.views, state.stores};
 }
 
@@ -89,7 +89,7 @@ void api_delete_child(ProcessContext& context, const State& state, const Term& s
            if (!value || !value->is_atom("ok")) return then(ctx, answer);
            if (state->find(sup)->is_unlisted(id)) return then(ctx, answer);
            if (state->find(sup)->list->spreads_itself() &&
-               deputy_of(*state).ask(ctx, sup, "forget_child", {sup, id}, then))
+               proxy_of(*state).ask(ctx, sup, "forget_child", {sup, id}, then))
              return;
            state->find(sup)->list->remove(ctx, id,
                                           [state, sup, then](ProcessContext& in, Term result) {
@@ -236,7 +236,7 @@ void define_supervisorring(Node& node, const State& state) {
     node.define_function("supervisorring", name, arity, std::move(function));
   };
   const auto define_stored = [&](const char* name, std::size_t arity, RpcFunction function) {
-    define(name, arity, deputy_of(*state).or_else(name, std::move(function)));
+    define(name, arity, proxy_of(*state).or_else(name, std::move(function)));
   };
   define("find", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->draining.any_cordoned())
@@ -455,7 +455,7 @@ void api_start_child(ProcessContext& context, std::shared_ptr<SupervisionState> 
           then(in, Term::tuple(std::move(told)));
         };
         if (!state->find(sup)->list->spreads_itself() ||
-            !deputy_of(*state).ask(ctx, sup, "keep_child", {sup, child->id, spec}, kept))
+            !proxy_of(*state).ask(ctx, sup, "keep_child", {sup, child->id, spec}, kept))
           state->keeper.keep(ctx, sup, spec, kept, child);
       });
 }
@@ -467,7 +467,7 @@ void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
               state->availability, state->ring);
   define_explain(node, {state->ring, state->peers, state->supervisors, state->resolver,
                         state->draining, state->faults, state->stores, state->workers});
-  define_resolve_id(node, state->supervisors, state->stores.store, deputy_of(*state));
+  define_resolve_id(node, state->supervisors, state->stores.store, proxy_of(*state));
   define_exec(node, state->supervisors);
   define_drain(node, state->draining);
 }

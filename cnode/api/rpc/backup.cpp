@@ -76,8 +76,8 @@ void import_records(ProcessContext& context, const BackupParts& parts, const Ter
 
 void read_state(ProcessContext& context, const BackupParts& parts, const Term& request,
                 const RpcDone& done) {
-  const StoreProxy deputy{parts.supervisors, parts.views, parts.stores};
-  if (!deputy.ask(context, request[1], "store", {request}, to_operator(done)))
+  const StoreProxy proxy{parts.supervisors, parts.views, parts.stores};
+  if (!proxy.ask(context, request[1], "store", {request}, to_operator(done)))
     parts.stores.store.read(context, {request[1], request[2]}, answer_as_term(to_operator(done)));
 }
 

@@ -18,14 +18,14 @@ Term message_error(const std::string& text) { return error_answer(binary(text));
 
 // REQUIRES: it is no receipt.
 Term message_entry(const Term& id, const MessageRow& row, WallMs now) {
-  const RowKind kind = kind_of_lane(row.lane);
+  const RowKind kind = kind_of_queue(row.queue);
   std::vector<Term::Pair> fields;
   const auto add = [&](const char* key, const Term& value) {
     fields.emplace_back(atom(key), value);
   };
   add("id", id);
   add("number", integer(row.number));
-  add("kind", row.lane[0]);
+  add("kind", row.queue[0]);
   if (kind == RowKind::dead) {
     const auto dead = DeadBody::from(row.body);
     fields.emplace_back(dead.source[0], dead.source[1]);
@@ -38,13 +38,13 @@ Term message_entry(const Term& id, const MessageRow& row, WallMs now) {
   add("overdue", Term::boolean(is_in(Backlog::overdue, kind, row.due, now)));
   if (kind == RowKind::timer) {
     const auto timer = TimerBody::from(row.body);
-    add("name", row.lane[1]);
+    add("name", row.queue[1]);
     add("message", timer.bytes);
     add("crashes", integer(timer.crashes));
     if (timer.every_ms > 0) add("every", integer(timer.every_ms));
   } else {
     const auto message = MessageBody::from(row.body);
-    add("to", row.lane[1]);
+    add("to", row.queue[1]);
     add("message", message.bytes);
     add("crashes", integer(message.crashes));
   }
@@ -84,7 +84,7 @@ void retry_or_drop(ProcessContext& context, ServerAccess& access, const Term& se
                    const Term& verb, const MessageRow& row, const RpcDone& done) {
   std::vector<Term> operations{row.erase()};
   if (verb.is_atom("retry")) {
-    if (kind_of_lane(row.lane) != RowKind::dead)
+    if (kind_of_queue(row.queue) != RowKind::dead)
       return done(message_error("number " + std::to_string(row.number) + " is no dead letter"));
     const auto dead = DeadBody::from(row.body);
     const WallMs now = wall_ms(context);
@@ -120,7 +120,7 @@ void serve_message_request(ProcessContext& context, Dispatcher& dispatcher, Stor
   const auto with_rows = [=, &access](ProcessContext& own, Result<std::vector<MessageRow>> rows) {
     if (!rows) return done(message_error(rows.error()));
     std::erase_if(*rows,
-                  [](const auto& row) { return kind_of_lane(row.lane) == RowKind::receipt; });
+                  [](const auto& row) { return kind_of_queue(row.queue) == RowKind::receipt; });
     if (request.is_tuple(3)) {
       const auto row =
           std::ranges::find(*rows, request[2].as_int64().value_or(0), &MessageRow::number);

@@ -83,7 +83,7 @@ void resolve_server_id(ProcessContext& context, Store& store, const Term& superv
 }  // namespace
 
 void define_resolve_id(Node& node, const Supervisors& supervisors, Store& store,
-                       const StoreProxy& deputy) {
+                       const StoreProxy& proxy) {
   const auto resolve = [&supervisors, &store](ProcessContext& context,
                                               const std::vector<Term>& arguments,
                                               const RpcDone& done) {
@@ -96,7 +96,7 @@ void define_resolve_id(Node& node, const Supervisors& supervisors, Store& store,
       resolve_server_id(context, store, sup->name, text, known, done);
     else done(known);
   };
-  node.define_function("supervisorring", "resolve_id", 2, deputy.or_else("resolve_id", resolve));
+  node.define_function("supervisorring", "resolve_id", 2, proxy.or_else("resolve_id", resolve));
 }
 
 }  // namespace supervisorring

@@ -22,7 +22,7 @@ struct StoreProxy {
   // and does nothing, if this member has to serve the supervisor's request itself.
   bool ask(ProcessContext&, const Term& supervisor, const char* function,
            const std::vector<Term>& arguments, const TermAnswer& then) const;
-  // Returns a function that asks the deputy or else runs `here`. Its first argument is a
+  // Returns a function that asks the proxy or else runs `here`. Its first argument is a
   // supervisor.
   RpcFunction or_else(const char* function, RpcFunction here) const;
 };

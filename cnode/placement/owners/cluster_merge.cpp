@@ -38,7 +38,7 @@ void ClusterMerge::sweep(ProcessContext& context) {
   from_ = {};
   has_damage_ = false;
   views_.set_yielding(context, true);
-  if (header.fill == store::Fill::partial) begin_erasing(context);
+  if (header.copy_state == store::CopyState::partial) begin_erasing(context);
   else offer(context);
 }
 

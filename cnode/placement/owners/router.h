@@ -36,7 +36,7 @@ class Router {
 
   // `then` runs in the calling process, at once or later.
   void route(ProcessContext&, const Term& id, Need, Then then);
-  // The same for a request that another member can serve. On its first hop, it goes to the deputy
+  // The same for a request that another member can serve. On its first hop, it goes to the proxy
   // rather than wait.
   void route(ProcessContext&, const Routed&, const Term& id, Need, Then then);
   // Calls the process `name` on that member. `then` gets its answer.
@@ -45,7 +45,7 @@ class Router {
 
   // For the child manager's process.
   // A member that copies the store may have no view for minutes, so it names one that has, or [].
-  void set_deputy(Term node) { deputy_ = std::move(node); }
+  void set_proxy(Term node) { proxy_ = std::move(node); }
   void retry(ProcessContext&);
   bool has_waiting() const { return !waiting_.empty(); }
   // Counts the requests that wait here, or for another member's answer.
@@ -58,14 +58,14 @@ class Router {
     Need need;
     Instant until;
     Then then;
-    bool may_go_to_deputy = false;
+    bool may_go_to_proxy = false;
   };
 
   Route route_now(const Waiting&, Instant now) const;
   void decide(ProcessContext&, Waiting);
 
   SupervisorState& sup_;
-  Term deputy_;
+  Term proxy_;
   std::deque<Waiting> waiting_;
   const std::shared_ptr<std::size_t> forwarded_ = std::make_shared<std::size_t>(0);
 };

@@ -34,12 +34,12 @@ void ViewDriver::started(ProcessContext& context) {
   const auto random = [&] { return static_cast<std::int64_t>(context.random() >> 6) | 1; };
   incarnation_ = integer(random());
   // A voter that has lost its checkpoints must not vouch for them.
-  const store::Fill fill = stores_->records.replica().header().fill;
-  began_without_data_ = stores_->records.has_disk() && fill != store::Fill::whole;
+  const store::CopyState copy_state = stores_->records.replica().header().copy_state;
+  began_without_data_ = stores_->records.has_disk() && copy_state != store::CopyState::whole;
   if (began_without_data_ && (record_.voters.exist() || record_.cluster != ClusterId::none)) {
     record_.voters = {};
-    record_.origin = fill == store::Fill::empty ? Origin::fresh : Origin::learner;
-    if (fill == store::Fill::empty) record_.cluster = ClusterId::none;
+    record_.origin = copy_state == store::CopyState::empty ? Origin::fresh : Origin::learner;
+    if (copy_state == store::CopyState::empty) record_.cluster = ClusterId::none;
     context.persist(kViewFileName, write_view_file(record_));
   }
   // Nor may it vouch for a lost list. Its file keeps the voters, in case a copy is put back.
@@ -112,7 +112,7 @@ bool ViewDriver::is_catching_up() const {
   return !view() && is_outside() && (awaits_maps() || !stores_->records.has_heard_all());
 }
 
-Term ViewDriver::deputy(const SupervisorState& sup) const {
+Term ViewDriver::proxy(const SupervisorState& sup) const {
   if (!stays_out(ring_.self()) || is_active() || (sup.local && sup.local->size() > 0)) return {};
   for (const Term& node : ring_.up()) {
     const PeerInfo* const peer = peers_.find(node);
@@ -126,7 +126,7 @@ Term ViewDriver::deputy(const SupervisorState& sup) const {
 // The others wait for its promise while that takes a moment, and otherwise go on without it.
 void ViewDriver::announce_filling(ProcessContext& context) {
   const Term& self = ring_.self();
-  const bool takes_long = stores_->lists.is_filling() || stores_->lists.lacks_source() ||
+  const bool takes_long = stores_->lists.is_catching_up() || stores_->lists.lacks_source() ||
                           stores_->records.progress() ||
                           (stores_->database && stores_->database->session.outage());
   const bool filling = awaited_maps_ && (takes_long || is_filling(self));

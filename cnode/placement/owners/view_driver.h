@@ -78,7 +78,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   // This member lacks data that it needs before it may hold children.
   bool is_catching_up() const;
   // Returns the member that serves the supervisor's requests while this one copies, or [].
-  Term deputy(const SupervisorState&) const;
+  Term proxy(const SupervisorState&) const;
 
   // ---- other clusters (cluster_claims.h) ------------------------------------------------------
   ClusterClaim claim() const { return claims_.claim(); }

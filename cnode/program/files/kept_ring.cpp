@@ -120,7 +120,7 @@ Result<bool> replace_states(const DataDirectory& directory, const std::string& w
                             KeptRing& kept) {
   if (const auto failed = condemn<StateFile>(directory, why, kept)) return *failed;
   try {
-    kept.states = std::make_unique<StateFile>(directory.path(), store::Fill::partial, nullptr);
+    kept.states = std::make_unique<StateFile>(directory.path(), store::CopyState::partial, nullptr);
   } catch (const store::DiskError& error) { return Error{error.text}; }
   if (const auto failed = directory.remove(StateFile::kCondemnedName)) return *failed;
   return true;
@@ -131,7 +131,7 @@ Result<bool> open_states(const DataDirectory& directory, const std::function<voi
   if (const auto why = hidden_damage<StateFile>(directory, kept))
     return replace_states(directory, *why, kept);
   try {
-    kept.states = std::make_unique<StateFile>(directory.path(), store::Fill::empty, busy);
+    kept.states = std::make_unique<StateFile>(directory.path(), store::CopyState::empty, busy);
   } catch (const store::DiskError& error) {
     return error.is_corrupt ? replace_states(directory, error.text, kept) : Error{error.text};
   }

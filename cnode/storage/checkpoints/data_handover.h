@@ -17,18 +17,20 @@ class DataHandover {
   // Asks those that stay, and returns true once there is nothing to wait for.
   bool is_over(ProcessContext& context) {
     using enum ReplicaDriver::Kept;
-    heirs_ = records_.heirs(context, clock_, is_for_good_ ? on_disk : in_memory);
-    return heirs_.without_data.empty() || (!is_for_good_ && !heirs_.with_data.empty());
+    successors_ = records_.successors(context, clock_, is_for_good_ ? on_disk : in_memory);
+    return successors_.without_data.empty() || (!is_for_good_ && !successors_.with_data.empty());
   }
-  const NodeSet& with_data() const { return heirs_.with_data; }
+  const NodeSet& with_data() const { return successors_.with_data; }
   // Members stay, and none of them has the data.
-  bool has_failed() const { return heirs_.with_data.empty() && !heirs_.without_data.empty(); }
+  bool has_failed() const {
+    return successors_.with_data.empty() && !successors_.without_data.empty();
+  }
 
  private:
   ReplicaDriver& records_;
   const store::Clock clock_;
   const bool is_for_good_;
-  ReplicaDriver::Heirs heirs_;
+  ReplicaDriver::Successors successors_;
 };
 
 }  // namespace supervisorring

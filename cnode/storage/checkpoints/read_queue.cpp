@@ -7,7 +7,7 @@ namespace supervisorring {
 
 bool ReadQueue::is_available() const {
   if (views_.has_older_members()) return records_.has_all_of_group();
-  return views_.is_active() && replica().header().fill != store::Fill::partial;
+  return views_.is_active() && replica().header().copy_state != store::CopyState::partial;
 }
 
 void ReadQueue::note_available() {
@@ -51,9 +51,9 @@ void ReadQueue::run_ready(ProcessContext& context) {
   // Beside older members, one that stays silent is waited for only so long.
   const auto may_run = [&](const Waiting& first) {
     if (first.barrier > replica().outbox().passed()) return false;
-    return is_available() ||
-           (views_.has_older_members() && replica().header().fill != store::Fill::partial &&
-            context.time().now - first.since > kStoreTimeout);
+    return is_available() || (views_.has_older_members() &&
+                              replica().header().copy_state != store::CopyState::partial &&
+                              context.time().now - first.since > kStoreTimeout);
   };
   while (!waiting_.empty() && may_run(waiting_.front())) {
     const Waiting first = next_waiting();

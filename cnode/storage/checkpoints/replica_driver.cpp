@@ -177,7 +177,7 @@ void ReplicaDriver::look_at_damage(ProcessContext& context) {
                                      ". It is replaced once another member has the data. Without "
                                      "one, put back a copy of the file, or restore a backup");
   }
-  if (heirs(context, *clock_at_corruption_, Kept::on_disk).with_data.empty()) return;
+  if (successors(context, *clock_at_corruption_, Kept::on_disk).with_data.empty()) return;
   options_.disk->condemn();
   context.halt(to_int(ExitStatus::data_dir),
                "states.db is corrupt: the next start copies it from the other members");
@@ -340,15 +340,15 @@ store::Group ReplicaDriver::wanted_group() const {
 
 // A new member must not found an empty store beside one that has a part of the real one.
 bool ReplicaDriver::lacks_source() const {
-  const store::Fill fill = replica_->header().fill;
-  if (fill != store::Fill::empty)
-    return fill == store::Fill::partial && !replica_->catch_up().is_fetching();
-  const auto any_is = [this](store::Fill wanted) {
+  const store::CopyState copy_state = replica_->header().copy_state;
+  if (copy_state != store::CopyState::empty)
+    return copy_state == store::CopyState::partial && !replica_->catch_up().is_fetching();
+  const auto any_is = [this](store::CopyState wanted) {
     return std::ranges::any_of(replica_->peers().all, [wanted](const auto& each) {
-      return each.second.status && each.second.status->fill == wanted;
+      return each.second.status && each.second.status->copy_state == wanted;
     });
   };
-  return any_is(store::Fill::partial) && !any_is(store::Fill::whole);
+  return any_is(store::CopyState::partial) && !any_is(store::CopyState::whole);
 }
 
 std::optional<store::CopyProgress> ReplicaDriver::progress() const {
@@ -373,15 +373,15 @@ bool ReplicaDriver::has_heard_all() const {
 }
 
 bool ReplicaDriver::has_all_of_group() const {
-  return replica_->header().fill != store::Fill::partial &&
+  return replica_->header().copy_state != store::CopyState::partial &&
          std::ranges::all_of(group_.others, [this](const store::Member& member) {
            return replica_->has_all_of(member);
          });
 }
 
-ReplicaDriver::Heirs ReplicaDriver::heirs(ProcessContext& context, const store::Clock& clock,
-                                          Kept kept) {
-  Heirs heirs;
+ReplicaDriver::Successors ReplicaDriver::successors(ProcessContext& context,
+                                                    const store::Clock& clock, Kept kept) {
+  Successors successors;
   for (const auto& [node, known] : connected_) {
     const PeerInfo* const info = peers_.find(node);
     if (!known.is_peer || !ring_.is_up(node) || !info || info->leaving) continue;
@@ -390,11 +390,11 @@ ReplicaDriver::Heirs ReplicaDriver::heirs(ProcessContext& context, const store::
     const bool has_data =
         peer ? (kept == Kept::on_disk ? peer->status->synced : peer->clock).covers(clock)
              : clock.empty();
-    (has_data ? heirs.with_data : heirs.without_data).insert(node);
+    (has_data ? successors.with_data : successors.without_data).insert(node);
     if (!has_data) replica_->ask_for_status(member_of(node));
   }
   step_soon(context);
-  return heirs;
+  return successors;
 }
 
 }  // namespace supervisorring

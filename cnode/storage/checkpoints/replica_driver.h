@@ -83,11 +83,11 @@ class ReplicaDriver final : public PeerTopic {
   bool has_heard_all() const;  // the members that are up
   bool has_all_of_group() const;
   enum class Kept : bool { in_memory, on_disk };
-  struct Heirs {
+  struct Successors {
     NodeSet with_data, without_data;
   };
   // Tells which of the members that stay have all that `clock` covers, and asks the others again.
-  Heirs heirs(ProcessContext&, const store::Clock&, Kept);
+  Successors successors(ProcessContext&, const store::Clock&, Kept);
 
   // ---- inputs ----------------------------------------------------------------------------------
   // A view has passed without this member, so no write that waits will be acknowledged.

@@ -17,7 +17,7 @@ Duration pause_of_first_copy(const Peers& peers, Duration page) {
 bool CatchUp::is_source(const Peer& peer) const {
   const Header& header = copy_.header();
   if (!peer.is_whole()) return false;
-  if (header.fill != Fill::partial) return !peer.ahead.empty();
+  if (header.copy_state != CopyState::partial) return !peer.ahead.empty();
   return !header.snapshot || !header.snapshot->base.meet(peer.clock).empty();
 }
 
@@ -28,7 +28,7 @@ bool CatchUp::is_fetching() const {
 }
 
 std::optional<CopyProgress> CatchUp::progress() const {
-  if (progress_ || copy_.header().fill != Fill::partial) return progress_;
+  if (progress_ || copy_.header().copy_state != CopyState::partial) return progress_;
   return CopyProgress{{}, copy_.header().records, copy_.header().records};
 }
 
@@ -76,8 +76,8 @@ void CatchUp::step(Instant now) {
   if (is_fetching()) return;
   progress_.reset();
   // What was only in the memory of the source is gone with it.
-  if (!best && disk_.state() == DiskState::none && copy_.header().fill == Fill::partial)
-    copy_.table().change_header().fill = Fill::whole;
+  if (!best && disk_.state() == DiskState::none && copy_.header().copy_state == CopyState::partial)
+    copy_.table().change_header().copy_state = CopyState::whole;
 }
 
 void CatchUp::fetch(const Member& member, Peer& peer, Instant now) {
@@ -86,7 +86,7 @@ void CatchUp::fetch(const Member& member, Peer& peer, Instant now) {
   peer.request = Peer::Request{++requests_, now};
   peers_.send(member, Fetch{requests_, header.clock, peer.delta,
                             header.snapshot ? header.snapshot->next : Key{},
-                            header.fill == Fill::partial, peer.growth});
+                            header.copy_state == CopyState::partial, peer.growth});
 }
 
 void CatchUp::received(const Member& member, Peer& peer, const Page& page, Instant now) {
@@ -103,8 +103,9 @@ void CatchUp::received(const Member& member, Peer& peer, const Page& page, Insta
   // A snapshot of several pages is followed by a delta.
   for (auto& [name, other] : peers_.all) other.has_more_pages = false;
   peer.has_more_pages = true;
-  peer.fetch_at =
-      copy_.header().fill == Fill::partial ? now + pause_of_first_copy(peers_, took) : now;
+  peer.fetch_at = copy_.header().copy_state == CopyState::partial
+                      ? now + pause_of_first_copy(peers_, took)
+                      : now;
   peer.delta = page.delta;
   if (!progress_) progress_.emplace();
   progress_->source = member;

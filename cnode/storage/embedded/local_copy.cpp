@@ -42,7 +42,7 @@ void LocalCopy::put(const Record& old, Record record) {
   if (record.is_damaged()) suspects_.push_back(record.key);
   if (record.versions.empty() && !record.is_absent()) ++new_tombstones_;
   table_.put(old, std::move(record));
-  if (header().fill != Fill::partial) changed_.push_back(old.key);
+  if (header().copy_state != CopyState::partial) changed_.push_back(old.key);
 }
 
 Record LocalCopy::inspect(const Record& stored, const Clock& known) {
@@ -129,7 +129,7 @@ bool LocalCopy::apply_to(const Record& old, const Change& change) {
   if (adds) table_.edit_side_rows(change.key, branch, change.edits);
   Header& header = table_.change_header();
   header.clock.raise(change.dot);
-  if (header.fill == Fill::empty) header.fill = Fill::whole;
+  if (header.copy_state == CopyState::empty) header.copy_state = CopyState::whole;
   return true;
 }
 
@@ -146,7 +146,7 @@ void LocalCopy::age() {
 void LocalCopy::erase_page() {
   const Records records = table_.from(Key{}, limits_.page_records);
   Header& header = table_.change_header();
-  header = {.fill = records.empty() ? Fill::empty : Fill::partial,
+  header = {.copy_state = records.empty() ? CopyState::empty : CopyState::partial,
             .history = {.open = {header.history.last()}},
             .highest_epoch = header.highest_epoch,
             .records = records.empty() ? 0 : header.records};
@@ -237,7 +237,7 @@ bool LocalCopy::take(const Page& page, const Fence& of_source) {
   if (page.is_snapshot && page.from != (snapshot ? snapshot->next : Key{})) return false;
   const AbsentFloors floors = absent_floors(page, of_source);
   table_.change_header().history.raise_horizon(page.horizon);
-  if (!page.is_last && clock().empty()) table_.change_header().fill = Fill::partial;
+  if (!page.is_last && clock().empty()) table_.change_header().copy_state = CopyState::partial;
   if (page.is_snapshot) return take_snapshot(page, floors), true;
   for (const Record& record : page.records)
     merge_into(*table_.find(record.key), record, page.clock, floors);
@@ -277,7 +277,7 @@ void LocalCopy::take_snapshot(const Page& page, AbsentFloors floors) {
 void LocalCopy::adopt(const Clock& clock) {
   Header& header = table_.change_header();
   header.clock.raise(clock);
-  header.fill = Fill::whole;
+  header.copy_state = CopyState::whole;
   if (header.snapshot && header.clock.covers(header.snapshot->base)) header.snapshot.reset();
 }
 

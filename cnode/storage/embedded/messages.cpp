@@ -62,7 +62,8 @@ void fields(Decoder& in, Change& change) {
 }
 
 void fields(auto& io, Is<Status> auto& m) {
-  io(m.writer, m.view, m.fill, m.disk, m.clock, m.synced, m.asks, m.fence.ring, m.fence.epoch);
+  io(m.writer, m.view, m.copy_state, m.disk, m.clock, m.synced, m.asks, m.fence.ring,
+     m.fence.epoch);
   check(io, m.fence.epoch);
 }
 void fields(auto& io, Is<Changes> auto& m) { io(m.writer, m.round, m.hurries, m.changes); }

@@ -19,7 +19,7 @@ enum class DiskState : std::uint8_t { none, working, failing };
 struct Status {
   Writer writer = Writer::none;
   ViewId view = ViewId::none;
-  Fill fill = Fill::empty;
+  CopyState copy_state = CopyState::empty;
   DiskState disk = DiskState::none;
   Clock clock;
   Clock synced;

@@ -66,7 +66,7 @@ struct Peer {
   bool has_more_pages = false;
 
   Writer writer() const { return status ? status->writer : Writer::none; }
-  bool is_whole() const { return status && status->fill == Fill::whole; }
+  bool is_whole() const { return status && status->copy_state == CopyState::whole; }
   void has(const auto& dot_or_clock) { clock.raise(dot_or_clock), ahead.raise(dot_or_clock); }
 };
 

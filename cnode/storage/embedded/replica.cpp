@@ -31,7 +31,7 @@ Replica::Replica(Member self, Writer writer, Disk& disk, const Limits& limits)
       outbox_(std::move(self), writer, group_, peers_, disk_writes_, limits),
       catch_up_(copy_, peers_, disk_writes_, limits),
       repairs_(copy_, peers_),
-      announced_(header().fill, disk_writes_.state()) {}
+      announced_(header().copy_state, disk_writes_.state()) {}
 
 template <class Work>
 std::optional<Error> Replica::attempt(Work work) {
@@ -81,7 +81,8 @@ Result<std::vector<DueRow>> Replica::due(DueTime until, const DueRow& cursor, st
 }
 
 Result<Page> Replica::page_for(const Fetch& fetch) {
-  if (header().fill == Fill::partial) return Error{"this member has only a part of the store"};
+  if (header().copy_state == CopyState::partial)
+    return Error{"this member has only a part of the store"};
   Page page;
   if (auto error = attempt([&] { page = copy_.page_for(fetch); })) return *error;
   return page;
@@ -90,7 +91,8 @@ Result<Page> Replica::page_for(const Fetch& fetch) {
 // ---- requests --------------------------------------------------------------------------------
 
 Result<Sequence> Replica::write(Write write, Instant now) {
-  if (header().fill == Fill::partial) return Error{"this member has only a part of the store"};
+  if (header().copy_state == CopyState::partial)
+    return Error{"this member has only a part of the store"};
   const auto unsynced = outbox_.unsynced_since();
   if (write.state && disk_writes_.failure() && unsynced && now - *unsynced > kRetryDisk)
     return Error{"too few members can write: " + disk_writes_.failure()->error.text};
@@ -122,7 +124,7 @@ std::vector<Send> Replica::announce_writes() {
 
 bool Replica::erase_some() {
   if (!disk_writes_.is_idle()) return false;
-  if (header().fill == Fill::empty) return true;
+  if (header().copy_state == CopyState::empty) return true;
   attempt([&] { copy_.erase_page(); });
   disk_writes_.hurry();
   return false;
@@ -141,15 +143,15 @@ void Replica::set_group(Group group) {
   if (!is_new_view) return;
   outbox_.view_changed();
   recent_ = {};
-  if (group_.view != ViewId::none && header().fill == Fill::empty)
-    copy_.table().change_header().fill = Fill::whole;
+  if (group_.view != ViewId::none && header().copy_state == CopyState::empty)
+    copy_.table().change_header().copy_state = CopyState::whole;
   for (auto& [member, peer] : peers_.all) send_status(member, peer, Asks{!peer.status});
-  announced_ = {header().fill, disk_writes_.state()};
+  announced_ = {header().copy_state, disk_writes_.state()};
 }
 
 // A ring is named after the first writer among its founders. Rings that merge keep the first name.
 void Replica::activated(Epoch epoch) {
-  if (epoch == header().fence.epoch || header().fill != Fill::whole) return;
+  if (epoch == header().fence.epoch || header().copy_state != CopyState::whole) return;
   const auto proposal = [](const Fence& fence, Writer writer) {
     return fence.ring == Writer::none ? std::pair(true, writer) : std::pair(false, fence.ring);
   };
@@ -167,18 +169,18 @@ void Replica::connected(const Member& member) {
 void Replica::send_status(const Member& member, Peer& peer, Asks asks) {
   outbox_.send_now();
   peer.told = outbox_.last();
-  peers_.send(member, Status{writer_, group_.view, header().fill, disk_writes_.state(), clock(),
-                             disk_writes_.synced(), asks == Asks::yes, header().fence});
+  peers_.send(member, Status{writer_, group_.view, header().copy_state, disk_writes_.state(),
+                             clock(), disk_writes_.synced(), asks == Asks::yes, header().fence});
 }
 
 bool Replica::has_all_of(std::string_view member) const {
   const Peer* const peer = peers_.heard(member);
-  return peer && header().fill != Fill::partial && clock().covers(peer->status->clock);
+  return peer && header().copy_state != CopyState::partial && clock().covers(peer->status->clock);
 }
 
 bool Replica::has_copied_from(std::string_view member) const {
   const Peer* const peer = peers_.heard(member);
-  return peer && header().fill != Fill::partial && peer->at_first.empty();
+  return peer && header().copy_state != CopyState::partial && peer->at_first.empty();
 }
 
 // ---- messages --------------------------------------------------------------------------------
@@ -252,7 +254,8 @@ void Replica::handle(const Member& member, Peer& peer, const Page& page, Instant
 }
 
 void Replica::handle(const Member& member, Peer&, const Repair& repair, Instant) {
-  if (header().fill == Fill::whole) peers_.send(member, Copy{load(*find(repair.key)), clock()});
+  if (header().copy_state == CopyState::whole)
+    peers_.send(member, Copy{load(*find(repair.key)), clock()});
 }
 
 void Replica::handle(const Member& member, Peer&, const Copy& copy, Instant) {
@@ -283,7 +286,7 @@ bool Replica::may_be_late(const Peer& peer, const Change& change) const {
 // Returns true if it has applied a change, for which that of another member may have waited.
 bool Replica::apply_inbox(Peer& peer, Instant now) {
   // A first copy begins with a snapshot, and the clock stays empty until that is complete.
-  const bool may_apply = header().fill != Fill::partial && !is_congested() &&
+  const bool may_apply = header().copy_state != CopyState::partial && !is_congested() &&
                          (!clock().empty() || peer.at_first.empty());
   bool has_applied = false;
   for (; !peer.inbox.empty(); peer.inbox.pop_front()) {
@@ -359,7 +362,7 @@ void Replica::tick(Instant now, Serves serves) {
     if (!peer.status || is_stuck || peer.told < outbox_.last() || ticks_ % kTicksPerStatus == 0)
       send_status(member, peer, Asks{!peer.status || is_stuck});
   outbox_.remind(now);
-  if (header().fill != Fill::whole) return;
+  if (header().copy_state != CopyState::whole) return;
   if (serves == Serves::yes) move_horizon();
   attempt([&] { copy_.scrub(); });
   attempt([&] { repairs_.tick(now); });
@@ -373,7 +376,7 @@ Effects Replica::step(Instant now) {
     for (const Key& key : effects.changed) repairs_.changed(key);
     repairs_.step(now);
   });
-  const std::pair state(header().fill, disk_writes_.state());
+  const std::pair state(header().copy_state, disk_writes_.state());
   if (std::exchange(announced_, state) != state)
     for (auto& [member, peer] : peers_.all) send_status(member, peer, Asks::no);
   outbox_.step(clock(), now);

@@ -128,7 +128,7 @@ class Replica {
   Repairs repairs_;
 
   Clock recent_;  // the writers that have been heard of in this view
-  std::pair<Fill, DiskState> announced_;
+  std::pair<CopyState, DiskState> announced_;
   bool is_hurried_ = false;
   std::int64_t ticks_ = 0;
   Sequence written_at_tick_ = 0;

@@ -14,14 +14,14 @@ void fields(auto& io, Is<Snapshot> auto& snapshot) {
   io(snapshot.next, snapshot.base, snapshot.records);
 }
 void fields(auto& io, Is<Header> auto& header) {
-  io(header.fill, header.clock, header.history, header.ticks_since_aging, header.snapshot,
+  io(header.copy_state, header.clock, header.history, header.ticks_since_aging, header.snapshot,
      header.highest_epoch, header.highest_floor, header.records, header.bytes,
      header.has_had_side_rows);
 }
 
 namespace {
 
-// A header of version 2 begins with its fill, which is less.
+// A header of version 2 begins with its copy state, which is less.
 constexpr std::uint8_t kHeaderVersion = 3;
 // Padding keeps the size of the header steady, so that a disk can overwrite it in place.
 constexpr std::size_t kHeaderUnit = 512;

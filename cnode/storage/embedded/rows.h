@@ -10,7 +10,7 @@
 namespace supervisorring::store {
 
 // How much of the ring's data a replica has.
-enum class Fill : std::uint8_t {
+enum class CopyState : std::uint8_t {
   empty,    // it is new, and may found a store
   partial,  // its first copy is unfinished, or its file was damaged. It serves nothing
   whole,    // it has all that its clock covers
@@ -31,7 +31,7 @@ struct Fence {
 
 // It is written in the same transaction as the records that it describes.
 struct Header {
-  Fill fill = Fill::empty;
+  CopyState copy_state = CopyState::empty;
   Clock clock;
   History history;
   std::int64_t ticks_since_aging = 0;

@@ -93,7 +93,7 @@ void migrate_row(sqlite::Connection& file, store::Table& table, const Result<Ter
 
 // ---- opening ---------------------------------------------------------------------------------
 
-StateFile::StateFile(const std::string& directory, store::Fill if_new,
+StateFile::StateFile(const std::string& directory, store::CopyState if_new,
                      const std::function<void()>& busy)
     : directory_(directory),
       path_(directory + "/" + kName),
@@ -110,7 +110,7 @@ StateFile::StateFile(const std::string& directory, store::Fill if_new,
   writer_.set_subject(about_states(path_, "is not written"));
 }
 
-void StateFile::set_up(store::Fill if_new) {
+void StateFile::set_up(store::CopyState if_new) {
   // Large states cost a third less than with 4 KiB, and small ones no more. Old files keep theirs.
   writer_.execute("PRAGMA page_size = 8192");
   const int found =
@@ -124,7 +124,7 @@ void StateFile::set_up(store::Fill if_new) {
   writer_.execute("BEGIN IMMEDIATE");
   if (found < 2) {
     writer_.execute(kStateTables);
-    write_rows({.header = store::encode_header({.fill = if_new})});
+    write_rows({.header = store::encode_header({.copy_state = if_new})});
   }
   writer_.execute("PRAGMA user_version = 3; COMMIT");
 }
@@ -256,7 +256,7 @@ void StateFile::migrate(const std::function<void()>& busy) {
     sqlite::Query(writer_, "DELETE FROM rows WHERE key <= ?", last).next();
     if (is_done) {
       store::Header& header = table.change_header();
-      header.fill = store::Fill::whole;
+      header.copy_state = store::CopyState::whole;
       header.history.horizon = header.clock;  // version 1 has no tombstones
       writer_.execute("DROP TABLE rows; DROP TABLE large");
     }

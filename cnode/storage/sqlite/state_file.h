@@ -21,9 +21,10 @@ class StateFile final : public store::Disk {
   static constexpr const char* kCondemnedName = "states.db.condemned";
   using Written = std::function<void(std::optional<store::DiskError>)>;
 
-  // A missing file is created with that fill. One of version 1 is migrated. `busy` is called
+  // A missing file is created with that copy state. One of version 1 is migrated. `busy` is called
   // several times a second while the file is migrated or checked. Throws store::DiskError.
-  StateFile(const std::string& directory, store::Fill if_new, const std::function<void()>& busy);
+  StateFile(const std::string& directory, store::CopyState if_new,
+            const std::function<void()>& busy);
   StateFile(const StateFile&) = delete;
   StateFile& operator=(const StateFile&) = delete;
 
@@ -42,7 +43,7 @@ class StateFile final : public store::Disk {
   void condemn() override;
 
  private:
-  void set_up(store::Fill if_new);
+  void set_up(store::CopyState if_new);
   store::Key checked_key(const sqlite::Query&) const;
   store::Row row_of(const sqlite::Query&) const;
   void write_rows(const store::Transaction&);

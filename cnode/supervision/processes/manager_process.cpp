@@ -313,7 +313,7 @@ void ManagerProcess::perform(ProcessContext& context) {
     if (!starts.empty()) start(context, std::move(starts));
   }
   flush(context);
-  sup_->router.set_deputy(parts_.views.deputy(*sup_));
+  sup_->router.set_proxy(parts_.views.proxy(*sup_));
   if (sup_->router.has_waiting()) sup_->router.retry(context);
   if (const auto line = sup_->progress.look(sup_->manager->status().all(), context.time().now))
     context.log(LogLevel::notice, to_text(sup_->name, 200) + ": " + *line);

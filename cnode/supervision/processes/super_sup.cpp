@@ -105,7 +105,7 @@ bool SuperSup::ring_goes_on() const {
 }
 
 // Returns true once those that stay have the records.
-bool SuperSup::await_heirs(ProcessContext& context) {
+bool SuperSup::await_successors(ProcessContext& context) {
   if (!data_)
     data_.emplace(parts_.stores.records,
                   parts_.settings.nano_ring && parts_.settings.nano_ring->forgets());
@@ -116,10 +116,11 @@ bool SuperSup::await_heirs(ProcessContext& context) {
 DataLeft SuperSup::data_left() const {
   if (data_->has_failed()) return DataLeft::not_copied;
   const View* const view = parts_.views.view();
-  const bool has_heir = std::ranges::any_of(data_->with_data(), [&](const Term& node) {
+  const bool has_successor = std::ranges::any_of(data_->with_data(), [&](const Term& node) {
     return view ? view->find(node) != nullptr : parts_.views.has_older_members();
   });
-  return has_heir && !parts_.views.is_needed_as_voter() ? DataLeft::with_others : DataLeft::here;
+  return has_successor && !parts_.views.is_needed_as_voter() ? DataLeft::with_others
+                                                             : DataLeft::here;
 }
 
 // A child's checkpoints outlive it on the disk, or while another member stays. A server on demand
@@ -188,11 +189,12 @@ void SuperSup::check_leave(ProcessContext& context) {
     last_calls_.reset();
   }
   if (hope) data_.reset();
-  const bool has_heirs = !hope && await_heirs(context);
-  const bool may_go = !is_needed && (!has_handed_over_ || await_last_calls(context)) && has_heirs;
+  const bool has_successors = !hope && await_successors(context);
+  const bool may_go =
+      !is_needed && (!has_handed_over_ || await_last_calls(context)) && has_successors;
   std::erase_if(leavers_, [&](const Leaver& leaver) {
     if (!may_go && now < leaver.until) return false;
-    if (!data_) await_heirs(context);
+    if (!data_) await_successors(context);
     parts_.leave.data_left = data_left();
     drop_left(context, hope);
     parts_.leave.handoff_failed = hope;

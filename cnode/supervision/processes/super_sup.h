@@ -56,7 +56,7 @@ class SuperSup : public Process {
   void report_left(ProcessContext&) const;
   bool may_be_taken(SupervisorState&, Instant now) const;
   bool ring_goes_on() const;
-  bool await_heirs(ProcessContext&);
+  bool await_successors(ProcessContext&);
   DataLeft data_left() const;
   void drop_left(ProcessContext&, bool successor) const;
   SupervisorState* by_global_name(const Term& global_sup) const;

@@ -9,7 +9,7 @@
 namespace supervisorring {
 namespace {
 
-// The attempts take a minute and a half, for which later messages of the lane wait.
+// The attempts take a minute and a half, for which later messages of the queue wait.
 constexpr std::int64_t kMaxMessageCrashes = 10;
 constexpr Duration kFirstCrashBackoff = std::chrono::milliseconds(250);
 constexpr Duration kFirstPostponement = std::chrono::milliseconds(50);
@@ -37,8 +37,8 @@ std::string server_text(const Term& server) {
 }  // namespace
 
 void Delivery::start(ProcessContext& context, WallMs confirmed) {
-  const Term lane = rows_[0].lane;
-  const RowKind kind = kind_of_lane(lane);
+  const Term queue = rows_[0].queue;
+  const RowKind kind = kind_of_queue(queue);
   if (kind == RowKind::timer) {
     const auto timer = TimerBody::from(rows_[0].body);
     const Term job = tuple(timer.callback, timer.bytes);
@@ -55,7 +55,7 @@ void Delivery::start(ProcessContext& context, WallMs confirmed) {
     else access_.activate(context, target(), next(&Delivery::target_activated));
   } else if (kind == RowKind::receipt) {
     const std::int64_t counter = ReceiptBody::from(rows_[0].body).counter;
-    senders_.check(context, {lane[1][0], server_, lane[1][1], counter},
+    senders_.check(context, {queue[1][0], server_, queue[1][1], counter},
                    std::bind_front(&Delivery::sender_checked, shared_from_this()));
   } else {
     conclude(context, {rows_[0].update(kParked, rows_[0].body)});
@@ -114,7 +114,7 @@ Term Delivery::after_firing(ProcessContext& context) const {
   const auto late = static_cast<std::int64_t>(std::max(wall_ms(context), timer.at)) - at;
   timer.at = WallMs{at + (late / timer.every_ms + 1) * timer.every_ms};
   timer.crashes = 0;
-  return tuple(atom("set"), rows_[0].lane, to_term(timer.at), timer.term());
+  return tuple(atom("set"), rows_[0].queue, to_term(timer.at), timer.term());
 }
 
 void Delivery::fired(ProcessContext& context, const ServerAnswer& answer) {
@@ -125,7 +125,7 @@ void Delivery::fired(ProcessContext& context, const ServerAnswer& answer) {
   }
   if (timer.crashes + 1 < kMaxMessageCrashes) return postpone_timer(context);
   crash_ = answer.value;
-  const Term& name = rows_[0].lane[1];
+  const Term& name = rows_[0].queue[1];
   const bool is_retry = name.is_tagged("$retry", 3) && name[1].is_tuple(2) && name[1][0].is_atom();
   const Term source = is_retry ? name[1] : tuple(atom("name"), name);
   ask_own(context, rows_[0],
@@ -246,7 +246,7 @@ void Delivery::sender_checked(ProcessContext& context, bool is_needed) {
   if (!is_needed && receipt.is_released) return conclude(context, {row.erase()});
   receipt.is_released = !is_needed;
   const WallMs due = wall_ms(context) + (is_needed ? kReceiptIsKept : kReleasedReceiptIsKept);
-  conclude(context, {tuple(atom("set"), row.lane, to_term(due), receipt.term())});
+  conclude(context, {tuple(atom("set"), row.queue, to_term(due), receipt.term())});
 }
 
 }  // namespace supervisorring

@@ -1,7 +1,7 @@
-// Delivery: the dispatcher's work on one lane whose first row is due. It fires a timer, delivers
+// Delivery: the dispatcher's work on one queue whose first row is due. It fires a timer, delivers
 // messages, or lets a receipt go. docs/internals/messages.md has the steps and their invariants.
 //
-// Every step is guarded, so a delivery may be abandoned, or run beside another one for its lane.
+// Every step is guarded, so a delivery may be abandoned, or run beside another one for its queue.
 #pragma once
 
 #include <cstddef>
@@ -17,7 +17,7 @@
 
 namespace supervisorring {
 
-struct DueLane {
+struct DueQueue {
   std::vector<MessageRow> rows;  // the first ones, and at least one
   std::size_t length = 0;
 };
@@ -25,23 +25,23 @@ struct DueLane {
 class Delivery : public std::enable_shared_from_this<Delivery> {
  public:
   enum class End : std::uint8_t {
-    drained,  // The lane is empty, unless it has got new rows.
+    drained,  // The queue is empty, unless it has got new rows.
     changed,
-    lost,  // The instance that has the lane does not answer.
+    lost,  // The instance that has the queue does not answer.
   };
   using Done = std::function<void(ProcessContext&, End)>;
 
-  Delivery(ServerAccess& access, SenderCache& senders, Term server, Term pid, DueLane lane,
+  Delivery(ServerAccess& access, SenderCache& senders, Term server, Term pid, DueQueue queue,
            Done done)
       : access_(access),
         senders_(senders),
         server_(std::move(server)),
         pid_(std::move(pid)),
-        rows_(std::move(lane.rows)),
-        length_(lane.length),
+        rows_(std::move(queue.rows)),
+        length_(queue.length),
         done_(std::move(done)) {}
 
-  // `confirmed` is the start of a write of the server that had committed before it listed the lane.
+  // `confirmed` is the start of a write that the server had committed before it listed the queue.
   void start(ProcessContext&, WallMs confirmed);
 
  private:
@@ -58,7 +58,7 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   void timer_buried(ProcessContext&, const ServerAnswer&);
   void postpone_timer(ProcessContext&);
 
-  const Term& target() const { return rows_[0].lane[1]; }
+  const Term& target() const { return rows_[0].queue[1]; }
   Term in_turn(ProcessContext&, std::size_t index) const;
   void target_activated(ProcessContext&, const ServerAnswer&);
   void confirmed(ProcessContext&, const ServerAnswer&);

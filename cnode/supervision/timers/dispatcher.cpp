@@ -21,25 +21,25 @@ constexpr Duration kPagePause = std::chrono::milliseconds(10);
 constexpr std::size_t kMaxWaking = 32, kTimersAtOnce = 8;
 // A server that takes longer is slow by itself, and must not hold up the others.
 constexpr Duration kWakingCountsFor = std::chrono::milliseconds(500);
-constexpr std::size_t kMaxVisits = 20'000, kMaxErrandsOfVisit = 1'024;
-constexpr Duration kRevisitAfter = std::chrono::milliseconds(100);
+constexpr std::size_t kMaxWakeups = 20'000, kMaxDeliveriesOfWakeup = 1'024;
+constexpr Duration kWakeAgainAfter = std::chrono::milliseconds(100);
 // A page of a restore is written by then, or has failed.
 constexpr Duration kRestorePause = std::chrono::seconds(5);
 
 // Throws BadTerm.
-std::vector<DueLane> lanes_in(const Term& listing) {
+std::vector<DueQueue> queues_in(const Term& listing) {
   if (!listing.is_tuple(2)) throw BadTerm("expected a listing, got " + to_text(listing, 100));
-  std::vector<DueLane> lanes;
+  std::vector<DueQueue> queues;
   for (const Term& listed : listing[0].elements()) {
-    DueLane lane{{}, static_cast<std::size_t>(listed[1].to_int64())};
+    DueQueue queue{{}, static_cast<std::size_t>(listed[1].to_int64())};
     for (const Term& row : listed[2].elements()) {
-      lane.rows.push_back(
+      queue.rows.push_back(
           {listed[0], row[0].to_int64(), row[1], WallMs{row[2].to_int64()}, row[3]});
-      check_row(lane.rows.back());
+      check_row(queue.rows.back());
     }
-    if (!lane.rows.empty()) lanes.push_back(std::move(lane));
+    if (!queue.rows.empty()) queues.push_back(std::move(queue));
   }
-  return lanes;
+  return queues;
 }
 
 }  // namespace
@@ -111,7 +111,7 @@ void Dispatcher::await_restore(ProcessContext& context) {
 
 bool Dispatcher::can_work() const { return views_.view() != nullptr && !peers_.ring.minority(); }
 
-// A visit may be waiting for a member that has failed, so all begin again with new owners.
+// A wakeup may be waiting for a member that has failed, so all begin again with new owners.
 void Dispatcher::sweep(ProcessContext& context) {
   const auto has_servers = [&](const auto& each) {
     return access_.supervisor(each.second->name) != nullptr;
@@ -124,7 +124,7 @@ void Dispatcher::sweep(ProcessContext& context) {
   if (std::exchange(placement_, current) != current) {
     access_.forget_pids();
     scanner_.rewind();
-    while (!visits_.empty()) end_visit(context, VisitPtr(visits_.begin()->second), Retry::yes);
+    while (!wakeups_.empty()) end_wakeup(context, WakeupPtr(wakeups_.begin()->second), Retry::yes);
   }
   senders_.expire(context.time().now);
   scanner_.count(context);
@@ -142,7 +142,7 @@ void Dispatcher::found(ProcessContext& context, const std::vector<Store::Due>& p
   nudge(context);
 }
 
-// A server has one alarm, and the visit learns when the next row is due.
+// A server has one alarm, and the wakeup learns when the next row is due.
 void Dispatcher::set_alarm(ProcessContext& context, const Term& server, WallMs due,
                            WallMs confirmed) {
   if (due > wall_ms(context) + kAlarmHorizon) return;
@@ -176,22 +176,22 @@ void Dispatcher::advance(ProcessContext& context) {
   const Instant now = context.time().now;
   if (now < scan_at_) wake_at(context, scan_at_ - now);
   else if (now >= restored_at_ && alarms_.size() < kAlarmsOfScan) scanner_.scan(context);
-  std::erase_if(waking_, [&](const VisitPtr& visit) {
-    return visit->phase == Visit::Phase::over || now - visit->began >= kWakingCountsFor ||
-           (visit->phase == Visit::Phase::running_errands && visit->timers == 0);
+  std::erase_if(waking_, [&](const WakeupPtr& wakeup) {
+    return wakeup->phase == Wakeup::Phase::over || now - wakeup->began >= kWakingCountsFor ||
+           (wakeup->phase == Wakeup::Phase::running_deliveries && wakeup->timers == 0);
   });
   while (!agenda_.empty()) {
     const auto [due, server] = *agenda_.begin();
     if (due > wall_ms(context))
       return wake_at(
           context, std::chrono::milliseconds(static_cast<std::int64_t>(due)) - context.time().wall);
-    if (const auto open = visits_.find(server); open != visits_.end()) {
-      const VisitPtr visit = open->second;
-      visit->confirmed = std::max(visit->confirmed, take_alarm(server));
-      visit->has_news = true;
-      go_on(context, visit);
-    } else if (waking_.size() < kMaxWaking && visits_.size() < kMaxVisits) {
-      begin_visit(context, server, take_alarm(server));
+    if (const auto open = wakeups_.find(server); open != wakeups_.end()) {
+      const WakeupPtr wakeup = open->second;
+      wakeup->confirmed = std::max(wakeup->confirmed, take_alarm(server));
+      wakeup->has_news = true;
+      go_on(context, wakeup);
+    } else if (waking_.size() < kMaxWaking && wakeups_.size() < kMaxWakeups) {
+      begin_wakeup(context, server, take_alarm(server));
     } else {
       return;
     }
@@ -205,107 +205,108 @@ void Dispatcher::wake_at(ProcessContext& context, Duration delay) {
   timer_.emplace(at, context.send_after(delay, context.self(), atom("alarm")));
 }
 
-// ---- visits ----------------------------------------------------------------------------------
+// ---- wakeups ---------------------------------------------------------------------------------
 
-void Dispatcher::begin_visit(ProcessContext& context, const Term& server, WallMs confirmed) {
+void Dispatcher::begin_wakeup(ProcessContext& context, const Term& server, WallMs confirmed) {
   if (access_.supervisor(server[0]) == nullptr) return;
-  const auto visit = std::make_shared<Visit>(Visit{server, context.time().now, confirmed});
-  visits_[server] = visit;
-  waking_.push_back(visit);
+  const auto wakeup = std::make_shared<Wakeup>(Wakeup{server, context.time().now, confirmed});
+  wakeups_[server] = wakeup;
+  waking_.push_back(wakeup);
   const auto cached = access_.recent_pid(context, server);
-  if (!cached) return activate(context, visit);
-  visit->pid = *cached;
-  visit->is_cached_pid = true;
-  visit->phase = Visit::Phase::running_errands;
-  go_on(context, visit);
+  if (!cached) return activate(context, wakeup);
+  wakeup->pid = *cached;
+  wakeup->is_cached_pid = true;
+  wakeup->phase = Wakeup::Phase::running_deliveries;
+  go_on(context, wakeup);
 }
 
 // A server that cannot start is left to the next scan.
-void Dispatcher::activate(ProcessContext& context, const VisitPtr& visit) {
-  visit->phase = Visit::Phase::activating;
-  visit->has_news = true;
-  access_.activate(context, visit->server, [this, visit](ProcessContext& own, const auto& answer) {
-    if (visit->phase == Visit::Phase::over) return;
-    if (answer.kind != ServerAnswer::Kind::replied)
-      return end_visit(own, visit, Retry{answer.kind == ServerAnswer::Kind::unavailable});
-    visit->pid = answer.value;
-    visit->phase = Visit::Phase::running_errands;
-    go_on(own, visit);
-  });
+void Dispatcher::activate(ProcessContext& context, const WakeupPtr& wakeup) {
+  wakeup->phase = Wakeup::Phase::activating;
+  wakeup->has_news = true;
+  access_.activate(
+      context, wakeup->server, [this, wakeup](ProcessContext& own, const auto& answer) {
+        if (wakeup->phase == Wakeup::Phase::over) return;
+        if (answer.kind != ServerAnswer::Kind::replied)
+          return end_wakeup(own, wakeup, Retry{answer.kind == ServerAnswer::Kind::unavailable});
+        wakeup->pid = answer.value;
+        wakeup->phase = Wakeup::Phase::running_deliveries;
+        go_on(own, wakeup);
+      });
 }
 
-void Dispatcher::go_on(ProcessContext& context, const VisitPtr& visit) {
-  if (visit->phase != Visit::Phase::running_errands || visit->timers > 0) return;
-  if (!visit->has_news && visit->busy.empty()) return end_visit(context, visit, Retry::no);
-  if (!visit->has_news || visit->busy.size() >= kMaxErrandsOfVisit) return nudge(context);
-  visit->has_news = false;
-  visit->phase = Visit::Phase::listing;
-  ++visit->listings;
-  const WallMs confirmed = visit->pid.node() == context.node_name() ? visit->confirmed : WallMs{};
-  std::vector<Term> busy(visit->busy.begin(), visit->busy.end());
+void Dispatcher::go_on(ProcessContext& context, const WakeupPtr& wakeup) {
+  if (wakeup->phase != Wakeup::Phase::running_deliveries || wakeup->timers > 0) return;
+  if (!wakeup->has_news && wakeup->busy.empty()) return end_wakeup(context, wakeup, Retry::no);
+  if (!wakeup->has_news || wakeup->busy.size() >= kMaxDeliveriesOfWakeup) return nudge(context);
+  wakeup->has_news = false;
+  wakeup->phase = Wakeup::Phase::listing;
+  ++wakeup->listings;
+  const WallMs confirmed = wakeup->pid.node() == context.node_name() ? wakeup->confirmed : WallMs{};
+  std::vector<Term> busy(wakeup->busy.begin(), wakeup->busy.end());
   std::ranges::sort(busy, precedes);  // The simulator replays the bytes.
-  access_.ask(context, visit->pid, tuple(atom("$messages"), Term::list(std::move(busy))),
+  access_.ask(context, wakeup->pid, tuple(atom("$messages"), Term::list(std::move(busy))),
               wall_ms(context),
-              [this, visit, confirmed](ProcessContext& own, const ServerAnswer& answer) {
-                if (visit->phase == Visit::Phase::over) return;
-                const bool was_cached = std::exchange(visit->is_cached_pid, false);
+              [this, wakeup, confirmed](ProcessContext& own, const ServerAnswer& answer) {
+                if (wakeup->phase == Wakeup::Phase::over) return;
+                const bool was_cached = std::exchange(wakeup->is_cached_pid, false);
                 if (answer.kind == ServerAnswer::Kind::replied)
-                  listed(own, visit, answer.value, confirmed);
-                else if (was_cached) activate(own, visit);
-                else end_visit(own, visit, Retry::yes);
+                  listed(own, wakeup, answer.value, confirmed);
+                else if (was_cached) activate(own, wakeup);
+                else end_wakeup(own, wakeup, Retry::yes);
               });
 }
 
-void Dispatcher::listed(ProcessContext& context, const VisitPtr& visit, const Term& listing,
+void Dispatcher::listed(ProcessContext& context, const WakeupPtr& wakeup, const Term& listing,
                         WallMs confirmed) {
-  std::vector<DueLane> lanes;
+  std::vector<DueQueue> queues;
   try {
-    lanes = lanes_in(listing);
+    queues = queues_in(listing);
   } catch (const BadTerm& error) {
-    context.log(LogLevel::error, "the timers and messages of " + to_text(visit->server, 300) +
+    context.log(LogLevel::error, "the timers and messages of " + to_text(wakeup->server, 300) +
                                      " cannot be read: " + error.what());
-    return end_visit(context, visit, Retry::no);
+    return end_wakeup(context, wakeup, Retry::no);
   }
-  const bool is_here = visit->pid.node() == context.node_name();
-  if (listing[1].is_int64() && (is_here || access_.owns(context, visit->server))) {
+  const bool is_here = wakeup->pid.node() == context.node_name();
+  if (listing[1].is_int64() && (is_here || access_.owns(context, wakeup->server))) {
     // The server goes by its own clock, which may be behind this one.
-    const Duration pause = !lanes.empty() ? Duration{}
-                           : is_here      ? std::chrono::milliseconds(1)
-                                          : kRevisitAfter;
-    set_alarm(context, visit->server,
+    const Duration pause = !queues.empty() ? Duration{}
+                           : is_here       ? std::chrono::milliseconds(1)
+                                           : kWakeAgainAfter;
+    set_alarm(context, wakeup->server,
               std::max(WallMs{listing[1].to_int64()}, wall_ms(context) + pause));
   }
-  visit->phase = Visit::Phase::running_errands;
-  for (DueLane& lane : lanes) run_errand(context, visit, std::move(lane), confirmed);
-  go_on(context, visit);
+  wakeup->phase = Wakeup::Phase::running_deliveries;
+  for (DueQueue& queue : queues) run_delivery(context, wakeup, std::move(queue), confirmed);
+  go_on(context, wakeup);
 }
 
-void Dispatcher::run_errand(ProcessContext& context, const VisitPtr& visit, DueLane lane,
-                            WallMs confirmed) {
-  const Term name = lane.rows[0].lane;
-  const bool is_timer = kind_of_lane(name) == RowKind::timer;
-  if (is_timer && visit->timers == kTimersAtOnce) return void(visit->has_news = true);
-  if (is_timer) ++visit->timers;
-  visit->busy.insert(name);
-  const auto done = [this, visit, name, is_timer, listing = visit->listings](ProcessContext& own,
-                                                                             Delivery::End end) {
-    if (end == Delivery::End::lost) return end_visit(own, visit, Retry::yes);
-    if (is_timer) --visit->timers;
-    visit->busy.erase(name);
-    // A later listing has left this lane out.
-    if (end == Delivery::End::changed || listing != visit->listings) visit->has_news = true;
-    go_on(own, visit);
+void Dispatcher::run_delivery(ProcessContext& context, const WakeupPtr& wakeup, DueQueue queue,
+                              WallMs confirmed) {
+  const Term name = queue.rows[0].queue;
+  const bool is_timer = kind_of_queue(name) == RowKind::timer;
+  if (is_timer && wakeup->timers == kTimersAtOnce) return void(wakeup->has_news = true);
+  if (is_timer) ++wakeup->timers;
+  wakeup->busy.insert(name);
+  const auto done = [this, wakeup, name, is_timer, listing = wakeup->listings](ProcessContext& own,
+                                                                               Delivery::End end) {
+    if (end == Delivery::End::lost) return end_wakeup(own, wakeup, Retry::yes);
+    if (is_timer) --wakeup->timers;
+    wakeup->busy.erase(name);
+    // A later listing has left this queue out.
+    if (end == Delivery::End::changed || listing != wakeup->listings) wakeup->has_news = true;
+    go_on(own, wakeup);
   };
-  std::make_shared<Delivery>(access_, senders_, visit->server, visit->pid, std::move(lane), done)
+  std::make_shared<Delivery>(access_, senders_, wakeup->server, wakeup->pid, std::move(queue), done)
       ->start(context, confirmed);
 }
 
 // The scan of a new owner finds what is left.
-void Dispatcher::end_visit(ProcessContext& context, const VisitPtr& visit, Retry retry) {
-  if (std::exchange(visit->phase, Visit::Phase::over) == Visit::Phase::over) return;
-  visits_.erase(visit->server);
-  if (retry == Retry::yes && access_.owns(context, visit->server))
-    set_alarm(context, visit->server, wall_ms(context) + kRevisitAfter);
+void Dispatcher::end_wakeup(ProcessContext& context, const WakeupPtr& wakeup, Retry retry) {
+  if (std::exchange(wakeup->phase, Wakeup::Phase::over) == Wakeup::Phase::over) return;
+  wakeups_.erase(wakeup->server);
+  if (retry == Retry::yes && access_.owns(context, wakeup->server))
+    set_alarm(context, wakeup->server, wall_ms(context) + kWakeAgainAfter);
   nudge(context);
 }
 

@@ -2,7 +2,7 @@
 // language and on every backend. docs/internals/messages.md has the protocol.
 //
 // A hint from a commit or from the index (due_scanner.h) sets an alarm for a server. The dispatcher
-// then visits it: it activates the server, lists its due lanes, and runs a delivery (delivery.h)
+// then wakes it: it activates the server, lists its due queues, and runs a delivery (delivery.h)
 // for each. It keeps nothing that it could not lose, and has no process until the first hint.
 #pragma once
 
@@ -52,8 +52,8 @@ class Dispatcher final : public PeerTopic {
     Agenda::iterator entry;
     WallMs confirmed{};  // the start of the server's last commit on this member
   };
-  struct Visit {
-    enum class Phase : std::uint8_t { activating, listing, running_errands, over };
+  struct Wakeup {
+    enum class Phase : std::uint8_t { activating, listing, running_deliveries, over };
     Term server;
     Instant began;
     WallMs confirmed{};
@@ -62,10 +62,10 @@ class Dispatcher final : public PeerTopic {
     Phase phase = Phase::activating;
     bool has_news = true;  // Another listing is needed.
     std::uint64_t listings = 0;
-    std::unordered_set<Term> busy = {};  // the lanes that have a delivery
+    std::unordered_set<Term> busy = {};  // the queues that have a delivery
     std::size_t timers = 0;              // among those
   };
-  using VisitPtr = std::shared_ptr<Visit>;
+  using WakeupPtr = std::shared_ptr<Wakeup>;
   // What the owners depend on.
   struct Placement {
     ViewNumber view = ViewNumber::none;
@@ -83,13 +83,13 @@ class Dispatcher final : public PeerTopic {
   // These run in the dispatcher's process.
   void advance(ProcessContext&);
   void wake_at(ProcessContext&, Duration delay);
-  void begin_visit(ProcessContext&, const Term& server, WallMs confirmed);
-  void activate(ProcessContext&, const VisitPtr&);
-  void go_on(ProcessContext&, const VisitPtr&);
-  void listed(ProcessContext&, const VisitPtr&, const Term& listing, WallMs confirmed);
-  void run_errand(ProcessContext&, const VisitPtr&, DueLane, WallMs confirmed);
+  void begin_wakeup(ProcessContext&, const Term& server, WallMs confirmed);
+  void activate(ProcessContext&, const WakeupPtr&);
+  void go_on(ProcessContext&, const WakeupPtr&);
+  void listed(ProcessContext&, const WakeupPtr&, const Term& listing, WallMs confirmed);
+  void run_delivery(ProcessContext&, const WakeupPtr&, DueQueue, WallMs confirmed);
   enum class Retry : bool { no, yes };
-  void end_visit(ProcessContext&, const VisitPtr&, Retry);
+  void end_wakeup(ProcessContext&, const WakeupPtr&, Retry);
 
   const Peers& peers_;
   const CurrentView& views_;
@@ -105,8 +105,8 @@ class Dispatcher final : public PeerTopic {
   Instant scan_at_{}, restored_at_{};
   Agenda agenda_;
   std::unordered_map<Term, Alarm> alarms_;  // by server
-  OrderedTable<Term, VisitPtr> visits_;     // by server
-  std::vector<VisitPtr> waking_;            // the visits that count against the burst limit
+  OrderedTable<Term, WakeupPtr> wakeups_;   // by server
+  std::vector<WakeupPtr> waking_;           // the wakeups that count against the burst limit
 };
 
 }  // namespace supervisorring

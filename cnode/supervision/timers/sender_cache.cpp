@@ -20,7 +20,7 @@ struct SenderCache::Reading {
     for (const MessageRow& row : messages) {
       const std::int64_t counter = row.id[1].to_int64();
       std::int64_t& known =
-          lowest.try_emplace(tuple(row.lane[1], row.id[0]), counter).first->second;
+          lowest.try_emplace(tuple(row.queue[1], row.id[0]), counter).first->second;
       known = std::min(known, counter);
     }
   }

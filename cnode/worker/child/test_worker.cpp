@@ -89,7 +89,7 @@ struct TestWorkerBase::Impl {
 
 void TestWorkerBase::Impl::apply(const Term& operation) {
   const Term& lane = operation[1];
-  if (kind_of_lane(lane) == RowKind::message)
+  if (kind_of_queue(lane) == RowKind::message)
     return sent.push_back(
         {lane[1], decode_whole(MessageBody::from(operation[3]).bytes.bytes()).value()});
   const auto old = std::ranges::find_if(

@@ -40,11 +40,11 @@ std::optional<RowKind> kind_of_row(std::string_view name) {
   return std::nullopt;
 }
 
-RowKind kind_of_lane(const Term& lane) {
-  if (lane.is_tagged("timer", 2)) return RowKind::timer;
-  if (lane.is_tagged("message", 2)) return RowKind::message;
-  if (lane.is_tagged("receipt", 2)) return RowKind::receipt;
-  expect_of_row(lane.is_tagged("dead", 2), "a lane", lane);
+RowKind kind_of_queue(const Term& queue) {
+  if (queue.is_tagged("timer", 2)) return RowKind::timer;
+  if (queue.is_tagged("message", 2)) return RowKind::message;
+  if (queue.is_tagged("receipt", 2)) return RowKind::receipt;
+  expect_of_row(queue.is_tagged("dead", 2), "a queue", queue);
   return RowKind::dead;
 }
 
@@ -65,11 +65,11 @@ MessageRow MessageRow::decode(const Term& side_row) {
 
 Term MessageRow::encode() const {
   return tuple(name(), to_term(due),
-               binary(external_form(tuple(integer(kMessageRowFormat), lane, id, body))));
+               binary(external_form(tuple(integer(kMessageRowFormat), queue, id, body))));
 }
 
 Term MessageRow::name() const {
-  Bytes bytes(1, static_cast<char>(kind_of_lane(lane)));
+  Bytes bytes(1, static_cast<char>(kind_of_queue(queue)));
   for (int shift = 56; shift >= 0; shift -= 8) bytes.push_back(static_cast<char>(number >> shift));
   return binary(bytes);
 }
@@ -91,16 +91,16 @@ DeadBody DeadBody::from(const Term& body) {
 void check_row(const MessageRow& row) {
   row_figure(integer(row.number));
   row_figure(row.id[1]);
-  switch (kind_of_lane(row.lane)) {
+  switch (kind_of_queue(row.queue)) {
     case RowKind::timer: TimerBody::from(row.body); break;
     case RowKind::dead: DeadBody::from(row.body); break;
     case RowKind::message:
-      expect_tagged_pair(row.lane[1]);
+      expect_tagged_pair(row.queue[1]);
       MessageBody::from(row.body);
       break;
     case RowKind::receipt:
-      expect_tagged_pair(row.lane[1][0]);
-      row_bytes(row.lane[1][1]);
+      expect_tagged_pair(row.queue[1][0]);
+      row_bytes(row.queue[1][1]);
       ReceiptBody::from(row.body);
       break;
   }

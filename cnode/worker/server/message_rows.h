@@ -15,8 +15,8 @@ namespace supervisorring {
 enum class RowKind : char { timer = 't', message = 'm', receipt = 'i', dead = 'd' };
 // Returns nullopt for the rows of other users of the store.
 std::optional<RowKind> kind_of_row(std::string_view name);
-// A lane is {Kind, Key}. Throws BadTerm for anything else.
-RowKind kind_of_lane(const Term& lane);
+// A queue is {Kind, Key}. Throws BadTerm for anything else.
+RowKind kind_of_queue(const Term& queue);
 
 // The due time of dead letters. It is never reached, and lets the index list them.
 inline constexpr WallMs kParked{std::int64_t{1} << 58};
@@ -24,8 +24,8 @@ inline constexpr WallMs kParked{std::int64_t{1} << 58};
 inline constexpr std::int64_t kMaxTimerMs = std::int64_t{1} << 48;
 
 struct MessageRow {
-  Term lane;
-  std::int64_t number = 0;  // It orders the lane, and a later instance may use it again.
+  Term queue;
+  std::int64_t number = 0;  // It orders the queue, and a later instance may use it again.
   Term id;                  // {Origin, Counter}, which is never used again
   WallMs due{};
   Term body;
@@ -81,7 +81,7 @@ struct DeadBody {
   Term term() const { return tuple(callback, bytes, source, reason, to_term(at)); }
 };
 
-// Throws BadTerm unless the lane, the id and the body are as the row's kind has them.
+// Throws BadTerm unless the queue, the id and the body are as the row's kind has them.
 void check_row(const MessageRow&);
 
 // {'$messages', Busy} or {'$messages', Guard, Operations, Job}, inside a request with an id.

@@ -11,8 +11,8 @@ namespace {
 
 // With the replies, all kinds together stay below what the store takes for one state.
 constexpr std::size_t kMaxBacklogBytes = 4U << 20, kMaxReceiptBytes = 12U << 20;
-// One answer to the dispatcher has at most so many lanes, and so many rows of each.
-constexpr std::size_t kListedLanes = 128, kListedRows = 128;
+// One answer to the dispatcher has at most so many queues, and so many rows of each.
+constexpr std::size_t kListedQueues = 128, kListedRows = 128;
 
 }  // namespace
 
@@ -68,7 +68,7 @@ void MessageTable::ensure(const Term& operation) {
 void MessageTable::drop_own() {
   for (auto next = rows_.begin(); next != rows_.end();) {
     const MessageRow& row = (next++)->second.row;
-    const RowKind kind = kind_of_lane(row.lane);
+    const RowKind kind = kind_of_queue(row.queue);
     if (kind == RowKind::timer || kind == RowKind::dead) stage(row.number, std::nullopt);
   }
 }
@@ -76,7 +76,7 @@ void MessageTable::drop_own() {
 // ---- for the dispatcher -------------------------------------------------------------------------
 
 MessageTable::Served MessageTable::serve(const Term& request, WallMs now) {
-  if (request.is_tuple(2)) return {due_lanes(request[1], now)};
+  if (request.is_tuple(2)) return {due_queues(request[1], now)};
   const Term& guard = request[1];
   if (guard.is_tagged("next", 5)) {
     const MessageRow* const receipt = head_of(guard[1]);
@@ -98,15 +98,15 @@ MessageTable::Served MessageTable::serve(const Term& request, WallMs now) {
   return {atom("done"), true, request[3]};
 }
 
-Term MessageTable::due_lanes(const Term& busy, WallMs now) const {
+Term MessageTable::due_queues(const Term& busy, WallMs now) const {
   const std::unordered_set<Term> skipped(busy.elements().begin(), busy.elements().end());
   std::vector<Term> listed;
   for (const auto& [due, head] : heads_) {
-    const Term& lane = rows_.at(head).row.lane;
-    if (skipped.contains(lane)) continue;
-    if (due > now || listed.size() == kListedLanes)
+    const Term& queue = rows_.at(head).row.queue;
+    if (skipped.contains(queue)) continue;
+    if (due > now || listed.size() == kListedQueues)
       return tuple(Term::list(std::move(listed)), to_term(due));
-    const auto& numbers = lanes_.at(lane);
+    const auto& numbers = queues_.at(queue);
     std::vector<Term> rows;
     for (const std::int64_t number : numbers) {
       if (rows.size() == kListedRows) break;
@@ -114,7 +114,7 @@ Term MessageTable::due_lanes(const Term& busy, WallMs now) const {
       rows.push_back(tuple(integer(number), row.id, to_term(row.due), row.body));
     }
     listed.push_back(
-        tuple(lane, Term::unsigned_integer(numbers.size()), Term::list(std::move(rows))));
+        tuple(queue, Term::unsigned_integer(numbers.size()), Term::list(std::move(rows))));
   }
   return tuple(Term::list(std::move(listed)), atom("none"));
 }
@@ -126,9 +126,9 @@ const MessageRow* MessageTable::find(const Term& number, const Term& id) const {
   return found != rows_.end() && found->second.row.id == id ? &found->second.row : nullptr;
 }
 
-const MessageRow* MessageTable::head_of(const Term& lane) const {
-  const auto found = lanes_.find(lane);
-  return found == lanes_.end() ? nullptr : &rows_.at(*found->second.begin()).row;
+const MessageRow* MessageTable::head_of(const Term& queue) const {
+  const auto found = queues_.find(queue);
+  return found == queues_.end() ? nullptr : &rows_.at(*found->second.begin()).row;
 }
 
 bool MessageTable::apply(const Term& operation, Limit limit) {
@@ -143,7 +143,7 @@ bool MessageTable::apply(const Term& operation, Limit limit) {
     while (const MessageRow* const head = head_of(operation[1])) stage(head->number, std::nullopt);
   } else if (const MessageRow* const row = find(operation[1], operation[2])) {
     if (!operation.is_tagged("erase", 3))
-      return put({row->lane, row->number, row->id, WallMs{operation[3].to_int64()}, operation[4]},
+      return put({row->queue, row->number, row->id, WallMs{operation[3].to_int64()}, operation[4]},
                  limit);
     stage(row->number, std::nullopt);
   }
@@ -152,7 +152,7 @@ bool MessageTable::apply(const Term& operation, Limit limit) {
 
 bool MessageTable::put(const MessageRow& row, Limit limit) {
   check_row(row);
-  const RowKind kind = kind_of_lane(row.lane);
+  const RowKind kind = kind_of_queue(row.queue);
   const std::size_t bytes = row.encode()[2].bytes().size();
   const auto old = rows_.find(row.number);
   const bool is_new = old == rows_.end();
@@ -171,23 +171,23 @@ void MessageTable::stage(std::int64_t number, std::optional<Entry> entry) {
 // Returns what the number had before.
 std::optional<MessageTable::Entry> MessageTable::replace(std::int64_t number,
                                                          std::optional<Entry> entry) {
-  const auto in_lane = [this](const Term& lane, const auto& change) {
-    if (const MessageRow* const head = head_of(lane)) heads_.erase({head->due, head->number});
-    change(lanes_[lane]);
-    if (lanes_[lane].empty()) lanes_.erase(lane);
-    if (const MessageRow* const head = head_of(lane)) heads_.emplace(head->due, head->number);
+  const auto in_queue = [this](const Term& queue, const auto& change) {
+    if (const MessageRow* const head = head_of(queue)) heads_.erase({head->due, head->number});
+    change(queues_[queue]);
+    if (queues_[queue].empty()) queues_.erase(queue);
+    if (const MessageRow* const head = head_of(queue)) heads_.emplace(head->due, head->number);
   };
   std::optional<Entry> old;
   if (const auto found = rows_.find(number); found != rows_.end()) {
     old = found->second;
-    in_lane(old->row.lane, [&](auto& numbers) { numbers.erase(number); });
-    bytes_[kind_of_lane(old->row.lane)] -= old->bytes;
+    in_queue(old->row.queue, [&](auto& numbers) { numbers.erase(number); });
+    bytes_[kind_of_queue(old->row.queue)] -= old->bytes;
     rows_.erase(found);
   }
   if (entry) {
     const Entry& added = rows_.emplace(number, *std::move(entry)).first->second;
-    in_lane(added.row.lane, [&](auto& numbers) { numbers.insert(number); });
-    bytes_[kind_of_lane(added.row.lane)] += added.bytes;
+    in_queue(added.row.queue, [&](auto& numbers) { numbers.insert(number); });
+    bytes_[kind_of_queue(added.row.queue)] += added.bytes;
   }
   return old;
 }

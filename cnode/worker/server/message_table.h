@@ -61,9 +61,9 @@ class MessageTable {
     std::size_t bytes = 0;
   };
 
-  Term due_lanes(const Term& busy, WallMs now) const;
+  Term due_queues(const Term& busy, WallMs now) const;
   const MessageRow* find(const Term& number, const Term& id) const;
-  const MessageRow* head_of(const Term& lane) const;
+  const MessageRow* head_of(const Term& queue) const;
   bool apply(const Term& operation, Limit);
   bool put(const MessageRow&, Limit);
   void stage(std::int64_t number, std::optional<Entry>);
@@ -72,8 +72,8 @@ class MessageTable {
   const Term origin_;
   std::int64_t next_ = 1;               // the next number, and the next counter
   std::map<std::int64_t, Entry> rows_;  // by number
-  std::unordered_map<Term, std::set<std::int64_t>> lanes_;
-  std::set<std::pair<WallMs, std::int64_t>> heads_;  // the first row of each lane
+  std::unordered_map<Term, std::set<std::int64_t>> queues_;
+  std::set<std::pair<WallMs, std::int64_t>> heads_;  // the first row of each queue
   std::map<RowKind, std::size_t> bytes_;
   std::map<std::int64_t, std::optional<Entry>> undo_;
 };

@@ -15,7 +15,7 @@ struct CatchingUp : ThreeReplicas {
 
 TEST_F(CatchingUp, IsANamedStateWithProgress) {
   copy_half_to("d");
-  EXPECT_EQ(at("d").header().fill, Fill::partial);
+  EXPECT_EQ(at("d").header().copy_state, CopyState::partial);
   EXPECT_FALSE(at("d").has_copied_from("a"));
   EXPECT_FALSE(at("d").write({{"k1", ""}}, now));
   const CopyProgress progress = at("d").catch_up().progress().value();
@@ -43,7 +43,7 @@ TEST_F(CatchingUp, NeverEndsWithAPartialOrUnrelatedSource) {
   put("f", "other", "1");
   connect("d", "e"), connect("d", "f");
   advance(seconds(5));
-  EXPECT_EQ(at("d").header().fill, Fill::partial);
+  EXPECT_EQ(at("d").header().copy_state, CopyState::partial);
   EXPECT_TRUE(contents("e").empty());
 }
 

@@ -50,7 +50,7 @@ class RandomRun : public Replicas {
   std::size_t below(std::size_t bound) { return random_() % bound; }
 
   void write(const Member& by) {
-    if (at(by).header().fill == Fill::partial) return;
+    if (at(by).header().copy_state == CopyState::partial) return;
     const std::string key = std::to_string(below(25));
     const RecordPtr old = at(by).find({key, ""});
     for (const Version& version : old->versions) alive_.erase(version.dot);

@@ -7,7 +7,8 @@
 %%   2. the one that this node used last, to which a link in the user's state directory leads;
 %%   3. the only one in data/, if the node has been renamed.
 %%
-%% cnode/program/files/default_directory.h does the same for a C node, whose directories have other names.
+%% cnode/program/files/default_directory.h does the same for a C node, whose directories have other
+%% names.
 -module(supervisorring_data_dir).
 
 -export([path/0, was_member/0, release/0, of_serverring/0, of_original/2]).

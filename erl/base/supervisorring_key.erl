@@ -1,6 +1,7 @@
-%% The position of a key on the hash ring: SHA-1 of its external term, as cnode/cluster/hash_ring/key_digest.cpp
-%% computes it. Maps are written in the order of their keys. Up to OTP 25 term_to_binary/2 does that
-%% too, and later releases order atoms differently in each VM.
+%% The position of a key on the hash ring: SHA-1 of its external term, as
+%% cnode/cluster/hash_ring/key_digest.cpp computes it. Maps are written in the order of their keys.
+%% Up to OTP 25 term_to_binary/2 does that too, and later releases order atoms differently in each
+%% VM.
 -module(supervisorring_key).
 
 -export([has_digest/1, digest/2]).

@@ -1,5 +1,6 @@
 %% The recovery state of the port program: the entries that it gets back when it is restarted.
-%% cnode/supervision/port/beam.h describes them. Only supervisorring_routing interprets their values.
+%% cnode/supervision/port/beam.h describes them. Only supervisorring_routing interprets their
+%% values.
 -module(supervisorring_recovery).
 
 -export([new/0, keep/2, unkeep/1, get/2, all/0, forget_children/1, forget_handlers/1]).

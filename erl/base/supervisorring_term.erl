@@ -1,7 +1,8 @@
 %% Finds what some members could not decode in a term, before it is sent to them.
 %%
-%% The limits are those of cnode/otp/term/extent.h and cnode/otp/dist/limits.h. The BEAM has to know them
-%% for what it sends itself, since a node closes the connection on a term that it cannot decode.
+%% The limits are those of cnode/otp/term/extent.h and cnode/otp/dist/limits.h. The BEAM has to know
+%% them for what it sends itself, since a node closes the connection on a term that it cannot
+%% decode.
 -module(supervisorring_term).
 
 -export([hazards/1, check/2, has_distinct_zero/1]).

@@ -8,9 +8,9 @@
 %% what it gets while it moves.
 %%
 %% A call is sent again only when the instance that it found was gone before the request reached it.
-%% Its member has to confirm that (cnode/otp/node/ambiguous_exits.h). A call exits with noproc when its
-%% owner does not know the child, or the child has been terminated or has ended for good. It exits
-%% with {backoff, Reason} or {quarantined, Text} when the child cannot start.
+%% Its member has to confirm that (cnode/otp/node/ambiguous_exits.h). A call exits with noproc when
+%% its owner does not know the child, or the child has been terminated or has ended for good. It
+%% exits with {backoff, Reason} or {quarantined, Text} when the child cannot start.
 -module(supervisorring_call).
 
 -export([call/4, cast/3, send/2, place/2, place_of/1, may_repeat/2]).

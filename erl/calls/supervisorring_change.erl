@@ -46,7 +46,8 @@ again(restart_child, [Sup, Id], {error, running} = Running) ->
 again(End, _, {error, not_found}) when End =:= terminate_child; End =:= delete_child -> ok;
 again(_Function, _, Answer) -> Answer.
 
-%% The attempts of a start_child request are numbered in its spec (cnode/otp/supervisor/start_attempt.h).
+%% The attempts of a start_child request are numbered in its spec
+%% (cnode/otp/supervisor/start_attempt.h).
 -spec first_attempt(Spec :: term()) -> term().
 first_attempt(#{'$attempt' := _} = Spec) ->
     Spec;

@@ -1,4 +1,5 @@
-%% The consumer's end of a stream from a C++ child. cnode/worker/child/open_stream.h is the other end.
+%% The consumer's end of a stream from a C++ child. cnode/worker/child/open_stream.h is the other
+%% end.
 %%
 %% The request is a call by id whose first argument is {'$stream', Owner, Alias, Window}. A helper
 %% makes that call. The producer sends {Alias, Event}: {open, Pid}, then {item, Cost, Value} any

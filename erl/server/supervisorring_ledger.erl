@@ -5,7 +5,7 @@
 
 -export([load/1, snapshot/1, admit/4, activated/3, step/3, step/4, answer/3, forget/2]).
 -export([take_write/2, written/2, sweep/2, is_open/2, open_calls/1, is_settled/1, deletion/2]).
--export([post/3, hold/3, serve_courier/4, roll_back/1]).
+-export([post/3, hold/3, serve_dispatcher/4, roll_back/1]).
 
 -type from() :: gen_server:from().
 -type time() :: supervisorring_requests:time().
@@ -267,8 +267,9 @@ save_posts(Ledger) ->
 roll_back(Ledger) -> Ledger#ledger{staged = none, held = []}.
 
 %% Answers the call, unless it has a job for the handler. No callback may be running.
--spec serve_courier(from(), Request :: tuple(), time(), ledger()) -> {?TABLE:job() | [], ledger()}.
-serve_courier(From, Request, Now, #ledger{messages = Messages} = Before) ->
+-spec serve_dispatcher(from(), Request :: tuple(), time(), ledger()) ->
+          {?TABLE:job() | [], ledger()}.
+serve_dispatcher(From, Request, Now, #ledger{messages = Messages} = Before) ->
     Ledger = save_posts(Before),
     try ?TABLE:serve(Request, Now, Messages) of
         {reply, Reply} -> {[], answer(From, {ok, Reply}, Ledger)};

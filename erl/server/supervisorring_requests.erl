@@ -1,5 +1,6 @@
 %% The requests that a server on demand has served, so that a repeat gets the same reply.
-%% cnode/worker/server/request_table.h is the same for a C++ server, and gives the reasons for the limits.
+%% cnode/worker/server/request_table.h is the same for a C++ server, and gives the reasons for the
+%% limits.
 %%
 %% Invariants:
 %%   - An entry is either inline, which is in the state's record, or in one side row.

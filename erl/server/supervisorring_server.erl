@@ -219,7 +219,7 @@ start({call, {Caller, _} = From, Request, Deadline}, #server{alias = Alias} = Se
         true -> count(refusal, answer(From, late, Server));
         false when element(1, Request) =:= '$request',
                    element(1, element(6, Request)) =:= '$messages' ->
-            serve_courier(From, element(6, Request), Server);
+            serve_dispatcher(From, element(6, Request), Server);
         false -> run(request, From, {call, {Caller, [[alias | Alias] | From]}, Request}, Server)
     end;
 start({cast, _} = Job, Server) -> run(request, none, Job, Server);
@@ -230,8 +230,8 @@ start({own, Pid, Number}, #server{handler = Pid} = Server) ->
 start({own, _Dead, _Number}, Server) -> Server.
 
 %% Only a request that runs a handler counts as a use.
-serve_courier(From, Request, #server{ledger = Before} = Server) ->
-    case supervisorring_ledger:serve_courier(From, Request, wall_ms(), Before) of
+serve_dispatcher(From, Request, #server{ledger = Before} = Server) ->
+    case supervisorring_ledger:serve_dispatcher(From, Request, wall_ms(), Before) of
         {[], Ledger} ->
             supervisorring_ledger:deletion(wall_ms(), Ledger) =:= none orelse await_erasure(),
             Server#server{ledger = Ledger};

@@ -1,10 +1,10 @@
 %% A process that is in a :pg group, subscribes to a topic of Phoenix.PubSub or has a :global name
 %% on behalf of a C++ child, and passes on what it gets. OTP and Phoenix take only BEAM processes.
 %%
-%% The child's instances attach to it and detach from it (cnode/worker/child/memberships.h), and it ends
-%% with the last one. Messages go to the target: the instance that last attached as the holder, or
-%% the successor that the target has named. From then until the old instance has forwarded all that
-%% it got, and the successor has attached, they wait in the mailbox.
+%% The child's instances attach to it and detach from it (cnode/worker/child/memberships.h), and it
+%% ends with the last one. Messages go to the target: the instance that last attached as the holder,
+%% or the successor that the target has named. From then until the old instance has forwarded all
+%% that it got, and the successor has attached, they wait in the mailbox.
 -module(supervisorring_delegate).
 
 -export([child_specs/0, attach/4, init/4]).

@@ -1,6 +1,8 @@
-%% The benchmarks that need a BEAM: calls from a BEAM to a C node beside calls from a BEAM to a BEAM, start-up, take-over; those of a BEAM member are
-%% in bench_member.erl, those of membership in bench_gossip.erl, those of GenServerrings in bench_shared.erl. Run by run.sh, the rows that BENCH_ROWS names or all; prints one line a figure. Every comparison is measured side by side: A, B, A, B, ... five times, the
-%% median of the pairwise ratios is what is printed.
+%% The benchmarks that need a BEAM: calls from a BEAM to a C node beside calls from a BEAM to a
+%% BEAM, start-up, take-over; those of a BEAM member are in bench_member.erl, those of membership in
+%% bench_gossip.erl, those of GenServerrings in bench_shared.erl. Run by run.sh, the rows that
+%% BENCH_ROWS names or all; prints one line a figure. Every comparison is measured side by side: A,
+%% B, A, B, ... five times, the median of the pairwise ratios is what is printed.
 -module(bench).
 
 -export([main/0, init/1, start_echo/0]).
@@ -10,7 +12,8 @@
 -define(RUNS, 5).
 -define(CHILDREN, 2000).  % of two C nodes
 
-%% ---- the supervisor that the C nodes read from this node; the echo server of the BEAM side -------------------------
+%% ---- the supervisor that the C nodes read from this node; the echo server of the BEAM side
+%% -------------------------
 
 init({children, N}) ->
     {ok, {{one_for_one, 10, 5}, [spec(I) || I <- lists:seq(1, N)]}};
@@ -33,7 +36,8 @@ handle_call({find, Sup, Id}, _From, Count) ->
 handle_cast(_, Count) ->
     {noreply, Count}.
 
-%% ---- set-up ------------------------------------------------------------------------------------------------------
+%% ---- set-up -------------------------------------------------------------------------------------
+%% -----------------
 
 main() ->
     Dir = os:getenv("BENCH_DIR"),
@@ -81,7 +85,8 @@ supervisor_option(N) ->
 supervisor_option(N, Node) ->
     ["--supervisor", lists:flatten(io_lib:format("'Elixir.BenchSup'=bench@~s={children,~b}", [Node, N]))].
 
-%% ---- calls ---------------------------------------------------------------------------------------------------------
+%% ---- calls --------------------------------------------------------------------------------------
+%% -------------------
 
 calls(Dir) ->
     Program = program("bench_cpp", Dir, supervisor_option(1), []),
@@ -149,7 +154,8 @@ caller(Target, Stop, Count) ->
             caller(Target, Stop, Count + 1)
     end.
 
-%% ---- find in the caller's process, beside the same placement behind one gen_server ---------------------------------
+%% ---- find in the caller's process, beside the same placement behind one gen_server
+%% ---------------------------------
 
 find(_Dir) ->
     Sup = 'Elixir.BenchSup',
@@ -188,7 +194,8 @@ repeat(Find, Id) ->
     _ = Find(Id),
     repeat(Find, Id - 1).
 
-%% ---- start-up ------------------------------------------------------------------------------------------------------
+%% ---- start-up -----------------------------------------------------------------------------------
+%% -------------------
 
 start_up(Dir) ->
     _ = start_up_once(Dir),  % reads the program from disk
@@ -215,7 +222,8 @@ first_answer(Node) ->
             first_answer(Node)
     end.
 
-%% ---- take-over -----------------------------------------------------------------------------------------------------
+%% ---- take-over ----------------------------------------------------------------------------------
+%% -------------------
 
 take_over(Dir) ->
     Results = [take_over_once(Dir) || _ <- lists:seq(1, ?RUNS)],
@@ -229,7 +237,8 @@ take_over_once(Dir) ->
     kill(A),
     Result.
 
-%% ---- a neighbour is killed, again and again ------------------------------------------------------------------------
+%% ---- a neighbour is killed, again and again
+%% ------------------------------------------------------------------------
 
 %% BENCH_KILLS: how often.
 neighbour(Dir) ->
@@ -269,7 +278,8 @@ settled_share(Here, There, Children, Before) ->
 active(Node) ->
     proplists:get_value(active, gen_server:call({'Elixir.BenchSup', Node}, count_children)).
 
-%% ---- small things --------------------------------------------------------------------------------------------------
+%% ---- small things -------------------------------------------------------------------------------
+%% -------------------
 
 await(Fun) -> await(Fun, 1, 20000).
 

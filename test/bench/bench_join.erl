@@ -1,8 +1,11 @@
-%% The benchmark of a join: 10,000 BEAM children on two members, a third comes; a third of the children moves to it, with migrate/3. Our members and
-%% legacy members (test/legacy) in turns, three times. Called by bench.erl.
+%% The benchmark of a join: 10,000 BEAM children on two members, a third comes; a third of the
+%% children moves to it, with migrate/3. Our members and legacy members (test/legacy) in turns,
+%% three times. Called by bench.erl.
 %%
-%% The third member has been in the ring before and was stopped: it knows the others by its ring file. The time is from before its application starts, in a BEAM that runs, until
-%% each member runs its own share and no more. Afterwards each child must run once and have the state that it was given before.
+%% The third member has been in the ring before and was stopped: it knows the others by its ring
+%% file. The time is from before its application starts, in a BEAM that runs, until each member runs
+%% its own share and no more. Afterwards each child must run once and have the state that it was
+%% given before.
 -module(bench_join).
 -behaviour(gen_server).
 
@@ -73,7 +76,8 @@ await_shares(Shares) ->
     Requests = [erpc:send_request(Node, ?MODULE, await_share, [Share]) || {Node, Share} <- Shares],
     [ok = erpc:receive_response(Request, 120000) || Request <- Requests].
 
-%% ---- BEAMs ---------------------------------------------------------------------------------------------------------
+%% ---- BEAMs --------------------------------------------------------------------------------------
+%% -------------------
 
 start(Kind, Node) ->
     [Name, Host] = string:lexemes(atom_to_list(Node), "@"),
@@ -98,7 +102,8 @@ environment(drop_in, Folder) ->
 environment(legacy, Folder) ->
     {none, bench:legacy_application(), [{nano_ring, [{data_dir, list_to_binary(Folder)}]}]}.
 
-%% ---- on a member ---------------------------------------------------------------------------------------------------
+%% ---- on a member --------------------------------------------------------------------------------
+%% -------------------
 
 begin_member({Application, Name, Environment}) ->
     Application =:= none orelse application:load(Application),
@@ -134,7 +139,8 @@ mark() ->
 states() ->
     [{Id, gen_server:call(Pid, get)} || {Id, Pid, _, _} <- supervisor:which_children(?SUP)].
 
-%% ---- the supervisor and its children -------------------------------------------------------------------------------
+%% ---- the supervisor and its children
+%% -------------------------------------------------------------------------------
 
 init(children) ->
     {ok, {{one_for_one, 10, 5}, [{Id, {?MODULE, start_child, [Id]}, permanent, 2000, worker, [?MODULE]} || Id <- lists:seq(1, ?CHILDREN)]}};

@@ -184,7 +184,8 @@ a_sender_that_cannot_start_is_not_removed(Config) ->
         ?assertMatch([#{kind := message}], list(Id))
     end).
 
-%% The rows are at their last attempt, which test/unit/supervision/timers/messages_test.cpp waits for.
+%% The rows are at their last attempt, which test/unit/supervision/timers/messages_test.cpp waits
+%% for.
 a_dead_letter_is_retried_or_dropped(Config) ->
     each(Config, lasting, fun({Sup, _} = Id) ->
         Lane = {message, {Sup, Id}},
@@ -258,7 +259,7 @@ bad_input_is_named(Config) ->
     each(Config, lasting, fun(Id) ->
         [?assertExit(_, run(Id, [{schedule, Name, Ms, []}]))
          || {Name, Ms} <- [{a, -1}, {a, 1 bsl 49}, {<<0:10000>>, 0}]],
-        ?assertMatch({failed, _}, courier(Id, {'$messages', nonsense, [], []})),
+        ?assertMatch({failed, _}, as_dispatcher(Id, {'$messages', nonsense, [], []})),
         ?assertEqual({0, []}, {run(Id, []), list(Id)})
     end).
 
@@ -274,7 +275,7 @@ scripted(Sup, Callback, Steps) ->
 
 await_count(Id, Count) -> eventually(fun() -> run(Id, []) end, Count).
 
-courier(Id, Request) ->
+as_dispatcher(Id, Request) ->
     Until = os:system_time(millisecond) + 60000,
     Call = {'$request', make_ref(), Until, Until, false, Request},
     result(gen_server:send_request(pid(Id), Call)).
@@ -282,7 +283,7 @@ courier(Id, Request) ->
 append(Id, Rows) ->
     Guard = {next, {receipt, {{test, 1}, <<>>}}, 0, 1, os:system_time(millisecond) + ?DAY},
     Operations = [{append, Lane, 1, Body} || {Lane, Body} <- Rows],
-    {ok, done} = courier(Id, {'$messages', Guard, Operations, []}).
+    {ok, done} = as_dispatcher(Id, {'$messages', Guard, Operations, []}).
 
 backup_of(Id) -> backup_of(Id, start).
 

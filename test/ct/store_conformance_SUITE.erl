@@ -1,5 +1,5 @@
-%% The contract of cnode/storage/interface/store.h, as a child sees it. Each case is one store, which
-%% passes all steps on three members. A new backend adds a case.
+%% The contract of cnode/storage/interface/store.h, as a child sees it. Each case is one store,
+%% which passes all steps on three members. A new backend adds a case.
 -module(store_conformance_SUITE).
 -include_lib("stdlib/include/assert.hrl").
 

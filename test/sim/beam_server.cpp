@@ -51,9 +51,9 @@ class BeamServer : public BeamChild {
 
   void serve(ProcessContext& context, const Term& from, const Term& call) {
     if (call.is_atom("$last_use")) return context.reply(from, atom("busy"));
-    if (!is_from_courier(call)) used_at_ = context.time().now;
+    if (!is_from_dispatcher(call)) used_at_ = context.time().now;
     if (ledger_.admit(from, call, wall(context)) != Admission::fresh) return;
-    if (is_from_courier(call)) return serve_courier(context, from, call[5]);
+    if (is_from_dispatcher(call)) return serve_dispatcher(context, from, call[5]);
     const Term& request = server::has_id(call) ? call[5] : call;
     const Term reply = state_.handle(request);
     ledger_.step(from, CounterState::is_increment(request) ? snapshot() : Term(), {});
@@ -75,7 +75,7 @@ class BeamServer : public BeamChild {
     return *messages_;
   }
 
-  void serve_courier(ProcessContext& context, const Term& from, const Term& request) {
+  void serve_dispatcher(ProcessContext& context, const Term& from, const Term& request) {
     auto [reply, writes, job] = messages(context).serve(request, wall(context));
     if (writes && home_.bank == Bank::without_receipts) job = request[3];
     if (job.is_atom("delete")) {

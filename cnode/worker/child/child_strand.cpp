@@ -843,8 +843,8 @@ std::vector<std::pair<LogLevel, std::string>> ChildStrand::unlogged_lines() cons
 void ChildStrand::serve(const GenServer::From& from, const Term& request, WallMs deadline) {
   const std::optional<Term> admitted = server_->begin_call(from.term, request, deadline);
   if (!admitted) return;
-  if (is_from_courier(request)) {
-    const Term job = server_->serve_courier(*admitted);
+  if (is_from_dispatcher(request)) {
+    const Term job = server_->serve_dispatcher(*admitted);
     if (job.is_nil()) return;
     return react(job[0].is_atom("cast") ? object_->handle_cast(job[1])
                                         : object_->handle_info(job[1]));

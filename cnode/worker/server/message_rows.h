@@ -85,7 +85,7 @@ struct DeadBody {
 void check_row(const MessageRow&);
 
 // {'$messages', Busy} or {'$messages', Guard, Operations, Job}, inside a request with an id.
-inline bool is_from_courier(const Term& call) {
+inline bool is_from_dispatcher(const Term& call) {
   return server::has_id(call) &&
          (call[5].is_tagged("$messages", 2) || call[5].is_tagged("$messages", 4));
 }

@@ -54,7 +54,7 @@ bool ServerFront::take(ProcessContext& context, const Term& message) {
   if (!is_active_) return before_activation_.push_back(message), true;
   if (message.is_tagged("$forget", 2)) return ledger_.forget(message[1]), true;
   const bool is_call = message.is_tagged("$gen_call", 3) && message[1].is_tuple(2);
-  if (is_call ? !is_from_courier(message[2]) : message.is_tagged("$gen_cast", 2))
+  if (is_call ? !is_from_dispatcher(message[2]) : message.is_tagged("$gen_cast", 2))
     used_at_ = context.time().now;
   if (is_call) admit(context, message);
   return is_call;

@@ -208,7 +208,7 @@ void ServerLayer::report_edits() {
   report_.push_back(tuple(atom("edit"), messages_->commit(), Term::boolean(!messages_->empty())));
 }
 
-Term ServerLayer::serve_courier(const Term& request) {
+Term ServerLayer::serve_dispatcher(const Term& request) {
   report_held();
   const auto [reply, writes, job] = messages().serve(request, wall_time(strand_));
   if (job.is_nil()) {

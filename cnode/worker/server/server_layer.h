@@ -53,7 +53,7 @@ class ServerLayer {
   void only_reads() { job_.reads = true; }
   void may_change() { job_.may_change = true; }
   // Follows begin_call(). Returns {cast | info, Message} for the worker, or [].
-  Term serve_courier(const Term& request);
+  Term serve_dispatcher(const Term& request);
   // The handler runs for a saved timer or message.
   bool is_delivery() const { return job_.is_delivery; }
   void reply(const Term& from, Term value) { job_.replies.emplace_back(from, std::move(value)); }

@@ -80,6 +80,14 @@ require_store() {
   fi
 }
 
+# Some systems let only root create namespaces. CTest reports the status 77 as a skipped test.
+if [ "$(id -u)" != 0 ] && [ "${1:-}" != unit ] && [ "${1:-}" != show ] &&
+  ! why=$(unshare --map-root-user --net --mount --pid --fork --mount-proc true 2>&1); then
+  printf 'test/chaos\t%s\n' "$why" >>"${SKIP_REPORT:-/dev/stderr}"
+  [ -z "${REQUIRE_TEST_TOOLS:-}" ]
+  exit 77
+fi
+
 case ${1:-} in
   chaos)
     require_store chaos

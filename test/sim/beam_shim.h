@@ -1,5 +1,5 @@
 // Shim: what the processes of a simulated BEAM member share (sim_beam.h). It has the part of
-// supervisorring_estate and supervisorring_inputs.
+// the tables of erl/base/ and supervisorring_inputs.
 #pragma once
 
 #include <map>

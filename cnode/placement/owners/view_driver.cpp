@@ -18,7 +18,7 @@ namespace {
 
 const Term kViewsTopic = atom("views");
 const Term kKeptView = atom("view");
-const Term kFillingTopic = atom("filling");
+const Term kCopyingTopic = atom("filling");
 const Term kViewTick = atom("$view_tick");
 
 std::optional<View> kept_view(const Host& host) {
@@ -124,24 +124,24 @@ Term ViewDriver::proxy(const SupervisorState& sup) const {
 }
 
 // The others wait for its promise while that takes a moment, and otherwise go on without it.
-void ViewDriver::announce_filling(ProcessContext& context) {
+void ViewDriver::announce_copying(ProcessContext& context) {
   const Term& self = ring_.self();
-  const bool takes_long = stores_->lists.is_catching_up() || stores_->lists.lacks_source() ||
+  const bool takes_long = stores_->lists.is_copying() || stores_->lists.lacks_source() ||
                           stores_->records.progress() ||
                           (stores_->database && stores_->database->session.outage());
-  const bool filling = awaited_maps_ && (takes_long || is_filling(self));
-  if (filling == is_filling(self)) return;
-  if (filling) filling_.insert(self);
-  else filling_.erase(self);
-  context.log(LogLevel::notice, filling ? "fetching the children and checkpoints of the ring"
+  const bool copying = awaited_maps_ && (takes_long || is_copying(self));
+  if (copying == is_copying(self)) return;
+  if (copying) copying_.insert(self);
+  else copying_.erase(self);
+  context.log(LogLevel::notice, copying ? "fetching the children and checkpoints of the ring"
                                         : "has fetched the children and checkpoints of the ring");
-  for (const auto& [node, incarnation] : incarnations_) tell_filling(context, node);
+  for (const auto& [node, incarnation] : incarnations_) tell_copying(context, node);
 }
 
-void ViewDriver::tell_filling(ProcessContext& context, const Term& node) const {
-  const Term filling = Term::boolean(is_filling(ring_.self()));
+void ViewDriver::tell_copying(ProcessContext& context, const Term& node) const {
+  const Term copying = Term::boolean(is_copying(ring_.self()));
   context.send_noconnect(tuple(kPeerName, node),
-                         peer_message(context.self(), tuple(kFillingTopic, filling)));
+                         peer_message(context.self(), tuple(kCopyingTopic, copying)));
 }
 
 // Tells whether this member still needs views when the ring no longer counts it as up.
@@ -163,7 +163,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   const RingView& ring = ring_;
   views::Surroundings around;
   around.up.insert(ring.up().begin(), ring.up().end());
-  for (const Term& node : filling_) around.up.erase(node);
+  for (const Term& node : copying_) around.up.erase(node);
   std::erase_if(around.up, [this](const Term& node) { return is_apart(node); });
   around.nodes.insert(ring.nodes().begin(), ring.nodes().end());
   for (const auto& [node, incarnation] : incarnations_)
@@ -173,7 +173,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   around.stands_down = ring.minority();
   around.takes_part = takes_part();
   // The others would wait for the promise of a member that answers their probes.
-  around.departing = has_to_hand_off() && !is_filling(ring.self());
+  around.departing = has_to_hand_off() && !is_copying(ring.self());
   around.older_members = has_older_members();
   around.retires = settings_.nano_ring && settings_.nano_ring->forgets();
   around.highest_epoch = stores_->checkpoints.highest();
@@ -218,7 +218,7 @@ void ViewDriver::look(ProcessContext& context) {
   // A member that has just joined a cluster meets its replicas before it promises anything.
   if (!claims_.is_announced()) perform_effects(context);
   awaited_maps_ = awaits_maps();
-  announce_filling(context);
+  announce_copying(context);
   core_->observe(surroundings(context));
   if (switches) tell_everybody(context);
   perform(context);
@@ -256,8 +256,8 @@ Result<bool> ViewDriver::heard(ProcessContext& context, const Term& node, const 
     sup->manager_box.put(context, [sup = sup, node](ProcessContext& own) {
       sup->manager->peer_reconnected(node, own.time().now);
     });
-  filling_.erase(node);
-  if (is_filling(ring_.self())) tell_filling(context, node);
+  copying_.erase(node);
+  if (is_copying(ring_.self())) tell_copying(context, node);
   claims_.repeat_to(context, node);
   core_->reconnected(node);
   perform(context);
@@ -266,9 +266,9 @@ Result<bool> ViewDriver::heard(ProcessContext& context, const Term& node, const 
 
 std::optional<Result<bool>> ViewDriver::handle(ProcessContext& context, const Term& node,
                                                const Term& body) {
-  if (body.is_tuple(2) && body[0] == kFillingTopic) {
-    if (body[1].is_atom("true") && knows_views(node)) filling_.insert(node);
-    else filling_.erase(node);
+  if (body.is_tuple(2) && body[0] == kCopyingTopic) {
+    if (body[1].is_atom("true") && knows_views(node)) copying_.insert(node);
+    else copying_.erase(node);
     resolver_->look(context);
     return look(context), Result<bool>(true);
   }
@@ -303,7 +303,7 @@ bool ViewDriver::handle_tick(ProcessContext& context, const Term& message) {
 
 void ViewDriver::check_replicas(ProcessContext& context) {
   if (awaited_maps_ != awaits_maps()) return look(context);
-  if (awaited_maps_) announce_filling(context);
+  if (awaited_maps_) announce_copying(context);
   if (unsynced_) return check_synced(context);
   if (core_->phase() != Views::Phase::catching_up || !stores_->lists.has_caught_up() ||
       !stores_->records.has_all_of_group())

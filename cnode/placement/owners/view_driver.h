@@ -73,7 +73,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   bool knows_views(const Term& node) const override { return incarnations_.contains(node); }
   // The member is up and stays out of the views: until it has fetched the replicated maps, or
   // because it uses another store or belongs to another cluster.
-  bool stays_out(const Term& node) const { return is_filling(node) || is_apart(node); }
+  bool stays_out(const Term& node) const { return is_copying(node) || is_apart(node); }
 
   // This member lacks data that it needs before it may hold children.
   bool is_catching_up() const;
@@ -108,7 +108,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void gone(ProcessContext&, const Term& node) override {
-    incarnations_.erase(node), filling_.erase(node), claims_.forget(node);
+    incarnations_.erase(node), copying_.erase(node), claims_.forget(node);
   }
   void sweep(ProcessContext&) override;
 
@@ -121,11 +121,11 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   bool is_new() const;
   bool is_outside() const;
   void check_synced(ProcessContext&);
-  bool is_filling(const Term& node) const { return filling_.contains(node); }
+  bool is_copying(const Term& node) const { return copying_.contains(node); }
   void look_at_stores(ProcessContext&);
   bool awaits_maps() const;
-  void announce_filling(ProcessContext&);
-  void tell_filling(ProcessContext&, const Term& node) const;
+  void announce_copying(ProcessContext&);
+  void tell_copying(ProcessContext&, const Term& node) const;
   void perform_effects(ProcessContext&);
   void perform(ProcessContext&);
   void installed(ProcessContext&, bool fenced);
@@ -158,7 +158,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   std::unique_ptr<Views> core_;  // from started() on
   Term incarnation_;
   LegacyDetector::Incarnations incarnations_;
-  NodeSet filling_;  // this member among them, if it has said so
+  NodeSet copying_;  // this member among them, if it has said so
   NodeSet apart_;    // the up members with another store or release
   LegacyDetector legacy_{ring_, peers_};
   ClusterClaims claims_{ring_, settings_, legacy_};

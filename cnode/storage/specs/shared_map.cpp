@@ -332,7 +332,7 @@ void SharedMap::accept_copy(ProcessContext& context) {
 
 void SharedMap::look_at_losses(ProcessContext& context) {
   for (const Term& node : lost_peers_) offer_copy(context, node);
-  const bool waits = awaits_copy() && !is_catching_up();
+  const bool waits = awaits_copy() && !is_copying();
   sweeps_without_source_ = waits ? sweeps_without_source_ + 1 : 0;
   if (sweeps_without_source_ == kSweepsUntilRemedy) context.log(LogLevel::error, kNoListRemedy);
   if (waits) views_.check_replicas(context);

@@ -74,7 +74,7 @@ class SharedMap : public PeerTopic {
   std::int64_t life() const { return map_.life(); }
   // It has not heard from any other member yet, or gets changes that it lacks.
   bool is_fetching() const { return map_.is_fetching(); }
-  bool is_catching_up() const { return map_.is_filling(); }  // it gets the whole map, in many parts
+  bool is_copying() const { return map_.is_filling(); }  // it gets the whole map, in many parts
 
   // The map here is lost from a corrupt file until it has been copied.
   bool is_lost() const { return is_lost_; }

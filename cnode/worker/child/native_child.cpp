@@ -213,7 +213,7 @@ void NativeChild::handle_system(ProcessContext& context, const Term& message) {
   if (request.is_tagged("change_code", 4) && is_suspended) return context.reply(from, atom("ok"));
   if (request.is_atom("suspend")) {
     if (phase_ <= Phase::running) strand_->block(ChildStrand::suspend_asked);
-    else resume_proxy(context);
+    else resume_proxy(context, [] {});
   } else if (!request.is_atom("get_state") && !request.is_atom("get_status")) {
     return answer_system_message(context, *this, message);
   }
@@ -232,11 +232,17 @@ void NativeChild::handle_sys_terminate(ProcessContext& context, const Term& from
   strand_->push({server() ? Event::stop_when_saved : Event::abort, 0, 0, reason});
 }
 
-// A suspended proxy holds messages, which a handoff has to take along.
-void NativeChild::resume_proxy(ProcessContext& context) const {
-  if (has_proxy_)
-    context.erpc(context.node_name(), atom("sys"), atom("resume"), {context.self()}, kForwardLimit,
-                 [](ProcessContext&, const CallResult&) {});
+// A suspended proxy holds messages, which a handoff has to take along. It passes the first request
+// on ahead of them and the second one behind them, so `then` runs when all have arrived.
+void NativeChild::resume_proxy(ProcessContext& context, const std::function<void()>& then) const {
+  if (!has_proxy_) return then();
+  const auto resume = [](ProcessContext& own, CallContinuation resumed) {
+    own.erpc(own.node_name(), atom("sys"), atom("resume"), {own.self()}, kForwardLimit,
+             std::move(resumed));
+  };
+  resume(context, [resume, then](ProcessContext& own, const CallResult&) {
+    resume(own, [then](ProcessContext&, const CallResult&) { then(); });
+  });
 }
 
 void NativeChild::perform_show_state(ProcessContext& context, const ChildAction& action) {
@@ -509,12 +515,17 @@ void NativeChild::handle_control_pause(ProcessContext& context, const Term& from
   const auto way_in = context.spawn(std::make_unique<WayIn>(runtime_.control, context.self()), {});
   if (!way_in) return context.fail_call(from, atom("system_limit"));
   phase_ = Phase::flushing;
-  if (strand_->is_blocked(kSuspension)) resume_proxy(context);
+  const bool was_suspended = strand_->is_blocked(kSuspension);
   strand_->unblock(kSuspension | ChildStrand::congested);
   rare().handing = std::make_unique<Handing>();
   rare_->handing->way_in = *way_in;
   rare_->asker = from;
-  strand_->push({ChildEvent::Kind::flush, 0, ++rare_->request, {}});
+  const auto flush = [this, request = ++rare_->request] {
+    if (phase_ == Phase::flushing && request == rare_->request)
+      strand_->push({ChildEvent::Kind::flush, 0, request, {}});
+  };
+  if (was_suspended) resume_proxy(context, flush);
+  else flush();
   context.send_after(std::chrono::milliseconds(patience_ms.to_int64()), context.self(),
                      tuple(runtime_.control, atom("pause_limit"), *way_in));
 }

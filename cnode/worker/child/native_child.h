@@ -117,7 +117,7 @@ class NativeChild : public MailboxProcess {
   void enqueue(ProcessContext&, Term&& message);
   void handle_system(ProcessContext&, const Term& message);
   void handle_sys_terminate(ProcessContext&, const Term& from, const Term& reason);
-  void resume_proxy(ProcessContext&) const;
+  void resume_proxy(ProcessContext&, const std::function<void()>& then) const;
   void handle_down(ProcessContext&, const Term& message);
   void deliver(ProcessContext&, Term&& message);
   void forward(ProcessContext&, const Term& message);

@@ -10,6 +10,8 @@ std::optional<std::string> check_logs(const SimNetwork& network, std::size_t& fr
   for (; from < network.logs().size(); ++from) {
     const auto& line = network.logs()[from];
     const auto has = [&](const char* part) { return line.text.find(part) != std::string::npos; };
+    // Scenario::check_drop() judges these.
+    if (has("state dropped: ") && has("no migrate has run")) continue;
     if (faults == Faults::no && (has("state dropped: ") || has(" ran twice: ")))
       return short_name(line.node) + " logged, although nothing has failed: " + line.text;
     if (line.level != LogLevel::error || has(kStartRefused)) continue;

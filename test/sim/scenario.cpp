@@ -321,6 +321,7 @@ void Scenario::hear(const std::string& node, const LogLine& line) {
   hash(line.text);
   heard_itself(node, line);
   heard_of_loss(line);
+  check_drop(line);
 }
 
 void Scenario::watch() {

@@ -132,6 +132,7 @@ class Scenario {
   void increment(const std::string& by, const std::string& id);
   void ask_epoch(const std::string& by, const std::string& id);
   void heard_of_loss(const LogLine& line);
+  void check_drop(const LogLine& line);
   void remove_lost_voters();
   bool has_lost_quorum(const Term& voters) const;
   void memory_lost(const std::string& name);

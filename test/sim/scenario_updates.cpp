@@ -109,6 +109,24 @@ void Scenario::heard_of_loss(const LogLine& line) {
       update.may_be_lost = true;
 }
 
+// A child without migrate that changes its language before its first checkpoint cannot be told
+// from one that never saves, so that handoff is reported. Without faults, no other one may be.
+void Scenario::check_drop(const LogLine& line) {
+  const auto has = [&](const std::string& part) {
+    return line.text.find(part) != std::string::npos;
+  };
+  if (faults() == Faults::yes || !has("state dropped: ") || !has("no migrate has run")) return;
+  const bool left_a_beam = has("the state of a BEAM process");
+  const auto was_saved = [&](const auto& execution) {
+    const Update& update = ledger_->updates.at(execution.first);
+    return update.answer == Update::Answer::acknowledged && has(" child " + update.id + " ") &&
+           is_beam(execution.second.front()) == left_a_beam;
+  };
+  if (options_.migrates || options_.servers ||
+      std::ranges::any_of(cluster_.executions(), was_saved))
+    fail("logs", "although nothing has failed: " + line.text);
+}
+
 // Tells whether half of the voters may lack the latest checkpoints, because they are gone for good
 // or have restarted since the ring last served a call.
 bool Scenario::has_lost_quorum(const Term& voters) const {

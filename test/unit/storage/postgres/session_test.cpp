@@ -48,7 +48,7 @@ class DatabaseSession : public NodePair, private sql::Connection, private Sessio
     const std::string yes = sql::boolean(true).value;
     handle(sql::Opened{});
     commit_with({{yes, yes, yes}});
-    commit_with({{"identity", sql::bigint(1).value, sql::bigint(receipt).value}});
+    commit_with({{"identity", sql::bigint(2).value, sql::bigint(receipt).value}});
     commit_with({{sql::bigint(receipt += 2).value}});
   }
   void commit_with(const sql::Row& last) {

@@ -2,7 +2,7 @@
 # What a developer types besides: make check, format, lint, bench, asan, tsan, fuzz, soak, sim.
 
 JOBS  ?= $(shell nproc)
-SLOTS  = $$((3 * $(JOBS)))
+SLOTS  = $$((7 * $(JOBS) / 2))
 BUILD ?= _build/release
 # Hex is never asked: the project has no dependency from there.
 export HEX_OFFLINE = 1

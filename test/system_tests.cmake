@@ -1,8 +1,8 @@
 # The tests with real BEAM nodes. They use the application that `make erl` has built, so CTest runs
 # them only with `-C System`. Those with the label `long` are left to `make test-all`.
 #
-# The Makefile gives CTest three slots for each CPU. A test that computes takes three, and one that
-# mostly waits for its nodes takes two.
+# The Makefile gives CTest seven slots for every two CPUs. A test that computes takes three, one
+# that mostly waits for its nodes two, and a build at a low priority one.
 
 # sr_system_test(NAME [LONG] [WAITS] [LOCK RESOURCE] [NEEDS FIXTURE] COMMAND ...)
 # The command runs in the root of the project, and may begin with VARIABLE=VALUE.
@@ -14,6 +14,10 @@ function(sr_system_test name)
     RESOURCE_LOCK "${arg_LOCK}" FIXTURES_REQUIRED "${arg_NEEDS}")
   if(arg_LONG)
     set_tests_properties(${name} PROPERTIES LABELS long)
+  endif()
+  # The tests that take turns would otherwise run alone at the end.
+  if(arg_LOCK)
+    set_tests_properties(${name} PROPERTIES COST 1000)
   endif()
   if(arg_WAITS)
     set_tests_properties(${name} PROPERTIES PROCESSORS 2)
@@ -29,7 +33,7 @@ set(suites_on_otp_29 bystanders calls_in_moves checkpoint guest membership one_m
   server_habits)
 
 sr_system_test(compile_suites COMMAND test/ct/compile.sh)
-set_tests_properties(compile_suites PROPERTIES FIXTURES_SETUP suites RUN_SERIAL TRUE)
+set_tests_properties(compile_suites PROPERTIES FIXTURES_SETUP suites RUN_SERIAL TRUE COST 2000)
 file(GLOB suites CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/ct ct/*_SUITE.erl)
 list(TRANSFORM suites REPLACE "_SUITE.erl" "")
 foreach(suite ${suites})
@@ -71,7 +75,10 @@ sr_chaos_test(chaos_large_store chaos LONG
   WITH SEED=83 EVENTS=replace STATES=200000 KINDS=mixed_on_demand)
 sr_chaos_test(chaos_5100012 chaos LONG WITH SEED=5100012 STATES=0)
 sr_chaos_test(deploys_with_faults chaos LONG WITH SEED=1824 SEEDS=2)
-sr_chaos_test(upgrade upgrade LONG)
+sr_system_test(build_last_release LONG COMMAND nice -n 5 test/releases/build.sh 8dbc4133)
+set_tests_properties(build_last_release PROPERTIES FIXTURES_SETUP last_release PROCESSORS 1
+  TIMEOUT 3600)
+sr_chaos_test(upgrade upgrade LONG NEEDS last_release)
 sr_system_test(deploys LONG LOCK checkout
   COMMAND SEED=1 REPLACEMENTS=14 STATES=2000 test/chaos/run.sh deploys)
 

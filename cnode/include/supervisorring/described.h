@@ -156,6 +156,7 @@ boost::mp11::mp_list<> supervisorring_not_saved(const void*);
 
 template <class T>
 constexpr bool omits_field() {
+  // NOLINTNEXTLINE(bugprone-multi-level-implicit-pointer-conversion): it selects the fallback.
   using NotSaved = decltype(supervisorring_not_saved(static_cast<T**>(nullptr)));
   using Listed =
       boost::mp11::mp_append<NotSaved, boost::mp11::mp_transform<TypeOfField, Fields<T>>>;

@@ -75,7 +75,7 @@ sr_chaos_test(chaos_large_store chaos LONG
   WITH SEED=83 EVENTS=replace STATES=200000 KINDS=mixed_on_demand)
 sr_chaos_test(chaos_5100012 chaos LONG WITH SEED=5100012 STATES=0)
 sr_chaos_test(deploys_with_faults chaos LONG WITH SEED=1824 SEEDS=2)
-sr_system_test(build_last_release LONG COMMAND nice -n 5 test/releases/build.sh 8dbc4133)
+sr_system_test(build_last_release LONG COMMAND .ci/in-background 5 test/releases/build.sh 8dbc4133)
 set_tests_properties(build_last_release PROPERTIES FIXTURES_SETUP last_release PROCESSORS 1
   TIMEOUT 3600)
 sr_chaos_test(upgrade upgrade LONG NEEDS last_release)

@@ -25,6 +25,8 @@ enum class Mutation {
   repeat_call,          // a call by id is sent again when its connection is lost
   blame_after_pause,    // a member that was paused judges others by what it missed
   equal_votes,          // C nodes vote and break ties as BEAM members do
+  own_clock,            // each member runs its servers by its own clock
+  stored_times,         // a due time is believed, whatever the clock has done since
 };
 
 #ifdef SUPERVISORRING_MUTANTS

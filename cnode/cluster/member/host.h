@@ -38,6 +38,8 @@ class Host {
   virtual void view_is(const Term& /*nodes*/) {}
   virtual void state_dropped(const Term& /*supervisor*/, const Term& /*id*/,
                              const std::string& /*cause*/) {}
+  // `details` is the metadata of the telemetry event.
+  virtual void dead_letter(const Term& /*details*/) {}
   // Without a delay the child is quarantined.
   virtual void child_failed(const Term& /*supervisor*/, const Term& /*id*/, const Term& /*reason*/,
                             std::optional<Duration> /*delay*/) {}

@@ -43,6 +43,7 @@ void ProcessContext::answer(const Term& from, const CallResult& result) {
 
 const Term& Context::node_name() const { return kernel_.identity.node(); }
 Time Context::time() const { return kernel_.time; }
+const std::shared_ptr<RingTime>& Context::ring_time() const { return kernel_.ring_time; }
 std::uint64_t Context::random() { return kernel_.random(); }
 
 void Context::send(const Term& to, const Term& message) {

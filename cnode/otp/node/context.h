@@ -14,6 +14,7 @@ class Context final : public ProcessContext {
   const Term& self() const override { return self_.pid; }
   const Term& node_name() const override;
   Time time() const override;
+  const std::shared_ptr<RingTime>& ring_time() const override;
   std::uint64_t random() override;
 
   void send(const Term& to, const Term& message) override;

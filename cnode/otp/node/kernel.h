@@ -22,6 +22,7 @@
 #include "otp/node/node.h"
 #include "otp/node/process_table.h"
 #include "otp/node/recent_log.h"
+#include "otp/node/ring_time.h"
 #include "otp/node/run_queue.h"
 #include "otp/node/signals.h"
 #include "otp/node/system_message.h"
@@ -42,6 +43,7 @@ class Kernel {
   WorkerPool* workers;
   Identity identity;
   Time time{};
+  std::shared_ptr<RingTime> ring_time = std::make_shared<RingTime>();
   Effects effects;  // of this step; the connections still hold their output
   ProcessTable processes;
   RunQueue queue;

@@ -18,6 +18,7 @@
 namespace supervisorring {
 
 class ProcessContext;
+class RingTime;
 
 class Process {
  public:
@@ -77,6 +78,7 @@ class ProcessContext {
   virtual const Term& self() const = 0;       // own pid
   virtual const Term& node_name() const = 0;  // own node, an atom
   virtual Time time() const = 0;
+  virtual const std::shared_ptr<RingTime>& ring_time() const = 0;
   virtual std::uint64_t random() = 0;
 
   // ---- messages ---------------------------------------------------------------------------------

@@ -96,7 +96,8 @@ class BeamServer : public BeamChild {
       context.reply(reply.from,
                     reply.key ? ledger_.served(reply, context.self()) : reply.result[1]);
     const auto written = [this](ProcessContext& own, const Term& result) {
-      if (const auto reason = ledger_.written(result)) stop_reason_ = reason;
+      if (const auto reason = ledger_.written(StoreResult::from_term(result)))
+        stop_reason_ = reason;
       advance(own);
     };
     if (const auto write = ledger_.take_write(wall(context)))

@@ -91,11 +91,11 @@ void api_delete_child(ProcessContext& context, const State& state, const Term& s
            if (state->find(sup)->list->spreads_itself() &&
                proxy_of(*state).ask(ctx, sup, "forget_child", {sup, id}, then))
              return;
-           state->find(sup)->list->remove(ctx, id,
-                                          [state, sup, then](ProcessContext& in, Term result) {
-                                            state->keeper.list_changed(in, sup);
-                                            then(in, result);
-                                          });
+           state->find(sup)->list->remove(
+               ctx, id, [state, sup, then](ProcessContext& in, const StoreResult& result) {
+                 state->keeper.list_changed(in, sup);
+                 then(in, result.to_term());
+               });
          });
 }
 
@@ -206,8 +206,8 @@ void api_copy_list(ProcessContext& context, SupervisionState& state, const Super
   for (const SharedSpec& child : children)
     state.stores.children.write(
         context, sup.name, child->id, to_wire(*child),
-        [copy, then](ProcessContext& later, const Term& result) {
-          if (!result.is_atom("ok")) copy->error = result;
+        [copy, then](ProcessContext& later, const StoreResult& result) {
+          if (!result) copy->error = result.to_term();
           if (--copy->open > 0) return;
           const auto count = static_cast<std::int64_t>(copy->all);
           then(later, copy->error.is_tuple(2) ? copy->error : tuple(atom("ok"), integer(count)));
@@ -294,14 +294,12 @@ void define_supervisorring(Node& node, const State& state) {
   // For a BEAM, which has started or deleted the child, and has no handler for it.
   define_stored("keep_child", 3, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->find(a[0])) return done(noproc(a[0], a[1]));
-    state->keeper.keep(ctx, a[0], a[2],
-                       [done](ProcessContext&, Term result) { done(std::move(result)); });
+    state->keeper.keep(ctx, a[0], a[2], to_store_answer(std::move(done)));
   });
   define_stored("forget_child", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->find(a[0])) return done(noproc(a[0], a[1]));
     if (state->find(a[0])->is_unlisted(a[1])) return done(atom("ok"));
-    state->find(a[0])->list->remove(
-        ctx, a[1], [done](ProcessContext&, Term result) { done(std::move(result)); });
+    state->find(a[0])->list->remove(ctx, a[1], to_store_answer(std::move(done)));
   });
   define_stored("copy_list", 1, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->find(a[0])) return done(noproc(a[0], atom("copy_list")));
@@ -456,7 +454,7 @@ void api_start_child(ProcessContext& context, std::shared_ptr<SupervisionState> 
         };
         if (!state->find(sup)->list->spreads_itself() ||
             !proxy_of(*state).ask(ctx, sup, "keep_child", {sup, child->id, spec}, kept))
-          state->keeper.keep(ctx, sup, spec, kept, child);
+          state->keeper.keep(ctx, sup, spec, answer_as_term(kept), child);
       });
 }
 

@@ -23,19 +23,18 @@ void clear_supervisor(ProcessContext& context, const RingView& ring, const Curre
     Term result = atom("ok");
   };
   const auto clearing = std::make_shared<Clearing>(Clearing{ids.size() + 1});
-  const auto cleared = [clearing, done](ProcessContext&, const Term& result) {
-    if (result.is_tagged("error", 2)) clearing->result = result;
+  const auto cleared = [clearing, done](ProcessContext&, const StoreResult& result) {
+    if (!result) clearing->result = result.to_term();
     if (--clearing->open == 0) done(clearing->result);
   };
   for (const Term& id : ids)
     stores.store.remove(
         context, {supervisor, id},
         [&stores, supervisor, id, cleared](ProcessContext& later, const StoreResult& result) {
-          if (!result || !stores.children.keeps(supervisor, id))
-            return cleared(later, result.to_term());
+          if (!result || !stores.children.keeps(supervisor, id)) return cleared(later, result);
           stores.children.write(later, supervisor, id, std::nullopt, cleared);
         });
-  cleared(context, atom("ok"));
+  cleared(context, StoreResult::ok());
 }
 
 }  // namespace

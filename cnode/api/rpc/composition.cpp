@@ -284,9 +284,9 @@ void Composition::record_fault(ProcessContext& context, const ChildFault& fault,
                                std::function<void(bool)> then) {
   SupervisionState& all = *impl_->supervision.state();
   all.faults.record(context, fault,
-                    [&all, then = std::move(then)](ProcessContext&, const Term& result) {
+                    [&all, then = std::move(then)](ProcessContext&, const StoreResult& result) {
                       all.stores.lists.flush();
-                      then(result.is_atom("ok"));
+                      then(static_cast<bool>(result));
                     });
 }
 

@@ -38,7 +38,7 @@ std::optional<ChildFault> read_fault(const Term& name, const Term& value) {
                     std::string(value[2].bytes())};
 }
 
-void ignore_result(ProcessContext&, const Term&) {}
+void ignore_result(ProcessContext&, const StoreResult&) {}
 
 }  // namespace
 
@@ -89,27 +89,28 @@ void ChildFaults::changed(const Term& name, const std::optional<Term>& value) {
   if (records.empty()) by_child_.erase(child);
 }
 
-void ChildFaults::record(ProcessContext& context, const ChildFault& fault, const TermAnswer& then) {
+void ChildFaults::record(ProcessContext& context, const ChildFault& fault,
+                         const StoreAnswer& then) {
   stores_->children.write(context, atom(kFaultsKey), fault_name(fault), fault_value(fault), then);
 }
 
-void ChildFaults::remove(ProcessContext& context, const ChildFault& fault, const TermAnswer& then) {
+void ChildFaults::remove(ProcessContext& context, const ChildFault& fault,
+                         const StoreAnswer& then) {
   const Term name = fault_name(fault);
   const auto is_it = [&](const ChildFault& each) { return fault_name(each) == name; };
   if (std::erase_if(unpublished_, is_it) > 0 && unpublished_.empty())
     context.remove_file(kCrashFileName);
   if (!stores_->children.keeps(atom(kFaultsKey), name))
-    return changed(name, std::nullopt), then(context, atom("ok"));
-  if (stores_->database)
-    stores_->store.remove(context, {atom(kFaultsKey), name}, answer_as_term(then));
+    return changed(name, std::nullopt), then(context, StoreResult::ok());
+  if (stores_->database) stores_->store.remove(context, {atom(kFaultsKey), name}, then);
   else stores_->children.write(context, atom(kFaultsKey), name, std::nullopt, then);
 }
 
-void ChildFaults::release(ProcessContext& context, const ChildKey& child, const TermAnswer& then) {
-  if (!has(child)) return then(context, atom("ok"));
+void ChildFaults::release(ProcessContext& context, const ChildKey& child, const StoreAnswer& then) {
+  if (!has(child)) return then(context, StoreResult::ok());
   remove(context, ChildFault(by_child_.at(key(child)).back().fault),
-         [this, child, then](ProcessContext& in, const Term& result) {
-           if (result.is_atom("ok")) release(in, child, then);
+         [this, child, then](ProcessContext& in, const StoreResult& result) {
+           if (result) release(in, child, then);
            else then(in, result);
          });
 }
@@ -119,12 +120,14 @@ void ChildFaults::publish_crashes(ProcessContext& context) {
       std::exchange(publishing_, true))
     return;
   const ChildFault fault = unpublished_.back();
-  record(context, fault, [this, token = fault.token](ProcessContext& in, const Term& result) {
-    publishing_ = false;
-    if (!result.is_atom("ok")) return;
-    std::erase_if(unpublished_, [token](const ChildFault& each) { return each.token == token; });
-    if (unpublished_.empty()) in.remove_file(kCrashFileName);
-  });
+  record(context, fault,
+         [this, token = fault.token](ProcessContext& in, const StoreResult& result) {
+           publishing_ = false;
+           if (!result) return;
+           std::erase_if(unpublished_,
+                         [token](const ChildFault& each) { return each.token == token; });
+           if (unpublished_.empty()) in.remove_file(kCrashFileName);
+         });
 }
 
 // ---- quarantine ------------------------------------------------------------------------------

@@ -64,8 +64,8 @@ class ChildFaults : public PeerTopic, public FaultListener {
   }
 
   // ---- changing. `then` gets ok or {error, Why}, in any process -------------------------------
-  void record(ProcessContext&, const ChildFault&, const TermAnswer& then);
-  void release(ProcessContext&, const ChildKey&, const TermAnswer& then);
+  void record(ProcessContext&, const ChildFault&, const StoreAnswer& then);
+  void release(ProcessContext&, const ChildKey&, const StoreAnswer& then);
 
   // ---- escalation ----------------------------------------------------------------------------
   void supervisor_started(const Term& supervisor);
@@ -93,7 +93,7 @@ class ChildFaults : public PeerTopic, public FaultListener {
 
   static Term key(const ChildKey& child) { return tuple(child.supervisor, child.id); }
   bool has_escalated(const ChildKey&) const;
-  void remove(ProcessContext&, const ChildFault&, const TermAnswer& then);
+  void remove(ProcessContext&, const ChildFault&, const StoreAnswer& then);
   void publish_crashes(ProcessContext&);
   bool is_over(Known&, Instant now);
 

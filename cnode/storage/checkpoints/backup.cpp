@@ -122,14 +122,11 @@ void Backup::import(ProcessContext& context, std::span<const BackupRecord> recor
     else if (result.to_term().is_atom("skipped")) ++skipped;
     if (--open == 0) then(in, failure.value_or(StoreResult::ok(Term::unsigned_integer(skipped))));
   };
-  const auto spec_written = [written](ProcessContext& in, const Term& answer) {
-    written(in, StoreResult::from_term(answer));
-  };
   for (const BackupRecord& record : records) {
     const auto& [supervisor, id] = record.child;
     if (record.kind == BackupRecord::Kind::state) import_state(context, record, overwrite, written);
     else if (lists_.keeps(supervisor, id)) written(context, StoreResult(atom("skipped")));
-    else lists_.write(context, supervisor, id, *decode_whole(*record.value.bytes), spec_written);
+    else lists_.write(context, supervisor, id, *decode_whole(*record.value.bytes), written);
   }
   written(context, StoreResult::ok());
 }

@@ -11,11 +11,11 @@
 #include "cluster/member/peer_topic.h"
 #include "cluster/member/peers.h"
 #include "cluster/member/settings.h"
+#include "cluster/member/store_result.h"
 #include "cluster/views/view.h"
 #include "otp/node/post_box.h"
 #include "storage/embedded/memory_disk.h"
 #include "storage/embedded/replica.h"
-#include "storage/interface/store_result.h"
 #include "storage/interface/upcalls.h"
 
 namespace supervisorring {

@@ -13,8 +13,8 @@
 
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/current_view.h"
+#include "cluster/member/store_result.h"
 #include "storage/interface/keys.h"
-#include "storage/interface/store_result.h"
 #include "storage/interface/types.h"
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"

@@ -60,6 +60,8 @@ bool take_list(SharedSpecs& children, const Term& list, std::string& fault) {
   return true;
 }
 
+StoreResult handler_error(const Term& why) { return StoreResult::from_term(error_answer(why)); }
+
 // ---- in C++ ---------------------------------------------------------------------------------
 
 class ObjectList : public SpecSource {
@@ -78,14 +80,10 @@ class ObjectList : public SpecSource {
   }
   void add(ProcessContext& context, const ChildSpec& child, const Term&, Answer then) override {
     if (!keeps(child.id)) return then(context, no_keeper(child.id));
-    then(context, handler_->add(child));
+    then(context, StoreResult::from_term(handler_->add(child)));
   }
   void remove(ProcessContext& context, const Term& id, Answer then) override {
-    then(context, keeps(id) ? handler_->del(id) : no_keeper(id));
-  }
-
-  static Term no_keeper(const Term& id) {
-    return error_answer(tuple(atom("cannot_match_handler"), id));
+    then(context, keeps(id) ? StoreResult::from_term(handler_->del(id)) : no_keeper(id));
   }
 
  private:
@@ -215,17 +213,22 @@ void ModuleList::tell(ProcessContext& context, const Term& id, std::string funct
   find_keeper(
       context, id, [=, node = node_](ProcessContext& later, Result<std::optional<Term>> found) {
         if (!found)
-          return then(
-              later, error_answer(tuple(atom("handler_not_reached"), Term::binary(found.error()))));
-        if (!*found) return then(later, ObjectList::no_keeper(id));
+          return then(later,
+                      handler_error(tuple(atom("handler_not_reached"), binary(found.error()))));
+        if (!*found) return then(later, no_keeper(id));
         later.erpc(node, **found, atom(function), {argument}, kChangeTimeout,
                    [then](ProcessContext& last, CallResult answer) {
-                     then(last, answer.ok ? answer.value : error_answer(answer.value));
+                     then(last, answer.ok ? StoreResult::from_term(answer.value)
+                                          : handler_error(answer.value));
                    });
       });
 }
 
 }  // namespace
+
+StoreResult SpecSource::no_keeper(const Term& id) {
+  return handler_error(tuple(atom("cannot_match_handler"), id));
+}
 
 std::unique_ptr<SpecSource> make_spec_source(const SupervisorDefinition& definition,
                                              const std::vector<Term>& handlers, Host& host,

@@ -10,6 +10,7 @@
 #include <optional>
 #include <utility>
 
+#include "cluster/member/store_result.h"
 #include "cluster/member/supervisor_definition.h"
 #include "otp/node/process.h"
 #include "otp/supervisor/child_spec.h"
@@ -26,7 +27,7 @@ inline constexpr Duration kHandlerTimeout = std::chrono::seconds(10);
 class SpecSource {
  public:
   using Then = std::function<void(ProcessContext&)>;
-  using Answer = std::function<void(ProcessContext&, Term)>;
+  using Answer = StoreAnswer;
   // What keeps the child: a module on a BEAM, [] for a C++ ChildHandler, nullopt for nothing.
   using Found = std::function<void(ProcessContext&, Result<std::optional<Term>>)>;
 
@@ -61,7 +62,7 @@ class SpecSource {
 
   // ---- for everybody ------------------------------------------------------------------------
   virtual void find_keeper(ProcessContext&, const Term& id, Found then) = 0;
-  // `then` gets the keeper's answer, or {error, Why}. REQUIRES: `child` is `spec`, parsed.
+  // `then` gets the keeper's answer, or an error. REQUIRES: `child` is `spec`, parsed.
   virtual void add(ProcessContext&, const ChildSpec& child, const Term& spec, Answer then) = 0;
   virtual void remove(ProcessContext&, const Term& id, Answer then) = 0;
   // Takes back this member's add(), and leaves what another member has written for the id.
@@ -71,10 +72,13 @@ class SpecSource {
   // Answers as add() would for a child that keeps() names, without adding it again. A second add()
   // would undo a deletion that this member has not heard of.
   virtual void confirm(ProcessContext& context, const Term& /*id*/, Answer then) {
-    then(context, Term::atom("ok"));
+    then(context, StoreResult::ok());
   }
 
  protected:
+  // Returns the error for a child that neither a handler nor the members can keep.
+  static StoreResult no_keeper(const Term& id);
+
   bool changed_ = true;
 };
 

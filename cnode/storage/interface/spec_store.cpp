@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "cluster/member/requests.h"
-#include "otp/term/answer.h"
 
 namespace supervisorring {
 
@@ -62,7 +61,7 @@ class ListOfSupervisor : public SpecSource {
   // No other member may start a temporary child when its own is lost, so none has to know it.
   void add(ProcessContext& context, const ChildSpec& child, const Term& spec,
            Answer then) override {
-    if (child.restart == RestartType::temporary) return then(context, atom("ok"));
+    if (child.restart == RestartType::temporary) return then(context, StoreResult::ok());
     write(context, child.id, spec, std::move(then));
   }
   void remove(ProcessContext& context, const Term& id, Answer then) override {
@@ -78,8 +77,7 @@ class ListOfSupervisor : public SpecSource {
  private:
   void write(ProcessContext& context, const Term& id, const std::optional<Term>& spec,
              Answer then) {
-    if (lists_.legacy_member_up())
-      return then(context, error_answer(tuple(atom("cannot_match_handler"), id)));
+    if (lists_.legacy_member_up()) return then(context, no_keeper(id));
     lists_.write(context, supervisor_, id, spec, std::move(then));
   }
 

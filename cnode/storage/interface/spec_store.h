@@ -47,8 +47,8 @@ class SpecStore {
   // This member knows all the children that there are.
   virtual bool is_complete() const = 0;
   virtual void when_complete(ProcessContext&, ProcessWork then) = 0;
-  // Without a spec the child is removed. `then` gets ok when it is acknowledged, or {error, Why}.
-  // Why is `superseded` for a void attempt (otp/supervisor/start_attempt.h).
+  // Without a spec the child is removed. `then` gets ok when it is acknowledged, or an error.
+  // That is `superseded` for a void attempt (otp/supervisor/start_attempt.h).
   virtual void write(ProcessContext&, const Term& supervisor, const Term& id,
                      const std::optional<Term>& spec, Answer then) = 0;
   // These are as those of SpecSource.

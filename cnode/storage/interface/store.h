@@ -17,10 +17,10 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/member/store_result.h"
 #include "otp/node/process.h"
 #include "storage/interface/keys.h"
 #include "storage/interface/saved_states.h"
-#include "storage/interface/store_result.h"
 
 namespace supervisorring {
 

@@ -3,7 +3,6 @@
 #include <unordered_set>
 
 #include "otp/supervisor/start_attempt.h"
-#include "otp/term/answer.h"
 #include "storage/postgres/records.h"
 #include "storage/postgres/statements.h"
 #include "storage/replica/limits.h"
@@ -86,7 +85,7 @@ void DatabaseLists::write(ProcessContext& context, const Term& supervisor, const
                           const std::optional<Term>& spec, Answer then) {
   const Term name = tuple(supervisor, id);
   if (spec) return add(context, name, *spec, std::move(then));
-  if (!keeps(supervisor, id) || session_.outage()) return then(context, atom("ok"));
+  if (!keeps(supervisor, id) || session_.outage()) return then(context, StoreResult::ok());
   // The holder has deleted the child. The caller is not to find it on this member afterwards.
   const auto conclude = [this, name](ProcessContext& in, const postgres::Outcome& outcome) {
     return stored(in, name, postgres::describe_result(outcome.results[0]).spec), StoreResult::ok();
@@ -94,7 +93,7 @@ void DatabaseLists::write(ProcessContext& context, const Term& supervisor, const
   session_.submit(context,
                   {{postgres::describe(postgres::row_key(name).digest)},
                    conclude,
-                   [then](ProcessContext& in, const StoreResult&) { then(in, atom("ok")); },
+                   [then](ProcessContext& in, const StoreResult&) { then(in, StoreResult::ok()); },
                    std::chrono::seconds(1)});
 }
 
@@ -103,7 +102,7 @@ void DatabaseLists::add(ProcessContext& context, const Term& name, const Term& g
   const Term spec = with_attempt(given, std::nullopt);
   Bytes encoded = external_form(spec);
   if (encoded.size() > replica::kMaxEntryBytes)
-    return then(context, error_answer(Term::binary("the child spec has more than 1 MiB")));
+    return then(context, StoreResult::permanent("the child spec has more than 1 MiB"));
   Adding& adding = adding_[name];
   adding.spec = spec;
   ++adding.requests;
@@ -118,7 +117,7 @@ void DatabaseLists::add(ProcessContext& context, const Term& name, const Term& g
     const std::optional<Term> before = spec_of(name);
     if (--adding_.at(name).requests == 0) adding_.erase(name);
     if (spec_of(name) != before) spec_changed(in, name);
-    then(in, result.to_term());
+    then(in, result);
   };
   const sql::Parameter request = sql::bytea(external_form(attempt.request));
   sql::Transaction statements{
@@ -135,7 +134,7 @@ void DatabaseLists::confirm(ProcessContext& context, const Term& supervisor, con
                             Answer then) {
   const auto answer = [this, name = tuple(supervisor, id), then](ProcessContext& in,
                                                                  const StoreResult&) {
-    then(in, specs_.contains(name) ? atom("ok") : error_answer(atom("not_replicated")));
+    then(in, specs_.contains(name) ? StoreResult::ok() : StoreError::not_replicated);
   };
   session_.submit(context, {.answer = answer,
                             .timeout = postgres::kWriteTimeout,

@@ -30,7 +30,7 @@ class DatabaseLists final : public SpecStore {
   // A start may fail because another member holds the child, whose spec then has to stay.
   bool adds_while_starting() const override { return false; }
   void retract(ProcessContext& context, const Term&, const Term&, Answer then) override {
-    then(context, atom("ok"));
+    then(context, StoreResult::ok());
   }
   void confirm(ProcessContext&, const Term& supervisor, const Term& id, Answer then) override;
   bool is_confirmed(const Term& supervisor, const Term& id) const override {

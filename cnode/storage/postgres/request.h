@@ -6,8 +6,8 @@
 #include <span>
 #include <string>
 
+#include "cluster/member/store_result.h"
 #include "otp/node/process.h"
-#include "storage/interface/store_result.h"
 #include "storage/postgres/sql.h"
 
 namespace supervisorring::postgres {

@@ -1,7 +1,6 @@
 #include "storage/specs/replicated_lists.h"
 
 #include "otp/supervisor/start_attempt.h"
-#include "otp/term/answer.h"
 
 namespace supervisorring {
 
@@ -72,7 +71,7 @@ void ReplicatedLists::forget_repeats(ProcessContext& context) {
     else if (!repeat.all_know_since) repeat.all_know_since = now;
     else if (now - *repeat.all_know_since >= kRememberRepeats) keys.push_back(repeat.key);
   }
-  const auto ignore = [](ProcessContext&, const Term&) {};
+  const auto ignore = [](ProcessContext&, const StoreResult&) {};
   for (const Term& key : keys) {
     const Term child = tuple(key[0], key[1]);
     std::vector<replica::Dot> voided;
@@ -86,13 +85,13 @@ void ReplicatedLists::forget_repeats(ProcessContext& context) {
 // ---- writing --------------------------------------------------------------------------------
 
 void ReplicatedLists::write(ProcessContext& context, const Term& supervisor, const Term& id,
-                            const std::optional<Term>& spec, SpecSource::Answer then) {
-  if (spec && is_void(*spec)) return then(context, error_answer(atom("superseded")));
+                            const std::optional<Term>& spec, Answer then) {
+  if (spec && is_void(*spec)) return then(context, StoreError::superseded);
   const auto attempt = spec ? attempt_in(*spec) : std::nullopt;
   if (attempt && attempt->is_repeat() && !views_.has_older_members()) {
     // No member may see the earlier attempts void before it has this one.
-    const auto voids = [=, this](ProcessContext& in, const Term& result) {
-      if (!result.is_atom("ok") || is_void(*spec)) return then(in, result);
+    const auto voids = [=, this](ProcessContext& in, const StoreResult& result) {
+      if (!result || is_void(*spec)) return then(in, result);
       change(in, tuple(supervisor, id, attempt->request), integer(attempt->number), then);
     };
     return void(change(context, tuple(supervisor, id), spec, voids));
@@ -103,25 +102,25 @@ void ReplicatedLists::write(ProcessContext& context, const Term& supervisor, con
   const auto is_self = [this](const Term& node) { return node == ring_.self(); };
   const bool alone = std::ranges::all_of(ring_.up(), is_self) &&
                      std::ranges::all_of(ring_.nodes(), is_self) && ready();
-  if (alone || is_static(supervisor, id)) return then(context, atom("ok"));
+  if (alone || is_static(supervisor, id)) return then(context, StoreResult::ok());
   unheard_.push_back({supervisor, id, context.time().now + kSharedChangeTimeout, std::move(then)});
 }
 
 void ReplicatedLists::retract(ProcessContext& context, const Term& supervisor, const Term& id,
-                              SpecSource::Answer then) {
+                              Answer then) {
   const Term key = tuple(supervisor, id);
   std::vector<replica::Dot> own;
   for (const replica::Version& version : map().find(key))
     if (version.dot.life == map().life()) own.push_back(version.dot);
-  if (own.empty()) return then(context, atom("ok"));
+  if (own.empty()) return then(context, StoreResult::ok());
   change(context, key, std::nullopt, std::move(then), &own);
 }
 
 void ReplicatedLists::confirm(ProcessContext& context, const Term& supervisor, const Term& id,
-                              SpecSource::Answer then) {
+                              Answer then) {
   const auto confirmed = [this, supervisor, id, then = std::move(then)](ProcessContext& in,
-                                                                        const Term& result) {
-    then(in, keeps(supervisor, id) ? result : error_answer(atom("not_replicated")));
+                                                                        const StoreResult& result) {
+    then(in, keeps(supervisor, id) ? result : StoreError::not_replicated);
   };
   SharedMap::confirm(context, tuple(supervisor, id), tuple(supervisor, atom("$confirmed")),
                      confirmed);
@@ -146,7 +145,7 @@ void ReplicatedLists::sweep(ProcessContext& context) {
   while (!unheard_.empty() && unheard_.front().until <= context.time().now) {
     const auto then = std::move(unheard_.front().then);
     unheard_.erase(unheard_.begin());
-    then(context, error_answer(atom("not_replicated")));
+    then(context, StoreError::not_replicated);
   }
 }
 

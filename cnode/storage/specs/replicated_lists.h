@@ -59,7 +59,7 @@ class ReplicatedLists : public SharedMap, public SpecStore {
   struct Unheard {
     Term supervisor, id;
     Instant until;
-    SpecSource::Answer then;
+    Answer then;
   };
 
   struct Repeat {

@@ -5,7 +5,6 @@
 
 #include "cluster/member/peer_messages.h"
 #include "cluster/member/requests.h"
-#include "otp/term/answer.h"
 #include "storage/embedded/limits.h"
 
 namespace supervisorring {
@@ -104,8 +103,7 @@ bool SharedMap::has_caught_up() const {
 }
 
 void SharedMap::fence(ProcessContext& context) {
-  answer(context, waiting_.empty() ? 0 : waiting_.back().change,
-         error_answer(atom("not_replicated")));
+  answer(context, waiting_.empty() ? 0 : waiting_.back().change, StoreError::not_replicated);
 }
 
 void SharedMap::when_ready(ProcessContext& context, Then then) {
@@ -118,14 +116,14 @@ bool SharedMap::change(ProcessContext& context, const Term& key, const std::opti
                        Answer then, const std::vector<replica::Dot>* replaces) {
   if (value && failure_ && !unsaved_.empty() &&
       context.time().now - unsaved_.front().since > kNoDiskWorks) {
-    then(context, error_answer(Term::binary("too few members can write: " + failure_->why)));
+    then(context, StoreResult::permanent("too few members can write: " + failure_->why));
     return true;
   }
   look_at_ring();
   const auto change = map_.write(key, value, replaces);
   if (change && *change == 0) return false;
   if (change) await(context, *change, std::move(then));
-  else then(context, error_answer(Term::binary(change.error())));
+  else then(context, StoreResult::permanent(change.error()));
   return true;
 }
 
@@ -159,7 +157,7 @@ void SharedMap::flush() {
   if (disk_ != nullptr) disk_->flush();
 }
 
-void SharedMap::answer(ProcessContext& context, std::int64_t up_to, const Term& result) {
+void SharedMap::answer(ProcessContext& context, std::int64_t up_to, const StoreResult& result) {
   while (!waiting_.empty() && waiting_.front().change <= up_to) {
     const auto then = std::move(waiting_.front().then);
     waiting_.pop_front();
@@ -177,7 +175,7 @@ void SharedMap::perform(ProcessContext& context, replica::Sending sending) {
   acknowledged_ = std::max(acknowledged_, may_acknowledge(context.time().now));
   if (settings_.partitions != PartitionPolicy::quorum || views_.has_older_members() ||
       views_.is_active())
-    answer(context, acknowledged_, atom("ok"));
+    answer(context, acknowledged_, StoreResult::ok());
   settled(context);
   if (not_ready_.empty() || !ready()) return;
   for (const auto& then : std::exchange(not_ready_, {})) then(context);
@@ -199,7 +197,7 @@ void SharedMap::perform_one(ProcessContext& context, replica::Effect& effect) {
   } else {
     context.log(LogLevel::info, name_ + " is taken from the other members");
     unsaved_.clear();
-    answer(context, INT64_MAX, error_answer(atom("not_replicated")));
+    answer(context, INT64_MAX, StoreError::not_replicated);
   }
 }
 
@@ -267,7 +265,7 @@ void SharedMap::sweep(ProcessContext& context) {
                                        to_text(Term::list(map_.awaited()), 500));
     const auto in_time =
         std::ranges::find_if(waiting_, [now](const Waiting& each) { return each.until > now; });
-    answer(context, std::prev(in_time)->change, error_answer(atom("not_replicated")));
+    answer(context, std::prev(in_time)->change, StoreError::not_replicated);
   }
   if (!not_ready_.empty() && now - waiting_since_ > kReadyTimeout)
     for (const auto& then : std::exchange(not_ready_, {})) then(context);

@@ -17,6 +17,7 @@
 #include "cluster/member/peer_topic.h"
 #include "cluster/member/peers.h"
 #include "cluster/member/settings.h"
+#include "cluster/member/store_result.h"
 #include "storage/interface/upcalls.h"
 #include "storage/replica/replica.h"
 
@@ -48,7 +49,7 @@ class SharedMap : public PeerTopic {
   };
   using Then = std::function<void(ProcessContext&)>;
   // Gets ok when a change is acknowledged, or {error, Why}.
-  using Answer = std::function<void(ProcessContext&, Term)>;
+  using Answer = StoreAnswer;
 
   // `topic`: an atom, which its messages begin with. `name`: for the log. `copies`: members that
   // know a change when it is acknowledged, or all that are up.
@@ -143,7 +144,7 @@ class SharedMap : public PeerTopic {
   std::vector<Term> view_members() const;
   void perform(ProcessContext&, replica::Sending = replica::Sending::now);
   void perform_one(ProcessContext&, replica::Effect&);
-  void answer(ProcessContext&, std::int64_t up_to, const Term& result);
+  void answer(ProcessContext&, std::int64_t up_to, const StoreResult& result);
 
   bool is_new() const;
   void note_loss(ProcessContext&, const Term& node, const Term& entries);

@@ -130,8 +130,8 @@ bool change_without_owner(ProcessContext& context, OwnerResolver& resolver, cons
       !faults.quarantine(child))
     return then(context, error_answer(atom("restarting"))), true;
   sup.terminated_without_owner.erase(child.id);
-  faults.release(context, child, [=, &store](ProcessContext& in, const Term& result) {
-    if (!result.is_atom("ok")) then(in, result);
+  faults.release(context, child, [=, &store](ProcessContext& in, const StoreResult& result) {
+    if (!result) then(in, result.to_term());
     else if (restarts) then(in, ok_answer(atom("undefined")));
     else store.remove(in, child, answer_as_term(then));
   });

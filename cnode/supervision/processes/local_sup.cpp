@@ -431,7 +431,7 @@ void LocalSup::exit_child(ProcessContext& context, const SupExitChild& exit) {
 void LocalSup::forget(ProcessContext& context, const Term& id) {
   if (sup_->is_unlisted(id)) return activator_->forget_passivated(context, id);
   parts_.store.remove(context, {sup_->name, id}, [](ProcessContext&, const StoreResult&) {});
-  parts_.faults.release(context, {sup_->name, id}, [](ProcessContext&, const Term&) {});
+  parts_.faults.release(context, {sup_->name, id}, [](ProcessContext&, const StoreResult&) {});
   // A temporary child is in no list, and in the table no more.
   if (!sup_->list->spreads_itself() || !sup_->local->find(id)) return;
   const bool has_no_module = sup_->module.is_atom("supervisorring_plain") && !sup_->is_static(id);
@@ -439,7 +439,7 @@ void LocalSup::forget(ProcessContext& context, const Term& id) {
   delete_entry(context, id);
   to_manager(context,
              [id](ChildManager& manager, Instant now) { manager.delete_requested(id, now); });
-  sup_->list->remove(context, id, [](ProcessContext&, const Term&) {});
+  sup_->list->remove(context, id, [](ProcessContext&, const StoreResult&) {});
 }
 
 void LocalSup::answer(ProcessContext& context, const SupReply& reply) {
@@ -739,7 +739,7 @@ void LocalSup::release_first(ProcessContext& context, const Term& request, Here 
       perform(own);
     });
   };
-  parts_.faults.release(context, {sup_->name, request[1]}, released);
+  parts_.faults.release(context, {sup_->name, request[1]}, answer_as_term(released));
 }
 
 // The supervisor's table takes over a child whose start the manager tries again.

@@ -11,7 +11,8 @@ void SpecWriter::stop_again(ProcessContext& context, const Term& sup, const Shar
                             SpecSource::Then then) {
   const auto owner = resolver_.owner_of(*supervisors_.find(sup), *child);
   const auto retract = [=, this](ProcessContext& in) {
-    supervisors_.find(sup)->list->retract(in, child->id, [](ProcessContext&, const Term&) {});
+    supervisors_.find(sup)->list->retract(in, child->id,
+                                          [](ProcessContext&, const StoreResult&) {});
   };
   // A pinned child has its owner only while it is on the list.
   if (!child->is_pinned() || !owner.node) retract(context);
@@ -32,31 +33,29 @@ void SpecWriter::keep(ProcessContext& context, const Term& sup, const Term& spec
   if (!child) {
     auto checked = check_child_spec(spec, std::nullopt);
     if (const Term* reason = std::get_if<Term>(&checked))
-      return then(context, error_answer(*reason));
+      return then(context, StoreResult::from_term(error_answer(*reason)));
     child = std::get<ChildSpec>(std::move(checked));
   }
   // A child that was on the list before stays, and so does its saved state.
   const SupervisorState& before = *supervisors_.find(sup);
   const bool is_new = !before.list->keeps(child->id);
   const bool repeats = is_repeat(spec);
-  if (repeats && before.is_static(child->id)) return then(context, atom("ok"));
+  if (repeats && before.is_static(child->id)) return then(context, StoreResult::ok());
   // A repeat may have found the child running under the spec of another request.
   const SharedSpec listed = repeats ? before.list->find(child->id) : SharedSpec();
   const Term to_list = listed ? with_attempt(to_wire(*listed), attempt_in(spec)) : spec;
   const ViewNumber promised = views_.promised();
-  const auto kept = [=, this](ProcessContext& in, const Term& result) {
+  const auto kept = [=, this](ProcessContext& in, const StoreResult& result) {
     list_changed(in, sup);
     SupervisorState& of = *supervisors_.find(sup);
-    const bool is_kept = !result.is_tagged("error", 2);
     // Who calls a pinned child next is to find it: the child manager hears of the pin first.
-    if (is_kept && child->is_pinned() && of.manager_box.is_open())
+    if (result && child->is_pinned() && of.manager_box.is_open())
       return of.manager_box.put(in, [=](ProcessContext& later) { then(later, result); });
-    if (is_kept || !is_new || !of.list->spreads_itself()) return then(in, result);
+    if (result || !is_new || !of.list->spreads_itself()) return then(in, result);
     // In another view, a repeat of the request may have been acknowledged by another member.
     const bool in_doubt =
         views_.promised() != promised || ring_.minority() || (views_.view() && !views_.is_active());
-    const StoreResult error = StoreResult::from_term(result);
-    if ((in_doubt && error.is_temporary()) || error.is(StoreError::superseded))
+    if ((in_doubt && result.is_temporary()) || result.is(StoreError::superseded))
       return then(in, result);
     stop_again(in, sup, child, [=](ProcessContext& end) { then(end, result); });
   };
@@ -70,7 +69,7 @@ void AddedChild::keep(ProcessContext& context) {
 }
 
 SpecSource::Answer AddedChild::when_kept() {
-  return [self = shared_from_this()](ProcessContext& in, const Term& result) {
+  return [self = shared_from_this()](ProcessContext& in, const StoreResult& result) {
     self->kept_ = result;
     if (self->started_) self->answer(in);
   };
@@ -96,16 +95,17 @@ void AddedChild::started(ProcessContext& context, const Term& answer) {
 
 void AddedChild::answer(ProcessContext& context) {
   const bool runs = read_start_answer(*started_).kind == StartAnswer::Kind::started;
-  const bool is_kept = !kept_->is_tagged("error", 2);
-  if (!keeps_) return context.reply(from_, is_kept ? *started_ : *kept_);
-  const Term result = runs && !is_kept ? *kept_ : *started_;
+  const bool is_kept = static_cast<bool>(*kept_);
+  if (!keeps_) return context.reply(from_, is_kept ? *started_ : kept_->to_term());
+  const Term result = runs && !is_kept ? kept_->to_term() : *started_;
   if (runs || !is_kept) return context.reply(from_, result);
   const Term id = *id_in(spec_);
   // Somebody else has added it since, and written it down.
   const auto there = sup_->local ? sup_->local->find(id) : std::nullopt;
   if (there && there->state == Supervisor::ChildState::running) return context.reply(from_, result);
-  sup_->list->retract(
-      context, id, [=, from = from_](ProcessContext& in, const Term&) { in.reply(from, result); });
+  sup_->list->retract(context, id, [=, from = from_](ProcessContext& in, const StoreResult&) {
+    in.reply(from, result);
+  });
 }
 
 void SpecWriter::list_changed(ProcessContext& context, const Term& sup) const {

@@ -22,7 +22,7 @@ class SpecWriter {
              const ViewDriver& views, OwnerResolver& resolver)
       : ring_(ring), peers_(peers), supervisors_(supervisors), views_(views), resolver_(resolver) {}
 
-  // `then` gets the list's answer, or {error, Why}. A caller that has parsed `spec` passes the
+  // `then` gets the list's answer, or an error. A caller that has parsed `spec` passes the
   // result as `child`. REQUIRES: the supervisor is known here.
   void keep(ProcessContext&, const Term& sup, const Term& spec, SpecSource::Answer then,
             SharedSpec child = {});
@@ -70,7 +70,8 @@ class AddedChild : public std::enable_shared_from_this<AddedChild> {
   const SharedSpec parsed_;
   const bool was_there_;
   bool keeps_ = false;
-  std::optional<Term> started_, kept_;
+  std::optional<Term> started_;
+  std::optional<StoreResult> kept_;
 };
 
 }  // namespace supervisorring

@@ -44,24 +44,24 @@ std::optional<CallingChild> calling_child(ProcessContext& context, const Supervi
   return std::nullopt;
 }
 
-Store::Answer answer_in_caller(ProcessContext& context, TermAnswer then) {
+Store::Answer answer_in_caller(ProcessContext& context, StoreAnswer then) {
   return [child = context.self(), then = std::move(then)](ProcessContext& in,
                                                           const StoreResult& result) {
-    in.run_in(child, [then, answer = result.to_term()](ProcessContext& own) { then(own, answer); });
+    in.run_in(child, [then, result](ProcessContext& own) { then(own, result); });
   };
 }
 
-void claim_epoch_for_caller(ProcessContext& context, SupervisionState& all, TermAnswer then) {
+void claim_epoch_for_caller(ProcessContext& context, SupervisionState& all, StoreAnswer then) {
   const auto child = calling_child(context, all.supervisors);
-  if (!child) return then(context, error_answer(atom("no_supervisor")));
+  if (!child) return then(context, StoreError::no_supervisor);
   all.stores.store.claim_epoch(context, child->key, child->role,
                                answer_in_caller(context, std::move(then)));
 }
 
 void commit_for_caller(ProcessContext& context, SupervisionState& all, Commit commit,
-                       TermAnswer then) {
+                       StoreAnswer then) {
   const auto child = calling_child(context, all.supervisors);
-  if (!child) return then(context, error_answer(atom("no_supervisor")));
+  if (!child) return then(context, StoreError::no_supervisor);
   all.committer.commit(context, Committer::Source::native, child->key, child->role, Term(),
                        std::move(commit), answer_in_caller(context, std::move(then)));
 }
@@ -72,16 +72,17 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
                          NativeRuntime& native, Top top, const DatabaseOptions& database)
     : state_(std::make_shared<SupervisionState>(view, workers, native, database)) {
   native.set_beams([all = state_.get()](const Term& id) { return beams_for(*all, id); });
-  native.set_claim_epoch([this](ProcessContext& context, TermAnswer then) {
+  native.set_claim_epoch([this](ProcessContext& context, StoreAnswer then) {
     claim_epoch_for_caller(context, *state_, std::move(then));
   });
-  native.set_checkpoint([this](ProcessContext& context, const Term& state, TermAnswer then) {
+  native.set_checkpoint([this](ProcessContext& context, const Term& state, StoreAnswer then) {
     commit_for_caller(context, *state_, {store::Value::of(external_form(state))}, std::move(then));
   });
   native.set_commit(
-      [this](ProcessContext& context, const Term& record, const Term& edits, TermAnswer then) {
+      [this](ProcessContext& context, const Term& record, const Term& edits, StoreAnswer then) {
         auto commit = commit_in(record, edits);
-        if (!commit) return then(context, error_answer(binary("the server's record is malformed")));
+        if (!commit)
+          return then(context, StoreResult::permanent("the server's record is malformed"));
         commit_for_caller(context, *state_, *std::move(commit), std::move(then));
       });
   node.at_start([this, top = std::move(top)](ProcessContext& context) {

@@ -16,6 +16,7 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/member/store_result.h"
 #include "otp/node/process.h"
 #include "otp/term/durations.h"
 #include "supervisorring/result.h"
@@ -52,16 +53,14 @@ class NativeRuntime {
  public:
   // Saves the state of the child that calls it. `then` runs in the child, and gets what the Store
   // answers.
-  using Checkpoint = std::function<void(ProcessContext&, const Term& state,
-                                        std::function<void(ProcessContext&, const Term&)> then)>;
+  using Checkpoint = std::function<void(ProcessContext&, const Term& state, StoreAnswer then)>;
   void set_checkpoint(Checkpoint);  // before the first child starts
   // The same. It saves the encoded record of a server on demand, with the edits of its side rows.
-  using CommitServer = std::function<void(ProcessContext&, const Term& record, const Term& edits,
-                                          std::function<void(ProcessContext&, const Term&)> then)>;
+  using CommitServer =
+      std::function<void(ProcessContext&, const Term& record, const Term& edits, StoreAnswer then)>;
   void set_commit(CommitServer);
   // The same. It claims an epoch for the child.
-  using ClaimEpoch =
-      std::function<void(ProcessContext&, std::function<void(ProcessContext&, const Term&)> then)>;
+  using ClaimEpoch = std::function<void(ProcessContext&, StoreAnswer then)>;
   void set_claim_epoch(ClaimEpoch);
   // The same. Returns the BEAM members that are up, in the order in which this child asks them.
   using Beams = std::function<std::vector<Term>(const Term& id)>;

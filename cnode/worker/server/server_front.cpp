@@ -152,12 +152,12 @@ void ServerFront::advance(ProcessContext& context) {
     child_.runtime_.commit(
         context, write->record, write->edits,
         [this, began = context.time().now, bytes = std::ssize(write->record.bytes())](
-            ProcessContext& own, const Term& answer) {
+            ProcessContext& own, const StoreResult& result) {
           const Duration took = own.time().now - began;
           write_time_ += (took - write_time_) / 4;
           const auto open = static_cast<std::int64_t>(ledger_.open_calls());
-          written(own, answer);
-          if (answer.is_atom("ok"))
+          written(own, result);
+          if (result)
             emit(own, "save",
                  {{"duration_us", in_microseconds(took)}, {"bytes", bytes}, {"open_calls", open}});
         });
@@ -179,13 +179,13 @@ void ServerFront::send_replies(ProcessContext& context) {
   }
 }
 
-void ServerFront::written(ProcessContext& context, const Term& answer) {
-  if (const auto reason = ledger_.written(answer)) {
+void ServerFront::written(ProcessContext& context, const StoreResult& result) {
+  if (const auto reason = ledger_.written(result)) {
     // No caller hears of a cast that is lost.
     const SupervisedChild& own = child_.strand_->child();
-    if (const Term& why = (*reason)[1][1]; why.is_binary())
+    if (result.is(StoreError::permanent))
       context.log(LogLevel::error, "server " + to_text(tuple(own.supervisor, own.id), 300) +
-                                       ": not saved: " + std::string(why.bytes()));
+                                       ": not saved: " + std::string(result.detail().bytes()));
     child_.strand_->push_urgent({ChildEvent::Kind::abort, 0, 0, *reason});
   }
   advance(context);

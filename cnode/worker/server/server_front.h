@@ -41,7 +41,7 @@ class ServerFront {
   void activated(ProcessContext&, ServerLedger::Activation, const Term& snapshot);
   void advance(ProcessContext&);
   void send_replies(ProcessContext&);
-  void written(ProcessContext&, const Term& answer);
+  void written(ProcessContext&, const StoreResult&);
   void settled(ProcessContext&);
   Term passivation_reason(ProcessContext&);
   void await_erasure(ProcessContext&);

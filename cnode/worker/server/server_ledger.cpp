@@ -173,14 +173,14 @@ std::optional<ServerLedger::Write> ServerLedger::take_write(WallMs now) {
 
 // Callers repeat their requests at the successor, unless the store has refused this very record.
 // After a failure the write stays open, so no later reply leaves.
-std::optional<Term> ServerLedger::written(const Term& answer) {
+std::optional<Term> ServerLedger::written(const StoreResult& result) {
   std::vector<Reply> replies = std::exchange(*writing_, {});
-  if (answer.is_atom("ok")) {
+  if (result) {
     for (Reply& reply : replies) released_.push_back(std::move(reply));
   } else {
-    const Term reason = tuple(atom("not_saved"), answer[1]);
+    const Term reason = tuple(atom("not_saved"), result.reason());
     for (const Reply& reply : replies)
-      if (reply.key && reason[1].is_binary())
+      if (reply.key && result.is(StoreError::permanent))
         released_.push_back({reply.from, reply.key, server::failed(reason)});
     return tuple(atom("shutdown"), reason);
   }

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/member/store_result.h"
 #include "worker/server/request_table.h"
 
 namespace supervisorring {
@@ -48,7 +49,7 @@ class ServerLedger {
   void edit(const Term& edits, bool has_rows);
   void answer(const Term& from, const Term& result);
   // Takes the store's answer. If it returns a reason, the server has to end.
-  std::optional<Term> written(const Term& answer);
+  std::optional<Term> written(const StoreResult&);
   // Closes the deferred calls that nobody waits for any more.
   void sweep(WallMs now);
 

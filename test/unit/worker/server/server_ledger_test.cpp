@@ -27,7 +27,7 @@ class LedgerOfAServer : public ::testing::Test {
   }
   ServerLedger::Write write() {
     const ServerLedger::Write taken = ledger.take_write(now).value();
-    EXPECT_FALSE(ledger.written(atom("ok")));
+    EXPECT_FALSE(ledger.written(StoreResult::ok()));
     return taken;
   }
   static Term record_of(const ServerLedger::Write& write) {
@@ -45,7 +45,7 @@ TEST_F(LedgerOfAServer, WhatRunsDuringAWriteSharesTheNext) {
   serve_keys(5);
   EXPECT_FALSE(ledger.take_write(now));
   EXPECT_TRUE(ledger.take_replies().empty());
-  ledger.written(atom("ok"));
+  ledger.written(StoreResult::ok());
   EXPECT_EQ(ledger.take_replies().size(), 1U);
   write();
   EXPECT_EQ(ledger.take_replies().size(), 5U);
@@ -54,7 +54,7 @@ TEST_F(LedgerOfAServer, WhatRunsDuringAWriteSharesTheNext) {
 TEST_F(LedgerOfAServer, NoReplyLeavesAfterAFailedWrite) {
   serve(atom("key"));
   ASSERT_TRUE(ledger.take_write(now));
-  EXPECT_TRUE(ledger.written(error_answer(atom("superseded"))));
+  EXPECT_TRUE(ledger.written(StoreError::superseded));
   EXPECT_EQ(serve(atom("key")), Admission::retry);
   EXPECT_TRUE(ledger.take_replies().empty());
 }

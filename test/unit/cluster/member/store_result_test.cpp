@@ -1,4 +1,4 @@
-#include "storage/interface/store_result.h"
+#include "cluster/member/store_result.h"
 
 #include <gtest/gtest.h>
 

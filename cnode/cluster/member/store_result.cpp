@@ -1,4 +1,4 @@
-#include "storage/interface/store_result.h"
+#include "cluster/member/store_result.h"
 
 #include <array>
 
@@ -17,6 +17,7 @@ constexpr std::array kStoreErrorNames{
     std::pair{StoreError::deleted, "deleted"},
     std::pair{StoreError::running, "running"},
     std::pair{StoreError::member_restarted, "member_restarted"},
+    std::pair{StoreError::no_supervisor, "no_supervisor"},
 };
 
 std::optional<StoreError> store_error_named(std::string_view text) {

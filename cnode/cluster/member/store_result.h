@@ -1,7 +1,7 @@
 // StoreResult: the answer of a store, or a StoreError.
 //
 // C++ callers decide by the StoreError. It becomes a term where the result is passed to a child or
-// to another node.
+// to another node. It is declared here because both storage/ and worker/ use it.
 #pragma once
 
 #include <cstdint>
@@ -25,6 +25,7 @@ enum class StoreError : std::uint8_t {
   deleted,            // The child to be started is no longer on the list.
   running,            // Another member holds the child to be removed.
   member_restarted,   // The cursor is no longer valid.
+  no_supervisor,      // The calling process is not a supervised child.
   held_by,            // Another member holds the child to be started. detail() names it.
   permanent,          // Another attempt would fail too. detail() says why.
 };

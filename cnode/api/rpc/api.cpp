@@ -428,7 +428,7 @@ bool owner_keeps(const SupervisionState& state, const Term& sup, const ChildSpec
 
 void api_start_child(ProcessContext& context, std::shared_ptr<SupervisionState> state,
                      const Term& sup, const Term& spec, ApiAnswer then) {
-  auto checked = check_child_spec(spec, std::nullopt);
+  auto checked = state->stores.children.parse(spec);
   if (auto* reason = std::get_if<Term>(&checked)) return then(context, error_answer(*reason));
   const SharedSpec child(std::get<ChildSpec>(std::move(checked)));
   const auto owner = owner_of(*state, sup, child->id, *child);

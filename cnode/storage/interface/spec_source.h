@@ -61,6 +61,10 @@ class SpecSource {
   }
 
   // ---- for everybody ------------------------------------------------------------------------
+  // Returns what check_child_spec() does without the supervisor's flags.
+  virtual OrReason<ChildSpec> parse(const Term& spec) {
+    return check_child_spec(spec, std::nullopt);
+  }
   virtual void find_keeper(ProcessContext&, const Term& id, Found then) = 0;
   // `then` gets the keeper's answer, or an error. REQUIRES: `child` is `spec`, parsed.
   virtual void add(ProcessContext&, const ChildSpec& child, const Term& spec, Answer then) = 0;

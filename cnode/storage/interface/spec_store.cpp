@@ -8,10 +8,8 @@ namespace supervisorring {
 
 namespace {
 
-// Null: there is none, or it is no child spec.
-SharedSpec child_in(const std::optional<Term>& stored) {
-  if (!stored) return {};
-  auto checked = check_child_spec(*stored, std::nullopt);
+// Returns null if the stored term is not a child spec.
+SharedSpec listed_child(OrReason<ChildSpec> checked) {
   auto* const spec = std::get_if<ChildSpec>(&checked);
   if (spec == nullptr) return {};
   spec->in_list = true;
@@ -55,6 +53,7 @@ class ListOfSupervisor : public SpecSource {
   bool is_confirmed(const Term& id) const override { return lists_.is_confirmed(supervisor_, id); }
   bool is_void(const Term& spec) const override { return lists_.is_void(spec); }
 
+  OrReason<ChildSpec> parse(const Term& spec) override { return lists_.parse(spec); }
   void find_keeper(ProcessContext& context, const Term&, Found then) override {
     then(context, std::optional<Term>());  // of the modules that legacy members ask for
   }
@@ -94,17 +93,26 @@ std::unique_ptr<SpecSource> SpecStore::list_of(const Term& supervisor) {
   return std::make_unique<ListOfSupervisor>(*this, supervisor);
 }
 
+const OrReason<ChildSpec>& SpecStore::parse(const Term& spec) {
+  if (!is_parsed(spec)) last_parsed_ = Parsed{spec, check_child_spec(spec, std::nullopt)};
+  return last_parsed_->result;
+}
+
 SharedSpecs SpecStore::children(const Term& supervisor) const {
   SharedSpecs all;
   visit_specs([&](const Term& key, const Term& spec) {
     if (!key.is_tuple(2) || key[0] != supervisor) return;
-    if (SharedSpec child = child_in(spec)) all.push_back(std::move(child));
+    if (SharedSpec child = listed_child(check_child_spec(spec, std::nullopt)))
+      all.push_back(std::move(child));
   });
   return all;
 }
 
 SharedSpec SpecStore::find(const Term& supervisor, const Term& id) const {
-  return child_in(spec_of(tuple(supervisor, id)));
+  const std::optional<Term> spec = spec_of(tuple(supervisor, id));
+  if (!spec) return {};
+  return listed_child(is_parsed(*spec) ? last_parsed_->result
+                                       : check_child_spec(*spec, std::nullopt));
 }
 
 SharedSpecs SpecStore::one_of_each_module(const Term& supervisor) {
@@ -163,7 +171,7 @@ void SpecStore::spec_changed(ProcessContext& context, const Term& key) {
         "the list of added children: expected {Supervisor, Id}, got " + to_text(key, 200));
   const std::optional<Term> spec = spec_of(key);
   if (key[0].is_atom(kFaultsKey)) return fault_listener_.changed(key[1], spec);
-  const SharedSpec child = child_in(spec);
+  const SharedSpec child = spec ? listed_child(parse(*spec)) : SharedSpec();
   if (spec && !child)
     return context.log(LogLevel::warning, "an added child of " + to_text(key[0], 100) +
                                               ": expected a child spec, got " +

@@ -27,6 +27,10 @@ class SpecStore {
 
   std::unique_ptr<SpecSource> list_of(const Term& supervisor);
 
+  // Returns what check_child_spec() does. A new spec passes from the API to the supervisor, the
+  // backend and the child manager as a term, so the last result is kept for the next of them.
+  const OrReason<ChildSpec>& parse(const Term& spec);
+
   // A member runs the Elixir library: it would end children that no handler names.
   bool legacy_member_up() const;
   SharedSpecs children(const Term& supervisor) const;
@@ -74,10 +78,18 @@ class SpecStore {
     bool told = false;  // the child manager here knows that there are changes
   };
 
+  struct Parsed {
+    Term spec;
+    OrReason<ChildSpec> result;
+  };
+
+  bool is_parsed(const Term& spec) const { return last_parsed_ && last_parsed_->spec == spec; }
+
   const Peers& peers_;
   const ChildTables& tables_;
   FaultListener& fault_listener_;
   std::unordered_map<Term, Children> supervisors_;
+  std::optional<Parsed> last_parsed_;
 };
 
 }  // namespace supervisorring

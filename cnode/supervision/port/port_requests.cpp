@@ -73,14 +73,15 @@ void PortRequests::call_function(ProcessContext& context, const Term& id, const 
 void PortRequests::handle_change(ProcessContext& context, const Term& id, const Term& function,
                                  const Term& arguments) {
   const Change change{id, arguments[0], tuple(function, arguments[1])};
+  SupervisorState* const sup = parts_.supervisors.find(change.sup);
   SharedSpec started;
   if (function.is_atom("start_child")) {
-    auto checked = check_child_spec(arguments[1], std::nullopt);
+    auto checked =
+        sup ? sup->list->parse(arguments[1]) : check_child_spec(arguments[1], std::nullopt);
     if (const auto* reason = std::get_if<Term>(&checked))
       return answer(id, ok_answer(error_answer(*reason)));
     started = std::get<ChildSpec>(std::move(checked));
   }
-  SupervisorState* const sup = parts_.supervisors.find(change.sup);
   if (!sup) return answer(id, noproc(function, arguments));
   const Term* const sent = beam_.kept(sent_key(id));
   if (sent) return change_there(context, change, *sent);

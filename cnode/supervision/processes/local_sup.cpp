@@ -542,7 +542,7 @@ void LocalSup::add_child(ProcessContext& context, const Term& from, const Term& 
   if (sup_->flags.on_demand) return context.reply(from, error_answer(atom("on_demand")));
   if (sup_->list->is_void(spec)) return context.reply(from, error_answer(atom("superseded")));
   // The supervisor refuses an invalid spec, since the reason depends on its flags.
-  auto checked = check_child_spec(spec, std::nullopt);
+  auto checked = sup_->list->parse(spec);
   auto* const valid = std::get_if<ChildSpec>(&checked);
   const SharedSpec parsed = valid ? SharedSpec(std::move(*valid)) : SharedSpec();
   if (parsed && add_on_beam(context, from, spec, *parsed)) return;

@@ -31,7 +31,7 @@ void SpecWriter::stop_again(ProcessContext& context, const Term& sup, const Shar
 void SpecWriter::keep(ProcessContext& context, const Term& sup, const Term& spec,
                       SpecSource::Answer then, SharedSpec child) {
   if (!child) {
-    auto checked = check_child_spec(spec, std::nullopt);
+    auto checked = supervisors_.find(sup)->list->parse(spec);
     if (const Term* reason = std::get_if<Term>(&checked))
       return then(context, StoreResult::from_term(error_answer(*reason)));
     child = std::get<ChildSpec>(std::move(checked));

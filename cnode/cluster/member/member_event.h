@@ -27,4 +27,20 @@ enum class MemberEvent : std::uint8_t {
   passivation_requested,
 };
 
+constexpr const char* event_name(MemberEvent event) {
+  switch (event) {
+    case MemberEvent::ring_changed: return "ring_changed";
+    case MemberEvent::member_started: return "member_started";
+    case MemberEvent::spec_store_changed: return "spec_store_changed";
+    case MemberEvent::view_changed: return "view_changed";
+    case MemberEvent::view_activated: return "view_activated";
+    case MemberEvent::owners_changed: return "owners_changed";
+    case MemberEvent::drain_changed: return "drain_changed";
+    case MemberEvent::request_queued: return "request_queued";
+    case MemberEvent::end_requested: return "end_requested";
+    case MemberEvent::passivation_requested: return "passivation_requested";
+  }
+  return "";
+}
+
 }  // namespace supervisorring

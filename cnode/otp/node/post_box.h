@@ -22,7 +22,7 @@ class PostBox {
   void close() { pid_ = Term(), work_.clear(), is_signalled_ = false; }
   // True: `message` said that something is in the box, and that has been done.
   bool handle(ProcessContext& context, const Term& message) {
-    if (!message.is_atom("$supervisorring_post")) return false;
+    if (!message.is_atom(kPost) && !message.is_tagged(kEvent, 2)) return false;
     std::deque<Work> work;
     work.swap(work_);
     is_signalled_ = false;
@@ -36,20 +36,20 @@ class PostBox {
   void put(ProcessContext& from, Work work) {
     if (!is_open()) return;
     work_.push_back(std::move(work));
-    wake_owner(from);
+    if (!std::exchange(is_signalled_, true)) from.send(pid_, atom(kPost));
   }
-  // Wakes the owner, which reads the current state itself. The event names the cause and is not
-  // stored, so all events that are pending share one message.
+  // Sends the owner {'$supervisorring_event', Name}. The owner reads the current state itself, so
+  // nothing is sent while an earlier message of this box is still in its mailbox.
   template <class Event>
   requires std::is_enum_v<Event>
-  void notify(ProcessContext& from, Event) {
-    if (is_open()) wake_owner(from);
+  void notify(ProcessContext& from, Event event) {
+    if (is_open() && !std::exchange(is_signalled_, true))
+      from.send(pid_, tuple(atom(kEvent), atom(event_name(event))));
   }
 
  private:
-  void wake_owner(ProcessContext& from) {
-    if (!std::exchange(is_signalled_, true)) from.send(pid_, atom("$supervisorring_post"));
-  }
+  static constexpr const char* kPost = "$supervisorring_post";
+  static constexpr const char* kEvent = "$supervisorring_event";
 
   Term pid_;
   bool is_signalled_ = false;

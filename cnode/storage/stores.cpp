@@ -2,32 +2,74 @@
 
 namespace supervisorring {
 
-Stores::Stores(const RingView& ring, const MemberSettings& settings, const Peers& peers,
-               PostBox& peer_box, CurrentView& views, const ChildTables& tables,
-               ChildHolders& holders, FaultListener& fault_listener, const DatabaseOptions& options)
-    : lists(ring, settings, peers, views, tables, fault_listener, *this),
-      records(ring, settings, peers, peer_box, views, *this),
-      checkpoints(ring, settings, views, tables, holders, records, lists),
-      database(options.connection
-                   ? std::make_unique<Database>(ring, settings, peers, peer_box, views, tables,
-                                                holders, fault_listener, options)
-                   : nullptr),
-      peers_(peers) {}
-
-std::string Stores::other_store(const Term& node) const {
+std::string BackendCheck::other_store(const Term& node) const {
   const PeerInfo* const there = peers_.find(node);
   if (!there || !(there->hello || there->has_no_such_process)) return "";
   if (there->is_outdated)
     return to_text(node) +
            " runs a release before 0.4 (upgrade all members to 0.4 first, or stop them all and "
            "then upgrade)";
-  const Term own = database ? database->name() : Term();
+  const Term own = database_ ? database_->name() : Term();
   if (own.is_nil() != there->store.is_nil())
-    return to_text(node) + (database ? " does not use PostgreSQL, and this node does"
-                                     : " uses PostgreSQL, and this node does not");
+    return to_text(node) + (database_ ? " does not use PostgreSQL, and this node does"
+                                      : " uses PostgreSQL, and this node does not");
   const bool differs = there->store.is_binary() &&
-                       (own.is_binary() ? own != there->store : database->session.lacks_tables());
+                       (own.is_binary() ? own != there->store : database_->session.lacks_tables());
   return differs ? to_text(node) + " uses another PostgreSQL database or schema" : "";
+}
+
+Stores::Stores(const RingView& ring, const MemberSettings& settings, const Peers& peers,
+               PostBox& peer_box, CurrentView& views, const ChildTables& tables,
+               ChildHolders& holders, FaultListener& fault_listener, const DatabaseOptions& options)
+    : database(options.connection
+                   ? std::make_unique<Database>(ring, settings, peers, peer_box, views, tables,
+                                                holders, fault_listener, options)
+                   : nullptr),
+      backends(peers, database.get()),
+      lists(ring, settings, peers, views, tables, fault_listener, backends),
+      records(ring, settings, peers, peer_box, views, backends),
+      checkpoints(ring, settings, views, tables, holders, records, lists) {}
+
+bool Stores::awaits_data(Joiner member) const {
+  if (database) return member.is_new && !database->lists.is_loaded();
+  return lists.awaits_copy() || (member.is_new && lists.is_fetching()) ||
+         (member.is_outside && records.is_learner());
+}
+
+bool Stores::is_slow_to_load() const {
+  return lists.is_copying() || lists.lacks_source() || records.progress() ||
+         (database && database->session.outage());
+}
+
+Stores::Transfer Stores::transfer() const {
+  if (lists.awaits_copy()) return Transfer::specs;
+  return records.progress() ? Transfer::checkpoints : Transfer::none;
+}
+
+void Stores::view_installed(ProcessContext& context) {
+  lists.synchronize(context);
+  records.ring_changed(context);
+}
+
+SyncPoint Stores::begin_sync() {
+  SyncPoint point{records.replica().clock(), lists.given()};
+  records.replica().hurry();
+  return point;
+}
+
+bool Stores::has_synced(const SyncPoint& point) const {
+  return lists.written() >= point.specs &&
+         records.replica().disk().synced().covers(point.checkpoints);
+}
+
+void Stores::fence(ProcessContext& context) {
+  lists.fence(context);
+  checkpoints.fence(context);
+}
+
+void Stores::ring_changed(ProcessContext& context) {
+  lists.ring_changed(context);
+  records.ring_changed(context);
 }
 
 }  // namespace supervisorring

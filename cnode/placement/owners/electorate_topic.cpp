@@ -4,12 +4,10 @@
 
 namespace supervisorring {
 
-Electorate ElectorateTopic::electorate() const {
+void ElectorateTopic::started(const ProcessContext& context) {
   using enum Electorate::Kind;
-  Electorate all = others_;
   const bool is_beam = settings_.host->kind() == MemberKind::beam;
-  all.set(peers_.ring.self(), {is_beam ? beam : c_node, settings_.cluster_size});
-  return all;
+  electorate_.set(context.node_name(), {is_beam ? beam : c_node, settings_.cluster_size});
 }
 
 std::optional<Term::Pair> ElectorateTopic::entry() const {
@@ -20,18 +18,18 @@ std::optional<Term::Pair> ElectorateTopic::entry() const {
 Result<bool> ElectorateTopic::heard(ProcessContext&, const Term& node, const Term& entries) {
   using enum Electorate::Kind;
   if (settings_.partitions != PartitionPolicy::quorum) return true;
-  others_.set(node, {earlier_release});
+  electorate_.set(node, {earlier_release});
   try {
     if (const Term* const size = entries.find("cluster_size"))
-      others_.set(node,
-                  {peers_.connected.at(node).is_beam() ? beam : c_node, read_cluster_size(*size)});
+      electorate_.set(
+          node, {peers_.connected.at(node).is_beam() ? beam : c_node, read_cluster_size(*size)});
   } catch (const BadTerm& error) { return Error{std::string("cluster_size: ") + error.what()}; }
   return true;
 }
 
 void ElectorateTopic::sweep(ProcessContext&) {
-  others_.forget_if([this](const Term& node) {
-    return peers_.find(node) == nullptr &&
+  electorate_.forget_if([this](const Term& node) {
+    return node != peers_.ring.self() && peers_.find(node) == nullptr &&
            !std::ranges::binary_search(peers_.ring.nodes(), node, precedes);
   });
 }

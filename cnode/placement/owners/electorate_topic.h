@@ -15,8 +15,10 @@ class ElectorateTopic final : public PeerTopic {
   ElectorateTopic(const MemberSettings& settings, const Peers& peers)
       : settings_(settings), peers_(peers) {}
 
+  // Records this member, whose settings are final by then.
+  void started(const ProcessContext&);
   // Returns what is known of this member and of the others.
-  Electorate electorate() const;
+  const Electorate& electorate() const { return electorate_; }
 
   std::optional<Term::Pair> entry() const override;
   Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
@@ -25,7 +27,7 @@ class ElectorateTopic final : public PeerTopic {
  private:
   const MemberSettings& settings_;
   const Peers& peers_;
-  Electorate others_;
+  Electorate electorate_;
 };
 
 }  // namespace supervisorring

@@ -31,11 +31,12 @@ std::optional<View> kept_view(const Host& host) {
 }  // namespace
 
 void ViewDriver::started(ProcessContext& context) {
+  electorate_.started(context);
   const auto random = [&] { return static_cast<std::int64_t>(context.random() >> 6) | 1; };
   incarnation_ = integer(random());
   // A voter that has lost its checkpoints must not vouch for them.
-  const store::CopyState copy_state = stores_->records.replica().header().copy_state;
-  began_without_data_ = stores_->records.has_disk() && copy_state != store::CopyState::whole;
+  const store::CopyState copy_state = stores_->copy_state();
+  began_without_data_ = stores_->lacks_checkpoints();
   if (began_without_data_ && (record_.voters.exist() || record_.cluster != ClusterId::none)) {
     record_.voters = {};
     record_.origin = copy_state == store::CopyState::empty ? Origin::fresh : Origin::learner;
@@ -43,9 +44,9 @@ void ViewDriver::started(ProcessContext& context) {
     context.persist(kViewFileName, write_view_file(record_));
   }
   // Nor may it vouch for a lost list. Its file keeps the voters, in case a copy is put back.
-  if (stores_->lists.is_lost() && record_.voters.exist())
+  if (stores_->has_lost_specs() && record_.voters.exist())
     record_.voters = {}, record_.origin = Origin::learner;
-  if (record_.reserved != ViewNumber::none) stores_->lists.note_earlier_view();
+  if (record_.reserved != ViewNumber::none) stores_->note_earlier_view();
   core_ = std::make_unique<Views>(context.node_name(), uses_voters(),
                                   views::Birth{ReplicaId{random()}, directory_}, record_,
                                   kept_view(*settings_.host));
@@ -100,16 +101,15 @@ bool ViewDriver::is_outside() const {
 
 // A member joins a view only with the data, since it may become a voter there.
 bool ViewDriver::awaits_maps() const {
-  if (stores_->database) return is_new() && !stores_->database->lists.is_loaded();
-  return stores_->lists.awaits_copy() || (is_new() && stores_->lists.is_fetching()) ||
-         (is_outside() && stores_->records.is_learner());
+  return stores_->awaits_data({.is_new = is_new(), .is_outside = is_outside()});
 }
 
 bool ViewDriver::is_catching_up() const {
-  if (stores_->database || !core_) return false;
-  if (stores_->lists.awaits_copy()) return true;
-  if (stores_->records.progress()) return awaited_maps_ || !is_active();
-  return !view() && is_outside() && (awaits_maps() || !stores_->records.has_heard_all());
+  if (!stores_->is_embedded() || !core_) return false;
+  const Stores::Transfer transfer = stores_->transfer();
+  if (transfer == Stores::Transfer::specs) return true;
+  if (transfer == Stores::Transfer::checkpoints) return awaited_maps_ || !is_active();
+  return !view() && is_outside() && (awaits_maps() || !stores_->knows_all_replicas());
 }
 
 Term ViewDriver::proxy(const SupervisorState& sup) const {
@@ -126,10 +126,7 @@ Term ViewDriver::proxy(const SupervisorState& sup) const {
 // The others wait for its promise while that takes a moment, and otherwise go on without it.
 void ViewDriver::announce_copying(ProcessContext& context) {
   const Term& self = ring_.self();
-  const bool takes_long = stores_->lists.is_copying() || stores_->lists.lacks_source() ||
-                          stores_->records.progress() ||
-                          (stores_->database && stores_->database->session.outage());
-  const bool copying = awaited_maps_ && (takes_long || is_copying(self));
+  const bool copying = awaited_maps_ && (stores_->is_slow_to_load() || is_copying(self));
   if (copying == is_copying(self)) return;
   if (copying) copying_.insert(self);
   else copying_.erase(self);
@@ -176,7 +173,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   around.departing = has_to_hand_off() && !is_copying(ring.self());
   around.older_members = has_older_members();
   around.retires = settings_.nano_ring && settings_.nano_ring->forgets();
-  around.highest_epoch = stores_->checkpoints.highest();
+  around.highest_epoch = stores_->highest_epoch();
   around.cluster_size = settings_.cluster_size;
   around.new_ring =
       new_ring_at(context.time().wall, static_cast<std::uint64_t>(incarnation_.to_int64()));
@@ -202,7 +199,7 @@ void ViewDriver::look_at_stores(ProcessContext& context) {
 void ViewDriver::look(ProcessContext& context) {
   look_at_stores(context);
   const LegacyDetector::Facts facts{incarnations_, apart_, voters().current, view(),
-                                    stores_->database != nullptr};
+                                    !stores_->is_embedded()};
   const bool switches = legacy_.refresh(facts, context.time().now);
   if (switches && has_older_members()) {
     context.log(LogLevel::notice, "ownership is not recorded while older members are up: " +
@@ -213,7 +210,7 @@ void ViewDriver::look(ProcessContext& context) {
   }
   claims_.refresh(context);
   if (switches && uses_voters())
-    for (const Term& node : claims_.nodes()) stores_->lists.look_at(context, node);
+    for (const Term& node : claims_.nodes()) stores_->refresh_peer(context, node);
   look_at_departures(context.time().now);
   // A member that has just joined a cluster meets its replicas before it promises anything.
   if (!claims_.is_announced()) perform_effects(context);
@@ -276,8 +273,8 @@ std::optional<Result<bool>> ViewDriver::handle(ProcessContext& context, const Te
     if (!knows_views(node)) return Result<bool>(true);
     Result<bool> noted = claims_.on_claim(node, body[1]);
     look(context);
-    stores_->lists.look_at(context, node);
-    stores_->records.ring_changed(context);
+    stores_->refresh_peer(context, node);
+    stores_->clusters_changed(context);
     resolver_->look(context);
     return noted;
   }
@@ -305,24 +302,16 @@ void ViewDriver::check_replicas(ProcessContext& context) {
   if (awaited_maps_ != awaits_maps()) return look(context);
   if (awaited_maps_) announce_copying(context);
   if (unsynced_) return check_synced(context);
-  if (core_->phase() != Views::Phase::catching_up || !stores_->lists.has_caught_up() ||
-      !stores_->records.has_all_of_group())
-    return;
-  if (voters().exist()) {
-    unsynced_ = Unsynced{stores_->records.replica().clock(), stores_->lists.given()};
-    stores_->records.replica().hurry();
-  }
+  if (core_->phase() != Views::Phase::catching_up || !stores_->has_caught_up()) return;
+  if (voters().exist()) unsynced_ = stores_->begin_sync();
   core_->caught_up();
-  stores_->lists.ring_changed(context);
-  stores_->records.ring_changed(context);
+  stores_->ring_changed(context);
   supervisors_.notify_managers(context, MemberEvent::view_activated);
   perform(context);
 }
 
 void ViewDriver::check_synced(ProcessContext& context) {
-  if (!is_active() || stores_->lists.written() < unsynced_->list ||
-      !stores_->records.replica().disk().synced().covers(unsynced_->records))
-    return;
+  if (!is_active() || !stores_->has_synced(*unsynced_)) return;
   unsynced_.reset();
   core_->synced();
   perform(context);
@@ -358,15 +347,13 @@ void ViewDriver::installed(ProcessContext& context, bool fenced) {
   settings_.host->keep(kKeptView, to_term(*view()));
   settings_.host->view_is(to_term(view()->nodes()));
   if (fenced) fence(context);
-  stores_->lists.synchronize(context);
-  stores_->records.ring_changed(context);
+  stores_->view_installed(context);
   tell_everybody(context);
 }
 
 void ViewDriver::fence(ProcessContext& context) {
   ++times_fenced_;
-  stores_->lists.fence(context);
-  stores_->checkpoints.fence(context);
+  stores_->fence(context);
 }
 
 void ViewDriver::forget_kept_view() { settings_.host->unkeep(kKeptView); }
@@ -375,8 +362,7 @@ void ViewDriver::tell_everybody(ProcessContext& context) {
   resolver_->look(context);
   supervisors_.notify_managers(context, MemberEvent::view_changed);
   if (!has_older_members()) return;
-  stores_->lists.ring_changed(context);
-  stores_->records.ring_changed(context);
+  stores_->ring_changed(context);
 }
 
 // ---- majorities, voters and departed members -------------------------------------------------
@@ -396,7 +382,7 @@ Majority ViewDriver::majority() const {
   const NodeSet up = present();
   if (voters().exist()) return voters().has_quorum(up) ? Majority::present : Majority::absent;
   if (uses_voters()) return claims_.oldest_that_serves() ? Majority::present : Majority::by_gossip;
-  const Electorate electorate = electorate_.electorate();
+  const Electorate& electorate = electorate_.electorate();
   const Voters recent = electorate.voters_among(departures_.electorate());
   if (recent.has_quorum(up) && 2 * up.size() > recent.least()) return Majority::present;
   const Voters all = electorate.voters_among({ring_.nodes().begin(), ring_.nodes().end()});
@@ -494,8 +480,8 @@ void ViewDriver::bootstrap(ProcessContext& context) {
 // The others hear of this member's cluster before they get any data of it.
 void ViewDriver::announce_claim(ProcessContext& context) {
   if (!claims_.announce(context)) return;
-  for (const Term& node : claims_.nodes()) stores_->lists.look_at(context, node);
-  stores_->records.ring_changed(context);
+  for (const Term& node : claims_.nodes()) stores_->refresh_peer(context, node);
+  stores_->clusters_changed(context);
 }
 
 void ViewDriver::set_yielding(ProcessContext& context, bool yields) {

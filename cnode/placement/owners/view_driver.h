@@ -18,7 +18,7 @@
 #include "otp/node/post_box.h"
 #include "placement/legacy/legacy_detector.h"
 #include "placement/owners/cluster_claims.h"
-#include "storage/embedded/clock.h"
+#include "storage/sync_point.h"
 
 namespace supervisorring {
 
@@ -32,7 +32,7 @@ struct SupervisorState;
 class ViewDriver final : public PeerTopic, public CurrentView {
  public:
   ViewDriver(const RingView& ring, const MemberSettings& settings, const Peers& peers,
-             const ElectorateTopic& electorate, PostBox& peer_box, const Supervisors& supervisors)
+             ElectorateTopic& electorate, PostBox& peer_box, const Supervisors& supervisors)
       : ring_(ring),
         settings_(settings),
         peers_(peers),
@@ -147,7 +147,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   const RingView& ring_;
   const MemberSettings& settings_;
   const Peers& peers_;
-  const ElectorateTopic& electorate_;
+  ElectorateTopic& electorate_;
   PostBox& peer_box_;
   const Supervisors& supervisors_;
   Stores* stores_ = nullptr;
@@ -167,11 +167,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   bool awaited_maps_ = false;
   bool began_without_data_ = false;
   // What this member had when it became active, until that is on its disk.
-  struct Unsynced {
-    store::Clock records;
-    std::int64_t list;
-  };
-  std::optional<Unsynced> unsynced_;
+  std::optional<SyncPoint> unsynced_;
   std::uint64_t times_fenced_ = 0;
   bool tick_is_due_ = false;
 };

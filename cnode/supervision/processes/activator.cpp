@@ -33,9 +33,10 @@ bool is_no_fault_of_the_child(const Term& reason) {
 
 Term activation_answer(const SupReply& reply) {
   const Term& answer = reply.value;
-  if (read_start_answer(answer).kind == StartAnswer::Kind::ran_already)
-    return ok_answer(answer[1][1]);
   const std::optional<Term>& reason = reply.start_failure;
+  // A start that fails with the reason `already_started` gives an answer of the same shape.
+  if (!reason && read_start_answer(answer).kind == StartAnswer::Kind::ran_already)
+    return ok_answer(answer[1][1]);
   return reason && !is_no_fault_of_the_child(*reason) ? tuple(atom("failed"), *reason) : answer;
 }
 

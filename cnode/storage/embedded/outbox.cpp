@@ -2,17 +2,13 @@
 
 #include <utility>
 
+#include "otp/util/reached_by.h"
+
 namespace supervisorring::store {
 
 namespace {
 
 constexpr std::size_t kMessageOverhead = 256;
-
-// Returns the highest number that `count` of them reach, or all if there are fewer.
-std::int64_t reached_by(std::size_t count, std::vector<std::int64_t> numbers) {
-  std::ranges::sort(numbers, std::greater());
-  return numbers[std::min(count, numbers.size()) - 1];
-}
 
 }  // namespace
 
@@ -128,7 +124,7 @@ std::int64_t Outbox::of_majorities(std::int64_t own, Progress progress) const {
           peer && peer->view == group_.view && std::ranges::count(group_.others, voter) > 0;
       numbers.push_back(voter == self_ ? own : counts ? progress(*peer) : 0);
     }
-    reached = std::min(reached, reached_by(voters.size() / 2 + 1, std::move(numbers)));
+    reached = std::min(reached, reached_by(voters.size() / 2 + 1, numbers));
   }
   return reached;
 }
@@ -142,11 +138,10 @@ Sequence Outbox::on_disks() const {
   };
   std::vector<Sequence> members{synced_by(self_)}, voters;
   std::ranges::transform(group_.others, std::back_inserter(members), synced_by);
-  const Sequence synced =
-      reached_by(std::max<std::size_t>(1, group_.sync_disks), std::move(members));
+  const Sequence synced = reached_by(std::max<std::size_t>(1, group_.sync_disks), members);
   if (group_.voter_disks == 0) return synced;
   std::ranges::transform(group_.present_voters, std::back_inserter(voters), synced_by);
-  return std::min(synced, reached_by(group_.voter_disks, std::move(voters)));
+  return std::min(synced, reached_by(group_.voter_disks, voters));
 }
 
 void Outbox::commit(Instant now) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "otp/term/extent.h"
+#include "otp/util/reached_by.h"
 #include "storage/replica/limits.h"
 #include "storage/replica/mutation.h"
 
@@ -416,10 +417,6 @@ void Replica::acknowledge(bool on_disk, std::int64_t& told, Effects& effects) co
     const auto known = peer.said.clock.find(life_);
     const bool counts = known != peer.said.clock.end() && !left_behind(peer);
     return !counts ? 0 : std::min(own.number, on_disk ? peer.saved : known->second.number);
-  };
-  const auto reached_by = [](std::size_t count, std::vector<std::int64_t>& numbers) {
-    std::ranges::sort(numbers, std::greater());
-    return count == 0 ? INT64_MAX : numbers[std::min(count, numbers.size()) - 1];
   };
   std::vector<std::int64_t> have = {last_with(self_)}, voters_have;
   if (!among_)

@@ -66,7 +66,9 @@ class Stores {
   void fence(ProcessContext&);
   void ring_changed(ProcessContext&);
   // Decides again whether the specs are replicated to that node.
-  void refresh_peer(ProcessContext& context, const Term& node) { lists.look_at(context, node); }
+  void refresh_peer(ProcessContext& context, const Term& node) {
+    lists.refresh_peer(context, node);
+  }
   // Decides again to which nodes the checkpoints are replicated.
   void clusters_changed(ProcessContext& context) { records.ring_changed(context); }
 

@@ -274,7 +274,7 @@ void NanoRing::input(ProcessContext& from, std::function<void(Membership&, Time)
   });
 }
 
-Result<bool> NanoRing::heard(ProcessContext& from, const Term& node, const Term&) {
+Result<bool> NanoRing::on_hello(ProcessContext& from, const Term& node, const Term&) {
   input(from, [=](Membership& core, Time) { core.is_ours(node); });
   return true;
 }

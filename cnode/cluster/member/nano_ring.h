@@ -76,7 +76,7 @@ class NanoRing : public PeerTopic {
   // format counts while nothing better is known and no child runs.
   void hint_format(ProcessContext&, const CallResult&);
   // Members of ours exchange {news, ...}, {digest, ...} and {departed, ...}.
-  Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
+  Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   // This member leaves for good.
   bool forgets() const;

@@ -19,7 +19,7 @@ class PeerTopic {
   virtual std::optional<Term::Pair> entry() const { return std::nullopt; }
 
   // A member has said hello. Error: its entry is malformed and does not count.
-  virtual Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) = 0;
+  virtual Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) = 0;
   // nullopt: `body` is no message of this topic. Error: it is malformed.
   virtual std::optional<Result<bool>> handle(ProcessContext&, const Term& /*node*/,
                                              const Term& /*body*/) {
@@ -30,7 +30,7 @@ class PeerTopic {
   // Other members are up.
   virtual void ring_changed(ProcessContext&) {}
   // Twice a second.
-  virtual void sweep(ProcessContext&) {}
+  virtual void tick(ProcessContext&) {}
 };
 
 }  // namespace supervisorring

@@ -198,7 +198,7 @@ Result<NextView> next_view(ViewNumber number, const Promises& promises, const Vi
   const View* const last = last_view(promises, before.ring);
   for (const auto& [node, promise] : promises) {
     const View::Member* const was = last ? last->find(node) : nullptr;
-    next.view.members.push_back({node, was ? was->since : number, promise.seats});
+    next.view.members.push_back({node, was ? was->since : number, promise.weights});
   }
   return next;
 }

@@ -20,7 +20,7 @@ Term to_term(const Promise& promise) {
                              to_term(promise.complete),
                              view ? to_term(*view) : atom("none"),
                              to_term(is_short ? promise.voters.names_only() : promise.voters),
-                             to_term(promise.seats),
+                             to_term(promise.weights),
                              Term::boolean(promise.retires)};
   if (!is_short)
     elements.push_back(tuple(integer(static_cast<std::int64_t>(promise.replica)),
@@ -37,7 +37,7 @@ Promise read_promise(const Term& term) {
                   read_view_number(term[1]),
                   term[2].is_atom("none") ? std::nullopt : std::optional(read_view(term[2])),
                   read_voters(term[3]),
-                  read_seats(term[4]),
+                  read_ring_weights(term[4]),
                   term[5].is_atom("true")};
   if (term.is_tuple(6)) return promise;
   const Term& more = term[6];

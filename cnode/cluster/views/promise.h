@@ -24,7 +24,7 @@ struct Promise {
   ViewNumber complete = ViewNumber::none;
   std::optional<View> view;  // its last view, unless the leader has that or a later one
   Voters voters;
-  std::vector<Seats> seats;
+  std::vector<RingWeight> weights;
   bool retires = false;  // it leaves for good, and is not to be a voter
 
   // Without a replica id, as in a ring without voters, a promise lacks all that follows.

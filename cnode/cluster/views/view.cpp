@@ -6,7 +6,7 @@ namespace supervisorring {
 
 namespace {
 
-constexpr std::int64_t kMaxSeats = 16;
+constexpr std::int64_t kMaxRingWeight = 16;
 
 void expect_shape(bool holds, const char* what) {
   if (!holds) throw BadTerm(std::string("expected ") + what);
@@ -23,9 +23,9 @@ bool is_quorum_of(const NodeSet& voters, const Term& tie_breaker, const NodeSet&
   return !voters.empty() && members.contains(tie_breaker.is_nil() ? *voters.begin() : tie_breaker);
 }
 
-const Seats* seats_of(const View::Member& member, const Term& supervisor) {
-  const auto seats = std::ranges::find(member.seats, supervisor, &Seats::supervisor);
-  return seats == member.seats.end() ? nullptr : &*seats;
+const RingWeight* weight_of(const View::Member& member, const Term& supervisor) {
+  const auto weight = std::ranges::find(member.weights, supervisor, &RingWeight::supervisor);
+  return weight == member.weights.end() ? nullptr : &*weight;
 }
 
 }  // namespace
@@ -64,7 +64,7 @@ NodeSet View::nodes() const {
 NodeSet View::runners(const Term& supervisor) const {
   NodeSet nodes;
   for (const Member& member : members)
-    if (const Seats* const seats = seats_of(member, supervisor); seats && seats->runs)
+    if (const RingWeight* const weight = weight_of(member, supervisor); weight && weight->runs)
       nodes.insert(nodes.end(), member.node);
   return nodes;
 }
@@ -72,8 +72,8 @@ NodeSet View::runners(const Term& supervisor) const {
 std::vector<Term> View::owners(const Term& supervisor) const {
   std::vector<Term> nodes;
   for (const Member& member : members)
-    if (const Seats* const seats = seats_of(member, supervisor))
-      nodes.insert(nodes.end(), seats->count, member.node);
+    if (const RingWeight* const weight = weight_of(member, supervisor))
+      nodes.insert(nodes.end(), weight->count, member.node);
   return nodes;
 }
 
@@ -114,11 +114,11 @@ Term to_term(const Voters& voters) {
   return Term::tuple(std::move(elements));
 }
 
-Term to_term(const std::vector<Seats>& all) {
+Term to_term(const std::vector<RingWeight>& all) {
   std::vector<Term> terms;
   terms.reserve(all.size());
-  for (const Seats& seats : all)
-    terms.push_back(tuple(seats.supervisor, integer(seats.count), Term::boolean(seats.runs)));
+  for (const RingWeight& weight : all)
+    terms.push_back(tuple(weight.supervisor, integer(weight.count), Term::boolean(weight.runs)));
   return Term::list(std::move(terms));
 }
 
@@ -126,7 +126,7 @@ Term to_term(const View& view) {
   std::vector<Term> members;
   members.reserve(view.members.size());
   for (const View::Member& member : view.members)
-    members.push_back(tuple(member.node, to_term(member.since), to_term(member.seats)));
+    members.push_back(tuple(member.node, to_term(member.since), to_term(member.weights)));
   return tuple(to_term(view.number), Term::list(std::move(members)), to_term(view.voters));
 }
 
@@ -166,13 +166,13 @@ Voters read_voters(const Term& term) {
   return voters;
 }
 
-std::vector<Seats> read_seats(const Term& term) {
-  std::vector<Seats> all;
-  for (const Term& seats : term.elements()) {
-    expect_shape(seats.is_tuple(3) && seats[0].is_atom(), "{Supervisor, Seats, Runs}");
-    const std::int64_t count = seats[1].to_int64();
-    expect_shape(count >= 0 && count <= kMaxSeats, "0 to 16 seats");
-    all.push_back({seats[0], static_cast<unsigned>(count), seats[2].is_atom("true")});
+std::vector<RingWeight> read_ring_weights(const Term& term) {
+  std::vector<RingWeight> all;
+  for (const Term& weight : term.elements()) {
+    expect_shape(weight.is_tuple(3) && weight[0].is_atom(), "{Supervisor, Weight, Runs}");
+    const std::int64_t count = weight[1].to_int64();
+    expect_shape(count >= 0 && count <= kMaxRingWeight, "a weight of 0 to 16");
+    all.push_back({weight[0], static_cast<unsigned>(count), weight[2].is_atom("true")});
   }
   return all;
 }
@@ -181,10 +181,10 @@ View read_view(const Term& term) {
   expect_shape(term.is_tuple(3), "{Number, Members, Voters}");
   View view{read_view_number(term[0]), {}, read_voters(term[2])};
   for (const Term& member : term[1].elements()) {
-    expect_shape(member.is_tuple(3) && member[0].is_atom(), "{Node, Since, Seats}");
+    expect_shape(member.is_tuple(3) && member[0].is_atom(), "{Node, Since, Weights}");
     expect_shape(view.members.empty() || precedes(view.members.back().node, member[0]),
                  "members in the order of their names");
-    view.members.push_back({member[0], read_view_number(member[1]), read_seats(member[2])});
+    view.members.push_back({member[0], read_view_number(member[1]), read_ring_weights(member[2])});
   }
   return view;
 }

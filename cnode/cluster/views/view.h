@@ -1,6 +1,6 @@
 // View: the members that agree to share the children, in a sequence that is numbered.
 //
-// A view records which members may hold children, and each member's seats on the ring of each
+// A view records which members may hold children, and each member's weight on the ring of each
 // supervisor. Its number is the base of all epochs that are claimed in it. views.h says how members
 // agree on the next one, and docs/internals/protocol.md has the grammar.
 #pragma once
@@ -69,11 +69,11 @@ struct Voters {
 };
 
 // A member's part in one supervisor.
-struct Seats {
+struct RingWeight {
   Term supervisor;
   unsigned count = 0;  // its weight on the supervisor's ring, or 0 if it is to own no child
-  bool runs = true;    // false: it keeps its seats, but holds no child and declares none
-  bool operator==(const Seats&) const = default;
+  bool runs = true;    // false: it keeps its weight, but holds no child and declares none
+  bool operator==(const RingWeight&) const = default;
 };
 
 // Any `size` of these voters have a member in common with every quorum.
@@ -86,7 +86,7 @@ struct View {
   struct Member {
     Term node;
     ViewNumber since;  // it has been in every view from this one on
-    std::vector<Seats> seats;
+    std::vector<RingWeight> weights;
   };
 
   ViewNumber number = ViewNumber::none;
@@ -97,7 +97,7 @@ struct View {
   NodeSet nodes() const;
   // Returns the members that run the supervisor.
   NodeSet runners(const Term& supervisor) const;
-  // Returns each member once for each of its seats.
+  // Returns each member as many times as its weight.
   std::vector<Term> owners(const Term& supervisor) const;
   // Returns the voters among the members. It is empty if there are no voters.
   WriteQuorum write_quorum() const;
@@ -107,7 +107,7 @@ Term to_term(ViewNumber);
 Term to_term(Epoch);
 Term to_term(const NodeSet&);
 Term to_term(const Voters&);
-Term to_term(const std::vector<Seats>&);
+Term to_term(const std::vector<RingWeight>&);
 Term to_term(const View&);
 
 // These throw BadTerm for a term of another shape.
@@ -115,7 +115,7 @@ ViewNumber read_view_number(const Term&);
 std::size_t read_cluster_size(const Term&);
 NodeSet read_nodes(const Term&);
 Voters read_voters(const Term&);
-std::vector<Seats> read_seats(const Term&);
+std::vector<RingWeight> read_ring_weights(const Term&);
 View read_view(const Term&);
 
 }  // namespace supervisorring

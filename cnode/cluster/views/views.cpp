@@ -45,7 +45,7 @@ Views::Views(Term self, bool quorum, views::Birth birth, ViewRecord record,
 // ---- inputs ----------------------------------------------------------------------------------
 
 void Views::observe(views::Surroundings around) {
-  if (around.seats != around_.seats || around.retires != around_.retires ||
+  if (around.weights != around_.weights || around.retires != around_.retires ||
       around.takes_part != around_.takes_part || around.stands_down != around_.stands_down ||
       (quorum_ && around.stops != around_.stops))
     outdated_ = true;
@@ -234,7 +234,7 @@ Promise Views::promise(ViewNumber number, ViewNumber leader_knows) {
           .complete = complete_,
           .view = installed != leader_knows ? view_ : std::nullopt,
           .voters = record_.voters,
-          .seats = around_.seats,
+          .weights = around_.weights,
           .retires = around_.retires,
           .replica = record_.replica,
           .is_copy = record_.directory != birth_.directory,

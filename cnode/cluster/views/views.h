@@ -60,7 +60,7 @@ struct Surroundings {
   bool retires = false;
   NodeSet up, nodes;
   NodeSet reachable;  // the connected members that know views
-  std::vector<Seats> seats;
+  std::vector<RingWeight> weights;
   Epoch highest_epoch = Epoch::none;  // in the store
   std::size_t cluster_size = 0;       // as expected by the user; 0: unknown
   std::int64_t new_ring = 1;          // see ViewRules

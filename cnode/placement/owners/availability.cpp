@@ -65,7 +65,7 @@ std::string Availability::why_not(Instant now) const {
 }
 
 // Catching up, leaving and a failing store have lines of their own.
-void Availability::sweep(ProcessContext& context) {
+void Availability::tick(ProcessContext& context) {
   const Instant now = context.time().now;
   if (is_view_whole() || !ring_.settled() || views_.has_older_members()) changing_since_.reset();
   else if (!changing_since_) changing_since_ = now;

@@ -23,8 +23,8 @@ class Availability final : public PeerTopic {
   // Returns "" if calls are served.
   std::string why_not(Instant now) const;
 
-  Result<bool> heard(ProcessContext&, const Term&, const Term&) override { return true; }
-  void sweep(ProcessContext&) override;
+  Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
+  void tick(ProcessContext&) override;
 
  private:
   std::string why_not_joined() const;

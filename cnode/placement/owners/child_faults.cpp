@@ -210,7 +210,7 @@ bool ChildFaults::is_over(Known& known, Instant now) {
   return now - *known.quiet_since >= kRecovered;
 }
 
-void ChildFaults::sweep(ProcessContext& context) {
+void ChildFaults::tick(ProcessContext& context) {
   publish_crashes(context);
   const Instant now = context.time().now;
   std::vector<ChildFault> over;

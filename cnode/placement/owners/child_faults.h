@@ -75,13 +75,13 @@ class ChildFaults : public PeerTopic, public FaultListener {
 
   // From SpecStore. `name` is {Supervisor, Id, Token}.
   void changed(const Term& name, const std::optional<Term>& value) override;
-  Result<bool> heard(ProcessContext&, const Term&, const Term&) override { return true; }
-  void sweep(ProcessContext&) override;
+  Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
+  void tick(ProcessContext&) override;
 
  private:
   struct Known {
     ChildFault fault;
-    Term pid = {};  // the child's, at every sweep from `quiet_since` on
+    Term pid = {};  // the child's, at every tick from `quiet_since` on
     std::optional<Instant> quiet_since = {};
   };
   // Of one start of a global supervisor.

@@ -12,7 +12,7 @@ void ClusterMerge::tell(ProcessContext& context, const Term& node, const Term& b
   context.send_noconnect(tuple(kPeerName, node), peer_message(peer_box_.pid(), body));
 }
 
-void ClusterMerge::sweep(ProcessContext& context) {
+void ClusterMerge::tick(ProcessContext& context) {
   std::erase_if(receipts_, [&](const auto& each) {
     if (!records_.replica().disk().synced().covers(each.second.clock)) return false;
     return tell(context, each.first, each.second.message), true;

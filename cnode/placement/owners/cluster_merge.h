@@ -26,9 +26,9 @@ class ClusterMerge final : public PeerTopic {
   const ForeignStates& states() const { return states_; }
 
   std::optional<Term::Pair> entry() const override;
-  Result<bool> heard(ProcessContext&, const Term&, const Term&) override { return true; }
+  Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
-  void sweep(ProcessContext&) override;
+  void tick(ProcessContext&) override;
 
  private:
   enum class Phase : std::uint8_t { apart, offers, erases };

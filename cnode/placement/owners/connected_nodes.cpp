@@ -39,7 +39,8 @@ std::optional<Term::Pair> ConnectedNodes::entry() const {
   return Term::Pair{atom("hidden"), atom("true")};
 }
 
-Result<bool> ConnectedNodes::heard(ProcessContext& context, const Term& node, const Term& entries) {
+Result<bool> ConnectedNodes::on_hello(ProcessContext& context, const Term& node,
+                                      const Term& entries) {
   const PeerInfo* const peer = peers_.find(node);
   if (!peer || !peer->hello || std::ranges::binary_search(ring_.nodes(), node, precedes))
     return true;
@@ -57,7 +58,7 @@ Result<bool> ConnectedNodes::heard(ProcessContext& context, const Term& node, co
   return true;
 }
 
-void ConnectedNodes::sweep(ProcessContext& context) {
+void ConnectedNodes::tick(ProcessContext& context) {
   std::erase_if(strangers_, [this](const auto& each) {
     return std::ranges::binary_search(ring_.nodes(), each.first, precedes);
   });

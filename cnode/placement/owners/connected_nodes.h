@@ -53,9 +53,9 @@ class ConnectedNodes : public PeerTopic {
   std::size_t founders() const;
 
   std::optional<Term::Pair> entry() const override;
-  Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
+  Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   void gone(ProcessContext&, const Term& node) override { strangers_.erase(node); }
-  void sweep(ProcessContext&) override;
+  void tick(ProcessContext&) override;
 
  private:
   struct Stranger {

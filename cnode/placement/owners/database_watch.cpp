@@ -24,21 +24,21 @@ std::optional<Term::Pair> DatabaseWatch::entry() const {
   return Term::Pair{atom("has_database"), Term::boolean(has_database_)};
 }
 
-Result<bool> DatabaseWatch::heard(ProcessContext&, const Term& node, const Term& entries) {
+Result<bool> DatabaseWatch::on_hello(ProcessContext&, const Term& node, const Term& entries) {
   const Term* const said = entries.find("has_database");
   if (said != nullptr && said->is_atom("true")) with_database_.insert(node);
   else with_database_.erase(node);
   return true;
 }
 
-void DatabaseWatch::sweep(ProcessContext& context) {
+void DatabaseWatch::tick(ProcessContext& context) {
   const bool has = database_.session.may_take_over(context.time().now);
   if (std::exchange(has_database_, has) != has) context.send(kPeerName, atom("$announce"));
-  look_at_lease(context);
+  check_lease(context);
   look_for_strangers(context);
 }
 
-void DatabaseWatch::look_at_lease(ProcessContext& context) {
+void DatabaseWatch::check_lease(ProcessContext& context) {
   const Instant now = context.time().now;
   const View* const view = views_.view();
   const bool has_lease = database_.session.has_lease(now);

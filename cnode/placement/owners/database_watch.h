@@ -30,12 +30,12 @@ class DatabaseWatch final : public PeerTopic {
   const std::vector<std::string>& strangers() const { return strangers_; }
 
   std::optional<Term::Pair> entry() const override;
-  Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
+  Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   void gone(ProcessContext&, const Term& node) override { with_database_.erase(node); }
-  void sweep(ProcessContext&) override;
+  void tick(ProcessContext&) override;
 
  private:
-  void look_at_lease(ProcessContext&);
+  void check_lease(ProcessContext&);
   void look_for_strangers(ProcessContext&);
 
   const RingView& ring_;

@@ -60,7 +60,7 @@ void Draining::started(ProcessContext& context) {
   if (self_drained()) move_rate_.limit((*kept)[2].as_int64(), context.time().now);
 }
 
-Result<bool> Draining::heard(ProcessContext& context, const Term& node, const Term& entries) {
+Result<bool> Draining::on_hello(ProcessContext& context, const Term& node, const Term& entries) {
   const Term* const said = entries.find("drained");
   const auto words =
       said ? read_words(*said, is_drain_value, "drained as a list of {Node, Number, Boolean}")
@@ -69,7 +69,7 @@ Result<bool> Draining::heard(ProcessContext& context, const Term& node, const Te
   return words ? Result<bool>(true) : Error{words.error()};
 }
 
-bool Draining::look(ProcessContext& context, const std::vector<MemberFacts>& up) {
+bool Draining::refresh(ProcessContext& context, const std::vector<MemberFacts>& up) {
   std::vector<Term> against;
   for (const MemberFacts& each : up)
     if (!each.is_ours) against.push_back(each.node);
@@ -102,7 +102,7 @@ bool Draining::look(ProcessContext& context, const std::vector<MemberFacts>& up)
 }
 
 // Keeps this member's drain for a successor of this program, and has the peer process tell the
-// others. That process then calls look().
+// others. That process then calls refresh().
 void Draining::changed(ProcessContext& context) {
   const MemberWord& own = drains_.own();
   const auto rate = move_rate_.a_second();

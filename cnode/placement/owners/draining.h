@@ -3,7 +3,7 @@
 // but keeps those that it holds, so it needs recorded ownership.
 //
 // There is one for each node, on its thread. The peer process passes on what members say with
-// heard(), then calls look(). Who is drained is agreed by cluster/member/member_words.h, what
+// heard(), then calls refresh(). Who is drained is agreed by cluster/member/member_words.h, what
 // follows from it by placement/owners/eligible.h.
 #pragma once
 
@@ -34,7 +34,7 @@ class Draining : public PeerTopic {
   void connect(OwnerResolver& resolver) { resolver_ = &resolver; }
 
   // ---- asking -------------------------------------------------------------------------------
-  // A member is drained, or was at the last look().
+  // A member is drained, or was at the last refresh().
   bool any() const { return drains_.any() || !in_effect_.empty(); }
   bool said(const Term& node) const {
     return !drains_.of(node).is_atom("false");
@@ -51,14 +51,14 @@ class Draining : public PeerTopic {
 
   // ---- telling ------------------------------------------------------------------------------
   void started(ProcessContext&);
-  Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
+  Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   void gone(ProcessContext&, const Term& node) override { drains_.gone(node); }
   void forget_if(const std::function<bool(const Term& node)>& stranger) {
     drains_.forget_if(stranger);
   }
   // `up`: all up members. Ends the drain of this member if one of them would place children here
   // all the same. True: in_effect() has changed.
-  bool look(ProcessContext&, const std::vector<MemberFacts>& up);
+  bool refresh(ProcessContext&, const std::vector<MemberFacts>& up);
   // Answers ok, or {error, Why}: {legacy_members, [Node]}, {not_heard_yet, [Node]},
   // no_other_member, {only_owner, [Supervisor]} or not_up. A second call changes the rate.
   Term drain(ProcessContext&, std::optional<std::int64_t> moves_a_second);

@@ -15,7 +15,7 @@ std::optional<Term::Pair> ElectorateTopic::entry() const {
   return Term::Pair{atom("cluster_size"), Term::unsigned_integer(settings_.cluster_size)};
 }
 
-Result<bool> ElectorateTopic::heard(ProcessContext&, const Term& node, const Term& entries) {
+Result<bool> ElectorateTopic::on_hello(ProcessContext&, const Term& node, const Term& entries) {
   using enum Electorate::Kind;
   if (settings_.partitions != PartitionPolicy::quorum) return true;
   electorate_.set(node, {earlier_release});
@@ -27,7 +27,7 @@ Result<bool> ElectorateTopic::heard(ProcessContext&, const Term& node, const Ter
   return true;
 }
 
-void ElectorateTopic::sweep(ProcessContext&) {
+void ElectorateTopic::tick(ProcessContext&) {
   electorate_.forget_if([this](const Term& node) {
     return node != peers_.ring.self() && peers_.find(node) == nullptr &&
            !std::ranges::binary_search(peers_.ring.nodes(), node, precedes);

@@ -21,8 +21,8 @@ class ElectorateTopic final : public PeerTopic {
   const Electorate& electorate() const { return electorate_; }
 
   std::optional<Term::Pair> entry() const override;
-  Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
-  void sweep(ProcessContext&) override;
+  Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
+  void tick(ProcessContext&) override;
 
  private:
   const MemberSettings& settings_;

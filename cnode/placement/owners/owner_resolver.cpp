@@ -140,7 +140,7 @@ bool OwnerResolver::all_own(const SupervisorState& sup) const {
          });
 }
 
-void OwnerResolver::refresh(SupervisorState& sup) {
+void OwnerResolver::refresh_owners(SupervisorState& sup) {
   const auto& up = ring_.ring();
   Owners& now = sup.owners;
   Owners::Basis basis{up, facts_, sup.phase, sup.flags.members, now.previous.has_value()};
@@ -157,7 +157,7 @@ void OwnerResolver::refresh(SupervisorState& sup) {
 }
 
 std::shared_ptr<const Ring> OwnerResolver::ring_of(SupervisorState& sup) {
-  refresh(sup);
+  refresh_owners(sup);
   const auto agreed = ring_.minority() ? nullptr : agreed_ring(sup);
   return agreed && !agreed->empty() ? agreed : eligible_ring(sup);
 }
@@ -170,16 +170,16 @@ std::shared_ptr<const Ring> OwnerResolver::agreed_ring(SupervisorState& sup) {
   if (!ring_.is_up(ring_.self()) && !ring_.leaving() && !holds_any) return nullptr;
   Owners& owners = sup.owners;
   if (std::exchange(owners.view, view->number) == view->number) return owners.agreed;
-  const std::vector<Term> seats = view->owners(sup.name);
+  const std::vector<Term> weighted = view->owners(sup.name);
   if (!view->runners(sup.name).contains(ring_.self())) owners.agreed.reset();
-  else if (!owners.agreed || sorted_members(*owners.agreed) != seats)
-    owners.agreed = ring_.rings()->of(seats, ring_.ring());
+  else if (!owners.agreed || sorted_members(*owners.agreed) != weighted)
+    owners.agreed = ring_.rings()->of(weighted, ring_.ring());
   return owners.agreed;
 }
 
 std::shared_ptr<const Ring> OwnerResolver::eligible_ring(SupervisorState& sup) {
   static const auto kNone = Ring::make({});
-  refresh(sup);
+  refresh_owners(sup);
   return sup.owners.placed() ? sup.owners.ring : kNone;
 }
 
@@ -195,7 +195,7 @@ std::shared_ptr<const Ring> OwnerResolver::would_be(const SupervisorState& sup,
 }
 
 bool OwnerResolver::settled(SupervisorState& sup) {
-  refresh(sup);
+  refresh_owners(sup);
   return ring_.settled() && sup.owners.placed();
 }
 
@@ -292,7 +292,7 @@ void OwnerResolver::is(const Term& node, MemberKind kind) {
   if (std::exchange(known, kind) != kind) ++facts_;
 }
 
-void OwnerResolver::heard(const Term& node, const PeerHello& hello) {
+void OwnerResolver::on_hello(const Term& node, const PeerHello& hello) {
   is(node, hello.kind.is_atom("cnode")  ? MemberKind::native
            : hello.kind.is_atom("beam") ? MemberKind::beam
                                         : MemberKind::foreign);
@@ -358,20 +358,20 @@ void OwnerResolver::tell_of_absent(ProcessContext& context) {
   }
 }
 
-void OwnerResolver::sweep(ProcessContext& context) {
+void OwnerResolver::tick(ProcessContext& context) {
   forget_strangers(context);
   facts_ += std::erase_if(
       legacy_runs_, [this](const auto& each) { return !ring_.is_up(atom(each.first.second)); });
-  look(context);
+  refresh(context);
 }
 
-void OwnerResolver::look(ProcessContext& context) {
+void OwnerResolver::refresh(ProcessContext& context) {
   now_ = context.time().now;
   bool others_own = weights_.any();
   if (draining_.any() || weights_.any()) {
     const auto up = facts(ring_.up());
-    if (draining_.any()) others_own = draining_.look(context, up) || others_own;
-    weights_.look(context, up);
+    if (draining_.any()) others_own = draining_.refresh(context, up) || others_own;
+    weights_.refresh(context, up);
     ++facts_;
   }
   for (const auto& [name, sup] : supervisors_) {
@@ -465,7 +465,7 @@ void OwnerResolver::ask_legacy(ProcessContext& context) {
             const bool runs = answer.ok ? answer.value.is_pid() : known->second;
             if (std::exchange(known->second, runs) == runs && !first) return;
             ++facts_;
-            look(later);
+            refresh(later);
           });
     }
   }

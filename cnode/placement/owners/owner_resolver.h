@@ -1,9 +1,9 @@
 // OwnerResolver: which members own the children of each supervisor here.
 //
 // There is one for each node. The peer process tells it what members say, with heard() and
-// is_legacy(), then calls look(). placement/owners/eligible.h decides; changes are logged, and told
-// to a BEAM beside this program. Children of a supervisor with `members` wait until every up member
-// has said what it is or runs.
+// is_legacy(), then calls refresh(). placement/owners/eligible.h decides; changes are logged, and
+// told to a BEAM beside this program. Children of a supervisor with `members` wait until every up
+// member has said what it is or runs.
 #pragma once
 
 #include <functional>
@@ -89,7 +89,7 @@ class OwnerResolver {
   // Never null. Empty: nobody may own a child, or it is not known yet who may. The same object
   // while its members are the same.
   std::shared_ptr<const Ring> ring_of(SupervisorState&);
-  // The same by this member's own facts, from which it takes its seats in the next view.
+  // The same by this member's own facts, from which it takes its weight in the next view.
   std::shared_ptr<const Ring> eligible_ring(SupervisorState&);
   // The same as the view records it. Null: there is none that has this member run the supervisor.
   std::shared_ptr<const Ring> agreed_ring(SupervisorState&);
@@ -123,12 +123,12 @@ class OwnerResolver {
 
   // ---- telling ------------------------------------------------------------------------------
   void started(ProcessContext&);
-  void heard(const Term& node, const PeerHello&);
+  void on_hello(const Term& node, const PeerHello&);
   void is_legacy(const Term& node);
   // Call it after any of these. Decides anew for all supervisors, and logs what changed.
-  void look(ProcessContext&);
-  // After a change of the ring, and now and then: forgets who has gone, then calls look().
-  void sweep(ProcessContext&);
+  void refresh(ProcessContext&);
+  // After a change of the ring, and now and then: forgets who has gone, then calls refresh().
+  void tick(ProcessContext&);
   void forget_strangers(ProcessContext&);
   // For a supervisor that is about to start here.
   void decide(ProcessContext&, SupervisorState&);
@@ -151,7 +151,7 @@ class OwnerResolver {
   bool any_set(const SupervisorState&) const;
   bool everybody_is_known(const Term& supervisor) const;
   bool all_own(const SupervisorState&) const;
-  void refresh(SupervisorState&);
+  void refresh_owners(SupervisorState&);
   void is(const Term& node, MemberKind kind);
   void forget_said(const Term& node);
   std::string note(SupervisorState&);
@@ -173,7 +173,7 @@ class OwnerResolver {
   // By supervisor and legacy member: whether it runs there.
   std::map<std::pair<std::string, std::string>, bool> legacy_runs_;
   std::uint64_t facts_ = 1;  // grows when any of these, or who is drained or leaving, changes
-  Instant now_{};            // time of the last look()
+  Instant now_{};            // time of the last refresh()
   std::optional<Instant> asked_at_, forgot_at_;
 };
 

@@ -67,14 +67,14 @@ bool ViewDriver::is_needed_as_voter() const {
 
 // ---- what this member knows ------------------------------------------------------------------
 
-// A supervisor that has shut itself down keeps its seats: its children are not to run elsewhere.
-std::optional<Seats> ViewDriver::seats_of(SupervisorState& sup) const {
+// A supervisor that has shut itself down keeps its weight: its children are not to run elsewhere.
+std::optional<RingWeight> ViewDriver::weight_of(SupervisorState& sup) const {
   const bool runs = sup.runs() || sup.phase == SupervisorPhase::restarting;
   if (!runs && sup.local_end != SupEndCause::auto_shutdown) return std::nullopt;
   const std::vector<Term> eligible = sorted_members(*resolver_->eligible_ring(sup));
   if (runs && !sup.owners.placed() && !(sup.local && sup.local->size() > 0)) return std::nullopt;
   const auto count = ring_.settled() ? std::ranges::count(eligible, ring_.self()) : 0;
-  return Seats{sup.name, static_cast<unsigned>(count), runs};
+  return RingWeight{sup.name, static_cast<unsigned>(count), runs};
 }
 
 // The others may have installed a view with this member, and wait for it. The promise of a port
@@ -166,7 +166,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   for (const auto& [node, incarnation] : incarnations_)
     if (!is_apart(node)) around.reachable.insert(node);
   for (const auto& [name, sup] : supervisors_)
-    if (const auto seats = seats_of(*sup)) around.seats.push_back(*seats);
+    if (const auto weight = weight_of(*sup)) around.weights.push_back(*weight);
   around.stands_down = ring.minority();
   around.takes_part = takes_part();
   // The others would wait for the promise of a member that answers their probes.
@@ -184,7 +184,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   return around;
 }
 
-void ViewDriver::look_at_stores(ProcessContext& context) {
+void ViewDriver::check_stores(ProcessContext& context) {
   NodeSet apart;
   for (const Term& node : ring_.up()) {
     const std::string why = stores_->other_store(node);
@@ -196,8 +196,8 @@ void ViewDriver::look_at_stores(ProcessContext& context) {
   apart_ = std::move(apart);
 }
 
-void ViewDriver::look(ProcessContext& context) {
-  look_at_stores(context);
+void ViewDriver::refresh(ProcessContext& context) {
+  check_stores(context);
   const LegacyDetector::Facts facts{incarnations_, apart_, voters().current, view(),
                                     !stores_->is_embedded()};
   const bool switches = legacy_.refresh(facts, context.time().now);
@@ -211,7 +211,7 @@ void ViewDriver::look(ProcessContext& context) {
   claims_.refresh(context);
   if (switches && uses_voters())
     for (const Term& node : claims_.nodes()) stores_->refresh_peer(context, node);
-  look_at_departures(context.time().now);
+  refresh_departures(context.time().now);
   // A member that has just joined a cluster meets its replicas before it promises anything.
   if (!claims_.is_announced()) perform_effects(context);
   awaited_maps_ = awaits_maps();
@@ -241,7 +241,7 @@ std::optional<Term::Pair> ViewDriver::entry() const {
   return Term::Pair{kViewsTopic, incarnation_};
 }
 
-Result<bool> ViewDriver::heard(ProcessContext& context, const Term& node, const Term& entries) {
+Result<bool> ViewDriver::on_hello(ProcessContext& context, const Term& node, const Term& entries) {
   const Term* const incarnation = entries.find("views");
   if (const Term* const theirs = entries.find("cluster"))
     if (auto noted = claims_.on_claim(node, *theirs); !noted) return noted;
@@ -266,16 +266,16 @@ std::optional<Result<bool>> ViewDriver::handle(ProcessContext& context, const Te
   if (body.is_tuple(2) && body[0] == kCopyingTopic) {
     if (body[1].is_atom("true") && knows_views(node)) copying_.insert(node);
     else copying_.erase(node);
-    resolver_->look(context);
-    return look(context), Result<bool>(true);
+    resolver_->refresh(context);
+    return refresh(context), Result<bool>(true);
   }
   if (body.is_tagged("cluster", 2)) {
     if (!knows_views(node)) return Result<bool>(true);
     Result<bool> noted = claims_.on_claim(node, body[1]);
-    look(context);
+    refresh(context);
     stores_->refresh_peer(context, node);
     stores_->clusters_changed(context);
-    resolver_->look(context);
+    resolver_->refresh(context);
     return noted;
   }
   if (!body.is_tuple(2) || body[0] != kViewsTopic) return std::nullopt;
@@ -299,7 +299,7 @@ bool ViewDriver::handle_tick(ProcessContext& context, const Term& message) {
 }
 
 void ViewDriver::check_replicas(ProcessContext& context) {
-  if (awaited_maps_ != awaits_maps()) return look(context);
+  if (awaited_maps_ != awaits_maps()) return refresh(context);
   if (awaited_maps_) announce_copying(context);
   if (unsynced_) return check_synced(context);
   if (core_->phase() != Views::Phase::catching_up || !stores_->has_caught_up()) return;
@@ -359,7 +359,7 @@ void ViewDriver::fence(ProcessContext& context) {
 void ViewDriver::forget_kept_view() { settings_.host->unkeep(kKeptView); }
 
 void ViewDriver::tell_everybody(ProcessContext& context) {
-  resolver_->look(context);
+  resolver_->refresh(context);
   supervisors_.notify_managers(context, MemberEvent::view_changed);
   if (!has_older_members()) return;
   stores_->ring_changed(context);
@@ -406,7 +406,7 @@ std::size_t ViewDriver::cluster_size() const {
   return std::max(settings_.cluster_size, voters().cluster_size);
 }
 
-void ViewDriver::look_at_departures(Instant now) {
+void ViewDriver::refresh_departures(Instant now) {
   NodeSet up(ring_.up().begin(), ring_.up().end()), left;
   up.insert(ring_.self());
   if (ring_.up() != ring_.nodes())
@@ -437,7 +437,7 @@ bool ViewDriver::awaits_vote() const {
   return view() != nullptr && voters().exist() && !core_->is_admitted();
 }
 
-void ViewDriver::sweep(ProcessContext& context) {
+void ViewDriver::tick(ProcessContext& context) {
   legacy_.prune(incarnations_);
   if (settings_.nano_ring == nullptr || !ring_.settled() || !is_active() || !foreign().empty())
     return;
@@ -489,14 +489,14 @@ void ViewDriver::set_yielding(ProcessContext& context, bool yields) {
   // A member whose children have stopped must not be taken for one that continues.
   if (yields) fence(context);
   else context.send(kPeerName, atom("$announce"));
-  look(context);
+  refresh(context);
 }
 
 void ViewDriver::become_learner_of(ProcessContext& context, ClusterId cluster) {
   core_->become_learner_of(cluster);
   began_without_data_ = true;
   forget_kept_view();
-  look(context);
+  refresh(context);
   tell_everybody(context);
 }
 

@@ -1,8 +1,8 @@
 // ViewDriver: connects Views (cluster/views/views.h) to the other members, the disk and the
 // replicas.
 //
-// There is one for each node. It runs in the peer process, which calls look() when the ring, a peer
-// or a supervisor has changed, and check_replicas() after each message.
+// There is one for each node. It runs in the peer process, which calls refresh() when the ring, a
+// peer or a supervisor has changed, and check_replicas() after each message.
 #pragma once
 
 #include <memory>
@@ -100,21 +100,21 @@ class ViewDriver final : public PeerTopic, public CurrentView {
 
   // ---- from the peer process -----------------------------------------------------------------
   void started(ProcessContext&);
-  void look(ProcessContext&);
+  void refresh(ProcessContext&);
   void check_replicas(ProcessContext&) override;
   bool handle_tick(ProcessContext&, const Term& message);  // false: it is another message
 
   std::optional<Term::Pair> entry() const override;
-  Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
+  Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void gone(ProcessContext&, const Term& node) override {
     incarnations_.erase(node), copying_.erase(node), claims_.forget(node);
   }
-  void sweep(ProcessContext&) override;
+  void tick(ProcessContext&) override;
 
  private:
   views::Surroundings surroundings(const ProcessContext&);
-  std::optional<Seats> seats_of(SupervisorState&) const;
+  std::optional<RingWeight> weight_of(SupervisorState&) const;
   bool has_promised() const;
   bool has_to_hand_off() const;
   bool takes_part() const;
@@ -122,7 +122,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   bool is_outside() const;
   void check_synced(ProcessContext&);
   bool is_copying(const Term& node) const { return copying_.contains(node); }
-  void look_at_stores(ProcessContext&);
+  void check_stores(ProcessContext&);
   bool awaits_maps() const;
   void announce_copying(ProcessContext&);
   void tell_copying(ProcessContext&, const Term& node) const;
@@ -141,7 +141,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   Majority majority() const;
   Majority majority_beside_older_members() const;
   void announce_majority(ProcessContext&);
-  void look_at_departures(Instant now);
+  void refresh_departures(Instant now);
   NodeSet removed_members() const;
 
   const RingView& ring_;

@@ -36,7 +36,7 @@ std::optional<Term::Pair> Weights::entry() const {
   return Term::Pair{kWeightsKey, to_term(words)};
 }
 
-Result<bool> Weights::heard(ProcessContext& context, const Term& node, const Term& entries) {
+Result<bool> Weights::on_hello(ProcessContext& context, const Term& node, const Term& entries) {
   const Term* const said = entries.find("weights");
   const auto words = said ? read_weights(*said) : std::vector<MemberWord>{};
   if (words_.heard(node, words ? *words : std::vector<MemberWord>{}))
@@ -45,7 +45,7 @@ Result<bool> Weights::heard(ProcessContext& context, const Term& node, const Ter
   return words ? Result<bool>(true) : Error{words.error()};
 }
 
-void Weights::look(ProcessContext& context, const std::vector<MemberFacts>& up) {
+void Weights::refresh(ProcessContext& context, const std::vector<MemberFacts>& up) {
   std::vector<Term> now;
   for (const MemberFacts& each : up)
     if (any() && !each.is_ours) now.push_back(each.node);

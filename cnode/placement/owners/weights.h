@@ -28,13 +28,13 @@ class Weights : public PeerTopic {
 
   void started();
   std::optional<Term::Pair> entry() const override;
-  Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
+  Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   void gone(ProcessContext&, const Term& node) override { words_.gone(node); }
   void forget_if(const std::function<bool(const Term& node)>& stranger) {
     words_.forget_if(stranger);
   }
   // `up`: all up members. Logs whether the weights count.
-  void look(ProcessContext&, const std::vector<MemberFacts>& up);
+  void refresh(ProcessContext&, const std::vector<MemberFacts>& up);
 
  private:
   const MemberSettings& settings_;

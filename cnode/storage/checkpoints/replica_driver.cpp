@@ -14,7 +14,7 @@ namespace {
 const Term kRecordsTopic = atom("records");
 const Term kStoreTimer = atom("$store_timer");
 // The others may only be starting.
-constexpr int kSweepsUntilComplaint = 10;
+constexpr int kTicksUntilComplaint = 10;
 
 std::string no_good_copy(const store::Key& key) {
   return describe_key(key) +
@@ -38,7 +38,7 @@ void ReplicaDriver::start(const EmbeddedOptions& options, std::uint64_t seed) {
 // ---- requests --------------------------------------------------------------------------------
 
 Result<store::Dot> ReplicaDriver::write(ProcessContext& context, store::Write write) {
-  if (!views_.view()) look_at_members();
+  if (!views_.view()) refresh_members();
   const store::Dot dot = replica_->next_dot();
   const auto written = replica_->write(std::move(write), context.time().now);
   step_soon(context);
@@ -93,7 +93,8 @@ std::optional<Term::Pair> ReplicaDriver::entry() const {
   return Term::Pair{kRecordsTopic, integer(static_cast<std::int64_t>(replica_->next_dot().writer))};
 }
 
-Result<bool> ReplicaDriver::heard(ProcessContext& context, const Term& node, const Term& entries) {
+Result<bool> ReplicaDriver::on_hello(ProcessContext& context, const Term& node,
+                                     const Term& entries) {
   if (settings_.has_database) return true;
   const Term* const writer = entries.find(kRecordsTopic);
   if (writer == nullptr) return gone(context, node), true;
@@ -110,7 +111,7 @@ void ReplicaDriver::gone(ProcessContext& context, const Term& node) {
 
 void ReplicaDriver::ring_changed(ProcessContext& context) {
   if (settings_.has_database) return;
-  look_at_members();
+  refresh_members();
   step(context);
 }
 
@@ -145,12 +146,12 @@ bool ReplicaDriver::handle_timer(ProcessContext& context, const Term& message) {
   return true;
 }
 
-void ReplicaDriver::sweep(ProcessContext& context) {
+void ReplicaDriver::tick(ProcessContext& context) {
   if (settings_.has_database) return;
   const Instant now = context.time().now;
   replica_->tick(now, store::Replica::Serves{may_acknowledge()});
   ring_changed(context);
-  look_at_damage(context);
+  check_damage(context);
   listener_->swept(context);
   std::optional<store::Sequence> late;
   for (const auto& [write, waiting] : waiting_)
@@ -165,10 +166,9 @@ void ReplicaDriver::sweep(ProcessContext& context) {
 }
 
 // A corrupt file is given up only when another member has all that was in it.
-void ReplicaDriver::look_at_damage(ProcessContext& context) {
-  sweeps_without_source_ = lacks_source() && !erased_ ? sweeps_without_source_ + 1 : 0;
-  if (sweeps_without_source_ == kSweepsUntilComplaint)
-    context.log(LogLevel::error, kNoSourceRemedy);
+void ReplicaDriver::check_damage(ProcessContext& context) {
+  ticks_without_source_ = lacks_source() && !erased_ ? ticks_without_source_ + 1 : 0;
+  if (ticks_without_source_ == kTicksUntilComplaint) context.log(LogLevel::error, kNoSourceRemedy);
   const auto& corruption = replica_->corruption();
   if (!corruption || !has_disk()) return;
   if (!clock_at_corruption_) {
@@ -278,7 +278,7 @@ void ReplicaDriver::drop_peer(const Term& node, Connected& known) {
 }
 
 // A member that has been removed from the ring still hands its children and its data over.
-void ReplicaDriver::look_at_members() {
+void ReplicaDriver::refresh_members() {
   const View* const view = views_.view();
   const auto belongs = [&](const Term& node) {
     return std::ranges::binary_search(ring_.nodes(), node, precedes) || (view && view->find(node));

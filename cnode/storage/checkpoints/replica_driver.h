@@ -96,12 +96,12 @@ class ReplicaDriver final : public PeerTopic {
   bool handle_timer(ProcessContext&, const Term& message);  // false: it is another message
 
   std::optional<Term::Pair> entry() const override;
-  Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
+  Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void gone(ProcessContext&, const Term& node) override;
   // Also for each new view, whose members get the clock before this returns.
   void ring_changed(ProcessContext&) override;
-  void sweep(ProcessContext&) override;
+  void tick(ProcessContext&) override;
 
  private:
   struct Waiting {
@@ -113,7 +113,7 @@ class ReplicaDriver final : public PeerTopic {
     bool is_peer = false;  // the replica knows it
   };
 
-  void look_at_members();
+  void refresh_members();
   store::Group wanted_group() const;
   void drop_peer(const Term& node, Connected&);
   bool lacks_source() const;
@@ -126,7 +126,7 @@ class ReplicaDriver final : public PeerTopic {
   void answer_readers(ProcessContext&);
   void go_on_erasing(ProcessContext&);
   void set_timer(ProcessContext&);
-  void look_at_damage(ProcessContext&);
+  void check_damage(ProcessContext&);
 
   const RingView& ring_;
   const MemberSettings& settings_;
@@ -149,7 +149,7 @@ class ReplicaDriver final : public PeerTopic {
   std::optional<Instant> timer_at_;
   Term timer_;
   std::optional<store::Clock> clock_at_corruption_;
-  int sweeps_without_source_ = 0;
+  int ticks_without_source_ = 0;
 };
 
 // What an operator can do while no member can give this one the data.

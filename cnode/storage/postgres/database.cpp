@@ -61,10 +61,10 @@ void Database::handle_event(ProcessContext& context, postgres::Purpose purpose,
   if (was_loaded != lists.is_loaded()) peer_box_.notify(context, MemberEvent::spec_store_changed);
 }
 
-void Database::sweep(ProcessContext& context) {
-  session.sweep(context);
-  scans.sweep(context);
-  store.sweep(context);
+void Database::tick(ProcessContext& context) {
+  session.tick(context);
+  scans.tick(context);
+  store.tick(context);
 }
 
 Term Database::name() const {

@@ -1,6 +1,6 @@
 // Database: a member's store and list of children in PostgreSQL, and its session there.
 //
-// It exists only on a member that is configured so. The peer process starts and sweeps it.
+// It exists only on a member that is configured so. The peer process starts and ticks it.
 #pragma once
 
 #include "cluster/gossip/ring_view.h"
@@ -38,8 +38,8 @@ class Database final : public PeerTopic, private postgres::Session::Listener {
   std::size_t rewinds() const { return rewinds_; }
 
   std::optional<Term::Pair> entry() const override { return Term::Pair{atom("store"), name()}; }
-  Result<bool> heard(ProcessContext&, const Term&, const Term&) override { return true; }
-  void sweep(ProcessContext&) override;
+  Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
+  void tick(ProcessContext&) override;
 
   postgres::Session session, scans;
   DatabaseLists lists;

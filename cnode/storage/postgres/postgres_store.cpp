@@ -637,7 +637,7 @@ void PostgresStore::review_later(const Term& name, Instant when) {
   due = std::max(due, when);
 }
 
-void PostgresStore::sweep(ProcessContext& context) {
+void PostgresStore::tick(ProcessContext& context) {
   for (Contended& start : std::exchange(contended_, {}))
     if (is_in_table(name_of(start.child))) claim(context, std::move(start));
   const Instant now = context.time().now;

@@ -54,7 +54,7 @@ class PostgresStore final : public Store {
   void row_changed(ProcessContext&, const Term& name, RowFacts);
   // Reads the rows of these children again.
   void refresh(ProcessContext&, const std::vector<postgres::RowKey>&);
-  void sweep(ProcessContext&);
+  void tick(ProcessContext&);
   void forget_callers() { contended_.clear(); }
 
   bool may_start(const ChildKey&) const override;

@@ -35,7 +35,7 @@ void RequestQueue::add(Request request, Instant now) {
                       .company = kMaxRequests});
 }
 
-void RequestQueue::sweep(ProcessContext& context) {
+void RequestQueue::tick(ProcessContext& context) {
   const Instant now = context.time().now;
   std::vector<std::pair<Request::Answer, StoreError>> answers;
   // Returns true if the request is dropped.

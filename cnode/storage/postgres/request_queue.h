@@ -3,7 +3,7 @@
 //
 // When a statement does not get a lock in time, its requests become suspects. Transactions of
 // suspects take turns with those of the other requests, and each failure halves their size. A
-// suspect that has failed on its own is parked until the next sweep.
+// suspect that has failed on its own is parked until the next tick.
 //
 // Invariants:
 //   - The waiting and the sent requests are each in the order of add().
@@ -23,7 +23,7 @@ class RequestQueue {
   bool is_empty() const { return waiting_.empty() && sent_.empty(); }
   void clear() { waiting_.clear(), sent_.clear(); }
   // Answers the requests whose time is up, and lets the parked ones try again.
-  void sweep(ProcessContext&);
+  void tick(ProcessContext&);
 
   // Chooses the requests of the next transaction, and returns false if there are none.
   bool choose();

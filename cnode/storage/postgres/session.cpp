@@ -11,7 +11,7 @@ namespace supervisorring::postgres {
 
 namespace {
 
-// Behind a pooler a renewal also polls for changes, so each sweep has one.
+// Behind a pooler a renewal also polls for changes, so each tick has one.
 constexpr Duration kRenewalInterval = std::chrono::milliseconds(900);
 constexpr Duration kPollingInterval = std::chrono::milliseconds(400);
 constexpr Duration kScansStayOpen = std::chrono::seconds(5);
@@ -48,9 +48,9 @@ bool Session::may_take_over(Instant now) const {
   return !outage_ && now >= patient_until_ && has_lease(now);
 }
 
-void Session::sweep(ProcessContext& context) {
+void Session::tick(ProcessContext& context) {
   const Instant now = context.time().now;
-  requests_.sweep(context);
+  requests_.tick(context);
   const bool is_needed = is_member() ? !node_.empty() : !requests_.is_empty();
   if (phase_ == Phase::closed && is_needed) open();
   else if (phase_ == Phase::idle && !is_needed && now - committed_ >= kScansStayOpen) close();

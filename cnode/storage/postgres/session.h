@@ -67,7 +67,7 @@ class Session {
   void start(ProcessContext&, MemberId);
   void submit(ProcessContext&, Request);
   void handle(ProcessContext&, const sql::Event&);
-  void sweep(ProcessContext&);  // twice a second
+  void tick(ProcessContext&);  // twice a second
   void forget_callers() { requests_.clear(); }
 
   const std::optional<Outage>& outage() const { return outage_; }

@@ -139,8 +139,8 @@ void ReplicatedLists::settled(ProcessContext& context) {
     write(context, child.supervisor, child.id, std::nullopt, std::move(child.then));
 }
 
-void ReplicatedLists::sweep(ProcessContext& context) {
-  SharedMap::sweep(context);
+void ReplicatedLists::tick(ProcessContext& context) {
+  SharedMap::tick(context);
   forget_repeats(context);
   while (!unheard_.empty() && unheard_.front().until <= context.time().now) {
     const auto then = std::move(unheard_.front().then);

@@ -51,7 +51,7 @@ class ReplicatedLists : public SharedMap, public SpecStore {
   // size().
   Term record_at(std::size_t i) const;
 
-  void sweep(ProcessContext&) override;
+  void tick(ProcessContext&) override;
   void forget_callers() override { SharedMap::forget_callers(), unheard_.clear(); }
 
  private:

@@ -16,8 +16,8 @@ constexpr Duration kReadyTimeout = std::chrono::seconds(5);
 // When the disk here fails, and no other has had a change for so long, they all fail.
 constexpr Duration kNoDiskWorks = std::chrono::seconds(1);
 
-// An intact member answers within a sweep, but it may only be starting.
-constexpr int kSweepsForAnOffer = 3, kSweepsUntilRemedy = 10;
+// An intact member answers within a tick, but it may only be starting.
+constexpr int kTicksForAnOffer = 3, kTicksUntilRemedy = 10;
 
 }  // namespace
 
@@ -62,7 +62,7 @@ bool SharedMap::ready() const {
 }
 
 // A member that is cut off stays connected for a minute. Nobody is to wait for it.
-void SharedMap::look_at_ring() {
+void SharedMap::refresh_ring() {
   map_.set_fenced(settings_.partitions == PartitionPolicy::quorum && !views_.has_older_members());
   map_.set_disk_copies(std::max<std::size_t>(sync_disks_, 1));
   if (const View* const view = views_.view()) {
@@ -93,7 +93,7 @@ std::vector<Term> SharedMap::view_members() const {
 void SharedMap::synchronize(ProcessContext& context) {
   if (settings_.has_database) return;
   has_had_view_ = true;
-  look_at_ring();
+  refresh_ring();
   map_.synchronize(view_members());
   perform(context);
 }
@@ -119,7 +119,7 @@ bool SharedMap::change(ProcessContext& context, const Term& key, const std::opti
     then(context, StoreResult::permanent("too few members can write: " + failure_->why));
     return true;
   }
-  look_at_ring();
+  refresh_ring();
   const auto change = map_.write(key, value, replaces);
   if (change && *change == 0) return false;
   if (change) await(context, *change, std::move(then));
@@ -128,7 +128,7 @@ bool SharedMap::change(ProcessContext& context, const Term& key, const std::opti
 }
 
 void SharedMap::confirm(ProcessContext& context, const Term& key, const Term& unused, Answer then) {
-  look_at_ring();
+  refresh_ring();
   await(context, map_.confirm(key, unused), std::move(then));
 }
 
@@ -146,7 +146,7 @@ std::int64_t SharedMap::may_acknowledge(Instant now) const {
   return sync_disks_ > 0 || disks_lag ? std::min(in_memory_, on_disk_) : in_memory_;
 }
 
-void SharedMap::look_at_disk(Instant now) {
+void SharedMap::check_disk(Instant now) {
   if (disk_ == nullptr) return;
   std::string why = disk_->failure();
   if (why.empty()) failure_.reset();
@@ -185,7 +185,7 @@ void SharedMap::perform_one(ProcessContext& context, replica::Effect& effect) {
   if (auto* store = std::get_if<replica::Store>(&effect)) {
     if (disk_ == nullptr) return map_.persisted(store->number);
     disk_->write(given_ = store->number, std::move(store->rows));
-    look_at_disk(context.time().now);
+    check_disk(context.time().now);
   } else if (const auto* send = std::get_if<replica::Send>(&effect)) {
     const Term body = tuple(topic_, send->message);
     context.send(tuple(kPeerName, send->member),
@@ -203,25 +203,25 @@ void SharedMap::perform_one(ProcessContext& context, replica::Effect& effect) {
 
 // ---- from the peer process and the disk -----------------------------------------------------
 
-Result<bool> SharedMap::heard(ProcessContext& context, const Term& node, const Term& entries) {
-  look_at(context, node);
+Result<bool> SharedMap::on_hello(ProcessContext& context, const Term& node, const Term& entries) {
+  refresh_peer(context, node);
   note_loss(context, node, entries);
   return true;
 }
 
-void SharedMap::look_at(ProcessContext& context, const Term& node) {
+void SharedMap::refresh_peer(ProcessContext& context, const Term& node) {
   // The maps of a member with a database are empty, and nothing is to be stored there.
   const bool shares = !settings_.has_database && check_.other_store(node).empty();
   if (views_.kinship_of(node) == Kinship::foreign) map_.disconnected(node);
   else if (shares && !map_.is_connected(node)) map_.connected(node);
-  look_at_ring();
+  refresh_ring();
   perform(context);
 }
 
 void SharedMap::gone(ProcessContext& context, const Term& node) {
   lost_peers_.erase(node), intact_peers_.erase(node);
   map_.disconnected(node);
-  look_at_ring();
+  refresh_ring();
   perform(context);
 }
 
@@ -238,28 +238,28 @@ std::optional<Result<bool>> SharedMap::handle(ProcessContext& context, const Ter
 }
 
 void SharedMap::persisted(ProcessContext& context, std::int64_t number) {
-  look_at_disk(context.time().now);
+  check_disk(context.time().now);
   map_.persisted(written_ = number);
   perform(context);
   views_.check_replicas(context);
 }
 
 void SharedMap::ring_changed(ProcessContext& context) {
-  look_at_ring();
+  refresh_ring();
   perform(context);
 }
 
-void SharedMap::sweep(ProcessContext& context) {
+void SharedMap::tick(ProcessContext& context) {
   const Instant now = context.time().now;
-  look_at_disk(now);
-  look_at_ring();
+  check_disk(now);
+  refresh_ring();
   if (!next_tick_ || *next_tick_ <= now) {
     next_tick_ = now + replica::kTick;
     map_.tick();
   }
   if (!waiting_.empty()) map_.remind();
   perform(context);
-  look_at_losses(context);
+  check_losses(context);
   if (!waiting_.empty() && waiting_.front().until <= now) {
     context.log(LogLevel::warning, name_ + ": a change was not confirmed in time by " +
                                        to_text(Term::list(map_.awaited()), 500));
@@ -293,7 +293,7 @@ bool SharedMap::awaits_copy() const {
 }
 
 bool SharedMap::lacks_source() const {
-  return sweeps_without_source_ >= kSweepsForAnOffer && awaits_copy();
+  return ticks_without_source_ >= kTicksForAnOffer && awaits_copy();
 }
 
 std::optional<Term::Pair> SharedMap::entry() const {
@@ -328,11 +328,11 @@ void SharedMap::accept_copy(ProcessContext& context) {
   context.send(kPeerName, atom("$announce"));
 }
 
-void SharedMap::look_at_losses(ProcessContext& context) {
+void SharedMap::check_losses(ProcessContext& context) {
   for (const Term& node : lost_peers_) offer_copy(context, node);
   const bool waits = awaits_copy() && !is_copying();
-  sweeps_without_source_ = waits ? sweeps_without_source_ + 1 : 0;
-  if (sweeps_without_source_ == kSweepsUntilRemedy) context.log(LogLevel::error, kNoListRemedy);
+  ticks_without_source_ = waits ? ticks_without_source_ + 1 : 0;
+  if (ticks_without_source_ == kTicksUntilRemedy) context.log(LogLevel::error, kNoListRemedy);
   if (waits) views_.check_replicas(context);
 }
 

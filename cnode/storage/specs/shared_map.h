@@ -99,13 +99,13 @@ class SharedMap : public PeerTopic {
 
   // ---- from the peer process ----------------------------------------------------------------
   // The member, which has said hello, or this one may belong to another cluster now.
-  void look_at(ProcessContext&, const Term& node);
+  void refresh_peer(ProcessContext&, const Term& node);
   std::optional<Term::Pair> entry() const override;
-  Result<bool> heard(ProcessContext&, const Term& node, const Term& entries) override;
+  Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void gone(ProcessContext&, const Term& node) override;
   void ring_changed(ProcessContext&) override;
-  void sweep(ProcessContext&) override;
+  void tick(ProcessContext&) override;
 
  protected:
   const Replica& map() const { return map_; }
@@ -137,10 +137,10 @@ class SharedMap : public PeerTopic {
     Instant since;
   };
   void await(ProcessContext&, std::int64_t change, Answer then);
-  void look_at_disk(Instant now);
+  void check_disk(Instant now);
   std::int64_t may_acknowledge(Instant now) const;
   bool has_spoken(const Term& node) const;
-  void look_at_ring();
+  void refresh_ring();
   std::vector<Term> view_members() const;
   void perform(ProcessContext&, replica::Sending = replica::Sending::now);
   void perform_one(ProcessContext&, replica::Effect&);
@@ -150,7 +150,7 @@ class SharedMap : public PeerTopic {
   void note_loss(ProcessContext&, const Term& node, const Term& entries);
   void offer_copy(ProcessContext&, const Term& node);
   void accept_copy(ProcessContext&);
-  void look_at_losses(ProcessContext&);
+  void check_losses(ProcessContext&);
 
   const Term topic_;
   const std::string name_;
@@ -170,7 +170,7 @@ class SharedMap : public PeerTopic {
   std::optional<Instant> next_tick_;
   bool is_lost_ = false, has_had_view_ = false;
   NodeSet lost_peers_, intact_peers_;  // the connected members that are known to be so
-  int sweeps_without_source_ = 0;
+  int ticks_without_source_ = 0;
 };
 
 }  // namespace supervisorring

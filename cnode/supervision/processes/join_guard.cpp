@@ -75,7 +75,7 @@ void JoinGuard::ask_all(ProcessContext& context) {
     for (const Term& name : peer->hello->supervisors)
       found_.push_back({node, name, {}, owned_here(*peer->hello, name)});
   }
-  look_at_children();
+  refresh_children();
   ask_for_added(context);
   answered(context);
 }
@@ -103,7 +103,7 @@ void JoinGuard::add_children(std::size_t supervisor, const Term& specs) {
 }
 
 // Looks once for each supervisor, however many members run it.
-void JoinGuard::look_at_children() {
+void JoinGuard::refresh_children() {
   std::unordered_set<Term> seen;
   for (RemoteSupervisor& found : found_)
     if (found.owned_here && seen.insert(found.name).second)

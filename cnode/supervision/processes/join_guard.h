@@ -62,7 +62,7 @@ class JoinGuard : public Process {
  private:
   bool all_known() const;
   bool reading() const;  // one of their supervisors is still being read here
-  void look_at_children();
+  void refresh_children();
   std::vector<ChildSpec> known_children(const Term& supervisor) const;
   void ask_for_added(ProcessContext&);
   void add_children(std::size_t supervisor, const Term& specs);  // to found_

@@ -47,7 +47,7 @@ void ManagerProcess::started(ProcessContext& context) {
     });
   for (const auto& [id, record] : parts_.settings.host->kept_for("handoff", sup_->name))
     sup_->manager->take_over_handoff(id, record, context.time().now);
-  look_at_peers(context);
+  refresh_peers(context);
   sup_->manager->attach(sup_->local.get(), context.time().now);
   handle_ring(context);  // reads the list, too
   take_up_list(context.time().now);
@@ -56,7 +56,7 @@ void ManagerProcess::started(ProcessContext& context) {
   perform(context);
 }
 
-void ManagerProcess::look_at_peers(ProcessContext& context) {
+void ManagerProcess::refresh_peers(ProcessContext& context) {
   const Instant now = context.time().now;
   for (const auto& [node, peer] : parts_.peers.connected) {
     if (peer.hello || peer.legacy) sup_->manager->peer_is(node, peer.kind_for(sup_->name), now);
@@ -270,7 +270,7 @@ void ManagerProcess::take_ring(ProcessContext& context) {
   forwarder_.ring_changed();
   // What members have announced may still wait in the box, and decides who runs the children.
   sup_->manager->ring_will_change(true);
-  look_at_peers(context);
+  refresh_peers(context);
   sup_->manager->ring_changed(last_ring_, last_owners_, view.format(), last_settled_, last_leaving_,
                               context.time().now);
   read_list(context);

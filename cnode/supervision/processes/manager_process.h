@@ -73,7 +73,7 @@ class ManagerProcess : public Process {
   void take_ring(ProcessContext&);
   void activate_view(ProcessContext&);
   std::shared_ptr<const Ring> owners() const;
-  void look_at_peers(ProcessContext&);
+  void refresh_peers(ProcessContext&);
   void read_list(ProcessContext&);
   void take_up_list(Instant now);
   void perform(ProcessContext&);

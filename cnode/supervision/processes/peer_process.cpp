@@ -10,8 +10,8 @@ namespace supervisorring {
 
 namespace {
 
-constexpr Duration kSweep = std::chrono::milliseconds(500);
-const Term kSweepMessage = atom("$peer_sweep");
+constexpr Duration kPeerTick = std::chrono::milliseconds(500);
+const Term kPeerTickMessage = atom("$peer_tick");
 
 bool is_hello_or_gossip(const Term& body) {
   return body.is_tagged("hello", 3) || body.is_tagged("hello_back", 3) ||
@@ -32,7 +32,7 @@ void PeerProcess::started(ProcessContext& context) {
   if (parts_.supervisors.by_name.empty() && parts_.settings.host->kind() == MemberKind::native)
     context.log(LogLevel::notice, "this node runs no children: it was given no --supervisor");
   context.monitor_nodes();
-  context.send_after(kSweep, context.self(), kSweepMessage);
+  context.send_after(kPeerTick, context.self(), kPeerTickMessage);
 }
 
 void PeerProcess::handle_message(ProcessContext& context, const Term& message) {
@@ -51,8 +51,8 @@ void PeerProcess::handle_message(ProcessContext& context, const Term& message) {
     handle_down(context, message[1], message[4]);
   } else if (message.is_atom("$announce")) {
     handle_announce(context);
-  } else if (message == kSweepMessage) {
-    sweep(context);
+  } else if (message == kPeerTickMessage) {
+    tick(context);
   } else if (message.is_tagged("$gen_call", 3)) {
     if (message[2].is_tagged("may_join", 2)) handle_may_join(context, message[1], message[2][1]);
     else if (message[2].is_tagged("added", 2)) handle_added(context, message[1], message[2][1]);
@@ -63,7 +63,7 @@ void PeerProcess::handle_message(ProcessContext& context, const Term& message) {
   const bool is_news = !message.is_tagged("supervisorring_peer", 3) ||
                        message[2].is_tagged("hello", 3) || message[2].is_tagged("hello_back", 3) ||
                        message[2].is_tagged("leaving", 2);
-  if (is_news) parts_.views.look(context);
+  if (is_news) parts_.views.refresh(context);
   else parts_.views.check_replicas(context);
 }
 
@@ -111,21 +111,21 @@ void PeerProcess::tell_gate(const Term& node) {
                              atom(parts_.peers.connected.at(node).is_beam() ? "true" : "false"));
 }
 
-void PeerProcess::sweep(ProcessContext& context) {
-  if (!all_known_) look_at_all(context);
+void PeerProcess::tick(ProcessContext& context) {
+  if (!all_known_) refresh_all(context);
   std::erase_if(parts_.peers.left, [this](const Term& node) {
     return !std::ranges::binary_search(parts_.ring.nodes(), node, precedes);
   });
-  for (PeerTopic* topic : parts_.topics) topic->sweep(context);
+  for (PeerTopic* topic : parts_.topics) topic->tick(context);
   parts_.native.look_at_callbacks(context);
   parts_.resolver.forget_strangers(context);
   parts_.resolver.ask_legacy(context);
   if (nudge_at_ && *nudge_at_ <= context.time().now) nudge_legacy(context);
-  context.send_after(kSweep, context.self(), kSweepMessage);
+  context.send_after(kPeerTick, context.self(), kPeerTickMessage);
 }
 
 // Takes long in a great ring, so it is left out while everybody is known.
-void PeerProcess::look_at_all(ProcessContext& context) {
+void PeerProcess::refresh_all(ProcessContext& context) {
   const Instant now = context.time().now;
   all_known_ = true;
   for (auto& [node, peer] : parts_.peers.connected) {
@@ -140,7 +140,7 @@ void PeerProcess::look_at_all(ProcessContext& context) {
     all_known_ = false;
     context.connect(node);
   }
-  parts_.resolver.sweep(context);
+  parts_.resolver.tick(context);
   tell_of_partitions(context);
 }
 
@@ -220,7 +220,7 @@ void PeerProcess::handle_ring(ProcessContext& context) {
   all_known_ = false;
   last_ring_ = parts_.ring.ring();
   for (PeerTopic* topic : parts_.topics) topic->ring_changed(context);
-  parts_.resolver.sweep(context);
+  parts_.resolver.tick(context);
   nudge_at_ = context.time().now + kNudgeAfter;
   nudge_again_ = true;
   for (const Term& node : parts_.ring.up())
@@ -265,12 +265,12 @@ void PeerProcess::tell_leaving(ProcessContext& context, const Term& node, const 
 void PeerProcess::handle_announce(ProcessContext& context) {
   all_known_ = false;
   for (const auto& [node, peer] : parts_.peers.connected) send_hello(context, node, false);
-  parts_.resolver.look(context);
+  parts_.resolver.refresh(context);
 }
 
 void PeerProcess::became_legacy(ProcessContext& context, const Term& node) {
   parts_.resolver.is_legacy(node);
-  parts_.resolver.look(context);
+  parts_.resolver.refresh(context);
   parts_.resolver.ask_legacy(context);
   tell_managers(context, node);
 }
@@ -351,9 +351,9 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
   if (!hello.answer) send_hello(context, node, true);
   // A hello on a new connection cancels what was said on the one before.
   if (told_leaving_) tell_leaving(context, node, peer);
-  parts_.resolver.heard(node, *peer.hello);
+  parts_.resolver.on_hello(node, *peer.hello);
   tell_topics(context, node, hello.entries);
-  parts_.resolver.look(context);
+  parts_.resolver.refresh(context);
   tell_managers(context, node);
 }
 
@@ -363,7 +363,7 @@ void PeerProcess::tell_topics(ProcessContext& context, const Term& node, const T
   for (PeerTopic* topic : parts_.topics) {
     if (is_outdated && topic != parts_.settings.nano_ring && topic != &parts_.connected)
       topic->gone(context, node);
-    else if (const auto heard = topic->heard(context, node, entries); !heard)
+    else if (const auto heard = topic->on_hello(context, node, entries); !heard)
       context.log(LogLevel::warning, "hello of " + to_text(node) + ": " + heard.error());
   }
 }
@@ -413,7 +413,7 @@ void PeerProcess::handle_leaving(ProcessContext& context, const Term& node,
                                               to_text(leaving.key, 100));
   all_known_ = false;
   peer->second.leaving = true;
-  parts_.resolver.look(context);  // those that are drained may be the only ones that stay
+  parts_.resolver.refresh(context);  // those that are drained may be the only ones that stay
   for (const auto& [name, sup] : parts_.supervisors)
     sup->manager_box.put(context, [sup = sup, node](ProcessContext& ctx) {
       sup->manager->peer_is_leaving(node, ctx.time().now);

@@ -80,8 +80,8 @@ class PeerProcess : public Process {
   void handle_announce(ProcessContext&);
   void handle_may_join(ProcessContext&, const Term& from, const Term& members);
   void handle_added(ProcessContext&, const Term& from, const Term& supervisor);
-  void sweep(ProcessContext&);
-  void look_at_all(ProcessContext&);
+  void tick(ProcessContext&);
+  void refresh_all(ProcessContext&);
   void became_legacy(ProcessContext&, const Term& node);
   // After a change of the ring, a legacy member may have been given a child by a member that did
   // not know of the change. It would keep that child beside the owner's copy, so it is told to look
@@ -105,7 +105,7 @@ class PeerProcess : public Process {
   bool told_leaving_ = false;
   std::optional<Instant> nudge_at_;
   bool nudged_ = false, nudge_again_ = false;
-  // At the last sweep each up member was connected, and each connected node known. Nothing that
+  // At the last tick each up member was connected, and each connected node known. Nothing that
   // could change this has come since.
   bool all_known_ = false;
   std::string told_of_partitions_;  // who disagrees, or guarantees nothing

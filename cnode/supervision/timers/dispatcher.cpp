@@ -112,7 +112,7 @@ void Dispatcher::await_restore(ProcessContext& context) {
 bool Dispatcher::can_work() const { return views_.view() != nullptr && !peers_.ring.minority(); }
 
 // A wakeup may be waiting for a member that has failed, so all begin again with new owners.
-void Dispatcher::sweep(ProcessContext& context) {
+void Dispatcher::tick(ProcessContext& context) {
   const auto has_servers = [&](const auto& each) {
     return access_.supervisor(each.second->name) != nullptr;
   };

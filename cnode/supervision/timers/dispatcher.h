@@ -41,9 +41,9 @@ class Dispatcher final : public PeerTopic {
   ServerAccess& access() { return access_; }
   std::vector<Term::Pair> figures(const Term& name) const { return scanner_.figures(name); }
 
-  Result<bool> heard(ProcessContext&, const Term&, const Term&) override { return true; }
+  Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
   std::optional<Result<bool>> handle(ProcessContext&, const Term&, const Term& body) override;
-  void sweep(ProcessContext&) override;
+  void tick(ProcessContext&) override;
 
  private:
   class Clock;

@@ -82,7 +82,7 @@ TEST_F(RingHealing, MembersThatLegacyOnesHaveRemovedInTheFutureComeBack) {
   net.advance(seconds(3));
   for (const auto& [name, other] : {std::pair(kB, kC), std::pair(kC, kB)})
     net.run(name, [ring = members[name].ring.get(), node = atom(other)](ProcessContext& context) {
-      EXPECT_TRUE(ring->heard(context, node, Term()).ok());
+      EXPECT_TRUE(ring->on_hello(context, node, Term()).ok());
     });
   LwwSet up_set;
   for (const auto& name : {kB, kC})

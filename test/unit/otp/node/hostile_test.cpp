@@ -211,10 +211,10 @@ TEST_F(NodeHostile, WhatOnlyTheNodeSaysIsNotTakenFromAnother) {
   of_the_node.of_the_node = true;
   const Term own = spawn(of_the_node), worker = spawn();
   for (const char* text :
-       {"{nodedown,a@h}", "'$peer_sweep'", "{'$gone',boom}", "{'$gen_cast',1}", "hello", "{}"})
+       {"{nodedown,a@h}", "'$peer_tick'", "{'$gone',boom}", "{'$gen_cast',1}", "hello", "{}"})
     for (const Term& pid : {own, worker}) send(Send{pid, parse_term(text).value()});
   const std::vector<std::string> expected = {"{nodedown,a@h}",
-                                             "'$peer_sweep'",
+                                             "'$peer_tick'",
                                              "{'$gone',boom}",
                                              "{'$gen_cast',1}",
                                              "{'$gen_cast',1}",

@@ -69,7 +69,7 @@ class DatabaseSession : public NodePair, private sql::Connection, private Sessio
   }
   void wait(Duration time) {
     net.advance(time);
-    net.run(kA, [&](ProcessContext& context) { session.sweep(context); });
+    net.run(kA, [&](ProcessContext& context) { session.tick(context); });
   }
   bool may_take_over() {
     bool may = false;
@@ -195,7 +195,7 @@ TEST_F(DatabaseSession, CreatesNoTablesWhileItsListenerObjects) {
       newcomer.handle(context, sql::Opened{});
       newcomer.handle(context, sql::Committed{sql::Results(sent.size())});
       EXPECT_TRUE(sent.empty());
-      newcomer.sweep(context);
+      newcomer.tick(context);
     }
   });
   EXPECT_TRUE(newcomer.lacks_tables());

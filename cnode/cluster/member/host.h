@@ -38,6 +38,9 @@ class Host {
   virtual void view_is(const Term& /*nodes*/) {}
   virtual void state_dropped(const Term& /*supervisor*/, const Term& /*id*/,
                              const std::string& /*cause*/) {}
+  // The values are those of otp/node/ring_time.h.
+  virtual void time_is(std::chrono::microseconds /*correction*/,
+                       std::chrono::microseconds /*doubt*/) {}
   // `details` is the metadata of the telemetry event.
   virtual void dead_letter(const Term& /*details*/) {}
   // Without a delay the child is quarantined.

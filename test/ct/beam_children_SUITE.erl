@@ -69,10 +69,6 @@ what_the_program_orders_ends_a_child(Config) ->
     in(Config, fun() ->
         {ok, _} = supervisor([beam_child:spec(a), beam_child:spec(b)]),
         await([a, b]),
-        %% A child registers its name before the program learns its pid.
-        eventually:eventually(fun() ->
-            [is_pid(Pid) || {_, Pid, _, _} <- supervisor:which_children(?SUP)]
-        end, [true, true], 5000),
         B = monitor(process, b),
         ok = gen_server:call(?SUP, {terminate_child, a, shutdown}),
         ?assertEqual({ended, a, shutdown}, lists:last(beam_child:seen())),

@@ -123,8 +123,12 @@ await_exit_of_refused({error, _}) ->
 await_exit_of_refused(_) ->
     ok.
 
+%% A child registers its name during its start, so before the supervisor learns its pid.
 await(Ids) ->
-    eventually(fun() -> [Id || Id <- Ids, is_pid(whereis(Id))] end, Ids, 5000).
+    eventually(fun() ->
+        Listed = [Pid || {_, Pid, _, _} <- supervisor:which_children(?SUP), is_pid(Pid)],
+        [Id || Id <- Ids, lists:member(whereis(Id), Listed)]
+    end, Ids, 5000).
 
 await_gone(Pid) ->
     Monitor = monitor(process, Pid),

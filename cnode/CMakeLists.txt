@@ -105,6 +105,12 @@ install(FILES ${CMAKE_CURRENT_BINARY_DIR}/supervisorringConfig.cmake ${CMAKE_CUR
 
 add_subdirectory(program/cli)
 add_subdirectory(examples)
+
+# These modules mostly pass work on to the others, and compile a third faster than with -O2.
+foreach(name placement supervision api databases program cli main)
+  target_compile_options(sr_${name} PRIVATE $<$<CONFIG:Release>:-O1>)
+endforeach()
+
 if(PROJECT_IS_TOP_LEVEL)
   add_subdirectory(program/package)
 endif()

@@ -63,7 +63,8 @@ program_args() ->
         ++ ["--partitions=quorum" || has_quorum()]
         ++ ["--bootstrap=manual" || is_alive(), setting(bootstrap) =:= manual]
         ++ ["--list-sync" || setting(list_sync)]
-        ++ ["--sync" || setting(sync)]
+        ++ ["--sync" || setting(sync) =:= true]
+        ++ ["--no-sync" || setting(sync) =:= false]
         ++ ["--cluster-name=" ++ Name || Name <- [setting(cluster_name)], Name =/= undefined]
         ++ ["--store-schema", setting(store_schema),
             "--migrate-timeout", Number(migrate_timeout_ms) ++ "ms",

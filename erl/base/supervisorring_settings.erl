@@ -34,7 +34,7 @@ table() ->
       store => {store, "embedded"},
       store_schema => {text, "supervisorring"},
       cluster_name => {text, undefined},
-      sync => {boolean, false},
+      sync => {boolean, undefined},
       list_sync => {boolean, false},
       list_copies => {{integer, 1, 1000}, 2},
       weight => {{integer, 1, 16}, 1},

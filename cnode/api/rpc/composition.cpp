@@ -108,8 +108,9 @@ void Composition::Impl::start_maps() {
   const auto list = all.stores.lists.start(std::exchange(config.children, {}), config.children_disk,
                                            config.ring.seed + 1);
   if (!list) node.log(LogLevel::error, "the list of children on disk is not used: " + list.error());
+  const std::size_t least_disks = config.list_sync ? config.list_copies : 1;
   all.stores.records.start(
-      {config.states_disk, config.states_sync ? config.list_copies : 0, config.store_limits},
+      {config.states_disk, config.states_sync ? least_disks : 0, config.store_limits},
       config.ring.seed + 2);
 }
 

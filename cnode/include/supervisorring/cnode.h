@@ -94,7 +94,8 @@ struct CNodeOptions {
   // Where checkpoints are kept: "embedded", on the disk of every member, "memory", or the URL of a
   // PostgreSQL database, "postgres://user:password@host/database"
   std::string store = "embedded";
-  // Children and checkpoints are on disk when they are acknowledged
+  // Children and checkpoints are on disk when they are acknowledged. Under "quorum", checkpoints
+  // are by default; see `no_sync`
   bool sync = false;
   // The schema of this cluster's tables in PostgreSQL
   std::string store_schema = "supervisorring";
@@ -112,6 +113,8 @@ struct CNodeOptions {
   std::string bootstrap = "auto";
   // With PostgreSQL, the node is refused while a cluster with another name uses its schema
   std::string cluster_name = {};
+  // Checkpoints are acknowledged from memory under "quorum" too, so a power cut can lose 100 ms
+  bool no_sync = false;
 };
 
 class CNode {

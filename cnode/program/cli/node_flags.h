@@ -113,6 +113,8 @@ inline void add_store(CLI::App& command, CNodeOptions& options) {
                      "refuse a schema in PostgreSQL that a cluster with another name uses");
   command.add_flag("--sync", options.sync,
                    "acknowledge children and checkpoints only when they are on disk");
+  command.add_flag("--no-sync", options.no_sync,
+                   "acknowledge checkpoints from memory, even under --partitions quorum");
   command
       .add_option("--list-copies", options.list_copies,
                   "replicas that must acknowledge a dynamic child (default: 2)")

@@ -35,6 +35,7 @@ std::optional<Error> check_store(const CNodeOptions& options) {
   if (options.bootstrap == "manual" && options.partitions != "quorum")
     return Error{
         "bootstrap manual needs partitions quorum, since any node may run alone otherwise"};
+  if (options.sync && options.no_sync) return Error{"sync and no-sync exclude each other"};
   if (options.store == "embedded" || options.store == "memory") return std::nullopt;
   if (!is_postgres_url(options.store)) {
     const bool is_word = options.store.find_first_of(":=@/ ") == std::string::npos;
@@ -86,7 +87,8 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.weight = options.weight;
   composition.list_copies = options.list_copies;
   composition.list_sync = list_sync_;
-  composition.states_sync = options.sync;
+  composition.states_sync =
+      options.sync || (options.partitions == "quorum" && states_ != nullptr && !options.no_sync);
   composition.max_concurrent_starts = options.max_concurrent_starts;
   if (is_postgres_url(options.store)) composition.database = connect_database(options, kept);
   node_ = std::make_unique<Node>(std::move(node), &pool_);

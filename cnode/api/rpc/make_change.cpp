@@ -34,15 +34,12 @@ class ChangeInProgress final : public Process {
       ++attempt->number;
       arguments_[1] = with_attempt(arguments_[1], attempt);
     }
-    change_(context, arguments_, [this](ProcessContext& own, const Answer& answer) {
-      const Term* const value = std::get_if<Term>(&answer);
-      if (!value) return finish(own, answer);
-      if (!is_lost(answer) || wait_ == kLongestWait)
-        return may_be_made_ ? finish_again(own, *value) : finish(own, answer);
-      may_be_made_ = may_be_made_ || is_unknown(answer);
-      wait_ = 2 * wait_;
-      started(own);
-    });
+    // The store answers in another process, which must not be the one that exits.
+    change_(context, arguments_,
+            [this, pid = context.self()](ProcessContext& in, const Answer& answer) {
+              if (in.self() == pid) answered(in, answer);
+              else in.run_in(pid, [this, answer](ProcessContext& own) { answered(own, answer); });
+            });
   }
 
   static bool is_lost(const Answer& answer) {
@@ -56,6 +53,16 @@ class ChangeInProgress final : public Process {
   }
   // A member that has left has refused the change. One that is gone may have made it.
   static bool is_unknown(const Answer& answer) { return is_error(answer, atom("noconnection")); }
+
+  void answered(ProcessContext& context, const Answer& answer) {
+    const Term* const value = std::get_if<Term>(&answer);
+    if (!value) return finish(context, answer);
+    if (!is_lost(answer) || wait_ == kLongestWait)
+      return may_be_made_ ? finish_again(context, *value) : finish(context, answer);
+    may_be_made_ = may_be_made_ || is_unknown(answer);
+    wait_ = 2 * wait_;
+    started(context);
+  }
 
   // Another member may have made the change before.
   void finish_again(ProcessContext& context, const Term& answer) {

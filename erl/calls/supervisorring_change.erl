@@ -6,34 +6,14 @@
 
 -export([make/2, again/3, first_attempt/1, next_attempt/2, is_repeat/1, without_attempt/1]).
 
-%% Members lose the node within some milliseconds. One that answers nothing at all takes 7 s, but
-%% then a call to it takes as long.
--define(PAUSES_MS, [50, 100, 200, 400, 800]).
-
-%% Asks the program, and asks again as long as the node that was to make the change is gone. No
-%% question is answered so.
+%% Asks the port program, which repeats the change (cnode/supervision/processes/make_change.h).
+%% It answers `again' if it has been restarted meanwhile.
 -spec make(Function :: atom(), Args :: [term()]) -> term().
 make(Function, Args) ->
-    make(Function, Args, ?PAUSES_MS).
-
-make(Function, Args, Pauses) ->
-    Answer = case supervisorring_inputs:request_change(Function, Args) of
-                 {ok, Value} -> Value;
-                 {again, Value} -> again(Function, Args, Value)
-             end,
-    case is_gone(Answer) andalso Pauses of
-        [Pause | Later] ->
-            timer:sleep(Pause),
-            Next = make(Function, Args, Later),
-            %% A member that has left has refused the change, and has not made it.
-            case Answer of {error, noconnection} -> again(Function, Args, Next); _ -> Next end;
-        _ ->
-            Answer
+    case supervisorring_inputs:request_change(Function, Args) of
+        {ok, Value} -> Value;
+        {again, Value} -> again(Function, Args, Value)
     end.
-
-is_gone({error, noconnection}) -> true;
-is_gone({error, {no_program, left}}) -> true;
-is_gone(_Answer) -> false.
 
 %% The answer to a change that another member may have made before.
 -spec again(Function :: atom(), Args :: [term()], Answer :: term()) -> term().

@@ -12,6 +12,7 @@ namespace {
 constexpr const char* kChanges[] = {"start_child", "terminate_child", "delete_child",
                                     "restart_child"};
 
+// The value is the member that has been asked, or [] if one was lost after it had been asked.
 Term sent_key(const Term& id) { return tuple(atom("sent"), id); }
 
 Term noproc(const Term& function, const Term& arguments) {
@@ -72,60 +73,75 @@ void PortRequests::call_function(ProcessContext& context, const Term& id, const 
 
 void PortRequests::handle_change(ProcessContext& context, const Term& id, const Term& function,
                                  const Term& arguments) {
-  const Change change{id, arguments[0], tuple(function, arguments[1])};
+  // Then a predecessor has asked before, and the change may have been made.
+  const bool again = beam_.kept(sent_key(id)) != nullptr;
+  const auto attempt = [=, this](ProcessContext& in, const std::vector<Term>& given,
+                                 ChangeAnswer then) {
+    try_change(in, {id, given[0], tuple(function, given[1]), noting_loss(id, std::move(then))});
+  };
+  const auto done = [=, this](const std::variant<Term, RpcError>& result) {
+    const Term* const value = std::get_if<Term>(&result);
+    answer(id, again && value ? tuple(atom("again"), *value)
+                              : answer_term(result, function, arguments));
+    beam_.unkeep(sent_key(id));
+  };
+  make_change(std::string(function.atom_name()), attempt)(context, {arguments[0], arguments[1]},
+                                                          done);
+}
+
+ChangeAnswer PortRequests::noting_loss(const Term& id, ChangeAnswer then) {
+  const Term key = sent_key(id);
+  return [this, key, in_doubt = beam_.kept(key) != nullptr, then = std::move(then)](
+             ProcessContext& in, const std::variant<Term, RpcError>& result) {
+    if (const Term* const value = std::get_if<Term>(&result)) {
+      const bool has_left = *value == member_has_left();
+      if (*value == member_is_gone() || (has_left && in_doubt)) beam_.keep(key, Term());
+      else if (has_left) beam_.unkeep(key);
+    }
+    then(in, result);
+  };
+}
+
+void PortRequests::try_change(ProcessContext& context, const Attempt& change) {
+  const Term& subject = change.request[1];
   SupervisorState* const sup = parts_.supervisors.find(change.sup);
   SharedSpec started;
-  if (function.is_atom("start_child")) {
-    auto checked =
-        sup ? sup->list->parse(arguments[1]) : check_child_spec(arguments[1], std::nullopt);
+  if (change.request[0].is_atom("start_child")) {
+    auto checked = sup ? sup->list->parse(subject) : check_child_spec(subject, std::nullopt);
     if (const auto* reason = std::get_if<Term>(&checked))
-      return answer(id, ok_answer(error_answer(*reason)));
+      return change.then(context, error_answer(*reason));
     started = std::get<ChildSpec>(std::move(checked));
   }
-  if (!sup) return answer(id, noproc(function, arguments));
-  const Term* const sent = beam_.kept(sent_key(id));
-  if (sent) return change_there(context, change, *sent);
-  const auto owner = started ? parts_.resolver.owner_of(*sup, *started)
-                             : parts_.resolver.owner_of(*sup, arguments[1]);
-  const auto changed = [this, id](ProcessContext&, const Term& result) {
-    answer(id, ok_answer(result));
-  };
+  if (!sup) return change.then(context, RpcError{atom("exit"), tuple(atom("noproc"), change.sup)});
+  const Term* const sent = beam_.kept(sent_key(change.id));
+  if (sent && sent->is_atom()) return change_there(context, change, *sent);
+  const auto owner =
+      started ? parts_.resolver.owner_of(*sup, *started) : parts_.resolver.owner_of(*sup, subject);
   if (change_without_owner(context, parts_.resolver, parts_.views, parts_.faults, parts_.store,
-                           *sup, change.request, changed))
+                           *sup, change.request, change.then))
     return;
-  if (!owner.node)
-    return answer(
-        id, owner.why.is_tuple() ? ok_answer(error_answer(owner.why)) : error_answer(owner.why));
+  if (!owner.node && owner.why.is_tuple()) return change.then(context, error_answer(owner.why));
+  if (!owner.node) return change.then(context, RpcError{atom("error"), owner.why});
   if (*owner.node == context.node_name()) change_here(context, change, started);
   else change_there(context, change, *owner.node);
 }
 
-void PortRequests::change_here(ProcessContext& context, const Change& change,
+void PortRequests::change_here(ProcessContext& context, const Attempt& change,
                                const SharedSpec& started) {
   SupervisorState* sup = parts_.supervisors.find(change.sup);
-  if (!sup->local_box.is_open()) return answer(change.id, ok_answer(error_answer(atom("noproc"))));
+  if (!sup->local_box.is_open()) return change.then(context, error_answer(atom("noproc")));
   sup->local_box.put(context, [this, sup, change, started](ProcessContext& own) {
     const Term request =
         asked_by_user(parts_.peers, parts_.views.view(), own.node_name(), change.request);
-    sup->local_process->request(
-        own, change.id, request,
-        [this, id = change.id](ProcessContext&, const Term& result) {
-          answer(id, ok_answer(result));
-        },
-        started);
+    sup->local_process->request(own, change.id, request, change.then, started);
   });
 }
 
-void PortRequests::change_there(ProcessContext& context, const Change& change, const Term& owner) {
-  // Then a predecessor has asked before, and the change may have been made.
-  const bool again = beam_.kept(sent_key(change.id)) != nullptr;
+void PortRequests::change_there(ProcessContext& context, const Attempt& change, const Term& owner) {
   beam_.keep(sent_key(change.id), owner);
   const Term request = asked_by_user(parts_.peers, parts_.views.view(), owner, change.request);
   request_change(context, parts_.peers, parts_.views.view(), change.sup, owner, request,
-                 [this, id = change.id, again](ProcessContext&, const Term& result) {
-                   answer(id, tuple(atom(again ? "again" : "ok"), result));
-                   beam_.unkeep(sent_key(id));
-                 });
+                 change.then);
 }
 
 }  // namespace supervisorring

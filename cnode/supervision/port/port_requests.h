@@ -16,6 +16,7 @@
 #include "placement/owners/view_driver.h"
 #include "storage/interface/store.h"
 #include "supervision/port/beam.h"
+#include "supervision/processes/make_change.h"
 
 namespace supervisorring {
 
@@ -36,16 +37,20 @@ class PortRequests {
   void handle(ProcessContext&, const Term& id, const Term& function, const Term& arguments);
 
  private:
-  struct Change {
+  struct Attempt {
     Term id, sup, request;  // `id`: of what the application has asked
+    ChangeAnswer then;
   };
 
   // Tells no handler: the application does that, in the caller's process.
   void handle_change(ProcessContext&, const Term& id, const Term& function, const Term& arguments);
+  void try_change(ProcessContext&, const Attempt&);
+  // Before a change is repeated, the recovery state notes whether it may have been made already.
+  ChangeAnswer noting_loss(const Term& id, ChangeAnswer then);
   // The local supervisor gets the request's id. By it a successor's knows what was begun before.
-  void change_here(ProcessContext&, const Change&, const SharedSpec& started);
+  void change_here(ProcessContext&, const Attempt&, const SharedSpec& started);
   // Notes the owner in the estate first, so that a successor asks the same member again.
-  void change_there(ProcessContext&, const Change&, const Term& owner);
+  void change_there(ProcessContext&, const Attempt&, const Term& owner);
   void call_function(ProcessContext&, const Term& id, const Term& function, const Term& arguments);
   void answer(const Term& id, Term result);
 

@@ -1,7 +1,7 @@
 // request_change: asks a member's supervisor to change a child.
 //
 // The supervisor may end before the caller hears of that, as it does after its member has left. The
-// answer is then one on which callers ask the child's next owner (api/rpc/make_change.h).
+// answer is then one on which callers ask the child's next owner (make_change.h).
 #pragma once
 
 #include <functional>
@@ -27,10 +27,14 @@ inline Term asked_by_user(const Peers& peers, const View* view, const Term& node
              : request;
 }
 
+// A member that has left has refused the change. One that is gone may have made it.
+inline Term member_has_left() { return error_answer(tuple(atom("no_program"), atom("left"))); }
+inline Term member_is_gone() { return error_answer(atom("noconnection")); }
+
 inline Term answer_of_member(const CallResult& result, bool may_retry) {
   if (result.ok || !may_retry) return answer_to_change(result);
-  if (result.value.is_atom("noproc")) return error_answer(tuple(atom("no_program"), atom("left")));
-  if (result.value.is_atom("shutdown")) return error_answer(atom("noconnection"));
+  if (result.value.is_atom("noproc")) return member_has_left();
+  if (result.value.is_atom("shutdown")) return member_is_gone();
   return answer_to_change(result);
 }
 

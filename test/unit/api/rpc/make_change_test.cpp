@@ -1,3 +1,4 @@
+#include "supervision/processes/make_change.h"
 #include "three_members.h"
 
 namespace supervisorring {
@@ -39,6 +40,29 @@ TEST_P(ChangeOfAChild, OutlivesTheMemberThatMakesIt) {
   EXPECT_EQ(said.substr(0, ends ? 2 : 5), ends ? "ok" : "{ok,<") << said;
   const auto runs = [&] { return cluster.count(kN1, name).has_value(); };
   EXPECT_TRUE(ends || cluster.run_until(runs, std::chrono::seconds(5)));
+}
+
+// The answer of the store ended the peer process, instead of the process that repeated the change.
+TEST_F(ChangeOfAChild, ARepeatThatWaitsForTheStoreEndsNoOtherProcess) {
+  const auto run = [&](const ProcessWork& work) {
+    cluster.order(kN1, "find", {atom("counters"), atom("c")},
+                  [work](ProcessContext& in, const Term&) { work(in); });
+    cluster.advance(std::chrono::seconds(1));
+  };
+  Term peer, peer_afterwards, said;
+  int attempts = 0;
+  const auto change = [&](ProcessContext& in, const std::vector<Term>&, const ChangeAnswer& then) {
+    if (++attempts == 1) then(in, tuple(atom("error"), atom("noconnection")));
+    else in.run_in(peer, [then](ProcessContext& store) { then(store, atom("ok")); });
+  };
+  run([&](ProcessContext& in) {
+    peer = in.whereis(kPeerName).value();
+    make_change("delete_child", change)(in, {atom("counters"), atom("c")},
+                                        [&](const auto& result) { said = std::get<Term>(result); });
+  });
+  run([&](ProcessContext& in) { peer_afterwards = in.whereis(kPeerName).value_or(Term()); });
+  EXPECT_TRUE(said.is_atom("ok"));
+  EXPECT_TRUE(peer_afterwards == peer);
 }
 
 INSTANTIATE_TEST_SUITE_P(Killed, ChangeOfAChild,

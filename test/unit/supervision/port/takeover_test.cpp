@@ -255,6 +255,28 @@ TEST_F(PortTakeoverTest, AChangeSentToAnotherMemberIsAnsweredOnce) {
   EXPECT_TRUE(together(answer, T("{unkeep, {sent, r1}}"))) << text();
 }
 
+TEST_F(PortTakeoverTest, AChangeWhoseMemberIsLostIsRepeatedAtTheNextOwner) {
+  keep(T("{sent, r1}"), atom("o@h"));
+  supervisor(list({running("a", 100)}));
+  begin();
+  clear();
+  input("{request, r1, terminate_child, [s, x]}");
+  input("{called, '$1', {error, noconnection}}", order("call")[1]);
+  EXPECT_TRUE(ordered("{keep, {sent, r1}, []}")) << text();
+  EXPECT_TRUE(orders("answer").empty()) << text();
+  advance(std::chrono::milliseconds(50));
+  EXPECT_TRUE(together(T("{answer, r1, {again, ok}}"), T("{unkeep, {sent, r1}}"))) << text();
+}
+
+TEST_F(PortTakeoverTest, AChangeThatALostMemberMayHaveMadeStaysInDoubt) {
+  keep(T("{sent, r1}"), Term());
+  supervisor(list({running("a", 100)}));
+  begin();
+  clear();
+  input("{request, r1, terminate_child, [s, x]}");
+  EXPECT_TRUE(ordered("{answer, r1, {again, {error, not_found}}}")) << text();
+}
+
 // The predecessor's list named x, which was deleted since; it was started before the handler was
 // asked.
 TEST_F(PortTakeoverTest, WhatAHandlerNamedToThePredecessorIsNotStartedBeforeItIsAsked) {

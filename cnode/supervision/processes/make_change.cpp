@@ -1,8 +1,9 @@
-#include "api/rpc/make_change.h"
+#include "supervision/processes/make_change.h"
 
 #include "cluster/member/requests.h"
 #include "otp/supervisor/start_attempt.h"
 #include "otp/term/answer.h"
+#include "supervision/processes/change_request.h"
 
 namespace supervisorring {
 
@@ -43,16 +44,15 @@ class ChangeInProgress final : public Process {
   }
 
   static bool is_lost(const Answer& answer) {
-    return is_unknown(answer) || is_error(answer, tuple(atom("no_program"), atom("left")));
+    return is_unknown(answer) || is_error(answer, member_has_left());
   }
 
  private:
-  static bool is_error(const Answer& answer, const Term& why) {
+  static bool is_error(const Answer& answer, const Term& error) {
     const Term* const value = std::get_if<Term>(&answer);
-    return value && *value == error_answer(why);
+    return value && *value == error;
   }
-  // A member that has left has refused the change. One that is gone may have made it.
-  static bool is_unknown(const Answer& answer) { return is_error(answer, atom("noconnection")); }
+  static bool is_unknown(const Answer& answer) { return is_error(answer, member_is_gone()); }
 
   void answered(ProcessContext& context, const Answer& answer) {
     const Term* const value = std::get_if<Term>(&answer);

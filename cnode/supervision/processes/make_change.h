@@ -1,15 +1,16 @@
 // A change of a child outlives the member that was to make it: the child's next owner makes it.
 //
 // The member that is lost may have made the change. So if the next one finds nothing left to do,
-// that is success. erl/calls/supervisorring_change.erl does the same for callers on a BEAM.
+// that is success. A C node and a port program both repeat their changes here.
 #pragma once
 
-#include "api/rpc/api.h"
+#include "otp/node/node.h"
 
 namespace supervisorring {
 
+using ChangeAnswer = std::function<void(ProcessContext&, std::variant<Term, RpcError>)>;
 using Change =
-    std::function<void(ProcessContext&, const std::vector<Term>& arguments, ApiAnswer then)>;
+    std::function<void(ProcessContext&, const std::vector<Term>& arguments, ChangeAnswer then)>;
 
 // The function of the API that has `change` make it, and make it again as long as the member that
 // was to do it is gone. `name`: start_child, terminate_child, delete_child or restart_child.

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "otp/util/reached_by.h"
+#include "storage/reached_by.h"
 
 namespace supervisorring::store {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "otp/term/extent.h"
-#include "otp/util/reached_by.h"
+#include "storage/reached_by.h"
 #include "storage/replica/limits.h"
 #include "storage/replica/mutation.h"
 

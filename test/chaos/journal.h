@@ -14,7 +14,7 @@
 namespace supervisorring::journal {
 
 inline Term now() {
-  const auto elapsed = std::chrono::system_clock::now().time_since_epoch();
+  const auto elapsed = std::chrono::steady_clock::now().time_since_epoch();
   return integer(std::chrono::duration_cast<std::chrono::microseconds>(elapsed).count());
 }
 

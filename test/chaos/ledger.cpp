@@ -18,6 +18,7 @@
 #endif
 #if __has_include("supervisorring/durable.h")
 #include "bank.h"
+#include "pulse.h"
 #define CHAOS_HAS_BANK
 #endif
 
@@ -179,5 +180,6 @@ SUPERVISORRING_WORKERS(registry) {
 #endif
 #ifdef CHAOS_HAS_BANK
   registry.add<chaos::BankAccount>("Elixir.Chaos.Bank");
+  registry.add<chaos::Pulse>("Elixir.Chaos.Pulse");
 #endif
 }

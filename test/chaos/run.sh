@@ -58,7 +58,7 @@ compile_workers() {
 # Runs a command of Chaos.CLI.
 cli() {
   ebin=$(compile_modules)
-  CHAOS_PRELOAD=$(compile_library slow_disk "$(digest "$here/slow_disk.cpp")")
+  CHAOS_PRELOAD=$(compile_library machine "$(digest "$here/machine.cpp")")
   export CHAOS_PRELOAD
   elixir -pz "$ebin" -e 'Chaos.CLI.main(System.argv())' -- "$@"
 }

@@ -2,12 +2,13 @@ defmodule Chaos.CLI do
   @moduledoc "Runs seeds in parallel and reports on them. README.md lists the options."
   alias Chaos.{Checker, Child, Coverage, History, Journal, Operation, Report, Schedule, Upgrade}
   alias Chaos.Deploys.{Platform, Release}
+  alias Chaos.Scenarios
 
   def main(["chaos", checkout, workers]) do
     build = %{checkout: checkout, workers: workers}
     choices = choices()
     seeds = if option("SEED"), do: seeds(nil, 1), else: seeds(:rand.uniform(1_000_000), 10)
-    plans = for seed <- seeds, do: Map.put(Schedule.plan(seed, choices), :bank, !!option("BANK"))
+    plans = Enum.map(seeds, &plan(&1, choices))
     results = run_all(plans, build, build)
     coverage = results |> Enum.map(& &1.coverage) |> Enum.reduce(&Coverage.merge/2)
     path = Path.join(option("CHAOS_OUT"), "combinations.tsv")
@@ -64,6 +65,11 @@ defmodule Chaos.CLI do
     do:
       directory |> Journal.read() |> History.new() |> Report.child(String.to_atom(id)) |> IO.write()
 
+  defp plan(seed, %{class: :general} = choices),
+    do: Map.put(Schedule.plan(seed, choices), :bank, !!option("BANK"))
+
+  defp plan(seed, choices), do: Scenarios.plan(seed, choices)
+
   defp run_all(plans, initial_build, build) do
     plans
     |> Enum.map(&Map.merge(&1, %{initial_build: initial_build, build: build}))
@@ -86,7 +92,7 @@ defmodule Chaos.CLI do
   end
 
   defp run(plan) do
-    directory = prepare("#{plan.test}-#{plan.seed}-#{plan.policy}", plan)
+    directory = prepare("#{plan[:class] || plan.test}-#{plan.seed}-#{plan.policy}", plan)
 
     case isolate(directory, Chaos.Driver, 600, "") do
       {_output, 0} ->
@@ -145,12 +151,21 @@ defmodule Chaos.CLI do
 
   defp choices do
     [store | _] = choose("STORE", [:embedded, :postgres])
+    [class | _] = choose("CLASS", [:general, :durable, :isolation])
+    general? = class == :general
+    if general? and option("SYNC"), do: refuse("SYNC needs CLASS=durable or CLASS=isolation.")
 
     %{
+      class: class,
+      sync: option("SYNC") && hd(choose("SYNC", [:default, true, false])),
       store: store,
       states: option("STATES") && number("STATES", nil, 0),
-      policies: choose("POLICY", [:quorum, :keep_all]),
-      events: choose("EVENTS", Schedule.events(store)),
+      policies: choose("POLICY", if(general?, do: [:quorum, :keep_all], else: [:quorum])),
+      events:
+        choose(
+          "EVENTS",
+          if(general?, do: Schedule.events(store), else: Scenarios.names(class, store))
+        ),
       kinds: choose("KINDS", Enum.map(Child.kinds(), & &1.kind)),
       operations: choose("OPERATIONS", [:lifecycle | Operation.all()])
     }

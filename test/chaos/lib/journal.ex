@@ -1,10 +1,14 @@
 defmodule Chaos.Journal do
   @moduledoc """
   Records the history. Each OS process appends length-prefixed terms to its own file, unbuffered,
-  so that a killed member leaves its records behind. Times are microseconds of the system clock.
+  so that a killed member leaves its records behind. Times are microseconds of the operating
+  system's monotonic clock, which all members share and no fault changes.
   """
 
-  def now, do: :os.system_time(:microsecond)
+  def now do
+    native = :erlang.system_info(:os_monotonic_time_source)[:time]
+    System.convert_time_unit(native, :native, :microsecond)
+  end
 
   def record(type, fields) do
     bytes = :erlang.term_to_binary(Enum.into(fields, %{type: type, at: now()}))

@@ -10,8 +10,8 @@ defmodule Chaos.Report do
     rounds = Enum.map_join(plan.rounds, ", ", &events/1)
     states = if plan.states > 0, do: ", #{plan.states} states"
     join = if plan.connected, do: ", connected", else: ""
-    setup = "#{plan.policy}#{join}, members #{Enum.join(plan.members)}#{states}"
-    "#{plan.test} seed #{plan.seed} (#{setup}): #{rounds}"
+    setup = "#{plan.policy}#{join}, sync #{plan.sync}, members #{Enum.join(plan.members)}#{states}"
+    "#{plan[:class] || plan.test} seed #{plan.seed} (#{setup}): #{rounds}"
   end
 
   def heading(%{rule: rule, text: text}) when is_integer(rule), do: "rule #{rule}: #{text}"
@@ -45,7 +45,10 @@ defmodule Chaos.Report do
   defp event(%{newcomers: [_ | _] = new} = event),
     do: "#{event.type} #{Enum.join(event.members)}>#{Enum.join(new)}"
 
-  defp event(event), do: "#{event.type} #{Enum.join(event.members)}"
+  defp event(event) do
+    details = event |> Map.take([:ahead_s, :files, :form]) |> Map.values()
+    Enum.join([event.type, Enum.join(event.members) | details], " ")
+  end
 
   defp schedule(history) do
     phases =
@@ -55,7 +58,7 @@ defmodule Chaos.Report do
 
     records =
       Enum.flat_map(
-        [:event, :boot, :halt, :drain_refused, :slow_syncs, :flips],
+        [:event, :boot, :halt, :drain_refused, :slow_syncs, :flips, :unsynced],
         &History.all(history, &1)
       )
 

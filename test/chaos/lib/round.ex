@@ -6,7 +6,8 @@ defmodule Chaos.Round do
 
   The events are in effect from `injected` to `healing`. `members` and `holders` describe the ring
   before the round. `hold` is a number of milliseconds, or `:progress` to wait until every
-  permitted side acknowledges. `store` and `sync` are the members' settings of those names.
+  permitted side acknowledges, or `:watch` for the demands of a scenario. `store` and `sync` are the
+  members' settings. `returns` orders the restarts, and has the longest gap after each.
   In an upgrade, the `outdated` members still run the earlier release after the round.
   """
   alias Chaos.{Child, Member, Voters}
@@ -14,12 +15,16 @@ defmodule Chaos.Round do
   @graceful_deploys [:roll, :rename, :blue_green, :scale_up, :scale_down, :job]
   @abrupt_deploys [:spot, :reschedule, :comeback]
   @deploys @graceful_deploys ++ @abrupt_deploys
-  @healthy [:join, :drain, :stop, :upgrade, :replace | @graceful_deploys]
+  @harmless [:backup, :hang_client, :hang_callbacks, :dead_target]
+  @healthy [:join, :drain, :stop, :upgrade, :replace | @graceful_deploys] ++ @harmless
+  @disk_faults [:lag_disk, :hang_disk, :no_space]
 
   @variants Map.new(
               Enum.map([:stop_all, :damage | @graceful_deploys], &{&1, :stop}) ++
                 Enum.map([:kill_all, :kill_c_nodes, :lose_disk | @abrupt_deploys], &{&1, :kill}) ++
                 [
+                  power_cut: :kill,
+                  copy_disk: :stop,
                   cut_from: :cut,
                   cut_to: :cut,
                   restart_pooler: :kill_database,
@@ -40,9 +45,11 @@ defmodule Chaos.Round do
     hold: :progress,
     holders: %{},
     crashed: [],
+    returns: [],
     outdated: []
   ]
 
+  def disk_faults, do: @disk_faults
   def deploys, do: @deploys
   def deploy?(round), do: has?(round, @deploys)
 
@@ -80,7 +87,7 @@ defmodule Chaos.Round do
   def overlaps?(round, from, to), do: from <= round.ended and to >= round.began
 
   @doc "Tells whether a member that still runs may be declared down."
-  def split?(round), do: has?(round, [:cut, :reset, :pause])
+  def split?(round), do: has?(round, [:cut, :reset, :pause | @disk_faults])
 
   @doc "Tells whether both sides of a split may write."
   def branches?(round), do: round.policy == :keep_all and round.store == :embedded
@@ -124,7 +131,7 @@ defmodule Chaos.Round do
 
   @doc "Tells whether the member's instances may be fenced, or stopped for lack of a quorum."
   def may_be_fenced?(round, member) do
-    member in targets(round, [:pause, :cut_database]) or
+    member in targets(round, [:pause, :cut_database | @disk_faults]) or has?(round, [:poison]) or
       not keeps_authority?(round, side(round, member)) or
       claims_race?(round)
   end
@@ -168,7 +175,7 @@ defmodule Chaos.Round do
 
   defp enough_disks?(round, members) do
     Enum.all?(voter_sets(round), fn {voters, _tie_breaker} ->
-      Enum.count(voters, &(&1 in members)) > if(round.sync, do: div(length(voters), 2), else: 0)
+      Enum.count(voters, &(&1 in members)) > div(length(voters), 2)
     end)
   end
 
@@ -188,7 +195,7 @@ defmodule Chaos.Round do
 
   # A restarted port program does not count until it has caught up, which takes a quorum.
   defp keeps_authority?(round, side) do
-    voting = side -- targets(round, [:stop, :upgrade, :kill, :pause, :kill_port])
+    voting = side -- targets(round, [:stop, :upgrade, :kill, :pause, :kill_port | @disk_faults])
 
     cond do
       not deploy?(round) ->

@@ -87,7 +87,7 @@ defmodule Chaos.ScheduleTest do
 
     for policy <- [:quorum, :keep_all] do
       refute needs?.(policy, true, slow_disk: [:a])
-      refute needs?.(policy, false, slow_disk: [:a], cut: [:x])
+      assert needs?.(policy, false, slow_disk: [:a], cut: [:x]) == (policy == :quorum)
       assert needs?.(policy, true, slow_disk: [:a], cut: [:x])
       assert needs?.(policy, false, slow_disk: [:a, :b], cut: [:x])
     end

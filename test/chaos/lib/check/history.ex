@@ -11,7 +11,8 @@ defmodule Chaos.History do
     # What the members record while they are being torn down is no part of the history.
     {records, rest} = records |> resolve_snapshots() |> Enum.split_while(&(&1.type != :end))
     last = List.first(rest, List.last(records)).at
-    by_type = Enum.group_by(records, & &1.type)
+    of_restore = Enum.filter(rest, &(&1.type in [:restored, :stall]))
+    by_type = Enum.group_by(records ++ of_restore, & &1.type)
     latest = Map.new(Map.get(by_type, :round, []), &{&1.round.began, &1.round})
 
     rounds =

@@ -6,6 +6,11 @@ defmodule Chaos.Check.Loss do
   import Chaos.History
   alias Chaos.{Child, Round}
 
+  # Without sync, acknowledgements wait once a majority's disks are that far behind.
+  @unsynced_us 100_000
+  # A sound disk has synced a write after this time, even on a busy machine.
+  @sound_disk_us 2_000_000
+
   def check(history) do
     current = Enum.reject(history.replies, &may_be_stale?(history, &1))
 
@@ -89,7 +94,8 @@ defmodule Chaos.Check.Loss do
       loss.ack.type == :apply and not Round.healthy?(round, child) ->
         :silently
 
-      Round.replicas_lost?(round, member) and (written_in_round? or round.policy == :quorum) ->
+      Round.replicas_lost?(round, member) and
+          if(round.policy == :quorum, do: recent?(history, round, loss), else: written_in_round?) ->
         :silently
 
       unmerged?(round, child) and written_in_round? and diverged?(history, round, loss) ->
@@ -131,6 +137,21 @@ defmodule Chaos.Check.Loss do
       true ->
         :no
     end
+  end
+
+  # The time counts back from the member's last acknowledgement, since disks may hang for any time
+  # before the power is cut.
+  defp recent?(history, round, %{ack: %{instance: {member, _}} = ack} = loss) do
+    kill? = &(&1.at >= round.began and Round.one_of?(&1.event, [:kill, :kill_port]))
+    killed = Enum.find(all(history, :event), %{at: round.injected}, kill?).at
+
+    later =
+      for %{result: {:state, {^member, _}, _}} = write <- all(history, :operation),
+          write.value != nil and write.began > ack.at + @unsynced_us and write.at < killed,
+          Child.kind(write.kind).checkpoint,
+          do: write
+
+    later == [] and ack.at > round.began - @sound_disk_us and loss.applied < round.healing
   end
 
   defp may_drop?(round, member, child) do

@@ -35,7 +35,15 @@ defmodule Chaos.Check.Members do
   end
 
   defp hinders_leave?(round),
-    do: Round.has?(round, [:kill, :kill_port, :kill_database, :pause, :cut, :reset])
+    do:
+      Round.has?(round, [
+        :kill,
+        :kill_port,
+        :kill_database,
+        :pause,
+        :cut,
+        :reset | Round.disk_faults()
+      ])
 
   # The counter is that of one port program, so it starts anew when that is killed.
   defp drops(history) do

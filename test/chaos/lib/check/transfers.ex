@@ -1,17 +1,21 @@
 defmodule Chaos.Check.Transfers do
   @moduledoc """
   Checks the bank: each payment is credited once and in order, so the total is conserved, and each
-  timer counts once. Only a split brain or the loss of acknowledged writes excuses anything.
+  timer counts once. That also holds in a restored backup, and under `quorum` when the last writes
+  are lost. Under `keep_all`, a split brain or such a loss excuses everything.
   """
   import Chaos.History
   alias Chaos.{Bank, Round}
 
   @spec check(struct()) :: [map()]
   def check(history) do
-    for audit <- all(history, :bank),
+    for audit <- all(history, :bank) ++ all(history, :restored),
         not Enum.any?(history.rounds, &excuses?/1),
-        {rule, text} <- findings(audit.accounts),
-        do: violation(rule, text, [audit])
+        {rule, text} <- findings(witnessed(history, audit.accounts)),
+        do:
+          violation(rule, if(audit.type == :restored, do: "In a backup: ", else: "") <> text, [
+            audit
+          ])
   end
 
   @spec findings([map()]) :: [{term(), String.t()}]
@@ -34,8 +38,13 @@ defmodule Chaos.Check.Transfers do
     for {false, rule, text} <- checks, do: {rule, text}
   end
 
-  defp excuses?(round) do
-    (Round.branches?(round) and Round.split?(round)) or
-      Enum.any?(round.members, &Round.replicas_lost?(round, &1))
+  # The witness may remember a payment that was lost as a whole.
+  defp witnessed(history, accounts) do
+    if Enum.any?(history.rounds, &loses_writes?/1),
+      do: List.replace_at(accounts, -1, %{credited: []}),
+      else: accounts
   end
+
+  defp excuses?(round), do: Round.branches?(round) and (Round.split?(round) or loses_writes?(round))
+  defp loses_writes?(round), do: Enum.any?(round.members, &Round.replicas_lost?(round, &1))
 end

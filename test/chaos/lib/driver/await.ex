@@ -16,6 +16,19 @@ defmodule Chaos.Await do
 
   def within(limit_ms, what, check), do: poll(what, check, :progress, deadline(limit_ms))
 
+  @doc "As `within/3`, but the run goes on after a stall."
+  def expect(limit_ms, what, check) do
+    within(limit_ms, what, check)
+  catch
+    :stalled -> :stalled
+  end
+
+  @doc "Expects a warning or an error with that word in the log of one of the members."
+  def warning(members, word, what) do
+    logged? = &(File.read!("#{&1}.log") =~ ~r/\[(warning|error)\].*#{word}/)
+    expect(@limit_ms, what, fn -> if Enum.any?(members, logged?), do: :ok, else: :nothing end)
+  end
+
   def copy_limit_ms(plan), do: @limit_ms + div(plan.states, @states_per_ms)
 
   def ready(plan, members) do

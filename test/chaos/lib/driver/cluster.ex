@@ -1,8 +1,11 @@
 defmodule Chaos.Cluster do
   @moduledoc "Starts and asks the members, and records their logs and exits."
-  alias Chaos.{Archive, Bank, Database, Disk, Journal, Member, Readme, Report}
+  alias Chaos.{Archive, Bank, Database, Journal, Machine, Member, Pulses, Readme, Report}
 
-  @doc "Starts the member from a build, which is a built checkout and its compiled C++ child."
+  @doc """
+  Starts the member from a build, which is a built checkout and its compiled C++ child. A BEAM node
+  takes the plan's `settings` if it has any, and makes calls from the start if the plan is `busy`.
+  """
   def start(plan, member, build, join) do
     join = Enum.map(join -- [member], &Member.node_name/1)
 
@@ -11,6 +14,7 @@ defmodule Chaos.Cluster do
         do: beam(plan, member, build, join),
         else: c_node(plan, member, build, join)
 
+    Machine.set(member, is_volatile: if(plan[:scenarios], do: 1, else: 0))
     Journal.record(:boot, member: member)
     Process.register(spawn_link(fn -> run(plan, member, command) end), member)
   end
@@ -38,7 +42,7 @@ defmodule Chaos.Cluster do
         do: Readme.settings(build.checkout),
         else: [join: join, partitions: plan.policy]
 
-    File.write!("data/#{member}.boot", :erlang.term_to_binary({plan, settings}))
+    File.write!("data/#{member}.boot", :erlang.term_to_binary({plan, plan[:settings] || settings}))
     File.touch!("dns/#{Member.node_name(member)}")
 
     paths = [
@@ -60,16 +64,28 @@ defmodule Chaos.Cluster do
           Chaos.Child.runs_on?(child, member),
           do: child.supervisor
 
-    supervisors = Enum.uniq(supervisors ++ Archive.supervisors(plan)) ++ Bank.supervisors(plan)
+    supervisors =
+      Enum.uniq(supervisors ++ Archive.supervisors(plan)) ++
+        Bank.supervisors(plan) ++ Pulses.supervisors(plan)
+
     policy = String.replace("#{plan.policy}", "_", "-")
 
     ["CHAOS_CALLER=#{Enum.min(join)}", "#{build.checkout}/priv/ringnode", "run"] ++
       ~w(--name #{Member.node_name(member)} --data-dir data/#{member} --partitions #{policy}) ++
       ["--workers", build.workers] ++
       if(plan.store == :postgres, do: ["--store", Database.store(plan, member)], else: []) ++
-      if(plan.sync, do: ["--sync"], else: []) ++
+      sync_flags(plan.sync, build) ++
       Enum.flat_map(join, &["--join", "#{&1}"]) ++
       Enum.flat_map(supervisors, &["--supervisor", inspect(&1)])
+  end
+
+  defp sync_flags(:default, _build), do: []
+  defp sync_flags(true, _build), do: ["--sync"]
+
+  # A release that lacks the flag does not sync by default.
+  defp sync_flags(false, build) do
+    {help, 0} = System.cmd("#{build.checkout}/priv/ringnode", ~w(run --help))
+    if help =~ "--no-sync", do: ["--no-sync"], else: []
   end
 
   defp run(plan, member, command) do
@@ -78,7 +94,7 @@ defmodule Chaos.Cluster do
       :exit_status,
       :stderr_to_stdout,
       line: 8192,
-      args: ["netns", "exec", "#{member}", "env"] ++ Disk.environment(member) ++ command
+      args: ["netns", "exec", "#{member}", "env"] ++ Machine.environment(member) ++ command
     ]
 
     port = Port.open({:spawn_executable, System.find_executable("ip")}, options)

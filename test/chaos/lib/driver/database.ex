@@ -4,7 +4,7 @@ defmodule Chaos.Database do
   it on both sides of a cut. A run that promotes has a synchronous standby, and one that restarts
   the pooler has PgBouncer in front of each server.
   """
-  alias Chaos.{Await, Cluster, Member, Round}
+  alias Chaos.{Await, Cluster, Machine, Member, Round}
 
   @ports [5432, 5433]
   @to_pooler 1000
@@ -76,8 +76,9 @@ defmodule Chaos.Database do
   end
 
   defp launch(number, role) do
-    command = ~s(exec "$0" "$@" database#{number} #{number} 0.0.0.0 >>database.log 2>&1)
-    args = ["-c", command, System.fetch_env!("CHAOS_POSTGRES") | role]
+    command = ~s(exec env "$@" database#{number} #{number} 0.0.0.0 >>database.log 2>&1)
+    server = [System.fetch_env!("CHAOS_POSTGRES") | role]
+    args = ["-c", command, "sh"] ++ Machine.environment(:database) ++ server
     port = Port.open({:spawn_executable, "/bin/sh"}, [:exit_status, args: args])
     Process.put({__MODULE__, number}, port)
 

@@ -1,10 +1,12 @@
 defmodule Chaos.Disk do
-  @moduledoc "Fills, slows down, damages, moves and wipes the data directory of a member."
-  alias Chaos.Journal
+  @moduledoc "Fills, slows down, damages, copies, moves and wipes the data directory of a member."
+  alias Chaos.{Journal, Machine}
 
   # In the external term format, this is a list up to a byte of its first element, an integer.
   @list_of_values ~r/l\x00\x00..[bn]..../s
   @most_flips 500
+  # This is four times the lag at which acknowledgements begin to wait for the disks.
+  @slow_sync_ms 400
 
   @doc "Gives the member a file system that is small enough to fill."
   def create(plan, member) do
@@ -48,18 +50,23 @@ defmodule Chaos.Disk do
     length(flips)
   end
 
-  @doc "Returns the environment in which `slow_down/1` affects the member. See `slow_disk.cpp`."
-  def environment(member),
-    do: ["LD_PRELOAD=#{System.fetch_env!("CHAOS_PRELOAD")}", "CHAOS_SLOW_DISK=#{flag(member)}"]
-
-  def slow_down(member), do: File.touch!(flag(member))
+  def slow_down(member), do: Machine.set(member, sync_ms: @slow_sync_ms, slow_syncs: 0)
 
   def speed_up(member) do
-    Journal.record(:slow_syncs, member: member, count: File.stat!(flag(member)).size)
-    File.rm!(flag(member))
+    Journal.record(:slow_syncs, member: member, count: Machine.get(member, :slow_syncs))
+    Machine.set(member, sync_ms: 0)
+  end
+
+  def copy(member), do: File.cp_r!("data/#{member}", "data/#{member}.copy")
+
+  @doc "Replaces the files that match the wildcard by those of the copy."
+  def revert(member, files) do
+    Enum.each(Path.wildcard("data/#{member}/#{files}"), &File.rm!/1)
+
+    for path <- Path.wildcard("data/#{member}.copy/#{files}"),
+        do: File.cp!(path, "data/#{member}/#{Path.basename(path)}")
   end
 
   defp megabytes(plan), do: 32 + div(plan.states, 1000)
   defp filler(member), do: "data/#{member}/filler"
-  defp flag(member), do: Path.absname("slow_disk.#{member}")
 end

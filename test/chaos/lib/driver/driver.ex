@@ -4,7 +4,7 @@ defmodule Chaos.Driver do
   `Chaos.Checker` judges the history afterwards.
   """
   alias Chaos.{Archive, Await, BadChildren, Child, Cluster, Database, Disk, Event, Journal, Load}
-  alias Chaos.{Member, Network, Round}
+  alias Chaos.{Backup, BadParties, MachineFaults, Member, Network, Pulses, Round}
 
   def main do
     plan = "plan" |> File.read!() |> :erlang.binary_to_term() |> Map.put(:began, Journal.now())
@@ -12,7 +12,9 @@ defmodule Chaos.Driver do
     Journal.record(:plan, plan: plan)
     System.put_env("CHAOS_C_NODES_FIRST", "#{plan[:c_nodes_first]}")
     everyone = plan.members ++ Enum.flat_map(plan.rounds, &Round.newcomers/1)
-    Network.create(everyone)
+    Network.create(everyone ++ Enum.flat_map(plan.rounds, &Round.targets(&1, [:hang_client])))
+    File.mkdir!("machines")
+    {_, 0} = System.cmd("mount", ~w(-t tmpfs none machines))
 
     for round <- plan.rounds,
         member <- Round.targets(round, [:full_disk]),
@@ -23,6 +25,7 @@ defmodule Chaos.Driver do
       Enum.reduce(plan.rounds, boot(plan), &play(plan, %{&1 | holders: &2}))
       [first | _] = members = Round.members_after(List.last(plan.rounds))
       load(members, false)
+      if plan[:scenarios], do: Pulses.expect_beats(plan.members, 30_000)
       Process.sleep(300)
       Await.replies(first, plan.children, :read)
       Archive.audit(plan, first)
@@ -33,6 +36,7 @@ defmodule Chaos.Driver do
     end
 
     Journal.record(:end, [])
+    Backup.audit(plan, everyone)
   end
 
   defp boot(%{members: [first | _] = members} = plan) do
@@ -44,6 +48,7 @@ defmodule Chaos.Driver do
     load(others, false)
     Await.membership(plan, members, releases)
     Archive.fill(plan, first)
+    Backup.prepare(plan, first)
 
     all = Child.resident(plan.children) ++ BadChildren.crash_looping(plan)
 
@@ -53,6 +58,7 @@ defmodule Chaos.Driver do
 
     Await.placement(plan, members)
     Await.replies(first, Enum.map(plan.children, &%{&1 | writers: :all}), :call)
+    Pulses.start(plan)
     settle(plan, members, releases)
   end
 
@@ -69,6 +75,8 @@ defmodule Chaos.Driver do
 
   # The round is recorded at each phase, so that a run that stalls can still be checked.
   defp play(plan, round) do
+    # A message may still wait for its next attempt after the last round.
+    if round.hold == :watch, do: Pulses.expect_beats(plan.members, 30_000)
     round = mark(round, :began)
     round = round.events |> Enum.reduce(round, &Event.inject(plan, &2, &1)) |> mark(:injected)
     hold(plan, round)
@@ -118,6 +126,10 @@ defmodule Chaos.Driver do
     end
   end
 
+  defp hold(%{class: :durable} = plan, %{hold: :watch} = round),
+    do: MachineFaults.watch(plan, round)
+
+  defp hold(%{class: :isolation}, %{hold: :watch} = round), do: BadParties.watch(round)
   defp hold(_plan, round), do: Process.sleep(round.hold)
 
   defp settle(plan, members, releases) do

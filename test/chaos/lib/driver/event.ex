@@ -1,7 +1,13 @@
 defmodule Chaos.Event do
   @moduledoc "Injects the events of a round and undoes them."
   alias Chaos.{Await, BadChildren, Child, Cluster, Database, Disk, Journal, Network}
-  alias Chaos.{Deploy, Replacement, Round}
+  alias Chaos.{Backup, BadParties, Deploy, MachineFaults, Replacement, Round}
+
+  @machine_faults MachineFaults.types()
+  @bad_parties BadParties.types()
+  # This is longer than the default leave timeout.
+  @hindered_exit_ms 45_000
+  @calls_between_ms 1500
 
   @doc "Injects the event and returns the round, with the ids of any children that it crashed."
   def inject(plan, round, event) do
@@ -18,6 +24,12 @@ defmodule Chaos.Event do
 
   defp apply_event(plan, round, %{newcomers: _} = deploy), do: Deploy.begin(plan, round, deploy)
 
+  defp apply_event(_plan, _round, event) when event.type in @machine_faults,
+    do: MachineFaults.inject(event)
+
+  defp apply_event(plan, _round, event) when event.type in @bad_parties,
+    do: BadParties.inject(plan, event)
+
   defp apply_event(plan, round, %{type: type, members: [member | _] = members}) do
     case type do
       :join ->
@@ -25,6 +37,9 @@ defmodule Chaos.Event do
 
       :drain ->
         drain(member)
+
+      :backup ->
+        Backup.take(plan, member)
 
       :full_disk ->
         Disk.fill(plan, member)
@@ -62,7 +77,7 @@ defmodule Chaos.Event do
       :reset ->
         round |> Round.sides() |> tap(&Network.cut/1) |> Network.reset()
 
-      _ when type in [:stop, :stop_all, :upgrade, :damage] ->
+      _ when type in [:stop, :stop_all, :upgrade, :damage, :copy_disk] ->
         Network.terminate(members)
 
       _ when type in [:pause, :pause_all] ->
@@ -89,13 +104,28 @@ defmodule Chaos.Event do
     Enum.each(Path.wildcard("fail_*"), &File.rm!/1)
     Enum.each(Round.targets(round, [:full_disk]), &Disk.free/1)
     Enum.each(Round.targets(round, [:slow_disk]), &Disk.speed_up/1)
-    for %{members: [:database], type: type} <- round.events, do: Database.recover(plan, type)
+
+    for %{members: [:database], type: type} <- round.events,
+        type != :wrong_clock,
+        do: Database.recover(plan, type)
+
     gone = Round.targets(round, [:stop, :upgrade, :kill])
-    Await.exited(gone)
+
+    if Round.has?(round, Round.disk_faults()),
+      do: Await.exited(gone, @hindered_exit_ms),
+      else: Await.exited(gone)
+
+    MachineFaults.repair_disks(round)
+    Enum.each(round.events, &BadParties.undo/1)
     Enum.each(Round.targets(round, [:lose_disk]), &Disk.wipe/1)
     Enum.each(Round.targets(round, [:damage]), &Disk.damage/1)
 
-    for member <- gone do
+    for {member, gap_ms} <- round.returns do
+      Cluster.start(Map.put(plan, :busy, true), member, plan.build, members)
+      if gap_ms > 0, do: let_serve(plan, member, gap_ms)
+    end
+
+    for member <- gone -- Keyword.keys(round.returns) do
       build = if member in round.outdated, do: plan.initial_build, else: plan.build
       Cluster.start(plan, member, build, members)
     end
@@ -107,6 +137,17 @@ defmodule Chaos.Event do
     end
 
     if Round.has?(round, [:kill_database, :cut_database]), do: Database.await_members(round.members)
+    MachineFaults.correct_clocks(plan, round)
+  end
+
+  # The members that are back may wait for the others. If they serve, the gap ends early.
+  defp let_serve(plan, member, gap_ms) do
+    Await.booted(member)
+
+    Stream.interval(500)
+    |> Stream.take(div(gap_ms, 500))
+    |> Enum.any?(fn _ -> Cluster.command(plan.build, member, ["ready"]) == :ok end)
+    |> if(do: Process.sleep(@calls_between_ms))
   end
 
   # Waiting for the node to boot lets a second event hit the handoffs of the join.

@@ -31,7 +31,7 @@ defmodule Chaos.Upgrade do
       policy: policy,
       members: @members,
       store: choices.store,
-      sync: false,
+      sync: :default,
       connected: false,
       bad_children: false,
       otp_defaults: true,

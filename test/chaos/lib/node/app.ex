@@ -6,6 +6,7 @@ defmodule Chaos.App do
   @on_demand [on_demand: Chaos.Account, passivate_after: 250]
   @supervisors %{
     Bank => [on_demand: Chaos.Bank, passivate_after: 250],
+    Pulses => [on_demand: Chaos.Pulse, passivate_after: 250],
     DemandOnBeam => [members: :beam] ++ @on_demand,
     DemandOnNative => [members: :native] ++ @on_demand,
     DemandOnAll => @on_demand,
@@ -21,7 +22,8 @@ defmodule Chaos.App do
     {plan, settings} = :erlang.binary_to_term(File.read!("data/#{member}.boot"))
     configure_logger()
     Code.ensure_loaded!(:telemetry)
-    config = Keyword.merge(settings, data_dir: "data/#{member}", sync: plan.sync)
+    sync = if plan.sync == :default, do: [], else: [sync: plan.sync]
+    config = Keyword.merge(settings, [data_dir: "data/#{member}"] ++ sync)
 
     Application.put_all_env([supervisorring: [{:store, Database.store(plan, member)} | config]],
       persistent: true
@@ -33,19 +35,23 @@ defmodule Chaos.App do
   end
 
   @impl true
+  def start(_type, %{client: true}), do: Supervisor.start_link([], strategy: :one_for_one)
+
   def start(_type, plan) do
     names = [OnBeam | Enum.map(plan.children, & &1.supervisor)] ++ Archive.supervisors(plan)
+    others = Chaos.Bank.supervisors(plan) ++ Chaos.Pulses.supervisors(plan)
 
     # The intensity admits the crashes that a schedule injects, and little more.
     supervisors =
-      for name <- Enum.uniq(names) ++ Chaos.Bank.supervisors(plan) do
+      for name <- Enum.uniq(names) ++ others do
         backoff = if plan.bad_children, do: [on_crash_loop: :backoff], else: []
         options = [name: name, max_restarts: 2, max_seconds: 1] ++ backoff
         {Supervisorring, options ++ @supervisors[name]}
       end
 
     discovery = if plan.connected, do: [{Chaos.Discovery, "dns"}], else: []
-    Supervisor.start_link(discovery ++ supervisors ++ [{Chaos.Load, plan}], strategy: :one_for_one)
+    children = discovery ++ supervisors ++ Chaos.HungClient.supervisors(plan)
+    Supervisor.start_link(children ++ [{Chaos.Load, plan}], strategy: :one_for_one)
   end
 
   @doc "Returns `{id, owner, pids}` for each child, as this member sees it."

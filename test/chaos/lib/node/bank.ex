@@ -5,12 +5,17 @@ defmodule Chaos.Bank do
 
   A voucher is an account that pays the till once, and is then removed from outside. The witness
   notes each such payment that was acknowledged.
+
+  Payments stay within a branch of eight accounts. Scenarios have several branches, so that some
+  accounts are not used while a member is away.
   """
   use Supervisorring.Server
   alias Chaos.{Await, Cluster, Journal}
   alias Supervisorring.Server
 
   @accounts 8
+  @branches 8
+  @values 2 ** 56
   @till 8
   @witness 9
   @pending_ms 60_000
@@ -20,12 +25,24 @@ defmodule Chaos.Bank do
 
   @doc "Returns the payer and the payee."
   @spec parties(integer()) :: {integer(), integer()}
-  def parties(value), do: {rem(value, @accounts), rem(div(value, @accounts), @accounts)}
+  def parties(value) do
+    branch = div(value, @values)
+    {id(branch, rem(value, @accounts)), id(branch, rem(div(value, @accounts), @accounts))}
+  end
+
+  @doc "Returns ids that sort between the accounts of each branch but the first."
+  @spec unused_ids() :: [integer()]
+  def unused_ids,
+    do: for(branch <- @branches..500, number <- 0..(@accounts - 1), do: id(branch, number))
+
+  defp id(0, number), do: number
+  defp id(branch, number), do: 1000 * (number + 1) + branch
+  defp branches(plan), do: if(plan[:scenarios], do: 0..(@branches - 1), else: 0..0)
 
   @doc "Makes a payment, which may or may not count."
-  @spec pay() :: term()
-  def pay do
-    value = :rand.uniform(2 ** 56)
+  @spec pay(map()) :: term()
+  def pay(plan) do
+    value = Enum.random(branches(plan)) * @values + :rand.uniform(@values - 1)
     {payer, payee} = parties(value)
     Supervisorring.call(Bank, payer, {:pay, payee, value})
     if payer == payee, do: spend_voucher(value)
@@ -42,22 +59,26 @@ defmodule Chaos.Bank do
   @doc "Records the accounts once nothing is pending."
   @spec audit(map(), atom()) :: :ok
   def audit(plan, member) do
-    for _bank <- supervisors(plan) do
-      read = fn -> Cluster.call(member, __MODULE__, :settled_accounts, [], @pending_ms) end
-      Journal.record(:bank, accounts: Await.until("the bank has nothing pending", read))
-    end
-
+    for _bank <- supervisors(plan), do: Journal.record(:bank, accounts: read(plan, member))
     :ok
   end
 
+  @spec read(map(), atom()) :: [map()]
+  def read(plan, member) do
+    Await.until("the bank has nothing pending", fn ->
+      Cluster.call(member, __MODULE__, :settled_accounts, [branches(plan)], @pending_ms)
+    end)
+  end
+
   @doc "Runs on the member. A payment that is still under way makes the two readings differ."
-  @spec settled_accounts() :: {:ok, [map()]}
-  def settled_accounts do
-    ids = Enum.to_list(0..@witness)
+  @spec settled_accounts(Range.t()) :: {:ok, [map()]}
+  def settled_accounts(branches) do
+    own = for branch <- branches, number <- 0..(@accounts - 1), do: id(branch, number)
+    ids = own ++ [@till, @witness]
     read = fn -> Enum.map(ids, &Supervisorring.call(Bank, &1, :read)) end
 
     is_empty = fn ->
-      [till, witness] = Enum.take(read.(), -2)
+      [till, witness] = Enum.map([@till, @witness], &Supervisorring.call(Bank, &1, :read))
       senders = ids ++ (witness.credited -- till.credited)
       Enum.all?(senders, &(:supervisorring_messages.list(Bank, &1) == []))
     end

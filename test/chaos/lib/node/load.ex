@@ -7,6 +7,7 @@ defmodule Chaos.Load do
   alias Chaos.{Child, Journal, Member, Operation}
 
   @tick_ms 50
+  @light_tick_ms 200
   @operations_per_tick 4
   @burst_size 8
   @timeout_ms 5000
@@ -46,7 +47,7 @@ defmodule Chaos.Load do
   def init(plan) do
     :rand.seed(:exsss, :erlang.phash2({plan.seed, node()}))
     send(self(), :tick)
-    {:ok, %{plan: plan, enabled?: false, focused: MapSet.new()}}
+    {:ok, %{plan: plan, enabled?: plan[:busy] == true, focused: MapSet.new()}}
   end
 
   @impl true
@@ -73,7 +74,7 @@ defmodule Chaos.Load do
   def handle_info(:tick, %{plan: plan} = state) do
     if state.enabled? do
       for _ <- 1..@operations_per_tick, do: launch(plan, Enum.random(plan.children), 0)
-      if plan[:bank], do: spawn(&Chaos.Bank.pay/0)
+      if plan[:bank], do: spawn(Chaos.Bank, :pay, [plan])
 
       for child <- plan.children |> Enum.filter(& &1.hot) |> Enum.take_random(1),
           do: spawn(fn -> perform(child, :call, @timeout_ms) end)
@@ -83,7 +84,7 @@ defmodule Chaos.Load do
           plan.children |> Child.resident() |> Enum.take_random(1) |> Enum.each(&launch_lifecycle/1)
     end
 
-    Process.send_after(self(), :tick, @tick_ms)
+    Process.send_after(self(), :tick, if(plan[:scenarios], do: @light_tick_ms, else: @tick_ms))
     {:noreply, state}
   end
 

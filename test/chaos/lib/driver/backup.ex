@@ -1,0 +1,58 @@
+defmodule Chaos.Backup do
+  @moduledoc """
+  Takes a backup amid payments. After the run it is restored into an empty node, whose supervisors
+  are running, and the bank is audited there.
+  """
+  alias Chaos.{Archive, Await, Bank, Cluster, Disk, Journal, Member, Network, Round}
+
+  @path "bank.backup"
+  @payers 4
+
+  @doc "Stores idle servers between the accounts, so that those are on different pages."
+  @spec prepare(map(), atom()) :: term()
+  def prepare(plan, member) do
+    if Enum.any?(plan.rounds, &Round.has?(&1, [:backup])) do
+      [supervisor] = Bank.supervisors(plan)
+      Archive.write_backup("padding", supervisor, Enum.map(Bank.unused_ids(), &{&1, %{}}))
+      command(plan, member, "restore", "padding")
+    end
+  end
+
+  @spec take(map(), atom()) :: :ok
+  def take(plan, member) do
+    payers = for _ <- 1..@payers, do: Node.spawn(Member.node_name(:a), __MODULE__, :pay, [plan])
+    Process.sleep(200)
+    command(plan, member, "backup", @path)
+    Enum.each(payers, &Process.exit(&1, :kill))
+  end
+
+  @spec pay(map()) :: :ok
+  def pay(plan), do: Enum.each(Stream.interval(10), fn _ -> Bank.pay(plan) end)
+
+  @spec audit(map(), [atom()]) :: term()
+  def audit(plan, [member | _] = members) do
+    if File.exists?(@path) do
+      Network.signal(members, "KILL")
+      Await.exited(members)
+      Disk.wipe(member)
+      alone = %{settings: [partitions: :quorum, cluster_size: 1], store: :embedded}
+      Cluster.start(Map.merge(plan, alone), member, plan.build, [])
+
+      Await.until("the empty node runs", fn ->
+        Cluster.call(member, Chaos.Load, :enable, [false])
+      end)
+
+      Await.ready(plan, [member])
+      command(plan, member, "restore", @path)
+      Journal.record(:restored, accounts: Bank.read(plan, member))
+    end
+  catch
+    :stalled -> :ok
+  end
+
+  defp command(plan, member, name, path),
+    do:
+      Await.within(0, "a #{name} succeeds", fn ->
+        Cluster.command(plan.build, member, [name, path])
+      end)
+end

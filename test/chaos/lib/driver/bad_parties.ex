@@ -1,0 +1,98 @@
+defmodule Chaos.BadParties do
+  @moduledoc """
+  Injects the clients, callbacks, targets and messages that must harm only themselves. All but the
+  client share their supervisor with the pulses.
+  """
+  alias Chaos.{Await, Cluster, HungClient, Journal}
+
+  # This is more than a member delivers at once.
+  @hanging_handlers 1000
+  @most_deaths 5
+
+  @spec types() :: [atom()]
+  def types, do: [:hang_client, :hang_callbacks, :dead_target, :poison]
+
+  @spec inject(map(), map()) :: term()
+  def inject(plan, %{type: :hang_client, members: [client]}), do: HungClient.hang(plan, client)
+
+  def inject(_plan, %{type: :hang_callbacks, members: [member], form: form}) do
+    File.touch!("hang")
+
+    for callback <- [:activate, :terminate, :handle_call], id <- ids(member, callback, 5) do
+      request = if callback == :handle_call, do: :hang, else: :save
+      spawn(Chaos.Pulses, :call, [:a, id, request])
+    end
+
+    ids(member, :handler, @hanging_handlers)
+    |> Task.async_stream(&post(form, &1, :hang), max_concurrency: 200, timeout: :infinity)
+    |> Stream.run()
+  end
+
+  # Ever smaller messages leave no room in the backlog of the member's pulse.
+  def inject(_plan, %{type: :dead_target, members: [member], form: form}) do
+    File.touch!("hang")
+    supervisor = if form == :hung, do: Pulses, else: Retired
+    if form == :hung, do: Cluster.call(:a, Supervisorring, :cast, [Pulses, :dead, :hang])
+    flood = &Chaos.Pulses.call(:a, Chaos.Pulses.id(member), {:flood, supervisor, :dead, &1})
+    for bytes <- [250_000, 16_000, 1000, 0], do: Enum.all?(1..20, fn _ -> flood.(bytes) == :ok end)
+  end
+
+  def inject(plan, %{type: :poison, members: [member], form: form}) do
+    [id] = ids(member, :poisoned, 1)
+    post(form, id, :poison)
+    deaths = :counters.new(1, [])
+
+    Await.within(90_000, "the poison is set aside", fn ->
+      :counters.add(deaths, 1, restart_dead(plan))
+      if :counters.get(deaths, 1) > @most_deaths, do: give_up()
+      with [%{kind: :dead}] <- Enum.filter(entries(id), &is_map/1), do: :ok
+    end)
+
+    restart_dead(plan)
+    Await.warning(plan.members, "poisoned", "a log names the poisoned server")
+    Await.ready(plan, plan.members)
+    Chaos.Pulses.expect_beats(plan.members, 30_000)
+  end
+
+  @spec watch(struct()) :: :ok
+  def watch(round), do: Chaos.Pulses.expect_unharmed(round.members, 6000)
+
+  @spec undo(map()) :: term()
+  def undo(%{type: :hang_client, members: [client]}), do: HungClient.kill(client)
+
+  def undo(%{type: :dead_target, members: [member]}) do
+    File.rm!("hang")
+    id = Chaos.Pulses.id(member)
+
+    for %{to: {Retired, _}, number: number} <- entries(id),
+        do: Cluster.call(:a, :supervisorring_messages, :drop, [Pulses, id, number])
+  end
+
+  def undo(%{type: :hang_callbacks}), do: File.rm!("hang")
+  def undo(_event), do: :ok
+
+  defp ids(member, label, count),
+    do: Chaos.Pulses.owned(member, Stream.map(1..10_000, &{label, &1}), count)
+
+  defp post(:timer, id, message), do: Chaos.Pulses.call(:a, id, {:by_timer, message})
+
+  defp post(:message, {_label, number} = id, message),
+    do: Chaos.Pulses.call(:a, {:sender, rem(number, 20)}, {:by_message, id, message})
+
+  defp entries(id), do: List.wrap(Cluster.call(:a, :supervisorring_messages, :list, [Pulses, id]))
+
+  defp restart_dead(plan) do
+    dead = Enum.reject(plan.members, &Cluster.running?/1)
+
+    for member <- dead,
+        do: Cluster.start(Map.put(plan, :busy, true), member, plan.build, plan.members)
+
+    length(dead)
+  end
+
+  defp give_up do
+    seen = "more than #{@most_deaths} deaths"
+    Journal.record(:stall, rule: :progress, what: "the poison is set aside", seen: seen)
+    throw(:stalled)
+  end
+end

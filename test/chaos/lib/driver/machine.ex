@@ -1,0 +1,65 @@
+defmodule Chaos.Machine do
+  @moduledoc """
+  Controls the clock and the disk that `machine.cpp` shows to a member or to `:database`. Only the
+  processes that start in `environment/1` are affected.
+  """
+
+  # These are the fields of `Controls`, in their order.
+  @fields Enum.with_index([:clock_ahead_s, :sync_ms, :hangs, :is_full, :is_volatile, :slow_syncs])
+
+  @spec environment(atom()) :: [String.t()]
+  def environment(name) do
+    set(name, [])
+    ["LD_PRELOAD=#{System.fetch_env!("CHAOS_PRELOAD")}", "CHAOS_MACHINE=#{directory(name)}"]
+  end
+
+  @spec set(atom(), keyword(integer())) :: :ok
+  def set(name, settings) do
+    File.mkdir_p!(directory(name))
+    File.write(controls(name), :binary.copy(<<0::64>>, length(@fields)), [:exclusive])
+    writes = for {field, value} <- settings, do: {8 * @fields[field], <<value::64-native>>}
+    :ok = File.open!(controls(name), [:read, :write, :raw], &:file.pwrite(&1, writes))
+  end
+
+  @spec get(atom(), atom()) :: integer()
+  def get(name, field) do
+    <<value::64-signed-native>> = binary_part(File.read!(controls(name)), 8 * @fields[field], 8)
+    value
+  end
+
+  @doc """
+  Takes back what a stopped member has written to each file since its last sync, and returns the
+  number of those writes. Changes to the directory stay. SQLite's shared memory is lost.
+  """
+  @spec lose_unsynced(atom()) :: non_neg_integer()
+  def lose_unsynced(member) do
+    Enum.each(Path.wildcard("data/#{member}/*-shm"), &File.rm!/1)
+
+    counts =
+      for path <- Path.wildcard("data/#{member}/*", match_dot: true),
+          %{type: :regular, size: size, inode: inode} when size > 0 <- [File.stat!(path)],
+          {:ok, log} <- [File.read("#{directory(member)}/#{inode}.undo")],
+          do: File.open!(path, [:read, :write, :raw], &undo(&1, log))
+
+    Enum.each(Path.wildcard("#{directory(member)}/*.undo"), &File.rm!/1)
+    Enum.sum(counts)
+  end
+
+  defp undo(file, log) do
+    entries =
+      for <<size::64-native, offset::64-native, length::64-native,
+            old::binary-size(length) <- log>>,
+          do: {size, offset, old}
+
+    for {size, offset, old} <- Enum.reverse(entries) do
+      :ok = :file.pwrite(file, offset, old)
+      {:ok, _} = :file.position(file, size)
+      :ok = :file.truncate(file)
+    end
+
+    length(entries)
+  end
+
+  defp directory(name), do: Path.absname("machines/#{name}")
+  defp controls(name), do: "#{directory(name)}/controls"
+end

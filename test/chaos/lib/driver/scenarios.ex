@@ -1,0 +1,145 @@
+defmodule Chaos.Scenarios do
+  @moduledoc """
+  Draws the plan of a run in the class `:durable` or `:isolation`. It has up to three scenarios,
+  each of which is named after its main event. The ring is small and its load is light, so a run
+  mostly waits.
+  """
+  alias Chaos.{Child, Round}
+
+  @kinds ~w(server_checkpoint mixed_both server_on_demand cpp_on_demand mixed_on_demand)a
+  @rings [~w(a b x)a, ~w(a b x)a, ~w(a b x y)a, ~w(a b c x)a]
+  @offsets_s [3, 20, 90, 7200, 7200, 259_200, 259_200]
+  @disk_faults Round.disk_faults()
+
+  @spec names(atom(), atom()) :: [atom()]
+  def names(:durable, :postgres), do: [:power_cut, :stop_all, :wrong_clock, :backup]
+  def names(:durable, :embedded), do: names(:durable, :postgres) ++ [:old_disk | @disk_faults]
+  def names(:isolation, _store), do: [:hang_client, :hang_callbacks, :dead_target, :poison]
+
+  @doc "`choices` is as for `Chaos.Schedule.plan/2`, with the class and a `sync` setting or nil."
+  @spec plan(pos_integer(), map()) :: map()
+  def plan(seed, %{class: class, store: store} = choices) do
+    :rand.seed(:exsss, seed)
+    # These vary the most, so they are drawn twice as often.
+    frequent = Enum.filter(choices.events, &(&1 in [:power_cut, :wrong_clock]))
+    names = Enum.take_random(choices.events ++ frequent, 3)
+    # Among more members, it depends on the voter changes who can tell that a disk is old.
+    members = if :old_disk in names, do: hd(@rings), else: Enum.random(@rings)
+    opts_out? = class == :durable and store == :embedded and rem(seed, 2) == 1
+    sync = with nil <- choices.sync, do: if(opts_out?, do: false, else: :default)
+    empty = %Round{policy: :quorum, store: store, sync: sync != false, members: members}
+    rounds = names |> Enum.flat_map(&rounds(&1, empty)) |> List.update_at(-1, &add_join/1)
+
+    %{
+      test: :chaos,
+      class: class,
+      scenarios: names,
+      seed: seed,
+      policy: :quorum,
+      members: members,
+      rounds: rounds,
+      store: store,
+      sync: sync,
+      connected: Enum.random([true, false]),
+      bad_children: false,
+      otp_defaults: true,
+      bank: true,
+      states: choices.states || 0,
+      children: children(seed, choices.kinds),
+      operations: choices.operations -- [:lifecycle]
+    }
+  end
+
+  defp children(seed, kinds) do
+    for kind <- @kinds,
+        kind in kinds,
+        number <- 1..3,
+        do: Child.draw(Child.kind(kind), "#{seed}_#{number}")
+  end
+
+  defp rounds(:power_cut, %{members: members} = empty) do
+    hit = Enum.random([members, members, members, some(members)])
+    database = if empty.store == :postgres, do: maybe(event(:kill_database, [:database])), else: []
+    cut = event(:power_cut, hit, delay_ms: Enum.random([300, 1500, 3000]))
+    [outage(empty, @disk_faults, [cut | database])]
+  end
+
+  defp rounds(:stop_all, empty) do
+    stop = event(:stop_all, empty.members, delay_ms: Enum.random([300, 1500, 3000]))
+    [outage(empty, [:lag_disk, :no_space], [stop])]
+  end
+
+  defp rounds(type, empty) when type in @disk_faults,
+    do: [watched(empty, [event(type, [Enum.random(empty.members)], sync_ms: 600)])]
+
+  # The witness has seen the victim since the copy, but only the keeper has the last writes.
+  defp rounds(:old_disk, empty) do
+    [victim, witness, keeper] = Enum.shuffle(empty.members)
+    old = event(:old_disk, [victim], files: Enum.random(["*", "states.db*"]))
+    alone = %{empty | events: [event(:power_cut, [victim], delay_ms: 2000), old], hold: 500}
+
+    events = [
+      event(:stop, [witness], delay_ms: 2000),
+      event(:power_cut, [victim, keeper], delay_ms: 4000),
+      old
+    ]
+
+    order = Enum.shuffle([victim, witness]) ++ [keeper]
+    all = %{empty | events: events, hold: 0, returns: returns(order)}
+    [%{empty | events: [event(:copy_disk, [victim])], hold: 0}, Enum.random([alone, all, all, all])]
+  end
+
+  defp rounds(:wrong_clock, %{members: members} = empty) do
+    one = [Enum.random(members)]
+    database = if empty.store == :postgres, do: [[:database], [:database]], else: []
+    hit = Enum.random([one, one, members | database])
+    steps = [clock(hit, 0) | maybe(clock(hit, 2000))]
+    restart = event(Enum.random([:kill, :stop]), [Enum.random(members)], delay_ms: 1500)
+    [watched(empty, steps ++ Enum.random([[], [], [restart]]))]
+  end
+
+  defp rounds(:backup, empty),
+    do: [%{empty | events: [event(:backup, [Enum.random(empty.members)])], hold: 0}]
+
+  defp rounds(:hang_client, empty), do: [watched(empty, [event(:hang_client, [:t])])]
+
+  defp rounds(type, empty) do
+    forms = if type == :dead_target, do: [:retired, :hung], else: [:timer, :message]
+    [watched(empty, [event(type, [Enum.random(empty.members)], form: Enum.random(forms))])]
+  end
+
+  # The worst order, in which the bad disks return first, is drawn the most often.
+  defp outage(empty, disk_faults, [%{members: hit} | _] = events) do
+    bad = some(empty.members)
+    fault = event(Enum.random(disk_faults), bad, sync_ms: Enum.random([30, 150, 600]))
+    faults = Enum.random([[], [fault], [fault], [fault], [clock([hd(bad)], 0), fault]])
+    any = Enum.shuffle(hit)
+    worst = Enum.sort_by(any, &(&1 not in bad))
+    %{empty | events: faults ++ events, hold: 0, returns: returns(Enum.random([any, worst, worst]))}
+  end
+
+  defp returns([last]), do: [{last, 0}]
+  defp returns([member, last]), do: [{member, Enum.random([0, 3000, 10_000, 10_000])}, {last, 0}]
+  defp returns([member | rest]), do: [{member, Enum.random([0, 0, 2000])} | returns(rest)]
+
+  defp add_join(%{events: [%{type: type}]} = round)
+       when type in [:hang_client, :hang_callbacks, :dead_target | @disk_faults],
+       do: %{round | events: round.events ++ maybe(event(:join, [:z], delay_ms: 1000))}
+
+  defp add_join(round), do: round
+
+  defp clock(members, delay_ms) do
+    ahead_s = Enum.random(@offsets_s) * Enum.random([1, -1])
+    event(:wrong_clock, members, ahead_s: ahead_s, delay_ms: delay_ms)
+  end
+
+  # Returns one member, or more often all but one.
+  defp some(members),
+    do: members |> Enum.shuffle() |> Enum.split(Enum.random([1, -1, -1])) |> elem(0)
+
+  defp maybe(event), do: Enum.random([[], [event]])
+  defp watched(empty, events), do: %{empty | events: events, hold: :watch}
+
+  defp event(type, members, fields \\ []),
+    do: Enum.into(fields, %{type: type, members: members, delay_ms: 0})
+end

@@ -25,6 +25,7 @@ defmodule Chaos.DeploysTest do
 
     assert [] = run.(&if(&1 == 99, do: 9000, else: 100), fn _ -> 100 end)
     assert [{"ms" <> _, _, _}] = run.(&(100 + &1), fn _ -> 100 end)
-    assert [{"KiB", _, _}] = run.(fn _ -> 100 end, &(100 + &1))
+    assert [{"KiB", _, _}] = run.(fn _ -> 100 end, &(5000 + 30 * &1))
+    assert [] = run.(fn _ -> 100 end, &if(&1 < 50, do: 5100, else: 6600))
   end
 end

@@ -10,6 +10,9 @@ defmodule Chaos.Deploys.Growth do
   # Medians of fewer deploys, and smaller differences, are within the noise of a shared machine.
   @least_samples 60
   @tolerance 1.25
+  # A process keeps the buffers of the first copy of the store that it serves. It is chance whether
+  # the few samples of a quarter are from before that step or from after it.
+  @step_kib 2000
 
   @doc "Times are sums of one median for each kind of deploy that both quarters have."
   @spec compare([sample()]) :: [row()]
@@ -26,8 +29,10 @@ defmodule Chaos.Deploys.Growth do
   @spec judge([sample()]) :: :too_few | [row()]
   def judge(samples) when length(samples) < @least_samples, do: :too_few
 
-  def judge(samples),
-    do: Enum.filter(compare(samples), fn {_what, first, last} -> last > @tolerance * first end)
+  def judge(samples), do: Enum.filter(compare(samples), &grown?/1)
+
+  defp grown?({"KiB" <> _, first, last}) when last - first <= @step_kib, do: false
+  defp grown?({_what, first, last}), do: last > @tolerance * first
 
   defp medians(quarters, pairs) do
     [first, last] =

@@ -51,7 +51,8 @@ main() ->
         ++ bench_join:rows() ++ bench_shared:rows() ++ bench_store:rows() ++ bench_actors:rows()
         ++ bench_postgres:rows()
         ++ bench_bad_child:rows() ++ bench_workers:rows() ++ bench_servers:rows()
-        ++ bench_quorum:rows() ++ bench_handlers:rows() ++ bench_timers:rows(),
+        ++ bench_quorum:rows() ++ bench_handlers:rows() ++ bench_timers:rows()
+        ++ bench_isolation:rows(),
     Wanted = string:lexemes(os:getenv("BENCH_ROWS", ""), " "),
     try
         [Row(Dir) || {Name, Row} <- Rows, Wanted =:= [] orelse lists:member(Name, Wanted)]

@@ -37,7 +37,8 @@ int run_node(const std::vector<std::string>& words) {
               .data_dir = std::filesystem::path(words[0]).parent_path() / words[2],
               .partitions = "quorum",
               .log_level = "error",
-              .cluster_size = 3});
+              .cluster_size = 3,
+              .no_sync = true});
   node.workers().add<Keeper>("keeper");
   node.define_supervisor(atom("keepers"), {.on_demand = "keeper", .passivate_after = {}});
   return node.run();

@@ -30,7 +30,8 @@ handlers(Dir) ->
     Print(crashes, "good calls beside ~b crashes in 25 s: ~b, of which ~b fail   (target: 0)~n").
 
 measure(Dir) ->
-    [{_, Node} | _] = Members = bench_store:members(Dir, 3, [{partitions, quorum}], ?MODULE),
+    [{_, Node} | _] = Members =
+        bench_store:members(Dir, 3, [{partitions, quorum}, {sync, false}], ?MODULE),
     Figures = [{Function, erpc:call(Node, ?MODULE, Function, [])}
                || Function <- [slow, keys, overload, crashes]],
     [peer:stop(Peer) || {Peer, _} <- Members],

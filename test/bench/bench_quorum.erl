@@ -10,7 +10,7 @@
 %%
 %% Each figure is the median of BENCH_ROUNDS rounds (5), in which the contenders take turns. A rate
 %% is measured for BENCH_MS milliseconds (2000). If EARLIER names a built checkout, that release
-%% takes part in all rows but `fill'.
+%% takes part in all rows but `fill'. All rows but `synced' have `sync: false'.
 -module(bench_quorum).
 
 -export([rows/0, compare/4, rate/3, transpose/1]).
@@ -23,9 +23,9 @@
 
 -spec rows() -> [{string(), fun((file:filename()) -> term())}].
 rows() ->
-    [{"saves", fun(Dir) -> saves(Dir, [], ids(1000, ?SMALL), [16, 256], mnesia) end},
+    [{"saves", fun(Dir) -> saves(Dir, [{sync, false}], ids(1000, ?SMALL), [16, 256], mnesia) end},
      {"synced", fun(Dir) -> saves(Dir, [{sync, true}], ids(1000, ?SMALL), [16, 256], ra) end},
-     {"megabyte", fun(Dir) -> saves(Dir, [], ids(48, 1000000), [1, 16], mnesia) end},
+     {"megabyte", fun(Dir) -> saves(Dir, [{sync, false}], ids(48, 1000000), [1, 16], mnesia) end},
      {"moves", fun moves/1}, {"bystander", fun bystander/1}, {"fill", fun fill/1}].
 
 saves(Dir, Settings, [{_, Bytes} | _] = Ids, Callers, Rival) ->
@@ -203,7 +203,8 @@ beam(#{ebin := Ebin}) ->
 
 start({_, Node} = Member, Dir, #{app := App, program := Program}, Settings) ->
     All = [{partitions, quorum}, {cluster_size, 3}, {program, Program}, {log_level, warning},
-           {data_dir, filename:join(Dir, Node)} | Settings],
+           {data_dir, filename:join(Dir, Node)}, {sync, proplists:get_bool(sync, Settings)}
+           | proplists:delete(sync, Settings)],
     on(Member, start, [App, All]).
 
 active(Members) -> lists:sum([on(Member, active, []) || Member <- Members]).

@@ -21,7 +21,7 @@
 rows() -> [{"servers", fun servers/1}, {"passive", fun passive/1}].
 
 servers(Dir) ->
-    calls("embedded", ring(Dir, [])),
+    calls("embedded, sync: false", ring(Dir, [{sync, false}])),
     with_postgres(Dir, fun(Settings, _Psql) -> calls("PostgreSQL", ring(Dir, Settings)) end).
 
 calls(Store, [{_, Node} | _] = Members) ->

@@ -24,7 +24,7 @@ scaled(Count) -> Count div list_to_integer(os:getenv("BENCH_SCALE", "1")).
 
 with_each_store(Dir, Row) ->
     Run = fun(Store, Settings) -> Row(Dir, Store, [{partitions, quorum} | Settings]) end,
-    Run("embedded", []),
+    Run("embedded, sync: false", [{sync, false}]),
     bench_servers:with_postgres(Dir, fun(Settings, _Psql) -> Run("PostgreSQL", Settings) end).
 
 timers(Dir, Store, Settings) ->

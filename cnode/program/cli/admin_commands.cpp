@@ -206,7 +206,7 @@ ExitStatus remove(const AdminOptions& options, const std::string& member, Force 
   auto connected = admin::connect(options);
   if (const auto* refusal = std::get_if<Refusal>(&connected)) return fail(*refusal);
   auto& client = std::get<EiClient>(connected);
-  const auto status = client.rpc("supervisorring", "status", {}, options.timeout);
+  auto status = client.rpc("supervisorring", "status", {}, options.timeout);
   if (!status) return fail({ExitStatus::no_answer, status.error()});
   const auto lists = [&](std::string_view key) {
     const Term* const nodes = field(*status, key);
@@ -233,6 +233,15 @@ ExitStatus remove(const AdminOptions& options, const std::string& member, Force 
     return fail({ExitStatus::usage, why_not_done(*answer) + ": if a quorum is lost for good, "
                                                             "--force removes the member anyway"});
   if (!answer->is_atom("ok")) return fail({ExitStatus::usage, why_not_done(*answer)});
+  // The voters change only with a quorum, for which more members may have to be removed.
+  for (const auto until = std::chrono::steady_clock::now() + options.timeout; lists("voters");) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    status = client.rpc("supervisorring", "status", {}, options.timeout);
+    if (!status) return fail({ExitStatus::no_answer, status.error()});
+    if (!lists("voters") || std::chrono::steady_clock::now() < until) continue;
+    errors << "warning: " << member << " is a voter until the others have a quorum\n";
+    break;
+  }
   out << member << " is removed from the ring; if it still runs somewhere, it ends\n";
   return ExitStatus::ok;
 }

@@ -64,6 +64,7 @@ class BlockingSession {
 class PostgresRecords : public ::testing::Test {
  protected:
   static constexpr const char* kScript = SR_TEST_DIR "/postgres.sh";
+  static constexpr std::int64_t kLongLease = 600'000, kDay = 86'400'000;
   struct Server {
     testing::TemporaryDirectory directory;
     std::string port = std::to_string(testing::free_port());
@@ -109,6 +110,16 @@ class PostgresRecords : public ::testing::Test {
   void overwrite(const std::string& state) {
     EXPECT_TRUE(is_imported(two->run(import_state(key, "", Value::of(state), Overwrite::yes))));
     EXPECT_TRUE(take(*one, key).claim);
+  }
+  static void renew(BlockingSession& member) {
+    member.run({{kRenewLease,
+                 {sql::text("node"), sql::bigint(kLongLease), sql::boolean(true), sql::text("")}}});
+  }
+  std::int64_t follow_clock(std::int64_t last) {
+    return two
+        ->run({{kFollowClock, {sql::bigint(last), sql::bigint(0), sql::bigint(kLongLease)}}})[0]
+        .at(0)
+        .bigint(0);
   }
   std::size_t rows(const char* query) { return one->run({{query}})[0].size(); }
 
@@ -257,6 +268,58 @@ TEST_F(PostgresRecords, AMemberBehindAPoolerIsAliveByItsLeaseAlone) {
                {sql::text("one"), sql::bigint(600'000), sql::boolean(is_pooled), sql::text("")}}});
     EXPECT_EQ(take(*two, key, {true}).claim.has_value(), !is_pooled);
   }
+}
+
+// A deletion that had waited for the database used to erase what the next holder had saved.
+TEST_F(PostgresRecords, ALateDeletionSparesTheWritesOfALaterHolder) {
+  for (const char* taken_and_released :
+       {"update children set holder = null, claim = nextval('next_claim')",
+        "update children set holder = null, hop = hop + 1"}) {
+    take(*one, key);
+    write("state");
+    const auto current = [&] { return current_claim_result(one->run(current_claim(key.name))); };
+    const ClaimId own = current();
+    two->run({{taken_and_released}});
+    EXPECT_FALSE(is_removed(one->run(remove(key.name, {true}, own))));
+    EXPECT_EQ(stored().state, Value::of("state"));
+    EXPECT_TRUE(is_removed(one->run(remove(key.name, {}, current()))));
+    EXPECT_FALSE(stored().state);
+  }
+}
+
+TEST_F(PostgresRecords, ACommitIsSynchronousWhateverTheSettingHasBecome) {
+  for (const auto& [change, expected] :
+       {std::pair("set synchronous_commit = off", "on"),
+        {"set synchronous_commit = local", "on"},
+        {"set synchronous_commit = remote_apply", "remote_apply"}}) {
+    const sql::Row last = one->run({{kFirstReceipt}, {change}})[0].at(0);
+    const sql::Results results = one->run(
+        {{kNextReceipt, {sql::bigint(last.bigint(0)), sql::bytea(std::string(last.bytes(1)))}},
+         {"select current_setting('synchronous_commit')"}});
+    EXPECT_EQ(results[1].at(0).bytes(0), expected);
+  }
+}
+
+// In these two, moving the stored times stands for setting the clock the other way.
+TEST_F(PostgresRecords, AClockThatJumpsAheadEndsNoLease) {
+  renew(*one), renew(*two);
+  const std::int64_t before = follow_clock(0) - kDay;
+  one->run({{"update members set expires = expires - interval '24 h'"}});
+  EXPECT_FALSE(take(*two, key, {true}).claim);
+  follow_clock(before);
+  renew(*two);
+  EXPECT_FALSE(take(*two, key, {true}).claim);
+  one->run({{"update members set expires = expires - interval '10 min' where id = 1"}});
+  EXPECT_TRUE(take(*two, key, {true}).claim);
+}
+
+TEST_F(PostgresRecords, AClockThatGoesBackProlongsALeaseOnlyOnce) {
+  renew(*one);
+  one->run({{"update members set expires = expires + interval '24 h'"}});
+  follow_clock(0);
+  EXPECT_FALSE(take(*two, key, {true}).claim);
+  one->run({{"update members set expires = expires - interval '10 min'"}});
+  EXPECT_TRUE(take(*two, key, {true}).claim);
 }
 
 TEST_F(PostgresRecords, PollingFindsEachChangeOnceAlsoIfItCommitsLate) {

@@ -1,5 +1,6 @@
 #include "api/rpc/backup.h"
 
+#include "api/rpc/backup_steps.h"
 #include "api/rpc/message_requests.h"
 #include "api/rpc/store_proxy.h"
 #include "cluster/gossip/ring_message.h"
@@ -15,6 +16,93 @@ Term not_done(const std::string& text) { return error_answer(Term::binary(text))
 
 TermAnswer to_operator(const RpcDone& done) {
   return [done](ProcessContext&, const Term& result) { done(result); };
+}
+
+using BackupStep = BackupSteps::Step;
+
+Term try_again(const std::string& why) { return tuple(atom("wait"), Term::binary(why)); }
+
+Term snapshot_answer(const StoreResult& opened, const char* kind) {
+  if (opened.is_temporary()) return try_again("the store answers " + to_text(opened.reason()));
+  const Term answer = opened.to_term();
+  return answer.is_tagged("ok", 2) ? tuple(answer[0], answer[1], atom(kind)) : answer;
+}
+
+// While no member acknowledges a write, a barrier brings all on which any other can depend.
+void open_while_held(ProcessContext& context, BackupSteps& steps, const RpcDone& done) {
+  const auto hold = static_cast<std::int64_t>(context.random() >> 8);
+  const ViewDriver& views = steps.parts().views;
+  const char* const kind = steps.do_all_take_part() ? "consistent" : "uncoordinated";
+  const auto finish = [&steps, hold, done](ProcessContext& in, const Term& answer) {
+    steps.ask_all(in, BackupStep::release, hold, [](ProcessContext&, const Term&) {});
+    done(answer);
+  };
+  const auto opened = [&views, kind, finish, view = views.promised(), began = context.time().now](
+                          ProcessContext& in, const StoreResult& result) {
+    if (views.promised() != view) finish(in, try_again("the view keeps changing"));
+    else if (in.time().now - began >= kLongestHold) finish(in, try_again("the node lags behind"));
+    else finish(in, snapshot_answer(result, kind));
+  };
+  steps.ask_all(context, BackupStep::hold, hold,
+                [&steps, finish, opened](ProcessContext& in, const Term& missing) {
+                  if (missing.is_nil())
+                    steps.parts().stores.store.open_snapshot(in, Store::Reads::committed, opened);
+                  else finish(in, try_again(to_text(missing) + " does not answer"));
+                });
+}
+
+// A rehearsal without the hold keeps a slow member from stalling the writes of all.
+void rehearse_hold(ProcessContext& context, BackupSteps& steps, const RpcDone& done) {
+  const auto caught_up = [&steps, done, began = context.time().now](ProcessContext& in,
+                                                                    const StoreResult& result) {
+    if (result && in.time().now - began < kLongestHold) open_while_held(in, steps, done);
+    else done(try_again("the node lags behind, or another member is slow"));
+  };
+  steps.ask_all(context, BackupStep::ping, 0,
+                [&steps, done, caught_up](ProcessContext& in, const Term& missing) {
+                  if (missing.is_nil()) steps.parts().stores.records.after_barrier(in, caught_up);
+                  else done(try_again(to_text(missing) + " does not answer"));
+                });
+}
+
+void open_snapshot(ProcessContext& context, BackupSteps& steps, bool may_be_stale,
+                   const RpcDone& done) {
+  const BackupParts& parts = steps.parts();
+  const auto open = [&](Store::Reads reads, const char* kind) {
+    parts.stores.store.open_snapshot(context, reads,
+                                     [kind, done](ProcessContext&, const StoreResult& result) {
+                                       done(snapshot_answer(result, kind));
+                                     });
+  };
+  if (!parts.stores.database && !parts.views.has_older_members()) {
+    if (parts.ring.minority() || (may_be_stale && !parts.views.is_active()))
+      return open(Store::Reads::local, "stale");
+    if (!parts.views.is_active()) return done(try_again("the node is in no view"));
+    if (parts.stores.records.may_lag()) return rehearse_hold(context, steps, done);
+  }
+  open(Store::Reads::committed, "consistent");
+}
+
+void take_restore_step(ProcessContext& context, BackupSteps& steps, const Term& name,
+                       const RpcDone& done) {
+  const auto ask = [&](BackupStep step, std::int64_t argument, const char* otherwise) {
+    steps.ask_all(context, step, argument,
+                  [&steps, step, otherwise, done](ProcessContext& in, const Term& missing) {
+                    // A member that misses `resume` goes on by itself.
+                    if (!missing.is_nil() && step != BackupStep::resume)
+                      return done(try_again(to_text(missing) + otherwise));
+                    if (step == BackupStep::pause) steps.note_restoring(in.time().now);
+                    done(atom("ok"));
+                  });
+  };
+  if (name.is_atom("view")) return done(ok_answer(to_term(steps.parts().views.promised())));
+  if (name.is_atom("pause")) return ask(BackupStep::pause, 0, " does not answer");
+  if (name.is_atom("start")) return ask(BackupStep::start, 0, " is still starting children");
+  if (name.is_tagged("settle", 2) && name[1].is_int64())
+    return ask(BackupStep::settle, name[1].to_int64(), " may still run children with old states");
+  if (!name.is_atom("resume")) return done(RpcError{atom("error"), atom("badarg")});
+  if (steps.is_restoring()) return ask(BackupStep::resume, 0, "");
+  done(not_done("the node has restarted, or another restore has begun"));
 }
 
 // The epoch at the end is also above those that the members may be giving out in their views.
@@ -42,6 +130,7 @@ struct PageImport {
   std::vector<BackupRecord> records;
   Store::Overwrite overwrite;
   RpcDone done;
+  bool is_paused;  // The command of release 0.4 does not ask for that.
   std::size_t next = 0;
   std::int64_t skipped = 0;
 };
@@ -51,7 +140,7 @@ void import_rest(ProcessContext& context, const BackupParts& parts,
   std::span<const BackupRecord> slice = std::span(page->records).subspan(page->next);
   slice = slice.first(std::min(slice.size(), parts.stores.store.max_records_per_import()));
   page->next += slice.size();
-  parts.dispatcher.restoring(context, slice);
+  if (!page->is_paused) parts.dispatcher.restoring(context, slice);
   const auto imported = [parts, page](ProcessContext& in, const StoreResult& result) {
     if (!result) return page->done(result.to_term());
     page->skipped += result.value().to_int64();
@@ -61,8 +150,10 @@ void import_rest(ProcessContext& context, const BackupParts& parts,
   parts.stores.store.import(context, slice, page->overwrite, imported);
 }
 
-void import_records(ProcessContext& context, const BackupParts& parts, const Term& terms,
-                    bool overwrite, const RpcDone& done) {
+void import_records(ProcessContext& context, BackupSteps& steps, const Term& terms, bool overwrite,
+                    const RpcDone& done) {
+  const BackupParts& parts = steps.parts();
+  if (steps.is_restoring()) steps.note_restoring(context.time().now);
   if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
   std::vector<BackupRecord> records;
   for (const Term& term : terms.elements()) {
@@ -70,7 +161,7 @@ void import_records(ProcessContext& context, const BackupParts& parts, const Ter
     if (!record) return done(not_done(record.error()));
     records.push_back(std::move(record).value());
   }
-  PageImport page{std::move(records), Store::Overwrite{overwrite}, done};
+  PageImport page{std::move(records), Store::Overwrite{overwrite}, done, steps.is_restoring()};
   import_rest(context, parts, std::make_shared<PageImport>(std::move(page)));
 }
 
@@ -91,14 +182,18 @@ Term remove_by_force(ProcessContext& context, const BackupParts& parts, const Te
 
 }  // namespace
 
-void define_backup(Node& node, const BackupParts& parts) {
-  const auto store = [parts](ProcessContext& context, const std::vector<Term>& arguments,
-                             const RpcDone& done) {
+void define_backup(Node& node, BackupSteps& steps) {
+  const auto store = [&steps](ProcessContext& context, const std::vector<Term>& arguments,
+                              const RpcDone& done) {
+    const BackupParts& parts = steps.parts();
     const Term& request = arguments[0];
+    if (request.is_tagged("snapshot", 2))
+      return open_snapshot(context, steps, request[1].is_atom("true"), done);
+    if (request.is_tagged("restore", 2)) return take_restore_step(context, steps, request[1], done);
     if (request.is_tagged("export", 2)) return export_records(context, parts, request[1], done);
     if (request.is_tagged("reserve", 2)) return reserve_epochs(context, parts, request[1], done);
     if (request.is_tagged("import", 3) && request[1].is_proper_list())
-      return import_records(context, parts, request[1], request[2].is_atom("true"), done);
+      return import_records(context, steps, request[1], request[2].is_atom("true"), done);
     if (request.is_tagged("read", 3)) return read_state(context, parts, request, done);
     if (request.is_tagged("messages", 3))
       return serve_message_request(context, parts.dispatcher, parts.stores.store, request[1],

@@ -1,15 +1,20 @@
 // supervisorring:store/1: what `ringnode backup`, `restore` and `remove --force` ask of a member.
 //
+//   {snapshot, MayBeStale}         {ok, Cursor, consistent | uncoordinated | stale}
 //   {export, start | Cursor}       {ok, [Record], Cursor | {done, Epoch}, Done, Total}
 //   {reserve, Epoch}               ok once all later epochs are above it, and until then `wait`
+//   {restore, pause | resume}      ok once all members have stopped or resumed their deliveries
 //   {import, [Record], Overwrite}  {ok, Skipped} once the members have acknowledged the others
 //   {read, Supervisor, Id}         as Store::read(), for `ringnode show`
 //   {messages, Supervisor, _}      see api/rpc/message_requests.h
 //   restart_stale                  ok. Instances whose state was imported start again from it
+//   {restore, view}                {ok, View}, which is to be asked before restart_stale
+//   {restore, {settle, View}}      ok once those instances have ended on all members
+//   {restore, start}               ok once all members have started their children
 //   {remove, Node}                 ok. The node is no member and no voter, without a quorum
 //
-// storage/interface/backup_record.h has the formats of a Record. All states come first. A record
-// may come twice, and the later one is then the newer. Any answer may be {error, Text}.
+// storage/interface/backup_record.h has the formats of a Record. All states come first. Any answer
+// may be {error, Text}. `snapshot` and `restore` may answer {wait, Text}, and are then repeated.
 #pragma once
 
 #include "cluster/gossip/ring_view.h"
@@ -20,6 +25,7 @@
 
 namespace supervisorring {
 
+class BackupSteps;
 class Dispatcher;
 
 struct BackupParts {
@@ -30,6 +36,6 @@ struct BackupParts {
   const Supervisors& supervisors;
   Dispatcher& dispatcher;
 };
-void define_backup(Node&, const BackupParts&);
+void define_backup(Node&, BackupSteps&);
 
 }  // namespace supervisorring

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "api/rpc/api.h"
-#include "api/rpc/backup.h"
+#include "api/rpc/backup_steps.h"
 #include "api/rpc/clear.h"
 #include "api/rpc/cluster_requests.h"
 #include "api/rpc/overview.h"
@@ -52,6 +52,7 @@ struct Composition::Impl {
   Supervision supervision;
   NanoRing nano_ring;
   Serverrings serverrings;
+  std::optional<BackupSteps> backup_steps;
   std::unique_ptr<PortSupervision> port;  // beside a BEAM
   Instant started{};
   std::string cannot_run;  // what the join guard said last; empty: this node can run everything
@@ -193,8 +194,10 @@ void Composition::Impl::guard_said(ProcessContext& context, const Result<bool>& 
 void Composition::Impl::define_functions() {
   SupervisionState& all = *supervision.state();
   define_api(node, supervision.state());
-  define_backup(node,
-                {all.ring, all.settings, all.views, all.stores, all.supervisors, all.dispatcher});
+  backup_steps.emplace(
+      BackupParts{all.ring, all.settings, all.views, all.stores, all.supervisors, all.dispatcher});
+  all.topics.push_back(&*backup_steps);
+  define_backup(node, *backup_steps);
   define_cluster_requests(node, all.views, nano_ring, all.merge.states());
   define_clear(node, all.settings, all.ring, all.views, all.connected, all.stores);
   node.define_function(

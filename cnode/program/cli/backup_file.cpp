@@ -13,7 +13,7 @@
 namespace supervisorring {
 namespace {
 
-constexpr std::int64_t kBackupVersion = 2;
+constexpr std::int64_t kBackupVersion = 3;
 constexpr std::uint32_t kMaxBackupTerm = 256u << 20;
 
 }  // namespace
@@ -64,8 +64,9 @@ std::optional<Error> BackupWriter::add(const Term& records) {
   return std::nullopt;
 }
 
-std::optional<Error> BackupWriter::finish(const Term& epoch) {
-  if (auto error = add(tuple(atom("end"), epoch, digest_so_far()))) return error;
+std::optional<Error> BackupWriter::finish(const Term& epoch, const Term& kind) {
+  if (auto error = add(tuple(atom("end"), epoch, kind))) return error;
+  if (auto error = add(digest_so_far())) return error;
   if (std::fflush(file_.get()) != 0 || ::fsync(::fileno(file_.get())) != 0 ||
       ::rename(temporary_.c_str(), path_.c_str()) != 0)
     return system_error("cannot write " + path_);
@@ -85,7 +86,8 @@ Result<BackupReader> BackupReader::open(const std::string& path) {
   const Result<Term> header = reader.read_term();
   if (!header || !header->is_tagged("supervisorring_backup", 2))
     return Error{path + " is not a file of ringnode backup"};
-  if ((*header)[1] != integer(1) && (*header)[1] != integer(kBackupVersion))
+  reader.version_ = (*header)[1].as_int64().value_or(0);
+  if (reader.version_ < 1 || reader.version_ > kBackupVersion)
     return Error{path + " has version " + to_text((*header)[1], 20) +
                  ", and this program knows versions 1 to " + std::to_string(kBackupVersion)};
   return reader;
@@ -105,12 +107,22 @@ Result<Term> BackupReader::read_term() {
 }
 
 Result<std::optional<Term>> BackupReader::next() {
-  const Term digest = digest_so_far();
+  Term digest = digest_so_far();
   const Result<Term> term = read_term();
   if (!term) return Error{term.error()};
   if (term->is_proper_list()) return std::optional(*term);
-  if (!term->is_tagged("end", 3) || !(*term)[1].is_int64() || (*term)[2] != digest)
-    return Error{path_ + " is damaged: its checksum is wrong"};
+  const Error wrong{path_ + " is damaged: its checksum is wrong"};
+  if (!term->is_tagged("end", 3) || !(*term)[1].is_int64()) return wrong;
+  Result<Term> stored = (*term)[2];
+  if (version_ >= 3) {
+    kind_ = (*term)[2];
+    digest = digest_so_far();
+    stored = read_term();
+  }
+  if (!stored) return Error{stored.error()};
+  if (*stored != digest) return wrong;
+  if (std::fgetc(file_.get()) != EOF)
+    return Error{path_ + " is damaged: it has bytes after its end"};
   epoch_ = (*term)[1].to_int64();
   return std::optional<Term>();
 }

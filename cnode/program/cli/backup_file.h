@@ -2,7 +2,10 @@
 //
 //   {supervisorring_backup, Version}
 //   [Record], any number of times. storage/interface/backup_record.h has the records
-//   {'end', Epoch, Sha256}, with the digest of all bytes before it
+//   {'end', Epoch, consistent | uncoordinated | stale}
+//   Sha256, the digest of all bytes before it
+//
+// Versions 1 and 2 end with {'end', Epoch, Sha256} instead.
 #pragma once
 
 #include <openssl/evp.h>
@@ -40,7 +43,7 @@ class BackupWriter : BackupStream {
   ~BackupWriter();
 
   std::optional<Error> add(const Term& records);
-  std::optional<Error> finish(const Term& epoch);
+  std::optional<Error> finish(const Term& epoch, const Term& kind);
 
  private:
   BackupWriter(const std::string& path, std::string temporary, std::FILE* file)
@@ -55,11 +58,13 @@ class BackupReader : BackupStream {
   // Returns the next list of records, or nullopt at the end, whose digest has then been checked.
   Result<std::optional<Term>> next();
   std::int64_t epoch() const { return epoch_; }  // once the end has been read
+  const Term& kind() const { return kind_; }     // the same, and [] before version 3
 
  private:
   using BackupStream::BackupStream;
   Result<Term> read_term();
-  std::int64_t epoch_ = 0;
+  std::int64_t version_ = 0, epoch_ = 0;
+  Term kind_;
 };
 
 }  // namespace supervisorring

@@ -4,6 +4,7 @@
 
 #include "cluster/member/supervisor_definition.h"
 #include "program/cli/admin_client.h"
+#include "program/cli/backup_commands.h"
 
 namespace supervisorring {
 namespace {
@@ -48,6 +49,7 @@ ExitStatus displaced(const DisplacedOptions& options, std::ostream& out, std::os
     }
     if (count == 0 && children.is_tuple())
       throw admin::Refusal{ExitStatus::usage, to_text(children, 300) + " has no displaced state"};
+    if (options.swap && count > 0) restart_stale_children(options.node, std::move(client), out);
     out << "displaced states " << action.second << ": " << count << '\n';
   });
 }

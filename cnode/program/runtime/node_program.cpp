@@ -122,11 +122,13 @@ DatabaseOptions NodeProgram::connect_database(const CNodeOptions& options, const
   };
   database_ = connect(postgres::Purpose::member);
   database_scans_ = connect(postgres::Purpose::scans);
+  database_backup_ = connect(postgres::Purpose::backup);
   const std::string location = url.location() + "/" + options.store_schema;
   const std::string identity =
       kept.tables && kept.tables->location == location ? kept.tables->identity : "";
   return {database_.get(),
           database_scans_.get(),
+          database_backup_.get(),
           {options.store_schema, options.cluster_name, identity, kept.tables_path},
           location,
           url.ignored};

@@ -63,7 +63,7 @@ class NodeProgram {
   std::unique_ptr<Node> node_;  // goes early: its processes refer to the composition
   std::unique_ptr<HttpServer> http_;
   std::unique_ptr<JoinNames> names_;
-  std::unique_ptr<sql::Connection> database_, database_scans_;
+  std::unique_ptr<sql::Connection> database_, database_scans_, database_backup_;
 };
 
 }  // namespace supervisorring

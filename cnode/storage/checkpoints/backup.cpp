@@ -1,5 +1,6 @@
 #include "storage/checkpoints/backup.h"
 
+#include "storage/checkpoints/frozen_copy.h"
 #include "storage/checkpoints/scan_cursor.h"
 #include "storage/interface/backup_record.h"
 #include "storage/specs/replicated_lists.h"
@@ -10,93 +11,141 @@ namespace supervisorring {
 namespace {
 
 constexpr std::size_t kExportedBytes = 1 << 20;
+constexpr std::size_t kMaxExports = 8;
+constexpr Duration kExportIsKept = std::chrono::seconds(60);
 
 }  // namespace
 
-// After `start`, the cursor is {states, Key, Done} and then {children, {Life, Left}, Done}.
-void Backup::export_page(ProcessContext& context, const Term& cursor, Answer then) {
+struct Backup::Export {
+  std::int64_t id;
+  FrozenCopy states;
+  store::Clock clock;
+  Consistency consistency;
+  Instant used;
+  std::size_t total, done = 0;
+  std::vector<Term> specs = {};
+  // The page under way: what has been read, and what is ready.
+  std::vector<store::Record> records = {};
+  std::vector<Term> page = {};
+
+  Term cursor() const { return tuple(atom("snapshot"), integer(id), Term::unsigned_integer(done)); }
+};
+
+void Backup::open_snapshot(ProcessContext& context, Store::Reads reads, Answer then) {
+  if (reads == Store::Reads::local) return then(context, freeze(context));
   if (const auto why = why_no_backup(ring_, views_)) return then(context, *why);
-  const bool goes_on = cursor.is_tuple(3);
-  const auto done = static_cast<std::size_t>(goes_on ? cursor[2].as_int64().value_or(0) : 0);
-  if (cursor.is_tagged("children", 3)) return then(context, export_specs(cursor[1], done));
-  const auto first = key_at(goes_on ? cursor[1] : cursor);
-  if (!first) return then(context, StoreResult::permanent("no cursor: " + to_text(cursor, 100)));
-  queue_.when_readable(context, {}, ReadQueue::Barrier::yes, kScanPatience, std::move(then),
-                       [=, this](ProcessContext& in, const Answer& answer) {
-                         export_states(in, *first, done, answer);
-                       });
+  queue_.when_readable(
+      context, {}, ReadQueue::Barrier::yes, kScanPatience, std::move(then),
+      [this](ProcessContext& in, const Answer& answer) { answer(in, freeze(in)); });
 }
 
-StoreResult Backup::exported(std::vector<Term> records, const Term& next, std::size_t done) const {
-  const std::size_t total = replica().header().records + lists_.size();
-  return StoreResult::ok(Term::list(std::move(records)), next, Term::unsigned_integer(done),
-                         Term::unsigned_integer(std::max(done, total)));
+StoreResult Backup::freeze(ProcessContext& context) {
+  const store::Header& header = replica().header();
+  if (header.copy_state != store::CopyState::whole)
+    return StoreResult::permanent("the node has not copied the store: ask a member that has");
+  if (exports_.size() == kMaxExports)
+    exports_.erase(
+        std::ranges::min_element(exports_, {}, [](const auto& each) { return each.second->used; }));
+  const bool had_voters = !views_.view() && header.fence.epoch != Epoch::none;
+  const auto job = std::make_shared<Export>(
+      Export{static_cast<std::int64_t>(context.random() >> 8), FrozenCopy(replica()), header.clock,
+             had_voters ? Consistency::fenced : consistency_in(views_.view()), context.time().now,
+             header.records + lists_.size()});
+  for (std::size_t i = 0; i < lists_.size(); ++i)
+    if (Term entry = lists_.record_at(i); !entry.is_nil()) job->specs.push_back(std::move(entry));
+  exports_[job->id] = job;
+  replica().before_change([this](const store::Record& record) {
+    for (const auto& [id, each] : exports_) each->states.keep(replica(), record);
+  });
+  return StoreResult::ok(job->cursor());
+}
+
+void Backup::expire(Instant now) {
+  std::erase_if(exports_,
+                [now](const auto& each) { return now - each.second->used > kExportIsKept; });
+}
+
+StoreResult Backup::abandon(const Export& job, StoreResult why) {
+  exports_.erase(job.id);
+  return why;
+}
+
+void Backup::export_page(ProcessContext& context, const Term& cursor, Answer then) {
+  if (cursor.is_atom("start"))
+    return open_snapshot(
+        context, Store::Reads::committed,
+        [this, then = std::move(then)](ProcessContext& in, const StoreResult& opened) {
+          if (opened) export_page(in, opened.value(), then);
+          else then(in, opened);
+        });
+  if (!cursor.is_tagged("snapshot", 3) || !cursor[1].is_int64())
+    return then(context, StoreResult::permanent("no cursor: " + to_text(cursor, 100)));
+  const auto found = exports_.find(cursor[1].to_int64());
+  const ExportPtr job = found == exports_.end() ? nullptr : found->second;
+  if (!job || job->cursor() != cursor || !job->records.empty())
+    return then(context, StoreResult::permanent("the snapshot has ended: run the backup again"));
+  job->used = context.time().now;
+  if (job->states.is_read()) return then(context, export_specs(*job));
+  auto records = job->states.next_page(replica());
+  if (!records) return then(context, abandon(*job, StoreResult::permanent(records.error())));
+  job->records = std::move(records).value();
+  std::ranges::reverse(job->records);
+  export_states(context, job, then);
 }
 
 // Of states that have diverged, a backup has the one from which a new instance would start.
-void Backup::export_states(ProcessContext& context, const store::Key& first, std::size_t before,
-                           const Answer& then) {
-  const auto records = replica().scan(first, kScannedRecords + 1);
-  if (!records) return then(context, StoreResult::permanent(records.error()));
-  std::vector<Term> states;
-  std::size_t bytes = 0, looked = 0;
-  for (; looked < std::min(records->size(), kScannedRecords) && bytes < kExportedBytes; ++looked) {
-    const store::Record record = replica().load(*(*records)[looked]);
+void Backup::export_states(ProcessContext& context, const ExportPtr& job, const Answer& then) {
+  const auto repaired = [=, this](ProcessContext& in, const StoreResult& result) {
+    if (!result) return then(in, abandon(*job, result));
+    store::Record& record = job->records.back();
+    record = replica().load(*replica().find(record.key));
+    if (job->clock.covers(record.seen)) return export_states(in, job, then);
+    const std::string why = describe_key(record.key) + " had to be repaired: run the backup again";
+    then(in, abandon(*job, StoreResult::permanent(why)));
+  };
+  for (; !job->records.empty(); job->records.pop_back()) {
+    const store::Record& record = job->records.back();
     if (record.key.part == kEpochPart) continue;
-    const store::Version* const version =
-        to_restore(record.versions, {}, consistency_in(views_.view()));
+    const store::Version* const version = to_restore(record.versions, {}, job->consistency);
     if (record.lost || (version && version->damaged))
-      return records_.repair(context, record.key,
-                             [=, this](ProcessContext& in, const StoreResult& done) {
-                               if (done) export_states(in, first, before, then);
-                               else then(in, done);
-                             });
+      return records_.repair(context, record.key, repaired);
     if (!version || !version->value) continue;
     const Term key = key_term(record.key);
-    if (key.is_nil()) return then(context, StoreResult::permanent("a stored key cannot be read"));
+    if (key.is_nil())
+      return then(context, abandon(*job, StoreResult::permanent("a stored key cannot be read")));
     BackupRecord state{BackupRecord::Kind::state,
                        {key[0], key[1]},
                        key.is_tuple(3) ? key[2] : Term(),
                        *version->value};
     if (version->side_rows.all) state.side_rows = *version->side_rows.all;
-    states.push_back(to_term(state));
-    bytes += record.key.name.size() + version->value->size + version->side_rows.bytes;
+    job->page.push_back(to_term(state));
   }
-  const std::size_t done = before + states.size();
-  const Term next =
-      looked < records->size()
-          ? tuple(atom("states"), cursor_at((*records)[looked]->key), Term::unsigned_integer(done))
-          : specs_cursor(lists_.size(), done);
-  then(context, exported(std::move(states), next, done));
+  then(context, finish_page(*job));
 }
 
-Term Backup::specs_cursor(std::size_t left, std::size_t done) const {
-  if (left == 0) return tuple(atom("done"), to_term(epochs_.highest()));
-  return tuple(atom("children"), tuple(integer(lists_.life()), Term::unsigned_integer(left)),
-               Term::unsigned_integer(done));
-}
-
-// The list is read from its last entry to the first. When one is erased the last takes its place,
-// so none is missed.
-StoreResult Backup::export_specs(const Term& position, std::size_t done) const {
-  if (!position.is_tuple(2) || position[0] != integer(lists_.life()))
-    return StoreResult::permanent("the node has restarted during the backup");
-  std::size_t left =
-      std::min(static_cast<std::size_t>(position[1].as_int64().value_or(0)), lists_.size());
-  std::vector<Term> specs;
+StoreResult Backup::export_specs(Export& job) {
   for (std::size_t bytes = 0;
-       left > 0 && bytes < kExportedBytes && specs.size() < kScannedRecords;) {
-    const Term entry = lists_.record_at(--left);
-    if (entry.is_nil()) continue;
+       !job.specs.empty() && bytes < kExportedBytes && job.page.size() < kScannedRecords;
+       job.specs.pop_back()) {
+    const Term& entry = job.specs.back();
     const BackupRecord spec{BackupRecord::Kind::spec,
                             {entry[1], entry[2]},
                             Term(),
                             store::Value::of(external_form(entry[3]))};
-    specs.push_back(to_term(spec));
+    job.page.push_back(to_term(spec));
     bytes += spec.value.size;
   }
-  done += specs.size();
-  return exported(std::move(specs), specs_cursor(left, done), done);
+  return finish_page(job);
+}
+
+StoreResult Backup::finish_page(Export& job) {
+  job.done += job.page.size();
+  const bool is_last = job.states.is_read() && job.specs.empty();
+  if (is_last) exports_.erase(job.id);
+  return StoreResult::ok(Term::list(std::exchange(job.page, {})),
+                         is_last ? tuple(atom("done"), to_term(epochs_.highest())) : job.cursor(),
+                         Term::unsigned_integer(job.done),
+                         Term::unsigned_integer(std::max(job.done, job.total)));
 }
 
 void Backup::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {

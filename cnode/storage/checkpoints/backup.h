@@ -3,6 +3,8 @@
 // It implements the functions of Store that have the same names, whoever holds the children.
 #pragma once
 
+#include <map>
+#include <memory>
 #include <span>
 #include <vector>
 
@@ -27,16 +29,23 @@ class Backup {
         queue_(queue),
         epochs_(epochs) {}
 
+  void open_snapshot(ProcessContext&, Store::Reads, Answer);
   void export_page(ProcessContext&, const Term& cursor, Answer);
   void reserve_epochs(ProcessContext&, Epoch, Answer);
   void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer);
+  // Drops the snapshots that nobody reads any more.
+  void expire(Instant now);
 
  private:
+  struct Export;
+  using ExportPtr = std::shared_ptr<Export>;
+
   store::Replica& replica() const { return records_.replica(); }
-  void export_states(ProcessContext&, const store::Key& first, std::size_t done, const Answer&);
-  StoreResult export_specs(const Term& position, std::size_t done) const;
-  Term specs_cursor(std::size_t left, std::size_t done) const;
-  StoreResult exported(std::vector<Term> records, const Term& next, std::size_t done) const;
+  StoreResult freeze(ProcessContext&);
+  void export_states(ProcessContext&, const ExportPtr&, const Answer&);
+  StoreResult export_specs(Export&);
+  StoreResult finish_page(Export&);
+  StoreResult abandon(const Export&, StoreResult why);
   void import_state(ProcessContext&, const BackupRecord&, Overwrite, Answer);
 
   const RingView& ring_;
@@ -45,6 +54,7 @@ class Backup {
   ReplicatedLists& lists_;
   ReadQueue& queue_;
   EpochBounds& epochs_;
+  std::map<std::int64_t, ExportPtr> exports_;
 };
 
 }  // namespace supervisorring

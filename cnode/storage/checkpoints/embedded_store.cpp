@@ -118,6 +118,7 @@ void EmbeddedStore::fence(ProcessContext& context) {
 void EmbeddedStore::swept(ProcessContext& context) {
   for (const ProcessWork& claim : std::exchange(again_, {})) claim(context);
   queue_.expire(context);
+  backup_.expire(context.time().now);
 }
 
 // ---- claims ----------------------------------------------------------------------------------

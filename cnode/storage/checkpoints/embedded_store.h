@@ -38,6 +38,9 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   // Returns the children of the supervisor that have saved anything.
   std::unordered_set<Term> ids_of(const Term& supervisor) const;
 
+  void open_snapshot(ProcessContext& context, Reads reads, Answer then) override {
+    backup_.open_snapshot(context, reads, std::move(then));
+  }
   void export_page(ProcessContext& context, const Term& cursor, Answer then) override {
     backup_.export_page(context, cursor, std::move(then));
   }

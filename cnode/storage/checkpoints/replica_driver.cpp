@@ -82,6 +82,10 @@ void ReplicaDriver::repair(ProcessContext& context, const store::Key& key, Answe
   step_soon(context);
 }
 
+void ReplicaDriver::hold_answers(ProcessContext& context, bool holds) {
+  if (std::exchange(holds_answers_, holds) && !holds) step_soon(context);
+}
+
 void ReplicaDriver::announce_writes(ProcessContext& context) {
   send(context, replica_->announce_writes());
 }
@@ -241,6 +245,7 @@ void ReplicaDriver::send(ProcessContext& context, const std::vector<store::Send>
 }
 
 bool ReplicaDriver::may_acknowledge() const {
+  if (holds_answers_) return false;
   return settings_.partitions != PartitionPolicy::quorum || views_.has_older_members() ||
          views_.is_active();
 }

@@ -73,6 +73,8 @@ class ReplicaDriver final : public PeerTopic {
   // Answers ok when the record is good, and otherwise with a text that says what to do.
   void repair(ProcessContext&, const store::Key&, Answer);
   void announce_writes(ProcessContext&);
+  // While a backup takes its snapshot, writes go on but are not acknowledged.
+  void hold_answers(ProcessContext&, bool holds);
   void forget_callers() { waiting_.clear(), repairing_.clear(), reading_.clear(); }
 
   // ---- who has the data ------------------------------------------------------------------------
@@ -145,7 +147,7 @@ class ReplicaDriver final : public PeerTopic {
   std::multimap<store::Key, Answer> repairing_;
   std::multimap<store::Round, Waiting> reading_;
   ProcessWork erased_;  // while erase_all() is under way
-  bool step_is_due_ = false;
+  bool step_is_due_ = false, holds_answers_ = false;
   std::optional<Instant> timer_at_;
   Term timer_;
   std::optional<store::Clock> clock_at_corruption_;

@@ -41,6 +41,7 @@ void LocalCopy::put(const Record& old, Record record) {
   for (const Version& version : record.versions) record.seen.raise(version.dot);
   if (record.is_damaged()) suspects_.push_back(record.key);
   if (record.versions.empty() && !record.is_absent()) ++new_tombstones_;
+  if (before_change_) before_change_(old);
   table_.put(old, std::move(record));
   if (header().copy_state != CopyState::partial) changed_.push_back(old.key);
 }

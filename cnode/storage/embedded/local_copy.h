@@ -52,6 +52,10 @@ class LocalCopy {
   // False: the whole record is needed instead. REQUIRES: it is its writer's next change.
   bool apply(const Change&);
 
+  // The observer sees each record just before it is replaced, and may load it.
+  using Observer = std::function<void(const Record&)>;
+  void before_change(Observer observer) { before_change_ = std::move(observer); }
+
   // ---- catching up -----------------------------------------------------------------------------
   Page page_for(const Fetch&);
   // False: it does not continue the snapshot, and was ignored.
@@ -104,6 +108,7 @@ class LocalCopy {
   std::vector<Key> changed_;
   std::vector<Key> suspects_;
   std::vector<Write> late_writes_;
+  Observer before_change_;
 };
 
 }  // namespace supervisorring::store

@@ -73,6 +73,7 @@ class Replica {
   void tick(Instant now, Serves = Serves::yes);
   // The observer sees each change as it is applied.
   void observe(std::function<void(const Change&)> observer) { observer_ = std::move(observer); }
+  void before_change(LocalCopy::Observer observer) { copy_.before_change(std::move(observer)); }
 
   // ---- outputs ---------------------------------------------------------------------------------
   Effects step(Instant now);

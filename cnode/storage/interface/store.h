@@ -79,8 +79,12 @@ class Store {
   // The candidate becomes the holder. `lineage` and `claim` are as SavedStates gives them. The
   // former is [] if the candidate has only what it has restored.
   virtual void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) = 0;
-  // The child is deleted, or has ended for good. Answers ok or an error.
+  // The child is deleted. Answers ok or an error.
   virtual void remove(ProcessContext&, const ChildKey&, Answer) = 0;
+  // The child's instance on this member has ended for good. What a later one has saved stays.
+  virtual void remove_ended(ProcessContext& context, const ChildKey& child) {
+    remove(context, child, [](ProcessContext&, const StoreResult&) {});
+  }
   // Lists the supervisor's children that have a saved state. The first cursor is `start`. Answers
   // {ok, Ids, NextCursor | done} or an error.
   virtual void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) = 0;
@@ -100,6 +104,10 @@ class Store {
 
   // ---- for backups. api/rpc/backup.h has the answers ------------------------------------------
   enum class Overwrite : bool { no, yes };
+  // `local` is for a member without a quorum, and reads whatever it has.
+  enum class Reads : bool { committed, local };
+  // Answers {ok, Cursor}, from which the pages show one instant, or {wait, Text}, or an error.
+  virtual void open_snapshot(ProcessContext&, Reads, Answer) = 0;
   virtual void export_page(ProcessContext&, const Term& cursor, Answer) = 0;
   virtual void reserve_epochs(ProcessContext&, Epoch, Answer) = 0;
   // Writes them, whoever holds their children. The spec of a child that exists stays.

@@ -17,6 +17,7 @@ Result<Libpq> load_libpq() {
   if (pq.name == nullptr) return Error{needed + #name " is missing"};
   SUPERVISORRING_LIBPQ(SUPERVISORRING_LOAD)
 #undef SUPERVISORRING_LOAD
+  pq.ssl_pending = reinterpret_cast<decltype(pq.ssl_pending)>(::dlsym(library, "SSL_pending"));
   return pq;
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <libpq-fe.h>
+#include <openssl/ssl.h>
 
 #include "supervisorring/result.h"
 
@@ -15,7 +16,8 @@
   F(PQflush) F(PQfreemem) F(PQgetResult) F(PQgetisnull) F(PQgetlength) F(PQgetvalue) F(PQisBusy) \
   F(PQnfields) F(PQnotifies) F(PQntuples) F(PQpipelineSync) F(PQresultErrorField) \
   F(PQresultErrorMessage) F(PQresultStatus) F(PQsendPrepare) F(PQsendQueryPrepared) \
-  F(PQsetNoticeProcessor) F(PQsetnonblocking) F(PQsocket) F(PQstatus) F(PQsendQueryParams)
+  F(PQsetNoticeProcessor) F(PQsetnonblocking) F(PQsocket) F(PQstatus) F(PQsendQueryParams) \
+  F(PQsslStruct)
 // clang-format on
 
 namespace supervisorring {
@@ -24,6 +26,7 @@ struct Libpq {
 #define SUPERVISORRING_MEMBER(name) decltype(&::name) name;
   SUPERVISORRING_LIBPQ(SUPERVISORRING_MEMBER)
 #undef SUPERVISORRING_MEMBER
+  decltype(&::SSL_pending) ssl_pending;  // of the OpenSSL that libpq uses, if any
 };
 
 [[gnu::weak]] Libpq linked_libpq();

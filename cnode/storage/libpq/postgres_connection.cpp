@@ -91,7 +91,9 @@ class PostgresConnection final : public sql::Connection {
   bool send(const sql::Statement&, std::size_t index);
   void flush();
   void read();
+  bool has_decrypted_input() const;
   bool take_results();
+  void take_notifications();
   void take(PGresult*);
   void finish();
   void roll_back();
@@ -117,7 +119,7 @@ class PostgresConnection final : public sql::Connection {
   bool is_unreplicated_ = false;  // Somebody has cancelled a commit's wait for the standby.
   std::unordered_map<const char*, Prepared> prepared_;
   std::deque<Command> commands_;
-  bool in_transaction_ = false;
+  bool in_transaction_ = false, in_snapshot_ = false;
   bool has_begun_ = false;  // with BEGIN, so an error needs a ROLLBACK
   sql::Results results_;
   std::optional<sql::Aborted> aborted_;
@@ -230,7 +232,7 @@ void PostgresConnection::disconnect() {
   if (socket_.is_open()) socket_.release();
   pq_.PQfinish(std::exchange(connection_, nullptr));
   prepared_.clear(), commands_.clear(), aborted_.reset();
-  in_transaction_ = is_open_ = is_pooled_ = is_unreplicated_ = false;
+  in_transaction_ = in_snapshot_ = is_open_ = is_pooled_ = is_unreplicated_ = false;
 }
 
 // ---- sending ---------------------------------------------------------------------------------
@@ -239,12 +241,13 @@ void PostgresConnection::disconnect() {
 // only BEGIN can set its isolation level.
 void PostgresConnection::send(const sql::Transaction& transaction) {
   in_transaction_ = true;
-  has_begun_ = is_pooled_;
+  if (!transaction.empty() && sql::begins_snapshot(transaction.front())) in_snapshot_ = true;
+  has_begun_ = is_pooled_ && !in_snapshot_;
   results_.assign(transaction.size(), {});
-  if (is_pooled_ && !send({"begin isolation level read committed"}, kOwnStatement)) return fail();
+  if (has_begun_ && !send({"begin isolation level read committed"}, kOwnStatement)) return fail();
   for (std::size_t i = 0; i < transaction.size(); ++i)
     if (!send(transaction[i], i)) return fail();
-  if (is_pooled_ && !send({"commit"}, kOwnStatement)) return fail();
+  if (has_begun_ && !send({"commit"}, kOwnStatement)) return fail();
   if (pq_.PQpipelineSync(connection_) != 1) return fail();
   flush();
 }
@@ -296,8 +299,17 @@ void PostgresConnection::read() {
   await(Wait::wait_read, &PostgresConnection::read);
 }
 
+// libpq may read only a part of a TLS record. OpenSSL then keeps the rest, for which the socket
+// does not become readable.
+bool PostgresConnection::has_decrypted_input() const {
+  const auto* const ssl = static_cast<const SSL*>(pq_.PQsslStruct(connection_, "OpenSSL"));
+  return ssl != nullptr && pq_.ssl_pending != nullptr && pq_.ssl_pending(ssl) > 0;
+}
+
 // Returns false if the connection is lost.
 bool PostgresConnection::take_results() {
+  while (has_decrypted_input())
+    if (pq_.PQconsumeInput(connection_) != 1) return fail(), false;
   while (pq_.PQisBusy(connection_) == 0 && in_transaction_) {
     if (pq_.PQstatus(connection_) == CONNECTION_BAD) return fail(), false;
     PGresult* const result = pq_.PQgetResult(connection_);
@@ -306,6 +318,11 @@ bool PostgresConnection::take_results() {
     pq_.PQclear(result);
     if (connection_ == nullptr) return false;
   }
+  take_notifications();
+  return true;
+}
+
+void PostgresConnection::take_notifications() {
   sql::Notified news;
   while (PGnotify* const notification = pq_.PQnotifies(connection_)) {
     if (notification->be_pid != pq_.PQbackendPID(connection_))
@@ -313,7 +330,6 @@ bool PostgresConnection::take_results() {
     pq_.PQfreemem(notification);
   }
   if (!news.payloads.empty()) handler_(std::move(news));
-  return true;
 }
 
 void PostgresConnection::take(PGresult* result) {
@@ -352,6 +368,7 @@ void PostgresConnection::finish() {
   silence_.expires_at(std::chrono::steady_clock::time_point::max());
   for (auto& [text, prepared] : prepared_) prepared.is_sent = false;
   if (!is_open_) return aborted_ || results_[0].empty() ? fail() : probed(results_[0][0]);
+  take_notifications();
   if (aborted_) handler_(*std::exchange(aborted_, std::nullopt));
   else handler_(sql::Committed{std::exchange(results_, {})});
 }

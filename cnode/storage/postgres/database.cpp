@@ -20,8 +20,10 @@ Database::Database(const RingView& ring, const MemberSettings& settings, const P
     : session(*options.connection, options.session, *this),
       scans(*options.scans, {.schema = options.session.schema, .purpose = postgres::Purpose::scans},
             *this),
+      backup(*options.backup,
+             {.schema = options.session.schema, .purpose = postgres::Purpose::backup}, *this),
       lists(peers, tables, fault_listener, session),
-      store(settings, views, tables, holders, session, scans, lists),
+      store(settings, views, tables, holders, session, scans, backup, lists),
       ring_(ring),
       settings_(settings),
       peers_(peers),
@@ -50,6 +52,7 @@ void Database::keep_id(postgres::MemberId id) {
 void Database::handle_event(ProcessContext& context, postgres::Purpose purpose,
                             const sql::Event& event) {
   if (purpose == postgres::Purpose::scans) return scans.handle(context, event);
+  if (purpose == postgres::Purpose::backup) return backup.handle(context, event);
   const bool was_named = !session.identity().empty(), was_loaded = lists.is_loaded();
   session.handle(context, event);
   if (!was_named && !session.identity().empty()) {
@@ -64,6 +67,7 @@ void Database::handle_event(ProcessContext& context, postgres::Purpose purpose,
 void Database::tick(ProcessContext& context) {
   session.tick(context);
   scans.tick(context);
+  backup.tick(context);
   store.tick(context);
 }
 
@@ -105,9 +109,19 @@ void Database::flush(ProcessContext& context, ProcessWork then) {
   session.submit(context, {.answer = answer, .timeout = std::chrono::seconds(2)});
 }
 
+// One transaction brings the notifications, the next reads their rows, and the third checks the
+// claims that those put in doubt.
+void Database::catch_up(ProcessContext& context, ProcessWork then) {
+  session.poll_soon();
+  flush(context, [this, then = std::move(then)](ProcessContext& notified) {
+    flush(notified, [this, then](ProcessContext& refreshed) { flush(refreshed, then); });
+  });
+}
+
 void Database::forget_callers() {
   session.forget_callers();
   scans.forget_callers();
+  backup.forget_callers();
   lists.forget_callers();
   store.forget_callers();
 }

@@ -15,7 +15,8 @@ namespace supervisorring {
 
 struct DatabaseOptions {
   sql::Connection* connection = nullptr;  // not owned. Null: the member uses no database
-  sql::Connection* scans = nullptr;       // the same, for backups and listings
+  sql::Connection* scans = nullptr;       // the same, for timers and listings
+  sql::Connection* backup = nullptr;
   postgres::Session::Options session = {};
   std::string location = {};              // see storage/postgres/identity_file.h
   std::vector<std::string> ignored = {};  // parameters of the URL
@@ -30,6 +31,8 @@ class Database final : public PeerTopic, private postgres::Session::Listener {
   void handle_event(ProcessContext&, postgres::Purpose, const sql::Event&);
   // Runs `then` in the calling process when all requests have been executed, or cannot be.
   void flush(ProcessContext&, ProcessWork then);
+  // The same, when this member has also acted on all that others have announced so far.
+  void catch_up(ProcessContext&, ProcessWork then);
   void forget_callers();
 
   // Names the store in a hello: its identity, or `postgres` until that is known.
@@ -41,7 +44,7 @@ class Database final : public PeerTopic, private postgres::Session::Listener {
   Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
   void tick(ProcessContext&) override;
 
-  postgres::Session session, scans;
+  postgres::Session session, scans, backup;
   DatabaseLists lists;
   PostgresStore store;
 

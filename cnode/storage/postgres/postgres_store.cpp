@@ -21,27 +21,28 @@ constexpr Duration kTablesAreTakenOver = std::chrono::seconds(10);
 // An instance that restores later than this after its claim asks the database again.
 constexpr Duration kReadAheadIsKept = std::chrono::seconds(5);
 
-using postgres::Outcome;
-
 constexpr std::int64_t kPageRows = 2'000, kPageBytes = 1 << 20;
 
-// It is {states | specs, Key, Part, Done, Total}, and names the last row that was read.
+// It is {states | specs, Key, Part, Done, Total, Snapshot}, and names the last row that was read.
 struct PageCursor {
   bool in_specs = false;
   Bytes key, part;
   std::int64_t done = 0, total = 0;
+  Bytes snapshot = {};  // empty: each page has its own
 
   Term to_term() const {
     return tuple(atom(in_specs ? "specs" : "states"), Term::binary(key), Term::binary(part),
-                 integer(done), integer(total));
+                 integer(done), integer(total), Term::binary(snapshot));
   }
 };
 
 std::optional<PageCursor> read_page_cursor(const Term& term) {
   if (term.is_atom("start")) return PageCursor{};
-  if (!term.is_tuple(5) || !term[1].is_binary() || !term[2].is_binary()) return std::nullopt;
-  return PageCursor{term[0].is_atom("specs"), Bytes(term[1].bytes()), Bytes(term[2].bytes()),
-                    term[3].as_int64().value_or(0), term[4].as_int64().value_or(0)};
+  if (!term.is_tuple(6) || !term[5].is_binary() || !term[1].is_binary() || !term[2].is_binary())
+    return std::nullopt;
+  return PageCursor{term[0].is_atom("specs"),       Bytes(term[1].bytes()),
+                    Bytes(term[2].bytes()),         term[3].as_int64().value_or(0),
+                    term[4].as_int64().value_or(0), Bytes(term[5].bytes())};
 }
 
 sql::Transaction read_page(const PageCursor& cursor) {
@@ -73,7 +74,8 @@ Result<Term> record_of(const postgres::Scanned& row, bool is_spec) {
 }
 
 StoreResult page_of(PageCursor cursor, const Outcome& outcome) {
-  if (outcome.results.size() > 2) cursor.total = outcome.row(2)->bigint(0);
+  if (!cursor.snapshot.empty() && outcome.row(1)->bytes(1) != cursor.snapshot)
+    return StoreResult::permanent("the snapshot in PostgreSQL has ended: run the backup again");
   std::vector<Term> records;
   for (const postgres::Scanned& row : rows_of_page(cursor, outcome)) {
     const Result<Term> record = record_of(row, cursor.in_specs);
@@ -83,7 +85,8 @@ StoreResult page_of(PageCursor cursor, const Outcome& outcome) {
     ++cursor.done;
   }
   const bool is_done = outcome.results[0].empty() && cursor.in_specs;
-  if (outcome.results[0].empty()) cursor = {true, {}, {}, cursor.done, cursor.total};
+  if (outcome.results[0].empty())
+    cursor = {true, {}, {}, cursor.done, cursor.total, cursor.snapshot};
   const Term next =
       is_done ? tuple(atom("done"), integer(outcome.row(1)->bigint(0) + 1)) : cursor.to_term();
   return StoreResult::ok(Term::list(std::move(records)), next, integer(cursor.done),
@@ -277,9 +280,32 @@ void PostgresStore::claim_epoch(ProcessContext& context, const ChildKey& child, 
                             std::move(then)});
 }
 
-// A deletion that is not confirmed in time still takes place, since the child has ended already.
+std::optional<postgres::ClaimId> PostgresStore::last_claim(const Term& name) const {
+  if (const auto own = holdings_.find(name); own != holdings_.end())
+    return postgres::ClaimId{own->second.claim, own->second.hop};
+  for (const auto* const claims : {&released_, &released_before_})
+    if (const auto found = claims->find(name); found != claims->end()) return found->second;
+  return std::nullopt;
+}
+
 void PostgresStore::remove(ProcessContext& context, const ChildKey& child, Answer then) {
   const Term name = name_of(child);
+  const auto own = holdings_.find(name);
+  const bool is_void = own != holdings_.end() && own->second.phase == Phase::lost;
+  remove(context, name, is_void ? std::nullopt : last_claim(name), std::move(then));
+}
+
+void PostgresStore::remove_ended(ProcessContext& context, const ChildKey& child) {
+  const Term name = name_of(child);
+  remove(context, name, last_claim(name).value_or(postgres::ClaimId{}), {});
+}
+
+// A deletion that is not confirmed in time still takes place, since the child has ended already.
+// Without `claim`, it ends the one that the database names while the caller waits.
+void PostgresStore::remove(ProcessContext& context, const Term& name,
+                           std::optional<postgres::ClaimId> claim, Answer then) {
+  released_.erase(name);
+  released_before_.erase(name);
   erase(name);
   read_ahead_.erase(name);
   const auto conclude = [this, name](ProcessContext& in, const Outcome& outcome) {
@@ -288,12 +314,19 @@ void PostgresStore::remove(ProcessContext& context, const ChildKey& child, Answe
     const bool is_known = outcome.attempt == postgres::Attempt::first;
     return StoreResult(is_known ? StoreError::running : StoreError::not_replicated);
   };
-  session_.submit(
-      context, {.statements = postgres::remove(row_key(name).digest, takeover(context.time().now)),
-                .conclude = conclude,
-                .answer = std::move(then),
-                .timeout = postgres::kWriteTimeout,
-                .outlasts_timeout = true});
+  const Bytes key = row_key(name).digest;
+  const postgres::Takeover how = takeover(context.time().now);
+  postgres::Request request{
+      .statements = claim ? postgres::remove(key, how, *claim) : postgres::current_claim(key),
+      .conclude = conclude,
+      .answer = std::move(then),
+      .timeout = postgres::kWriteTimeout,
+      .outlasts_timeout = true};
+  if (!claim)
+    request.sequel = [key, how](const Outcome& outcome) {
+      return postgres::remove(key, how, postgres::current_claim_result(outcome.results));
+    };
+  session_.submit(context, std::move(request));
 }
 
 // The cursor is the last key that was read.
@@ -317,8 +350,12 @@ void PostgresStore::list_ids(ProcessContext& context, const Term& supervisor, co
                 {{std::move(statement)}, conclude, std::move(then), postgres::kWriteTimeout});
 }
 
+// A long snapshot keeps deleted rows in the index, which makes this slow. So it runs beside the
+// saves, unless the server has no connection to spare.
 void PostgresStore::due(ProcessContext& context, store::DueTime until, const store::DueRow& after,
                         std::size_t count, DuePage then) {
+  if (session_.outage() || session_.identity().empty())
+    return then(context, Error{"PostgreSQL is not available"});
   const auto page = std::make_shared<std::vector<Due>>();
   const auto conclude = [page](ProcessContext&, const Outcome& outcome) {
     for (auto& [row, label] : postgres::due_result(outcome.results)) {
@@ -333,8 +370,14 @@ void PostgresStore::due(ProcessContext& context, store::DueTime until, const sto
     if (result) then(in, std::exchange(*page, {}));
     else then(in, Error{"PostgreSQL has not answered: " + to_text(result.to_term(), 200)});
   };
-  session_.submit(context, {postgres::due(until, after, static_cast<std::int64_t>(count)), conclude,
-                            answer, postgres::kWriteTimeout});
+  const bool is_refused = scans_.outage() && scans_.outage()->is_refused;
+  if (is_refused) scans_.submit(context, {.statements = {{"select"}}, .timeout = kReadTimeout});
+  (is_refused ? session_ : scans_)
+      .submit(context, {.statements = postgres::due(until, after, static_cast<std::int64_t>(count)),
+                        .conclude = conclude,
+                        .answer = answer,
+                        .timeout = 2 * postgres::kWriteTimeout,
+                        .is_repeatable = false});
 }
 
 // ---- for handoffs ----------------------------------------------------------------------------
@@ -641,6 +684,7 @@ void PostgresStore::tick(ProcessContext& context) {
   for (Contended& start : std::exchange(contended_, {}))
     if (is_in_table(name_of(start.child))) claim(context, std::move(start));
   const Instant now = context.time().now;
+  released_before_ = std::exchange(released_, {});
   std::erase_if(read_ahead_, [now](const auto& each) { return each.second.until <= now; });
   std::vector<postgres::Released> released;
   for (const auto& [name, due] : std::exchange(to_review_, {})) {
@@ -659,6 +703,7 @@ void PostgresStore::review(ProcessContext& context, const Term& name,
   if (!is_in_table(name)) {
     const bool is_on_demand = tables_.is_on_demand({name[0], name[1]});
     released.push_back({row_key(name).digest, is_on_demand && !own.was_offered});
+    if (own.phase != Phase::lost && !own.was_offered) released_[name] = {own.claim, own.hop};
     erase(name);
   } else if (own.phase == Phase::offered || own.phase == Phase::doubted) {
     renew(context, name, own);
@@ -689,7 +734,21 @@ void PostgresStore::submit_for_backup(ProcessContext& context, postgres::Session
   request.timeout = 4 * postgres::kWriteTimeout;
   request.answer = std::move(then);
   request.subject = "backup";
+  request.is_repeatable = false;  // A late import would overwrite what was saved since.
   session.submit(context, std::move(request));
+}
+
+void PostgresStore::open_snapshot(ProcessContext& context, Reads, Answer then) {
+  if (!backup_.begin_snapshot(context.time().now))
+    return then(context, StoreResult(tuple(atom("wait"), binary("another backup uses this node"))));
+  const auto conclude = [](ProcessContext&, const Outcome& outcome) {
+    const PageCursor first{
+        false, {}, {}, 0, outcome.row(0)->bigint(0), Bytes(outcome.row(1)->bytes(1))};
+    return StoreResult::ok(first.to_term());
+  };
+  submit_for_backup(context, backup_,
+                    {{{postgres::kCountRecords}, {postgres::kLastEpoch}}, conclude},
+                    std::move(then));
 }
 
 void PostgresStore::export_page(ProcessContext& context, const Term& position, Answer then) {
@@ -697,11 +756,14 @@ void PostgresStore::export_page(ProcessContext& context, const Term& position, A
   if (!cursor) return then(context, StoreResult::permanent("no cursor: " + to_text(position, 100)));
   postgres::Request request{read_page(*cursor)};
   request.statements.push_back({postgres::kLastEpoch});
-  if (position.is_atom()) request.statements.push_back({postgres::kCountRecords});
-  request.conclude = [cursor](ProcessContext&, const Outcome& outcome) {
-    return page_of(*cursor, outcome);
+  const bool has_snapshot = !cursor->snapshot.empty();
+  request.conclude = [=, this](ProcessContext&, const Outcome& outcome) {
+    StoreResult page = page_of(*cursor, outcome);
+    const bool is_last = !page || (cursor->in_specs && outcome.results[0].empty());
+    if (is_last && outcome.row(1)->bytes(1) == cursor->snapshot) backup_.end_snapshot();
+    return page;
   };
-  submit_for_backup(context, scans_, std::move(request), std::move(then));
+  submit_for_backup(context, has_snapshot ? backup_ : scans_, std::move(request), std::move(then));
 }
 
 void PostgresStore::reserve_epochs(ProcessContext& context, Epoch epoch, Answer then) {
@@ -716,6 +778,7 @@ void PostgresStore::import(ProcessContext& context, std::span<const BackupRecord
                            Overwrite overwrite, Answer then) {
   postgres::Request request;
   request.statements.push_back({postgres::kOutwaitWriters});
+  std::vector<std::size_t> ends;  // of each record's statements
   std::vector<postgres::RowKey> keys;
   for (const BackupRecord& record : records) {
     const Term name = name_of(record.child);
@@ -727,12 +790,13 @@ void PostgresStore::import(ProcessContext& context, std::span<const BackupRecord
             ? postgres::import_state(key, external_form(name), record.value, mode, record.side_rows)
             : postgres::import_spec(key.name, external_form(name), *record.value.bytes, mode);
     for (sql::Statement& each : statements) request.statements.push_back(std::move(each));
+    ends.push_back(request.statements.size());
   }
-  request.conclude = [this, keys](ProcessContext& in, const Outcome& outcome) {
+  request.conclude = [this, keys, ends](ProcessContext& in, const Outcome& outcome) {
     refresh(in, keys);
     std::size_t skipped = 0;
-    for (std::size_t i = 1; i < outcome.results.size(); i += postgres::kStatementsOfAnImport)
-      if (!postgres::is_imported(outcome.results.subspan(i))) ++skipped;
+    for (const std::size_t end : ends)
+      if (!postgres::is_imported(outcome.results.first(end))) ++skipped;
     return StoreResult::ok(Term::unsigned_integer(skipped));
   };
   submit_for_backup(context, session_, std::move(request), std::move(then));

@@ -9,6 +9,7 @@
 //   - A claim that has been offered is renewed before its member writes or offers it again. That
 //     voids the hop, so either the source or the target goes on, and never both.
 //   - A child that has left the supervisor's table is released.
+//   - A deletion names the claim that it ends, so a late one spares what a later holder has saved.
 //   - An instance whose claim is lost is terminated.
 #pragma once
 
@@ -31,13 +32,14 @@ class PostgresStore final : public Store {
  public:
   PostgresStore(const MemberSettings& settings, const CurrentView& views, const ChildTables& tables,
                 ChildHolders& holders, postgres::Session& session, postgres::Session& scans,
-                DatabaseLists& lists)
+                postgres::Session& backup, DatabaseLists& lists)
       : settings_(settings),
         views_(views),
         tables_(tables),
         holders_(holders),
         session_(session),
         scans_(scans),
+        backup_(backup),
         lists_(lists) {}
 
   // Takes up the claims of the previous port program.
@@ -69,9 +71,11 @@ class PostgresStore final : public Store {
   void end(const ChildKey&, Role) override;
   void adopt(ProcessContext&, const ChildKey&, const Term& lineage, const Term& claim) override;
   void remove(ProcessContext&, const ChildKey&, Answer) override;
+  void remove_ended(ProcessContext&, const ChildKey&) override;
   void read(ProcessContext&, const ChildKey&, Answer) override;
   void list_ids(ProcessContext&, const Term& supervisor, const Term& cursor, Answer) override;
   void due(ProcessContext&, store::DueTime, const store::DueRow&, std::size_t, DuePage) override;
+  void open_snapshot(ProcessContext&, Reads, Answer) override;
   void export_page(ProcessContext&, const Term& cursor, Answer) override;
   void reserve_epochs(ProcessContext&, Epoch, Answer) override;
   void import(ProcessContext&, std::span<const BackupRecord>, Overwrite, Answer) override;
@@ -132,6 +136,8 @@ class PostgresStore final : public Store {
   std::optional<Serial> begin_request(ProcessContext&, const ChildKey&, Role, Answer&);
   StoreResult superseded(ProcessContext&, const Term& name, Serial);
   void submit_for_backup(ProcessContext&, postgres::Session&, postgres::Request, Answer);
+  std::optional<postgres::ClaimId> last_claim(const Term& name) const;
+  void remove(ProcessContext&, const Term& name, std::optional<postgres::ClaimId>, Answer);
   void set_epoch(const Term& name, Holding&, Epoch);
   StoreResult restored(ProcessContext&, const Term& name, const Term& part, Serial,
                        const postgres::Record&);
@@ -160,8 +166,11 @@ class PostgresStore final : public Store {
   ChildHolders& holders_;
   postgres::Session& session_;
   postgres::Session& scans_;  // for reads that may be slow
+  postgres::Session& backup_;
   DatabaseLists& lists_;
   std::unordered_map<Term, Holding> holdings_;  // by {Supervisor, Id}
+  // The claims that were released since the last tick, and in the period before.
+  std::unordered_map<Term, postgres::ClaimId> released_, released_before_;
   std::unordered_map<Term, Candidate> candidates_;
   std::unordered_map<Term, ReadAhead> read_ahead_;
   std::unordered_map<Term, Instant>

@@ -30,11 +30,10 @@ std::vector<sql::Parameter> takeover_parameters(const std::string& name, Takeove
           sql::bigint(takeover.after_server_start.count())};
 }
 
-sql::Statement prepare_import(const std::string& name, std::string label, Overwrite overwrite,
-                              std::string part = {}) {
-  return {kPrepareImport,
-          {sql::bytea(name), sql::bytea(std::move(label)),
-           sql::boolean(overwrite == Overwrite::yes), sql::bytea(std::move(part))}};
+sql::Statement prepare_import(const std::string& name, std::string label, Overwrite overwrite) {
+  return {
+      kPrepareImport,
+      {sql::bytea(name), sql::bytea(std::move(label)), sql::boolean(overwrite == Overwrite::yes)}};
 }
 
 template <class Field>
@@ -170,20 +169,36 @@ sql::Transaction commit(const store::Key& key, const store::Value& state,
   return statements;
 }
 
-sql::Transaction remove(const std::string& name, Takeover takeover) {
-  return {{kDelete, takeover_parameters(name, takeover)}};
+sql::Transaction current_claim(const std::string& name) {
+  return {{kCurrentClaim, {sql::bytea(name)}}};
+}
+
+ClaimId current_claim_result(Replies replies) {
+  if (replies[0].empty()) return {};
+  return {replies[0][0].bigint(0), replies[0][0].bigint(1)};
+}
+
+sql::Transaction remove(const std::string& name, Takeover takeover, ClaimId since) {
+  sql::Statement statement{kDelete, takeover_parameters(name, takeover)};
+  statement.parameters.push_back(sql::bigint(since.claim));
+  statement.parameters.push_back(sql::bigint(since.hop));
+  return {std::move(statement)};
 }
 
 sql::Transaction import_state(const store::Key& key, std::string label, const store::Value& state,
                               Overwrite overwrite, std::span<const store::SideRow> rows) {
   const auto due = [](const store::SideRow& row) { return as_bigint(row.due).value; };
   const auto sum = [&](const store::SideRow& row) { return sealed(key, store::checksum_of(row)); };
-  return {prepare_import(key.name, std::move(label), overwrite, key.part),
-          {kImportState,
-           {sql::bytea(key.name), sql::bytea(key.part), sql::bytea(*state.bytes),
-            sql::bytea(sealed(key, state.checksum)), sql::boolean(overwrite == Overwrite::yes),
-            column_of(rows, &store::SideRow::name), column_of(rows, due),
-            column_of(rows, &store::SideRow::bytes), column_of(rows, sum)}}};
+  sql::Transaction statements{prepare_import(key.name, std::move(label), overwrite)};
+  if (overwrite == Overwrite::yes)
+    statements.push_back({kEraseSideRows, {sql::bytea(key.name), sql::bytea(key.part)}});
+  statements.push_back(
+      {kImportState,
+       {sql::bytea(key.name), sql::bytea(key.part), sql::bytea(*state.bytes),
+        sql::bytea(sealed(key, state.checksum)), sql::boolean(overwrite == Overwrite::yes),
+        column_of(rows, &store::SideRow::name), column_of(rows, due),
+        column_of(rows, &store::SideRow::bytes), column_of(rows, sum)}});
+  return statements;
 }
 
 sql::Transaction import_spec(const std::string& name, std::string label, std::string spec,

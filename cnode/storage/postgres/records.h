@@ -102,18 +102,24 @@ sql::Transaction commit(const store::Key&, const store::Value&, const store::Sid
 sql::Statement batched_commit(const store::Key&, const store::Value&);
 inline bool is_committed(Replies replies) { return !replies[0].empty(); }
 
-// Deletes all that is stored under the name, unless another member holds it.
-sql::Transaction remove(const std::string& name, Takeover);
+// It changes whenever the child gets another holder. The default matches no child.
+struct ClaimId {
+  std::int64_t claim = -1, hop = 0;
+};
+sql::Transaction current_claim(const std::string& name);
+ClaimId current_claim_result(Replies);
+
+// Deletes all that is stored under the name, unless another member holds it or has held it since.
+sql::Transaction remove(const std::string& name, Takeover, ClaimId since = {});
 inline bool is_removed(Replies replies) { return replies[0].empty(); }
 
 // These write a record of a backup. Overwriting drops a damaged epoch and the state's side rows,
 // and fences the holder. A spec is never replaced.
 enum class Overwrite : bool { no, yes };
-inline constexpr std::size_t kStatementsOfAnImport = 2;
 sql::Transaction import_state(const store::Key&, std::string label, const store::Value&, Overwrite,
                               std::span<const store::SideRow> = {});
 sql::Transaction import_spec(const std::string& name, std::string label, std::string spec,
                              Overwrite);
-inline bool is_imported(Replies replies) { return !replies[1].empty(); }
+inline bool is_imported(Replies replies) { return !replies.back().empty(); }
 
 }  // namespace supervisorring::postgres

@@ -39,6 +39,10 @@ struct Request {
   // The requests of one subject keep their order. By default it is the first parameter if that is
   // a bytea, and so the key of a child.
   std::string subject = {};
+  // False: it is not sent again once its outcome was lost or its time is up.
+  bool is_repeatable = true;
+  // If it is set, the statements only read, and it returns those that take their place.
+  std::function<sql::Transaction(const Outcome&)> sequel = {};
 };
 
 }  // namespace supervisorring::postgres

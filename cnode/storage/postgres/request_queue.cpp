@@ -42,11 +42,14 @@ void RequestQueue::tick(ProcessContext& context) {
   const auto time_out = [&](Queued& each, bool is_sent) {
     if (!each.until || *each.until > now) return false;
     each.until.reset();
-    const bool stays =
-        is_sent || each.attempt == Attempt::repeated || each.request.outlasts_timeout;
-    answers.emplace_back(std::exchange(each.request.answer, {}),
-                         stays ? StoreError::not_replicated : StoreError::store_unavailable);
-    return !stays;
+    const bool may_take_effect =
+        !each.request.sequel &&
+        (is_sent || each.attempt == Attempt::repeated || each.request.outlasts_timeout);
+    answers.emplace_back(
+        std::exchange(each.request.answer, {}),
+        may_take_effect ? StoreError::not_replicated : StoreError::store_unavailable);
+    each.is_abandoned = !may_take_effect || !each.request.is_repeatable;
+    return each.is_abandoned;
   };
   for (Queued& each : sent_) time_out(each, true);
   for (auto each = waiting_.begin(); each != waiting_.end();)
@@ -87,6 +90,7 @@ void RequestQueue::choose(Standing standing) {
       if (!subject.empty()) passed.insert(subject);
       continue;
     }
+    if (each->request.sequel) passed.insert(subject);
     bytes += bytes_of(each->request);
     most = std::min(most, each->company);
     sent_.splice(sent_.end(), waiting_, each);
@@ -132,17 +136,26 @@ void RequestQueue::committed(ProcessContext& context, const sql::Results& result
     if (each.request.by_arrays && each.position == 1)
       for (const sql::Row& row : results.at(each.statement))
         written.emplace(each.statement, row.bigint(0));
-  for (const Queued& each : std::exchange(sent_, {})) {
-    const Request& request = each.request;
+  Queue continued;
+  for (Queued& each : std::exchange(sent_, {})) {
+    Request& request = each.request;
     const auto first = results.begin() + static_cast<std::ptrdiff_t>(each.statement);
     const sql::Rows one(written.count({each.statement, each.position}));
     const Outcome outcome{
         request.by_arrays ? std::span(&one, 1) : std::span(first, request.statements.size()),
         each.attempt};
+    if (request.sequel) {
+      request.statements = std::exchange(request.sequel, {})(outcome);
+      each.attempt = Attempt::first;
+      continued.push_back(std::move(each));
+      continue;
+    }
     const StoreResult answer =
         request.conclude ? request.conclude(context, outcome) : StoreResult::ok();
     if (request.answer) request.answer(context, answer);
   }
+  sent_ = std::move(continued);
+  rolled_back();
 }
 
 bool RequestQueue::contended(std::size_t statement) {
@@ -158,27 +171,38 @@ bool RequestQueue::contended(std::size_t statement) {
   return suspects > 0;
 }
 
+// A request for which nobody waits, such as a release, has to succeed in the end.
 bool RequestQueue::refused(ProcessContext& context, std::size_t statement, const std::string& why) {
-  Queue culprits;
-  for (auto next = sent_.begin(); next != sent_.end();)
-    if (const auto each = next++; each->has(statement))
-      culprits.splice(culprits.end(), sent_, each);
+  const auto has_it = [&](const Queued& each) { return each.has(statement); };
+  const auto found = std::ranges::find_if(sent_, has_it);
+  if (std::ranges::count_if(sent_, has_it) != 1 ||
+      !(found->request.answer || found->request.timeout))
+    return contended(statement);
+  const Queued culprit = std::move(*found);
+  sent_.erase(found);
   rolled_back();
-  for (const Queued& each : culprits)
-    if (each.request.answer)
-      each.request.answer(context, each.attempt == Attempt::first
-                                       ? StoreResult::permanent("PostgreSQL: " + why)
-                                       : StoreError::not_replicated);
-  return !culprits.empty();
+  if (culprit.request.answer)
+    culprit.request.answer(context, culprit.attempt == Attempt::first
+                                        ? StoreResult::permanent("PostgreSQL: " + why)
+                                        : StoreError::not_replicated);
+  return true;
 }
 
 void RequestQueue::rolled_back() {
+  sent_.remove_if([](const Queued& each) { return each.is_abandoned; });
   waiting_.merge(sent_, [](const Queued& a, const Queued& b) { return a.number < b.number; });
 }
 
-void RequestQueue::outcome_lost() {
-  for (Queued& each : sent_) each.attempt = Attempt::repeated;
+void RequestQueue::outcome_lost(ProcessContext& context) {
+  std::vector<Request::Answer> answers;
+  for (Queued& each : sent_) {
+    each.attempt = Attempt::repeated;
+    if (each.request.is_repeatable) continue;
+    each.is_abandoned = true;
+    if (each.request.answer) answers.push_back(std::move(each.request.answer));
+  }
   rolled_back();
+  for (const Request::Answer& answer : answers) answer(context, StoreError::not_replicated);
 }
 
 }  // namespace supervisorring::postgres

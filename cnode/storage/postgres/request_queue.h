@@ -1,7 +1,7 @@
-// RequestQueue: decides which requests share a transaction, so that a locked row delays only the
-// requests of its subject.
+// RequestQueue: decides which requests share a transaction, so that a locked row or an error
+// affects only the requests of its subject.
 //
-// When a statement does not get a lock in time, its requests become suspects. Transactions of
+// When a statement fails, its requests become suspects. Transactions of
 // suspects take turns with those of the other requests, and each failure halves their size. A
 // suspect that has failed on its own is parked until the next tick.
 //
@@ -32,12 +32,13 @@ class RequestQueue {
   void append_chosen(sql::Transaction&);
 
   // One of these follows each transaction. Those with a `statement` return whether it belonged to a
-  // request.
+  // request. A failure of the commit itself may belong to any.
+  static constexpr std::size_t kCommit = SIZE_MAX;
   void committed(ProcessContext&, const sql::Results&);
   bool contended(std::size_t statement);
   bool refused(ProcessContext&, std::size_t statement, const std::string& why);
   void rolled_back();
-  void outcome_lost();
+  void outcome_lost(ProcessContext&);
 
  private:
   enum class Standing : std::uint8_t { ordinary, suspect, parked };
@@ -47,12 +48,14 @@ class RequestQueue {
     std::optional<Instant> until;
     Attempt attempt = Attempt::first;
     Standing standing = Standing::ordinary;
-    std::size_t company = 0;  // the most requests in its transaction
+    bool is_abandoned = false;  // It has been answered, and ends with its transaction.
+    std::size_t company = 0;    // the most requests in its transaction
     // While it is sent: its first statement, and its position in that one's arrays.
     std::size_t statement = 0;
     std::int64_t position = 0;
 
     bool has(std::size_t index) const {
+      if (index == kCommit) return !request.statements.empty();
       return index >= statement && index < statement + request.statements.size();
     }
   };

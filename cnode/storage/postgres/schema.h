@@ -164,8 +164,20 @@ inline constexpr const char* kReviseForPoolers = R"(
       execute function record_change();
   end $$)";
 
+// A table without a primary key needs this to be updated while a publication includes it.
+inline constexpr const char* kSetReplicaIdentity = R"(
+  do $$
+  begin
+    if (select relreplident = 'd' and pg_has_role(relowner, 'usage') from pg_class
+        where oid = 'supervisorring_store'::regclass) then
+      set local lock_timeout = '200ms';
+      alter table supervisorring_store replica identity full;
+    end if;
+  end $$)";
+
 // Each does nothing if it has been applied.
-inline constexpr std::array kMigrations{kCreateTables, kReviseTables, kReviseForPoolers};
+inline constexpr std::array kMigrations{kCreateTables, kReviseTables, kReviseForPoolers,
+                                        kSetReplicaIdentity};
 // Returns one statement that applies them, and grants what a member needs to the role, if any.
 std::string migration_script(std::string_view schema, std::string_view role);
 

@@ -1,7 +1,7 @@
 #include "storage/postgres/session.h"
 
 #include <algorithm>
-#include <array>
+#include <initializer_list>
 #include <utility>
 
 #include "storage/postgres/schema.h"
@@ -15,14 +15,29 @@ namespace {
 constexpr Duration kRenewalInterval = std::chrono::milliseconds(900);
 constexpr Duration kPollingInterval = std::chrono::milliseconds(400);
 constexpr Duration kScansStayOpen = std::chrono::seconds(5);
+constexpr Duration kSnapshotStaysOpen = std::chrono::seconds(60);
+constexpr Duration kComplaintInterval = std::chrono::seconds(10);
+// No transaction is delayed for this long, and `changes` keeps its rows for longer.
+constexpr std::chrono::seconds kNotableJump{30};
 
-// A deadlock, or a lock that was not granted in time.
-bool is_contention(const std::string& code) { return code.starts_with("40") || code == "55P03"; }
+enum class Failure : std::uint8_t {
+  contention,  // a deadlock, a lock timeout, or a cancelled statement
+  data,        // The request would fail again.
+  outage,      // The server takes no writes, or has lost the tables or the prepared statements.
+  other,       // It may pass, as a missing privilege does.
+};
 
-// The statement has failed because of its data, so others can succeed.
-bool is_about_data(const std::string& code) {
-  return std::ranges::any_of(std::array{"22", "23", "54", "XX"},
-                             [&](const char* kind) { return code.starts_with(kind); });
+Failure failure_of(const std::string& sqlstate) {
+  const auto is_in = [&](std::initializer_list<const char*> classes) {
+    return std::ranges::any_of(classes,
+                               [&](const char* each) { return sqlstate.starts_with(each); });
+  };
+  if (is_in({"40", "55P03", "57014"})) return Failure::contention;
+  if (is_in({"22", "23", "54", "P0", "XX"})) return Failure::data;
+  if (sqlstate.empty() ||
+      is_in({"08", "0A", "25", "26", "3D", "3F", "42P0", "42883", "53100", "57"}))
+    return Failure::outage;
+  return Failure::other;
 }
 
 // kFirstReceipt deletes the receipts of members that have been away for twice as long.
@@ -40,8 +55,15 @@ void Session::start(ProcessContext& context, MemberId member) {
 
 void Session::submit(ProcessContext& context, Request request) {
   requests_.add(std::move(request), context.time().now);
-  if (phase_ == Phase::closed && !is_member()) open();
+  if (phase_ == Phase::closed && !is_member() && !outage_) open();
   else send(context.time().now);
+}
+
+bool Session::begin_snapshot(Instant now) {
+  if (!requests_.is_empty()) return false;
+  if (phase_ == Phase::idle && (is_spent_ || now - committed_ >= kScansStayOpen)) close();
+  is_spent_ = false;
+  return phase_ == Phase::closed;
 }
 
 bool Session::may_take_over(Instant now) const {
@@ -52,8 +74,11 @@ void Session::tick(ProcessContext& context) {
   const Instant now = context.time().now;
   requests_.tick(context);
   const bool is_needed = is_member() ? !node_.empty() : !requests_.is_empty();
+  const bool is_unused =
+      is_spent_ || now - committed_ >=
+                       (options_.purpose == Purpose::backup ? kSnapshotStaysOpen : kScansStayOpen);
   if (phase_ == Phase::closed && is_needed) open();
-  else if (phase_ == Phase::idle && !is_needed && now - committed_ >= kScansStayOpen) close();
+  else if (phase_ == Phase::idle && !is_needed && is_unused) close();
   else send(now);
 }
 
@@ -71,14 +96,24 @@ sql::Transaction Session::begin(Phase phase) const {
 
 void Session::execute(Phase phase, sql::Transaction transaction) {
   for (sql::Statement& each : transaction)
-    each.parameters.insert(each.parameters.begin(),
-                           sql::bigint(static_cast<std::int64_t>(member_)));
+    if (!sql::begins_snapshot(each))
+      each.parameters.insert(each.parameters.begin(),
+                             sql::bigint(static_cast<std::int64_t>(member_)));
   phase_ = phase;
+  statements_ = transaction.size();
   connection_.execute(std::move(transaction));
 }
 
-void Session::append_renewal(sql::Transaction& transaction, Instant now) {
-  renewing_ = Renewal{now, transaction.size()};
+void Session::begin_renewal(sql::Transaction& transaction, Instant now) {
+  renewing_ = Renewal{now, transaction.size(), 0};
+  const auto elapsed = std::chrono::duration_cast<std::chrono::milliseconds>(now - renewed_);
+  transaction.push_back({kFollowClock,
+                         {sql::bigint(server_time_.count()), sql::bigint(elapsed.count()),
+                          sql::bigint(kLease.count())}});
+}
+
+void Session::append_renewal(sql::Transaction& transaction) {
+  renewing_->lease = transaction.size();
   transaction.push_back({kRenewLease,
                          {sql::text(node_), sql::bigint(kLease.count()), sql::boolean(is_pooled_),
                           sql::text(options_.cluster)}});
@@ -88,15 +123,17 @@ void Session::append_renewal(sql::Transaction& transaction, Instant now) {
 void Session::send(Instant now) {
   if (phase_ != Phase::idle) return;
   const bool renews =
-      is_member() && now - renewed_ >= (is_pooled_ ? kPollingInterval : kRenewalInterval);
+      is_member() && (std::exchange(must_poll_, false) ||
+                      now - renewed_ >= (is_pooled_ ? kPollingInterval : kRenewalInterval));
   // Requests that keep failing must not cost the lease.
   const bool has_requests = !(renews && was_aborted_) && requests_.choose();
   if (!has_requests && !renews) return;
   sql::Transaction transaction = begin(Phase::busy);
   renewing_.reset();
   if (renews) {
+    begin_renewal(transaction, now);
     transaction.push_back({kEndSessions, {sql::boolean(false)}});
-    append_renewal(transaction, now);
+    append_renewal(transaction);
     if (is_pooled_) transaction.push_back({kReadChanges, {sql::text(changes_cursor_)}});
   }
   if (requests_.expects_locks()) transaction.push_back({kWaitBriefly});
@@ -113,7 +150,7 @@ void Session::handle(ProcessContext& context, const sql::Event& event) {
   if (const auto* news = std::get_if<sql::Notified>(&event)) {
     listener_.notified(context, news->payloads);
   } else if (const auto* end = std::get_if<sql::Lost>(&event)) {
-    requests_.outcome_lost();
+    requests_.outcome_lost(context);
     lost(context, end->why);
   } else if (const auto* abort = std::get_if<sql::Aborted>(&event)) {
     if (phase_ == Phase::busy) aborted(context, *abort);
@@ -148,9 +185,9 @@ void Session::concluded(ProcessContext& context, const sql::Results& results) {
   if (std::exchange(outage_, std::nullopt) && is_member())
     context.log(LogLevel::notice, "PostgreSQL is available again");
   if (const auto renewal = renewing_) {
-    const bool has_lapsed = !has_lease(now);
+    const bool has_lapsed = !has_lease(now) || has_clock_jumped(context, *renewal, results);
     renewed(*renewal, results, now);
-    if (is_pooled_) pass_on_changes(context, results.at(renewal->statement + 2));
+    if (is_pooled_) pass_on_changes(context, results.at(renewal->lease + 2));
     if (has_lapsed) {
       patient_until_ = now + kLease;
       listener_.resumed(context);
@@ -160,13 +197,26 @@ void Session::concluded(ProcessContext& context, const sql::Results& results) {
   phase_ = Phase::idle;
 }
 
+bool Session::has_clock_jumped(ProcessContext& context, const Renewal& renewal,
+                               const sql::Results& results) const {
+  const sql::Rows& rows = results.at(renewal.clock);
+  if (rows.empty()) return false;
+  const auto jump = std::chrono::round<std::chrono::seconds>(
+      std::chrono::milliseconds(rows[0].bigint(0)) - server_time_ - (renewal.sent - renewed_));
+  if (std::chrono::abs(jump) < kNotableJump) return false;
+  context.log(LogLevel::warning,
+              "the clock of PostgreSQL has jumped by " + std::to_string(jump.count()) + " s");
+  return true;
+}
+
 void Session::renewed(const Renewal& renewal, const sql::Results& results, Instant now) {
   renewed_ = renewal.sent;
-  for (const sql::Row& row : results.at(renewal.statement))
+  for (const sql::Row& row : results.at(renewal.clock))
+    server_time_ = std::chrono::milliseconds(row.bigint(0));
+  for (const sql::Row& row : results.at(renewal.lease))
     if (row.bigint(0) > least_epoch(now)) least_epoch_ = row.bigint(0), least_epoch_at_ = now;
   live_nodes_.clear();
-  for (const sql::Row& row : results.at(renewal.statement + 1))
-    live_nodes_.emplace_back(row.bytes(0));
+  for (const sql::Row& row : results.at(renewal.lease + 1)) live_nodes_.emplace_back(row.bytes(0));
 }
 
 void Session::pass_on_changes(ProcessContext& context, const sql::Rows& rows) {
@@ -178,13 +228,24 @@ void Session::pass_on_changes(ProcessContext& context, const sql::Rows& rows) {
 
 void Session::aborted(ProcessContext& context, const sql::Aborted& abort) {
   was_aborted_ = true;
-  if (is_contention(abort.code)) {
-    if (!requests_.contended(abort.statement) && !has_lease(context.time().now))
-      return lost(context, abort.why);
-  } else if (is_about_data(abort.code) && requests_.refused(context, abort.statement, abort.why)) {
-    context.log(LogLevel::error, "PostgreSQL has refused a request: " + abort.why);
-  } else {
+  const Instant now = context.time().now;
+  const Failure failure = failure_of(abort.code);
+  const bool blames_commit = abort.statement >= statements_ && failure == Failure::data;
+  const std::size_t statement =
+      blames_commit ? RequestQueue::kCommit : std::min(abort.statement, statements_);
+  if (options_.purpose == Purpose::backup) {
+    requests_.refused(context, RequestQueue::kCommit, abort.why);
+    return close();
+  }
+  if (failure == Failure::outage) return lost(context, abort.why);
+  const bool is_of_request = failure == Failure::data
+                                 ? requests_.refused(context, statement, abort.why)
+                                 : requests_.contended(statement);
+  if (!is_of_request && (failure != Failure::contention || !has_lease(now)))
     return lost(context, abort.why);
+  if (!abort.code.starts_with("40") && abort.code != "55P03" && now >= next_complaint_) {
+    next_complaint_ = now + kComplaintInterval;
+    context.log(LogLevel::error, "PostgreSQL has refused a request: " + abort.why);
   }
   phase_ = Phase::idle;
 }
@@ -196,12 +257,13 @@ void Session::close() {
 }
 
 void Session::lost(ProcessContext& context, const std::string& why) {
+  const bool is_refused = phase_ == Phase::connecting;
   close();
   live_nodes_.clear();
   if (!outage_ || outage_->why != why)
     context.log(LogLevel::warning, std::string("PostgreSQL is not available") +
-                                       (is_member() ? ": " : " for a backup or listing: ") + why);
-  outage_ = Outage{why, outage_ ? outage_->since : context.time().now};
+                                       (is_member() ? ": " : " for a backup or scan: ") + why);
+  outage_ = Outage{why, outage_ ? outage_->since : context.time().now, is_refused};
 }
 
 // ---- opening ---------------------------------------------------------------------------------
@@ -213,6 +275,9 @@ void Session::open() {
 
 void Session::connected(const sql::Opened& opened) {
   is_pooled_ = opened.is_pooled;
+  if (options_.purpose == Purpose::backup)
+    return execute(Phase::finding,
+                   {{sql::kBeginSnapshot}, configuration(Phase::finding), {kLimitSnapshot}});
   execute(Phase::finding,
           {configuration(Phase::finding), {kFindTables, {sql::text(options_.schema)}}});
 }
@@ -261,7 +326,7 @@ void Session::inspected(ProcessContext& context, const sql::Row& row) {
     return refuse_tables(context, "have been replaced");
   if (row.bigint(1) == 1) {
     sql::Transaction transaction = begin(Phase::migrating);
-    transaction.push_back({kRaiseVersion});
+    transaction.insert(transaction.end(), {{kSetReplicaIdentity}, {kRaiseVersion}});
     return execute(Phase::migrating, std::move(transaction));
   }
   if (row.bigint(1) != 2)
@@ -289,6 +354,7 @@ std::int64_t Session::least_epoch(Instant now) const {
 
 void Session::register_member(Instant now) {
   sql::Transaction transaction = begin(Phase::registering);
+  begin_renewal(transaction, now);
   transaction.insert(transaction.end(), {{kWaitLong}, {kEndSessions, {sql::boolean(true)}}});
   if (!is_pooled_) transaction.insert(transaction.end(), {{kLockMember}, {kListen}});
   transaction.push_back({kLockSchema});
@@ -296,7 +362,7 @@ void Session::register_member(Instant now) {
   if (identity_.empty() && !options_.cluster.empty())
     transaction.push_back({kCheckCluster, {sql::text(options_.cluster)}});
   transaction.push_back({kRaiseEpochs, {sql::bigint(least_epoch(now))}});
-  append_renewal(transaction, now);
+  append_renewal(transaction);
   transaction.push_back({kFirstReceipt});
   execute(Phase::registering, std::move(transaction));
 }
@@ -315,7 +381,8 @@ void Session::registered(ProcessContext& context, const sql::Results& results) {
 }
 
 void Session::opening_failed(ProcessContext& context, const sql::Aborted& abort) {
-  if (abort.code == "42501") return lost(context, abort.why + kMigrationRemedy);
+  if (abort.code == "42501" || abort.code == "55000")
+    return lost(context, abort.why + kMigrationRemedy);
   if (abort.code == "55P03" && phase_ == Phase::migrating)
     return lost(context, "the upgrade of its tables waits for a long transaction, such as pg_dump");
   lost(context, abort.why);

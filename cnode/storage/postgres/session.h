@@ -10,7 +10,7 @@
 //   - Requests are sent only once no earlier transaction can commit. Those whose outcome was lost
 //     are then executed again.
 //   - A request that is answered `store_unavailable` has not taken effect and never will. One that
-//     is answered `not_replicated` stays in the queue.
+//     is answered `not_replicated` stays in the queue if it is repeatable.
 //   - Behind a pooler, no setting or lock outlasts its transaction.
 //   - A member whose transactions the server has lost goes on under a new id, without its claims.
 //
@@ -33,8 +33,12 @@ inline MemberId draw_member_id(ProcessContext& context) {
   return MemberId{static_cast<std::int64_t>(context.random() >> 2)};
 }
 
-// The session for scans only reads. It has no lease, and is open only while it is used.
-enum class Purpose : bool { member, scans };
+// All but the first only read. They have no lease, and are open only while they are used.
+enum class Purpose : std::uint8_t {
+  member,
+  scans,
+  backup,  // Each of its connections reads one snapshot.
+};
 
 class Session {
  public:
@@ -59,6 +63,7 @@ class Session {
   struct Outage {
     std::string why;
     Instant since;
+    bool is_refused = false;  // The last connection could not be opened.
   };
 
   Session(sql::Connection& connection, Options options, Listener& listener)
@@ -69,6 +74,12 @@ class Session {
   void handle(ProcessContext&, const sql::Event&);
   void tick(ProcessContext&);  // twice a second
   void forget_callers() { requests_.clear(); }
+  // The next transaction fetches what others have announced so far.
+  void poll_soon() { must_poll_ = true; }
+  // For the purpose `backup`. The next request gets a new snapshot, unless this returns false
+  // because the last one is still being read.
+  bool begin_snapshot(Instant now);
+  void end_snapshot() { is_spent_ = true; }
 
   const std::optional<Outage>& outage() const { return outage_; }
   // It names the database and schema, and is empty until the first connection.
@@ -95,7 +106,7 @@ class Session {
   };
   struct Renewal {
     Instant sent;
-    std::size_t statement;
+    std::size_t clock, lease;  // the positions of kFollowClock and kRenewLease
   };
   // Another member may have created the tables just after this one looked.
   static constexpr std::uint64_t kQuietMisses = 4;
@@ -104,7 +115,8 @@ class Session {
   sql::Statement configuration(Phase) const;
   sql::Transaction begin(Phase) const;
   void execute(Phase, sql::Transaction);
-  void append_renewal(sql::Transaction&, Instant now);
+  void begin_renewal(sql::Transaction&, Instant now);
+  void append_renewal(sql::Transaction&);
 
   void open();
   void connected(const sql::Opened&);
@@ -120,6 +132,7 @@ class Session {
   void send(Instant now);
   void committed(ProcessContext&, const sql::Results&);
   void concluded(ProcessContext&, const sql::Results&);
+  bool has_clock_jumped(ProcessContext&, const Renewal&, const sql::Results&) const;
   void renewed(const Renewal&, const sql::Results&, Instant now);
   void pass_on_changes(ProcessContext&, const sql::Rows&);
   void aborted(ProcessContext&, const sql::Aborted&);
@@ -135,10 +148,13 @@ class Session {
   RequestQueue requests_;
   std::optional<Outage> outage_;
   std::uint64_t misses_ = 0;
-  bool is_pooled_ = false, was_aborted_ = false;
+  bool is_pooled_ = false, was_aborted_ = false, must_poll_ = false, is_spent_ = false;
+  std::size_t statements_ = 0;  // in the open transaction
+  Instant next_complaint_{};
   std::optional<Renewal> renewing_;  // in the open transaction
   Instant renewed_{}, patient_until_{}, committed_{};
-  std::int64_t receipt_ = 0;  // the last that the server has acknowledged
+  std::chrono::milliseconds server_time_{};  // at `renewed_`
+  std::int64_t receipt_ = 0;                 // the last that the server has acknowledged
   std::string server_start_, changes_cursor_;
   std::int64_t least_epoch_ = 0;  // at `least_epoch_at_`
   Instant least_epoch_at_{};

@@ -3,6 +3,9 @@
 // A member is alive while its lease has not expired. One with a connection of its own must also
 // hold the advisory lock on its id, so its death shows at once. One behind a pooler has that lock
 // and its settings only within each transaction, and polls `changes` in place of LISTEN.
+//
+// Leases are times of the server's clock, and kFollowClock moves them when that is set. Until then,
+// a member whose own lease seems to have expired does not believe that of another.
 #pragma once
 
 namespace supervisorring::postgres {
@@ -26,6 +29,9 @@ inline constexpr const char* kConfigure = R"(
 
 inline constexpr const char* kWaitBriefly = "select set_config('lock_timeout', '2ms', true)";
 inline constexpr const char* kWaitLong = "select set_config('lock_timeout', '3s', true)";
+// A member that hangs during a backup must not hold back the vacuum for ever.
+inline constexpr const char* kLimitSnapshot =
+    "select set_config('idle_in_transaction_session_timeout', '2min', true)";
 
 // ---- opening ---------------------------------------------------------------------------------
 
@@ -45,14 +51,17 @@ inline constexpr const char* kInspect = R"(
 // may hold locks. A pooled connection is ended only if it is stuck in the member's transaction.
 inline constexpr const char* kEndSessions = R"(
   with ended as materialized (
-    select id, pooled from members where case when id = $1 then $2 else expires < now() end
+    select id, pooled from members
+    where case when id = $1 then $2 else expires < now() end
+      and ($2 or exists (select from members where id = $1 and expires >= now()))
     union select $1, true where $2)
   select pg_terminate_backend(l.pid)
   from ended, lateral (
     select pid from pg_locks join pg_stat_activity using (pid)
     where locktype = 'advisory' and mode = 'ExclusiveLock' and granted and objsubid = 1
       and (classid::bigint << 32 | objid::bigint) = ended.id
-      and (pooled is not true or coalesce(xact_start, state_change) < now() - interval '1 s')
+      and (pooled is not true or coalesce(xact_start, state_change)
+           not between now() - interval '1 s' and clock_timestamp())
       and usename = session_user and datname = current_database() and pid <> pg_backend_pid()
     offset 0) l)";
 
@@ -71,7 +80,8 @@ inline constexpr const char* kCheckCluster = R"(
                      current_schema(), node, cluster, $2))
   from (select * from members
         where id <> $1 and cluster not in ('', $2)
-          and greatest(expires, pg_postmaster_start_time()) > now() - interval '10 s'
+          and (expires between now() - interval '10 s' and now() + interval '1 minute'
+               or pg_postmaster_start_time() between now() - interval '10 s' and now())
         order by node limit 1) other)";
 
 // Skips a serial number, so that no transaction of an earlier connection can commit any more.
@@ -79,8 +89,14 @@ inline constexpr const char* kCheckCluster = R"(
 inline constexpr const char* kFirstReceipt = R"(
   with forgotten as (
     delete from receipts where (member, lap) in (
-      select member, lap from receipts where at < now() - interval '2 days' and member <> $1
+      select member, lap from receipts
+      where at < now() - interval '2 days' and member <> $1
+        and member not in (select id from members)
       for update skip locked)),
+  trimmed as (
+    delete from changes where (xid, key) in (
+      select xid, key from changes where at < now() - interval '1 minute'
+      order by at limit 100000 for update skip locked)),
   last as (delete from receipts where member = $1 returning serial)
   insert into receipts select $1, n / 64, n, now()
   from (select coalesce(max(serial), 0) + 2 as n from last) next
@@ -97,10 +113,31 @@ inline constexpr const char* kRaiseEpochs = R"(
 // ---- while it is open ------------------------------------------------------------------------
 
 // Ends every transaction. It fails unless the last receipt is $2 and the server has started at $3.
-inline constexpr const char* kNextReceipt = "select next_receipt($1, $2, $3)";
+// It also fixes `synchronous_commit` until the commit, since a reload can change that at any time.
+inline constexpr const char* kNextReceipt = R"(
+  select next_receipt($1, $2, $3), set_config('synchronous_commit',
+    case when current_setting('synchronous_commit') in ('off', 'local') then 'on'
+         else current_setting('synchronous_commit') end, true))";
+
+// Returns the server's time. $2 is the last result or 0, $3 the time that has elapsed since, and $4
+// the lease, all in milliseconds. If the clock has jumped ahead, the others' leases jump with it.
+// If it has gone back, they end one lease from now.
+inline constexpr const char* kFollowClock = R"(
+  with clock as materialized (
+    select at, at + $4 * interval '1 ms' as latest,
+           greatest(at - to_timestamp(($2 + $3) / 1e3), interval '0') as jump
+    from clock_timestamp() at),
+  moved as (
+    update members set expires = least(expires + jump, latest) from clock where id in (
+      select id from members m, clock
+      where id <> $1 and (expires > latest + interval '1 s'
+                          or $2 > 0 and jump > interval '1 s' and expires > to_timestamp($2 / 1e3))
+      for update of m skip locked))
+  select (extract(epoch from at) * 1e3)::bigint from clock)";
 
 // $2 is the node's name, $3 the lease in milliseconds, $4 tells of a pooler, and $5 is the
-// cluster's name. Returns the last epoch.
+// cluster's name. Returns the last epoch. The oldest changes are left to kFirstReceipt, because a
+// long snapshot keeps all that were deleted in the index.
 inline constexpr const char* kRenewLease = R"(
   with forgotten as (
     delete from members where id in (
@@ -108,7 +145,8 @@ inline constexpr const char* kRenewLease = R"(
       for update skip locked)),
   trimmed as (
     delete from changes where (xid, key) in (
-      select xid, key from changes where at < now() - interval '1 minute'
+      select xid, key from changes
+      where at between now() - interval '70 s' and now() - interval '1 minute'
       order by at limit 10000 for update skip locked))
   insert into members values ($1, $2, clock_timestamp() + $3 * interval '1 ms', $4, $5)
   on conflict (id) do update set expires = excluded.expires, pooled = $4

@@ -38,6 +38,13 @@ struct Statement {
 };
 using Transaction = std::vector<Statement>;
 
+// After this statement, which takes no parameters, all transactions of the connection read one
+// snapshot. Once one of them has failed, all do.
+inline constexpr const char* kBeginSnapshot = "begin isolation level repeatable read, read only";
+inline bool begins_snapshot(const Statement& statement) {
+  return std::string_view(statement.text) == kBeginSnapshot;
+}
+
 // A missing column reads as NULL, and NULL as false, 0 or no bytes.
 struct Row {
   std::vector<std::optional<std::string>> columns;

@@ -6,14 +6,16 @@
 
 // Defines `seen`: the child's row, and whether this member may take it. $3 is false while this
 // member is patient after an outage, and $4 the patience after a restart of the server, in ms.
-#define SUPERVISORRING_SEEN                                                                 \
-  "with seen as materialized ("                                                             \
-  "  select c.holder, m.node, case"                                                         \
-  "    when c.holder is null or c.holder = $1 then true"                                    \
-  "    when not $3 or now() < pg_postmaster_start_time() + $4 * interval '1 ms' then false" \
-  "    when m.id is null or m.expires < now() then true"                                    \
-  "    when m.pooled then false"                                                            \
-  "    else pg_try_advisory_xact_lock_shared(m.id) end as free"                             \
+#define SUPERVISORRING_SEEN                                                \
+  "with seen as materialized ("                                            \
+  "  select c.holder, m.node, case"                                        \
+  "    when c.holder is null or c.holder = $1 then true"                   \
+  "    when not $3 or pg_postmaster_start_time()"                          \
+  "      between now() - $4 * interval '1 ms' and now() then false"        \
+  "    when m.id is null or m.expires < now() and not exists ("            \
+  "      select from members where id = $1 and expires < now()) then true" \
+  "    when m.pooled then false"                                           \
+  "    else pg_try_advisory_xact_lock_shared(m.id) end as free"            \
   "  from children c left join members m on m.id = c.holder where c.key = $2)"
 
 #define SUPERVISORRING_NOTIFY "announce(key, $1)"
@@ -76,11 +78,15 @@ inline constexpr const char* kRelease = R"(
 
 inline constexpr const char* kHeldNames = "select name from children where holder = $1";
 
-// Returns a row if another member holds the child.
+inline constexpr const char* kCurrentClaim = "select claim, hop from children where key = $2";
+
+// Deletes a child that this member holds, or that is free and still has hop $6 of claim $5. Returns
+// a row if the child stays.
 inline constexpr const char* kDelete = SUPERVISORRING_SEEN R"(,
   deleted as (
     delete from children c using seen
     where c.key = $2 and seen.free and (c.holder is null or c.holder = seen.holder)
+      and (c.holder = $1 or c.claim = $5 and c.hop = $6)
     returning c.key, case when c.spec is not null then )" SUPERVISORRING_NOTIFY R"( end)
   select from seen where not exists (select from deleted))";
 
@@ -190,7 +196,9 @@ inline constexpr const char* kExportSpecs = R"(
     from children where key > $2 and spec is not null order by key limit $4) page
   where before < $5 order by key)";
 
-inline constexpr const char* kLastEpoch = "select last_value from next_epoch";
+// Also returns the snapshot that the page is from.
+inline constexpr const char* kLastEpoch =
+    "select last_value, pg_current_snapshot()::text from next_epoch";
 
 // A restore needs many rows at once, so it has to wait longer than the members that write them.
 inline constexpr const char* kOutwaitWriters = "select set_config('lock_timeout', '500ms', true)";
@@ -201,14 +209,15 @@ inline constexpr const char* kLockEpochs =
 inline constexpr const char* kReserveEpochs = R"(
   select setval('next_epoch', greatest($2, last_value)) from next_epoch)";
 
-// Makes or locks the child's row, whose name is $3. $4 allows mending its name and its epoch, and
-// erasing the side rows of the part $5.
+// Makes or locks the child's row, whose name is $3. $4 allows mending its name and its epoch.
 inline constexpr const char* kPrepareImport = R"(
-  with erased as (delete from side_rows where key = $2 and part = $5 and $4),
-  mended as (
+  with mended as (
     delete from epochs e where key = $2 and $4 and not )" SUPERVISORRING_EPOCH_IS_INTACT R"()
   insert into children as c (key, name) values ($2, $3)
   on conflict (key) do update set name = $3 where $4 and c.name <> $3)";
+
+// It follows the lock as a statement of its own, so that it sees the holder's last write.
+inline constexpr const char* kEraseSideRows = "delete from side_rows where key = $2 and part = $3";
 
 // $3 is the part, $4 the state, $5 its checksum, and $6 allows overwriting. Returns a row if it
 // wrote, and then has fenced the holder. $7 to $10 are the columns of the side rows.

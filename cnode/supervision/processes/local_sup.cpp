@@ -430,7 +430,7 @@ void LocalSup::exit_child(ProcessContext& context, const SupExitChild& exit) {
 // added: the list may not name yet what ended at once.
 void LocalSup::forget(ProcessContext& context, const Term& id) {
   if (sup_->is_unlisted(id)) return activator_->forget_passivated(context, id);
-  parts_.store.remove(context, {sup_->name, id}, [](ProcessContext&, const StoreResult&) {});
+  parts_.store.remove_ended(context, {sup_->name, id});
   parts_.faults.release(context, {sup_->name, id}, [](ProcessContext&, const StoreResult&) {});
   // A temporary child is in no list, and in the table no more.
   if (!sup_->list->spreads_itself() || !sup_->local->find(id)) return;

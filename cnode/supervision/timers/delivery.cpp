@@ -64,16 +64,18 @@ void Delivery::start(ProcessContext& context, WallMs confirmed) {
 
 ServerAccess::Then Delivery::next(Step step) {
   return [self = shared_from_this(), step](ProcessContext& own, const ServerAnswer& answer) {
-    ((*self).*step)(own, answer);
+    if (!self->is_abandoned_()) ((*self).*step)(own, answer);
   };
 }
 
 // The server may have been passivated or moved while the delivery has waited for another one.
 void Delivery::ask_own(ProcessContext& context, const MessageRow& guard,
                        std::vector<Term> operations, Step step) {
+  if (is_abandoned_()) return;
   const Term request = table_change(guard.is_present(), std::move(operations));
   const ServerAccess::Then then = next(step);
   const auto again = [this, request, then](ProcessContext& own, const ServerAnswer& activated) {
+    if (is_abandoned_()) return;
     if (activated.kind != ServerAnswer::Kind::replied) return then(own, activated);
     pid_ = activated.value;
     access_.ask(own, pid_, request, wall_ms(own), then);
@@ -187,6 +189,7 @@ void Delivery::deliver(ProcessContext& context) {
 
 // The requests may have overtaken each other, but the first of them is never early.
 void Delivery::delivered(ProcessContext& context) {
+  if (is_abandoned_()) return;
   while (delivered_ < rows_.size() && answers_[delivered_].is("done")) ++delivered_;
   if (delivered_ == rows_.size()) return acknowledge(context, std::nullopt);
   const ServerAnswer answer = answers_[delivered_];

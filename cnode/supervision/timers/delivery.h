@@ -32,14 +32,15 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   using Done = std::function<void(ProcessContext&, End)>;
 
   Delivery(ServerAccess& access, SenderCache& senders, Term server, Term pid, DueQueue queue,
-           Done done)
+           Done done, std::function<bool()> is_abandoned)
       : access_(access),
         senders_(senders),
         server_(std::move(server)),
         pid_(std::move(pid)),
         rows_(std::move(queue.rows)),
         length_(queue.length),
-        done_(std::move(done)) {}
+        done_(std::move(done)),
+        is_abandoned_(std::move(is_abandoned)) {}
 
   // `confirmed` is the start of a write that the server had committed before it listed the queue.
   void start(ProcessContext&, WallMs confirmed);
@@ -77,6 +78,7 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   std::vector<MessageRow> rows_;
   const std::size_t length_;
   const Done done_;
+  const std::function<bool()> is_abandoned_;  // It then sends no further request.
   End end_ = End::changed;
   Term crash_;  // the reason of the last attempt
 

@@ -109,7 +109,19 @@ void Dispatcher::await_restore(ProcessContext& context) {
   scanner_.rewind();
 }
 
-bool Dispatcher::can_work() const { return views_.view() != nullptr && !peers_.ring.minority(); }
+void Dispatcher::set_paused(ProcessContext& context, bool is_paused) {
+  if (std::exchange(is_paused_, is_paused) == is_paused) return;
+  ++pauses_;
+  senders_.clear();
+  access_.forget_pids();
+  scanner_.rewind();
+  while (!wakeups_.empty()) end_wakeup(context, WakeupPtr(wakeups_.begin()->second), Retry::yes);
+}
+
+bool Dispatcher::can_work() const {
+  if (is_paused_) return false;
+  return views_.view() != nullptr && !peers_.ring.minority();
+}
 
 // A wakeup may be waiting for a member that has failed, so all begin again with new owners.
 void Dispatcher::tick(ProcessContext& context) {
@@ -297,7 +309,9 @@ void Dispatcher::run_delivery(ProcessContext& context, const WakeupPtr& wakeup, 
     if (end == Delivery::End::changed || listing != wakeup->listings) wakeup->has_news = true;
     go_on(own, wakeup);
   };
-  std::make_shared<Delivery>(access_, senders_, wakeup->server, wakeup->pid, std::move(queue), done)
+  const auto is_abandoned = [this, pauses = pauses_] { return pauses != pauses_; };
+  std::make_shared<Delivery>(access_, senders_, wakeup->server, wakeup->pid, std::move(queue), done,
+                             is_abandoned)
       ->start(context, confirmed);
 }
 

@@ -37,6 +37,8 @@ class Dispatcher final : public PeerTopic {
   // A page of a backup is about to be restored. A message that it brings could create a target that
   // a later page has, so no member reads the index until the pages have stopped coming.
   void restoring(ProcessContext&, std::span<const BackupRecord>);
+  // A restore pauses all deliveries. Those under way are abandoned, since they carry old states.
+  void set_paused(ProcessContext&, bool is_paused);
 
   ServerAccess& access() { return access_; }
   std::vector<Term::Pair> figures(const Term& name) const { return scanner_.figures(name); }
@@ -101,6 +103,8 @@ class Dispatcher final : public PeerTopic {
   Placement placement_;
   std::optional<Term> pid_;
   bool is_nudged_ = false;
+  bool is_paused_ = false;
+  std::uint64_t pauses_ = 0;
   std::optional<std::pair<Instant, Term>> timer_;
   Instant scan_at_{}, restored_at_{};
   Agenda agenda_;

@@ -11,6 +11,8 @@ constexpr Duration kScanAhead = std::chrono::milliseconds(1'500);
 constexpr Duration kScanPause = std::chrono::milliseconds(400);
 constexpr Duration kRescanPause = std::chrono::seconds(10);
 constexpr Duration kOverdueAfter = std::chrono::seconds(5);
+// Where a page is slow, as during a long snapshot in PostgreSQL, counting must leave time to wake.
+constexpr int kCountPauseFactor = 20;
 
 }  // namespace
 
@@ -75,7 +77,9 @@ void DueScanner::count(ProcessContext& context) {
   Census& census = censuses_.at(turn_);
   if (std::exchange(census.cursor.rewinds, false)) census.cursor.after = first_of(backlog);
   read(context, census.cursor, last_of(backlog, wall_ms(context)), kCountedPage,
-       [&census, backlog](ProcessContext& in, const auto& page, bool is_last) {
+       [&census, backlog, began = context.time().now](ProcessContext& in, const auto& page,
+                                                      bool is_last) {
+         census.cursor.next_at = in.time().now + kCountPauseFactor * (in.time().now - began);
          for (const auto& [row, child] : page) {
            const auto kind = kind_of_row(row.name);
            if (kind && is_in(backlog, *kind, wall_ms(row.due), wall_ms(in)))

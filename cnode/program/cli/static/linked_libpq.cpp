@@ -5,7 +5,7 @@ namespace supervisorring {
 
 Libpq linked_libpq() {
 #define SUPERVISORRING_ADDRESS(name) &::name,
-  return {SUPERVISORRING_LIBPQ(SUPERVISORRING_ADDRESS)};
+  return {SUPERVISORRING_LIBPQ(SUPERVISORRING_ADDRESS) SSL_pending};
 #undef SUPERVISORRING_ADDRESS
 }
 

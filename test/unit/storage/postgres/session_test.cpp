@@ -23,8 +23,8 @@ class DatabaseSession : public NodePair, private sql::Connection, private Sessio
     commit();
   }
 
-  void submit(const char* text, const char* key = "key") {
-    Request request{{{text, {sql::bytea(key), sql::bytea("part")}}}};
+  void submit(const char* text, const char* key = "key", Request request = {}) {
+    request.statements = {{text, {sql::bytea(key), sql::bytea("part")}}};
     request.conclude = [](ProcessContext&, const Outcome& outcome) {
       const bool is_first = outcome.attempt == Attempt::first;
       return StoreResult(atom(outcome.row() ? "row" : is_first ? "none" : "repeated"));
@@ -56,15 +56,15 @@ class DatabaseSession : public NodePair, private sql::Connection, private Sessio
     results.back() = {last};
     handle(sql::Committed{results});
   }
-  // Executes all transactions, while the row with that key is locked.
-  void serve(const std::string& locked) {
+  // Executes all transactions, while the row with that key is locked or has another error.
+  void serve(const std::string& locked, const char* code = "55P03") {
     const auto needs_it = [&](const sql::Statement& each) {
       return each.parameters.size() > 1 && each.parameters[1].value.find(locked) != locked.npos;
     };
     for (int seen = 0; std::exchange(seen, transactions) != transactions;) {
       const auto found = std::ranges::find_if(sent, needs_it);
       if (found == sent.end()) commit();
-      else handle(sql::Aborted{static_cast<std::size_t>(found - sent.begin()), "55P03", "timeout"});
+      else handle(sql::Aborted{static_cast<std::size_t>(found - sent.begin()), code, "no"});
     }
   }
   void wait(Duration time) {
@@ -172,6 +172,53 @@ TEST_F(DatabaseSession, ALockedRowDelaysOnlyTheRequestsOfItsChildWhichKeepTheirO
   commit();
   EXPECT_EQ(answers, "none none flushed");
   EXPECT_FALSE(session.outage());
+}
+
+TEST_F(DatabaseSession, AnErrorInASharedStatementFailsOnlyItsRequest) {
+  for (const char* key : {"a", "b", "refused", "c"}) submit(kByArrays, key);
+  serve("refused", "P0001");
+  EXPECT_EQ(answers, "none none {error,<<\"PostgreSQL: no\">>} none ");
+  EXPECT_EQ(opens, 1);
+}
+
+TEST_F(DatabaseSession, ARequestWhoseErrorMayPassIsRepeatedBesideTheOthers) {
+  for (const char* code : {"42501", "55000", "57014"}) {
+    for (const char* key : {"refused", "a"}) submit(kOne, key);
+    serve("refused", code);
+    EXPECT_EQ(answers, "none ");
+    EXPECT_FALSE(session.outage());
+    wait(std::chrono::milliseconds(500));
+    serve("nothing");
+    EXPECT_EQ(std::exchange(answers, ""), "none none ");
+  }
+}
+
+TEST_F(DatabaseSession, ASequelKeepsItsPlaceUnlessItsCallerHasGivenUp) {
+  const Request with_sequel{.sequel = [](const Outcome&) {
+    return sql::Transaction{{kTwo, {sql::bytea("key")}}};
+  }};
+  submit(kOne);
+  submit(kOne, "key", with_sequel);
+  submit(kByArrays);
+  commit();
+  EXPECT_EQ(statements(), "one;");
+  commit();
+  EXPECT_EQ(statements(), "two;by arrays;");
+  commit();
+  submit(kOne, "key", with_sequel);
+  wait(kWriteTimeout);
+  commit();
+  EXPECT_EQ(statements(), "");
+  EXPECT_EQ(answers, "none none none {error,store_unavailable} ");
+}
+
+TEST_F(DatabaseSession, DoesNotRepeatWhatMustNotComeLate) {
+  submit(kOne, "key", {.is_repeatable = false});
+  handle(sql::Lost{"gone"});
+  wait(std::chrono::seconds(1));
+  commit();
+  EXPECT_EQ(statements(), "");
+  EXPECT_EQ(answers, "{error,not_replicated} ");
 }
 
 TEST_F(DatabaseSession, TakesANewIdIfTheServerHasLostEvenOneTransaction) {

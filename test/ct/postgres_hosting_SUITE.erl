@@ -1,0 +1,115 @@
+%% What a hosted PostgreSQL brings along: publications, constraints, limits and proxies.
+-module(postgres_hosting_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(backup_SUITE, [run/3, await/2]).
+-import(postgres_kit, [psql/2, url/1]).
+-import(postgres_SUITE, [server/1]).
+
+suite() -> [{timetrap, {seconds, 120}}].
+
+all() ->
+    [a_published_schema_is_upgraded, a_refused_save_is_no_outage, a_slow_scan_delays_no_save,
+     timers_fire_with_one_connection, full_tls_records_are_read].
+
+init_per_suite(Config) -> postgres_kit:if_installed(Config).
+end_per_suite(_Config) -> ok.
+
+init_per_testcase(_Case, Config) -> [{server, postgres_kit:start("database")} | Config].
+end_per_testcase(_Case, _Config) -> ok.
+
+a_published_schema_is_upgraded(Config) ->
+    Server = server(Config),
+    "" = postgres_kit:psql_file(Server, store_SUITE:fixture("store-1/postgres-revision-2.sql")),
+    "" = psql(Server, "set client_min_messages = error; create publication every for all tables"),
+    One = member(url(Server)),
+    fire_timer(One),
+    assert_no_outage(One).
+
+%% A deferred trigger fails the commit, and no single statement.
+a_refused_save_is_no_outage(Config) ->
+    One = member(url(server(Config))),
+    "" = psql(server(Config),
+              "create function refuse() returns trigger language plpgsql as "
+              "$$ begin raise 'not this one'; end $$; "
+              "create constraint trigger refuse after insert on supervisorring.states initially "
+              "deferred for each row when (position('countaM' in new.state) > 0) "
+              "execute function refuse()"),
+    Add = fun(N) -> catch supervisorring:call(bank, {bank, N}, {run, [{add, N}]}, 10000) end,
+    Results = ring_cluster:in(One, fun() -> server_kit:in_parallel(90, Add) end),
+    ?assertEqual([$M], lists:seq(1, 90) -- Results),
+    postgres_operations_SUITE:await_line(One, "not this one"),
+    assert_no_outage(One).
+
+%% A long snapshot makes the scan for due timers slow. Here it never ends.
+a_slow_scan_delays_no_save(Config) ->
+    Proxy = postgres_kit:start_proxy(server(Config), <<"and due <= ">>),
+    postgres_kit:hold_marked(Proxy),
+    One = member(url(Proxy)),
+    await(fun() -> postgres_kit:marked_requests(Proxy) > 0 end, true),
+    ?assertEqual([1, 2, 3], [run(One, 1, [{add, 1}]) || _ <- [1, 2, 3]]),
+    assert_no_outage(One).
+
+timers_fire_with_one_connection(Config) ->
+    "" = psql(server(Config), "create role app login password 'sesame' connection limit 1; "
+                              "grant create on database postgres to app"),
+    fire_timer(member(string:replace(url(server(Config)), "ring", "app"))).
+
+%% libpq left the end of such a record in OpenSSL, and the member waited for the socket.
+full_tls_records_are_read(Config) ->
+    One = member(url(start_tls_proxy(server(Config))) ++ "?ssl=true&channel_binding=disable"),
+    [begin
+         Steps = [{note, binary:copy(<<"x">>, Bytes)}],
+         run(One, Bytes, [{schedule, Name, 86400000, Steps} || Name <- [a, b, c]]),
+         Read = fun() -> supervisorring:store({read, bank, {bank, Bytes}}) end,
+         ?assertMatch({ok, {_, [_, _, _]}}, ring_cluster:in(One, Read))
+     end || Bytes <- lists:seq(10000, 22000, 1000)],
+    assert_no_outage(One).
+
+member(Url) -> hd(backup_SUITE:bank(["bank1"], #{store => Url})).
+
+%% Only a scan finds a timer that is so far ahead.
+fire_timer(Member) ->
+    0 = run(Member, 1, [{schedule, alarm, 3500, [{add, 1}]}]),
+    await(fun() -> run(Member, 1, []) end, 1).
+
+assert_no_outage(Member) ->
+    ?assertEqual([], dropin_kit:lines(Member, "PostgreSQL is not available: ")).
+
+%% It ends TLS, and gathers the server's replies so that they fill whole records.
+start_tls_proxy(#{port := Target}) ->
+    {ok, _} = application:ensure_all_started(ssl),
+    Key = [{key, {namedCurve, secp256r1}}, {digest, sha256}],
+    Options = public_key:pkix_test_data(#{root => Key, peer => Key}),
+    {ok, Listener} = gen_tcp:listen(0, [binary, {ip, loopback}, {active, false}, {nodelay, true}]),
+    {ok, Port} = inet:port(Listener),
+    spawn(fun() -> accept(Listener, Target, Options) end),
+    #{port => Port}.
+
+accept(Listener, Target, Options) ->
+    case gen_tcp:accept(Listener) of
+        {ok, Plain} ->
+            spawn(fun() -> accept(Listener, Target, Options) end),
+            {ok, _RequestForTls} = gen_tcp:recv(Plain, 8),
+            ok = gen_tcp:send(Plain, "S"),
+            {ok, Client} = ssl:handshake(Plain, Options),
+            ok = ssl:setopts(Client, [{active, true}]),
+            {ok, Server} = gen_tcp:connect({127, 0, 0, 1}, Target, [binary, {nodelay, true}]),
+            relay(Client, Server);
+        {error, closed} ->
+            ok
+    end.
+
+relay(Client, Server) ->
+    receive
+        {ssl, Client, Bytes} -> _ = gen_tcp:send(Server, Bytes), relay(Client, Server);
+        {tcp, Server, Bytes} -> _ = ssl:send(Client, gather(Bytes)), relay(Client, Server);
+        _Closed -> ok
+    end.
+
+gather(Bytes) ->
+    receive {tcp, _, More} -> gather(<<Bytes/binary, More/binary>>)
+    after 10 -> Bytes
+    end.

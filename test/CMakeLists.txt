@@ -54,7 +54,8 @@ add_test(NAME ringsim_servers_replay COMMAND ringsim --class servers --seed 2 --
 set(mutants_of_ring cluster/gossip/membership cluster/gossip/ring_records)
 set(mutants_of_others api/rpc/call cluster/crdt/lww_set cluster/views/candidates
   cluster/views/electorate cluster/views/next_view cluster/views/views placement/handoff/source
-  placement/manager/child_manager placement/manager/holders)
+  placement/manager/child_manager placement/manager/holders
+  supervision/timers/clock_history supervision/timers/member_clocks)
 add_executable(ringsim_mutants)
 foreach(group mutants_of_ring mutants_of_others)
   list(TRANSFORM ${group} REPLACE ".+" "${PROJECT_SOURCE_DIR}/cnode/\\0.cpp")

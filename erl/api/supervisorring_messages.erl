@@ -1,8 +1,12 @@
 %% @doc Lists the saved timers, messages and dead letters of servers on demand, and retries or drops
 %% them. Call it on a member that runs the supervisor. `ringnode messages' does the same.
+%%
+%% A change also reaches a server that cannot start or is quarantined. One that stays busy for two
+%% seconds is killed for it, and starts again from its saved state.
 -module(supervisorring_messages).
 
--export([list/2, dead_letters/1, retry/3, drop/3]).
+-export([list/2, dead_letters/1, retry/3, drop/3, drop_all/2]).
+-export([retry_dead_letters/1, drop_dead_letters/1]).
 
 -export_type([entry/0]).
 
@@ -10,7 +14,7 @@
                    kind := timer | message | dead, message := term(), at := integer(),
                    name => term(), every => pos_integer(), to => supervisorring:child_name(),
                    from => supervisorring:child_name(), overdue => boolean(),
-                   crashes => non_neg_integer(), reason => binary()}.
+                   crashes => non_neg_integer(), reason => binary(), suspended => true}.
 %% `id' is the server that keeps it: the sender of a message, or the target of a dead letter. `at'
 %% is its next attempt, or the last one of a dead letter, in milliseconds since 1970.
 
@@ -32,6 +36,27 @@ retry(Sup, Id, Number) -> ask(Sup, {retry, Id, Number}).
 %% @doc Deletes the entry of that number. A pending message may have arrived already.
 -spec drop(supervisorring:sup(), supervisorring:id(), pos_integer()) -> ok | {error, binary()}.
 drop(Sup, Id, Number) -> ask(Sup, {drop, Id, Number}).
+
+%% @doc Deletes all timers, messages and dead letters of the server, and leaves its state. That ends
+%% a loop of messages in which it takes part.
+-spec drop_all(supervisorring:sup(), supervisorring:id()) -> ok | {error, binary()}.
+drop_all(Sup, Id) -> ask(Sup, {drop_all, Id}).
+
+%% @doc Has all dead letters of the supervisor delivered again. An error names the servers for which
+%% that has failed.
+-spec retry_dead_letters(supervisorring:sup()) -> ok | {error, [{supervisorring:id(), binary()}]}.
+retry_dead_letters(Sup) -> for_dead_letters(Sup, retry_dead).
+
+%% @doc Deletes all dead letters of the supervisor. An error names the servers that still have some.
+-spec drop_dead_letters(supervisorring:sup()) -> ok | {error, [{supervisorring:id(), binary()}]}.
+drop_dead_letters(Sup) -> for_dead_letters(Sup, drop_dead).
+
+for_dead_letters(Sup, Verb) ->
+    Ids = maps:keys(ids(Sup, start, #{})),
+    case [{Id, Why} || Id <- Ids, {error, Why} <- [ask(Sup, {Verb, Id})]] of
+        [] -> ok;
+        Failures -> {error, Failures}
+    end.
 
 ids(_Sup, done, Found) ->
     Found;

@@ -13,7 +13,7 @@
 -module(supervisorring_emitter).
 
 -export([span/1, handoff/2, handoff_killed/2, state_dropped/3, child_failed/4, server/3, status/1]).
--export([is_loaded/0]).
+-export([dead_letter/1, is_loaded/0]).
 
 %% The events of one span share this metadata.
 -spec span(Metadata :: map()) -> map().
@@ -58,6 +58,12 @@ child_failed(Sup, Id, Reason, DelayMs) ->
              {supervisorring:sup(), supervisorring:id()}) -> ok.
 server(Event, Measurements, {Sup, Id}) ->
     execute([supervisorring, server, Event], Measurements, #{supervisor => Sup, id => Id}).
+
+%% The message comes in the external format. A C++ sender may have made one that no BEAM decodes.
+-spec dead_letter(Metadata :: #{message := binary(), atom() => term()}) -> ok.
+dead_letter(#{message := Bytes} = Metadata) ->
+    Message = try binary_to_term(Bytes) catch error:badarg -> Bytes end,
+    execute([supervisorring, server, dead_letter], #{count => 1}, Metadata#{message := Message}).
 
 -spec status(Measurements :: #{atom() => non_neg_integer()}) -> ok.
 status(Measurements) -> execute([supervisorring, status], Measurements, #{}).

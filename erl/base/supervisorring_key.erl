@@ -4,12 +4,36 @@
 %% VM.
 -module(supervisorring_key).
 
--export([has_digest/1, digest/2]).
+-export([has_digest/1, check_id/1, digest/2]).
 
 -type format() :: 25 | 26.
 
 -define(MAX_MAP_SIZE, 32).
 -define(MAX_DEPTH, 250).
+%% The port program refuses an id that is nested so deeply, or has a map more deeply inside.
+-define(MAX_ID_DEPTH, 9900).
+-define(MAX_MAP_DEPTH, 256).
+
+%% Returns an error for an id that no member can place.
+-spec check_id(term()) -> ok | {error, {unsupported_term, Cause :: binary()}}.
+check_id(Id) ->
+    try check_id(Id, 1)
+    catch throw:Cause -> {error, {unsupported_term, Cause}}
+    end.
+
+check_id(Map, _Depth) when map_size(Map) > ?MAX_MAP_SIZE ->
+    throw(<<"the id has a map of more than 32 keys">>);
+check_id(Map, Depth) when is_map(Map), Depth > ?MAX_MAP_DEPTH ->
+    throw(<<"the id has a map that is nested more than 256 levels deep">>);
+check_id(Map, Depth) when is_map(Map) -> check_inside(maps:keys(Map) ++ maps:values(Map), Depth);
+check_id(Tuple, Depth) when is_tuple(Tuple) -> check_inside(tuple_to_list(Tuple), Depth);
+check_id([_ | _] = List, Depth) -> check_inside(List, Depth);
+check_id(_Leaf, _Depth) -> ok.
+
+check_inside(_Terms, Depth) when Depth >= ?MAX_ID_DEPTH ->
+    throw(<<"the id is nested 9900 levels deep or more">>);
+check_inside([Head | Tail], Depth) -> check_id(Head, Depth + 1), check_inside(Tail, Depth);
+check_inside(Tail, Depth) -> check_id(Tail, Depth + 1).
 
 %% Returns false for the rare keys that only the port program places or refuses.
 -spec has_digest(term()) -> boolean().

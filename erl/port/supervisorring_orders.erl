@@ -78,6 +78,8 @@ carry_out({keep, Key, Value}, _) ->
     supervisorring_recovery:keep(Key, Value);
 carry_out({unkeep, Key}, _) ->
     supervisorring_recovery:unkeep(Key);
+carry_out({time, Correction, Doubt}, _) ->
+    supervisorring_time:set(Correction, Doubt);
 carry_out({answer, ReqId, Answer}, _) ->
     ReqId ! {ReqId, Answer},
     supervisorring_pending:answered(ReqId);

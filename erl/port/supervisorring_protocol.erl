@@ -38,6 +38,7 @@
       | {await_run, token(), Tag :: reference()} | {cancel, token()}
       | {connect, node()}
       | {keep, supervisorring_recovery:key(), term()} | {unkeep, supervisorring_recovery:key()}
+      | {time, CorrectionMs :: integer(), DoubtMs :: non_neg_integer()}
       | {answer, reference(), {ok | again | exit | error | throw, term()}}
       | {log, logger:level(), Text :: binary(), logger:metadata()}.
 
@@ -58,6 +59,7 @@
       | {handoff, sup(), id(), Ticket :: term(), verb()}
       | {state_dropped, sup(), id(), Cause :: binary()}
       | {child_failed, sup(), id(), Reason :: term(), NextAttempt :: timeout()}
+      | {dead_letter, Metadata :: #{message := binary(), atom() => term()}}
       | {supervisor_up, sup()}
       | {supervisor_refused | supervisor_ended | supervisor_done, sup(), Reason :: term()}.
 

@@ -134,7 +134,7 @@ delete_if_own(Child) ->
 -spec post(supervisorring_message_table:post()) -> ok | full | no_handler.
 post(Post) ->
     case get(?HANDLER_KEY) of
-        #context{posts = Posts} = Context when is_list(Posts) ->
+        #context{posts = Posts} = Context when is_list(Posts), element(1, Post) =/= postpone ->
             put(?HANDLER_KEY, Context#context{posts = [Post | Posts]}),
             ok;
         #context{posts = staged} ->

@@ -39,6 +39,8 @@
                  staged = none :: none | {?TABLE:table()},
                  %% What the activation has posted waits here while the server has no saved state.
                  held = [] :: [{?TABLE:post(), time()}] | staged,
+                 %% The dispatcher's call whose job runs, and its reply if the handler returns.
+                 job = none :: none | {from(), done | {postponed, Ms :: non_neg_integer()}},
                  message_edits = #{} :: ?TABLE:edits(), % for the next write
                  %% In both, the newest reply is the first.
                  waiting = [] :: [reply()],
@@ -191,6 +193,8 @@ answer(From, Result, #ledger{open = Open} = Ledger) ->
         #{} -> release({From, plain, Result}, Ledger)
     end.
 
+answer(From, Call, {ok, done}, #ledger{job = {From, Reply}} = Ledger) ->
+    answer(From, Call, {ok, Reply}, Ledger#ledger{job = none});
 answer(From, #call{key = Key, retries = Retries} = Call, Result, Ledger) ->
     lists:foldl(fun(Caller, Acc) -> release({Caller, Key, Result}, Acc) end,
                 conclude(Call, Result, close(From, Call, Ledger)), [From | Retries]).
@@ -215,9 +219,7 @@ release(Reply, Ledger) ->
 send({From, {id, _}, late}, _Ledger) ->
     gen_server:reply(From, {'$served', late, {failed, timeout}});
 send({From, {id, Key}, Result}, #ledger{requests = Requests}) ->
-    %% A caller of 0.4 would repeat an expired request if the reply named no holder.
-    Holds = supervisorring_requests:has(Key, Requests) orelse Result =:= {failed, expired},
-    Holder = case Holds of true -> self(); false -> none end,
+    Holder = holder(Key, Result, Requests),
     gen_server:reply(From, {'$served', Holder, Result});
 send({From, plain, {ok, Reply}}, _Ledger) ->
     gen_server:reply(From, Reply);
@@ -226,10 +228,23 @@ send({{Caller, Tag}, plain, {failed, Reason}}, _Ledger) ->
     To ! {'DOWN', Monitor, process, self(), Reason},
     ok.
 
+%% The caller's clock may be wrong, which matters most for an entry that it never acknowledges.
+holder(Key, Result, Requests) when Result =:= {failed, expired}; element(1, Key) =:= key ->
+    Now = supervisorring_time:now_ms(),
+    {clock, Now, supervisorring_requests:horizon(Now, Requests)};
+holder(Key, _Result, Requests) ->
+    case supervisorring_requests:has(Key, Requests) of true -> self(); false -> none end.
+
 %% Timers and messages
 
 %% Stages it for the next step.
--spec post(?TABLE:post(), time(), ledger()) -> {ok | full, ledger()}.
+-spec post(?TABLE:post(), time(), ledger()) -> {ok | full | no_handler, ledger()}.
+post({postpone, Ms}, _Now, #ledger{job = Job} = Ledger) ->
+    case {Job, ?TABLE:postpone(staged(Ledger))} of
+        {{From, _}, {ok, Table}} ->
+            {ok, Ledger#ledger{staged = {Table}, job = {From, {postponed, Ms}}}};
+        _ -> {no_handler, Ledger}
+    end;
 post(Post, Now, #ledger{held = [_ | _] = Held} = Ledger) ->
     post(Post, Now, Ledger#ledger{staged = {?TABLE:activate(Held, staged(Ledger))}, held = staged});
 post(Post, Now, Ledger) ->
@@ -275,7 +290,7 @@ serve_dispatcher(From, Request, Now, #ledger{messages = Messages} = Before) ->
         {reply, Reply} -> {[], answer(From, {ok, Reply}, Ledger)};
         {done, [], Table} ->
             {[], answer(From, {ok, done}, apply_held(edit(?TABLE:commit(Table), Ledger)))};
-        {done, Job, Table} -> {Job, Ledger#ledger{staged = {Table}}}
+        {done, Job, Table} -> {Job, Ledger#ledger{staged = {Table}, job = {From, done}}}
     catch
         error:Malformed -> {[], answer(From, {failed, Malformed}, Ledger)}
     end.

@@ -4,16 +4,18 @@
 %% reasons for the limits.
 -module(supervisorring_message_table).
 
--export([load/1, post/3, activate/2, drop_own/1, serve/3, commit/1, is_empty/1]).
+-export([load/1, post/3, postpone/1, activate/2, drop_own/1, serve/3, commit/1, is_empty/1]).
 
 -type time() :: supervisorring_requests:time().
 -type kind() :: timer | message | receipt | dead.
 -type queue_id() :: {kind(), Key :: term()}.
 -type id() :: {Origin :: binary(), Counter :: pos_integer()}.
 %% What a handler asks for. Its message is in the external format.
--type post() :: {tell, supervisorring:child_name(), binary()}
-              | {schedule, Name :: term(), binary(), {at | 'after', integer()}, Every :: integer()}
-              | {cancel, Name :: term()}.
+-type post() :: {tell, supervisorring:child_name(), binary(), notes()}
+              | {schedule, Name :: term(), binary(), {at | 'after', integer()}, Every :: integer(),
+                 notes()}
+              | {cancel, Name :: term()} | {postpone, Ms :: non_neg_integer()}.
+-type notes() :: #{attempts | backoff | since | marks => integer() | tuple()}.
 -type job() :: {cast | info, binary()} | delete.
 -type edits() :: #{Name :: binary() => supervisorring_checkpoint:side_row() | erase}.
 
@@ -21,6 +23,7 @@
               id :: id(),
               due :: time(),
               body :: tuple(),
+              notes :: notes(),
               bytes = 0 :: non_neg_integer()}).
 
 -record(table, {origin :: binary(),
@@ -29,7 +32,9 @@
                 queues = #{} :: #{queue_id() => gb_sets:set(pos_integer())},
                 %% It has the first row of each queue.
                 heads :: gb_sets:set({time(), pos_integer()}),
-                bytes = #{} :: #{kind() => non_neg_integer()},
+                bytes = #{} :: #{kind() | {message, term()} => pos_integer()},
+                %% The queue that the request of the running job has changed, and its row before.
+                before_job = none :: none | replaced | {queue_id(), [{pos_integer(), #row{}}]},
                 edits = #{} :: edits()}).
 %% A server without rows pays for no table.
 -opaque table() :: #table{} | unused.
@@ -37,6 +42,7 @@
 
 -define(FORMAT, 1).
 -define(MAX_BACKLOG_BYTES, (4 * 1024 * 1024)).
+-define(MAX_OUTBOX_BYTES, (2 * ?MAX_BACKLOG_BYTES)).
 -define(MAX_RECEIPT_BYTES, (12 * 1024 * 1024)).
 -define(LISTED_LANES, 128).
 -define(LISTED_ROWS, 128).
@@ -49,13 +55,24 @@ load_row({<<Letter, Number:64>>, Due, Bytes}, Before)
   when Letter =:= $t; Letter =:= $m; Letter =:= $i; Letter =:= $d ->
     #table{next = Next} = Table = used(Before),
     case binary_to_term(Bytes) of
-        {?FORMAT, Queue, Id, Body} ->
-            Row = #row{queue = Queue, id = Id, due = Due, body = Body, bytes = byte_size(Bytes)},
+        {?FORMAT, Queue, StoredId, StoredBody} ->
+            {Id, NotesOfId} = take_notes(StoredId),
+            {Body, NotesOfBody} = take_notes(StoredBody),
+            Row = #row{queue = Queue, id = Id, due = Due, body = Body,
+                       notes = maps:merge(NotesOfId, NotesOfBody), bytes = byte_size(Bytes)},
             insert(Number, Row, remove(Number, Table#table{next = max(Next, Number + 1)}));
         _ -> exit({bad_state, unknown_format})
     end;
 load_row(_OfAnotherKind, Table) ->
     Table.
+
+take_notes(Tuple) when is_map(element(tuple_size(Tuple), Tuple)) ->
+    {erlang:delete_element(tuple_size(Tuple), Tuple), element(tuple_size(Tuple), Tuple)};
+take_notes(Tuple) ->
+    {Tuple, #{}}.
+
+add_notes(Tuple, Notes) when map_size(Notes) =:= 0 -> Tuple;
+add_notes(Tuple, Notes) -> erlang:append_element(Tuple, Notes).
 
 used(unused) ->
     #table{origin = erlang:md5(term_to_binary({make_ref(), os:system_time()})),
@@ -69,15 +86,28 @@ is_empty(Table) -> Table =:= unused orelse Table#table.rows =:= #{}.
 %% Returns the edits since the last commit.
 -spec commit(table()) -> {edits(), table()}.
 commit(unused) -> {#{}, unused};
-commit(#table{edits = Edits} = Table) -> {Edits, Table#table{edits = #{}}}.
+commit(#table{edits = Edits} = Table) -> {Edits, Table#table{edits = #{}, before_job = none}}.
 
 %% For handlers
 
 -spec post(post(), Now :: time(), table()) -> {ok, table()} | full.
 post(Post, Now, Table) ->
-    try {ok, execute(operation(Post, Now), always, used(Table))}
-    catch throw:full -> full
+    Operation = operation(Post, Now),
+    try execute(Operation, always, used(Table)) of
+        #table{before_job = {Queue, _}} = Changed when Queue =:= element(2, Operation) ->
+            {ok, Changed#table{before_job = replaced}};
+        Changed -> {ok, Changed}
+    catch
+        throw:full -> full
     end.
+
+%% Leaves the running job pending, unless it is a timer that its handler has replaced or cancelled.
+-spec postpone(table()) -> {ok, table()} | no_job.
+postpone(#table{before_job = {Queue, Rows}} = Table) ->
+    Restore = fun({Number, Row}, Acc) -> put_row(Number, Row, never, Acc) end,
+    {ok, lists:foldl(Restore, execute({clear, Queue}, never, Table), Rows)};
+postpone(#table{before_job = replaced} = Table) -> {ok, Table};
+postpone(_Table) -> no_job.
 
 %% Applies the posts of an activation, each with its time. A timer keeps its time unless its period
 %% has changed, since it may be what has woken the server. There is no limit, since only an active
@@ -87,22 +117,28 @@ activate(Posts, Table) ->
     Execute = fun({Post, Now}, Acc) -> ensure(operation(Post, Now), Acc) end,
     lists:foldl(Execute, used(Table), Posts).
 
-ensure({set, Queue, _, {_, Bytes, _, Every, _}} = Operation, #table{rows = Rows} = Table) ->
-    case [{Number, map_get(Number, Rows)} || {_, Number} <- head(Queue, Table)] of
-        [{_, #row{body = {_, Bytes, _, Every, _}}}] -> Table;
-        [{Number, #row{body = {Callback, _, At, Every, Crashes}} = Row}] ->
-            put_row(Number, Row#row{body = {Callback, Bytes, At, Every, Crashes}}, never, Table);
+ensure({set, Queue, _, {_, Bytes, _, Every, _, Wanted}} = Operation, Table) ->
+    case first_row(Queue, Table) of
+        [{Number, #row{body = {_, _, _, Every, _} = Body, notes = Old} = Row}] ->
+            Retry = [attempts, backoff],
+            Notes = maps:merge(maps:without(Retry, Old), maps:with(Retry, Wanted)),
+            case Row#row{body = setelement(2, Body, Bytes), notes = Notes} of
+                Row -> Table;
+                Changed -> put_row(Number, Changed, never, Table)
+            end;
         _ -> execute(Operation, never, Table)
     end;
 ensure(Operation, Table) ->
     execute(Operation, never, Table).
 
 %% `Now' is rounded down, and a timer must not fire early. The time 0 means "never" to the store.
-operation({tell, Target, Bytes}, Now) ->
-    {append, {message, Target}, Now, {Bytes, 0, 0}};
-operation({schedule, Name, Bytes, First, Every}, Now) ->
-    At = case First of {at, Time} -> max(Time, 1); {'after', Ms} -> Now + 1 + Ms end,
-    {set, {timer, Name}, At, {info, Bytes, At, Every, 0}};
+operation({tell, Target, Bytes, Notes}, Now) ->
+    {append, {message, Target}, Now, {Bytes, 0, 0, Notes}};
+operation({schedule, Name, Bytes, {'after', Ms}, Every, Notes}, Now) ->
+    operation({schedule, Name, Bytes, {at, Now + 1 + Ms}, Every, Notes#{since => Now + 1}}, Now);
+operation({schedule, Name, Bytes, {at, Time}, Every, Notes}, _Now) ->
+    At = max(Time, 1),
+    {set, {timer, Name}, At, {info, Bytes, At, Every, 0, Notes}};
 operation({cancel, Name}, _Now) ->
     {clear, {timer, Name}}.
 
@@ -110,10 +146,13 @@ operation({cancel, Name}, _Now) ->
 -spec drop_own(table()) -> table().
 drop_own(unused) ->
     unused;
-drop_own(#table{rows = Rows} = Table) ->
+drop_own(Table) ->
+    erase_kinds([timer, dead], Table).
+
+erase_kinds(Kinds, #table{rows = Rows} = Table) ->
     lists:foldl(fun erase_row/2, Table,
                 [Number || {Number, #row{queue = {Kind, _}}} <- maps:to_list(Rows),
-                           Kind =:= timer orelse Kind =:= dead]).
+                           lists:member(Kind, Kinds)]).
 
 %% For the dispatcher
 
@@ -126,8 +165,11 @@ serve({'$messages', Busy}, Now, Before) ->
 serve({'$messages', Guard, Operations, Job}, _Now, Before) ->
     Execute = fun(Operation, Table) -> execute(Operation, for_new_rows, Table) end,
     try
-        case guard(Guard, used(Before)) of
-            {holds, Table} -> {done, Job, lists:foldl(Execute, Table, Operations)};
+        Used = used(Before),
+        case guard(Guard, Used) of
+            {holds, Table} ->
+                Changed = lists:foldl(Execute, Table, Operations),
+                {done, Job, Changed#table{before_job = before_job(Guard, Job, Used)}};
             {repeated, Table} -> {done, [], Table};
             Refusal -> {reply, Refusal}
         end
@@ -135,12 +177,20 @@ serve({'$messages', Guard, Operations, Job}, _Now, Before) ->
         throw:full -> {reply, full}
     end.
 
+before_job({has, Number, _}, {_, _}, #table{rows = Rows} = Table) ->
+    #row{queue = Queue} = map_get(Number, Rows),
+    {Queue, first_row(Queue, Table)};
+before_job({next, Queue, _, _, _}, {_, _}, Table) -> {Queue, first_row(Queue, Table)};
+before_job(_Guard, _Job, _Table) -> none.
+
 guard(always, Table) ->
     {holds, Table};
-guard({has, Number, Id}, #table{rows = Rows} = Table) ->
-    case Rows of
-        #{Number := #row{id = Id}} -> {holds, Table};
-        #{} -> stale
+guard({has, _, _} = Guard, Table) ->
+    guard([Guard], Table);
+guard(Guards, Table) when is_list(Guards) ->
+    case lists:all(fun({has, Number, Id}) -> find(Number, Id, Table) =/= none end, Guards) of
+        true -> {holds, Table};
+        false -> stale
     end;
 guard({next, Queue, Previous, Counter, Due}, #table{rows = Rows} = Table) ->
     Seen = case head(Queue, Table) of
@@ -173,43 +223,52 @@ due_queues(Heads, Busy, Now, Listed, #table{rows = Rows, queues = Queues} = Tabl
 first_rows(Numbers, Left, Rows) ->
     case Left > 0 andalso gb_sets:next(Numbers) of
         {Number, Rest} ->
-            #row{id = Id, due = Due, body = Body} = map_get(Number, Rows),
-            [{Number, Id, Due, Body} | first_rows(Rest, Left - 1, Rows)];
+            #row{id = Id, due = Due, body = Body, notes = Notes} = map_get(Number, Rows),
+            [{Number, Id, Due, add_notes(Body, Notes)} | first_rows(Rest, Left - 1, Rows)];
         _ -> []
     end.
 
 %% Changes. They throw `full'.
 
-execute({Verb, Queue, Due, Body}, Limit, #table{origin = Origin, next = Next} = Table) ->
+execute({Verb, Queue, Due, Noted}, Limit, #table{origin = Origin, next = Next} = Table) ->
     Number = case {Verb, head(Queue, Table)} of {set, [{_, Old}]} -> Old; _ -> Next end,
-    put_row(Number, #row{queue = Queue, id = {Origin, Next}, due = Due, body = Body}, Limit,
-            Table#table{next = Next + 1});
+    {Body, Notes} = take_notes(Noted),
+    Row = #row{queue = Queue, id = {Origin, Next}, due = Due, body = Body, notes = Notes},
+    put_row(Number, Row, Limit, Table#table{next = Next + 1});
+execute(purge, _Limit, Table) ->
+    erase_kinds([timer, message, dead], Table);
 execute({clear, Queue}, _Limit, #table{queues = Queues} = Table) ->
     gb_sets:fold(fun erase_row/2, Table, maps:get(Queue, Queues, gb_sets:new()));
-execute({erase, Number, Id}, _Limit, #table{rows = Rows} = Table) ->
-    case Rows of
-        #{Number := #row{id = Id}} -> erase_row(Number, Table);
-        #{} -> Table
+execute({erase, Number, Id}, _Limit, Table) ->
+    case find(Number, Id, Table) of
+        none -> Table;
+        #row{} -> erase_row(Number, Table)
     end;
-execute({update, Number, Id, Due, Body}, Limit, #table{rows = Rows} = Table) ->
-    case Rows of
-        #{Number := #row{id = Id} = Row} ->
-            put_row(Number, Row#row{due = Due, body = Body}, Limit, Table);
-        #{} -> Table
+execute({update, Number, Id, Due, Noted}, Limit, Table) ->
+    {Body, Notes} = take_notes(Noted),
+    case find(Number, Id, Table) of
+        none -> Table;
+        Row -> put_row(Number, Row#row{due = Due, body = Body, notes = Notes}, Limit, Table)
     end.
 
-put_row(Number, #row{queue = {Kind, _} = Queue, id = Id, due = Due} = Row, Limit, Before) ->
-    Bytes = term_to_binary({?FORMAT, Queue, Id, Row#row.body}, [{minor_version, 2}]),
-    #table{bytes = #{Kind := Total}, edits = Edits} = Table =
+%% The notes are stored in the id, where release 0.4 keeps them without looking at them.
+put_row(Number, #row{queue = Queue, id = Id, due = Due, notes = Notes} = Row, Limit, Before) ->
+    Stored = {?FORMAT, Queue, add_notes(Id, Notes), Row#row.body},
+    Bytes = term_to_binary(Stored, [{minor_version, 2}]),
+    #table{bytes = Used, edits = Edits} = Table =
         insert(Number, Row#row{bytes = byte_size(Bytes)}, remove(Number, Before)),
     IsLimited = Limit =:= always orelse
         Limit =:= for_new_rows andalso not is_map_key(Number, Before#table.rows),
-    IsLimited andalso Total > limit(Kind) andalso throw(full),
     Name = name(Number, Row),
-    Table#table{edits = Edits#{Name => {Name, Due, Bytes}}}.
+    case IsLimited andalso is_over_limit(Queue, Used) of
+        true -> throw(full);
+        false -> Table#table{edits = Edits#{Name => {Name, Due, Bytes}}}
+    end.
 
-limit(receipt) -> ?MAX_RECEIPT_BYTES;
-limit(_Kind) -> ?MAX_BACKLOG_BYTES.
+is_over_limit({message, _} = Queue, #{message := Total} = Used) ->
+    Total + map_get(Queue, Used) > ?MAX_OUTBOX_BYTES;
+is_over_limit({receipt, _}, #{receipt := Total}) -> Total > ?MAX_RECEIPT_BYTES;
+is_over_limit({Kind, _}, Used) -> map_get(Kind, Used) > ?MAX_BACKLOG_BYTES.
 
 erase_row(Number, #table{rows = Rows, edits = Edits} = Table) ->
     remove(Number, Table#table{edits = Edits#{name(Number, map_get(Number, Rows)) => erase}}).
@@ -218,6 +277,16 @@ name(Number, #row{queue = {Kind, _}}) ->
     <<(map_get(Kind, #{timer => $t, message => $m, receipt => $i, dead => $d})), Number:64>>.
 
 %% The indexes
+
+find(Number, StoredId, #table{rows = Rows}) ->
+    {Id, _Notes} = take_notes(StoredId),
+    case Rows of
+        #{Number := #row{id = Id} = Row} -> Row;
+        #{} -> none
+    end.
+
+first_row(Queue, #table{rows = Rows} = Table) ->
+    [{Number, map_get(Number, Rows)} || {_, Number} <- head(Queue, Table)].
 
 insert(Number, #row{queue = Queue, bytes = Bytes} = Row, #table{rows = Rows} = Table) ->
     Numbers = maps:get(Queue, Table#table.queues, gb_sets:new()),
@@ -232,13 +301,20 @@ remove(Number, #table{rows = Rows, queues = Queues} = Table) ->
 
 set_queue({Kind, _} = Queue, Numbers, Rows, Growth,
           #table{queues = Queues, bytes = Bytes} = Before) ->
-    Table = Before#table{rows = Rows, bytes = Bytes#{Kind => maps:get(Kind, Bytes, 0) + Growth},
+    OfQueue = case Kind of message -> add_bytes(Queue, Growth, Bytes); _ -> Bytes end,
+    Table = Before#table{rows = Rows, bytes = add_bytes(Kind, Growth, OfQueue),
                          queues = case gb_sets:is_empty(Numbers) of
                                       true -> maps:remove(Queue, Queues);
                                       false -> Queues#{Queue => Numbers}
                                   end},
     Others = lists:foldl(fun gb_sets:delete/2, Before#table.heads, head(Queue, Before)),
     Table#table{heads = lists:foldl(fun gb_sets:insert/2, Others, head(Queue, Table))}.
+
+add_bytes(Key, Growth, Bytes) ->
+    case maps:get(Key, Bytes, 0) + Growth of
+        0 -> maps:remove(Key, Bytes);
+        Sum -> Bytes#{Key => Sum}
+    end.
 
 head(Queue, #table{queues = Queues, rows = Rows}) ->
     case Queues of

@@ -4,11 +4,11 @@
 %%
 %% Invariants:
 %%   - An entry is either inline, which is in the state's record, or in one side row.
-%%   - A request whose entry has been pruned expires at or before the horizon, so it is refused,
-%%     whatever the clock of this member says.
+%%   - A request whose entry has been pruned expires at or before the horizon, so it is refused.
+%%     Only a horizon that is over a minute ahead is taken for the work of a wrong clock.
 -module(supervisorring_requests).
 
--export([load/3, check/4, add/4, forget/2, has/2, last_expiry/1, take_write/4]).
+-export([load/3, check/4, add/4, forget/2, has/2, last_expiry/1, horizon/2, take_write/4]).
 
 -type key() :: term().
 %% Milliseconds since 1970.
@@ -30,6 +30,7 @@
 -define(MAX_INLINE_BYTES, 65536).
 -define(MAX_ROW_BYTES, (32 * 1024 * 1024)).
 -define(PRUNED_ROWS, 64).
+-define(MOST_HORIZON_AHEAD_MS, 60000).
 
 -spec load(Horizon :: time(), #{key() => entry()}, [supervisorring_checkpoint:side_row()]) ->
           table().
@@ -46,10 +47,12 @@ load_row(_OfAnotherKind, Table) ->
 %% Returns the result of a request that must not run: its earlier one, or a refusal.
 -spec check(key(), Expires :: time(), Now :: time(), table()) ->
           new | {retry | refusal, result()}.
-check(Key, Expires, Now, #table{horizon = Horizon} = Table) ->
+check(Key, Expires, Now, Table) ->
+    Horizon = horizon(Now, Table),
+    Sure = Now - supervisorring_time:doubt(),
     case Table of
-        #table{inline = #{Key := {Until, Result}}} when Until > Now -> {retry, Result};
-        #table{rows = #{Key := {{Until, Result}, _, _}}} when Until > Now -> {retry, Result};
+        #table{inline = #{Key := {Until, Result}}} when Until > Sure -> {retry, Result};
+        #table{rows = #{Key := {{Until, Result}, _, _}}} when Until > Sure -> {retry, Result};
         _ when Expires =< Now; Expires =< Horizon -> {refusal, {failed, expired}};
         _ when is_reference(Key) -> new;
         _ ->
@@ -58,6 +61,10 @@ check(Key, Expires, Now, #table{horizon = Horizon} = Table) ->
                 false -> new
             end
     end.
+
+-spec horizon(Now :: time(), table()) -> time().
+horizon(Now, #table{horizon = Horizon}) when Horizon > Now + ?MOST_HORIZON_AHEAD_MS -> Now;
+horizon(_Now, #table{horizon = Horizon}) -> Horizon.
 
 is_full(#table{row_bytes = Bytes}) -> Bytes >= ?MAX_ROW_BYTES.
 
@@ -85,7 +92,8 @@ has(Key, #table{inline = Inline, rows = Rows}) ->
 -spec last_expiry(table()) -> time().
 last_expiry(#table{inline = Inline, by_expiry = Tree}) ->
     Last = [element(1, gb_trees:largest(Tree)) || not gb_trees:is_empty(Tree)],
-    lists:max([0 | [Until || {Until, _} <- Last ++ maps:values(Inline)]]).
+    lists:max([0 | [Until || {Until, _} <- Last ++ maps:values(Inline)]])
+        + supervisorring_time:doubt().
 
 %% Returns the encoded horizon and inline entries, and the edits that have to commit with them.
 %% The marks are further inline entries of this record only.
@@ -118,7 +126,9 @@ add_row(Key, {Until, _} = Entry, Number, Bytes, #table{rows = Rows} = Table) ->
                 row_bytes = Table#table.row_bytes + byte_size(Bytes),
                 next_row = max(Table#table.next_row, Number + 1)}.
 
-prune(Now, #table{inline = Inline} = Table) ->
+prune(Time, #table{inline = Inline} = Before) ->
+    Table = Before#table{horizon = horizon(Time, Before)},
+    Now = Time - supervisorring_time:doubt(),
     Prune = fun(Key, {Until, _}, Acc) when Until =< Now -> expire(Key, Until, Acc);
                (_Key, _Entry, Acc) -> Acc
             end,

@@ -10,7 +10,7 @@
 
 -include("../supervisorring.hrl").
 
--export([tell/3, schedule/3, cancel/1]).
+-export([tell/3, tell/4, schedule/3, cancel/1, postpone/1]).
 -export([start_link/3, init/1]).
 -export([system_continue/3, system_terminate/4, system_get_state/1, system_replace_state/2,
          system_code_change/4]).
@@ -82,23 +82,38 @@
 -define(MAX_IDLE_CRASHES, 3).
 -define(REPORT_MS, 1000).
 -define(LONGEST_TIMER_MS, 4294967295).
+%% A deleted server does not stay active for replies that last longer, as by a wrong clock.
+-define(LONGEST_ERASURE_WAIT_MS, 900000).
 
 %% @doc Sends the message to `handle_cast/2' of that server. It is saved with the state that the
 %% running handler returns, and then changes its target exactly once. Messages to one server keep
-%% their order. Exits with `{backlog_full, Text}' if 4 MiB of this server's messages are pending.
+%% their order. Exits with `{backlog_full, Text}' if too many messages wait for that server.
 -spec tell(supervisorring:sup(), id(), Message :: term()) -> ok.
-tell(Sup, Id, Message) -> supervisorring_posts:tell(Sup, Id, Message).
+tell(Sup, Id, Message) -> supervisorring_posts:tell(Sup, Id, Message, []).
+
+%% @doc Like `tell/3', and says how the message is retried if its handler crashes. It becomes a dead
+%% letter after `attempts', which is 10 by default and may be `infinity'. `backoff' is the pause in
+%% milliseconds, or a pair of the first pause and the one at which the doubling ends.
+-spec tell(supervisorring:sup(), id(), Message :: term(),
+           supervisorring_posts:retry_options()) -> ok.
+tell(Sup, Id, Message, Options) -> supervisorring_posts:tell(Sup, Id, Message, Options).
 
 %% @doc Sets a timer that is saved likewise, and replaces one of that name. The message comes to
 %% `handle_info/2'. The options are `after' and `every' in milliseconds, and `at' in milliseconds
 %% since 1970 or as a `DateTime'. In `init/1' and `activate/2', a timer of that name and period
-%% keeps its time, and none is saved before the server has a saved state.
+%% keeps its time, and none is saved before the server has a saved state. It also takes the options
+%% of `tell/4'.
 -spec schedule(Name :: term(), Message :: term(), supervisorring_posts:options()) -> ok.
 schedule(Name, Message, Options) -> supervisorring_posts:schedule(Name, Message, Options).
 
 %% @doc Removes the timer of that name, if there is one. It does not fire even if it is due.
 -spec cancel(Name :: term()) -> ok.
 cancel(Name) -> supervisorring_posts:cancel(Name).
+
+%% @doc Has the saved message or timer whose handler runs come again after so many milliseconds,
+%% without counting an attempt. The handler's state is saved as usual. Raises in other callbacks.
+-spec postpone(Ms :: non_neg_integer()) -> ok.
+postpone(Ms) -> supervisorring_posts:postpone(Ms).
 
 %% @private
 -spec start_link(module(), id(), PassivateAfter :: timeout()) -> {ok, pid()} | {error, term()}.
@@ -378,6 +393,9 @@ reminded(idle, #server{passivate_after = After} = Server) ->
         {busy, _} -> remind(idle, After);
         {Idle, _} when Idle < 1000 * After -> remind(idle, After - Idle div 1000);
         {_, none} -> notify(passivate, self(), Server), remind(idle, After);
+        {_, {pending, Ms}} when Ms > ?LONGEST_ERASURE_WAIT_MS ->
+            notify(passivate, self(), Server),
+            remind(idle, After);
         _ -> await_erasure(), remind(idle, After)
     end,
     Server;
@@ -476,4 +494,4 @@ system_code_change(Server, _Module, _OldVersion, _Extra) -> {ok, Server}.
 
 now_us() -> erlang:monotonic_time(microsecond).
 
-wall_ms() -> os:system_time(millisecond).
+wall_ms() -> supervisorring_time:now_ms().

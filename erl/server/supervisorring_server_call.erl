@@ -7,6 +7,8 @@
 
 -export([call/4, unwrap/1]).
 
+-define(FIRST_PAUSE_MS, 1).
+
 -record(call, {sup :: supervisorring:sup(),
                id :: supervisorring:id(),
                key :: supervisorring_requests:key(),
@@ -16,8 +18,9 @@
                is_alone :: boolean(),
                blocked :: [supervisorring:child_name()],
                request :: term(),
+               timeout :: non_neg_integer(),
                until :: integer(),
-               pause = 1 :: pos_integer()}).
+               pause = ?FIRST_PAUSE_MS :: pos_integer()}).
 
 -define(TIMEOUT_MS, 5000).
 -define(LONGEST_TIMEOUT_MS, 86400000).
@@ -60,16 +63,17 @@ is_option({'$inner', _OfCppServer}) -> true;
 is_option(_) -> false.
 
 new_call(Sup, Id, Request, Timeout, Options) ->
-    Now = os:system_time(millisecond),
+    Now = supervisorring_time:now_ms(),
     Expires = Now + Timeout + ?CLOCK_SKEW_MS,
     Blocked = case Options of
                   #{'$inner' := {_, _, OfCppServer}} -> OfCppServer;
                   #{} -> supervisorring_handler:blocked()
               end,
+    check_id(Id),
     check_cycle(Blocked, {Sup, Id}),
     Call = #call{sup = Sup, id = Id, key = make_ref(), expires = Expires, keep = Expires,
                  save = maps:get(consistent, Options, false), is_alone = true, request = Request,
-                 blocked = Blocked, until = now_ms() + Timeout},
+                 blocked = Blocked, timeout = Timeout, until = now_ms() + Timeout},
     case Options of
         #{idempotency_key := Key} when Key =/= nil ->
             Call#call{key = {key, Key}, save = true, is_alone = false,
@@ -83,6 +87,12 @@ inner(none, Call) ->
     Call;
 inner({Key, Keep}, #call{expires = Expires} = Call) ->
     Call#call{key = Key, keep = max(Keep, Expires), is_alone = Keep =:= 0}.
+
+check_id(Id) ->
+    case supervisorring_key:check_id(Id) of
+        ok -> ok;
+        {error, Reason} -> fail(Reason)
+    end.
 
 check_cycle([Target | _] = Cycle, Target) -> fail({call_cycle, Cycle ++ [Target]});
 check_cycle([_ | Blocked], Target) -> check_cycle(Blocked, Target);
@@ -102,6 +112,12 @@ attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
     try supervisorring_call:call(Sup, Id, Request, left(Call)) of
         %% Only this clock says when the time is over.
         {'$served', late, _} -> again(Call);
+        {'$served', {clock, Now, Horizon}, Result} ->
+            supervisorring_time:learn(Now, now_ms() - (Call#call.until - Call#call.timeout)),
+            case Result =:= {failed, expired} andalso may_restamp(Now, Horizon, Call) of
+                true -> attempt(restamp(max(Now, Horizon), Call));
+                false -> result(Result)
+            end;
         {'$served', Holder, Result} ->
             is_pid(Holder) andalso Call#call.is_alone andalso
                 erlang:send(Holder, {'$forget', Key}, [noconnect]),
@@ -112,6 +128,14 @@ attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
             is_final(Reason, Call) andalso fail(without_wrapper(Reason)),
             again(Call)
     end.
+
+%% A refused request may expire later, unless an earlier attempt may have run and been pruned.
+may_restamp(Now, Horizon, #call{expires = Expires, pause = Pause}) ->
+    Expires =< max(Now, Horizon) andalso (Pause =:= ?FIRST_PAUSE_MS orelse Expires > Horizon).
+
+restamp(Now, #call{expires = Before, keep = Keep} = Call) ->
+    Expires = Now + left(Call) + ?CLOCK_SKEW_MS,
+    Call#call{expires = Expires, keep = Keep + Expires - Before}.
 
 again(#call{pause = Pause} = Call) ->
     timer:sleep(min(Pause, left(Call))),

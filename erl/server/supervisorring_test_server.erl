@@ -107,9 +107,9 @@ stop(Reason, #test{handler = Handler}) ->
     unlink(Handler),
     ?HANDLER:stop(Handler, Reason).
 
-post({tell, {Sup, Id}, Bytes}, #test{told = Told} = Test) ->
+post({tell, {Sup, Id}, Bytes, _Notes}, #test{told = Told} = Test) ->
     Test#test{told = [{Sup, Id, binary_to_term(Bytes)} | Told]};
-post({schedule, Name, Bytes, First, Every}, #test{now = Now, timers = Timers} = Test) ->
+post({schedule, Name, Bytes, First, Every, _Notes}, #test{now = Now, timers = Timers} = Test) ->
     At = case First of {at, Time} -> max(Time, Now); {'after', Ms} -> Now + Ms end,
     Test#test{timers = Timers#{Name => {At, Every, binary_to_term(Bytes)}}};
 post({cancel, Name}, #test{timers = Timers} = Test) ->

@@ -57,6 +57,8 @@ execute({state_dropped, Sup, Id, Cause}, _) ->
     in_turn(fun() -> supervisorring_emitter:state_dropped(Sup, Id, Cause) end);
 execute({child_failed, Sup, Id, Reason, DelayMs}, _) ->
     in_turn(fun() -> supervisorring_emitter:child_failed(Sup, Id, Reason, DelayMs) end);
+execute({dead_letter, Metadata}, _) ->
+    in_turn(fun() -> supervisorring_emitter:dead_letter(Metadata) end);
 execute({end_start, Sup, Token}, _) ->
     [supervisorring_keeper:end_start(Child)
      || #child{token = Of, state = starting} = Child <- supervisorring_children:of_supervisor(Sup),

@@ -296,11 +296,12 @@ backup_of({Sup, _} = Id, Cursor) ->
 
 restore(Record) -> {ok, 0} = supervisorring:store({import, [Record], true}).
 
+store_rows(Id, Rows) -> store_record(Id, {'$server', 1, 1, #{count => 0}, 0, #{}}, Rows).
+
 %% Writes them behind the back of an instance, and ends that.
-store_rows({Sup, _} = Id, Rows) ->
+store_record({Sup, _} = Id, Record, Rows) ->
     Go = occupy(Id, await),
-    Record = term_to_binary({'$server', 1, 1, #{count => 0}, 0, #{}}),
-    Args = [Sup, Id, holder, [], Record, {[], Rows}],
+    Args = [Sup, Id, holder, [], term_to_binary(Record), {[], Rows}],
     Pid = pid(Id),
     Commit = fun() when node(Pid) =:= node() -> supervisorring_member:request(commit_bytes, Args);
                 () -> erpc:call(node(Pid), supervisorring, commit_bytes, Args)

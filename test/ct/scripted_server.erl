@@ -57,6 +57,16 @@ effect({schedule, Name, Ms, Steps}, _) ->
     supervisorring_server:schedule(Name, {run, Steps}, #{'after' => Ms});
 effect({every, Name, Ms, Steps}, _) ->
     supervisorring_server:schedule(Name, {run, Steps}, #{every => Ms});
+effect({retried, Attempts, Ms, {tell, {Sup, _} = Id, Steps}}, _) ->
+    supervisorring_server:tell(Sup, Id, {run, Steps}, #{attempts => Attempts, backoff => Ms});
+effect({retried, Attempts, Ms, {schedule, Name, Steps}}, _) ->
+    Options = [{'after', 0}, {attempts, Attempts}, {backoff, {1, Ms}}],
+    supervisorring_server:schedule(Name, {run, Steps}, Options);
+effect({postpone_below, Least}, #{count := Count}) when Count >= Least -> ok;
+effect({postpone_below, _}, _) -> supervisorring_server:postpone(20);
+effect({bounce, To}, #{id := Id} = State) -> effect({tell, To, [{add, 1}, {bounce, Id}]}, State);
+effect({sleep, Ms}, _) -> timer:sleep(Ms);
+effect(kill_node, _) -> erlang:halt(137, [{flush, false}]);
 effect({cancel, Name}, _) -> supervisorring_server:cancel(Name);
 effect({expect, Count}, #{count := Count}) -> ok;
 effect({link, Pid}, _) -> link(Pid);

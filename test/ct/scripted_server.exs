@@ -58,6 +58,19 @@ defmodule ScriptedServer do
   defp effect({:every, name, ms, steps}, _),
     do: Supervisorring.Server.schedule(name, {:run, steps}, every: ms)
 
+  defp effect({:retried, attempts, ms, {:tell, {supervisor, _} = id, steps}}, _),
+    do: Supervisorring.Server.tell(supervisor, id, {:run, steps}, attempts: attempts, backoff: ms)
+
+  defp effect({:retried, attempts, ms, {:schedule, name, steps}}, _) do
+    options = [after: 0, attempts: attempts, backoff: {1, ms}]
+    Supervisorring.Server.schedule(name, {:run, steps}, options)
+  end
+
+  defp effect({:postpone_below, least}, state),
+    do: if(state.count < least, do: Supervisorring.Server.postpone(20))
+
+  defp effect({:bounce, to}, state), do: effect({:tell, to, [add: 1, bounce: state.id]}, state)
+
   defp effect({:call, id, steps}, _) do
     Supervisorring.call(elem(id, 0), id, {:run, steps}, 20_000)
   catch

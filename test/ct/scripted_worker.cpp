@@ -1,4 +1,5 @@
 // The C++ twin of scripted_server.erl. `block` keeps its thread, and `await` suspends the handler.
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -62,6 +63,17 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
     for (const Term& step : steps.elements()) carry_out(step);
   }
 
+  static void post_retried(const Term& step) {
+    const std::chrono::milliseconds pause(step[2].to_int64());
+    const durable::Retry retry{step[1].to_int64(), pause, pause};
+    const Term& post = step[3];
+    if (post[0].is_atom("tell"))
+      durable::tell<&Scripted::run>(retry, post[1][0].atom_name(), post[1], post[2]);
+    else
+      durable::schedule<&Scripted::run>(retry, post[1], durable::after(std::chrono::seconds(0)),
+                                        post[2]);
+  }
+
   void carry_out(const Term& step) {
     while (is_waiting("block", step)) std::this_thread::sleep_for(kPoll);
     if (step.is_tagged("add", 2)) state.count += step[1].to_int64();
@@ -77,6 +89,13 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
     if (step.is_tagged("every", 4))
       durable::schedule<&Scripted::run>(
           step[1], durable::every(std::chrono::milliseconds(step[2].to_int64())), step[3]);
+    if (step.is_tagged("retried", 4)) post_retried(step);
+    if (step.is_tagged("postpone_below", 2) && state.count < step[1].to_int64())
+      durable::postpone(std::chrono::milliseconds(20));
+    if (step.is_tagged("bounce", 2))
+      carry_out(tuple(atom("tell"), step[1],
+                      list({tuple(atom("add"), integer(1)), tuple(step[0], id_)})));
+    if (step.is_atom("kill_node")) std::abort();
     if (step.is_tagged("cancel", 2)) durable::cancel(step[1]);
     if (step.is_tagged("link", 2)) process().link(step[1]);
     if (step.is_atom("raise")) throw std::runtime_error("asked");

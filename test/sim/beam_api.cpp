@@ -1,5 +1,6 @@
 // The functions that users and other members call on a BEAM member.
 #include "beam_shim.h"
+#include "otp/node/ring_time.h"
 
 namespace supervisorring::sim {
 namespace {
@@ -87,7 +88,7 @@ class CallById : public Process {
     const bool is_repeat = !request_id_.is_nil();
     if (!is_repeat) {
       request_id_ = context.make_ref();
-      expires_ = integer((context.time().wall + left(context) + kClockSkew) /
+      expires_ = integer((context.ring_time()->at(context.time()) + left(context) + kClockSkew) /
                          std::chrono::milliseconds(1));
     }
     const Term request = tuple(atom("$request"), request_id_, expires_, expires_,

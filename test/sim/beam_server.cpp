@@ -5,6 +5,7 @@
 #include "otp/term/answer.h"
 #include "worker/server/message_table.h"
 #include "worker/server/server_ledger.h"
+#include "worker/server/wall_time.h"
 
 namespace supervisorring::sim {
 namespace {
@@ -14,8 +15,9 @@ class BeamServer : public BeamChild {
   using BeamChild::BeamChild;
 
  private:
-  static WallMs wall(ProcessContext& context) {
-    return WallMs{context.time().wall / std::chrono::milliseconds(1)};
+  WallMs wall(ProcessContext& context) {
+    ledger_.set_doubt(context.ring_time()->doubt());
+    return wall_ms(context);
   }
 
   void init(ProcessContext& context) override {
@@ -64,7 +66,7 @@ class BeamServer : public BeamChild {
       else
         messages(context).post(MessageTable::schedule(
             post[1], post[2], now + std::chrono::milliseconds(post[3].to_int64()),
-            post[4].to_int64()));
+            post[4].to_int64(), {.since = now}));
       ledger_.edit(messages_->commit(), true);
     }
     ledger_.answer(from, ok_answer(reply));
@@ -93,8 +95,8 @@ class BeamServer : public BeamChild {
 
   void advance(ProcessContext& context) {
     for (const ServerLedger::Reply& reply : ledger_.take_replies())
-      context.reply(reply.from,
-                    reply.key ? ledger_.served(reply, context.self()) : reply.result[1]);
+      context.reply(reply.from, reply.key ? ledger_.served(reply, context.self(), wall(context))
+                                          : reply.result[1]);
     const auto written = [this](ProcessContext& own, const Term& result) {
       if (const auto reason = ledger_.written(StoreResult::from_term(result)))
         stop_reason_ = reason;

@@ -43,6 +43,17 @@ const ScenarioOptions kOneBeam{.beams = 1,
                                .migrates = false,
                                .states_on_disk = true,
                                .passivate_after = std::chrono::milliseconds(500)};
+const ScenarioOptions kWrongClocks{.steps = 8,
+                                   .beams = 1,
+                                   .servers = true,
+                                   .bank = Bank::sound,
+                                   .clock_faults = true,
+                                   .cluster_size = 3,
+                                   .quorum = true,
+                                   .registered = false,
+                                   .migrates = false,
+                                   .states_on_disk = true,
+                                   .passivate_after = std::chrono::milliseconds(500)};
 
 // The rules are those of ownership and handoffs.
 const Mutant kMutants[] = {
@@ -56,6 +67,8 @@ const Mutant kMutants[] = {
     {Mutation::no_merge, "rule 8: diverged states are not merged", "updates", 20, kKeepAll},
     {Mutation::blame_after_pause, "rule 9: blame after a pause", "logs", 338, kCalm},
     {Mutation::equal_votes, "C nodes vote as BEAMs do", "c nodes", 1, kOneBeam},
+    {Mutation::own_clock, "clocks: each member believes its own", "clocks", 4, kWrongClocks},
+    {Mutation::stored_times, "clocks: stored times are believed", "clocks", 4, kWrongClocks},
     {Mutation::stop_before_start, "stop before start in a move", "updates", 1, kCalm},
     {Mutation::start_before_answer, "start before the first answer", "logs", 1, kCalm},
     {Mutation::wall_clock, "wall-clock timestamps", "converged", 134, {}},

@@ -221,6 +221,7 @@ ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {
     scenario.bank = kind == "bank" ? Bank::sound : Bank::without_receipts;
   scenario.deploys = kind == "deploys" || (scenario.bank != Bank::none && seed % 3 == 0);
   scenario.mixed = kind == "mixed";
+  scenario.clock_faults = scenario.bank == Bank::sound && seed % 2 == 1;
   scenario.servers =
       kind == "servers" || scenario.mixed || scenario.deploys || scenario.bank != Bank::none;
   if (scenario.servers) vary_servers(scenario, options);

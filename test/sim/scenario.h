@@ -60,11 +60,12 @@ struct ScenarioOptions {
   bool stateful = false;
   bool parted = false;
   bool servers = false;
-  Bank bank = Bank::none;  // REQUIRES: `servers`
-  bool deploys = false;    // REQUIRES: `servers`
-  bool mixed = false;      // REQUIRES: `servers`, and `beams` is more than half of `cluster_size`
-  int cluster_size = 0;    // of `servers`
-  bool quorum = false;     // what a partition does
+  Bank bank = Bank::none;     // REQUIRES: `servers`
+  bool clock_faults = false;  // REQUIRES: `bank`
+  bool deploys = false;       // REQUIRES: `servers`
+  bool mixed = false;    // REQUIRES: `servers`, and `beams` is more than half of `cluster_size`
+  int cluster_size = 0;  // of `servers`
+  bool quorum = false;   // what a partition does
   // As in SimClusterOptions.
   bool saves = false, registered = true, stop_first = false, migrates = true;
   bool states_on_disk = false;
@@ -145,6 +146,11 @@ class Scenario {
   void spend_voucher(const std::string& by, std::int64_t number);
   void await_empty_tables(const std::vector<std::string>& ids);
   void disturb_servers();
+  // These are in scenario_clocks.cpp.
+  void disturb_clocks();
+  void set_clocks(const std::vector<std::string>& names, Duration off);
+  void check_wrong_clocks();
+  void expect_service(const std::string& when);
   void operate();
   std::string new_name();
   void add_empty_member();

@@ -45,6 +45,7 @@ void Scenario::live_servers() {
   increments();
   is_disturbed_ = random_.percent(75);
   if (is_disturbed_) disturb_servers();
+  if (options_.clock_faults) disturb_clocks();
   for (int step = 0; step < options_.steps && !result_.failure; step += kStepsPerOperation) {
     called_ids_ = ids;
     pass(random_.between(milliseconds(1), seconds(3)));
@@ -58,6 +59,7 @@ void Scenario::live_servers() {
   }
   if (result_.failure) return;
   end_faults();
+  if (options_.clock_faults) set_clocks(names_, {});
   called_ids_.clear();
   const Instant healed = network.time().now;
   result_.writes = 0;
@@ -74,7 +76,12 @@ void Scenario::live_servers() {
   });
   const std::uint64_t writes = result_.writes;
   pass(seconds(6));  // for calls that are under way
+  if (options_.clock_faults) check_wrong_clocks();
   if (options_.bank != Bank::none) await_empty_tables(ids);
+  // A voucher stays active for up to 15 minutes if a wrong clock has stamped one of its replies.
+  const auto has_servers = [this](const auto& name) { return !cluster_.copies(name).empty(); };
+  for (int minute = 0; options_.clock_faults && minute < 15; ++minute)
+    if (std::ranges::any_of(cluster_.running(), has_servers)) pass(seconds(60));
   await("passivation", [this]() -> Why {
     for (const std::string& name : cluster_.running())
       if (!cluster_.copies(name).empty())

@@ -5,6 +5,7 @@
 
 #include "beam_shim.h"
 #include "otp/dist/frame.h"
+#include "otp/node/ring_time.h"
 #include "supervision/port/port_supervision.h"
 #include "supervision/processes/shared_state.h"
 #include "worker/threads/inline_worker_pool.h"
@@ -229,15 +230,21 @@ class BeamPort : public Process {
     timer_ = context.send_after(*next - context.time().now, context.self(), atom("timeout"));
   }
 
+  static void set_time(ProcessContext& context, const Term& order) {
+    context.ring_time()->set(context.time(), std::chrono::milliseconds(order[1].to_int64()));
+    context.ring_time()->set_doubt(std::chrono::milliseconds(order[2].to_int64()));
+  }
+
   void perform(ProcessContext& context, const Term& order) {
     static const std::set<std::string_view> kIgnored{
-        "heartbeat", "ready",         "ring",          "owners",      "notify",
-        "cancel",    "supervisor_up", "state_dropped", "child_failed"};
+        "heartbeat", "ready",         "ring",          "owners",       "notify",
+        "cancel",    "supervisor_up", "state_dropped", "child_failed", "dead_letter"};
     const std::string_view what = order[0].atom_name();
     if (kIgnored.contains(what) || perform_signal(context, what, order) ||
         perform_for_child(context, what, order))
       return;
     if (what == "keep") shim_->kept.insert_or_assign(order[1], order[2]);
+    else if (what == "time") set_time(context, order);
     else if (what == "unkeep") shim_->kept.erase(order[1]);
     else if (what == "answer") context.reply(end_request(order[1]), order[2]);
     else if (what == "acks") shim_->acks = false;

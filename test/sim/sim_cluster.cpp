@@ -201,7 +201,7 @@ SimCluster::Member& SimCluster::add_member(const std::string& name) {
     busy();
   });
   left_data_.erase(name);
-  member->runtime.set_clock([this] { return net_.time(); });
+  member->runtime.set_clock([this, name] { return net_.time_on(name); });
   *member->counters = {name,          options_.saves, options_.journals, false,
                        options_.bank, member->copies, executions_,       {}};
   if (options_.trace)

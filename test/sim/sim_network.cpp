@@ -332,9 +332,11 @@ Time SimNetwork::time() const {
                     std::chrono::duration_cast<std::chrono::microseconds>(now_.time_since_epoch())};
 }
 
-Time SimNetwork::time_of(const Machine& machine) const {
+Time SimNetwork::time_of(const Machine& machine) const { return time_on(machine.config.name); }
+
+Time SimNetwork::time_on(const std::string& name) const {
   Time time = this->time();
-  const auto skew = wall_skews_.find(machine.config.name);
+  const auto skew = wall_skews_.find(name);
   if (skew != wall_skews_.end()) time.wall += skew->second;
   return time;
 }

@@ -94,6 +94,7 @@ class SimNetwork {
   // When something happens next by itself; nullopt: never.
   std::optional<Instant> next_event() const;
   Time time() const;
+  Time time_on(const std::string& name) const;  // by that node's wall clock
   std::uint64_t random();
   void reseed(std::uint64_t seed) { random_state_ = seed; }
 

@@ -112,6 +112,8 @@ std::string why_not_ready(const Term& status) {
     return "the node is catching up: " + text_of(copy->at("note"));
   if (!unavailable.empty()) return unavailable;
   if (awaits_vote(status)) return "the voters have not admitted the node yet";
+  if (const Term* const clock = status.find("wrong_clock"); clock && !text_of(*clock).empty())
+    return text_of(*clock);
   const auto supervisors = status.find(atom("supervisors"));
   for (const Term& sup : supervisors ? supervisors->elements() : std::span<const Term>())
     if (const auto state = sup.find(atom("state")); state && !state->is_atom("running"))

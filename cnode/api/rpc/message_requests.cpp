@@ -1,7 +1,12 @@
 #include "api/rpc/message_requests.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
+#include <deque>
+#include <iterator>
+#include <memory>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -13,6 +18,10 @@ namespace supervisorring {
 namespace {
 
 constexpr std::size_t kListedDueRows = 2'000;
+// The timers of retried letters have to fit beside the server's own.
+constexpr std::size_t kRowsOfOneEdit = 256;
+constexpr Duration kEditIsRetriedFor = std::chrono::seconds(20);
+constexpr Duration kEditRetryPause = std::chrono::milliseconds(100);
 
 Term message_error(const std::string& text) { return error_answer(binary(text)); }
 
@@ -41,6 +50,7 @@ Term message_entry(const Term& id, const MessageRow& row, WallMs now) {
     add("name", row.queue[1]);
     add("message", timer.bytes);
     add("crashes", integer(timer.crashes));
+    if (row.due == kSuspended) add("suspended", atom("true"));
     if (timer.every_ms > 0) add("every", integer(timer.every_ms));
   } else {
     const auto message = MessageBody::from(row.body);
@@ -79,26 +89,119 @@ void list_servers_with(ProcessContext& context, Store& store, const Term& superv
   store.due(context, due_time(last_of(backlog, wall_ms(context))), after, kListedDueRows, answer);
 }
 
-// A dead letter is at its target already, so it is retried as a timer there.
-void retry_or_drop(ProcessContext& context, ServerAccess& access, const Term& server,
-                   const Term& verb, const MessageRow& row, const RpcDone& done) {
-  std::vector<Term> operations{row.erase()};
-  if (verb.is_atom("retry")) {
-    if (kind_of_queue(row.queue) != RowKind::dead)
-      return done(message_error("number " + std::to_string(row.number) + " is no dead letter"));
-    const auto dead = DeadBody::from(row.body);
-    const WallMs now = wall_ms(context);
-    const Term name = tuple(atom("$retry"), dead.source, row.id);
-    operations.push_back(tuple(atom("set"), tuple(atom("timer"), name), to_term(now),
-                               TimerBody{dead.callback, dead.bytes, now}.term()));
+// Has the server's supervisor make the changes in their order, and answers the operator.
+class MessageEdits final : public Process {
+ public:
+  MessageEdits(Dispatcher& dispatcher, Term server, std::deque<Term> changes, RpcDone done)
+      : dispatcher_(dispatcher),
+        server_(std::move(server)),
+        changes_(std::move(changes)),
+        done_(std::move(done)) {}
+
+  void started(ProcessContext& context) override {
+    until_ = context.time().now + kEditIsRetriedFor;
+    attempt(context);
   }
-  const auto answered = [done](ProcessContext&, const ServerAnswer& answer) {
-    if (answer.is("done")) done(atom("ok"));
-    else if (answer.is("stale")) done(message_error("it has gone meanwhile"));
-    else if (answer.is("full")) done(message_error("the server has too many timers"));
-    else done(message_error("the server is unavailable: " + to_text(answer.value, 300)));
+  void handle_message(ProcessContext& context, const Term& message) override {
+    if (message.is_atom("again")) attempt(context);
+  }
+
+ private:
+  void attempt(ProcessContext& context) {
+    if (changes_.empty()) return finish(context, atom("ok"));
+    const Term& change = changes_.front();
+    if (dispatcher_.has_members_of_0_4())
+      return dispatcher_.access().activate_and_ask(
+          context, server_, change, [this](ProcessContext& own, const ServerAnswer& answer) {
+            const bool has_failed = answer.kind == ServerAnswer::Kind::failed;
+            answered(own, has_failed ? tuple(atom("failed"), answer.value) : answer.value);
+          });
+    context.call(
+        tuple(server_[0], context.node_name()),
+        tuple(atom("edit_messages"), tuple(server_[1], change)), {kEditIsRetriedFor},
+        [this](ProcessContext& own, const CallResult& result) { answered(own, result.value); });
+  }
+
+  void answered(ProcessContext& context, const Term& answer) {
+    if (answer.is_atom("done")) {
+      changes_.pop_front();
+      attempt(context);
+    } else if (answer.is_atom("stale")) {
+      finish(context, message_error("it has gone meanwhile"));
+    } else if (answer.is_atom("full")) {
+      finish(context, message_error("the server has too many timers"));
+    } else if (answer.is_tagged("failed", 2) || context.time().now >= until_) {
+      finish(context, message_error("the server is unavailable: " + to_text(answer, 300)));
+    } else {
+      context.send_after(kEditRetryPause, context.self(), atom("again"));
+    }
+  }
+
+  void finish(ProcessContext& context, const Term& answer) {
+    done_(answer);
+    context.exit(atom("normal"));
+  }
+
+  Dispatcher& dispatcher_;
+  const Term server_;
+  std::deque<Term> changes_;
+  const RpcDone done_;
+  Instant until_;
+};
+
+void edit_messages(ProcessContext& context, Dispatcher& dispatcher, const Term& server,
+                   std::deque<Term> changes, const RpcDone& done) {
+  if (!context.spawn(std::make_unique<MessageEdits>(dispatcher, server, std::move(changes), done),
+                     {}))
+    done(message_error("the node has too many processes"));
+}
+
+// A dead letter is at its target already, so it is retried as a timer there. That of a suspended
+// timer has the timer go on.
+Term retry_of(const MessageRow& row, std::span<const MessageRow> suspended, WallMs now) {
+  const auto dead = DeadBody::from(row.body);
+  for (const MessageRow& other : suspended) {
+    if (dead.source != tuple(atom("name"), other.queue[1]) ||
+        dead.reason != binary(Suspects::kReason))
+      continue;
+    return other.update(now, with_notes(other.body, {RowNotes::in(other.body).retry, now}));
+  }
+  const Term name = tuple(atom("$retry"), dead.source, tuple(row.id[0], row.id[1]));
+  return tuple(atom("set"), tuple(atom("timer"), name), to_term(now),
+               TimerBody{dead.callback, dead.bytes, now, 0, 0, {dead.notes.retry, now}}.term());
+}
+
+// A table of release 0.4 takes only one guard.
+void retry_or_drop(ProcessContext& context, Dispatcher& dispatcher, const Term& server,
+                   const Term& request, const std::vector<MessageRow>& all, const RpcDone& done) {
+  const bool retries = request[0].is_atom("retry") || request[0].is_atom("retry_dead");
+  const std::size_t at_once = dispatcher.has_members_of_0_4() ? 1 : kRowsOfOneEdit;
+  std::vector<MessageRow> suspended;
+  std::ranges::copy_if(all, std::back_inserter(suspended),
+                       [](const MessageRow& row) { return row.due == kSuspended; });
+  std::deque<Term> changes;
+  std::vector<Term> guards, operations;
+  const auto add_change = [&] {
+    changes.push_back(table_change(guards.size() == 1 ? guards[0] : Term::list(guards),
+                                   std::exchange(operations, {})));
+    guards.clear();
   };
-  access.activate_and_ask(context, server, table_change(row.is_present(), operations), answered);
+  for (const MessageRow& row : all) {
+    const bool is_dead = kind_of_queue(row.queue) == RowKind::dead;
+    if (request.is_tuple(3) ? request[2] != integer(row.number)
+                            : !is_dead && !request[0].is_atom("drop_all"))
+      continue;
+    if (retries && !is_dead)
+      return done(message_error("number " + std::to_string(row.number) + " is no dead letter"));
+    guards.push_back(row.is_present());
+    operations.push_back(row.erase());
+    if (retries) operations.push_back(retry_of(row, suspended, wall_ms(context)));
+    if (guards.size() == at_once) add_change();
+  }
+  if (!guards.empty()) add_change();
+  if (changes.empty() && request.is_tuple(3))
+    return done(message_error("the server has no number " + to_text(request[2], 100)));
+  edit_messages(context, dispatcher, server, std::move(changes), done);
 }
 
 }  // namespace
@@ -114,20 +217,21 @@ void serve_message_request(ProcessContext& context, Dispatcher& dispatcher, Stor
   if (request.is_tagged("overdue", 2))
     return list_servers_with(context, store, supervisor, Backlog::overdue, request[1], done);
   if (!request.is_tagged("list", 2) && !request.is_tagged("retry", 3) &&
-      !request.is_tagged("drop", 3))
+      !request.is_tagged("drop", 3) && !request.is_tagged("retry_dead", 2) &&
+      !request.is_tagged("drop_dead", 2) && !request.is_tagged("drop_all", 2))
     return done(RpcError{atom("error"), atom("badarg")});
   const Term server = tuple(supervisor, request[1]);
-  const auto with_rows = [=, &access](ProcessContext& own, Result<std::vector<MessageRow>> rows) {
+  if (request[0].is_atom("drop_all") && !dispatcher.has_members_of_0_4())
+    return edit_messages(context, dispatcher, server,
+                         {table_change(atom("always"), {atom("purge")})}, done);
+  const auto with_rows = [=, &dispatcher](ProcessContext& own,
+                                          Result<std::vector<MessageRow>> rows) {
     if (!rows) return done(message_error(rows.error()));
     std::erase_if(*rows,
                   [](const auto& row) { return kind_of_queue(row.queue) == RowKind::receipt; });
-    if (request.is_tuple(3)) {
-      const auto row =
-          std::ranges::find(*rows, request[2].as_int64().value_or(0), &MessageRow::number);
-      if (row != rows->end()) return retry_or_drop(own, access, server, request[0], *row, done);
-      return done(message_error("the server has no number " + to_text(request[2], 100)));
-    }
     std::ranges::sort(*rows, {}, &MessageRow::number);
+    if (!request[0].is_atom("list"))
+      return retry_or_drop(own, dispatcher, server, request, *rows, done);
     std::vector<Term> entries;
     for (const MessageRow& row : *rows)
       entries.push_back(message_entry(server[1], row, wall_ms(own)));

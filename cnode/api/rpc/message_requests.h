@@ -4,6 +4,8 @@
 //   {dead | overdue, Cursor}       {ok, [Id], NextCursor | done}, of the servers that have such
 //                                  rows. The first cursor is `start`, and an id may come again.
 //   {retry | drop, Id, Number}     ok
+//   {retry_dead | drop_dead, Id}   ok, for all dead letters of the server
+//   {drop_all, Id}                 ok, for all that `list` shows
 //
 // Any may answer {error, Text}. An Entry is as erl/api/supervisorring_messages.erl describes it,
 // but its message is in the external format.

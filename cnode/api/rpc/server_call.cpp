@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/rpc/retried_call.h"
+#include "otp/term/extent.h"
 #include "worker/server/server_protocol.h"
 
 namespace supervisorring {
@@ -30,7 +31,10 @@ class ServerCall final : public RetriedCall {
 
   void attempt(ProcessContext& context) override {
     const auto owner = resolver_.owner_of(*supervisors_.find(arguments_[0]), arguments_[1]);
-    if (!owner.node) return again(context);
+    if (!owner.node) {
+      const auto place = child_digest(arguments_[0], arguments_[1], HashFormat::minor_version_2);
+      return place ? again(context) : fail(context, unsupported_term("the id " + place.error()));
+    }
     context.call(tuple(arguments_[0], *owner.node), tuple(atom("activate"), arguments_[1]),
                  {left(context)}, [this](ProcessContext& own, const CallResult& answer) {
                    if (answer.ok && answer.value.is_tagged("ok", 2))

@@ -5,9 +5,30 @@
 #include <vector>
 
 #include "supervisorring/any_duration.h"
+#include "worker/server/wall_time.h"
 
 namespace supervisorring {
 namespace {
+
+constexpr Duration kLearntTimeLasts = std::chrono::hours(24);
+
+// A client has no part in the members' comparison of clocks, and goes by what servers tell it.
+void learn_time(ProcessContext& context, WallMs told, Duration age) {
+  const WallMs own = wall_ms(context);
+  const bool agrees =
+      told <= own + RingTime::kTolerance && told >= own + -(age + RingTime::kTolerance);
+  if (agrees || context.ring_time()->is_permanent()) return;
+  const Time time = context.time();
+  context.ring_time()->set(time, (told - WallMs{}) - time.wall, time.now + kLearntTimeLasts);
+}
+
+bool is_clock_reading(const Term& term) {
+  const auto is_time = [](const Term& time) {
+    return time.is_int64() && time.to_int64() >= 0 &&
+           time.to_int64() < Duration::max() / std::chrono::milliseconds(1);
+  };
+  return term.is_tagged("clock", 3) && is_time(term[1]) && is_time(term[2]);
+}
 
 bool read_milliseconds(const Term& term, std::int64_t least, std::chrono::milliseconds& time) {
   time = std::chrono::floor<std::chrono::milliseconds>(
@@ -45,16 +66,17 @@ std::optional<CallSettings> CallSettings::read(const Term& given) {
 
 ServerRequest::ServerRequest(ProcessContext& context, Term request, const CallSettings& settings)
     : request_(std::move(request)),
-      expires_(WallMs{} +
-               (context.time().wall + std::min(settings.timeout, server::kLongestTimeout) +
-                server::kClockSkew)),
+      expires_(wall_ms(context) +
+               (std::min(settings.timeout, server::kLongestTimeout) + server::kClockSkew)),
+      deadline_(context.time().now + std::min(settings.timeout, server::kLongestTimeout)),
+      began_(context.time().now),
       must_save_(settings.needs_server()) {
   const Term& inner = settings.inner;
   const bool is_inner = inner.is_tuple(3) && inner[2].is_proper_list();
   if (is_inner) blocked_ = inner[2];
   if (settings.idempotency_key) {
     key_ = tuple(atom("key"), *settings.idempotency_key);
-    keep_ = WallMs{} + (context.time().wall + settings.keep_key);
+    keep_ = wall_ms(context) + settings.keep_key;
   } else if (is_inner) {
     key_ = inner[0];
     keep_ = WallMs{inner[1].as_int64().value_or(0)};
@@ -79,6 +101,18 @@ Term ServerRequest::next_message() {
                       Term::boolean(is_repeat || must_save_), request_));
 }
 
+// A refused request may expire later, unless an earlier attempt may have run and been pruned.
+bool ServerRequest::restamp(ProcessContext& context, const Term& clock) {
+  const WallMs horizon{clock[2].to_int64()};
+  const WallMs floor = std::max(WallMs{clock[1].to_int64()}, horizon);
+  if (expires_ > floor || (sent_ > 1 && expires_ <= horizon)) return false;
+  const WallMs expires = floor + (deadline_ - context.time().now + server::kClockSkew);
+  if (keep_ != WallMs{}) keep_ = shifted(keep_, expires - expires_);
+  expires_ = expires;
+  undelivered();
+  return true;
+}
+
 ServerRequest::Verdict ServerRequest::read(ProcessContext& context, const CallResult& answer) {
   using Kind = Verdict::Kind;
   const Term& value = answer.value;
@@ -90,6 +124,10 @@ ServerRequest::Verdict ServerRequest::read(ProcessContext& context, const CallRe
   }
   if (!value.is_tagged("$served", 3) || !value[2].is_tuple(2)) return {Kind::reply, value};
   if (value[1].is_atom("late")) return {Kind::retry};
+  if (is_clock_reading(value[1])) {
+    learn_time(context, WallMs{value[1][1].to_int64()}, context.time().now - began_);
+    if (server::is_expired(value[2]) && restamp(context, value[1])) return {Kind::retry};
+  }
   if (value[1].is_pid() && sent_ == 1 && keep_ == WallMs{})
     context.send(value[1], tuple(atom("$forget"), key_));
   return {value[2][0].is_atom("ok") ? Kind::reply : Kind::failure, value[2][1]};

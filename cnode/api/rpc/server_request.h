@@ -43,8 +43,11 @@ class ServerRequest {
   Verdict read(ProcessContext&, const CallResult&);
 
  private:
+  bool restamp(ProcessContext&, const Term& clock);
+
   Term request_, key_, blocked_;
   WallMs expires_, keep_{};
+  Instant deadline_, began_;
   bool must_save_;
   int sent_ = 0;
 };

@@ -211,6 +211,8 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
                             : state.stores.records.has_disk() ? "embedded"
                                                               : "memory")},
        {atom("database"), database_of(state)},
+       {atom("clock_offset_ms"), integer(state.clocks.offset() / std::chrono::milliseconds(1))},
+       {atom("wrong_clock"), binary(state.clocks.why_not_ready())},
        {atom("states_dropped"), Term::unsigned_integer(state.dropped.count())},
        {atom("otp"), integer(otp_of_hash_format(state.ring.format()))},
        {atom("supervisors"), Term::list(std::move(supervisors))},

@@ -7,8 +7,8 @@
 // effect before the server has a saved state.
 //
 // All functions throw std::logic_error in terminate() and outside a server on demand, and
-// std::invalid_argument for a time or a name that is out of range. With a full backlog, tell() and
-// schedule() throw GenServer::Exit with the reason {backlog_full, Text}.
+// std::invalid_argument for a time, a name or an id that is out of range. With a full backlog,
+// tell() and schedule() throw GenServer::Exit with the reason {backlog_full, Text}.
 //
 // In a TestWorker (testing.h), sent() has what was told, to {Supervisor, Id}, and advance() fires
 // the timers.
@@ -54,6 +54,23 @@ template <class Id, class... Arguments>
 void tell(std::string_view supervisor, const Id& id, std::string_view name,
           const Arguments&... arguments) {
   tell(atom(supervisor), as_term(id), detail::request_of(name, arguments...));
+}
+
+// The same three with other attempts and pauses than the default.
+template <auto Handler, class Id, class... Arguments>
+void tell(const Retry& retry, std::string_view supervisor, const Id& id,
+          const Arguments&... arguments) {
+  tell(retry, atom(supervisor), as_term(id), detail::durable_message<Handler>(arguments...));
+}
+template <auto Handler, class... Arguments>
+void schedule(const Retry& retry, const Term& name, const When& when,
+              const Arguments&... arguments) {
+  schedule(retry, name, when, detail::durable_message<Handler>(arguments...));
+}
+template <class Id, class... Arguments>
+void tell(const Retry& retry, std::string_view supervisor, const Id& id, std::string_view name,
+          const Arguments&... arguments) {
+  tell(retry, atom(supervisor), as_term(id), detail::request_of(name, arguments...));
 }
 
 }  // namespace supervisorring::durable

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
+#include <limits>
 #include <optional>
 
 #include "supervisorring/any_duration.h"
@@ -20,10 +22,25 @@ inline When after(detail::AnyDuration delay) { return {.after = detail::saturate
 inline When at(std::chrono::sys_time<detail::AnyDuration> time) { return {.at = time}; }
 inline When every(detail::AnyDuration period) { return {.every = detail::saturated_ms(period)}; }
 
+// How often a message or timer is tried whose handler crashes, before it becomes a dead letter. The
+// pause begins at `backoff`, and doubles until it has reached `max_backoff`.
+struct Retry {
+  static constexpr std::int64_t kForever = std::numeric_limits<std::int64_t>::max();
+
+  std::int64_t attempts = 10;
+  std::chrono::milliseconds backoff{250};
+  std::chrono::milliseconds max_backoff{30'000};
+};
+
 // The message goes to handle_cast of that server.
 void tell(const Term& supervisor, const Term& id, const Term& message);
+void tell(const Retry&, const Term& supervisor, const Term& id, const Term& message);
 // The message comes to handle_info. It replaces a timer of that name.
 void schedule(const Term& name, const When&, const Term& message);
+void schedule(const Retry&, const Term& name, const When&, const Term& message);
 void cancel(const Term& name);
+// The message or timer whose handler runs comes again after the delay, and no attempt is counted.
+// The handler's state is saved as usual. Throws std::logic_error in any other callback.
+void postpone(detail::AnyDuration delay);
 
 }  // namespace supervisorring::durable

@@ -126,9 +126,16 @@ CLI::App* add_messages(CLI::App& app, MessageOptions& options) {
   CLI::Option* const retry =
       command->add_option("--retry", options.retry, "deliver the dead letter of this number again")
           ->needs(id);
-  command->add_option("--drop", options.drop, "delete the entry of this number")
-      ->needs(id)
-      ->excludes(retry);
+  const std::vector<CLI::Option*> changes{
+      retry,
+      command->add_option("--drop", options.drop, "delete the entry of this number")->needs(id),
+      command->add_flag("--drop-all", options.drop_all, "delete all entries of the server")
+          ->needs(id),
+      command->add_flag("--retry-dead", options.retry_dead, "deliver all dead letters again"),
+      command->add_flag("--drop-dead", options.drop_dead, "delete all dead letters")};
+  for (CLI::Option* const one : changes)
+    for (CLI::Option* const other : changes)
+      if (one != other) one->excludes(other);
   return command;
 }
 

@@ -1,10 +1,12 @@
 #include "program/cli/message_commands.h"
 
 #include <array>
+#include <chrono>
 #include <ctime>
 #include <functional>
 #include <ostream>
 #include <unordered_set>
+#include <vector>
 
 #include "cluster/member/supervisor_definition.h"
 #include "program/cli/admin_client.h"
@@ -13,6 +15,9 @@
 
 namespace supervisorring {
 namespace {
+
+// The node may have to wait for a busy server, and tries again during a failover.
+constexpr std::chrono::seconds kMessageChangeTakes{25};
 
 using AskMessages = std::function<Term(const Term& request)>;
 
@@ -32,25 +37,53 @@ void print_message(const Term& entry, std::ostream& out) {
   for (const char* key : {"name", "to", "from", "every"})
     if (const Term* const value = entry.find(key)) out << ' ' << key << ' ' << to_text(*value, 300);
   const Result<Term> message = decode_whole(entry.at("message").bytes());
-  out << " at " << utc_text(entry.at("at")) << ": "
-      << (message ? to_text(*message, 1'000) : message.error()) << '\n';
+  out << (entry.find("suspended") != nullptr ? " suspended" : " at " + utc_text(entry.at("at")))
+      << ": " << (message ? to_text(*message, 1'000) : message.error()) << '\n';
   if (entry.find("reason") != nullptr) out << "  " << text_of(entry, "reason") << '\n';
 }
 
+std::vector<Term> servers_with(const AskMessages& ask, std::initializer_list<const char*> kinds) {
+  std::vector<Term> ids;
+  std::unordered_set<Term> seen;
+  for (const char* kind : kinds)
+    for (Term cursor = atom("start"); !cursor.is_atom("done");) {
+      const Term page = ask(tuple(atom(kind), cursor));
+      for (const Term& id : page[1].elements())
+        if (seen.insert(id).second) ids.push_back(id);
+      cursor = page[2];
+    }
+  return ids;
+}
+
 void print_dead_and_overdue(const AskMessages& ask, std::ostream& out) {
-  std::unordered_set<Term> printed;
-  const auto print_server = [&](const Term& id) {
-    if (!printed.insert(id).second) return;
+  for (const Term& id : servers_with(ask, {"dead", "overdue"})) {
     const Term entries = ask(tuple(atom("list"), id))[1];
     for (const Term& entry : entries.elements())
       if (entry.at("kind").is_atom("dead") || is_overdue_entry(entry)) print_message(entry, out);
-  };
-  for (const char* which : {"dead", "overdue"})
-    for (Term cursor = atom("start"); !cursor.is_atom("done");) {
-      const Term page = ask(tuple(atom(which), cursor));
-      for (const Term& id : page[1].elements()) print_server(id);
-      cursor = page[2];
+  }
+}
+
+// A server for which it fails does not keep the others from their turn.
+void change_all_dead(const AskMessages& ask, const char* verb, std::ostream& errors) {
+  std::size_t failures = 0;
+  for (const Term& id : servers_with(ask, {"dead"})) {
+    try {
+      ask(tuple(atom(verb), id));
+    } catch (const admin::Refusal& refusal) {
+      errors << to_text(id, 300) << ": " << refusal.why << '\n';
+      ++failures;
     }
+  }
+  if (failures > 0)
+    throw admin::Refusal{ExitStatus::no_answer,
+                         "servers that still have dead letters: " + std::to_string(failures)};
+}
+
+// Returns null unless the command changes several entries.
+const char* bulk_change_of(const MessageOptions& options) {
+  if (options.drop_all) return "drop_all";
+  if (options.retry_dead) return "retry_dead";
+  return options.drop_dead ? "drop_dead" : nullptr;
 }
 
 }  // namespace
@@ -61,13 +94,19 @@ ExitStatus messages_command(const MessageOptions& options, std::ostream& out,
     const auto supervisor = parse_name(options.supervisor);
     if (!supervisor) throw admin::Refusal{ExitStatus::usage, supervisor.error()};
     EiClient client = admin::client_for(options.node);
+    const char* const bulk = bulk_change_of(options);
+    AdminOptions node = options.node;
+    if (bulk != nullptr || options.retry || options.drop) node.timeout += kMessageChangeTakes;
     const AskMessages ask = [&](const Term& request) {
-      return admin::ask_node(client, options.node, "store",
+      return admin::ask_node(client, node, "store",
                              {tuple(atom("messages"), *supervisor, request)});
     };
-    if (!options.id) return print_dead_and_overdue(ask, out);
+    if (!options.id)
+      return bulk != nullptr ? change_all_dead(ask, bulk, errors)
+                             : print_dead_and_overdue(ask, out);
     const auto id = admin::resolve_id(client, options.node, *supervisor, *options.id);
     if (!id) throw admin::Refusal{ExitStatus::usage, id.error()};
+    if (bulk != nullptr) return void(ask(tuple(atom(bulk), *id)));
     if (options.retry) return void(ask(tuple(atom("retry"), *id, integer(*options.retry))));
     if (options.drop) return void(ask(tuple(atom("drop"), *id, integer(*options.drop))));
     const Term entries = ask(tuple(atom("list"), *id))[1];

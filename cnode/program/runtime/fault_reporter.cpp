@@ -53,8 +53,11 @@ void FaultReporter::report(const StrandFault& fault) {
                               : ChildFault::Kind::killed_node,
                           fault.signal + " in " + fault.callback + " on " +
                               std::string(fault.strand.node().atom_name())};
-  const bool is_supervised = child.supervisor.is_atom();
-  if (is_supervised) keep_on_disk(record);
+  // The dispatcher sets a message aside that kills its node, and its server stays in service.
+  const ServerLayer* const server = fault.strand.server();
+  const bool blames_child =
+      child.supervisor.is_atom() && (server == nullptr || !server->blames_message());
+  if (blames_child) keep_on_disk(record);
 
   auto lines = fault.strand.unlogged_lines();
   lines.emplace_back(
@@ -65,7 +68,7 @@ void FaultReporter::report(const StrandFault& fault) {
   const auto tell = [=, this](ProcessContext& context) {
     if (progress->is_logged.exchange(true)) return;
     for (const auto& [level, text] : lines) context.log(level, text);
-    if (!is_supervised) return progress->is_stored.set_value(false);
+    if (!blames_child) return progress->is_stored.set_value(false);
     composition_.record_fault(context, record,
                               [progress](bool stored) { progress->is_stored.set_value(stored); });
   };

@@ -73,6 +73,11 @@ class Beam : public Host, public HostFactory {
   void state_dropped(const Term& supervisor, const Term& id, const std::string& cause) override {
     order(tuple(atom("state_dropped"), supervisor, id, binary(cause)));
   }
+  void time_is(std::chrono::microseconds correction, std::chrono::microseconds doubt) override {
+    constexpr std::chrono::milliseconds kUnit(1);
+    order(tuple(atom("time"), integer(correction / kUnit), integer(doubt / kUnit)));
+  }
+  void dead_letter(const Term& details) override { order(tuple(atom("dead_letter"), details)); }
   void child_failed(const Term& supervisor, const Term& id, const Term& reason,
                     std::optional<Duration> delay) override {
     order(tuple(atom("child_failed"), supervisor, id, reason,

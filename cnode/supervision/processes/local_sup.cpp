@@ -12,6 +12,7 @@
 #include "supervision/processes/failing_children.h"
 #include "supervision/processes/join_check.h"
 #include "supervision/processes/listeners.h"
+#include "supervision/processes/message_editor.h"
 #include "supervision/processes/spec_writer.h"
 #include "supervision/timers/dispatcher.h"
 #include "worker/server/server_protocol.h"
@@ -28,6 +29,7 @@ std::optional<std::pair<Term, Need>> need_of(const Term& request) {
   const std::string_view what = request[0].atom_name();
   const Term& argument = request[1];
   if (what == "terminate_child") return std::pair(argument, Need::end);
+  if (what == "edit_messages" && argument.is_tuple(2)) return std::pair(argument[0], Need::start);
   if (what == "activate") return std::pair(argument, Need::start);
   if (what == "restart_child" || what == "delete_child" || what == "get_childspec")
     return std::pair(argument, Need::entry);
@@ -82,6 +84,7 @@ void LocalSup::started(ProcessContext& context) {
   const Activator::Parts parts{parts_.ring,     parts_.settings, parts_.views,
                                parts_.resolver, parts_.store,    parts_.dispatcher};
   activator_ = std::make_unique<Activator>(parts, *this, *host_, *sup_);
+  editor_ = std::make_unique<MessageEditor>(*this, *sup_, parts_.store, parts_.dispatcher);
   host_->started(context);
 }
 
@@ -101,6 +104,7 @@ void LocalSup::handle_message(ProcessContext& context, const Term& message) {
     handle_exit(context, message[1], message[2]);
   } else if (host_->handle_message(context, message)) {
   } else if (sup_->flags.on_demand && activator_->handle_message(context, message)) {
+  } else if (editor_->handle_message(context, message)) {
   } else if (message == kSupervisorTimeout) {
     const Instant now = context.time().now;
     const Duration late = now - std::exchange(timer_at_, std::nullopt).value_or(now);
@@ -228,7 +232,8 @@ void LocalSup::set_timer(ProcessContext& context) {
 
 void LocalSup::start(ProcessContext& context, const SupStart& start) {
   const ChildKey child{sup_->name, start.spec->id};
-  if (parts_.store.may_start(child) || parts_.faults.quarantine(child))
+  if (parts_.store.may_start(child) ||
+      (parts_.faults.quarantine(child) && !editor_->awaits_start(child.id)))
     return start_admitted(context, start);
   unadmitted_.insert(start.token);
   const auto admitted = [this, start, self = context.self()](ProcessContext& in,
@@ -243,7 +248,22 @@ void LocalSup::start(ProcessContext& context, const SupStart& start) {
   parts_.store.admit(context, child, Listed{start.spec->in_list}, admitted);
 }
 
+// The start ends without an instance, and whoever has asked for it tries again.
+void LocalSup::edit_messages(ProcessContext& context, const SupStart& start) {
+  const StartToken token = start.token;
+  unadmitted_.insert(token);
+  editor_->write(
+      context, start.spec->id, [this, token] { return unadmitted_.contains(token); },
+      [this, token, id = start.spec->id](ProcessContext& own) {
+        if (unadmitted_.erase(token) == 0) return;
+        forget_holding(id);
+        sup_->local->start_failed(token, atom("killed"), own.time().now);
+        perform(own);
+      });
+}
+
 void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
+  if (editor_->awaits_start(start.spec->id)) return edit_messages(context, start);
   const ChildKey child{sup_->name, start.spec->id};
   if (const auto quarantine = parts_.faults.quarantine(child))
     return sup_->local->start_failed(start.token, *quarantine, context.time().now);
@@ -516,6 +536,8 @@ void LocalSup::handle_call(ProcessContext& context, const Term& from, const Term
 
 void LocalSup::call_here(ProcessContext& context, const Term& from, const Term& request) {
   if (request.is_tagged("activate", 2)) return activator_->activate(context, from, request[1]);
+  if (request.is_tagged("edit_messages", 2) && request[1].is_tuple(2))
+    return editor_->edit(context, from, request[1][0], request[1][1]);
   if (request.is_tagged("activate_for", 4)) return activator_->activate_for(context, from, request);
   if ((request.is_tagged("add_child", 2) || request.is_tagged("add_child_here", 2)) &&
       from.is_tuple(2))

@@ -32,6 +32,7 @@ namespace supervisorring {
 
 class Activator;
 class Dispatcher;
+class MessageEditor;
 
 class LocalSup : public Process {
  public:
@@ -126,6 +127,7 @@ class LocalSup : public Process {
   bool is_first_start(const SupStart&) const;
   void start(ProcessContext&, const SupStart&);
   void start_admitted(ProcessContext&, const SupStart&);
+  void edit_messages(ProcessContext&, const SupStart&);
   void give_state(ProcessContext&, StartToken, const Term& id, const Term& pid);
   void end_start(ProcessContext&, const SupAbandon&);
   void exit_child(ProcessContext&, const SupExitChild&);
@@ -167,6 +169,7 @@ class LocalSup : public Process {
   std::unique_ptr<ChildHost> host_;
   std::unique_ptr<Instances> instances_;
   std::unique_ptr<Activator> activator_;
+  std::unique_ptr<MessageEditor> editor_;
 };
 
 }  // namespace supervisorring

@@ -54,6 +54,7 @@ struct SupervisionState {
     views.connect(stores, draining, resolver);
     draining.connect(resolver);
     faults.connect(stores);
+    topics.insert(topics.begin(), &clocks);
     topics.push_back(&dispatcher);
     if (!stores.database) return;
     topics.push_back(stores.database.get());
@@ -89,7 +90,8 @@ struct SupervisionState {
                                  &stores.records, &faults, &connected, &merge,   &availability};
   OwnerResolver resolver{ring, settings, peers, views, supervisors, draining, weights, faults};
   SpecWriter keeper{ring, peers, supervisors, views, resolver};
-  Dispatcher dispatcher{peers, views, supervisors, resolver, stores.store};
+  MemberClocks clocks{settings, peers, views, supervisors};
+  Dispatcher dispatcher{settings, clocks, peers, views, supervisors, resolver, stores.store};
   Committer committer{supervisors, dispatcher, stores.store};
 
   // Call it before the node starts.

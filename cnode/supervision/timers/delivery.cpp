@@ -5,29 +5,34 @@
 #include <string>
 
 #include "supervision/timers/due_scanner.h"
+#include "supervision/timers/row_times.h"
+#include "supervisorring/external_format.h"
 
 namespace supervisorring {
 namespace {
 
-// The attempts take a minute and a half, for which later messages of the queue wait.
-constexpr std::int64_t kMaxMessageCrashes = 10;
-constexpr Duration kFirstCrashBackoff = std::chrono::milliseconds(250);
-constexpr Duration kFirstPostponement = std::chrono::milliseconds(50);
+// An unavailable target is tried for ever.
+constexpr RetryPolicy kUnavailableRetry{kMaxTimerMs, 50,
+                                        kLongestPostponement / std::chrono::milliseconds(1)};
 // By then a failover is over.
 constexpr std::int64_t kLoggedPostponement = 10;
 // A target that has so many requests of this member open gets no more, so calls still find room.
 constexpr std::size_t kMaxOpenDeliveries = 256;
 // An older write would leave the delivery too little of its life.
 constexpr Duration kConfirmationLasts = std::chrono::seconds(5);
-// A sender that goes on telling keeps its receipt, which saves the writes to erase it. A cached
-// read of the sender has begun after the delivery, even if the clocks differ by a minute.
-constexpr Duration kReceiptIsKept = SenderCache::kMaxAge + std::chrono::minutes(1);
-// Every delivery has expired by then, even if the clocks differ by a minute.
-constexpr Duration kReleasedReceiptIsKept = ServerAccess::kRequestLife + std::chrono::minutes(1);
 
-WallMs after_backoff(ProcessContext& context, Duration first, std::int64_t earlier_attempts) {
-  const std::int64_t factor = std::int64_t{1} << std::min<std::int64_t>(earlier_attempts, 20);
-  return wall_ms(context) + std::min(first * factor, kLongestPostponement);
+std::chrono::milliseconds backoff_of(const RetryPolicy& retry, std::int64_t earlier_attempts) {
+  std::int64_t pause = std::max<std::int64_t>(retry.first_ms, 1);
+  for (; earlier_attempts > 0 && pause < retry.longest_ms; --earlier_attempts) pause *= 2;
+  return std::chrono::milliseconds(std::min(pause, retry.longest_ms));
+}
+
+// Returns the delay, if the handler has put its message off.
+std::optional<std::chrono::milliseconds> delay_asked_in(const ServerAnswer& answer) {
+  if (answer.kind != ServerAnswer::Kind::replied || !answer.value.is_tagged("postponed", 2))
+    return std::nullopt;
+  return std::chrono::milliseconds(
+      std::clamp<std::int64_t>(answer.value[1].as_int64().value_or(0), 0, kMaxTimerMs));
 }
 
 std::string server_text(const Term& server) {
@@ -39,24 +44,29 @@ std::string server_text(const Term& server) {
 void Delivery::start(ProcessContext& context, WallMs confirmed) {
   const Term queue = rows_[0].queue;
   const RowKind kind = kind_of_queue(queue);
-  if (kind == RowKind::timer) {
-    const auto timer = TimerBody::from(rows_[0].body);
-    const Term job = tuple(timer.callback, timer.bytes);
-    access_.ask(context, pid_, table_change(rows_[0].is_present(), {after_firing(context)}, job),
-                wall_ms(context), next(&Delivery::fired));
+  const WallMs now = wall_ms(context);
+  if (const auto due = corrected_due(rows_[0], parts_.history, now); due && *due > now) {
+    conclude(context, {wait_until(rows_[0], *due, now)});  // The clock has stepped ahead.
+  } else if (kind == RowKind::timer) {
+    target_pid_ = pid_;
+    if (const auto marks = parts_.suspects.marks_of(context, rows_[0]))
+      try_suspect(context, *marks);
+    else fire(context);
   } else if (kind == RowKind::message) {
     // Each origin has a receipt of its own, so only its messages can guard each other's order.
-    const auto is_of_another = [&](const MessageRow& row) { return row.id[0] != rows_[0].id[0]; };
-    rows_.erase(std::ranges::find_if(rows_, is_of_another), rows_.end());
+    const auto goes_apart = [&](const MessageRow& row) {
+      return row.id[0] != rows_[0].id[0] || RowNotes::in(row.body).marks > 0;
+    };
+    rows_.erase(std::find_if(rows_.begin() + 1, rows_.end(), goes_apart), rows_.end());
     confirmed_ = confirmed;
     const auto cached = access_.recent_pid(context, target());
-    is_cached_pid_ = cached.has_value();
-    if (cached) target_activated(context, {ServerAnswer::Kind::replied, *cached});
+    is_cached_pid_ = cached && !parts_.suspects.marks_of(context, rows_[0]);
+    if (is_cached_pid_) target_activated(context, {ServerAnswer::Kind::replied, *cached});
     else access_.activate(context, target(), next(&Delivery::target_activated));
   } else if (kind == RowKind::receipt) {
     const std::int64_t counter = ReceiptBody::from(rows_[0].body).counter;
-    senders_.check(context, {queue[1][0], server_, queue[1][1], counter},
-                   std::bind_front(&Delivery::sender_checked, shared_from_this()));
+    parts_.senders.check(context, {queue[1][0], server_, queue[1][1], counter},
+                         std::bind_front(&Delivery::sender_checked, shared_from_this()));
   } else {
     conclude(context, {rows_[0].update(kParked, rows_[0].body)});
   }
@@ -64,18 +74,19 @@ void Delivery::start(ProcessContext& context, WallMs confirmed) {
 
 ServerAccess::Then Delivery::next(Step step) {
   return [self = shared_from_this(), step](ProcessContext& own, const ServerAnswer& answer) {
-    if (!self->is_abandoned_()) ((*self).*step)(own, answer);
+    if (self->is_abandoned()) self->end_turn(own);
+    else ((*self).*step)(own, answer);
   };
 }
 
 // The server may have been passivated or moved while the delivery has waited for another one.
 void Delivery::ask_own(ProcessContext& context, const MessageRow& guard,
                        std::vector<Term> operations, Step step) {
-  if (is_abandoned_()) return;
+  if (is_abandoned()) return;
   const Term request = table_change(guard.is_present(), std::move(operations));
   const ServerAccess::Then then = next(step);
   const auto again = [this, request, then](ProcessContext& own, const ServerAnswer& activated) {
-    if (is_abandoned_()) return;
+    if (is_abandoned()) return;
     if (activated.kind != ServerAnswer::Kind::replied) return then(own, activated);
     pid_ = activated.value;
     access_.ask(own, pid_, request, wall_ms(own), then);
@@ -92,68 +103,155 @@ void Delivery::conclude(ProcessContext& context, std::vector<Term> operations) {
 }
 
 void Delivery::concluded(ProcessContext& context, const ServerAnswer& answer) {
+  end_turn(context);
   done_(context, answer.is("done") ? end_ : answer.is("stale") ? End::changed : End::lost);
 }
 
 Term Delivery::burial(ProcessContext& context, const Term& callback, const Term& bytes,
-                      const Term& source) const {
-  const DeadBody dead{callback, bytes, source, binary(to_text(crash_, 500)), wall_ms(context)};
-  return tuple(atom("append"), tuple(atom("dead"), Term()), to_term(kParked), dead.term());
+                      const Term& source, const RetryPolicy& retry) {
+  dead_ = {callback, bytes, source, binary(to_text(crash_, 500)), wall_ms(context), {retry}};
+  return tuple(atom("append"), tuple(atom("dead"), Term()), to_term(kParked), dead_.term());
 }
 
-void Delivery::log_burial(ProcessContext& context, const Term& server) const {
-  context.log(LogLevel::error, server_text(server) + " has a dead letter, see ringnode messages: " +
-                                   to_text(crash_, 500));
+void Delivery::report_burial(ProcessContext& context, const Term& server) const {
+  const Result<Term> message = decode_whole(dead_.bytes.bytes());
+  context.log(
+      LogLevel::error,
+      server_text(server) + " has a dead letter, see ringnode messages: " + to_text(crash_, 500) +
+          (dead_.source[0].is_atom("from") ? ". It is a message from " : ". It is the timer ") +
+          to_text(dead_.source[1], 200) + ": " +
+          (message ? to_text(*message, 300) : message.error()));
+  parts_.buried(context, target_pid_.node(),
+                Term::map({{atom("supervisor"), server[0]},
+                           {atom("id"), server[1]},
+                           {dead_.source[0], dead_.source[1]},
+                           {atom("message"), dead_.bytes},
+                           {atom("reason"), dead_.reason}}));
+}
+
+// ---- suspects --------------------------------------------------------------------------------
+
+void Delivery::try_suspect(ProcessContext& context, std::int64_t marks) {
+  // An attempt whose instance still runs has killed nothing.
+  if (RowNotes::in(rows_[0].body).marked_for == target_pid_) --marks;
+  if (marks <= 0) return mark(context, 1);
+  rows_.resize(1);
+  if (marks >= Suspects::kMaxMarks) {
+    crash_ = atom(Suspects::kReason);
+    confirmed_ = wall_ms(context);
+    if (!is_timer()) return ask_own(context, rows_[0], {}, &Delivery::bury_message);
+    const bool repeats = TimerBody::from(rows_[0].body).every_ms > 0;
+    return bury_timer(context,
+                      repeats ? rows_[0].update(kSuspended, rows_[0].body) : rows_[0].erase());
+  }
+  parts_.suspects.await_turn(
+      context, target_pid_.node(), marks + 1,
+      [self = shared_from_this(), marks](ProcessContext& own, Suspects::Turn turn) {
+        self->turn_ = turn;
+        if (!self->is_current() || (turn == Suspects::Turn::none && self->is_timer()))
+          self->concluded(own, {});
+        else if (turn == Suspects::Turn::none)
+          self->acknowledge(own, ServerAnswer{.value = atom("no_turn")});
+        else self->mark(own, marks + 1);
+      });
+}
+
+// The write also confirms the messages.
+void Delivery::mark(ProcessContext& context, std::int64_t marks) {
+  std::vector<Term> operations;
+  marked_ = rows_;
+  for (MessageRow& row : marked_) {
+    RowNotes notes = RowNotes::in(row.body);
+    notes.marks = marks;
+    notes.marked_for = target_pid_;
+    row.body = with_notes(row.body, notes);
+    operations.push_back(row.update(row.due, row.body));
+  }
+  confirmed_ = wall_ms(context);
+  ask_own(context, rows_[0], std::move(operations), &Delivery::confirmed);
+}
+
+void Delivery::end_turn(ProcessContext& context) {
+  if (turn_ != Suspects::Turn::none)
+    parts_.suspects.end_turn(context, target_pid_.node(),
+                             std::exchange(turn_, Suspects::Turn::none));
 }
 
 // ---- timers ----------------------------------------------------------------------------------
 
-// A periodic timer keeps its phase, and skips the periods that it has missed.
+// A periodic timer keeps its phase, and skips the periods that it has missed. It fires before `at`
+// if the clock has stepped back.
 Term Delivery::after_firing(ProcessContext& context) const {
   auto timer = TimerBody::from(rows_[0].body);
   if (timer.every_ms == 0) return rows_[0].erase();
-  const auto at = static_cast<std::int64_t>(timer.at);
-  const auto late = static_cast<std::int64_t>(std::max(wall_ms(context), timer.at)) - at;
-  timer.at = WallMs{at + (late / timer.every_ms + 1) * timer.every_ms};
+  const WallMs now = wall_ms(context);
+  const WallMs fired_at = timer.at > now + 2 * RingTime::kTolerance ? now : std::max(now, timer.at);
+  const std::chrono::milliseconds period(timer.every_ms);
+  timer.at = shifted(fired_at, period - ((fired_at - timer.at) % period + period) % period);
   timer.crashes = 0;
+  timer.notes = {timer.notes.retry, now};
   return tuple(atom("set"), rows_[0].queue, to_term(timer.at), timer.term());
 }
 
-void Delivery::fired(ProcessContext& context, const ServerAnswer& answer) {
+void Delivery::fire(ProcessContext& context) {
   const auto timer = TimerBody::from(rows_[0].body);
+  const Term job = tuple(timer.callback, timer.bytes);
+  access_.ask(context, pid_, table_change(rows_[0].is_present(), {after_firing(context)}, job),
+              wall_ms(context), next(&Delivery::fired));
+}
+
+void Delivery::fired(ProcessContext& context, const ServerAnswer& answer) {
+  end_turn(context);
+  const auto timer = TimerBody::from(rows_[0].body);
+  if (delay_asked_in(answer)) return postpone_timer(context, answer);
+  if (answer.kind == ServerAnswer::Kind::unavailable && !answer.has_died && !marked_.empty())
+    return conclude(context, {rows_[0].update(rows_[0].due, rows_[0].body)});
   if (answer.kind != ServerAnswer::Kind::failed) {
     if (timer.every_ms == 0 && length_ == 1) end_ = End::drained;
     return concluded(context, answer);
   }
-  if (timer.crashes + 1 < kMaxMessageCrashes) return postpone_timer(context);
+  if (timer.crashes + 1 < timer.notes.retry.attempts) return postpone_timer(context, answer);
   crash_ = answer.value;
+  bury_timer(context, after_firing(context));
+}
+
+void Delivery::bury_timer(ProcessContext& context, const Term& operation) {
+  const auto timer = TimerBody::from(rows_[0].body);
   const Term& name = rows_[0].queue[1];
   const bool is_retry = name.is_tagged("$retry", 3) && name[1].is_tuple(2) && name[1][0].is_atom();
   const Term source = is_retry ? name[1] : tuple(atom("name"), name);
   ask_own(context, rows_[0],
-          {after_firing(context), burial(context, timer.callback, timer.bytes, source)},
+          {operation, burial(context, timer.callback, timer.bytes, source, timer.notes.retry)},
           &Delivery::timer_buried);
 }
 
 void Delivery::timer_buried(ProcessContext& context, const ServerAnswer& answer) {
-  if (answer.is("full")) return postpone_timer(context);
-  if (answer.is("done")) log_burial(context, server_);
+  const WallMs now = wall_ms(context);
+  if (answer.is("full"))
+    return conclude(context, {wait_until(rows_[0], now + kLongestPostponement, now)});
+  if (answer.is("done")) report_burial(context, server_);
   concluded(context, answer);
 }
 
-void Delivery::postpone_timer(ProcessContext& context) {
+void Delivery::postpone_timer(ProcessContext& context, const ServerAnswer& obstacle) {
   auto timer = TimerBody::from(rows_[0].body);
-  const WallMs due = after_backoff(context, kFirstCrashBackoff, timer.crashes++);
-  conclude(context, {rows_[0].update(due, timer.term())});
+  const auto asked = delay_asked_in(obstacle);
+  const auto delay = asked ? *asked : backoff_of(timer.notes.retry, timer.crashes++);
+  const WallMs now = wall_ms(context);
+  timer.notes = {timer.notes.retry, now};
+  conclude(context, {rows_[0].update(shifted(now, delay), timer.term())});
 }
 
 // ---- messages --------------------------------------------------------------------------------
 
 // A fenced instance may list messages whose receipts are long gone, but it cannot write.
 void Delivery::target_activated(ProcessContext& context, const ServerAnswer& answer) {
+  if (!is_current()) return concluded(context, {});
   if (answer.kind != ServerAnswer::Kind::replied)
     return acknowledge(context, ServerAnswer{.value = answer.value});
   target_pid_ = answer.value;
+  if (const auto marks = parts_.suspects.marks_of(context, rows_[delivered_]))
+    return delivered_ == 0 ? try_suspect(context, *marks) : acknowledge(context, std::nullopt);
   const WallMs now = wall_ms(context);
   if (confirmed_ <= now && now < confirmed_ + kConfirmationLasts) return deliver(context);
   confirmed_ = now;
@@ -161,8 +259,9 @@ void Delivery::target_activated(ProcessContext& context, const ServerAnswer& ans
 }
 
 void Delivery::confirmed(ProcessContext& context, const ServerAnswer& answer) {
-  if (answer.is("done")) deliver(context);
-  else concluded(context, answer);
+  if (!answer.is("done")) concluded(context, answer);
+  else if (is_timer()) fire(context);
+  else deliver(context);
 }
 
 Term Delivery::in_turn(ProcessContext& context, std::size_t index) const {
@@ -189,15 +288,18 @@ void Delivery::deliver(ProcessContext& context) {
 
 // The requests may have overtaken each other, but the first of them is never early.
 void Delivery::delivered(ProcessContext& context) {
-  if (is_abandoned_()) return;
+  end_turn(context);
+  if (is_abandoned()) return;
   while (delivered_ < rows_.size() && answers_[delivered_].is("done")) ++delivered_;
   if (delivered_ == rows_.size()) return acknowledge(context, std::nullopt);
   const ServerAnswer answer = answers_[delivered_];
   if (answer.is("early")) return deliver(context);
-  if (answer.kind == ServerAnswer::Kind::unavailable && std::exchange(is_cached_pid_, false))
+  if (answer.kind == ServerAnswer::Kind::unavailable && !answer.has_died &&
+      std::exchange(is_cached_pid_, false))
     return access_.activate(context, target(), next(&Delivery::target_activated));
   const auto message = MessageBody::from(rows_[delivered_].body);
-  if (answer.kind != ServerAnswer::Kind::failed || message.crashes + 1 < kMaxMessageCrashes)
+  if (answer.kind != ServerAnswer::Kind::failed ||
+      message.crashes + 1 < message.notes.retry.attempts)
     return acknowledge(context, answer);
   crash_ = answer.value;
   confirmed_ = wall_ms(context);  // The handler may have outlasted the last confirmation.
@@ -206,15 +308,16 @@ void Delivery::delivered(ProcessContext& context) {
 
 void Delivery::bury_message(ProcessContext& context, const ServerAnswer& confirmation) {
   if (!confirmation.is("done")) return concluded(context, confirmation);
-  const Term bury = burial(context, atom("cast"), MessageBody::from(rows_[delivered_].body).bytes,
-                           tuple(atom("from"), server_));
+  const auto message = MessageBody::from(rows_[delivered_].body);
+  const Term bury = burial(context, atom("cast"), message.bytes, tuple(atom("from"), server_),
+                           message.notes.retry);
   access_.ask(context, target_pid_, table_change(in_turn(context, delivered_), {bury}), confirmed_,
               next(&Delivery::message_buried));
 }
 
 void Delivery::message_buried(ProcessContext& context, const ServerAnswer& answer) {
   if (!answer.is("done")) return acknowledge(context, answer);
-  log_burial(context, target());
+  report_burial(context, target());
   ++delivered_;
   acknowledge(context, std::nullopt);
 }
@@ -226,19 +329,35 @@ void Delivery::acknowledge(ProcessContext& context, const std::optional<ServerAn
   for (std::size_t index = 0; index < delivered_; ++index)
     operations.push_back(rows_[index].erase());
   if (delivered_ == length_) end_ = End::drained;
-  if (obstacle) {
-    auto message = MessageBody::from(rows_[delivered_].body);
-    const bool has_crashed = obstacle->kind == ServerAnswer::Kind::failed;
-    const WallMs due = has_crashed
-                           ? after_backoff(context, kFirstCrashBackoff, message.crashes++)
-                           : after_backoff(context, kFirstPostponement, message.postponements++);
-    if (!has_crashed && message.postponements == kLoggedPostponement)
+  const bool has_died = obstacle && obstacle->has_died;
+  // A later delivery may have added a mark, which this one must not overwrite.
+  if (has_died && !is_current()) return concluded(context, {});
+  if (has_died && !marked_.empty()) rows_ = std::exchange(marked_, {});
+  for (std::size_t index = delivered_; index < marked_.size(); ++index)
+    operations.push_back(rows_[index].update(rows_[index].due, rows_[index].body));
+  if (obstacle) operations.push_back(postponement(context, *obstacle));
+  conclude(context, std::move(operations));
+}
+
+Term Delivery::postponement(ProcessContext& context, const ServerAnswer& obstacle) const {
+  const MessageRow& row = rows_[delivered_];
+  auto message = MessageBody::from(row.body);
+  auto delay = delay_asked_in(obstacle);
+  if (obstacle.kind == ServerAnswer::Kind::failed)
+    delay = backoff_of(message.notes.retry, message.crashes++);
+  if (delay) {
+    message.notes = {message.notes.retry};
+  } else {
+    delay = backoff_of(kUnavailableRetry, message.postponements++);
+    message.notes.marks = parts_.suspects.marks_of(context, row);
+    if (obstacle.has_died) message.notes.marks = message.notes.marks.value_or(0);
+    if (message.postponements == kLoggedPostponement)
       context.log(LogLevel::warning, "a message of " + server_text(server_) + " waits for " +
                                          server_text(target()) + ": " +
-                                         to_text(obstacle->value, 300));
-    operations.push_back(rows_[delivered_].update(due, message.term()));
+                                         to_text(obstacle.value, 300));
   }
-  conclude(context, std::move(operations));
+  message.notes.since = wall_ms(context);
+  return row.update(shifted(*message.notes.since, *delay), message.term());
 }
 
 // ---- receipts --------------------------------------------------------------------------------

@@ -14,6 +14,7 @@
 
 #include "supervision/timers/sender_cache.h"
 #include "supervision/timers/server_access.h"
+#include "supervision/timers/suspects.h"
 
 namespace supervisorring {
 
@@ -30,17 +31,30 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
     lost,  // The instance that has the queue does not answer.
   };
   using Done = std::function<void(ProcessContext&, End)>;
+  struct Parts {
+    ServerAccess& access;
+    SenderCache& senders;
+    Suspects& suspects;
+    const ClockHistory& history;
+    // It gets the node of the dead letter's server, and the metadata of the telemetry event.
+    std::function<void(ProcessContext&, const Term& node, const Term& details)> buried;
+  };
+  enum class Mandate : std::uint8_t {
+    current,
+    superseded,  // Another delivery may have begun, so this one starts no new attempt.
+    abandoned,   // It sends no further request.
+  };
 
-  Delivery(ServerAccess& access, SenderCache& senders, Term server, Term pid, DueQueue queue,
-           Done done, std::function<bool()> is_abandoned)
-      : access_(access),
-        senders_(senders),
+  Delivery(const Parts& parts, Term server, Term pid, DueQueue queue,
+           std::function<Mandate()> mandate, Done done)
+      : parts_(parts),
+        access_(parts.access),
         server_(std::move(server)),
         pid_(std::move(pid)),
         rows_(std::move(queue.rows)),
         length_(queue.length),
-        done_(std::move(done)),
-        is_abandoned_(std::move(is_abandoned)) {}
+        mandate_(std::move(mandate)),
+        done_(std::move(done)) {}
 
   // `confirmed` is the start of a write that the server had committed before it listed the queue.
   void start(ProcessContext&, WallMs confirmed);
@@ -48,16 +62,26 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
  private:
   using Step = void (Delivery::*)(ProcessContext&, const ServerAnswer&);
   ServerAccess::Then next(Step);
+  bool is_current() const { return mandate_() == Mandate::current; }
+  bool is_abandoned() const { return mandate_() == Mandate::abandoned; }
   void ask_own(ProcessContext&, const MessageRow& guard, std::vector<Term> operations, Step);
   void conclude(ProcessContext&, std::vector<Term> operations);
   void concluded(ProcessContext&, const ServerAnswer&);
-  Term burial(ProcessContext&, const Term& callback, const Term& bytes, const Term& source) const;
-  void log_burial(ProcessContext&, const Term& server) const;
+  Term burial(ProcessContext&, const Term& callback, const Term& bytes, const Term& source,
+              const RetryPolicy&);
+  void report_burial(ProcessContext&, const Term& server) const;
+
+  bool is_timer() const { return kind_of_queue(rows_[0].queue) == RowKind::timer; }
+  void try_suspect(ProcessContext&, std::int64_t marks);
+  void mark(ProcessContext&, std::int64_t marks);
+  void end_turn(ProcessContext&);
 
   Term after_firing(ProcessContext&) const;
+  void fire(ProcessContext&);
+  void bury_timer(ProcessContext&, const Term& operation);
   void fired(ProcessContext&, const ServerAnswer&);
   void timer_buried(ProcessContext&, const ServerAnswer&);
-  void postpone_timer(ProcessContext&);
+  void postpone_timer(ProcessContext&, const ServerAnswer& obstacle);
 
   const Term& target() const { return rows_[0].queue[1]; }
   Term in_turn(ProcessContext&, std::size_t index) const;
@@ -68,22 +92,26 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   void bury_message(ProcessContext&, const ServerAnswer&);
   void message_buried(ProcessContext&, const ServerAnswer&);
   void acknowledge(ProcessContext&, const std::optional<ServerAnswer>& obstacle);
+  Term postponement(ProcessContext&, const ServerAnswer& obstacle) const;
 
   void sender_checked(ProcessContext&, bool is_needed);
 
+  const Parts& parts_;
   ServerAccess& access_;
-  SenderCache& senders_;
   const Term server_;
   Term pid_;
   std::vector<MessageRow> rows_;
   const std::size_t length_;
+  const std::function<Mandate()> mandate_;
   const Done done_;
-  const std::function<bool()> is_abandoned_;  // It then sends no further request.
   End end_ = End::changed;
   Term crash_;  // the reason of the last attempt
+  DeadBody dead_;
+  std::vector<MessageRow> marked_;  // `rows_` as they are saved during the attempt of a suspect
+  Suspects::Turn turn_ = Suspects::Turn::none;
 
   WallMs confirmed_{};
-  Term target_pid_;
+  Term target_pid_;  // the instance that runs the handler
   bool is_cached_pid_ = false;
   std::vector<ServerAnswer> answers_;  // by row
   std::size_t unanswered_ = 0, delivered_ = 0;

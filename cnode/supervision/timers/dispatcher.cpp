@@ -2,26 +2,31 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <string>
 
 #include "cluster/member/peer_messages.h"
 #include "cluster/member/requests.h"
 #include "storage/interface/backup_record.h"
+#include "supervision/timers/peer_note.h"
 
 namespace supervisorring {
 namespace {
 
 // What is due later is left to the scan, which by then finds it on the disk.
 constexpr Duration kAlarmHorizon = std::chrono::seconds(3);
-// The scan pauses at the first number. Beyond the second, hints are dropped for it to find again.
+// The scan is crowded at the first number. Beyond the second, hints are left for it to find again.
 constexpr std::size_t kAlarmsOfScan = 5'000, kMaxAlarms = 20'000;
 // Other work gets the node's thread between two pages.
 constexpr Duration kPagePause = std::chrono::milliseconds(10);
 // In a burst, calls compete with so many activations, and wait for so many timers of their server.
 constexpr std::size_t kMaxWaking = 32, kTimersAtOnce = 8;
-// A server that takes longer is slow by itself, and must not hold up the others.
-constexpr Duration kWakingCountsFor = std::chrono::milliseconds(500);
-constexpr std::size_t kMaxWakeups = 20'000, kMaxDeliveriesOfWakeup = 1'024;
+// A server that takes longer to start, or then to answer, is slow by itself and must not hold up
+// the others.
+constexpr Duration kActivationCountsFor = std::chrono::milliseconds(500);
+constexpr Duration kHandlersCountFor = std::chrono::milliseconds(10);
+// Each listing names the busy queues, so a server with more of them is listed less often.
+constexpr std::size_t kManyBusyQueues = 1'024;
 constexpr Duration kWakeAgainAfter = std::chrono::milliseconds(100);
 // A page of a restore is written by then, or has failed.
 constexpr Duration kRestorePause = std::chrono::seconds(5);
@@ -32,11 +37,9 @@ std::vector<DueQueue> queues_in(const Term& listing) {
   std::vector<DueQueue> queues;
   for (const Term& listed : listing[0].elements()) {
     DueQueue queue{{}, static_cast<std::size_t>(listed[1].to_int64())};
-    for (const Term& row : listed[2].elements()) {
-      queue.rows.push_back(
-          {listed[0], row[0].to_int64(), row[1], WallMs{row[2].to_int64()}, row[3]});
-      check_row(queue.rows.back());
-    }
+    for (const Term& row : listed[2].elements())
+      queue.rows.push_back(MessageRow::checked(
+          {listed[0], row[0].to_int64(), row[1], WallMs{row[2].to_int64()}, row[3]}));
     if (!queue.rows.empty()) queues.push_back(std::move(queue));
   }
   return queues;
@@ -56,9 +59,12 @@ class Dispatcher::Clock final : public Process {
   Dispatcher& dispatcher_;
 };
 
-Dispatcher::Dispatcher(const Peers& peers, const CurrentView& views, const Supervisors& supervisors,
+Dispatcher::Dispatcher(const MemberSettings& settings, const MemberClocks& clocks,
+                       const Peers& peers, const CurrentView& views, const Supervisors& supervisors,
                        OwnerResolver& resolver, Store& store)
-    : peers_(peers),
+    : settings_(settings),
+      clocks_(clocks),
+      peers_(peers),
       views_(views),
       supervisors_(supervisors),
       resolver_(resolver),
@@ -66,7 +72,39 @@ Dispatcher::Dispatcher(const Peers& peers, const CurrentView& views, const Super
       senders_([this](ProcessContext& own, const Term& sender, ServerAccess::Rows then) {
         access_.read(own, sender, std::move(then), RowKind::message);
       }),
-      scanner_(store, [this](ProcessContext& in, const auto& page) { found(in, page); }) {}
+      scanner_(store, [this](ProcessContext& in, const auto& page) { found(in, page); }),
+      audit_(store, access_, clocks.history()),
+      suspects_(peers, views, clocks),
+      delivery_parts_{access_, senders_, suspects_, clocks.history(),
+                      std::bind_front(&Dispatcher::report_dead_letter, this)} {}
+
+// ---- for operators ---------------------------------------------------------------------------
+
+bool Dispatcher::is_delivering(const Term& server) const {
+  const auto open = wakeups_.find(server);
+  return open != wakeups_.end() && !open->second->busy.empty();
+}
+
+void Dispatcher::supersede(ProcessContext& context, const Term& server) {
+  if (const auto open = wakeups_.find(server); open != wakeups_.end())
+    end_wakeup(context, WakeupPtr(open->second), Retry::no);
+}
+
+bool Dispatcher::has_members_of_0_4() const {
+  return std::ranges::any_of(peers_.ring.up(), [&](const Term& node) {
+    const PeerInfo* const peer = peers_.find(node);
+    return peer != nullptr && peer->hello && !clocks_.compares_with(node);
+  });
+}
+
+// Only a BEAM has telemetry. The one of the dead letter's server is preferred.
+void Dispatcher::report_dead_letter(ProcessContext& context, const Term& node,
+                                    const Term& details) const {
+  const PeerInfo* const peer = peers_.find(node);
+  if (peer != nullptr && peer->is_beam() && clocks_.compares_with(node))
+    send_peer_note(context, node, tuple(atom("dead_letter"), details));
+  else settings_.host->dead_letter(details);
+}
 
 // ---- hints -----------------------------------------------------------------------------------
 
@@ -96,8 +134,11 @@ void Dispatcher::restoring(ProcessContext& context, std::span<const BackupRecord
       context.send(tuple(kPeerName, node), peer_message(sender, tuple(atom("restoring"))));
 }
 
-std::optional<Result<bool>> Dispatcher::handle(ProcessContext& context, const Term&,
+std::optional<Result<bool>> Dispatcher::handle(ProcessContext& context, const Term& node,
                                                const Term& body) {
+  if (suspects_.handle(context, node, body)) return Result<bool>(true);
+  if (body.is_tagged("dead_letter", 2) && body[1].is_map() && body[1].find("message") != nullptr)
+    return settings_.host->dead_letter(body[1]), Result<bool>(true);
   if (!body.is_tagged("restoring", 1)) return std::nullopt;
   await_restore(context);
   return Result<bool>(true);
@@ -106,6 +147,7 @@ std::optional<Result<bool>> Dispatcher::handle(ProcessContext& context, const Te
 void Dispatcher::await_restore(ProcessContext& context) {
   restored_at_ = context.time().now + kRestorePause;
   senders_.clear();
+  audit_.rows_arrived(restored_at_);
   scanner_.rewind();
 }
 
@@ -128,19 +170,32 @@ void Dispatcher::tick(ProcessContext& context) {
   const auto has_servers = [&](const auto& each) {
     return access_.supervisor(each.second->name) != nullptr;
   };
+  suspects_.tick(context);
+  std::erase_if(held_, [&](const auto& each) { return each.second <= context.time().now; });
   if (!can_work() || std::ranges::none_of(supervisors_, has_servers)) return void(placement_ = {});
-  if (!pid_) return scanner_.probe(context);
   Placement current{views_.view()->number, views_.is_active(), {}};
   for (const auto& each : supervisors_)
     if (has_servers(each)) current.rings.push_back(resolver_.ring_of(*each.second));
   if (std::exchange(placement_, current) != current) {
     access_.forget_pids();
+    audit_.rows_arrived(context.time().now);
     scanner_.rewind();
     while (!wakeups_.empty()) end_wakeup(context, WakeupPtr(wakeups_.begin()->second), Retry::yes);
   }
+  if (!pid_) return scanner_.probe(context);
+  if (clock_steps_ != clocks_.history().steps()) clock_stepped(context);
+  context.run_in(*pid_, [this](ProcessContext& own) { audit_.tick(own); });
   senders_.expire(context.time().now);
   scanner_.count(context);
   nudge(context);
+}
+
+void Dispatcher::clock_stepped(ProcessContext& context) {
+  clock_steps_ = clocks_.history().steps();
+  while (!agenda_.empty() && agenda_.rbegin()->first > wall_ms(context) + kAlarmHorizon)
+    take_alarm(Term(agenda_.rbegin()->second));
+  scanner_.rewind();
+  audit_.clock_stepped(context.time().now);
 }
 
 void Dispatcher::found(ProcessContext& context, const std::vector<Store::Due>& page) {
@@ -187,25 +242,33 @@ void Dispatcher::advance(ProcessContext& context) {
   if (!can_work()) return;
   const Instant now = context.time().now;
   if (now < scan_at_) wake_at(context, scan_at_ - now);
-  else if (now >= restored_at_ && alarms_.size() < kAlarmsOfScan) scanner_.scan(context);
+  else if (now >= restored_at_ && alarms_.size() < kMaxAlarms - kAlarmsOfScan)
+    scanner_.scan(context, DueScanner::Crowded{alarms_.size() >= kAlarmsOfScan});
   std::erase_if(waking_, [&](const WakeupPtr& wakeup) {
-    return wakeup->phase == Wakeup::Phase::over || now - wakeup->began >= kWakingCountsFor ||
+    return wakeup->phase == Wakeup::Phase::over || now >= wakeup->counts_until ||
            (wakeup->phase == Wakeup::Phase::running_deliveries && wakeup->timers == 0);
   });
   while (!agenda_.empty()) {
-    const auto [due, server] = *agenda_.begin();
-    if (due > wall_ms(context))
-      return wake_at(
-          context, std::chrono::milliseconds(static_cast<std::int64_t>(due)) - context.time().wall);
-    if (const auto open = wakeups_.find(server); open != wakeups_.end()) {
+    const WallMs first = agenda_.begin()->first;
+    if (first > wall_ms(context))
+      return wake_at(context, (first - WallMs{}) - context.ring_time()->at(context.time()));
+    // Every other turn goes to the alarm that has just become due, which a backlog would make late.
+    const Term server =
+        (takes_newest_ ? std::prev(agenda_.upper_bound(wall_ms(context))) : agenda_.begin())
+            ->second;
+    if (held_.contains(server)) {
+      take_alarm(server);
+      set_alarm(context, server, wall_ms(context) + kWakeAgainAfter);
+    } else if (const auto open = wakeups_.find(server); open != wakeups_.end()) {
       const WakeupPtr wakeup = open->second;
       wakeup->confirmed = std::max(wakeup->confirmed, take_alarm(server));
       wakeup->has_news = true;
       go_on(context, wakeup);
-    } else if (waking_.size() < kMaxWaking && wakeups_.size() < kMaxWakeups) {
+    } else if (waking_.size() < kMaxWaking) {
+      takes_newest_ = !takes_newest_;
       begin_wakeup(context, server, take_alarm(server));
     } else {
-      return;
+      return wake_at(context, kHandlersCountFor);
     }
   }
 }
@@ -221,13 +284,19 @@ void Dispatcher::wake_at(ProcessContext& context, Duration delay) {
 
 void Dispatcher::begin_wakeup(ProcessContext& context, const Term& server, WallMs confirmed) {
   if (access_.supervisor(server[0]) == nullptr) return;
-  const auto wakeup = std::make_shared<Wakeup>(Wakeup{server, context.time().now, confirmed});
+  const auto wakeup = std::make_shared<Wakeup>(
+      Wakeup{server, context.time().now + kActivationCountsFor, confirmed});
   wakeups_[server] = wakeup;
   waking_.push_back(wakeup);
   const auto cached = access_.recent_pid(context, server);
   if (!cached) return activate(context, wakeup);
-  wakeup->pid = *cached;
   wakeup->is_cached_pid = true;
+  activated(context, wakeup, *cached);
+}
+
+void Dispatcher::activated(ProcessContext& context, const WakeupPtr& wakeup, const Term& pid) {
+  wakeup->pid = pid;
+  wakeup->counts_until = context.time().now + kHandlersCountFor;
   wakeup->phase = Wakeup::Phase::running_deliveries;
   go_on(context, wakeup);
 }
@@ -235,22 +304,26 @@ void Dispatcher::begin_wakeup(ProcessContext& context, const Term& server, WallM
 // A server that cannot start is left to the next scan.
 void Dispatcher::activate(ProcessContext& context, const WakeupPtr& wakeup) {
   wakeup->phase = Wakeup::Phase::activating;
+  wakeup->counts_until = context.time().now + kActivationCountsFor;
   wakeup->has_news = true;
   access_.activate(
       context, wakeup->server, [this, wakeup](ProcessContext& own, const auto& answer) {
         if (wakeup->phase == Wakeup::Phase::over) return;
         if (answer.kind != ServerAnswer::Kind::replied)
           return end_wakeup(own, wakeup, Retry{answer.kind == ServerAnswer::Kind::unavailable});
-        wakeup->pid = answer.value;
-        wakeup->phase = Wakeup::Phase::running_deliveries;
-        go_on(own, wakeup);
+        activated(own, wakeup, answer.value);
       });
 }
 
 void Dispatcher::go_on(ProcessContext& context, const WakeupPtr& wakeup) {
   if (wakeup->phase != Wakeup::Phase::running_deliveries || wakeup->timers > 0) return;
   if (!wakeup->has_news && wakeup->busy.empty()) return end_wakeup(context, wakeup, Retry::no);
-  if (!wakeup->has_news || wakeup->busy.size() >= kMaxDeliveriesOfWakeup) return nudge(context);
+  if (!wakeup->has_news) return nudge(context);
+  const Instant now = context.time().now;
+  if (held_.contains(wakeup->server) ||
+      (wakeup->busy.size() >= kManyBusyQueues && now < wakeup->listed_at + kWakeAgainAfter))
+    return set_alarm(context, wakeup->server, wall_ms(context) + kWakeAgainAfter);
+  wakeup->listed_at = now;
   wakeup->has_news = false;
   wakeup->phase = Wakeup::Phase::listing;
   ++wakeup->listings;
@@ -309,9 +382,13 @@ void Dispatcher::run_delivery(ProcessContext& context, const WakeupPtr& wakeup, 
     if (end == Delivery::End::changed || listing != wakeup->listings) wakeup->has_news = true;
     go_on(own, wakeup);
   };
-  const auto is_abandoned = [this, pauses = pauses_] { return pauses != pauses_; };
-  std::make_shared<Delivery>(access_, senders_, wakeup->server, wakeup->pid, std::move(queue), done,
-                             is_abandoned)
+  const auto mandate = [this, wakeup, pauses = pauses_] {
+    if (pauses != pauses_) return Delivery::Mandate::abandoned;
+    return wakeup->phase == Wakeup::Phase::over ? Delivery::Mandate::superseded
+                                                : Delivery::Mandate::current;
+  };
+  std::make_shared<Delivery>(delivery_parts_, wakeup->server, wakeup->pid, std::move(queue),
+                             mandate, done)
       ->start(context, confirmed);
 }
 

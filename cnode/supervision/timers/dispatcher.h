@@ -21,6 +21,7 @@
 #include "cluster/member/peer_topic.h"
 #include "otp/util/ordered_table.h"
 #include "supervision/timers/delivery.h"
+#include "supervision/timers/due_audit.h"
 #include "supervision/timers/due_scanner.h"
 #include "supervision/timers/server_access.h"
 
@@ -28,7 +29,8 @@ namespace supervisorring {
 
 class Dispatcher final : public PeerTopic {
  public:
-  Dispatcher(const Peers&, const CurrentView&, const Supervisors&, OwnerResolver&, Store&);
+  Dispatcher(const MemberSettings&, const MemberClocks&, const Peers&, const CurrentView&,
+             const Supervisors&, OwnerResolver&, Store&);
 
   // Returns `then`, and takes the rows of a holder's commit as hints once it has succeeded.
   Store::Answer watching(ProcessContext&, const ChildKey&, Role, const Commit&, Store::Answer then);
@@ -40,12 +42,21 @@ class Dispatcher final : public PeerTopic {
   // A restore pauses all deliveries. Those under way are abandoned, since they carry old states.
   void set_paused(ProcessContext&, bool is_paused);
 
+  // No new delivery of the server's rows begins until release(), or until that time.
+  void hold(const Term& server, Instant until) { held_[server] = until; }
+  bool is_delivering(const Term& server) const;
+  // The deliveries that are under way start no new attempt.
+  void supersede(ProcessContext&, const Term& server);
+  void release(const Term& server) { held_.erase(server); }
+  bool has_members_of_0_4() const;
+
   ServerAccess& access() { return access_; }
   std::vector<Term::Pair> figures(const Term& name) const { return scanner_.figures(name); }
 
   Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
   std::optional<Result<bool>> handle(ProcessContext&, const Term&, const Term& body) override;
   void tick(ProcessContext&) override;
+  void gone(ProcessContext& context, const Term& node) override { suspects_.gone(context, node); }
 
  private:
   class Clock;
@@ -57,13 +68,14 @@ class Dispatcher final : public PeerTopic {
   struct Wakeup {
     enum class Phase : std::uint8_t { activating, listing, running_deliveries, over };
     Term server;
-    Instant began;
+    Instant counts_until;  // against the burst limit
     WallMs confirmed{};
     Term pid = {};
     bool is_cached_pid = false;  // and it has not answered yet
     Phase phase = Phase::activating;
     bool has_news = true;  // Another listing is needed.
     std::uint64_t listings = 0;
+    Instant listed_at = {};
     std::unordered_set<Term> busy = {};  // the queues that have a delivery
     std::size_t timers = 0;              // among those
   };
@@ -81,11 +93,14 @@ class Dispatcher final : public PeerTopic {
   void found(ProcessContext&, const std::vector<Store::Due>&);
   void set_alarm(ProcessContext&, const Term& server, WallMs due, WallMs confirmed = {});
   WallMs take_alarm(const Term& server);
+  void clock_stepped(ProcessContext&);
+  void report_dead_letter(ProcessContext&, const Term& node, const Term& details) const;
   void nudge(ProcessContext&);
   // These run in the dispatcher's process.
   void advance(ProcessContext&);
   void wake_at(ProcessContext&, Duration delay);
   void begin_wakeup(ProcessContext&, const Term& server, WallMs confirmed);
+  void activated(ProcessContext&, const WakeupPtr&, const Term& pid);
   void activate(ProcessContext&, const WakeupPtr&);
   void go_on(ProcessContext&, const WakeupPtr&);
   void listed(ProcessContext&, const WakeupPtr&, const Term& listing, WallMs confirmed);
@@ -93,6 +108,8 @@ class Dispatcher final : public PeerTopic {
   enum class Retry : bool { no, yes };
   void end_wakeup(ProcessContext&, const WakeupPtr&, Retry);
 
+  const MemberSettings& settings_;
+  const MemberClocks& clocks_;
   const Peers& peers_;
   const CurrentView& views_;
   const Supervisors& supervisors_;
@@ -100,7 +117,13 @@ class Dispatcher final : public PeerTopic {
   ServerAccess access_;
   SenderCache senders_;
   DueScanner scanner_;
+  DueAudit audit_;
+  Suspects suspects_;
+  const Delivery::Parts delivery_parts_;
   Placement placement_;
+  std::uint64_t clock_steps_ = 0;
+  std::unordered_map<Term, Instant> held_;  // by server
+  bool takes_newest_ = false;
   std::optional<Term> pid_;
   bool is_nudged_ = false;
   bool is_paused_ = false;

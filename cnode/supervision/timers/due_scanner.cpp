@@ -53,17 +53,24 @@ void DueScanner::probe(ProcessContext& context) {
   });
 }
 
-void DueScanner::scan(ProcessContext& context) {
+void DueScanner::scan(ProcessContext& context, Crowded crowded) {
   const WallMs now = wall_ms(context);
   const bool clock_went_back = wall_ms(ahead_.after.due) > now + kScanAhead;
   if ((ahead_.rewinds || clock_went_back) && !ahead_.is_reading)
     ahead_ = {.after = {due_time(now), {}, {}}, .rewinds = false};
   if (behind_.rewinds && !behind_.is_reading) behind_ = {.rewinds = false};
+  if (crowded == Crowded::yes && is_in_burst_) {
+    if (ahead_.is_reading || wall_ms(ahead_.after.due) >= now) return;
+    ahead_.after = {due_time(now), {}, {}};
+    behind_.next_at = {};
+  }
   read(context, ahead_, now + kScanAhead, kWakingPage,
        [this](ProcessContext& in, const auto& page, bool is_last) {
+         is_in_burst_ = !is_last;
          if (is_last) ahead_.next_at = in.time().now + kScanPause;
          if (!page.empty()) found_(in, page);
        });
+  if (crowded == Crowded::yes) return;
   read(context, behind_, now, kWakingPage,
        [this](ProcessContext& in, const auto& page, bool is_last) {
          if (is_last) behind_ = {{}, in.time().now + kRescanPause, false, behind_.rewinds};

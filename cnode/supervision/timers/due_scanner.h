@@ -16,10 +16,11 @@
 
 #include "storage/interface/store.h"
 #include "worker/server/message_rows.h"
+#include "worker/server/wall_time.h"
 
 namespace supervisorring {
 
-// The longest time for which the dispatcher postpones a message or a timer.
+// The longest time for which the dispatcher postpones a row, unless the application asks for more.
 inline constexpr Duration kLongestPostponement = std::chrono::seconds(30);
 
 // The rows that operators ask for.
@@ -29,7 +30,6 @@ store::DueRow first_of(Backlog);
 WallMs last_of(Backlog, WallMs now);
 bool is_in(Backlog, RowKind, WallMs due, WallMs now);
 
-inline WallMs wall_ms(const ProcessContext& context) { return WallMs{} + context.time().wall; }
 inline WallMs wall_ms(store::DueTime time) { return WallMs{static_cast<std::int64_t>(time)}; }
 inline store::DueTime due_time(WallMs time) {
   return store::DueTime{static_cast<std::int64_t>(time)};
@@ -43,8 +43,10 @@ class DueScanner {
 
   // Looks whether the store has any row with a due time.
   void probe(ProcessContext&);
-  // Reads the next pages if it is time for them.
-  void scan(ProcessContext&);
+  // Reads the next pages if it is time for them. A crowded dispatcher gets only rows that can still
+  // be on time, so that a burst does not hide those behind it.
+  enum class Crowded : bool { no, yes };
+  void scan(ProcessContext&, Crowded);
   // The owners have changed, so rows that were passed over may be this member's now.
   void rewind() { ahead_.rewinds = behind_.rewinds = true; }
   // Counts one more page.
@@ -71,6 +73,7 @@ class DueScanner {
   Cursor probe_, ahead_, behind_;
   std::array<Census, 3> censuses_;  // by Backlog
   std::size_t turn_ = 0;
+  bool is_in_burst_ = false;  // The last page ahead was full.
 };
 
 }  // namespace supervisorring

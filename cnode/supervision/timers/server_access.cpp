@@ -3,6 +3,8 @@
 #include <chrono>
 #include <utility>
 
+#include "worker/server/wall_time.h"
+
 namespace supervisorring {
 namespace {
 
@@ -13,17 +15,25 @@ constexpr Duration kDeliveryTimeout = std::chrono::minutes(10);
 constexpr Duration kPidIsRecent = std::chrono::seconds(10);
 constexpr std::size_t kMaxRecentPids = 4'096;
 
+bool is_sudden_death(const Term& reason) {
+  for (const char* const orderly : {"noproc", "timeout", "normal", "shutdown", "killed"})
+    if (reason.is_atom(orderly) || reason.is_tagged(orderly, 2)) return false;
+  return !reason.is_tagged("mailbox_full", 2);
+}
+
 ServerAnswer read_served(const CallResult& result) {
   using enum ServerAnswer::Kind;
   const Term& served = result.value;
   if (!result.ok || !served.is_tagged("$served", 3) || !served[2].is_tuple(2))
-    return {unavailable, served};
+    return {unavailable, served, !result.ok && is_sudden_death(served)};
   const Term& value = served[2][1];
   if (served[2][0].is_atom("ok")) return {replied, value};
   const bool is_refusal = served[1].is_atom("late") || value.is_atom("expired") ||
                           value.is_atom("overloaded") || value.is_tagged("mailbox_full", 2);
   return {is_refusal ? unavailable : failed, value};
 }
+
+}  // namespace
 
 Result<std::vector<MessageRow>> message_rows_in(const StoreResult& read,
                                                 std::optional<RowKind> only) {
@@ -37,8 +47,6 @@ Result<std::vector<MessageRow>> message_rows_in(const StoreResult& read,
   } catch (const BadTerm& error) { return Error{error.what()}; }
   return rows;
 }
-
-}  // namespace
 
 Term table_change(const Term& guard, std::vector<Term> operations, const Term& job) {
   return tuple(atom("$messages"), guard, Term::list(std::move(operations)), job);
@@ -112,7 +120,7 @@ void ServerAccess::activate_and_ask(ProcessContext& context, const Term& server,
                                     const Term& request, const Then& then) {
   activate(context, server, [=, this](ProcessContext& own, const ServerAnswer& pid) {
     if (pid.kind != ServerAnswer::Kind::replied) then(own, pid);
-    else ask(own, pid.value, request, WallMs{} + own.time().wall, then);
+    else ask(own, pid.value, request, wall_ms(own), then);
   });
 }
 

@@ -23,13 +23,18 @@ struct ServerAnswer {
     unavailable,  // It is worth trying again. The request may have had its effect.
   };
   Kind kind = Kind::unavailable;
-  Term value;  // the reply, or the reason
+  Term value;             // the reply, or the reason
+  bool has_died = false;  // The instance has ended under the request, as it does with its node.
 
   bool is(const char* reply) const { return kind == Kind::replied && value.is_atom(reply); }
 };
 
 // Returns the request that applies the operations if the guard holds, together with the job.
 Term table_change(const Term& guard, std::vector<Term> operations, const Term& job = {});
+
+// Takes the answer of Store::read().
+Result<std::vector<MessageRow>> message_rows_in(const StoreResult&,
+                                                std::optional<RowKind> only = {});
 
 // A `server` is {Supervisor, Id}.
 class ServerAccess {

@@ -137,7 +137,8 @@ struct StrandHome {
   std::vector<Done> done = {};
   bool over = false;  // the pool may be gone
   SharedDurations calls = {};
-  std::function<Time()> clock = {};  // see NativeRuntime::set_clock()
+  std::function<Time()> clock = {};                // see NativeRuntime::set_clock()
+  std::shared_ptr<const RingTime> ring_time = {};  // It is set like `node`, except in a TestWorker.
   // A TestWorker takes the operations of supervisorring/durable.h here.
   std::function<void(const Term& operation)> on_post = {};
 };

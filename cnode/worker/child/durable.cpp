@@ -4,6 +4,8 @@
 #include <stdexcept>
 #include <string>
 
+#include "cluster/hash_ring/consistent_hash.h"
+#include "otp/term/extent.h"
 #include "supervisorring/durable_terms.h"
 #include "supervisorring/external_format.h"
 #include "worker/child/child_strand.h"
@@ -16,29 +18,51 @@ namespace {
 constexpr std::size_t kMaxTimerNameBytes = 1024;
 
 void post(const Term& operation) {
-  if (!ChildStrand::running().post(operation))
-    throw GenServer::Exit{
-        tuple(atom("backlog_full"), binary("a server can have 4 MiB of pending " +
-                                           std::string(operation[1][0].atom_name()) + "s"))};
+  if (ChildStrand::running().post(operation)) return;
+  const std::string what = operation[1][0].is_atom("timer")
+                               ? "timers"
+                               : "messages for a target, and less if others have a backlog too";
+  throw GenServer::Exit{
+      tuple(atom("backlog_full"), binary("a server can have 4 MiB of pending " + what))};
 }
 
 std::chrono::milliseconds in_range(std::chrono::milliseconds time, std::int64_t least,
                                    const char* option) {
   if (time.count() >= least && time.count() <= kMaxTimerMs) return time;
-  throw std::invalid_argument("schedule: `" + std::string(option) + "` is out of range with " +
+  throw std::invalid_argument("`" + std::string(option) + "` is out of range with " +
                               std::to_string(time.count()) + " ms");
+}
+
+RetryPolicy policy_of(const Retry& retry) {
+  if (retry.attempts < 1) throw std::invalid_argument("`attempts` has to be at least 1");
+  const std::int64_t first = in_range(retry.backoff, 1, "backoff").count();
+  return {std::min(retry.attempts, kMaxTimerMs), first,
+          std::max(first, in_range(retry.max_backoff, 1, "max_backoff").count())};
 }
 
 }  // namespace
 
 void tell(const Term& supervisor, const Term& id, const Term& message) {
+  tell(Retry{}, supervisor, id, message);
+}
+
+void tell(const Retry& retry, const Term& supervisor, const Term& id, const Term& message) {
   if (!supervisor.is_atom())
     throw std::invalid_argument("tell: expected an atom as the supervisor, got " +
                                 to_text(supervisor, 100));
-  post(MessageTable::tell(tuple(supervisor, id), message, wall_time(ChildStrand::running())));
+  if (const auto place = child_digest(supervisor, id, HashFormat::minor_version_2); !place)
+    throw std::invalid_argument("tell: the id " + place.error());
+  if (const auto cause = too_deep_to_share(measure(tuple(supervisor, id))))
+    throw std::invalid_argument("tell: the id is refused, since " + *cause);
+  post(MessageTable::tell(tuple(supervisor, id), message, wall_time(ChildStrand::running()),
+                          policy_of(retry)));
 }
 
 void schedule(const Term& name, const When& when, const Term& message) {
+  schedule(Retry{}, name, when, message);
+}
+
+void schedule(const Retry& retry, const Term& name, const When& when, const Term& message) {
   using std::chrono::milliseconds;
   if (when.after ? when.at.has_value() : !when.at && !when.every)
     throw std::invalid_argument("schedule: expected either `after` or `at`, or `every`");
@@ -46,17 +70,25 @@ void schedule(const Term& name, const When& when, const Term& message) {
     throw std::invalid_argument("schedule: the name of a timer can have 1,024 bytes");
   const milliseconds period = when.every ? in_range(*when.every, 1, "every") : milliseconds(0);
   // Rounding up keeps a timer from firing early. The time 0 would mean "never" to the store.
-  const auto& clock = ChildStrand::running().home().clock;
-  const auto now =
-      clock ? std::chrono::ceil<milliseconds>(clock().wall)
-            : std::chrono::ceil<milliseconds>(std::chrono::system_clock::now().time_since_epoch());
+  const auto now = std::chrono::ceil<milliseconds>(exact_wall_time(ChildStrand::running()));
   const milliseconds first =
       when.at ? in_range(detail::saturated_ms(when.at->time_since_epoch()), 0, "at")
               : now + in_range(when.after.value_or(period), 0, "after");
+  RowNotes notes{policy_of(retry)};
+  if (!when.at) notes.since = WallMs{now.count()};
   post(MessageTable::schedule(name, message, WallMs{std::max<std::int64_t>(first.count(), 1)},
-                              period.count()));
+                              period.count(), notes));
 }
 
 void cancel(const Term& name) { post(MessageTable::cancel(name)); }
+
+void postpone(detail::AnyDuration delay) {
+  const auto checked = in_range(detail::saturated_ms(delay), 0, "delay");
+  const ChildStrand& strand = ChildStrand::running();
+  if (strand.home().on_post)
+    strand.home().on_post(tuple(atom("postpone"), integer(checked.count())));
+  else if (strand.server() == nullptr || !strand.server()->postpone(checked))
+    throw std::logic_error("postpone needs the handler of a saved message or timer");
+}
 
 }  // namespace supervisorring::durable

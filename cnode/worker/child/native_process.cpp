@@ -72,6 +72,7 @@ bool NativeRuntime::Impl::ensure_janitor(ProcessContext& context) {
   if (!home->janitor.is_nil()) return true;
   control = context.make_ref();
   home->node = context.node_name();
+  home->ring_time = context.ring_time();
   SpawnOptions options;
   options.of_the_node = true;
   const auto pid = context.spawn(std::make_unique<Janitor>(*this), options);

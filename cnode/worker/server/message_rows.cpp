@@ -2,6 +2,8 @@
 
 #include <cstddef>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "supervisorring/external_format.h"
 
@@ -28,6 +30,22 @@ const Term& row_bytes(const Term& term) {
 
 void expect_tagged_pair(const Term& term) {
   expect_of_row(term.is_tuple(2) && term[0].is_atom(), "an atom and a term", term);
+}
+
+const Term* notes_map(const Term& body) {
+  const auto elements = body.elements();
+  return !elements.empty() && elements.back().is_map() ? &elements.back() : nullptr;
+}
+
+Term without_notes(const Term& body) {
+  if (notes_map(body) == nullptr) return body;
+  return Term::tuple(std::vector<Term>(body.elements().begin(), body.elements().end() - 1));
+}
+
+Term with_notes_map(const Term& body, const Term& notes) {
+  std::vector<Term> elements(body.elements().begin(), body.elements().end());
+  elements.push_back(notes);
+  return Term::tuple(std::move(elements));
 }
 
 }  // namespace
@@ -57,15 +75,23 @@ MessageRow MessageRow::decode(const Term& side_row) {
   std::uint64_t number = 0;
   for (const char byte : side_row[0].bytes().substr(1))
     number = number << 8 | static_cast<unsigned char>(byte);
-  MessageRow row{content[1], static_cast<std::int64_t>(number), content[2],
-                 WallMs{side_row[1].to_int64()}, content[3]};
+  return checked({content[1], static_cast<std::int64_t>(number), content[2],
+                  WallMs{side_row[1].to_int64()}, content[3]});
+}
+
+MessageRow MessageRow::checked(MessageRow row) {
+  if (row.id.is_tuple(3) && notes_map(row.body) == nullptr)
+    row.body = with_notes_map(row.body, row.id[2]);
   check_row(row);
   return row;
 }
 
+// The notes are stored in the id, where release 0.4 keeps them without looking at them.
 Term MessageRow::encode() const {
-  return tuple(name(), to_term(due),
-               binary(external_form(tuple(integer(kMessageRowFormat), queue, id, body))));
+  const Term* const notes = notes_map(body);
+  const Term stored_id = notes != nullptr ? tuple(id[0], id[1], *notes) : tuple(id[0], id[1]);
+  const Term content = tuple(integer(kMessageRowFormat), queue, stored_id, without_notes(body));
+  return tuple(name(), to_term(due), binary(external_form(content)));
 }
 
 Term MessageRow::name() const {
@@ -74,18 +100,61 @@ Term MessageRow::name() const {
   return binary(bytes);
 }
 
+RowNotes RowNotes::in(const Term& body) {
+  RowNotes notes;
+  const Term* const map = notes_map(body);
+  if (map == nullptr) return notes;
+  if (const Term* const attempts = map->find("attempts"))
+    notes.retry.attempts = row_figure(*attempts);
+  if (const Term* const backoff = map->find("backoff")) {
+    notes.retry.first_ms = row_figure((*backoff)[0]);
+    notes.retry.longest_ms = row_figure((*backoff)[1]);
+  }
+  if (const Term* const time = map->find("since")) notes.since = WallMs{row_figure(*time)};
+  if (const Term* const mark = map->find("marks")) {
+    notes.marks = row_figure((*mark)[0]);
+    notes.marked_for = (*mark)[1];
+  }
+  return notes;
+}
+
+Term RowNotes::added_to(const Term& body) const {
+  constexpr RetryPolicy kUsual;
+  std::vector<Term::Pair> pairs;
+  if (retry.attempts != kUsual.attempts)
+    pairs.emplace_back(atom("attempts"), integer(retry.attempts));
+  if (retry.first_ms != kUsual.first_ms || retry.longest_ms != kUsual.longest_ms)
+    pairs.emplace_back(atom("backoff"), tuple(integer(retry.first_ms), integer(retry.longest_ms)));
+  if (marks) pairs.emplace_back(atom("marks"), tuple(integer(*marks), marked_for));
+  if (since) pairs.emplace_back(atom("since"), to_term(*since));
+  return pairs.empty() ? body : with_notes_map(body, Term::map(std::move(pairs)));
+}
+
+Term with_notes(const Term& body, const RowNotes& notes) {
+  return notes.added_to(without_notes(body));
+}
+
 TimerBody TimerBody::from(const Term& body) {
-  return {body[0], row_bytes(body[1]), WallMs{row_figure(body[2])}, row_figure(body[3]),
-          row_figure(body[4])};
+  return {body[0],
+          row_bytes(body[1]),
+          WallMs{row_figure(body[2])},
+          row_figure(body[3]),
+          row_figure(body[4]),
+          RowNotes::in(body)};
 }
 
 MessageBody MessageBody::from(const Term& body) {
-  return {row_bytes(body[0]), row_figure(body[1]), row_figure(body[2])};
+  return {row_bytes(body[0]), row_figure(body[1]), row_figure(body[2]), RowNotes::in(body)};
 }
 
 DeadBody DeadBody::from(const Term& body) {
   expect_tagged_pair(body[2]);
-  return {body[0], row_bytes(body[1]), body[2], row_bytes(body[3]), WallMs{row_figure(body[4])}};
+  return {body[0],
+          row_bytes(body[1]),
+          body[2],
+          row_bytes(body[3]),
+          WallMs{row_figure(body[4])},
+          RowNotes::in(body)};
 }
 
 void check_row(const MessageRow& row) {

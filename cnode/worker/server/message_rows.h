@@ -20,6 +20,9 @@ RowKind kind_of_queue(const Term& queue);
 
 // The due time of dead letters. It is never reached, and lets the index list them.
 inline constexpr WallMs kParked{std::int64_t{1} << 58};
+// The due time of a periodic timer that has killed its node. Its row keeps an activation from
+// setting it again.
+inline constexpr WallMs kSuspended{std::int64_t{1} << 50};
 // No time or period is longer, so no sum of them reaches kParked.
 inline constexpr std::int64_t kMaxTimerMs = std::int64_t{1} << 48;
 
@@ -32,6 +35,8 @@ struct MessageRow {
 
   // Takes a side row of storage/interface/store.h. Throws BadTerm if it is of another format.
   static MessageRow decode(const Term& side_row);
+  // Takes the id and the body as they are stored, or as a table lists them. Throws BadTerm.
+  static MessageRow checked(MessageRow);
   Term encode() const;
   Term name() const;
 
@@ -43,24 +48,47 @@ struct MessageRow {
   }
 };
 
+// How often, and after which pauses, a message or timer is tried whose handler crashes. The default
+// takes a minute and a half, for which later messages of the queue wait.
+struct RetryPolicy {
+  std::int64_t attempts = 10, first_ms = 250, longest_ms = 30'000;
+  bool operator==(const RetryPolicy&) const = default;
+};
+
+// The optional parts of a body, which has them as a map in an extra element.
+struct RowNotes {
+  RetryPolicy retry = {};
+  std::optional<WallMs> since = {};  // The row is due a length of time after this.
+  // Only a suspect has it (supervision/timers/suspects.h): the attempts that have not returned.
+  std::optional<std::int64_t> marks = {};
+  Term marked_for = {};  // the instance that has got the last of them
+
+  static RowNotes in(const Term& body);
+  Term added_to(const Term& body) const;
+};
+
 // The bodies. `bytes` is the user's message in the external format, and `callback` is `cast` or
 // `info`. Each from() throws BadTerm.
 struct TimerBody {
   Term callback, bytes;
   WallMs at{};
   std::int64_t every_ms = 0, crashes = 0;
+  RowNotes notes = {};
 
   static TimerBody from(const Term&);
   Term term() const {
-    return tuple(callback, bytes, to_term(at), integer(every_ms), integer(crashes));
+    return notes.added_to(tuple(callback, bytes, to_term(at), integer(every_ms), integer(crashes)));
   }
 };
 struct MessageBody {
   Term bytes;
   std::int64_t crashes = 0, postponements = 0;
+  RowNotes notes = {};
 
   static MessageBody from(const Term&);
-  Term term() const { return tuple(bytes, integer(crashes), integer(postponements)); }
+  Term term() const {
+    return notes.added_to(tuple(bytes, integer(crashes), integer(postponements)));
+  }
 };
 struct ReceiptBody {
   std::int64_t counter = 0;
@@ -76,10 +104,14 @@ struct DeadBody {
   Term source;  // {from, {Supervisor, Id}} or {name, TimerName}
   Term reason;  // a text
   WallMs at{};
+  RowNotes notes = {};
 
   static DeadBody from(const Term&);
-  Term term() const { return tuple(callback, bytes, source, reason, to_term(at)); }
+  Term term() const { return notes.added_to(tuple(callback, bytes, source, reason, to_term(at))); }
 };
+
+// Returns the body with these notes in place of its own.
+Term with_notes(const Term& body, const RowNotes&);
 
 // Throws BadTerm unless the queue, the id and the body are as the row's kind has them.
 void check_row(const MessageRow&);

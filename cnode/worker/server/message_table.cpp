@@ -11,6 +11,8 @@ namespace {
 
 // With the replies, all kinds together stay below what the store takes for one state.
 constexpr std::size_t kMaxBacklogBytes = 4U << 20, kMaxReceiptBytes = 12U << 20;
+// No target gets more of this than it leaves free, so one that is dead takes at most half.
+constexpr std::size_t kMaxOutboxBytes = 2 * kMaxBacklogBytes;
 // One answer to the dispatcher has at most so many queues, and so many rows of each.
 constexpr std::size_t kListedQueues = 128, kListedRows = 128;
 
@@ -38,21 +40,44 @@ Term MessageTable::side_rows() const {
   return Term::list(std::move(encoded));
 }
 
-// ---- for handlers ----------------------------------------------------------------------------
-
-Term MessageTable::tell(const Term& target, const Term& message, WallMs now) {
-  return tuple(atom("append"), tuple(atom("message"), target), to_term(now),
-               MessageBody{binary(external_form(message))}.term());
+bool MessageTable::has_dead_letters() const {
+  const auto found = bytes_.find(RowKind::dead);
+  return found != bytes_.end() && found->second > 0;
 }
 
-Term MessageTable::schedule(const Term& name, const Term& message, WallMs at,
-                            std::int64_t every_ms) {
-  return tuple(atom("set"), tuple(atom("timer"), name), to_term(at),
-               TimerBody{atom("info"), binary(external_form(message)), at, every_ms}.term());
+// ---- for handlers ----------------------------------------------------------------------------
+
+Term MessageTable::tell(const Term& target, const Term& message, WallMs now,
+                        const RetryPolicy& retry) {
+  return tuple(atom("append"), tuple(atom("message"), target), to_term(now),
+               MessageBody{binary(external_form(message)), 0, 0, {retry}}.term());
+}
+
+Term MessageTable::schedule(const Term& name, const Term& message, WallMs at, std::int64_t every_ms,
+                            const RowNotes& notes) {
+  return tuple(
+      atom("set"), tuple(atom("timer"), name), to_term(at),
+      TimerBody{atom("info"), binary(external_form(message)), at, every_ms, 0, notes}.term());
 }
 
 Term MessageTable::cancel(const Term& name) {
   return tuple(atom("clear"), tuple(atom("timer"), name));
+}
+
+// A timer that its own handler has replaced or cancelled is not brought back by postpone().
+bool MessageTable::post(const Term& operation) {
+  if (!apply(operation, Limit::always)) return false;
+  if (before_job_)
+    std::erase_if(*before_job_, [&](const auto& each) {
+      return each.second && each.second->row.queue == operation[1];
+    });
+  return true;
+}
+
+bool MessageTable::postpone() {
+  if (!before_job_) return false;
+  for (auto& [number, old] : std::exchange(*before_job_, {})) stage(number, std::move(old));
+  return true;
 }
 
 void MessageTable::ensure(const Term& operation) {
@@ -60,16 +85,19 @@ void MessageTable::ensure(const Term& operation) {
   if (old == nullptr) return void(apply(operation, Limit::never));
   const auto wanted = TimerBody::from(operation[3]);
   auto timer = TimerBody::from(old->body);
-  if (timer.every_ms != wanted.every_ms) apply(operation, Limit::never);
-  else if (std::exchange(timer.bytes, wanted.bytes) != wanted.bytes)
-    apply(old->update(old->due, timer.term()), Limit::never);
+  if (timer.every_ms != wanted.every_ms) return void(apply(operation, Limit::never));
+  if (timer.bytes == wanted.bytes && timer.notes.retry == wanted.notes.retry) return;
+  timer.bytes = wanted.bytes;
+  timer.notes.retry = wanted.notes.retry;
+  apply(old->update(old->due, timer.term()), Limit::never);
 }
 
-void MessageTable::drop_own() {
+void MessageTable::drop_own() { erase_kinds({RowKind::timer, RowKind::dead}); }
+
+void MessageTable::erase_kinds(std::initializer_list<RowKind> kinds) {
   for (auto next = rows_.begin(); next != rows_.end();) {
     const MessageRow& row = (next++)->second.row;
-    const RowKind kind = kind_of_queue(row.queue);
-    if (kind == RowKind::timer || kind == RowKind::dead) stage(row.number, std::nullopt);
+    if (std::ranges::count(kinds, kind_of_queue(row.queue)) > 0) stage(row.number, std::nullopt);
   }
 }
 
@@ -87,7 +115,7 @@ MessageTable::Served MessageTable::serve(const Term& request, WallMs now) {
     if (!apply(tuple(atom("set"), guard[1], guard[4], body), Limit::for_new_rows))
       return {atom("full")};
     if (counter <= seen) return {atom("done"), true};
-  } else if (!guard.is_atom("always") && find(guard[1], guard[2]) == nullptr) {
+  } else if (!holds(guard)) {
     return {atom("stale")};
   }
   for (const Term& operation : request[2].elements())
@@ -95,7 +123,14 @@ MessageTable::Served MessageTable::serve(const Term& request, WallMs now) {
       roll_back();
       return {atom("full")};
     }
+  if (request[3].is_tuple()) before_job_ = undo_;
   return {atom("done"), true, request[3]};
+}
+
+bool MessageTable::holds(const Term& guard) const {
+  const auto has = [this](const Term& each) { return find(each[1], each[2]) != nullptr; };
+  if (guard.is_list()) return std::ranges::all_of(guard.elements(), has);
+  return guard.is_atom("always") || has(guard);
 }
 
 Term MessageTable::due_queues(const Term& busy, WallMs now) const {
@@ -106,7 +141,7 @@ Term MessageTable::due_queues(const Term& busy, WallMs now) const {
     if (skipped.contains(queue)) continue;
     if (due > now || listed.size() == kListedQueues)
       return tuple(Term::list(std::move(listed)), to_term(due));
-    const auto& numbers = queues_.at(queue);
+    const auto& numbers = queues_.at(queue).numbers;
     std::vector<Term> rows;
     for (const std::int64_t number : numbers) {
       if (rows.size() == kListedRows) break;
@@ -123,12 +158,14 @@ Term MessageTable::due_queues(const Term& busy, WallMs now) const {
 
 const MessageRow* MessageTable::find(const Term& number, const Term& id) const {
   const auto found = rows_.find(number.to_int64());
-  return found != rows_.end() && found->second.row.id == id ? &found->second.row : nullptr;
+  if (found == rows_.end()) return nullptr;
+  const MessageRow& row = found->second.row;
+  return row.id[0] == id[0] && row.id[1] == id[1] ? &row : nullptr;
 }
 
 const MessageRow* MessageTable::head_of(const Term& queue) const {
   const auto found = queues_.find(queue);
-  return found == queues_.end() ? nullptr : &rows_.at(*found->second.begin()).row;
+  return found == queues_.end() ? nullptr : &rows_.at(*found->second.numbers.begin()).row;
 }
 
 bool MessageTable::apply(const Term& operation, Limit limit) {
@@ -139,7 +176,9 @@ bool MessageTable::apply(const Term& operation, Limit limit) {
                 tuple(origin_, integer(counter)), WallMs{operation[2].to_int64()}, operation[3]},
                limit);
   }
-  if (operation.is_tagged("clear", 2)) {
+  if (operation.is_atom("purge")) {
+    erase_kinds({RowKind::timer, RowKind::message, RowKind::dead});
+  } else if (operation.is_tagged("clear", 2)) {
     while (const MessageRow* const head = head_of(operation[1])) stage(head->number, std::nullopt);
   } else if (const MessageRow* const row = find(operation[1], operation[2])) {
     if (!operation.is_tagged("erase", 3))
@@ -150,15 +189,24 @@ bool MessageTable::apply(const Term& operation, Limit limit) {
   return true;
 }
 
+bool MessageTable::has_room(const Term& queue, std::size_t added, std::size_t removed) const {
+  const RowKind kind = kind_of_queue(queue);
+  const auto used = bytes_.find(kind);
+  const std::size_t total = (used == bytes_.end() ? 0 : used->second) + added - removed;
+  if (kind != RowKind::message)
+    return total <= (kind == RowKind::receipt ? kMaxReceiptBytes : kMaxBacklogBytes);
+  const auto own = queues_.find(queue);
+  return total + (own == queues_.end() ? 0 : own->second.bytes) + added - removed <=
+         kMaxOutboxBytes;
+}
+
 bool MessageTable::put(const MessageRow& row, Limit limit) {
   check_row(row);
-  const RowKind kind = kind_of_queue(row.queue);
   const std::size_t bytes = row.encode()[2].bytes().size();
   const auto old = rows_.find(row.number);
   const bool is_new = old == rows_.end();
-  const std::size_t total = bytes_[kind] + bytes - (is_new ? 0 : old->second.bytes);
   if ((limit == Limit::always || (is_new && limit == Limit::for_new_rows)) &&
-      total > (kind == RowKind::receipt ? kMaxReceiptBytes : kMaxBacklogBytes))
+      !has_room(row.queue, bytes, is_new ? 0 : old->second.bytes))
     return false;
   stage(row.number, Entry{row, bytes});
   return true;
@@ -174,25 +222,32 @@ std::optional<MessageTable::Entry> MessageTable::replace(std::int64_t number,
   const auto in_queue = [this](const Term& queue, const auto& change) {
     if (const MessageRow* const head = head_of(queue)) heads_.erase({head->due, head->number});
     change(queues_[queue]);
-    if (queues_[queue].empty()) queues_.erase(queue);
+    if (queues_[queue].numbers.empty()) queues_.erase(queue);
     if (const MessageRow* const head = head_of(queue)) heads_.emplace(head->due, head->number);
   };
   std::optional<Entry> old;
   if (const auto found = rows_.find(number); found != rows_.end()) {
     old = found->second;
-    in_queue(old->row.queue, [&](auto& numbers) { numbers.erase(number); });
+    in_queue(old->row.queue, [&](Queue& queue) {
+      queue.numbers.erase(number);
+      queue.bytes -= old->bytes;
+    });
     bytes_[kind_of_queue(old->row.queue)] -= old->bytes;
     rows_.erase(found);
   }
   if (entry) {
     const Entry& added = rows_.emplace(number, *std::move(entry)).first->second;
-    in_queue(added.row.queue, [&](auto& numbers) { numbers.insert(number); });
+    in_queue(added.row.queue, [&](Queue& queue) {
+      queue.numbers.insert(number);
+      queue.bytes += added.bytes;
+    });
     bytes_[kind_of_queue(added.row.queue)] += added.bytes;
   }
   return old;
 }
 
 Term MessageTable::commit() {
+  before_job_.reset();
   std::vector<Term> erased, written;
   for (const auto& [number, old] : std::exchange(undo_, {})) {
     if (const auto found = rows_.find(number); found != rows_.end())
@@ -203,6 +258,7 @@ Term MessageTable::commit() {
 }
 
 void MessageTable::roll_back() {
+  before_job_.reset();
   for (auto& [number, old] : std::exchange(undo_, {})) replace(number, std::move(old));
 }
 

@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <initializer_list>
 #include <map>
 #include <optional>
 #include <set>
@@ -26,15 +27,18 @@ class MessageTable {
   static bool has_any(const Term& side_rows);
 
   // Returns the operations for a handler.
-  static Term tell(const Term& target, const Term& message, WallMs now);
-  static Term schedule(const Term& name, const Term& message, WallMs at, std::int64_t every_ms);
+  static Term tell(const Term& target, const Term& message, WallMs now, const RetryPolicy& = {});
+  static Term schedule(const Term& name, const Term& message, WallMs at, std::int64_t every_ms,
+                       const RowNotes& = {});
   static Term cancel(const Term& name);
   // Returns false, and changes nothing, if the backlog is full.
-  bool post(const Term& operation) { return apply(operation, Limit::always); }
+  bool post(const Term& operation);
   // The same for an activation. A timer keeps its time unless its period has changed, since it may
   // be what has woken the server. There is no limit, since only an active server can work off its
   // backlog.
   void ensure(const Term& operation);
+  // Leaves the job of the last request pending. Returns false if that has been committed.
+  bool postpone();
   // The server has deleted itself, so its timers and dead letters go.
   void drop_own();
 
@@ -52,6 +56,7 @@ class MessageTable {
   void roll_back();
 
   bool empty() const { return rows_.empty(); }
+  bool has_dead_letters() const;
   Term side_rows() const;
 
  private:
@@ -60,7 +65,15 @@ class MessageTable {
     MessageRow row;
     std::size_t bytes = 0;
   };
+  struct Queue {
+    std::set<std::int64_t> numbers;
+    std::size_t bytes = 0;
+  };
+  using Undo = std::map<std::int64_t, std::optional<Entry>>;  // by number
 
+  bool holds(const Term& guard) const;
+  void erase_kinds(std::initializer_list<RowKind>);
+  bool has_room(const Term& queue, std::size_t added, std::size_t removed) const;
   Term due_queues(const Term& busy, WallMs now) const;
   const MessageRow* find(const Term& number, const Term& id) const;
   const MessageRow* head_of(const Term& queue) const;
@@ -72,10 +85,11 @@ class MessageTable {
   const Term origin_;
   std::int64_t next_ = 1;               // the next number, and the next counter
   std::map<std::int64_t, Entry> rows_;  // by number
-  std::unordered_map<Term, std::set<std::int64_t>> queues_;
+  std::unordered_map<Term, Queue> queues_;
   std::set<std::pair<WallMs, std::int64_t>> heads_;  // the first row of each queue
   std::map<RowKind, std::size_t> bytes_;
-  std::map<std::int64_t, std::optional<Entry>> undo_;
+  Undo undo_;
+  std::optional<Undo> before_job_;  // the rows that the request of the running job has changed
 };
 
 }  // namespace supervisorring

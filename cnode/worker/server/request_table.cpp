@@ -15,6 +15,8 @@ constexpr std::size_t kMaxInlineBytes = 64U << 10;
 constexpr std::size_t kMaxReplyRowBytes = 32U << 20;
 // A write erases at most so many more rows than it can add.
 constexpr std::size_t kPrunedRows = 64;
+// A later horizon would refuse even the dispatcher's requests.
+constexpr Duration kMostHorizonAhead = 2 * server::kClockSkew;
 
 Term reply_row_name(std::uint64_t number) {
   Bytes name = "r";
@@ -56,8 +58,8 @@ std::pair<Admission, Term> RequestTable::check(const Term& key, WallMs expires, 
   const Entry* known = nullptr;
   if (const auto entry = inline_.find(key); entry != inline_.end()) known = &entry->second;
   else if (const auto row = rows_.find(key); row != rows_.end()) known = &row->second.entry;
-  if (known != nullptr && known->until > now) return {Admission::retry, known->result};
-  if (expires <= std::max(now, horizon_))
+  if (known != nullptr && known->until + doubt_ > now) return {Admission::retry, known->result};
+  if (expires <= std::max(now, horizon_at(now)))
     return {Admission::refusal, server::failed(atom("expired"))};
   if (!key.is_reference() && is_full()) {
     prune(now);
@@ -66,12 +68,16 @@ std::pair<Admission, Term> RequestTable::check(const Term& key, WallMs expires, 
   return {Admission::fresh, Term()};
 }
 
+WallMs RequestTable::horizon_at(WallMs now) const {
+  return horizon_ > now + kMostHorizonAhead ? now : horizon_;
+}
+
 bool RequestTable::is_full() const { return row_bytes_ >= kMaxReplyRowBytes; }
 
 WallMs RequestTable::last_expiry() const {
   WallMs last = by_expiry_.empty() ? WallMs{} : by_expiry_.rbegin()->first.first;
   for (const auto& [key, entry] : inline_) last = std::max(last, entry.until);
-  return last;
+  return last + doubt_;
 }
 
 void RequestTable::add(const Term& key, WallMs until, const Term& result) {
@@ -97,6 +103,8 @@ void RequestTable::forget(const Term& key) {
 }
 
 void RequestTable::prune(WallMs now) {
+  horizon_ = horizon_at(now);
+  now = now + -doubt_;
   for (std::size_t left = kPrunedRows + inline_.size(); left > 0 && !by_expiry_.empty(); --left) {
     const auto [when, key] = *by_expiry_.begin();
     if (when.first > now) break;

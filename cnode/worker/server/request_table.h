@@ -6,8 +6,8 @@
 //
 // Invariants:
 //   - An entry is either inline or in one side row.
-//   - A request whose entry has been pruned expires at or before the horizon, so it is refused,
-//     whatever the clock of this member says.
+//   - A request whose entry has been pruned expires at or before the horizon, so it is refused.
+//     Only a horizon that is over a minute ahead is taken for the work of a wrong clock.
 #pragma once
 
 #include <cstdint>
@@ -31,6 +31,8 @@ class RequestTable {
 
   // Unless the request is fresh it must not run, and gets that result.
   std::pair<Admission, Term> check(const Term& key, WallMs expires, WallMs now);
+  // Entries stay so much longer. See RingTime::doubt().
+  void set_doubt(Duration doubt) { doubt_ = doubt; }
   void add(const Term& key, WallMs until, const Term& result);
   void forget(const Term& key);
   bool has(const Term& key) const { return inline_.contains(key) || rows_.contains(key); }
@@ -44,6 +46,7 @@ class RequestTable {
   // have to commit with them. `room` is what the state leaves of the record.
   std::pair<Bytes, Term> take_write(WallMs now, std::size_t room);
 
+  WallMs horizon_at(WallMs now) const;
   Term horizon() const { return supervisorring::to_term(horizon_); }
   Term to_term() const;  // the inline entries
   Term side_rows() const;
@@ -67,6 +70,7 @@ class RequestTable {
 
   bool is_deleted_ = false;
   WallMs horizon_{};
+  Duration doubt_{};
   std::unordered_map<Term, Entry> inline_;
   std::unordered_map<Term, Row> rows_;
   std::map<std::pair<WallMs, std::uint64_t>, Term> by_expiry_;  // the keys of `rows_`

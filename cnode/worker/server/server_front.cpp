@@ -6,11 +6,14 @@
 #include <utility>
 
 #include "worker/child/native_child.h"
+#include "worker/server/wall_time.h"
 
 namespace supervisorring {
 namespace {
 
-WallMs wall_now(ProcessContext& context) { return WallMs{} + context.time().wall; }
+// A server that has deleted itself does not stay active for replies that last longer, as those do
+// that a wrong clock has stamped.
+constexpr Duration kLongestErasureWait = std::chrono::minutes(15);
 
 std::int64_t in_microseconds(Duration time) { return time / std::chrono::microseconds(1); }
 
@@ -22,6 +25,11 @@ ServerFront::ServerFront(ProcessContext& context, NativeChild& child, ServerOpti
       started_at_(context.time().now),
       used_at_(context.time().now + server::kFirstRequest) {
   if (options_.passivate_after) remind(context, "idle", *options_.passivate_after);
+}
+
+WallMs ServerFront::wall_now(ProcessContext& context) {
+  ledger_.set_doubt(context.ring_time()->doubt());
+  return wall_ms(context);
 }
 
 Term ServerFront::load(const Term& state) {
@@ -167,7 +175,7 @@ void ServerFront::advance(ProcessContext& context) {
 void ServerFront::send_replies(ProcessContext& context) {
   for (const ServerLedger::Reply& reply : ledger_.take_replies()) {
     const Term& from = reply.from;
-    if (reply.key) context.reply(from, ledger_.served(reply, context.self()));
+    if (reply.key) context.reply(from, ledger_.served(reply, context.self(), wall_ms(context)));
     else if (reply.result.is_tagged("ok", 2)) context.reply(from, reply.result[1]);
     else if (!reply.result.is_tuple(2)) continue;
     // A caller without an alias waits for the monitor that its tag names.
@@ -252,7 +260,9 @@ void ServerFront::reminded(ProcessContext& context, const Term& what) {
     await_erasure(context);
   } else if (const auto& period = options_.passivate_after) {
     if (idle && *idle < *period) return remind(context, "idle", *period - *idle);
-    if (idle && deletion == none) tell(context, "passivate", context.self());
+    const bool is_erased_soon =
+        deletion != none && ledger_.last_expiry() <= wall_ms(context) + kLongestErasureWait;
+    if (idle && !is_erased_soon) tell(context, "passivate", context.self());
     remind(context, "idle", *period);
   }
 }

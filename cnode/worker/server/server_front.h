@@ -36,6 +36,8 @@ class ServerFront {
     std::int64_t retries = 0, refusals = 0, crashes = 0;
   };
 
+  // Returns the time for the ledger, and tells it how far that is in doubt.
+  WallMs wall_now(ProcessContext&);
   void admit(ProcessContext&, const Term& call);
   void apply(ProcessContext&, const Term& event);
   void activated(ProcessContext&, ServerLedger::Activation, const Term& snapshot);

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "otp/node/ring_time.h"
 #include "otp/term/answer.h"
 #include "otp/term/extent.h"
 #include "supervisorring/actor_base.h"
@@ -20,6 +21,11 @@ constexpr const char* kStateVersion = "__version__";
 constexpr int kMaxInnerDepth = 64;
 // The call itself reads the clock a moment later.
 constexpr Duration kInnerCallStarts = std::chrono::seconds(1);
+
+Time system_time() {
+  const auto wall = std::chrono::system_clock::now().time_since_epoch();
+  return {std::chrono::steady_clock::now(), std::chrono::ceil<std::chrono::microseconds>(wall)};
+}
 
 Instant steady_time(const ChildStrand& strand) {
   const auto& clock = strand.home().clock;
@@ -69,10 +75,14 @@ int inner_depth(const Term& key) {
 
 }  // namespace
 
+std::chrono::microseconds exact_wall_time(const ChildStrand& strand) {
+  const StrandHome& home = strand.home();
+  const Time time = home.clock ? home.clock() : system_time();
+  return home.ring_time ? home.ring_time->at(time) : time.wall;
+}
+
 WallMs wall_time(const ChildStrand& strand) {
-  const auto& clock = strand.home().clock;
-  if (clock) return WallMs{clock().wall / std::chrono::milliseconds(1)};
-  return WallMs{} + std::chrono::system_clock::now().time_since_epoch();
+  return WallMs{exact_wall_time(strand) / std::chrono::milliseconds(1)};
 }
 
 // ---- activation ------------------------------------------------------------------------------
@@ -179,6 +189,12 @@ bool ServerLayer::post(const Term& operation) {
   if (!held_.empty()) force_save();
   stage_held();
   return messages().post(operation);
+}
+
+bool ServerLayer::postpone(std::chrono::milliseconds delay) {
+  if (!job_.is_delivery || !messages_->postpone()) return false;
+  job_.replies.front().second = tuple(atom("postponed"), integer(delay.count()));
+  return true;
 }
 
 // A suspended setup() is still part of the activation.

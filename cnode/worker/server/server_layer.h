@@ -26,6 +26,8 @@
 
 namespace supervisorring {
 
+// Both return the ring's time.
+std::chrono::microseconds exact_wall_time(const ChildStrand&);
 WallMs wall_time(const ChildStrand&);
 
 class ServerLayer {
@@ -78,6 +80,11 @@ class ServerLayer {
   bool may_post() const { return posts_ != Posts::refused; }
   // Takes an operation for the next step. Returns false if the backlog is full.
   bool post(const Term& operation);
+  // The message or timer whose handler runs comes again. Returns false if there is none.
+  bool postpone(std::chrono::milliseconds);
+  // Tells whether a fault of the running callback is to be blamed on its message alone. A server
+  // that has a dead letter already may fail on every message, and needs a quarantine.
+  bool blames_message() const { return is_delivery() && !messages_->has_dead_letters(); }
   // The successor takes the state for saved, so it needs what the activation has posted with it.
   void prepare_handoff();
 

@@ -64,7 +64,8 @@ Admission ServerLedger::admit(const Term& from, const Term& request, WallMs now)
 }
 
 Admission ServerLedger::open(const Term& from, Call call, WallMs now) {
-  if (open_.size() >= server::kMaxOpenCalls && swept_at_ + kSweepOpenCalls < now) sweep(now);
+  if (open_.size() >= server::kMaxOpenCalls && std::chrono::abs(now - swept_at_) > kSweepOpenCalls)
+    sweep(now);
   if (open_.size() >= server::kMaxOpenCalls) {
     released_.push_back({from, call.key, server::failed(atom("overloaded"))});
     return Admission::refusal;
@@ -144,11 +145,15 @@ void ServerLedger::release(Reply reply) {
   else released_.push_back(std::move(reply));
 }
 
-Term ServerLedger::served(const Reply& reply, const Term& self) const {
+Term ServerLedger::served(const Reply& reply, const Term& self, WallMs now) const {
   if (reply.result.is_atom("late"))
     return tuple(atom("$served"), reply.result, server::failed(atom("timeout")));
-  // Without a holder, a caller of release 0.4 would repeat an expired call without its envelope.
-  const bool holds = (reply.key && requests_.has(*reply.key)) || server::is_expired(reply.result);
+  // The caller's clock may be wrong, which matters most for an entry that it never acknowledges.
+  if (server::is_expired(reply.result) || (reply.key && reply.key->is_tagged("key", 2)))
+    return tuple(atom("$served"),
+                 tuple(atom("clock"), to_term(now), to_term(requests_.horizon_at(now))),
+                 reply.result);
+  const bool holds = reply.key && requests_.has(*reply.key);
   return tuple(atom("$served"), holds ? self : atom("none"), reply.result);
 }
 

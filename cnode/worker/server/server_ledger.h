@@ -40,6 +40,7 @@ class ServerLedger {
   // ---- inputs ----------------------------------------------------------------------------------
   // Only a fresh call is to be run.
   Admission admit(const Term& from, const Term& request, WallMs now);
+  void set_doubt(Duration doubt) { requests_.set_doubt(doubt); }
   void forget(const Term& key) { requests_.forget(key); }
   void activated(Activation, const Term& snapshot);
   // A callback has returned. `from` is [] unless it was for a call, and `snapshot` unless it has
@@ -57,7 +58,7 @@ class ServerLedger {
   std::optional<Write> take_write(WallMs now);
   std::vector<Reply> take_replies() { return std::exchange(released_, {}); }
   // Returns the message for a reply that has a key.
-  Term served(const Reply&, const Term& self) const;
+  Term served(const Reply&, const Term& self, WallMs now) const;
 
   bool is_open(const Term& from) const { return open_.contains(from); }
   std::size_t open_calls() const { return open_.size(); }

@@ -16,6 +16,14 @@ enum class WallMs : std::int64_t {};
 constexpr WallMs operator+(WallMs time, Duration more) {
   return WallMs{static_cast<std::int64_t>(time) + more / std::chrono::milliseconds(1)};
 }
+// Stored times can lie further apart than a Duration holds.
+constexpr std::chrono::milliseconds operator-(WallMs later, WallMs earlier) {
+  return std::chrono::milliseconds(static_cast<std::int64_t>(later) -
+                                   static_cast<std::int64_t>(earlier));
+}
+constexpr WallMs shifted(WallMs time, std::chrono::milliseconds by) {
+  return WallMs{static_cast<std::int64_t>(time) + by.count()};
+}
 inline Term to_term(WallMs time) { return integer(static_cast<std::int64_t>(time)); }
 
 namespace server {

@@ -201,6 +201,31 @@ TEST_F(SavedMessages, NoMemberDeliversWhileARestoreGoesOn) {
   EXPECT_EQ(std::stoi(ask("c2", "get")), kSenders + 1);
 }
 
+TEST_F(SavedMessages, APeriodGoesOnAfterARestartWithACorrectedClock) {
+  cluster.network().skew_wall_clock(kMember, std::chrono::hours(24));
+  cluster.advance(seconds(1));
+  ask("c1", "{schedule,name,{tick},20000,20000}");
+  cluster.advance(seconds(1));
+  cluster.crash(kMember);
+  cluster.network().skew_wall_clock(kMember, {});
+  start();
+  cluster.advance(seconds(25));
+  EXPECT_NE(ask("c1", "get_state"), "[]");
+}
+
+TEST_F(SavedMessages, AMemberThatJoinsWithAWrongClockGoesByTheRings) {
+  std::vector<std::string> ids(16);
+  for (std::size_t index = 0; index < ids.size(); ++index) ids[index] = "s" + std::to_string(index);
+  for (const std::string& id : ids) ask(id.c_str(), "{schedule,name,{rang},60000,0}");
+  cluster.network().skew_wall_clock("b@h2", std::chrono::hours(24));
+  cluster.start("b@h2", kMember);
+  cluster.advance(seconds(50));
+  EXPECT_TRUE(cluster.network().logged(kMember, "the clock of b@h2 is 86400 s ahead"));
+  for (const std::string& id : ids) EXPECT_EQ(ask(id.c_str(), "get_state"), "[]") << id;
+  cluster.advance(seconds(11));
+  for (const std::string& id : ids) EXPECT_EQ(ask(id.c_str(), "get_state"), "[{rang}]") << id;
+}
+
 TEST_F(SavedMessages, ABurstOfTimersLetsCallsThrough) {
   constexpr int kTimers = 200;
   for (int name = 0; name < kTimers; ++name)

@@ -71,6 +71,13 @@ TEST_F(LedgerOfAServer, ASlowClockDoesNotRunAPrunedRequestAgain) {
   EXPECT_EQ(successor.admit(atom("from"), request(integer(7)), WallMs{1'000}), Admission::refusal);
 }
 
+TEST_F(LedgerOfAServer, AHorizonFarAheadLocksNobodyOut) {
+  ledger.load(
+      tuple(atom("$server"), integer(1), integer(1), Term(), integer(7'200'000), Term::map({})));
+  EXPECT_EQ(serve(atom("key")), Admission::fresh);
+  EXPECT_EQ(record_of(write())[4], to_term(now));
+}
+
 TEST_F(LedgerOfAServer, AHandoffCarriesTheSideRows) {
   serve_keys(20);
   write();

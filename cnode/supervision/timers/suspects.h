@@ -1,0 +1,74 @@
+// Suspects: finds the timer or message that kills its node, at no cost to healthy delivery.
+//
+// A row is a suspect if it was due when a member died or this one started. It gets a saved mark
+// before each attempt, and loses its marks when an attempt returns. With more marks it runs beside
+// fewer other suspects, and at last alone, in a turn that the member of its handler grants.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "cluster/member/current_view.h"
+#include "supervision/timers/member_clocks.h"
+#include "worker/server/message_rows.h"
+
+namespace supervisorring {
+
+class Suspects {
+ public:
+  // A row with so many is set aside. It has killed one more node, before its first mark.
+  static constexpr std::int64_t kMaxMarks = 3;
+  static constexpr const char* kReason = "killed_its_node";  // of its dead letter
+  enum class Turn : std::int64_t { none = 0 };
+
+  Suspects(const Peers& peers, const CurrentView& views, const MemberClocks& clocks)
+      : peers_(peers), views_(views), clocks_(clocks) {}
+
+  // Returns nullopt unless the row is a suspect.
+  std::optional<std::int64_t> marks_of(ProcessContext&, const MessageRow&);
+
+  // Waits until an attempt with so many marks may run on that node. `then` runs in the calling
+  // process, with Turn::none if the node has gone or does not answer.
+  using Granted = std::function<void(ProcessContext&, Turn)>;
+  void await_turn(ProcessContext&, const Term& node, std::int64_t marks, Granted then);
+  void end_turn(ProcessContext&, const Term& node, Turn);
+
+  // These are called as those of a PeerTopic. handle() returns false for other messages.
+  bool handle(ProcessContext&, const Term& node, const Term& body);
+  void gone(ProcessContext&, const Term& node);
+  void tick(ProcessContext&);
+
+ private:
+  struct Awaited {
+    Term node, process;
+    Instant until;
+    Granted then;
+  };
+  struct Place {
+    Term node;
+    Turn turn;
+    bool is_alone;
+    Instant until = {};
+  };
+
+  void watch_view(ProcessContext&);
+  void send(ProcessContext&, const Term& node, const Term& body);
+  void grant(ProcessContext&);
+  void give_up(ProcessContext&, const std::function<bool(const Awaited&)>& is_chosen);
+
+  const Peers& peers_;
+  const CurrentView& views_;
+  const MemberClocks& clocks_;
+  ViewNumber view_ = ViewNumber::none;
+  std::vector<std::pair<Term, ViewNumber>> members_;  // of that view, with their `since`
+  Instant last_death_{};
+  std::map<Turn, Awaited> awaited_;    // by this member
+  std::list<Place> queued_, running_;  // on this member
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,63 @@
+%% Timers and messages that kill their node, beside innocent ones that are under way at each death.
+-module(poison_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2]).
+-import(server_conformance_SUITE, [run/2]).
+-import(messages_SUITE, [list/1, await_count/2]).
+
+suite() -> [{timetrap, {seconds, 180}}].
+
+all() -> [a_message_halts_its_beam, a_periodic_timer_aborts_in_cpp].
+
+init_per_suite(Config) -> server_conformance_SUITE:init_per_suite(Config).
+
+end_per_suite(_Config) -> ok.
+
+a_message_halts_its_beam(Config) ->
+    Target = {pool, target},
+    Steps = fun(Poison) ->
+        Tells = [{tell, Target, Each} || Each <- [[{digit, 1}], Poison, [{digit, 2}]]],
+        [{schedule, soon, 500, [{tell, {pool, slow}, [{sleep, 500}, {add, 1}]} | Tells]}]
+    end,
+    in(survive(scripted_server, Steps, Config), fun() ->
+        await_count(Target, 12),
+        await_count({pool, slow}, 1),
+        ?assertMatch([#{id := Target, reason := <<"killed_its_node">>}],
+                     supervisorring_messages:dead_letters(pool))
+    end).
+
+a_periodic_timer_aborts_in_cpp(Config) ->
+    Steps = fun(Poison) -> [{every, bad, 500, Poison}, {schedule, good, 500, [{add, 1}]}] end,
+    in(survive(scripted_worker, Steps, Config), fun() ->
+        await_count({pool, first}, 1),
+        ?assertMatch([#{name := bad, suspended := true}, #{name := bad, kind := dead}],
+                     list({pool, first}))
+    end).
+
+%% Returns the member once it has a dead letter.
+survive(Module, Steps, Config) ->
+    Deaths = list_to_binary(filename:join(ring_cluster:dir(), Module)),
+    Start = fun() ->
+        Env = #{partitions => quorum, cluster_size => 1, sync => true,
+                workers => [proplists:get_value(workers, Config)]},
+        Member = ring_cluster:start_dropin("a", Env),
+        _ = catch server_kit:supervise(Member, [{name, pool}, {on_demand, Module}]),
+        Member
+    end,
+    First = Start(),
+    in(First, fun() -> run({pool, first}, Steps([{note, Deaths}, kill_node])) end),
+    Last = restart_until_buried(First, Start),
+    ?assertEqual(4, filelib:file_size(Deaths)),
+    Last.
+
+restart_until_buried(#{peer := Peer} = Member, Start) ->
+    HasLetter = fun() -> supervisorring_messages:dead_letters(pool) =/= [] end,
+    IsOver = fun() -> not is_process_alive(Peer) orelse (catch in(Member, HasLetter)) end,
+    eventually:eventually(IsOver, true, 60000),
+    case is_process_alive(Peer) of
+        true -> Member;
+        false -> restart_until_buried(Start(), Start)
+    end.

@@ -12,7 +12,7 @@ export PATH := $(PATH):$(CURDIR)/_build/tools
 test test-all check lint-new: export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
 
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
-  newer-otp test-tutorials \
+  newer-otp test-tutorials test-oracle \
   test test-all tidy test-cpp test-erl test-elixir test-dependency test-packages \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim clean
 
@@ -125,7 +125,11 @@ test-erl: build
 	@$(CTEST) -R _SUITE
 
 test-elixir: erl
-	@$(CTEST) -R '^(elixir|legacy_stand_in)$$'
+	@$(CTEST) -R '^(elixir|elixir_servers|legacy_stand_in)$$'
+
+# Compares servers on demand with a real gen_server: make test-oracle SEED=5000 SEEDS=10000.
+test-oracle: erl
+	@ORACLE_SEED=$(or $(SEED),1) ORACLE_SEEDS=$(or $(SEEDS),1000) test/ct/run.sh server_oracle_SUITE
 
 # The examples, exports, commands and flags of the earlier releases.
 test-releases: erl

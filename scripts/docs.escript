@@ -20,10 +20,13 @@ targets() ->
     end.
 
 make(Dir, Sources) ->
-    case [Source || Source <- Sources, filelib:last_modified(Source) > filelib:last_modified(chunk(Dir, Source))] of
+    case [Source || Source <- Sources, changed_at(Source) > filelib:last_modified(chunk(Dir, Source))] of
         [] -> ok;
         Changed -> make_chunks(Dir, Changed)
     end.
+
+changed_at(Source) ->
+    max(filelib:last_modified(Source), filelib:last_modified(escript:script_name())).
 
 chunk(Dir, Source) ->
     filename:join([Dir, "chunks", filename:basename(Source, ".erl") ++ ".chunk"]).
@@ -32,19 +35,37 @@ make_chunks(Dir, Sources) ->
     try
         edoc:files(Sources, [{dir, Dir}, {doclet, edoc_doclet_chunks}, {layout, edoc_layout_chunks},
                              {preprocess, true}]),
-        [for_elixir(chunk(Dir, Source))
-         || Source <- Sources, lists:prefix("Elixir.", filename:basename(Source))]
+        [rewrite(chunk(Dir, Source)) || Source <- Sources]
     catch
         _:Reason -> io:format(standard_error, "supervisorring: no documentation: ~0tP~n", [Reason, 12])
     end.
 
-%% Elixir's tools, such as doctest, read Markdown only.
-for_elixir(File) ->
+%% EDoc splits a signature at each argument, and readers take each piece for a whole one.
+rewrite(File) ->
     {ok, Chunk} = file:read_file(File),
-    {docs_v1, Line, _Language, _Format, OfModule, Meta, Entries} = binary_to_term(Chunk),
-    Converted = [{Key, At, Head, doc(Doc), More} || {Key, At, Head, Doc, More} <- Entries],
-    Docs = {docs_v1, Line, elixir, <<"text/markdown">>, doc(OfModule), Meta, Converted},
+    {docs_v1, Line, Language, Format, OfModule, Meta, Entries} = binary_to_term(Chunk),
+    Joined = [{Key, At, [signature(Pieces)], Doc, More} || {Key, At, Pieces, Doc, More} <- Entries],
+    Docs = case lists:prefix("Elixir.", filename:basename(File)) of
+               true -> for_elixir(Line, OfModule, Meta, Joined);
+               false -> {docs_v1, Line, Language, Format, OfModule, Meta, Joined}
+           end,
     ok = file:write_file(File, term_to_binary(Docs)).
+
+%% A spec with several clauses has a signature for each.
+signature([Piece | Rest]) ->
+    case binary:last(Piece) of
+        $, -> <<Piece/binary, " ", (signature(Rest))/binary>>;
+        _ -> Piece
+    end.
+
+%% Elixir's tools, such as doctest, read Markdown only.
+for_elixir(Line, OfModule, Meta, Entries) ->
+    Converted = [{Key, At, [snake_case(Head)], doc(Doc), More}
+                 || {Key, At, [Head], Doc, More} <- Entries],
+    {docs_v1, Line, elixir, <<"text/markdown">>, doc(OfModule), Meta, Converted}.
+
+snake_case(Text) ->
+    string:lowercase(re:replace(Text, "(?<=[a-z])(?=[A-Z])", "_", [global, {return, binary}])).
 
 doc(#{<<"en">> := Html}) ->
     Text = re:replace(markdown(Html), "\\s*\n\n+ ?(?! )|\\s*\n\n", "\n\n", [global, unicode]),

@@ -28,7 +28,8 @@ endfunction()
 
 set(main_suites actor added calls_in_moves checkpoint child connected crash_loop dist
   distributed_supervisor documentation everyday exec handoff handoff_cpp layers membership messages
-  mixed one_member otp port server server_habits settings shim store sup two_languages voters)
+  mixed one_member otp port server server_habits server_oracle settings shim store sup two_languages
+  voters)
 set(suites_on_otp_29 bystanders calls_in_moves checkpoint guest membership one_member server
   server_habits)
 
@@ -52,6 +53,7 @@ endforeach()
 # ---- ExUnit ------------------------------------------------------------------------------------
 
 # The tests with this lock share the machine's epmd, or build in the project's directories.
+sr_system_test(elixir_servers LOCK checkout COMMAND elixir test/servers/server_test.exs)
 sr_system_test(legacy_stand_in LOCK checkout COMMAND sh -c "cd test/legacy && mix test")
 sr_system_test(elixir LOCK checkout COMMAND sh -c "cd test/elixir && mix test")
 

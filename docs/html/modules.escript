@@ -6,6 +6,8 @@
 -define(MODULES, [{"elixir-supervisorring", "Supervisorring", 'Elixir.Supervisorring'},
                   {"elixir-supervisorring-child", "Supervisorring.Child",
                    'Elixir.Supervisorring.Child'},
+                  {"elixir-supervisorring-server", "Supervisorring.Server",
+                   'Elixir.Supervisorring.Server'},
                   {"elixir-supervisorring-test", "Supervisorring.Test",
                    'Elixir.Supervisorring.Test'},
                   {"elixir-nanoring", "NanoRing", 'Elixir.NanoRing'},
@@ -35,11 +37,9 @@ page(Module) ->
      [["\n## Types\n\n```erlang\n", [signature(Meta) || {{type, _, _}, _, _, _, Meta} <- Types], "```\n"]
       || Types <- [[Type || {{type, _, _}, _, _, _, _} = Type <- Entries]], Types =/= []]].
 
-%% edoc takes a comment before a callback or a type for that of the one before: only functions
-%% have text here.
 entry({{Kind, Name, Arity}, _, _, Doc, Meta}) ->
     ["\n## ", atom_to_list(Name), "/", integer_to_list(Arity), [" (callback)" || Kind =:= callback],
-     "\n\n```erlang\n", signature(Meta), "```\n\n", [text(Doc) || Kind =:= function]].
+     "\n\n```erlang\n", signature(Meta), "```\n\n", text(Doc)].
 
 signature(#{signature := Forms}) ->
     [re:replace(erl_pp:attribute(Form, [{encoding, unicode}]),

@@ -1,13 +1,76 @@
 %% @doc A GenServer that is always there: the first call activates it, its state is saved before
 %% each reply, and it is passivated when it is idle.
 %%
-%% `use Supervisorring.Server' sets the behaviour `:supervisorring_server', which lists the
+%% `use Supervisorring.Server' sets the behaviour `:supervisorring_server', which has these
 %% callbacks. Its option `version:' is the version of the saved state, by default 1. Name the module
 %% as `on_demand:' of a supervisor, and use `Supervisorring.call/4' and `cast/3'.
 -module('Elixir.Supervisorring.Server').
 
--export([tell/3, tell/4, schedule/3, cancel/1, postpone/1]).
--export(['MACRO-__using__'/2, '__info__'/1]).
+-export([tell/3, tell/4, schedule/3, cancel/1, postpone/1, after_save/1]).
+-export(['MACRO-__using__'/2, '__after_compile__'/2, '__info__'/1]).
+
+-export_type([id/0, action/0, started/0, noreply/0]).
+
+-type id() :: supervisorring:id().
+%% The id of a server, which is unique in its supervisor.
+
+-type action() :: timeout() | hibernate | {continue, term()}.
+%% What the server does after a callback, as in a `GenServer'.
+
+-type started() :: {ok, State :: term()} | {ok, State :: term(), action()}
+                 | {stop, Reason :: term()}.
+%% The result of `init/1' and `activate/2'.
+
+-type noreply() :: {noreply, State :: term()} | {noreply, State :: term(), action()}
+                 | {stop, Reason :: term(), State :: term()}.
+%% The result of a callback that does not reply.
+
+-callback init(id()) -> started().
+%% Returns the state of a server that has none saved. That state is not saved until it changes.
+
+-callback handle_call(Request :: term(), gen_server:from(), State :: term()) ->
+    {reply, Reply :: term(), State :: term()} | {reply, Reply :: term(), State :: term(), action()}
+    | {stop, Reason :: term(), Reply :: term(), State :: term()} | noreply().
+%% Handles a call. The reply leaves once the state is saved. If the callback fails, the server goes
+%% on from its last good state.
+
+-callback handle_cast(Request :: term(), State :: term()) -> noreply().
+%% Handles a cast, or a saved message from `tell/3'.
+
+-callback handle_info(Message :: term(), State :: term()) -> noreply().
+%% Handles any other message, including that of a saved timer from `schedule/3'.
+
+-callback handle_continue(Argument :: term(), State :: term()) -> noreply().
+%% Runs right after a callback that has asked for it, before the next message.
+
+-callback activate(id(), State :: term()) -> started().
+%% Makes the state of what was saved or initialised. It runs at each activation and after each
+%% crash, so subscribe and start helper processes here.
+
+-callback dump(State :: term()) -> Saved :: term().
+%% Returns what is saved of the state, without pids, funs and caches. `activate/2' gets that.
+
+-callback version() -> pos_integer().
+%% Returns the version of what is saved. The default is 1.
+
+-callback upgrade(OldVersion :: pos_integer(), Old :: term()) -> Saved :: term().
+%% Converts what an older version has saved, at an activation or after a reload of the module. It
+%% returns the new state itself, not `{:ok, state}'.
+
+-callback terminate(Reason :: term(), State :: term()) -> term().
+%% Runs when the server stops, crashes or is passivated, and at a shutdown if it traps exits.
+%% Nothing that it does is saved.
+
+-callback code_change(OldVersion :: term(), State :: term(), Extra :: term()) ->
+    {ok, State :: term()} | {error, Reason :: term()}.
+%% Converts the state of an active server in a release upgrade that leaves `version/0' as it is.
+%% Prefer `upgrade/2', which also reaches the passivated ones.
+
+-callback format_status(Status :: map()) -> map().
+%% Hides parts of the state or the message from crash reports and from `:sys.get_status/1'.
+
+-optional_callbacks([handle_cast/2, handle_info/2, handle_continue/2, activate/2, dump/1,
+                     version/0, upgrade/2, terminate/2, code_change/3, format_status/1]).
 
 %% @doc Sends the message to `handle_cast/2' of that server. It is saved with the state that the
 %% running handler returns, and then changes its target exactly once. Messages to one server keep
@@ -22,7 +85,7 @@ tell(Sup, Id, Message) -> supervisorring_posts:tell(Sup, Id, Message, []).
            supervisorring_posts:retry_options()) -> ok.
 tell(Sup, Id, Message, Options) -> supervisorring_posts:tell(Sup, Id, Message, Options).
 
-%% @doc Sets a timer that is saved likewise, and replaces one of that name. The message comes to
+%% @doc Sets a timer that is saved with the state, in place of one of that name. Its message goes to
 %% `handle_info/2'. The options are `after' and `every' in milliseconds, and `at' in milliseconds
 %% since 1970 or as a `DateTime'. In `init/1' and `activate/2', a timer of that name and period
 %% keeps its time, and none is saved before the server has a saved state. It also takes the options
@@ -39,17 +102,43 @@ cancel(Name) -> supervisorring_posts:cancel(Name).
 -spec postpone(Ms :: non_neg_integer()) -> ok.
 postpone(Ms) -> supervisorring_posts:postpone(Ms).
 
+%% @doc Runs the function in the server once the state that the running callback returns is saved.
+%% Such functions run in their order and at most once. None runs if its callback or the write fails.
+-spec after_save(Function :: fun(() -> term())) -> ok.
+after_save(Function) -> supervisorring_context:after_save(Function).
+
 %% @private
 -spec 'MACRO-__using__'(Caller :: term(), Options :: [{version, Quoted :: term()}]) ->
           Quoted :: term().
 'MACRO-__using__'(_Caller, Options) ->
     [error({supervisorring, {bad_option, Bad}, {expected, [version]}})
      || Bad <- Options, not is_tuple(Bad) orelse element(1, Bad) =/= version],
-    Version = proplists:get_value(version, Options, 1),
     {'__block__', [],
      [supervisorring_elixir:quoted(<<"@behaviour :supervisorring_server">>),
-      {def, [{generated, true}, {context, ?MODULE}],
-       [{version, [{context, ?MODULE}], []}, [{do, Version}]]}]}.
+      define(version, proplists:get_value(version, Options, 1)),
+      supervisorring_elixir:quoted(<<"defoverridable version: 0">>)
+      | [Quoted || {version, Version} <- Options,
+                   Quoted <- [define('__version_option__', Version),
+                              {'@', [], [{after_compile, [], [?MODULE]}]}]]]}.
+
+define(Name, Body) ->
+    {def, [{generated, true}, {context, ?MODULE}],
+     [{Name, [{context, ?MODULE}], []}, [{do, Body}]]}.
+
+%% @private
+-spec '__after_compile__'(Env :: map(), Bytecode :: binary()) -> ok.
+'__after_compile__'(#{module := Module}, _Bytecode) ->
+    try [Module:'__version_option__'(), Module:version()] of
+        [Same, Same] ->
+            ok;
+        Versions ->
+            Text = io_lib:format("use Supervisorring.Server has version: ~p, but def version "
+                                 "returns ~p. Remove one of them.", Versions),
+            error(supervisorring_elixir:call('Elixir.ArgumentError', exception,
+                                             [iolist_to_binary(Text)]))
+    catch
+        error:_KnownOnlyAtRunTime -> ok
+    end.
 
 %% @private
 -spec '__info__'(atom()) -> term().

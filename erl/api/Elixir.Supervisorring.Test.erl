@@ -6,7 +6,8 @@
 %% Supervisorring.Test.saved(pid)  # => {:ok, 42}
 %% '''
 %%
-%% With `server:' it runs a server on demand, for `told/1', `timers/1' and `advance/2'.
+%% With `server:' it runs a server on demand as a ring does, so a bad request fails alone.
+%% `saved/1', `told/1' and `timers/1' show what it has saved, and `advance/2' fires its timers.
 -module('Elixir.Supervisorring.Test').
 
 -export([child_spec/1, start_link/1, saved/1, saved/2, told/1, timers/1, advance/2]).
@@ -29,7 +30,8 @@
 -spec child_spec([option()]) -> supervisor:child_spec().
 child_spec(Options) ->
     (maps:with([id, shutdown, type, modules], spec(Options)))#{
-        start => {?MODULE, start_link, [Options]}, restart => temporary}.
+        start => {?MODULE, start_link, [[{'$callers', supervisorring_callers:own()} | Options]]},
+        restart => temporary}.
 
 %% @doc Starts the child, linked to the caller, and returns what its start function returns.
 -spec start_link([option()]) -> term().
@@ -39,9 +41,11 @@ start_link(Options) ->
     Saved = maps:from_list(Whole ++ proplists:get_value(restore_parts, Options, [])),
     supervisorring_test_store:start(Start, Saved, proplists:get_value(checkpoint, Options, ok)).
 
-%% @doc Returns `{:ok, state}' with the child's last checkpoint, or `:error' if it has none.
+%% @doc Returns `{:ok, state}' with the child's last checkpoint or the server's saved state, or
+%% `:error' if it has none.
 -spec saved(pid()) -> {ok, State :: term()} | error.
 saved(Pid) ->
+    supervisorring_test_server:await_writes(Pid),
     supervisorring_test_store:saved(Pid, []).
 
 %% @doc Returns the last checkpoint of this part of the state, like `saved/1'.
@@ -58,6 +62,7 @@ told(Pid) -> supervisorring_test_server:told(Pid).
 timers(Pid) -> supervisorring_test_server:timers(Pid).
 
 %% @doc Moves the clock of the server's timers on, and returns when those that are due have fired.
+%% Exits with `{reason, _}' if a handler crashes, whose timer then stays due.
 -spec advance(pid(), Milliseconds :: non_neg_integer()) -> ok.
 advance(Pid, Milliseconds) -> supervisorring_test_server:advance(Pid, Milliseconds).
 
@@ -65,9 +70,9 @@ spec(Options) when is_list(Options) ->
     spec(maps:from_list(Options));
 spec(#{server := Module} = Options) ->
     Child = {maps:get(supervisor, Options, nil), maps:get(id, Options, nil)},
-    Restored = maps:values(maps:with([restore], Options)),
+    Callers = maps:get('$callers', Options, supervisorring_callers:own()),
     #{id => {Module, Child},
-      start => {supervisorring_test_server, start_link, [Module, Child, Restored]}};
+      start => {supervisorring_server, start_in_test, [Module, Child, Callers]}};
 spec(Options) ->
     case supervisorring_specs:complete(maps:get(child, Options)) of
         {Id, Start, _Restart, _Shutdown, _Type, _Modules} -> #{id => Id, start => Start};

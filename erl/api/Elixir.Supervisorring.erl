@@ -76,8 +76,8 @@ child_spec(Options) -> supervisorring_plain:child_spec(Options).
 -spec start_link([option()]) -> {ok, pid()} | ignore | {error, term()}.
 start_link(Options) -> supervisorring_plain:start_link(Options).
 
-%% @doc Starts the supervisor `Name' on this member: `start_link(Module, Arg, name: Name)'.
--spec start_link(module(), Arg :: term(), [{name, name()}]) ->
+%% @doc Starts the supervisor that the module defines on this member. The only option is `name:'.
+-spec start_link(module(), Arg :: term(), Options :: [{name, name()}]) ->
           {ok, pid()} | ignore | {error, term()}.
 start_link(Module, Arg, [{name, Name}]) when is_atom(Name) ->
     supervisorring:start_link({local, Name}, Module, Arg).
@@ -94,11 +94,11 @@ find(Sup, Id) -> supervisorring:find(Sup, Id).
 -spec exec(name(), id(), fun(() -> term())) -> term().
 exec(Sup, Id, Fun) -> supervisorring:exec(Sup, Id, Fun).
 
-%% @doc The same with a time in milliseconds for each of three tries.
+%% @doc Like `exec/3', with a timeout in milliseconds for each of three tries.
 -spec exec(name(), id(), fun(() -> term()), timeout()) -> term().
 exec(Sup, Id, Fun, Timeout) -> supervisorring:exec(Sup, Id, Fun, Timeout).
 
-%% @doc The same with a number of tries.
+%% @doc Like `exec/4', with a number of tries.
 -spec exec(name(), id(), fun(() -> term()), timeout(),
            non_neg_integer()) -> term().
 exec(Sup, Id, Fun, Timeout, Tries) -> supervisorring:exec(Sup, Id, Fun, Timeout, Tries).
@@ -107,6 +107,8 @@ exec(Sup, Id, Fun, Timeout, Tries) -> supervisorring:exec(Sup, Id, Fun, Timeout,
 %%
 %% The errors include `{:already_started, pid}', `:already_present' for a terminated child,
 %% `:max_children', `{:no_member_up, members}', and `:not_replicated', after which you can retry.
+%%
+%% A supervisor with servers on demand takes no other children, and returns `{:error, :on_demand}'.
 %% ```
 %% Supervisorring.start_child(Counters, {Counter, id: 43})  # => {:ok, _}
 %% Supervisorring.start_child(Counters, {Counter, id: 43})  # => {:error, {:already_started, _}}
@@ -126,6 +128,9 @@ ensure_started(Sup, Spec) -> supervisorring:ensure_started(Sup, Spec).
 
 %% @doc Terminates the child and deletes it with its checkpoints. Returns `:ok', or
 %% `{:error, :not_found}' if there is no such child.
+%%
+%% A server on demand loses its saved state and timers, also while it is passivated. If its own
+%% callback calls this, that happens when the callback returns.
 %% ```
 %% Supervisorring.remove_child(Counters, 42)  # => :ok
 %% '''
@@ -133,6 +138,8 @@ ensure_started(Sup, Spec) -> supervisorring:ensure_started(Sup, Spec).
 remove_child(Sup, Id) -> supervisorring:remove_child(Sup, Id).
 
 %% @doc Returns the pid of the child, on any node, or `nil' if it does not run.
+%%
+%% It does not activate a server on demand.
 %% ```
 %% Supervisorring.whereis(Counters, :nobody)  # => nil
 %% '''
@@ -169,6 +176,8 @@ start_children(Sup, Specs) -> supervisorring:start_children(Sup, Specs).
 copy_list(Sup) -> supervisorring:copy_list(Sup).
 
 %% @doc Returns the child's last checkpoint, or the default if it has none. Call it in `init/1'.
+%%
+%% A server on demand gets its saved state in `activate/2' instead.
 -spec restored(Default :: term()) -> State :: term().
 restored(Default) -> supervisorring:restored(Default).
 
@@ -179,6 +188,9 @@ restored(Part, Default) -> supervisorring:restored(Part, Default).
 %% @doc Saves the calling child's state, and returns `:ok' when the store has it. The errors
 %% `:superseded' (another instance has replaced this one) and `:no_quorum' mean that nothing was
 %% written. After `:not_replicated' the outcome is unknown.
+%%
+%% In a server on demand it does nothing and warns, since the returned state is saved. Use
+%% `Supervisorring.Server.after_save/1' for what has to follow that.
 -spec checkpoint(State :: term()) -> ok | {error, supervisorring_checkpoint:error()}.
 checkpoint(State) -> supervisorring:checkpoint(State).
 
@@ -198,6 +210,9 @@ epoch() -> supervisorring:epoch().
 
 %% @doc Terminates the child. It stays defined, so a change of membership starts it again unless it
 %% is deleted. Returns `:ok' or `{:error, :not_found}'. `remove_child/2' does both.
+%%
+%% A server on demand keeps its saved state, and the next request activates it again. If its own
+%% callback calls this, it is passivated after that callback.
 %% ```
 %% Supervisorring.terminate_child(Counters, 42)  # => :ok
 %% '''
@@ -224,6 +239,8 @@ restart_child(Sup, Id) -> supervisorring:restart_child(Sup, Id).
 
 %% @doc Lists the children of all members that are up. `:supervisor.which_children/1' lists the
 %% local ones.
+%%
+%% Of servers on demand, it lists only the active ones.
 %% ```
 %% Supervisorring.which_children(Counters)  # => [{42, _pid, :worker, [Counter]}]
 %% '''
@@ -233,27 +250,32 @@ restart_child(Sup, Id) -> supervisorring:restart_child(Sup, Id).
 which_children(Sup) -> supervisorring:which_children(Sup).
 
 %% @doc Counts the children of all members that are up.
+%%
+%% Of servers on demand, it counts only the active ones.
 %% ```
 %% Supervisorring.count_children(Counters)  # => %{specs: 1, active: 1, workers: 1}
 %% '''
 -spec count_children(name()) -> supervisorring:counts().
 count_children(Sup) -> supervisorring:count_children(Sup).
 
-%% @doc Calls the child on any node, like `GenServer.call/2' and at most once. It waits while the
-%% child starts, restarts or is handed off.
+%% @doc Calls the child on any node, like `GenServer.call/2', and returns the reply. It waits while
+%% the child starts, restarts or is handed off, and exits with `{:timeout, _}' after 5 seconds. It
+%% is then unknown whether the request has run.
 %%
-%% Returns the reply. Exits with `{:noproc, _}' if there is no such child, with `{:timeout, _}'
-%% after 5 seconds, or with the reason for which the child ended. After a timeout or a crash it is
-%% unknown whether the request has run.
+%% A plain child gets the request at most once. The call exits with `{:noproc, _}' if there is no
+%% such child, or with the reason for which the child ended.
+%%
+%% A server on demand is activated, and the request is repeated after a failover and counts once. If
+%% its handler crashes, the call exits with that reason, and the state stays as it was.
 %% ```
 %% Supervisorring.call(Counters, 42, :increment)  # => 1
 %% '''
 -spec call(name(), id(), term()) -> term().
 call(Sup, Id, Request) -> supervisorring:call(Sup, Id, Request).
 
-%% @doc The same with a time in milliseconds, `:infinity', or options.
+%% @doc Like `call/3', with a timeout in milliseconds, `:infinity', or options.
 %%
-%% A call of a child on demand is repeated until `timeout:', and counts once. With
+%% A call of a server on demand is repeated until `timeout:', and counts once. With
 %% `consistent: true' it is confirmed by the store even if it changes nothing. Calls with the same
 %% `idempotency_key:' count once within `keep_key:' milliseconds, by default ten minutes.
 -spec call(name(), id(), term(), timeout() | [supervisorring_on_demand:option()]) -> term().
@@ -266,6 +288,8 @@ stored_ids(Sup) -> supervisorring_on_demand:stream_ids(Sup).
 
 %% @doc Sends a cast to the child on any node, at most once. It is held while the child starts or is
 %% handed off. Returns `:ok', also if there is no such child.
+%%
+%% It activates a server on demand.
 -spec cast(name(), id(), term()) -> ok.
 cast(Sup, Id, Request) -> supervisorring:cast(Sup, Id, Request).
 

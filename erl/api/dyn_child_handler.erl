@@ -8,6 +8,13 @@
 -module(dyn_child_handler).
 
 -callback match(Id :: supervisorring:id()) -> boolean().
+%% Tells whether this handler keeps the child with that id.
+
 -callback get_all() -> [supervisorring:child_spec()].
+%% Returns the specs of all children that this handler keeps.
+
 -callback add(supervisorring:child_spec()) -> term().
+%% Stores the spec of a child that has been started.
+
 -callback del(Id :: supervisorring:id()) -> term().
+%% Removes the spec of a child that has been deleted.

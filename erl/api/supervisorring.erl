@@ -25,17 +25,32 @@
               explained/0, plan/0, option/0]).
 
 -type sup() :: atom().
+%% The name of a supervisor, which is the same on every node.
+
 -type id() :: term().
-%% As OTP's supervisor takes it; the key `node' of a map is the member that it is to run on. While
-%% that one is down the child runs where the ring says, or with `node_down => wait' nowhere. A
-%% module stands for its child_spec/1, and a map without an id gets a random one.
+%% The id of a child. It is unique in its supervisor, and decides where the child runs.
+
 -type child_spec() :: supervisor:child_spec() | module() | {module(), Arg :: term()}
                     | #{start := {module(), atom(), [term()]}, node => node(),
                         node_down => ring | wait, _ => _}.
+%% As OTP's supervisor takes it; the key `node' of a map is the member that it is to run on. While
+%% that one is down the child runs where the ring says, or with `node_down => wait' nowhere. A
+%% module stands for its child_spec/1, and a map without an id gets a random one.
+
 -type child_name() :: {sup(), id()}.
+%% A child's name in the whole cluster.
+
+-type members() :: all | native | beam | [node(), ...].
 %% Which members own a supervisor's children: every one (the default), C nodes without a BEAM, BEAMs
 %% with a program beside them, or these.
--type members() :: all | native | beam | [node(), ...].
+
+-type flags() :: #{strategy => supervisor:strategy(), intensity => non_neg_integer(),
+                   period => pos_integer(),
+                   auto_shutdown => never | any_significant | all_significant,
+                   members => members(), max_children => non_neg_integer() | infinity,
+                   rebalance => join | drain, persist => boolean(), on_demand => module(),
+                   passivate_after => timeout(), max_active => pos_integer() | infinity,
+                   handoff => start_first | stop_first, on_crash_loop => escalate | backoff}.
 %% OTP's flag map, and `members'. `max_children': so many are started on one member when it is asked
 %% to; those that come over from other members run all the same. `rebalance': when added children
 %% move, as soon as a member joins (the default), or only when theirs is drained, leaves or dies.
@@ -45,29 +60,21 @@
 %% `persist => false': it starts without children and checkpoints, unless another member runs it.
 %% `on_demand': a `supervisorring_server' or a C++ class, whose children start with their first
 %% request. They stop after `passivate_after' idle milliseconds, or beyond `max_active' on a member.
--type flags() :: #{strategy => supervisor:strategy(), intensity => non_neg_integer(),
-                   period => pos_integer(),
-                   auto_shutdown => never | any_significant | all_significant,
-                   members => members(), max_children => non_neg_integer() | infinity,
-                   rebalance => join | drain, persist => boolean(), on_demand => module(),
-                   passivate_after => timeout(), max_active => pos_integer() | infinity,
-                   handoff => start_first | stop_first, on_crash_loop => escalate | backoff}.
-%% An option of a supervisor without a module, as `Supervisorring' takes it.
+
 -type option() :: supervisorring_plain:option().
+%% An option of a supervisor without a module, as `Supervisorring' takes it.
+
 -type counts() :: #{specs := non_neg_integer(), active := non_neg_integer(),
                     supervisors := non_neg_integer(), workers := non_neg_integer()}.
+%% The result of `count_children/1'.
 
+-type why_excluded() :: joining | leaving | drained | cordoned | members | no_supervisor
+                      | not_started | other_store | kind_unknown.
 %% Why a member that is up owns none of the children. `members': it is none of the supervisor's.
 %% `no_supervisor': a C node that was not given the supervisor, or has no class for a child of it.
 %% `not_started': it is to run the supervisor, and does not. `joining': the members have yet to
 %% agree on its share.
--type why_excluded() :: joining | leaving | drained | cordoned | members | no_supervisor
-                      | not_started | other_store | kind_unknown.
-%% `digest': of the key, in hex; `point': the first place on the ring from there on, whose member
-%% owns the child. `excluded': members that do not count. `members_note': why `members' is not kept
-%% now, empty when it is. `named': by the definition or a handler.
-%% `here', `pid' and `by': of a copy on the member that answers. `doing': what the child waits for
-%% or is in, empty when nothing.
+
 -type explained() :: #{supervisor := sup(), id := id(), node := node(), key := {sup(), id()},
                        digest := binary(), otp := 25 | 26,
                        point := #{digest := binary(), member := node(), number := 1..300},
@@ -78,25 +85,36 @@
                        here := running | starting | restarting | stopping | terminated | none,
                        pid := pid() | undefined, by := native | beam | none,
                        doing := binary(), next_try_ms := non_neg_integer() | none}.
-%% `ids': the first twenty. `complete': false when there are more children than are looked at.
+%% `digest': of the key, in hex; `point': the first place on the ring from there on, whose member
+%% owns the child. `excluded': members that do not count. `members_note': why `members' is not kept
+%% now, empty when it is. `named': by the definition or a handler.
+%% `here', `pid' and `by': of a copy on the member that answers. `doing': what the child waits for
+%% or is in, empty when nothing.
+
 -type plan() :: #{node := node(), up := [node()], up_then := [node()],
                   supervisors := [#{supervisor := sup(), children := non_neg_integer(),
                                     moves := non_neg_integer(), complete := boolean(),
                                     members := members(), excluded := [{node(), why_excluded()}],
                                     moves_between := [#{from := node() | none, to := node() | none,
                                                         count := pos_integer(), ids := [id()]}]}]}.
+%% `ids': the first twenty. `complete': false when there are more children than are looked at.
 
 -callback init(Args :: term()) ->
     {ok, {{supervisor:strategy(), MaxR :: non_neg_integer(), MaxT :: pos_integer()}
           | flags(),
           [child_spec() | {dyn_child_handler, module()}]}}
     | ignore.
+%% Returns the supervisor's flags and static children. It runs on each member.
+
 -callback migrate({id(), worker | supervisor, [module()] | dynamic},
                   Old :: pid(), New :: pid()) -> term().
-%% Of a child that ran twice, after a partition: `Kept', on its owner, stays; `Other' ends
-%% afterwards. Without it migrate/3 is called.
+%% Copies the state of a child's old instance to the new one during a handoff.
+
 -callback conflict({id(), worker | supervisor, [module()] | dynamic},
                    Other :: pid(), Kept :: pid()) -> term().
+%% Merges the state of the other instance into the one that is kept, after a split brain. Without
+%% it, `migrate/3' is called.
+
 -optional_callbacks([migrate/3, conflict/3]).
 
 -define(EXEC_TIMEOUT_MS, 30000).
@@ -184,8 +202,14 @@ stored_page(Sup, Cursor) -> ask(stored_page, [Sup, Cursor]).
 
 %% @doc Sends a cast to the child on any node, at most once. It is held while the child starts or is
 %% handed off.
+%%
+%% It activates a server on demand.
 -spec cast(sup(), id(), Request :: term()) -> ok.
 cast(Sup, Id, Request) ->
+    case supervisorring_on_demand:may_be(Sup) of
+        true -> supervisorring_callers:leave({Sup, Id});
+        false -> ok
+    end,
     supervisorring_call:cast(Sup, Id, Request).
 
 %% @doc Folds over the values that a C++ child streams in answer to the request.
@@ -205,6 +229,8 @@ fold(Sup, Id, Request, Fun, Acc, Options) ->
 %% @doc Starts a dynamic child on its owner and persists its spec. The errors include
 %% `{already_started, Pid}', `max_children', `{no_member_up, Members}', `not_replicated' (retry the
 %% call), and `{cannot_match_handler, Id}' if the supervisor has handlers and none matches.
+%%
+%% A supervisor with servers on demand takes no other children, and returns the error `on_demand'.
 -spec start_child(sup(), child_spec()) ->
           {ok, pid()} | {term(), pid()} | {term(), pid(), Info :: term()} | {error, term()}.
 start_child(Sup, Given) ->
@@ -223,6 +249,9 @@ ensure_started(Sup, Given) ->
 
 %% @doc Terminates the child and deletes it with its checkpoints. The error is `not_found' if there
 %% is no such child.
+%%
+%% A server on demand loses its saved state and timers, also while it is passivated. If its own
+%% callback calls this, that happens when the callback returns.
 -spec remove_child(sup(), id()) -> ok | {error, term()}.
 remove_child(Sup, Id) ->
     supervisorring_ensure:removed(Sup, Id).
@@ -259,9 +288,15 @@ definition(Sup) ->
 
 %% @doc Terminates the child. It stays defined, so a change of membership starts it again unless it
 %% is deleted.
+%%
+%% A server on demand keeps its saved state, and the next request activates it again. If its own
+%% callback calls this, it is passivated after that callback.
 -spec terminate_child(sup(), id()) -> ok | {error, term()}.
 terminate_child(Sup, Id) ->
-    change(terminate_child, [Sup, Id]).
+    case supervisorring_context:passivate_if_own({Sup, Id}) of
+        true -> ok;
+        false -> change(terminate_child, [Sup, Id])
+    end.
 
 %% @doc Deletes a terminated child and its checkpoints on all members.
 -spec delete_child(sup(), id()) -> ok | {error, term()} | term().
@@ -278,6 +313,8 @@ restart_child(Sup, Id) ->
     change(restart_child, [Sup, Id]).
 
 %% @doc Returns the child's last checkpoint, or the default if it has none. Call it in `init/1'.
+%%
+%% A server on demand gets its saved state in `activate/2' instead.
 -spec restored(Default :: term()) -> State :: term().
 restored(Default) ->
     supervisorring_checkpoint:restored([], Default).
@@ -290,6 +327,9 @@ restored(Part, Default) when is_atom(Part) ->
 %% @doc Saves the calling child's state, and returns `ok' when the store has it. The errors
 %% `superseded' (another instance has replaced this one) and `no_quorum' mean that nothing was
 %% written. After `not_replicated' the outcome is unknown.
+%%
+%% In a server on demand it does nothing and warns, since the returned state is saved. Use
+%% `after_save/1' for what has to follow that.
 -spec checkpoint(State :: term()) -> ok | {error, supervisorring_checkpoint:error()}.
 checkpoint(State) ->
     supervisorring_checkpoint:save([], State).
@@ -312,12 +352,16 @@ is_handoff() -> supervisorring_checkpoint:is_handoff().
 
 %% @doc Lists the children of all members that are up. A pinned child that waits for its node has
 %% the pid `undefined'.
+%%
+%% Of servers on demand, it lists only the active ones.
 -spec which_children(sup()) ->
           [{id(), pid() | undefined | restarting, worker | supervisor, [module()] | dynamic}].
 which_children(Sup) ->
     ask(which_children, [Sup]).
 
 %% @doc Counts the children of all members that are up.
+%%
+%% Of servers on demand, it counts only the active ones.
 -spec count_children(sup()) -> counts().
 count_children(Sup) ->
     ask(count_children, [Sup]).
@@ -411,6 +455,8 @@ uncordon(Options) ->
 whereis_name(Name) -> supervisorring_lookup:whereis_name(Name).
 
 %% @doc Returns the pid of the child, on any node, or `undefined' if it does not run.
+%%
+%% It does not activate a server on demand.
 -spec whereis(sup(), id()) -> pid() | undefined.
 whereis(Sup, Id) ->
     supervisorring_lookup:whereis_name({Sup, Id}).

@@ -102,6 +102,7 @@ create_tables() ->
     supervisorring_recovery:new(),
     supervisorring_port_state:new(),
     supervisorring_pending:new(),
+    supervisorring_callers:new(),
     supervisorring_children:new(),
     supervisorring_supervisors:new(),
     %% Loaded when it is needed first, it would hold up calls for 50 ms.

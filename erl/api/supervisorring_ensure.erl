@@ -45,7 +45,7 @@ id_of(Tuple) -> element(1, Tuple).
 
 -spec removed(supervisorring:sup(), supervisorring:id()) -> ok | {error, term()}.
 removed(Sup, Id) ->
-    case supervisorring_handler:delete_if_own({Sup, Id}) of
+    case supervisorring_context:delete_if_own({Sup, Id}) of
         true -> ok;
         false -> repeat(fun() -> remove(Sup, Id) end, ?ATTEMPTS)
     end.

@@ -14,6 +14,8 @@
 -export_type([t/0]).
 
 -type t() :: #{'__struct__' := 'Elixir.LWWElemSet', add_set := map_set(), rem_set := map_set()}.
+%% A set in which the latest addition or removal of an element wins.
+
 -type map_set() :: #{'__struct__' := 'Elixir.MapSet',
                      map := #{{term(), Time :: tuple()} => []}, _ => _}.
 

@@ -24,8 +24,11 @@
 -export_type([ring/0, format/0]).
 
 -type format() :: 25 | 26.
+%% The release of OTP whose external term format is hashed for placement.
+
 -type ring() :: #{up := [node()], nodes := [node()], format := format(), settled := boolean(),
                   node_set := term(), up_set := term()}.
+%% The members as this node knows them.
 
 -define(POINTS_PER_MEMBER, 300).
 %% Word 1 of the array: Version:40, Bits:6, Format:1; 0 while there is no ring. The lowest bit of

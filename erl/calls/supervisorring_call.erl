@@ -187,6 +187,7 @@ find(#request{sup = Sup} = Request) ->
 
 %% The owner's gate activates the server and admits the call in one exchange.
 find_on_demand(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
+    supervisorring_callers:leave({Sup, Id}),
     Owner = try How =:= call andalso supervisorring_member:runs(Sup)
                     andalso supervisorring_lookup:find(Sup, Id)
             catch exit:_NoOwner -> false

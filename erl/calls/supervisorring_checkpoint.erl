@@ -4,6 +4,8 @@
 %% (cnode/storage/interface/store.h). A part is a state of its own, and the part [] is the whole.
 -module(supervisorring_checkpoint).
 
+-include("../supervisorring.hrl").
+
 -export([restored/2, save/2, epoch/0, is_handoff/0]).
 -export([restore/1, begin_commit/2, commit_result/2]).
 
@@ -19,16 +21,35 @@
 -spec restored(Part :: term(), Default) -> Default | term().
 restored(Part, Default) ->
     case restore(Part) of
-        {Bytes, _SideRows} -> binary_to_term(Bytes);
+        {Bytes, _SideRows} -> state_in(binary_to_term(Bytes), Default);
         [] -> Default
     end.
+
+state_in({'$server', _, _, State, _, Entries} = Record, Default) ->
+    case own_server() of
+        none -> Record;
+        _ when is_map_key('$deleted', Entries) -> Default;
+        _ -> State
+    end;
+state_in(State, _Default) ->
+    State.
 
 -spec restore(Part :: term()) -> [] | {Encoded :: binary(), [side_row()]}.
 restore(Part) -> granted(ask(restore_bytes, [Part])).
 
-%% Returns when the store has the state.
+%% Returns when the store has the state. A server's record must not be overwritten.
 -spec save(Part :: term(), State :: term()) -> ok | {error, error()}.
 save(Part, State) ->
+    case Part =:= [] andalso own_server() of
+        {ok, Name} ->
+            supervisorring_once:log({checkpoint, Name}, warning,
+                                    "checkpoint/1 does nothing in the servers of ~tp, which save "
+                                    "the state that a callback returns. Use after_save/1 for what "
+                                    "has to follow the save.", [Name]);
+        _ -> write(Part, State)
+    end.
+
+write(Part, State) ->
     Generation = generation(),
     outcome(ask(save_bytes, [Part, term_to_binary(State, [{minor_version, 2}])]), Generation).
 
@@ -91,6 +112,18 @@ own_child() ->
     case supervisorring_member:is_here() of
         true -> supervisorring_identity:own_child();
         false -> undefined
+    end.
+
+%% Names the supervisor, or in a unit test the module, if the caller is a server or its task.
+own_server() ->
+    case {own_child(), get(?HANDLER_KEY)} of
+        {undefined, undefined} -> none;
+        {undefined, _} -> {ok, element(1, get('$initial_call'))};
+        {Child, _} ->
+            case supervisorring_on_demand:is(element(1, Child), 0) of
+                true -> {ok, element(1, Child)};
+                false -> none
+            end
     end.
 
 generation() ->

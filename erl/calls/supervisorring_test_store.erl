@@ -4,7 +4,7 @@
 %% `starting' until the child's pid is known.
 -module(supervisorring_test_store).
 
--export([start/3, saved/2, ask/2]).
+-export([start/3, table/1, share/1, saved/2, ask/2]).
 
 -type part() :: atom() | [].
 -type result() :: ok | {error, supervisorring_checkpoint:error()}.
@@ -26,11 +26,29 @@ start({Module, Function, Args}, Saved, OfSaves) ->
     end.
 
 %% It also works after the child has ended, while the process that started it lives.
+-spec table(pid() | starting) -> ets:table().
+table(Child) ->
+    case get({?MODULE, Child}) of
+        undefined -> find_table(Child);
+        Table -> Table
+    end.
+
+find_table(Pid) ->
+    case [Each || Each <- ets:all(), ets:info(Each, name) =:= ?MODULE,
+                  lists:member({{?MODULE, Pid}, Each}, dictionary(ets:info(Each, owner)))] of
+        [Table] -> Table;
+        [] -> error({supervisorring, {not_started_by, 'Elixir.Supervisorring.Test'}, {got, Pid}})
+    end.
+
+%% Lets the processes that the caller spawns use the table.
+-spec share(ets:table()) -> ok.
+share(Table) ->
+    put({?MODULE, starting}, Table),
+    ok.
+
 -spec saved(pid(), part()) -> {ok, term()} | error.
 saved(Pid, Part) ->
-    [Table] = [Each || Each <- ets:all(), ets:info(Each, name) =:= ?MODULE,
-                       lists:member({{?MODULE, Pid}, Each}, dictionary(ets:info(Each, owner)))],
-    case ets:lookup(Table, {part, Part}) of
+    case ets:lookup(table(Pid), {part, Part}) of
         [{_, State}] -> {ok, State};
         [] -> error
     end.

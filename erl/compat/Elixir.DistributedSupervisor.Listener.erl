@@ -12,11 +12,21 @@
 -export(['__info__'/1]).
 
 -callback on_process_start(supervisorring:sup(), supervisorring:id(), pid()) -> term().
+%% Runs on the node where a named child has started.
+
 -callback on_process_stop(supervisorring:sup(), supervisorring:id(), pid()) -> term().
+%% Runs on the node where a named child has stopped.
+
 -callback on_node_up(supervisorring:sup(), node(), [{node_type, visible | hidden}]) -> term().
+%% Runs on one of the other nodes when a node has come up.
+
 -callback on_node_down(supervisorring:sup(), node(), [{node_type, visible | hidden}]) -> term().
+%% Runs on one of the other nodes when a node has gone down.
+
 -callback on_node_terminate(supervisorring:sup(), node(), Reason :: term(), Statuses :: [term()]) ->
     term().
+%% Runs on all other nodes when the supervisor is stopped on a node.
+
 -optional_callbacks([on_process_start/3, on_process_stop/3, on_node_up/3, on_node_down/3,
                      on_node_terminate/4]).
 

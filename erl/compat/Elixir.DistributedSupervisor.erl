@@ -15,12 +15,20 @@
 -export_type([name/0, id/0, option/0, given_spec/0, on_start_child/0]).
 
 -type name() :: atom().
-%% Any term. A child without the option `name' gets a reference.
+%% The name of a supervisor, which is the same on every node.
+
 -type id() :: term().
+%% Any term. A child without the option `name' gets a reference.
+
 -type option() :: supervisorring_instance:option().
+%% An option of `start_link/1'.
+
 -type given_spec() :: supervisorring_named_specs:given().
+%% A child spec as `start_child/2' takes it.
+
 -type on_start_child() :: {ok, pid(), id()} | {ok, pid(), Info :: term()} | ignore
                         | {error, {already_started, pid()} | {incorrect_spec, term()} | term()}.
+%% The result of `start_child/2'.
 
 -define(CHILDREN_TIMEOUT_MS, 5000).
 

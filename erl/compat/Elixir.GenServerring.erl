@@ -30,23 +30,40 @@
 -export_type([server/0, payload/0, status/0, ring_change/0]).
 
 -type server() :: atom() | {atom(), node()} | pid().
+%% A ring's process on this node or another.
+
 -type payload() :: supervisorring_shared:payload().
+%% The shared state, which is a CRDT.
+
 -type ring_change() :: {{Before :: [node()], Now :: [node()]}, Name :: atom(),
                         init | gossip | nodedown}.
-%% `behind': how many changes of the payload another member is not known to have. `heard': how many
-%% seconds ago. `clock_entries': the payload remembers so many processes that have changed it.
+%% The nodes that were up and are up now, the ring's name, and the cause.
+
 -type status() :: #{up := [node()], payload_bytes := non_neg_integer(),
                     clock_entries := non_neg_integer(),
                     members := #{node() => #{up := boolean(), forced_down := boolean(),
                                              behind := non_neg_integer(),
                                              heard := non_neg_integer() | never}}}.
+%% `behind': how many changes of the payload another member is not known to have. `heard': how many
+%% seconds ago. `clock_entries': the payload remembers so many processes that have changed it.
 
 -callback init([]) -> {ok, payload()} | {stop, Reason :: term()} | ignore.
+%% Returns the initial payload.
+
 -callback handle_call(Request :: term(), gen_server:from(), payload()) -> term().
+%% Handles a call as in a `GenServer'. The new state is merged into the payload.
+
 -callback handle_cast(Request :: term(), payload()) -> term().
+%% Handles a cast as in a `GenServer'. The new state is merged into the payload.
+
 -callback handle_info(Message :: term(), payload()) -> term().
+%% Handles any other message. The new state is merged into the payload.
+
 -callback handle_state_change(payload()) -> term().
+%% Runs when other nodes have changed the payload's value.
+
 -callback handle_ring_change(ring_change()) -> term().
+%% Runs when the members, or those that are up, have changed.
 
 %% @doc For a supervision tree: `{GenServerring, {name, callback}}'.
 -spec child_spec({atom(), module()}) -> supervisor:child_spec().

@@ -11,6 +11,7 @@
 
 -type t() :: #{'__struct__' := 'Elixir.NanoRing',
                node_set := 'Elixir.LWWElemSet':t(), up_set := 'Elixir.LWWElemSet':t()}.
+%% The members of the ring, and those that are up.
 
 %% @doc All members, up or not.
 -spec all() -> 'Elixir.LWWElemSet':t().

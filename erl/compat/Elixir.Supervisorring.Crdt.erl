@@ -34,11 +34,19 @@
 -export_type([t/0, type/0, operation/0, context/0]).
 
 -type type() :: set | counter | flag | reg | map.
+%% The kind of a CRDT.
+
 -type t() :: #{'__struct__' := module(), _ => _}.
+%% A CRDT of any kind.
+
 -type operation() :: term().
-%% What a replica knew: `nil', or the answer of `precondition_context/1'.
+%% A change that `update' applies. The module's text lists them.
+
 -type context() :: supervisorring_clock:t() | nil.
+%% What a replica knew: `nil', or the answer of `precondition_context/1'.
+
 -type error() :: {error, {precondition, {not_present, term()}}}.
+%% The result of removing what is not there.
 
 -define(SET, 'Elixir.Crdtex.Set').
 -define(COUNTER, 'Elixir.Crdtex.Counter').

@@ -5,88 +5,77 @@
 %% and other messages stay in supervisorring_mailbox.
 -module(supervisorring_handler).
 
--include("../supervisorring.hrl").
+-export([start_link/4, run/2, ask/2, stop/3, traps_exits/1]).
+-export([init/5, loop/2]).
 
--export([start_link/3, await_activation/1, run/2, get_state/1, set_state/2, stop/2]).
--export([traps_exits/1, version/1]).
--export([inner_call/2, blocked/0, delete_if_own/1, post/1]).
--export([init/4, loop/2]).
-
--type child() :: {supervisorring:sup(), supervisorring:id()}.
+-type child() :: supervisorring:child_name().
+-type effects() :: [supervisorring_effects:effect()].
 -type start() :: initial | {Version :: pos_integer(), Saved :: term()}.
 -type job() :: {call, From :: {pid(), term()}, Request :: term()} | {cast | info, term()}
-             | {message, Number :: non_neg_integer()} | save
+             | {message, Number :: non_neg_integer()} | {effects, effects()}
              | {saved, supervisorring_message_table:job()}.
+-type question() :: get_state | get_status | {replace_state, fun((term()) -> term())}
+                  | {code_change, OldVersion :: term(), Extra :: term()}.
 -type next() :: idle | continue | deleted | {stop, Reason :: term()}.
+%% It is about to exit: after a failure that it has logged, with a state that its module cannot
+%% load, or before its job, because the module has been reloaded.
+-type ending() :: failed | refused | outdated.
 %% The server gets these as {?MODULE, Handler, Event}.
 -type event() :: {activated, changed | unchanged, supervisorring_ledger:snapshot(), next()}
                | {step, supervisorring_ledger:step(), [Reply :: term()], next()}
                | {message, Number :: non_neg_integer()} | skipped | timed_out
                | {post, Alias :: reference(), supervisorring_message_table:post()}
-               | {activation_posts, [supervisorring_message_table:post(), ...]}.
--export_type([start/0, job/0, event/0]).
+               | {activation_posts, [supervisorring_message_table:post(), ...]}
+               | {effects, effects()} | {count, crash} | {ending, ending()}
+               | {inner_call, Expires :: supervisorring_requests:time()}
+               | {inner_reply, supervisorring_inner_replies:receipt()}
+               | {metadata, logger:metadata()}.
+-export_type([start/0, job/0, ending/0, event/0]).
 
 -record(handler, {server :: pid(),
                   module :: module(),
                   child :: child(),
+                  callers :: [pid()], % of the unit test that runs it
+                  %% These two are of the code that has made the state.
+                  md5 = <<>> :: binary(),
+                  version = 1 :: pos_integer(),
                   state :: term(),
                   reported :: term(), % the dump that the server has
+                  metadata = #{} :: logger:metadata(), % likewise
+                  timeout = infinity :: timeout() | hibernate, % from the last callback
+                  stopped_by = {other, []} :: job() | {continue | other, term()},
                   mailbox = supervisorring_mailbox:new() :: supervisorring_mailbox:mailbox(),
                   is_watched = false :: boolean()}).
 
-%% The process dictionary has this for the functions that a callback calls.
--record(context, {child :: child(),
-                  request = none :: none | {supervisorring_requests:key(), Keep :: integer()},
-                  callers = [] :: [child()], % the servers that wait for the request
-                  calls = #{} :: #{child() => pos_integer()},
-                  kept_until = 0 :: supervisorring_requests:time(),
-                  deletes = false :: boolean(),
-                  %% An activation and its continuations collect theirs, the newest first.
-                  posts = staged :: staged | refused | [supervisorring_message_table:post()]}).
-
-%% The store takes 1 MiB, which includes the other fields of the record.
--define(MAX_STATE_BYTES, (1024 * 1024 - 64)).
+-define(SAVED, supervisorring_saved_state).
 
 %% For the server
 
--spec start_link(module(), child(), start()) -> pid().
-start_link(Module, Child, Start) ->
-    proc_lib:spawn_link(?MODULE, init, [self(), Module, Child, Start]).
+-spec start_link(module(), child(), start(), Callers :: [pid()]) -> pid().
+start_link(Module, Child, Start, Callers) ->
+    proc_lib:spawn_link(?MODULE, init, [self(), Module, Child, Start, Callers]).
 
-%% Returns the events of the activation, or exits with the handler's reason.
--spec await_activation(pid()) -> [event(), ...].
-await_activation(Handler) -> await_activation(Handler, monitor(process, Handler)).
-
-await_activation(Handler, Monitor) ->
-    receive
-        {?MODULE, Handler, {activation_posts, _} = Event} ->
-            [Event | await_activation(Handler, Monitor)];
-        {?MODULE, Handler, {activated, _, _, _} = Event} -> demonitor(Monitor, [flush]), [Event];
-        {'DOWN', Monitor, _, _, Reason} -> exit(Reason)
-    end.
-
-%% These four require that the handler is idle.
+%% These three require that the handler is idle.
 -spec run(pid(), job()) -> ok.
 run(Handler, Job) -> order(Handler, {run, Job}).
 
--spec get_state(pid()) -> State :: term().
-get_state(Handler) ->
+%% Raises what the user's code has raised, which leaves the handler as it was.
+-spec ask(pid(), question()) -> {Answer :: term(), supervisorring_ledger:step()}.
+ask(Handler, Question) ->
     Alias = monitor(process, Handler, [{alias, reply_demonitor}]),
-    order(Handler, {get_state, Alias}),
+    order(Handler, {ask, Alias, Question}),
     receive
-        {Alias, State} -> State;
+        {Alias, {ok, Answer, Step}} -> {Answer, Step};
+        {Alias, {Class, Reason, Stack}} -> erlang:raise(Class, Reason, Stack);
         {'DOWN', Alias, _, _, Reason} -> exit(Reason)
     end.
 
--spec set_state(pid(), State :: term()) -> ok.
-set_state(Handler, State) -> order(Handler, {set_state, State}).
-
-%% Returns when terminate/2 has run.
--spec stop(pid(), Reason :: term()) -> ok.
-stop(Handler, Reason) ->
+%% Returns its exit reason when the effects and terminate/2 have run.
+-spec stop(pid(), Reason :: term(), effects()) -> term().
+stop(Handler, Reason, Effects) ->
     Monitor = monitor(process, Handler),
-    order(Handler, {stop, Reason}),
-    receive {'DOWN', Monitor, _, _, _} -> ok end.
+    order(Handler, {stop, Reason, Effects}),
+    receive {'DOWN', Monitor, _, _, Exit} -> Exit end.
 
 -spec traps_exits(pid()) -> boolean().
 traps_exits(Handler) -> process_info(Handler, trap_exit) =:= {trap_exit, true}.
@@ -95,86 +84,46 @@ order(Handler, Order) ->
     Handler ! {?MODULE, Order},
     ok.
 
-%% For any process, which may be running a callback
-
-%% Returns the id of a call to that server, which is the same if the callback is repeated, and until
-%% when that can happen.
--spec inner_call(child(), Expires :: supervisorring_requests:time()) ->
-          none | {supervisorring_requests:key(), supervisorring_requests:time()}.
-inner_call(Target, Expires) ->
-    case get(?HANDLER_KEY) of
-        undefined -> none;
-        #context{child = Child, request = Request, calls = Calls, kept_until = Until} = Context ->
-            Number = maps:get(Target, Calls, 0),
-            put(?HANDLER_KEY, Context#context{calls = Calls#{Target => Number + 1},
-                                              kept_until = max(Until, Expires)}),
-            {Outer, Keep} = case Request of none -> {make_ref(), 0}; _ -> Request end,
-            {{'$inner', Outer, Child, Number}, Keep}
-    end.
-
-%% Returns the servers that would wait for a call of this process, the outermost first.
--spec blocked() -> [child()].
-blocked() ->
-    case get(?HANDLER_KEY) of
-        undefined -> [];
-        #context{child = Child, callers = Callers} -> Callers ++ [Child]
-    end.
-
-%% If that is the server whose callback runs, it is deleted when the callback returns.
--spec delete_if_own(child()) -> boolean().
-delete_if_own(Child) ->
-    case get(?HANDLER_KEY) of
-        #context{child = Child} = Context ->
-            put(?HANDLER_KEY, Context#context{deletes = true}),
-            true;
-        _ -> false
-    end.
-
-%% Has the server stage it, to be saved with the step of the callback that runs.
--spec post(supervisorring_message_table:post()) -> ok | full | no_handler.
-post(Post) ->
-    case get(?HANDLER_KEY) of
-        #context{posts = Posts} = Context when is_list(Posts), element(1, Post) =/= postpone ->
-            put(?HANDLER_KEY, Context#context{posts = [Post | Posts]}),
-            ok;
-        #context{posts = staged} ->
-            {parent, Server} = process_info(self(), parent),
-            Alias = monitor(process, Server, [{alias, reply_demonitor}]),
-            Server ! {?MODULE, self(), {post, Alias, Post}},
-            receive
-                {Alias, Result} -> Result;
-                {'DOWN', Alias, _, _, Reason} -> exit(Reason)
-            end;
-        _ -> no_handler
-    end.
-
 %% Activation
 
--spec init(Server :: pid(), module(), child(), start()) -> no_return().
-init(Server, Module, {_, Id} = Child, Start) ->
-    _ = code:ensure_loaded(Module),
+-spec init(Server :: pid(), module(), child(), start(), Callers :: [pid()]) -> no_return().
+init(Server, Module, Child, Start, Callers) ->
     put('$initial_call', {Module, init, 1}),
-    put(?HANDLER_KEY, #context{child = Child, posts = []}),
-    {Loaded, First} = started(load(Module, Id, Start), infinity),
+    supervisorring_context:open(Child, activation),
+    supervisorring_callers:adopt(supervisorring_callers:left_for(Child) ++ Callers),
+    New = #handler{server = Server, module = Module, child = Child, callers = Callers},
+    try activate(Start, with_code(New)) of
+        {Action, Event, Handler} -> go_on(Action, Event, Handler);
+        refused -> finish(refused, {bad_state, {version, element(1, Start)}}, New)
+    catch
+        Class:Reason:Stack ->
+            log_failure({Class, Reason, Stack}, {other, activation}, New),
+            finish(failed, exit_reason({Class, Reason, Stack}), New)
+    end.
+
+with_code(#handler{module = Module} = Handler) ->
+    Md5 = Module:module_info(md5),
+    Handler#handler{md5 = Md5, version = ?SAVED:version(Module)}.
+
+activate(initial, #handler{module = Module, child = {_, Id}} = Handler) ->
+    {State, Action} = started(returned(Module, init, [Id]), infinity),
+    activate(State, Action, Handler);
+activate({Version, Saved}, #handler{module = Module} = Handler) ->
+    case ?SAVED:can_load(Module, Version) of
+        true -> activate(?SAVED:load(Module, Version, Saved), infinity, Handler);
+        false -> refused
+    end.
+
+activate(Loaded, First, #handler{module = Module, child = {_, Id}} = Handler) ->
     {State, Action} = started(optional(Module, activate, [Id, Loaded], {ok, Loaded}), First),
-    Dump = dump(Module, State),
+    Dump = ?SAVED:dump(Module, State),
+    Snapshot = ?SAVED:snapshot(Handler#handler.version, Dump),
     How = case State =:= Loaded orelse Dump =:= Loaded orelse dumps_as(Dump, Module, Loaded) of
               true -> unchanged;
-              false -> changed
+              false -> ?SAVED:check(Module, Dump, Snapshot), changed
           end,
-    Handler = #handler{server = Server, module = Module, child = Child, state = State,
-                       reported = Dump},
-    go_on(Action, {activated, How, snapshot(Module, Dump), next(Action)}, Handler).
-
-load(Module, Id, initial) ->
-    Module:init(Id);
-load(Module, _Id, {Version, Saved}) ->
-    Upgrades = erlang:function_exported(Module, upgrade, 2),
-    case version(Module) of
-        Version -> {ok, Saved};
-        Own when Version < Own, Upgrades -> {ok, Module:upgrade(Version, Saved)};
-        _ -> {stop, {bad_state, {version, Version}}}
-    end.
+    {Action, {activated, How, Snapshot, next(Action)},
+     Handler#handler{state = State, reported = Dump}}.
 
 started({ok, State}, Default) -> {State, Default};
 started({ok, State, Action} = Result, _Default) -> {State, action(Action, Result)};
@@ -183,8 +132,52 @@ started(Other, _Default) -> exit({bad_return_value, Other}).
 
 %% dump/1 need not accept a state that has not been activated.
 dumps_as(Dump, Module, Loaded) ->
-    try dump(Module, Loaded) =:= Dump
+    try ?SAVED:dump(Module, Loaded) =:= Dump
     catch error:_ -> false
+    end.
+
+%% Code changes
+
+%% Brings the state up to date if the module has been reloaded. The server's copy stays as it is,
+%% with its version. A failure is left to the next activation, which meets it again.
+current(#handler{module = Module, md5 = Md5} = Handler) ->
+    try
+        case Module:module_info(md5) of
+            Md5 -> Handler;
+            _ -> reloaded(Handler#handler.version, with_code(Handler))
+        end
+    catch
+        _:_ -> outdated
+    end.
+
+reloaded(Version, #handler{version = Version, state = State, reported = Dump} = Handler) ->
+    Handler#handler{state = supervisorring_structs:complete(State),
+                    reported = supervisorring_structs:complete(Dump)};
+%% With dump/1, only activate/2 can make a state of what upgrade/2 returns. It needs a new process,
+%% where it does not subscribe a second time.
+reloaded(Old, #handler{module = Module, state = State, reported = Dump} = Handler) ->
+    case State =:= Dump andalso not erlang:function_exported(Module, dump, 1)
+        andalso ?SAVED:can_load(Module, Old) of
+        true ->
+            Upgraded = ?SAVED:load(Module, Old, State),
+            Handler#handler{state = Upgraded, reported = Upgraded};
+        false ->
+            outdated
+    end.
+
+%% A callback of the old code may return after a reload, and the new dump/1 would misread its state.
+step(State, #handler{module = Module, version = Version, reported = Reported} = Handler) ->
+    case ?SAVED:dump(Module, State) of
+        Reported ->
+            {unchanged, Handler#handler{state = State}};
+        Dump ->
+            case Dump =:= State orelse ?SAVED:version(Module) =:= Version of
+                true -> ok;
+                false -> exit({version_changed, Module})
+            end,
+            Snapshot = ?SAVED:snapshot(Version, Dump),
+            ?SAVED:check(Module, Dump, Snapshot),
+            {Snapshot, Handler#handler{state = State, reported = Dump}}
     end.
 
 %% Jobs
@@ -192,89 +185,114 @@ dumps_as(Dump, Module, Loaded) ->
 -spec loop(timeout() | hibernate, #handler{}) -> no_return().
 loop(hibernate, Handler) ->
     proc_lib:hibernate(?MODULE, loop, [infinity, Handler]);
-loop(Timeout, #handler{state = State} = Handler) ->
+loop(Timeout, #handler{module = Module, child = Child} = Handler) ->
     receive
         {?MODULE, {run, {message, Number}}} ->
             case supervisorring_mailbox:take(Number, Handler#handler.mailbox) of
-                {Message, Rest} -> handle({info, Message}, expose(Handler#handler{mailbox = Rest}));
-                received -> report(skipped, Handler), loop(Timeout, Handler)
+                {Message, Rest} -> handle({info, Message}, Handler#handler{mailbox = Rest});
+                received -> skip(Handler)
             end;
-        {?MODULE, {run, Job}} -> handle(Job, expose(Handler));
-        {?MODULE, {get_state, Alias}} -> Alias ! {Alias, State}, loop(Timeout, Handler);
-        {?MODULE, {set_state, New}} -> loop(Timeout, Handler#handler{state = New});
-        {?MODULE, {stop, Reason}} -> terminate(Reason, expose(Handler)), exit(Reason);
-        Message -> loop(infinity, pass_on(Message, Handler))
+        {?MODULE, {run, {effects, Effects}}} -> run_effects(Effects, Handler), skip(Handler);
+        {?MODULE, {run, Job}} -> handle(Job, Handler);
+        {?MODULE, {ask, Alias, Question}} -> loop(Timeout, answer(Alias, Question, Handler));
+        {?MODULE, {stop, Reason, Effects}} ->
+            run_effects(Effects, Handler),
+            terminate({stop, Reason, []}, Handler#handler.stopped_by, expose(Handler));
+        Message ->
+            supervisorring_server_log:unsaved_timer(Module, Child, Message),
+            loop(case Message of {system, _, _} -> Timeout; _ -> infinity end,
+                 pass_on(Message, Handler))
     after Timeout ->
         report(timed_out, Handler),
         loop(infinity, Handler)
     end.
 
+skip(#handler{timeout = Timeout} = Handler) ->
+    report(skipped, Handler),
+    loop(Timeout, Handler).
+
 expose(#handler{mailbox = Mailbox} = Handler) ->
     Handler#handler{mailbox = supervisorring_mailbox:expose(Mailbox)}.
 
-handle({call, From, Message}, #handler{child = Child} = Handler) ->
-    {Callers, Call} = supervisorring_server_call:unwrap(Message),
+handle(Job, #handler{module = Module, child = Child} = Before) ->
+    case current(Before) of
+        outdated when element(1, Job) =:= continue ->
+            terminate({stop, {version_changed, Module}, []}, Job, Before);
+        outdated ->
+            supervisorring_server_log:reloaded(Module, Child),
+            finish(outdated, {shutdown, code_change}, Before);
+        Handler when element(1, Job) =:= continue -> callback(Job, Handler);
+        Handler -> callback(Job, expose(Handler))
+    end.
+
+callback(Job, Handler) ->
+    try
+        {Replies, State, Action} = result(element(1, Job), invoke(Job, Handler)),
+        {Step, Changed} = step(State, Handler),
+        Then = case supervisorring_context:returned(Replies) of
+                   deleted -> deleted;
+                   kept -> Action
+               end,
+        {Then, {step, Step, Replies, next(Then)}, Changed}
+    of
+        {{stop, _} = Stop, Event, After} -> go_on(Stop, Event, After#handler{stopped_by = Job});
+        {Next, Event, After} -> go_on(Next, Event, After)
+    catch
+        exit:{bad_return_value, _} = Reason -> terminate({stop, Reason, []}, Job, Handler);
+        Class:Reason:Stack -> terminate({Class, Reason, Stack}, Job, Handler)
+    end.
+
+invoke({call, {Caller, _} = From, Message}, #handler{child = Child} = Handler) ->
+    {Blocked, Call} = supervisorring_server_call:unwrap(Message),
     {Id, Request} = case Call of
                         {'$request', Key, _, Keep, _, Inner} -> {{Key, Keep}, Inner};
                         _ -> {none, Call}
                     end,
-    put(?HANDLER_KEY, #context{child = Child, request = Id, callers = Callers}),
-    callback(handle_call, [Request, From], Handler);
-handle({saved, Job}, #handler{child = Child} = Handler) ->
-    put(?HANDLER_KEY, #context{child = Child, deletes = Job =:= delete}),
-    callback(saved, [Job], Handler);
-handle(save, Handler) ->
-    callback(none, [], Handler);
-handle({Kind, Message}, #handler{child = Child} = Handler) ->
-    put(?HANDLER_KEY, #context{child = Child}),
-    callback(case Kind of cast -> handle_cast; info -> handle_info end, [Message], Handler).
-
-callback(Function, Args, #handler{module = Module, child = Child} = Handler) ->
-    try
-        {Replies, State, Action} = result(Function, invoke(Function, Args, Handler)),
-        Dump = dump(Module, State),
-        Snapshot = case Handler#handler.reported of
-                       Dump -> unchanged;
-                       _ -> fitting(snapshot(Module, Dump))
-                   end,
-        #context{deletes = Deletes, kept_until = KeptUntil} = get(?HANDLER_KEY),
-        Replies =/= [] andalso put(?HANDLER_KEY, #context{child = Child}),
-        Then = case Deletes of true -> deleted; false -> Action end,
-        {Then, {step, {Snapshot, KeptUntil}, Replies, next(Then)},
-         Handler#handler{state = State, reported = Dump}}
-    of
-        {Next, Event, Changed} -> go_on(Next, Event, Changed)
-    catch
-        Class:Reason:Stack ->
-            Why = case Class of error -> {Reason, Stack}; _ -> Reason end,
-            terminate(Why, Handler),
-            exit(Why)
-    end.
-
-invoke(none, [], #handler{state = State}) ->
-    {noreply, State};
-invoke(saved, [delete], #handler{state = State}) ->
-    {noreply, State};
-invoke(saved, [{Kind, Bytes}], #handler{module = Module, state = State}) ->
-    Function = case Kind of cast -> handle_cast; info -> handle_info end,
-    try Module:Function(binary_to_term(Bytes), State)
-    catch throw:Result -> Result
-    end;
-invoke(Function, Args, #handler{module = Module, child = {_, Id}, state = State}) ->
-    case Function =/= handle_info orelse erlang:function_exported(Module, handle_info, 2) of
+    supervisorring_context:open_call(Child, Id, Blocked),
+    work_for([Caller | supervisorring_server_call:callers(Message)], Handler),
+    span(handle_call, [Request, From], Handler);
+invoke({cast, Request}, #handler{child = Child} = Handler) ->
+    supervisorring_context:open(Child, message),
+    work_for(supervisorring_callers:left_for(Child), Handler),
+    span(handle_cast, [Request], Handler);
+invoke({info, Message}, #handler{module = Module, child = {_, Id} = Child} = Handler) ->
+    supervisorring_context:open(Child, message),
+    case erlang:function_exported(Module, handle_info, 2) of
         true ->
-            try apply(Module, Function, Args ++ [State])
-            catch throw:Result -> Result
-            end;
+            span(handle_info, [Message], Handler);
         false ->
-            logger:warning("~tp ~tP has no handle_info/2 for ~tP", [Module, Id, 10, hd(Args), 20]),
-            {noreply, State}
+            logger:warning("~tp ~tP has no handle_info/2 for ~tP", [Module, Id, 10, Message, 20]),
+            {noreply, Handler#handler.state}
+    end;
+invoke({continue, Argument}, Handler) ->
+    span(handle_continue, [Argument], Handler);
+invoke({saved, delete}, #handler{child = Child, state = State}) ->
+    supervisorring_context:open(Child, deletion),
+    {noreply, State};
+invoke({saved, {Kind, Bytes}}, #handler{child = Child} = Handler) ->
+    supervisorring_context:open(Child, message),
+    Message = supervisorring_structs:complete(binary_to_term(Bytes)),
+    span(case Kind of cast -> handle_cast; info -> handle_info end, [Message], Handler).
+
+%% Where the sender is unknown, the callback works for the last one.
+work_for([], _Handler) -> ok;
+work_for(Callers, Handler) -> supervisorring_callers:adopt(Callers ++ Handler#handler.callers).
+
+span(Function, Args, #handler{module = Module, child = {Sup, Id}, state = State}) ->
+    case supervisorring_emitter:is_loaded() of
+        true ->
+            Metadata = #{supervisor => Sup, id => Id, module => Module, callback => Function,
+                         message => hd(Args)},
+            Run = fun() -> returned(Module, Function, Args ++ [State]) end,
+            supervisorring_emitter:callback(Metadata, Run);
+        false ->
+            returned(Module, Function, Args ++ [State])
     end.
 
-result(saved, Result) -> setelement(1, result(handle_cast, Result), [done]);
-result(handle_call, {reply, Reply, State}) -> {[Reply], State, infinity};
-result(handle_call, {reply, Reply, State, Action} = All) -> {[Reply], State, action(Action, All)};
-result(handle_call, {stop, Reason, Reply, State}) -> {[Reply], State, {stop, Reason}};
+result(saved, Result) -> setelement(1, result(cast, Result), [done]);
+result(call, {reply, Reply, State}) -> {[Reply], State, infinity};
+result(call, {reply, Reply, State, Action} = All) -> {[Reply], State, action(Action, All)};
+result(call, {stop, Reason, Reply, State}) -> {[Reply], State, {stop, Reason}};
 result(_, {noreply, State}) -> {[], State, infinity};
 result(_, {noreply, State, Action} = All) -> {[], State, action(Action, All)};
 result(_, {stop, Reason, State}) -> {[], State, {stop, Reason}};
@@ -292,13 +310,12 @@ next(_Timeout) -> idle.
 
 %% What a callback has sent to itself is queued before the caller can send its next request.
 go_on({continue, Argument}, Event, Handler) ->
-    report_step(Event, Handler),
-    callback(handle_continue, [Argument], watched(Handler));
+    handle({continue, Argument}, report_step(Event, Handler));
 go_on(Action, Event, Before) ->
     {New, Mailbox} = supervisorring_mailbox:collect(Before#handler.mailbox),
     Handler = lists:foldl(fun pass_on/2, Before#handler{mailbox = Mailbox}, New),
-    report_step(Event, Handler),
-    loop(case next(Action) of idle -> Action; _ -> infinity end, watched(Handler)).
+    Timeout = case next(Action) of idle -> Action; _ -> infinity end,
+    loop(Timeout, report_step(Event, Handler#handler{timeout = Timeout})).
 
 pass_on({Tag, _, _} = Request, Handler) when Tag =:= '$gen_call'; Tag =:= system ->
     Handler#handler.server ! Request,
@@ -311,14 +328,16 @@ pass_on(Message, Handler) ->
     report({message, Number}, Handler),
     Handler#handler{mailbox = Mailbox}.
 
-report_step(Event, Handler) ->
-    case get(?HANDLER_KEY) of
-        #context{posts = [_ | _] = Posts} = Context ->
-            put(?HANDLER_KEY, Context#context{posts = []}),
-            report({activation_posts, lists:reverse(Posts)}, Handler);
-        _ -> ok
-    end,
-    report(Event, Handler).
+%% The server logs a death by a link, and needs the Logger metadata for that.
+report_step(Event, #handler{metadata = Known} = Handler) ->
+    case logger:get_process_metadata() of
+        #{} = Metadata when Metadata =/= Known ->
+            report({metadata, Metadata}, Handler),
+            report_step(Event, Handler#handler{metadata = Metadata});
+        _ ->
+            [report(Each, Handler) || Each <- supervisorring_context:take_events() ++ [Event]],
+            watched(Handler)
+    end.
 
 report(Event, #handler{server = Server}) ->
     Server ! {?MODULE, self(), Event},
@@ -335,32 +354,93 @@ watched(#handler{is_watched = false, server = Server} = Handler) ->
 watched(Handler) ->
     Handler.
 
-terminate(Reason, #handler{module = Module, state = State}) ->
-    case get(?HANDLER_KEY) of
-        undefined -> ok;
-        Context -> put(?HANDLER_KEY, Context#context{posts = refused})
-    end,
-    _ = optional(Module, terminate, [Reason, State], ok),
-    ok.
+%% The step of an effect is saved, so its failure undoes nothing and spares the others.
+run_effects(Effects, #handler{child = Child} = Handler) ->
+    supervisorring_context:open(Child, unsaved),
+    lists:foreach(fun({Fun, Callers}) ->
+        supervisorring_callers:adopt(Callers),
+        try Fun()
+        catch Class:Reason:Stack ->
+            log_failure({Class, Reason, Stack}, {other, {after_save, Fun}}, Handler),
+            report({count, crash}, Handler)
+        end
+    end, Effects).
 
-%% Large binaries of the state are copied only once, into the record.
-snapshot(Module, Dump) -> {version(Module), term_to_iovec(Dump, [{minor_version, 2}])}.
+%% System messages
 
-fitting({_, Encoded} = Snapshot) ->
-    case iolist_size(Encoded) of
-        Size when Size =< ?MAX_STATE_BYTES -> Snapshot;
-        Size ->
-            exit({not_saved, <<"the state has ", (integer_to_binary(Size))/binary,
-                               " bytes, and the limit is 1 MiB">>})
+answer(Alias, Question, #handler{child = Child} = Before) ->
+    supervisorring_context:open(Child, unsaved),
+    try system(Question, current(Before), Before) of
+        {Answer, {Step, Handler}} -> Alias ! {Alias, {ok, Answer, Step}}, Handler
+    catch
+        Class:Reason:Stack -> Alias ! {Alias, {Class, Reason, Stack}}, Before
     end.
 
--spec version(module()) -> pos_integer().
-version(Module) -> optional(Module, version, [], 1).
+system({replace_state, _}, outdated, #handler{module = Module}) ->
+    exit({version_changed, Module});
+system({replace_state, Fun}, #handler{state = State} = Handler, _Before) ->
+    Replaced = Fun(State),
+    {Replaced, step(Replaced, Handler)};
+%% A new version is for upgrade/2, and code_change/3 would convert the state a second time.
+system({code_change, Old, Extra}, #handler{version = Same} = Handler, #handler{version = Same}) ->
+    #handler{module = Module, state = State} = Handler,
+    case optional(Module, code_change, [Old, State, Extra], {ok, State}) of
+        {ok, Changed} -> {ok, step(Changed, Handler)};
+        Refusal -> throw(Refusal)
+    end;
+system(Question, outdated, Before) ->
+    {read(Question, Before), {unchanged, Before}};
+system(Question, Handler, _Before) ->
+    {read(Question, Handler), {unchanged, Handler}}.
 
-dump(Module, State) -> optional(Module, dump, [State], State).
+read(get_status, #handler{module = Module, state = State}) ->
+    supervisorring_server_log:status(Module, State);
+read(_Question, #handler{state = State}) ->
+    State.
+
+%% Ending. A cause is {Class, Reason, Stack}, with the class `stop' if nothing was raised.
+
+-spec terminate({atom(), term(), list()}, job() | {continue | other, term()}, #handler{}) ->
+          no_return().
+terminate(Cause, Job, #handler{child = Child} = Handler) ->
+    supervisorring_context:open(Child, unsaved),
+    Last = try call_terminate(exit_reason(Cause), current(Handler)) of
+               _ -> Cause
+           catch
+               Class:Reason:Stack -> {Class, Reason, Stack}
+           end,
+    log_failure(Last, Job, Handler),
+    finish(failed, exit_reason(Last), Handler).
+
+call_terminate(_Reason, outdated) -> ok;
+call_terminate(Reason, #handler{module = Module, state = State}) ->
+    optional(Module, terminate, [Reason, State], ok).
+
+exit_reason({error, Reason, Stack}) -> {Reason, Stack};
+exit_reason({throw, Value, Stack}) -> {{nocatch, Value}, Stack};
+exit_reason({_Class, Reason, _Stack}) -> Reason.
+
+log_failure(Cause, Job, #handler{module = Module, child = Child, state = State}) ->
+    Reason = exit_reason(Cause),
+    Logged = case Cause of {exit, _, Stack} -> {Reason, Stack}; _ -> Reason end,
+    case supervisorring_server_log:is_abnormal(Reason) of
+        true -> supervisorring_server_log:crash(Module, Child, Job, State, Logged);
+        false -> ok
+    end.
+
+-spec finish(ending(), Reason :: term(), #handler{}) -> no_return().
+finish(Ending, Reason, #handler{child = Child} = Handler) ->
+    supervisorring_tasks:log_loss(self(), Child),
+    report({ending, Ending}, Handler),
+    exit(Reason).
 
 optional(Module, Function, Args, Default) ->
     case erlang:function_exported(Module, Function, length(Args)) of
-        true -> apply(Module, Function, Args);
+        true -> returned(Module, Function, Args);
         false -> Default
+    end.
+
+returned(Module, Function, Args) ->
+    try apply(Module, Function, Args)
+    catch throw:Result -> Result
     end.

@@ -6,13 +6,15 @@
 -export([load/1, snapshot/1, admit/4, activated/3, step/3, step/4, answer/3, forget/2]).
 -export([take_write/2, written/2, sweep/2, is_open/2, open_calls/1, is_settled/1, deletion/2]).
 -export([post/3, hold/3, serve_dispatcher/4, roll_back/1]).
+-export([inner_call/3, inner_reply/2, deferred/1, is_blank/1, holds_posts/1]).
+-export([save_activation/1, writes_done/1, writes_needed/1]).
 
 -type from() :: gen_server:from().
 -type time() :: supervisorring_requests:time().
 %% `late' answers a request that has not run, since its caller was about to give up.
 -type result() :: supervisorring_requests:result() | late.
 -type snapshot() :: {Version :: pos_integer(), Encoded :: erlang:iovec()}.
--type step() :: {snapshot() | unchanged, InnerCallsKeptUntil :: time()}.
+-type step() :: snapshot() | unchanged.
 -type key() :: plain | {id, supervisorring_requests:key()}.
 -type reply() :: {from(), key(), result()}.
 
@@ -21,6 +23,8 @@
 -record(call, {key :: key(),
                keep :: time(),
                must_save = false :: boolean(),
+               has_inner_calls = false :: boolean(),
+               digest = none :: supervisorring_digests:digest(),
                retries = [] :: [from()],
                %% The count of changes before its handler ran.
                since = queued :: queued | non_neg_integer()}).
@@ -29,6 +33,11 @@
                  snapshot = {1, []} :: snapshot(),
                  is_stored = false :: boolean(),
                  is_deleted = false :: boolean(),
+                 %% It is marked as deleted only because it has written without having a state.
+                 is_blank = false :: boolean(),
+                 inner = supervisorring_inner_replies:new() ::
+                     supervisorring_inner_replies:receipts(),
+                 writes_done = 0 :: non_neg_integer(),
                  changes = 0 :: non_neg_integer(),
                  unsaved = nothing :: nothing | activation | change,
                  open = #{} :: #{from() => #call{}},
@@ -87,20 +96,40 @@ has_state(#ledger{is_stored = IsStored, unsaved = Unsaved, is_deleted = IsDelete
 
 %% Calls
 
-%% Only a new call is to be run.
--spec admit(from(), Request :: term(), time(), ledger()) -> {new | retry | refusal, ledger()}.
-admit(From, {'$request', Key, _, Keep, _, _}, _Now, #ledger{by_key = ByKey, open = Open} = Ledger)
+%% Only a new call is to be run. `reuse' is a retry whose idempotency key had another request.
+-spec admit(from(), Request :: term(), time(), ledger()) ->
+          {new | retry | reuse | refusal, ledger()}.
+admit(From, {'$request', {key, _} = Key, _, _, _, Request} = Call, Now, Before) ->
+    Digest = supervisorring_digests:of_request(Key, Request),
+    case admit_call(From, Call, Now, Before) of
+        {new, #ledger{open = #{From := Opened} = Open} = Ledger} ->
+            {new, Ledger#ledger{open = Open#{From := Opened#call{digest = Digest}}}};
+        {retry, Ledger} ->
+            {case is_reused(Key, Digest, Ledger) of true -> reuse; false -> retry end, Ledger};
+        Refusal ->
+            Refusal
+    end;
+admit(From, Call, Now, Ledger) ->
+    admit_call(From, Call, Now, Ledger).
+
+is_reused(Key, Digest, #ledger{by_key = ByKey, open = Open, requests = Requests}) ->
+    case ByKey of
+        #{Key := First} -> (map_get(First, Open))#call.digest =/= Digest;
+        #{} -> supervisorring_digests:differs(Digest, Requests)
+    end.
+
+admit_call(From, {'$request', Key, _, Keep, _, _}, _, #ledger{by_key = ByKey, open = Open} = Ledger)
   when is_map_key(Key, ByKey) ->
     First = map_get(Key, ByKey),
     #call{retries = Retries, keep = Before} = Call = map_get(First, Open),
     Joined = Call#call{retries = [From | Retries], keep = max(Keep, Before), must_save = true},
     {retry, Ledger#ledger{open = Open#{First := Joined}}};
-admit(From, {'$request', Key, Expires, Keep, MustSave, _}, Now, Ledger) ->
+admit_call(From, {'$request', Key, Expires, Keep, MustSave, _}, Now, Ledger) ->
     case supervisorring_requests:check(Key, Expires, Now, Ledger#ledger.requests) of
         new -> open(From, #call{key = {id, Key}, keep = Keep, must_save = MustSave}, Now, Ledger);
         {Verdict, Result} -> {Verdict, release({From, {id, Key}, Result}, Ledger)}
     end;
-admit(From, _Request, Now, Ledger) ->
+admit_call(From, _Request, Now, Ledger) ->
     open(From, #call{key = plain, keep = Now + ?PLAIN_CALL_MS}, Now, Ledger).
 
 open(From, #call{key = Key} = Call, _Now, #ledger{open = Open, by_key = ByKey} = Ledger)
@@ -123,28 +152,69 @@ sweep(Now, #ledger{open = Open} = Ledger) ->
     IsOver = fun(_, #call{since = Since, keep = Keep}) -> Since =/= queued andalso Keep =< Now end,
     maps:fold(fun close/3, Ledger#ledger{swept_at = Now}, maps:filter(IsOver, Open)).
 
+%% Returns the open calls whose handlers have returned.
+-spec deferred(ledger()) -> [from()].
+deferred(#ledger{open = Open}) ->
+    [From || {From, #call{since = Since}} <- maps:to_list(Open), Since =/= queued].
+
+%% Takes an acknowledgement, and passes it on for the inner calls.
 -spec forget(supervisorring_requests:key(), ledger()) -> ledger().
-forget(Key, #ledger{requests = Requests} = Ledger) ->
+forget({'$reply', Key, Keep}, #ledger{requests = Requests} = Before) ->
+    Ledger = release_inner(Key, replies, Before),
+    case supervisorring_requests:has(Key, Requests) of
+        true -> remember(#call{key = {id, Key}, keep = Keep}, {failed, reply_lost}, Ledger);
+        false -> Ledger
+    end;
+forget(Key, Ledger) ->
+    release_inner(Key, entries, remove_entry(Key, Ledger)).
+
+remove_entry(Key, #ledger{requests = Requests} = Ledger) ->
     Ledger#ledger{requests = supervisorring_requests:forget(Key, Requests)}.
 
+release_inner(Key, What, #ledger{inner = Inner} = Ledger) ->
+    case supervisorring_inner_replies:has(Key, Inner) of
+        true -> Ledger#ledger{inner = supervisorring_inner_replies:release(Key, What, Inner)};
+        false -> Ledger
+    end.
+
 %% What the callbacks have done
+
+%% The handler of that call is about to call another server.
+-spec inner_call(from() | none, Expires :: time(), ledger()) -> ledger().
+inner_call(From, Expires, #ledger{open = Open} = Ledger) ->
+    case Open of
+        #{From := #call{keep = Keep} = Call} ->
+            Noted = Call#call{keep = max(Keep, Expires), has_inner_calls = true},
+            Ledger#ledger{open = Open#{From := Noted}};
+        #{} -> Ledger
+    end.
+
+-spec inner_reply(supervisorring_inner_replies:receipt(), ledger()) -> ledger().
+inner_reply(Receipt, #ledger{inner = Inner} = Ledger) ->
+    Ledger#ledger{inner = supervisorring_inner_replies:add(Receipt, Inner)}.
 
 %% A change by activate/2 is written with the first step, since a candidate cannot write yet.
 -spec activated(unchanged | changed | deleted, snapshot(), ledger()) -> ledger().
 activated(deleted, Snapshot, #ledger{messages = Messages, held = Held} = Ledger) ->
     Changed = change(Snapshot, Ledger#ledger{staged = {?TABLE:drop_own(Messages)}, held = []}),
-    Changed#ledger{is_deleted = true, held = Held};
+    Changed#ledger{is_deleted = true, is_blank = false, held = Held};
 activated(changed, Snapshot, #ledger{unsaved = nothing} = Ledger) ->
     apply_held(Ledger#ledger{snapshot = Snapshot, unsaved = activation});
 activated(_How, Snapshot, Ledger) ->
     apply_held(Ledger#ledger{snapshot = Snapshot}).
 
+-spec save_activation(ledger()) -> ledger().
+save_activation(#ledger{unsaved = activation} = Ledger) ->
+    Ledger#ledger{unsaved = change, is_deleted = false};
+save_activation(Ledger) ->
+    Ledger.
+
 %% A callback has returned. Until its call is answered, a successor knows only that it has run.
 -spec step(from() | none, step(), ledger()) -> ledger().
-step(From, {Snapshot, InnerKeep}, #ledger{open = Open} = Ledger) ->
+step(From, Snapshot, #ledger{open = Open} = Ledger) ->
     case Open of
         #{From := Call} ->
-            Begun = begun(Call, InnerKeep, Ledger),
+            Begun = begun(Call, Ledger),
             Noted = remember(Begun, {failed, reply_lost}, Ledger),
             change(Snapshot, Noted#ledger{open = Open#{From := Begun}});
         #{} -> change(Snapshot, Ledger)
@@ -152,15 +222,15 @@ step(From, {Snapshot, InnerKeep}, #ledger{open = Open} = Ledger) ->
 
 %% The same for a callback that has returned the reply to its call.
 -spec step(from(), step(), Reply :: term(), ledger()) -> ledger().
-step(From, {Snapshot, InnerKeep}, Reply, #ledger{open = Open} = Ledger) ->
+step(From, Snapshot, Reply, #ledger{open = Open} = Ledger) ->
     Changed = change(Snapshot, Ledger),
     case Open of
-        #{From := Call} -> answer(From, begun(Call, InnerKeep, Ledger), {ok, Reply}, Changed);
+        #{From := Call} -> answer(From, begun(Call, Ledger), {ok, Reply}, Changed);
         #{} -> answer(From, {ok, Reply}, Changed)
     end.
 
-begun(#call{since = Since, keep = Keep} = Call, InnerKeep, #ledger{changes = Changes}) ->
-    Call#call{since = case Since of queued -> Changes; _ -> Since end, keep = max(Keep, InnerKeep)}.
+begun(#call{since = queued} = Call, #ledger{changes = Changes}) -> Call#call{since = Changes};
+begun(Call, _Ledger) -> Call.
 
 change(Snapshot, #ledger{held = staged} = Ledger) ->
     change(Snapshot, Ledger#ledger{held = [], unsaved = change, is_deleted = false});
@@ -173,10 +243,8 @@ change(Snapshot, #ledger{staged = {Table}} = Ledger) ->
         {Edits, _} when map_size(Edits) =:= 0 -> Changed;
         Committed -> edit(Committed, Changed)
     end;
-change(unchanged, #ledger{unsaved = activation} = Ledger) ->
-    Ledger#ledger{unsaved = change, is_deleted = false};
 change(unchanged, Ledger) ->
-    Ledger;
+    save_activation(Ledger);
 change(Snapshot, #ledger{changes = Changes} = Ledger) ->
     Ledger#ledger{snapshot = Snapshot, changes = Changes + 1, unsaved = change,
                   is_deleted = false}.
@@ -199,14 +267,25 @@ answer(From, #call{key = Key, retries = Retries} = Call, Result, Ledger) ->
     lists:foldl(fun(Caller, Acc) -> release({Caller, Key, Result}, Acc) end,
                 conclude(Call, Result, close(From, Call, Ledger)), [From | Retries]).
 
-%% A request during which nothing has changed may run again, so it needs no entry.
+%% A request during which nothing has changed may run again, so it needs no entry. But one that has
+%% failed may have undone its inner calls, whose saved replies would mislead a second attempt.
+conclude(#call{has_inner_calls = true} = Call, {failed, _} = Result, Ledger) ->
+    save_result(Call, Result, Ledger);
 conclude(#call{key = Key, since = Since}, _Result, Ledger) when Key =:= plain; Since =:= queued ->
     Ledger;
 conclude(#call{since = Since, must_save = MustSave} = Call, {Tag, _} = Result, Ledger)
   when Since < Ledger#ledger.changes; MustSave, Tag =:= ok ->
-    remember(Call, Result, apply_held(Ledger#ledger{unsaved = change}));
+    save_result(Call, Result, Ledger);
 conclude(#call{key = {id, Key}}, _Result, Ledger) ->
-    forget(Key, Ledger).
+    remove_entry(Key, Ledger).
+
+%% A record that exists only for its entries is marked, so that it is erased after them.
+save_result(Call, Result, #ledger{is_stored = false, unsaved = Unsaved} = Ledger)
+  when Unsaved =/= change ->
+    save_result(Call, Result, Ledger#ledger{unsaved = change, is_deleted = true, is_blank = true});
+save_result(#call{digest = Digest, keep = Keep} = Call, Result, Ledger) ->
+    Requests = supervisorring_digests:add(Digest, Keep, Ledger#ledger.requests),
+    remember(Call, Result, apply_held(Ledger#ledger{unsaved = change, requests = Requests})).
 
 release(Reply, #ledger{unsaved = change, waiting = Waiting} = Ledger) ->
     Ledger#ledger{waiting = [Reply | Waiting]};
@@ -218,8 +297,8 @@ release(Reply, Ledger) ->
 
 send({From, {id, _}, late}, _Ledger) ->
     gen_server:reply(From, {'$served', late, {failed, timeout}});
-send({From, {id, Key}, Result}, #ledger{requests = Requests}) ->
-    Holder = holder(Key, Result, Requests),
+send({From, {id, Key}, Result}, Ledger) ->
+    Holder = holder(Key, Result, Ledger),
     gen_server:reply(From, {'$served', Holder, Result});
 send({From, plain, {ok, Reply}}, _Ledger) ->
     gen_server:reply(From, Reply);
@@ -229,11 +308,16 @@ send({{Caller, Tag}, plain, {failed, Reason}}, _Ledger) ->
     ok.
 
 %% The caller's clock may be wrong, which matters most for an entry that it never acknowledges.
-holder(Key, Result, Requests) when Result =:= {failed, expired}; element(1, Key) =:= key ->
+holder(Key, Result, #ledger{requests = Requests})
+  when Result =:= {failed, expired}; element(1, Key) =:= key ->
     Now = supervisorring_time:now_ms(),
     {clock, Now, supervisorring_requests:horizon(Now, Requests)};
-holder(Key, _Result, Requests) ->
-    case supervisorring_requests:has(Key, Requests) of true -> self(); false -> none end.
+holder(Key, _Result, #ledger{requests = Requests, inner = Inner}) ->
+    case supervisorring_requests:has(Key, Requests) orelse
+        supervisorring_inner_replies:has(Key, Inner) of
+        true -> self();
+        false -> none
+    end.
 
 %% Timers and messages
 
@@ -297,7 +381,8 @@ serve_dispatcher(From, Request, Now, #ledger{messages = Messages} = Before) ->
 
 edit({Edits, Table}, #ledger{message_edits = Next, changes = Changes} = Ledger) ->
     Ledger#ledger{messages = Table, message_edits = maps:merge(Next, Edits),
-                  changes = Changes + 1, unsaved = change}.
+                  changes = Changes + 1, unsaved = change,
+                  is_deleted = Ledger#ledger.is_deleted andalso not Ledger#ledger.is_blank}.
 
 add_edit(Name, erase, {Erase, Put}) -> {[Name | Erase], Put};
 add_edit(_Name, Row, {Erase, Put}) -> {Erase, [Row | Put]}.
@@ -332,11 +417,32 @@ head(Version) ->
 -spec written(ok | {error, term()}, ledger()) -> {ok, ledger()} | {not_saved, term()}.
 written(ok, #ledger{writing = Replies} = Ledger) ->
     [send(Reply, Ledger) || Reply <- lists:reverse(Replies)],
-    {ok, Ledger#ledger{writing = none}};
+    {ok, lists:foldl(fun(Key, Acc) -> release_inner(Key, replies, Acc) end,
+                     Ledger#ledger{writing = none, writes_done = Ledger#ledger.writes_done + 1},
+                     [Key || {_, {id, {key, _} = Key}, _} <- Replies])};
 written({error, Why}, #ledger{writing = Replies} = Ledger) ->
     [send({From, Key, {failed, {not_saved, Why}}}, Ledger)
      || is_binary(Why), {From, {id, _} = Key, _} <- Replies],
     {not_saved, Why}.
+
+-spec writes_done(ledger()) -> non_neg_integer().
+writes_done(#ledger{writes_done = Done}) -> Done.
+
+%% Returns what writes_done/1 will be once all steps so far are saved.
+-spec writes_needed(ledger()) -> non_neg_integer().
+writes_needed(#ledger{writes_done = Done, writing = Writing, unsaved = Unsaved}) ->
+    Done + length([open || Writing =/= none] ++ [next || Unsaved =/= nothing]).
+
+-spec is_blank(ledger()) -> boolean().
+is_blank(#ledger{is_deleted = IsDeleted, is_blank = IsBlank}) -> IsDeleted andalso IsBlank.
+
+%% Tells whether timers or messages of the activation wait for the server's first state.
+-spec holds_posts(ledger()) -> boolean().
+holds_posts(#ledger{held = [_ | _] = Held, is_deleted = IsDeleted, is_blank = IsBlank})
+  when IsBlank; not IsDeleted ->
+    lists:any(fun({Post, _}) -> element(1, Post) =/= cancel end, Held);
+holds_posts(#ledger{}) ->
+    false.
 
 -spec is_open(from() | none, ledger()) -> boolean().
 is_open(From, #ledger{open = Open}) -> is_map_key(From, Open).

@@ -89,7 +89,7 @@ bad_option(Bad, Expected) -> error({supervisorring, {bad_option, Bad}, {expected
 encode(Term) -> term_to_binary(Term, [{minor_version, 2}]).
 
 post(Post) ->
-    case supervisorring_handler:post(Post) of
+    case supervisorring_context:post(Post) of
         ok -> ok;
         full when element(1, Post) =:= tell ->
             exit({backlog_full, <<"a server can have 4 MiB of pending messages for a target, "

@@ -8,7 +8,7 @@
 %%     Only a horizon that is over a minute ahead is taken for the work of a wrong clock.
 -module(supervisorring_requests).
 
--export([load/3, check/4, add/4, forget/2, has/2, last_expiry/1, horizon/2, take_write/4]).
+-export([load/3, check/4, add/4, forget/2, has/2, find/2, last_expiry/1, horizon/2, take_write/4]).
 
 -type key() :: term().
 %% Milliseconds since 1970.
@@ -87,6 +87,14 @@ forget(Key, #table{inline = Inline, rows = Rows} = Table) ->
 -spec has(key(), table()) -> boolean().
 has(Key, #table{inline = Inline, rows = Rows}) ->
     is_map_key(Key, Inline) orelse is_map_key(Key, Rows).
+
+-spec find(key(), table()) -> result() | none.
+find(Key, Table) ->
+    case Table of
+        #table{inline = #{Key := {_, Result}}} -> Result;
+        #table{rows = #{Key := {{_, Result}, _, _}}} -> Result;
+        #table{} -> none
+    end.
 
 %% Returns when all entries will have expired.
 -spec last_expiry(table()) -> time().

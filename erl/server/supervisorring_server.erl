@@ -10,51 +10,97 @@
 
 -include("../supervisorring.hrl").
 
--export([tell/3, tell/4, schedule/3, cancel/1, postpone/1]).
--export([start_link/3, init/1]).
+-export([tell/3, tell/4, schedule/3, cancel/1, postpone/1, after_save/1]).
+-export([start_link/3, start_in_test/3, init/1]).
 -export([system_continue/3, system_terminate/4, system_get_state/1, system_replace_state/2,
-         system_code_change/4]).
+         system_code_change/4, format_status/2]).
+
+-export_type([id/0, action/0, started/0, noreply/0]).
 
 -type id() :: supervisorring:id().
+%% The id of a server, which is unique in its supervisor.
+
 -type action() :: timeout() | hibernate | {continue, term()}.
+%% What the server does after a callback, as in a `gen_server'.
+
 -type started() :: {ok, State :: term()} | {ok, State :: term(), action()}
                  | {stop, Reason :: term()}.
+%% The result of `init/1' and `activate/2'.
+
 -type noreply() :: {noreply, State :: term()} | {noreply, State :: term(), action()}
                  | {stop, Reason :: term(), State :: term()}.
+%% The result of a callback that does not reply.
 
-%% Returns the state of a child that has none saved. That state is not saved until it changes.
 -callback init(id()) -> started().
+%% Returns the state of a server that has none saved. That state is not saved until it changes.
+
 -callback handle_call(Request :: term(), gen_server:from(), State :: term()) ->
     {reply, Reply :: term(), State :: term()} | {reply, Reply :: term(), State :: term(), action()}
     | {stop, Reason :: term(), Reply :: term(), State :: term()} | noreply().
+%% Handles a call. The reply leaves once the state is saved. If the callback fails, the server goes
+%% on from its last good state.
+
 -callback handle_cast(Request :: term(), State :: term()) -> noreply().
+%% Handles a cast, or a saved message from `tell/3'.
+
 -callback handle_info(Message :: term(), State :: term()) -> noreply().
+%% Handles any other message, including that of a saved timer from `schedule/3'.
+
 -callback handle_continue(Argument :: term(), State :: term()) -> noreply().
-%% Runs at each activation, after the state has been loaded, and again after a crash.
+%% Runs right after a callback that has asked for it, before the next message.
+
 -callback activate(id(), State :: term()) -> started().
-%% Returns what is saved of the state. activate/2 gets that.
+%% Makes the state of what was saved or initialised. It runs at each activation and after each
+%% crash, so subscribe and start helper processes here.
+
 -callback dump(State :: term()) -> Saved :: term().
-%% Returns the version of what is saved. The default is 1.
+%% Returns what is saved of the state, without pids, funs and caches. `activate/2' gets that.
+
 -callback version() -> pos_integer().
+%% Returns the version of what is saved. The default is 1.
+
 -callback upgrade(OldVersion :: pos_integer(), Old :: term()) -> Saved :: term().
+%% Converts what an older version has saved, at an activation or after a reload of the module. It
+%% returns the new state itself, not a tuple with `ok'.
+
 -callback terminate(Reason :: term(), State :: term()) -> term().
+%% Runs when the server stops, crashes or is passivated, and at a shutdown if it traps exits.
+%% Nothing that it does is saved.
+
+-callback code_change(OldVersion :: term(), State :: term(), Extra :: term()) ->
+    {ok, State :: term()} | {error, Reason :: term()}.
+%% Converts the state of an active server in a release upgrade that leaves `version/0' as it is.
+%% Prefer `upgrade/2', which also reaches the passivated ones.
+
+-callback format_status(Status :: map()) -> map().
+%% Hides parts of the state or the message from crash reports and from `get_status' of `sys'.
+
 -optional_callbacks([handle_cast/2, handle_info/2, handle_continue/2, activate/2, dump/1,
-                     version/0, upgrade/2, terminate/2]).
+                     version/0, upgrade/2, terminate/2, code_change/3, format_status/1]).
 
 -type from() :: {pid(), Tag :: term()}.
 -type microseconds() :: integer().
 %% An `own' message was sent to that handler, and is void once it has died.
 -type item() :: {call, from(), Request :: term(), Deadline :: integer() | none}
-              | {cast | info, term()} | {own, Handler :: pid(), Number :: non_neg_integer()} | save.
+              | {cast | info, term()} | {own, Handler :: pid(), Number :: non_neg_integer()}.
+-type host() :: ring | {test, ets:table(), Callers :: [pid()]}.
+-type closing() :: passivate | {system, from(), term()} | {stop | abort, Reason :: term()}.
 -type phase() :: idle | activating | deleting | {stopping, Reason :: term()}
                | {request | other, from() | none, Began :: microseconds()}.
 
 -record(server, {module :: module(),
                  child :: {supervisorring:sup(), id()},
                  parent :: pid(),
+                 host :: host(),
                  debug = [] :: [sys:dbg_opt()],
                  handler :: pid(),
                  phase = activating :: phase(),
+                 %% These tell what to do and to log if the handler ends.
+                 item = none :: none | item(),
+                 job = {other, activation} :: supervisorring_handler:job() | {other, term()},
+                 ending = none :: none | supervisorring_handler:ending(),
+                 metadata = #{} :: logger:metadata(),
+                 effects = supervisorring_effects:new() :: supervisorring_effects:effects(),
                  %% It is empty whenever an idle server waits for a message.
                  queue = queue:new() :: queue:queue(item()),
                  ledger :: supervisorring_ledger:ledger(),
@@ -64,8 +110,8 @@
                  alias :: reference(),
                  held = [] :: [{from(), Reply :: term()}],
                  %% No request is taken until the queue is empty and saved, and this is done.
-                 closing = none :: none | passivate | {system, from(), term()} | {stop, term()},
-                 was_replaced = false :: boolean(), % by sys:replace_state/2, which saves nothing
+                 closing = none :: none | closing(),
+                 was_replaced = false :: boolean(), % by sys:replace_state/2, in a handoff
                  idle_crashes = 0 :: non_neg_integer(),
                  handler_us = 0 :: microseconds(),
                  write_us = 0 :: microseconds(),
@@ -75,6 +121,7 @@
 -type server() :: #server{}.
 
 -define(HANDLER, supervisorring_handler).
+-define(LOG, supervisorring_server_log).
 %% cnode/worker/server/server_protocol.h gives the reasons for these.
 -define(FIRST_REQUEST_US, 1000000).
 -define(CLOCK_SKEW_MS, 30000).
@@ -98,7 +145,7 @@ tell(Sup, Id, Message) -> supervisorring_posts:tell(Sup, Id, Message, []).
            supervisorring_posts:retry_options()) -> ok.
 tell(Sup, Id, Message, Options) -> supervisorring_posts:tell(Sup, Id, Message, Options).
 
-%% @doc Sets a timer that is saved likewise, and replaces one of that name. The message comes to
+%% @doc Sets a timer that is saved with the state, in place of one of that name. Its message goes to
 %% `handle_info/2'. The options are `after' and `every' in milliseconds, and `at' in milliseconds
 %% since 1970 or as a `DateTime'. In `init/1' and `activate/2', a timer of that name and period
 %% keeps its time, and none is saved before the server has a saved state. It also takes the options
@@ -115,36 +162,65 @@ cancel(Name) -> supervisorring_posts:cancel(Name).
 -spec postpone(Ms :: non_neg_integer()) -> ok.
 postpone(Ms) -> supervisorring_posts:postpone(Ms).
 
+%% @doc Runs the function in the server once the state that the running callback returns is saved.
+%% Such functions run in their order and at most once. None runs if its callback or the write fails.
+-spec after_save(Function :: fun(() -> term())) -> ok.
+after_save(Function) -> supervisorring_context:after_save(Function).
+
 %% @private
 -spec start_link(module(), id(), PassivateAfter :: timeout()) -> {ok, pid()} | {error, term()}.
 start_link(Module, Id, PassivateAfter) ->
-    proc_lib:start_link(?MODULE, init, [{self(), Module, Id, PassivateAfter}]).
+    Child = {element(1, get(?KEEPER_KEY)), Id},
+    proc_lib:start_link(?MODULE, init, [{self(), Module, Child, PassivateAfter, ring}]).
 
 %% @private
--spec init({Parent :: pid(), module(), id(), timeout()}) -> no_return().
-init({Parent, Module, Id, PassivateAfter}) ->
+-spec start_in_test(module(), supervisorring:child_name(), Callers :: [pid()]) ->
+          {ok, pid()} | {error, term()}.
+start_in_test(Module, Child, Callers) ->
+    Host = {test, supervisorring_test_store:table(starting), Callers},
+    proc_lib:start_link(?MODULE, init, [{self(), Module, Child, infinity, Host}]).
+
+%% @private
+-spec init({Parent :: pid(), module(), supervisorring:child_name(), timeout(), host()}) ->
+          no_return().
+init({Parent, Module, Child, PassivateAfter, Host}) ->
     Began = now_us(),
-    {Start, Ledger} = case supervisorring_ledger:load(restore()) of
+    {Start, Ledger} = case supervisorring_ledger:load(restore(Host, Module)) of
                           unknown_format -> exit({bad_state, unknown_format});
                           Loaded -> Loaded
                       end,
-    Child = {element(1, supervisorring_identity:own_child()), Id},
-    Handler = ?HANDLER:start_link(Module, Child, Start),
-    Events = ?HANDLER:await_activation(Handler),
     process_flag(trap_exit, true),
+    Handler = ?HANDLER:start_link(Module, Child, Start, callers(Host)),
+    Server = await_activation(#server{module = Module, child = Child, parent = Parent, host = Host,
+                                      handler = Handler, ledger = Ledger, alias = alias(),
+                                      passivate_after = PassivateAfter, used_at = Began}),
     proc_lib:init_ack({ok, self()}),
     supervisorring_emitter:server(activation, #{duration_us => now_us() - Began}, Child),
     remind(idle, PassivateAfter),
     Deletion = supervisorring_ledger:deletion(wall_ms(), Ledger),
     Deletion =:= none orelse await_erasure(),
     Grace = case Deletion of due -> 0; _ -> ?FIRST_REQUEST_US end,
-    Server = #server{module = Module, child = Child, parent = Parent, handler = Handler,
-                     ledger = Ledger, alias = alias(), passivate_after = PassivateAfter,
-                     used_at = now_us() + Grace},
-    advance(lists:foldl(fun event/2, Server, Events)).
+    advance(Server#server{used_at = now_us() + Grace}).
+
+await_activation(#server{phase = activating, handler = Handler} = Server) ->
+    receive
+        {?HANDLER, Handler, Event} -> await_activation(event(Event, Server));
+        {'EXIT', Handler, Reason} ->
+            report_load(note_crash(Reason, Server)),
+            proc_lib:init_ack({error, Reason}),
+            exit(normal);
+        {'EXIT', _, Reason} when Reason =/= normal -> abort(Reason, Server)
+    end;
+await_activation(Server) ->
+    Server.
+
+callers(ring) -> [];
+callers({test, _Table, Callers}) -> Callers.
 
 %% An outage of the store fails the start without a crash report. A binary describes damage.
-restore() ->
+restore({test, Table, _}, Module) ->
+    supervisorring_test_server:restore(Table, Module);
+restore(ring, _Module) ->
     try supervisorring_checkpoint:restore([])
     catch exit:Why when not is_binary(Why) -> proc_lib:init_ack({error, Why}), exit(normal)
     end.
@@ -161,9 +237,7 @@ loop(#server{handler = Handler, write = Write, closing = Closing, parent = Paren
         {Write, _} = Answer when Write =/= none -> written(Answer, Server);
         {'DOWN', Write, _, _, _} = Down -> written(Down, Server);
         {'EXIT', Handler, Reason} -> crashed(Reason, Server);
-        {'EXIT', Parent, Reason} ->
-            ?HANDLER:traps_exits(Handler) orelse abort(Reason, Server),
-            Server#server{closing = {stop, Reason}};
+        {'EXIT', Parent, Reason} -> shut_down(Reason, Server);
         {'$gen_call', From, '$last_use'} -> gen_server:reply(From, last_use(Server)), Server;
         Message when Closing =:= none -> take(Message, debug(Message, Server))
     end).
@@ -173,8 +247,9 @@ advance(Before) ->
     case {Phase, supervisorring_ledger:is_settled(Ledger)} of
         {idle, true} when Closing =/= none -> close(Closing, Server#server{closing = none});
         {{stopping, Reason}, true} ->
-            ?HANDLER:stop(Server#server.handler, Reason),
-            loop(Server#server{phase = {request, none, now_us()}});
+            {Due, Rest} = take_effects(Server),
+            _ = ?HANDLER:stop(Server#server.handler, Reason, Due),
+            loop(Rest#server{phase = {request, none, now_us()}});
         _ -> loop(Server)
     end.
 
@@ -190,14 +265,19 @@ take({'$gen_call', {_, _} = From, Request}, #server{ledger = Before} = Server) -
     {Verdict, Ledger} = supervisorring_ledger:admit(From, Call, Now, Before),
     Admitted = Server#server{ledger = Ledger},
     case {Verdict, Server#server.phase} of
-        {new, idle} -> start({call, From, Request, none}, Admitted);
+        {new, idle} -> begin_item({call, From, Request, none}, Admitted);
         {new, _} -> enqueue({call, From, Request, deadline(Call, Now)}, report_soon(Admitted));
+        {reuse, _} ->
+            {key, Key} = element(2, Call),
+            ?LOG:reused_key(Server#server.child, Key),
+            count(retry, Admitted#server{used_at = now_us()});
         _ -> count(Verdict, Admitted#server{used_at = now_us()})
     end;
 take({'$forget', Key}, #server{ledger = Ledger} = Server) ->
     Server#server{ledger = supervisorring_ledger:forget(Key, Ledger)};
 take({'$gen_cast', '$passivate'}, #server{was_replaced = true} = Server) ->
-    enqueue(save, Server#server{closing = passivate});
+    Ledger = supervisorring_ledger:save_activation(Server#server.ledger),
+    Server#server{closing = passivate, ledger = Ledger};
 take({'$gen_cast', '$passivate'}, Server) -> Server#server{closing = passivate};
 take({'$gen_cast', Request}, Server) -> enqueue({cast, Request}, Server);
 take({system, _, _} = System, Server) -> Server#server{closing = System};
@@ -219,13 +299,30 @@ deadline(_Request, _Now) -> none.
 
 enqueue(Item, #server{queue = Queue} = Server) -> Server#server{queue = queue:in(Item, Queue)}.
 
-dispatch(#server{phase = idle, queue = Queue} = Server) ->
-    case queue:out(Queue) of
-        {{value, Item}, Rest} -> dispatch(start(Item, Server#server{queue = Rest}));
-        {empty, _} -> Server
+%% The handler of a server that stops may be dead, so stop/2 sees to the effects.
+dispatch(#server{phase = idle, closing = {stop, _}} = Server) ->
+    dequeue(Server);
+dispatch(#server{phase = idle} = Server) ->
+    case take_effects(Server) of
+        {[], _} -> dequeue(Server);
+        {Due, Rest} -> run(other, none, {effects, Due}, Rest)
     end;
 dispatch(Server) ->
     Server.
+
+dequeue(#server{queue = Queue} = Server) ->
+    case queue:out(Queue) of
+        {{value, Item}, Rest} -> dispatch(begin_item(Item, Server#server{queue = Rest}));
+        {empty, _} -> Server
+    end.
+
+take_effects(#server{ledger = Ledger, effects = Effects} = Server) ->
+    case supervisorring_effects:take_due(Ledger, Effects) of
+        {[], _} -> {[], Server};
+        {Due, Rest} -> {Due, Server#server{effects = Rest}}
+    end.
+
+begin_item(Item, Server) -> start(Item, Server#server{item = Item}).
 
 -dialyzer({no_improper_lists, start/2}).
 start({call, {Caller, _} = From, Request, Deadline}, #server{alias = Alias} = Server) ->
@@ -238,7 +335,6 @@ start({call, {Caller, _} = From, Request, Deadline}, #server{alias = Alias} = Se
         false -> run(request, From, {call, {Caller, [[alias | Alias] | From]}, Request}, Server)
     end;
 start({cast, _} = Job, Server) -> run(request, none, Job, Server);
-start(save, Server) -> run(other, none, save, Server);
 start({info, _} = Job, Server) -> run(other, none, Job, Server);
 start({own, Pid, Number}, #server{handler = Pid} = Server) ->
     run(other, none, {message, Number}, Server);
@@ -246,7 +342,7 @@ start({own, _Dead, _Number}, Server) -> Server.
 
 %% Only a request that runs a handler counts as a use.
 serve_dispatcher(From, Request, #server{ledger = Before} = Server) ->
-    case supervisorring_ledger:serve_dispatcher(From, Request, wall_ms(), Before) of
+    case supervisorring_ledger:serve_dispatcher(From, Request, timer_ms(Server), Before) of
         {[], Ledger} ->
             supervisorring_ledger:deletion(wall_ms(), Ledger) =:= none orelse await_erasure(),
             Server#server{ledger = Ledger};
@@ -256,16 +352,16 @@ serve_dispatcher(From, Request, #server{ledger = Before} = Server) ->
 run(Kind, From, Job, #server{handler = Handler, used_at = UsedAt} = Server) ->
     ?HANDLER:run(Handler, Job),
     Now = now_us(),
-    Server#server{phase = {Kind, From, Now},
+    Server#server{phase = {Kind, From, Now}, job = Job,
                   used_at = case Kind of request -> Now; other -> UsedAt end}.
 
 %% The handler
 
-event({step, {_, KeptUntil}, Replies, deleted}, #server{phase = {_, From, _}} = Server) ->
+event({step, _, Replies, deleted}, #server{phase = {_, From, _}} = Server) ->
     #server{handler = Handler, ledger = Ledger, held = Held} = Server,
     unlink(Handler),
-    ?HANDLER:stop(Handler, {shutdown, deleted}),
-    Noted = supervisorring_ledger:step(From, {unchanged, KeptUntil}, Ledger),
+    _ = ?HANDLER:stop(Handler, {shutdown, deleted}, []),
+    Noted = supervisorring_ledger:step(From, unchanged, Ledger),
     restart(deleting, initial,
             Server#server{ledger = supervisorring_ledger:roll_back(Noted),
                           held = [{From, Reply} || Reply <- Replies] ++ Held});
@@ -281,36 +377,53 @@ event({activated, How, Snapshot, Next}, #server{phase = Phase, held = Held} = Se
                  activating -> How
              end,
     Ledger = supervisorring_ledger:activated(Change, Snapshot, Server#server.ledger),
-    next(Next, release(Held, Ledger, Server#server{phase = {other, none, now_us()}}));
+    Active = release(Held, Ledger, Server#server{phase = {other, none, now_us()}}),
+    next(Next, case Change of
+                   deleted -> fail_deferred({shutdown, deleted}, Active);
+                   _ -> Active
+               end);
 event({post, Alias, Post}, #server{ledger = Before} = Server) ->
-    {Result, Ledger} = supervisorring_ledger:post(Post, wall_ms(), Before),
+    {Result, Ledger} = supervisorring_ledger:post(Post, timer_ms(Server), Before),
     Alias ! {Alias, Result},
     Server#server{ledger = Ledger};
 event({activation_posts, Posts}, #server{ledger = Ledger} = Server) ->
-    Server#server{ledger = supervisorring_ledger:hold(Posts, wall_ms(), Ledger)};
+    Now = timer_ms(Server),
+    [remind(held_posts, case element(4, Post) of {at, At} -> max(0, At - Now); {_, Ms} -> Ms end)
+     || Post <- Posts, element(1, Post) =:= schedule],
+    Server#server{ledger = supervisorring_ledger:hold(Posts, Now, Ledger)};
+event({inner_call, Expires}, #server{phase = {_, From, _}, ledger = Ledger} = Server) ->
+    Server#server{ledger = supervisorring_ledger:inner_call(From, Expires, Ledger)};
+event({inner_reply, Receipt}, #server{ledger = Ledger} = Server) ->
+    Server#server{ledger = supervisorring_ledger:inner_reply(Receipt, Ledger)};
+event({effects, More}, #server{effects = Effects} = Server) ->
+    Server#server{effects = supervisorring_effects:stage(More, Effects)};
+event({ending, Ending}, Server) -> Server#server{ending = Ending};
+event({metadata, Metadata}, Server) -> Server#server{metadata = Metadata};
+event({count, What}, Server) -> count(What, Server);
 event({message, Number}, Server) -> enqueue({own, Server#server.handler, Number}, Server);
 event(skipped, #server{held = Held, ledger = Ledger} = Server) ->
     next(idle, release(Held, Ledger, Server));
 event(timed_out, #server{phase = idle} = Server) -> enqueue({info, timeout}, Server);
 event(timed_out, Server) -> Server.
 
-next(continue, Server) ->
+next(Next, #server{ledger = Ledger, effects = Effects} = Server) ->
+    proceed(Next, Server#server{effects = supervisorring_effects:commit(Ledger, Effects),
+                                item = none, job = {other, []}}).
+
+proceed(continue, Server) ->
     Server;
-next(idle, #server{phase = {request, _, Began}, handler_us = Mean} = Server) ->
+proceed(idle, #server{phase = {request, _, Began}, handler_us = Mean} = Server) ->
     Now = now_us(),
     Server#server{phase = idle, idle_crashes = 0, used_at = Now,
                   handler_us = average(Mean, Now - Began)};
-next(idle, Server) ->
+proceed(idle, Server) ->
     Server#server{phase = idle};
-next({stop, Reason}, #server{phase = {Kind, _, _}} = Server) ->
-    Failed = fail_current(Reason, Server),
-    case Kind =:= request andalso is_abnormal(Reason) of
+proceed({stop, Reason}, #server{phase = {Kind, _, _}} = Server) ->
+    Failed = fail_deferred(Reason, fail_current(Reason, Server)),
+    case Kind =:= request andalso ?LOG:is_abnormal(Reason) of
         true -> Failed#server{phase = {stopping, Reason}};
         false -> stop_when_saved(Reason, Failed)
     end.
-
-is_abnormal({shutdown, _}) -> false;
-is_abnormal(Reason) -> Reason =/= normal andalso Reason =/= shutdown.
 
 deferred(From, Reply, #server{phase = idle} = Server) -> answer(From, {ok, Reply}, Server);
 deferred(From, Reply, Server) -> Server#server{held = [{From, Reply} | Server#server.held]}.
@@ -329,18 +442,42 @@ fail_current(Reason, #server{phase = Phase, held = Held, ledger = Ledger} = Serv
                 Server#server{held = [], ledger = supervisorring_ledger:roll_back(Ledger)},
                 [From || From <- Callers, supervisorring_ledger:is_open(From, Ledger)]).
 
-crashed(Reason, #server{phase = Phase, child = {Sup, Id}, idle_crashes = Before} = Server) ->
-    logger:error("supervisorring: server ~tP of ~tp has crashed: ~tP", [Id, 10, Sup, Reason, 40]),
+%% What would have answered them has ended with the handler.
+fail_deferred(Reason, #server{child = Child, ledger = Ledger} = Server) ->
+    Callers = supervisorring_ledger:deferred(Ledger),
+    ?LOG:stranded_calls(Child, length(Callers)),
+    lists:foldl(fun(From, Acc) -> answer(From, {failed, Reason}, Acc) end, Server, Callers).
+
+crashed(Reason, #server{ending = outdated, item = Item, queue = Queue} = Server) ->
+    Ledger = supervisorring_ledger:roll_back(Server#server.ledger),
+    Again = release(Server#server.held, Ledger, Server#server{queue = queue:in_r(Item, Queue)}),
+    restart(activating, supervisorring_ledger:snapshot(Ledger), fail_deferred(Reason, Again));
+%% It is not restarted, so that the next activation can look for a member that loads the state.
+crashed(Reason, #server{ending = refused, child = Child} = Server) ->
+    ?LOG:refused_state(Child, Reason),
+    stop_when_saved({shutdown, Reason}, Server);
+crashed(Reason, #server{phase = Phase, idle_crashes = Before, effects = Effects} = Server) ->
     Crashes = case Phase of {request, _, _} -> 0; _ -> Before + 1 end,
-    Failed = count(crash, fail_current(Reason, Server#server{idle_crashes = Crashes})),
+    Committed = supervisorring_effects:stage(void, Effects),
+    Noted = note_crash(Reason, Server#server{idle_crashes = Crashes, effects = Committed}),
+    Failed = fail_deferred(Reason, fail_current(Reason, Noted)),
     if
         Phase =:= deleting -> exit(Reason);
         Phase =:= activating; Crashes > ?MAX_IDLE_CRASHES -> stop_when_saved(Reason, Failed);
         true -> restart(activating, supervisorring_ledger:snapshot(Failed#server.ledger), Failed)
     end.
 
-restart(Phase, Start, #server{module = Module, child = Child} = Server) ->
-    Server#server{phase = Phase, handler = ?HANDLER:start_link(Module, Child, Start)}.
+note_crash(_Reason, #server{ending = refused} = Server) ->
+    Server;
+note_crash(_Reason, #server{ending = failed} = Server) ->
+    count(crash, Server);
+note_crash(Reason, #server{module = Module, child = Child, job = Job} = Server) ->
+    ?LOG:crash_by_signal(Module, Child, Job, Reason, Server#server.metadata),
+    count(crash, Server).
+
+restart(Phase, Start, #server{module = Module, child = Child, host = Host} = Server) ->
+    Server#server{phase = Phase, job = {other, activation}, ending = none, metadata = #{},
+                  handler = ?HANDLER:start_link(Module, Child, Start, callers(Host))}.
 
 %% Writes
 
@@ -351,13 +488,24 @@ write(#server{ledger = Before} = Server) ->
     case supervisorring_ledger:take_write(fun wall_ms/0, Before) of
         none -> Server;
         {Record, Edits, Ledger} ->
-            {Write, Generation} = supervisorring_checkpoint:begin_commit(Record, Edits),
+            {Write, Generation} = begin_commit(Record, Edits, Server#server.host),
+            watch_blank(supervisorring_ledger:is_blank(Ledger)),
             Server#server{ledger = Ledger, write = Write,
                           written = {now_us(), byte_size(Record), Generation}}
     end.
 
+begin_commit(Record, Edits, ring) -> supervisorring_checkpoint:begin_commit(Record, Edits);
+begin_commit(Record, Edits, {test, Table, _}) ->
+    {supervisorring_test_server:commit(Table, Record, Edits), test}.
+
+commit_result({_Write, Result}, test) -> Result;
+commit_result(Answer, Generation) -> supervisorring_checkpoint:commit_result(Answer, Generation).
+
+watch_blank(true) -> await_erasure();
+watch_blank(false) -> ok.
+
 written(Answer, #server{written = {Began, Bytes, Generation}, ledger = Before} = Server) ->
-    Result = supervisorring_checkpoint:commit_result(Answer, Generation),
+    Result = commit_result(Answer, Generation),
     case supervisorring_ledger:written(Result, Before) of
         {ok, Ledger} ->
             Took = now_us() - Began,
@@ -377,9 +525,10 @@ average(Mean, Sample) -> Mean + (Sample - Mean) div 4.
 
 %% What the supervisor is told
 
-idle_for(#server{phase = Phase, ledger = Ledger, used_at = UsedAt}) ->
+idle_for(#server{phase = Phase, ledger = Ledger, used_at = UsedAt, handler = Handler}) ->
     Idle = now_us() - UsedAt,
     case Idle >= 0 andalso Phase =:= idle andalso supervisorring_ledger:is_settled(Ledger) andalso
+        not supervisorring_tasks:is_any_running(Handler) andalso
         supervisorring_ledger:open_calls(supervisorring_ledger:sweep(wall_ms(), Ledger)) of
         0 -> Idle;
         _ -> busy
@@ -389,7 +538,11 @@ last_use(#server{used_at = UsedAt} = Server) ->
     case idle_for(Server) of busy -> busy; _ -> UsedAt end.
 
 reminded(idle, #server{passivate_after = After} = Server) ->
-    case {idle_for(Server), deletion(Server)} of
+    Deletion = case supervisorring_ledger:is_blank(Server#server.ledger) of
+                   true -> none;
+                   false -> deletion(Server)
+               end,
+    case {idle_for(Server), Deletion} of
         {busy, _} -> remind(idle, After);
         {Idle, _} when Idle < 1000 * After -> remind(idle, After - Idle div 1000);
         {_, none} -> notify(passivate, self(), Server), remind(idle, After);
@@ -401,9 +554,15 @@ reminded(idle, #server{passivate_after = After} = Server) ->
     Server;
 reminded(deletion, Server) ->
     Deletion = deletion(Server),
-    Deletion =:= due andalso idle_for(Server) =/= busy andalso notify(passivate, self(), Server),
+    case Deletion =:= due andalso may_end_early(Server) andalso idle_for(Server) =/= busy of
+        true -> notify(passivate, self(), Server);
+        false -> ok
+    end,
     erase(?SERVER_KEY),
     Deletion =:= none orelse await_erasure(),
+    Server;
+reminded(held_posts, Server) ->
+    warn_of_held_posts(Server),
     Server;
 reminded(load, #server{load = Load} = Server) ->
     Ledger = supervisorring_ledger:sweep(wall_ms(), Server#server.ledger),
@@ -411,6 +570,18 @@ reminded(load, #server{load = Load} = Server) ->
     notify(server_load, Load#{open_calls => Open}, Server),
     Reported = Server#server{load = none, ledger = Ledger},
     case Open of 0 -> Reported; _ -> report_soon(Reported) end.
+
+%% A server that has never had a state may still have subscribers or a cache.
+may_end_early(#server{module = Module, ledger = Ledger}) ->
+    not supervisorring_ledger:is_blank(Ledger) orelse
+        not lists:any(fun({Name, Arity}) -> erlang:function_exported(Module, Name, Arity) end,
+                      [{activate, 2}, {handle_info, 2}, {dump, 1}]).
+
+warn_of_held_posts(#server{module = Module, child = Child, ledger = Ledger}) ->
+    case supervisorring_ledger:holds_posts(Ledger) of
+        true -> ?LOG:unsaved_posts(Module, Child);
+        false -> ok
+    end.
 
 %% The process dictionary has this while the reminder runs.
 await_erasure() -> put(?SERVER_KEY, deleted) =:= deleted orelse remind(deletion, ?REPORT_MS).
@@ -425,6 +596,11 @@ count(What, #server{child = Child} = Server) ->
 report_soon(#server{load = none} = Server) -> remind(load, ?REPORT_MS), Server#server{load = #{}};
 report_soon(Server) -> Server.
 
+report_load(#server{load = none}) -> ok;
+report_load(#server{load = Load} = Server) -> notify(server_load, Load, Server).
+
+notify(_Tag, _Value, #server{host = {test, _, _}}) ->
+    ok;
 notify(Tag, Value, #server{child = {Sup, Id}}) ->
     {Sup, node()} ! {Tag, Id, Value},
     ok.
@@ -436,10 +612,20 @@ remind(What, Ms) ->
 
 %% Ending, and system messages
 
+%% As in a gen_server, terminate/2 runs only if exits are trapped. Effects run in any case.
+shut_down(Reason, #server{handler = Handler, effects = Effects, job = Job} = Server) ->
+    HasEffects = is_process_alive(Handler) andalso
+        (element(1, Job) =:= effects orelse supervisorring_effects:count(Effects) > 0),
+    case ?HANDLER:traps_exits(Handler) of
+        true -> Server#server{closing = {stop, Reason}};
+        false when HasEffects -> Server#server{closing = {abort, Reason}, queue = queue:new()};
+        false -> abort(Reason, Server)
+    end.
+
 stop_when_saved(Reason, Server) ->
     Server#server{phase = idle, queue = queue:new(), closing = {stop, Reason}}.
 
--spec close(passivate | {system, from(), term()} | {stop, term()}, server()) -> no_return().
+-spec close(closing(), server()) -> no_return().
 close({system, From, Request}, #server{parent = Parent, debug = Debug} = Server) ->
     sys:handle_system_msg(Request, From, Parent, ?MODULE, Debug, Server);
 close(passivate, Server) ->
@@ -449,27 +635,40 @@ close(passivate, Server) ->
               due -> erased
           end,
     stop({shutdown, Why}, Server);
+close({abort, Reason}, Server) ->
+    abort(Reason, Server);
 close({stop, Reason}, Server) ->
     stop(Reason, Server).
 
 -spec stop(Reason :: term(), server()) -> no_return().
-stop(Reason, #server{handler = Handler, child = Child, load = Load} = Server) ->
-    ?HANDLER:stop(Handler, Reason),
-    Load =:= none orelse notify(server_load, Load, Server),
+stop(Reason, #server{handler = Handler, child = Child} = Server) ->
+    {Due, Rest} = take_effects(Server),
+    case ?HANDLER:stop(Handler, Reason, Due) of
+        noproc -> report_end(Server);
+        Exit ->
+            report_end(case ?LOG:is_abnormal(Exit) of true -> count(crash, Rest); false -> Rest end)
+    end,
     Reason =:= {shutdown, passivated} andalso
         supervisorring_emitter:server(passivation, #{count => 1}, Child),
     exit(Reason).
 
 %% Ends without terminate/2. The handler's names are free before a successor can start.
 -spec abort(Reason :: term(), server()) -> no_return().
-abort(Reason, #server{handler = Handler}) ->
+abort(Reason, #server{handler = Handler, child = Child} = Server) ->
+    supervisorring_tasks:log_loss(Handler, Child),
+    report_end(Server),
     Monitor = monitor(process, Handler),
     [exit(Handler, Signal) || Signal <- [Reason, kill]],
     receive {'DOWN', Monitor, _, _, _} -> exit(Reason) end.
 
+report_end(#server{child = Child, effects = Effects} = Server) ->
+    ?LOG:lost_effects(Child, supervisorring_effects:count(Effects)),
+    warn_of_held_posts(Server),
+    report_load(Server).
+
 %% @private
 -spec system_continue(pid(), [sys:dbg_opt()], server()) -> no_return().
-system_continue(_Parent, Debug, Server) -> loop(Server#server{debug = Debug}).
+system_continue(_Parent, Debug, Server) -> advance(Server#server{debug = Debug}).
 
 %% @private
 -spec system_terminate(Reason :: term(), pid(), [sys:dbg_opt()], server()) -> no_return().
@@ -479,18 +678,53 @@ system_terminate(Reason, _Parent, _Debug, #server{handler = Handler} = Server) -
 
 %% @private
 -spec system_get_state(server()) -> {ok, State :: term()}.
-system_get_state(#server{handler = Handler}) -> {ok, ?HANDLER:get_state(Handler)}.
+system_get_state(#server{handler = Handler}) -> {ok, element(1, ?HANDLER:ask(Handler, get_state))}.
 
 %% @private
 -spec system_replace_state(fun((term()) -> term()), server()) -> {ok, State :: term(), server()}.
 system_replace_state(Fun, #server{handler = Handler} = Server) ->
-    State = Fun(?HANDLER:get_state(Handler)),
-    ?HANDLER:set_state(Handler, State),
-    {ok, State, Server#server{was_replaced = true}}.
+    {State, Step} = ?HANDLER:ask(Handler, {replace_state, Fun}),
+    {ok, State, save_now(Step, Server)}.
 
 %% @private
 -spec system_code_change(server(), module(), term(), term()) -> {ok, server()}.
-system_code_change(Server, _Module, _OldVersion, _Extra) -> {ok, Server}.
+system_code_change(#server{handler = Handler} = Server, _Module, OldVersion, Extra) ->
+    {_, Step} = ?HANDLER:ask(Handler, {code_change, OldVersion, Extra}),
+    {ok, save_now(Step, Server)}.
+
+%% @private
+-spec format_status(normal, [term()]) -> [term()].
+format_status(normal, [_Dictionary, Status, Parent, Debug, #server{child = Child} = Server]) ->
+    [{header, lists:flatten(io_lib:format("Status for server ~0tp", [Child]))},
+     {data, [{"Status", Status}, {"Parent", Parent}, {"Logged events", sys:get_log(Debug)}]}
+     | element(1, ?HANDLER:ask(Server#server.handler, get_status))].
+
+%% The loop does not run while the server is suspended. A candidate of a handoff cannot write yet.
+save_now(unchanged, Server) ->
+    Server;
+save_now(Snapshot, #server{host = Host, ledger = Ledger} = Server) ->
+    case Host =:= ring andalso supervisorring_identity:own_child() of
+        {_Sup, _Id, _Candidate} ->
+            Server#server{ledger = supervisorring_ledger:activated(changed, Snapshot, Ledger),
+                          was_replaced = true};
+        _ ->
+            Changed = supervisorring_ledger:step(none, Snapshot, Ledger),
+            await_write(write(Server#server{ledger = Changed}))
+    end.
+
+%% A failed write has to end the server by a signal, since `sys' catches an exit.
+await_write(#server{write = Write} = Server) ->
+    try
+        receive
+            {Write, _} = Answer -> written(Answer, Server);
+            {'DOWN', Write, _, _, _} = Down -> written(Down, Server)
+        end
+    catch
+        exit:Reason -> process_flag(trap_exit, false), exit(self(), Reason), exit(Reason)
+    end.
+
+timer_ms(#server{host = ring}) -> wall_ms();
+timer_ms(#server{host = {test, Table, _}}) -> supervisorring_test_server:now_ms(Table).
 
 now_us() -> erlang:monotonic_time(microsecond).
 

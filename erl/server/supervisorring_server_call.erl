@@ -5,7 +5,7 @@
 %% forget it at once. Any other is remembered until it has expired.
 -module(supervisorring_server_call).
 
--export([call/4, unwrap/1]).
+-export([call/4, unwrap/1, callers/1]).
 
 -define(FIRST_PAUSE_MS, 1).
 
@@ -16,6 +16,8 @@
                keep :: supervisorring_requests:time(),
                save :: boolean(),
                is_alone :: boolean(),
+               %% Where the receipt of an inner call goes: a C++ server gets it with the reply.
+               receipt = none :: none | context | reply,
                blocked :: [supervisorring:child_name()],
                request :: term(),
                timeout :: non_neg_integer(),
@@ -67,7 +69,7 @@ new_call(Sup, Id, Request, Timeout, Options) ->
     Expires = Now + Timeout + ?CLOCK_SKEW_MS,
     Blocked = case Options of
                   #{'$inner' := {_, _, OfCppServer}} -> OfCppServer;
-                  #{} -> supervisorring_handler:blocked()
+                  #{} -> supervisorring_context:blocked()
               end,
     check_id(Id),
     check_cycle(Blocked, {Sup, Id}),
@@ -76,17 +78,20 @@ new_call(Sup, Id, Request, Timeout, Options) ->
                  blocked = Blocked, timeout = Timeout, until = now_ms() + Timeout},
     case Options of
         #{idempotency_key := Key} when Key =/= nil ->
+            supervisorring_context:keyed_call(Expires),
             Call#call{key = {key, Key}, save = true, is_alone = false,
                       keep = max(Expires, Now + maps:get(keep_key, Options, ?KEEP_KEY_MS))};
-        #{'$inner' := {Key, Keep, _}} -> inner({Key, Keep}, Call);
-        #{} -> inner(supervisorring_handler:inner_call({Sup, Id}, Expires), Call)
+        #{'$inner' := {Key, Keep, _}} -> inner({Key, Keep}, reply, Call);
+        #{} -> inner(supervisorring_context:inner_call({Sup, Id}, Expires), context, Call)
     end.
 
 %% A call inside a handler is remembered for as long as that handler can be repeated.
-inner(none, Call) ->
+inner(none, _Receipt, Call) ->
     Call;
-inner({Key, Keep}, #call{expires = Expires} = Call) ->
-    Call#call{key = Key, keep = max(Keep, Expires), is_alone = Keep =:= 0}.
+inner({Key, 0}, _Receipt, Call) ->
+    Call#call{key = Key};
+inner({Key, Keep}, Receipt, #call{expires = Expires} = Call) ->
+    Call#call{key = Key, keep = max(Keep, Expires), receipt = Receipt}.
 
 check_id(Id) ->
     case supervisorring_key:check_id(Id) of
@@ -98,8 +103,16 @@ check_cycle([Target | _] = Cycle, Target) -> fail({call_cycle, Cycle ++ [Target]
 check_cycle([_ | Blocked], Target) -> check_cycle(Blocked, Target);
 check_cycle([], _Target) -> ok.
 
-wrap([], Call) -> Call;
-wrap(Blocked, Call) -> {'$request', {'$blocked', Blocked}, 0, 0, false, Call}.
+wrap(Blocked, Call) ->
+    case tl(supervisorring_callers:own()) of
+        [] when Blocked =:= [] -> Call;
+        Callers -> {'$request', {'$blocked', Blocked}, 0, 0, Callers, Call}
+    end.
+
+%% Returns the `$callers' of the process that has made the call.
+-spec callers(Message :: term()) -> [term()].
+callers({'$request', {'$blocked', _}, _, _, [_ | _] = Callers, _}) -> Callers;
+callers(_Call) -> [].
 
 %% Returns the servers that wait for a call, and the call itself.
 -spec unwrap(Message :: term()) -> {[supervisorring:child_name()], Call :: term()}.
@@ -118,6 +131,8 @@ attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
                 true -> attempt(restamp(max(Now, Horizon), Call));
                 false -> result(Result)
             end;
+        {'$served', Holder, Result} when is_pid(Holder), Call#call.receipt =/= none ->
+            with_receipt(Call#call.receipt, {Holder, Key, Keep, Call#call.is_alone}, Result);
         {'$served', Holder, Result} ->
             is_pid(Holder) andalso Call#call.is_alone andalso
                 erlang:send(Holder, {'$forget', Key}, [noconnect]),
@@ -152,6 +167,12 @@ is_final(Reason, _Call) -> Reason =:= too_many_waiting_calls orelse Reason =:= c
 
 without_wrapper({not_started, Reason}) -> Reason;
 without_wrapper(Reason) -> Reason.
+
+with_receipt(context, Receipt, Result) ->
+    supervisorring_context:inner_reply(Receipt),
+    result(Result);
+with_receipt(reply, Receipt, Result) ->
+    {'$receipt', Receipt, result(Result)}.
 
 result({ok, Reply}) -> Reply;
 result({failed, Reason}) -> fail(Reason).

@@ -1,116 +1,130 @@
-%% Runs a server on demand for 'Elixir.Supervisorring.Test', without a ring or a store. It stands in
-%% for supervisorring_server in front of the real handler, keeps what that tells, and fires its
-%% timers by a clock that only advance/2 moves. It ends when a callback crashes or stops.
+%% Stands in for the store and the dispatcher of a server that 'Elixir.Supervisorring.Test' runs.
+%% The server itself is the real one. Its writes go to the table of supervisorring_test_store, and
+%% its timers follow a clock that only advance/2 moves.
 -module(supervisorring_test_server).
--behaviour(gen_server).
 
--export([start_link/3, told/1, timers/1, advance/2]).
--export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
+-export([restore/2, commit/3, now_ms/1]).
+-export([await_writes/1, told/1, timers/1, advance/2]).
 
 -type told() :: {supervisorring:sup(), supervisorring:id(), Message :: term()}.
 -type timer() :: {Name :: term(), Message :: term(), MsLeft :: non_neg_integer()}.
 -export_type([told/0, timer/0]).
 
--record(test, {module :: module(),
-               child :: supervisorring:child_name(),
-               handler :: pid() | undefined,
-               now :: supervisorring_requests:time(),
-               told = [] :: [told()],
-               timers = #{} :: #{term() => {At :: integer(), Every :: integer(), term()}}}).
+-record(row, {due :: integer(), number :: integer(), key :: term(), id :: term(), body :: tuple()}).
 
--define(HANDLER, supervisorring_handler).
+-define(REQUEST_MS, 60000).
 
--spec start_link(module(), supervisorring:child_name(), Restored :: [term()]) ->
-          gen_server:start_ret().
-start_link(Module, Child, Restored) ->
-    gen_server:start_link(?MODULE, {Module, Child, Restored}, []).
+%% For the server
+
+-spec restore(ets:table(), module()) -> [] | {Record :: binary(), []}.
+restore(Table, Module) ->
+    _ = code:ensure_loaded(Module),
+    supervisorring_test_store:share(Table),
+    true = ets:insert(Table, {now, supervisorring_time:now_ms()}),
+    case ets:lookup(Table, {part, []}) of
+        [] -> [];
+        [{_, Saved}] ->
+            Version = supervisorring_saved_state:version(Module),
+            {term_to_binary({'$server', 1, Version, Saved, 0, #{}}), []}
+    end.
+
+%% Sends {Request, Result} to the caller.
+-spec commit(ets:table(), Record :: binary(), supervisorring_checkpoint:edits()) ->
+          Request :: reference().
+commit(Table, Record, Edits) ->
+    Request = make_ref(),
+    self() ! {Request, case ets:lookup_element(Table, result, 2) of
+                           ok -> write(Table, Record, Edits);
+                           Error -> Error
+                       end},
+    Request.
+
+write(Table, Record, {Erase, Put}) ->
+    true = case supervisorring_ledger:load({Record, []}) of
+               {initial, _} -> ets:delete(Table, {part, []});
+               {{_Version, Saved}, _} -> ets:insert(Table, {{part, []}, Saved})
+           end,
+    true = ets:insert(Table, [{{row, Name}, Due, Bytes} || {Name, Due, Bytes} <- Put]),
+    lists:foreach(fun(Name) -> ets:delete(Table, {row, Name}) end, Erase).
+
+%% The message table adds a millisecond, since it takes the time for rounded down.
+-spec now_ms(ets:table()) -> supervisorring_requests:time().
+now_ms(Table) -> clock(Table) - 1.
+
+clock(Table) -> ets:lookup_element(Table, now, 2).
+
+%% For the test
+
+%% Returns when a server has handled and saved what was sent to it, or has ended.
+-spec await_writes(pid()) -> ok.
+await_writes(Pid) ->
+    try ets:member(supervisorring_test_store:table(Pid), now) andalso sys:statistics(Pid, get) of
+        _ -> ok
+    catch
+        exit:{Reason, _} when Reason =/= timeout -> ok
+    end.
 
 -spec told(pid()) -> [told()].
-told(Pid) -> gen_server:call(Pid, {?MODULE, told}).
+told(Pid) ->
+    Rows = lists:keysort(#row.number, rows(Pid, message)),
+    case Rows =/= [] andalso is_process_alive(Pid) of
+        true -> dispatch(Pid, always, [{erase, N, Id} || #row{number = N, id = Id} <- Rows], []);
+        false -> ok
+    end,
+    [{Sup, Id, binary_to_term(element(1, Body))} || #row{key = {Sup, Id}, body = Body} <- Rows].
 
 -spec timers(pid()) -> [timer()].
-timers(Pid) -> gen_server:call(Pid, {?MODULE, timers}).
+timers(Pid) ->
+    Now = clock(supervisorring_test_store:table(Pid)),
+    [{Name, binary_to_term(element(2, Body)), max(0, Due - Now)}
+     || #row{due = Due, key = Name, body = Body} <- rows(Pid, timer)].
 
 -spec advance(pid(), Ms :: non_neg_integer()) -> ok.
 advance(Pid, Ms) when is_integer(Ms), Ms >= 0 ->
-    gen_server:call(Pid, {?MODULE, {advance, Ms}}, infinity).
+    Table = supervisorring_test_store:table(Pid),
+    await_writes(Pid),
+    Pid ! {supervisorring_server, held_posts},
+    fire_until(clock(Table) + Ms, Pid, Table).
 
--spec init({module(), supervisorring:child_name(), [term()]}) -> {ok, #test{}}.
-init({Module, Child, Restored}) ->
-    _ = code:ensure_loaded(Module),
-    Start = case Restored of
-                [] -> initial;
-                [State] -> {?HANDLER:version(Module), State}
-            end,
-    {ok, activate(Start, #test{module = Module, child = Child, now = os:system_time(millisecond)})}.
-
--spec handle_call(term(), gen_server:from(), #test{}) ->
-          {reply, term(), #test{}} | {noreply, #test{}}.
-handle_call({?MODULE, told}, _From, #test{told = Told} = Test) ->
-    {reply, lists:reverse(Told), Test#test{told = []}};
-handle_call({?MODULE, timers}, _From, #test{now = Now} = Test) ->
-    {reply, [{Name, Message, At - Now} || {Name, {At, _, Message}} <- by_time(Test)], Test};
-handle_call({?MODULE, {advance, Ms}}, _From, #test{now = Now} = Test) ->
-    {reply, ok, fire_until(Now + Ms, Test)};
-handle_call(Request, From, Test) ->
-    {noreply, run({call, From, Request}, From, Test)}.
-
--spec handle_cast(term(), #test{}) -> {noreply, #test{}}.
-handle_cast(Request, Test) -> {noreply, run({cast, Request}, none, Test)}.
-
--spec handle_info(term(), #test{}) -> {noreply, #test{}}.
-handle_info({?HANDLER, Handler, Event}, #test{handler = Handler} = Test) ->
-    {noreply, run(case Event of timed_out -> {info, timeout}; _ -> Event end, none, Test)};
-handle_info({?HANDLER, _Deleted, _Event}, Test) -> {noreply, Test};
-handle_info(Message, Test) -> {noreply, run({info, Message}, none, Test)}.
-
-by_time(#test{timers = Timers}) -> lists:keysort(2, maps:to_list(Timers)).
-
-fire_until(Until, #test{timers = Timers} = Test) ->
-    case by_time(Test) of
-        [{Name, {At, Every, Message}} | _] when At =< Until ->
-            Left = case Every of
-                       0 -> maps:remove(Name, Timers);
-                       _ -> Timers#{Name := {At + Every, Every, Message}}
-                   end,
-            fire_until(Until, run({info, Message}, none, Test#test{now = At, timers = Left}));
-        _ -> Test#test{now = Until}
+fire_until(Until, Pid, Table) ->
+    Timers = rows(Pid, timer),
+    case is_process_alive(Pid) andalso Timers of
+        [#row{due = Due} = Timer | _] when Due =< Until ->
+            true = ets:insert(Table, {now, max(Due, clock(Table))}),
+            fire(Timer, clock(Table), Pid),
+            fire_until(Until, Pid, Table);
+        _ ->
+            true = ets:insert(Table, {now, Until}),
+            ok
     end.
 
-activate(Start, #test{module = Module, child = Child} = Test) ->
-    await(none, Test#test{handler = ?HANDLER:start_link(Module, Child, Start)}).
-
-run(Job, From, #test{handler = Handler} = Test) ->
-    ?HANDLER:run(Handler, Job),
-    await(From, Test).
-
-await(From, #test{handler = Handler} = Test) ->
-    receive
-        {?HANDLER, Handler, {post, Alias, Post}} ->
-            Alias ! {Alias, ok},
-            await(From, post(Post, Test));
-        {?HANDLER, Handler, {activation_posts, Posts}} ->
-            await(From, lists:foldl(fun post/2, Test, Posts));
-        {?HANDLER, Handler, {activated, _, _, Next}} -> next(Next, Test);
-        {?HANDLER, Handler, {step, _, Replies, Next}} ->
-            [gen_server:reply(From, Reply) || Reply <- Replies],
-            next(Next, Test);
-        {?HANDLER, Handler, skipped} -> Test
+fire(#row{number = Number, id = Id, body = Body}, Now, Pid) ->
+    Operation = case element(4, Body) of
+                    0 -> {erase, Number, Id};
+                    Every -> {update, Number, Id, Now + Every, setelement(3, Body, Now + Every)}
+                end,
+    case dispatch(Pid, {has, Number, Id}, [Operation], {element(1, Body), element(2, Body)}) of
+        {postponed, Ms} ->
+            dispatch(Pid, always, [{update, Number, Id, Now + max(Ms, 1), Body}], []);
+        Answer -> Answer
     end.
 
-next(idle, Test) -> Test;
-next(continue, Test) -> await(none, Test);
-next(deleted, Test) -> stop({shutdown, deleted}, Test), activate(initial, Test#test{timers = #{}});
-next({stop, Reason}, Test) -> stop(Reason, Test), exit(Reason).
+%% Returns the rows of that kind, the next one first. docs/internals/messages.md has their format.
+rows(Pid, Kind) ->
+    await_writes(Pid),
+    Stored = ets:match(supervisorring_test_store:table(Pid), {{row, '$1'}, '$2', '$3'}),
+    lists:sort([#row{due = Due, number = Number, key = Key, body = Body,
+                     id = {element(1, Id), element(2, Id)}}
+                || [<<_, Number:64>>, Due, Bytes] <- Stored,
+                   {_, {Each, Key}, Id, Body} <- [binary_to_term(Bytes)], Each =:= Kind]).
 
-stop(Reason, #test{handler = Handler}) ->
-    unlink(Handler),
-    ?HANDLER:stop(Handler, Reason).
-
-post({tell, {Sup, Id}, Bytes, _Notes}, #test{told = Told} = Test) ->
-    Test#test{told = [{Sup, Id, binary_to_term(Bytes)} | Told]};
-post({schedule, Name, Bytes, First, Every, _Notes}, #test{now = Now, timers = Timers} = Test) ->
-    At = case First of {at, Time} -> max(Time, Now); {'after', Ms} -> Now + Ms end,
-    Test#test{timers = Timers#{Name => {At, Every, binary_to_term(Bytes)}}};
-post({cancel, Name}, #test{timers = Timers} = Test) ->
-    Test#test{timers = maps:remove(Name, Timers)}.
+dispatch(Pid, Guard, Operations, Job) ->
+    Key = make_ref(),
+    Until = supervisorring_time:now_ms() + ?REQUEST_MS,
+    Request = {'$request', Key, Until, Until, false, {'$messages', Guard, Operations, Job}},
+    {'$served', _, Result} = gen_server:call(Pid, Request, infinity),
+    Pid ! {'$forget', Key},
+    case Result of
+        {ok, Answer} -> Answer;
+        {failed, Reason} -> exit({Reason, {'Elixir.Supervisorring.Test', advance, [Pid]}})
+    end.

@@ -6,7 +6,8 @@
 
 all() ->
     [every_export_has_a_spec, the_users_modules_are_documented,
-     elixirs_module_has_all_functions].
+     elixirs_module_has_all_functions, each_function_has_one_signature,
+     both_server_modules_have_the_same_callbacks].
 
 every_export_has_a_spec(_Config) ->
     Missing = [{Module, Function}
@@ -28,6 +29,20 @@ elixirs_module_has_all_functions(_Config) ->
     InElixir = [maps:get(F, Renamed, F) || F <- exports('Elixir.Supervisorring')],
     ?assertEqual([], exports(supervisorring) -- (InElixir ++ OfClients)).
 
+%% IEx printed a line for each argument. EDoc calls an argument X1 or Arg1 if it finds no name.
+each_function_has_one_signature(_Config) ->
+    ?assertEqual([], [{Module, Signatures}
+                      || Module <- users_modules(),
+                         {ok, {docs_v1, _, _, _, _, _, Entries}} <- [code:get_doc(Module)],
+                         {{function, _, _}, _, Signatures, #{}, _} <- Entries,
+                         length(Signatures) =/= 1 orelse
+                             re:run(Signatures, "[( ](x|arg)\\d", [caseless]) =/= nomatch]).
+
+both_server_modules_have_the_same_callbacks(_Config) ->
+    [?assertEqual(supervisorring_server:behaviour_info(Which),
+                  'Elixir.Supervisorring.Server':behaviour_info(Which))
+     || Which <- [callbacks, optional_callbacks]].
+
 users_modules() ->
     _ = application:load(supervisorring),
     [supervisorring, dyn_child_handler, supervisorring_ring, 'Elixir.Supervisorring',
@@ -42,7 +57,16 @@ undocumented(Module) ->
     {ok, {docs_v1, _, _, _, OfModule, _, Entries}} = code:get_doc(Module),
     [Module || not is_map(OfModule)]
         ++ [{Module, Name, Arity} || {{function, Name, Arity}, _, _, none, _} <- Entries,
-                                     lists:member({Name, Arity}, exports(Module))].
+                                     lists:member({Name, Arity}, exports(Module))]
+        ++ [{Module, Key} || {{Kind, Name, Arity} = Key, _, _, none, _} <- Entries,
+                             Kind =:= callback orelse
+                                 Kind =:= type andalso lists:member({Name, Arity}, types(Module))].
+
+types(Module) -> lists:append([Types || {attribute, _, export_type, Types} <- forms(Module)]).
+
+forms(Module) ->
+    {ok, {_, [{abstract_code, {_, Forms}}]}} = beam_lib:chunks(code:which(Module), [abstract_code]),
+    Forms.
 
 modules() ->
     _ = application:load(supervisorring),
@@ -53,8 +77,7 @@ exports(Module) ->
     Module:module_info(exports) -- [{module_info, 0}, {module_info, 1}, {behaviour_info, 1}].
 
 specs(Module) ->
-    {ok, {_, [{abstract_code, {_, Forms}}]}} = beam_lib:chunks(code:which(Module), [abstract_code]),
     [case Name of
          {_, Function, Arity} -> {Function, Arity};
          Function -> Function
-     end || {attribute, _, spec, {Name, _}} <- Forms].
+     end || {attribute, _, spec, {Name, _}} <- forms(Module)].

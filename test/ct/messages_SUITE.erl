@@ -98,6 +98,8 @@ an_activation_posts_with_the_first_write(Config) ->
          run(Id, [{cancel, b}, {tell, Target, [{digit, 2}]}]),
          await_count(Target, 12),
          0 = supervisorring:call(Sup, Confirmed, {run, []}, [{consistent, true}, {timeout, 30000}]),
+         ?assertEqual([], list(Confirmed)),
+         run(Confirmed, [{add, 1}]),
          await_count(Target, 121),
          ?assertEqual([[a], [a, b]], [timer_names(Id), timer_names(Confirmed)]),
          run(Id, [delete]),

@@ -47,7 +47,12 @@ defmodule ScriptedServer do
   defp effect(:answer, state), do: GenServer.reply(state.from, state.count)
   defp effect(:delete, %{id: id}), do: :ok = Supervisorring.remove_child(elem(id, 0), id)
   defp effect({:expect, count}, %{count: count}), do: :ok
+  defp effect(:passivate, %{id: id}), do: :ok = Supervisorring.terminate_child(elem(id, 0), id)
+  defp effect(:checkpoint, state), do: :ok = Supervisorring.checkpoint(state)
   defp effect({:cancel, name}, _), do: Supervisorring.Server.cancel(name)
+
+  defp effect({:after_save, to, message}, _),
+    do: Supervisorring.Server.after_save(fn -> send(to, message) end)
 
   defp effect({:tell, {supervisor, _} = id, steps}, _),
     do: Supervisorring.Server.tell(supervisor, id, {:run, steps})

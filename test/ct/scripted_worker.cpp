@@ -97,6 +97,10 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
                       list({tuple(atom("add"), integer(1)), tuple(step[0], id_)})));
     if (step.is_atom("kill_node")) std::abort();
     if (step.is_tagged("cancel", 2)) durable::cancel(step[1]);
+    if (step.is_tagged("after_save", 3))
+      durable::after_save([this, step] { process().send(step[1], step[2]); });
+    if (step.is_atom("passivate")) process().terminate_child(id_[0], id_, [](const Answer&) {});
+    if (step.is_atom("checkpoint")) checkpoint();
     if (step.is_tagged("link", 2)) process().link(step[1]);
     if (step.is_atom("raise")) throw std::runtime_error("asked");
     if (step.is_atom("exit")) throw Exit{tuple(atom("shutdown"), atom("asked"))};

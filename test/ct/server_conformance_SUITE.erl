@@ -108,7 +108,8 @@ replies_move_to_side_rows_and_expire(Config) ->
         Add = fun(Key) -> keyed(Id, {run, [{add, 1}]}, Key) end,
         Replies = in_parallel(60, Add),
         Large = keyed(Id, {large, 1500000}, large),
-        ?assertMatch({Record, Rows} when byte_size(Record) < 100 andalso length(Rows) =:= 61,
+        %% One more row has the digests of the requests.
+        ?assertMatch({Record, Rows} when byte_size(Record) < 100 andalso length(Rows) =:= 62,
                      stored(Id)),
         kill(Id),
         ?assertEqual(Replies, in_parallel(60, Add)),

@@ -201,6 +201,12 @@ void Composition::Impl::define_functions() {
   define_cluster_requests(node, all.views, nano_ring, all.merge.states());
   define_clear(node, all.settings, all.ring, all.views, all.connected, all.stores);
   node.define_function(
+      "supervisorring", "has_class", 1,
+      [&workers = all.workers](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
+        done(Term::boolean(arguments[0].is_atom() && workers.has(arguments[0].atom_name())));
+      },
+      Callers::operators);
+  node.define_function(
       "supervisorring", "join_connected", 0,
       [this](ProcessContext& context, std::vector<Term>, RpcDone done) {
         done(supervision.state()->connected.join(context));

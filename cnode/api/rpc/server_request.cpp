@@ -130,6 +130,13 @@ ServerRequest::Verdict ServerRequest::read(ProcessContext& context, const CallRe
   }
   if (value[1].is_pid() && sent_ == 1 && keep_ == WallMs{})
     context.send(value[1], tuple(atom("$forget"), key_));
+  // The calling server acknowledges it together with its outer call (inner_replies.h).
+  if (value[1].is_pid() && server::is_inner(key_) && keep_ != WallMs{} &&
+      value[2][0].is_atom("ok")) {
+    const Term receipt =
+        tuple(value[1], key_, to_term(std::max(expires_, keep_)), Term::boolean(sent_ == 1));
+    return {Kind::reply, tuple(atom("$receipt"), receipt, value[2][1])};
+  }
   return {value[2][0].is_atom("ok") ? Kind::reply : Kind::failure, value[2][1]};
 }
 

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <limits>
 #include <optional>
 
@@ -10,6 +11,12 @@
 #include "supervisorring/term.h"
 
 namespace supervisorring::durable {
+
+// Runs the function in the server once the state that the running handler leaves is saved. Such
+// functions run in their order and at most once, and none runs if its handler or the write fails.
+// It may capture `this` to send messages. Later handlers may have run, so capture values instead of
+// using the state.
+void after_save(std::function<void()> effect);
 
 // With `every` and one of the others, the latter is the first time. Each can be up to 2^48 ms, as
 // in Erlang. A system_clock::time_point ends in 2262, so use sys_seconds for a later `at`.

@@ -13,12 +13,24 @@
 
 #include <memory>
 #include <optional>
+#include <string>
 #include <type_traits>
 #include <vector>
 
 #include "supervisorring/worker.h"
 
 namespace supervisorring {
+
+// With this argument, the worker runs as a server on demand does in a ring: a bad request fails
+// alone, and a new object goes on from the last good state.
+struct AsServer {
+  explicit AsServer(Term own_id = {}) : id(std::move(own_id)) {}
+
+  Term id;
+  Term supervisor = atom("test");
+  std::optional<Term> saved;  // the state that it finds, as saved() returns it
+  std::int64_t version = 1;   // of that state
+};
 
 // TestWorker without its type.
 class TestWorkerBase {
@@ -36,6 +48,7 @@ class TestWorkerBase {
   };
 
   TestWorkerBase(GenServerFactory make, const Term& argument);
+  TestWorkerBase(GenServerFactory make, const AsServer&);
   ~TestWorkerBase();
   TestWorkerBase(const TestWorkerBase&) = delete;
   TestWorkerBase& operator=(const TestWorkerBase&) = delete;
@@ -58,6 +71,13 @@ class TestWorkerBase {
   std::vector<Message> sent();
   std::vector<Request> asked();
   void answer(const Request& request, const Answer& answer);
+  // Returns the lines that it has logged since the last call.
+  std::vector<std::string> logged();
+
+  // These are for a server. The first returns the From and the reason of each call that has failed
+  // since the last time.
+  std::vector<Message> failed();
+  std::optional<Term> saved() const;
 
  private:
   struct Impl;
@@ -68,6 +88,7 @@ template <class T>
 class TestWorker : public TestWorkerBase {
  public:
   explicit TestWorker(const Term& argument = {}) : TestWorkerBase(factory(), argument) {}
+  explicit TestWorker(const AsServer& server) : TestWorkerBase(factory(), server) {}
 
  private:
   static GenServerFactory factory() {

@@ -241,6 +241,7 @@ Strand::Next ChildStrand::run_turn() {
     save_checkpoint();
   }
   if (state_ == State::ended && (object_ || server_)) {
+    if (server_) server_->drop_effects();
     destroy_object();  // outside of its callbacks, and before the node hears of the end
     released_.store(true, std::memory_order_release);
   }
@@ -457,6 +458,7 @@ void ChildStrand::dispatch(ChildEvent& event) {
     case Event::unfreeze: return handle_unfreeze();
     case Event::crash: return crash(event.term);
     case Event::abort: return end(event.term, CallTerminate::yes);
+    case Event::saved: return run_effects(event.number);
     case Event::release: return handle_release(event.term);
     case Event::conflict: return handle_conflict(event.term);
   }
@@ -487,7 +489,8 @@ void ChildStrand::handle_init() {
       return end(atom("normal"), CallTerminate::no);
     }
     if (identity_.is_server)
-      server_ = std::make_unique<ServerLayer>(*this, std::exchange(work().posts, {}));
+      server_ = std::make_unique<ServerLayer>(*this, std::exchange(work().posts, {}),
+                                              std::exchange(work().effects, {}));
     if (server_ && !identity_.held) server_->activate(*object_, Term()), report_server();
     else if (!identity_.held) activate_in_test();
     state_ = identity_.held ? State::held : State::running;
@@ -626,6 +629,7 @@ void ChildStrand::handle_conflict(const Term& state) {
 void ChildStrand::handle_message(const Term& message, WallMs deadline) {
   if (message.is_tagged("$gen_call", 3) && message[1].is_tuple(2))
     return handle_call(message, deadline);
+  if (server_) server_->set_message(message);
   if (server_ && message.is_tagged("$gen_cast", 2)) {
     if (message[1].is_atom("$passivate"))
       return server_->stop(tuple(atom("shutdown"), atom("passivated")));
@@ -701,7 +705,7 @@ void ChildStrand::note_deferred(const Term& from, std::size_t first_action) {
 
 void ChildStrand::react(GenServer::Reaction reaction) {
   auto* const stop = std::get_if<GenServer::Stop>(&reaction);
-  if (stop && server_) server_->stop(std::move(stop->reason));
+  if (stop && server_) server_->handler_stops(std::move(stop->reason));
   else if (stop) end(std::move(stop->reason), CallTerminate::yes);
 }
 
@@ -711,6 +715,7 @@ void ChildStrand::handle_timer(std::uint64_t number) {
   const PendingTimer fired = std::move(timer->second);
   work().timers.erase(timer);
   if (fired.to) return act({Action::send, *fired.to, fired.message});
+  if (server_) server_->set_message(fired.message);
   guarded("handle_info", [&] { react(object_->handle_info(fired.message)); });
 }
 
@@ -730,6 +735,7 @@ void ChildStrand::handle_answer(std::uint64_t number, bool ok, const Term& value
 void ChildStrand::end(Term reason, CallTerminate call_terminate,
                       std::optional<ChildAction> last_reply) {
   if (state_ == State::ended) return;
+  const bool is_starting = state_ < State::running || unanswered_ != Unanswered::nothing;
   state_ = State::ended;
   if (unanswered_ == Unanswered::init) act({Action::init_done, {}, tuple(atom("error"), reason)});
   unanswered_ = Unanswered::nothing;
@@ -743,6 +749,7 @@ void ChildStrand::end(Term reason, CallTerminate call_terminate,
       object_->terminate(reason);
     } catch (...) { reason = reason_of_exception(); }
   }
+  if (identity_.is_server) log_end_of_server(reason, is_starting);
   if (last_reply) act(std::move(*last_reply));
   act({Action::end, {}, std::move(reason)});
 }
@@ -828,6 +835,14 @@ std::string ChildStrand::log_prefix() const {
   return text + " (" + to_text(worker_.module) + ")";
 }
 
+std::string ChildStrand::server_name() const {
+  return "server " + to_text(child().id, 200) + " of " + to_text(child().supervisor, 100);
+}
+
+void ChildStrand::log(GenServer::Severity severity, const std::string& text) {
+  act({Action::log, {}, binary(text), static_cast<std::uint64_t>(severity)});
+}
+
 std::vector<std::pair<LogLevel, std::string>> ChildStrand::unlogged_lines() const {
   std::vector<std::pair<LogLevel, std::string>> lines;
   if (!work_) return lines;
@@ -843,9 +858,11 @@ std::vector<std::pair<LogLevel, std::string>> ChildStrand::unlogged_lines() cons
 void ChildStrand::serve(const GenServer::From& from, const Term& request, WallMs deadline) {
   const std::optional<Term> admitted = server_->begin_call(from.term, request, deadline);
   if (!admitted) return;
+  server_->set_message(*admitted);
   if (is_from_dispatcher(request)) {
     const Term job = server_->serve_dispatcher(*admitted);
     if (job.is_nil()) return;
+    server_->set_message(job[1]);
     return react(job[0].is_atom("cast") ? object_->handle_cast(job[1])
                                         : object_->handle_info(job[1]));
   }
@@ -854,7 +871,7 @@ void ChildStrand::serve(const GenServer::From& from, const Term& request, WallMs
     server_->reply(from.term, std::move(reply->value));
   } else if (auto* stop = std::get_if<GenServer::Stop>(&reaction)) {
     if (stop->reply) server_->reply(from.term, std::move(*stop->reply));
-    server_->stop(std::move(stop->reason));
+    server_->handler_stops(std::move(stop->reason));
   }
 }
 
@@ -873,7 +890,56 @@ bool ChildStrand::post(const Term& operation) {
   return true;
 }
 
-// A TestWorker has no ServerLayer.
+void ChildStrand::after_save(std::function<void()> effect) {
+  if (home_->on_post) when_done([effect = std::move(effect)](const Answer&) { effect(); })({});
+  else if (server_ && server_->may_post()) server_->after_save(std::move(effect));
+  else if (identity_.is_server && state_ == State::fresh)
+    work().effects.push_back({{}, std::move(effect)});
+  else throw std::logic_error("after_save needs a handler of a server on demand");
+}
+
+// The step of an effect is saved, so its failure undoes nothing and spares the others.
+void ChildStrand::run_effects(std::uint64_t count) {
+  server_->run_effects(count, [this](const AfterSave& effect) {
+    const std::uint64_t first_request = next_number_;
+    if (const auto failure = try_callback("after_save", effect.run)) {
+      log_crash(*failure, atom("after_save"));
+      server_->count_crash();
+    }
+    auto& continuations = work().continuations;
+    if (effect.replaced)
+      continuations.erase(continuations.lower_bound(first_request), continuations.end());
+  });
+  report_server();
+}
+
+void ChildStrand::log_crash(const Term& reason, const Term& message) {
+  if (is_abnormal_stop(reason))
+    log(GenServer::Severity::error, server_name() + " has crashed: " + to_text(reason, 500) +
+                                        ". Last message: " + to_text(message, 500));
+}
+
+void ChildStrand::log_lost_requests() {
+  if (const std::size_t count = work().continuations.size(); count > 0)
+    log(GenServer::Severity::warning,
+        server_name() + " loses its running tasks: nothing awaits the results of " +
+            std::to_string(count) + " any more");
+}
+
+// A server without an object has logged its crash, and a state that it refuses is none.
+void ChildStrand::log_end_of_server(const Term& reason, bool is_starting) {
+  log_lost_requests();
+  if (server_ && server_->waiting_effects() > 0)
+    log(GenServer::Severity::warning, server_name() + " ends before " +
+                                          std::to_string(server_->waiting_effects()) +
+                                          " after_save functions have run");
+  if (!is_abnormal_stop(reason) || reason.is_tagged("bad_state", 2) || (server_ && !object_))
+    return;
+  log_crash(reason, is_starting || !server_ ? atom("activation") : server_->message());
+  act({Action::server_report, {}, list({tuple(atom("crashed")), tuple(atom("ends"))})});
+}
+
+// A TestWorker has a ServerLayer only with AsServer.
 void ChildStrand::activate_in_test() {
   if (!home_->on_post) return;
   if (auto* const activated = dynamic_cast<Activated*>(object_.get())) activated->activate();
@@ -889,10 +955,8 @@ void ChildStrand::finish_server_job() {
 }
 
 void ChildStrand::recover_server(const Term& reason) {
-  act({ChildAction::Kind::log,
-       {},
-       binary("crashed: " + to_text(reason, 500)),
-       static_cast<std::uint64_t>(GenServer::Severity::error)});
+  log_crash(reason, server_->message());
+  log_lost_requests();
   if (server_->crashed(reason)) {
     replace_server_object(reason);
   } else {
@@ -906,11 +970,13 @@ void ChildStrand::recover_server(const Term& reason) {
 void ChildStrand::discard_server_object(const Term& reason) {
   server_->close_posts();
   cancel_streams(reason);
-  (void)try_callback("terminate", [&] {
+  const auto failure = try_callback("terminate", [&] {
     if (actor() != nullptr) actor()->cancel();
     if (object_) object_->terminate(reason);
   });
+  if (failure) log_crash(*failure, atom("terminate"));
   work().continuations.clear();
+  server_->keep_for_effects(object_);
   destroy_object();
   while (!work_->timers.empty()) cancel_timer({work_->timers.begin()->first});
   work_->monitors.clear();
@@ -927,13 +993,15 @@ void ChildStrand::replace_server_object(const Term& reason) {
     server_->reactivate(*object_);
   });
   if (!failure) return;
+  log_crash(*failure, atom("activation"));
+  server_->count_crash();
   work().continuations.clear();
   destroy_object();
   server_->give_up(*failure);
 }
 
 void ChildStrand::report_server() {
-  act({ChildAction::Kind::server_report, {}, server_->take_report()});
+  act({ChildAction::Kind::server_report, Term::boolean(is_idle_server()), server_->take_report()});
 }
 
 // The next handler may take long, and the replies of earlier ones must not wait for it.

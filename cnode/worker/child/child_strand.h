@@ -56,6 +56,7 @@ struct ChildEvent {
     unfreeze,
     crash,     // term: the reason. A link of a server on demand has broken
     abort,     // term: the reason. Its front has it end, whatever waits
+    saved,     // number: how many functions of after_save() are due
     release,   // term: {State} or []
     conflict,  // term: {State}, of another copy that ends
   };
@@ -96,7 +97,8 @@ struct ChildAction {
     join,           // term: the membership (memberships.h), number: the request
     leave,          // term: the membership
     flushed,        // number: the request. term: true for an idle server on demand
-    server_report,  // term: see server_layer.h. number: a request that waits for the write, or 0
+    server_report,  // term: see server_layer.h. number: a request that waits for the write, or 0.
+                    // to: true if the server is idle, as in `flushed`
     end,            // term: the exit reason
   };
   Kind kind;
@@ -199,6 +201,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   // Names the module, the class, the callback, the id and the supervisor.
   std::string describe(const char* callback) const;
   std::string log_prefix() const;
+  std::string server_name() const;
   // Returns what the child has logged in this turn. REQUIRES: its thread stands still.
   std::vector<std::pair<LogLevel, std::string>> unlogged_lines() const;
 
@@ -227,6 +230,8 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void note_handler(bool only_reads, bool is_coroutine);
   // Takes an operation of supervisorring/durable.h. Returns false if the backlog is full.
   bool post(const Term& operation);
+  void after_save(std::function<void()> effect);
+  void log(GenServer::Severity, const std::string& text);
   ChildAction take_checkpoint();  // calls save_state()
   void request(ChildAction action, GenServer::Continuation then);
   std::function<void(Term)> when_done(GenServer::Continuation then);
@@ -274,6 +279,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
     std::optional<std::uint64_t> freeze;            // the request that waits for a handler
     std::optional<std::vector<Term>> checkpoint;    // asked for in this turn, by these replies
     std::vector<Term> posts;                        // of a server's first init()
+    std::list<AfterSave> effects;                   // the same
 
     bool idle() const {
       return batch_next == batch.size() && postponed.empty() && actions.empty() && timers.empty() &&
@@ -328,6 +334,10 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void serve(const GenServer::From& from, const Term& request, WallMs deadline);
   void activate_in_test();
   void finish_server_job();
+  void run_effects(std::uint64_t count);
+  void log_crash(const Term& reason, const Term& message);
+  void log_lost_requests();
+  void log_end_of_server(const Term& reason, bool is_starting);
   void recover_server(const Term& reason);
   void discard_server_object(const Term& reason);
   void replace_server_object(const Term& reason);

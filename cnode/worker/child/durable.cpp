@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <stdexcept>
 #include <string>
+#include <utility>
 
 #include "cluster/hash_ring/consistent_hash.h"
 #include "otp/term/extent.h"
@@ -41,6 +42,11 @@ RetryPolicy policy_of(const Retry& retry) {
 }
 
 }  // namespace
+
+void after_save(std::function<void()> effect) {
+  if (!effect) throw std::invalid_argument("after_save: the function is empty");
+  ChildStrand::running().after_save(std::move(effect));
+}
 
 void tell(const Term& supervisor, const Term& id, const Term& message) {
   tell(Retry{}, supervisor, id, message);

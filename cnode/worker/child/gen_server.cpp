@@ -87,7 +87,11 @@ void GenServer::Process::call_child(const Term& supervisor, const Term& id, Term
                     tuple(atom("$inner"),
                           server->inner_call(tuple(supervisor, id), ms, strand_.is_suspended()))});
   erpc(node_name(), "supervisorring", "call", {supervisor, id, std::move(request), options},
-       kForever, [then = std::move(then)](const Answer& answer) {
+       kForever, [server = strand_.server(), then = std::move(then)](const Answer& answer) {
+         if (server != nullptr && answer.ok && answer.value.is_tagged("$receipt", 3)) {
+           server->inner_reply(answer.value[1]);
+           return then({true, answer.value[2]});
+         }
          then({answer.ok, answer.ok ? answer.value : exit_reason(answer.value)});
        });
 }
@@ -118,9 +122,11 @@ void GenServer::Process::leave(const Term& membership) {
 void GenServer::Process::ask(std::string_view function, const Term& supervisor, const Term& what,
                              Continuation then) {
   const SupervisedChild& own = strand_.child();
-  if (strand_.server() && function == "delete_child" && supervisor == own.supervisor &&
-      what == own.id) {
-    strand_.server()->delete_itself();
+  // Its supervisor would end the handler, whose caller would then repeat it.
+  if (strand_.server() && (function == "delete_child" || function == "terminate_child") &&
+      supervisor == own.supervisor && what == own.id) {
+    if (function == "delete_child") strand_.server()->delete_itself();
+    else cast(self(), atom("$passivate"));
     return when_done(std::move(then))(atom("ok"));
   }
   // A C node that does not run the supervisor answers `noproc`. A BEAM looks for a host by itself,
@@ -154,8 +160,6 @@ void GenServer::Process::exit(const Term& pid, Term reason) {
   strand_.act({Kind::exit_signal, pid, std::move(reason)});
 }
 
-void GenServer::Process::log(Severity severity, std::string text) {
-  strand_.act({Kind::log, {}, binary(text), static_cast<std::uint64_t>(severity)});
-}
+void GenServer::Process::log(Severity severity, std::string text) { strand_.log(severity, text); }
 
 }  // namespace supervisorring

@@ -482,7 +482,8 @@ void NativeChild::finish_end(ProcessContext& context) {
                           (rare_->memberships && rare_->memberships->is_passing());
   if (phase_ == Phase::forwarding && is_awaited && !rare_->forward_limit_reached) return;
   const Term& reason = *rare_->end_reason;
-  if (began_ && !is_quiet(reason)) {
+  // The strand of a server on demand logs its crashes, with the request.
+  if (began_ && !is_quiet(reason) && (!server() || reason.is_tagged("bad_state", 2))) {
     context.log(LogLevel::error, describe() + " ended: " + to_text(reason, 500));
   }
   context.exit(phase_ == Phase::forwarding ? reason_after_forwarding(context) : reason);

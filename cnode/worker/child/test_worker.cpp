@@ -4,6 +4,7 @@
 #include "supervisorring/external_format.h"
 #include "supervisorring/testing.h"
 #include "worker/child/child_strand.h"
+#include "worker/child/test_server.h"
 #include "worker/server/message_rows.h"
 #include "worker/threads/inline_worker_pool.h"
 
@@ -16,7 +17,7 @@ struct TestWorkerBase::Impl {
     Term saved = {};  // the operation that has scheduled a durable timer
   };
 
-  Impl(GenServerFactory factory, const Term& given)
+  Impl(GenServerFactory factory, const Term& given, const AsServer* as_server = nullptr)
       : worker{std::make_shared<const GenServerFactory>(std::move(factory)),
                {},
                atom("test"),
@@ -28,6 +29,13 @@ struct TestWorkerBase::Impl {
       return Time{Instant(detail::saturated(now)),
                   std::chrono::floor<std::chrono::microseconds>(began + now)};
     };
+    if (as_server != nullptr) {
+      child = {as_server->supervisor, as_server->id};
+      const Term record = server.emplace().restore(*as_server);
+      strand = new_strand(true);
+      push_urgent(*strand, ChildEvent::Kind::release, record);
+      return;
+    }
     home->on_post = [this](const Term& operation) { posted.push_back(operation); };
     strand = new_strand(false);
   }
@@ -40,13 +48,15 @@ struct TestWorkerBase::Impl {
 
   std::shared_ptr<ChildStrand> new_strand(bool held) {
     const Term pid = Term::pid(home->node, ++last_pid, 0, 1);
-    auto made = std::make_shared<ChildStrand>(home, worker, ChildStrand::Identity{pid, 1, held});
+    auto made = std::make_shared<ChildStrand>(
+        home, worker, ChildStrand::Identity{pid, 1, held, false, child, server.has_value()});
     made->begin();
     run(*made);
     return made;
   }
   void push(ChildEvent::Kind kind, std::uint64_t number, const Term& term) {
-    strand->push({kind, 0, number, term});
+    if (server && kind == ChildEvent::Kind::message) server->deliver(*strand, term);
+    else strand->push({kind, 0, number, term});
     run(*strand);
   }
   void push_urgent(ChildStrand& to, ChildEvent::Kind kind, const Term& term) {
@@ -56,11 +66,16 @@ struct TestWorkerBase::Impl {
   // Until nothing is left to do.
   void run(ChildStrand& which) {
     for (home->hand_on_done(); pool.run(); home->hand_on_done())
-      for (ChildAction& action : which.take_actions()) perform(action);
+      for (ChildAction& action : which.take_actions()) {
+        if (server && server->perform(which, action)) collect_from_server();
+        else perform(action);
+      }
     for (const Term& operation : std::exchange(posted, {}))
       if (!ended || ended->is_atom("normal")) apply(operation);
   }
   void apply(const Term& operation);
+  void collect_from_server();
+  bool fire_server_timer(detail::AnyDuration until);
   void fire_saved(Due);
   detail::AnyDuration from_now(std::chrono::milliseconds delay) const {
     return now + std::max(delay, std::chrono::milliseconds(0));
@@ -77,6 +92,7 @@ struct TestWorkerBase::Impl {
       std::chrono::system_clock::now().time_since_epoch());
   std::vector<Term> posted;
   std::vector<Due> timers;
+  Term firing;  // the operation of the durable timer whose handler runs
   std::int64_t last_call = 0;
   bool calling = false;
   bool is_moving = false;
@@ -85,9 +101,19 @@ struct TestWorkerBase::Impl {
   Term state;  // {State} or [], of a move
   std::vector<Message> sent;
   std::vector<Request> asked;
+  std::vector<std::string> logged;
+  SupervisedChild child;
+  std::optional<TestServer> server;
+  std::vector<Message> failed;
 };
 
 void TestWorkerBase::Impl::apply(const Term& operation) {
+  if (operation[0].is_atom("postpone")) {
+    if (firing.is_nil()) return;
+    std::erase_if(timers, [&](const Due& due) { return due.saved == firing; });
+    const std::chrono::milliseconds delay(std::max<std::int64_t>(operation[1].to_int64(), 1));
+    return timers.push_back({from_now(delay), 0, firing});
+  }
   const Term& lane = operation[1];
   if (kind_of_queue(lane) == RowKind::message)
     return sent.push_back(
@@ -109,9 +135,31 @@ void TestWorkerBase::Impl::apply(const Term& operation) {
 
 void TestWorkerBase::Impl::fire_saved(Due due) {
   const auto timer = TimerBody::from(due.saved[3]);
+  firing = due.saved;
   due.at = from_now(std::chrono::milliseconds(timer.every_ms));
   if (timer.every_ms > 0 && !ended) timers.push_back(std::move(due));
   push(ChildEvent::Kind::message, 0, decode_whole(timer.bytes.bytes()).value());
+  firing = {};
+}
+
+void TestWorkerBase::Impl::collect_from_server() {
+  for (Message& told : server->take_told()) sent.push_back(std::move(told));
+  for (const ServerLedger::Reply& each : server->take_replies()) {
+    ChildAction answer{ChildAction::Kind::reply, each.from, each.result[1]};
+    if (each.result[0].is_atom("ok")) perform(answer);
+    else failed.push_back({each.from, each.result[1]});
+  }
+}
+
+bool TestWorkerBase::Impl::fire_server_timer(detail::AnyDuration until) {
+  const auto due = server && !ended ? server->next_timer() : std::nullopt;
+  if (!due) return false;
+  const detail::AnyDuration at = std::chrono::milliseconds(static_cast<std::int64_t>(*due)) - began;
+  if (at > until) return false;
+  now = std::max(now, at);
+  server->fire_next_timer(*strand, wall_time(*strand));
+  run(*strand);
+  return true;
 }
 
 void TestWorkerBase::Impl::perform(ChildAction& action) {
@@ -150,12 +198,15 @@ void TestWorkerBase::Impl::perform(ChildAction& action) {
     case Kind::end:
       if (!ended) ended = action.term;
       return;
-    default: return;  // links, monitors and the log have nobody here
+    case Kind::log: logged.emplace_back(action.term.bytes()); return;
+    default: return;  // links and monitors have nobody here
   }
 }
 
 TestWorkerBase::TestWorkerBase(GenServerFactory make, const Term& argument)
     : impl_(std::make_unique<Impl>(std::move(make), argument)) {}
+TestWorkerBase::TestWorkerBase(GenServerFactory make, const AsServer& server)
+    : impl_(std::make_unique<Impl>(std::move(make), server.id, &server)) {}
 TestWorkerBase::~TestWorkerBase() = default;
 
 std::optional<Term> TestWorkerBase::call(const Term& request) {
@@ -176,8 +227,11 @@ void TestWorkerBase::info(const Term& message) {
 void TestWorkerBase::advance(detail::AnyDuration time) {
   impl_->run(*impl_->strand);
   const detail::AnyDuration until = impl_->now + time;
+  if (impl_->server) impl_->server->retry_timers();
   for (;;) {
     const auto next = std::ranges::min_element(impl_->timers, {}, &Impl::Due::at);
+    if (impl_->fire_server_timer(next == impl_->timers.end() ? until : std::min(until, next->at)))
+      continue;
     if (next == impl_->timers.end() || next->at > until) break;
     const Impl::Due due = std::move(*next);
     impl_->timers.erase(next);
@@ -203,6 +257,7 @@ void TestWorkerBase::move() {
   }
   const std::shared_ptr<ChildStrand> old = impl_->strand;
   std::erase_if(impl_->timers, [](const Impl::Due& due) { return due.saved.is_nil(); });
+  if (impl_->server) impl_->state = impl_->server->hand_off(impl_->state);
   impl_->is_moving = true;
   impl_->strand = impl_->new_strand(true);
   impl_->push_urgent(*impl_->strand, ChildEvent::Kind::release, impl_->state);
@@ -222,6 +277,14 @@ std::vector<TestWorkerBase::Message> TestWorkerBase::sent() {
 }
 std::vector<TestWorkerBase::Request> TestWorkerBase::asked() {
   return std::exchange(impl_->asked, {});
+}
+
+std::vector<std::string> TestWorkerBase::logged() { return std::exchange(impl_->logged, {}); }
+std::vector<TestWorkerBase::Message> TestWorkerBase::failed() {
+  return std::exchange(impl_->failed, {});
+}
+std::optional<Term> TestWorkerBase::saved() const {
+  return impl_->server ? impl_->server->saved() : std::nullopt;
 }
 
 void TestWorkerBase::answer(const Request& request, const Answer& answer) {

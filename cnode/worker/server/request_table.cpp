@@ -72,6 +72,12 @@ WallMs RequestTable::horizon_at(WallMs now) const {
   return horizon_ > now + kMostHorizonAhead ? now : horizon_;
 }
 
+const Term* RequestTable::find(const Term& key) const {
+  if (const auto entry = inline_.find(key); entry != inline_.end()) return &entry->second.result;
+  const auto row = rows_.find(key);
+  return row == rows_.end() ? nullptr : &row->second.entry.result;
+}
+
 bool RequestTable::is_full() const { return row_bytes_ >= kMaxReplyRowBytes; }
 
 WallMs RequestTable::last_expiry() const {

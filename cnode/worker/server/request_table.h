@@ -36,7 +36,8 @@ class RequestTable {
   void add(const Term& key, WallMs until, const Term& result);
   void forget(const Term& key);
   bool has(const Term& key) const { return inline_.contains(key) || rows_.contains(key); }
-  WallMs last_expiry() const;  // when all entries will have expired
+  const Term* find(const Term& key) const;  // its result, or null
+  WallMs last_expiry() const;               // when all entries will have expired
 
   // The record of a server that has deleted itself is marked by an inline entry.
   bool is_deleted() const { return is_deleted_; }

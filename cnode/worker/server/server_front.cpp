@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "worker/child/native_child.h"
+#include "worker/server/server_hints.h"
 #include "worker/server/wall_time.h"
 
 namespace supervisorring {
@@ -60,7 +61,11 @@ bool ServerFront::handle_at_once(ProcessContext& context, const Term& message) {
 
 bool ServerFront::take(ProcessContext& context, const Term& message) {
   if (!is_active_) return before_activation_.push_back(message), true;
-  if (message.is_tagged("$forget", 2)) return ledger_.forget(message[1]), true;
+  if (message.is_tagged("$forget", 2)) {
+    ledger_.forget(message[1]);
+    send_acks(context);
+    return true;
+  }
   const bool is_call = message.is_tagged("$gen_call", 3) && message[1].is_tuple(2);
   if (is_call ? !is_from_dispatcher(message[2]) : message.is_tagged("$gen_cast", 2))
     used_at_ = context.time().now;
@@ -76,6 +81,10 @@ void ServerFront::admit(ProcessContext& context, const Term& call) {
   const Admission admission = ledger_.admit(from, request, now);
   if (admission != Admission::refusal)
     child_.note_deferred(context, {ChildAction::Kind::deferred, from});
+  if (admission == Admission::retry && ledger_.reuses_key(request))
+    warn(context, "got the idempotency key " + to_text(request[1][1], 200) +
+                      " with another request than before, and has replied as to the first. Give "
+                      "each request a key of its own.");
   if (admission != Admission::fresh) {
     if (admission == Admission::retry) count(context, "retry", &Load::retries);
     else count(context, "refusal", &Load::refusals);
@@ -103,6 +112,7 @@ bool ServerFront::perform(ProcessContext& context, const ChildAction& action) {
   if (action.kind == Kind::trap_exit) {
     worker_traps_exits_ = action.number != 0;
   } else if (action.kind == Kind::server_report) {
+    only_serves_ = action.to.is_atom("true");
     for (const Term& event : action.term.elements()) apply(context, event);
     if (action.number != 0) checkpoints_.push_back(action.number);
     for (Term& message : std::exchange(before_activation_, {}))
@@ -120,33 +130,43 @@ bool ServerFront::perform(ProcessContext& context, const ChildAction& action) {
 
 void ServerFront::apply(ProcessContext& context, const Term& event) {
   const Term& what = event[0];
-  if (what.is_atom("step")) {
-    ledger_.step(event[1], event[2], WallMs{event[3].to_int64()});
-  } else if (what.is_atom("answer")) {
+  if (what.is_atom("fail_deferred") && !ledger_.deferred().empty())
+    warn(context, "has lost its tasks and timers, so " + std::to_string(ledger_.deferred().size()) +
+                      " deferred calls exit.");
+  ledger_.apply(event);
+  if (what.is_atom("answer")) {
     used_at_ = context.time().now;
     if (event[2].is_atom("late")) count(context, "refusal", &Load::refusals);
-    ledger_.answer(event[1], event[2]);
-  } else if (what.is_atom("edit")) {
-    ledger_.edit(event[1], event[2].is_atom("true"));
-  } else if (what.is_atom("tended")) {
-    ledger_.answer(event[1], event[2]);
-  } else if (what.is_atom("fail")) {
-    if (ledger_.is_open(event[1])) ledger_.answer(event[1], server::failed(event[2]));
   } else if (what.is_atom("activated")) {
-    activated(context, static_cast<ServerLedger::Activation>(event[1].to_int64()), event[2]);
+    activated(context);
   } else if (what.is_atom("used")) {
     used_at_ = context.time().now;
+  } else if (what.is_atom("held")) {
+    has_held_posts_ = true;
+    if (const auto ms = event[1].as_int64())
+      remind(context, "held_posts", detail::saturated(std::chrono::milliseconds(*ms)));
   } else if (what.is_atom("crashed")) {
     count(context, "crash", &Load::crashes);
-  } else {
+  } else if (what.is_atom("ends")) {
+    report_load(context);
+  } else if (what.is_atom("stop")) {
     stop_reason_ = event[1];
   }
 }
 
-void ServerFront::activated(ProcessContext& context, ServerLedger::Activation how,
-                            const Term& snapshot) {
-  ledger_.activated(how, snapshot);
-  await_erasure(context);
+void ServerFront::warn(ProcessContext& context, const std::string& text) {
+  context.log(LogLevel::warning, child_.strand_->server_name() + " " + text);
+}
+
+void ServerFront::warn_of_held_posts(ProcessContext& context) {
+  if (has_held_posts_ && !ledger_.has_had_state() &&
+      server::claim_hint(server::Hint::unsaved_posts, child_.strand_->worker().module))
+    warn(context,
+         "has set up timers or messages in its activation that do not fire, since it has no saved "
+         "state. They begin when a handler changes the state, or calls schedule() or tell().");
+}
+
+void ServerFront::activated(ProcessContext& context) {
   if (std::exchange(is_active_, true)) return;
   emit(context, "activation", {{"duration_us", in_microseconds(context.time().now - started_at_)}});
   used_at_ = context.time().now;
@@ -155,6 +175,10 @@ void ServerFront::activated(ProcessContext& context, ServerLedger::Activation ho
 }
 
 void ServerFront::advance(ProcessContext& context) {
+  if (const std::uint64_t count = ledger_.take_due_effects(); count > 0)
+    child_.strand_->push_urgent({ChildEvent::Kind::saved, 0, count, {}});
+  await_erasure(context);
+  send_acks(context);
   send_replies(context);
   if (const auto write = ledger_.take_write(wall_now(context)))
     child_.runtime_.commit(
@@ -170,6 +194,10 @@ void ServerFront::advance(ProcessContext& context) {
                  {{"duration_us", in_microseconds(took)}, {"bytes", bytes}, {"open_calls", open}});
         });
   if (ledger_.is_settled()) settled(context);
+}
+
+void ServerFront::send_acks(ProcessContext& context) {
+  for (const auto& [holder, message] : ledger_.take_acks()) context.send_noconnect(holder, message);
 }
 
 void ServerFront::send_replies(ProcessContext& context) {
@@ -211,6 +239,7 @@ void ServerFront::settled(ProcessContext& context) {
     if (*reason == tuple(atom("shutdown"), atom("passivated")))
       reason = passivation_reason(context);
     report_load(context);
+    warn_of_held_posts(context);
     is_terminating_ = true;
     child_.strand_->push_urgent({ChildEvent::Kind::abort, 0, 0, *reason});
   }
@@ -254,14 +283,17 @@ void ServerFront::reminded(ProcessContext& context, const Term& what) {
   if (what.is_atom("load")) {
     report_load(context);
     if (ledger_.open_calls() > 0) load_report(context);
+  } else if (what.is_atom("held_posts")) {
+    warn_of_held_posts(context);
   } else if (what.is_atom("deletion")) {
-    if (deletion == due && idle) tell(context, "passivate", context.self());
+    if (deletion == due && idle && (only_serves_ || !ledger_.is_blank()))
+      tell(context, "passivate", context.self());
     awaits_erasure_ = false;
     await_erasure(context);
   } else if (const auto& period = options_.passivate_after) {
     if (idle && *idle < *period) return remind(context, "idle", *period - *idle);
-    const bool is_erased_soon =
-        deletion != none && ledger_.last_expiry() <= wall_ms(context) + kLongestErasureWait;
+    const bool is_erased_soon = deletion != none && !ledger_.is_blank() &&
+                                ledger_.last_expiry() <= wall_ms(context) + kLongestErasureWait;
     if (idle && !is_erased_soon) tell(context, "passivate", context.self());
     remind(context, "idle", *period);
   }

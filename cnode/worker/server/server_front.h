@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <initializer_list>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -40,7 +41,10 @@ class ServerFront {
   WallMs wall_now(ProcessContext&);
   void admit(ProcessContext&, const Term& call);
   void apply(ProcessContext&, const Term& event);
-  void activated(ProcessContext&, ServerLedger::Activation, const Term& snapshot);
+  void activated(ProcessContext&);
+  void warn(ProcessContext&, const std::string& text);
+  void warn_of_held_posts(ProcessContext&);
+  void send_acks(ProcessContext&);
   void advance(ProcessContext&);
   void send_replies(ProcessContext&);
   void written(ProcessContext&, const StoreResult&);
@@ -68,6 +72,9 @@ class ServerFront {
   std::vector<Term> before_activation_;
   bool is_active_ = false, is_terminating_ = false, worker_traps_exits_ = false;
   bool awaits_erasure_ = false;  // its reminder runs
+  bool has_held_posts_ = false;
+  bool only_serves_ =
+      false;  // It has no timers, monitors or contacts that a passivation would end.
   // These wait until everything is saved.
   std::vector<std::uint64_t> checkpoints_;
   std::optional<ChildAction> frozen_;

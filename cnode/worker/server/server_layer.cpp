@@ -11,6 +11,7 @@
 #include "supervisorring/external_format.h"
 #include "supervisorring/stored_form.h"
 #include "worker/child/child_strand.h"
+#include "worker/server/server_hints.h"
 #include "worker/server/server_ledger.h"
 
 namespace supervisorring {
@@ -62,11 +63,6 @@ void refuse_if_too_deep(const Term& saved) {
     throw GenServer::Exit{unsupported_term(*cause)};
 }
 
-bool is_abnormal_stop(const Term& reason) {
-  return !reason.is_atom("normal") && !reason.is_atom("shutdown") &&
-         !reason.is_tagged("shutdown", 2);
-}
-
 int inner_depth(const Term& key) {
   int depth = 0;
   for (const Term* link = &key; server::is_inner(*link); link = &(*link)[1]) ++depth;
@@ -83,6 +79,11 @@ std::chrono::microseconds exact_wall_time(const ChildStrand& strand) {
 
 WallMs wall_time(const ChildStrand& strand) {
   return WallMs{exact_wall_time(strand) / std::chrono::milliseconds(1)};
+}
+
+bool is_abnormal_stop(const Term& reason) {
+  return !reason.is_atom("normal") && !reason.is_atom("shutdown") &&
+         !reason.is_tagged("shutdown", 2);
 }
 
 // ---- activation ------------------------------------------------------------------------------
@@ -145,6 +146,8 @@ void ServerLayer::report_activation(const Term& loaded) {
   if (messages_ && messages_->is_staged()) report_edits();
   hold_posts();
   report_replies();
+  if (job_.deletes)
+    report_.push_back(tuple(atom("fail_deferred"), tuple(atom("shutdown"), atom("deleted"))));
   job_ = {};
 }
 
@@ -200,7 +203,15 @@ bool ServerLayer::postpone(std::chrono::milliseconds delay) {
 // A suspended setup() is still part of the activation.
 void ServerLayer::hold_posts() {
   if (posts_ != Posts::held) return;
-  for (Term& each : std::exchange(job_.activation_posts, {})) held_.push_back(std::move(each));
+  for (Term& each : std::exchange(job_.activation_posts, {})) {
+    if (stored_ == Stored::nothing && !each[0].is_atom("clear")) {
+      const auto left = each[2].to_int64() - static_cast<std::int64_t>(wall_time(strand_));
+      report_.push_back(tuple(atom("held"), each[0].is_atom("set")
+                                                ? integer(std::max<std::int64_t>(left, 0))
+                                                : Term()));
+    }
+    held_.push_back(std::move(each));
+  }
   if (!strand_.is_suspended()) posts_ = Posts::staged;
 }
 
@@ -258,7 +269,6 @@ std::optional<Term> ServerLayer::begin_call(const Term& from, const Term& messag
   if (!server::has_id(request)) return request;
   job_.key = request[1];
   job_.keep = WallMs{request[3].to_int64()};
-  job_.is_confirmed = request[4].is_atom("true");
   return request[5];
 }
 
@@ -292,19 +302,24 @@ void ServerLayer::step(GenServer& worker) {
           atom("not_saved"),
           binary("the state has " + std::to_string(size) + " bytes, and the limit is 1 MiB"))};
     if (snapshot[1].bytes().size() > kMaxSharedDepth) refuse_if_too_deep(state);
+    if (const auto hint =
+            server::transient_state_hint(strand_.worker().module, state, snapshot[1].bytes()))
+      strand_.log(GenServer::Severity::warning, *hint);
     state_ = std::move(state);
   }
   report_.push_back(tuple(atom("step"), job_.from, snapshot, to_term(job_.inner_calls_kept_until)));
   if (messages_ && messages_->is_staged()) report_edits();
-  if (std::exchange(activation_has_changed_, false) || !snapshot.is_nil() ||
-      (job_.is_confirmed && stored_ == Stored::nothing))
-    stored_ = Stored::state;
+  if (std::exchange(activation_has_changed_, false) || !snapshot.is_nil()) stored_ = Stored::state;
   hold_posts();
   report_held();
   report_replies();
 }
 
 void ServerLayer::report_replies() {
+  if (!job_.effects.empty()) {
+    report_.push_back(tuple(atom("effects"), Term::unsigned_integer(job_.effects.size())));
+    effects_.splice(effects_.end(), job_.effects);
+  }
   for (auto& [from, value] : std::exchange(job_.replies, {}))
     report_.push_back(tuple(atom("answer"), from, ok_answer(std::move(value))));
 }
@@ -326,6 +341,7 @@ bool ServerLayer::finish(GenServer& worker) {
     if (job_.from.is_nil()) report_.push_back(tuple(atom("used")));
   }
   if (stop_reason_) give_up(*stop_reason_);
+  else message_ = {};
   job_ = {};
   return true;
 }
@@ -336,18 +352,51 @@ bool ServerLayer::crashed(const Term& reason) {
   stop_reason_.reset();
   if (messages_) messages_->roll_back();
   report_held();
-  report_.push_back(tuple(atom("crashed")));
+  count_crash();
+  message_ = {};
+  if (job.key)
+    report_.push_back(tuple(atom("inner_calls"), job.from, to_term(job.inner_calls_kept_until)));
   report_.push_back(tuple(atom("fail"), job.from, reason));
   for (const auto& [from, value] : job.replies)
     report_.push_back(tuple(atom("fail"), from, reason));
+  report_.push_back(tuple(atom("fail_deferred"), reason));
   idle_crashes_ = job.began ? 0 : idle_crashes_ + 1;
   return idle_crashes_ <= server::kMaxIdleCrashes;
 }
 
 void ServerLayer::give_up(const Term& reason) {
   report_.push_back(tuple(atom("fail"), job_.from, reason));
+  if (job_.stops) report_.push_back(tuple(atom("fail_deferred"), reason));
   report_.push_back(tuple(atom("stop"), reason));
   stop_reason_ = report_.back()[1];
+}
+
+// ---- effects ---------------------------------------------------------------------------------
+
+void ServerLayer::run_effects(std::uint64_t count,
+                              const std::function<void(const AfterSave&)>& run) {
+  Job suspended = std::exchange(job_, {});
+  const Posts posts = std::exchange(posts_, Posts::refused);
+  for (; count > 0 && !effects_.empty(); --count) {
+    run(effects_.front());
+    effects_.pop_front();
+  }
+  report_replies();
+  posts_ = posts;
+  job_ = std::move(suspended);
+}
+
+void ServerLayer::keep_for_effects(std::unique_ptr<GenServer>& object) {
+  if (effects_.empty() && job_.effects.empty()) return;
+  const std::shared_ptr<GenServer> replaced = std::move(object);
+  for (std::list<AfterSave>* const effects : {&effects_, &job_.effects})
+    for (AfterSave& effect : *effects)
+      if (!effect.replaced) effect.replaced = replaced;
+}
+
+void ServerLayer::drop_effects() {
+  effects_.clear();
+  job_.effects.clear();
 }
 
 }  // namespace supervisorring

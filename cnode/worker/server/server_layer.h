@@ -11,9 +11,16 @@
 //   {used}, at the end of a cast
 //   {edit, Edits, HasRows}, of the message table
 //   {tended, From, Result}, for a request of the dispatcher that ran no handler
+//   {inner_calls, From, KeptUntil}, of a handler that has crashed
+//   {receipt, Receipt}, of an inner call (inner_replies.h)
+//   {fail_deferred, Reason}     {effects, Count}, which wait for the steps so far
+//   {held, MsUntilDue | []}, for a post that waits for the first state
+//   {ends}, after a crash that ends the child
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <unordered_map>
@@ -30,10 +37,20 @@ namespace supervisorring {
 std::chrono::microseconds exact_wall_time(const ChildStrand&);
 WallMs wall_time(const ChildStrand&);
 
+bool is_abnormal_stop(const Term& reason);
+
+// A function of durable::after_save().
+struct AfterSave {
+  std::shared_ptr<GenServer> replaced;  // It may refer to this object, which has a successor now.
+  std::function<void()> run;
+};
+
 class ServerLayer {
  public:
-  // `posts` are the operations of the first object's init().
-  ServerLayer(ChildStrand& strand, std::vector<Term> posts) : strand_(strand) {
+  // The posts and effects are those of the first object's init().
+  ServerLayer(ChildStrand& strand, std::vector<Term> posts, std::list<AfterSave> effects)
+      : strand_(strand) {
+    job_.effects = std::move(effects);
     job_.activation_posts = std::move(posts);
   }
 
@@ -51,6 +68,9 @@ class ServerLayer {
   // Returns the request for the worker, or nullopt if the call is too late. 0 is no deadline.
   std::optional<Term> begin_call(const Term& from, const Term& message, WallMs deadline);
   void begin_cast();
+  // It is for the log, and stays while the server stops.
+  void set_message(const Term& message) { message_ = message; }
+  const Term& message() const { return message_; }
   // The state is not encoded after a message for which only the first of these was called.
   void only_reads() { job_.reads = true; }
   void may_change() { job_.may_change = true; }
@@ -62,8 +82,13 @@ class ServerLayer {
   void force_save() { job_.must_save = true; }
   void delete_itself() { job_.deletes = true; }
   void stop(Term reason) { stop_reason_ = std::move(reason); }
+  void handler_stops(Term reason) {
+    job_.stops = true;
+    stop(std::move(reason));
+  }
   // Returns {Key, KeepUntil, BlockedServers} for a call to that {Supervisor, Id}.
   Term inner_call(const Term& target, Duration timeout, bool blocks);
+  void inner_reply(const Term& receipt) { report_.push_back(tuple(atom("receipt"), receipt)); }
   // Notes the state and the replies so far. Throws Exit if the state is too large.
   void step(GenServer&);
   // The handler is done. Returns false if the server has deleted itself, and needs a new object.
@@ -88,6 +113,16 @@ class ServerLayer {
   // The successor takes the state for saved, so it needs what the activation has posted with it.
   void prepare_handoff();
 
+  // ---- effects ---------------------------------------------------------------------------------
+  void after_save(std::function<void()> effect) { job_.effects.push_back({{}, std::move(effect)}); }
+  // Passes so many to `run`, apart from the job of a handler that may be suspended.
+  void run_effects(std::uint64_t count, const std::function<void(const AfterSave&)>& run);
+  // Takes the object away if an effect may refer to it.
+  void keep_for_effects(std::unique_ptr<GenServer>&);
+  std::size_t waiting_effects() const { return effects_.size(); }
+  void drop_effects();
+
+  void count_crash() { report_.push_back(tuple(atom("crashed"))); }
   Term take_report() { return Term::list(std::exchange(report_, {})); }
   bool is_stopping() const { return stop_reason_.has_value(); }
 
@@ -108,8 +143,8 @@ class ServerLayer {
     std::unordered_map<Term, std::int64_t> inner_calls;  // how many, by target
     std::vector<std::pair<Term, Term>> replies;
     std::vector<Term> activation_posts;
-    bool must_save = false, deletes = false;
-    bool is_confirmed = false;  // The ledger writes the state, even if it is unchanged.
+    std::list<AfterSave> effects;
+    bool must_save = false, deletes = false, stops = false;
     bool is_delivery = false, has_no_handler = false;
   };
 
@@ -128,6 +163,8 @@ class ServerLayer {
   Term state_;                    // the last good one, as save_state() gives it
   Term unclaimed_ = atom("nil");  // the stored state, for as long as save_state() gives none
   Job job_;
+  Term message_;
+  std::list<AfterSave> effects_;  // Their steps have been reported.
   std::vector<Term> report_;
   std::optional<Term> stop_reason_;
   Duration handler_time_{};  // a moving average

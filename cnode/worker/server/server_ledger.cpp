@@ -5,6 +5,7 @@
 
 #include "supervisorring/external_format.h"
 #include "worker/server/message_table.h"
+#include "worker/server/request_digests.h"
 
 namespace supervisorring {
 namespace {
@@ -31,6 +32,7 @@ Term with_row_edits(const Term& edits, const std::map<Bytes, Term>& more) {
 }  // namespace
 
 void ServerLedger::load(const Term& record) {
+  is_stored_ = true;
   requests_ = RequestTable(record[4], record[5], record.is_tuple(7) ? record[6] : Term());
   has_message_rows_ = record.is_tuple(7) && MessageTable::has_any(record[6]);
 }
@@ -58,7 +60,7 @@ Admission ServerLedger::admit(const Term& from, const Term& request, WallMs now)
   }
   const auto [admission, result] = requests_.check(key, WallMs{request[2].to_int64()}, now);
   if (admission == Admission::fresh)
-    return open(from, {key, keep, request[4].is_atom("true")}, now);
+    return open(from, {key, keep, request[4].is_atom("true"), server::digest_of(request)}, now);
   release({from, key, result});
   return admission;
 }
@@ -85,7 +87,70 @@ void ServerLedger::sweep(WallMs now) {
   });
 }
 
+bool ServerLedger::reuses_key(const Term& request) const {
+  const Bytes digest = server::digest_of(request);
+  if (digest.empty()) return false;
+  const auto first = by_key_.find(request[1]);
+  return first != by_key_.end() ? open_.at(first->second).digest != digest
+                                : server::has_other_digest(digest, requests_);
+}
+
+std::vector<Term> ServerLedger::deferred() const {
+  std::vector<Term> callers;
+  for (const auto& [from, call] : open_)
+    if (call.since) callers.push_back(from);
+  return callers;
+}
+
+void ServerLedger::forget(const Term& key) {
+  if (key.is_tagged("$reply", 3) && key[2].is_int64()) {
+    if (requests_.has(key[1]))
+      requests_.add(key[1], WallMs{key[2].to_int64()}, server::failed(atom("reply_lost")));
+    inner_.release(key[1], InnerReplies::Release::replies);
+  } else {
+    requests_.forget(key);
+    inner_.release(key, InnerReplies::Release::entries);
+  }
+}
+
 // ---- what the callbacks have done ------------------------------------------------------------
+
+void ServerLedger::apply(const Term& event) {
+  const Term& what = event[0];
+  if (what.is_atom("step")) {
+    step(event[1], event[2], WallMs{event[3].to_int64()});
+  } else if (what.is_atom("answer") || what.is_atom("tended")) {
+    answer(event[1], event[2]);
+  } else if (what.is_atom("edit")) {
+    edit(event[1], event[2].is_atom("true"));
+  } else if (what.is_atom("receipt")) {
+    inner_.add(event[1]);
+  } else if (what.is_atom("effects")) {
+    add_effects(static_cast<std::uint64_t>(event[1].to_int64()));
+  } else if (what.is_atom("inner_calls")) {
+    note_inner_calls(event[1], WallMs{event[2].to_int64()});
+  } else if (what.is_atom("fail")) {
+    if (is_open(event[1])) answer(event[1], server::failed(event[2]));
+  } else if (what.is_atom("fail_deferred")) {
+    for (const Term& from : deferred()) answer(from, server::failed(event[1]));
+  } else if (what.is_atom("activated")) {
+    activated(static_cast<Activation>(event[1].to_int64()), event[2]);
+  }
+}
+
+void ServerLedger::note_inner_calls(const Term& from, WallMs kept_until) {
+  if (kept_until == WallMs{}) return;
+  if (const auto found = open_.find(from); found != open_.end()) {
+    found->second.keep = std::max(found->second.keep, kept_until);
+    found->second.has_inner_calls = true;
+  }
+}
+
+void ServerLedger::add_effects(std::uint64_t count) {
+  if (unsaved_ != Unsaved::nothing) effects_.waiting += count;
+  else if (writing_) effects_.writing += count;
+  else effects_.due += count;
+}
 
 // A change by activate() is written with the first step, since a candidate cannot write yet.
 void ServerLedger::activated(Activation how, const Term& snapshot) {
@@ -94,14 +159,15 @@ void ServerLedger::activated(Activation how, const Term& snapshot) {
   if (how != Activation::deleted) return;
   step(Term(), snapshot, {});
   requests_.set_deleted(true);
+  is_blank_ = false;
 }
 
 // Until its call is answered, a successor knows only that it has run.
 void ServerLedger::step(const Term& from, const Term& snapshot, WallMs inner_calls_kept_until) {
+  note_inner_calls(from, inner_calls_kept_until);
   if (const auto found = open_.find(from); found != open_.end()) {
     Call& call = found->second;
     call.since = call.since.value_or(changes_);
-    call.keep = std::max(call.keep, inner_calls_kept_until);
     if (call.key) requests_.add(*call.key, call.keep, server::failed(atom("reply_lost")));
   }
   if (snapshot.is_nil() && unsaved_ != Unsaved::activation) return;
@@ -116,6 +182,7 @@ void ServerLedger::edit(const Term& edits, bool has_rows) {
   for (const Term& name : edits[0].elements()) message_edits_[Bytes(name.bytes())] = Term();
   for (const Term& row : edits[1].elements()) message_edits_[Bytes(row[0].bytes())] = row;
   has_message_rows_ = has_rows;
+  if (is_blank_) requests_.set_deleted(false);
   unsaved_ = Unsaved::change;
   ++changes_;
 }
@@ -130,11 +197,21 @@ void ServerLedger::answer(const Term& from, const Term& result) {
   for (const Term& retry : call.retries) release({retry, call.key, result});
 }
 
-// A request during which nothing has changed may run again, so it needs no entry.
+// A request during which nothing has changed may run again, so it needs no entry. But one that has
+// failed may have undone its inner calls, whose saved replies would mislead a second attempt.
 void ServerLedger::conclude(const Call& call, const Term& result) {
-  if (!call.key || !call.since) return;
-  if (*call.since == changes_ && !(call.must_save && result.is_tagged("ok", 2)))
-    return requests_.forget(*call.key);
+  if (!call.key) return;
+  if (!call.has_inner_calls || !result.is_tagged("failed", 2)) {
+    if (!call.since) return;
+    if (*call.since == changes_ && !(call.must_save && result.is_tagged("ok", 2)))
+      return requests_.forget(*call.key);
+  }
+  // A record that exists only for its entries is marked, so that it is erased after them.
+  if (!is_stored_ && unsaved_ == Unsaved::nothing) {
+    is_blank_ = true;
+    requests_.set_deleted(true);
+  }
+  server::add_digest(call.digest, call.keep, requests_);
   requests_.add(*call.key, call.keep, result);
   unsaved_ = Unsaved::change;
 }
@@ -153,7 +230,7 @@ Term ServerLedger::served(const Reply& reply, const Term& self, WallMs now) cons
     return tuple(atom("$served"),
                  tuple(atom("clock"), to_term(now), to_term(requests_.horizon_at(now))),
                  reply.result);
-  const bool holds = reply.key && requests_.has(*reply.key);
+  const bool holds = reply.key && (requests_.has(*reply.key) || inner_.has(*reply.key));
   return tuple(atom("$served"), holds ? self : atom("none"), reply.result);
 }
 
@@ -171,6 +248,8 @@ std::optional<ServerLedger::Write> ServerLedger::take_write(WallMs now) {
   record->reserve(record->size() + state.size() + tail.size());
   record->append(state).append(tail);
   unsaved_ = Unsaved::nothing;
+  is_stored_ = true;
+  effects_.writing = std::exchange(effects_.waiting, 0);
   writing_ = std::exchange(waiting_, {});
   return Write{Term::binary_view(*record, record),
                with_row_edits(edits, std::exchange(message_edits_, {}))};
@@ -181,7 +260,12 @@ std::optional<ServerLedger::Write> ServerLedger::take_write(WallMs now) {
 std::optional<Term> ServerLedger::written(const StoreResult& result) {
   std::vector<Reply> replies = std::exchange(*writing_, {});
   if (result) {
-    for (Reply& reply : replies) released_.push_back(std::move(reply));
+    effects_.due += std::exchange(effects_.writing, 0);
+    for (Reply& reply : replies) {
+      if (reply.key && reply.key->is_tagged("key", 2))
+        inner_.release(*reply.key, InnerReplies::Release::replies);
+      released_.push_back(std::move(reply));
+    }
   } else {
     const Term reason = tuple(atom("not_saved"), result.reason());
     for (const Reply& reply : replies)

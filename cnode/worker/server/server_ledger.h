@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "cluster/member/store_result.h"
+#include "worker/server/inner_replies.h"
 #include "worker/server/request_table.h"
 
 namespace supervisorring {
@@ -41,7 +42,10 @@ class ServerLedger {
   // Only a fresh call is to be run.
   Admission admit(const Term& from, const Term& request, WallMs now);
   void set_doubt(Duration doubt) { requests_.set_doubt(doubt); }
-  void forget(const Term& key) { requests_.forget(key); }
+  // Takes an acknowledgement, and passes it on for the inner calls.
+  void forget(const Term& key);
+  // Takes an event of a report (server_layer.h), and ignores those that are only for the front.
+  void apply(const Term& event);
   void activated(Activation, const Term& snapshot);
   // A callback has returned. `from` is [] unless it was for a call, and `snapshot` unless it has
   // changed the state.
@@ -55,11 +59,18 @@ class ServerLedger {
   void sweep(WallMs now);
 
   // ---- outputs ---------------------------------------------------------------------------------
+  std::vector<InnerReplies::Ack> take_acks() { return inner_.take_acks(); }
+  // Returns how many more functions of after_save() may run.
+  std::uint64_t take_due_effects() { return std::exchange(effects_.due, 0); }
   std::optional<Write> take_write(WallMs now);
   std::vector<Reply> take_replies() { return std::exchange(released_, {}); }
   // Returns the message for a reply that has a key.
   Term served(const Reply&, const Term& self, WallMs now) const;
 
+  // Tells whether a retry has another request than its idempotency key had before.
+  bool reuses_key(const Term& request) const;
+  // Returns the open calls whose handlers have returned.
+  std::vector<Term> deferred() const;
   bool is_open(const Term& from) const { return open_.contains(from); }
   std::size_t open_calls() const { return open_.size(); }
   bool is_settled() const { return unsaved_ != Unsaved::change && !writing_; }
@@ -67,6 +78,9 @@ class ServerLedger {
   // that has rows in its message table is passivated as usual, since the dispatcher comes back.
   Deletion deletion(WallMs now) const;
   bool is_deleted() const { return requests_.is_deleted(); }
+  // It is marked as deleted only because it has written without having a state.
+  bool is_blank() const { return is_blank_ && is_deleted(); }
+  bool has_had_state() const { return (is_stored_ || unsaved_ == Unsaved::change) && !is_blank(); }
   WallMs last_expiry() const { return requests_.last_expiry(); }
 
  private:
@@ -75,20 +89,29 @@ class ServerLedger {
     std::optional<Term> key;
     WallMs keep{};
     bool must_save = false;
+    Bytes digest = {};
+    bool has_inner_calls = false;
     std::vector<Term> retries = {};
     std::optional<std::uint64_t> since = {};  // `changes_` before its handler ran. nullopt: queued
+  };
+  struct Effects {
+    std::uint64_t waiting = 0, writing = 0, due = 0;
   };
   using RowEdits = std::map<Bytes, Term>;  // by name. [] erases the row
 
   Admission open(const Term& from, Call, WallMs now);
+  void note_inner_calls(const Term& from, WallMs kept_until);
+  void add_effects(std::uint64_t count);
   void conclude(const Call&, const Term& result);
   void release(Reply);
 
   RequestTable requests_;
+  InnerReplies inner_;
+  Effects effects_;
   Term snapshot_;
   std::uint64_t changes_ = 0;
   Unsaved unsaved_ = Unsaved::nothing;
-  bool has_message_rows_ = false;
+  bool has_message_rows_ = false, is_stored_ = false, is_blank_ = false;
   RowEdits message_edits_;
   WallMs swept_at_{};
   std::unordered_map<Term, Call> open_;    // by From

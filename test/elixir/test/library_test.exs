@@ -59,5 +59,7 @@ defmodule LibraryTest do
     assert help.("h Supervisorring.start_child") =~ ~r/:already_present.*id: 43/s
     assert help.("t Supervisorring.on_start_child") =~ "The result of"
     assert help.("b Supervisorring.Child.migrate") =~ "Copies the state"
+    assert help.("h Supervisorring.call/3") =~ ~r/def call\(sup, id, request\).*counts once/s
+    assert help.("b Supervisorring.Server.upgrade") =~ "the new state itself"
   end
 end

@@ -1,0 +1,52 @@
+// TestServer: stands in for the front, the store and the dispatcher of a server on demand in a
+// TestWorker. It has the real ledger, and each write succeeds at once.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "supervisorring/testing.h"
+#include "worker/child/child_strand.h"
+#include "worker/server/message_rows.h"
+#include "worker/server/server_ledger.h"
+
+namespace supervisorring {
+
+class TestServer {
+ public:
+  // Returns what the first instance is released with.
+  Term restore(const AsServer&);
+  // Returns the same for a successor, from the state of a frozen instance.
+  Term hand_off(const Term& frozen) const;
+  void deliver(ChildStrand&, const Term& message);
+  // Takes any action of the strand. Returns false if the TestWorker has to perform it.
+  bool perform(ChildStrand&, const ChildAction&);
+
+  // Returns the time of the next saved timer.
+  std::optional<WallMs> next_timer() const;
+  // A timer whose handler crashes is left alone until retry_timers().
+  void fire_next_timer(ChildStrand&, WallMs now);
+  void retry_timers() { timers_.merge(std::exchange(fired_, {})); }
+
+  const std::optional<Term>& saved() const { return saved_; }
+  std::vector<ServerLedger::Reply> take_replies();
+  std::vector<TestWorkerBase::Message> take_told() { return std::exchange(told_, {}); }
+
+ private:
+  using Rows = std::map<Bytes, MessageRow>;  // by name
+
+  void apply_report(ChildStrand&, const ChildAction&);
+  void store(ChildStrand&, const ServerLedger::Write&);
+  void postpone(ChildStrand&, const Term& row_id, std::int64_t delay_ms);
+  Rows::const_iterator first_timer() const;
+
+  ServerLedger ledger_;
+  std::optional<Term> saved_;
+  Rows timers_, fired_;
+  std::vector<TestWorkerBase::Message> told_;
+  bool traps_exits_ = false;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,18 @@
+// Tells whether an idempotency key comes with another request than before.
+// erl/server/supervisorring_digests.erl is the same on a BEAM.
+//
+// A digest is four bytes of a hash of the key, and four of the request. Those of the last 64 keys
+// are the reply of the entry '$digests', the newest first, which older releases simply let expire.
+// The two languages hash differently, so neither finds the keys of the other.
+#pragma once
+
+#include "worker/server/request_table.h"
+
+namespace supervisorring::server {
+
+// It is empty unless the call has an idempotency key. REQUIRES: has_id(call).
+Bytes digest_of(const Term& call);
+void add_digest(const Bytes& digest, WallMs until, RequestTable&);
+bool has_other_digest(const Bytes& digest, const RequestTable&);
+
+}  // namespace supervisorring::server

@@ -1,0 +1,87 @@
+%% Converts between the state of a server's module and what is saved of it.
+-module(supervisorring_saved_state).
+
+-export([version/1, can_load/2, load/3, dump/2, snapshot/2, check/3]).
+
+%% The store takes 1 MiB, which includes the other fields of the record.
+-define(MAX_STATE_BYTES, (1024 * 1024 - 64)).
+%% NEW_PID_EXT and SMALL_ATOM_UTF8_EXT begin each encoded pid, and each closure contains a pid.
+-define(PID_TAGS, <<88, 119>>).
+
+%% All functions require that the module is loaded.
+-spec version(module()) -> pos_integer().
+version(Module) ->
+    case erlang:function_exported(Module, version, 0) of
+        true -> Module:version();
+        false -> 1
+    end.
+
+-spec can_load(module(), Version :: pos_integer()) -> boolean().
+can_load(Module, Version) ->
+    Own = version(Module),
+    Version =:= Own orelse Version < Own andalso erlang:function_exported(Module, upgrade, 2).
+
+%% The defaults come last, so that upgrade/2 sees which fields were saved.
+-spec load(module(), Version :: pos_integer(), Saved :: term()) -> term().
+load(Module, Version, Saved) ->
+    supervisorring_structs:complete(case version(Module) of
+                                        Version -> Saved;
+                                        _ -> upgrade(Module, Version, Saved)
+                                    end).
+
+upgrade(Module, Version, Saved) ->
+    Upgraded = Module:upgrade(Version, Saved),
+    case {Saved, Upgraded} of
+        {{ok, _}, _} -> ok;
+        {_, {ok, _}} ->
+            supervisorring_once:log({upgrade, Module}, warning,
+                                    "upgrade/2 of ~tp has returned {:ok, state}, and that tuple is "
+                                    "now the state. Return the new state itself.", [Module]);
+        _ -> ok
+    end,
+    Upgraded.
+
+-spec dump(module(), State :: term()) -> Saved :: term().
+dump(Module, State) ->
+    case erlang:function_exported(Module, dump, 1) of
+        true -> Module:dump(State);
+        false -> State
+    end.
+
+%% Large binaries of the state are copied only once, into the record.
+-spec snapshot(Version :: pos_integer(), Saved :: term()) -> supervisorring_ledger:snapshot().
+snapshot(Version, Saved) -> {Version, term_to_iovec(Saved, [{minor_version, 2}])}.
+
+%% Exits if the store would refuse it, and warns of what cannot be restored.
+-spec check(module(), Saved :: term(), supervisorring_ledger:snapshot()) -> ok.
+check(Module, Saved, {_, Encoded}) ->
+    case iolist_size(Encoded) of
+        Size when Size > ?MAX_STATE_BYTES ->
+            exit({not_saved, <<"the state has ", (integer_to_binary(Size))/binary,
+                               " bytes, and the limit is 1 MiB">>});
+        _ ->
+            case may_have_pid(Encoded) andalso not supervisorring_once:is_logged({state, Module}) of
+                true -> warn_of(transient(Saved), Module);
+                false -> ok
+            end
+    end.
+
+may_have_pid(Encoded) ->
+    lists:any(fun(Part) -> binary:match(Part, ?PID_TAGS) =/= nomatch end, Encoded).
+
+warn_of(none, _Module) ->
+    ok;
+warn_of(Found, Module) ->
+    supervisorring_once:log({state, Module}, warning,
+                            "the saved state of ~tp contains ~tp. A pid is dead after a restart, "
+                            "and a fun fails after a deploy. Leave them out in dump/1, and set "
+                            "them up in activate/2.", [Module, Found]).
+
+transient(Pid) when is_pid(Pid) -> Pid;
+transient(Fun) when is_function(Fun) ->
+    case erlang:fun_info(Fun, type) of {type, local} -> Fun; _ -> none end;
+transient([Head | Tail]) ->
+    case transient(Head) of none -> transient(Tail); Found -> Found end;
+transient(Tuple) when is_tuple(Tuple) -> transient(tuple_to_list(Tuple));
+transient(#{} = Map) -> transient([maps:keys(Map) | maps:values(Map)]);
+transient(_Leaf) -> none.

@@ -1,0 +1,148 @@
+%% What a server on demand logs. A crash gets the report of a gen_server, which Elixir's Logger and
+%% error trackers know.
+-module(supervisorring_server_log).
+
+-export([is_abnormal/1, crash/5, crash_by_signal/5, status/2]).
+-export([reused_key/2, stranded_calls/2, lost_effects/2, unsaved_posts/2, unsaved_timer/3,
+         reloaded/2, refused_state/2]).
+
+-type child() :: supervisorring:child_name().
+-type job() :: supervisorring_handler:job() | {continue, term()} | {other, term()}.
+
+-define(MAX_REPORTED_BYTES, 16384).
+-define(ABRIDGED_DEPTH, 20).
+
+-spec is_abnormal(Reason :: term()) -> boolean().
+is_abnormal({shutdown, _}) -> false;
+is_abnormal(Reason) -> Reason =/= normal andalso Reason =/= shutdown.
+
+%% For the handler, which has the Logger metadata and may run format_status/1,2.
+-spec crash(module(), child(), job(), State :: term(), Reason :: term()) -> ok.
+crash(Module, Child, Job, State, Reason) ->
+    Status = #{message => last_message(Job), state => State, reason => Reason, log => []},
+    report(Child, Job, format_status(Module, terminate, Status), #{}).
+
+%% For the server, which runs no user code, and so omits what format_status/1 might hide.
+-spec crash_by_signal(module(), child(), job(), Reason :: term(), logger:metadata()) -> ok.
+crash_by_signal(Module, Child, Job, Reason, Metadata) ->
+    Message = case erlang:function_exported(Module, format_status, 1) of
+                  true -> unknown;
+                  false -> last_message(Job)
+              end,
+    report(Child, Job, #{message => Message, state => unknown, reason => Reason}, Metadata).
+
+%% Returns the module's part of sys:get_status/1.
+-spec status(module(), State :: term()) -> [term()].
+status(Module, State) ->
+    case format_status(Module, normal, #{state => State, log => []}) of
+        #{is_whole := true, state := Items} when is_list(Items) -> Items;
+        #{is_whole := true, state := Item} -> [Item];
+        #{state := Shown} -> [{data, [{"State", Shown}]}]
+    end.
+
+format_status(Module, Occasion, #{state := State} = Status) ->
+    try
+        case [Arity || Arity <- [1, 2], erlang:function_exported(Module, format_status, Arity)] of
+            [] -> Status;
+            [1 | _] -> maps:merge(Status, Module:format_status(Status));
+            [2] ->
+                Status#{state := Module:format_status(Occasion, [get(), State]), is_whole => true}
+        end
+    catch
+        _:_ -> Status#{state := format_status_has_crashed}
+    end.
+
+report(Child, Job, #{message := Message, state := State, reason := Reason}, Metadata) ->
+    logger:error(#{label => {gen_server, terminate}, name => Child, reason => Reason,
+                   last_message => abridged(Message), state => abridged(State), log => [],
+                   client_info => client(Job), process_label => undefined},
+                 Metadata#{domain => [otp], report_cb => fun gen_server:format_log/2,
+                           error_logger => #{tag => error,
+                                             report_cb => fun gen_server:format_log/1}}).
+
+%% The server's queue waits while a report is formatted, which takes seconds for a megabyte.
+abridged(Term) ->
+    case erlang:external_size(Term) > ?MAX_REPORTED_BYTES of
+        true -> io_lib:limit_term(Term, ?ABRIDGED_DEPTH);
+        false -> Term
+    end.
+
+last_message({call, _From, Message}) ->
+    case supervisorring_server_call:unwrap(Message) of
+        {_, {'$request', _, _, _, _, Request}} -> Request;
+        {_, Request} -> Request
+    end;
+last_message({saved, {Kind, Bytes}}) ->
+    try last_message({Kind, binary_to_term(Bytes)})
+    catch error:badarg -> Bytes
+    end;
+last_message({cast, Request}) -> {'$gen_cast', Request};
+last_message({continue, _} = Continue) -> Continue;
+last_message({message, _Number}) -> unknown;
+last_message({effects, _}) -> after_save;
+last_message({_Kind, Message}) -> Message.
+
+client({call, {Pid, _}, _}) when is_pid(Pid), node(Pid) =/= node() ->
+    {Pid, remote};
+client({call, {Pid, _}, _}) when is_pid(Pid) ->
+    case process_info(Pid, current_stacktrace) of
+        {_, Stack} -> {Pid, {Pid, Stack}};
+        undefined -> {Pid, dead}
+    end;
+client(_Job) ->
+    undefined.
+
+-spec reused_key(child(), Key :: term()) -> ok.
+reused_key(Child, Key) ->
+    warn(Child, "got the idempotency key ~tP with another request than before, and has replied "
+                "as to the first. Give each request a key of its own.", [Key, 20]).
+
+-spec stranded_calls(child(), Count :: non_neg_integer()) -> ok.
+stranded_calls(_Child, 0) -> ok;
+stranded_calls(Child, Count) ->
+    warn(Child, "has lost its tasks and timers, so ~b deferred calls exit.", [Count]).
+
+-spec lost_effects(child(), Count :: non_neg_integer()) -> ok.
+lost_effects(_Child, 0) -> ok;
+lost_effects(Child, Count) -> warn(Child, "ends before ~b after_save functions have run.", [Count]).
+
+-spec reloaded(module(), child()) -> ok.
+reloaded(Module, {Sup, _}) ->
+    supervisorring_once:log({reloaded, Sup, supervisorring_saved_state:version(Module)}, notice,
+                            "~tp has another version now, so the servers of ~tp are activated "
+                            "again. Messages that wait for their old processes are lost.",
+                            [Module, Sup]).
+
+-spec refused_state(child(), Reason :: term()) -> ok.
+refused_state(Child, Reason) ->
+    warn(Child, "stops and drops its queued casts, since the reloaded module cannot load its "
+                "state: ~tp. An older state needs upgrade/2.", [Reason]).
+
+-spec unsaved_posts(module(), child()) -> ok.
+unsaved_posts(Module, {Sup, Id}) ->
+    supervisorring_once:log({unsaved_posts, Sup, Module}, warning,
+                            "the timers and messages that server ~tP of ~tp has set up in its "
+                            "activation do not fire, since it has no saved state. They begin when "
+                            "a handler changes the state, or calls schedule/3 or tell/3.",
+                            [Id, 10, Sup]).
+
+%% The VM does not tell who has timers, so the first message that may come from one gets the hint.
+-spec unsaved_timer(module(), child(), Message :: term()) -> ok.
+unsaved_timer(_Module, _Child, Message)
+  when is_reference(element(1, Message)); element(1, Message) =:= 'DOWN';
+       element(1, Message) =:= 'EXIT'; element(1, Message) =:= '$gen_call';
+       element(1, Message) =:= '$gen_cast'; element(1, Message) =:= system ->
+    ok;
+unsaved_timer(Module, {Sup, Id}, _Message) ->
+    case erlang:function_exported(Module, activate, 2) of
+        true -> ok;
+        false ->
+            supervisorring_once:log({unsaved_timer, Module}, notice,
+                                    "server ~tP of ~tp gets plain messages, and ~tp has no "
+                                    "activate/2. A timer or subscription ends with a passivation "
+                                    "or crash, and init/1 does not run for a saved state. Set it "
+                                    "up in activate/2, or use schedule/3.", [Id, 10, Sup, Module])
+    end.
+
+warn({Sup, Id}, Format, Args) ->
+    logger:warning("supervisorring: server ~tP of ~tp " ++ Format, [Id, 10, Sup | Args]).

@@ -1,0 +1,279 @@
+# Everyday Elixir in a server on demand: reloads, structs, tasks, Logger and unit tests.
+# It runs on a ring of one, while the node of test/elixir is a client.
+Code.prepend_path(Path.expand("../../_build/default/lib/supervisorring/ebin", __DIR__))
+{:ok, _} = Application.ensure_all_started(:supervisorring)
+ExUnit.start()
+
+defmodule ServerTest do
+  use ExUnit.Case
+  import ExUnit.CaptureIO
+  import ExUnit.CaptureLog
+  alias Supervisorring.{Server, Test}
+
+  @moduletag :capture_log
+  @wait 30_000
+
+  @callbacks """
+  def init(_id), do: (Process.put(:at_init, Process.get(:"$callers")); {:ok, 0})
+  def handle_call(:get, _from, state), do: {:reply, state, state}
+  def handle_call({:set, state}, _from, _state), do: {:reply, :ok, state}
+  def handle_call({:run, fun}, _from, state), do: {:reply, fun.(), state}
+  def handle_cast(fun, state), do: {:noreply, fun.(state)}
+  """
+
+  @task_results """
+  def handle_info({_ref, result}, _state), do: {:noreply, result}
+  def handle_info(_other, state), do: {:noreply, state}
+  """
+
+  setup %{line: line} do
+    module = Module.concat(__MODULE__, "At#{line}")
+    define(module, "")
+    %{server: module}
+  end
+
+  defp define(module, code, options \\ []) do
+    compile(module, "use Supervisorring.Server, #{inspect(options)}\n#{@callbacks}#{code}")
+  end
+
+  defp compile(module, code) do
+    capture_io(:stderr, fn -> Code.compile_string("defmodule #{module} do #{code} end") end)
+  end
+
+  defp supervise(server, options \\ []) do
+    start_supervised!(
+      {Supervisorring, [name: server, on_demand: server, persist: false] ++ options}
+    )
+  end
+
+  defp call(server, request), do: Supervisorring.call(server, 1, request, @wait)
+
+  defp reactivated(server) do
+    :ok = Supervisorring.terminate_child(server, 1)
+    call(server, :get)
+  end
+
+  defp await(condition), do: Enum.find(Stream.interval(10), fn _ -> condition.() end)
+
+  defp occurrences(log, text), do: length(String.split(log, text)) - 1
+
+  test "a reload upgrades an active server once, in its process", %{server: server} do
+    supervise(server)
+    call(server, {:set, 5})
+    pid = call(server, {:run, &self/0})
+    define(server, "def upgrade(1, euros), do: 100 * euros", version: 2)
+    assert {call(server, :get), call(server, {:run, &self/0})} == {500, pid}
+    assert reactivated(server) == 500
+    call(server, {:set, 600})
+    assert reactivated(server) == 600
+  end
+
+  test "a reload activates a server with dump/1 again", %{server: server} do
+    wrapping = "def dump({n}), do: n\ndef activate(_id, n), do: {:ok, {n}}\n"
+    define(server, wrapping)
+    supervise(server)
+    call(server, {:set, {5}})
+    define(server, wrapping <> "def upgrade(1, euros), do: 100 * euros", version: 2)
+    Supervisorring.cast(server, 1, fn {cents} -> {cents + 1} end)
+    assert {call(server, :get), reactivated(server)} == {{501}, {501}}
+  end
+
+  test "a callback that outlasts a reload saves under its own version", %{server: server} do
+    supervise(server)
+
+    Supervisorring.cast(server, 1, fn _ ->
+      define(server, "def upgrade(1, euros), do: 100 * euros", version: 2)
+      5
+    end)
+
+    await(fn -> call(server, :get) == 500 end)
+    assert reactivated(server) == 500
+  end
+
+  test "a reload without upgrade/2 refuses the state", %{server: server} do
+    supervise(server)
+    call(server, {:set, 5})
+    define(server, "", version: 2)
+    assert {{:bad_state, {:version, 1}}, _} = catch_exit(call(server, {:set, 6}))
+  end
+
+  test "structs get new fields at any depth", %{server: server} do
+    define(server, "defstruct [:a]")
+    supervise(server)
+    nested = fn -> struct(server, a: [{MapSet.new([struct(server)])}, %{__struct__: Gone}]) end
+    call(server, {:set, nested.()})
+    define(server, "defstruct [:a, currency: :eur]")
+    assert {call(server, :get), reactivated(server)} == {nested.(), nested.()}
+  end
+
+  for {name, value} <- [pid: quote(do: self()), fun: quote(do: fn -> :ok end)] do
+    test "a #{name} in a saved state is warned of once" do
+      server = Module.concat(__MODULE__, "With#{unquote(name)}")
+      define(server, "")
+      pid = start_supervised!({Test, server: server})
+      refute capture_log(fn -> GenServer.call(pid, {:set, ["Xw", &Enum.sum/1]}) end) =~ "dump/1"
+      set = &GenServer.call(pid, {:set, %{&1 => [unquote(value)]}})
+      assert occurrences(capture_log(fn -> Enum.each(1..3, set) end), "dump/1") == 1
+    end
+  end
+
+  test "an upgrade that returns {:ok, state} is warned of once", %{server: server} do
+    pids = for id <- 1..2, do: start_supervised!({Test, server: server, id: id, restore: 1})
+    define(server, "def upgrade(1, state), do: {:ok, state}", version: 2)
+    log = capture_log(fn -> Enum.each(pids, &GenServer.call(&1, :get)) end)
+    assert occurrences(log, "Return the new state itself") == 1
+  end
+
+  test "def version takes effect, unless it contradicts the option", %{server: server} do
+    define(server, "def version, do: 3")
+    assert server.version() == 3
+    define(server, "def version, do: 2", version: 2)
+
+    assert_raise ArgumentError, ~r/version: 2, but def version returns 3/, fn ->
+      define(server, "def version, do: 3", version: 2)
+    end
+
+    marked = """
+    use Supervisorring.Server, version: 2
+    @impl true
+    def init(id), do: {:ok, id}
+    @impl true
+    def handle_call(_request, _from, id), do: {:reply, id, id}
+    """
+
+    assert compile(ServerTest.Marked, marked) == ""
+  end
+
+  test "a server with a running task is busy", %{server: server} do
+    define(server, @task_results)
+    supervise(server, passivate_after: 10)
+    tasks = start_supervised!(Task.Supervisor)
+
+    starts = [linked: &Task.async/1, other: &Task.Supervisor.async_nolink(tasks, &1)]
+
+    for {result, start} <- starts do
+      task = call(server, {:run, fn -> start.(fn -> receive do: (value -> value) end) end})
+      Process.sleep(200)
+      send(task.pid, result)
+      await(fn -> Supervisorring.whereis(server, 1) == nil end)
+      assert call(server, :get) == result
+    end
+  end
+
+  test "the log names the tasks that end with their server", %{server: server} do
+    supervise(server)
+
+    for finish <- [fn -> catch_exit(call(server, :bad)) end, fn -> reactivated(server) end] do
+      task = call(server, {:run, fn -> Task.async(Process, :sleep, [:infinity]) end})
+      assert capture_log(finish) =~ "running tasks [#{inspect(task.pid)}]"
+    end
+  end
+
+  test "$callers reaches init, calls and casts", %{server: server} do
+    supervise(server)
+    test = self()
+    in_task = &Task.await(Task.async(&1), @wait)
+    callers = fn -> Process.get(:"$callers") end
+    assert test in in_task.(fn -> call(server, {:run, fn -> Process.get(:at_init) end}) end)
+    assert [_task, ^test] = in_task.(fn -> call(server, {:run, callers}) end)
+    assert call(server, {:run, callers}) == [test]
+    sender = spawn(fn -> Supervisorring.cast(server, 1, fn _ -> send(test, callers.()) end) end)
+    assert_receive [^sender], @wait
+    alone = start_supervised!({Test, server: server})
+    assert test in GenServer.call(alone, {:run, fn -> Process.get(:at_init) end})
+  end
+
+  test "a crash is logged as Elixir prints it", %{server: server} do
+    pid = start_supervised!({Test, server: server, id: "order-17"})
+    GenServer.call(pid, {:run, fn -> Logger.metadata(shop: "north") end})
+    log = capture_log([metadata: [:shop]], fn -> catch_exit(GenServer.call(pid, :visa)) end)
+    assert log =~ ~r/shop=north.*order-17.*\*\* \(FunctionClauseError\).*Last message.*:visa/s
+  end
+
+  test "callbacks emit telemetry spans", %{server: server} do
+    compile(":telemetry", """
+    def execute([_, :server, :callback, event], _, %{id: id} = meta) when is_pid(id),
+      do: send(id, {event, meta.callback, meta.message})
+    def execute(_, _, _), do: :ok
+    """)
+
+    on_exit(fn -> :code.delete(:telemetry) end)
+    pid = start_supervised!({Test, server: server, id: self()})
+    GenServer.call(pid, :get)
+    catch_exit(GenServer.call(pid, :bad))
+
+    for {event, message} <- [start: :get, stop: :get, start: :bad, exception: :bad] do
+      assert_received {^event, :handle_call, ^message}
+    end
+  end
+
+  test "an effect needs its write, and its failure spares the others", %{server: server} do
+    test = self()
+
+    change = fn _ ->
+      Server.after_save(fn -> raise "no mail" end)
+      Server.after_save(fn -> send(test, :effect) end)
+    end
+
+    {:ok, refused} = Test.start_link(server: server, checkpoint: {:error, :no_quorum})
+    Process.unlink(refused)
+    GenServer.cast(refused, change)
+    assert Test.saved(refused) == :error
+    refute_received :effect
+
+    pid = start_supervised!({Test, server: server})
+    assert capture_log(fn -> {GenServer.cast(pid, change), Test.saved(pid)} end) =~ "no mail"
+    assert_received :effect
+    assert_raise ErlangError, ~r/not_in_a_handler/, fn -> change.(0) end
+  end
+
+  test "the functions for plain children spare the record", %{server: server} do
+    supervise(server)
+    call(server, {:set, 5})
+
+    plain = fn ->
+      :ok = Task.await(Task.async(fn -> Supervisorring.checkpoint(6) end))
+      :ok = Supervisorring.checkpoint(:part, 7)
+      true = Supervisorring.epoch() > 0
+      {Supervisorring.restored(0), Supervisorring.restored(:part, 0), Supervisorring.handoff?()}
+    end
+
+    assert capture_log(fn -> assert call(server, {:run, plain}) == {5, 7, false} end) =~
+             "after_save"
+
+    assert reactivated(server) == 5
+  end
+
+  test "a consistent read of an unknown id is erased without waiting", %{server: server} do
+    supervise(server)
+    assert Supervisorring.call(server, 1, :get, consistent: true, timeout: @wait) == 0
+    await(fn -> Enum.empty?(Supervisorring.stored_ids(server)) end)
+  end
+
+  test "a unit test fires, postpones and retries saved timers", %{server: server} do
+    define(server, """
+    def handle_info(:tick, :busy), do: {:noreply, Supervisorring.Server.postpone(5)}
+    def handle_info(:tick, :ok), do: {:noreply, Supervisorring.Server.tell(Audits, 1, :rang)}
+    """)
+
+    pid = start_supervised!({Test, server: server})
+    GenServer.call(pid, {:run, fn -> Server.schedule(:bell, :tick, every: 100) end})
+    assert {{:function_clause, _}, _} = catch_exit(Test.advance(pid, 100))
+    GenServer.call(pid, {:set, :busy})
+    Test.advance(pid, 4)
+    assert Test.timers(pid) == [{:bell, :tick, 1}]
+    Test.advance(pid, 101)
+    assert {Test.told(pid), Test.told(pid)} == {[{Audits, 1, :rang}, {Audits, 1, :rang}], []}
+  end
+
+  test "a timer that no activation would set again gets a hint", %{server: server} do
+    define(server, @task_results)
+    pid = start_supervised!({Test, server: server})
+    own = GenServer.call(pid, {:run, &self/0})
+
+    assert capture_log(fn ->
+             Process.send_after(own, {:tick, 1}, 1)
+             await(fn -> Test.saved(pid) == {:ok, 1} end)
+           end) =~ "use schedule/3"
+  end
+end

@@ -49,10 +49,14 @@ load_row(_OfAnotherKind, Table) ->
           new | {retry | refusal, result()}.
 check(Key, Expires, Now, Table) ->
     Horizon = horizon(Now, Table),
-    Sure = Now - supervisorring_time:doubt(),
+    %% A key is used again only by a request that its entry does not cover.
+    Over = case may_be_reused(Key) of
+               true -> min(Now - supervisorring_time:doubt(), Expires - 1);
+               false -> 0
+           end,
     case Table of
-        #table{inline = #{Key := {Until, Result}}} when Until > Sure -> {retry, Result};
-        #table{rows = #{Key := {{Until, Result}, _, _}}} when Until > Sure -> {retry, Result};
+        #table{inline = #{Key := {Until, Result}}} when Until > Over -> {retry, Result};
+        #table{rows = #{Key := {{Until, Result}, _, _}}} when Until > Over -> {retry, Result};
         _ when Expires =< Now; Expires =< Horizon -> {refusal, {failed, expired}};
         _ when is_reference(Key) -> new;
         _ ->
@@ -61,6 +65,10 @@ check(Key, Expires, Now, Table) ->
                 false -> new
             end
     end.
+
+%% An idempotency key may be, and with it the keys of its inner calls.
+may_be_reused({'$inner', Outer, _, _}) -> may_be_reused(Outer);
+may_be_reused(Key) -> not is_reference(Key).
 
 -spec horizon(Now :: time(), table()) -> time().
 horizon(Now, #table{horizon = Horizon}) when Horizon > Now + ?MOST_HORIZON_AHEAD_MS -> Now;

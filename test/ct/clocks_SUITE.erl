@@ -12,7 +12,8 @@
 
 suite() -> [{timetrap, {seconds, 120}}].
 
-all() -> [a_lone_member_goes_by_elapsed_time, a_member_goes_by_the_majority, a_client_learns].
+all() -> [a_lone_member_goes_by_elapsed_time, a_member_goes_by_the_majority, a_client_learns,
+          an_entry_answers_its_repeat_after_a_step_ahead].
 
 init_per_suite(Config) ->
     [{preload, cpp_workers:compile("test/ct/wrong_clock.cpp", [])}
@@ -58,7 +59,8 @@ a_member_goes_by_the_majority(Config) ->
 a_client_learns(Config) ->
     member("a", [], 0, Config),
     [begin
-         Client = start(Name, #{members => [node_name("a")]}, Offset, Config),
+         Client = ring_cluster:start_beam(Name, own_clock(Name, Offset, Config)),
+         {ok, _} = ring_cluster:start_application(Client, #{members => [node_name("a")]}),
          in(Client, fun() ->
              [1 = keyed({Sup, Name}, {run, [{add, 1}]}, key) || _ <- [1, 2]],
              ?assert(abs(correction() + 1000 * Offset) < 30000)
@@ -67,23 +69,37 @@ a_client_learns(Config) ->
                                     {"y", scripted_worker, -?DAY_S},
                                     {"z", scripted_server, ?DAY_S}]].
 
+%% The repeat was refused as expired, came again with a later expiry, and counted twice.
+an_entry_answers_its_repeat_after_a_step_ahead(_Config) ->
+    Keys = [make_ref(), {key, a}],
+    Table = supervisorring_requests:load(0, maps:from_keys(Keys, {60000, {ok, 1}}), []),
+    [?assertEqual({retry, {ok, 1}}, supervisorring_requests:check(Key, 60000, 7200000, Table))
+     || Key <- Keys],
+    ?assertEqual(new, supervisorring_requests:check({key, a}, 7260000, 7200000, Table)).
+
 correction() -> supervisorring_time:now_ms() - os:system_time(millisecond).
 
 await_beats(Id) ->
     Before = run(Id, []),
     eventually(fun() -> run(Id, []) > Before + 3 end, true).
 
+%% Returns when the member serves, and has got the ring's time.
 member(Name, Join, Offset, Config) ->
     Env = #{join => lists:map(fun ring_cluster:node_name/1, Join), partitions => quorum,
             cluster_size => 1, workers => [proplists:get_value(workers, Config)]},
-    Member = start(Name, Env, Offset, Config),
+    Member = ring_cluster:start_dropin(Name, Env, own_clock(Name, Offset, Config)),
     [server_kit:supervise(Member, [{name, Sup}, {on_demand, Sup}]) || Sup <- ?SUPS],
+    in(Member, fun() ->
+        [0 = run({Sup, any}, []) || Sup <- ?SUPS],
+        eventually(fun() -> persistent_term:get(supervisorring_time, none) =/= none end, true)
+    end),
     Member.
 
-start(Name, Env, Offset, Config) ->
+%% Returns the arguments for the node.
+own_clock(Name, Offset, Config) ->
     set_clock(Name, Offset),
-    ring_cluster:start_dropin(Name, Env, ["-env", "CLOCK_OFFSET", clock_file(Name), "-env",
-                                          "LD_PRELOAD", proplists:get_value(preload, Config)]).
+    ["-env", "CLOCK_OFFSET", clock_file(Name),
+     "-env", "LD_PRELOAD", proplists:get_value(preload, Config)].
 
 %% The file is mapped, so it must not be truncated.
 set_clock(Name, Seconds) ->

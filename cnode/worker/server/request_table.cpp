@@ -30,6 +30,13 @@ std::uint64_t reply_row_number(BytesView name) {
   return number;
 }
 
+// An idempotency key may be, and with it the keys of its inner calls.
+bool may_be_reused(const Term& key) {
+  const Term* outermost = &key;
+  while (server::is_inner(*outermost)) outermost = &(*outermost)[1];
+  return !outermost->is_reference();
+}
+
 // Returns {Key, {Until, Result}}, or [].
 Term reply_in(const Term& row) {
   const Result<Term> content = decode_whole(row[2].bytes());
@@ -58,7 +65,10 @@ std::pair<Admission, Term> RequestTable::check(const Term& key, WallMs expires, 
   const Entry* known = nullptr;
   if (const auto entry = inline_.find(key); entry != inline_.end()) known = &entry->second;
   else if (const auto row = rows_.find(key); row != rows_.end()) known = &row->second.entry;
-  if (known != nullptr && known->until + doubt_ > now) return {Admission::retry, known->result};
+  // A key is used again only by a request that its entry does not cover.
+  if (known != nullptr &&
+      (!may_be_reused(key) || known->until + doubt_ > now || expires <= known->until))
+    return {Admission::retry, known->result};
   if (expires <= std::max(now, horizon_at(now)))
     return {Admission::refusal, server::failed(atom("expired"))};
   if (!key.is_reference() && is_full()) {

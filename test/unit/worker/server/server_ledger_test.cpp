@@ -71,6 +71,14 @@ TEST_F(LedgerOfAServer, ASlowClockDoesNotRunAPrunedRequestAgain) {
   EXPECT_EQ(successor.admit(atom("from"), request(integer(7)), WallMs{1'000}), Admission::refusal);
 }
 
+// The repeat was refused as expired, came again with a later expiry, and counted twice.
+TEST_F(LedgerOfAServer, AnEntryAnswersItsRepeatAfterAStepAhead) {
+  const std::vector keys{integer(1), tuple(atom("key"), integer(1))};
+  for (const Term& key : keys) serve(key);
+  now = WallMs{7'200'000};
+  for (const Term& key : keys) EXPECT_EQ(serve(key), Admission::retry);
+}
+
 TEST_F(LedgerOfAServer, AHorizonFarAheadLocksNobodyOut) {
   ledger.load(
       tuple(atom("$server"), integer(1), integer(1), Term(), integer(7'200'000), Term::map({})));

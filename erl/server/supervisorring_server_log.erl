@@ -10,7 +10,8 @@
 -type job() :: supervisorring_handler:job() | {continue, term()} | {other, term()}.
 
 -define(MAX_REPORTED_BYTES, 16384).
--define(ABRIDGED_DEPTH, 20).
+-define(MAX_PARTS, 32).
+-define(MIN_PART_BYTES, 64).
 
 -spec is_abnormal(Reason :: term()) -> boolean().
 is_abnormal({shutdown, _}) -> false;
@@ -61,11 +62,25 @@ report(Child, Job, #{message := Message, state := State, reason := Reason}, Meta
                                              report_cb => fun gen_server:format_log/1}}).
 
 %% The server's queue waits while a report is formatted, which takes seconds for a megabyte.
-abridged(Term) ->
-    case erlang:external_size(Term) > ?MAX_REPORTED_BYTES of
-        true -> io_lib:limit_term(Term, ?ABRIDGED_DEPTH);
+abridged(Term) -> abridged(Term, ?MAX_REPORTED_BYTES).
+
+abridged(Term, Bytes) ->
+    case erlang:external_size(Term) > Bytes of
+        true -> cut(Term, Bytes);
         false -> Term
     end.
+
+cut(_Term, Bytes) when Bytes < ?MIN_PART_BYTES -> '...';
+cut(<<Start:?MIN_PART_BYTES/binary, _/bits>>, _Bytes) -> <<Start/binary, "...">>;
+cut(Tuple, Bytes) when is_tuple(Tuple) -> list_to_tuple(cut(tuple_to_list(Tuple), Bytes));
+cut(#{} = Map, Bytes) ->
+    maps:from_list(lists:zip(cut(maps:keys(Map), Bytes), cut(maps:values(Map), Bytes)));
+cut(List, Bytes) when length(List) > ?MAX_PARTS ->
+    cut(lists:sublist(List, ?MAX_PARTS - 1) ++ ['...'], Bytes);
+cut(List, Bytes) when length(List) > 0 ->
+    Share = Bytes div max(2, length(List)),
+    [abridged(Part, Share) || Part <- List];
+cut(_Other, _Bytes) -> '...'.
 
 last_message({call, _From, Message}) ->
     case supervisorring_server_call:unwrap(Message) of

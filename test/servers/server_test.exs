@@ -190,6 +190,13 @@ defmodule ServerTest do
     assert log =~ ~r/shop=north.*order-17.*\*\* \(FunctionClauseError\).*Last message.*:visa/s
   end
 
+  test "a crash report abridges a large state", %{server: server} do
+    state = %{text: String.duplicate("x", 100_000), rows: Map.new(1..9_000, &{&1, {&1}})}
+    pid = start_supervised!({Test, server: server, restore: state})
+    log = capture_log(fn -> catch_exit(GenServer.call(pid, {:run, fn -> exit(:bad) end})) end)
+    assert log =~ ~r/text: "x{64}\.\.\."/
+  end
+
   test "callbacks emit telemetry spans", %{server: server} do
     compile(":telemetry", """
     def execute([_, :server, :callback, event], _, %{id: id} = meta) when is_pid(id),

@@ -115,32 +115,37 @@ class RemoteCall final : public AtHost {
 
   // A handoff on a BEAM waits only for the calls that have a ticket. A C node gives none.
   void enter(ProcessContext& context, const Term& node) {
+    // The member that did not answer has lost this server, so its others need not be tried there.
+    const Term before = std::exchange(member_, node);
+    if (std::exchange(was_silent_, false) && before != node) remote_.drop_places_on(before);
     ticket_ = {gate_of(node), context.make_ref()};
     context.call(ticket_->gate, tuple(atom("enter"), child(), ticket_->reference),
                  {patience(context)}, [this](ProcessContext& own, const CallResult& answer) {
                    const Term& way = answer.value;
                    if (way.is_tagged("pid", 2)) ticket_.reset();
-                   else if (!way.is_tagged("go", 2)) return look_again(own);
-                   if (!way[1].is_pid()) return look_again(own);
+                   else if (!way.is_tagged("go", 2)) return look_again(own, answer);
+                   if (!way[1].is_pid()) return look_again(own, answer);
                    remote_.learn_place(child(), {way[1], ticket_.has_value()});
                    call(own, way[1]);
                  });
   }
 
   void call(ProcessContext& context, const Term& pid) {
+    member_ = pid.node();
     context.call(pid, request_->next_message(), {patience(context)},
                  [this, pid](ProcessContext& own, const CallResult& answer) {
                    using Kind = ServerRequest::Verdict::Kind;
                    // A read of a server that has been passivated is not to cost a write.
                    if (!answer.ok && answer.value.is_atom("noproc")) request_->undelivered();
                    const auto [kind, value] = request_->read(own, answer);
-                   if (kind == Kind::retry) look_again(own);
+                   if (kind == Kind::retry) look_again(own, answer);
                    else if (kind == Kind::reply) finish(own, value);
                    else fail(own, value);
                  });
   }
 
-  void look_again(ProcessContext& context) {
+  void look_again(ProcessContext& context, const CallResult& answer) {
+    was_silent_ = !answer.ok && answer.value.is_atom("timeout");
     return_ticket(context);
     remote_.drop_place(child());
     again(context);
@@ -157,6 +162,8 @@ class RemoteCall final : public AtHost {
   };
   std::optional<ServerRequest> request_;
   std::optional<GateTicket> ticket_;
+  Term member_;  // The last attempt went there.
+  bool was_silent_ = false;
 };
 
 class RemoteCast final : public AtHost {

@@ -83,8 +83,14 @@ std::optional<RemoteSupervisors::Place> RemoteSupervisors::place(const Term& chi
   return found != places_.end() ? std::optional(found->second) : std::nullopt;
 }
 
+void RemoteSupervisors::drop_places_on(const Term& node) {
+  if (nodes_with_places_.erase(node) > 0)
+    std::erase_if(places_, [&](const auto& each) { return each.second.pid.node() == node; });
+}
+
 void RemoteSupervisors::learn_place(const Term& child, Place place) {
   if (places_.size() >= kMostRemotePlaces) places_.clear();
+  nodes_with_places_.insert(place.pid.node());
   places_.insert_or_assign(child, std::move(place));
 }
 

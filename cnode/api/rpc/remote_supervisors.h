@@ -6,6 +6,7 @@
 #include <functional>
 #include <optional>
 #include <unordered_map>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -45,6 +46,7 @@ class RemoteSupervisors {
   std::optional<Place> place(const Term& child) const;
   void learn_place(const Term& child, Place);
   void drop_place(const Term& child) { places_.erase(child); }
+  void drop_places_on(const Term& node);
 
  private:
   class Search;
@@ -58,6 +60,7 @@ class RemoteSupervisors {
   const std::function<std::vector<Term>()> candidates_;
   std::unordered_map<Term, Known> known_;
   std::unordered_map<Term, Place> places_;
+  std::unordered_set<Term> nodes_with_places_;
 };
 
 }  // namespace supervisorring

@@ -29,14 +29,16 @@ class ServerCall final : public RetriedCall {
  private:
   static constexpr Duration kFirstPause = std::chrono::milliseconds(2);
 
+  RepeatableCalls& calls() const { return supervisors_.find(arguments_[0])->repeatable_calls; }
+
   void attempt(ProcessContext& context) override {
     const auto owner = resolver_.owner_of(*supervisors_.find(arguments_[0]), arguments_[1]);
     if (!owner.node) {
       const auto place = child_digest(arguments_[0], arguments_[1], HashFormat::minor_version_2);
       return place ? again(context) : fail(context, unsupported_term("the id " + place.error()));
     }
-    context.call(tuple(arguments_[0], *owner.node), tuple(atom("activate"), arguments_[1]),
-                 {left(context)}, [this](ProcessContext& own, const CallResult& answer) {
+    calls().call(context, tuple(arguments_[0], *owner.node), tuple(atom("activate"), arguments_[1]),
+                 left(context), [this](ProcessContext& own, const CallResult& answer) {
                    if (answer.ok && answer.value.is_tagged("ok", 2))
                      return call(own, answer.value[1]);
                    if (answer.ok && answer.value.is_tagged("failed", 2))
@@ -46,7 +48,7 @@ class ServerCall final : public RetriedCall {
   }
 
   void call(ProcessContext& context, const Term& pid) {
-    context.call(pid, request_->next_message(), {left(context)},
+    calls().call(context, pid, request_->next_message(), left(context),
                  [this, pid](ProcessContext& own, const CallResult& answer) {
                    using Kind = ServerRequest::Verdict::Kind;
                    const auto [kind, value] = request_->read(own, answer);

@@ -60,12 +60,19 @@ std::optional<std::vector<Term>> to_ids(const Term& ids) {
   return std::vector<Term>(ids.elements().begin(), ids.elements().end());
 }
 
+std::string_view text_of_atom(const Term& name) { return name.atom_name(); }
+
+bool has_atom(const std::vector<Term>& sorted, const Term& name) {
+  return name.is_atom() && std::ranges::binary_search(sorted, name.atom_name(), {}, text_of_atom);
+}
+
 std::optional<std::vector<Term>> to_atoms(const Term* atoms) {
   if (!atoms) return std::vector<Term>{};
   auto out = to_ids(*atoms);
   if (!out) return std::nullopt;
   for (const Term& each : *out)
     if (!each.is_atom()) return std::nullopt;
+  if (!std::ranges::is_sorted(*out, {}, text_of_atom)) std::ranges::sort(*out, {}, text_of_atom);
   return out;
 }
 
@@ -146,6 +153,12 @@ Result<PeerBody> decode_body(const Term& body) {
 }
 
 }  // namespace
+
+bool PeerHello::runs(const Term& supervisor) const { return has_atom(supervisors, supervisor); }
+
+bool PeerHello::is_to_run(const Term& supervisor) const {
+  return !named || has_atom(*named, supervisor);
+}
 
 Term encode_peer_message(const PeerMessage& message) {
   return peer_message(message.from, std::visit(BodyEncoder{}, message.body));

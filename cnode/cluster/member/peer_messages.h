@@ -49,12 +49,9 @@ struct PeerHello {
   // peer process does not read (cluster/member/peer_topic.h).
   Term entries = Term::map({});
 
-  bool runs(const Term& supervisor) const {
-    return std::ranges::count(supervisors, supervisor) > 0;
-  }
-  bool is_to_run(const Term& supervisor) const {
-    return !named || std::ranges::count(*named, supervisor) > 0;
-  }
+  // REQUIRES of both: the lists are sorted by name, as they are after decoding.
+  bool runs(const Term& supervisor) const;
+  bool is_to_run(const Term& supervisor) const;
 };
 // {leaving, Key}: the sender hands its children over and ends; it owns nothing from here on. The
 // key is from the receiver's hello.

@@ -23,9 +23,13 @@ bool is_quorum_of(const NodeSet& voters, const Term& tie_breaker, const NodeSet&
   return !voters.empty() && members.contains(tie_breaker.is_nil() ? *voters.begin() : tie_breaker);
 }
 
+std::string_view supervisor_name(const RingWeight& weight) { return weight.supervisor.atom_name(); }
+
+// The weights are in the order of their supervisors' names.
 const RingWeight* weight_of(const View::Member& member, const Term& supervisor) {
-  const auto weight = std::ranges::find(member.weights, supervisor, &RingWeight::supervisor);
-  return weight == member.weights.end() ? nullptr : &*weight;
+  const auto weight =
+      std::ranges::lower_bound(member.weights, supervisor.atom_name(), {}, supervisor_name);
+  return weight != member.weights.end() && weight->supervisor == supervisor ? &*weight : nullptr;
 }
 
 }  // namespace
@@ -174,6 +178,8 @@ std::vector<RingWeight> read_ring_weights(const Term& term) {
     expect_shape(count >= 0 && count <= kMaxRingWeight, "a weight of 0 to 16");
     all.push_back({weight[0], static_cast<unsigned>(count), weight[2].is_atom("true")});
   }
+  if (!std::ranges::is_sorted(all, {}, supervisor_name))
+    std::ranges::sort(all, {}, supervisor_name);
   return all;
 }
 

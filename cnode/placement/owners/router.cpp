@@ -14,6 +14,11 @@ Duration patience_for(Need need) {
   return need == Need::process || need == Need::name ? kLookupTimeout : kRouteTimeout;
 }
 
+bool is_repeatable(const Term& request) {
+  return request.is_tagged("activate", 2) || request.is_tagged("locate", 2) ||
+         request.is_tagged("whereis", 2);
+}
+
 }  // namespace
 
 Router::Routed Router::unwrap(const Term& request) {
@@ -75,10 +80,13 @@ void Router::forward(ProcessContext& context, const RingView& ring, const Curren
   // The count also falls when the asking process ends, and with it the call.
   ++*forwarded_;
   const std::shared_ptr<void> open(nullptr, [count = forwarded_](void*) { --*count; });
-  context.call(tuple(name, node), request, {kChangeTimeout},
-               [open, then = std::move(then)](ProcessContext& own, CallResult answer) {
-                 then(own, std::move(answer));
-               });
+  auto answered = [open, then = std::move(then)](ProcessContext& own, CallResult answer) {
+    then(own, std::move(answer));
+  };
+  const Term to = tuple(name, node);
+  if (is_repeatable(routed.request))
+    sup_.repeatable_calls.call(context, to, request, kChangeTimeout, std::move(answered));
+  else context.call(to, request, {kChangeTimeout}, std::move(answered));
 }
 
 }  // namespace supervisorring

@@ -16,6 +16,7 @@
 #include "placement/manager/child_manager.h"
 #include "placement/manager/progress.h"
 #include "placement/owners/owner_resolver.h"
+#include "placement/owners/repeatable_calls.h"
 #include "placement/owners/router.h"
 #include "placement/owners/server_stats.h"
 #include "storage/interface/spec_source.h"
@@ -57,6 +58,7 @@ struct SupervisorState {
   std::unique_ptr<SavedStates> saved;
   std::unique_ptr<ChildManager> manager;
   Router router{*this};
+  RepeatableCalls repeatable_calls;
   std::uint64_t times_fenced = 0;  // as far as the manager has been told
   PostBox manager_box;
   // The manager is spawned, and the local supervisor may get requests before it has started.

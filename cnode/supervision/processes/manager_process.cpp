@@ -212,6 +212,8 @@ void ManagerProcess::follow_views(ProcessContext& context) {
   const bool inferring = parts_.views.has_older_members();
   // A minority has no use for its view, whose directory it forgets.
   const bool stands_down = parts_.ring.minority() && !last_minority_;
+  if (view && (number != followed_ || parts_.ring.ring() != last_ring_))
+    sup_->repeatable_calls.fail_unless_member(context, parts_.ring, *view);
   if (number != followed_ || inferring != inferring_ || stands_down) {
     followed_ = number, inferring_ = inferring;
     if (inferring) sup_->manager->infer_ownership(now);
@@ -352,6 +354,7 @@ void ManagerProcess::queue_step(ProcessContext& context, const handoff::Send& se
 }
 
 void ManagerProcess::flush(ProcessContext& context) {
+  if (!steps_.empty()) parts_.empty_declarations.flush(context);
   for (auto& [node, steps] : steps_)
     context.send_noconnect(tuple(kPeerName, node),
                            peer_message(context.self(), tuple(atom("handoff"), sup_->name,
@@ -399,6 +402,8 @@ void ManagerProcess::perform_one(ProcessContext& context, MgrEffect& effect) {
     });
   if (auto* e = std::get_if<MgrSend>(&effect)) {
     flush(context);
+    if (parts_.empty_declarations.add(context, e->node, e->body)) return;
+    parts_.empty_declarations.flush(context);
     return context.send(tuple(kPeerName, e->node), encode_peer_message({context.self(), e->body}));
   }
   if (auto* e = std::get_if<MgrReport>(&effect))

@@ -19,6 +19,7 @@
 #include "placement/owners/child_faults.h"
 #include "placement/owners/connected_nodes.h"
 #include "placement/owners/draining.h"
+#include "placement/owners/empty_declarations.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/view_driver.h"
 #include "storage/interface/dropped_states.h"
@@ -48,6 +49,7 @@ class ManagerProcess : public Process {
     DroppedStates& dropped;
     const WorkerRegistry& workers;
     MoveRate& move_rate;
+    EmptyDeclarations& empty_declarations;
   };
   ManagerProcess(const Parts& parts, std::shared_ptr<SupervisorState> sup)
       : parts_(parts), sup_(std::move(sup)) {}

@@ -336,7 +336,7 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
                                      std::to_string(otp_of_hash_format(parts_.ring.format())) +
                                      ": they disagree about owners");
   all_known_ = false;
-  peer.hello = hello;
+  const std::optional<PeerHello> before = std::exchange(peer.hello, hello);
   peer.hello->entries = Term();  // the topics keep what they need of them
   peer.legacy = false;
   peer.is_outdated = hello.entries.find("cluster") == nullptr;
@@ -354,7 +354,11 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
   parts_.resolver.on_hello(node, *peer.hello);
   tell_topics(context, node, hello.entries);
   parts_.resolver.refresh(context);
-  tell_managers(context, node);
+  // In a view, a supervisor that has started or stopped there is no news to the others.
+  const bool is_alike = before && parts_.views.view() != nullptr && before->kind == hello.kind &&
+                        before->named == hello.named && before->members == hello.members &&
+                        !parts_.views.stays_out(context.node_name());
+  tell_managers(context, node, is_alike ? &*before : nullptr);
 }
 
 // A new node tries to join an outdated member and is refused, instead of founding an empty ring.
@@ -368,10 +372,11 @@ void PeerProcess::tell_topics(ProcessContext& context, const Term& node, const T
   }
 }
 
-void PeerProcess::tell_managers(ProcessContext& context, const Term& node) {
+void PeerProcess::tell_managers(ProcessContext& context, const Term& node, const PeerHello* known) {
   const PeerInfo& peer = parts_.peers.connected.at(node);
   for (const auto& [name, sup] : parts_.supervisors) {
     const PeerKind kind = peer.kind_for(sup->name);
+    if (known != nullptr && known->runs(sup->name) == (kind != PeerKind::lacks_it)) continue;
     sup->manager_box.put(context, [sup = sup, node, kind](ProcessContext& ctx) {
       sup->manager->peer_is(node, kind, ctx.time().now);
     });

@@ -24,6 +24,7 @@
 #include "placement/owners/database_watch.h"
 #include "placement/owners/draining.h"
 #include "placement/owners/electorate_topic.h"
+#include "placement/owners/empty_declarations.h"
 #include "placement/owners/local_children.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
@@ -56,6 +57,7 @@ struct SupervisionState {
     faults.connect(stores);
     topics.insert(topics.begin(), &clocks);
     topics.push_back(&dispatcher);
+    topics.push_back(&empty_declarations);
     if (!stores.database) return;
     topics.push_back(stores.database.get());
     topics.push_back(&database_watch.emplace(ring, views, draining, *stores.database));
@@ -68,6 +70,7 @@ struct SupervisionState {
   HostFactory* factory = &c_node_factory();  // not owned
   Supervisors supervisors;
   LocalChildren local_children{ring, supervisors};
+  EmptyDeclarations empty_declarations{supervisors};
   Peers peers{ring};
   PostBox peer_box;
   TopSupHandle top;

@@ -18,6 +18,9 @@ using Action = ChildAction::Kind;
 
 constexpr std::size_t kKeptActions = 4 * kEventsPerTurn;  // room that is kept
 constexpr Duration kWarnEvery = std::chrono::seconds(10);
+// A handoff waits this long for a server's deferred reply, counted from the call. The caller then
+// repeats its request at the successor.
+constexpr Duration kDeferredGrace = std::chrono::milliseconds(500);
 
 bool is_call(const Term& message) {
   return message.is_tagged("$gen_call", 3) && message[1].is_tuple(2) && message[1][0].is_pid();
@@ -123,6 +126,7 @@ void NativeChild::handle_message(ProcessContext& context, const Term& message) {
   if (has_memberships && memberships().handle_message(context, message)) return finish_end(context);
   if (message.is_tuple(2) && message[0] == runtime_.control) {
     if (message[1].is_atom("resume")) return resume(context);
+    if (message[1].is_atom("grace_over")) return check_drained(context);
     if (message[1].is_atom("unseal")) return unseal();
     rare().forward_limit_reached = true;
     return finish_end(context);
@@ -186,7 +190,9 @@ void NativeChild::forward(ProcessContext& context, const Term& message) {
                answer(in, may_have_run ? CallResult{false, atom("shutdown")} : result);
              });
   };
-  context.call(rare_->new_pid, message[2], {kForwardLimit}, called);
+  const bool is_repeatable = server() != nullptr && server::has_id(message[2]);
+  context.call(rare_->new_pid, message[2], {is_repeatable ? kDeferredGrace : kForwardLimit},
+               called);
 }
 
 void NativeChild::handle_down(ProcessContext& context, const Term& message) {
@@ -497,7 +503,8 @@ void NativeChild::note_deferred(ProcessContext& context, const ChildAction& acti
     deferred.erase(deferred.begin());
     rare_->lost_track = true;
   }
-  const Duration patience = action.number == 0 ? kDeferredCallIsOpen : Duration::zero();
+  const Duration longest = server() ? kDeferredGrace : kDeferredCallIsOpen;
+  const Duration patience = action.number == 0 ? longest : Duration::zero();
   deferred.try_emplace(action.to, context.time().now + patience);
 }
 
@@ -539,6 +546,8 @@ void NativeChild::flushed(ProcessContext& context, const ChildAction& action) {
   phase_ = Phase::draining;
   check_drained(context);
   if (phase_ != Phase::draining) return;
+  if (server())
+    context.send_after(kDeferredGrace, context.self(), tuple(runtime_.control, atom("grace_over")));
   rare_->handing->bytes = 0;
   for (Term& message : std::exchange(rare_->handing->waiting, {}))
     deliver(context, std::move(message));

@@ -10,6 +10,10 @@
 -define(HANDLER_KEY, supervisorring_handler).   % the context of a server's callback
 -define(SERVER_KEY, supervisorring_server).     % `deleted' until a server has erased its record
 
+%% A handoff of a server waits this long for deferred replies, as in
+%% cnode/worker/child/native_child.cpp.
+-define(DEFERRED_GRACE_MS, 500).
+
 %% A child of a supervisor, from the order to start it until the program has taken note of
 %% its end. One row for each instance, in the table of supervisorring_children.
 -record(child,

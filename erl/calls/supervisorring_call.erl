@@ -33,7 +33,7 @@
 -record(request,
         {sup :: supervisorring:sup(), id :: supervisorring:id(),
          what :: {call | cast | late, term()},
-         until :: infinity | integer(),
+         until :: supervisorring_deadline:t(),
          pause = ?FIRST_PAUSE_MS :: pos_integer(),
          hops = 0 :: non_neg_integer(),
          %% When the place was first looked for at a member that had said nothing about itself.
@@ -64,30 +64,37 @@ call_known(Key, Message, Timeout) ->
             try call_process(Pid, Message, Timeout)
             catch
                 %% Its member may hang, which a client does not hear of otherwise.
-                exit:{timeout, _} = Timedout -> supervisorring_places:forget(Key), exit(Timedout)
+                exit:{Why, _} = Exit when Why =:= timeout; Why =:= {nodedown, node(Pid)} ->
+                    supervisorring_places:forget(Key),
+                    exit(Exit)
             after supervisorring_places:leave(Key)
             end
     end.
 
 call_process(Pid, Message, Timeout) ->
     try
-        {reply, gen_server:call(Pid, Message, Timeout)}
+        {reply, supervisorring_step:call(Pid, Message, Timeout, give_up(Message))}
     catch
         exit:{{shutdown, {moved, _New}} = Why, {gen_server, call, [Pid | _]}} -> {gone, Pid, Why};
         exit:{noproc, {gen_server, call, [Pid | _]}} -> {gone, Pid, noproc}
     end.
 
+%% Only a server on demand recognizes a request that it gets again.
+give_up({'$request', _, _, _, _, _}) -> [down];
+give_up(_Message) -> [].
+
 %% Exits if the request may have reached the instance. If the holder has left or is a legacy member,
 %% the reason is taken at its word.
-confirm_undelivered(Pid, Why, #request{sup = Sup} = Request) ->
+confirm_undelivered(Pid, Why, #request{sup = Sup, what = {_, Message}} = Request) ->
     Node = node(Pid),
+    Ask = fun() -> erpc:call(Node, supervisorring, may_repeat, [Sup, Pid]) end,
     try lists:member(Node, nodes([this, connected])) andalso
-            {ok, erpc:call(Node, supervisorring, may_repeat, [Sup, Pid], left(Request))} of
+            supervisorring_step:run(Node, Ask, left(Request), give_up(Message)) of
         {ok, false} -> exit({Why, {supervisorring, call, []}});
         {ok, not_yet} -> confirm_undelivered(Pid, Why, pause(Request));
+        {error, Unanswered} -> exit({Unanswered, {supervisorring, call, []}});
         _ -> ok
     catch
-        error:{erpc, timeout} -> exit({timeout, {supervisorring, call, []}});
         _:_ -> ok
     end.
 
@@ -159,11 +166,15 @@ cast_by_gate(Sup, Id, Request) ->
 
 %% On a member: for its clients, too.
 -spec place(supervisorring:sup(), supervisorring:id()) -> place().
-place(Sup, Id) ->
-    IsOwner = supervisorring_lookup:find(Sup, Id) =:= node(),
+place(Sup, Id) -> place(Sup, Id, infinity).
+
+place(Sup, Id, Until) ->
+    IsOwner = supervisorring_lookup:find(Sup, Id, supervisorring_deadline:left(Until)) =:= node(),
     case IsOwner andalso supervisorring_children:running({Sup, Id}) of
         Pid when is_pid(Pid) -> {gate, node()};
-        _ -> place_of(supervisorring_member:request(locate, [Sup, Id]))
+        _ ->
+            Left = supervisorring_deadline:left(Until),
+            place_of(supervisorring_member:ask(locate, [Sup, Id], Left))
     end.
 
 %% The same for a child's process.
@@ -188,8 +199,7 @@ find(#request{sup = Sup} = Request) ->
 %% The owner's gate activates the server and admits the call in one exchange.
 find_on_demand(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
     supervisorring_callers:leave({Sup, Id}),
-    Owner = try How =:= call andalso supervisorring_member:runs(Sup)
-                    andalso supervisorring_lookup:find(Sup, Id)
+    Owner = try How =:= call andalso owner(Request)
             catch exit:_NoOwner -> false
             end,
     case Owner =/= false andalso supervisorring_routing:has_gate(Owner) of
@@ -211,19 +221,22 @@ activated(Pid, #request{sup = Sup, id = Id} = Request) ->
     case Place of undefined -> again(Request); _ -> go(Place, Request) end.
 
 find_at_owner(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
-    Owner = supervisorring_member:runs(Sup) andalso supervisorring_lookup:find(Sup, Id),
-    Place = place_at(Owner, Sup, Id, left(Request)),
+    Owner = owner(Request),
+    Place = place_at(Owner, Request),
     (How =:= call orelse Owner =:= node())
         andalso supervisorring_places:learn({Sup, Id}, Place),
     go(Place, Request).
 
 %% `false': this node is a client.
-place_at(false, Sup, Id, Timeout) ->
-    supervisorring_client:ask(place, [Sup, Id], Timeout);
-place_at(Owner, Sup, Id, _Timeout) ->
+owner(#request{sup = Sup, id = Id} = Request) ->
+    supervisorring_member:runs(Sup) andalso supervisorring_lookup:find(Sup, Id, left(Request)).
+
+place_at(false, #request{sup = Sup, id = Id} = Request) ->
+    supervisorring_client:ask(place, [Sup, Id], left(Request));
+place_at(Owner, #request{sup = Sup, id = Id, until = Until}) ->
     case supervisorring_routing:has_gate(Owner) of
         true -> {gate, Owner};
-        _ -> place(Sup, Id)
+        _ -> place(Sup, Id, Until)
     end.
 
 go({gate, Node}, #request{what = {call, _}} = Request) ->
@@ -242,16 +255,17 @@ go({unknown, Pid}, #request{since = Since} = Request) ->
         true -> go({pid, Pid}, Request);
         false -> again(Request)
     end;
-go(undefined, #request{what = {cast, Message}, sup = Sup, id = Id} = Request) ->
-    wait_at_owner(supervisorring_member:runs(Sup) andalso supervisorring_lookup:find(Sup, Id),
-                  Message, Request);
+go(undefined, #request{what = {cast, Message}} = Request) ->
+    wait_at_owner(owner(Request), Message, Request);
 go(undefined, Request) ->
     not_running(Request).
 
 enter(Node, Ticket, #request{sup = Sup, id = Id} = Request) ->
     Gate = {supervisorring_gate, Node},
-    Leave = fun() -> gen_server:cast(Gate, {leave, {Sup, Id}, Ticket}) end,
-    try gen_server:call(Gate, {enter, {Sup, Id}, Ticket}, left(Request)) of
+    Leave = fun() ->
+        supervisorring_remote:send_unordered(Gate, {'$gen_cast', {leave, {Sup, Id}, Ticket}})
+    end,
+    try supervisorring_step:call(Gate, {enter, {Sup, Id}, Ticket}, left(Request), [down]) of
         {go, Pid} -> to_process(Pid, Request, Leave);
         %% The server runs on another member.
         none when is_tuple(Ticket) -> activate(Request);
@@ -259,13 +273,13 @@ enter(Node, Ticket, #request{sup = Sup, id = Id} = Request) ->
         Other -> sent_on(Other, Request)
     catch
         exit:{timeout, {gen_server, call, [Gate | _]} = Where} -> Leave(), exit({timeout, Where});
-        exit:{_GateIsGone, {gen_server, call, [Gate | _]}} -> again(Request)
+        exit:{_GateIsGone, {gen_server, call, [Gate | _]}} -> Leave(), again(Request)
     end.
 
 cast_at_gate(Node, #request{sup = Sup, id = Id, what = {_, Message}} = Request, WithoutGate) ->
     Gate = {supervisorring_gate, Node},
     Cast = {cast, {Sup, Id}, Message, now},
-    try is_connected(Node) andalso gen_server:call(Gate, Cast, left(Request)) of
+    try is_connected(Node, Request) andalso gen_server:call(Gate, Cast, left(Request)) of
         ok -> ok;
         false -> again(Request);
         Other -> sent_on(Other, Request)
@@ -295,20 +309,18 @@ sent_on(full, _Request) ->
 %% It does not run at its owner: it may run elsewhere.
 look(#request{sup = Sup, id = Id} = Request) ->
     case supervisorring_member:runs(Sup) of
-        true -> go(place(Sup, Id), Request);
+        true -> go(place(Sup, Id, Request#request.until), Request);
         false -> not_running(Request)
     end.
 
 %% To a member that has left since it was looked for nothing is sent: the child has moved.
 to_process(Pid, Request, Leave) ->
-    case is_connected(node(Pid)) of
+    case is_connected(node(Pid), Request) of
         true -> send_to(Pid, Request, Leave);
         false -> Leave(), again(Request)
     end.
 
-is_connected(Node) ->
-    Node =:= node() orelse lists:member(Node, nodes(connected))
-        orelse net_kernel:connect_node(Node) =:= true.
+is_connected(Node, Request) -> supervisorring_step:connect(Node, left(Request), [down]) =:= true.
 
 send_to(Pid, #request{what = {call, Message}} = Request, Leave) ->
     Answer = try call_process(Pid, Message, left(Request)) after Leave() end,
@@ -363,9 +375,10 @@ pause(#request{pause = Pause} = Request) ->
 
 %% What the owner says of a child that does not run. An owner that cannot be asked may be on its
 %% way out of the ring.
-is_expected(#request{sup = Sup, id = Id, idle = Idle, what = {How, _}}) ->
-    Owner = supervisorring_lookup:find(Sup, Id),
-    try erpc:call(Owner, supervisorring, explain, [Sup, Id], 5000) of
+is_expected(#request{sup = Sup, id = Id, idle = Idle, what = {How, _}} = Request) ->
+    Owner = supervisorring_lookup:find(Sup, Id, left(Request)),
+    Ask = fun() -> erpc:call(Owner, supervisorring, explain, [Sup, Id], 5000) end,
+    try element(2, supervisorring_step:run(Owner, Ask, left(Request), [down])) of
         #{failure := #{state := State, reason := Reason}} when State =/= retrying, How =:= call ->
             {fails, {State, Reason}};
         #{here := terminated, doing := <<>>} -> no;
@@ -384,11 +397,9 @@ idle(Since) ->
         false -> Since
     end.
 
-until(infinity) -> infinity;
-until(Timeout) -> now_ms() + Timeout.
+until(Timeout) -> supervisorring_deadline:from_timeout(Timeout).
 
-left(#request{until = infinity}) -> infinity;
-left(#request{until = Until}) -> max(0, Until - now_ms()).
+left(#request{until = Until}) -> supervisorring_deadline:left(Until).
 
 now_ms() ->
     erlang:monotonic_time(millisecond).

@@ -6,8 +6,8 @@
 %% member that cannot be reached or does not run the supervisor is passed over. After them come the
 %% connected members that supervisorring_discovery finds.
 %%
-%% A question (ask/2) also moves on when a member does not answer in time. A change (change/2) only
-%% does when the member is lost.
+%% A question (ask/2) also moves on when a member hangs or does not answer in time, and that member
+%% is asked last from then on. A change (change/2) only moves on when the member is lost.
 %%
 %% What the member raises is raised here, as if the call had been local. Otherwise the
 %% call exits with {Reason, {supervisorring, Function, Args}}, where Reason is
@@ -16,7 +16,7 @@
 %%   timeout             no answer to a change, which may have been made
 -module(supervisorring_client).
 
--export([ask/2, ask/3, change/2, exec/5, whereis_child/2, contact/1]).
+-export([ask/2, ask/3, change/2, exec/5, whereis_child/2, contact/1, members/1]).
 
 %% A question is answered from what the member knows, or from one round of its peers.
 -define(ASK_TIMEOUT_MS, 5000).
@@ -29,10 +29,11 @@
 ask(Function, Args) ->
     ask(Function, Args, infinity).
 
-%% No member is waited for longer than that.
+%% The timeout is for all members together.
 -spec ask(Function :: atom(), Args :: [term()], timeout()) -> term().
 ask(Function, Args, Timeout) ->
-    try_members(candidates(Args), {ask, min(Timeout, ?ASK_TIMEOUT_MS)}, Function, Args, []).
+    Deadline = supervisorring_deadline:from_timeout(Timeout),
+    try_members(candidates(Args), {ask, Deadline}, Function, Args, []).
 
 -spec change(Function :: atom(), Args :: [term()]) -> term().
 change(start_child, [Sup, #{} = Spec]) when not is_map_key('$attempt', Spec) ->
@@ -82,8 +83,18 @@ contact(Sup) ->
         [] -> none
     end.
 
-try_members([{discover, Target}] = Last, {_, Timeout} = Kind, Function, Args, Tried) ->
-    case supervisorring_discovery:find(Target, [Member || {Member, _} <- Tried], Timeout) of
+%% Returns the configured members, with those that DNS names within that time.
+-spec members(timeout()) -> [node()].
+members(Timeout) ->
+    {Nodes, Names} = lists:partition(fun erlang:is_atom/1, configured()),
+    Nodes ++ [Node || Name <- Names, {ok, Found} <- [look_up(Name, Timeout)], Node <- Found].
+
+%% A question has a deadline, and a change has a timeout for each member.
+left({ask, Deadline}) -> supervisorring_deadline:left(Deadline);
+left({change, Timeout}) -> Timeout.
+
+try_members([{discover, Target}] = Last, Kind, Function, Args, Tried) ->
+    case supervisorring_discovery:find(Target, [Member || {Member, _} <- Tried], left(Kind)) of
         {ok, Host} ->
             supervisorring_discovery:remember(Target, Host),
             try_members([Host | Last], Kind, Function, Args, Tried);
@@ -100,16 +111,18 @@ try_members([], _Kind, Function, Args, Tried) ->
              end,
     exit({Reason, {supervisorring, Function, Args}});
 try_members([Name | Rest], Kind, Function, Args, Tried) when not is_atom(Name) ->
-    case look_up(Name) of
+    case look_up(Name, left(Kind)) of
         {ok, Members} ->
             Untried = [Member || Member <- Members, not lists:keymember(Member, 1, Tried)],
-            try_members(Untried ++ Rest, Kind, Function, Args, Tried);
+            try_members(late_last(Untried) ++ Rest, Kind, Function, Args, Tried);
         {error, Why} ->
             try_members(Rest, Kind, Function, Args, [{Name, Why} | Tried])
     end;
 try_members([Member | Rest], Kind, Function, Args, Tried) ->
-    case call(Member, Kind, Function, Args) of
+    GiveUp = case {Kind, Rest} of {{ask, _}, [_ | _]} -> [suspect, down]; _ -> [] end,
+    case call(Member, Kind, Function, Args, GiveUp) of
         {answer, Answer} ->
+            _ = [persistent_term:put({?MODULE, late, Member}, false) || is_late(Member)],
             _ = supervisorring_settings:get(members) =:= [] orelse remember(Member),
             case lists:keymember(may_have_done_it, 2, Tried) of
                 true -> supervisorring_change:again(Function, Args, Answer);
@@ -125,18 +138,23 @@ try_members([Member | Rest], Kind, Function, Args, Tried) ->
             exit({Why, {supervisorring, Function, Args}})
     end.
 
-call(Member, Kind, Function, Args) ->
-    case net_kernel:connect_node(Member) of
-        true -> call_connected(Member, Kind, Function, Args);
-        false -> {next, nodedown};
-        ignored -> {next, this_node_is_not_alive}
+call(Member, Kind, Function, Args, GiveUp) ->
+    Left = left(Kind),
+    case supervisorring_step:connect(Member, Left, GiveUp) of
+        ignored -> {next, this_node_is_not_alive};
+        _ when Left =:= 0 -> {next, timeout};
+        true -> call_connected(Member, Kind, Function, Args, GiveUp);
+        false -> mark_late(Member), {next, nodedown}
     end.
 
-call_connected(Member, {Kind, Timeout}, Function, Args) ->
-    try erpc:call(Member, supervisorring, Function, Args, Timeout) of
-        {error, {no_program, left}} -> {next, left};
-        undefined when Function =:= definition -> {next, noproc};
-        Answer -> {answer, Answer}
+call_connected(Member, {Kind, _} = Time, Function, Args, GiveUp) ->
+    Timeout = case Kind of ask -> min(left(Time), ?ASK_TIMEOUT_MS); change -> left(Time) end,
+    Call = fun() -> erpc:call(Member, supervisorring, Function, Args) end,
+    try supervisorring_step:run(Member, Call, Timeout, GiveUp) of
+        {ok, {error, {no_program, left}}} -> {next, left};
+        {ok, undefined} when Function =:= definition -> {next, noproc};
+        {ok, Answer} -> {answer, Answer};
+        {error, _} -> mark_late(Member), unanswered(Kind, timeout)
     catch
         error:{erpc, Why} -> unanswered(Kind, Why);
         exit:{exception, noproc} -> {next, noproc};
@@ -180,8 +198,21 @@ candidates(Args) ->
                   [Sup | _] when is_atom(Sup) -> [{supervisor, Sup}];
                   _ -> [any || supervisorring_config:role() =:= client]
               end,
-    lists:uniq(lists:flatmap(fun supervisorring_discovery:cached/1, Targets) ++ Configured)
-        ++ [{discover, Target} || Target <- Targets].
+    Cached = [Host || Target <- Targets, Host <- supervisorring_discovery:cached(Target),
+                      not is_late(Host)],
+    lists:uniq(Cached ++ late_last(Configured)) ++ [{discover, Target} || Target <- Targets].
+
+%% A member that hangs would otherwise use up the time of every request.
+late_last(Members) ->
+    {Late, Others} = lists:partition(fun is_late/1, Members),
+    Others ++ lists:sort(fun(A, B) -> late_since(A) =< late_since(B) end, Late).
+
+is_late(Member) -> late_since(Member) =/= false.
+
+late_since(Member) -> persistent_term:get({?MODULE, late, Member}, false).
+
+mark_late(Member) ->
+    persistent_term:put({?MODULE, late, Member}, erlang:unique_integer([monotonic, positive])).
 
 %% The member that answered last, then the others in the order configured; first those that are
 %% connected. The address of one that is gone may answer nothing at all, and that takes 7 s. This
@@ -198,11 +229,11 @@ stands_for(Member, Node) when is_atom(Member) -> Member =:= Node;
 stands_for(Name, Node) -> element(1, parts(Name)) =:= element(1, parts(Node)).
 
 %% The nodes at the addresses of a host, without this one.
-look_up(Name) ->
+look_up(Name, Timeout) ->
     {Called, Host} = parts(Name),
     {_, OwnHost} = parts(node()),
     Family = case lists:member($:, OwnHost) of true -> inet6; false -> inet end,
-    case inet:getaddrs(Host, Family) of
+    case inet:getaddrs(Host, Family, Timeout) of
         {ok, Addresses} ->
             {ok, [list_to_atom(Called ++ "@" ++ inet:ntoa(Address)) || Address <- Addresses]
                  -- [node()]};

@@ -43,9 +43,12 @@ forget(Target) ->
 %% Probes the nodes concurrently and returns the first host, so a hung node does not delay it.
 -spec find(target(), Except :: [term()], timeout()) -> {ok, node()} | none.
 find(Target, Except, Timeout) ->
-    Ms = min(Timeout, ?PROBE_MS),
-    case first_host(Target, peers() -- Except, Ms) of
-        none -> first_host(Target, supervisorring_job:contacts(Ms) -- Except, Ms);
+    Deadline = supervisorring_deadline:from_timeout(Timeout),
+    Left = fun() -> min(supervisorring_deadline:left(Deadline), ?PROBE_MS) end,
+    case first_host(Target, peers() -- Except, Left()) of
+        none ->
+            Contacts = supervisorring_job:contacts(Left()) -- Except,
+            first_host(Target, Contacts, Left());
         Found -> Found
     end.
 
@@ -59,7 +62,7 @@ peers() ->
 first_host(_Target, [], _Ms) ->
     none;
 first_host(Target, Nodes, Ms) ->
-    {_, Monitor} = spawn_monitor(fun() ->
+    {Pid, Monitor} = spawn_monitor(fun() ->
         Self = self(),
         _ = [spawn_link(fun() -> Self ! {is_host(Target, Node, Ms), Node} end) || Node <- Nodes],
         [receive {true, Host} -> exit({ok, Host}); {false, _} -> ok end || _ <- Nodes]
@@ -67,6 +70,10 @@ first_host(Target, Nodes, Ms) ->
     receive
         {'DOWN', Monitor, process, _, {ok, Host}} -> {ok, Host};
         {'DOWN', Monitor, process, _, _} -> none
+    after Ms ->
+        demonitor(Monitor, [flush]),
+        exit(Pid, kill),
+        none
     end.
 
 is_host(Target, Node, Ms) ->
@@ -82,18 +89,16 @@ is_host(Target, Node, Ms) ->
     end.
 
 %% A client's first call may come before its cluster library has connected it. This waits for a
-%% host, for five seconds at most, and returns what is left of the timeout.
--spec await(supervisorring:sup(), timeout()) -> timeout().
-await(Sup, Timeout) ->
+%% host, for five seconds at most.
+-spec await(supervisorring:sup(), supervisorring_deadline:t()) -> ok.
+await(Sup, Deadline) ->
     case not supervisorring_member:is_here() andalso cached({supervisor, Sup}) =:= [] andalso
              is_enabled() andalso supervisorring_settings:get(members) =:= [] of
         true ->
-            Start = now_ms(),
             supervisorring_job:start_distribution(),
-            poll({supervisor, Sup}, Start + min(Timeout, ?PROBE_MS)),
-            case Timeout of infinity -> infinity; _ -> max(0, Start + Timeout - now_ms()) end;
+            poll({supervisor, Sup}, min(Deadline, now_ms() + ?PROBE_MS));
         false ->
-            Timeout
+            ok
     end.
 
 poll(Target, Until) ->

@@ -2,8 +2,8 @@
 %% cnode/supervision/processes/last_calls.h asks, once all its children are gone.
 %%
 %% A caller does not wait between learning a pid and sending its request, and it monitors the
-%% receiver until it has the answer. So a caller that waits and monitors nothing on the leaver has
-%% no request for it. Observing that costs a call with a cached location nothing.
+%% receiver or is in a step (supervisorring_step) until it has the answer. So a caller that waits
+%% and does neither has no request for the leaver.
 -module(supervisorring_last_calls).
 
 -export([new/0, sweep/0, searching/1, await/2]).
@@ -56,14 +56,12 @@ await_all(Pids, IsBusy, Until) ->
 
 may_call(Caller, Leaver) ->
     IsCalling = supervisorring_places:has_ticket(Caller) orelse ets:member(?MODULE, Caller),
-    case IsCalling andalso process_info(Caller, [status, monitors]) of
-        [{status, waiting}, {monitors, Monitors}] ->
-            lists:member(Leaver, [node_of(Process) || {process, Process} <- Monitors]);
-        [_, _] -> true;
+    case IsCalling andalso process_info(Caller, [status, monitors, dictionary]) of
+        [{status, waiting}, {monitors, Monitors}, {dictionary, Dictionary}] ->
+            Monitored = [supervisorring_remote:node_of(Process) || {process, Process} <- Monitors],
+            lists:member(Leaver, supervisorring_step:awaited_node(Dictionary) ++ Monitored);
+        [_ | _] -> true;
         _ -> false
     end.
-
-node_of({_Name, Node}) -> Node;
-node_of(Pid) -> node(Pid).
 
 now_ms() -> erlang:monotonic_time(millisecond).

@@ -2,20 +2,23 @@
 %% supervisor uses its own tables and port program, and any other node acts as a client.
 -module(supervisorring_lookup).
 
--export([find/2, whereis_name/1, ask/2, change/2]).
+-export([find/2, find/3, whereis_name/1, ask/2, ask/3, change/2]).
 
 -spec find(supervisorring:sup(), supervisorring:id()) -> node().
-find(Sup, Id) ->
+find(Sup, Id) -> find(Sup, Id, infinity).
+
+-spec find(supervisorring:sup(), supervisorring:id(), timeout()) -> node().
+find(Sup, Id, Timeout) ->
     case whereis(Sup) of
-        undefined -> ask(find, [Sup, Id]);
-        _ -> found(supervisorring_ring:owner(Sup, Id), Sup, Id)
+        undefined -> ask(find, [Sup, Id], Timeout);
+        _ -> found(supervisorring_ring:owner(Sup, Id), Sup, Id, Timeout)
     end.
 
 %% Some ids are placed by the program only, and so are the children of a cordoned member.
-found(undecided, Sup, Id) -> ask(find, [Sup, Id]);
-found(Node, Sup, Id) ->
+found(undecided, Sup, Id, Timeout) -> ask(find, [Sup, Id], Timeout);
+found(Node, Sup, Id, Timeout) ->
     case supervisorring_ring:has_own_owners(Sup) andalso supervisorring_routing:has_cordon() of
-        true -> ask(find, [Sup, Id]);
+        true -> ask(find, [Sup, Id], Timeout);
         false -> Node
     end.
 
@@ -37,10 +40,13 @@ look_up({Sup, Id} = Name) ->
 
 %% Makes a request that changes nothing, so a client may repeat it at another member.
 -spec ask(Function :: atom(), Args :: [term()]) -> term().
-ask(Function, Args) ->
+ask(Function, Args) -> ask(Function, Args, infinity).
+
+-spec ask(Function :: atom(), Args :: [term()], timeout()) -> term().
+ask(Function, Args, Timeout) ->
     case is_answered_here(Function, Args) of
-        true -> supervisorring_member:request(Function, Args);
-        false -> supervisorring_client:ask(Function, Args)
+        true -> supervisorring_member:ask(Function, Args, Timeout);
+        false -> supervisorring_client:ask(Function, Args, Timeout)
     end.
 
 %% An explanation describes the member that gives it.

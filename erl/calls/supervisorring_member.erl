@@ -5,7 +5,7 @@
 -include("../supervisorring.hrl").
 
 -export([is_here/0, request/2, operate/2, exec/5, start_child/2, delete_child/2, whereis_child/2,
-         child_of/1, is_starting/1, runs/1, has_left/0]).
+         ask/3, child_of/1, is_starting/1, runs/1, has_left/0]).
 
 -define(OPERATE_TIMEOUT_MS, 5000).
 %% Of a change that another member makes.
@@ -48,6 +48,16 @@ request(Function, [Sup | _] = Args, Then) ->
         exit:{{no_program, left}, _} ->
             Answer = supervisorring_client:change(Function, Args),
             supervisorring_change:again(Function, Args, Answer)
+    end.
+
+%% The same as request/2 for a question, which may be given up.
+-spec ask(Function :: atom(), Args :: [term()], timeout()) -> term().
+ask(Function, Args, infinity) ->
+    request(Function, Args);
+ask(Function, Args, Timeout) ->
+    case supervisorring_step:run(node(), fun() -> request(Function, Args) end, Timeout, []) of
+        {ok, Answer} -> Answer;
+        {error, Why} -> exit({Why, {supervisorring, Function, Args}})
     end.
 
 runs_here(Sup) ->
@@ -128,7 +138,7 @@ is_ours(Node) ->
 %% left the ring, is lost, or has not started the supervisor yet is not the owner.
 add_child(Sup, Owner, Spec) ->
     Timeout = case Owner =:= node() of true -> infinity; false -> ?CHANGE_TIMEOUT_MS end,
-    try gen_server:call({Sup, Owner}, {add_child, Spec}, Timeout) of
+    try supervisorring_step:call({Sup, Owner}, {add_child, Spec}, Timeout, []) of
         {error, {no_program, left}} -> start_and_keep(Sup, Spec);
         {error, noconnection} -> add_at_next_owner(Sup, Spec);
         Answer -> Answer

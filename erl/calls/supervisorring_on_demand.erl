@@ -1,7 +1,7 @@
 %% Tells whether a supervisor has servers on demand, activates them, and lists the stored ones.
 -module(supervisorring_on_demand).
 
--export([declare/2, may_be/1, is/2, activate/3, fold_ids/3, stream_ids/1]).
+-export([declare/2, may_be/1, is/2, await/2, activate/3, fold_ids/3, stream_ids/1]).
 
 -type option() :: {timeout, timeout()} | {consistent, boolean()} | {idempotency_key, term()}
                 | {keep_key, Ms :: pos_integer()}.
@@ -25,6 +25,15 @@ is(Sup, Timeout) ->
         Is -> Is
     end.
 
+%% The same for the start of a call, when a client may still have to find a member.
+-spec await(supervisorring:sup(), supervisorring_deadline:t()) -> boolean().
+await(Sup, Deadline) ->
+    supervisorring_discovery:await(Sup, Deadline),
+    case persistent_term:get({?MODULE, Sup}, unknown) of
+        unknown -> is(Sup, supervisorring_deadline:left(Deadline));
+        Is -> Is
+    end.
+
 ask_member(Sup, Timeout) ->
     try supervisorring_client:ask(definition, [Sup], Timeout) of
         {ok, _Module, {Flags, _Specs}} -> declare(Sup, Flags)
@@ -38,7 +47,12 @@ ask_member(Sup, Timeout) ->
 %% Returns `undefined' if it is worth trying again, and exits if the child cannot start.
 -spec activate(supervisorring:sup(), supervisorring:id(), timeout()) -> pid() | undefined.
 activate(Sup, Id, Timeout) ->
-    try gen_server:call({Sup, supervisorring_lookup:find(Sup, Id)}, {activate, Id}, Timeout) of
+    Deadline = supervisorring_deadline:from_timeout(Timeout),
+    try
+        Owner = supervisorring_lookup:find(Sup, Id, Timeout),
+        Left = supervisorring_deadline:left(Deadline),
+        supervisorring_step:call({Sup, Owner}, {activate, Id}, Left, [down])
+    of
         {ok, Pid} -> Pid;
         {failed, Reason} -> exit({{not_started, Reason}, {supervisorring, call, []}});
         _NotNow -> undefined

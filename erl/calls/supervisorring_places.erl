@@ -21,7 +21,7 @@
 %% Callers read it without asking. `returning': it is asked back, and has open calls.
 -record(place, {key :: key(),
                 pid :: pid() | returning,
-                monitor :: reference(),
+                monitor :: supervisorring_remote:monitor(),
                 lender = none :: none | {Gate :: pid(), supervisorring_tickets:ticket()}}).
 
 %% Of the children that are asked back: who still calls them.
@@ -48,7 +48,7 @@ start_link() ->
 find(Owner, Key) ->
     Gate = {supervisorring_gate, Owner},
     try supervisorring_routing:has_gate(Owner) =:= true
-             andalso gen_server:call(Gate, {way, Key, borrower()}, ?FIND_MS) of
+             andalso supervisorring_step:call(Gate, {way, Key, borrower()}, ?FIND_MS, []) of
         {go, Pid} -> Pid;
         _ -> undefined
     catch
@@ -73,7 +73,9 @@ has_room() ->
     is_integer(Size) andalso Size < ?MAX_PLACES.
 
 learn_new(Key, {gate, Node}) ->
-    gen_server:cast({supervisorring_gate, Node}, {lend, Key, whereis(?MODULE)});
+    Lend = {'$gen_cast', {lend, Key, whereis(?MODULE)}},
+    _ = erlang:send({supervisorring_gate, Node}, Lend, [nosuspend]),
+    ok;
 learn_new(Key, {pid, Pid}) ->
     gen_server:cast(?MODULE, {known, Key, Pid});
 learn_new(_Key, _Place) ->
@@ -152,6 +154,7 @@ init([]) ->
                                 {read_concurrency, true}]),
     ?TICKETS = ets:new(?TICKETS, [named_table, public, {write_concurrency, true}]),
     supervisorring_last_calls:new(),
+    supervisorring_liveness:new(),
     erlang:send_after(?SWEEP_MS, self(), sweep),
     {ok, #state{}}.
 
@@ -207,6 +210,7 @@ handle_info(sweep, State) ->
     [ets:delete(?TICKETS, Caller) || {Caller, _} <- ets:tab2list(?TICKETS),
                                      not is_process_alive(Caller)],
     supervisorring_last_calls:sweep(),
+    supervisorring_liveness:sweep(),
     {noreply, State};
 handle_info(_Late, State) ->
     {noreply, State}.
@@ -216,7 +220,7 @@ has_come(Key, Pid) ->
     node(Pid) =/= node() andalso supervisorring_children:is_here(Key).
 
 add(Key, Pid, Lender) ->
-    Monitor = erlang:monitor(process, Pid, [{tag, {ended, Key}}]),
+    Monitor = supervisorring_remote:monitor(Pid, {ended, Key}),
     ets:insert(?PLACES, #place{key = Key, pid = Pid, monitor = Monitor, lender = Lender}).
 
 asked_back(#place{key = Key}, #state{open = Open} = State) when is_map_key(Key, Open) ->
@@ -250,9 +254,9 @@ left(Key, Caller, #state{open = Open} = State) ->
     end.
 
 drop(#place{key = Key, monitor = Monitor, lender = Lender}) ->
-    erlang:demonitor(Monitor, [flush]),
+    supervisorring_remote:demonitor(Monitor),
     true = ets:delete(?PLACES, Key),
     give_back(Key, Lender).
 
 give_back(_Key, none) -> ok;
-give_back(Key, {Gate, Ticket}) -> gen_server:cast(Gate, {leave, Key, Ticket}).
+give_back(Key, {Gate, Ticket}) -> supervisorring_remote:cast(Gate, {leave, Key, Ticket}).

@@ -1,17 +1,21 @@
 %% Tells the listeners of a `DistributedSupervisor' what happens: a process for each instance that
 %% has some. It hears of a child when that registers its name, and the events of the ring say who is
 %% up. The program announces C++ children (cnode/supervision/processes/listeners.h).
+%%
+%% This process waits for nothing. Each listener has a queue of its own, and so have the questions
+%% about each node (supervisorring_background).
 -module(supervisorring_listeners).
 -behaviour(gen_server).
 
 -export([name/1, start_link/2, started/2, terminating/4]).
--export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
+-export([init/1, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
 
 -record(state, {sup :: supervisorring:sup(), listeners :: [module()],
                 hidden :: [node()], % remembered for when they are down
-                children = #{} :: #{Monitor :: reference() => supervisorring:id()}}).
+                children = #{} :: #{supervisorring_remote:monitor() => supervisorring:id()}}).
 
 -define(ASK_TIMEOUT_MS, 5000).
+-define(FLUSH_MS, 4000).
 -define(STATUS_TIMEOUT_MS, 1000).
 
 %% A child of this node has registered its name.
@@ -51,7 +55,7 @@ handle_call(_Unknown, _From, State) ->
 -spec handle_cast(term(), #state{}) -> {noreply, #state{}}.
 handle_cast({started, Id, Pid}, #state{children = Children} = State) ->
     tell(on_process_start, [Id, Pid], State),
-    {noreply, State#state{children = Children#{erlang:monitor(process, Pid) => Id}}};
+    {noreply, State#state{children = Children#{supervisorring_remote:monitor(Pid, 'DOWN') => Id}}};
 handle_cast({node_terminate, Node, Reason, Statuses}, State) ->
     tell(on_node_terminate, [Node, Reason, Statuses], State),
     {noreply, State}.
@@ -64,15 +68,15 @@ handle_info({'DOWN', Monitor, process, Pid, _Reason}, #state{children = Children
 handle_info({stopped, Id, Pid}, State) ->
     tell(on_process_stop, [Id, Pid], State),
     {noreply, State};
-handle_info({up, Before, Now}, #state{hidden = WereHidden} = Old) ->
-    Joined = Now -- [node() | Before],
-    Left = Before -- [node() | Now],
-    %% Gossip can name a member before it is connected, and only a connection has a type.
-    lists:foreach(fun net_kernel:connect_node/1, Joined),
-    State = Old#state{hidden = nodes(hidden) ++ [Node || Node <- Before,
-                                                         lists:member(Node, WereHidden)]},
-    [tell_of_node(on_node_up, Node, Now, State) || Node <- Joined],
-    [tell_of_node(on_node_down, Node, Now, State) || Node <- Left],
+handle_info({up, Before, Now}, #state{sup = Sup} = State) ->
+    [examine(on_node_up, Node, Now, Sup) || Node <- Now -- [node() | Before]],
+    [examine(on_node_down, Node, Now, Sup) || Node <- Before -- [node() | Now]],
+    {noreply, State#state{hidden = lists:usort(nodes(hidden) ++ State#state.hidden)}};
+handle_info({examined, Callback, Node, IsHidden, Tells}, #state{hidden = Hidden} = Old) ->
+    Others = lists:delete(Node, Hidden),
+    State = Old#state{hidden = [Node || IsHidden] ++ Others},
+    Type = node_type(Node, case Callback of on_node_up -> State; on_node_down -> Old end),
+    [tell(Callback, [Node, [{node_type, Type}]], State) || Tells],
     {noreply, State};
 %% Without events this process is of no use; its successor subscribes again.
 handle_info({gen_event_EXIT, _Handler, Reason}, State) ->
@@ -82,17 +86,26 @@ handle_info({'EXIT', _Linked, Reason}, State) when Reason =/= normal ->
 handle_info(_Unknown, State) ->
     {noreply, State}.
 
+-spec terminate(term(), #state{}) -> ok.
+terminate(_Reason, _State) ->
+    supervisorring_background:flush(?FLUSH_MS).
+
 %% One node tells: of those that are up and have listeners, that whose name sorts first.
-tell_of_node(Callback, Node, Up, #state{sup = Sup} = State) ->
+examine(Callback, Node, Up, Sup) ->
+    Self = self(),
     Before = [Other || Other <- Up, Other < node(), Other =/= Node],
-    case lists:any(fun(Other) -> has_listeners(Other, Sup) end, Before) of
-        true -> ok;
-        false -> tell(Callback, [Node, [{node_type, node_type(Node, State)}]], State)
-    end.
+    supervisorring_background:run({node, Node}, fun() ->
+        %% Gossip can name a member before it is connected, and only a connection has a type.
+        _ = [net_kernel:connect_node(Node) || Callback =:= on_node_up],
+        IsHidden = lists:member(Node, nodes(hidden)),
+        Tells = not lists:any(fun(Other) -> has_listeners(Other, Sup) end, Before),
+        Self ! {examined, Callback, Node, IsHidden, Tells}
+    end).
 
 %% A C++ node has none.
 has_listeners(Node, Sup) ->
-    try is_pid(erpc:call(Node, erlang, whereis, [name(Sup)], ?ASK_TIMEOUT_MS))
+    Ask = fun() -> is_pid(erpc:call(Node, erlang, whereis, [name(Sup)])) end,
+    try supervisorring_step:run(Node, Ask, ?ASK_TIMEOUT_MS, [down]) =:= {ok, true}
     catch _:_ -> false
     end.
 
@@ -103,7 +116,10 @@ node_type(Node, #state{hidden = Hidden}) ->
     end.
 
 tell(Callback, Args, #state{sup = Sup, listeners = Listeners}) ->
-    lists:foreach(fun(Listener) -> call(Listener, Callback, [Sup | Args]) end, Listeners).
+    lists:foreach(fun(Listener) ->
+        Call = fun() -> call(Listener, Callback, [Sup | Args]) end,
+        supervisorring_background:run({listener, Listener}, Call)
+    end, Listeners).
 
 %% Callbacks are optional. What one raises ends neither this process nor the others' calls.
 call(Listener, Callback, Args) ->
@@ -119,10 +135,13 @@ call(Listener, Callback, Args) ->
 %% how its children are.
 -spec terminating(supervisorring:sup(), [node()], Reason :: term(), Children :: [pid()]) -> ok.
 terminating(Sup, Nodes, Reason, Children) ->
-    _ = whereis(name(Sup)) =/= undefined
-        andalso gen_server:abcast(Nodes, name(Sup), {node_terminate, node(), Reason,
-                                                     statuses(Children)}),
-    ok.
+    case whereis(name(Sup)) of
+        undefined -> ok;
+        _ ->
+            Cast = {node_terminate, node(), Reason, statuses(Children)},
+            [supervisorring_remote:cast({name(Sup), Node}, Cast) || Node <- Nodes],
+            supervisorring_background:flush(?STATUS_TIMEOUT_MS)
+    end.
 
 %% Not every process answers: all are asked at once.
 statuses(Children) ->

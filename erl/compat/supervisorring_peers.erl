@@ -19,7 +19,8 @@
 %% `got': the last state that came from it. `told': the last that went to it. `is_new': it has said
 %% nothing yet, or that has not been answered. `asked_ms': when it was told changes, if it has said
 %% nothing since.
--type peer() :: #{monitor := reference(), pid := pid() | undefined, is_new := boolean(),
+-type peer() :: #{monitor := supervisorring_remote:monitor(),
+                  pid := pid() | undefined, is_new := boolean(),
                   got := said(), told := said(), heard_ms := integer() | never,
                   asked_ms := integer() | none}.
 -type said() :: {Number :: non_neg_integer(), state()}.
@@ -59,18 +60,19 @@ relay(Nodes, #{up := Up}) ->
 -spec keep([node()], t()) -> t().
 keep(Nodes, #{name := Name, up := Up} = Peers) ->
     Gone = maps:values(maps:without(Nodes, Up)),
-    _ = [demonitor(Monitor, [flush]) || #{monitor := Monitor} <- Gone],
+    _ = [supervisorring_remote:demonitor(Monitor) || #{monitor := Monitor} <- Gone],
     Peers#{up := maps:from_list([{Node, case Up of
                                             #{Node := Peer} -> Peer;
                                             #{} -> peer(Name, Node)
                                         end} || Node <- Nodes])}.
 
 peer(Name, Node) ->
-    #{monitor => monitor(process, {Name, Node}), pid => undefined, is_new => true,
+    #{monitor => supervisorring_remote:monitor({Name, Node}, 'DOWN'),
+      pid => undefined, is_new => true,
       got => ?NOTHING, told => ?NOTHING, heard_ms => never, asked_ms => none}.
 
 %% By the reference of a `DOWN' message.
--spec ended(reference(), t()) -> {ok, t()} | unknown.
+-spec ended(supervisorring_remote:monitor(), t()) -> {ok, t()} | unknown.
 ended(Monitor, #{up := Up} = Peers) ->
     case [Node || {Node, #{monitor := Of}} <- maps:to_list(Up), Of =:= Monitor] of
         [Node] -> {ok, Peers#{up := maps:remove(Node, Up)}};
@@ -137,7 +139,7 @@ greet(Node, Relay, Shared, #{name := Name, up := Up} = Peers) ->
     case Up of
         #{Node := #{pid := Pid}, Relay := #{pid := Of, got := {N, _}}}
           when Pid =/= undefined, Node =/= Relay ->
-            ok = gen_server:cast({Name, Node}, {has, self(), Of, N}),
+            ok = supervisorring_remote:cast({Name, Node}, {has, self(), Of, N}),
             Peers;
         #{} ->
             tell([Node], Shared, Peers)
@@ -168,7 +170,8 @@ tell_one(Node, {N, State} = Now, Last, #{name := Name, up := Up} = Peers) ->
             ok = send_parts({Name, Node}, Base, N - length(Parts) + 1, Parts),
             {Peers#{up := Up#{Node := Peer#{told := Now}}}, Changes};
         #{} ->
-            ok = gen_server:cast({Name, Node}, {reconcile, State#{supervisorring => {self(), N}}}),
+            Whole = State#{supervisorring => {self(), N}},
+            ok = supervisorring_remote:cast({Name, Node}, {reconcile, Whole}),
             {Peers#{up := told(Node, Now, Up)}, Last}
     end.
 
@@ -180,9 +183,9 @@ told(Node, Told, Up) ->
 
 %% The last part has the number of the state.
 send_parts(To, Base, N, [Patch]) ->
-    gen_server:cast(To, {changes, self(), Base, N, all, Patch});
+    supervisorring_remote:cast(To, {changes, self(), Base, N, all, Patch});
 send_parts(To, Base, N, [Patch | Rest]) ->
-    ok = gen_server:cast(To, {changes, self(), Base, N, more, Patch}),
+    ok = supervisorring_remote:cast(To, {changes, self(), Base, N, more, Patch}),
     send_parts(To, N, N + 1, Rest).
 
 %% It has what it was told under that number. Otherwise it is told the whole state next.

@@ -153,6 +153,7 @@ handle_info({'DOWN', Monitor, process, _, _} = Message, State0) ->
     #{peers := Peers0} = State = merge_now(State0),
     case supervisorring_peers:ended(Monitor, Peers0) of
         {ok, Peers} -> {noreply, publish(tell_of_ring(State, State#{peers := Peers}, nodedown))};
+        unknown when is_tuple(Monitor) -> {noreply, State};  % of a member that is no longer up
         unknown -> called(handle_info, [Message], State)
     end;
 %% As if exits were not trapped.
@@ -166,7 +167,9 @@ handle_info(Message, State) ->
 %% The last changes are not lost when a member stops in order.
 -spec terminate(term(), state()) -> term().
 terminate(_Reason, State) ->
-    tell(up(State) -- [node()], State).
+    Told = tell(up(State) -- [node()], State),
+    supervisorring_background:flush(?GOSSIP_MS),
+    Told.
 
 %% ---- the callback module ------------------------------------------------------------------------
 
@@ -314,7 +317,7 @@ changed(Pid, Base, N, Part, Patch, #{name := Name, unmerged := Unmerged} = State
             Heard = State#{peers := supervisorring_peers:said(Node, Pid, {N, Theirs}, Peers)},
             merge_later(Node, Part, Heard);
         unknown ->
-            ok = gen_server:cast({Name, Node}, {resend, Pid, node()}),
+            ok = supervisorring_remote:cast({Name, Node}, {resend, Pid, node()}),
             State
     end.
 
@@ -338,8 +341,8 @@ ask_for_missing(#{missing := none} = State) ->
 ask_for_missing(#{missing := {Pid, Of, N}, name := Name, peers := Peers} = State) ->
     Node = node(Pid),
     _ = supervisorring_peers:has_heard(Of, N, Peers)
-        orelse gen_server:cast({Name, Node},
-                               {has, self(), Pid, supervisorring_peers:heard_of(Node, Peers)}),
+        orelse supervisorring_remote:cast(
+                 {Name, Node}, {has, self(), Pid, supervisorring_peers:heard_of(Node, Peers)}),
     State#{missing := none}.
 
 %% Of a state that lacks a part, what is missing would count as removed.

@@ -4,28 +4,19 @@
 %% Calls, functions and new connections have a process each. The owner gets the answer as
 %% {called, Generation, Id, Result}. So has a monitor of another node's process, since setting or
 %% removing it suspends the caller while the connection is congested.
-%%
-%% A message is sent at once, unless the connection to its node is congested. Then a process waits
-%% in the owner's place, the lane to that node. Later messages to the node follow on the lane, in
-%% order, until it is empty. A lane is bounded; what does not fit is dropped, as by a connection
-%% that breaks.
 -module(supervisorring_long_orders).
 
 -export([call/5, erpc/5, run/6, await_run/3, connect/2, can_be_member/1, forget/1]).
--export([watch/1, unwatch/1, send/4, lane_idle/3]).
--export([run_once/4, lane/2]).
+-export([watch/1, unwatch/1]).
+-export([run_once/4]).
 
 -type id() :: {Generation :: pos_integer(), Id :: term()}.
--type lanes() :: #{node() => {Lane :: pid(), Sent :: non_neg_integer()}}.
--type destination() :: pid() | reference() | atom() | {atom(), node()}.
+-type destination() :: supervisorring_remote:destination().
 -type watch() :: reference() | pid().
--export_type([id/0, lanes/0, destination/0, watch/0]).
+-export_type([id/0, watch/0]).
 
 %% For how long a function waits for the function before it.
 -define(WAIT_MS, 30000).
-%% Half a gigabyte of messages of 5 kB; the connection's own buffer is full as well then.
--define(MAX_LANE, 100000).
--define(IDLE_MS, 1000).
 
 %% Calls
 
@@ -131,7 +122,7 @@ run_state(Tag) -> supervisorring_port_state:get({run, Tag}, {done, {error, moved
 
 %% With a ticket, as a call.
 with_child(Key, WasHere, Fun, Timeout) ->
-    Ticket = make_ref(),
+    Ticket = {exec, make_ref()},
     case gen_server:call(supervisorring_gate, {enter, Key, Ticket}, infinity) of
         {go, _Pid} ->
             Result = run_here(Fun, Timeout),
@@ -206,7 +197,7 @@ probe(Node) ->
 -spec watch(destination()) -> watch().
 watch(Target) ->
     Owner = self(),
-    case node_of(Target) =:= node() of
+    case supervisorring_remote:node_of(Target) =:= node() of
         true -> erlang:monitor(process, Target);
         false ->
             Watch = fun() -> watching(Owner, Target) end,
@@ -232,54 +223,4 @@ await_blocked(Watcher) ->
     case process_info(Watcher, status) of
         {status, Status} when Status =/= waiting, Status =/= suspended -> await_blocked(Watcher);
         _ -> Watcher
-    end.
-
-%% Messages
-
-%% Sends, over a lane where there is one. Options: [noconnect] for what is not worth a new
-%% connection.
--spec send(destination(), Message :: term(), [noconnect], lanes()) -> lanes().
-send(To, Message, Options, Lanes) ->
-    Node = node_of(To),
-    case Lanes of
-        #{Node := {Lane, Sent}} ->
-            Lanes#{Node := {Lane, Sent + enqueue(Lane, {To, Message, Options})}};
-        _ ->
-            case erlang:send(To, Message, [nosuspend | Options]) of
-                nosuspend ->
-                    Lane = spawn_link(?MODULE, lane, [self(), 0]),
-                    Lanes#{Node => {Lane, enqueue(Lane, {To, Message, Options})}};
-                _SentOrDropped ->
-                    Lanes
-            end
-    end.
-
-%% A lane has been idle since it has sent that many: it is closed, unless more is on its way.
--spec lane_idle(pid(), Sent :: non_neg_integer(), lanes()) -> lanes().
-lane_idle(Lane, Sent, Lanes) ->
-    case [Node || {Node, {L, S}} <- maps:to_list(Lanes), L =:= Lane, S =:= Sent] of
-        [Node] -> kill(Lane), maps:remove(Node, Lanes);
-        [] -> Lanes
-    end.
-
-node_of(To) when is_pid(To); is_reference(To) -> node(To);
-node_of({_Name, Node}) -> Node;
-node_of(Name) when is_atom(Name) -> node().
-
-enqueue(Lane, Job) ->
-    case process_info(Lane, message_queue_len) of
-        {message_queue_len, Length} when Length >= ?MAX_LANE -> 0;
-        _ -> Lane ! Job, 1
-    end.
-
-%% Runs in the lane's process.
--spec lane(Owner :: pid(), Sent :: non_neg_integer()) -> no_return().
-lane(Owner, Sent) ->
-    receive
-        {To, Message, Options} ->
-            _ = try erlang:send(To, Message, Options) catch error:badarg -> no_such_name end,
-            lane(Owner, Sent + 1)
-    after ?IDLE_MS ->
-        Owner ! {lane_idle, self(), Sent},
-        lane(Owner, Sent)
     end.

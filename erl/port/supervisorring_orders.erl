@@ -8,14 +8,13 @@
 -include("../supervisorring.hrl").
 
 -export([new/2, next_life/2, perform/2]).
--export([down/4, called/3, lane_idle/3, helper_failed/3]).
+-export([down/4, called/3, helper_failed/3]).
 
 -record(orders, {handler :: module(),
                  generation :: non_neg_integer(),
                  monitors = #{} :: #{supervisorring_long_orders:watch() => Ref :: term()},
                  refs = #{} :: #{Ref :: term() => supervisorring_long_orders:watch()},
-                 calls = #{} :: #{Id :: term() => pid()},
-                 lanes = #{} :: supervisorring_long_orders:lanes()}).
+                 calls = #{} :: #{Id :: term() => pid()}}).
 -opaque orders() :: #orders{}.
 -export_type([orders/0]).
 
@@ -26,12 +25,11 @@ new(Handler, Generation) ->
 
 %% The program is gone: its monitors and calls are, too, and its native children die.
 -spec next_life(Generation :: pos_integer(), orders()) -> orders().
-next_life(Generation,
-          #orders{handler = Handler, monitors = Monitors, calls = Calls, lanes = Lanes}) ->
+next_life(Generation, #orders{handler = Handler, monitors = Monitors, calls = Calls}) ->
     [supervisorring_long_orders:unwatch(Monitor) || Monitor <- maps:keys(Monitors)],
     [supervisorring_long_orders:forget(Pid) || Pid <- maps:values(Calls)],
     Handler:program_gone(),
-    #orders{handler = Handler, generation = Generation, lanes = Lanes}.
+    #orders{handler = Handler, generation = Generation}.
 
 %% Carries out one order.
 -spec perform(supervisorring_protocol:process_command() | supervisorring_protocol:member_command(),
@@ -44,10 +42,10 @@ perform(Order, Orders) ->
 
 %% The orders that the program may give. What is to be remembered of one is in the result.
 
-carry_out({send, To, Message}, Orders) ->
-    send(To, Message, [], Orders);
-carry_out({send_noconnect, To, Message}, Orders) ->
-    send(To, Message, [noconnect], Orders);
+carry_out({send, To, Message}, _) ->
+    send(To, Message, []);
+carry_out({send_noconnect, To, Message}, _) ->
+    send(To, Message, [noconnect]);
 carry_out({monitor, Ref, Target}, Orders) ->
     watch(Ref, Target, Orders);
 carry_out({demonitor, Ref}, Orders) ->
@@ -56,6 +54,8 @@ carry_out({link, Self, Pid}, _) ->
     Self ! {?ORDER, {link, Pid}};
 carry_out({unlink, Self, Pid}, _) ->
     Self ! {?ORDER, {unlink, Pid}};
+carry_out({exit_signal, none, To, Reason}, _) when node(To) =/= node() ->
+    supervisorring_background:run({send, node(To)}, fun() -> exit(To, Reason) end);
 carry_out({exit_signal, none, To, Reason}, _) ->
     exit(To, Reason);
 carry_out({exit_signal, Self, To, Reason}, _) ->
@@ -84,22 +84,20 @@ carry_out({answer, ReqId, Answer}, _) ->
     ReqId ! {ReqId, Answer},
     supervisorring_pending:answered(ReqId);
 carry_out({log, Level, Text, Meta}, _) ->
-    logger:log(Level, "~ts", [Text], Meta);
+    supervisorring_background:log(Level, "~ts", [Text], Meta);
 carry_out(Order, #orders{handler = Handler, generation = Generation}) ->
     Handler:execute(Order, Generation).
 
 %% Sending. What is sent may be the answer that a request waits for.
 
-send(supervisorring_telemetry, {Proxy, Event, Measurements}, _Options, Orders) when is_pid(Proxy) ->
+send(supervisorring_telemetry, {Proxy, Event, Measurements}, _Options) when is_pid(Proxy) ->
     _ = supervisorring_emitter:is_loaded() andalso
         (Proxy ! {?ORDER, {telemetry, Event, Measurements}}),
-    Orders;
-send(To, Message, Options, #orders{lanes = Lanes} = Orders) ->
+    ok;
+send(To, Message, Options) ->
     answered(Message),
-    try
-        Orders#orders{lanes = supervisorring_long_orders:send(To, Message, Options, Lanes)}
-    catch
-        error:_NoSuchName -> Orders
+    try supervisorring_remote:send(To, Message, Options)
+    catch error:_NoSuchName -> ok
     end.
 
 answered({'$gen_cast', {onnode, _Id, {_Pid, Ref}, _Fun}}) ->
@@ -109,20 +107,15 @@ answered(Message) when is_tuple(Message), tuple_size(Message) >= 2 ->
 answered(_Message) ->
     ok.
 
-%% A lane has nothing left to send.
--spec lane_idle(pid(), non_neg_integer(), orders()) -> orders().
-lane_idle(Lane, Sent, #orders{lanes = Lanes} = Orders) ->
-    Orders#orders{lanes = supervisorring_long_orders:lane_idle(Lane, Sent, Lanes)}.
-
-%% A linked process has failed. A call gets an error. After a lane or a watcher, the program has
-%% missed something that only its replacement makes up for.
+%% A linked process has failed. A call gets an error. After a send queue or a watcher, the program
+%% has missed something that only its replacement makes up for.
 -spec helper_failed(pid(), Reason :: term(), orders()) -> {ok | replace_program, orders()}.
-helper_failed(Pid, Reason, #orders{monitors = Monitors, calls = Calls, lanes = Lanes} = Orders) ->
+helper_failed(Pid, Reason, #orders{monitors = Monitors, calls = Calls} = Orders) ->
     _ = [self() ! {called, Orders#orders.generation, Id, {error, {exit, Reason}}}
          || {Id, Caller} <- maps:to_list(Calls), Caller =:= Pid],
-    case maps:filter(fun(_Node, {Lane, _Sent}) -> Lane =/= Pid end, Lanes) of
-        Lanes when not is_map_key(Pid, Monitors) -> {ok, Orders};
-        Alive -> {replace_program, Orders#orders{lanes = Alive}}
+    case is_map_key(Pid, Monitors) orelse supervisorring_remote:is_send_queue(Pid) of
+        true -> {replace_program, Orders};
+        false -> {ok, Orders}
     end.
 
 %% Monitors

@@ -29,6 +29,7 @@
 -define(TICK_MS, 200).
 -define(SILENT_TICKS, 5).           % heartbeats come every 200 ms
 -define(SILENT_TICKS_AT_START, 25). % loading the program and its workers
+-define(FLUSH_MS, 1000).            % for the last log lines and messages
 -define(PIPE_BYTES, 65536).
 -define(TELL_TIMEOUT_MS, 10000).    % telling the others, behind handing children over
 
@@ -168,8 +169,6 @@ handle({nodedown, Node, Info}, State) ->
     report({nodedown, Node, text(Why)}, State);
 handle({not_connected, Node, Why}, State) ->
     report({nodedown, Node, Why}, State);
-handle({lane_idle, Lane, Sent}, #state{orders = Orders} = State) ->
-    State#state{orders = supervisorring_orders:lane_idle(Lane, Sent, Orders)};
 handle(tick, State) ->
     erlang:send_after(?TICK_MS, self(), tick),
     check_lease(check_life(skip_work(skip_pause(State))));
@@ -200,7 +199,8 @@ helper_failed(Pid, Reason, #state{orders = Before} = State) ->
 
 -spec terminate(term(), #state{}) -> ok.
 terminate(_Reason, #state{port = Port, process = Process}) ->
-    supervisorring_program:close(Port, Process).
+    supervisorring_program:close(Port, Process),
+    supervisorring_background:flush(?FLUSH_MS).
 
 %% Lives of the program
 
@@ -276,6 +276,7 @@ program_left(State) ->
 program_left(Result, #state{leaving = Leaving, handler = Handler} = State) ->
     supervisorring_pending:answered(leave),
     supervisorring_port_state:set(has_left, true),
+    supervisorring_background:flush(?FLUSH_MS),
     [gen_server:reply(From, Result) || From <- Leaving],
     supervisorring_program:close(State#state.port, undefined),
     supervisorring_port_state:set(acks, false),
@@ -376,7 +377,7 @@ refuse(Seq, #state{why_none = Why, handler = Handler, generation = Generation}) 
           when node(Caller) =:= node(); Why =:= left ->
             Locals = [Local || #{local := Local} <- supervisorring_supervisors:all()],
             [begin
-                 gen_server:reply(From, alone(Request, Why)),
+                 supervisorring_remote:reply(From, alone(Request, Why)),
                  supervisorring_pending:answered(Tag)
              end || lists:member(To, [whereis('Elixir.NanoRing') | Locals])],
             ok;
@@ -524,4 +525,4 @@ now_ms() ->
     erlang:monotonic_time(millisecond).
 
 log(Level, Format, Args) ->
-    logger:log(Level, "supervisorring: " ++ Format, Args).
+    supervisorring_background:log(Level, "supervisorring: " ++ Format, Args).

@@ -296,10 +296,10 @@ release(Reply, Ledger) ->
     Ledger.
 
 send({From, {id, _}, late}, _Ledger) ->
-    gen_server:reply(From, {'$served', late, {failed, timeout}});
+    supervisorring_remote:reply(From, {'$served', late, {failed, timeout}});
 send({From, {id, Key}, Result}, Ledger) ->
     Holder = holder(Key, Result, Ledger),
-    gen_server:reply(From, {'$served', Holder, Result});
+    supervisorring_remote:reply(From, {'$served', Holder, Result});
 send({From, plain, {ok, Reply}}, _Ledger) ->
     gen_server:reply(From, Reply);
 send({{Caller, Tag}, plain, {failed, Reason}}, _Ledger) ->

@@ -35,9 +35,11 @@
            timeout() | [supervisorring_on_demand:option()]) -> Reply :: term().
 call(Sup, Id, Request, Given) ->
     Options = options(Given),
-    Timeout = supervisorring_discovery:await(Sup, maps:get(timeout, Options, ?TIMEOUT_MS)),
+    Deadline = supervisorring_deadline:from_timeout(maps:get(timeout, Options, ?TIMEOUT_MS)),
     try
-        case supervisorring_on_demand:is(Sup, Timeout) of
+        IsOnDemand = supervisorring_on_demand:await(Sup, Deadline),
+        Timeout = supervisorring_deadline:left(Deadline),
+        case IsOnDemand of
             true -> attempt(new_call(Sup, Id, Request, min(Timeout, ?LONGEST_TIMEOUT_MS), Options));
             false when map_size(Options) =:= 1, is_map_key(timeout, Options); Given =:= [];
                        is_map_key('$inner', Options) ->
@@ -135,7 +137,7 @@ attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
             with_receipt(Call#call.receipt, {Holder, Key, Keep, Call#call.is_alone}, Result);
         {'$served', Holder, Result} ->
             is_pid(Holder) andalso Call#call.is_alone andalso
-                erlang:send(Holder, {'$forget', Key}, [noconnect]),
+                supervisorring_remote:send_unordered(Holder, {'$forget', Key}),
             result(Result);
         DeferredReply -> DeferredReply
     catch

@@ -54,11 +54,11 @@ execute({handoff, Sup, Id, Command, Verb}, _) ->
     supervisorring_gate:execute({Sup, Id}, Command, Verb);
 execute({view, Nodes}, _) -> view(Nodes);
 execute({state_dropped, Sup, Id, Cause}, _) ->
-    in_turn(fun() -> supervisorring_emitter:state_dropped(Sup, Id, Cause) end);
+    emit(fun() -> supervisorring_emitter:state_dropped(Sup, Id, Cause) end);
 execute({child_failed, Sup, Id, Reason, DelayMs}, _) ->
-    in_turn(fun() -> supervisorring_emitter:child_failed(Sup, Id, Reason, DelayMs) end);
+    emit(fun() -> supervisorring_emitter:child_failed(Sup, Id, Reason, DelayMs) end);
 execute({dead_letter, Metadata}, _) ->
-    in_turn(fun() -> supervisorring_emitter:dead_letter(Metadata) end);
+    emit(fun() -> supervisorring_emitter:dead_letter(Metadata) end);
 execute({end_start, Sup, Token}, _) ->
     [supervisorring_keeper:end_start(Child)
      || #child{token = Of, state = starting} = Child <- supervisorring_children:of_supervisor(Sup),
@@ -83,6 +83,9 @@ execute({supervisor_done, Sup, Reason}, _) ->
 execute(Unknown, _) ->
     logger:warning("supervisorring: the program orders what this application does not know: ~tP",
                    [Unknown, 15]).
+
+%% The handlers of telemetry events are user code.
+emit(Fun) -> supervisorring_background:run(telemetry, Fun).
 
 %% The ring
 

@@ -14,8 +14,12 @@
 %%
 %% Casts to a child that does not run wait at its owner until it does. A cast that has been answered
 %% is in the child's mailbox or held by one gate, so the order of one caller's casts is kept.
+%%
+%% The gate never waits for another node, so all its signals go through supervisorring_remote.
 -module(supervisorring_gate).
 -behaviour(gen_server).
+
+-include("../supervisorring.hrl").
 
 -export([start_link/0, started/2, execute/3, members_gone/1]).
 -export([program_gone/0, supervisor_gone/1, leave_ring/2]).
@@ -36,9 +40,15 @@
                    :: supervisorring_tickets:watched(),
                activating = #{} :: #{supervisorring_tickets:ticket() =>
                                          {key(), gen_server:from(), Monitor :: reference()}},
-               telling = #{} :: #{Monitor :: reference() => []}}).
+               telling = #{} :: #{Monitor :: reference() => []},
+               crowded_until = supervisorring_deadline:from_timeout(0)
+                   :: supervisorring_deadline:t()}).
 
 -define(SWEEP_MS, 1000).
+%% Only 64 children are paused at a time. After a grace has passed in vain while this many were,
+%% the next ones are short, so that thousands still move within seconds.
+-define(CROWD, 16).
+-define(SHORT_GRACE_MS, 25).
 -define(SETTLE_TRIES, 200).           % of 10 ms each
 %% So many other children are lent along with one: who looks for one will soon look for more.
 -define(LENT_ALONG, 15).
@@ -111,21 +121,13 @@ handle_call({enter, Key, {activate, _, Borrower} = Ticket}, From, State) ->
     end;
 handle_call({enter, Key, Ticket}, From, State) ->
     {noreply, enter(way(Key, State), Key, Ticket, From, State)};
-handle_call({cast, Key, Request, Where}, _From, State) ->
-    case way(Key, State) of
-        {go, Pid} -> gen_server:cast(Pid, Request), {reply, ok, State};
-        hold -> {reply, ok, hold_cast(Request, Key, State)};
-        none when Where =:= wait ->
-            case is_up() andalso supervisorring_waiting:has_room(State#gate.waiting) of
-                %% It may have begun to run just now.
-                true -> {reply, ok, deliver(Key, hold_cast(Request, Key, State))};
-                false -> {reply, again, State}
-            end;
-        Other -> {reply, Other, State}
-    end;
+handle_call({cast, Key, Request, Where}, From, Before) ->
+    {Answer, State} = cast(way(Key, Before), Key, Request, Where, Before),
+    supervisorring_remote:reply(From, Answer),
+    {noreply, State};
 handle_call({way, Key, Borrower}, From, State) ->
     Way = way(Key, State),
-    gen_server:reply(From, Way),
+    supervisorring_remote:reply(From, Way),
     {noreply, lend(Way, Key, Borrower, State)};
 handle_call(program_gone, _From, #gate{paused = Paused} = State) ->
     Undone = [Key || {Sup, Id} = Key <- maps:keys(Paused),
@@ -164,6 +166,19 @@ handle_info({timeout, Timer, {draining, Key}}, #gate{paused = Paused} = State) -
         #{Key := #pause{draining = {_, _, Timer}} = Pause} -> {noreply, drained(Key, Pause, State)};
         _ -> {noreply, State}
     end;
+handle_info({overdue, Key, Timer} = Overdue, #gate{paused = Paused} = State) ->
+    case Paused of
+        #{Key := #pause{draining = {_, _, Timer}} = Pause} ->
+            erlang:send_after(?DEFERRED_GRACE_MS, self(), Overdue),
+            {noreply, hurry(Key, Pause, State)};
+        _ -> {noreply, State}
+    end;
+handle_info({{caught_up, Key, Timer}, _}, #gate{paused = Paused} = State) ->
+    case Paused of
+        #{Key := #pause{draining = {_, _, Timer}} = Pause} ->
+            {noreply, drained(Key, Pause, note_crowd(State))};
+        _ -> {noreply, State}
+    end;
 handle_info({{passivated, Key}, _, process, Pid, _} = Down, #gate{paused = Paused} = State) ->
     case {Paused, supervisorring_tickets:running(Key)} of
         %% Its keeper has yet to note the exit.
@@ -177,13 +192,23 @@ handle_info(sweep, State) ->
     {noreply, Swept#gate{watched = supervisorring_tickets:sweep(Watched)}};
 handle_info(_Late, State) -> {noreply, State}.
 
-%% Calls
+%% Calls and casts
+
+cast({go, Pid}, _Key, Request, _Where, State) -> {gen_server:cast(Pid, Request), State};
+cast(hold, Key, Request, _Where, State) -> {ok, hold_cast(Request, Key, State)};
+cast(none, Key, Request, wait, State) ->
+    case is_up() andalso supervisorring_waiting:has_room(State#gate.waiting) of
+        %% It may have begun to run just now.
+        true -> {ok, deliver(Key, hold_cast(Request, Key, State))};
+        false -> {again, State}
+    end;
+cast(Way, _Key, _Request, _Where, State) -> {Way, State}.
 
 enter(hold, Key, Ticket, From, #gate{waiting = Waiting} = State) ->
     set_waiting(Key, supervisorring_waiting:enter(From, Ticket, Key, Waiting), State);
 enter(Way, Key, Ticket, {Caller, _} = From, State) ->
     _ = [supervisorring_tickets:add(Ticket, Caller, Key) || {go, _} <- [Way]],
-    gen_server:reply(From, Way),
+    supervisorring_remote:reply(From, Way),
     State.
 
 activate({Sup, Id} = Key, Ticket, From, #gate{activating = Activating} = State) ->
@@ -212,6 +237,7 @@ execute(Verb, Key, Command, #gate{watched = Before} = State)
     {Pid, Ms} = {element(2, Verb), element(tuple_size(Verb), Verb)},
     {Open, Watched} = supervisorring_tickets:ask_back(Key, Before),
     Timer = erlang:start_timer(Ms, self(), {draining, Key}),
+    _ = [erlang:send_after(grace(Verb, State), self(), {overdue, Key, Timer}) || Open =/= []],
     Pause = #pause{pid = Pid, open = maps:from_keys(Open, []), draining = {Command, Verb, Timer}},
     check_drained(Key, Pause, State#gate{watched = Watched});
 execute({transfer, Call, Pid, Ms}, Key, Command, #gate{paused = Paused} = State) ->
@@ -242,12 +268,42 @@ execute({retire, Old, Successor, ByPid}, Key, Command, #gate{paused = Paused} = 
     supervisorring_children:retire(Old),
     Pause = guarded(Key, maps:get(Key, Paused, #pause{pid = Old})),
     supervisorring_transfer:retire(Pause#pause.guard, Old, Successor),
-    Retired = case node(Successor) =:= node() of
-                  true -> set_pause(Key, #pause{pid = Successor}, State);
-                  false -> send_on(Key, Successor, ByPid, State)
-              end,
-    report(Key, Command, retired),
-    Retired.
+    case node(Successor) =:= node() of
+        true -> report(Key, Command, retired), set_pause(Key, #pause{pid = Successor}, State);
+        false -> send_on(Key, Command, Successor, ByPid, State)
+    end.
+
+%% A pause waits neither for a client that hangs nor for the deferred replies of a server, whose
+%% callers repeat their requests. A server answers a system message once it has handled its queue.
+hurry({Sup, _} = Key, #pause{pid = Pid, open = Open, draining = {_, _, Timer}}, State) ->
+    Tickets = maps:keys(Open),
+    _ = [Pid ! {system, {self(), {caught_up, Key, Timer}}, {debug, {remove, ?MODULE}}}
+         || is_server(Sup, Pid), not lists:keymember(exec, 1, Tickets)],
+    Nodes = supervisorring_tickets:nodes_of(Key, Tickets),
+    case lists:filter(fun supervisorring_liveness:is_silent_client/1, Nodes) of
+        [] -> State;
+        Silent -> all_left(supervisorring_tickets:revoke(Silent), State)
+    end.
+
+grace(Verb, #gate{crowded_until = Until}) ->
+    case element(1, Verb) =:= pause andalso supervisorring_deadline:left(Until) > 0 of
+        true -> ?SHORT_GRACE_MS;
+        false -> ?DEFERRED_GRACE_MS
+    end.
+
+note_crowd(#gate{paused = Paused} = State) ->
+    case map_size(Paused) >= ?CROWD of
+        true -> State#gate{crowded_until = supervisorring_deadline:from_timeout(?SWEEP_MS)};
+        false -> State
+    end.
+
+is_server(Sup, Pid) ->
+    case supervisorring_children:by_pid(Pid) of
+        #child{kind = proxy} -> supervisorring_on_demand:is(Sup, 0);
+        #child{spec = #{start := {supervisorring_server, _, _}}} -> true;
+        #child{spec = {_, {supervisorring_server, _, _}, _, _, _, _}} -> true;
+        _ -> false
+    end.
 
 check_drained(Key, #pause{open = Open} = Pause, State) when map_size(Open) =:= 0 ->
     drained(Key, Pause, State);
@@ -282,11 +338,19 @@ resume(Key, #gate{paused = Paused} = State) ->
     end,
     deliver(Key, State#gate{paused = maps:remove(Key, Paused)}).
 
-send_on(Key, Successor, ByPid, #gate{paused = Paused, waiting = Waiting} = State) ->
+%% No later request may overtake the casts.
+send_on(Key, Command, Successor, ByPid, #gate{paused = Paused, waiting = Waiting} = State) ->
     {Casts, Callers, Rest} = supervisorring_waiting:take(Key, Waiting),
     Where = case ByPid of true -> {pid, Successor}; false -> {at, node(Successor)} end,
-    [gen_server:cast(Successor, Request) || Request <- Casts],
-    [gen_server:reply(Caller, Where) || Caller <- Callers],
+    [supervisorring_remote:cast(Successor, Request) || Request <- Casts],
+    Release = fun() ->
+        [supervisorring_remote:reply(Caller, Where) || Caller <- Callers],
+        report(Key, Command, retired)
+    end,
+    case Casts of
+        [] -> Release();
+        _ -> supervisorring_remote:after_sent(node(Successor), Release)
+    end,
     set_waiting(Key, Rest, State#gate{paused = maps:remove(Key, Paused)}).
 
 report(Key, Command, Result) -> supervisorring_inputs:handoff_done(Key, Command, Result).

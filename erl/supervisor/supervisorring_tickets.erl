@@ -8,16 +8,19 @@
 -module(supervisorring_tickets).
 
 -export([new/0, shut/1, reopen/1, is_shut/1, running/1]).
--export([add/3, remove/2, of_child/1]).
+-export([add/3, remove/2, of_child/1, nodes_of/2]).
 -export([nobody_watched/0, lend/3, is_lent/2, ask_back/2, revoke/1, unwatch/2]).
 -export([caller_gone/2, borrower_gone/2, sweep/1]).
 
 -type key() :: supervisorring_children:key().
 %% The second form asks the gate to activate a server on demand, or to lend it if it is active.
--type ticket() :: reference() | {activate, reference(), Borrower :: pid() | nobody}.
+%% The third is that of a function that `exec' runs.
+-type ticket() :: reference() | {activate, reference(), Borrower :: pid() | nobody}
+                | {exec, reference()}.
+-type monitor() :: supervisorring_remote:monitor().
 -record(watched,
-        {monitors = #{} :: #{reference() => {key(), ticket()}},
-         tickets = #{} :: #{ticket() => reference()},
+        {monitors = #{} :: #{monitor() => {key(), ticket()}},
+         tickets = #{} :: #{ticket() => monitor()},
          seen = #{} :: #{ticket() => []},      % open at the last sweep
          borrowers = #{} :: #{pid() => []}}).
 -opaque watched() :: #watched{}.
@@ -73,6 +76,13 @@ remove(Key, Ticket) ->
 of_child(Key) ->
     ets:select(?TICKETS, [{{'$1', '$2', '$3'}, [{'=:=', '$3', {const, Key}}], [{{'$1', '$2'}}]}]).
 
+%% Returns the nodes that have borrowed the child, or have one of these tickets.
+-spec nodes_of(key(), [ticket()]) -> [node()].
+nodes_of(Key, Tickets) ->
+    Callers = [Caller || Ticket <- Tickets, {_, Caller, _} <- ets:lookup(?TICKETS, Ticket)],
+    Borrowers = [Borrower || {_, _, Borrower} <- ets:lookup(?LENT, Key)],
+    lists:usort([node(Pid) || Pid <- Callers ++ Borrowers]).
+
 %% For the gate: callers that may die, and nodes that children are lent to
 
 -spec nobody_watched() -> watched().
@@ -84,9 +94,9 @@ nobody_watched() ->
 lend(Children, Borrower, #watched{borrowers = Borrowers} = Watched) ->
     Lent = [{Key, Pid, make_ref()} || {Key, Pid} <- Children],
     true = ets:insert(?LENT, [{Key, Ticket, Borrower} || {Key, _, Ticket} <- Lent]),
-    gen_server:cast(Borrower, {lent, self(), Lent}),
+    supervisorring_remote:cast(Borrower, {lent, self(), Lent}),
     is_map_key(Borrower, Borrowers)
-        orelse erlang:monitor(process, Borrower, [{tag, borrower_gone}]),
+        orelse supervisorring_remote:monitor(Borrower, borrower_gone),
     Watched#watched{borrowers = Borrowers#{Borrower => []}}.
 
 -spec is_lent(key(), Borrower :: pid()) -> boolean().
@@ -111,7 +121,7 @@ ask_back(Key, Watched) ->
 revoke(Nodes) ->
     Lent = [Row || {_, _, Borrower} = Row <- ets:tab2list(?LENT),
                    lists:member(node(Borrower), Nodes)],
-    _ = [erlang:send(Borrower, {'$gen_cast', {give_back, Key, Ticket}}, [noconnect, nosuspend])
+    _ = [supervisorring_remote:send(Borrower, {'$gen_cast', {give_back, Key, Ticket}}, [noconnect])
          || {Key, Ticket, Borrower} <- Lent],
     [{Key, Ticket} || {Key, Ticket, _} <- Lent] ++
         [{Key, Ticket} || {Ticket, Caller, Key} <- ets:tab2list(?TICKETS),
@@ -119,7 +129,7 @@ revoke(Nodes) ->
 
 recall(Key) ->
     [begin
-         gen_server:cast(Borrower, {give_back, Key, Ticket}),
+         supervisorring_remote:cast(Borrower, {give_back, Key, Ticket}),
          Ticket
      end || {_, Ticket, Borrower} <- ets:lookup(?LENT, Key)].
 
@@ -127,7 +137,7 @@ watch(Ticket, _Caller, _Key, #watched{tickets = Tickets} = Watched)
   when is_map_key(Ticket, Tickets) ->
     Watched;
 watch(Ticket, Caller, Key, #watched{tickets = Tickets, monitors = Monitors} = Watched) ->
-    Monitor = erlang:monitor(process, Caller),
+    Monitor = supervisorring_remote:monitor(Caller, 'DOWN'),
     Watched#watched{tickets = Tickets#{Ticket => Monitor},
                     monitors = Monitors#{Monitor => {Key, Ticket}}}.
 
@@ -135,14 +145,14 @@ watch(Ticket, Caller, Key, #watched{tickets = Tickets, monitors = Monitors} = Wa
 unwatch(Ticket, #watched{tickets = Tickets, monitors = Monitors} = Watched) ->
     case maps:take(Ticket, Tickets) of
         {Monitor, Rest} ->
-            erlang:demonitor(Monitor, [flush]),
+            supervisorring_remote:demonitor(Monitor),
             Watched#watched{tickets = Rest, monitors = maps:remove(Monitor, Monitors)};
         error ->
             Watched
     end.
 
 %% A monitored process is gone: the ticket that it had, if it had one.
--spec caller_gone(Monitor :: reference(), watched()) -> {key(), ticket()} | none.
+-spec caller_gone(monitor(), watched()) -> {key(), ticket()} | none.
 caller_gone(Monitor, #watched{monitors = Monitors}) ->
     maps:get(Monitor, Monitors, none).
 

@@ -208,7 +208,9 @@ forward_mailbox(Successor, #guard{pid = Pid, suspended = Suspended} = Guard) ->
             Take = fun(State) -> Self ! {taken, take_requests()}, State end,
             _ = system({replace_state, Take}, Guard, ?FORWARD_MS),
             Requests = receive {taken, Taken} -> Taken after 0 -> [] end,
-            [forward(Request, Successor) || Request <- Requests],
+            Forward = fun(Request, Calls) -> forward(Request, Successor, Calls) end,
+            Calls = lists:foldl(Forward, gen_server:reqids_new(), Requests),
+            relay_replies(Calls, lists:max([0 | lists:map(fun patience/1, Requests)])),
             Requests =/= [] andalso forward_mailbox(Successor, Guard);
         _ -> false
     end.
@@ -220,12 +222,24 @@ take_requests() ->
     after 0 -> []
     end.
 
-%% The caller monitors the old instance, which therefore lives until the reply is there.
-forward({'$gen_call', From, Request}, Successor) ->
-    try gen_server:reply(From, gen_server:call(Successor, Request, ?FORWARD_MS))
-    catch exit:_TheCallerSeesTheOldOneEnd -> ok
-    end;
-forward({'$gen_cast', Request}, Successor) -> gen_server:cast(Successor, Request).
+forward({'$gen_call', From, Request}, Successor, Calls) ->
+    gen_server:send_request(Successor, Request, From, Calls);
+forward({'$gen_cast', Request}, Successor, Calls) ->
+    gen_server:cast(Successor, Request),
+    Calls.
+
+%% The reply of a server may be deferred, and its caller repeats the request.
+patience({'$gen_call', _, {'$request', _, _, _, _, _}}) -> ?DEFERRED_GRACE_MS;
+patience({'$gen_call', _, _}) -> ?FORWARD_MS;
+patience({'$gen_cast', _}) -> 0.
+
+%% The callers monitor the old instance, which therefore lives until the replies are there.
+relay_replies(Calls, Ms) ->
+    case gen_server:receive_response(Calls, Ms, true) of
+        {{reply, Reply}, From, Rest} -> gen_server:reply(From, Reply), relay_replies(Rest, Ms);
+        {{error, _}, _From, Rest} -> relay_replies(Rest, Ms);
+        _NoneLeftOrTimeout -> ok
+    end.
 
 %% System messages
 

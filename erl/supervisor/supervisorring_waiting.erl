@@ -11,8 +11,9 @@
 
 -type key() :: supervisorring_tickets:key().
 -type ticket() :: supervisorring_tickets:ticket().
+-type monitor() :: supervisorring_remote:monitor().
 %% The monitor is of the caller, from when it waits.
--type item() :: {enter, gen_server:from(), ticket(), Monitor :: reference()}
+-type item() :: {enter, gen_server:from(), ticket(), monitor()}
               | {cast, Request :: term(), Until :: integer()}.
 -export_type([waiting/0]).
 
@@ -21,7 +22,7 @@
          total = 0 :: non_neg_integer(),
          first = 0 :: integer(), % a place before all others
          next = 1 :: integer(),  % one behind them
-         callers = #{} :: #{Monitor :: reference() => {key(), ticket()}},
+         callers = #{} :: #{monitor() => {key(), ticket()}},
          places = #{} :: #{ticket() => Place :: integer()}}).
 -opaque waiting() :: #waiting{}.
 
@@ -57,7 +58,7 @@ has_room(Key, Waiting) ->
 -spec enter(gen_server:from(), ticket(), key(), waiting()) -> waiting().
 enter({Caller, _} = From, Ticket, Key,
       #waiting{callers = Callers, places = Places, next = Next} = Waiting) ->
-    Monitor = erlang:monitor(process, Caller),
+    Monitor = supervisorring_remote:monitor(Caller, 'DOWN'),
     append({enter, From, Ticket, Monitor}, Key,
            Waiting#waiting{callers = Callers#{Monitor => {Key, Ticket}},
                            places = Places#{Ticket => Next}}).
@@ -95,7 +96,7 @@ deliver(Key, Waiting) ->
     {Items, Rest} = take_items(Key, Waiting),
     case supervisorring_tickets:running(Key) of
         undefined ->
-            [gen_server:reply(From, again) || {enter, From, _, _} <- Items],
+            [supervisorring_remote:reply(From, again) || {enter, From, _, _} <- Items],
             put_first([Item || {cast, _, _} = Item <- Items], Key, Rest);
         Pid ->
             [deliver(Item, Key, Pid) || Item <- Items],
@@ -106,7 +107,7 @@ deliver({cast, Request, _}, _Key, Pid) ->
     gen_server:cast(Pid, Request);
 deliver({enter, {Caller, _} = From, Ticket, _}, Key, Pid) ->
     supervisorring_tickets:add(Ticket, Caller, Key),
-    gen_server:reply(From, {go, Pid}).
+    supervisorring_remote:reply(From, {go, Pid}).
 
 %% The caller with that ticket waits no longer.
 -spec drop(key(), ticket(), waiting()) -> waiting().
@@ -123,13 +124,13 @@ drop_late({Sup, Id} = Key, Waiting) ->
     {Casts, Rest} = take_items(Key, Waiting),
     {Late, InTime} = lists:partition(fun({cast, _, Until}) -> Until =< Now end, Casts),
     Late =:= [] orelse
-        logger:warning("supervisorring: ~b casts to ~tP of ~tp are dropped: it has not run for "
-                       "~b s",
-                       [length(Late), Id, 10, Sup, ?CAST_TIMEOUT_MS div 1000]),
+        supervisorring_background:log(
+          warning, "supervisorring: ~b casts to ~tP of ~tp are dropped: it has not run for ~b s",
+          [length(Late), Id, 10, Sup, ?CAST_TIMEOUT_MS div 1000]),
     put_first(InTime, Key, Rest).
 
 %% A monitored process is gone. If it waited, for which child.
--spec caller_gone(Monitor :: reference(), waiting()) -> {key(), waiting()} | none.
+-spec caller_gone(monitor(), waiting()) -> {key(), waiting()} | none.
 caller_gone(Monitor, #waiting{callers = Callers} = Waiting) ->
     case Callers of
         #{Monitor := {Key, Ticket}} -> {Key, drop(Key, Ticket, Waiting)};
@@ -138,7 +139,7 @@ caller_gone(Monitor, #waiting{callers = Callers} = Waiting) ->
 
 forget_callers(Items, #waiting{callers = Callers, places = Places} = Waiting) ->
     {Tickets, Monitors} = lists:unzip([{Ticket, Monitor} || {enter, _, Ticket, Monitor} <- Items]),
-    [erlang:demonitor(Monitor, [flush]) || Monitor <- Monitors],
+    [supervisorring_remote:demonitor(Monitor) || Monitor <- Monitors],
     Waiting#waiting{callers = maps:without(Monitors, Callers),
                     places = maps:without(Tickets, Places)}.
 

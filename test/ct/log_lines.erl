@@ -19,7 +19,18 @@ start() ->
 %% {Level, Text, Metadata}, oldest first.
 -spec events() -> [{logger:level(), string(), map()}].
 events() ->
+    await_port_owner(whereis(supervisorring_port)),
     [Event || {_, Event} <- ets:tab2list(?MODULE)].
+
+%% It logs through a queue, whose helper exits when that is empty.
+await_port_owner(undefined) ->
+    ok;
+await_port_owner(Owner) ->
+    Monitors = [monitor(process, Helper)
+                || {dictionary, Dictionary} <- [process_info(Owner, dictionary)],
+                   {{supervisorring_background, log}, {Helper, _}} <- Dictionary],
+    [receive {'DOWN', Monitor, _, _, _} -> ok end || Monitor <- Monitors],
+    ok.
 
 log(#{level := Level, meta := Meta} = Event, _Config) ->
     Text = logger_formatter:format(Event, #{template => [msg], single_line => true}),

@@ -1,0 +1,160 @@
+%% One step of a request, which ends at its timeout whatever the other node does.
+%%
+%% OTP's timeouts cover neither a connection's setup nor the time for which a congested connection
+%% suspends the caller. So a helper process sends the signals, and the caller only waits. A step
+%% that may be repeated elsewhere is also given up when its node fails (supervisorring_liveness).
+%%
+%% A helper would add a quarter to the cost of a call. So the caller sends the signals itself if the
+%% node has replied a moment ago, and then only setting the monitor could suspend it.
+-module(supervisorring_step).
+
+-export([call/4, run/4, connect/3, awaited_node/1]).
+
+%% The step is given up when its node has one of these.
+-type give_up() :: [supervisorring_liveness:status()].
+
+%% The node is checked at growing intervals, since very many callers may wait for a long time.
+-define(FIRST_CHECK_MS, 100).
+-define(LAST_CHECK_MS, 1000).
+%% A node that has replied this recently is unlikely to hang behind a congested connection already.
+-define(JUST_NOW_MS, 20).
+%% Replies are noted only this often, so that callers do not contend.
+-define(NOTE_REPLY_MS, 5).
+
+%% Behaves like gen_server:call/3. Giving up exits like a lost connection.
+-spec call(pid() | {atom(), node()}, Request :: term(), timeout(), give_up()) -> Reply :: term().
+call(To, Request, Timeout, GiveUp) ->
+    case supervisorring_remote:node_of(To) of
+        Node when Node =:= node() -> gen_server:call(To, Request, Timeout);
+        Node ->
+            Quiet = supervisorring_liveness:ms_since_reply(Node),
+            Result = case Quiet < ?JUST_NOW_MS of
+                         true -> call_directly(Node, To, Request, Timeout, GiveUp);
+                         false -> call_by_helper(Node, To, Request, Timeout, GiveUp)
+                     end,
+            case Result of
+                {ok, Reply} when Quiet < ?NOTE_REPLY_MS -> Reply;
+                {ok, Reply} -> supervisorring_liveness:replied(Node), Reply;
+                {error, Why} ->
+                    exit({reason(Why, Node), {gen_server, call, [To, Request, Timeout]}})
+            end
+    end.
+
+reason(noconnection, Node) -> {nodedown, Node};
+reason(Why, _Node) -> Why.
+
+-dialyzer({no_improper_lists, call_directly/5}).
+call_directly(Node, To, Request, Timeout, GiveUp) ->
+    Alias = monitor(process, To, [{alias, reply_demonitor}]),
+    Call = {'$gen_call', {self(), [alias | Alias]}, Request},
+    case erlang:send(To, Call, [noconnect, nosuspend]) of
+        nosuspend ->
+            _ = end_monitor(Alias, {given_up, congested}),
+            call_by_helper(Node, To, Request, Timeout, GiveUp);
+        _ ->
+            end_monitor(Alias, await(Alias, Node, Timeout, GiveUp))
+    end.
+
+%% Unlike demonitor/1, a message to the alias removes the monitor without suspending anybody.
+end_monitor(Alias, {given_up, Why}) ->
+    Alias ! {'DOWN', Alias, process, self(), Why},
+    end_monitor(Alias, await(Alias, node(), infinity, []));
+end_monitor(Alias, Result) ->
+    demonitor(Alias),
+    flush(Alias, Result).
+
+call_by_helper(Node, To, Request, Timeout, GiveUp) ->
+    in_helper(Node, fun(From) -> send_call(To, From, Request) end, Timeout, GiveUp).
+
+%% The reply goes straight to the caller.
+send_call(To, {Caller, [alias | Alias]} = From, Request) ->
+    Monitor = monitor(process, To),
+    _ = erlang:send(To, {'$gen_call', From, Request}, [noconnect]),
+    _ = monitor(process, Caller),
+    receive
+        {'DOWN', Monitor, process, _, Reason} -> Alias ! {'DOWN', Alias, process, To, Reason}, ok;
+        {'DOWN', _, process, Caller, _} -> ok
+    end.
+
+%% Runs a function that waits for that node, and raises what it raises.
+-spec run(node(), fun(() -> Result), timeout(), give_up()) ->
+          {ok, Result} | {error, timeout | noconnection}.
+run(Node, Fun, Timeout, GiveUp) ->
+    Run = fun({_, [alias | Alias] = Tag}) -> Alias ! {Tag, outcome(Fun)} end,
+    case in_helper(Node, Run, Timeout, GiveUp) of
+        {ok, {raised, Class, Reason, Stack}} -> erlang:raise(Class, Reason, Stack);
+        {ok, Returned} -> Returned;
+        {error, _} = Error -> Error
+    end.
+
+outcome(Fun) ->
+    try {ok, Fun()}
+    catch Class:Reason:Stack -> {raised, Class, Reason, Stack}
+    end.
+
+%% Behaves like net_kernel:connect_node/1. The attempt goes on after the timeout.
+-spec connect(node(), timeout(), give_up()) -> boolean() | ignored.
+connect(Node, Timeout, GiveUp) ->
+    case Node =:= node() orelse lists:member(Node, nodes(connected)) of
+        true -> true;
+        false ->
+            case run(Node, fun() -> net_kernel:connect_node(Node) end, Timeout, GiveUp) of
+                {ok, Result} -> Result;
+                {error, _} -> false
+            end
+    end.
+
+%% Returns the node for which the process with this dictionary waits in a step.
+-spec awaited_node(Dictionary :: [{term(), term()}]) -> [node()].
+awaited_node(Dictionary) -> [Node || {?MODULE, Node} <- Dictionary].
+
+-dialyzer({no_improper_lists, in_helper/4}).
+in_helper(Node, Fun, Timeout, GiveUp) ->
+    Alias = alias(),
+    From = {self(), [alias | Alias]},
+    Helper = spawn(fun() -> Fun(From) end),
+    put(?MODULE, Node),
+    Result = await(Alias, Node, Timeout, GiveUp),
+    erase(?MODULE),
+    exit(Helper, kill),
+    _ = unalias(Alias),
+    case flush(Alias, Result) of
+        {ok, _} = Reply -> Reply;
+        %% This waits for the kill, so the helper's request cannot follow the caller's next one.
+        {_, Why} -> false = is_process_alive(Helper), {error, Why}
+    end.
+
+%% A prompt reply costs no look at the clock.
+await(Alias, Node, Timeout, GiveUp) ->
+    Ms = case GiveUp of [] -> Timeout; _ -> min(Timeout, ?FIRST_CHECK_MS) end,
+    receive
+        {[alias | Alias], Reply} -> {ok, Reply};
+        {'DOWN', Alias, _, _, Reason} -> {error, Reason}
+    after Ms ->
+        Left = case Timeout of infinity -> infinity; _ -> Timeout - Ms end,
+        await(Alias, Node, supervisorring_deadline:from_timeout(Left), GiveUp, 0)
+    end.
+
+await(Alias, Node, Deadline, GiveUp, Ms) ->
+    receive
+        {[alias | Alias], Reply} -> {ok, Reply};
+        {'DOWN', Alias, _, _, Reason} -> {error, Reason}
+    after Ms ->
+        HasFailed = GiveUp =/= [] andalso
+            lists:member(supervisorring_liveness:status(Node), GiveUp),
+        case supervisorring_deadline:left(Deadline) of
+            0 -> {given_up, timeout};
+            _ when HasFailed -> {given_up, noconnection};
+            Left ->
+                Next = lists:min([Left, max(?FIRST_CHECK_MS, Ms + Ms div 16), ?LAST_CHECK_MS]),
+                await(Alias, Node, Deadline, GiveUp, Next)
+        end
+    end.
+
+flush(Alias, Result) ->
+    receive
+        {[alias | Alias], Reply} when element(1, Result) =:= given_up -> flush(Alias, {ok, Reply});
+        {[alias | Alias], _} -> flush(Alias, Result);
+        {'DOWN', Alias, _, _, _} -> flush(Alias, Result)
+    after 0 -> Result
+    end.

@@ -203,7 +203,8 @@ fuzz: setup
 sim: setup $(BUILD)/build.ninja
 	@cmake --build $(BUILD) -j $(JOBS) --target ringsim
 	@for lives in "--seed 1 $(NODES:%=--nodes %)" "--class killed $(NODES:%=--nodes %)" \
-	  "--class servers" "--class deploys" "--class mixed" "--class bank" --serverring; \
+	  "--class servers" "--class deploys" "--class mixed" "--class bank" "--class durable" \
+	  --serverring; \
 	do $(BUILD)/test/ringsim $$lives --seeds $(or $(SEEDS),1000) --fresh || exit 1; done
 
 -include test/chaos/chaos.mk

@@ -42,6 +42,7 @@ add_test(NAME ringsim_late_passivation COMMAND ringsim --class deploys --seed 74
 # A restarted BEAM member used the ids of its earlier requests again, and lost a message.
 add_test(NAME ringsim_bank COMMAND ringsim --class bank --seed 4 --steps 16)
 add_test(NAME ringsim_bank_slice COMMAND ringsim --class bank --seed 1 --seeds 6 --fresh)
+add_test(NAME ringsim_durable COMMAND ringsim --class durable --seed 1 --seeds 30 --fresh)
 add_test(NAME ringsim_bank_without_receipts COMMAND ringsim --class bank-without-receipts --seed 4)
 set_tests_properties(ringsim_bank_without_receipts PROPERTIES
   PASS_REGULAR_EXPRESSION "FAILED at .* to [cs][0-9]+: expected")
@@ -54,8 +55,8 @@ add_test(NAME ringsim_servers_replay COMMAND ringsim --class servers --seed 2 --
 set(mutants_of_ring cluster/gossip/membership cluster/gossip/ring_records)
 set(mutants_of_others api/rpc/call cluster/crdt/lww_set cluster/views/candidates
   cluster/views/electorate cluster/views/next_view cluster/views/views placement/handoff/source
-  placement/manager/child_manager placement/manager/holders
-  supervision/timers/clock_history supervision/timers/member_clocks)
+  placement/manager/child_manager placement/manager/holders placement/owners/disk_witness
+  storage/embedded/outbox supervision/timers/clock_history supervision/timers/member_clocks)
 add_executable(ringsim_mutants)
 foreach(group mutants_of_ring mutants_of_others)
   list(TRANSFORM ${group} REPLACE ".+" "${PROJECT_SOURCE_DIR}/cnode/\\0.cpp")

@@ -62,6 +62,10 @@ bool Stores::has_synced(const SyncPoint& point) const {
          records.replica().disk().synced().covers(point.checkpoints);
 }
 
+void Stores::pause_disk(ProcessContext& context, bool is_paused) {
+  records.pause_disk(context, is_paused);
+}
+
 void Stores::fence(ProcessContext& context) {
   lists.fence(context);
   checkpoints.fence(context);

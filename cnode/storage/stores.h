@@ -62,6 +62,8 @@ class Stores {
   // All that the member has now is on its disk when has_synced() is true of the result.
   SyncPoint begin_sync();
   bool has_synced(const SyncPoint&) const;
+  // While they are paused, the checkpoints do not go to the disk.
+  void pause_disk(ProcessContext&, bool is_paused);
   // Fails the writes that are still open.
   void fence(ProcessContext&);
   void ring_changed(ProcessContext&);

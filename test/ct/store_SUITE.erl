@@ -17,7 +17,8 @@
 suite() -> [{timetrap, {seconds, 120}}].
 
 all() ->
-    [a_graceful_stop_of_all_members_loses_nothing, with_sync_a_kill_of_all_members_loses_nothing,
+    [a_graceful_stop_of_all_members_loses_nothing, a_kill_of_all_members_loses_nothing,
+     an_old_copy_of_the_children_counts_as_lost,
      a_store_in_memory_keeps_states_off_the_disk, a_new_member_gets_large_states,
      the_last_member_to_leave_for_good_keeps_its_data, renamed_members_keep_their_votes,
      a_backup_is_restored_into_another_cluster, a_restore_replaces_states_only_if_it_is_told_to,
@@ -27,7 +28,7 @@ all() ->
 %% Restarts
 
 a_graceful_stop_of_all_members_loses_nothing(_Config) ->
-    Env = #{partitions => quorum},
+    Env = #{partitions => quorum, sync => false},
     [First | _] = Members = with_children(?THREE, Env),
     Epoch = call(First, 1, epoch),
     [1 = call(First, Id, increment) || Id <- ?IDS],
@@ -39,10 +40,10 @@ a_graceful_stop_of_all_members_loses_nothing(_Config) ->
     ?assertEqual(large(2), call(Again, 2, {restored, picture})),
     ?assert(call(Again, 1, epoch) > Epoch).
 
-with_sync_a_kill_of_all_members_loses_nothing(_Config) ->
+a_kill_of_all_members_loses_nothing(_Config) ->
     Kills = list_to_integer(os:getenv("KILLS", "2")),
     ct:timetrap({seconds, 60 + 20 * Kills}),
-    Env = #{partitions => quorum, sync => true},
+    Env = #{partitions => quorum},
     Round = fun(_, [First | _] = Members) ->
         Before = counts(First),
         Test = self(),
@@ -59,6 +60,47 @@ with_sync_a_kill_of_all_members_loses_nothing(_Config) ->
         Restarted
     end,
     lists:foldl(Round, with_children(?THREE, Env), lists:seq(1, Kills)).
+
+%% Two members went on without the third, although one of them had got an old file back.
+an_old_copy_of_the_children_counts_as_lost(_Config) ->
+    Env = #{partitions => quorum, join => nodes_of(?THREE)},
+    [A, B, C] = ?THREE,
+    Members = with_children(?THREE, #{partitions => quorum, sync => true}),
+    Directory = ring_cluster:data_dir(C),
+    Files = fun() -> filelib:wildcard(filename:join(Directory, "children.db*")) end,
+    eventually:eventually(fun() -> marked_transactions(Directory) > 0 end, 20000),
+    kill(Members),
+    await_end(?THREE),
+    Copy = [{File, file:read_file(File)} || File <- Files()],
+    [Again | _] = Restarted = restart(?THREE, Env#{sync => true}),
+    _ = counts(Again),
+    Marked = marked_transactions(Directory),
+    Add = fun() -> supervisorring:start_child(?SUP, saving_child:spec(make_ref())) end,
+    eventually:eventually(fun() ->
+        [{ok, _} = in(Again, Add) || _ <- ?IDS],
+        marked_transactions(Directory) > Marked + 3 * length(?IDS)
+    end, 30000),
+    kill(Restarted),
+    await_end(?THREE),
+    [ok = file:delete(File) || File <- Files()],
+    [ok = file:write_file(File, Bytes) || {File, {ok, Bytes}} <- Copy],
+    [Second, _] = [ring_cluster:start_dropin(Name, Env) || Name <- [B, C]],
+    Waits = fun() ->
+        string:find(maps:get(unavailable, supervisorring:status()), "may be only on") =/= nomatch
+    end,
+    eventually(Second, Waits, true, 20000),
+    _ = ring_cluster:start_dropin(A, Env),
+    eventually(Second, fun() -> maps:get(unavailable, supervisorring:status()) end, <<>>, 20000).
+
+%% Returns the fewest transactions of a children.db that the file `marks' knows of.
+marked_transactions(Directory) ->
+    case file:read_file(filename:join(Directory, "marks")) of
+        {ok, Bytes} ->
+            {supervisorring_marks, 1, Marks} = binary_to_term(Bytes),
+            lists:min([Transactions || {_, _, _, Transactions} <- Marks]);
+        {error, enoent} ->
+            0
+    end.
 
 count_until_killed(Member, Id, Count) ->
     try call(Member, Id, increment) of

@@ -14,6 +14,7 @@ std::optional<std::string> check_bank(const std::map<std::string, Term>& journal
   };
   std::map<std::string, Flow> flows;
   for (const auto& [id, journal] : journals) {
+    if (is_plain_server(id)) continue;
     Flow& timers = flows["the timers of " + id];
     Term latest;
     for (const Term& entry : journal.elements()) {

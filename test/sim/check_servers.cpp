@@ -17,6 +17,26 @@ std::optional<std::string> find_lost_imports(const Journals& journals, const Led
          " imported states are lost, such as that of " + lost.front();
 }
 
+// Covers the lost increments with periods of kMaxUnsyncedTime, one for each member and power cut.
+class LossBudget {
+ public:
+  explicit LossBudget(const Ledger& ledger) : periods_(ledger.power_cuts) {}
+
+  // REQUIRES: the increments come in the order in which they were asked for.
+  bool allows(const Update& lost) {
+    const auto cut = periods_.lower_bound(lost.answered);
+    if (cut == periods_.end() || !lost.may_be_lost) return false;
+    const Instant latest_end = lost.answered + store::kMaxUnsyncedTime;
+    if (lost.asked <= end_) return end_ = std::min(end_, latest_end), true;
+    end_ = latest_end;
+    return cut->second-- > 0;
+  }
+
+ private:
+  std::map<Instant, std::size_t> periods_;
+  Instant end_{};
+};
+
 std::optional<std::string> find_miscount(const Journals& journals, const Ledger& ledger,
                                          Bank bank) {
   std::map<std::int64_t, std::int64_t> positions;  // from 1, by the increment's number
@@ -29,9 +49,11 @@ std::optional<std::string> find_miscount(const Journals& journals, const Ledger&
       if (!positions.emplace(update->first, i + 1).second)
         return id + " has counted increment " + to_text(journal[i]) + " twice";
     }
+  LossBudget budget(ledger);
   for (const auto& [number, update] : ledger.updates) {
     const std::int64_t position = positions[number];
     if (update.answer != Update::Answer::acknowledged || position == update.count) continue;
+    if (position == 0 && budget.allows(update)) continue;
     return "increment " + std::to_string(number) + " of " + update.id + ", sent at " +
            stamp(update.asked) + ", was acknowledged as count " + std::to_string(update.count) +
            (position == 0 ? " and is lost" : " but is count " + std::to_string(position));

@@ -2,6 +2,7 @@
 //
 // Every server answers, and still has what was imported for it. An acknowledged increment is in its
 // journal exactly once, at the position that its reply named. Any other is there at most once.
+// A power cut without sync may take what each member has acknowledged within one tenth of a second.
 #pragma once
 
 #include <optional>

@@ -33,6 +33,7 @@ Term CounterState::handle(const Term& request) {
 std::vector<Term> CounterState::posts_for(const Term& request) const {
   if (request.is_tagged("tell", 4) || request.is_tagged("schedule", 5)) return {request};
   if (home_->bank == Bank::none || !request.is_tagged("increment", 2)) return {};
+  if (is_plain_server(id_.atom_name())) return {};
   const Term& number = request[1];
   const auto timer = [&](const Term& name, const char* tag, std::int64_t longest_ms) {
     return tuple(atom("schedule"), name, tuple(atom(tag), number),

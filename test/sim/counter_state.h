@@ -33,6 +33,9 @@ inline std::string payee_of(std::int64_t number) {
   return (number % 2 == 0 ? "s" : "c") + std::to_string(number % kCalledServers);
 }
 
+// Such a server stands beside the bank, and has neither messages nor timers.
+inline bool is_plain_server(std::string_view id) { return id.starts_with('p'); }
+
 // The server that vouchers pay (Scenario::spend_voucher).
 inline constexpr const char* kTill = "till";
 

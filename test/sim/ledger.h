@@ -31,6 +31,7 @@ struct Update {
   bool may_be_lost = false;
   // The members that are sure to have its checkpoint. nullopt: the one on which it ran.
   std::optional<std::set<std::string>> replicas = {};
+  Instant answered{};
 };
 
 // A child that a user added. In calm lives the id of a deleted one is used again: after a partition
@@ -50,6 +51,8 @@ struct Ledger {
   // The first entry of each journal that was imported, by id.
   std::map<std::string, Term> imported;
   std::set<std::int64_t> vouchers;  // those whose payment was acknowledged
+  // The power cuts without sync, each with the number of members that were running.
+  std::map<Instant, std::size_t> power_cuts;
 };
 
 }  // namespace supervisorring::sim

@@ -54,6 +54,15 @@ const ScenarioOptions kWrongClocks{.steps = 8,
                                    .migrates = false,
                                    .states_on_disk = true,
                                    .passivate_after = std::chrono::milliseconds(500)};
+const ScenarioOptions kDisks{.servers = true,
+                             .bank = Bank::sound,
+                             .disk_faults = true,
+                             .cluster_size = 3,
+                             .quorum = true,
+                             .registered = false,
+                             .migrates = false,
+                             .states_on_disk = true,
+                             .passivate_after = std::chrono::seconds(3)};
 
 // The rules are those of ownership and handoffs.
 const Mutant kMutants[] = {
@@ -69,6 +78,11 @@ const Mutant kMutants[] = {
     {Mutation::equal_votes, "C nodes vote as BEAMs do", "c nodes", 1, kOneBeam},
     {Mutation::own_clock, "clocks: each member believes its own", "clocks", 4, kWrongClocks},
     {Mutation::stored_times, "clocks: stored times are believed", "clocks", 4, kWrongClocks},
+    {Mutation::best_disk, "disks: the best one bounds a loss", "servers", 1, kDisks},
+    {Mutation::unsynced_messages, "disks: messages leave from memory", "servers", 1, kDisks},
+    {Mutation::forget_unsynced, "disks: a stop forgets unsynced writes", "servers", 1, kDisks},
+    {Mutation::trust_old_disk, "disks: an old copy counts", "servers", 1, kDisks},
+    {Mutation::await_all_disks, "disks: a view waits for all", "one disk", 1, kDisks},
     {Mutation::stop_before_start, "stop before start in a move", "updates", 1, kCalm},
     {Mutation::start_before_answer, "start before the first answer", "logs", 1, kCalm},
     {Mutation::wall_clock, "wall-clock timestamps", "converged", 134, {}},

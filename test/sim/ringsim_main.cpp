@@ -2,7 +2,8 @@
 //
 //   ringsim [--seed N] [--seeds COUNT]   lives with these seeds; --fresh adds one of a new seed
 //     [--nodes M|M-N] [--legacy L] [--beams B] [--steps K]
-//     [--class calm|killed|wild|stateful|parted|servers|deploys|mixed|bank|bank-without-receipts]
+//     [--class calm|killed|wild|stateful|parted|servers|deploys|mixed|bank|bank-without-receipts
+//              |durable]
 //                                        else these follow from the seed
 //     [--policy keep-all|quorum]         what members do in a partition
 //     [--split]                          great clusters are split in two as well
@@ -68,7 +69,7 @@ std::string text(const char* format, Values... values) {
   std::fputs(
       "usage: ringsim [--seed N] [--seeds COUNT] [--nodes M|M-N] [--legacy L] [--beams B] [--steps "
       "K] [--class "
-      "calm|killed|wild|stateful|parted|servers|deploys|mixed|bank|bank-without-receipts] "
+      "calm|killed|wild|stateful|parted|servers|deploys|mixed|bank|bank-without-receipts|durable] "
       "[--policy keep-all|quorum] [--split] "
       "[--fresh] "
       "[--twice] "
@@ -122,7 +123,8 @@ Options read(int count, char** arguments) {
       (!options.kind.empty() && options.kind != "calm" && options.kind != "wild" &&
        options.kind != "killed" && options.kind != "stateful" && options.kind != "parted" &&
        options.kind != "servers" && options.kind != "deploys" && options.kind != "mixed" &&
-       options.kind != "bank" && options.kind != "bank-without-receipts"))
+       options.kind != "durable" && options.kind != "bank" &&
+       options.kind != "bank-without-receipts"))
     usage();
   return options;
 }
@@ -134,6 +136,7 @@ const char* checkpoints_of(const ScenarioOptions& scenario) {
 }
 
 const char* kind_of(const ScenarioOptions& scenario) {
+  if (scenario.disk_faults) return "durable";
   if (scenario.bank != Bank::none)
     return scenario.bank == Bank::sound ? "bank" : "bank-without-receipts";
   if (scenario.mixed) return "mixed";
@@ -181,6 +184,11 @@ void vary_servers(ScenarioOptions& scenario, const Options& options) {
   scenario.passivate_after = std::chrono::milliseconds(random.one_of(std::vector{50, 500, 3'000}));
   // With the smaller size, C nodes lose their votes and get them back.
   scenario.cluster_size = random.percent(50) ? std::min(scenario.nodes, 3) : scenario.nodes;
+  if (scenario.disk_faults) {
+    scenario.quorum = true;
+    scenario.sync = scenario.seed % 2 == 0;
+    scenario.clock_faults = scenario.seed % 4 >= 2;
+  }
   if (!scenario.mixed) return;
   scenario.quorum = true;
   scenario.beams = random.one_of(std::vector{1, 2, 3, 3, 4});
@@ -220,6 +228,8 @@ ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {
   if (kind.starts_with("bank"))
     scenario.bank = kind == "bank" ? Bank::sound : Bank::without_receipts;
   scenario.deploys = kind == "deploys" || (scenario.bank != Bank::none && seed % 3 == 0);
+  scenario.disk_faults = kind == "durable";
+  if (scenario.disk_faults) scenario.bank = Bank::sound;
   scenario.mixed = kind == "mixed";
   scenario.clock_faults = scenario.bank == Bank::sound && seed % 2 == 1;
   scenario.servers =

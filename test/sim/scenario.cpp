@@ -34,6 +34,8 @@ SimClusterOptions cluster_options(const ScenarioOptions& life) {
   options.keeps_list = life.legacy == 0;
   options.saves = life.saves;
   options.states_on_disk = life.states_on_disk;
+  options.has_files = life.states_on_disk;
+  if (life.disk_faults) options.longest_write = milliseconds(10);
   options.sync = life.sync;
   options.journals = life.legacy == 0;
   options.registered = life.registered;
@@ -72,7 +74,9 @@ ScenarioResult Scenario::live(std::uint64_t seed) {
   random_ = Random(seed * 2 + (options_.calm ? 1 : 0));
   cluster_.network().reseed(random_.next());
   if (options_.parted || options_.servers) {
-    options_.parted ? live_parted() : live_servers();
+    if (options_.parted) live_parted();
+    else if (options_.disk_faults) live_with_disk_faults();
+    else live_servers();
     cluster_.network().on_effect({});
     return result_;
   }

@@ -1,6 +1,6 @@
 // Scenario: a cluster's life from one seed: faults, an end of all faults, and then the checks.
 //
-// run() lives it. There are eight classes of lives:
+// run() lives it. There are nine classes of lives:
 //
 //   calm      members join, leave and start again, starts fail, and all members pause at once; no
 //             counter may lose an answered increment
@@ -13,6 +13,8 @@
 //             wiped while networks and disks fail; every answered call must count exactly once
 //   deploys   the same under quorum, with new names for all new members and no operator
 //   mixed     servers under quorum, where all C nodes die at once and the BEAMs have to go on
+//   durable   the bank under quorum, where each disk fails in its own way, all members stop or lose
+//             power, and they return in any order
 //
 // Counters are incremented in all but parted lives. Without legacy members, some are drained too,
 // and users add and delete children that the members keep a list of. The first member keeps its
@@ -63,9 +65,10 @@ struct ScenarioOptions {
   Bank bank = Bank::none;     // REQUIRES: `servers`
   bool clock_faults = false;  // REQUIRES: `bank`
   bool deploys = false;       // REQUIRES: `servers`
-  bool mixed = false;    // REQUIRES: `servers`, and `beams` is more than half of `cluster_size`
-  int cluster_size = 0;  // of `servers`
-  bool quorum = false;   // what a partition does
+  bool mixed = false;        // REQUIRES: `servers`, and `beams` is more than half of `cluster_size`
+  bool disk_faults = false;  // REQUIRES: `bank`, `quorum` and `states_on_disk`
+  int cluster_size = 0;      // of `servers`
+  bool quorum = false;       // what a partition does
   // As in SimClusterOptions.
   bool saves = false, registered = true, stop_first = false, migrates = true;
   bool states_on_disk = false;
@@ -173,6 +176,20 @@ class Scenario {
   void start_copy_of(const std::string& name);
   void meet_younger_cluster();
   std::optional<std::string> find_departed_names();
+
+  // scenario_disks.cpp
+  void live_with_disk_faults();
+  void call_for(Duration time, const std::vector<std::string>& ids);
+  void break_disk(const std::string& name);
+  void repair_disks();
+  void end_all_on_bad_disks();
+  void restore_old_disk();
+  void change_view_beside_bad_disk();
+  void switch_power_off();
+  void return_in_turn(const std::vector<std::string>& order);
+  std::vector<std::string> shuffled_names();
+  std::vector<std::string> spare_voters();
+  std::optional<std::string> find_pending_message();
 
   // scenario_mixed.cpp
   bool can_lose_c_nodes() const;

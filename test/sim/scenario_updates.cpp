@@ -56,7 +56,8 @@ void Scenario::increment(const std::string& by, const std::string& id) {
   const std::int64_t number = std::ssize(ledger_->updates) + 1;
   ledger_->updates[number] = {id, cluster_.network().time().now};
   ++ledger_->counters[id].asked;
-  if (options_.bank != Bank::none && !called_ids_.empty()) spend_voucher(by, number);
+  if (options_.bank != Bank::none && !called_ids_.empty() && !is_plain_server(id))
+    spend_voucher(by, number);
   const Term request =
       options_.legacy > 0 ? atom("increment") : tuple(atom("increment"), integer(number));
   const auto answered = [this, id, number](ProcessContext&, const CallResult& result) {
@@ -65,6 +66,7 @@ void Scenario::increment(const std::string& by, const std::string& id) {
       update.answer = Update::Answer::not_written;
     if (!result.ok || !result.value.is_int64()) return;
     update.answer = Update::Answer::acknowledged;
+    update.answered = cluster_.network().time().now;
     update.count = result.value.to_int64();
     CounterLedger& counter = ledger_->counters[id];
     ++counter.answered;

@@ -103,7 +103,7 @@ class BeamPort : public Process {
       program_->node->run(
           [this, message](ProcessContext& own) {
             tell_written(*program_->composition, own, static_cast<StoredMap>(message[1].to_int64()),
-                         message[2].to_int64());
+                         message[2]);
           },
           context.time());
     }
@@ -379,14 +379,19 @@ void beam_leave(ProcessContext& context, bool forget) {
 }
 
 void tell_written(Composition& composition, ProcessContext& context, StoredMap map,
-                  std::int64_t number) {
-  if (map == StoredMap::children) composition.list_written(context, number);
-  else composition.states_written(context, std::nullopt);
+                  const Term& result) {
+  const bool failed = result.is_atom("failed");
+  if (map == StoredMap::children) return composition.list_written(context, result.to_int64());
+  if (map == StoredMap::views)
+    return composition.views_written(context,
+                                     failed ? std::nullopt : std::optional(Bytes(result.bytes())));
+  composition.states_written(context,
+                             failed ? std::optional(store::DiskError{kNoSpace}) : std::nullopt);
 }
 
-void beam_written(ProcessContext& context, StoredMap map, std::int64_t number) {
+void beam_written(ProcessContext& context, StoredMap map, const Term& result) {
   context.send(atom(kBeamPortName),
-               tuple(atom("written"), integer(static_cast<std::int64_t>(map)), integer(number)));
+               tuple(atom("written"), integer(static_cast<std::int64_t>(map)), result));
 }
 
 void beam_kill_program(ProcessContext& context, Duration down) {

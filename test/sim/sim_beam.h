@@ -32,9 +32,10 @@ void make_beam(Node& node, BeamConfig config);
 
 // These run in any process of the member's node.
 void beam_leave(ProcessContext&, bool forget);
-void beam_written(ProcessContext&, StoredMap, std::int64_t number);
+// `result` is the number of the write, the content of `views`, or the atom `failed`.
+void beam_written(ProcessContext&, StoredMap, const Term& result);
 // The same for any composition, on its own node.
-void tell_written(Composition&, ProcessContext&, StoredMap, std::int64_t number);
+void tell_written(Composition&, ProcessContext&, StoredMap, const Term& result);
 // Ends the program as SIGKILL does. Its successor starts after that time.
 void beam_kill_program(ProcessContext&, Duration down);
 

@@ -107,7 +107,13 @@ class Asker : public Process {
 
 }  // namespace
 
-SimCluster::SimCluster(SimClusterOptions options) : options_(options), net_(options.seed) {}
+SimCluster::SimCluster(SimClusterOptions options) : options_(options), net_(options.seed) {
+  if (!options_.has_files) return;
+  net_.write_views_by([this](const std::string& name, Bytes content) {
+    static_cast<SimViewFile*>(disk_of({name, StoredMap::views}))
+        ->write(std::move(content), net_.files(name));
+  });
+}
 
 SimCluster::~SimCluster() {
   for (const std::string& name : running()) crash(name);
@@ -360,7 +366,7 @@ Duration SimCluster::until_next_turn(Instant end) const {
   }
   for (const Unanswered& definition : unanswered_) next = std::min(next, definition.at);
   for (const DiskName& name : writing_)
-    if (!net_.stalled(name.first)) next = std::min(next, *disks_.at(name)->next());
+    if (!is_stuck(name)) next = std::min(next, *disks_.at(name)->next());
   const std::int64_t turns = next <= now ? 1 : (next - now + kTurn - Duration(1)) / kTurn;
   return std::min<Duration>(std::max<std::int64_t>(turns, 1) * kTurn, end - now);
 }
@@ -373,7 +379,7 @@ void SimCluster::bury_halted() {
     const auto& composition = members_.at(name)->composition;
     if (composition) composition->flush();
     if (composition && composition->has_left_its_data()) left_data_.insert(name);
-    for_disks_of(name, &SlowDisk::finish);
+    finish_writes(name);
     crash(name);
   }
   halts_seen_ = net_.halts();

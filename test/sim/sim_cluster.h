@@ -51,6 +51,10 @@ struct SimClusterOptions {
   std::optional<std::chrono::milliseconds> passivate_after = {};
   std::size_t cluster_size = 0;
   Bank bank = Bank::none;
+  // The file `views` is written in the background, and members watch their disks. REQUIRES:
+  // `states_on_disk`.
+  bool has_files = false;
+  Duration longest_write = kLongestWrite;
 };
 
 inline constexpr const char* kSupervisor = "counters";
@@ -106,6 +110,7 @@ class SimCluster {
   }
   // Each write that the member begins from now on takes so much longer.
   void slow_disk(const std::string& name, Duration by) { disk_delays_[name] = by; }
+  void set_disk_fault(const std::string& name, DiskFault);
   // While it is set, the init of every counter fails on the member.
   void fail_starts(const std::string& name, bool fail) {
     members_.at(name)->counters->starts_fail = fail;
@@ -139,6 +144,7 @@ class SimCluster {
   // Gives a new member the files of another. Only a volume that is moved stays the same directory.
   enum class Volume : bool { moved, copied };
   void copy_directory(const std::string& from, const std::string& to, Volume);
+  void copy_checkpoints(const std::string& from, const std::string& to);
   bool anybody_knows(const std::string& id, SimDisk::Knows what) const;
 
   void advance(Duration by);
@@ -211,6 +217,9 @@ class SimCluster {
   using DiskName = std::pair<std::string, StoredMap>;
   SlowDisk* disk_of(const DiskName&);
   void for_disks_of(const std::string& name, void (SlowDisk::*what)());
+  DiskFault fault_of(const DiskName&) const;
+  bool is_stuck(const DiskName&) const;
+  void finish_writes(const std::string& name);
   void write_disks();
   void run_workers();
   bool may_work(const std::string& name, const Member& member) const;
@@ -226,6 +235,7 @@ class SimCluster {
   SimNetwork net_;
   std::map<DiskName, std::unique_ptr<SlowDisk>> disks_;
   std::map<std::string, Duration> disk_delays_;
+  std::map<std::string, DiskFault> disk_faults_;
   std::map<std::string, DirectoryId> directories_;
   std::set<std::string> left_data_;
   std::set<DiskName> writing_;  // the disks that have writes under way

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/views/view_record.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring::sim {
@@ -12,7 +13,12 @@ void SimDisk::put(Rows& all, const std::vector<replica::Row>& rows) {
 
 void SimDisk::write(std::int64_t number, std::vector<replica::Row> rows) {
   put(in_memory_, rows);
-  begin(number, [this, rows = std::move(rows)] { put(on_disk_, rows); });
+  begin(number, [this, rows = std::move(rows)] { put(on_disk_, rows), ++transactions_; });
+}
+
+void SimViewFile::write(Bytes content, std::map<std::string, Bytes>& files) {
+  drop_waiting();
+  begin(0, [&files, content = std::move(content)] { files[kViewFileName] = content; });
 }
 
 std::vector<replica::Row> SimDisk::rows() const {
@@ -44,7 +50,7 @@ void SimDisk::crash() {
   in_memory_ = on_disk_;
 }
 
-void SimDisk::lose() { on_disk_.clear(), in_memory_.clear(), SlowDisk::crash(); }
+void SimDisk::lose() { on_disk_.clear(), in_memory_.clear(), SlowDisk::crash(), transactions_ = 0; }
 
 // Each entry has the key {{Supervisor, Id}} (replica.cpp).
 SimDisk::Knows SimDisk::knows(const Term& supervisor, const Term& id) const {

@@ -17,9 +17,17 @@ namespace supervisorring::sim {
 // Within this everything is on disk: it is what a power cut can take.
 inline constexpr Duration kLongestWrite = std::chrono::milliseconds(100);
 
-enum class StoredMap : std::uint8_t { children, states };
+enum class StoredMap : std::uint8_t { children, states, views };
 
-// The writes that are under way on either disk of a member.
+enum class DiskFault : std::uint8_t {
+  none,
+  hangs,
+  nearly_full,  // Only small files can be replaced.
+  full,
+};
+inline constexpr const char* kNoSpace = "no space left on the simulated device";
+
+// The writes that are under way for one file of a member.
 class SlowDisk {
  public:
   // `written_at`: when a write that begins now will be on disk.
@@ -28,6 +36,7 @@ class SlowDisk {
 
   std::optional<Instant> next() const;
   std::int64_t finish_next();  // REQUIRES: next(). Answers its number
+  void fail_next() { under_way_.pop_front(); }
   void finish() {
     while (next()) finish_next();
   }
@@ -36,6 +45,7 @@ class SlowDisk {
 
  protected:
   void begin(std::int64_t number, std::function<void()> write);
+  void drop_waiting() { under_way_.resize(std::min<std::size_t>(under_way_.size(), 1)); }
 
  private:
   struct Write {
@@ -52,10 +62,15 @@ class SimDisk : public SlowDisk, public ReplicatedLists::Disk {
   using SlowDisk::SlowDisk;
 
   void write(std::int64_t number, std::vector<replica::Row> rows) override;
-  std::string failure() const override { return {}; }
+  std::string failure() const override { return is_full_ && next() ? kNoSpace : ""; }
+  std::int64_t transactions() const override { return transactions_; }
+  void set_full(bool is_full) { is_full_ = is_full; }
   void flush() override {}  // SimCluster calls finish() when a node has halted
   std::vector<replica::Row> rows() const;
-  void copy_from(const SimDisk& other) { on_disk_ = in_memory_ = other.on_disk_; }
+  void copy_from(const SimDisk& other) {
+    on_disk_ = in_memory_ = other.on_disk_;
+    transactions_ = other.transactions_;
+  }
   void replace(const std::vector<replica::Row>& rows) { lose(), put(on_disk_, rows), crash(); }
   void crash() override;
   void lose() override;
@@ -70,6 +85,17 @@ class SimDisk : public SlowDisk, public ReplicatedLists::Disk {
   static void put(Rows&, const std::vector<replica::Row>&);
 
   Rows on_disk_, in_memory_;
+  std::int64_t transactions_ = 0;
+  bool is_full_ = false;
+};
+
+// The file `views`. As with FileWriter, only the newest content waits behind an open write.
+class SimViewFile final : public SlowDisk {
+ public:
+  using SlowDisk::SlowDisk;
+
+  void write(Bytes content, std::map<std::string, Bytes>& files);
+  void lose() override { crash(); }
 };
 
 }  // namespace supervisorring::sim

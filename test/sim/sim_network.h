@@ -109,6 +109,9 @@ class SimNetwork {
   const std::map<std::string, HaltNode>& halted() const { return halted_; }
   std::uint64_t halts() const { return halts_; }  // ever
   std::map<std::string, Bytes>& files(const std::string& node) { return files_[node]; }
+  // It writes the file `views` from now on.
+  using WriteViews = std::function<void(const std::string& node, Bytes content)>;
+  void write_views_by(WriteViews write) { write_views_ = std::move(write); }
   // Called with every effect of every node, before it is carried out.
   void on_effect(std::function<void(const std::string& node, const Effect&)> observer) {
     observer_ = std::move(observer);
@@ -225,6 +228,7 @@ class SimNetwork {
   std::map<std::string, HaltNode> halted_;
   std::uint64_t halts_ = 0;
   std::map<std::string, std::map<std::string, Bytes>> files_;
+  WriteViews write_views_;
   struct Unwritten {
     Instant since;
     std::optional<Bytes> before;

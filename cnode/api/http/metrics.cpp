@@ -49,6 +49,9 @@ constexpr OfNode kOfNode[] = {
 constexpr OfNode kOfCatchUp[] = {
     {"copied", "supervisorring_catch_up_copied_records", "Records that the node has copied so far"},
     {"total", "supervisorring_catch_up_records", "Records that it has to copy, with those"}};
+constexpr OfNode kOfDisk[] = {
+    {"seconds", "supervisorring_disk_write_seconds", "How long writes to the disk take at present"},
+    {"slow", "supervisorring_disk_slow", "1: the disk is slow or hangs"}};
 constexpr OfNode kOfStore[] = {
     {"states", "supervisorring_stored_records", "Records in the embedded store"},
     {"damaged", "supervisorring_damaged_records", "Damaged records without a good copy"},
@@ -165,6 +168,10 @@ std::string metrics_text(const Term& status) {
   for (const OfNode& each : kOfCatchUp)
     add(each.name, each.help, MetricType::Gauge)
         .metric.push_back(metric({}, MetricType::Gauge, copies ? number(*copy, each.key) : 0));
+  const Term* const disk = status.find("disk");
+  for (const OfNode& each : kOfDisk)
+    add(each.name, each.help, MetricType::Gauge)
+        .metric.push_back(metric({}, MetricType::Gauge, disk ? number(*disk, each.key) : 0));
   const Term* const saved = status.find("saved");
   for (const OfNode& each : kOfStore) {
     const bool counts = std::string_view(each.name).ends_with("_total");

@@ -147,6 +147,8 @@ json verdict_of(const json& overview, const json& members, const json& moves) {
                    self + " tries again. Its log says why.");
   if (!status["unwritten"].empty())
     return verdict("wrong", self + " cannot write its files.", status["unwritten"][0]["why"]);
+  if (status.contains("disk") && status["disk"]["slow"] == true)
+    return verdict("wrong", self + " has a slow disk.", status["disk"]["note"]);
   if (!status["stuck"].empty())
     return verdict("wrong", "Code of a child does not return.",
                    "For " + status["stuck"][0]["seconds"].dump() + " s, on " + self + ".");

@@ -100,6 +100,8 @@ std::string why_not_ready(const Term& status) {
   if (is_true(status, "leaving")) return "the node leaves the ring";
   if (const auto drain = status.find(atom("drain")); drain && is_true(*drain, "self"))
     return "the node is drained";
+  if (const Term* const disk = status.find("disk"); disk && is_true(*disk, "hangs"))
+    return text_of(disk->at("note"));
   const Term* const cause = status.find("unavailable");
   const std::string unavailable = cause ? text_of(*cause) : "";
   if (is_true(status, "minority"))

@@ -10,6 +10,8 @@
 #include "api/rpc/status.h"
 #include "cluster/member/nano_ring.h"
 #include "cluster/member/peer_messages.h"
+#include "placement/owners/disk_watch.h"
+#include "placement/owners/disk_witness.h"
 #include "supervision/port/port_supervision.h"
 #include "supervision/processes/serverrings.h"
 #include "supervision/processes/shared_state.h"
@@ -36,6 +38,7 @@ struct Composition::Impl {
        CompositionConfig given);
 
   void start_maps();
+  void watch_disk();
   void flush() const;
   NanoRingHooks hooks();
   Supervision::Top top();
@@ -54,6 +57,8 @@ struct Composition::Impl {
   Serverrings serverrings;
   std::optional<BackupSteps> backup_steps;
   std::unique_ptr<PortSupervision> port;  // beside a BEAM
+  std::optional<DiskWatch> disk;
+  std::optional<DiskWitness> witness;
   Instant started{};
   std::string cannot_run;  // what the join guard said last; empty: this node can run everything
   std::optional<NodeEnd> gave_up;
@@ -83,8 +88,9 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
   ViewRecord views = config.views.value_or(ViewRecord{});
   // A member without a ring file is new to whichever ring it joins. Its epochs still grow.
   if (!config.ring.ring_file) views.voters = {}, views.installed = ViewNumber::none;
-  supervision.state()->views.set_record(std::move(views), config.directory);
+  supervision.state()->views.set_record(std::move(views), config.directory, config.has_files);
   start_maps();
+  if (config.has_files) watch_disk();
   supervision.state()->faults.start(std::move(config.crashes));
   supervision.state()->topics.push_back(&nano_ring);
   define_functions();
@@ -115,6 +121,15 @@ void Composition::Impl::start_maps() {
       config.ring.seed + 2);
 }
 
+void Composition::Impl::watch_disk() {
+  SupervisionState& all = *supervision.state();
+  const DiskWatch::Options options{config.is_behind, config.states_sync, config.list_sync};
+  all.topics.push_back(&disk.emplace(config.ring.self, all.views, all.stores, options));
+  if (all.settings.uses_voters())
+    all.topics.push_back(&witness.emplace(
+        all.views, all.stores, config.views.value_or(ViewRecord{}), std::move(config.marks)));
+}
+
 void Composition::Impl::flush() const {
   supervision.state()->stores.lists.flush();
   supervision.state()->stores.records.replica().flush();
@@ -136,12 +151,17 @@ NanoRingHooks Composition::Impl::hooks() {
   hooks.ring_changed = [this](ProcessContext& context) { supervision.ring_changed(context); };
   hooks.prepare_leave = [this](ProcessContext& context, NanoRingHooks::Then then) {
     supervision.prepare_leave(context, [this, then = std::move(then)](ProcessContext& later) {
-      serverrings.stop(later, then);
+      if (witness) witness->save(later);
+      if (!disk) return serverrings.stop(later, then);
+      // The disk's answer comes in any process, but `then` belongs to this one.
+      disk->after_sync(later, [this, then, pid = later.self()](ProcessContext& any) {
+        any.run_in(pid, [this, then](ProcessContext& own) { serverrings.stop(own, then); });
+      });
     });
   };
   hooks.left = [this]() -> std::optional<NodeEnd> {
     // A BEAM may end, and its program with it, as soon as it hears of this.
-    flush();
+    if (!disk || !disk->has_stalled()) flush();
     if (!gave_up && supervision.state()->leave.data_left == DataLeft::not_copied)
       return NodeEnd{ExitStatus::handoff_failed,
                      "left the ring before any member that stays had all checkpoints. They are "
@@ -261,7 +281,8 @@ Term Composition::Impl::status(ProcessContext& context) const {
       *supervision.state()->resolver.ring_of_all(),
       {context.time().now, context.time().now - started, config.published, config.force, cannot_run,
        membership == nullptr ? std::vector<Term>() : membership->other_format(),
-       config.port != nullptr, unwritten_maps(*supervision.state())});
+       config.port != nullptr, unwritten_maps(*supervision.state()),
+       disk ? disk->health(context.time().now) : DiskHealth{}});
 }
 
 Composition::Composition(Node& node, const WorkerRegistry& registry, NativeRuntime& runtime,
@@ -278,10 +299,15 @@ void Composition::looked_up(ProcessContext& context, std::vector<Term> members) 
 }
 void Composition::list_written(ProcessContext& context, std::int64_t number) {
   impl_->supervision.state()->stores.lists.persisted(context, number);
+  if (impl_->disk) impl_->disk->written(context);
 }
 void Composition::states_written(ProcessContext& context,
                                  const std::optional<store::DiskError>& error) {
   impl_->supervision.state()->stores.records.written(context, error);
+  if (impl_->disk) impl_->disk->written(context);
+}
+void Composition::views_written(ProcessContext& context, const std::optional<Bytes>& content) {
+  impl_->supervision.state()->views.file_written(context, content);
 }
 void Composition::flush() { impl_->flush(); }
 

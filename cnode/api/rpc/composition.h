@@ -12,6 +12,7 @@
 #include "cluster/gossip/membership.h"
 #include "cluster/member/requests.h"
 #include "cluster/member/supervisor_definition.h"
+#include "cluster/views/disk_marks.h"
 #include "cluster/views/view_record.h"
 #include "otp/node/node.h"
 #include "placement/owners/child_faults.h"
@@ -56,11 +57,14 @@ struct CompositionConfig {
   // So many members know an added child when start_child answers, on their disks if `list_sync`.
   std::size_t list_copies = kListCopies;
   bool list_sync = false;
-  bool states_sync = false;  // a checkpoint is on as many disks when it is acknowledged
+  bool states_sync = false;  // checkpoints are acknowledged from the disks
   DatabaseOptions database;  // it takes the place of both maps
   // What the file `views` holds.
   std::optional<ViewRecord> views;
   DirectoryId directory = DirectoryId::unknown;
+  bool has_files = false;           // Composition::views_written() will be called
+  DiskMarks marks;                  // what the file `marks` holds
+  bool is_behind = false;           // the file `behind` exists
   std::vector<ChildFault> crashes;  // what the file `crash` holds
   // Members of GenServerrings, as Serverrings has them.
   std::vector<Worker> serverrings;
@@ -87,6 +91,8 @@ class Composition {
   void list_written(ProcessContext&, std::int64_t number);
   // The same: the disk has attempted the next transaction of the checkpoints.
   void states_written(ProcessContext&, const std::optional<store::DiskError>&);
+  // The same: the file `views` has this content now. nullopt: its write has failed.
+  void views_written(ProcessContext&, const std::optional<Bytes>& content);
   // The same, or after the node has halted. It blocks until the disks have attempted all writes.
   void flush();
   // The same: the connection to the database reports this.

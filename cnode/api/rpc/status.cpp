@@ -242,6 +242,14 @@ Term shares_of(const Ring& ring) {
   return Term::map(std::move(pairs));
 }
 
+Term disk_status(const DiskHealth& disk) {
+  return Term::map(
+      {{atom("slow"), Term::boolean(disk.state != DiskHealth::State::ok)},
+       {atom("hangs"), Term::boolean(disk.state == DiskHealth::State::hangs)},
+       {atom("seconds"), Term::real(std::chrono::duration<double>(disk.latency).count())},
+       {atom("note"), binary(disk.note)}});
+}
+
 Term unwritten(const Node& node, const ProgramStatus& program) {
   const Instant now = program.now;
   std::vector<UnwrittenFile> all = node.unwritten_files();
@@ -287,6 +295,7 @@ Term with_program_status(const Term& supervision, const Node& node, const Ring& 
   all.emplace_back(atom("forced"), Term::boolean(program.forced));
   all.emplace_back(atom("cannot_run"), binary(program.cannot_run));
   all.emplace_back(atom("unwritten"), unwritten(node, program));
+  all.emplace_back(atom("disk"), disk_status(program.disk));
   all.emplace_back(atom("other_format"), Term::list(program.other_format));
   all.emplace_back(atom("connected"), Term::list(node.connected_nodes()));
   std::vector<Term::Pair> links;

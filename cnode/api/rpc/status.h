@@ -6,6 +6,7 @@
 
 #include "cluster/hash_ring/consistent_hash.h"
 #include "otp/node/node.h"
+#include "placement/owners/disk_watch.h"
 
 namespace supervisorring {
 
@@ -53,6 +54,7 @@ struct ProgramStatus {
   std::vector<Term> other_format;
   bool beside_beam = false;
   std::vector<UnwrittenFile> unwritten = {};  // besides those that the node knows of
+  DiskHealth disk;
 };
 
 // The same, and what only the program knows:
@@ -65,6 +67,7 @@ struct ProgramStatus {
 //     links => #{Node => #{received, sent, waiting}},    of a C node: bytes
 //     shares => #{Node => Float},  the part of all keys that each up member owns
 //     unwritten => [#{file => binary(), why => binary(), seconds => integer()}],
+//     disk => #{slow, hangs, seconds, note},  see placement/owners/disk_watch.h
 //     other_format => [Node],      up members that hash otherwise, and so disagree about owners
 //     ...}
 Term with_program_status(const Term& supervision, const Node&, const Ring&, const ProgramStatus&);

@@ -27,6 +27,11 @@ enum class Mutation {
   equal_votes,          // C nodes vote and break ties as BEAM members do
   own_clock,            // each member runs its servers by its own clock
   stored_times,         // a due time is believed, whatever the clock has done since
+  best_disk,            // without sync, one disk bounds what a power cut takes
+  unsynced_messages,    // without sync, messages and receipts commit from memory
+  forget_unsynced,      // a member that could not write its disk vouches for it after a restart
+  trust_old_disk,       // a disk that went back in time counts as intact
+  await_all_disks,      // a view waits for the disks of all its members
 };
 
 #ifdef SUPERVISORRING_MUTANTS

@@ -50,9 +50,19 @@ bool has_all_writes(const Promises& promises, const Voters& voters, const NodeSe
   return complete >= last && voters.has_quorum(members_where(promises, recorded));
 }
 
+// All members of the last view have had its writes in memory, so one working disk has them.
+bool are_all_disks_behind(const Promises& promises, const NodeSet& behind) {
+  ViewNumber last = ViewNumber::none;
+  for (const auto& [node, promise] : promises) last = std::max(last, promise.installed);
+  return !mutated(Mutation::forget_unsynced) &&
+         std::ranges::all_of(promises, [&](const auto& each) {
+           return each.second.installed < last || behind.contains(each.first);
+         });
+}
+
 // A doubtful member vouches for as little as one that has lost its disk.
 std::optional<Error> check_quorum(Promises promises, const NodeSet& doubtful, const Voters& voters,
-                                  std::vector<std::string>& warnings) {
+                                  const NodeSet& behind, std::vector<std::string>& warnings) {
   for (const Term& node : doubtful) promises.at(node) = {};
   const NodeSet members = members_of(promises);
   if (!voters.has_quorum(members) && mutated(Mutation::no_quorum)) return std::nullopt;
@@ -67,7 +77,8 @@ std::optional<Error> check_quorum(Promises promises, const NodeSet& doubtful, co
   // A write may be only on an absent voter and on a disk that is lost.
   const NodeSet intact = members_where(
       promises, [&](const Promise& promise) { return promise.voters.ring == voters.ring; });
-  if (!absent.empty() && (!voters.has_quorum(wiped) || !voters.has_quorum(intact)))
+  if (!absent.empty() && (!voters.has_quorum(wiped) || !voters.has_quorum(intact) ||
+                          are_all_disks_behind(promises, behind)))
     return Error{"the latest checkpoints may be only on " + listing(absent) + "; start them" +
                  kStartOrRemove};
   warnings.push_back("a quorum of the voters has restarted (" + listing(wiped) +
@@ -103,7 +114,7 @@ Result<Voters> continued_voters(Voters voters, const Promises& promises, const V
                                 std::vector<std::string>& warnings) {
   const NodeSet doubtful = follow_renames(voters, promises);
   force_out(voters, promises, warnings);
-  if (auto error = check_quorum(promises, doubtful, voters, warnings)) return *error;
+  if (auto error = check_quorum(promises, doubtful, voters, rules.behind, warnings)) return *error;
   const NodeSet foreign = members_where(promises, [&](const Promise& promise) {
     return promise.voters.exist() && promise.voters.ring != voters.ring;
   });

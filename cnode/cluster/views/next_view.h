@@ -20,6 +20,8 @@ struct ViewRules {
   NodeSet synced;   // the members that have caught up in it, and have that on their disks
   NodeSet removed;  // from the ring, by an operator
   NodeSet beams;    // see Intentions
+  // When these members last ended, their disks lacked writes that were acknowledged from memory.
+  NodeSet behind;
 };
 
 struct NextView {

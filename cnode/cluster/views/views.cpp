@@ -22,6 +22,13 @@ constexpr int kMaxTicksToInstall = 20;
 
 constexpr std::array kStages{"unfounded", "learns", "has_voters", "serves", "yields"};
 
+bool are_enough_disks(const NodeSet& disks, const View& view) {
+  if (disks.size() == view.members.size()) return true;
+  if (mutated(Mutation::await_all_disks)) return false;
+  return view.voters.exist() ? view.voters.has_quorum(disks)
+                             : 2 * disks.size() > view.members.size();
+}
+
 }  // namespace
 
 Views::Views(Term self, bool quorum, views::Birth birth, ViewRecord record,
@@ -35,6 +42,7 @@ Views::Views(Term self, bool quorum, views::Birth birth, ViewRecord record,
       highest_(promised_) {
   if (view_ && !view_->find(self_)) view_.reset();
   if (record_.replica == ReplicaId::none) record_.replica = birth_.replica;
+  stored_ = record_;
   if (!quorum_ && voters().exist()) {
     effects_.emplace_back(views::Warn{
         "this member ran under quorum before: its voters and their guarantees are dropped"});
@@ -69,6 +77,7 @@ void Views::update_candidates() {
 
 void Views::reconnected(const Term& node) {
   candidates_.reconnected(node);
+  if (unsent_promise_ && unsent_promise_->node == node) unsent_promise_.reset();
   refusals_ = 0;
   tell_if_excluded(node);
   if (proposal_ && proposal_->members.contains(node)) proposal_.reset(), renewal_asked_ = true;
@@ -93,7 +102,7 @@ void Views::tick() {
   // The pause is longer for each member, so that a large ring is not flooded with requests.
   const auto patience = kTicksUntilAskedAgain * std::max(refusals_, 1) + ticks_of_last_install_ +
                         static_cast<int>(candidates_.nodes().size() / 8);
-  if (wants_view() && ++ticks_waited_ >= patience) {
+  if (wants_view() && !only_awaits_disks() && ++ticks_waited_ >= patience) {
     ticks_waited_ = 0;
     asked_ = Term();
     outdated_ = true;
@@ -117,7 +126,7 @@ void Views::caught_up() {
   // All members have installed these voters, so the founding is complete.
   if (voters().exist() && record_.cluster == ClusterId::none) {
     record_.cluster = cluster_of_ring(voters().ring);
-    effects_.emplace_back(views::Persist{record_});
+    persist();
   }
   advance();
 }
@@ -151,14 +160,15 @@ void Views::dispatch(const Term& node, const Term& message) {
     // A prepare from a member that is not taken for the leader must not displace the leader's.
     if (!prepare_ || prepare_->leader != leader() || node == leader())
       prepare_ = std::move(prepare);
-  } else if (message.is_tagged("promise", 3)) {
-    handle_promise(node, read_view_number(message[1]), read_promise(message[2]));
+  } else if (message.is_tagged("promise", 3) || message.is_tagged("offer", 3)) {
+    handle_promise(node, read_view_number(message[1]), read_promise(message[2]),
+                   OnDisk{message[0].is_atom("promise")});
   } else if (message.is_tagged("refused", 3) && message[2].is_binary()) {
     if (read_view_number(message[1]) == promised_) refused(std::string(message[2].bytes()));
   } else if (message.is_tagged("install", 2)) {
     handle_install(read_view(message[1]));
-  } else if (message.is_tagged("installed", 2)) {
-    handle_installed(node, read_view_number(message[1]));
+  } else if (message.is_tagged("installed", 2) || message.is_tagged("accepted", 2)) {
+    handle_installed(node, read_view_number(message[1]), OnDisk{message[0].is_atom("installed")});
   } else if (message.is_tagged("active", 2)) {
     if (view_ && view_->number == read_view_number(message[1])) synced_.insert(node);
   } else if (message.is_tagged("renew", 2)) {
@@ -187,6 +197,7 @@ bool Views::wants_view() const {
 }
 
 void Views::advance() {
+  confirm_stored();
   if (!takes_part() || leader() != self_) proposal_.reset();
   if (!takes_part()) return;
   answer_prepare();
@@ -214,21 +225,29 @@ void Views::answer_prepare() {
 
   const Prepare prepare = *std::exchange(prepare_, std::nullopt);
   const ViewNumber taken = std::max(promised_, view_of(around_.highest_epoch));
+  if (unsent_promise_ && unsent_promise_->node == prepare.leader && prepare.number == promised_)
+    return;
   if (prepare.number <= taken) return send(prepare.leader, tuple(atom("renew"), to_term(taken)));
-  Promise given = promise(prepare.number, prepare.known);
+  promise(prepare.number);
+  Promise given = own_promise(prepare.known);
   if (!quorum_) given.replica = ReplicaId::none;
-  send(prepare.leader, tuple(atom("promise"), to_term(prepare.number), to_term(given)));
+  const Term number = to_term(prepare.number), body = to_term(given);
+  unsent_promise_ = views::Send{prepare.leader, tuple(atom("promise"), number, body)};
+  confirm_stored();
+  if (unsent_promise_ && around_.disks.take_offers.contains(prepare.leader))
+    send(prepare.leader, tuple(atom("offer"), number, body));
 }
 
-Promise Views::promise(ViewNumber number, ViewNumber leader_knows) {
+void Views::promise(ViewNumber number) {
   promised_ = number;
   outdated_ = is_promise_void_ = false;
   asked_ = Term();
   ticks_waited_ = 0;
-  if (number > record_.reserved) {
-    record_.reserved = number + kReservedViews;
-    effects_.emplace_back(views::Persist{record_});
-  }
+  unsent_promise_.reset();
+  reserve(number);
+}
+
+Promise Views::own_promise(ViewNumber leader_knows) const {
   const ViewNumber installed = view_ ? view_->number : record_.installed;
   return {.installed = installed,
           .complete = complete_,
@@ -269,23 +288,34 @@ void Views::handle_install(View view) {
   for (const Term& node : around_.reachable) tell_if_excluded(node);
   const bool fenced = same_ring && !continues && !mutated(Mutation::no_fencing);
   effects_.emplace_back(views::Installed{fenced});
-  for (const View::Member& member : view_->members)
-    if (member.node != self_) send(member.node, tuple(atom("installed"), to_term(view_->number)));
-  std::erase_if(confirmed_, [this](const auto& each) { return each.second < view_->number; });
+  unsent_promise_.reset();
+  owed_installed_ = view_->nodes();
+  handle_installed(self_, view_->number, OnDisk::no);
+  confirm_stored();
+  for (const Term& node : owed_installed_)
+    if (around_.disks.take_offers.contains(node))
+      send(node, tuple(atom("accepted"), to_term(view_->number)));
+  std::erase_if(confirmed_,
+                [this](const auto& each) { return each.second.number < view_->number; });
   update_candidates();
-  handle_installed(self_, view_->number);
 }
 
-void Views::handle_installed(const Term& node, ViewNumber number) {
-  confirmed_[node] = number;
+void Views::handle_installed(const Term& node, ViewNumber number, OnDisk on_disk) {
+  confirmed_[node] = {number, on_disk};
   if (phase_ != Phase::installed || confirmed_.size() < view_->members.size()) return;
-  const auto has_confirmed = [this](const View::Member& member) {
-    const auto confirmed = confirmed_.find(member.node);
-    return confirmed != confirmed_.end() && confirmed->second == view_->number;
-  };
-  if (!std::ranges::all_of(view_->members, has_confirmed)) return;
+  if (confirmers(OnDisk::no).size() < view_->members.size() ||
+      !are_enough_disks(confirmers(OnDisk::yes), *view_))
+    return;
   phase_ = Phase::catching_up;
   ticks_of_last_install_ = std::exchange(ticks_installing_, 0);
+}
+
+NodeSet Views::confirmers(OnDisk at_least) const {
+  NodeSet nodes;
+  for (const auto& [node, last] : confirmed_)
+    if (last.number == view_->number && last.on_disk >= at_least && view_->find(node) != nullptr)
+      nodes.insert(nodes.end(), node);
+  return nodes;
 }
 
 void Views::tell_if_excluded(const Term& node) {
@@ -303,6 +333,60 @@ void Views::handle_excluded(const Term& node, ViewNumber number) {
 
 void Views::send(const Term& node, Term message) {
   effects_.emplace_back(views::Send{node, std::move(message)});
+}
+
+// ---- the disk --------------------------------------------------------------------------------
+
+void Views::reserve(ViewNumber number) {
+  if (number <= record_.reserved) return;
+  record_.reserved = number + kReservedViews;
+  persist();
+}
+
+void Views::persist() {
+  effects_.emplace_back(views::Persist{record_});
+  if (!birth_.has_disk) stored_ = record_;
+}
+
+void Views::stored(ViewRecord record) {
+  stored_ = std::move(record);
+  advance();
+}
+
+// A disk that is down must not stop a ring without voters, or a member that takes no offers.
+bool Views::may_skip_disk(const Term& receiver) const {
+  return around_.disks.is_down &&
+         (!quorum_ || (receiver != self_ && !around_.disks.take_offers.contains(receiver)));
+}
+
+void Views::confirm_stored() {
+  if (unsent_promise_ && (stored_.reserved >= promised_ || may_skip_disk(unsent_promise_->node)))
+    effects_.emplace_back(*std::exchange(unsent_promise_, std::nullopt));
+  if (!view_) return owed_installed_.clear();
+  const bool is_stored = !view_->voters.exist() || stored_.installed == view_->number;
+  for (const Term& node : std::exchange(owed_installed_, {})) {
+    if (!is_stored && !may_skip_disk(node)) owed_installed_.insert(node);
+    else if (node == self_) handle_installed(self_, view_->number, OnDisk::yes);
+    else send(node, tuple(atom("installed"), to_term(view_->number)));
+  }
+}
+
+// Another view would only have to be written too.
+bool Views::only_awaits_disks() const {
+  return phase_ == Phase::installed && !outdated_ && !proposal_ && promised_ == view_->number &&
+         confirmers(OnDisk::no).size() == view_->members.size();
+}
+
+bool Views::is_identity_stored() const {
+  return stored_.replica == record_.replica && stored_.cluster == record_.cluster &&
+         stored_.voters.ring == voters().ring;
+}
+
+void Views::disown_replica() {
+  record_.replica = birth_.replica;
+  is_promise_void_ = outdated_ = true;
+  asked_ = Term();
+  persist();
 }
 
 // ---- the leader ------------------------------------------------------------------------------
@@ -336,6 +420,10 @@ void Views::propose() {
   const bool own_news = outdated_ && (!proposal_ || proposal_->refused);
   const bool overtaken = proposal_ && !proposal_->refused && proposal_->number <= promised_;
   if (same_members && !own_news && !overtaken && !renewal_asked_) return conclude();
+  // Impatient members would use up the numbers faster than slow disks reserve them.
+  if (same_members && proposal_ && proposal_->awaits_disks && proposal_->number == highest_ &&
+      !overtaken)
+    return conclude();
 
   proposal_.reset();
   renewal_asked_ = true;
@@ -346,6 +434,7 @@ void Views::propose() {
   renewal_asked_ = false;
   highest_ = floor() + 1;
   proposal_ = Proposal{highest_, members};
+  reserve(highest_);
   for (const Term& node : members)
     if (node != self_) send_prepare(node);
   conclude();
@@ -356,9 +445,10 @@ void Views::send_prepare(const Term& node) {
                    to_term(view_ ? view_->number : ViewNumber::none), to_term(proposal_->members)));
 }
 
-void Views::handle_promise(const Term& node, ViewNumber number, Promise promise) {
-  if (proposal_ && proposal_->number == number && proposal_->members.contains(node))
-    proposal_->promises.insert_or_assign(node, std::move(promise));
+void Views::handle_promise(const Term& node, ViewNumber number, Promise promise, OnDisk on_disk) {
+  if (!proposal_ || proposal_->number != number || !proposal_->members.contains(node)) return;
+  proposal_->promises.insert_or_assign(node, std::move(promise));
+  if (on_disk == OnDisk::yes) proposal_->reserved.insert(node);
 }
 
 void Views::conclude() {
@@ -366,12 +456,17 @@ void Views::conclude() {
       proposal_->promises.size() + 1 < proposal_->members.size())
     return;
   Promises& promises = proposal_->promises;
-  promises.insert_or_assign(self_, promise(proposal_->number, ViewNumber::none));
+  promises.insert_or_assign(self_, own_promise(ViewNumber::none));
   const NodeSet beams = around_.electorate.beams_among(proposal_->members);
   auto next =
       next_view(proposal_->number, promises,
                 {quorum_, around_.nodes, around_.new_ring, view_ ? view_->number : ViewNumber::none,
-                 synced_, around_.removed, beams});
+                 synced_, around_.removed, beams, around_.disks.behind});
+  if (stored_.reserved >= proposal_->number || may_skip_disk(self_))
+    proposal_->reserved.insert(self_);
+  proposal_->awaits_disks = next && !are_enough_disks(proposal_->reserved, next->view);
+  if (proposal_->awaits_disks) return;
+  promise(proposal_->number);
   if (!next) {
     proposal_->refused = true;
     for (const auto& [node, promise] : promises)
@@ -420,14 +515,14 @@ void Views::meet(const ClusterClaim& other) {
   if (!is_new && !learns_now) return;
   record_.cluster = other.cluster;
   if (learns_now) record_.origin = Origin::learner;
-  effects_.emplace_back(views::Persist{record_});
+  persist();
 }
 
 void Views::become_learner_of(ClusterId cluster) {
   leave_voters();
   record_.cluster = cluster;
   record_.origin = Origin::learner;
-  effects_.emplace_back(views::Persist{record_});
+  persist();
 }
 
 // A view that this member has promised may be the founding of another cluster.
@@ -447,7 +542,7 @@ void Views::dissolve_voters() {
   const bool had_voters = std::exchange(record_.voters, {}).exist();
   if (!had_voters && (!quorum_ || record_.origin == Origin::dissolved)) return;
   record_.origin = Origin::dissolved;
-  effects_.emplace_back(views::Persist{record_});
+  persist();
 }
 
 Founding Views::founding() const {
@@ -468,7 +563,7 @@ void Views::record_view() {
   // A member that gives no replica id merges with any cluster, so the ring names the result.
   if (voters().exist() && voters().replicas.empty())
     record_.cluster = cluster_of_ring(voters().ring);
-  effects_.emplace_back(views::Persist{record_});
+  persist();
 }
 
 void Views::bootstrap() {

@@ -4,9 +4,13 @@
 // candidate, and sends `install`. Each member then tells all others `installed`, behind the state
 // of its replicas. It is active when it has heard that from all of them and has caught up.
 //
+// A `promise` and an `installed` say that the sender's disk has them. Until it does, the member
+// sends `offer` and `accepted`, which suffice from a minority. So a slow disk delays no view.
+//
 // Invariants:
 //   - A member installs views in the order of their numbers, and only the one that it last
-//     promised. It promises no number that its disk does not reserve.
+//     promised. The disks of a quorum reserve a view's number before it is installed, and have
+//     the view before it is active.
 //   - A member promises only if it does not count any member as alive that the view would drop.
 //   - A member that installs a view tells those outside it before it acknowledges anything else.
 //     So under `quorum`, a member outside the latest view gets no write acknowledged.
@@ -52,6 +56,12 @@ namespace views {
 
 inline constexpr Duration kTick = std::chrono::milliseconds(250);
 
+struct Disks {
+  bool is_down = false;  // This member's disk fails or hangs.
+  NodeSet take_offers;   // These members know `offer` and `accepted`. Those of release 0.4 do not.
+  NodeSet behind;        // See ViewRules.
+};
+
 // What the rest of the member knows.
 struct Surroundings {
   bool takes_part = false;     // it has joined, and has the data
@@ -69,18 +79,20 @@ struct Surroundings {
   bool stands_down = false;  // it is in a minority, and has forgotten who holds which child
   bool awaits_bootstrap = false;
   Electorate electorate;
+  Disks disks;
 };
 
 // What is particular to this start of the member.
 struct Birth {
   ReplicaId replica;  // a new one, in case it needs that
   DirectoryId directory = DirectoryId::unknown;
+  bool has_disk = false;  // Without one, each Persist counts as stored at once.
 };
 
 struct Send {
   Term node, message;
 };
-// Write and sync the file before any later Send.
+// Write and sync the file, and then call stored(). A later record may take its place.
 struct Persist {
   ViewRecord record;
 };
@@ -118,6 +130,10 @@ class Views {
   void caught_up();
   // REQUIRES: Phase::active, and all that this member had at caught_up() is on its disk.
   void synced();
+  void stored(ViewRecord);
+  // The disk is an old copy, so this member becomes a new replica, which vouches for nothing.
+  // REQUIRES: no view().
+  void disown_replica();
   // Asks for a view that is newer than promised().
   void renew();
   // Takes the node out of the voters of the next view, without their consent.
@@ -139,6 +155,10 @@ class Views {
   Phase phase() const { return phase_; }
   const View* view() const { return phase_ == Phase::none ? nullptr : &*view_; }
   ViewNumber promised() const { return promised_; }
+  const ViewRecord& record() const { return record_; }
+  const ViewRecord& stored_record() const { return stored_; }
+  // Tells whether the disk says to which replica and cluster this member's data belongs.
+  bool is_identity_stored() const;
   const Voters& voters() const { return record_.voters; }
   // False: this member and those that it can count on are too few to form a view.
   bool has_quorum() const { return !voters().exist() || voters().has_quorum(candidates_.nodes()); }
@@ -146,7 +166,7 @@ class Views {
   const Term& leader() const { return *candidates_.nodes().begin(); }
   bool has_been_active() const { return view() != nullptr && complete_ != ViewNumber::none; }
   // The changes of the voters that came with this member are over, so another one may go.
-  bool is_admitted() const { return is_admitted_ && !lacks_vote(); }
+  bool is_admitted() const { return is_admitted_ && !lacks_vote() && is_identity_stored(); }
   // The view is active, and reflects all that this member has to say.
   bool is_stable() const { return phase_ == Phase::active && !wants_view(); }
   // Returns why the last proposal did not become a view, or "" if it did.
@@ -164,18 +184,32 @@ class Views {
     NodeSet members;
     Promises promises;
     bool refused = false;  // by next_view(), so only other members or facts can help
+    NodeSet reserved;      // The disks of these members have the number.
+    bool awaits_disks = false;
+  };
+  enum class OnDisk : bool { no, yes };
+  struct Confirmation {
+    ViewNumber number;
+    OnDisk on_disk;
   };
 
   void dispatch(const Term& node, const Term& message);
   void handle_renew(const Term& node, ViewNumber above);
-  void handle_promise(const Term& node, ViewNumber, Promise);
+  void handle_promise(const Term& node, ViewNumber, Promise, OnDisk);
   void handle_install(View);
-  void handle_installed(const Term& node, ViewNumber);
+  void handle_installed(const Term& node, ViewNumber, OnDisk);
   void handle_excluded(const Term& node, ViewNumber);
 
   void advance();
   void answer_prepare();
-  Promise promise(ViewNumber, ViewNumber leader_knows);
+  void promise(ViewNumber);
+  Promise own_promise(ViewNumber leader_knows) const;
+  void reserve(ViewNumber);
+  void persist();
+  void confirm_stored();
+  bool may_skip_disk(const Term& receiver) const;
+  NodeSet confirmers(OnDisk at_least) const;
+  bool only_awaits_disks() const;
   void ask_for_view();
   void propose();
   void send_prepare(const Term& node);
@@ -199,7 +233,7 @@ class Views {
 
   const Term self_;
   const views::Birth birth_;
-  ViewRecord record_;
+  ViewRecord record_, stored_;
   views::Surroundings around_;
   ViewCandidates candidates_{self_};
   const bool quorum_;
@@ -207,10 +241,10 @@ class Views {
   Phase phase_ = Phase::none;
   std::optional<View> view_;
   ViewNumber promised_;
-  ViewNumber highest_;                              // of all numbers that this member has heard of
-  ViewNumber complete_ = ViewNumber::none;          // see Promise
-  std::map<Term, ViewNumber, Precedes> confirmed_;  // the last `installed` of each member
-  std::optional<Prepare> prepare_;                  // not answered yet
+  ViewNumber highest_;                      // of all numbers that this member has heard of
+  ViewNumber complete_ = ViewNumber::none;  // see Promise
+  std::map<Term, Confirmation, Precedes> confirmed_;  // the last one of each member
+  std::optional<Prepare> prepare_;                    // not answered yet
   int ticks_waited_ = 0;
   int ticks_installing_ = 0, ticks_of_last_install_ = 0;  // from a promise until all have confirmed
   bool gone_ = false;
@@ -220,6 +254,10 @@ class Views {
   Term asked_;            // the leader that was asked for a view since then
   std::string refusal_;
   int refusals_ = 0;  // in a row, with that text
+
+  // What waits for the disk.
+  std::optional<views::Send> unsent_promise_;
+  NodeSet owed_installed_;
 
   // What an operator has ordered, until a view is active.
   NodeSet forced_out_;

@@ -41,7 +41,8 @@ std::string Availability::why_no_view(Instant now) const {
     return "the voters have not admitted the node to a view yet; it has to reach all members";
   if (!changing_since_ || now - *changing_since_ < kOutageAfter || is_view_whole()) return {};
   return "the members do not agree on a view; check that " +
-         to_text(to_term(core->candidates()), 300) + " run and can all reach each other";
+         to_text(to_term(core->candidates()), 300) +
+         " run and can all reach each other, and that their disks work";
 }
 
 std::string Availability::why_no_writes(Instant now) const {
@@ -51,8 +52,12 @@ std::string Availability::why_no_writes(Instant now) const {
   }
   const auto& failure = stores_.records.replica().disk().failure();
   const auto unsynced = stores_.records.replica().outbox().unsynced_since();
-  if (!failure || !unsynced || now - *unsynced <= store::kRetryDisk) return {};
-  return "too few members can write; repair their disks: " + failure->error.text;
+  if (!unsynced || now - *unsynced <= store::kRetryDisk) return {};
+  if (failure) return "too few members can write; repair their disks: " + failure->error.text;
+  // The members have the writes in memory, so only their disks can be the cause.
+  const bool disks_stall = now - *unsynced > kStoreTimeout && is_view_whole() &&
+                           stores_.records.replica().outbox().awaited().empty();
+  return disks_stall ? "too few members can write; their status names the disks to repair" : "";
 }
 
 std::string Availability::why_not(Instant now) const {

@@ -34,23 +34,47 @@ void ViewDriver::started(ProcessContext& context) {
   electorate_.started(context);
   const auto random = [&] { return static_cast<std::int64_t>(context.random() >> 6) | 1; };
   incarnation_ = integer(random());
+  std::optional<ViewRecord> replaced;
   // A voter that has lost its checkpoints must not vouch for them.
   const store::CopyState copy_state = stores_->copy_state();
   began_without_data_ = stores_->lacks_checkpoints();
   if (began_without_data_ && (record_.voters.exist() || record_.cluster != ClusterId::none)) {
+    replaced = record_;
     record_.voters = {};
     record_.origin = copy_state == store::CopyState::empty ? Origin::fresh : Origin::learner;
     if (copy_state == store::CopyState::empty) record_.cluster = ClusterId::none;
-    context.persist(kViewFileName, write_view_file(record_));
   }
   // Nor may it vouch for a lost list. Its file keeps the voters, in case a copy is put back.
   if (stores_->has_lost_specs() && record_.voters.exist())
     record_.voters = {}, record_.origin = Origin::learner;
   if (record_.reserved != ViewNumber::none) stores_->note_earlier_view();
   core_ = std::make_unique<Views>(context.node_name(), uses_voters(),
-                                  views::Birth{ReplicaId{random()}, directory_}, record_,
+                                  views::Birth{ReplicaId{random()}, directory_, has_disk_}, record_,
                                   kept_view(*settings_.host));
   claims_.start(*core_);
+  if (!replaced) return;
+  file_.write(context, core_->record());
+  if (has_disk_) core_->stored(*replaced);
+}
+
+void ViewDriver::distrust_disk(const std::string& witness) { witness_of_old_disk_ = witness; }
+
+void ViewDriver::disown_old_disk(ProcessContext& context) {
+  const std::string witness = std::exchange(witness_of_old_disk_, "");
+  if (witness.empty() || view() || !voters().exist() || core_->record().replica != record_.replica)
+    return;
+  context.log(LogLevel::warning, "the data directory has gone back in time, as " + witness +
+                                     " shows: it counts as lost until this node has caught up");
+  began_without_data_ = true;
+  core_->disown_replica();
+}
+
+void ViewDriver::file_written(ProcessContext& context, const std::optional<Bytes>& content) {
+  peer_box_.put(context, [this, content](ProcessContext& own) {
+    file_.written(content, own.time().now);
+    if (content) core_->stored(read_view_file(*content).value());
+    perform(own);
+  });
 }
 
 bool ViewDriver::is_needed_as_voter() const {
@@ -126,7 +150,8 @@ Term ViewDriver::proxy(const SupervisorState& sup) const {
 // The others wait for its promise while that takes a moment, and otherwise go on without it.
 void ViewDriver::announce_copying(ProcessContext& context) {
   const Term& self = ring_.self();
-  const bool copying = awaited_maps_ && (stores_->is_slow_to_load() || is_copying(self));
+  const bool copying =
+      awaited_maps_ && (stores_->is_slow_to_load() || disks_.is_down || is_copying(self));
   if (copying == is_copying(self)) return;
   if (copying) copying_.insert(self);
   else copying_.erase(self);
@@ -178,6 +203,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   around.new_ring =
       new_ring_at(context.time().wall, static_cast<std::uint64_t>(incarnation_.to_int64()));
   around.removed = removed_members();
+  around.disks = disks_;
   around.stops = ring.leaving();
   around.awaits_bootstrap = settings_.awaits_bootstrap;
   if (uses_voters()) around.electorate = electorate_.electorate();
@@ -197,6 +223,7 @@ void ViewDriver::check_stores(ProcessContext& context) {
 }
 
 void ViewDriver::refresh(ProcessContext& context) {
+  disown_old_disk(context);
   check_stores(context);
   const LegacyDetector::Facts facts{incarnations_, apart_, voters().current, view(),
                                     !stores_->is_embedded()};
@@ -320,12 +347,14 @@ void ViewDriver::check_synced(ProcessContext& context) {
 // ---- effects ---------------------------------------------------------------------------------
 
 void ViewDriver::perform_effects(ProcessContext& context) {
+  // After a crash, the checkpoints must not pass for those of the earlier replica or cluster.
+  stores_->pause_disk(context, uses_voters() && !core_->is_identity_stored());
   for (const views::Effect& effect : core_->take_effects()) {
     if (const auto* send = std::get_if<views::Send>(&effect))
       context.send_noconnect(tuple(kPeerName, send->node),
                              peer_message(context.self(), tuple(kViewsTopic, send->message)));
     else if (const auto* persist = std::get_if<views::Persist>(&effect))
-      context.persist(kViewFileName, write_view_file(persist->record));
+      file_.write(context, persist->record);
     else if (const auto* news = std::get_if<views::Installed>(&effect))
       installed(context, news->fenced);
     else context.log(LogLevel::warning, std::get<views::Warn>(effect).text);
@@ -438,6 +467,7 @@ bool ViewDriver::awaits_vote() const {
 }
 
 void ViewDriver::tick(ProcessContext& context) {
+  file_.retry(context);
   legacy_.prune(incarnations_);
   if (settings_.nano_ring == nullptr || !ring_.settled() || !is_active() || !foreign().empty())
     return;

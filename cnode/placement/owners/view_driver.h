@@ -18,6 +18,7 @@
 #include "otp/node/post_box.h"
 #include "placement/legacy/legacy_detector.h"
 #include "placement/owners/cluster_claims.h"
+#include "placement/owners/view_file.h"
 #include "storage/sync_point.h"
 
 namespace supervisorring {
@@ -46,9 +47,9 @@ class ViewDriver final : public PeerTopic, public CurrentView {
     resolver_ = &resolver;
   }
 
-  // Before the node starts: what its file holds.
-  void set_record(ViewRecord record, DirectoryId directory) {
-    record_ = std::move(record), directory_ = directory;
+  // Before the node starts: what its file holds. With `has_disk`, file_written() will be called.
+  void set_record(ViewRecord record, DirectoryId directory, bool has_disk) {
+    record_ = std::move(record), directory_ = directory, has_disk_ = has_disk;
   }
 
   // ---- asking --------------------------------------------------------------------------------
@@ -79,6 +80,17 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   bool is_catching_up() const;
   // Returns the member that serves the supervisor's requests while this one copies, or [].
   Term proxy(const SupervisorState&) const;
+
+  // ---- disks (disk_watch.h, disk_witness.h) ---------------------------------------------------
+  const ViewFile& file() const { return file_; }
+  // All that this member had when it became active is on its disk.
+  bool has_synced() const { return is_active() && !unsynced_; }
+  // What is noted here counts from the next refresh() on.
+  views::Disks& disks() { return disks_; }
+  // Any process may call it. `content` is as for ViewFile::written().
+  void file_written(ProcessContext&, const std::optional<Bytes>& content);
+  // This member's disk is an old copy, as `witness` shows. It does nothing once there is a view.
+  void distrust_disk(const std::string& witness);
 
   // ---- other clusters (cluster_claims.h) ------------------------------------------------------
   ClusterClaim claim() const { return claims_.claim(); }
@@ -121,6 +133,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   bool is_new() const;
   bool is_outside() const;
   void check_synced(ProcessContext&);
+  void disown_old_disk(ProcessContext&);
   bool is_copying(const Term& node) const { return copying_.contains(node); }
   void check_stores(ProcessContext&);
   bool awaits_maps() const;
@@ -155,6 +168,9 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   OwnerResolver* resolver_ = nullptr;
   ViewRecord record_;
   DirectoryId directory_ = DirectoryId::unknown;
+  ViewFile file_;
+  views::Disks disks_;
+  std::string witness_of_old_disk_;
   std::unique_ptr<Views> core_;  // from started() on
   Term incarnation_;
   LegacyDetector::Incarnations incarnations_;
@@ -164,6 +180,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   ClusterClaims claims_{ring_, settings_, legacy_};
   Departures departures_;
   std::optional<Majority> told_majority_;
+  bool has_disk_ = false;
   bool awaited_maps_ = false;
   bool began_without_data_ = false;
   // What this member had when it became active, until that is on its disk.

@@ -119,6 +119,8 @@ std::string head(const Term& status) {
     if (number_of(*database, "rewinds") > 0)
       text += "REWOUND: PostgreSQL has gone back in time since this node started\n";
   }
+  if (const Term* disk = field(status, "disk"); disk && is_true(*disk, "slow"))
+    text += "SLOW DISK: " + text_of(*disk, "note") + "\n";
   for (const Term& file : list_of(status, "unwritten"))
     text += "NOT WRITTEN for " + duration(number_of(file, "seconds")) +
             ", tried again and again: " + text_of(file, "why") + "\n";

@@ -23,6 +23,7 @@ std::optional<Error> check_name(const std::string& name) {
 }
 
 std::optional<Error> write_all(int fd, BytesView content, const std::string& path) {
+  if (content.empty()) return std::nullopt;  // The sync of the directory covers an empty file.
   while (!content.empty()) {
     const ssize_t written = ::write(fd, content.data(), content.size());
     if (written < 0 && errno == EINTR) continue;
@@ -74,12 +75,18 @@ Result<DataDirectory> DataDirectory::open(const std::string& path) {
   return DataDirectory(path, std::move(directory), std::move(lock));
 }
 
+DataDirectory DataDirectory::share() const {
+  return {path_, FileDescriptor(::open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)),
+          FileDescriptor(-1)};
+}
+
 Result<bool> DataDirectory::look_again() {
   struct stat named {
   }, held{};
   const bool same = ::stat(path_.c_str(), &named) == 0 && ::fstat(directory_.get(), &held) == 0 &&
                     named.st_dev == held.st_dev && named.st_ino == held.st_ino;
-  if (same) return true;
+  if (!same && !lock_) directory_ = share().directory_;
+  if (same || !lock_) return true;
   auto other = open(path_);
   if (!other) return Error{other.error()};
   directory_ = std::move(other->directory_);

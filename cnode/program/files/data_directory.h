@@ -23,6 +23,9 @@ class DataDirectory {
   // same. False: another one is at the path, created where it was missing, and is open now.
   Result<bool> look_again();
 
+  // Returns a handle for another thread. It relies on the lock of this one.
+  DataDirectory share() const;
+
   const std::string& path() const { return path_; }
   // nullopt: there is no such file.
   Result<std::optional<Bytes>> read(const std::string& name) const;

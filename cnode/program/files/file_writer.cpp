@@ -23,11 +23,6 @@ void FileWriter::add(Job job) {
   wake_.notify_one();
 }
 
-void FileWriter::wait() {
-  std::unique_lock lock(mutex_);
-  idle_.wait(lock, [this] { return jobs_.empty() && !busy_; });
-}
-
 void FileWriter::run() {
   std::unique_lock lock(mutex_);
   for (;;) {
@@ -35,12 +30,9 @@ void FileWriter::run() {
     if (jobs_.empty()) return;
     const Job job = std::move(jobs_.front());
     jobs_.pop_front();
-    busy_ = true;
     lock.unlock();
     done_(carry_out(job));
     lock.lock();
-    busy_ = false;
-    idle_.notify_all();
   }
 }
 
@@ -49,7 +41,7 @@ FileWriter::Done FileWriter::carry_out(const Job& job) {
   const auto same = files_.look_again();
   return {job.name, false,
           same ? files_.write(job.name, *job.content) : std::optional(Error{same.error()}),
-          same && !*same};
+          same && !*same, *job.content};
 }
 
 }  // namespace supervisorring

@@ -23,14 +23,13 @@ class FileWriter {
     bool removed;
     std::optional<Error> error;
     bool new_directory;  // another one was in its place, without the other files
+    Bytes content;
   };
   FileWriter(DataDirectory&, std::function<void(Done)> done);
   ~FileWriter();
 
   void write(const std::string& name, Bytes content) { add({name, std::move(content)}); }
   void remove(const std::string& name) { add({name, std::nullopt}); }
-  // Returns when all that was asked for so far has been carried out.
-  void wait();
 
  private:
   struct Job {
@@ -44,10 +43,9 @@ class FileWriter {
   DataDirectory& files_;
   const std::function<void(Done)> done_;
   std::mutex mutex_;
-  std::condition_variable wake_, idle_;
+  std::condition_variable wake_;
   std::list<Job> jobs_;  // guarded by mutex_; one for each file
   bool ends_ = false;    // the same
-  bool busy_ = false;    // the same
   std::thread thread_;
 };
 

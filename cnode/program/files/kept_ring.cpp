@@ -156,6 +156,12 @@ Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps,
   if (!views) return Error{views.error()};
   kept.views = std::move(*views);
   kept.directory = identity_of(directory);
+  auto marks = read_one<DiskMarks>(directory, kMarksFileName, read_marks_file, kept.warnings);
+  if (!marks) return Error{marks.error()};
+  kept.marks = marks->value_or(DiskMarks{});
+  const auto behind = directory.read(kBehindFileName);
+  if (!behind) return Error{behind.error()};
+  kept.is_behind = behind->has_value();
   auto crashes =
       read_one<std::vector<ChildFault>>(directory, kCrashFileName, read_crash_file, kept.warnings);
   if (!crashes) return Error{crashes.error()};
@@ -187,7 +193,8 @@ std::optional<Error> read_serverring_files(const DataDirectory& directory,
 void forget_store(const DataDirectory& directory) {
   for (const char* const name : {MapFile::kName, StateFile::kName})
     for (const char* part : {"-wal", "-shm", ""}) directory.remove(std::string(name) + part);
-  directory.remove(kViewFileName);
+  for (const char* const name : {kViewFileName, kMarksFileName, kBehindFileName})
+    directory.remove(name);
   directory.remove(MapFile::kCondemnedName);
   directory.remove(StateFile::kCondemnedName);
 }

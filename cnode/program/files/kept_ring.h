@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "cluster/gossip/ring_file.h"
+#include "cluster/views/disk_marks.h"
 #include "cluster/views/view_record.h"
 #include "placement/owners/child_faults.h"
 #include "program/files/data_directory.h"
@@ -32,6 +33,8 @@ struct KeptRing {
   std::optional<RingFacts> facts;
   std::optional<ViewRecord> views;
   DirectoryId directory = DirectoryId::unknown;
+  DiskMarks marks;
+  bool is_behind = false;
   std::vector<ChildFault> crashes;
   std::optional<postgres::KnownTables> tables;
   std::string tables_path;

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/views/view_record.h"
+#include "cluster/views/disk_marks.h"
 #include "program/files/file_writer.h"
 #include "program/net/busy_connections.h"
 #include "program/net/listener.h"
@@ -67,6 +67,8 @@ struct Driver::Impl final : TcpConnection::Owner {
   std::unique_ptr<TlsSession> tls_with(const std::string& host) const;
   std::shared_ptr<TcpConnection> find(ConnectionId) const;
   void forget(ConnectionId);
+  void start_writer(std::optional<FileWriter>&, DataDirectory&);
+  FileWriter& writer_of(const std::string& name);
 
   // ---- inputs -----------------------------------------------------------------------------------
   void accepted(tcp::socket);
@@ -89,6 +91,9 @@ struct Driver::Impl final : TcpConnection::Owner {
 
   Node* node = nullptr;
   std::optional<FileWriter> files;
+  std::optional<DataDirectory> shared_directory;
+  std::optional<FileWriter> urgent_files;
+  FileDone on_file;
   ThreadWorkerPool* pool = nullptr;
   Baton baton;
   bool started = false;
@@ -112,16 +117,17 @@ struct Driver::Impl final : TcpConnection::Owner {
 
 int Driver::Impl::run(Node& the_node, DataDirectory* the_files, ThreadWorkerPool* the_pool) {
   node = &the_node;
-  if (the_files != nullptr)
-    files.emplace(*the_files, [this](FileWriter::Done file) {
-      asio::post(io, [this, file = std::move(file)] { file_done(file); });
-    });
+  if (the_files != nullptr) {
+    start_writer(files, *the_files);
+    shared_directory = the_files->share();
+  }
   pool = the_pool;
   if (pool != nullptr) pool->keep_quick();
   if (port) port->start();
   else listener.start();
   baton.run([this] { return loop(); });
   files.reset();  // writes what is left
+  urgent_files.reset();
   return status;
 }
 
@@ -291,15 +297,25 @@ void Driver::Impl::perform(PauseReading& effect) {
   if (const auto connection = find(effect.id)) connection->pause(effect.paused);
 }
 
+void Driver::Impl::start_writer(std::optional<FileWriter>& writer, DataDirectory& directory) {
+  writer.emplace(directory, [this](FileWriter::Done file) {
+    asio::post(io, [this, file = std::move(file)] { file_done(file); });
+  });
+}
+
+// The file that says that syncs hang must not wait for one.
+FileWriter& Driver::Impl::writer_of(const std::string& name) {
+  if (name != kBehindFileName) return *files;
+  if (!urgent_files) start_writer(urgent_files, *shared_directory);
+  return *urgent_files;
+}
+
 void Driver::Impl::perform(PersistFile& effect) {
-  if (!files) return;
-  files->write(effect.name, std::move(effect.content));
-  // A promise or a change of the voters must not be sent before it is on disk.
-  if (effect.name == kViewFileName) files->wait();
+  if (files) writer_of(effect.name).write(effect.name, std::move(effect.content));
 }
 
 void Driver::Impl::perform(RemoveFile& effect) {
-  if (files) files->remove(effect.name);
+  if (files) writer_of(effect.name).remove(effect.name);
 }
 
 // A file that is not removed is known by its error only.
@@ -308,6 +324,8 @@ void Driver::Impl::file_done(const FileWriter::Done& file) {
   if (file.new_directory) node->data_directory_changed(now());
   if (file.error) node->file_failed(file.name, *file.error, now());
   else if (!file.removed) node->file_written(file.name, now());
+  if (on_file && !file.removed)
+    on_file(file.name, file.error ? std::nullopt : std::optional(file.content));
 }
 
 void Driver::Impl::perform(LogLine& effect) { options.log(effect.level, effect.text); }
@@ -395,6 +413,8 @@ void Driver::use_port(int in, int out, Bytes came, std::function<void(const std:
                       PortStream::Handlers{received, std::move(closed), written});
   impl_->port_came = std::move(came);
 }
+
+void Driver::on_file(FileDone done) { impl_->on_file = std::move(done); }
 
 void Driver::on_signal(std::function<void(int)> handle) {
   std::signal(SIGPIPE, SIG_IGN);

@@ -36,6 +36,9 @@ class Driver {
   void speak_tls(std::shared_ptr<Tls> tls);
   // SIGTERM and SIGINT call `handle` on the node's thread.
   void on_signal(std::function<void(int signal)> handle);
+  // `done` runs on the node's thread after each write of a file. Without content, it has failed.
+  using FileDone = std::function<void(const std::string& name, const std::optional<Bytes>&)>;
+  void on_file(FileDone done);
   // In place of listen(): the link to a BEAM. `came`: what was read already. `closed`: runs on the
   // node's thread when the link has ended.
   void use_port(int in, int out, Bytes came, std::function<void(const std::string& why)> closed);

@@ -79,6 +79,9 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.states_disk = states_.get();
   composition.views = std::move(kept.views);
   composition.directory = kept.directory;
+  composition.has_files = true;
+  composition.marks = std::move(kept.marks);
+  composition.is_behind = kept.is_behind;
   if (options.partitions == "quorum") composition.cluster_size = options.cluster_size;
   composition.awaits_bootstrap = options.bootstrap == "manual";
   composition.crashes = std::move(kept.crashes);
@@ -99,6 +102,10 @@ void NodeProgram::start_files() {
   const auto on_node = [this](std::function<void(ProcessContext&)> work) {
     driver_.post([this, work = std::move(work)] { node_->run(work, Driver::now()); });
   };
+  driver_.on_file([this, on_node](const std::string& name, const std::optional<Bytes>& content) {
+    if (name == kViewFileName)
+      on_node([this, content](ProcessContext& in) { composition_->views_written(in, content); });
+  });
   if (states_)
     states_->start([this, on_node](const std::optional<store::DiskError>& error) {
       on_node([this, error](ProcessContext& in) { composition_->states_written(in, error); });

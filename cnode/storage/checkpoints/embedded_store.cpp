@@ -15,6 +15,12 @@ bool has_rival(const store::Versions& versions, Epoch epoch) {
   return std::ranges::count(versions, epoch, &store::Version::epoch) > 1;
 }
 
+// A power cut must take neither a message that has left, nor the receipt of one that was erased.
+// docs/internals/messages.md has the names of their rows.
+bool is_message_or_receipt(const store::SideRow& row) {
+  return row.name.starts_with('m') || row.name.starts_with('i');
+}
+
 StoreResult restore_answer(const store::Version* version) {
   const auto bytes = version && version->value ? version->value->bytes : nullptr;
   if (!bytes) return StoreResult::ok(Term());
@@ -374,12 +380,15 @@ void EmbeddedStore::write(ProcessContext& context, const Child& child, const Par
   const bool may_branch = how == Consistency::branching && highest_epoch(versions) > record->floor;
   if (!may_branch && standing_of(versions, basis, how) == Standing::stale)
     return then(context, StoreError::superseded);
+  if (replica().lacks_disks(context.time().now))
+    return then(context, StoreError::store_unavailable);
 
   Epoch epoch = epochs_.least_for(*record);
   if (how != Consistency::older) epoch = std::max(epoch, epoch_of_writes(views_.view()->number));
   else if (own.writes == 0 || epoch == Epoch::none) epoch = next(epoch);
   store::Write write{record->key, {{epoch, next_number(versions, epoch), value.state}}};
   write.edits = value.edits;
+  write.needs_sync = std::ranges::any_of(value.edits.put, is_message_or_receipt);
   if (how == Consistency::branching) write.replaces = basis;
   const store::Version* const base = to_restore(versions, basis, how);
   if (base && std::ranges::count(basis, base->dot) > 0) write.base = base->dot;

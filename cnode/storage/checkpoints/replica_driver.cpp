@@ -90,6 +90,10 @@ void ReplicaDriver::announce_writes(ProcessContext& context) {
   send(context, replica_->announce_writes());
 }
 
+void ReplicaDriver::pause_disk(ProcessContext& context, bool is_paused) {
+  if (std::exchange(is_disk_paused_, is_paused) != is_paused) step_soon(context);
+}
+
 // ---- inputs ----------------------------------------------------------------------------------
 
 std::optional<Term::Pair> ReplicaDriver::entry() const {
@@ -203,6 +207,7 @@ void ReplicaDriver::step_soon(ProcessContext& context) {
 void ReplicaDriver::step(ProcessContext& context) {
   if (const View* const view = views_.view(); view && view->voters.exist() && views_.is_active())
     replica_->activated(first_epoch(view->number));
+  replica_->pause_disk(is_disk_paused_);
   const store::Effects effects = replica_->step(context.time().now);
   send(context, effects.sends);
   for (const store::Key& key : effects.changed) listener_->changed(key);
@@ -331,7 +336,7 @@ store::Group ReplicaDriver::wanted_group() const {
 
   const WriteQuorum quorum = view->write_quorum();
   std::ranges::transform(quorum.voters, std::back_inserter(group.present_voters), member_of);
-  group.voter_disks = group.sync_disks > 0 ? quorum.size : std::min<std::size_t>(quorum.size, 1);
+  group.voter_disks = quorum.size;
   if (members.size() < 3) return group;
   // Half of the voters can be a quorum by the tie-break, but no barrier would pass among them.
   if (!view->voters.has_strict_majority(members)) return group;

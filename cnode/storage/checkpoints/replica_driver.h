@@ -75,6 +75,7 @@ class ReplicaDriver final : public PeerTopic {
   void announce_writes(ProcessContext&);
   // While a backup takes its snapshot, writes go on but are not acknowledged.
   void hold_answers(ProcessContext&, bool holds);
+  void pause_disk(ProcessContext&, bool is_paused);
   void forget_callers() { waiting_.clear(), repairing_.clear(), reading_.clear(); }
 
   // ---- who has the data ------------------------------------------------------------------------
@@ -148,6 +149,7 @@ class ReplicaDriver final : public PeerTopic {
   std::multimap<store::Round, Waiting> reading_;
   ProcessWork erased_;  // while erase_all() is under way
   bool step_is_due_ = false, holds_answers_ = false;
+  bool is_disk_paused_ = false;
   std::optional<Instant> timer_at_;
   Term timer_;
   std::optional<store::Clock> clock_at_corruption_;

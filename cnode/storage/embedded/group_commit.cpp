@@ -10,12 +10,13 @@ DiskState GroupCommit::state() const {
 }
 
 void GroupCommit::step(Instant now) {
+  hangs_ = timer_.open_for(now) >= kDiskHangs;
   if (!table_.is_changed()) return;
   if (!due_) due_ = now + kGatherWrites;
-  if (!under_way_.empty()) return;
+  if (!under_way_.empty() || is_paused_) return;
   if (!failure_ && hurries_) due_ = pauses_until_;
   if (*due_ > now && (failure_ || table_.backlog() <= limits_.backlog_of_pages / 2)) return;
-  began_ = now;
+  if (disk_.is_durable()) timer_.begin(now);
   begin();
 }
 
@@ -31,8 +32,8 @@ void GroupCommit::begin() {
 void GroupCommit::written(const std::optional<DiskError>& error, Instant now) {
   UnderWay done = std::move(under_way_.front());
   under_way_.pop_front();
-  took_ = now - std::exchange(began_, std::nullopt).value_or(now);
-  pauses_until_ = now + pause_after(took_);
+  timer_.end(now);
+  pauses_until_ = now + pause_after(timer_.last());
   if (error) {
     failure_ = DiskFailure{*error, failure_ ? failure_->since : now};
     table_.change_header();

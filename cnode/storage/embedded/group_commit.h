@@ -7,6 +7,7 @@
 
 #include "storage/embedded/messages.h"
 #include "storage/embedded/table.h"
+#include "storage/embedded/write_timer.h"
 
 namespace supervisorring::store {
 
@@ -22,20 +23,26 @@ class GroupCommit {
 
   // Somebody waits for the changes so far, so they do not wait for more.
   void hurry() { hurries_ = hurries_ || table_.is_changed(); }
+  // While it is paused, only flush() begins a transaction.
+  void pause(bool is_paused) { is_paused_ = is_paused; }
   void step(Instant now);
   void written(const std::optional<DiskError>&, Instant now);
   // Blocks until all changes have been attempted.
   void flush();
 
-  std::optional<Instant> next_timeout() const { return under_way_.empty() ? due_ : std::nullopt; }
+  std::optional<Instant> next_timeout() const {
+    return under_way_.empty() && !is_paused_ ? due_ : std::nullopt;
+  }
   // Without a durable disk, everything counts as synced.
   const Clock& synced() const { return disk_.is_durable() ? synced_ : table_.header().clock; }
   const std::optional<DiskFailure>& failure() const { return failure_; }
+  bool is_paused() const { return is_paused_; }
   bool is_idle() const { return under_way_.empty() && !table_.is_changed(); }
   DiskState state() const;
-  bool is_quick() const { return !failure_ && took_ < kAwaitSync; }
+  bool is_quick() const { return !failure_ && timer_.last() < kAwaitSync; }
+  const WriteTimer& timer() const { return timer_; }
   bool is_behind_by(std::size_t bytes) const {
-    return table_.backlog() > (failure_ ? limits_.backlog_while_failing : bytes);
+    return table_.backlog() > (failure_ || hangs_ ? limits_.backlog_while_failing : bytes);
   }
 
  private:
@@ -51,10 +58,9 @@ class GroupCommit {
   Clock synced_;
   std::deque<UnderWay> under_way_;  // several only after flush()
   std::optional<Instant> due_;
-  std::optional<Instant> began_;
-  Duration took_{};  // by the last transaction
+  WriteTimer timer_;
   Instant pauses_until_{};
-  bool hurries_ = false;
+  bool hurries_ = false, is_paused_ = false, hangs_ = false;
   std::optional<DiskFailure> failure_;
 };
 

@@ -10,8 +10,8 @@
 
 namespace supervisorring::store {
 
-// No write commits from memory while an earlier one has been on no disk for so long. So this is the
-// most that a power cut of all members can take.
+// No write commits from memory while an earlier one has been on too few disks for so long. So a
+// power cut of all members takes no more than this of each member's writes.
 inline constexpr Duration kMaxUnsyncedTime = std::chrono::milliseconds(100);
 // A transaction costs as much as many writes, so it waits for them unless somebody waits for it.
 inline constexpr Duration kGatherWrites = std::chrono::milliseconds(25);
@@ -64,7 +64,7 @@ struct Limits {
   // While more than this waits for the disk, no page is fetched, or no change is accepted.
   std::size_t backlog_of_pages = 4 << 20;
   std::size_t backlog_of_changes = 32 << 20;
-  // The same while the disk fails, when those of other members may work.
+  // The same while the disk fails or hangs, when those of other members may work.
   std::size_t backlog_while_failing = 1 << 30;
   // A tombstone stays for one or two such periods: an hour, or a week while a member is away.
   std::int64_t ticks_per_age = 7'200;

@@ -28,6 +28,7 @@ struct Write {
   Epoch floor = Epoch::none;
   std::optional<Dot> base;  // the replaced version whose side rows stay
   SideRowEdits edits;
+  bool needs_sync = false;  // Even without `sync`, it commits only on the disks of a quorum.
 };
 
 class LocalCopy {

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "cluster/crdt/mutation.h"
 #include "storage/reached_by.h"
 
 namespace supervisorring::store {
@@ -11,6 +12,11 @@ namespace {
 constexpr std::size_t kMessageOverhead = 256;
 
 }  // namespace
+
+void Outbox::require_sync(Sequence write) {
+  if (group_.voter_disks > 0 && group_.sync_disks == 0 && !mutated(Mutation::unsynced_messages))
+    needing_sync_.push_back(write);
+}
 
 void Outbox::add(Change change, Instant now) {
   last_ = change.dot.sequence;
@@ -43,7 +49,7 @@ void Outbox::view_changed() {
 
 void Outbox::cut() {
   gathered_since_.reset();
-  const bool hurries = lags_ || group_.sync_disks > 0;
+  const bool hurries = lags_ || group_.sync_disks > 0 || !needing_sync_.empty();
   if (hurries) disk_.hurry();
   Changes changes{writer_, ++round_, hurries, std::exchange(gathered_, {})};
   bursts_.push_back({std::make_shared<const Message>(std::move(changes)),
@@ -139,7 +145,7 @@ Sequence Outbox::on_disks() const {
   std::vector<Sequence> members{synced_by(self_)}, voters;
   std::ranges::transform(group_.others, std::back_inserter(members), synced_by);
   const Sequence synced = reached_by(std::max<std::size_t>(1, group_.sync_disks), members);
-  if (group_.voter_disks == 0) return synced;
+  if (group_.voter_disks == 0 || mutated(Mutation::best_disk)) return synced;
   std::ranges::transform(group_.present_voters, std::back_inserter(voters), synced_by);
   return std::min(synced, reached_by(group_.voter_disks, voters));
 }
@@ -154,9 +160,11 @@ void Outbox::commit(Instant now) {
   const Sequence synced = on_disks();
   while (!unconfirmed_.empty() && unconfirmed_.front().last <= with_all) unconfirmed_.pop_front();
   while (!unsynced_.empty() && unsynced_.front().last <= synced) unsynced_.pop_front();
+  while (!needing_sync_.empty() && needing_sync_.front() <= synced) needing_sync_.pop_front();
 
   const bool disks_lag = !unsynced_.empty() && now - unsynced_.front().at >= kMaxUnsyncedTime;
   Sequence safe = group_.sync_disks > 0 || disks_lag ? std::min(with_all, synced) : with_all;
+  if (!needing_sync_.empty()) safe = std::min(safe, needing_sync_.front() - 1);
   const Sequence own = disk_.synced().of(writer_);
   lags_ =
       !group_.voters.empty() && !unconfirmed_.empty() && now - unconfirmed_.front().at >= kLagTime;

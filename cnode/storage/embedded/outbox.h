@@ -1,8 +1,8 @@
 // Outbox: how this member's writes and read barriers reach the others, and when they are done.
 //
 // A write commits in one of two ways:
-//   1. Every member of the view has it, and the disks are less than kMaxUnsyncedTime behind. With
-//      `sync`, Group::sync_disks of them have synced it. Only voters count toward a quorum.
+//   1. Every member of the view has it, and the disks of a quorum are less than kMaxUnsyncedTime
+//      behind. With `sync` or after require_sync(), they have synced it.
 //   2. While a member lags, a strict majority of each set of voters has synced it, and has said so
 //      in this member's view.
 // Writes commit in their order.
@@ -27,6 +27,8 @@ class Outbox {
         disk_(disk),
         limits_(limits) {}
 
+  // Where there are voters, this write waits for their disks. Call it before add().
+  void require_sync(Sequence);
   void add(Change, Instant now);
   // The barrier has passed when passed() reaches the result.
   Round add_barrier(Instant now);
@@ -87,6 +89,7 @@ class Outbox {
   Round round_ = 0, passed_ = 0;
   Sequence last_ = 0, committed_ = 0;
   std::deque<Made> unconfirmed_, unsynced_;
+  std::deque<Sequence> needing_sync_;
   std::deque<Barrier> barriers_;
   bool lags_ = false;
 };

@@ -93,17 +93,26 @@ Result<Page> Replica::page_for(const Fetch& fetch) {
 Result<Sequence> Replica::write(Write write, Instant now) {
   if (header().copy_state == CopyState::partial)
     return Error{"this member has only a part of the store"};
-  const auto unsynced = outbox_.unsynced_since();
-  if (write.state && disk_writes_.failure() && unsynced && now - *unsynced > kRetryDisk)
+  if (write.state && lacks_disks(now))
     return Error{"too few members can write: " + disk_writes_.failure()->error.text};
+  const bool needs_sync = write.needs_sync;
   Result<Change> change = Error{};
   if (auto error = attempt([&] { change = copy_.write(next_dot(), std::move(write)); }))
     return *error;
   if (!change) return Error{change.error()};
   attempt([&] { repairs_.changed(change->key); });
   if (observer_) observer_(*change);
+  // The side rows that another writer has left may be of a write that needed a sync and got none.
+  const bool inherits_rows =
+      change->base && change->base->writer != writer_ && change->version->side_rows.exist();
+  if (needs_sync || inherits_rows) outbox_.require_sync(change->dot.sequence);
   outbox_.add(std::move(*change), now);
   return outbox_.last();
+}
+
+bool Replica::lacks_disks(Instant now) const {
+  const auto unsynced = outbox_.unsynced_since();
+  return disk_writes_.failure() && unsynced && now - *unsynced > kRetryDisk;
 }
 
 void Replica::expect(const Dot& dot) {

@@ -43,6 +43,8 @@ class Replica {
   // ---- requests --------------------------------------------------------------------------------
   // The write has committed when committed() reaches the result. Error: it is not written.
   Result<Sequence> write(Write, Instant now);
+  // Tells whether states are refused, because this disk fails and too few others have synced.
+  bool lacks_disks(Instant now) const;
   Round barrier(Instant now) { return outbox_.add_barrier(now); }
   // The next barrier also waits for this write, if its writer is still in the view.
   void expect(const Dot&);
@@ -57,6 +59,7 @@ class Replica {
   // Blocks until the disk has attempted all writes.
   void flush() { disk_writes_.flush(); }
   void hurry() { disk_writes_.hurry(); }
+  void pause_disk(bool is_paused) { disk_writes_.pause(is_paused); }
 
   // ---- inputs ----------------------------------------------------------------------------------
   void set_group(Group);

@@ -71,8 +71,7 @@ void SharedMap::refresh_ring() {
     std::ranges::set_union(ring_.nodes(), members, std::back_inserter(all), precedes);
     map_.members(std::move(all));
     auto [voters, quorum] = view->write_quorum();
-    const std::size_t on_disk = sync_disks_ > 0 ? quorum : std::min<std::size_t>(quorum, 1);
-    map_.set_quorum({std::move(voters), quorum, on_disk});
+    map_.set_quorum({std::move(voters), quorum, quorum});
     return map_.set_copies(copies_, std::move(members));
   }
   map_.members(ring_.nodes());
@@ -184,6 +183,7 @@ void SharedMap::perform(ProcessContext& context, replica::Sending sending) {
 void SharedMap::perform_one(ProcessContext& context, replica::Effect& effect) {
   if (auto* store = std::get_if<replica::Store>(&effect)) {
     if (disk_ == nullptr) return map_.persisted(store->number);
+    timer_.begin(context.time().now);
     disk_->write(given_ = store->number, std::move(store->rows));
     check_disk(context.time().now);
   } else if (const auto* send = std::get_if<replica::Send>(&effect)) {
@@ -239,6 +239,8 @@ std::optional<Result<bool>> SharedMap::handle(ProcessContext& context, const Ter
 
 void SharedMap::persisted(ProcessContext& context, std::int64_t number) {
   check_disk(context.time().now);
+  timer_.end(context.time().now);
+  if (number < given_) timer_.begin(context.time().now);
   map_.persisted(written_ = number);
   perform(context);
   views_.check_replicas(context);

@@ -18,6 +18,7 @@
 #include "cluster/member/peers.h"
 #include "cluster/member/settings.h"
 #include "cluster/member/store_result.h"
+#include "storage/embedded/write_timer.h"
 #include "storage/interface/upcalls.h"
 #include "storage/replica/replica.h"
 
@@ -42,6 +43,8 @@ class SharedMap : public PeerTopic {
     virtual void write(std::int64_t number, std::vector<replica::Row> rows) = 0;
     virtual std::string failure() const = 0;  // of the last attempt to write, or nothing
     virtual void flush() = 0;                 // returns when it has tried to write all rows
+    // Counts the transactions that the file has ever synced, so an older copy has fewer.
+    virtual std::int64_t transactions() const = 0;
   };
   struct DiskFailure {
     std::string why;
@@ -72,6 +75,8 @@ class SharedMap : public PeerTopic {
   // All that is here now is on the disk when written() has reached given().
   std::int64_t given() const { return given_; }
   std::int64_t written() const { return written_; }
+  std::int64_t transactions() const { return disk_ != nullptr ? disk_->transactions() : 0; }
+  const store::WriteTimer& timer() const { return timer_; }
   std::int64_t life() const { return map_.life(); }
   // It has not heard from any other member yet, or gets changes that it lacks.
   bool is_fetching() const { return map_.is_fetching(); }
@@ -160,6 +165,7 @@ class SharedMap : public PeerTopic {
   std::size_t copies_;
   std::size_t sync_disks_ = 0;
   std::optional<DiskFailure> failure_;
+  store::WriteTimer timer_;
   std::int64_t given_ = 0, written_ = 0;      // numbers of the disk's writes
   std::int64_t in_memory_ = 0, on_disk_ = 0;  // the changes that enough members have there
   std::deque<Unsaved> unsaved_;               // those after `on_disk_`

@@ -33,6 +33,8 @@ MapFile::MapFile(const std::string& path)
       database_(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, name_ + " cannot be used") {
   sqlite::leave_alone_on_close(database_.get(), true);
   if (sqlite::open_for_writing(database_, name_, kMapFileVersion) < kMapFileVersion) upgrade();
+  if (Query count(database_, "PRAGMA application_id"); count.next())
+    transactions_ = count.number<std::int64_t>(0) & INT32_MAX;
 }
 
 // A new file has no table, and one of version 1 has no checksums.
@@ -118,11 +120,14 @@ void MapFile::write_waiting() {
   const std::int64_t number = number_;
   lock.unlock();
   const auto began = std::chrono::steady_clock::now();
+  const std::int64_t count = (transactions_ + 1) & INT32_MAX;
   const auto error = sqlite::transact(database_, [&] {
+    database_.execute(("PRAGMA application_id = " + std::to_string(count)).c_str());
     for (const auto& [key, row] : rows)
       if (row.value) put(external_form(key), external_form(*row.value));
       else Query(database_, "DELETE FROM rows WHERE key = ?", external_form(key)).next();
   });
+  if (!error) transactions_ = count;
   const std::string failure = error ? error->text : "";
   lock.lock();
   const bool is_news = std::exchange(failure_, failure) != failure;

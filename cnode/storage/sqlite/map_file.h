@@ -6,6 +6,7 @@
 // one that fails it makes the file corrupt.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <memory>
 #include <mutex>
@@ -48,6 +49,7 @@ class MapFile : public SharedMap::Disk {
   void write(std::int64_t number, std::vector<replica::Row> rows) override;
   std::string failure() const override;
   void flush() override { thread_.flush(); }
+  std::int64_t transactions() const override { return transactions_; }
 
  private:
   using Rows = std::unordered_map<Term, replica::Row>;
@@ -63,6 +65,8 @@ class MapFile : public SharedMap::Disk {
   std::function<void(std::int64_t)> written_;
   std::function<void(const std::string&)> log_;
   std::chrono::milliseconds gather_{};
+  // The file has it as its application_id, a field of the header that earlier releases ignore.
+  std::atomic<std::int64_t> transactions_ = 0;
 
   mutable std::mutex mutex_;  // guards the fields of this paragraph
   Rows waiting_;

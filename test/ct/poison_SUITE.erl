@@ -10,7 +10,8 @@
 
 suite() -> [{timetrap, {seconds, 180}}].
 
-all() -> [a_message_halts_its_beam, a_periodic_timer_aborts_in_cpp].
+all() -> [a_message_halts_its_beam, a_periodic_timer_aborts_in_cpp,
+          a_quarantined_server_is_purged].
 
 init_per_suite(Config) -> server_conformance_SUITE:init_per_suite(Config).
 
@@ -37,16 +38,28 @@ a_periodic_timer_aborts_in_cpp(Config) ->
                      list({pool, first}))
     end).
 
+a_quarantined_server_is_purged(Config) ->
+    in(start(scripted_worker, Config), fun() ->
+        Id = {pool, 1},
+        run(Id, [{schedule, a, 86400000, []}]),
+        ?assertExit(_, run(Id, [kill_node])),
+        ok = supervisorring_messages:drop_all(pool, Id),
+        ?assertEqual([], list(Id)),
+        ?assertMatch(#{supervisors := [#{quarantined := 1}]}, supervisorring:status())
+    end).
+
+%% The member may be killed before its supervisor has started.
+start(Module, Config) ->
+    Env = #{partitions => quorum, cluster_size => 1,
+            workers => [proplists:get_value(workers, Config)]},
+    Member = ring_cluster:start_dropin("a", Env),
+    _ = catch server_kit:supervise(Member, [{name, pool}, {on_demand, Module}]),
+    Member.
+
 %% Returns the member once it has a dead letter.
 survive(Module, Steps, Config) ->
     Deaths = list_to_binary(filename:join(ring_cluster:dir(), Module)),
-    Start = fun() ->
-        Env = #{partitions => quorum, cluster_size => 1, sync => true,
-                workers => [proplists:get_value(workers, Config)]},
-        Member = ring_cluster:start_dropin("a", Env),
-        _ = catch server_kit:supervise(Member, [{name, pool}, {on_demand, Module}]),
-        Member
-    end,
+    Start = fun() -> start(Module, Config) end,
     First = Start(),
     in(First, fun() -> run({pool, first}, Steps([{note, Deaths}, kill_node])) end),
     Last = restart_until_buried(First, Start),

@@ -86,7 +86,7 @@ void Delivery::ask_own(ProcessContext& context, const MessageRow& guard,
   const Term request = table_change(guard.is_present(), std::move(operations));
   const ServerAccess::Then then = next(step);
   const auto again = [this, request, then](ProcessContext& own, const ServerAnswer& activated) {
-    if (is_abandoned()) return;
+    if (is_abandoned()) return end_turn(own);
     if (activated.kind != ServerAnswer::Kind::replied) return then(own, activated);
     pid_ = activated.value;
     access_.ask(own, pid_, request, wall_ms(own), then);

@@ -76,6 +76,8 @@ sr_chaos_test(chaos_postgres_bank chaos LONG WITH SEED=106 SEEDS=2 STORE=postgre
 sr_chaos_test(chaos_large_store chaos LONG
   WITH SEED=83 EVENTS=replace STATES=200000 KINDS=mixed_on_demand)
 sr_chaos_test(chaos_5100012 chaos LONG WITH SEED=5100012 STATES=0)
+sr_chaos_test(chaos_durable chaos LONG WITH CLASS=durable SEED=13 SEEDS=2 JOBS=2)
+sr_chaos_test(chaos_isolation chaos LONG WITH CLASS=isolation SEED=1)
 sr_chaos_test(deploys_with_faults chaos LONG WITH SEED=1824 SEEDS=2)
 sr_system_test(build_last_release LONG COMMAND .ci/in-background 5 test/releases/build.sh 8dbc4133)
 set_tests_properties(build_last_release PROPERTIES FIXTURES_SETUP last_release PROCESSORS 1

@@ -47,6 +47,20 @@ defmodule Chaos.ScenariosTest do
         do: assert(Round.healthy?(round(:quorum, [{type, [:a]}]), Child.kind(:server_on_demand)))
   end
 
+  test "a probe may wait behind other saves only if those need a slow disk" do
+    stall = %{type: :stall, at: 190, rule: :progress, what: "", id: :child, caller: :a}
+
+    save = [
+      record(:apply, 150, @first, value: 1),
+      record(:checkpoint, 160, @first, value: 1, result: :ok)
+    ]
+
+    judge = &violated(:quorum, :server_checkpoint, [slow_disk: &1], [stall | &2])
+    assert judge.([:a, :b], save) == []
+    assert judge.([:a, :b], []) == [:progress]
+    assert judge.([:a], save) == [:progress]
+  end
+
   defp lost(times, events) do
     states = Enum.scan(times, [], &[&1 | &2])
     writes = for [at | _] = values <- states, do: write(at, @first, values)

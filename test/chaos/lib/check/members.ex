@@ -6,6 +6,7 @@ defmodule Chaos.Check.Members do
   def check(history) do
     stalls =
       for stall <- all(history, :stall),
+          not queued?(history, stall),
           do: violation(stall.rule, "It took too long until #{stall.what}.", [stall])
 
     restarts =
@@ -15,6 +16,25 @@ defmodule Chaos.Check.Members do
     stalls ++
       restarts ++ Enum.flat_map(all(history, :halt), &judge_exit(history, &1)) ++ drops(history)
   end
+
+  # On slow disks a plain child saves less often than the load arrives, so a probe waits in its
+  # mailbox. The child has made progress if it has saved another write of that side in time.
+  defp queued?(history, %{id: id, caller: caller, at: at}) do
+    Enum.any?(rounds(history, at, at), fn round ->
+      side = Round.side(round, caller)
+
+      own? =
+        &(&1.id == id and elem(&1.instance, 0) in side and &1.at > round.injected and &1.at < at)
+
+      applied = for write <- all(history, :apply), own?.(write), do: write.value
+      saved? = &(own?.(&1) and &1.result == :ok and &1.value in applied)
+
+      at < round.healing and Round.needs_slow_disk?(round, side) and
+        Enum.any?(all(history, :checkpoint), saved?)
+    end)
+  end
+
+  defp queued?(_history, _stall), do: false
 
   # A deploy records each of its signals as an event of its own.
   defp judge_exit(history, halt) do

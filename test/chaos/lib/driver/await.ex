@@ -119,7 +119,7 @@ defmodule Chaos.Await do
 
       ids ->
         for id <- ids,
-            do: Journal.record(:stall, rule: :progress, what: what, seen: :no_reply, id: id)
+            do: Journal.record(:stall, rule: :progress, what: what, caller: member, id: id)
     end
   end
 

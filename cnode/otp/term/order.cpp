@@ -273,7 +273,10 @@ bool is_container(TermType type) noexcept {
 
 }  // namespace
 
-int compare(const Term& a, const Term& b) { return Comparison().run(a, b, false); }
+int compare(const Term& a, const Term& b) {
+  if (a.is_atom() && b.is_atom()) return compare_atoms(a, b);
+  return Comparison().run(a, b, false);
+}
 
 int compare_exact(const Term& a, const Term& b) {
   if (a.is_int64() && b.is_int64()) return order_of(TermAccess::integer(a), TermAccess::integer(b));

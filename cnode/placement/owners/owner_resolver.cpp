@@ -100,9 +100,9 @@ std::vector<MemberFacts> OwnerResolver::facts(const SupervisorState& sup,
 
 bool OwnerResolver::any_set(const SupervisorState& sup) const {
   return !sup.flags.members.is_all() || std::ranges::any_of(said_, [&](const auto& each) {
-    return ring_.is_up(each.first) &&
-           (!each.second.is_to_run(sup.name) ||
-            std::ranges::count(each.second.members, sup.name, &std::pair<Term, OwnerSet>::first));
+    return (!each.second.is_to_run(sup.name) ||
+            std::ranges::count(each.second.members, sup.name, &std::pair<Term, OwnerSet>::first)) &&
+           ring_.is_up(each.first);
   });
 }
 
@@ -261,7 +261,7 @@ bool OwnerResolver::only_here(const SupervisorState& sup, Without without) const
 }
 
 std::string OwnerResolver::note(SupervisorState& sup) {
-  const bool nobody = settled(sup) && ring_of(sup)->empty();
+  const bool nobody = settled(sup) && !sup.owners.who.set.is_all() && ring_of(sup)->empty();
   const Eligible& who = sup.owners.who;
   if (!sup.without_class.empty())
     return "its children are left to the BEAM nodes: there is no C++ class here (--workers) for " +
@@ -276,8 +276,7 @@ std::string OwnerResolver::note(SupervisorState& sup) {
   if (!who.differ.empty())
     return "the members disagree about who owns its children: " + told_by(who.differ) +
            "; they go by " + text_of(who.set) + " until they agree";
-  if (nobody && !who.set.is_all())
-    return "no member of " + text_of(who.set) + " is up: its children run nowhere";
+  if (nobody) return "no member of " + text_of(who.set) + " is up: its children run nowhere";
   return "";
 }
 

@@ -94,7 +94,8 @@ void Scenario::end_all_on_bad_disks() {
   for (std::size_t i = 0; i < bad; ++i) break_disk(order[i]);
   burst_of_increments();
   call_for(random_.between(milliseconds(50), seconds(2)), ids);
-  if (random_.percent(35)) {
+  // Without any working disk, even a graceful stop loses what is only in memory.
+  if (random_.percent(35) && (options_.sync || bad < order.size())) {
     stop_gracefully(names_, false);
   } else {
     switch_power_off();

@@ -10,7 +10,7 @@
 
 -import(ring_cluster, [in/2]).
 
--define(TEST, 'Elixir.Supervisorring.Test').
+-define(UNIT, 'Elixir.Supervisorring.Test').
 -define(MS, 20000).
 
 -record(subject, {kind :: oracle | unit_test | module | class | test_worker,
@@ -83,8 +83,8 @@ start(#subject{kind = oracle, count = Before} = Subject) ->
     {ok, Pid} = gen_server:start_link(compared_server, {oracle, self(), Count}, []),
     Subject#subject{pid = Pid, count = Count};
 start(#subject{kind = unit_test, pid = Old} = Subject) ->
-    Restore = [{restore, Saved} || is_pid(Old), {ok, Saved} <- [?TEST:saved(Old)]],
-    {ok, Pid} = ?TEST:start_link([{server, compared_server}, {id, self()} | Restore]),
+    Restore = [{restore, Saved} || is_pid(Old), {ok, Saved} <- [?UNIT:saved(Old)]],
+    {ok, Pid} = ?UNIT:start_link([{server, compared_server}, {id, self()} | Restore]),
     Subject#subject{pid = Pid};
 start(#subject{kind = Sup} = Subject) ->
     case supervisorring_on_demand:activate(Sup, self(), ?MS) of
@@ -142,7 +142,7 @@ answer(timeout) -> timeout.
 
 saved(Count, #subject{kind = oracle}) -> Count;
 saved(_Count, #subject{kind = unit_test, pid = Pid}) ->
-    case ?TEST:saved(Pid) of {ok, Saved} -> Saved; error -> 0 end;
+    case ?UNIT:saved(Pid) of {ok, Saved} -> Saved; error -> 0 end;
 saved(_Count, #subject{kind = Sup}) ->
     case supervisorring:store({read, Sup, self()}) of
         {ok, []} -> 0;

@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <iterator>
 
-#include "cluster/views/view.h"
+#include "cluster/views/view_record.h"
 #include "otp/term/hash_seed.h"
 
 namespace supervisorring::sim {

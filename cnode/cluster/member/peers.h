@@ -8,6 +8,7 @@
 #include "cluster/member/peer_messages.h"
 #include "cluster/views/view.h"
 #include "otp/util/ordered_table.h"
+#include "supervisorring/time.h"
 
 namespace supervisorring {
 

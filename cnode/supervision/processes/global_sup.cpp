@@ -6,6 +6,7 @@
 #include "cluster/member/nano_ring.h"
 #include "cluster/member/node_names.h"
 #include "cluster/member/requests.h"
+#include "placement/owners/supervisors.h"
 
 namespace supervisorring {
 

@@ -10,6 +10,7 @@
 
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/peers.h"
+#include "cluster/member/requests.h"
 #include "cluster/member/settings.h"
 #include "otp/node/process.h"
 #include "placement/legacy/exec_forwarder.h"
@@ -21,10 +22,12 @@
 #include "placement/owners/draining.h"
 #include "placement/owners/empty_declarations.h"
 #include "placement/owners/owner_resolver.h"
+#include "placement/owners/router.h"
 #include "placement/owners/view_driver.h"
 #include "storage/interface/dropped_states.h"
 #include "storage/interface/spec_store.h"
 #include "storage/interface/store.h"
+#include "supervision/processes/local_sup.h"
 #include "supervisorring/worker.h"
 
 namespace supervisorring {

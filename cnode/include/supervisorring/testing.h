@@ -48,7 +48,7 @@ class TestWorkerBase {
   };
 
   TestWorkerBase(GenServerFactory make, const Term& argument);
-  TestWorkerBase(GenServerFactory make, const AsServer&);
+  TestWorkerBase(const AsServer&, GenServerFactory make);
   ~TestWorkerBase();
   TestWorkerBase(const TestWorkerBase&) = delete;
   TestWorkerBase& operator=(const TestWorkerBase&) = delete;
@@ -88,7 +88,9 @@ template <class T>
 class TestWorker : public TestWorkerBase {
  public:
   explicit TestWorker(const Term& argument = {}) : TestWorkerBase(factory(), argument) {}
-  explicit TestWorker(const AsServer& server) : TestWorkerBase(factory(), server) {}
+  // It is a template so that the argument `{}` is a Term.
+  template <std::same_as<AsServer> Server>
+  explicit TestWorker(const Server& server) : TestWorkerBase(server, factory()) {}
 
  private:
   static GenServerFactory factory() {

@@ -205,7 +205,7 @@ void TestWorkerBase::Impl::perform(ChildAction& action) {
 
 TestWorkerBase::TestWorkerBase(GenServerFactory make, const Term& argument)
     : impl_(std::make_unique<Impl>(std::move(make), argument)) {}
-TestWorkerBase::TestWorkerBase(GenServerFactory make, const AsServer& server)
+TestWorkerBase::TestWorkerBase(const AsServer& server, GenServerFactory make)
     : impl_(std::make_unique<Impl>(std::move(make), server.id, &server)) {}
 TestWorkerBase::~TestWorkerBase() = default;
 

@@ -15,6 +15,12 @@ constexpr Duration kStepsLieApart = std::chrono::minutes(1);
 // A smaller part of a timer's length is not worth a write.
 constexpr int kNegligiblePart = 100;
 
+WallMs time_of_run(const Term& time) {
+  constexpr std::int64_t kLatest = Duration::max() / 2 / std::chrono::milliseconds(1);
+  if (time.to_int64() < 0 || time.to_int64() > kLatest) throw BadTerm("expected a time of day");
+  return WallMs{time.to_int64()};
+}
+
 }  // namespace
 
 void ClockHistory::note(Instant instant, WallMs now) {
@@ -30,6 +36,31 @@ void ClockHistory::note(Instant instant, WallMs now) {
   }
   runs_.push_front({now, now, base});
   if (runs_.size() > kMaxClockRuns) runs_.pop_back();
+}
+
+Term ClockHistory::to_term(Instant instant) const {
+  using supervisorring::to_term;
+  std::vector<Term> runs;
+  runs.reserve(runs_.size());
+  for (const Run& run : runs_)
+    runs.push_back(tuple(to_term(run.first), to_term(run.last),
+                         to_term(run.base + instant.time_since_epoch())));
+  return Term::list(std::move(runs));
+}
+
+bool ClockHistory::inherit(const Term& other, Instant instant) {
+  const auto given = other.elements();
+  if (runs_.size() > 1 || given.size() <= runs_.size() || given.size() > kMaxClockRuns)
+    return false;
+  std::deque<Run> runs;
+  for (const Term& run : given)
+    runs.push_back({time_of_run(run[0]), time_of_run(run[1]),
+                    time_of_run(run[2]) + -instant.time_since_epoch()});
+  if (!empty() && std::chrono::abs(runs[0].base - runs_[0].base) > RingTime::kTolerance)
+    return false;
+  runs_ = std::move(runs);
+  steps_ += runs_.size() - 1;
+  return true;
 }
 
 bool ClockHistory::is_settled() const {

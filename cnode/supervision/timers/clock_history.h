@@ -1,5 +1,5 @@
-// ClockHistory: the steps of the ring's time that this member has seen. They tell how much time has
-// elapsed since a stored reading of it.
+// ClockHistory: the steps of the ring's time that the members have seen. They tell how much time
+// has elapsed since a stored reading of it.
 //
 // Pure: the caller passes the time.
 #pragma once
@@ -20,6 +20,12 @@ class ClockHistory {
 
   // Call it regularly, and after each change of the ring's time.
   void note(Instant, WallMs now);
+  // Returns the history for a member that starts, and so has missed the steps.
+  Term to_term(Instant) const;
+  // Takes it in place of a history that knows less, and returns true if so. Throws BadTerm.
+  bool inherit(const Term&, Instant);
+  bool empty() const { return runs_.empty(); }
+
   // It changes with each step.
   std::uint64_t steps() const { return steps_; }
   bool is_settled() const;

@@ -72,13 +72,13 @@ void MemberClocks::gone(ProcessContext& context, const Term& node) {
 
 std::optional<Result<bool>> MemberClocks::handle(ProcessContext& context, const Term& node,
                                                  const Term& body) {
-  if (body.is_tagged("clock_reading", 4)) return take_reading(context, node, body);
+  if (body.is_tagged("clock_reading", 5)) return take_reading(context, node, body);
   if (body.is_tagged("read_clock", 2)) {
     const bool has_counted =
         own_ && own_->has_counted && clocks_agree(own_->base, RingTime::base_of(context.time()));
     send_peer_note(context, node,
                    tuple(atom("clock_reading"), body[1], integer(context.time().wall.count()),
-                         Term::boolean(has_counted)));
+                         Term::boolean(has_counted), history_.to_term(context.time().now)));
   } else if (body.is_tagged("clock_changed", 1)) {
     read_clock_of(context, node);
   } else {
@@ -100,6 +100,14 @@ Result<bool> MemberClocks::take_reading(ProcessContext& context, const Term& nod
                         body[3].is_atom("true")};
   const auto earlier = std::exchange(others_.at(node).reading, reading);
   if (earlier && !clocks_agree(earlier->base, reading.base)) changed_at_ = now;
+  try {
+    if (history_.inherit(body[4], now)) {
+      settle(context);
+      tell_host(context, true);
+    }
+  } catch (const BadTerm& error) {
+    return Error{std::string("the history of a clock: ") + error.what()};
+  }
   // A member that starts with a wrong clock has to know that before it serves.
   if (!own_ || !clocks_agree(reading.base, own_->base + correction_)) settle(context);
   return true;
@@ -154,7 +162,7 @@ void MemberClocks::settle(ProcessContext& context) {
   context.ring_time()->set(time, correction_);
   is_in_use_ = is_in_use_ || views_.is_active();
   own_->has_counted = is_in_use_ && counts;
-  if (is_in_use_) history_.note(time.now, wall_ms(context));
+  if (is_in_use_ || !history_.empty()) history_.note(time.now, wall_ms(context));
   context.ring_time()->set_doubt(history_.doubt());
   if (has_stepped) {
     changed_at_ = time.now;

@@ -65,5 +65,21 @@ TEST_F(StepsOfTheClock, AStepAheadIsDoubtedUntilItHasSettled) {
   EXPECT_TRUE(history.is_settled());
 }
 
+TEST_F(StepsOfTheClock, AMemberThatStartsInheritsTheStepsThatItHasMissed) {
+  const WallMs before = now;
+  pass(minutes(5));
+  const Term before_the_step = history.to_term(instant);
+  step(hours(2));
+  for (const Term& told : {before_the_step, history.to_term(instant)}) {
+    history = {};
+    instant += hours(100);  // The steady clocks of two machines have nothing in common.
+    EXPECT_TRUE(history.inherit(told, instant));
+    step({});
+    EXPECT_EQ(history.doubt(), hours(2));
+    EXPECT_EQ(minutes_left(before), 55);
+    EXPECT_FALSE(history.inherit(told, instant));
+  }
+}
+
 }  // namespace
 }  // namespace supervisorring::clock_history_test

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/member/requests.h"
 #include "otp/term/answer.h"
 #include "supervision/processes/local_sup.h"
 #include "supervision/timers/dispatcher.h"

@@ -132,8 +132,7 @@ void Delivery::report_burial(ProcessContext& context, const Term& server) const 
 // ---- suspects --------------------------------------------------------------------------------
 
 void Delivery::try_suspect(ProcessContext& context, std::int64_t marks) {
-  // An attempt whose instance still runs has killed nothing.
-  if (RowNotes::in(rows_[0].body).marked_for == target_pid_) --marks;
+  if (!parts_.suspects.may_have_killed(context, rows_[0], target_pid_)) --marks;
   if (marks <= 0) return mark(context, 1);
   rows_.resize(1);
   if (marks >= Suspects::kMaxMarks) {
@@ -164,6 +163,7 @@ void Delivery::mark(ProcessContext& context, std::int64_t marks) {
     RowNotes notes = RowNotes::in(row.body);
     notes.marks = marks;
     notes.marked_for = target_pid_;
+    notes.marked_at = wall_ms(context);
     row.body = with_notes(row.body, notes);
     operations.push_back(row.update(row.due, row.body));
   }
@@ -203,6 +203,7 @@ void Delivery::fire(ProcessContext& context) {
 void Delivery::fired(ProcessContext& context, const ServerAnswer& answer) {
   end_turn(context);
   const auto timer = TimerBody::from(rows_[0].body);
+  if (answer.has_died) parts_.suspects.instance_died(context);
   if (delay_asked_in(answer)) return postpone_timer(context, answer);
   if (answer.kind == ServerAnswer::Kind::unavailable && !answer.has_died && !marked_.empty())
     return conclude(context, {rows_[0].update(rows_[0].due, rows_[0].body)});
@@ -330,6 +331,7 @@ void Delivery::acknowledge(ProcessContext& context, const std::optional<ServerAn
     operations.push_back(rows_[index].erase());
   if (delivered_ == length_) end_ = End::drained;
   const bool has_died = obstacle && obstacle->has_died;
+  if (has_died) parts_.suspects.instance_died(context);
   // A later delivery may have added a mark, which this one must not overwrite.
   if (has_died && !is_current()) return concluded(context, {});
   if (has_died && !marked_.empty()) rows_ = std::exchange(marked_, {});

@@ -37,6 +37,16 @@ void Suspects::watch_view(ProcessContext& context) {
   for (const View::Member& member : view->members) members_.emplace_back(member.node, member.since);
 }
 
+// A mark can also be left by a delivery that a handoff or a passivation has cut short.
+bool Suspects::may_have_killed(ProcessContext& context, const MessageRow& row,
+                               const Term& instance) {
+  watch_view(context);
+  const RowNotes notes = RowNotes::in(row.body);
+  const Instant death = std::max(last_death_, last_lost_instance_);
+  return notes.marked_for != instance &&
+         notes.marked_at <= wall_ms(context) + (death - context.time().now);
+}
+
 std::optional<std::int64_t> Suspects::marks_of(ProcessContext& context, const MessageRow& row) {
   if (const auto marks = RowNotes::in(row.body).marks) return marks;
   watch_view(context);

@@ -29,6 +29,10 @@ class Suspects {
   Suspects(const Peers& peers, const CurrentView& views, const MemberClocks& clocks)
       : peers_(peers), views_(views), clocks_(clocks) {}
 
+  // An instance has died under a request. No view need show that, if its port program is back soon.
+  void instance_died(ProcessContext& context) { last_lost_instance_ = context.time().now; }
+  // Tells whether the row's last marked attempt may have killed its node.
+  bool may_have_killed(ProcessContext&, const MessageRow&, const Term& instance);
   // Returns nullopt unless the row is a suspect.
   std::optional<std::int64_t> marks_of(ProcessContext&, const MessageRow&);
 
@@ -66,7 +70,7 @@ class Suspects {
   const MemberClocks& clocks_;
   ViewNumber view_ = ViewNumber::none;
   std::vector<std::pair<Term, ViewNumber>> members_;  // of that view, with their `since`
-  Instant last_death_{};
+  Instant last_death_{}, last_lost_instance_{};
   std::map<Turn, Awaited> awaited_;    // by this member
   std::list<Place> queued_, running_;  // on this member
 };

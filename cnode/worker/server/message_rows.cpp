@@ -114,6 +114,7 @@ RowNotes RowNotes::in(const Term& body) {
   if (const Term* const mark = map->find("marks")) {
     notes.marks = row_figure((*mark)[0]);
     notes.marked_for = (*mark)[1];
+    notes.marked_at = WallMs{row_figure((*mark)[2])};
   }
   return notes;
 }
@@ -125,7 +126,8 @@ Term RowNotes::added_to(const Term& body) const {
     pairs.emplace_back(atom("attempts"), integer(retry.attempts));
   if (retry.first_ms != kUsual.first_ms || retry.longest_ms != kUsual.longest_ms)
     pairs.emplace_back(atom("backoff"), tuple(integer(retry.first_ms), integer(retry.longest_ms)));
-  if (marks) pairs.emplace_back(atom("marks"), tuple(integer(*marks), marked_for));
+  if (marks)
+    pairs.emplace_back(atom("marks"), tuple(integer(*marks), marked_for, to_term(marked_at)));
   if (since) pairs.emplace_back(atom("since"), to_term(*since));
   return pairs.empty() ? body : with_notes_map(body, Term::map(std::move(pairs)));
 }

@@ -62,6 +62,7 @@ struct RowNotes {
   // Only a suspect has it (supervision/timers/suspects.h): the attempts that have not returned.
   std::optional<std::int64_t> marks = {};
   Term marked_for = {};  // the instance that has got the last of them
+  WallMs marked_at = {};
 
   static RowNotes in(const Term& body);
   Term added_to(const Term& body) const;

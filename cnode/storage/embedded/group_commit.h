@@ -41,8 +41,10 @@ class GroupCommit {
   DiskState state() const;
   bool is_quick() const { return !failure_ && timer_.last() < kAwaitSync; }
   const WriteTimer& timer() const { return timer_; }
+  // A member serves from memory while its disk is down. A first copy has no need to.
   bool is_behind_by(std::size_t bytes) const {
-    return table_.backlog() > (failure_ || hangs_ ? limits_.backlog_while_failing : bytes);
+    const bool is_down = failure_ || (hangs_ && table_.header().copy_state == CopyState::whole);
+    return table_.backlog() > (is_down ? limits_.backlog_while_failing : bytes);
   }
 
  private:

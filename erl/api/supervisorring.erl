@@ -235,9 +235,13 @@ fold(Sup, Id, Request, Fun, Acc, Options) ->
           {ok, pid()} | {term(), pid()} | {term(), pid(), Info :: term()} | {error, term()}.
 start_child(Sup, Given) ->
     Spec = supervisorring_specs:complete(Given),
-    case supervisorring_member:runs(Sup) of
-        true -> supervisorring_member:start_child(Sup, Spec);
-        false -> supervisorring_client:change(start_child, [Sup, Spec])
+    Result = case supervisorring_member:runs(Sup) of
+                 true -> supervisorring_member:start_child(Sup, Spec);
+                 false -> supervisorring_client:change(start_child, [Sup, Spec])
+             end,
+    case Result of
+        {error, _} -> Result;
+        _ -> supervisorring_places:changed({Sup, supervisorring_specs:id(Spec)}, Result)
     end.
 
 %% @doc Returns the pid of the child with the spec's id, and starts it first unless it runs. A
@@ -295,7 +299,7 @@ definition(Sup) ->
 terminate_child(Sup, Id) ->
     case supervisorring_context:passivate_if_own({Sup, Id}) of
         true -> ok;
-        false -> change(terminate_child, [Sup, Id])
+        false -> supervisorring_places:changed({Sup, Id}, change(terminate_child, [Sup, Id]))
     end.
 
 %% @doc Deletes a terminated child and its checkpoints on all members.
@@ -310,7 +314,7 @@ delete_child(Sup, Id) ->
 %% this only ends its quarantine, and returns `{ok, undefined}'.
 -spec restart_child(sup(), id()) -> {ok, pid() | undefined} | {error, term()}.
 restart_child(Sup, Id) ->
-    change(restart_child, [Sup, Id]).
+    supervisorring_places:changed({Sup, Id}, change(restart_child, [Sup, Id])).
 
 %% @doc Returns the child's last checkpoint, or the default if it has none. Call it in `init/1'.
 %%

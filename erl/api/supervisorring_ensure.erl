@@ -15,7 +15,7 @@ start(Sup, Spec) ->
     case supervisorring:start_child(Sup, Spec) of
         {error, {already_started, Pid}} when is_pid(Pid) -> {ok, Pid};
         {error, {already_started, _}} -> {again, restarting};
-        {error, already_present} -> restart(Sup, id_of(Spec));
+        {error, already_present} -> restart(Sup, supervisorring_specs:id(Spec));
         Result -> with_pid(Result)
     end.
 
@@ -39,9 +39,6 @@ is_failing(Sup, Id) ->
 with_pid({error, _} = Error) -> Error;
 with_pid(Started) when is_pid(element(2, Started)) -> {ok, element(2, Started)};
 with_pid(_Ignored) -> {error, ignore}.
-
-id_of(#{id := Id}) -> Id;
-id_of(Tuple) -> element(1, Tuple).
 
 -spec removed(supervisorring:sup(), supervisorring:id()) -> ok | {error, term()}.
 removed(Sup, Id) ->

@@ -6,7 +6,7 @@
 %% `Module:start_link(Arg)'.
 -module(supervisorring_specs).
 
--export([complete/1]).
+-export([complete/1, id/1]).
 
 %% @doc The spec as a map or tuple with an id: that of the spec; where this is only the module's
 %% name, the `id' in a keyword list or map `Arg'; and one made up where there is none at all.
@@ -23,6 +23,10 @@ complete(#{start := _} = Spec) when not is_map_key(id, Spec) ->
     Spec#{id => binary:encode_hex(crypto:strong_rand_bytes(10))};
 complete(Spec) ->
     Spec.
+
+-spec id(supervisor:child_spec()) -> supervisorring:id().
+id(#{id := Id}) -> Id;
+id(Tuple) -> element(1, Tuple).
 
 of_module(Module, Arg) ->
     case code:ensure_loaded(Module) =:= {module, Module}

@@ -13,7 +13,7 @@
 -behaviour(gen_server).
 
 -export([start_link/0, find/2, learn/2, pid/1, enter/1, leave/1, callers/1, forget/1,
-         members_gone/1, forget_member/1, has_ticket/1, borrower/0]).
+         members_gone/1, changed/2, forget_member/1, has_ticket/1, borrower/0]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
 -type key() :: supervisorring_children:key().
@@ -40,7 +40,7 @@
 start_link() ->
     gen_server:start_link({local, ?MODULE}, ?MODULE, [], []).
 
-%% For callers, of which none waits for this process
+%% For callers. No lookup waits for this process.
 
 %% The process of a child that runs on that member and does not move, as its gate says, which lends
 %% it. `undefined': ask the program, which knows more.
@@ -133,6 +133,17 @@ forget(Key) ->
         error:badarg -> ok
     end.
 
+%% Returns the result of a start or stop, once the caller can no longer find the earlier instance
+%% here. This process may not have seen it end yet.
+-spec changed(key(), Result) -> Result when Result :: term().
+changed(_Key, {error, _} = Error) ->
+    Error;
+changed(Key, ok) ->
+    try gen_server:call(?MODULE, {forget, Key}) catch exit:_NotRunning -> ok end;
+changed(Key, Started) ->
+    forget(Key),
+    Started.
+
 %% These members have been declared down, and their children run elsewhere.
 -spec members_gone([node()]) -> ok.
 members_gone(Nodes) -> gen_server:cast(?MODULE, {members_gone, Nodes}).
@@ -159,9 +170,12 @@ init([]) ->
     {ok, #state{}}.
 
 -spec handle_call(term(), gen_server:from(), #state{}) ->
-          {reply, [pid()], #state{}} | {noreply, #state{}}.
+          {reply, [pid()] | ok, #state{}} | {noreply, #state{}}.
 handle_call(callers, _From, State) ->
     {reply, [Caller || {Caller, _} <- ets:tab2list(?TICKETS)], State};
+handle_call({forget, _Key} = Forget, _From, Before) ->
+    {noreply, State} = handle_cast(Forget, Before),
+    {reply, ok, State};
 handle_call(_Unknown, _From, State) ->
     {noreply, State}.
 

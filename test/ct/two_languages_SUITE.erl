@@ -20,6 +20,7 @@ all() ->
      one_listener_hears_of_a_c_node_and_its_children,
      listeners_hear_of_cpp_children_beside_their_beam,
      exec_logs_once_what_to_use_instead, a_via_name_must_be_the_id,
+     a_start_is_seen_before_the_cache_has_caught_up,
      states_dropped_at_a_c_node_are_reported, states_dropped_under_stop_first_are_reported,
      states_dropped_beside_a_beam_are_reported, generated_ids_leave_the_seed_alone].
 
@@ -133,6 +134,23 @@ a_via_name_must_be_the_id(Config) ->
          end || {Id, Owner} <- Ids,
                 Registry <- [supervisorring, 'Elixir.Supervisorring',
                              'Elixir.DistributedSupervisor.Registry']]
+    end).
+
+a_start_is_seen_before_the_cache_has_caught_up(Config) ->
+    Beam = beam([]),
+    #{node := Node} = c_node(Config, Beam),
+    Id = hd(ids_of(Node, Beam)),
+    in(Beam, fun() ->
+        {ok, Old} = supervisorring:start_child(?SUP, {?MODULE, [{id, Id}]}),
+        Old = supervisorring:whereis(?SUP, Id),
+        ok = sys:suspend(supervisorring_places),
+        ?assertEqual(Old, supervisorring_places:pid({?SUP, Id})),
+        ok = supervisor:terminate_child({?SUP, Node}, Id),
+        {ok, New} = supervisorring:restart_child(?SUP, Id),
+        ?assertEqual(New, supervisorring:whereis(?SUP, Id)),
+        ok = sys:resume(supervisorring_places),
+        ok = supervisorring:terminate_child(?SUP, Id),
+        ?assertEqual(undefined, supervisorring:whereis(?SUP, Id))
     end).
 
 %% Two callers with the same seed, as in ExUnit, got the same id.

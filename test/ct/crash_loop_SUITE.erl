@@ -39,7 +39,7 @@ siblings_notice_nothing(Config) ->
     ?assertEqual(Pids, pids(First)).
 
 operators_see_it(Config) ->
-    Port = http_SUITE:free_port(),
+    Port = free_port:reserve(),
     [#{node := Node} = Member] = ring(["a"], #{http => http_SUITE:address(Port)},
                                       [{on_crash_loop, backoff}]),
     in(Member, fun() ->

@@ -66,7 +66,7 @@ without_persist_another_members_children_stay(_Config) ->
     ?assertEqual(Ids, in(B, fun() -> [supervisorring:call(counters, Id, get) || Id <- Ids] end)).
 
 commands_take_ids_as_they_are_typed(_Config) ->
-    Port = http_SUITE:free_port(),
+    Port = free_port:reserve(),
     [#{node := Node} = A] = ring(["a"], #{http => Port}, []),
     Cafe = <<"caf", 16#e9/utf8>>,
     Ids = [<<"lobby">>, Cafe, hall, 'Elixir.MyApp.Room', {room, <<"a">>}, <<"cart-17">>,

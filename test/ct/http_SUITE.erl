@@ -17,7 +17,7 @@ all() ->
      prometheus_takes_metrics_and_alerts, telemetry_hears_of_moves].
 
 a_probe_follows_the_node(_Config) ->
-    Port = free_port(),
+    Port = free_port:reserve(),
     [First] = dropin_kit:members(["http1"], #{http => address(Port)}),
     [_] = dropin_kit:members(["http2"], #{join => [maps:get(node, First)]}),
     eventually(fun() -> get(Port, "/health/ready") end, {200, "ready\n"}, ?SETTLE_MS),
@@ -38,7 +38,7 @@ a_port_that_is_taken_stops_nobody(_Config) ->
     ?assertMatch([_], dropin_kit:lines(Member, "cannot listen for HTTP on " ++ address(Port))).
 
 the_page_reads_the_node(_Config) ->
-    Port = free_port(),
+    Port = free_port:reserve(),
     [Member] = dropin_kit:members(["http4"], #{http => address(Port)}),
     Node = atom_to_list(maps:get(node, Member)),
     eventually(fun() -> is_in("All is well.", get(Port, "/state")) end, true, ?SETTLE_MS),
@@ -56,7 +56,7 @@ a_browser_shows_the_page(Config) ->
     case [Tool || Tool <- ["chromium", "node"], os:find_executable(Tool) =:= false] of
         [] ->
             Axe = axe(),
-            Port = free_port(),
+            Port = free_port:reserve(),
             [#{node := First} = Beam] = dropin_kit:members(["http5"], #{http => address(Port)}),
             server_figures_SUITE:make_backlog(Beam),
             Second = ring_cluster:start_ringnode("http8", ["--join", atom_to_list(First)]),
@@ -132,7 +132,7 @@ monitoring(File) -> filename:join([ring_cluster:root(), "priv", "monitoring", Fi
 
 metrics(Name) ->
     #{node := Dev} = ring_cluster:start_beam(Name ++ "_dev"),
-    Port = free_port(),
+    Port = free_port:reserve(),
     _ = ring_cluster:start_ringnode(Name, ["--http", address(Port) | my_sup:arguments(Dev)]),
     eventually(fun() -> get(Port, "/health/ready") end, {200, "ready\n"}, ?SETTLE_MS),
     get(Port, "/metrics").
@@ -181,12 +181,6 @@ telemetry_hears_of_moves(_Config) ->
                      ok = supervisorring_telemetry:status(),
                      ets:lookup(told, [supervisorring, status])
                  end)).
-
-free_port() ->
-    {ok, Socket} = gen_tcp:listen(0, [{ip, {127, 0, 0, 1}}]),
-    {ok, Port} = inet:port(Socket),
-    ok = gen_tcp:close(Socket),
-    Port.
 
 address(Port) -> "127.0.0.1:" ++ integer_to_list(Port).
 

@@ -29,9 +29,7 @@ start_standby(Name, #{port := Port} = Primary) ->
     Standby.
 
 start(Name, Role) ->
-    {ok, Socket} = gen_tcp:listen(0, [{ip, loopback}]),
-    {ok, Port} = inet:port(Socket),
-    ok = gen_tcp:close(Socket),
+    Port = free_port:reserve(),
     restart(#{name => Name, port => Port, role => Role}).
 
 restart(#{name := Name, port := Port, role := Role} = Server) ->

@@ -39,9 +39,7 @@ a_tick_time_out_of_range_is_refused(_Config) ->
      || Time <- ["0", "-1", "3601", "soon"]].
 
 without_epmd_it_does_not_start(_Config) ->
-    {ok, Socket} = gen_tcp:listen(0, [{ip, {127, 0, 0, 1}}]),
-    {ok, Port} = inet:port(Socket),
-    ok = gen_tcp:close(Socket),
+    Port = free_port:reserve(),
     refused(?NO_EPMD, "epmd", args() ++ ["--epmd-port", integer_to_list(Port)]).
 
 an_unusable_data_directory_is_refused(_Config) ->

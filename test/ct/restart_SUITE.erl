@@ -35,7 +35,7 @@ programs_leave_one_after_the_other(_Config) ->
 a_deploy_goes_by_the_probes_alone(_Config) ->
     Nodes = [First | _] = [node_name(Name) || Name <- ?PROGRAMS],
     Dev = start_client("again_dev", Nodes),
-    Ports = maps:from_list([{Name, http_SUITE:free_port()} || Name <- ?PROGRAMS]),
+    Ports = maps:from_list([{Name, free_port:reserve()} || Name <- ?PROGRAMS]),
     Start = fun(Name) ->
         Port = maps:get(Name, Ports),
         Program = start_program(Dev, Name, [["--http", http_SUITE:address(Port)] |

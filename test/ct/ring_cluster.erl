@@ -419,15 +419,9 @@ init(Dir) ->
     ok = filelib:ensure_dir(Cookie),
     ok = file:write_file(Cookie, ?COOKIE),
     ok = file:change_mode(Cookie, 8#600),
-    os:putenv("ERL_EPMD_PORT", integer_to_list(free_port())),
+    os:putenv("ERL_EPMD_PORT", integer_to_list(free_port:reserve())),
     os:putenv("XDG_STATE_HOME", filename:join(Dir, "state")),
     {ok, #{dir => Dir, programs => [], ended => #{}, peers => []}}.
-
-free_port() ->
-    {ok, Socket} = gen_tcp:listen(0, [{ip, {127, 0, 0, 1}}]),
-    {ok, Port} = inet:port(Socket),
-    ok = gen_tcp:close(Socket),
-    Port.
 
 handle_call(dir, _From, #{dir := Dir} = State) ->
     {reply, Dir, State};

@@ -10,7 +10,7 @@
 all() -> [every_event_is_counted, the_backlog_is_shown].
 
 every_event_is_counted(_Config) ->
-    Port = http_SUITE:free_port(),
+    Port = free_port:reserve(),
     [Member] = dropin_kit:members(["a"], #{http => http_SUITE:address(Port)}),
     server_kit:supervise(Member, [{name, pool}, {on_demand, tally_server}, {passivate_after, 500}]),
     Events = in(Member, fun() ->
@@ -33,7 +33,7 @@ every_event_is_counted(_Config) ->
      || List <- ["busiest", "largest"]].
 
 the_backlog_is_shown(_Config) ->
-    Port = http_SUITE:free_port(),
+    Port = free_port:reserve(),
     [#{node := Node} = Member] = dropin_kit:members(["b"], #{http => http_SUITE:address(Port)}),
     make_backlog(Member),
     Shows = fun(Read, Part) ->

@@ -11,15 +11,9 @@ all() ->
     [a_ring_without_epmd, a_ring_with_one_who_uses_epmd].
 
 init_per_suite(Config) ->
-    [{port, free_port()} | Config].
+    [{port, integer_to_list(free_port:reserve())} | Config].
 
 end_per_suite(_Config) -> ok.
-
-free_port() ->
-    {ok, Socket} = gen_tcp:listen(0, []),
-    {ok, Port} = inet:port(Socket),
-    ok = gen_tcp:close(Socket),
-    integer_to_list(Port).
 
 a_ring_without_epmd(Config) ->
     Port = proplists:get_value(port, Config),

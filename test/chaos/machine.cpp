@@ -27,6 +27,7 @@ struct Controls {
   std::atomic<std::int64_t> is_volatile;
   // This counter shows the driver that a fault took effect.
   std::atomic<std::int64_t> slow_syncs;
+  std::atomic<std::int64_t> read_ms;
 };
 
 // In an undo log, it is followed by the `length` bytes that a write has replaced.
@@ -91,6 +92,14 @@ bool admit_write(int file, off_t offset, std::size_t size) {
   return true;
 }
 
+// Most reads find their page in the kernel's cache. One in every other second does not.
+void wait_if_uncached() {
+  static std::atomic<std::int64_t> last_period;
+  const std::int64_t delay_ms = disk->read_ms, period = time(nullptr) / 2;
+  if (delay_ms > 0 && last_period.exchange(period) != period)
+    usleep(static_cast<useconds_t>(delay_ms * 1000));
+}
+
 int sync_file(long system_call, int file) {
   if (const std::int64_t delay_ms = disk->sync_ms; delay_ms > 0) {
     ++disk->slow_syncs;
@@ -118,6 +127,11 @@ ssize_t write(int file, const void* bytes, size_t size) {
 
 ssize_t pwrite(int file, const void* bytes, size_t size, off_t offset) {
   return admit_write(file, offset, size) ? syscall(SYS_pwrite64, file, bytes, size, offset) : -1;
+}
+
+ssize_t pread64(int file, void* bytes, size_t size, off64_t offset) {
+  wait_if_uncached();
+  return syscall(SYS_pread64, file, bytes, size, offset);
 }
 
 ssize_t pwrite64(int file, const void* bytes, size_t size, off64_t offset) {

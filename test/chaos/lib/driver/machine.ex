@@ -5,7 +5,7 @@ defmodule Chaos.Machine do
   """
 
   # These are the fields of `Controls`, in their order.
-  @fields Enum.with_index([:clock_ahead_s, :sync_ms, :hangs, :is_full, :is_volatile, :slow_syncs])
+  @fields Enum.with_index(~w(clock_ahead_s sync_ms hangs is_full is_volatile slow_syncs read_ms)a)
 
   @spec environment(atom()) :: [String.t()]
   def environment(name) do

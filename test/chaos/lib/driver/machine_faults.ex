@@ -12,7 +12,7 @@ defmodule Chaos.MachineFaults do
   @spec inject(map()) :: term()
   def inject(%{members: members} = event) do
     case event.type do
-      :lag_disk -> set(members, sync_ms: event.sync_ms)
+      :lag_disk -> set(members, sync_ms: event.sync_ms, read_ms: event.sync_ms)
       :hang_disk -> set(members, hangs: 1)
       :no_space -> set(members, is_full: 1)
       :wrong_clock -> set(members, clock_ahead_s: event.ahead_s)
@@ -51,7 +51,7 @@ defmodule Chaos.MachineFaults do
 
     Enum.each(Round.targets(round, [:copy_disk]), &Disk.copy/1)
     for %{type: :old_disk} = old <- round.events, do: Disk.revert(hd(old.members), old.files)
-    set(Round.targets(round, Round.disk_faults()), sync_ms: 0, hangs: 0, is_full: 0)
+    set(Round.targets(round, Round.disk_faults()), sync_ms: 0, read_ms: 0, hangs: 0, is_full: 0)
   end
 
   @doc "Corrects the clocks once all members run, and gives the ring a minute to recover."

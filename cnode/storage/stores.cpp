@@ -13,7 +13,7 @@ std::string BackendCheck::other_store(const Term& node) const {
   if (own.is_nil() != there->store.is_nil())
     return to_text(node) + (database_ ? " does not use PostgreSQL, and this node does"
                                       : " uses PostgreSQL, and this node does not");
-  const bool differs = there->store.is_binary() &&
+  const bool differs = database_ != nullptr && there->store.is_binary() &&
                        (own.is_binary() ? own != there->store : database_->session.lacks_tables());
   return differs ? to_text(node) + " uses another PostgreSQL database or schema" : "";
 }

@@ -7,7 +7,7 @@
 
 -type sup() :: supervisorring:sup().
 -type id() :: supervisorring:id().
--type destination() :: supervisorring_long_orders:destination().
+-type destination() :: supervisorring_remote:destination().
 %% It counts the starts of the port program.
 -type generation() :: pos_integer().
 %% The port program numbers its monitors, calls and starts, and an event repeats the number.

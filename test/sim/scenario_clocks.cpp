@@ -22,7 +22,8 @@ Term pulse_timer(const char* name, std::int64_t after_ms, std::int64_t every_ms)
 
 void Scenario::set_clocks(const std::vector<std::string>& names, Duration off) {
   for (const std::string& name : names) {
-    note("the wall clock of " + short_name(name) + " is " + in_ms(off) + " off");
+    note("the wall clock of " + short_name(name) + " is " +
+         std::to_string(off / std::chrono::milliseconds(1)) + " ms off");
     cluster_.network().skew_wall_clock(name, std::chrono::floor<std::chrono::microseconds>(off));
   }
 }

@@ -62,8 +62,8 @@ struct CompositionConfig {
   // What the file `views` holds.
   std::optional<ViewRecord> views;
   DirectoryId directory = DirectoryId::unknown;
-  bool has_files = false;           // Composition::views_written() will be called
   DiskMarks marks;                  // what the file `marks` holds
+  bool has_files = false;           // Composition::views_written() will be called
   bool is_behind = false;           // the file `behind` exists
   std::vector<ChildFault> crashes;  // what the file `crash` holds
   // Members of GenServerrings, as Serverrings has them.

@@ -30,9 +30,12 @@ void Suspects::watch_view(ProcessContext& context) {
     const PeerInfo* const peer = peers_.find(before.first);
     return peer != nullptr ? !peer->leaving : !peers_.left.contains(before.first);
   };
-  if (members_.empty()) last_death_ = context.time().now;
-  else if (std::ranges::any_of(members_, has_died))
-    last_death_ = context.time().now + RingTime::kTolerance;
+  if (members_.empty()) {
+    suspects_until_ = last_death_ = context.time().now;
+  } else if (std::ranges::any_of(members_, has_died)) {
+    last_death_ = context.time().now;
+    suspects_until_ = last_death_ + RingTime::kTolerance;
+  }
   members_.clear();
   for (const View::Member& member : view->members) members_.emplace_back(member.node, member.since);
 }
@@ -42,15 +45,14 @@ bool Suspects::may_have_killed(ProcessContext& context, const MessageRow& row,
                                const Term& instance) {
   watch_view(context);
   const RowNotes notes = RowNotes::in(row.body);
-  const Instant death = std::max(last_death_, last_lost_instance_);
   return notes.marked_for != instance &&
-         notes.marked_at <= wall_ms(context) + (death - context.time().now);
+         notes.marked_at <= wall_ms(context) + (last_death_ - context.time().now);
 }
 
 std::optional<std::int64_t> Suspects::marks_of(ProcessContext& context, const MessageRow& row) {
   if (const auto marks = RowNotes::in(row.body).marks) return marks;
   watch_view(context);
-  if (row.due < wall_ms(context) + (last_death_ - context.time().now)) return 0;
+  if (row.due < wall_ms(context) + (suspects_until_ - context.time().now)) return 0;
   return std::nullopt;
 }
 

@@ -30,7 +30,7 @@ class Suspects {
       : peers_(peers), views_(views), clocks_(clocks) {}
 
   // An instance has died under a request. No view need show that, if its port program is back soon.
-  void instance_died(ProcessContext& context) { last_lost_instance_ = context.time().now; }
+  void instance_died(ProcessContext& context) { last_death_ = context.time().now; }
   // Tells whether the row's last marked attempt may have killed its node.
   bool may_have_killed(ProcessContext&, const MessageRow&, const Term& instance);
   // Returns nullopt unless the row is a suspect.
@@ -70,7 +70,7 @@ class Suspects {
   const MemberClocks& clocks_;
   ViewNumber view_ = ViewNumber::none;
   std::vector<std::pair<Term, ViewNumber>> members_;  // of that view, with their `since`
-  Instant last_death_{}, last_lost_instance_{};
+  Instant last_death_{}, suspects_until_{};
   std::map<Turn, Awaited> awaited_;    // by this member
   std::list<Place> queued_, running_;  // on this member
 };

@@ -4,6 +4,7 @@
 // in short spells, which keeps a seed cheap. They go either to the bank or to plain servers, since
 // without sync only the latter are acknowledged from memory.
 #include <algorithm>
+#include <span>
 
 #include "api/http/site.h"
 #include "check_converged.h"
@@ -88,14 +89,17 @@ std::optional<std::string> Scenario::find_pending_message() {
 void Scenario::end_all_on_bad_disks() {
   const std::vector<std::string> order = shuffled_names();
   const std::vector<std::string> ids = random_.percent(50) ? kPlainServers : bank_accounts();
+  const NodeSet voting = read_nodes(cluster_.rpc(names_.front(), "status", {}).at("voters"));
   call_for(random_.between(milliseconds(100), milliseconds(600)), ids);
   const Instant broken = cluster_.network().time().now;
   const std::size_t bad = random_.percent(60) ? order.size() - 1 : random_.below(order.size() + 1);
   for (std::size_t i = 0; i < bad; ++i) break_disk(order[i]);
   burst_of_increments();
   call_for(random_.between(milliseconds(50), seconds(2)), ids);
-  // Without any working disk, even a graceful stop loses what is only in memory.
-  if (random_.percent(35) && (options_.sync || bad < order.size())) {
+  // If no voter's disk works, even a graceful stop loses what is only in memory.
+  const bool has_disk = std::ranges::any_of(
+      std::span(order).subspan(bad), [&](const auto& name) { return voting.contains(atom(name)); });
+  if (random_.percent(35) && (options_.sync || has_disk)) {
     stop_gracefully(names_, false);
   } else {
     switch_power_off();

@@ -43,6 +43,8 @@ add_test(NAME ringsim_late_passivation COMMAND ringsim --class deploys --seed 74
 add_test(NAME ringsim_bank COMMAND ringsim --class bank --seed 4 --steps 16)
 add_test(NAME ringsim_bank_slice COMMAND ringsim --class bank --seed 1 --seeds 6 --fresh)
 add_test(NAME ringsim_durable COMMAND ringsim --class durable --seed 1 --seeds 30 --fresh)
+# A server without a state kept the messages of a record that came from a late member.
+add_test(NAME ringsim_late_record COMMAND ringsim --class durable --seed 810225)
 add_test(NAME ringsim_bank_without_receipts COMMAND ringsim --class bank-without-receipts --seed 4)
 set_tests_properties(ringsim_bank_without_receipts PROPERTIES
   PASS_REGULAR_EXPRESSION "FAILED at .* to [cs][0-9]+: expected")

@@ -109,8 +109,10 @@ void EmbeddedStore::for_instance(ProcessContext& context, const Child& child, Ro
         if (const auto why = child_holders_.store_refusal(child, role)) return answer(in, *why);
         if (!is_current && role == Role::holder && runs_here(child)) {
           Holding& own = holding(child, role);
-          if (!std::exchange(own.is_current, true) && consistency() == Consistency::fenced)
+          if (!std::exchange(own.is_current, true) && consistency() == Consistency::fenced) {
             presume_bases(child, own);
+            drop_presumed_record(child, own);
+          }
         }
         run(in, answer);
       });
@@ -571,6 +573,14 @@ void EmbeddedStore::presume_bases(const Child& child, Holding& own) {
       own.bases[part] = {basis_of_new(record->versions, holder(child).basis(part), consistency()),
                          true};
   }
+}
+
+// A server that has found no record must not go on from one that arrives late. It would replace the
+// state, and keep the messages that were sent with it.
+void EmbeddedStore::drop_presumed_record(const Child& child, Holding& own) const {
+  const auto record = own.bases.find(Part());
+  if (record != own.bases.end() && record->second.is_presumed && tables_.is_unlisted(child))
+    own.bases.erase(record);
 }
 
 void EmbeddedStore::begin(const ChildKey& key, Role role, bool shadow) {

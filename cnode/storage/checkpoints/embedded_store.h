@@ -135,6 +135,7 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
   Result<store::Sequence> erase(ProcessContext&, const store::Records&, Epoch below);
 
   void presume_bases(const Child&, Holding&);
+  void drop_presumed_record(const Child&, Holding&) const;
   Term lineage_of(const Child&) const;
   void inherit();
   void inherit(const Child&);

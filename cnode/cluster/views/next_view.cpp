@@ -62,7 +62,7 @@ bool are_all_disks_behind(const Promises& promises, const NodeSet& behind) {
 
 // A doubtful member vouches for as little as one that has lost its disk.
 std::optional<Error> check_quorum(Promises promises, const NodeSet& doubtful, const Voters& voters,
-                                  const NodeSet& behind, std::vector<std::string>& warnings) {
+                                  const ViewRules& rules, std::vector<std::string>& warnings) {
   for (const Term& node : doubtful) promises.at(node) = {};
   const NodeSet members = members_of(promises);
   if (!voters.has_quorum(members) && mutated(Mutation::no_quorum)) return std::nullopt;
@@ -78,9 +78,10 @@ std::optional<Error> check_quorum(Promises promises, const NodeSet& doubtful, co
   const NodeSet intact = members_where(
       promises, [&](const Promise& promise) { return promise.voters.ring == voters.ring; });
   if (!absent.empty() && (!voters.has_quorum(wiped) || !voters.has_quorum(intact) ||
-                          are_all_disks_behind(promises, behind)))
+                          are_all_disks_behind(promises, rules.behind)))
     return Error{"the latest checkpoints may be only on " + listing(absent) + "; start them" +
                  kStartOrRemove};
+  if (rules.is_founding) return std::nullopt;
   warnings.push_back("a quorum of the voters has restarted (" + listing(wiped) +
                      "): children go on from the newest checkpoints that the members have");
   return std::nullopt;
@@ -114,7 +115,7 @@ Result<Voters> continued_voters(Voters voters, const Promises& promises, const V
                                 std::vector<std::string>& warnings) {
   const NodeSet doubtful = follow_renames(voters, promises);
   force_out(voters, promises, warnings);
-  if (auto error = check_quorum(promises, doubtful, voters, rules.behind, warnings)) return *error;
+  if (auto error = check_quorum(promises, doubtful, voters, rules, warnings)) return *error;
   const NodeSet foreign = members_where(promises, [&](const Promise& promise) {
     return promise.voters.exist() && promise.voters.ring != voters.ring;
   });

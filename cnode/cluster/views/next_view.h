@@ -22,6 +22,7 @@ struct ViewRules {
   NodeSet beams;    // see Intentions
   // When these members last ended, their disks lacked writes that were acknowledged from memory.
   NodeSet behind;
+  bool is_founding = false;  // The leader has founded the ring, and has not been active yet.
 };
 
 struct NextView {

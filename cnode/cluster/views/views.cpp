@@ -458,10 +458,10 @@ void Views::conclude() {
   Promises& promises = proposal_->promises;
   promises.insert_or_assign(self_, own_promise(ViewNumber::none));
   const NodeSet beams = around_.electorate.beams_among(proposal_->members);
-  auto next =
-      next_view(proposal_->number, promises,
-                {quorum_, around_.nodes, around_.new_ring, view_ ? view_->number : ViewNumber::none,
-                 synced_, around_.removed, beams, around_.disks.behind});
+  auto next = next_view(proposal_->number, promises,
+                        {quorum_, around_.nodes, around_.new_ring,
+                         view_ ? view_->number : ViewNumber::none, synced_, around_.removed, beams,
+                         around_.disks.behind, has_founded_ && complete_ == ViewNumber::none});
   if (stored_.reserved >= proposal_->number || may_skip_disk(self_))
     proposal_->reserved.insert(self_);
   proposal_->awaits_disks = next && !are_enough_disks(proposal_->reserved, next->view);
@@ -475,6 +475,9 @@ void Views::conclude() {
     return refused(next.error());
   }
   intentions_ = intentions_of(promises, beams);
+  has_founded_ = has_founded_ || std::ranges::none_of(promises, [](const auto& each) {
+                   return each.second.voters.exist();
+                 });
   proposal_.reset();
   for (std::string& warning : next->warnings)
     effects_.emplace_back(views::Warn{std::move(warning)});

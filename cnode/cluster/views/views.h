@@ -249,6 +249,7 @@ class Views {
   int ticks_installing_ = 0, ticks_of_last_install_ = 0;  // from a promise until all have confirmed
   bool gone_ = false;
   bool is_admitted_ = false;
+  bool has_founded_ = false;
   bool is_promise_void_ = false;
   bool outdated_ = true;  // something has changed since this member's last promise
   Term asked_;            // the leader that was asked for a view since then

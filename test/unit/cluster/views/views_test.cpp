@@ -276,6 +276,15 @@ TEST_F(AgreedViews, AQuorumThatHasRestartedGoesOnWithAWarning) {
   EXPECT_TRUE(warned('a', "a quorum of the voters has restarted ([a,b])"));
 }
 
+TEST_F(AgreedViews, ASecondViewOfAFoundingIsNoRestart) {
+  at('a').catches_up = false;
+  found("a");
+  core('a').renew();
+  observe('a');
+  EXPECT_GE(at('a').installed.size(), 2U);
+  EXPECT_EQ(at('a').warnings, std::vector<std::string>());
+}
+
 TEST_F(AgreedViews, TwoRingsMergeIntoTheLargerOneWithAWarning) {
   found("a");
   found("bc");

@@ -106,8 +106,8 @@ install(FILES ${CMAKE_CURRENT_BINARY_DIR}/supervisorringConfig.cmake ${CMAKE_CUR
 add_subdirectory(program/cli)
 add_subdirectory(examples)
 
-# A node spends its time in the kernel, in SQLite and on terms. The other modules compile a third
-# faster with -O1, and the benchmarks show no difference.
+# A node spends most time in the kernel, in SQLite and on terms. The other modules compile a third
+# faster with -O1.
 foreach(name cluster storage placement worker supervision api databases program cli main)
   target_compile_options(sr_${name} PRIVATE $<$<CONFIG:Release>:-O1>)
 endforeach()

@@ -9,7 +9,7 @@ defmodule DocumentsTest do
 
   @notebook notebook
   @root Path.expand("../../..", __DIR__)
-  @pages for pattern <- ~w(README.md SECURITY.md CONTRIBUTING.md guides/*.md),
+  @pages for pattern <- ~w(README.md SECURITY.md CONTRIBUTING.md guides/*.md cnode/examples/*.md),
              file <- Path.wildcard(Path.join(@root, pattern)),
              do: Path.relative_to(file, @root)
   # The examples of the others use the Counter of worker.h.

@@ -3,6 +3,9 @@
 %%   saves      saving calls a second with states of 100 bytes, beside Mnesia's sync_transaction
 %%   synced     the same with `sync', beside ra if RA_EBINS is set
 %%   megabyte   the same with states of 1 MB, beside Mnesia
+%%   rewritten  the same with states of 1 MB that each call changes wholly
+%%   transfers  calls that each send a saved message, with and without `sync'
+%%   idle       the memory of 4,000 active servers after three idle seconds, and their next calls
 %%   moves      activations, a join and a graceful stop with BENCH_ACTIVE active servers (10000)
 %%   bystander  the longest save while a member hangs that has neither the server nor the caller
 %%   fill       memory, and the time to fill a fourth member, with each number of stored states in
@@ -10,7 +13,7 @@
 %%
 %% Each figure is the median of BENCH_ROUNDS rounds (5), in which the contenders take turns. A rate
 %% is measured for BENCH_MS milliseconds (2000). If EARLIER names a built checkout, that release
-%% takes part in all rows but `fill'. All rows but `synced' have `sync: false'.
+%% takes part in all rows but `fill'. The rows have `sync: false' unless they say otherwise.
 -module(bench_quorum).
 
 -export([rows/0, compare/4, rate/3, transpose/1]).
@@ -26,6 +29,7 @@ rows() ->
     [{"saves", fun(Dir) -> saves(Dir, [{sync, false}], ids(1000, ?SMALL), [16, 256], mnesia) end},
      {"synced", fun(Dir) -> saves(Dir, [{sync, true}], ids(1000, ?SMALL), [16, 256], ra) end},
      {"megabyte", fun(Dir) -> saves(Dir, [{sync, false}], ids(48, 1000000), [1, 16], mnesia) end},
+     {"rewritten", fun rewritten/1}, {"transfers", fun transfers/1}, {"idle", fun idle/1},
      {"moves", fun moves/1}, {"bystander", fun bystander/1}, {"fill", fun fill/1}].
 
 saves(Dir, Settings, [{_, Bytes} | _] = Ids, Callers, Rival) ->
@@ -34,9 +38,60 @@ saves(Dir, Settings, [{_, Bytes} | _] = Ids, Callers, Rival) ->
         ++ bench_store:rivals(Rival, Dir, length(Ids), Bytes),
     _ = [on(First, each, [Servers, update]) || {_, {[First | _], Servers}} <- Clusters],
     compare(io_lib:format("saving calls a second, ~b bytes, settings ~w", [Bytes, Settings]),
-            [io_lib:format("~b callers", [Count]) || Count <- Callers], Clusters,
-            fun({[First | _], Servers}) -> [rate(First, Servers, Count) || Count <- Callers] end),
+            lists:append([[io_lib:format("~b callers", [Count]) | bench_cost:labels()]
+                          || Count <- Callers]),
+            Clusters,
+            fun({Members, Servers}) ->
+                lists:append([rate_and_cost(Members, Servers, Count, update) || Count <- Callers])
+            end),
     [stop(Members) || {_, {Members, _}} <- Clusters].
+
+rewritten(Dir) ->
+    Ids = ids(48, 1000000),
+    Rings = [{Name, ring(Dir, Release, [])} || {Name, Release} <- releases()],
+    _ = [on(Member, prepare_rewrites, [1000000]) || {_, Members} <- Rings, Member <- Members],
+    _ = [on(First, each, [Ids, update]) || {_, [First | _]} <- Rings],
+    compare("saving calls a second, 1000000 bytes that change wholly",
+            ["16 callers" | bench_cost:labels()], Rings,
+            fun(Members) -> rate_and_cost(Members, Ids, 16, rewrite) end),
+    [stop(Members) || {_, Members} <- Rings].
+
+transfers(Dir) -> [transfers(Dir, [{sync, Sync}]) || Sync <- [true, false]].
+
+transfers(Dir, Settings) ->
+    Count = 5 * hd(option("BENCH_MS", "2000")) div 2,
+    Ids = ids(500, ?SMALL),
+    Rings = [{Name, ring(Dir, Release, Settings)} || {Name, Release} <- releases()],
+    _ = [on(First, each, [Ids, update]) || {_, [First | _]} <- Rings],
+    compare(io_lib:format("transfers a second, settings ~w", [Settings]),
+            ["64 callers" | bench_cost:labels()], Rings,
+            fun([First | _] = Members) ->
+                bench_cost:per_operation(nodes_of(Members), fun() ->
+                    Rate = on(First, transfers, [Ids, Count]),
+                    timer:sleep(2000), % The last erasures count, and disturb no other contender.
+                    {Count, Rate}
+                end)
+            end),
+    [stop(Members) || {_, Members} <- Rings].
+
+idle(Dir) ->
+    compare("4000 active servers that are idle",
+            ["bytes each", "    in the BEAMs", "    in the programs",
+             "first saving calls a second, 64 callers"],
+            releases(), fun(Release) -> rest(ring(Dir, Release, []), ids(4000, ?SMALL)) end).
+
+%% The first servers load the code, and do not count. Nothing forces a garbage collection.
+rest([First | _] = Members, Ids) ->
+    Memory = fun(Servers) ->
+        _ = [on(First, each, [Servers, update]) || _ <- [1, 2, 3]],
+        timer:sleep(3000),
+        bench_cost:memory(nodes_of(Members))
+    end,
+    Before = Memory(ids(200, ?SMALL + 1)),
+    Bytes = [(New - Old) / length(Ids) || {Old, New} <- lists:zip(Before, Memory(Ids))],
+    Ms = ms(fun() -> on(First, each, [Ids, update]) end),
+    stop(Members),
+    [lists:sum(Bytes) | Bytes] ++ [1000 * length(Ids) / Ms].
 
 %% A passivated server costs an activation later, so each move is also timed up to one more call.
 moves(Dir) ->
@@ -149,9 +204,11 @@ compare(Title, Labels, Contenders, Measure) ->
     Medians = [lists:map(fun bench:median/1, transpose(Own)) || Own <- transpose(Rounds)],
     io:format("~s; medians of ~b~n", [Title, Count]),
     print("", [Name || {Name, _} <- Contenders]),
-    [print(Label, [integer_to_list(round(First))
-                   | [io_lib:format("~b (~.2f)", [round(X), First / X]) || X <- Others]])
+    [print(Label, [integer_to_list(round(First)) | [cell(First, Other) || Other <- Others]])
      || {Label, [First | Others]} <- lists:zip(Labels, transpose(Medians))].
+
+cell(_First, Own) when Own == 0 -> "0";
+cell(First, Own) -> io_lib:format("~b (~.2f)", [round(Own), First / Own]).
 
 print(Label, Cells) -> io:format("    ~-40s~s~n", [Label, bench:each("~16s", Cells)]).
 
@@ -160,10 +217,17 @@ transpose([[] | _]) -> [];
 transpose(Rows) -> [[hd(Row) || Row <- Rows] | transpose([tl(Row) || Row <- Rows])].
 
 -spec rate(member(), Servers :: list(), Callers :: pos_integer()) -> float().
-rate(Member, Servers, Callers) ->
-    Load = on(Member, start_load, [Servers, Callers]),
+rate(Member, Servers, Callers) -> element(2, load(Member, Servers, Callers, update)).
+
+rate_and_cost([First | _] = Members, Servers, Callers, Request) ->
+    Run = fun() -> load(First, Servers, Callers, Request) end,
+    bench_cost:per_operation(nodes_of(Members), Run).
+
+load(Member, Servers, Callers, Request) ->
+    Load = on(Member, start_load, [Servers, Callers, Request]),
     timer:sleep(hd(option("BENCH_MS", "2000"))),
-    maps:get(rate, on(Member, stop_load, [Load])).
+    #{calls := Calls, rate := Rate} = on(Member, stop_load, [Load]),
+    {Calls, Rate}.
 
 ms(Fun) -> element(1, timer:tc(Fun)) / 1000.
 
@@ -206,6 +270,8 @@ start({_, Node} = Member, Dir, #{app := App, program := Program}, Settings) ->
            {data_dir, filename:join(Dir, Node)}, {sync, proplists:get_bool(sync, Settings)}
            | proplists:delete(sync, Settings)],
     on(Member, start, [App, All]).
+
+nodes_of(Members) -> [Node || {_, Node} <- Members].
 
 active(Members) -> lists:sum([on(Member, active, []) || Member <- Members]).
 

@@ -3,18 +3,20 @@
 -behaviour(supervisorring_server).
 
 -export([start/2, owners/0, owned_by/2, active/0, passivate/0, each/2, backup_entry/1]).
--export([start_load/2, stop_load/1, os_pids/0, reset_peak/0, peak/0]).
--export([init/1, handle_call/3]).
+-export([start_load/2, start_load/3, stop_load/1, prepare_rewrites/1, transfers/2]).
+-export([os_pids/0, reset_peak/0, peak/0]).
+-export([init/1, handle_call/3, handle_cast/2]).
 
 -type id() :: {Number :: pos_integer(), StateBytes :: pos_integer()}.
 %% The servers that save in Mnesia or ra are called by pid.
 -type server() :: id() | pid().
--type request() :: update | has_been_updated.
+-type request() :: update | rewrite | has_been_updated | updates | {pay, id()}.
 -type state() :: {Updates :: non_neg_integer(), binary()}.
 -type load() :: {BeganUs :: integer(), Callers :: [pid()]}.
 
 -define(SUP, 'Elixir.BenchQuorum').
 -define(CALLERS, 64).
+-define(CONTENTS, 7).
 -define(TIMEOUT_MS, 600000).
 
 -spec start(AppFile :: string(), [{atom(), term()}]) -> true.
@@ -43,11 +45,35 @@ passivate() ->
 
 %% Calls each server once.
 -spec each([server()], request()) -> ok.
-each(Servers, Request) ->
-    Shares = maps:groups_from_list(fun({N, _}) -> N rem ?CALLERS end, lists:enumerate(Servers)),
-    Calls = [erpc:send_request(node(), fun() -> [call(Each, Request) || {_, Each} <- Share] end)
+each(Servers, Request) -> call_all([{Server, Request} || Server <- Servers]).
+
+call_all(Requests) ->
+    Shares = maps:groups_from_list(fun({N, _}) -> N rem ?CALLERS end, lists:enumerate(Requests)),
+    Calls = [erpc:send_request(node(), fun() -> [call(To, What) || {_, {To, What}} <- Share] end)
              || Share <- maps:values(Shares)],
     lists:foreach(fun erpc:receive_response/1, Calls).
+
+%% Returns the rate. A transfer is complete when its payee has saved the credit. Only one server is
+%% polled at a time, so that the polling does not compete with the deliveries.
+-spec transfers([id()], Count :: pos_integer()) -> float().
+transfers(Ids, Count) ->
+    Any = fun() -> lists:nth(rand:uniform(length(Ids)), Ids) end,
+    Payments = [{Any(), {pay, Any()}} || _ <- lists:seq(1, Count)],
+    Updates = fun(Id) -> supervisorring:call(?SUP, Id, updates, ?TIMEOUT_MS) end,
+    Expected = lists:foldl(fun(Id, Sums) -> Sums#{Id := map_get(Id, Sums) + 1} end,
+                           maps:from_list([{Id, Updates(Id)} || Id <- Ids]),
+                           [Id || {From, {pay, To}} <- Payments, Id <- [From, To]]),
+    Began = now_us(),
+    call_all(Payments),
+    maps:foreach(fun(Id, Sum) -> bench:await(fun() -> Updates(Id) =:= Sum end, 5, ?TIMEOUT_MS) end,
+                 Expected),
+    1.0e6 * Count / (now_us() - Began).
+
+%% The states take turns among unrelated contents, since making one would cost more than saving it.
+-spec prepare_rewrites(StateBytes :: pos_integer()) -> ok.
+prepare_rewrites(Bytes) ->
+    Contents = [crypto:strong_rand_bytes(Bytes - 8) || _ <- lists:seq(1, ?CONTENTS)],
+    persistent_term:put({?MODULE, contents}, list_to_tuple(Contents)).
 
 -spec backup_entry(id()) -> {state, {atom(), id()}, Record :: tuple()}.
 backup_entry({_Number, Bytes} = Id) ->
@@ -57,25 +83,28 @@ call(Pid, Request) when is_pid(Pid) -> ok = gen_server:call(Pid, Request, ?TIMEO
 call(Id, Request) -> true = supervisorring:call(?SUP, Id, Request, ?TIMEOUT_MS).
 
 -spec start_load([server()], Callers :: pos_integer()) -> load().
-start_load(Servers, Callers) ->
+start_load(Servers, Callers) -> start_load(Servers, Callers, update).
+
+-spec start_load([server()], Callers :: pos_integer(), update | rewrite) -> load().
+start_load(Servers, Callers, Request) ->
     persistent_term:put(?MODULE, list_to_tuple(Servers)),
     Began = now_us(),
-    {Began, [spawn(fun() -> update(0, 0) end) || _ <- lists:seq(1, Callers)]}.
+    {Began, [spawn(fun() -> update(Request, 0, 0) end) || _ <- lists:seq(1, Callers)]}.
 
-update(Count, Longest) ->
+update(Request, Count, Longest) ->
     Servers = persistent_term:get(?MODULE),
-    {Us, _} = timer:tc(fun call/2, [element(rand:uniform(tuple_size(Servers)), Servers), update]),
+    {Us, _} = timer:tc(fun call/2, [element(rand:uniform(tuple_size(Servers)), Servers), Request]),
     receive {'$gen_call', From, stop} -> gen_server:reply(From, {Count + 1, max(Us, Longest)})
-    after 0 -> update(Count + 1, max(Us, Longest))
+    after 0 -> update(Request, Count + 1, max(Us, Longest))
     end.
 
 %% Fails if a call has failed.
--spec stop_load(load()) -> #{rate := float(), longest_ms := float()}.
+-spec stop_load(load()) -> #{calls := pos_integer(), rate := float(), longest_ms := float()}.
 stop_load({Began, Callers}) ->
     Await = fun(Sent) -> {reply, Reply} = gen_server:receive_response(Sent, infinity), Reply end,
     {Counts, Longest} =
         lists:unzip(lists:map(Await, [gen_server:send_request(Pid, stop) || Pid <- Callers])),
-    #{rate => 1.0e6 * lists:sum(Counts) / (now_us() - Began),
+    #{calls => lists:sum(Counts), rate => 1.0e6 * lists:sum(Counts) / (now_us() - Began),
       longest_ms => lists:max(Longest) / 1000}.
 
 now_us() -> erlang:monotonic_time(microsecond).
@@ -100,6 +129,16 @@ peak_kib(OsPid) ->
 -spec init(id()) -> {ok, state()}.
 init({_Number, Bytes}) -> {ok, {0, rand:bytes(Bytes - 8)}}.
 
--spec handle_call(request(), gen_server:from(), state()) -> {reply, boolean(), state()}.
+-spec handle_call(request(), gen_server:from(), state()) -> {reply, boolean() | integer(), state()}.
 handle_call(has_been_updated, _From, {Count, _} = State) -> {reply, Count > 0, State};
-handle_call(update, _From, {Count, Bytes}) -> {reply, true, {Count + 1, Bytes}}.
+handle_call(updates, _From, {Count, _} = State) -> {reply, Count, State};
+handle_call(update, _From, {Count, Bytes}) -> {reply, true, {Count + 1, Bytes}};
+handle_call(rewrite, _From, {Count, _}) ->
+    Contents = persistent_term:get({?MODULE, contents}),
+    {reply, true, {Count + 1, element(1 + Count rem ?CONTENTS, Contents)}};
+handle_call({pay, To}, From, State) ->
+    ok = supervisorring_server:tell(?SUP, To, credit),
+    handle_call(update, From, State).
+
+-spec handle_cast(credit, state()) -> {noreply, state()}.
+handle_cast(credit, {Count, Bytes}) -> {noreply, {Count + 1, Bytes}}.

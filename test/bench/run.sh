@@ -17,7 +17,7 @@ beam_rows="$beam_rows actor_reads actor_saves"
 beam_rows="$beam_rows pooler database growth"
 beam_rows="$beam_rows shared checkpoints postgres capacity crashloop blocked typed stream large"
 beam_rows="$beam_rows servers handlers passive saves synced megabyte moves bystander fill"
-beam_rows="$beam_rows timers pending isolation"
+beam_rows="$beam_rows rewritten transfers idle timers pending isolation"
 wanted() { [ -z "$rows" ] || case " $rows " in *" $1 "*) ;; *) return 1 ;; esac; }
 cd "$(dirname "$0")"
 dir=$(mktemp -d)

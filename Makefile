@@ -140,9 +140,9 @@ test-releases: erl
 test-dependency: erl static
 	@BUILD=$(abspath $(BUILD)) test/dependency/run.sh
 
-# Follows both tutorials step by step, in empty folders.
+# Follows the tutorials step by step, in empty folders.
 test-tutorials: erl
-	@test/dependency/run.sh elixir_tutorial cpp_tutorial
+	@test/dependency/run.sh elixir_tutorial erlang_tutorial cpp_tutorial
 
 # The packages in a fresh Debian: as root, or it is skipped.
 test-packages: release

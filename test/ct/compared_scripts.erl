@@ -1,6 +1,6 @@
 %% Makes the seeded scripts of server_oracle_SUITE. A `portable' one also runs in C++.
 %%
-%% They avoid two differences that guides/servers.md lists: a callback that fails answers no
+%% They avoid two differences from guides/reference-servers.md: a callback that fails answers no
 %% deferred call first, and in C++ it sends itself nothing.
 -module(compared_scripts).
 

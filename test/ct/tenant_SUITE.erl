@@ -1,4 +1,4 @@
-%% guides/tenant-databases.md with real nodes: databases move between C nodes while a BEAM queries
+%% tenant-databases.md with real nodes: databases move between C nodes while a BEAM queries
 %% them (cnode/examples/tenant_db.cpp).
 -module(tenant_SUITE).
 -include_lib("stdlib/include/assert.hrl").

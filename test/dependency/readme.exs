@@ -3,8 +3,11 @@
 Code.require_file("terminal.exs", __DIR__)
 import ExUnit.Assertions
 
-# The first block is `make demo` and `make test`, of which this script is a part.
+# Only `make demo` and `make test` are left out.
 [
+  ["cpp", cpp],
+  ["sh", c_node],
+  ["elixir parse", first_call],
   ["sh", "make demo" <> _],
   ["elixir mix", dependency],
   ["elixir config", config],
@@ -12,26 +15,31 @@ import ExUnit.Assertions
   ["elixir", tree],
   ["sh", iex],
   ["elixir", call],
-  ["cpp", cpp],
-  ["sh", c_node],
-  ["elixir", classic],
+  ["sh", install],
   ["sh", release],
   ["sh", job]
 ] = Terminal.blocks("README.md")
 
-Terminal.run("mix new my_app --sup")
-File.cd!("my_app")
-Terminal.edit("mix.exs", ~r/# \{:dep_from_hexpm.*/, dependency)
-File.mkdir_p!("config")
-File.write!("config/runtime.exs", config)
+[["elixir", classic] | _] = Terminal.blocks("guides/migrating.md")
+
+# elixir_tutorial.exs continues here, in the project that it has made.
+if not File.exists?("mix.exs") do
+  Terminal.run("mix new my_app --sup")
+  File.cd!("my_app")
+  Terminal.edit("mix.exs", ~r/# \{:dep_from_hexpm.*/, dependency)
+  File.mkdir!("config")
+  File.write!("config/runtime.exs", config)
+end
+
 File.write!("lib/counter.ex", server)
-Terminal.edit("lib/my_app/application.ex", ~r/children = \[.*opts\)/s, tree)
+Terminal.edit("lib/my_app/application.ex", ~r/children = \[.*start_link\(children.*?\)/s, tree)
 
 # A named node, and the C node beside it
 dev1 = Terminal.open(iex)
 assert Terminal.type(dev1, call) == List.last(Regex.run(~r/# => (.*)/, call))
 increment_all = "Enum.uniq(for id <- 1..30, do: Supervisorring.call(Counters, id, :increment))"
 assert Terminal.type(dev1, increment_all) == "[1]"
+Terminal.run(install)
 File.write!("counter.cpp", cpp)
 Terminal.await(Terminal.open(c_node), "listens on")
 
@@ -41,6 +49,7 @@ Enum.any?(Supervisorring.which_children(Counters), &(node(elem(&1, 1)) != node()
 """)
 
 assert Terminal.type(dev1, increment_all) == "[2]"
+assert Terminal.type(dev1, first_call) == "2"
 
 # Unnamed nodes
 unnamed = Terminal.open("iex -S mix")

@@ -71,6 +71,7 @@ mix_release() {
 
 readme() { follow readme; }
 elixir_tutorial() { follow elixir_tutorial; }
+erlang_tutorial() { follow erlang_tutorial; }
 cpp_tutorial() { follow cpp_tutorial; }
 
 # Follows a page by the script $1.exs. Its node names and `make install` stay within the namespaces.

@@ -17,8 +17,8 @@ defmodule DocumentsTest do
                         ~w(specs term testing described actor),
                do: "cnode/include/supervisorring/#{name}.h"
 
-  @beam ["elixir", "elixir config", "elixir mix", "elixir parse"] ++
-          ["erlang", "erlang module", "erlang config"]
+  @beam ["elixir", "elixir config", "elixir mix", "elixir parse", "elixir test"] ++
+          ["erlang", "erlang module", "erlang config", "erlang parse"]
   @cpp ["cpp", "cpp node", "cpp worker"]
   @languages @beam ++ @cpp ++ ["sh", "cmake", "text"]
 
@@ -158,6 +158,10 @@ defmodule DocumentsTest do
     %{peer: peer, node: node} = Member.start(name, dir, options)
     Member.call(node, File, :cd!, [Path.join(dir, name)])
     {:module, _} = Member.call(node, :code, :load_binary, [Notebook, ~c"notebook", @notebook])
+
+    if page == "guides/phoenix.md",
+      do: Member.call(node, Code, :require_file, ["pubsub.exs", __DIR__])
+
     own = &String.replace(&1, "dev1@127.0.0.1", "#{node}")
     blocks = for block <- blocks, do: %{block | code: own.(block.code)}
     failures = :erpc.call(node, Notebook, :run, [blocks], 60_000)

@@ -75,6 +75,14 @@ defmodule Notebook do
     {value, %{state | elixir: {binding, env}}}
   end
 
+  defp evaluate("elixir test", part, state) do
+    ExUnit.start(autorun: false)
+    {_module, state} = evaluate("elixir", part, state)
+    %{failures: 0, total: total} = ExUnit.run()
+    if total == 0, do: raise("the block has no test")
+    {nil, state}
+  end
+
   defp evaluate("elixir config", part, state) do
     # `import` on the line before the first one
     code = String.duplicate("\n", part.line - 2) <> "import Config\n" <> part.code
@@ -95,6 +103,8 @@ defmodule Notebook do
 
     {value, %{state | erlang: bindings}}
   end
+
+  defp evaluate("erlang parse", part, state), do: {forms(part), state}
 
   defp evaluate("erlang config", part, state) do
     for form <- forms(part), do: {:ok, _term} = :erl_parse.parse_term(form)

@@ -1,5 +1,5 @@
 // One customer's SQLite database as a child of the cluster. It lives in the memory of the node that
-// owns the child, and moves with it. guides/tenant-databases.md starts some.
+// owns the child, and moves with it. tenant-databases.md starts some.
 //
 //     Supervisorring.call(Tenants, "acme", {:query, "select * from users where id = ?", [1]})
 //     #=> {:ok, %{columns: ["id", "name"], rows: [[1, "Ada"]], num_rows: 1}}

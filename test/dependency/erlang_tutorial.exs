@@ -13,7 +13,11 @@ for code <- files, do: File.write!(Enum.at(String.split(code), 1), code)
 assert Terminal.run(eunit) =~ "4 tests, 0 failures"
 
 commands = String.split(nodes, "\n", trim: true)
-start = fn n -> tap(Terminal.open(Enum.at(commands, n - 1)), &Terminal.await(&1, "Booted my_app")) end
+
+start = fn n ->
+  tap(Terminal.open(Enum.at(commands, n - 1)), &Terminal.await(&1, "Booted my_app"))
+end
+
 stop = fn shell -> Port.command(shell, "q().\n") && Terminal.await(shell, :exit) end
 
 await_ready = fn n ->
@@ -22,7 +26,11 @@ await_ready = fn n ->
 end
 
 counts = fn shell ->
-  Port.command(shell, [count, ~s{io:format("<~s>~w</result>~n", [result, catch lists:usort(v(-1))]).\n}])
+  Port.command(shell, [
+    count,
+    ~s{io:format("<~s>~w</result>~n", [result, catch lists:usort(v(-1))]).\n}
+  ])
+
   pattern = ~r{<result>(.*)</result>}
   List.last(Regex.run(pattern, Terminal.await(shell, pattern)))
 end

@@ -1,7 +1,7 @@
 // Timers and messages that are saved with the state of a server on demand.
 //
 // They take effect if the handler returns and its state is saved, and then change their target
-// exactly once. guides/timers.md has an example, the guarantees and the limits.
+// exactly once. guides/reference-cpp.md has an example, and reference-servers.md the rules.
 //
 // In setup() and activate(), a timer of the same name and period keeps its time, and nothing takes
 // effect before the server has a saved state.

@@ -1,4 +1,5 @@
 // to_text(): terms as Erlang syntax on one line, as ~tp prints them where Latin-1 is printable.
+// Binaries are text in any script. Lists are not, since [1040,1050] is more likely numbers.
 #include <algorithm>
 #include <array>
 #include <cstdio>
@@ -49,7 +50,7 @@ bool is_printable_list(const Term& list) {
 bool is_printable_utf8(BytesView bytes) {
   for (std::size_t at = 0; at < bytes.size();) {
     const std::int32_t point = detail::next_code_point(bytes, at);
-    if (point < 0 || !is_printable(point)) return false;
+    if (point > 255 ? point == 0xFFFE || point == 0xFFFF : !is_printable(point)) return false;
   }
   return true;
 }
@@ -137,6 +138,11 @@ class Printer {
     out_ += "{...}";
   }
 
+  // Persian, the scripts of India and emoji need the two joiners.
+  bool joins_letters(std::uint32_t c) const {
+    return (c == 0x200C || c == 0x200D) && static_cast<unsigned char>(out_.back()) >= 0x80;
+  }
+
   void print_character(std::uint32_t c, char quote) {
     if (c == static_cast<std::uint32_t>(quote) || c == '\\') {
       out_ += '\\';
@@ -147,7 +153,7 @@ class Printer {
     } else if (c < 32 || (c > 127 && c < 160)) {
       out_ += '\\';
       for (int shift = 6; shift >= 0; shift -= 3) out_ += static_cast<char>('0' + (c >> shift & 7));
-    } else if (is_hidden(c)) {
+    } else if (is_hidden(c) && !joins_letters(c)) {
       std::array<char, 16> text{};
       std::snprintf(text.data(), text.size(), "\\x{%X}", c);
       out_ += text.data();

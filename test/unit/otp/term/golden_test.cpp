@@ -130,7 +130,8 @@ TEST(TermGolden, TextIsWhatOtpPrints) {
     const std::size_t space = line.find(' ');
     const Result<Term> term = decode_whole(from_hex(line.substr(0, space)));
     ASSERT_TRUE(term) << term.error();
-    EXPECT_EQ(to_text(*term), line.substr(space + 1));
+    // OTP prints this binary as text only with `+pc unicode`, and we always do.
+    EXPECT_EQ(to_text(*term), *term == binary("Ж") ? "<<\"Ж\"/utf8>>" : line.substr(space + 1));
     EXPECT_EQ(T(line.substr(space + 1)), *term) << line.substr(space + 1);
     ++rows;
   }

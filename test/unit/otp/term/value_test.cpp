@@ -137,6 +137,15 @@ TEST(TermText, WhatIsPrintedIsReadBackTheSame) {
   }
 }
 
+TEST(TermText, ABinaryIsTextInAnyScript) {
+  for (const std::string text : {"Łukasz", "Заказ-17", "東京", "5 €", "\u06CC\u200C\u062E"}) {
+    EXPECT_EQ(to_text(binary(text)), "<<\"" + text + "\"/utf8>>");
+    EXPECT_EQ(T(to_text(binary(text))), binary(text));
+  }
+  EXPECT_EQ(to_text(binary("a\u200Db\u2028")), R"(<<"a\x{200D}b\x{2028}"/utf8>>)");
+  EXPECT_EQ(to_text(T("[1040,1050]")), "[1040,1050]");
+}
+
 // Marks for text from right to left made a line of the log say something else.
 TEST(TermText, WhatIsNotSeenIsPrintedAsANumber) {
   const Term name = atom("a\u202Eb\u2066\uFEFF");

@@ -21,7 +21,7 @@
 -export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, 'handoff?'/0]).
 -export([which_children/1, count_children/1]).
 -export([call/3, call/4, cast/3, stream/3, stream/4, explain/2, plan/1]).
--export([stored_ids/1]).
+-export([stored/1, stored_ids/1]).
 -export([status/0, bootstrap/0, drain/0, drain/1, undrain/0, undrain/1, leave/0, leave/1]).
 -export([cordon/0, cordon/1, uncordon/0, uncordon/1]).
 -export([global_sup_ref/1, local_sup_ref/1, child_manager_ref/1]).
@@ -280,6 +280,16 @@ call(Sup, Id, Request) -> supervisorring:call(Sup, Id, Request).
 %% `idempotency_key:' count once within `keep_key:' milliseconds, by default ten minutes.
 -spec call(name(), id(), term(), timeout() | [supervisorring_on_demand:option()]) -> term().
 call(Sup, Id, Request, Options) -> supervisorring:call(Sup, Id, Request, Options).
+
+%% @doc Returns a lazy `Enumerable' of `{id, state}' for all saved states, in constant memory and in
+%% no particular order. It activates no server. If this node has the servers' module, its
+%% `upgrade/2' converts older versions, and otherwise they come as they were saved. The states are
+%% not from one instant.
+%%
+%% On a member, it also reads a supervisor that nobody runs. It exits if a state is damaged, or the
+%% store stays unavailable.
+-spec stored(name()) -> Enumerable :: term().
+stored(Sup) -> supervisorring_stored:stream(Sup).
 
 %% @doc Returns the ids of the children that have a saved state, as a lazy `Enumerable'. If children
 %% are deleted meanwhile, another one may come twice.

@@ -13,13 +13,13 @@
 -export([start_child/2, start_children/2, terminate_child/2, delete_child/2, restart_child/2]).
 -export([ensure_started/2, remove_child/2, whereis/2, copy_list/1]).
 -export([restored/1, restored/2, checkpoint/1, checkpoint/2, epoch/0, is_handoff/0]).
--export([which_children/1, count_children/1, fold_stored/3]).
+-export([which_children/1, count_children/1, fold_stored/3, fold_states/3]).
 -export([status/0, explain/2, plan/1, bootstrap/0, leave/0, leave/1]).
 -export([drain/0, drain/1, undrain/0, undrain/1, cordon/0, cordon/1, uncordon/0, uncordon/1]).
 -export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
 %% Asked of members by clients and C++ nodes.
 -export([locate/2, place/2, definition/1, store/1, resolve_id/2, stored_page/2, may_repeat/2]).
--export([cluster/1, keep_child/3, forget_child/2]).
+-export([cluster/1, keep_child/3, forget_child/2, identify/2, states_page/2]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
               explained/0, plan/0, option/0]).
@@ -196,9 +196,23 @@ call(Sup, Id, Request, Options) ->
 -spec fold_stored(sup(), fun((id(), Acc) -> Acc), Acc) -> Acc.
 fold_stored(Sup, Fun, Acc) -> supervisorring_on_demand:fold_ids(Sup, Fun, Acc).
 
+%% @doc Folds over the saved states in constant memory and in no particular order, and activates no
+%% server. If this node has the servers' module, its `upgrade/2' converts older versions, and
+%% otherwise they come as they were saved. The states are not from one instant.
+%%
+%% On a member, it also reads a supervisor that nobody runs. It exits if a state is damaged, or the
+%% store stays unavailable.
+-spec fold_states(sup(), fun((id(), State :: term(), Acc) -> Acc), Acc) -> Acc.
+fold_states(Sup, Fun, Acc) -> supervisorring_stored:fold(Sup, Fun, Acc).
+
+%% @private
+-spec states_page(sup(), Cursor :: term()) ->
+          {ok, [{id(), binary() | {error, binary()}}], Next :: term()} | {error, term()}.
+states_page(Sup, Cursor) -> supervisorring_lookup:ask_store(states_page, [Sup, Cursor]).
+
 %% @private
 -spec stored_page(sup(), Cursor :: term()) -> {ok, [id()], Next :: term()} | {error, term()}.
-stored_page(Sup, Cursor) -> ask(stored_page, [Sup, Cursor]).
+stored_page(Sup, Cursor) -> supervisorring_lookup:ask_store(stored_page, [Sup, Cursor]).
 
 %% @doc Sends a cast to the child on any node, at most once. It is held while the child starts or is
 %% handed off.
@@ -524,3 +538,8 @@ forget_child(Sup, Id) -> supervisorring_member:request(forget_child, [Sup, Id]).
 %% @private For the commands of `ringnode' (cnode/api/rpc/resolve_id.h).
 -spec resolve_id(sup(), Text :: binary()) -> {ok, id()} | {error, binary()}.
 resolve_id(Sup, Text) -> ask(resolve_id, [Sup, Text]).
+
+%% @private The same.
+-spec identify(sup(), Text :: binary()) ->
+          {ok | unowned | unknown | unlisted | unavailable, id()} | {error, binary()}.
+identify(Sup, Text) -> supervisorring_lookup:ask_store(identify, [Sup, Text]).

@@ -2,7 +2,7 @@
 %% supervisor uses its own tables and port program, and any other node acts as a client.
 -module(supervisorring_lookup).
 
--export([find/2, find/3, whereis_name/1, ask/2, ask/3, change/2]).
+-export([find/2, find/3, whereis_name/1, ask/2, ask/3, ask_store/2, change/2]).
 
 -spec find(supervisorring:sup(), supervisorring:id()) -> node().
 find(Sup, Id) -> find(Sup, Id, infinity).
@@ -47,6 +47,19 @@ ask(Function, Args, Timeout) ->
     case is_answered_here(Function, Args) of
         true -> supervisorring_member:ask(Function, Args, Timeout);
         false -> supervisorring_client:ask(Function, Args, Timeout)
+    end.
+
+%% The same for stored data, which a member also has of a supervisor that nobody runs.
+-spec ask_store(Function :: atom(), Args :: [term()]) -> term().
+ask_store(Function, Args) ->
+    try
+        ask(Function, Args)
+    catch
+        exit:{noproc, _} = Reason ->
+            case supervisorring_member:is_here() of
+                true -> supervisorring_inputs:request(Function, Args);
+                false -> exit(Reason)
+            end
     end.
 
 %% An explanation describes the member that gives it.

@@ -81,7 +81,7 @@ stream_ids(Sup) ->
 
 page(_Sup, done) -> {halt, done};
 page(Sup, Cursor) ->
-    case supervisorring_lookup:ask(stored_page, [Sup, Cursor]) of
+    case supervisorring_lookup:ask_store(stored_page, [Sup, Cursor]) of
         {ok, Ids, Next} -> {Ids, Next};
         {error, Why} -> exit({Why, {supervisorring, fold_stored, [Sup]}})
     end.

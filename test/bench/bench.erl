@@ -49,7 +49,7 @@ main() ->
             {"neighbour", fun neighbour/1}]
         ++ bench_member:rows() ++ bench_added:rows() ++ bench_gossip:rows()
         ++ bench_join:rows() ++ bench_shared:rows() ++ bench_store:rows() ++ bench_actors:rows()
-        ++ bench_postgres:rows()
+        ++ bench_postgres:rows() ++ bench_stored:rows()
         ++ bench_bad_child:rows() ++ bench_workers:rows() ++ bench_servers:rows()
         ++ bench_quorum:rows() ++ bench_handlers:rows() ++ bench_timers:rows()
         ++ bench_isolation:rows(),

@@ -14,7 +14,7 @@ shift
 rows="$*"
 beam_rows="find calls tls startup takeover neighbour start crash adopt memory added gossip join"
 beam_rows="$beam_rows actor_reads actor_saves"
-beam_rows="$beam_rows pooler database growth"
+beam_rows="$beam_rows pooler database growth stored"
 beam_rows="$beam_rows shared checkpoints postgres capacity crashloop blocked typed stream large"
 beam_rows="$beam_rows servers handlers passive saves synced megabyte moves bystander fill"
 beam_rows="$beam_rows rewritten transfers idle timers pending isolation"

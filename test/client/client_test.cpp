@@ -67,6 +67,17 @@ TEST_F(ClientTest, CallsCastsListsAndRemoves) {
   EXPECT_EQ(server.call<int>("get").get(), 0);
 }
 
+TEST_F(ClientTest, ReadsTheStoredStates) {
+  static_assert(std::ranges::input_range<StoredStates<>>);
+  tally("stored").call<&Tally::add>(4).get();
+  std::vector<Term> found;
+  for (const auto& [id, state, version] : client.stored(supervisor))
+    if (id == binary("stored")) found.push_back(tuple(state.at("count"), integer(version)));
+  EXPECT_EQ(to_text(Term::list(found)), "[{4,2}]");
+  const auto mistyped = client.stored<Term, std::string>(supervisor);
+  EXPECT_THROW(*mistyped.begin(), RequestFailed);
+}
+
 TEST_F(ClientTest, AKeyCountsOnceAcrossClients) {
   const RequestOptions keyed{.timeout = 1min, .idempotency_key = binary("order-1")};
   EXPECT_EQ(tally("keyed").with(keyed).call<&Tally::add>(1).get(), 1);

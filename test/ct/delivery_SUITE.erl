@@ -72,7 +72,11 @@ a_loop_is_ended(Config) ->
         Count = run(Id, []),
         ?assertEqual({[], [], Count}, {list(Id), list(Other), run(Id, [])})
     end),
-    ?assertMatch({0, _}, messages(Config, ["erlang_lasting", "1", "--drop-all"])).
+    ring_cluster:in(proplists:get_value(member, Config),
+                    fun() -> run({erlang_lasting, typed}, [{schedule, a, 3600000, []}]) end),
+    Server = ["erlang_lasting", "{erlang_lasting, typed}"],
+    ?assertMatch({0, _}, messages(Config, Server ++ ["--drop-all"])),
+    ?assertEqual({0, <<>>}, messages(Config, Server)).
 
 a_stuck_server_is_purged(Config) ->
     each(Config, lasting, fun({Sup, _} = Busy) ->

@@ -99,6 +99,9 @@ without_a_good_copy_only_that_id_fails(Config) ->
     ?assertEqual(2, call(Again, 2, get)),
     ?assertMatch({_, _}, binary:match(element(2, command(Node, ["status"])), <<"DAMAGED">>)),
     ?assertMatch({9, _}, command(Node, ["backup", backup_file(Config)])),
+    {10, Exported} = command(Node, ["export", atom_to_list(?SUP)]),
+    [?assertMatch({_, _}, binary:match(Exported, Part))
+     || Part <- [<<"child 1 of pool is damaged">>, <<"{\"id\":2,">>]],
     restore(Again, [1], 7, ["--overwrite"], Config),
     eventually(Again, fun() -> catch supervisorring:call(?SUP, 1, get) end, 7, 20000),
     ?assertMatch(#{damaged := 0}, saved(Again)).

@@ -47,6 +47,8 @@ a_damaged_state_fails_its_id_until_it_is_mended(Config) ->
     ?assertEqual(77, call(One, sound, get)),
     {9, Text} = command(Node, ["backup", File ++ "2"]),
     assert_damaged(Text),
+    {10, Exported} = command(Node, ["export", "tallies"]),
+    assert_damaged(Exported),
     ok = in(One, fun() -> supervisorring:remove_child(tallies, deleted) end),
     ?assertEqual(0, call(One, deleted, get)),
     {0, _} = command(Node, ["restore", "--overwrite", File]),

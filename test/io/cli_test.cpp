@@ -127,7 +127,7 @@ TEST_F(Ringnode, ExplainAndPlanCheckWhatTheyAreAskedBeforeTheyConnect) {
     return run_program(arguments);
   };
   expect_refused(asked({"explain", "{MySup}", "c1"}), 1, "expected a name as MySup");
-  expect_refused(asked({"explain", "my_sup", "{c1"}), 1, "Id {c1");
+  expect_refused(asked({"explain", "my_sup", "page-17"}), 9, "cpp1@127.0.0.1");
   expect_refused(asked({"explain", "my_sup"}), 1, "Id is required");
   expect_refused(asked({"explain", "my_sup", "{c,1}"}), 9, "cpp1@127.0.0.1");
   expect_refused(asked({"plan"}), 1, "--without Node");

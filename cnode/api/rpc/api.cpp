@@ -4,7 +4,6 @@
 #include "api/rpc/drain.h"
 #include "api/rpc/exec.h"
 #include "api/rpc/explain.h"
-#include "api/rpc/resolve_id.h"
 #include "api/rpc/store_proxy.h"
 #include "cluster/member/peer_messages.h"
 #include "otp/supervisor/start_answer.h"
@@ -256,10 +255,6 @@ void define_supervisorring(Node& node, const State& state) {
   define("place", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     api_place(ctx, state, a[0], a[1], to_done(std::move(done)));
   });
-  define_stored("stored_page", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
-    if (!state->find(a[0])) return done(noproc(a[0], a[1]));
-    state->stores.store.list_ids(ctx, a[0], a[1], to_store_answer(std::move(done)));
-  });
   const auto define_change = [&](const char* name, Change change) {
     define(name, 2, make_change(name, std::move(change)));
   };
@@ -465,7 +460,6 @@ void define_api(Node& node, std::shared_ptr<SupervisionState> state) {
               state->availability, state->ring);
   define_explain(node, {state->ring, state->peers, state->supervisors, state->resolver,
                         state->draining, state->faults, state->stores, state->workers});
-  define_resolve_id(node, state->supervisors, state->stores.store, proxy_of(*state));
   define_exec(node, state->supervisors);
   define_drain(node, state->draining);
 }

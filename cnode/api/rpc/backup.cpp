@@ -3,6 +3,7 @@
 #include "api/rpc/backup_steps.h"
 #include "api/rpc/message_requests.h"
 #include "api/rpc/store_proxy.h"
+#include "api/rpc/unowned_data.h"
 #include "cluster/gossip/ring_message.h"
 #include "cluster/member/nano_ring.h"
 #include "otp/term/answer.h"
@@ -195,9 +196,12 @@ void define_backup(Node& node, BackupSteps& steps) {
     if (request.is_tagged("import", 3) && request[1].is_proper_list())
       return import_records(context, steps, request[1], request[2].is_atom("true"), done);
     if (request.is_tagged("read", 3)) return read_state(context, parts, request, done);
+    if (request.is_tagged("delete", 3))
+      return parts.unowned.remove(context, {request[1], request[2]},
+                                  answer_as_term(to_operator(done)));
     if (request.is_tagged("messages", 3))
-      return serve_message_request(context, parts.dispatcher, parts.stores.store, request[1],
-                                   request[2], done);
+      return serve_message_request(context, {parts.dispatcher, parts.stores.store, parts.unowned},
+                                   request[1], request[2], done);
     if (request.is_atom("restart_stale")) return parts.views.renew(context), done(atom("ok"));
     if (request.is_tagged("remove", 2)) return done(remove_by_force(context, parts, request[1]));
     done(RpcError{atom("error"), atom("badarg")});

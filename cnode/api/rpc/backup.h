@@ -6,6 +6,7 @@
 //   {restore, pause | resume}      ok once all members have stopped or resumed their deliveries
 //   {import, [Record], Overwrite}  {ok, Skipped} once the members have acknowledged the others
 //   {read, Supervisor, Id}         as Store::read(), for `ringnode show`
+//   {delete, Supervisor, Id}       ok, for a child of a supervisor that no member runs
 //   {messages, Supervisor, _}      see api/rpc/message_requests.h
 //   restart_stale                  ok. Instances whose state was imported start again from it
 //   {restore, view}                {ok, View}, which is to be asked before restart_stale
@@ -27,6 +28,7 @@ namespace supervisorring {
 
 class BackupSteps;
 class Dispatcher;
+class UnownedData;
 
 struct BackupParts {
   const RingView& ring;
@@ -35,6 +37,7 @@ struct BackupParts {
   Stores& stores;
   const Supervisors& supervisors;
   Dispatcher& dispatcher;
+  UnownedData& unowned;
 };
 void define_backup(Node&, BackupSteps&);
 

@@ -7,7 +7,9 @@
 #include "api/rpc/clear.h"
 #include "api/rpc/cluster_requests.h"
 #include "api/rpc/overview.h"
+#include "api/rpc/resolve_id.h"
 #include "api/rpc/status.h"
+#include "api/rpc/stored_pages.h"
 #include "cluster/member/nano_ring.h"
 #include "cluster/member/peer_messages.h"
 #include "placement/owners/disk_watch.h"
@@ -55,6 +57,8 @@ struct Composition::Impl {
   Supervision supervision;
   NanoRing nano_ring;
   Serverrings serverrings;
+  std::unique_ptr<StateScan> scan;
+  std::optional<UnownedData> unowned;
   std::optional<BackupSteps> backup_steps;
   std::unique_ptr<PortSupervision> port;  // beside a BEAM
   std::optional<DiskWatch> disk;
@@ -214,8 +218,13 @@ void Composition::Impl::guard_said(ProcessContext& context, const Result<bool>& 
 void Composition::Impl::define_functions() {
   SupervisionState& all = *supervision.state();
   define_api(node, supervision.state());
-  backup_steps.emplace(
-      BackupParts{all.ring, all.settings, all.views, all.stores, all.supervisors, all.dispatcher});
+  scan = make_state_scan(all.stores, all.views);
+  all.topics.push_back(&unowned.emplace(all.supervisors, all.views, all.stores, *scan));
+  const StoreProxy proxy{all.supervisors, all.views, all.stores};
+  define_stored_pages(node, all.stores.store, *scan, *unowned, proxy);
+  define_resolve_id(node, all.faults, *unowned, proxy);
+  backup_steps.emplace(BackupParts{all.ring, all.settings, all.views, all.stores, all.supervisors,
+                                   all.dispatcher, *unowned});
   all.topics.push_back(&*backup_steps);
   define_backup(node, *backup_steps);
   define_cluster_requests(node, all.views, nano_ring, all.merge.states());
@@ -276,9 +285,12 @@ void Composition::Impl::leave(ProcessContext& context, bool forget) {
 
 Term Composition::Impl::status(ProcessContext& context) const {
   const Membership* const membership = nano_ring.membership();
+  const Term of_member = status_term(context, *supervision.state());
+  std::vector<Term::Pair> fields(of_member.pairs().begin(), of_member.pairs().end());
+  if (const Term data = unowned->status(context.time().now); !data.is_nil())
+    fields.emplace_back(atom("unowned"), data);
   return with_program_status(
-      status_term(context, *supervision.state()), node,
-      *supervision.state()->resolver.ring_of_all(),
+      Term::map(std::move(fields)), node, *supervision.state()->resolver.ring_of_all(),
       {context.time().now, context.time().now - started, config.published, config.force, cannot_run,
        membership == nullptr ? std::vector<Term>() : membership->other_format(),
        config.port != nullptr, unwritten_maps(*supervision.state()),

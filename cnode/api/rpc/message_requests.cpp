@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/rpc/unowned_data.h"
 #include "otp/term/answer.h"
 #include "supervision/timers/dispatcher.h"
 
@@ -92,8 +93,10 @@ void list_servers_with(ProcessContext& context, Store& store, const Term& superv
 // Has the server's supervisor make the changes in their order, and answers the operator.
 class MessageEdits final : public Process {
  public:
-  MessageEdits(Dispatcher& dispatcher, Term server, std::deque<Term> changes, RpcDone done)
-      : dispatcher_(dispatcher),
+  MessageEdits(const MessageRequestParts& parts, Term server, std::deque<Term> changes,
+               RpcDone done)
+      : dispatcher_(parts.dispatcher),
+        unowned_(parts.unowned),
         server_(std::move(server)),
         changes_(std::move(changes)),
         done_(std::move(done)) {}
@@ -110,6 +113,12 @@ class MessageEdits final : public Process {
   void attempt(ProcessContext& context) {
     if (changes_.empty()) return finish(context, atom("ok"));
     const Term& change = changes_.front();
+    if (unowned_.is_unowned(server_[0]))
+      return unowned_.edit_messages(
+          context, {server_[0], server_[1]}, change,
+          [this, self = context.self()](ProcessContext& in, const Term& answer) {
+            in.run_in(self, [this, answer](ProcessContext& own) { answered(own, answer); });
+          });
     if (dispatcher_.has_members_of_0_4())
       return dispatcher_.access().activate_and_ask(
           context, server_, change, [this](ProcessContext& own, const ServerAnswer& answer) {
@@ -143,16 +152,16 @@ class MessageEdits final : public Process {
   }
 
   Dispatcher& dispatcher_;
+  UnownedData& unowned_;
   const Term server_;
   std::deque<Term> changes_;
   const RpcDone done_;
   Instant until_;
 };
 
-void edit_messages(ProcessContext& context, Dispatcher& dispatcher, const Term& server,
+void edit_messages(ProcessContext& context, const MessageRequestParts& parts, const Term& server,
                    std::deque<Term> changes, const RpcDone& done) {
-  if (!context.spawn(std::make_unique<MessageEdits>(dispatcher, server, std::move(changes), done),
-                     {}))
+  if (!context.spawn(std::make_unique<MessageEdits>(parts, server, std::move(changes), done), {}))
     done(message_error("the node has too many processes"));
 }
 
@@ -172,10 +181,10 @@ Term retry_of(const MessageRow& row, std::span<const MessageRow> suspended, Wall
 }
 
 // A table of release 0.4 takes only one guard.
-void retry_or_drop(ProcessContext& context, Dispatcher& dispatcher, const Term& server,
+void retry_or_drop(ProcessContext& context, const MessageRequestParts& parts, const Term& server,
                    const Term& request, const std::vector<MessageRow>& all, const RpcDone& done) {
   const bool retries = request[0].is_atom("retry") || request[0].is_atom("retry_dead");
-  const std::size_t at_once = dispatcher.has_members_of_0_4() ? 1 : kRowsOfOneEdit;
+  const std::size_t at_once = parts.dispatcher.has_members_of_0_4() ? 1 : kRowsOfOneEdit;
   std::vector<MessageRow> suspended;
   std::ranges::copy_if(all, std::back_inserter(suspended),
                        [](const MessageRow& row) { return row.due == kSuspended; });
@@ -201,37 +210,35 @@ void retry_or_drop(ProcessContext& context, Dispatcher& dispatcher, const Term& 
   if (!guards.empty()) add_change();
   if (changes.empty() && request.is_tuple(3))
     return done(message_error("the server has no number " + to_text(request[2], 100)));
-  edit_messages(context, dispatcher, server, std::move(changes), done);
+  edit_messages(context, parts, server, std::move(changes), done);
 }
 
 }  // namespace
 
-void serve_message_request(ProcessContext& context, Dispatcher& dispatcher, Store& store,
+void serve_message_request(ProcessContext& context, const MessageRequestParts& parts,
                            const Term& supervisor, const Term& request, const RpcDone& done) {
-  ServerAccess& access = dispatcher.access();
-  if (access.supervisor(supervisor) == nullptr)
+  ServerAccess& access = parts.dispatcher.access();
+  if (access.supervisor(supervisor) == nullptr && !parts.unowned.may_have_states(supervisor))
     return done(message_error("this member runs no supervisor " + to_text(supervisor, 100) +
                               " with servers on demand"));
   if (request.is_tagged("dead", 2))
-    return list_servers_with(context, store, supervisor, Backlog::dead, request[1], done);
+    return list_servers_with(context, parts.store, supervisor, Backlog::dead, request[1], done);
   if (request.is_tagged("overdue", 2))
-    return list_servers_with(context, store, supervisor, Backlog::overdue, request[1], done);
+    return list_servers_with(context, parts.store, supervisor, Backlog::overdue, request[1], done);
   if (!request.is_tagged("list", 2) && !request.is_tagged("retry", 3) &&
       !request.is_tagged("drop", 3) && !request.is_tagged("retry_dead", 2) &&
       !request.is_tagged("drop_dead", 2) && !request.is_tagged("drop_all", 2))
     return done(RpcError{atom("error"), atom("badarg")});
   const Term server = tuple(supervisor, request[1]);
-  if (request[0].is_atom("drop_all") && !dispatcher.has_members_of_0_4())
-    return edit_messages(context, dispatcher, server,
-                         {table_change(atom("always"), {atom("purge")})}, done);
-  const auto with_rows = [=, &dispatcher](ProcessContext& own,
-                                          Result<std::vector<MessageRow>> rows) {
+  if (request[0].is_atom("drop_all") && !parts.dispatcher.has_members_of_0_4())
+    return edit_messages(context, parts, server, {table_change(atom("always"), {atom("purge")})},
+                         done);
+  const auto with_rows = [=](ProcessContext& own, Result<std::vector<MessageRow>> rows) {
     if (!rows) return done(message_error(rows.error()));
     std::erase_if(*rows,
                   [](const auto& row) { return kind_of_queue(row.queue) == RowKind::receipt; });
     std::ranges::sort(*rows, {}, &MessageRow::number);
-    if (!request[0].is_atom("list"))
-      return retry_or_drop(own, dispatcher, server, request, *rows, done);
+    if (!request[0].is_atom("list")) return retry_or_drop(own, parts, server, request, *rows, done);
     std::vector<Term> entries;
     for (const MessageRow& row : *rows)
       entries.push_back(message_entry(server[1], row, wall_ms(own)));

@@ -17,8 +17,14 @@
 namespace supervisorring {
 
 class Dispatcher;
+class UnownedData;
 
-void serve_message_request(ProcessContext&, Dispatcher&, Store&, const Term& supervisor,
+struct MessageRequestParts {
+  Dispatcher& dispatcher;
+  Store& store;
+  UnownedData& unowned;
+};
+void serve_message_request(ProcessContext&, const MessageRequestParts&, const Term& supervisor,
                            const Term& request, const RpcDone&);
 
 }  // namespace supervisorring

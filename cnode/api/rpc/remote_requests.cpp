@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "api/rpc/retried_call.h"
+#include "api/rpc/stored_state.h"
 #include "otp/term/answer.h"
 
 namespace supervisorring {
@@ -255,6 +256,32 @@ class RemoteListing final : public AtHost {
   std::vector<Term> ids_;
 };
 
+class RemoteStatesPage final : public AtHost {
+ public:
+  using AtHost::AtHost;
+
+ private:
+  void attempt_at_host(ProcessContext& context) override {
+    ask(context, "states_page", {supervisor(), message()}, patience(context),
+        [this](ProcessContext& own, const CallResult& answer) {
+          const Term& page = answer.value;
+          if (page.is_tagged("ok", 3) && page[1].is_proper_list()) decode(own, page[1], page[2]);
+          else if (page.is_tagged("error", 2) && page[1].is_binary()) fail(own, page[1]);
+          else try_other_host(own);
+        });
+  }
+
+  void decode(ProcessContext& context, const Term& entries, const Term& next) {
+    std::vector<Term> states;
+    for (const Term& entry : entries.elements()) {
+      const auto saved = stored_state_in(entry.is_tuple(2) ? entry[1] : Term());
+      if (!saved) return fail(context, binary(saved.error()));
+      if (*saved) states.push_back(tuple(entry[0], (*saved)->state, (*saved)->version));
+    }
+    finish(context, tuple(Term::list(std::move(states)), next));
+  }
+};
+
 class RemoteApply final : public AtHost {
  public:
   using AtHost::AtHost;
@@ -278,6 +305,9 @@ std::unique_ptr<Process> make_remote_removal(RemoteRequest request) {
 }
 std::unique_ptr<Process> make_remote_listing(RemoteRequest request) {
   return std::make_unique<RemoteListing>(std::move(request));
+}
+std::unique_ptr<Process> make_remote_states_page(RemoteRequest request) {
+  return std::make_unique<RemoteStatesPage>(std::move(request));
 }
 std::unique_ptr<Process> make_remote_apply(RemoteRequest request) {
   return std::make_unique<RemoteApply>(std::move(request));

@@ -26,6 +26,8 @@ std::unique_ptr<Process> make_remote_call(RemoteRequest);
 std::unique_ptr<Process> make_remote_cast(RemoteRequest);
 std::unique_ptr<Process> make_remote_removal(RemoteRequest);
 std::unique_ptr<Process> make_remote_listing(RemoteRequest);
+// `message` is a cursor of StateScan. The result is {[{Id, State, Version}], NextCursor | done}.
+std::unique_ptr<Process> make_remote_states_page(RemoteRequest);
 // Applies the function of `supervisorring` that `message` names to the supervisor and the id, at
 // most once.
 std::unique_ptr<Process> make_remote_apply(RemoteRequest);

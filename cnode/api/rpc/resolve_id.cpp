@@ -1,102 +1,160 @@
 #include "api/rpc/resolve_id.h"
 
+#include <algorithm>
+#include <memory>
+
 #include "api/rpc/explain.h"
+#include "api/rpc/id_readings.h"
 #include "otp/term/answer.h"
 #include "otp/term/typed_id.h"
 
 namespace supervisorring {
 namespace {
 
-// A name has lost its quotes, a reference its creation, and a long id its end.
+// A reference has lost its creation, and a long id its end.
 bool is_printed_as(const Term& id, std::string_view text) {
-  if (id.is_atom() ? id.atom_name() == text : id.as_text() == text) return true;
   const std::string printed = to_text(id, text.size() + 16);
   constexpr std::string_view kCut = "...";
   if (!text.ends_with(kCut)) return printed == text;
-  return printed.starts_with(text.substr(0, text.size() - kCut.size()));
+  return text != kCut && printed.starts_with(text.substr(0, text.size() - kCut.size()));
 }
 
-std::vector<Term> children_meant_by(const SupervisorState& sup, const std::string& text) {
-  std::vector<Term> ids;
-  const IdReadings readings = read_id_both_ways(text);
-  for (const auto& id : {readings.erlang, readings.elixir})
-    if (id && (sup.manager->spec_of(*id) || (sup.local && sup.local->find(*id))) &&
-        (ids.empty() || readings.is_ambiguous()))
-      ids.push_back(*id);
-  // `lobby` may stand for a binary, but 42 is a number whether or not there is such a child.
-  const bool is_literal = readings.elixir || (readings.erlang && !readings.erlang->is_atom());
-  if (!ids.empty() || is_literal) return ids;
-  for (const Term& id : sup.manager->known_ids(kMaxPlanned))
-    if (ids.size() < 2 && is_printed_as(id, text)) ids.push_back(id);
-  return ids;
-}
+struct IdSources {
+  const Supervisors& supervisors;
+  const Stores& stores;
+  const ChildFaults& faults;
+  const UnownedData& unowned;
+};
 
-// Only Elixir has the sigil, and only Erlang ends a term with a full stop.
-std::string unambiguous_text(const Term& id) {
-  const std::string text = to_text(id, 300);
-  if (id.is_atom() && text == id.atom_name()) return ":" + text;
-  if (!read_id_both_ways(text).is_ambiguous()) return text;
-  return text.starts_with('"') ? "~c" + text : text + ".";
-}
+// One request of identify/2. Each step runs only if those before it have found nothing.
+class IdSearch final : public Process {
+ public:
+  using Done = std::function<void(const Term&)>;
+  IdSearch(const IdSources& sources, Term supervisor, std::string text, Done done)
+      : sources_(sources),
+        supervisor_(std::move(supervisor)),
+        text_(std::move(text)),
+        readings_(id_readings(text_)),
+        done_(std::move(done)) {}
 
-Term only_id(const std::vector<Term>& ids, const std::string& text) {
-  if (ids.size() > 1)
-    return error_answer(binary("Id " + text.substr(0, 200) + " is ambiguous: write " +
-                               unambiguous_text(ids[0]) + " or " + unambiguous_text(ids[1])));
-  const auto id = ids.empty() ? read_id(text) : Result<Term>(ids[0]);
-  return id ? ok_answer(*id) : error_answer(binary(id.error()));
-}
+  void started(ProcessContext& context) override {
+    const SupervisorState* const sup = sources_.supervisors.find(supervisor_);
+    is_unowned_ = sources_.unowned.is_unowned(supervisor_);
+    has_servers_ = !is_unowned_ && sup && sup->flags.on_demand;
+    if (!sup && !is_unowned_) return guess(context, "unlisted");
+    if (!has_servers_) find_children();
+    if (found_.empty()) find_states(context);
+    else conclude(context);
+  }
+  void handle_message(ProcessContext&, const Term&) override {}
 
-std::vector<Term> server_readings(const std::string& text) {
-  const IdReadings readings = read_id_both_ways(text);
-  std::vector<Term> ids;
-  if (readings.erlang) ids.push_back(*readings.erlang);
-  if (readings.elixir && readings.elixir != readings.erlang) ids.push_back(*readings.elixir);
-  if (!readings.elixir && (ids.empty() || ids[0].is_atom())) ids.push_back(binary(text));
-  return ids;
-}
+ private:
+  void find_children() {
+    const SupervisorState* const sup = sources_.supervisors.find(supervisor_);
+    const ChildManager* const manager = sup && !is_unowned_ ? sup->manager.get() : nullptr;
+    for (const Term& id : readings_)
+      if (sources_.stores.children.keeps(supervisor_, id) ||
+          (manager && (manager->spec_of(id) || (sup->local && sup->local->find(id)) ||
+                       sources_.faults.quarantine({supervisor_, id}))))
+        found_.push_back(id);
+    if (!manager || !found_.empty() || read_id(text_)) return;
+    for (const Term& id : manager->known_ids(kMaxPlanned))
+      if (found_.size() < 2 && is_printed_as(id, text_)) found_.push_back(id);
+  }
 
-// `otherwise` is the answer if no reading has a state. A damaged state counts as one.
-void resolve_server_id(ProcessContext& context, Store& store, const Term& supervisor,
-                       const std::string& text, const Term& otherwise, const RpcDone& done) {
-  const std::vector<Term> readings = server_readings(text);
-  if (readings.size() == 1 && otherwise.is_tagged("ok", 2)) return done(otherwise);
-  struct Search {
-    std::size_t open;
-    std::vector<Term> stored = {};
-    Term failure = {};
-  };
-  const auto search = std::make_shared<Search>(Search{readings.size()});
-  for (const Term& id : readings)
-    store.read(context, {supervisor, id}, [=](ProcessContext&, const StoreResult& result) {
-      if (result.is_temporary()) search->failure = result.reason();
-      else if (!result || !result.value().is_nil()) search->stored.push_back(id);
-      if (--search->open > 0) return;
-      if (search->failure.is_nil())
-        done(search->stored.empty() ? otherwise : only_id(search->stored, text));
-      else
-        done(error_answer(
-            binary("the store cannot tell which id is meant: " + to_text(search->failure))));
-    });
+  // A damaged state counts as one.
+  void find_states(ProcessContext& context) {
+    open_ = readings_.size();
+    for (const Term& id : readings_)
+      sources_.stores.store.read(
+          context, {supervisor_, id},
+          [this, id, self = context.self()](ProcessContext& in, const StoreResult& result) {
+            in.run_in(self, [this, id, result](ProcessContext& own) {
+              if (result.is_temporary()) has_failed_ = true;
+              else if (!result || !result.value().is_nil()) found_.push_back(id);
+              if (--open_ == 0) states_read(own);
+            });
+          });
+  }
+
+  void states_read(ProcessContext& context) {
+    if (has_failed_ && !has_servers_)
+      return guess(context, is_unowned_ ? "unavailable" : "unlisted");
+    if (has_failed_) return guess(context, is_explicit_id(text_) ? "ok" : "unavailable");
+    if (has_servers_ && found_.empty()) find_children();
+    if (has_servers_ && found_.empty()) find_instances(context);
+    else conclude(context);
+  }
+
+  // The request is routed to the holder, where it waits while the server starts.
+  void find_instances(ProcessContext& context) {
+    open_ = readings_.size();
+    for (const Term& id : readings_)
+      context.call(tuple(supervisor_, context.node_name()), tuple(atom("get_childspec"), id),
+                   {kReadTimeout}, [this, id](ProcessContext& own, const CallResult& answer) {
+                     if (answer.value.is_tagged("ok", 2) || answer.value.is_atom("timeout"))
+                       found_.push_back(id);
+                     if (--open_ == 0) conclude(own);
+                   });
+  }
+
+  void conclude(ProcessContext& context) {
+    if (found_.empty()) {
+      const bool is_sure = has_servers_ || sources_.unowned.may_have_states(supervisor_);
+      return guess(context, is_sure ? "unknown" : "unlisted");
+    }
+    if (found_.size() == 1)
+      return finish(context, tuple(atom(is_unowned_ ? "unowned" : "ok"), found_[0]));
+    std::ranges::sort(found_, precedes);
+    finish(context, error_answer(binary("Id " + text_ + " is ambiguous: write " +
+                                        distinct_spellings(found_))));
+  }
+
+  void guess(ProcessContext& context, const char* tag) {
+    finish(context, tuple(atom(tag), readings_.front()));
+  }
+  void finish(ProcessContext& context, const Term& answer) {
+    done_(answer);
+    context.exit(atom("normal"));
+  }
+
+  const IdSources sources_;
+  const Term supervisor_;
+  const std::string text_;
+  const std::vector<Term> readings_;
+  const Done done_;
+  std::vector<Term> found_;
+  std::size_t open_ = 0;
+  bool is_unowned_ = false, has_servers_ = false, has_failed_ = false;
+};
+
+Term ok_or_error(const Term& answer, const std::string& text) {
+  if (answer[0].is_atom("error")) return answer;
+  if (answer[0].is_atom("unavailable"))
+    return error_answer(binary("the store does not answer, so it cannot tell which id is meant"));
+  const Result<Term> literal = read_id(text);
+  const bool is_found = answer[0].is_atom("ok") || answer[0].is_atom("unowned");
+  return is_found || literal ? ok_answer(answer[1]) : error_answer(binary(literal.error()));
 }
 
 }  // namespace
 
-void define_resolve_id(Node& node, const Supervisors& supervisors, Store& store,
+void define_resolve_id(Node& node, const ChildFaults& faults, const UnownedData& unowned,
                        const StoreProxy& proxy) {
-  const auto resolve = [&supervisors, &store](ProcessContext& context,
-                                              const std::vector<Term>& arguments,
-                                              const RpcDone& done) {
-    if (!arguments[1].is_binary()) return done(RpcError{atom("error"), atom("badarg")});
-    const SupervisorState* const sup = supervisors.find(arguments[0]);
-    const std::string text(arguments[1].bytes());
-    const Term known =
-        only_id(sup && sup->manager ? children_meant_by(*sup, text) : std::vector<Term>(), text);
-    if (sup && sup->flags.on_demand)
-      resolve_server_id(context, store, sup->name, text, known, done);
-    else done(known);
+  const IdSources sources{proxy.supervisors, proxy.stores, faults, unowned};
+  const auto define = [&](const char* name, Term (*shape)(const Term&, const std::string&)) {
+    const auto search = [sources, shape](ProcessContext& context,
+                                         const std::vector<Term>& arguments, const RpcDone& done) {
+      if (!arguments[1].is_binary()) return done(RpcError{atom("error"), atom("badarg")});
+      const std::string text(arguments[1].bytes());
+      const auto answer = [=](const Term& result) { done(shape(result, text)); };
+      if (!context.spawn(std::make_unique<IdSearch>(sources, arguments[0], text, answer), {}))
+        done(error_answer(binary("the node has too many processes")));
+    };
+    node.define_function("supervisorring", name, 2, proxy.or_else(name, search));
   };
-  node.define_function("supervisorring", "resolve_id", 2, proxy.or_else("resolve_id", resolve));
+  define("identify", [](const Term& answer, const std::string&) { return answer; });
+  define("resolve_id", ok_or_error);
 }
 
 }  // namespace supervisorring

@@ -1,20 +1,25 @@
-// resolve_id(Supervisor, Text): the child that an operator means by what they have typed.
+// identify(Supervisor, Text): the child that an operator means by what they have typed.
 //
-// The text is an id in the spelling of Erlang or Elixir, or as a command or the dashboard has
-// printed it. The result is {ok, Id}, also for a literal that is no child's id, or {error, Why} if
-// the text fits several children or is no id. A server on demand counts as a child if it has a
-// saved state.
+// Of the readings of the text (id_readings.h), that is the one which is a child or has a saved
+// state, or else the one which is active. The text may also be as a command has printed it.
+//
+//   {ok, Id}
+//   {unowned, Id}          No member runs its supervisor.
+//   {unknown, Guess}       There is no such server.
+//   {unlisted, Guess}      This member knows no such child or supervisor, but another one may.
+//   {unavailable, Guess}   The store does not answer.
+//   {error, Text}          The text fits several ids.
+//
+// resolve_id/2 answers only {ok, Id}, also with a guess, or {error, Text}.
 #pragma once
 
-#include <memory>
-
 #include "api/rpc/store_proxy.h"
+#include "api/rpc/unowned_data.h"
 #include "otp/node/node.h"
-#include "placement/owners/supervisors.h"
-#include "storage/interface/store.h"
+#include "placement/owners/child_faults.h"
 
 namespace supervisorring {
 
-void define_resolve_id(Node&, const Supervisors&, Store&, const StoreProxy&);
+void define_resolve_id(Node&, const ChildFaults&, const UnownedData&, const StoreProxy&);
 
 }  // namespace supervisorring

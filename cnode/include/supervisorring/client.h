@@ -1,4 +1,4 @@
-// Client: calls the servers of a cluster from any C++ program. guides/cpp-client.md has examples.
+// Client: calls the servers of a cluster from any C++ program. See guides/reference-cpp.md.
 //
 // A client is no member: it hosts nothing, stores nothing, has no vote and listens on no port. It
 // has one thread, which connects to the members as requests need them. Every function may be called
@@ -6,7 +6,9 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <memory>
 #include <optional>
 #include <string>
@@ -45,7 +47,7 @@ struct RequestOptions {
 namespace detail {
 
 class ClientNode;
-enum class ClientVerb { call, cast, remove, list };
+enum class ClientVerb { call, cast, remove, list, states };
 struct ClientTarget {
   std::shared_ptr<ClientNode> client;
   Term supervisor, id;
@@ -109,6 +111,61 @@ class ServerRef {
   detail::ClientTarget target_;
 };
 
+// A state as it was saved. No upgrade() has run, so read older versions as a Term.
+template <class Id = Term, class State = Term>
+struct Stored {
+  Id id;
+  State state;
+  std::int64_t version;
+};
+
+// The input range of Client::stored(). It keeps one page in memory. begin() and ++ may wait for the
+// next page, and they and * throw as Response::get() does.
+template <class Id = Term, class State = Term>
+class StoredStates {
+ public:
+  class Iterator {
+   public:
+    using value_type = Stored<Id, State>;
+    using difference_type = std::ptrdiff_t;
+
+    explicit Iterator(detail::ClientTarget target) : target_(std::move(target)) { fill(); }
+    value_type operator*() const {
+      const Term& entry = page_[index_];
+      return {detail::result_of<Id>({true, entry[0]}), detail::result_of<State>({true, entry[1]}),
+              detail::result_of<std::int64_t>({true, entry[2]})};
+    }
+    Iterator& operator++() {
+      ++index_;
+      fill();
+      return *this;
+    }
+    void operator++(int) { ++*this; }
+    bool operator==(std::default_sentinel_t) const { return index_ == page_.size(); }
+
+   private:
+    void fill() {
+      while (index_ == page_.size() && !cursor_.is_atom("done")) {
+        const Term answer = Response<Term>(target_.send(detail::ClientVerb::states, cursor_)).get();
+        page_ = answer[0];
+        cursor_ = answer[1];
+        index_ = 0;
+      }
+    }
+
+    detail::ClientTarget target_;
+    Term page_, cursor_ = atom("start");
+    std::size_t index_ = 0;
+  };
+
+  explicit StoredStates(detail::ClientTarget target) : target_(std::move(target)) {}
+  Iterator begin() const { return Iterator(target_); }
+  std::default_sentinel_t end() const { return {}; }
+
+ private:
+  detail::ClientTarget target_;
+};
+
 class Client {
  public:
   // Throws std::invalid_argument for a bad option or a missing cookie. It waits for no member.
@@ -131,6 +188,14 @@ class Client {
       std::chrono::milliseconds timeout = std::chrono::minutes(1)) const {
     const detail::ClientTarget target{node_, atom(supervisor), {}, {.timeout = timeout}};
     return Response<std::vector<Id>>(target.send(detail::ClientVerb::list));
+  }
+
+  // Reads all saved states in no particular order, and activates no server. The timeout is for
+  // each page.
+  template <class Id = Term, class State = Term>
+  StoredStates<Id, State> stored(std::string_view supervisor, std::chrono::milliseconds timeout =
+                                                                  std::chrono::minutes(1)) const {
+    return StoredStates<Id, State>({node_, atom(supervisor), {}, {.timeout = timeout}});
   }
 
  private:

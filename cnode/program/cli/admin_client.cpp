@@ -1,8 +1,11 @@
 #include "program/cli/admin_client.h"
 
+#include <algorithm>
+#include <array>
 #include <ostream>
 
-#include "otp/term/typed_id.h"
+#include "api/rpc/id_readings.h"
+#include "cluster/member/supervisor_definition.h"
 #include "program/files/cookie.h"
 #include "program/net/epmd_port.h"
 
@@ -88,13 +91,50 @@ std::string why_not_done(const Term& answer) {
                                       : "the node answered " + to_text(answer, 300);
 }
 
-Result<Term> resolve_id(EiClient& client, const AdminOptions& options, const Term& supervisor,
-                        const std::string& text) {
-  const auto answer =
-      client.rpc("supervisorring", "resolve_id", {supervisor, Term::binary(text)}, options.timeout);
-  if (answer && answer->is_tagged("ok", 2)) return (*answer)[1];
-  if (answer && answer->is_tagged("error", 2)) return Error{why_not_done(*answer)};
-  return read_id(text);
+Term supervisor_named(const std::string& text) {
+  const auto name = parse_name(text);
+  if (!name) throw Refusal{ExitStatus::usage, name.error()};
+  return *name;
+}
+
+TypedId identify(EiClient& client, const AdminOptions& options, const Term& supervisor,
+                 const std::string& text) {
+  const auto ask = [&](const char* function) {
+    const auto answer =
+        client.rpc("supervisorring", function, {supervisor, binary(text)}, options.timeout);
+    if (!answer) throw Refusal{ExitStatus::no_answer, answer.error()};
+    if (answer->is_tagged("error", 2)) throw as_it_says((*answer)[1]);
+    return *answer;
+  };
+  constexpr std::array kTags{"ok", "unowned", "unknown", "unlisted", "unavailable"};
+  const Term answer = ask("identify");
+  for (std::size_t tag = 0; tag < kTags.size(); ++tag)
+    if (answer.is_tagged(kTags.at(tag), 2)) return {answer[1], static_cast<Presence>(tag)};
+  // Release 0.4 has only resolve_id/2, which takes 007 for 7.
+  const Term older = ask("resolve_id");
+  const std::vector<Term> readings = id_readings(text);
+  if (exit_reason(older).is_atom("noproc")) return {readings.front(), Presence::unlisted};
+  if (!older.is_tagged("ok", 2))
+    throw Refusal{ExitStatus::no_answer,
+                  refused(older, "resolve_id/2").value_or(why_not_done(older))};
+  const bool is_misread =
+      (older[1].is_integer() || older[1].is_real()) && std::ranges::count(readings, older[1]) == 0;
+  return {is_misread ? binary(text) : older[1], Presence::ok};
+}
+
+TypedId existing_id(EiClient& client, const AdminOptions& options, const Term& supervisor,
+                    const std::string& text) {
+  TypedId typed = identify(client, options, supervisor, text);
+  if (typed.presence == Presence::unknown) throw no_such_id(supervisor, text);
+  if (typed.presence == Presence::unavailable)
+    throw Refusal{ExitStatus::no_answer, "the store does not answer, so the id " + text +
+                                             " cannot be looked up: ringnode status says why"};
+  return typed;
+}
+
+Refusal no_such_id(const Term& supervisor, const std::string& text) {
+  return {ExitStatus::usage, "child " + text + " of " + to_text(supervisor, 200) +
+                                 " is unknown: it has no saved state, and is not active"};
 }
 
 }  // namespace supervisorring::admin

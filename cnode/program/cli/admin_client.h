@@ -1,6 +1,7 @@
 // What the commands that ask a running node share: connecting, and the texts for its refusals.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <iosfwd>
 #include <optional>
@@ -36,9 +37,20 @@ std::optional<std::string> refused(const Term& answer, const std::string& functi
 Refusal as_it_says(const Term& why);
 std::string why_not_done(const Term& answer);
 
-// Returns the id that the text means among the node's children (api/rpc/resolve_id.h). For a node
-// that cannot say, it goes by the text alone.
-Result<Term> resolve_id(EiClient&, const AdminOptions&, const Term& supervisor,
-                        const std::string& text);
+// Throws Refusal if the text is no name.
+Term supervisor_named(const std::string& text);
+
+// These are the answers of api/rpc/resolve_id.h.
+enum class Presence : std::uint8_t { ok, unowned, unknown, unlisted, unavailable };
+struct TypedId {
+  Term id;
+  Presence presence;
+};
+// Returns the id that the text means. Throws Refusal if it is ambiguous.
+TypedId identify(EiClient&, const AdminOptions&, const Term& supervisor, const std::string& text);
+// The same, and also throws if there is no such server, or the store cannot tell.
+TypedId existing_id(EiClient&, const AdminOptions&, const Term& supervisor,
+                    const std::string& text);
+Refusal no_such_id(const Term& supervisor, const std::string& text);
 
 }  // namespace supervisorring::admin

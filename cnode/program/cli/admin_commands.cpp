@@ -6,8 +6,6 @@
 #include <thread>
 
 #include "api/http/site.h"
-#include "cluster/member/supervisor_definition.h"
-#include "otp/term/typed_id.h"
 #include "program/cli/admin_client.h"
 #include "program/cli/explain_view.h"
 #include "program/cli/fields.h"
@@ -67,18 +65,26 @@ Text view(bool as_term, std::string (*text)(const Term&)) {
 
 ExitStatus explain(const AdminOptions& options, const std::string& supervisor,
                    const std::string& id, bool as_term, std::ostream& out, std::ostream& errors) {
-  const auto usage = [&](const std::string& why) {
-    errors << "ringnode explain: " << why << '\n';
-    return ExitStatus::usage;
-  };
-  const auto name = parse_name(supervisor);
-  if (!name) return usage(name.error());
-  auto connected = admin::connect(options);
-  auto* const client = std::get_if<EiClient>(&connected);
-  const auto term = client ? resolve_id(*client, options, *name, id) : read_id(id);
-  if (!term) return usage(term.error());
-  return ask(connected, options, "explain", {*name, *term}, view(as_term, explain_text), out,
-             errors);
+  ExitStatus explained = ExitStatus::ok;
+  const ExitStatus identified = run_command("explain", errors, [&] {
+    const Term name = supervisor_named(supervisor);
+    std::variant<EiClient, Refusal> connected = client_for(options);
+    const TypedId typed = identify(std::get<EiClient>(connected), options, name, id);
+    if (typed.presence == Presence::unowned) {
+      if (as_term) out << to_text(tuple(atom("unowned"), name, typed.id)) << '\n';
+      else
+        out << "child " << to_text(typed.id, 200)
+            << " is stored, but no member runs its supervisor " << to_text(name) << '\n';
+      return;
+    }
+    // It also tells where an unknown child would run.
+    explained = ask(connected, options, "explain", {name, typed.id}, view(as_term, explain_text),
+                    out, errors);
+    const bool is_unknown =
+        typed.presence == Presence::unknown || typed.presence == Presence::unlisted;
+    if (explained == ExitStatus::ok && is_unknown) throw no_such_id(name, id);
+  });
+  return identified == ExitStatus::ok ? explained : identified;
 }
 
 ExitStatus plan(const AdminOptions& options, const std::vector<std::string>& without,

@@ -37,7 +37,7 @@ class StoreCommand {
       : options_(options), out_(out), client_(std::move(client)) {}
 
   // These throw Refusal.
-  void backup(const std::string& path, std::ostream& errors);
+  void backup(OutputFile&, std::ostream& errors);
   void restore(const std::string& path, Overwrite, std::ostream& errors);
   void restart_stale();
 
@@ -50,9 +50,6 @@ class StoreCommand {
   static T checked(Result<T> result) {
     if (!result) throw Refusal{ExitStatus::bad_input, result.error()};
     return std::move(result).value();
-  }
-  static void check(const std::optional<Error>& error) {
-    if (error) throw Refusal{ExitStatus::data_dir, error->text};
   }
   static bool is_child(const Term& record) {
     return record.is_tagged("child", 4) || record.is_tagged("child", 5);
@@ -72,7 +69,7 @@ class StoreCommand {
   bool is_of_0_4();
   void reserve_epochs(std::int64_t epoch);
   // Returns the number of records that the cluster has skipped.
-  std::size_t import_file(const std::string& path, LastRecords&, std::size_t total, Overwrite);
+  std::size_t import_file(const InputFile&, LastRecords&, std::size_t total, Overwrite);
   void tell_progress(const std::string& done, const std::string& total);
 
   const AdminOptions& options_;
@@ -120,10 +117,9 @@ void StoreCommand::tell_progress(const std::string& done, const std::string& tot
   out_ << done << " of " << total << " records\n" << std::flush;
 }
 
-void StoreCommand::backup(const std::string& path, std::ostream& errors) {
-  auto created = BackupWriter::create(path);
-  if (!created) check(Error{created.error()});
-  BackupWriter& file = **created;
+void StoreCommand::backup(OutputFile& output, std::ostream& errors) {
+  if (output.is_terminal())
+    throw Refusal{ExitStatus::usage, "a backup is binary: write it to a file or a pipe"};
   std::size_t children = 0, states = 0;
   Term snapshot = is_of_0_4() ? tuple(atom("ok"), atom("start"), atom("uncoordinated"))
                               : poll(tuple(atom("snapshot"), Term::boolean(false)), kAwaitView);
@@ -131,19 +127,21 @@ void StoreCommand::backup(const std::string& path, std::ostream& errors) {
     snapshot = complete(tuple(atom("snapshot"), Term::boolean(true)));
   if (!snapshot.is_tagged("ok", 3))
     throw Refusal{ExitStatus::no_answer, admin::why_not_done(snapshot)};
+  BackupWriter file(output);
   Term cursor = snapshot[1];
   while (!cursor.is_tagged("done", 2)) {
     const Term page = ask(tuple(atom("export"), cursor), options_.timeout);
     if (!page.is_tagged("ok", 5) || !page[1].is_proper_list())
       throw Refusal{ExitStatus::no_answer, admin::why_not_done(page)};
     for (const Term& record : page[1].elements()) ++(is_child(record) ? children : states);
-    check(file.add(page[1]));
+    file.add(page[1]);
     cursor = page[2];
     tell_progress(to_text(page[3]), to_text(page[4]));
   }
-  check(file.finish(cursor[1], snapshot[2]));
-  warn_of_kind(path, snapshot[2], errors);
-  out_ << path << " has " << children << " children and " << states << " states\n";
+  file.finish(cursor[1], snapshot[2]);
+  const std::string name = output.is_standard_output() ? "the backup" : output.name();
+  warn_of_kind(name, snapshot[2], errors);
+  out_ << name << " has " << children << " children and " << states << " states\n";
 }
 
 void StoreCommand::reserve_epochs(std::int64_t epoch) {
@@ -156,7 +154,7 @@ void StoreCommand::reserve_epochs(std::int64_t epoch) {
   }
 }
 
-std::size_t StoreCommand::import_file(const std::string& path, LastRecords& last, std::size_t total,
+std::size_t StoreCommand::import_file(const InputFile& file, LastRecords& last, std::size_t total,
                                       Overwrite overwrite) {
   std::size_t position = 0, skipped = 0;
   const auto import = [&](std::vector<Term> records) {
@@ -167,7 +165,7 @@ std::size_t StoreCommand::import_file(const std::string& path, LastRecords& last
     if (answer.is_tagged("ok", 2))
       skipped += static_cast<std::size_t>(answer[1].as_int64().value_or(0));
   };
-  BackupReader reader = checked(BackupReader::open(path));
+  BackupReader reader = checked(BackupReader::open(file));
   while (const auto records = checked(reader.next())) {
     // No child is to start before every member has its state.
     std::vector<Term> states, children;
@@ -188,18 +186,19 @@ void StoreCommand::restart_stale() {
 }
 
 void StoreCommand::restore(const std::string& path, Overwrite overwrite, std::ostream& errors) {
+  const InputFile file = checked(open_rereadable(path));
   LastRecords last;
   std::size_t total = 0, skipped = 0;
-  BackupReader first_pass = checked(BackupReader::open(path));
+  BackupReader first_pass = checked(BackupReader::open(file));
   while (const auto records = checked(first_pass.next()))
     for (const Term& record : records->elements()) last[name_of(record)] = ++total;
-  warn_of_kind(path, first_pass.kind(), errors);
+  warn_of_kind(file.name, first_pass.kind(), errors);
   reserve_epochs(first_pass.epoch());
 
   const bool pauses = !is_of_0_4();
   if (pauses) complete(tuple(atom("restore"), atom("pause")));
   try {
-    skipped = import_file(path, last, total, overwrite);
+    skipped = import_file(file, last, total, overwrite);
     restart_stale();
     if (pauses) complete(tuple(atom("restore"), atom("resume")));
   } catch (Refusal& refusal) {
@@ -220,8 +219,10 @@ void StoreCommand::restore(const std::string& path, Overwrite overwrite, std::os
 
 ExitStatus backup(const AdminOptions& options, const std::string& path, std::ostream& out,
                   std::ostream& errors) {
-  return admin::run_command("backup", errors,
-                            [&] { StoreCommand(options, out).backup(path, errors); });
+  return admin::run_command("backup", errors, [&] {
+    OutputFile file(path);
+    StoreCommand(options, file.is_standard_output() ? errors : out).backup(file, errors);
+  });
 }
 
 ExitStatus restore(const AdminOptions& options, const std::string& path, Overwrite overwrite,

@@ -10,11 +10,12 @@
 
 #include <openssl/evp.h>
 
-#include <cstdio>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 
+#include "program/cli/command_files.h"
 #include "supervisorring/result.h"
 #include "supervisorring/term.h"
 
@@ -22,38 +23,31 @@ namespace supervisorring {
 
 class BackupStream {
  protected:
-  BackupStream(std::string path, std::FILE* file);
+  BackupStream();
   Term digest_so_far() const;
 
   struct Release {
-    void operator()(std::FILE* file) const { (void)std::fclose(file); }
     void operator()(EVP_MD_CTX* context) const { EVP_MD_CTX_free(context); }
   };
-  std::string path_;
-  std::unique_ptr<std::FILE, Release> file_;
   std::unique_ptr<EVP_MD_CTX, Release> digest_;
 };
 
-// The file appears under its name only when it is whole and synced. Only its owner may read it.
+// Its functions throw as those of the file do.
 class BackupWriter : BackupStream {
  public:
-  static Result<std::unique_ptr<BackupWriter>> create(const std::string& path);
-  BackupWriter(const BackupWriter&) = delete;
-  BackupWriter& operator=(const BackupWriter&) = delete;
-  ~BackupWriter();
+  explicit BackupWriter(OutputFile&);
 
-  std::optional<Error> add(const Term& records);
-  std::optional<Error> finish(const Term& epoch, const Term& kind);
+  void add(const Term& records);
+  void finish(const Term& epoch, const Term& kind);
 
  private:
-  BackupWriter(const std::string& path, std::string temporary, std::FILE* file)
-      : BackupStream(path, file), temporary_(std::move(temporary)) {}
-  std::string temporary_;  // empty once it is renamed
+  OutputFile& file_;
 };
 
 class BackupReader : BackupStream {
  public:
-  static Result<BackupReader> open(const std::string& path);
+  // Reads from the start of the file, which has to outlive the reader.
+  static Result<BackupReader> open(const InputFile&);
 
   // Returns the next list of records, or nullopt at the end, whose digest has then been checked.
   Result<std::optional<Term>> next();
@@ -61,8 +55,11 @@ class BackupReader : BackupStream {
   const Term& kind() const { return kind_; }     // the same, and [] before version 3
 
  private:
-  using BackupStream::BackupStream;
+  explicit BackupReader(const InputFile& file) : path_(file.name), file_(file.stream.get()) {}
   Result<Term> read_term();
+
+  std::string path_;
+  std::FILE* file_;
   std::int64_t version_ = 0, epoch_ = 0;
   Term kind_;
 };

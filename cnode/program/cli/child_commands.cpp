@@ -4,7 +4,6 @@
 #include <array>
 #include <ostream>
 
-#include "cluster/member/supervisor_definition.h"
 #include "program/cli/admin_client.h"
 
 namespace supervisorring {
@@ -27,13 +26,14 @@ std::string why_not_changed(const Term& why) {
   return to_text(why, 500);
 }
 
-// Returns the answer, unless that is an error.
+// Returns the answer, unless that is an error. Throws Refusal if there is none, since a late answer
+// would pass for that of the next request.
 std::variant<Term, admin::Refusal> call_change(EiClient& client, const AdminOptions& options,
                                                const std::string& function,
                                                const std::vector<Term>& child) {
   const auto answer =
       client.rpc("supervisorring", function, child, std::max(options.timeout, kChildChangeTimeout));
-  if (!answer) return admin::Refusal{ExitStatus::no_answer, answer.error()};
+  if (!answer) throw admin::Refusal{ExitStatus::no_answer, answer.error()};
   if (admin::exit_reason(*answer).is_atom("noproc"))
     return admin::Refusal{ExitStatus::usage, options.name + " runs no supervisor " +
                                                  to_text(child[0], 200) +
@@ -46,18 +46,14 @@ std::variant<Term, admin::Refusal> call_change(EiClient& client, const AdminOpti
       "child " + to_text(child[1], 200) + ": " + why_not_changed((*answer)[1])};
 }
 
-// Every id of a server on demand exists, so the deletion of a mistyped one would succeed.
-bool is_unused_server(EiClient& client, const AdminOptions& options, const Term& supervisor,
-                      const Term& id) {
-  const auto ask = [&](const char* function, const std::vector<Term>& arguments) {
-    const auto answer = client.rpc("supervisorring", function, arguments, options.timeout);
-    return answer ? *answer : Term();
-  };
-  const Term explained = ask("explain", {supervisor, id});
-  const Term* const on_demand = explained.is_map() ? explained.find("on_demand") : nullptr;
-  return on_demand != nullptr && on_demand->is_atom("true") && !explained.at("failure").is_map() &&
-         ask("whereis", {supervisor, id}).is_atom("undefined") &&
-         ask("store", {tuple(atom("read"), supervisor, id)}) == tuple(atom("ok"), Term());
+void change_unowned(EiClient& client, AdminOptions options, ChildCommand command,
+                    const Term& supervisor, const Term& id) {
+  if (command != ChildCommand::remove)
+    throw admin::Refusal{ExitStatus::usage, "child " + to_text(id, 200) +
+                                                " is stored, but no member runs its supervisor " +
+                                                to_text(supervisor, 200)};
+  options.timeout = std::max(options.timeout, kChildChangeTimeout);
+  admin::ask_node(client, options, "store", {tuple(atom("delete"), supervisor, id)});
 }
 
 }  // namespace
@@ -66,33 +62,27 @@ ExitStatus change_child(const AdminOptions& options, ChildCommand command,
                         const std::string& supervisor, const std::string& id, std::ostream& out,
                         std::ostream& errors) {
   const ChildCommandWords& words = kChildCommandWords.at(static_cast<std::size_t>(command));
-  const auto fail = [&](const admin::Refusal& refusal) {
-    errors << "ringnode " << words.name << ": " << refusal.why << '\n';
-    return refusal.status;
-  };
-  const auto name = parse_name(supervisor);
-  if (!name) return fail({ExitStatus::usage, name.error()});
-  auto connected = admin::connect(options);
-  if (const auto* refusal = std::get_if<admin::Refusal>(&connected)) return fail(*refusal);
-  auto& client = std::get<EiClient>(connected);
-  const auto term = admin::resolve_id(client, options, *name, id);
-  if (!term) return fail({ExitStatus::usage, term.error()});
-
-  const bool is_unused =
-      command == ChildCommand::remove && is_unused_server(client, options, *name, *term);
-  // Whatever this fails for, the deletion says so too.
-  if (command == ChildCommand::remove)
-    call_change(client, options, "terminate_child", {*name, *term});
-  const auto answer =
-      call_change(client, options, std::string(words.name) + "_child", {*name, *term});
-  if (const auto* refusal = std::get_if<admin::Refusal>(&answer)) return fail(*refusal);
-  if (is_unused)
-    return fail({ExitStatus::usage, "child " + to_text(*term, 200) + " has no saved state"});
-  const Term& result = std::get<Term>(answer);
-  const bool waits = result.is_tuple(2) && !result[1].is_pid();
-  out << "child " << to_text(*term, 200) << ' '
-      << (waits ? "may start again, but does not run yet" : words.done) << '\n';
-  return ExitStatus::ok;
+  return admin::run_command(words.name, errors, [&] {
+    const Term name = admin::supervisor_named(supervisor);
+    EiClient client = admin::client_for(options);
+    const admin::TypedId typed = admin::existing_id(client, options, name, id);
+    bool waits = false;
+    if (typed.presence == admin::Presence::unowned) {
+      change_unowned(client, options, command, name, typed.id);
+    } else {
+      // Whatever this fails for, the deletion says so too.
+      if (command == ChildCommand::remove)
+        call_change(client, options, "terminate_child", {name, typed.id});
+      const auto answer =
+          call_change(client, options, std::string(words.name) + "_child", {name, typed.id});
+      if (const auto* refusal = std::get_if<admin::Refusal>(&answer))
+        throw admin::Refusal(*refusal);
+      const Term& result = std::get<Term>(answer);
+      waits = result.is_tuple(2) && !result[1].is_pid();
+    }
+    out << "child " << to_text(typed.id, 200) << ' '
+        << (waits ? "may start again, but does not run yet" : words.done) << '\n';
+  });
 }
 
 }  // namespace supervisorring

@@ -2,7 +2,6 @@
 
 #include <ostream>
 
-#include "cluster/member/supervisor_definition.h"
 #include "program/cli/admin_client.h"
 #include "program/cli/backup_commands.h"
 
@@ -11,10 +10,8 @@ namespace {
 
 Term chosen_children(EiClient& client, const DisplacedOptions& options) {
   if (options.supervisor.empty()) return atom("all");
-  const auto name = parse_name(options.supervisor);
-  const auto id = name ? admin::resolve_id(client, options.node, *name, options.id) : name;
-  if (!id) throw admin::Refusal{ExitStatus::usage, id.error()};
-  return tuple(*name, *id);
+  const Term name = admin::supervisor_named(options.supervisor);
+  return tuple(name, admin::identify(client, options.node, name, options.id).id);
 }
 
 }  // namespace

@@ -14,6 +14,8 @@
 #include "program/cli/check_command.h"
 #include "program/cli/child_commands.h"
 #include "program/cli/cluster_commands.h"
+#include "program/cli/command_files.h"
+#include "program/cli/command_help.h"
 #include "program/cli/message_commands.h"
 #include "program/cli/node_flags.h"
 #include "program/cli/place_command.h"
@@ -76,7 +78,7 @@ struct ExplainOptions {
 
 void add_child_arguments(CLI::App& command, ExplainOptions& options) {
   command.add_option("Sup", options.supervisor, "the supervisor, as MySup or my_sup")->required();
-  command.add_option("Id", options.id, "the child's id, as Erlang or Elixir writes it")->required();
+  command.add_option("Id", options.id, "the child's id")->required();
 }
 
 CLI::App* add_explain(CLI::App& app, ExplainOptions& options) {
@@ -103,6 +105,20 @@ CLI::App* add_list(CLI::App& app, ExplainOptions& options) {
   return command;
 }
 
+struct ExportOptions {
+  AdminOptions node;
+  std::string supervisor, path = "-";
+};
+
+CLI::App* add_export(CLI::App& app, ExportOptions& options) {
+  CLI::App* command =
+      app.add_subcommand("export", "write the saved states as JSON Lines, without activating them");
+  add_admin_flags(*command, options.node);
+  command->add_option("Sup", options.supervisor, "the supervisor, as MySup or my_sup")->required();
+  command->add_option("File", options.path, "default: -, which is standard output");
+  return command;
+}
+
 CLI::App* add_check(CLI::App& app, CheckOptions& options) {
   CLI::App* command = app.add_subcommand(
       "check", "list the saved states that C++ workers would refuse (a dry run)");
@@ -121,8 +137,10 @@ CLI::App* add_messages(CLI::App& app, MessageOptions& options) {
       app.add_subcommand("messages", "list, retry or drop saved timers and messages");
   add_admin_flags(*command, options.node);
   command->add_option("Sup", options.supervisor, "the supervisor, as MySup or my_sup")->required();
-  CLI::Option* const id =
-      command->add_option("Id", options.id, "a server; without it, all that are dead or overdue");
+  // CLI11 would take an empty id for none, and so for all servers.
+  CLI::Option* const id = command->add_option_function<std::string>(
+      "Id", [&options](const std::string& text) { options.id = text; },
+      "a server; without it, all that are dead or overdue");
   CLI::Option* const retry =
       command->add_option("--retry", options.retry, "deliver the dead letter of this number again")
           ->needs(id);
@@ -198,7 +216,10 @@ CLI::App* add_backup(CLI::App& app, BackupOptions& options) {
   CLI::App* backup = app.add_subcommand(
       "backup", "write the dynamic children and the checkpoints of a running cluster to a file");
   add_admin_flags(*backup, options.node);
-  backup->add_option("File", options.path, "it is replaced when the backup is whole")->required();
+  backup
+      ->add_option("File", options.path,
+                   "a file, which is replaced when the backup is whole; a pipe; or -")
+      ->required();
   return backup;
 }
 
@@ -208,7 +229,7 @@ CLI::App* add_restore(CLI::App& app, BackupOptions& options) {
   add_admin_flags(*restore, options.node);
   restore->add_flag("--overwrite", options.overwrite,
                     "also replace checkpoints that the cluster has, and restart their children");
-  restore->add_option("File", options.path, "a file of ringnode backup")->required();
+  restore->add_option("File", options.path, "a file of ringnode backup, a pipe, or -")->required();
   return restore;
 }
 
@@ -227,6 +248,7 @@ CLI::App* add_displaced(CLI::App& app, DisplacedOptions& options) {
 int main_with(int argc, char** argv) {
   CLI::App app{"A C++ node of an Erlang cluster: joins the ring, runs its share of the children.",
                "ringnode"};
+  app.formatter(std::make_shared<GroupedHelp>());
   app.set_version_flag("--version", kVersionText);
   app.require_subcommand(1);
   // What is misspelt is also missing, and only that would be said.
@@ -274,6 +296,8 @@ int main_with(int argc, char** argv) {
   const CLI::App* list_command = add_list(app, explain_options);
   const CLI::App* show_command =
       add_child_command(app, "show", "print the saved state of a child", explain_options);
+  ExportOptions export_options;
+  const CLI::App* export_command = add_export(app, export_options);
   CheckOptions check_options;
   const CLI::App* check_command = add_check(app, check_options);
   MessageOptions message_options;
@@ -355,6 +379,9 @@ int main_with(int argc, char** argv) {
   if (*show_command)
     return to_int(show_state(explain_options.node, explain_options.supervisor, explain_options.id,
                              std::cout, std::cerr));
+  if (*export_command)
+    return to_int(export_states(export_options.node, export_options.supervisor, export_options.path,
+                                std::cout, std::cerr));
   if (*check_command) return to_int(check_states(check_options, std::cout, std::cerr));
   if (*messages) return to_int(messages_command(message_options, std::cout, std::cerr));
   if (*plan_command)
@@ -384,6 +411,13 @@ int main_with(int argc, char** argv) {
   return to_int(leave(leave_options, leave_how, std::cout, std::cerr));
 }
 
+// A command whose output is lost has failed.
+int after_flushing(int status) {
+  if (std::cout.flush() || status != to_int(ExitStatus::ok)) return status;
+  std::cerr << "ringnode: cannot write standard output\n";
+  return to_int(ExitStatus::data_dir);
+}
+
 }  // namespace
 }  // namespace supervisorring
 
@@ -397,5 +431,6 @@ int main(int argc, char** argv) {
   ::mallopt(M_MMAP_THRESHOLD, 4 << 20);
   ::mallopt(M_TRIM_THRESHOLD, 64 << 20);
   ::mallopt(M_TOP_PAD, 1 << 20);
-  return supervisorring::main_with(argc, argv);
+  supervisorring::reserve_standard_streams();
+  return supervisorring::after_flushing(supervisorring::main_with(argc, argv));
 }

@@ -8,7 +8,6 @@
 #include <unordered_set>
 #include <vector>
 
-#include "cluster/member/supervisor_definition.h"
 #include "program/cli/admin_client.h"
 #include "program/cli/fields.h"
 #include "supervisorring/external_format.h"
@@ -91,25 +90,22 @@ const char* bulk_change_of(const MessageOptions& options) {
 ExitStatus messages_command(const MessageOptions& options, std::ostream& out,
                             std::ostream& errors) {
   const auto run = [&] {
-    const auto supervisor = parse_name(options.supervisor);
-    if (!supervisor) throw admin::Refusal{ExitStatus::usage, supervisor.error()};
+    const Term supervisor = admin::supervisor_named(options.supervisor);
     EiClient client = admin::client_for(options.node);
     const char* const bulk = bulk_change_of(options);
     AdminOptions node = options.node;
     if (bulk != nullptr || options.retry || options.drop) node.timeout += kMessageChangeTakes;
     const AskMessages ask = [&](const Term& request) {
-      return admin::ask_node(client, node, "store",
-                             {tuple(atom("messages"), *supervisor, request)});
+      return admin::ask_node(client, node, "store", {tuple(atom("messages"), supervisor, request)});
     };
     if (!options.id)
       return bulk != nullptr ? change_all_dead(ask, bulk, errors)
                              : print_dead_and_overdue(ask, out);
-    const auto id = admin::resolve_id(client, options.node, *supervisor, *options.id);
-    if (!id) throw admin::Refusal{ExitStatus::usage, id.error()};
-    if (bulk != nullptr) return void(ask(tuple(atom(bulk), *id)));
-    if (options.retry) return void(ask(tuple(atom("retry"), *id, integer(*options.retry))));
-    if (options.drop) return void(ask(tuple(atom("drop"), *id, integer(*options.drop))));
-    const Term entries = ask(tuple(atom("list"), *id))[1];
+    const Term id = admin::existing_id(client, options.node, supervisor, *options.id).id;
+    if (bulk != nullptr) return void(ask(tuple(atom(bulk), id)));
+    if (options.retry) return void(ask(tuple(atom("retry"), id, integer(*options.retry))));
+    if (options.drop) return void(ask(tuple(atom("drop"), id, integer(*options.drop))));
+    const Term entries = ask(tuple(atom("list"), id))[1];
     for (const Term& entry : entries.elements()) print_message(entry, out);
   };
   return admin::run_command("messages", errors, run);

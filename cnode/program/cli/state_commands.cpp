@@ -1,9 +1,14 @@
 #include "program/cli/state_commands.h"
 
+#include <chrono>
+#include <functional>
 #include <ostream>
+#include <thread>
 
-#include "cluster/member/supervisor_definition.h"
+#include "api/rpc/stored_state.h"
 #include "program/cli/admin_client.h"
+#include "program/cli/command_files.h"
+#include "program/cli/export_json.h"
 #include "supervisorring/external_format.h"
 #include "worker/server/server_protocol.h"
 
@@ -11,11 +16,42 @@ namespace supervisorring {
 namespace {
 
 constexpr std::size_t kShownTermBytes = 8U << 20;
+constexpr int kAttemptsForPage = 4;
 
-Term supervisor_named(const std::string& text) {
-  const auto name = parse_name(text);
-  if (!name) throw admin::Refusal{ExitStatus::usage, name.error()};
-  return *name;
+// A later page is asked for again on a new connection. The cluster may be in a failover, or the
+// node has closed the connection while the reader of a pipe has kept this command waiting.
+void for_each_stored(const AdminOptions& options, const char* function, const Term& supervisor,
+                     const std::function<void(const Term&)>& visit) {
+  EiClient client = admin::client_for(options);
+  const auto read_page = [&](const Term& cursor) {
+    for (int attempt = 1;; ++attempt) {
+      try {
+        if (attempt > 1) client = admin::client_for(options);
+        return admin::ask_node(client, options, function, {supervisor, cursor});
+      } catch (const admin::Refusal& refusal) {
+        if (cursor.is_atom("start") || refusal.status != ExitStatus::no_answer ||
+            attempt == kAttemptsForPage)
+          throw;
+        std::this_thread::sleep_for(std::chrono::seconds(attempt - 1));
+      }
+    }
+  };
+  for (Term cursor = atom("start"); !cursor.is_atom("done");) {
+    const Term page = read_page(cursor);
+    for (const Term& entry : page[1].elements()) visit(entry);
+    cursor = page[2];
+  }
+}
+
+std::string json_line(const Term& id, const StoredState& saved) {
+  std::string line = R"({"id":)";
+  append_json(id, line);
+  line += R"(,"version":)";
+  append_json(saved.version, line);
+  line += R"(,"state":)";
+  append_json(saved.state, line);
+  line += "}\n";
+  return line;
 }
 
 void print_saved(BytesView bytes, std::size_t side_rows, std::ostream& out) {
@@ -34,13 +70,11 @@ void print_saved(BytesView bytes, std::size_t side_rows, std::ostream& out) {
 ExitStatus list_states(const AdminOptions& options, const std::string& supervisor,
                        std::ostream& out, std::ostream& errors) {
   const auto print = [&] {
-    const Term name = supervisor_named(supervisor);
-    EiClient client = admin::client_for(options);
-    for (Term cursor = atom("start"); !cursor.is_atom("done");) {
-      const Term page = admin::ask_node(client, options, "stored_page", {name, cursor});
-      for (const Term& id : page[1].elements()) out << to_text(id, kShownTermBytes) << '\n';
-      cursor = page[2];
-    }
+    for_each_stored(options, "stored_page", admin::supervisor_named(supervisor),
+                    [&](const Term& id) {
+                      if (!(out << to_text(id, kShownTermBytes) << '\n'))
+                        throw admin::Refusal{ExitStatus::data_dir, "cannot write standard output"};
+                    });
   };
   return admin::run_command("list", errors, print);
 }
@@ -48,21 +82,46 @@ ExitStatus list_states(const AdminOptions& options, const std::string& superviso
 ExitStatus show_state(const AdminOptions& options, const std::string& supervisor,
                       const std::string& id, std::ostream& out, std::ostream& errors) {
   const auto print = [&] {
-    const Term name = supervisor_named(supervisor);
+    const Term name = admin::supervisor_named(supervisor);
     EiClient client = admin::client_for(options);
-    const auto term = admin::resolve_id(client, options, name, id);
-    if (!term) throw admin::Refusal{ExitStatus::usage, term.error()};
-    const Term pid = admin::ask_node(client, options, "whereis", {name, *term});
+    const auto [term, presence] = admin::existing_id(client, options, name, id);
+    const Term pid = presence == admin::Presence::unowned
+                         ? Term()
+                         : admin::ask_node(client, options, "whereis", {name, term});
     const Term saved =
-        admin::ask_node(client, options, "store", {tuple(atom("read"), name, *term)})[1];
+        admin::ask_node(client, options, "store", {tuple(atom("read"), name, term)})[1];
     if (saved.is_nil())
       throw admin::Refusal{ExitStatus::usage,
-                           "child " + to_text(*term, 200) + " has no saved state"};
-    out << "id        " << to_text(*term, kShownTermBytes) << "\nactive    "
+                           "child " + to_text(term, 200) + " has no saved state"};
+    out << "id        " << to_text(term, kShownTermBytes) << "\nactive    "
         << (pid.is_pid() ? "on " + to_text(pid.node()) : "no") << '\n';
     print_saved(saved[0].bytes(), saved[1].size(), out);
   };
   return admin::run_command("show", errors, print);
+}
+
+ExitStatus export_states(const AdminOptions& options, const std::string& supervisor,
+                         const std::string& path, std::ostream& out, std::ostream& errors) {
+  return admin::run_command("export", errors, [&] {
+    const Term name = admin::supervisor_named(supervisor);
+    OutputFile file(path);
+    std::size_t states = 0, skipped = 0;
+    for_each_stored(options, "states_page", name, [&](const Term& entry) {
+      const auto saved = stored_state_in(entry[1]);
+      if (!saved) {
+        errors << to_text(entry[0], 300) << ": " << saved.error() << '\n';
+        ++skipped;
+      } else if (*saved) {
+        file.write(json_line(entry[0], **saved));
+        ++states;
+      }
+    });
+    file.finish();
+    if (skipped > 0)
+      throw admin::Refusal{ExitStatus::bad_input, "states that cannot be read and are missing: " +
+                                                      std::to_string(skipped)};
+    if (!file.is_standard_output()) out << file.name() << " has " << states << " states\n";
+  });
 }
 
 }  // namespace supervisorring

@@ -57,6 +57,7 @@ std::unique_ptr<Process> make_request(ClientVerb verb, RemoteRequest request) {
   if (verb == ClientVerb::call) return make_remote_call(std::move(request));
   if (verb == ClientVerb::cast) return make_remote_cast(std::move(request));
   if (verb == ClientVerb::remove) return make_remote_removal(std::move(request));
+  if (verb == ClientVerb::states) return make_remote_states_page(std::move(request));
   return make_remote_listing(std::move(request));
 }
 

@@ -1,0 +1,19 @@
+// The user's state in what the store has of a server or a checkpoint.
+#pragma once
+
+#include <optional>
+
+#include "supervisorring/result.h"
+#include "supervisorring/term.h"
+
+namespace supervisorring {
+
+struct StoredState {
+  Term version, state;
+};
+
+// `content` is as in a page of StateScan::read(). Returns nullopt for a server that has deleted
+// itself, or has saved only replies. erl/api/supervisorring_stored.erl does the same on a BEAM.
+Result<std::optional<StoredState>> stored_state_in(const Term& content);
+
+}  // namespace supervisorring

@@ -1,0 +1,94 @@
+#include "storage/checkpoints/embedded_scan.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "otp/term/answer.h"
+#include "storage/checkpoints/scan_cursor.h"
+#include "storage/checkpoints/versions.h"
+#include "storage/interface/keys.h"
+
+namespace supervisorring {
+
+void EmbeddedScan::read(ProcessContext& context, const Term& supervisor, const Term& cursor,
+                        StoreAnswer then) {
+  const auto first = key_at(cursor);
+  if (!first) return then(context, StoreResult::permanent("no cursor: " + to_text(cursor, 100)));
+  const auto go_on = [this, first, prefix = stored_prefix(supervisor), then = std::move(then)](
+                         ProcessContext& in, const StoreResult& barrier) {
+    if (!barrier) return then(in, barrier);
+    read_now(in, prefix, std::max(*first, store::Key{prefix, {}}), Repairs::yes, then);
+  };
+  if (!views_.has_older_members()) return records_.after_barrier(context, go_on);
+  go_on(context, records_.has_all_of_group() ? StoreResult::ok() : StoreError::no_quorum);
+}
+
+// A damaged record begins a page of its own, which waits for the repair.
+void EmbeddedScan::read_now(ProcessContext& context, const std::string& prefix,
+                            const store::Key& first, Repairs repairs, const StoreAnswer& then) {
+  if (records_.replica().header().copy_state == store::CopyState::partial)
+    return then(context, StoreError::no_quorum);
+  const auto records = records_.replica().scan(first, kPageStates + 1);
+  if (!records) return then(context, StoreResult::permanent(records.error()));
+  std::vector<Term> page;
+  std::size_t seen = 0, bytes = 0;
+  const auto answer = [&](const Term& next) {
+    then(context, StoreResult::ok(Term::list(std::move(page)), next));
+  };
+  for (const store::RecordPtr& record : *records) {
+    const store::Key& key = record->key;
+    if (!key.name.starts_with(prefix)) break;
+    if (seen++ == kPageStates || bytes >= kPageBytes) return answer(cursor_at(key));
+    const Term content = key.part.empty() ? content_of(*record) : Term();
+    if (content.is_nil()) continue;
+    if (content.is_tuple() && seen > 1) return answer(cursor_at(key));
+    if (content.is_tuple() && repairs == Repairs::yes)
+      return records_.repair(context, key, [=, this](ProcessContext& in, const StoreResult&) {
+        read_now(in, prefix, key, Repairs::no, then);
+      });
+    const auto child = child_named(key.name);
+    if (!child) return then(context, StoreResult::permanent("a stored key cannot be read"));
+    bytes += key.name.size() + (content.is_binary() ? content.bytes().size() : 0);
+    page.push_back(tuple(child->id, content));
+  }
+  answer(atom("done"));
+}
+
+Term EmbeddedScan::content_of(const store::Record& record) const {
+  if (!has_state(record)) return {};
+  const store::Record loaded = records_.replica().load(record);
+  const auto* const version = to_restore(loaded.versions, {}, consistency_in(views_.view()));
+  if (loaded.lost || (version && version->damaged))
+    return error_answer(binary(describe_key(record.key) + " is damaged"));
+  if (!version || !version->value) return {};
+  return Term::binary_view(*version->value->bytes, version->value->bytes);
+}
+
+// It reads only one record of a supervisor that is not wanted, since no id begins with byte 255.
+void EmbeddedScan::list_owners(ProcessContext& context, const Wanted& is_wanted, const Term& cursor,
+                               StoreAnswer then) {
+  store::Key first = key_at(cursor).value_or(store::Key{});
+  for (std::size_t skipped = 0; skipped < kScannedRecords; ++skipped) {
+    const auto one = records_.replica().scan(first, 1);
+    const auto child = one && !one->empty() ? child_named(one->front()->key.name) : std::nullopt;
+    if (!child || is_wanted(child->supervisor)) break;
+    first = std::max(first, store::Key{stored_prefix(child->supervisor) + '\xff', {}});
+  }
+  auto records = records_.replica().scan(first, kScannedRecords + 1);
+  if (!records) return then(context, StoreResult::permanent(records.error()));
+  Term next = atom("done");
+  if (records->size() > kScannedRecords) {
+    next = cursor_at(records->back()->key);
+    records->pop_back();
+  }
+  std::vector<Term> owners;
+  for (const store::RecordPtr& record : *records) {
+    const auto child = child_named(record->key.name);
+    if (child && record->key.part.empty() && has_state(*record) && is_wanted(child->supervisor))
+      owners.push_back(child->supervisor);
+  }
+  then(context, StoreResult::ok(Term::list(std::move(owners)), next));
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,79 @@
+%% Reads the saved states of a supervisor page by page, and activates no server.
+-module(supervisorring_stored).
+
+-export([fold/3, stream/1]).
+
+%% A page is asked for again during a failover, so that a long scan does not have to start over.
+-define(PATIENCE_MS, 15000).
+-define(PAUSE_MS, 200).
+
+-type scan() :: {Cursor :: term(), {ok, module()} | none}.
+
+-spec fold(supervisorring:sup(), fun((supervisorring:id(), term(), Acc) -> Acc), Acc) -> Acc.
+fold(Sup, Fun, Acc) -> fold(Sup, open(Sup), fun({Id, State}, In) -> Fun(Id, State, In) end, Acc).
+
+fold(Sup, Scan, Fun, Acc) ->
+    case next(Sup, Scan) of
+        {halt, _} -> Acc;
+        {States, Rest} -> fold(Sup, Rest, Fun, lists:foldl(Fun, Acc, States))
+    end.
+
+-spec stream(supervisorring:sup()) -> Enumerable :: term().
+stream(Sup) ->
+    Funs = [fun() -> open(Sup) end, fun(Scan) -> next(Sup, Scan) end, fun(_) -> ok end],
+    supervisorring_elixir:call('Elixir.Stream', resource, Funs).
+
+-spec open(supervisorring:sup()) -> scan().
+open(Sup) ->
+    supervisorring_discovery:await(Sup, supervisorring_deadline:from_timeout(5000)),
+    {start, server_module(Sup)}.
+
+server_module(Sup) ->
+    try supervisorring_lookup:ask(definition, [Sup]) of
+        {ok, _, {#{on_demand := Module}, _}} ->
+            case code:ensure_loaded(Module) of
+                {module, _} -> {ok, Module};
+                {error, _} -> none
+            end;
+        _ -> none
+    catch
+        exit:{noproc, _} -> none
+    end.
+
+-spec next(supervisorring:sup(), scan()) -> {halt | [{supervisorring:id(), term()}], scan()}.
+next(_Sup, {done, _} = Scan) ->
+    {halt, Scan};
+next(Sup, {Cursor, Module}) ->
+    {Entries, Next} = page(Sup, Cursor, supervisorring_deadline:from_timeout(?PATIENCE_MS)),
+    {[{Id, State} || {Id, Content} <- Entries, State <- states_in(Sup, Module, Content)],
+     {Next, Module}}.
+
+page(Sup, Cursor, Deadline) ->
+    Answer = supervisorring_lookup:ask_store(states_page, [Sup, Cursor]),
+    case {Answer, supervisorring_deadline:left(Deadline)} of
+        {{ok, Entries, Next}, _} ->
+            {Entries, Next};
+        {{error, Why}, Left} when is_atom(Why), Left > 0 ->
+            timer:sleep(?PAUSE_MS),
+            page(Sup, Cursor, Deadline);
+        {{error, Why}, _} ->
+            exit({Why, {supervisorring, fold_states, [Sup]}})
+    end.
+
+%% cnode/api/rpc/stored_state.h does the same in C++.
+states_in(Sup, _Module, {error, Why}) ->
+    exit({Why, {supervisorring, fold_states, [Sup]}});
+states_in(_Sup, Module, Bytes) ->
+    case binary_to_term(Bytes) of
+        {'$server', 1, _, _, _, #{'$deleted' := _}} -> [];
+        {'$server', 1, Version, Saved, _, _} -> [upgraded(Module, Version, Saved)];
+        Checkpoint -> [Checkpoint]
+    end.
+
+upgraded(none, _Version, Saved) ->
+    Saved;
+upgraded({ok, Module}, Version, Saved) ->
+    case supervisorring_saved_state:can_load(Module, Version) of
+        true -> supervisorring_saved_state:load(Module, Version, Saved);
+        false -> Saved
+    end.

@@ -61,7 +61,7 @@ call_known(Key, Message, Timeout) ->
     case supervisorring_places:enter(Key) of
         undefined -> unknown;
         Pid ->
-            try call_process(Pid, Message, Timeout)
+            try call_process(Key, Pid, Message, Timeout)
             catch
                 %% Its member may hang, which a client does not hear of otherwise.
                 exit:{Why, _} = Exit when Why =:= timeout; Why =:= {nodedown, node(Pid)} ->
@@ -71,9 +71,14 @@ call_known(Key, Message, Timeout) ->
             end
     end.
 
-call_process(Pid, Message, Timeout) ->
+%% Only a monitor of its own tells the caller whether a request that must not be repeated arrived.
+call_process(Key, Pid, Message, Timeout) ->
     try
-        {reply, supervisorring_step:call(Pid, Message, Timeout, give_up(Message))}
+        {reply, case give_up(Message) of
+                    [down] when Key =/= uncached, node(Pid) =/= node() ->
+                        supervisorring_step:call_cached(Key, Pid, Message, Timeout);
+                    GiveUp -> supervisorring_step:call(Pid, Message, Timeout, GiveUp)
+                end}
     catch
         exit:{{shutdown, {moved, _New}} = Why, {gen_server, call, [Pid | _]}} -> {gone, Pid, Why};
         exit:{noproc, {gen_server, call, [Pid | _]}} -> {gone, Pid, noproc}
@@ -323,7 +328,7 @@ to_process(Pid, Request, Leave) ->
 is_connected(Node, Request) -> supervisorring_step:connect(Node, left(Request), [down]) =:= true.
 
 send_to(Pid, #request{what = {call, Message}} = Request, Leave) ->
-    Answer = try call_process(Pid, Message, left(Request)) after Leave() end,
+    Answer = try call_process(uncached, Pid, Message, left(Request)) after Leave() end,
     case Answer of
         {reply, Reply} -> Reply;
         {gone, Pid, Why} -> confirm_undelivered(Pid, Why, Request), again(Request)

@@ -8,12 +8,14 @@
 %%
 %% A child without a gate, on a C++ node, is not lent: it is known while it lives.
 %%
+%% This process monitors each child that it knows, and tells the callers that rely on it (watch/3).
+%%
 %% One process on each member, for the children that run there, too, and on each client.
 -module(supervisorring_places).
 -behaviour(gen_server).
 
 -export([start_link/0, find/2, learn/2, pid/1, enter/1, leave/1, callers/1, forget/1,
-         members_gone/1, changed/2, forget_member/1, has_ticket/1, borrower/0]).
+         members_gone/1, changed/2, forget_member/1, has_ticket/1, borrower/0, watch/3]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
 -type key() :: supervisorring_children:key().
@@ -28,7 +30,7 @@
 -record(state, {open = #{} :: #{key() => #{Caller :: pid() => Monitor :: reference()}}}).
 
 -define(PLACES, supervisorring_places).
-%% {Caller, Key}: a process has one call open at a time.
+%% {Caller, Key, Alias | none}: a process has one call open at a time.
 -define(TICKETS, supervisorring_places_tickets).
 %% What is called beyond these goes by the gate each time.
 -define(MAX_PLACES, 100000).
@@ -96,7 +98,7 @@ pid(Key) ->
 %% ticket.
 -spec enter(key()) -> pid() | undefined.
 enter(Key) ->
-    try ets:insert(?TICKETS, {self(), Key}) of
+    try ets:insert(?TICKETS, {self(), Key, none}) of
         true ->
             case pid(Key) of
                 undefined -> leave(Key), undefined;
@@ -106,7 +108,15 @@ enter(Key) ->
         error:badarg -> undefined
     end.
 
-%% Gives it back.
+%% Has a 'DOWN' sent to the alias if the process or its connection ends while the caller has its
+%% ticket. Returns false if that may have happened already.
+-spec watch(key(), pid(), Alias :: reference()) -> boolean().
+watch(Key, Pid, Alias) ->
+    try ets:update_element(?TICKETS, self(), {3, Alias}) andalso pid(Key) =:= Pid
+    catch error:badarg -> false
+    end.
+
+%% Gives the ticket back.
 -spec leave(key()) -> ok.
 leave(Key) ->
     try
@@ -120,8 +130,9 @@ leave(Key) ->
 
 %% Who has such a ticket.
 -spec callers(key()) -> [pid()].
-callers(Key) ->
-    ets:select(?TICKETS, [{{'$1', '$2'}, [{'=:=', '$2', {const, Key}}], ['$1']}]).
+callers(Key) -> [Caller || {Caller, _, _} <- tickets(Key)].
+
+tickets(Key) -> ets:select(?TICKETS, [{{'_', '$1', '_'}, [{'=:=', '$1', {const, Key}}], ['$_']}]).
 
 %% The child may be elsewhere by now, so the next caller asks for it.
 -spec forget(supervisorring_children:row_key()) -> ok.
@@ -155,7 +166,10 @@ forget_member(Node) ->
     gen_server:call(?MODULE, callers).
 
 -spec has_ticket(Caller :: pid()) -> boolean().
-has_ticket(Caller) -> ets:member(?TICKETS, Caller).
+has_ticket(Caller) ->
+    try ets:member(?TICKETS, Caller)
+    catch error:badarg -> false
+    end.
 
 %% The process
 
@@ -166,13 +180,15 @@ init([]) ->
     ?TICKETS = ets:new(?TICKETS, [named_table, public, {write_concurrency, true}]),
     supervisorring_last_calls:new(),
     supervisorring_liveness:new(),
+    supervisorring_acks:new(),
+    _ = net_kernel:monitor_nodes(true, [{node_type, all}]),
     erlang:send_after(?SWEEP_MS, self(), sweep),
     {ok, #state{}}.
 
 -spec handle_call(term(), gen_server:from(), #state{}) ->
           {reply, [pid()] | ok, #state{}} | {noreply, #state{}}.
 handle_call(callers, _From, State) ->
-    {reply, [Caller || {Caller, _} <- ets:tab2list(?TICKETS)], State};
+    {reply, [Caller || {Caller, _, _} <- ets:tab2list(?TICKETS)], State};
 handle_call({forget, _Key} = Forget, _From, Before) ->
     {noreply, State} = handle_cast(Forget, Before),
     {reply, ok, State};
@@ -211,9 +227,23 @@ handle_cast(_Unknown, State) ->
 -spec handle_info(term(), #state{}) -> {noreply, #state{}}.
 handle_info({{ended, Key}, Monitor, process, _, _}, State) ->
     case ets:lookup(?PLACES, Key) of
-        [#place{monitor = Monitor, pid = Pid} = Place] when is_pid(Pid) -> drop(Place);
+        [#place{monitor = Monitor, pid = Pid} = Place] when is_pid(Pid) ->
+            drop(Place),
+            interrupt(tickets(Key));
+        [#place{monitor = Monitor}] -> interrupt(tickets(Key));
         _ -> ok
     end,
+    {noreply, State};
+%% A monitor is set a moment after its child is known, and so maybe only on the next connection.
+handle_info({nodedown, Node, _Info}, State) ->
+    interrupt([Ticket || {_, Key, _} = Ticket <- ets:tab2list(?TICKETS), Pid <- [pid(Key)],
+                         is_pid(Pid), node(Pid) =:= Node]),
+    {noreply, State};
+handle_info(flush_acks, State) ->
+    supervisorring_acks:flush(),
+    {noreply, State};
+handle_info({acks, Acks}, State) ->
+    supervisorring_acks:pass_on(Acks),
     {noreply, State};
 handle_info({{caller_ended, Key}, _, process, Caller, _}, State) ->
     true = ets:delete(?TICKETS, Caller),
@@ -221,13 +251,20 @@ handle_info({{caller_ended, Key}, _, process, Caller, _}, State) ->
 %% Callers that were killed have left their tickets.
 handle_info(sweep, State) ->
     erlang:send_after(?SWEEP_MS, self(), sweep),
-    [ets:delete(?TICKETS, Caller) || {Caller, _} <- ets:tab2list(?TICKETS),
+    [ets:delete(?TICKETS, Caller) || {Caller, _, _} <- ets:tab2list(?TICKETS),
                                      not is_process_alive(Caller)],
     supervisorring_last_calls:sweep(),
     supervisorring_liveness:sweep(),
+    supervisorring_acks:flush(),
     {noreply, State};
 handle_info(_Late, State) ->
     {noreply, State}.
+
+%% The process's own reason would not tell whether it has got their requests.
+interrupt(Tickets) ->
+    _ = [Alias ! {'DOWN', Alias, process, self(), interrupted}
+         || {_, _, Alias} <- Tickets, Alias =/= none],
+    ok.
 
 %% It has started on this node since it was lent.
 has_come(Key, Pid) ->

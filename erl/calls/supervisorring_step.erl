@@ -8,7 +8,7 @@
 %% node has replied a moment ago, and then only setting the monitor could suspend it.
 -module(supervisorring_step).
 
--export([call/4, run/4, connect/3, awaited_node/1]).
+-export([call/4, call_cached/4, run/4, connect/3, awaited_node/1]).
 
 %% The step is given up when its node has one of these.
 -type give_up() :: [supervisorring_liveness:status()].
@@ -38,6 +38,28 @@ call(To, Request, Timeout, GiveUp) ->
                 {error, Why} ->
                     exit({reason(Why, Node), {gen_server, call, [To, Request, Timeout]}})
             end
+    end.
+
+%% The same for a request that may be repeated, by a caller that has a ticket for that process. The
+%% location cache monitors it, so only the request and the reply cross the connection.
+-dialyzer({no_improper_lists, call_cached/4}).
+-spec call_cached(supervisorring:child_name(), pid(), Request :: term(), timeout()) -> term().
+call_cached(Key, Pid, Request, Timeout) ->
+    Node = node(Pid),
+    Alias = alias(),
+    Call = {'$gen_call', {self(), [alias | Alias]}, Request},
+    put(?MODULE, Node),
+    Result = case supervisorring_places:watch(Key, Pid, Alias) andalso
+                      erlang:send(Pid, Call, [noconnect, nosuspend]) of
+                 ok -> await(Alias, Node, Timeout, [down, no_ticket]);
+                 _ -> not_sent
+             end,
+    erase(?MODULE),
+    _ = unalias(Alias),
+    case flush(Alias, Result) of
+        {ok, Reply} -> Reply;
+        not_sent -> call(Pid, Request, Timeout, [down]);
+        {_, Why} -> exit({reason(Why, Node), {gen_server, call, [Pid, Request, Timeout]}})
     end.
 
 reason(noconnection, Node) -> {nodedown, Node};
@@ -140,8 +162,7 @@ await(Alias, Node, Deadline, GiveUp, Ms) ->
         {[alias | Alias], Reply} -> {ok, Reply};
         {'DOWN', Alias, _, _, Reason} -> {error, Reason}
     after Ms ->
-        HasFailed = GiveUp =/= [] andalso
-            lists:member(supervisorring_liveness:status(Node), GiveUp),
+        HasFailed = has_failed(Node, GiveUp),
         case supervisorring_deadline:left(Deadline) of
             0 -> {given_up, timeout};
             _ when HasFailed -> {given_up, noconnection};
@@ -150,6 +171,13 @@ await(Alias, Node, Deadline, GiveUp, Ms) ->
                 await(Alias, Node, Deadline, GiveUp, Next)
         end
     end.
+
+%% A location cache that has restarted has lost its tickets together with its monitors.
+has_failed(_Node, []) ->
+    false;
+has_failed(Node, GiveUp) ->
+    lists:member(supervisorring_liveness:status(Node), GiveUp) orelse
+        lists:member(no_ticket, GiveUp) andalso not supervisorring_places:has_ticket(self()).
 
 flush(Alias, Result) ->
     receive

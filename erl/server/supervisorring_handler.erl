@@ -185,7 +185,16 @@ step(State, #handler{module = Module, version = Version, reported = Reported} = 
 -spec loop(timeout() | hibernate, #handler{}) -> no_return().
 loop(hibernate, Handler) ->
     proc_lib:hibernate(?MODULE, loop, [infinity, Handler]);
-loop(Timeout, #handler{module = Module, child = Child} = Handler) ->
+loop(Timeout, Handler) ->
+    wait(supervisorring_hibernation:first_wait(), Timeout, Timeout, Handler).
+
+%% `Left' is what remains of the callback's timeout, which a hibernating process could not keep.
+wait(hibernate, infinity, _Timeout, Handler) ->
+    loop(hibernate, Handler);
+wait(hibernate, Left, Timeout, Handler) ->
+    garbage_collect(),
+    wait(Left, Left, Timeout, Handler);
+wait(Ms, Left, Timeout, #handler{module = Module, child = Child} = Handler) ->
     receive
         {?MODULE, {run, {message, Number}}} ->
             case supervisorring_mailbox:take(Number, Handler#handler.mailbox) of
@@ -202,9 +211,12 @@ loop(Timeout, #handler{module = Module, child = Child} = Handler) ->
             supervisorring_server_log:unsaved_timer(Module, Child, Message),
             loop(case Message of {system, _, _} -> Timeout; _ -> infinity end,
                  pass_on(Message, Handler))
-    after Timeout ->
-        report(timed_out, Handler),
-        loop(infinity, Handler)
+    after min(Ms, Left) ->
+        case Left of
+            _ when Left =< Ms -> report(timed_out, Handler), loop(infinity, Handler);
+            infinity -> wait(supervisorring_hibernation:further_wait(Ms), Left, Timeout, Handler);
+            _ -> wait(supervisorring_hibernation:further_wait(Ms), Left - Ms, Timeout, Handler)
+        end
     end.
 
 skip(#handler{timeout = Timeout} = Handler) ->

@@ -5,7 +5,7 @@
 
 -export([load/1, snapshot/1, admit/4, activated/3, step/3, step/4, answer/3, forget/2]).
 -export([take_write/2, written/2, sweep/2, is_open/2, open_calls/1, is_settled/1, deletion/2]).
--export([post/3, hold/3, serve_dispatcher/4, roll_back/1]).
+-export([post/3, hold/3, serve_dispatcher/4, roll_back/1, save_erasures/2]).
 -export([inner_call/3, inner_reply/2, deferred/1, is_blank/1, holds_posts/1]).
 -export([save_activation/1, writes_done/1, writes_needed/1]).
 
@@ -16,13 +16,15 @@
 -type snapshot() :: {Version :: pos_integer(), Encoded :: erlang:iovec()}.
 -type step() :: snapshot() | unchanged.
 -type key() :: plain | {id, supervisorring_requests:key()}.
--type reply() :: {from(), key(), result()}.
+-type reply() :: {from(), key(), result() | {ack_later, result()}}.
 
 -define(TABLE, supervisorring_message_table).
 
 -record(call, {key :: key(),
                keep :: time(),
                must_save = false :: boolean(),
+               %% When its caller acknowledges the reply.
+               ack = at_once :: at_once | later | never,
                has_inner_calls = false :: boolean(),
                digest = none :: supervisorring_digests:digest(),
                retries = [] :: [from()],
@@ -51,6 +53,8 @@
                  %% The dispatcher's call whose job runs, and its reply if the handler returns.
                  job = none :: none | {from(), done | {postponed, Ms :: non_neg_integer()}},
                  message_edits = #{} :: ?TABLE:edits(), % for the next write
+                 %% The last write that has been left to erase delivered messages.
+                 erasing_write = 0 :: non_neg_integer(),
                  %% In both, the newest reply is the first.
                  waiting = [] :: [reply()],
                  writing = none :: none | [reply()]}).
@@ -109,6 +113,8 @@ admit(From, {'$request', {key, _} = Key, _, _, _, Request} = Call, Now, Before) 
         Refusal ->
             Refusal
     end;
+admit(From, {'$request', _, _, _, Acks, _} = Call, Now, Ledger) when length(Acks) > 0 ->
+    admit_call(From, Call, Now, lists:foldl(fun forget/2, Ledger, Acks));
 admit(From, Call, Now, Ledger) ->
     admit_call(From, Call, Now, Ledger).
 
@@ -124,13 +130,20 @@ admit_call(From, {'$request', Key, _, Keep, _, _}, _, #ledger{by_key = ByKey, op
     #call{retries = Retries, keep = Before} = Call = map_get(First, Open),
     Joined = Call#call{retries = [From | Retries], keep = max(Keep, Before), must_save = true},
     {retry, Ledger#ledger{open = Open#{First := Joined}}};
-admit_call(From, {'$request', Key, Expires, Keep, MustSave, _}, Now, Ledger) ->
+admit_call(From, {'$request', Key, Expires, Keep, Mode, Request}, Now, Ledger) ->
     case supervisorring_requests:check(Key, Expires, Now, Ledger#ledger.requests) of
-        new -> open(From, #call{key = {id, Key}, keep = Keep, must_save = MustSave}, Now, Ledger);
+        new ->
+            open(From, #call{key = {id, Key}, keep = Keep, must_save = Mode =:= true,
+                             ack = ack(Mode, Request)}, Now, Ledger);
         {Verdict, Result} -> {Verdict, release({From, {id, Key}, Result}, Ledger)}
     end;
 admit_call(From, _Request, Now, Ledger) ->
     open(From, #call{key = plain, keep = Now + ?PLAIN_CALL_MS}, Now, Ledger).
+
+%% A delivery needs no entry, since its receipt recognizes a repeat.
+ack(Acks, _Request) when is_list(Acks) -> later;
+ack(false, {'$messages', {next, _, _, _, _}, _, _}) -> never;
+ack(_Mode, _Request) -> at_once.
 
 open(From, #call{key = Key} = Call, _Now, #ledger{open = Open, by_key = ByKey} = Ledger)
   when map_size(Open) < ?MAX_OPEN_CALLS ->
@@ -263,6 +276,8 @@ answer(From, Result, #ledger{open = Open} = Ledger) ->
 
 answer(From, Call, {ok, done}, #ledger{job = {From, Reply}} = Ledger) ->
     answer(From, Call, {ok, Reply}, Ledger#ledger{job = none});
+answer(From, #call{key = Key, ack = later, retries = []} = Call, {ok, _} = Result, Ledger) ->
+    release({From, Key, {ack_later, Result}}, conclude(Call, Result, close(From, Call, Ledger)));
 answer(From, #call{key = Key, retries = Retries} = Call, Result, Ledger) ->
     lists:foldl(fun(Caller, Acc) -> release({Caller, Key, Result}, Acc) end,
                 conclude(Call, Result, close(From, Call, Ledger)), [From | Retries]).
@@ -274,7 +289,7 @@ conclude(#call{has_inner_calls = true} = Call, {failed, _} = Result, Ledger) ->
 conclude(#call{key = Key, since = Since}, _Result, Ledger) when Key =:= plain; Since =:= queued ->
     Ledger;
 conclude(#call{since = Since, must_save = MustSave} = Call, {Tag, _} = Result, Ledger)
-  when Since < Ledger#ledger.changes; MustSave, Tag =:= ok ->
+  when Since < Ledger#ledger.changes, Call#call.ack =/= never; MustSave, Tag =:= ok ->
     save_result(Call, Result, Ledger);
 conclude(#call{key = {id, Key}}, _Result, Ledger) ->
     remove_entry(Key, Ledger).
@@ -297,6 +312,12 @@ release(Reply, Ledger) ->
 
 send({From, {id, _}, late}, _Ledger) ->
     supervisorring_remote:reply(From, {'$served', late, {failed, timeout}});
+send({From, {id, Key}, {ack_later, Result}}, Ledger) ->
+    Holder = case holder(Key, Result, Ledger) of
+                 Pid when is_pid(Pid) -> {later, Pid, supervisorring_places};
+                 Other -> Other
+             end,
+    supervisorring_remote:reply(From, {'$served', Holder, Result});
 send({From, {id, Key}, Result}, Ledger) ->
     Holder = holder(Key, Result, Ledger),
     supervisorring_remote:reply(From, {'$served', Holder, Result});
@@ -356,7 +377,7 @@ apply_held(#ledger{held = Held, unsaved = Unsaved} = Ledger) ->
             (edit(Committed, Ledger))#ledger{held = [], unsaved = Next}
     end.
 
-save_posts(#ledger{message_edits = Next} = Ledger) when map_size(Next) > 0 ->
+save_posts(#ledger{unsaved = activation, message_edits = Next} = Ledger) when map_size(Next) > 0 ->
     Ledger#ledger{unsaved = change};
 save_posts(Ledger) ->
     Ledger.
@@ -366,18 +387,39 @@ save_posts(Ledger) ->
 roll_back(Ledger) -> Ledger#ledger{staged = none, held = []}.
 
 %% Answers the call, unless it has a job for the handler. No callback may be running.
+%% After {erased, Write}, the server has to call save_erasures/2 some time later.
 -spec serve_dispatcher(from(), Request :: tuple(), time(), ledger()) ->
-          {?TABLE:job() | [], ledger()}.
+          {?TABLE:job() | [] | {erased, Write :: pos_integer()}, ledger()}.
 serve_dispatcher(From, Request, Now, #ledger{messages = Messages} = Before) ->
     Ledger = save_posts(Before),
     try ?TABLE:serve(Request, Now, Messages) of
         {reply, Reply} -> {[], answer(From, {ok, Reply}, Ledger)};
+        {done, [], Table} when element(2, Request) =:= delivered ->
+            {{erased, next_write(Ledger)},
+             answer(From, {ok, done}, erase_later(?TABLE:commit(Table), Ledger))};
         {done, [], Table} ->
             {[], answer(From, {ok, done}, apply_held(edit(?TABLE:commit(Table), Ledger)))};
         {done, Job, Table} -> {Job, Ledger#ledger{staged = {Table}, job = {From, done}}}
     catch
         error:Malformed -> {[], answer(From, {failed, Malformed}, Ledger)}
     end.
+
+erase_later({Edits, Table}, #ledger{message_edits = Next} = Ledger) ->
+    Ledger#ledger{messages = Table, message_edits = maps:merge(Next, Edits),
+                  erasing_write = next_write(Ledger)}.
+
+%% Causes the write that erases delivered messages, unless it has begun.
+-spec save_erasures(Write :: non_neg_integer() | all, ledger()) -> ledger().
+save_erasures(all, Ledger) ->
+    save_erasures(Ledger#ledger.erasing_write, Ledger);
+save_erasures(Write, #ledger{message_edits = Edits} = Ledger) ->
+    case next_write(Ledger) of
+        Write when map_size(Edits) > 0 -> Ledger#ledger{unsaved = change};
+        _ -> Ledger
+    end.
+
+next_write(#ledger{writes_done = Done, writing = none}) -> Done + 1;
+next_write(#ledger{writes_done = Done}) -> Done + 2.
 
 edit({Edits, Table}, #ledger{message_edits = Next, changes = Changes} = Ledger) ->
     Ledger#ledger{messages = Table, message_edits = maps:merge(Next, Edits),

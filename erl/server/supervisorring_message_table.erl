@@ -183,7 +183,7 @@ before_job({has, Number, _}, {_, _}, #table{rows = Rows} = Table) ->
 before_job({next, Queue, _, _, _}, {_, _}, Table) -> {Queue, first_row(Queue, Table)};
 before_job(_Guard, _Job, _Table) -> none.
 
-guard(always, Table) ->
+guard(Guard, Table) when Guard =:= always; Guard =:= delivered ->
     {holds, Table};
 guard({has, _, _} = Guard, Table) ->
     guard([Guard], Table);

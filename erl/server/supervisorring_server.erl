@@ -11,7 +11,7 @@
 -include("../supervisorring.hrl").
 
 -export([tell/3, tell/4, schedule/3, cancel/1, postpone/1, after_save/1]).
--export([start_link/3, start_in_test/3, init/1]).
+-export([start_link/3, start_in_test/3, init/1, loop/1]).
 -export([system_continue/3, system_terminate/4, system_get_state/1, system_replace_state/2,
          system_code_change/4, format_status/2]).
 
@@ -129,6 +129,8 @@
 -define(MAX_IDLE_CRASHES, 3).
 -define(REPORT_MS, 1000).
 -define(LONGEST_TIMER_MS, 4294967295).
+%% ServerLedger::kErasuresWait is the same.
+-define(ERASURES_WAIT_MS, 500).
 %% A deleted server does not stay active for replies that last longer, as by a wrong clock.
 -define(LONGEST_ERASURE_WAIT_MS, 900000).
 
@@ -227,8 +229,17 @@ restore(ring, _Module) ->
 
 %% The loop
 
-loop(#server{handler = Handler, write = Write, closing = Closing, parent = Parent} = Server) ->
-    advance(receive
+%% @private
+-spec loop(server()) -> no_return().
+loop(#server{phase = idle, write = none} = Server) ->
+    loop(supervisorring_hibernation:first_wait(), Server);
+loop(Server) ->
+    loop(infinity, Server).
+
+loop(hibernate, Server) ->
+    proc_lib:hibernate(?MODULE, loop, [Server]);
+loop(Ms, #server{handler = Handler, write = Write, closing = Closing, parent = Parent} = Server) ->
+    Next = receive
         {?HANDLER, Handler, Event}
           when Closing =:= none; Event =:= skipped; element(1, Event) =/= message ->
             event(Event, Server);
@@ -240,10 +251,16 @@ loop(#server{handler = Handler, write = Write, closing = Closing, parent = Paren
         {'EXIT', Parent, Reason} -> shut_down(Reason, Server);
         {'$gen_call', From, '$last_use'} -> gen_server:reply(From, last_use(Server)), Server;
         Message when Closing =:= none -> take(Message, debug(Message, Server))
-    end).
+    after Ms -> silence
+    end,
+    case Next of
+        silence -> loop(supervisorring_hibernation:further_wait(Ms), Server);
+        #server{} -> advance(Next)
+    end.
 
 advance(Before) ->
-    #server{phase = Phase, closing = Closing, ledger = Ledger} = Server = write(dispatch(Before)),
+    Server = write(prepare_closing(dispatch(Before))),
+    #server{phase = Phase, closing = Closing, ledger = Ledger} = Server,
     case {Phase, supervisorring_ledger:is_settled(Ledger)} of
         {idle, true} when Closing =/= none -> close(Closing, Server#server{closing = none});
         {{stopping, Reason}, true} ->
@@ -252,6 +269,10 @@ advance(Before) ->
             loop(Rest#server{phase = {request, none, now_us()}});
         _ -> loop(Server)
     end.
+
+%% A delivered message that stayed in the store would activate the server again.
+prepare_closing(#server{closing = none} = Server) -> Server;
+prepare_closing(Server) -> reminded({erasures, all}, Server).
 
 debug(_Message, #server{debug = []} = Server) ->
     Server;
@@ -343,10 +364,17 @@ start({own, _Dead, _Number}, Server) -> Server.
 %% Only a request that runs a handler counts as a use.
 serve_dispatcher(From, Request, #server{ledger = Before} = Server) ->
     case supervisorring_ledger:serve_dispatcher(From, Request, timer_ms(Server), Before) of
-        {[], Ledger} ->
-            supervisorring_ledger:deletion(wall_ms(), Ledger) =:= none orelse await_erasure(),
-            Server#server{ledger = Ledger};
+        {[], Ledger} -> watch_deletion(Server#server{ledger = Ledger});
+        {{erased, Write}, Ledger} ->
+            remind({erasures, Write}, ?ERASURES_WAIT_MS),
+            watch_deletion(Server#server{ledger = Ledger});
         {Job, Ledger} -> run(request, From, {saved, Job}, Server#server{ledger = Ledger})
+    end.
+
+watch_deletion(Server) ->
+    case deletion(Server) of
+        none -> Server;
+        _ -> await_erasure(), Server
     end.
 
 run(Kind, From, Job, #server{handler = Handler, used_at = UsedAt} = Server) ->
@@ -561,6 +589,8 @@ reminded(deletion, Server) ->
     erase(?SERVER_KEY),
     Deletion =:= none orelse await_erasure(),
     Server;
+reminded({erasures, Write}, #server{ledger = Ledger} = Server) ->
+    Server#server{ledger = supervisorring_ledger:save_erasures(Write, Ledger)};
 reminded(held_posts, Server) ->
     warn_of_held_posts(Server),
     Server;
@@ -619,7 +649,7 @@ shut_down(Reason, #server{handler = Handler, effects = Effects, job = Job} = Ser
     case ?HANDLER:traps_exits(Handler) of
         true -> Server#server{closing = {stop, Reason}};
         false when HasEffects -> Server#server{closing = {abort, Reason}, queue = queue:new()};
-        false -> abort(Reason, Server)
+        false -> abort(Reason, write(reminded({erasures, all}, Server)))
     end.
 
 stop_when_saved(Reason, Server) ->

@@ -2,7 +2,7 @@
 %% cnode/api/rpc/server_call.cpp is the same on a C node.
 %%
 %% A request that was sent once and has been answered has no twin on its way, so the child may
-%% forget it at once. Any other is remembered until it has expired.
+%% forget it (supervisorring_acks). Any other is remembered until it has expired.
 -module(supervisorring_server_call).
 
 -export([call/4, unwrap/1, callers/1]).
@@ -122,9 +122,12 @@ unwrap({'$request', {'$blocked', Blocked}, _, _, _, Call}) -> {Blocked, Call};
 unwrap(Call) -> {[], Call}.
 
 attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
-    #call{expires = Expires, keep = Keep, save = Save} = Call,
-    Request = wrap(Blocked, {'$request', Key, Expires, Keep, Save, Call#call.request}),
+    #call{expires = Expires, keep = Keep} = Call,
+    Request = wrap(Blocked, {'$request', Key, Expires, Keep, mode(Call), Call#call.request}),
     try supervisorring_call:call(Sup, Id, Request, left(Call)) of
+        {'$served', {later, _, _} = Holder, Result} ->
+            supervisorring_acks:add({Sup, Id}, Holder, Key),
+            result(Result);
         %% Only this clock says when the time is over.
         {'$served', late, _} -> again(Call);
         {'$served', {clock, Now, Horizon}, Result} ->
@@ -145,6 +148,11 @@ attempt(#call{sup = Sup, id = Id, key = Key, blocked = Blocked} = Call) ->
             is_final(Reason, Call) andalso fail(without_wrapper(Reason)),
             again(Call)
     end.
+
+mode(#call{save = false, key = Key, sup = Sup, id = Id}) when is_reference(Key) ->
+    supervisorring_acks:take({Sup, Id});
+mode(#call{save = Save}) ->
+    Save.
 
 %% A refused request may expire later, unless an earlier attempt may have run and been pruned.
 may_restamp(Now, Horizon, #call{expires = Expires, pause = Pause}) ->

@@ -32,7 +32,11 @@ only_a_call_to_the_leaver_delays_an_acknowledgement(_Config) ->
 await_call(Id, Pid) ->
     ok = sys:suspend(Pid),
     [{Caller, _}] = Callers = server_kit:spawn_callers(1, fun(_) -> add(Id) end),
-    eventually(fun() -> process_info(Caller, monitors) end, {monitors, [{process, Pid}]}, 9000),
+    Queued = fun() ->
+        {messages, Messages} = erpc:call(node(Pid), erlang, process_info, [Pid, messages]),
+        [From || {'$gen_call', {From, _}, _} <- Messages]
+    end,
+    eventually(Queued, [Caller], 9000),
     ?assertEqual(ok, supervisorring_last_calls:await(node_name("another"), 9000)),
     ?assertEqual(timeout, supervisorring_last_calls:await(node(Pid), 50)),
     ok = sys:resume(Pid),

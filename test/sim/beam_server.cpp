@@ -42,10 +42,12 @@ class BeamServer : public BeamChild {
       const Term& message = *next;
       if (message.is_tagged("$gen_call", 3)) serve(context, message[1], message[2]);
       else if (message.is_tagged("$forget", 2)) ledger_.forget(message[1]);
+      else if (message.is_tagged("erasures", 2)) ledger_.save_erasures(message[1].to_int64());
       else if (message.is_atom("idle")) await_idleness(context);
       else if (message == tuple(atom("$gen_cast"), atom("$passivate")))
         stop_reason_ = tuple(atom("shutdown"), atom("passivated"));
     }
+    if (stop_reason_) ledger_.save_erasures(ledger_.erasure_batch());
     advance(context);
   }
 
@@ -89,7 +91,13 @@ class BeamServer : public BeamChild {
       state_.receive(decode_whole(job[1].bytes()).value());
       ledger_.step(from, snapshot(), {});
     }
-    if (writes) ledger_.edit(messages_->commit(), !messages_->empty());
+    if (writes) {
+      ledger_.edit(messages_->commit(), !messages_->empty());
+    } else if (messages_->is_staged()) {
+      ledger_.erase_later(messages_->commit(), !messages_->empty());
+      context.send_after(ServerLedger::kErasuresWait, context.self(),
+                         tuple(atom("erasures"), integer(ledger_.erasure_batch())));
+    }
     ledger_.answer(from, ok_answer(reply));
   }
 

@@ -330,6 +330,17 @@ void Delivery::acknowledge(ProcessContext& context, const std::optional<ServerAn
   for (std::size_t index = 0; index < delivered_; ++index)
     operations.push_back(rows_[index].erase());
   if (delivered_ == length_) end_ = End::drained;
+  // The erasure of a suspect or a dead letter must not get lost, and an instance on another member
+  // may be of release 0.4.
+  if (!obstacle && marked_.empty() && dead_.reason.is_nil() && pid_.node() == context.node_name()) {
+    if (is_abandoned()) return;
+    return access_.ask(
+        context, pid_, table_change(atom("delivered"), operations), wall_ms(context),
+        [self = shared_from_this(), operations](ProcessContext& own, const ServerAnswer& answer) {
+          if (!answer.is("done")) self->conclude(own, operations);
+          else if (!self->is_abandoned()) self->concluded(own, answer);
+        });
+  }
   const bool has_died = obstacle && obstacle->has_died;
   if (has_died) parts_.suspects.instance_died(context);
   // A later delivery may have added a mark, which this one must not overwrite.

@@ -95,6 +95,7 @@ void NativeChild::set_congested(bool congested) {
 void NativeChild::ended(ProcessContext& context, const Term& reason) {
   if (starting_) answer_start(context, NativeStartFailed{reason});
   if (!strand_) return;
+  if (server() && reason.is_atom("shutdown")) server()->shut_down(context);
   --runtime_.running;
   if (strand_->is_released()) return;
   const Worker& worker = strand_->worker();

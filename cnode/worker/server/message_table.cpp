@@ -123,6 +123,7 @@ MessageTable::Served MessageTable::serve(const Term& request, WallMs now) {
       roll_back();
       return {atom("full")};
     }
+  if (guard.is_atom("delivered")) return {atom("done")};
   if (request[3].is_tuple()) before_job_ = undo_;
   return {atom("done"), true, request[3]};
 }
@@ -130,7 +131,7 @@ MessageTable::Served MessageTable::serve(const Term& request, WallMs now) {
 bool MessageTable::holds(const Term& guard) const {
   const auto has = [this](const Term& each) { return find(each[1], each[2]) != nullptr; };
   if (guard.is_list()) return std::ranges::all_of(guard.elements(), has);
-  return guard.is_atom("always") || has(guard);
+  return guard.is_atom("always") || guard.is_atom("delivered") || has(guard);
 }
 
 Term MessageTable::due_queues(const Term& busy, WallMs now) const {

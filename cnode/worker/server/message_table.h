@@ -47,7 +47,8 @@ class MessageTable {
     bool writes = false;  // The reply has to wait for a write, even if no row has changed.
     Term job = {};        // {cast | info, Bytes} or `delete` to run before the commit, or []
   };
-  // Serves a request of the dispatcher. REQUIRES: nothing is staged.
+  // Serves a request of the dispatcher. What it stages without `writes` only erases delivered
+  // messages. REQUIRES: nothing is staged.
   Served serve(const Term& request, WallMs now);
 
   bool is_staged() const { return !undo_.empty(); }

@@ -40,6 +40,12 @@ Term ServerFront::load(const Term& state) {
   } catch (const BadTerm&) { return tuple(atom("unreadable")); }
 }
 
+void ServerFront::shut_down(ProcessContext& context) {
+  if (!ledger_.is_settled()) return;
+  ledger_.save_erasures(ledger_.erasure_batch());
+  if (!ledger_.is_settled()) advance(context);
+}
+
 // ---- messages --------------------------------------------------------------------------------
 
 bool ServerFront::handle_at_once(ProcessContext& context, const Term& message) {
@@ -120,6 +126,7 @@ bool ServerFront::perform(ProcessContext& context, const ChildAction& action) {
   } else if (action.kind == Kind::frozen && action.term.is_tuple(1)) {
     if (!is_deleted())
       ledger_.step(Term(), Term(), {});  // The successor takes the state for saved.
+    ledger_.save_erasures(ledger_.erasure_batch());
     frozen_ = action;
   } else {
     return false;
@@ -150,7 +157,11 @@ void ServerFront::apply(ProcessContext& context, const Term& event) {
   } else if (what.is_atom("ends")) {
     report_load(context);
   } else if (what.is_atom("stop")) {
+    ledger_.save_erasures(ledger_.erasure_batch());
     stop_reason_ = event[1];
+  } else if (what.is_atom("erased")) {
+    context.send_after(ServerLedger::kErasuresWait, context.self(),
+                       tuple(atom("$server_reminder"), integer(ledger_.erasure_batch())));
   }
 }
 
@@ -278,6 +289,10 @@ void ServerFront::remind(ProcessContext& context, const char* what, Duration aft
 
 void ServerFront::reminded(ProcessContext& context, const Term& what) {
   using enum ServerLedger::Deletion;
+  if (const auto batch = what.as_int64()) {
+    ledger_.save_erasures(*batch);
+    return advance(context);
+  }
   const auto idle = idle_for(context);
   const auto deletion = ledger_.deletion(wall_now(context));
   if (what.is_atom("load")) {

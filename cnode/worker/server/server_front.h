@@ -29,6 +29,8 @@ class ServerFront {
   bool perform(ProcessContext&, const ChildAction&);
   // Takes the requests out of {Record} or [], and returns what the worker is to load.
   Term load(const Term& state);
+  // Begins the write that erases delivered messages, which nobody waits for.
+  void shut_down(ProcessContext&);
   bool is_settled() const { return ledger_.is_settled(); }
   bool is_deleted() const { return ledger_.is_deleted(); }
 

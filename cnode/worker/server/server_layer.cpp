@@ -240,6 +240,9 @@ Term ServerLayer::serve_dispatcher(const Term& request) {
   const auto [reply, writes, job] = messages().serve(request, wall_time(strand_));
   if (job.is_nil()) {
     if (writes) report_edits(), report_held();
+    else if (messages_->is_staged())
+      report_.push_back(
+          tuple(atom("erased"), messages_->commit(), Term::boolean(!messages_->empty())));
     report_.push_back(tuple(atom("tended"), job_.from, ok_answer(reply)));
     job_.has_no_handler = true;
     return {};

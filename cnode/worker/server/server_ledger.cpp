@@ -49,6 +49,8 @@ Term ServerLedger::record(const Term& version, const Term& state, const Term& me
 
 Admission ServerLedger::admit(const Term& from, const Term& request, WallMs now) {
   if (!server::has_id(request)) return open(from, {std::nullopt, now + kPlainCallIsOpen}, now);
+  if (request[4].is_proper_list())
+    for (const Term& acknowledged : request[4].elements()) forget(acknowledged);
   const Term& key = request[1];
   const WallMs keep{request[3].to_int64()};
   if (const auto first = by_key_.find(key); first != by_key_.end()) {
@@ -60,9 +62,19 @@ Admission ServerLedger::admit(const Term& from, const Term& request, WallMs now)
   }
   const auto [admission, result] = requests_.check(key, WallMs{request[2].to_int64()}, now);
   if (admission == Admission::fresh)
-    return open(from, {key, keep, request[4].is_atom("true"), server::digest_of(request)}, now);
+    return open(
+        from, {key, keep, request[4].is_atom("true"), server::digest_of(request), ack_of(request)},
+        now);
   release({from, key, result});
   return admission;
+}
+
+// A delivery needs no entry, since its receipt recognizes a repeat.
+ServerLedger::Ack ServerLedger::ack_of(const Term& request) {
+  if (request[4].is_proper_list()) return Ack::later;
+  const bool is_delivery =
+      request[5].is_tagged("$messages", 4) && request[5][1].is_tagged("next", 5);
+  return is_delivery ? Ack::never : Ack::at_once;
 }
 
 Admission ServerLedger::open(const Term& from, Call call, WallMs now) {
@@ -123,6 +135,8 @@ void ServerLedger::apply(const Term& event) {
     answer(event[1], event[2]);
   } else if (what.is_atom("edit")) {
     edit(event[1], event[2].is_atom("true"));
+  } else if (what.is_atom("erased")) {
+    erase_later(event[1], event[2].is_atom("true"));
   } else if (what.is_atom("receipt")) {
     inner_.add(event[1]);
   } else if (what.is_atom("effects")) {
@@ -187,13 +201,23 @@ void ServerLedger::edit(const Term& edits, bool has_rows) {
   ++changes_;
 }
 
+void ServerLedger::erase_later(const Term& edits, bool has_rows) {
+  if (message_edits_.empty()) ++erasure_batch_;
+  for (const Term& name : edits[0].elements()) message_edits_[Bytes(name.bytes())] = Term();
+  has_message_rows_ = has_rows;
+}
+
+void ServerLedger::save_erasures(std::int64_t batch) {
+  if (batch == erasure_batch_ && !message_edits_.empty()) unsaved_ = Unsaved::change;
+}
+
 void ServerLedger::answer(const Term& from, const Term& result) {
   const auto closed = open_.extract(from);
   if (closed.empty()) return release({from, std::nullopt, result});
   const Call& call = closed.mapped();
   if (call.key) by_key_.erase(*call.key);
   conclude(call, result);
-  release({from, call.key, result});
+  release({from, call.key, result, call.ack == Ack::later});
   for (const Term& retry : call.retries) release({retry, call.key, result});
 }
 
@@ -203,7 +227,8 @@ void ServerLedger::conclude(const Call& call, const Term& result) {
   if (!call.key) return;
   if (!call.has_inner_calls || !result.is_tagged("failed", 2)) {
     if (!call.since) return;
-    if (*call.since == changes_ && !(call.must_save && result.is_tagged("ok", 2)))
+    if ((*call.since == changes_ || call.ack == Ack::never) &&
+        !(call.must_save && result.is_tagged("ok", 2)))
       return requests_.forget(*call.key);
   }
   // A record that exists only for its entries is marked, so that it is erased after them.
@@ -231,6 +256,8 @@ Term ServerLedger::served(const Reply& reply, const Term& self, WallMs now) cons
                  tuple(atom("clock"), to_term(now), to_term(requests_.horizon_at(now))),
                  reply.result);
   const bool holds = reply.key && (requests_.has(*reply.key) || inner_.has(*reply.key));
+  if (holds && reply.acks_later)
+    return tuple(atom("$served"), tuple(atom("later"), self, atom("none")), reply.result);
   return tuple(atom("$served"), holds ? self : atom("none"), reply.result);
 }
 

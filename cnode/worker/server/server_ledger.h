@@ -5,6 +5,7 @@
 // erl/server/supervisorring_ledger.erl is the same on a BEAM. The caller passes the time.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -26,6 +27,7 @@ class ServerLedger {
     Term from;
     std::optional<Term> key;  // nullopt for a call without an id
     Term result;
+    bool acks_later = false;  // Its caller may acknowledge it with its next request.
   };
   struct Write {
     Term record, edits;  // as commit_in() of storage/interface/store.h takes them
@@ -52,6 +54,14 @@ class ServerLedger {
   void step(const Term& from, const Term& snapshot, WallMs inner_calls_kept_until);
   // The message table has changed, with the last step or on its own. It causes a write in any case.
   void edit(const Term& edits, bool has_rows);
+  // Delivered messages have left the table. That causes no write, but goes with the next one.
+  void erase_later(const Term& edits, bool has_rows);
+  // Causes that write, unless it has begun. The server calls this before it ends or moves, and
+  // kErasuresWait after erase_later() with the erasure_batch() of that time.
+  void save_erasures(std::int64_t batch);
+  std::int64_t erasure_batch() const { return erasure_batch_; }
+  // Until then, operators see the messages as pending, and a successor would offer them again.
+  static constexpr Duration kErasuresWait = std::chrono::milliseconds(500);
   void answer(const Term& from, const Term& result);
   // Takes the store's answer. If it returns a reason, the server has to end.
   std::optional<Term> written(const StoreResult&);
@@ -85,11 +95,13 @@ class ServerLedger {
 
  private:
   enum class Unsaved : std::uint8_t { nothing, activation, change };
+  enum class Ack : std::uint8_t { at_once, later, never };
   struct Call {
     std::optional<Term> key;
     WallMs keep{};
     bool must_save = false;
     Bytes digest = {};
+    Ack ack = Ack::at_once;  // when its caller acknowledges the reply
     bool has_inner_calls = false;
     std::vector<Term> retries = {};
     std::optional<std::uint64_t> since = {};  // `changes_` before its handler ran. nullopt: queued
@@ -99,6 +111,7 @@ class ServerLedger {
   };
   using RowEdits = std::map<Bytes, Term>;  // by name. [] erases the row
 
+  static Ack ack_of(const Term& request);
   Admission open(const Term& from, Call, WallMs now);
   void note_inner_calls(const Term& from, WallMs kept_until);
   void add_effects(std::uint64_t count);
@@ -113,6 +126,7 @@ class ServerLedger {
   Unsaved unsaved_ = Unsaved::nothing;
   bool has_message_rows_ = false, is_stored_ = false, is_blank_ = false;
   RowEdits message_edits_;
+  std::int64_t erasure_batch_ = 0;
   WallMs swept_at_{};
   std::unordered_map<Term, Call> open_;    // by From
   std::unordered_map<Term, Term> by_key_;  // their Froms

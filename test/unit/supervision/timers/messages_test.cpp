@@ -20,7 +20,16 @@ using std::chrono::seconds;
 
 class SavedMessages : public ::testing::Test {
  protected:
-  SavedMessages() { start(); }
+  explicit SavedMessages(milliseconds passivate_after = milliseconds(100))
+      : cluster({.children = 0,
+                 .partitions = PartitionPolicy::quorum,
+                 .keeps_list = true,
+                 .journals = true,
+                 .registered = false,
+                 .states_on_disk = true,
+                 .passivate_after = passivate_after}) {
+    start();
+  }
 
   void start() {
     cluster.start(kMember);
@@ -44,13 +53,7 @@ class SavedMessages : public ::testing::Test {
   }
 
   static constexpr const char* kMember = "a@h1";
-  sim::SimCluster cluster{{.children = 0,
-                           .partitions = PartitionPolicy::quorum,
-                           .keeps_list = true,
-                           .journals = true,
-                           .registered = false,
-                           .states_on_disk = true,
-                           .passivate_after = milliseconds(100)}};
+  sim::SimCluster cluster;
 };
 
 TEST_F(SavedMessages, ATimerFiresOnTimeAndKeepsNoProcessUntilThen) {
@@ -82,6 +85,37 @@ TEST_F(SavedMessages, AReceiptGoesAfterItsMessage) {
   EXPECT_EQ(rows_of("c2"), 1U);
   cluster.advance(seconds(20));
   EXPECT_EQ(rows_of("c2"), 0U);
+  EXPECT_EQ(ask("c2", "get_state"), "[{hello}]");
+}
+
+class ADeliveredMessage : public SavedMessages {
+ protected:
+  ADeliveredMessage() : SavedMessages(minutes(1)) {
+    ask("c1", "{tell,counters,c2,{hello}}");
+    cluster.advance(milliseconds(300));
+    EXPECT_EQ(ask("c2", "get_state"), "[{hello}]");
+    EXPECT_EQ(rows_of("c1"), 1U);
+  }
+};
+
+TEST_F(ADeliveredMessage, IsErasedByASilentSender) {
+  cluster.advance(milliseconds(700));
+  EXPECT_EQ(rows_of("c1"), 0U);
+}
+
+TEST_F(ADeliveredMessage, IsErasedByASenderThatIsTerminated) {
+  cluster.rpc(kMember, "terminate_child", {atom("counters"), atom("c1")});
+  cluster.advance(milliseconds(300));
+  EXPECT_EQ(rows_of("c1"), 0U);
+  EXPECT_EQ(cluster.copies(kMember).size(), 1U);
+}
+
+TEST_F(ADeliveredMessage, CountsOnceIfACrashLosesItsErasure) {
+  cluster.crash(kMember);
+  cluster.advance(minutes(10));
+  start();
+  cluster.advance(seconds(10));
+  EXPECT_EQ(rows_of("c1"), 0U);
   EXPECT_EQ(ask("c2", "get_state"), "[{hello}]");
 }
 

@@ -51,6 +51,19 @@ TEST_F(LedgerOfAServer, WhatRunsDuringAWriteSharesTheNext) {
   EXPECT_EQ(ledger.take_replies().size(), 5U);
 }
 
+TEST_F(LedgerOfAServer, AnErasureCausesAWriteOnlyIfNoOtherHasTakenIt) {
+  ledger.erase_later(tuple(list({binary("m1")}), Term()), true);
+  const std::int64_t first = ledger.erasure_batch();
+  EXPECT_FALSE(ledger.take_write(now));
+  serve(atom("key"));
+  EXPECT_EQ(write().edits[0], list({binary("m1")}));
+  ledger.erase_later(tuple(list({binary("m2")}), Term()), false);
+  ledger.save_erasures(first);
+  EXPECT_FALSE(ledger.take_write(now));
+  ledger.save_erasures(ledger.erasure_batch());
+  EXPECT_EQ(write().edits[0], list({binary("m2")}));
+}
+
 TEST_F(LedgerOfAServer, NoReplyLeavesAfterAFailedWrite) {
   serve(atom("key"));
   ASSERT_TRUE(ledger.take_write(now));

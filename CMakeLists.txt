@@ -6,6 +6,10 @@ file(STRINGS erl/supervisorring.app.src vsn REGEX "{vsn,")
 string(REGEX MATCH "[0-9.]+" vsn "${vsn}")
 project(supervisorring VERSION ${vsn} LANGUAGES CXX C)
 
+# The application's package has no tests.
+if(NOT EXISTS ${PROJECT_SOURCE_DIR}/test)
+  set(SUPERVISORRING_TESTS OFF)
+endif()
 option(SUPERVISORRING_TESTS "build the C++ tests" ON)
 option(SUPERVISORRING_BENCH "build the benchmarks" OFF)
 option(SUPERVISORRING_UNITY

@@ -12,7 +12,7 @@ export PATH := $(PATH):$(CURDIR)/_build/tools
 test test-all check lint-new: export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
 
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
-  newer-otp test-tutorials test-oracle \
+  newer-otp test-tutorials test-oracle app-package test-app-package test-example \
   test test-all tidy test-cpp test-erl test-elixir test-dependency test-packages \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim clean
 
@@ -51,10 +51,15 @@ package: setup priv docs
 	@rm -rf _build/packages/_CPack_Packages
 	@ls _build/packages/*.deb
 
+# The OTP application for Mix and rebar3, with the static binary inside, in _build/dist.
+app-package: setup static
+	@scripts/package $(BUILD) _build/dist
+
 # A release, in _build/dist: the packages, the program for every Linux, the changes, checksums.
 release: package static
 	@rm -rf _build/dist && mkdir _build/dist
 	@cp _build/packages/*.deb $(BUILD)/cnode/program/cli/ringnode-*-linux-* CHANGELOG.md _build/dist
+	@scripts/package $(BUILD) _build/dist >/dev/null
 	@cd _build/dist && sha256sum * >SHA256SUMS && cat SHA256SUMS
 
 # The OTP application; its compile hook makes `priv`.
@@ -148,6 +153,14 @@ test-tutorials: erl
 test-packages: release
 	@[ "$$(id -u)" != 0 ] || scripts/setup debootstrap
 	@test/packages/run.sh _build/dist
+
+# New Mix and rebar3 projects use the application's package, without and with a compiler.
+test-app-package: static
+	@BUILD=$(abspath $(BUILD)) test/packages/application.sh
+
+# The ticket shop's own tests, and its release on three nodes through a kill and a deploy.
+test-example: erl
+	@elixir test/example/ticket_shop.exs
 
 # All tests on other releases of Debian, and rings of members on several: as root, an hour or more.
 interop: setup erl

@@ -4,16 +4,42 @@ defmodule Mix.Tasks.Compile.Ringnode do
   @moduledoc false
   use Mix.Task.Compiler
 
+  @unset [nil, "", []]
+
   # What config.exs says stands for variables: `prebuilt: [ringnode: file, ringnode_sha256: sum]`.
   @impl true
   def run(_args) do
     prebuilt = Application.get_env(:supervisorring, :prebuilt, [])
     environment = for {key, value} <- prebuilt, do: {String.upcase("supervisorring_#{key}"), value}
     options = [into: IO.stream(), stderr_to_stdout: true, env: environment]
-    {_, status} = System.cmd("sh", ["scripts/program"], options)
+    {_, status} = System.cmd("sh", ["scripts/program" | workers_files()], options)
     if status != 0, do: Mix.raise("supervisorring: there is no C++ program; see above")
     Mix.Project.build_structure()
   end
+
+  # Returns the configuration files of the dependent project that ask for C++ workers.
+  defp workers_files do
+    runtime = Path.expand("../config/runtime.exs", Mix.Project.deps_path())
+
+    cond do
+      Application.get_env(:supervisorring, :workers) not in @unset -> ["config/config.exs"]
+      sets_workers?(runtime) -> ["config/runtime.exs"]
+      true -> []
+    end
+  end
+
+  # The file is only parsed, since running it may need the secrets of production.
+  defp sets_workers?(file) do
+    with {:ok, text} <- File.read(file), {:ok, code} <- Code.string_to_quoted(text) do
+      Enum.any?(Macro.prewalker(code), &(workers(&1) not in @unset))
+    else
+      {:error, _reason} -> false
+    end
+  end
+
+  defp workers({:config, _, [:supervisorring, :workers, value]}), do: value
+  defp workers({:config, _, [:supervisorring, keys]}) when is_list(keys), do: keys[:workers]
+  defp workers(_code), do: nil
 end
 
 defmodule Mix.Tasks.Compile.Chunks do
@@ -53,7 +79,7 @@ defmodule Supervisorring.MixProject do
     ]
   end
 
-  # The files are all that compiling the application and its port program needs.
+  # The files are the sources, the manual, and the static binary that scripts/package adds.
   defp package do
     [
       licenses: Enum.map(@application[:licenses], &to_string/1),
@@ -61,8 +87,8 @@ defmodule Supervisorring.MixProject do
       build_tools: ~w(mix rebar3 make cmake),
       files:
         ~w(CMakeLists.txt CMakePresets.json Makefile cnode erl mix.exs rebar.config) ++
-          ~w(scripts .ci/setup) ++
-          ~w(priv/README.md priv/monitoring guides CHANGELOG.md LICENSE README.md SECURITY.md)
+          ~w(scripts .ci/setup prebuilt priv/README.md priv/monitoring) ++
+          ~w(guides docs examples CHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md)
     ]
   end
 

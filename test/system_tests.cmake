@@ -93,6 +93,8 @@ set(make make --no-print-directory -o setup -o erl -o priv JOBS=1)
 sr_system_test(released_programs LONG COMMAND test/releases/run.sh)
 sr_system_test(packages LONG LOCK checkout COMMAND ${make} test-packages)
 sr_system_test(dependency LONG LOCK checkout COMMAND ${make} test-dependency)
+sr_system_test(app_package LONG LOCK checkout COMMAND ${make} test-app-package)
+sr_system_test(example LONG COMMAND ${make} test-example)
 
 # ---- slots -------------------------------------------------------------------------------------
 

@@ -1,0 +1,140 @@
+#!/bin/bash
+# New Mix and rebar3 projects use the application's package, with no build tool on the PATH. Then
+# each reason to compile ringnode is tried. It needs `make static`.
+set -euo pipefail
+root=$(cd "$(dirname "$0")/../.." && pwd)
+build=${BUILD:-$root/_build/release}
+dir=$(mktemp -d)
+trap 'rm -rf "$dir"' EXIT
+archive=$("$root/scripts/package" "$build" "$dir")
+package=$dir/supervisorring
+
+mkdir "$dir/bin"
+for tool in erl escript elixir mix rebar3 sh env basename dirname readlink sed cut tr uname find \
+  cmp cp mv rm mkdir chmod sha256sum; do
+  ln -s "$(command -v "$tool")" "$dir/bin"
+done
+
+# Runs a command as a user who has only those tools. It may begin with VARIABLE=VALUE.
+user() {
+  timeout 900 env -i HOME="$dir" TMPDIR="$dir" LANG=C.UTF-8 ERL_FLAGS="${ERL_FLAGS:-}" \
+    PATH="$dir/bin" "$@" >"$dir/log" 2>&1 </dev/null
+}
+
+fail() {
+  cat "$dir/log"
+  echo "failed: $*"
+  exit 1
+}
+
+succeeds() { user "$@" || fail "$@"; }
+fails() { ! user "$@" || fail "no error from $*"; }
+printed() { grep -qF "$1" "$dir/log" || fail "the output lacks: $1"; }
+
+wants_to_compile() {
+  fails "${@:2}"
+  printed "compiling ringnode, because $1"
+  printed "these build tools are missing: make cmake ninja"
+}
+
+mix_call='{:ok, _} = Supervisorring.start_link(name: Counters, on_demand: Counter)
+  IO.puts("counted #{Supervisorring.call(Counters, 41, :increment, 60_000)}")'
+
+mix_needs_no_compiler() {
+  tar -xzf "$archive"
+  succeeds mix new my_app
+  cd my_app
+  sed -i 's|# {:dep_from_hexpm.*|{:supervisorring, path: "../supervisorring"}|' mix.exs
+  mkdir config
+  cat >config/runtime.exs <<'END'
+import Config
+config :supervisorring, join: :connected, partitions: :quorum, cluster_size: 1
+# config :supervisorring, workers: ["libcounter.so"]
+config :my_app, workers: 4
+END
+  cat >lib/counter.ex <<'END'
+defmodule Counter do
+  use Supervisorring.Server
+  def init(_id), do: {:ok, 0}
+  def handle_call(:increment, _from, n), do: {:reply, n + 1, n + 1}
+end
+END
+  succeeds mix run -e "$mix_call"
+  printed "counted 1"
+}
+
+rebar_needs_no_compiler() {
+  succeeds rebar3 new lib counter
+  cd counter
+  mkdir _checkouts config
+  tar -xzf "$archive" -C _checkouts
+  echo '{deps, [supervisorring]}.' >rebar.config
+  echo '[{supervisorring, [{join, connected}, {partitions, quorum}, {cluster_size, 1}]},
+         {counter, [{workers, 4}]}].' >config/sys.config
+  cat >src/counter.erl <<'END'
+-module(counter).
+-behaviour(supervisorring_server).
+-export([init/1, handle_call/3]).
+init(_Id) -> {ok, 0}.
+handle_call(increment, _From, N) -> {reply, N + 1, N + 1}.
+END
+  succeeds rebar3 compile
+  succeeds erl -noshell -config config/sys -pa _build/default/*/*/ebin -eval "
+    {ok, _} = application:ensure_all_started(supervisorring),
+    {ok, _} = supervisorring:start_link([{name, counters}, {on_demand, counter}]),
+    io:format(\"counted ~b~n\", [supervisorring:call(counters, 1, increment, 60000)]),
+    init:stop()."
+  printed "counted 1"
+}
+
+each_reason_to_compile_is_named() {
+  cd "$dir/counter"
+  # shellcheck disable=SC2016
+  echo '[{supervisorring, [{weight, ${WEIGHT}}, {workers, ["${LIB}"]}]}].' >config/sys.config.src
+  wants_to_compile "config/sys.config.src sets 'workers'" rebar3 compile
+
+  cd _checkouts/supervisorring
+  wants_to_compile "SUPERVISORRING_COMPILE is set" SUPERVISORRING_COMPILE=1 sh scripts/program
+  mv prebuilt/ringnode-* prebuilt/ringnode-linux-vax
+  wants_to_compile "the package has no static binary for linux-$(uname -m)" sh scripts/program
+  mv prebuilt/ringnode-* "prebuilt/ringnode-linux-$(uname -m)"
+  echo >>cnode/program/cli/main.cpp
+  wants_to_compile "the C++ sources differ" sh scripts/program
+  rm -r prebuilt
+  wants_to_compile "this is a source checkout" sh scripts/program
+
+  cd "$dir/my_app"
+  echo 'import Config; config :supervisorring, workers: ["libcounter.so"]' >config/config.exs
+  wants_to_compile "config/config.exs sets 'workers'" mix compile
+  rm config/config.exs
+}
+
+# CMake configures and links the package for real. To save minutes, a compiler launcher takes the
+# object files from the checkout's build, as a compiler cache would.
+workers_get_a_compiled_program() {
+  cat >reuse-object <<END
+#!/bin/bash
+[[ \$* =~ \ -o\ (cnode/[^ ]+) ]] || exec "\$@"
+exec cp "$build/\${BASH_REMATCH[1]}" "\${BASH_REMATCH[1]}"
+END
+  chmod +x reuse-object
+  cd my_app
+  echo "config :supervisorring, workers: [\"$package/priv/libcounter.so\"]" >>config/runtime.exs
+  succeeds PATH="$PATH" CMAKE_CXX_COMPILER_LAUNCHER="$dir/reuse-object" mix run -e "$mix_call"
+  printed "compiling ringnode, because config/runtime.exs sets 'workers'"
+  # The C++ class has taken the module's place, and it counts on from its id.
+  printed "counted 42"
+
+  # A project without workers that shares the folder leaves that program in place.
+  cd "$package"
+  succeeds sh scripts/program
+  cmp priv/ringnode _build/release/cnode/program/cli/ringnode
+}
+
+for step in mix_needs_no_compiler rebar_needs_no_compiler each_reason_to_compile_is_named \
+  workers_get_a_compiled_program; do
+  SECONDS=0
+  cd "$dir"
+  "$step"
+  echo "$step: works ($SECONDS s)"
+done

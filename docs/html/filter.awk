@@ -84,7 +84,9 @@ function anchor(heading) {
 }
 
 # guides/children.md: children; README.md is the main page, which is called index.
+# The README of an example has the name of its folder.
 function label(file) {
+  if (file ~ /(^|\/)examples\/[a-z_]+\/README\.md$/) sub(/\/README/, "", file)
   sub(/.*\//, "", file); sub(/\.md$/, "", file)
   return file == "README" ? "index" : tolower(file)
 }

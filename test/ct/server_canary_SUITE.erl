@@ -13,7 +13,7 @@
 
 suite() -> [{timetrap, {seconds, 90}}].
 
-all() -> [on_the_embedded_store, on_postgres].
+all() -> [on_the_embedded_store, on_postgres, a_renamed_module_takes_over].
 
 init_per_suite(Config) ->
     [{old, cpp_workers:compile("test/ct/server_worker.cpp", [])},
@@ -30,6 +30,25 @@ on_postgres(Config) ->
             Url = postgres_kit:url(postgres_kit:start("database")),
             check(ring(#{store => Url}, ["--store", Url], Config))
     end.
+
+a_renamed_module_takes_over(_Config) ->
+    [A] = dropin_kit:members(["a"], #{}),
+    [B] = dropin_kit:members(["b"], #{join => [node_name("a")]}),
+    Supervise = fun(Member, Module) ->
+        in(Member, fun() ->
+            dropin_kit:define(Module, "init(_) -> {ok, 0}. handle_info(_, N) -> {noreply, N}."
+                                      " handle_call(_, _, N) -> {reply, N + 1, N + 1}.")
+        end),
+        server_kit:supervise(Member, [{name, renamed}, {on_demand, Module}])
+    end,
+    Add = fun() -> lists:usort([call(renamed, Id, add) || Id <- lists:seq(1, 20)]) end,
+    Supervise(A, old_name),
+    ?assertEqual([1], in(A, Add)),
+    Supervise(B, new_name),
+    ok = in(A, fun() -> supervisorring:drain([]) end),
+    Hosts = fun() -> [node(Pid) || {_, Pid, _, _} <- supervisorring:which_children(renamed)] end,
+    eventually:eventually(B, Hosts, lists:duplicate(20, node_name("b")), ?MS),
+    ?assertEqual([2], in(B, Add)).
 
 ring(Env, Flags, Config) ->
     [Old, New] = [proplists:get_value(Key, Config) || Key <- [old, new]],

@@ -23,6 +23,11 @@ handoff::Command release_held_requests(const Term& id) {
   return {{handoff::Side::source, id, {}}, handoff::Resume{}};
 }
 
+bool is_server_spec(const Term& spec) {
+  const auto checked = check_child_spec(spec, std::nullopt);
+  return std::holds_alternative<ChildSpec>(checked) && std::get<ChildSpec>(checked).is_on_demand();
+}
+
 }  // namespace
 
 // ---- inputs: what there is --------------------------------------------------------------------
@@ -921,7 +926,12 @@ Term ChildManager::went_to(const Term& id, Instant now) const {
 void ChildManager::admit_offers() {
   const bool refuses_all = !local_ || stood_down_ || leaving_;
   if (!knows_holders() && !refuses_all) return;
-  for (const handoff::Target::Offered& offered : in_.take_offers()) admit(offered);
+  for (handoff::Target::Offered& offered : in_.take_offers()) {
+    // A server starts as an activation here would, since a deploy may have renamed its module.
+    if (local_ && local_->flags().on_demand && is_server_spec(offered.offer.spec))
+      offered.offer.spec = to_map(local_->flags().on_demand->spec_for(offered.id));
+    admit(offered);
+  }
 }
 
 void ChildManager::admit(const handoff::Target::Offered& offered) {

@@ -69,7 +69,7 @@ program_args() ->
         ++ ["--store-schema", setting(store_schema),
             "--migrate-timeout", Number(migrate_timeout_ms) ++ "ms",
             "--leave-timeout", Number(leave_timeout_ms) ++ "ms",
-            "--forget-names-after", Number(forget_names_after_days) ++ "d",
+            "--forget-names-after", Number(forget_names_after_days) ++ "ms",
             "--max-concurrent-starts", Number(max_concurrent_starts),
             "--weight", Number(weight),
             "--list-copies", Number(list_copies),

@@ -11,35 +11,82 @@
 %% names.
 -module(supervisorring_data_dir).
 
+-include_lib("kernel/include/file.hrl").
+
 -export([path/0, was_member/0, release/0, of_serverring/0, of_original/2]).
 
 %% The path is absolute, and stays the same when the working directory changes. A node without a
-%% name, as in `mix test', gets a new directory, which goes with the application.
+%% name gets a temporary directory, unless it is a release with `data_dir'.
 -spec path() -> binary().
 path() ->
-    Configured = configured(),
+    Key = {node(), setting()},
     case persistent_term:get(?MODULE, none) of
-        {Node, Configured, Path} when Node =:= node() ->
+        {Key, _Configured, Path} ->
             Path;
         _ ->
+            Configured = configured(),
             Path = unicode:characters_to_binary(choose(Configured)),
-            persistent_term:put(?MODULE, {node(), Configured, Path}),
+            persistent_term:put(?MODULE, {Key, Configured, Path}),
             Path
     end.
 
 configured() ->
-    case is_alive() andalso supervisorring_settings:get(data_dir) of
-        false -> temporary;
+    case {is_alive(), intended(setting())} of
+        {true, Dir} -> Dir;
+        {false, default} -> temporary;
+        {false, Dir} -> case is_release() of true -> Dir; false -> temporary end
+    end.
+
+setting() ->
+    case supervisorring_settings:get(data_dir) of
         undefined -> of_original(nano_ring, default);
         Own -> Own
     end.
 
+%% Data under the literal spelling comes first.
+intended(default) ->
+    default;
+intended(Setting) ->
+    Literal = supervisorring_typed:literal(Setting),
+    Path = supervisorring_typed:path(Setting),
+    case {Path =:= Literal orelse has_files(Literal), Path} of
+        {true, _} -> Literal;
+        {false, ""} -> default;
+        {false, _} -> Path
+    end.
+
+%% `bin/app eval' may run beside the node that owns the directory.
+is_release() ->
+    not is_mix() andalso env("RELEASE_COMMAND") =/= ["eval"] andalso
+        (env("RELEASE_ROOT") =/= [] orelse code:get_mode() =:= embedded).
+
 %% A VM that halts leaves its directory behind, and a later one may have the same process id.
 choose(temporary) ->
+    _ = [logger:warning("supervisorring: this node has no name, so it keeps no data when it "
+                        "stops. To keep it, start the node with --name or --sname, or as a release "
+                        "with data_dir")
+         || supervisorring_settings:get(store) =:= "embedded", mix_env() =/= test],
     Name = lists:concat(["supervisorring-", os:getpid(), "-", os:system_time()]),
     filename:absname(filename:join(os:getenv("TMPDIR", "/tmp"), Name));
-choose(default) -> default();
-choose(Dir) -> filename:absname(Dir).
+choose(default) ->
+    default();
+choose(Dir) ->
+    _ = [logger:warning("supervisorring: data_dir ~0tp is taken literally, because that directory "
+                        "has data. To correct it, stop this node and rename the directory to ~ts",
+                        [Dir, case Path of "" -> named("data"); _ -> Path end])
+         || Path <- [supervisorring_typed:path(Dir)], Path =/= Dir],
+    Absolute = filename:absname(Dir),
+    warn_of_others(Absolute, [Former || not has_files(Dir), Former <- last_used() ++ own()]),
+    case is_alive() andalso is_release() of
+        true -> remember(Absolute);
+        false -> Absolute
+    end.
+
+warn_of_others(_Dir, []) ->
+    ok;
+warn_of_others(Dir, [Former | _]) ->
+    logger:warning("supervisorring: this node uses the data directory ~ts, and does not serve its "
+                   "data in ~ts; set data_dir to choose that one", [Dir, Former]).
 
 %% Tells whether this named node has been a member under its present name. It changes no file.
 -spec was_member() -> boolean().
@@ -72,10 +119,15 @@ of_original(Original, Default) ->
 
 -spec default() -> file:filename().
 default() ->
-    Dir = case own() of
-              [Own | _] -> Own;
-              [] -> other(last_used(), lists:flatmap(fun of_former_name/1, roots()))
-          end,
+    case own() of
+        [Own | _] ->
+            warn_of_others(Own, [Last || Last <- last_used(), inode(Last) =/= inode(Own)]),
+            remember(Own);
+        [] ->
+            remember(other(last_used(), lists:flatmap(fun of_former_name/1, roots())))
+    end.
+
+remember(Dir) ->
     _ = [{filelib:ensure_dir(Link), file:delete(Link), file:make_symlink(Dir, Link)}
          || Link <- links(), file:read_link(Link) =/= {ok, Dir}],
     Dir.
@@ -92,7 +144,7 @@ other([], [Former | _]) ->
     end;
 other([], []) ->
     New = named(hd(roots())),
-    log(case is_mix() of true -> info; false -> warning end,
+    log(case lists:member(mix_env(), [dev, test]) of true -> info; false -> warning end,
         "starts with the empty data directory ~ts", New),
     New.
 
@@ -121,6 +173,12 @@ links() ->
 
 is_mix() -> whereis('Elixir.Mix.ProjectStack') =/= undefined.
 
+mix_env() ->
+    case is_mix() of
+        true -> supervisorring_elixir:call('Elixir.Mix', env, []);
+        false -> none
+    end.
+
 env(Name) -> [Value || [_ | _] = Value <- [os:getenv(Name)]].
 
 %% Outside a release, another name on the same host is another node, as dev1 is for dev2. A
@@ -136,6 +194,11 @@ of_former_name(Root) ->
 is_unlocked(Dir) ->
     Lock = string:replace(filename:join(Dir, "lock"), "'", "'\\''", all),
     os:cmd(lists:flatten(["flock -n '", Lock, "' echo free"])) =:= "free\n".
+
+%% Each version of a release may have its own link to one directory.
+inode(Dir) ->
+    [{Device, Inode}
+     || {ok, #file_info{major_device = Device, inode = Inode}} <- [file:read_file_info(Dir)]].
 
 has_files(Dir) ->
     filelib:wildcard("{ring,lock,children.db,*.ring}", Dir) =/= [].

@@ -1,7 +1,8 @@
 %% The table of all keys of the application's environment, and how their values are read.
 %%
 %% A string means what it says, so that System.get_env/1 can supply any value. `nil', `undefined'
-%% and the empty string are the same as no value.
+%% and a blank string are the same as no value. Paths and the schema keep their literal spelling
+%% here, since data may exist under it. All times are returned in milliseconds.
 -module(supervisorring_settings).
 
 -export([check/0, get/1]).
@@ -11,12 +12,14 @@
              | store_schema | sync | list_sync | list_copies | weight | http | log_level
              | max_concurrent_starts | migrate_timeout_ms | leave_timeout_ms
              | forget_names_after_days | lease_ms | bootstrap | cluster_name.
--type kind() :: join | nodes | program | path | paths | store | text | address | boolean
+-type kind() :: join | nodes | program | path | paths | store | name | address | boolean
+              | {time, UnitMs :: pos_integer(), Min :: string(), Max :: string()}
               | {integer, Min :: integer(), Max :: integer()} | {one_of, [atom()]}.
 -type error() :: {invalid_config, key(), Value :: term(), Expected :: binary()}.
 -export_type([key/0, error/0]).
 
 -define(APP, supervisorring).
+-define(DAY_MS, 86400000).
 %% Mix reads the first while it compiles.
 -define(OTHER_KEYS, [prebuilt, included_applications]).
 
@@ -32,8 +35,8 @@ table() ->
       workers => {paths, []},
       partitions => {{one_of, [keep_all, quorum]}, keep_all},
       store => {store, "embedded"},
-      store_schema => {text, "supervisorring"},
-      cluster_name => {text, undefined},
+      store_schema => {name, "supervisorring"},
+      cluster_name => {name, undefined},
       sync => {boolean, undefined},
       list_sync => {boolean, false},
       list_copies => {{integer, 1, 1000}, 2},
@@ -41,10 +44,10 @@ table() ->
       http => {address, undefined},
       log_level => {{one_of, [debug, info, notice, warning, error]}, undefined},
       max_concurrent_starts => {{integer, 1, 1000000}, 256},
-      migrate_timeout_ms => {{integer, 1000, 600000}, 10000},
-      leave_timeout_ms => {{integer, 0, 86400000}, 30000},
-      forget_names_after_days => {{integer, 0, 3650}, 30},
-      lease_ms => {{integer, 0, 86400000}, 5000}}.
+      migrate_timeout_ms => {{time, 1, "1s", "10m"}, 10000},
+      leave_timeout_ms => {{time, 1, "0s", "24h"}, 30000},
+      forget_names_after_days => {{time, ?DAY_MS, "0s", "3650d"}, 30 * ?DAY_MS},
+      lease_ms => {{time, 1, "0s", "24h"}, 5000}}.
 
 %% Logs a warning for each unknown key, and an error for each wrong value. Returns the first error.
 -spec check() -> ok | {error, error()}.
@@ -94,7 +97,9 @@ read(Key) ->
 
 %% `join: []' switches off what a DistributedSupervisor does without any `join'.
 is_unset(join, []) -> false;
-is_unset(_Kind, Value) -> lists:member(Value, [nil, undefined, <<>>, []]).
+is_unset(_Kind, Value) when is_atom(Value) -> Value =:= nil orelse Value =:= undefined;
+is_unset(Kind, Value) when Kind =:= path; Kind =:= name -> Value =:= <<>> orelse Value =:= [];
+is_unset(_Kind, Value) -> is_text(Value) andalso text(Value) =:= "".
 
 %% Raises an error for a wrong value.
 -spec parse(kind(), term()) -> term().
@@ -104,40 +109,46 @@ parse(join, Value) ->
         _ -> parse(nodes, Value)
     end;
 parse(nodes, Value) ->
-    [node_name(Name) || Each <- items(Value), Name <- string:lexemes(text(Each), ", ")];
+    [node_name(Name) || Each <- items(Value), Name <- supervisorring_typed:list(Each)];
 parse(program, Value) ->
     try parse(boolean, Value)
-    catch error:_ -> parse(path, Value)
+    catch error:_ ->
+        case filelib:is_regular(parse(path, Value)) of
+            true -> parse(path, Value);
+            false -> supervisorring_typed:path(Value)
+        end
     end;
-parse(path, Value) when not is_boolean(Value) ->
-    text(Value);
+parse(Kind, Value) when Kind =:= path orelse Kind =:= name,
+                        not is_boolean(Value), not is_integer(Value) ->
+    [_ | _] = supervisorring_typed:literal(Value);
 parse(paths, Value) ->
     [parse(path, Each) || Each <- items(Value)];
 parse(store, Value) ->
-    case {word(Value), string:trim(text(Value))} of
+    case {word(Value), text(Value)} of
         {Word, _} when Word =:= "embedded"; Word =:= "memory" -> Word;
         {_, "ecto://" ++ _ = Url} -> Url;
         {_, "postgres://" ++ _ = Url} -> Url;
         {_, "postgresql://" ++ _ = Url} -> Url
     end;
-parse(text, Value) when not is_boolean(Value) ->
-    text(Value);
 parse(address, Value) when not is_boolean(Value) ->
     try "127.0.0.1:" ++ integer_to_list(parse({integer, 1, 65535}, Value))
     catch error:_ ->
-        [_Host, Port] = string:split(string:trim(text(Value)), ":", trailing),
+        [_Host, Port] = string:split(text(Value), ":", trailing),
         _ = parse({integer, 0, 65535}, Port),
-        string:trim(text(Value))
+        text(Value)
     end;
 parse(boolean, Value) ->
-    maps:get(word(Value), #{"true" => true, "1" => true, "false" => false, "0" => false});
-parse({integer, Min, Max}, Value) when is_integer(Value), Value >= Min, Value =< Max ->
-    Value;
-parse({integer, _, _} = Kind, Value) when not is_integer(Value) ->
-    parse(Kind, list_to_integer(word(Value) -- "___"));
+    hd([Boolean || {Boolean, Words} <- [{true, ["true", "1", "yes", "on"]},
+                                        {false, ["false", "0", "no", "off"]}],
+                   lists:member(word(Value), Words)]);
+parse({integer, Min, Max}, Value) ->
+    within([supervisorring_typed:number(Value), Min, Max]);
+parse({time, UnitMs, Min, Max}, Value) ->
+    within([supervisorring_typed:time_ms(Each, UnitMs) || Each <- [Value, Min, Max]]);
 parse({one_of, Atoms}, Value) ->
-    Word = case word(Value) of "warn" -> "warning"; "keep-all" -> "keep_all"; Other -> Other end,
-    hd([Atom || Atom <- Atoms, atom_to_list(Atom) =:= Word]).
+    hd([Atom || Atom <- Atoms, Atom =:= Value orelse word(Atom) =:= word(Value)]).
+
+within([Number, Min, Max]) when Number >= Min, Number =< Max -> Number.
 
 node_name("dns:" ++ [_ | _] = Name) -> Name;
 node_name(Name) ->
@@ -150,12 +161,9 @@ items(One) -> [One].
 
 is_text(Value) -> is_atom(Value) orelse is_binary(Value) orelse io_lib:char_list(Value).
 
-text(Value) when is_atom(Value) -> atom_to_list(Value);
-text(Value) -> [_ | _] = unicode:characters_to_list(Value).
+text(Value) -> supervisorring_typed:text(Value).
 
-%% Without the case, the white space around it, and the colon of Elixir's atoms.
-word(Value) when is_integer(Value) -> integer_to_list(Value);
-word(Value) -> string:lowercase(string:trim(string:trim(text(Value)), leading, ":")).
+word(Value) -> supervisorring_typed:word(Value).
 
 %% Anything but a single word may have a password.
 shown(store, Value) ->
@@ -173,11 +181,14 @@ expected(program) -> <<"true, false or the path of ringnode">>;
 expected(path) -> <<"a path">>;
 expected(paths) -> <<"a list of paths">>;
 expected(store) -> <<"embedded, memory or a URL that begins with postgres:// or ecto://">>;
-expected(text) -> <<"a name">>;
+expected(name) -> <<"a name">>;
 expected(address) -> <<"a port, or ADDRESS:PORT">>;
 expected(boolean) -> <<"true or false">>;
 expected({integer, Min, Max}) ->
     iolist_to_binary(io_lib:format("an integer from ~b to ~b", [Min, Max]));
+expected({time, UnitMs, Min, Max}) ->
+    iolist_to_binary(["a time from ", Min, " to ", Max, ", such as \"5m\" or a number of ",
+                      case UnitMs of 1 -> "milliseconds"; ?DAY_MS -> "days" end]);
 expected({one_of, Atoms}) ->
     iolist_to_binary(["one of " | lists:join(", ", [atom_to_list(Atom) || Atom <- Atoms])]).
 

@@ -8,7 +8,9 @@
 
 suite() -> [{timetrap, {seconds, 60}}].
 
-all() -> [another_working_directory_finds_the_data, a_renamed_release_finds_its_volume].
+all() ->
+    [another_working_directory_finds_the_data, a_renamed_release_finds_its_volume,
+     a_release_remembers_its_data_dir].
 
 another_working_directory_finds_the_data(Config) ->
     [Home, Other] = [folder(Name, Config) || Name <- ["home", "other"]],
@@ -38,15 +40,27 @@ a_renamed_release_finds_its_volume(Config) ->
     ?assertEqual(1, add(start("beside", Root, Release))),
     ?assertEqual(["data/app-2", "data/beside"], filelib:wildcard("data/*", Root)).
 
+a_release_remembers_its_data_dir(Config) ->
+    [Root, Volume] = [folder(Name, Config) || Name <- ["release", "volume"]],
+    Run = fun(DataDir) ->
+        Beam = start("app", Root, ["-env", "RELEASE_ROOT", Root], DataDir),
+        Seen = {add(Beam), length(dropin_kit:lines(Beam, "does not serve its data in " ++ Volume))},
+        stop(Beam, Volume),
+        Seen
+    end,
+    ?assertEqual([{1, 0}, {2, 0}, {1, 1}], lists:map(Run, [Volume ++ "/data/app", nil, "typo"])).
+
 folder(Name, Config) ->
     Folder = filename:join(proplists:get_value(priv_dir, Config), Name),
     ok = filelib:ensure_path(Folder),
     Folder.
 
-start(Name, Folder, Args) ->
+start(Name, Folder, Args) -> start(Name, Folder, Args, nil).
+
+start(Name, Folder, Args, Dir) ->
     Beam = ring_cluster:start_beam(Name, Args),
     ok = in(Beam, fun() -> log_lines:start(), file:set_cwd(Folder) end),
-    {ok, _} = dropin_kit:start(Beam, ring_cluster:executable(), #{data_dir => nil, sync => true}),
+    {ok, _} = dropin_kit:start(Beam, ring_cluster:executable(), #{data_dir => Dir, sync => true}),
     server_kit:supervise(Beam, [{name, tallies}, {on_demand, tally_server}]),
     Beam.
 

@@ -8,7 +8,8 @@
 
 all() ->
     [strings_mean_what_they_say, a_wrong_value_stops_the_start, no_error_shows_a_password,
-     an_unknown_key_gets_a_warning, a_node_runs_on_strings, polling_a_client_never_exits].
+     an_unknown_key_gets_a_warning, a_node_runs_on_strings, polling_a_client_never_exits,
+     values_mean_the_same_as_in_cpp, a_c_node_runs_on_the_same_strings].
 
 init_per_testcase(_Case, Config) -> dropin_kit:one_beam(Config).
 
@@ -20,6 +21,9 @@ strings_mean_what_they_say(Config) ->
             {partitions, <<"quorum">>, quorum}, {partitions, <<"keep-all">>, keep_all},
             {log_level, warn, warning}, {log_level, <<":debug">>, debug},
             {join, <<"connected">>, connected}, {join, connected, connected}, {join, [], []},
+            {leave_timeout_ms, <<"5m\r">>, 300000}, {forget_names_after_days, 1, 86400000},
+            {forget_names_after_days, "12h", 43200000}, {weight, <<"\r\n">>, 1},
+            {sync, <<"yes">>, true}, {members, <<"a@h,b@h\r\n">>, [a@h, b@h]},
             {join, a@h, [a@h]}, {join, <<"a@h, b@h">>, [a@h, b@h]},
             {join, [<<"a@h">>, "dns:ring", b@h], [a@h, "dns:ring", b@h]},
             {members, "a@h", [a@h]}, {program, <<"false">>, false}, {program, <<"/x">>, "/x"},
@@ -33,6 +37,30 @@ strings_mean_what_they_say(Config) ->
         supervisorring_settings:get(Key)
     end,
     ?assertEqual(Rows, in(Config, fun() -> [{K, V, Read(K, V)} || {K, V, _} <- Rows] end)).
+
+values_mean_the_same_as_in_cpp(Config) ->
+    {ok, [Rows]} = file:consult(filename:join(ring_cluster:root(), "test/golden/typed_values.txt")),
+    Read = fun(time, Typed) -> supervisorring_typed:time_ms(Typed, 1000);
+              (Kind, Typed) -> supervisorring_typed:Kind(Typed)
+           end,
+    ?assertEqual(Rows, in(Config, fun() ->
+        os:putenv("HOME", "/home/me"),
+        [{Kind, Typed, try Read(Kind, Typed) catch error:_ -> error end}
+         || {Kind, Typed, _} <- Rows]
+    end)).
+
+a_c_node_runs_on_the_same_strings(Config) ->
+    #{node := Beam} = dropin_kit:start(Config, ring_cluster:executable(), #{}),
+    Join = lists:concat([Beam, ", ", ring_cluster:node_name("typed"), "\r\n"]),
+    Flags = ["--join", Join, "--partitions", "keep_all\r", "--leave-timeout", "5m",
+             "--tick-time", "1 min", "--weight", " 2\n", "--cluster-size", "", "--sync=no",
+             "--store", ":Memory\n", "--max-message", "1GiB\r"],
+    #{node := Node} = ring_cluster:start_ringnode("typed", Flags),
+    Status = fun() -> maps:with([store, up], dropin_kit:ask(Node, status, [])) end,
+    eventually:eventually(fun() -> in(Config, Status) end,
+                          #{store => memory, up => [Beam, Node]}, 20000),
+    Padded = list_to_atom(atom_to_list(Node) ++ "\r"),
+    ?assertMatch({0, _}, ring_cluster:command(Padded, ["status", "--timeout", "1m"])).
 
 a_wrong_value_stops_the_start(Config) ->
     [?assertMatch({Key, Value, <<_, _/binary>>}, refusal(Config, #{Key => Value}))

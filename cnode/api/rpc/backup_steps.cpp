@@ -95,6 +95,7 @@ void BackupSteps::take(ProcessContext& context, Step step, std::int64_t argument
   };
   // A restore takes over from one that was interrupted.
   if (step == Step::pause || step == Step::resume) restore_progress_.reset();
+  if (step == Step::resume && on_restored_) on_restored_(context);
   switch (step) {
     case Step::ping: break;
     case Step::hold: holds_[argument] = now + kLongestHold; break;

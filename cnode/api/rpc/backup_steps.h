@@ -43,6 +43,8 @@ class BackupSteps final : public PeerTopic {
   // This member keeps all others paused from the first call until the step `resume`.
   void note_restoring(Instant now) { restore_progress_ = now; }
   bool is_restoring() const { return restore_progress_.has_value(); }
+  // The hook runs at the end of a restore through any member.
+  void on_restored(ProcessWork hook) { on_restored_ = std::move(hook); }
 
   std::optional<Term::Pair> entry() const override;
   Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
@@ -73,6 +75,7 @@ class BackupSteps final : public PeerTopic {
   std::map<std::int64_t, Instant> holds_;
   Instant paused_until_{};
   std::optional<Instant> restore_progress_;
+  ProcessWork on_restored_;
 };
 
 }  // namespace supervisorring

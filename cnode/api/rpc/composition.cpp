@@ -10,6 +10,7 @@
 #include "api/rpc/resolve_id.h"
 #include "api/rpc/status.h"
 #include "api/rpc/stored_pages.h"
+#include "api/rpc/unserved_data.h"
 #include "cluster/member/nano_ring.h"
 #include "cluster/member/peer_messages.h"
 #include "placement/owners/disk_watch.h"
@@ -59,6 +60,7 @@ struct Composition::Impl {
   Serverrings serverrings;
   std::unique_ptr<StateScan> scan;
   std::optional<UnownedData> unowned;
+  UnservedData unserved;
   std::optional<BackupSteps> backup_steps;
   std::unique_ptr<PortSupervision> port;  // beside a BEAM
   std::optional<DiskWatch> disk;
@@ -76,7 +78,9 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
       view(config.ring.self, config.rings),
       supervision(node, view, registry, runtime, top(), config.database),
       nano_ring(with_first_majority(config.ring), view, hooks()),
-      serverrings(runtime, std::move(config.serverrings)) {
+      serverrings(runtime, std::move(config.serverrings)),
+      unserved(config.store_record, supervision.state()->stores.database.get(),
+               config.database.location) {
   if (config.max_concurrent_starts > 0)
     supervision.state()->settings.max_starts = config.max_concurrent_starts;
   if (config.max_paused) supervision.state()->settings.max_paused = *config.max_paused;
@@ -97,6 +101,7 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
   if (config.has_files) watch_disk();
   supervision.state()->faults.start(std::move(config.crashes));
   supervision.state()->topics.push_back(&nano_ring);
+  supervision.state()->topics.push_back(&unserved);
   define_functions();
   serverrings.add_to(node);
   if (config.port) {
@@ -108,6 +113,7 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
   for (auto& hook : config.on_ring_change) view.subscribe(std::move(hook));
   node.at_start([this](ProcessContext& context) {
     started = context.time().now;
+    unserved.refresh(context);
     if (config.on_started) config.on_started();
   });
 }
@@ -226,6 +232,7 @@ void Composition::Impl::define_functions() {
   backup_steps.emplace(BackupParts{all.ring, all.settings, all.views, all.stores, all.supervisors,
                                    all.dispatcher, *unowned});
   all.topics.push_back(&*backup_steps);
+  backup_steps->on_restored([this](ProcessContext& context) { unserved.restored(context); });
   define_backup(node, *backup_steps);
   define_cluster_requests(node, all.views, nano_ring, all.merge.states());
   define_clear(node, all.settings, all.ring, all.views, all.connected, all.stores);
@@ -294,7 +301,7 @@ Term Composition::Impl::status(ProcessContext& context) const {
       {context.time().now, context.time().now - started, config.published, config.force, cannot_run,
        membership == nullptr ? std::vector<Term>() : membership->other_format(),
        config.port != nullptr, unwritten_maps(*supervision.state()),
-       disk ? disk->health(context.time().now) : DiskHealth{}});
+       disk ? disk->health(context.time().now) : DiskHealth{}, unserved.lines()});
 }
 
 Composition::Composition(Node& node, const WorkerRegistry& registry, NativeRuntime& runtime,
@@ -326,6 +333,7 @@ void Composition::flush() { impl_->flush(); }
 void Composition::from_database(ProcessContext& context, postgres::Purpose purpose,
                                 const sql::Event& event) {
   impl_->supervision.state()->stores.database->handle_event(context, purpose, event);
+  impl_->unserved.refresh(context);
 }
 
 void Composition::record_fault(ProcessContext& context, const ChildFault& fault,

@@ -20,6 +20,7 @@
 #include "storage/embedded/disk.h"
 #include "storage/embedded/limits.h"
 #include "storage/postgres/database.h"
+#include "storage/postgres/store_record.h"
 #include "storage/specs/replicated_lists.h"
 #include "supervision/port/port_attach.h"
 #include "supervision/processes/top_sup.h"
@@ -59,6 +60,7 @@ struct CompositionConfig {
   bool list_sync = false;
   bool states_sync = false;  // checkpoints are acknowledged from the disks
   DatabaseOptions database;  // it takes the place of both maps
+  StoreRecord store_record;
   // What the file `views` holds.
   std::optional<ViewRecord> views;
   DirectoryId directory = DirectoryId::unknown;

@@ -294,6 +294,9 @@ Term with_program_status(const Term& supervision, const Node& node, const Ring& 
   }
   all.emplace_back(atom("forced"), Term::boolean(program.forced));
   all.emplace_back(atom("cannot_run"), binary(program.cannot_run));
+  std::vector<Term> unserved;
+  for (const std::string& line : program.unserved) unserved.push_back(binary(line));
+  all.emplace_back(atom("unserved"), Term::list(std::move(unserved)));
   all.emplace_back(atom("unwritten"), unwritten(node, program));
   all.emplace_back(atom("disk"), disk_status(program.disk));
   all.emplace_back(atom("other_format"), Term::list(program.other_format));

@@ -55,6 +55,7 @@ struct ProgramStatus {
   bool beside_beam = false;
   std::vector<UnwrittenFile> unwritten = {};  // besides those that the node knows of
   DiskHealth disk;
+  std::vector<std::string> unserved = {};
 };
 
 // The same, and what only the program knows:
@@ -63,6 +64,7 @@ struct ProgramStatus {
 //                                  both of a C node only
 //     forced => boolean(),         it takes part though it cannot run everything
 //     cannot_run => binary(),      what that is
+//     unserved => [binary()],      stored data that is not served, with the remedy
 //     connected => [Node],
 //     links => #{Node => #{received, sent, waiting}},    of a C node: bytes
 //     shares => #{Node => Float},  the part of all keys that each up member owns

@@ -146,6 +146,17 @@ Result<Voters> founded_voters(Founding founding, const Promises& promises, const
                "them, or run ringnode bootstrap"};
 }
 
+// Voters that are all here with their records have completed their founding, maybe under a smaller
+// cluster_size. The ring's other nodes then count too, since those of a younger cluster join only
+// once this one serves.
+std::size_t nodes_that_count(Voters voters, const Promises& promises, const ViewRules& rules) {
+  follow_renames(voters, promises);
+  const NodeSet intact = members_where(
+      promises, [&](const Promise& promise) { return promise.voters.ring == voters.ring; });
+  const bool are_all_here = voters.exist() && absent_voters(voters, intact).empty();
+  return std::max(promises.size(), are_all_here ? rules.nodes.size() : 0);
+}
+
 Result<Voters> next_voters(const Voters& before, ViewNumber number, const Promises& promises,
                            const ViewRules& rules, std::vector<std::string>& warnings) {
   const auto any = [&](const auto& holds) { return !members_where(promises, holds).empty(); };
@@ -159,7 +170,7 @@ Result<Voters> next_voters(const Voters& before, ViewNumber number, const Promis
                             return each.complete != ViewNumber::none || !each.forced_out.empty();
                           });
   if (const std::size_t size = cluster_size_of(promises);
-      !is_trusted && 2 * promises.size() <= size)
+      !is_trusted && 2 * nodes_that_count(before, promises, rules) <= size)
     return Error{too_few_nodes(promises.size(), size)};
   record_replicas(*voters, promises);
   if (any([](const Promise& each) { return each.replica == ReplicaId::none; }))

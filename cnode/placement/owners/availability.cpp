@@ -65,8 +65,9 @@ std::string Availability::why_not(Instant now) const {
   if (no_view.empty() || !no_writes.empty()) return no_writes;
   const NodeSet& foreign = views_.foreign();
   if (foreign.empty() || views_.is_yielding()) return no_view;
-  return no_view + ". To join the other cluster, of " + to_text(to_term(foreign), 200) +
-         ", start this node with an empty data directory";
+  return no_view + ". The other cluster, of " + to_text(to_term(foreign), 200) +
+         ", lacks this node's states, so keep its data directory. The two merge once the older "
+         "one has a quorum";
 }
 
 // Catching up, leaving and a failing store have lines of their own.

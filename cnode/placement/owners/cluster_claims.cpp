@@ -51,12 +51,11 @@ void ClusterClaims::refresh(ProcessContext& context) {
     foreign.insert(node);
     // Its own side tells of a younger cluster, and ClusterMerge of an older one that serves.
     if (theirs.cluster < claim().cluster && !older_cluster() && !foreign_.contains(node))
-      context.log(
-          LogLevel::warning,
-          to_text(node, 100) +
-              " belongs to another cluster, which is older and has no "
-              "quorum. Its states will prevail if it gets one. If it is obsolete, stop that "
-              "node and delete its data directory");
+      context.log(LogLevel::warning,
+                  to_text(node, 100) +
+                      " belongs to another cluster, which is older and has no "
+                      "quorum. Its states will prevail if it gets one. They are not served "
+                      "until then. If they are obsolete, stop that node");
   }
   foreign_ = std::move(foreign);
 }

@@ -348,6 +348,7 @@ int main_with(int argc, char** argv) {
   CLI::App* uncordon_command = app.add_subcommand("uncordon", "the same as undrain");
   add_admin_flags(*uncordon_command, undrain_options);
 
+  read_as_typed(app);
   std::vector<std::string> arguments(argv + 1, argv + argc);
   hide_urls(std::span(argv, static_cast<std::size_t>(argc)));
   std::ranges::reverse(arguments);

@@ -6,29 +6,15 @@
 
 #include "placement/owners/eligible.h"
 #include "program/cli/run_command.h"
+#include "program/cli/typed_flags.h"
 #include "program/runtime/port_program.h"
 
 namespace supervisorring {
 
-// A number with its unit, as the smallest of the units. `example` shows one.
-inline CLI::Validator time_in(std::map<std::string, int> units, const std::string& example) {
-  const auto read = [units = std::move(units), example](std::string& text) -> std::string {
-    const std::string given = text;
-    try {
-      const CLI::AsNumberWithUnit number(units, CLI::AsNumberWithUnit::UNIT_REQUIRED);
-      if (number(text).empty()) return {};
-    } catch (const CLI::ValidationError&) {  // what it says names no unit
-    }
-    return "expected a time as " + example + ", got " + given;
-  };
-  return {read, "TIME"};
-}
-
-inline CLI::Validator in_ms() { return time_in({{"ms", 1}, {"s", 1000}}, "30s or 500ms"); }
-
 // Takes 27, 27.1 and 27.1.2 for the release 27.
 inline CLI::Validator otp_release() {
   const auto read = [](std::string& text) -> std::string {
+    text = typed_word(text);
     const std::string major = text.substr(0, text.find('.'));
     if (major.size() != 2 ||
         !std::ranges::all_of(major, [](char c) { return c >= '0' && c <= '9'; }) || major < "17")
@@ -45,59 +31,38 @@ inline void add_tls(CLI::App& command, std::string& file) {
 }
 
 inline void add_node_port(CLI::App& command, std::uint16_t& port) {
-  command
-      .add_option(
-          "--node-port", port,
-          "port of all nodes without epmd, like a BEAM's -erl_epmd_port (default: use epmd)")
-      ->check(CLI::Range(1, 65535));
+  add_number(command, "--node-port", port, 1, 65535,
+             "port of all nodes without epmd, like a BEAM's -erl_epmd_port (default: use epmd)");
 }
 
 inline void add_max_concurrent_starts(CLI::App& command, unsigned& most) {
-  command
-      .add_option("--max-concurrent-starts", most,
-                  "how many children of a supervisor may be starting at once (default: 256)")
-      ->check(CLI::Range(1, 1'000'000));
+  add_number(command, "--max-concurrent-starts", most, 1, 1'000'000,
+             "how many children of a supervisor may be starting at once (default: 256)");
 }
 
 inline void add_migrate_timeout(CLI::App& command, std::chrono::milliseconds& timeout) {
-  command
-      .add_option("--migrate-timeout", timeout,
-                  "time for migrate in a handoff, 1s to 600s (default: 10s)")
-      ->transform(in_ms())
-      ->check(CLI::Range(1000, 600'000));
+  add_time(command, "--migrate-timeout", timeout, {"1s", "10m"},
+           "time for migrate in a handoff, 1s to 10m (default: 10s)");
 }
 
 inline void add_forget_names(CLI::App& command, std::chrono::seconds& after) {
-  command
-      .add_option("--forget-names-after", after,
-                  "retention of former members' names, in h or d; 0d is forever (default: 30d)")
-      ->transform(time_in({{"h", 3600}, {"d", 86'400}}, "12h or 30d"))
-      ->check(CLI::Range(0, 315'360'000));
+  add_time(command, "--forget-names-after", after, {"0s", "3650d"},
+           "retention of former members' names; 0 is forever (default: 30d)");
 }
 
 inline CLI::Option* add_leave_timeout(CLI::App& command, std::chrono::milliseconds& timeout) {
-  return command
-      .add_option("--leave-timeout", timeout,
-                  "time for handoffs in a graceful shutdown, 0s to 86400s (default: 30s)")
-      ->transform(in_ms())
-      ->check(CLI::Range(0, 86'400'000));
+  return add_time(command, "--leave-timeout", timeout, {"0s", "24h"},
+                  "time for handoffs in a graceful shutdown, up to 24h (default: 30s)");
 }
 
 inline void add_partitions(CLI::App& command, CNodeOptions& options) {
-  command
-      .add_option("--partitions", options.partitions,
-                  "network partition policy, the same on all members: with keep-all (the default) "
-                  "each side runs all children, and with quorum a minority stops")
-      ->check(CLI::IsMember({"keep-all", "quorum"}));
-  command
-      .add_option("--cluster-size", options.cluster_size,
-                  "under quorum, the least number of voters (default: as other members say, or 3)")
-      ->check(CLI::Range(1, 4096));
-  command
-      .add_option(
-          "--bootstrap", options.bootstrap,
-          "with manual, empty nodes found a cluster only by ringnode bootstrap (default: auto)")
-      ->check(CLI::IsMember({"auto", "manual"}));
+  add_choice(command, "--partitions", options.partitions, {"keep-all", "quorum"},
+             "network partition policy, the same on all members: with keep-all (the default) "
+             "each side runs all children, and with quorum a minority stops");
+  add_number(command, "--cluster-size", options.cluster_size, 1, 4096,
+             "under quorum, the least number of voters (default: as other members say, or 3)");
+  add_choice(command, "--bootstrap", options.bootstrap, {"auto", "manual"},
+             "with manual, empty nodes found a cluster only by ringnode bootstrap (default: auto)");
 }
 
 inline void add_store(CLI::App& command, CNodeOptions& options) {
@@ -111,28 +76,32 @@ inline void add_store(CLI::App& command, CNodeOptions& options) {
                      "the schema of this cluster in PostgreSQL (default: supervisorring)");
   command.add_option("--cluster-name", options.cluster_name,
                      "refuse a schema in PostgreSQL that a cluster with another name uses");
-  command.add_flag("--sync", options.sync,
-                   "acknowledge children and checkpoints only when they are on disk");
-  command.add_flag("--no-sync", options.no_sync,
-                   "acknowledge checkpoints from memory, even under --partitions quorum");
+  // As in a BEAM's configuration, --sync=false is more than the absence of --sync.
   command
-      .add_option("--list-copies", options.list_copies,
-                  "replicas that must acknowledge a dynamic child (default: 2)")
-      ->check(CLI::Range(1, 1000));
-  command.add_flag("--list-sync", options.list_sync, "as --sync, for children only");
+      .add_flag_function(
+          "--sync",
+          [&options](std::int64_t count) { (count > 0 ? options.sync : options.no_sync) = true; },
+          "acknowledge children and checkpoints only when they are on disk")
+      ->transform(unpadded);
+  command
+      .add_flag("--no-sync", options.no_sync,
+                "acknowledge checkpoints from memory, even under --partitions quorum")
+      ->transform(unpadded);
+  add_number(command, "--list-copies", options.list_copies, 1, 1000,
+             "replicas that must acknowledge a dynamic child (default: 2)");
+  command.add_flag("--list-sync", options.list_sync, "as --sync, for children only")
+      ->transform(unpadded);
 }
 
 inline void add_weight(CLI::App& command, unsigned& weight) {
-  command
-      .add_option("--weight", weight,
-                  "1 to 16: a node of weight 2 owns twice as many children as one of weight 1 "
-                  "(default: 1)")
-      ->check(CLI::Range(1u, kMaxWeight));
+  add_number(command, "--weight", weight, 1, kMaxWeight,
+             "1 to 16: a node of weight 2 owns twice as many children as one of weight 1 "
+             "(default: 1)");
 }
 
 inline void add_http(CLI::App& command, std::string& address) {
   command.add_option("--http", address,
-                     "ADDRESS:PORT for the dashboard, health checks and metrics (default: none)");
+                     "[ADDRESS:]PORT for the dashboard, health checks and metrics (default: none)");
 }
 
 inline void add_join(CLI::App& command, std::vector<std::string>& join) {
@@ -174,23 +143,21 @@ inline CLI::App* add_run(CLI::App& app, RunOptions& options) {
   run->add_option("--workers", options.workers, "shared object with C++ children; may be repeated")
       ->take_all()
       ->allow_extra_args(false);
-  run->add_option("--threads", node.threads,
-                  "threads for C++ children (default: one less than there are processors)")
-      ->check(CLI::Range(1, 1024));
+  add_number(*run, "--threads", node.threads, 1, 1024,
+             "threads for C++ children (default: one less than there are processors)");
   run->add_option("--otp", node.otp,
                   "the OTP release whose placement to use; otherwise learnt from the cluster")
       ->transform(otp_release());
   run->add_flag("--force", node.force,
                 "join although this node cannot run every supervisor of the cluster");
-  run->add_option("--join-timeout", node.join_timeout,
-                  "time to wait for a stored member that is silent (default: 5s)")
-      ->transform(in_ms());
-  run->add_option("--tick-time", node.tick_time,
-                  "net_ticktime in seconds, the same on all nodes (default: 60)")
-      ->check(CLI::Range(1, 3600));
+  add_time(*run, "--join-timeout", node.join_timeout, {"0s", "36500d"},
+           "time to wait for a stored member that is silent (default: 5s)");
+  add_time(*run, "--tick-time", node.tick_time, {"1s", "1h", std::chrono::seconds(1)},
+           "net_ticktime in seconds, the same on all nodes (default: 60)");
   run->add_option("--max-message", node.max_message,
                   "the largest message, and the memory for incomplete ones (default: 1GiB)")
-      ->transform(CLI::AsSizeValue(true));
+      ->transform(CLI::AsSizeValue(true))
+      ->transform(unpadded);
   add_migrate_timeout(*run, node.migrate_timeout);
   add_leave_timeout(*run, node.leave_timeout);
   add_forget_names(*run, node.forget_names_after);
@@ -203,12 +170,10 @@ inline CLI::App* add_run(CLI::App& app, RunOptions& options) {
                   "RESTARTS/SECONDS of supervisors before the node exits with status 11, or never "
                   "(default: 3/5)");
   run->add_flag("--published", node.published, "be visible in nodes(); otherwise hidden");
-  run->add_option("--epmd-port", node.epmd_port, "default: $ERL_EPMD_PORT, then 4369")
-      ->check(CLI::Range(1, 65535));
+  add_number(*run, "--epmd-port", node.epmd_port, 1, 65535, "default: $ERL_EPMD_PORT, then 4369");
   add_node_port(*run, node.node_port);
-  run->add_option("--log-level", node.log_level,
-                  "debug, info, notice, warning or error (default: info)")
-      ->check(CLI::IsMember({"debug", "info", "notice", "warning", "error"}));
+  add_choice(*run, "--log-level", node.log_level, {"debug", "info", "notice", "warning", "error"},
+             "debug, info, notice, warning or error (default: info)");
   return run;
 }
 
@@ -217,9 +182,8 @@ inline CLI::App* add_port(CLI::App& app, PortOptions& options) {
   port->add_option("--workers", options.workers, "shared object with C++ children; may be repeated")
       ->take_all()
       ->allow_extra_args(false);
-  port->add_option("--threads", options.threads,
-                   "threads for C++ children (default: one less than there are processors)")
-      ->check(CLI::Range(1, 1024));
+  add_number(*port, "--threads", options.threads, 1, 1024,
+             "threads for C++ children (default: one less than there are processors)");
   add_join(*port, options.join);
   port->add_flag("--join-connected", options.join_connected, "join the connected nodes");
   port->add_flag("--hidden", options.hidden,
@@ -232,9 +196,9 @@ inline CLI::App* add_port(CLI::App& app, PortOptions& options) {
   add_store(*port, options);
   add_weight(*port, options.weight);
   add_http(*port, options.http);
-  port->add_option("--log-level", options.log_level,
-                   "debug, info, notice, warning or error (default: info)")
-      ->check(CLI::IsMember({"debug", "info", "notice", "warning", "error"}));
+  add_choice(*port, "--log-level", options.log_level,
+             {"debug", "info", "notice", "warning", "error"},
+             "debug, info, notice, warning or error (default: info)");
   return port;
 }
 

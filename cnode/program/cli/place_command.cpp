@@ -9,6 +9,7 @@
 #include "cluster/hash_ring/consistent_hash.h"
 #include "cluster/member/supervisor_definition.h"
 #include "otp/term/typed_id.h"
+#include "otp/util/typed_text.h"
 #include "program/net/node_name.h"
 
 namespace supervisorring {
@@ -16,7 +17,6 @@ namespace {
 
 // Longer than any id of a child, and short enough to bound memory.
 constexpr std::size_t kMaxLine = 1u << 20;
-constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 
 Result<std::vector<Term>> parse_members(std::string_view text) {
   std::vector<Term> members;

@@ -11,6 +11,7 @@
 
 #include "cluster/member/supervisor_definition.h"
 #include "otp/util/file_descriptor.h"
+#include "program/files/typed_values.h"
 
 namespace supervisorring {
 namespace {
@@ -35,6 +36,16 @@ bool read_top_intensity(const std::string& text, CNodeOptions& node) {
   return period.ec == std::errc() && period.ptr == end && node.top_restarts >= 0 && seconds >= 1;
 }
 
+// The argument after an equals sign is a term, which may have commas of its own.
+std::vector<std::string> each_supervisor(const std::vector<std::string>& flags) {
+  std::vector<std::string> all;
+  for (const std::string& flag : flags)
+    if (flag.find(',') == std::string::npos || flag.find_first_of("='\"{") != std::string::npos)
+      all.emplace_back(without_padding(flag));
+    else std::ranges::copy(typed_list({flag}), std::back_inserter(all));
+  return all;
+}
+
 // What systemd waits for when the unit's type is notify: sd_notify(3).
 void tell_systemd_ready() {
   const char* const path = std::getenv("NOTIFY_SOCKET");
@@ -56,7 +67,7 @@ void tell_systemd_ready() {
 
 ExitStatus run(RunOptions options) {
   std::vector<SupervisorDefinition> sources;
-  for (const std::string& text : options.supervisors) {
+  for (const std::string& text : each_supervisor(options.supervisors)) {
     auto source = parse_supervisor_option(text);
     if (!source) return refuse(ExitStatus::usage, source.error());
     for (const SupervisorDefinition& other : sources)
@@ -65,6 +76,7 @@ ExitStatus run(RunOptions options) {
                       "--supervisor " + to_text(source->name) + " is given twice");
     sources.push_back(std::move(*source));
   }
+  options.top_intensity = typed_word(options.top_intensity);
   if (!options.top_intensity.empty() && !read_top_intensity(options.top_intensity, options.node))
     return refuse(ExitStatus::usage, "--top-intensity " + options.top_intensity +
                                          ": expected RESTARTS/SECONDS, as 3/5, or never");

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "otp/util/file_descriptor.h"
+#include "program/files/typed_values.h"
 
 namespace supervisorring {
 namespace {
@@ -46,7 +47,8 @@ CookieSources cookie_sources(std::string file) {
 }
 
 Result<std::string> find_cookie(const CookieSources& sources) {
-  if (!sources.file.empty()) return read_cookie_file(sources.file);
+  if (const std::string file = typed_path(sources.file); !file.empty())
+    return read_cookie_file(file);
   if (sources.release_cookie) return check_cookie(*sources.release_cookie, "RELEASE_COOKIE");
   const std::vector<std::string> files = cookie_files(sources);
   if (files.empty())
@@ -78,6 +80,9 @@ Result<std::string> read_cookie_file(const std::string& path) {
 }
 
 Result<std::string> check_cookie(std::string_view text, const std::string& where) {
+  const auto saved = saved_text(text);
+  if (!saved) return Error{where + saved.error()};
+  text = *saved;
   // As in OTP, spaces in the first line belong to the cookie, and white space may follow that line.
   const std::size_t line_end = text.find_first_of("\r\n");
   if (text.find_first_not_of("\r\n ", line_end) == std::string_view::npos)

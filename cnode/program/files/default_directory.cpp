@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "otp/util/file_descriptor.h"
+#include "program/files/typed_values.h"
 
 namespace supervisorring {
 namespace {
@@ -86,6 +87,25 @@ ChosenDirectory choose_default_directory(const std::string& node, const FilePath
     std::filesystem::create_directory_symlink(chosen.path, link, ignored);
   }
   return chosen;
+}
+
+ChosenDirectory choose_directory(const std::string& option, const std::string& node,
+                                 const FilePath& root, const FilePath& links) {
+  const std::string intended = intended_path(option);
+  if (intended != option && has_been_used(option))
+    return {option,
+            "--data-dir is taken literally, with its white space, quotes or ~, because that "
+            "directory has data. To correct it, stop this node and rename the directory to " +
+                (intended.empty() ? (root / node).string() : intended)};
+  if (intended.empty()) return choose_default_directory(node, root, links);
+  std::error_code ignored;
+  const FilePath last = std::filesystem::read_symlink(links / node, ignored);
+  for (const FilePath& former : {root / node, last})
+    if (!former.empty() && has_been_used(former) && !has_been_used(intended))
+      return {intended, "this node starts with the empty data directory " + intended +
+                            ", and does not serve its data in " + former.string() +
+                            ". To keep that, stop the node and move it there"};
+  return {intended, ""};
 }
 
 }  // namespace supervisorring

@@ -24,4 +24,9 @@ std::filesystem::path directory_links();
 ChosenDirectory choose_default_directory(const std::string& node, const std::filesystem::path& root,
                                          const std::filesystem::path& links);
 
+// The same for any value of the option `data_dir`. Data under its literal spelling comes first.
+ChosenDirectory choose_directory(const std::string& option, const std::string& node,
+                                 const std::filesystem::path& root,
+                                 const std::filesystem::path& links);
+
 }  // namespace supervisorring

@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "otp/util/file_descriptor.h"
+#include "program/files/store_change.h"
 #include "program/runtime/driver.h"
 #include "storage/sqlite/sqlite_log_check.h"
 #include "worker/child/ring_process.h"
@@ -143,6 +144,8 @@ Result<bool> open_states(const DataDirectory& directory, const std::function<voi
 Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps,
                                  const std::function<void()>& busy) {
   KeptRing kept;
+  if (maps != KeptMaps::none)
+    if (const auto refused = check_fallback(directory, kept.warnings)) return *refused;
   const auto read_ring = [](const Bytes& content) {
     return read_ring_file(content, latest_at(Driver::now().wall));
   };
@@ -171,6 +174,9 @@ Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps,
   if (!tables) return Error{tables.error()};
   kept.tables = std::move(*tables);
   kept.tables_path = directory.path() + "/" + postgres::kIdentityFileName;
+  auto record = record_store(directory, maps, kept.tables, busy);
+  if (!record) return Error{record.error()};
+  kept.store_record = std::move(*record);
   if (maps == KeptMaps::none) return kept;
   auto children = read_map(directory, kept);
   if (!children) return Error{children.error()};

@@ -16,7 +16,7 @@
 #include "cluster/views/view_record.h"
 #include "placement/owners/child_faults.h"
 #include "program/files/data_directory.h"
-#include "storage/postgres/identity_file.h"
+#include "storage/postgres/store_record.h"
 #include "storage/sqlite/map_file.h"
 #include "storage/sqlite/state_file.h"
 #include "supervisorring/worker.h"
@@ -38,6 +38,7 @@ struct KeptRing {
   std::vector<ChildFault> crashes;
   std::optional<postgres::KnownTables> tables;
   std::string tables_path;
+  StoreRecord store_record;
   KeptMap children;
   std::unique_ptr<StateFile> states;  // null: they are not kept here
   std::vector<std::string> warnings;

@@ -9,6 +9,7 @@
 #include <set>
 
 #include "otp/util/file_descriptor.h"
+#include "program/files/typed_values.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {
@@ -217,7 +218,7 @@ Result<TlsOptions> parse_tls_options(std::string_view text) {
 }
 
 Result<TlsOptions> read_tls_options(const std::string& path) {
-  const FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  const FileDescriptor file(::open(typed_path(path).c_str(), O_RDONLY | O_CLOEXEC));
   if (!file) return system_error(path);
   std::string text;
   std::array<char, 4096> buffer{};
@@ -226,7 +227,9 @@ Result<TlsOptions> read_tls_options(const std::string& path) {
     text.append(buffer.data(), static_cast<std::size_t>(size));
     if (text.size() > kMaxOptionsFile) return Error{path + ": expected at most 1 MiB of options"};
   }
-  auto options = parse_tls_options(text);
+  const auto saved = saved_text(text);
+  if (!saved) return Error{path + saved.error()};
+  auto options = parse_tls_options(*saved);
   if (!options) return Error{path + ": " + options.error()};
   return options;
 }

@@ -7,6 +7,7 @@
 
 #include "api/rpc/remote_requests.h"
 #include "program/files/cookie.h"
+#include "program/files/typed_values.h"
 #include "program/net/epmd_port.h"
 #include "program/net/join_names.h"
 #include "program/runtime/driver.h"
@@ -24,12 +25,14 @@ T valid_option(const char* name, Result<T> result) {
 }
 
 NodeConfig client_config(const ClientOptions& options) {
-  if (options.members.empty()) throw std::invalid_argument("members: expected at least one");
+  if (typed_list(options.members).empty())
+    throw std::invalid_argument("members: expected at least one");
   if (options.tick_time < std::chrono::seconds(1) || options.tick_time > std::chrono::hours(1))
     throw std::invalid_argument("tick_time: expected 1 to 3600 s");
   NodeConfig config;
-  config.name = options.name.empty() ? "client_" + std::to_string(system_random()) + "@127.0.0.1"
-                                     : valid_option("name", parse_node_name(options.name)).whole();
+  const std::string_view name = typed_text(options.name);
+  config.name = name.empty() ? "client_" + std::to_string(system_random()) + "@127.0.0.1"
+                             : valid_option("name", parse_node_name(name)).whole();
   config.cookie = valid_option("cookie_file", find_cookie(cookie_sources(options.cookie_file)));
   config.epmd_port = valid_option("epmd_port", epmd_port(options.epmd_port));
   config.node_port = options.node_port;
@@ -99,7 +102,7 @@ ClientNode::ClientNode(const ClientOptions& options)
       node_(client_config(options), nullptr) {
   if (!options.tls.empty())
     driver_.speak_tls(valid_option("tls", Tls::open(options.tls, [](const std::string&) {})));
-  read_members(options.members);
+  read_members(typed_list(options.members));
   thread_ = std::thread([this] { driver_.run(node_, nullptr); });
 }
 

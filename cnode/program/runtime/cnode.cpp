@@ -12,6 +12,7 @@
 #include "program/runtime/observed.h"
 #include "program/runtime/open_answers.h"
 #include "program/runtime/shared_object.h"
+#include "program/runtime/typed_options.h"
 
 namespace supervisorring {
 namespace {
@@ -117,7 +118,9 @@ CNode::RingChange to_text_change(const supervisorring::RingChange& change) {
 
 struct CNode::Impl {
   explicit Impl(CNodeOptions given)
-      : options(std::move(given)), driver(DriverOptions{.log = write_log}) {}
+      : options(std::move(given)), driver(DriverOptions{.log = write_log}) {
+    normalize_options(options);
+  }
 
   int refuse(const StartFailure& refusal) const {
     std::cerr << (options.name.empty() ? "cnode" : options.name) << ": " << refusal.why << '\n';
@@ -157,9 +160,7 @@ struct CNode::Impl {
 int CNode::Impl::run(const Settings& settings) {
   if (malformed) return refuse({ExitStatus::usage, malformed->text});
   const auto [path, warning] =
-      options.data_dir.empty()
-          ? choose_default_directory(settings.name.whole(), "data", directory_links())
-          : ChosenDirectory{options.data_dir, ""};
+      choose_directory(options.data_dir, settings.name.whole(), "data", directory_links());
   auto files = DataDirectory::open(path);
   if (!files) return refuse({ExitStatus::data_dir, files.error()});
   auto kept = read_ring_files(*files, kept_maps(options));

@@ -5,11 +5,13 @@
 #include <random>
 #include <thread>
 
+#include "program/files/store_change.h"
 #include "program/net/listen_address.h"
 #include "program/runtime/fault_handler.h"
 #include "program/runtime/fault_reporter.h"
 #include "program/runtime/log.h"
 #include "program/runtime/thread_probe.h"
+#include "storage/postgres/intended_schema.h"
 
 namespace supervisorring {
 namespace {
@@ -43,7 +45,7 @@ std::optional<Error> check_store(const CNodeOptions& options) {
         "store: expected embedded, memory or a URL that begins with postgres:// or ecto://" +
         (is_word ? ", got " + options.store : "")};
   }
-  if (options.store_schema.empty() || options.store_schema.size() > kLongestSchema)
+  if (postgres::intended_schema(options.store_schema).size() > kLongestSchema)
     return Error{"store schema: expected a name of 1 to 63 bytes, got \"" + options.store_schema +
                  '"'};
   const Result<PostgresUrl> url = parse_postgres_url(options.store);
@@ -58,9 +60,10 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
           threads_for(options), [&driver] { driver.wake_workers(); }, system_thread_probe()),
       runtime_(pool_),
       list_(std::move(kept.children.file)),
-      states_(std::move(kept.states)),
       list_sync_(options.list_sync || options.sync),
       handles_faults_(options.handle_faults) {
+  if (options.partitions == "quorum") date_lone_node(kept, composition.ring.self);
+  states_ = std::move(kept.states);
   node.seed = system_random();
   node.secret_random = system_random;
   MembershipConfig& ring = composition.ring;
@@ -79,6 +82,7 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.states_disk = states_.get();
   composition.views = std::move(kept.views);
   composition.directory = kept.directory;
+  composition.store_record = std::move(kept.store_record);
   composition.has_files = true;
   composition.marks = std::move(kept.marks);
   composition.is_behind = kept.is_behind;
@@ -130,7 +134,8 @@ DatabaseOptions NodeProgram::connect_database(const CNodeOptions& options, const
   database_ = connect(postgres::Purpose::member);
   database_scans_ = connect(postgres::Purpose::scans);
   database_backup_ = connect(postgres::Purpose::backup);
-  const std::string location = url.location() + "/" + options.store_schema;
+  const std::string location =
+      url.location() + "/" + postgres::intended_schema(options.store_schema);
   const std::string identity =
       kept.tables && kept.tables->location == location ? kept.tables->identity : "";
   return {database_.get(),

@@ -12,6 +12,7 @@
 #include "program/runtime/log.h"
 #include "program/runtime/node_program.h"
 #include "program/runtime/shared_object.h"
+#include "program/runtime/typed_options.h"
 #include "supervision/port/port_attach.h"
 #include "supervision/port/port_supervision.h"
 #include "supervisorring/external_format.h"
@@ -148,7 +149,8 @@ ExitStatus refuse_port(const std::string& why) {
   return refuse(ExitStatus::usage, why);
 }
 
-ExitStatus run_port(const PortOptions& options) {
+ExitStatus run_port(PortOptions options) {
+  normalize_options(options);
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);  // also a program that is stopped does not outlive its BEAM
   // A terminal or a service manager sends these to both. The BEAM tells this program to leave.
   for (const int each : {SIGPIPE, SIGINT, SIGTERM, SIGHUP}) std::signal(each, SIG_IGN);

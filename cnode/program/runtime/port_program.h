@@ -21,7 +21,7 @@ struct PortOptions : CNodeOptions {
 };
 
 // Blocks until the node has ended.
-ExitStatus run_port(const PortOptions&);
+ExitStatus run_port(PortOptions);
 // The application has given flags that this program does not have. Says which versions they are, or
 // `why` where both are of one.
 ExitStatus refuse_port(const std::string& why);

@@ -6,6 +6,7 @@
 #include <exception>
 
 #include "program/files/trusted_file.h"
+#include "program/files/typed_values.h"
 
 namespace supervisorring {
 namespace {
@@ -15,19 +16,14 @@ std::string loader_error() {
   return text == nullptr ? "unknown error" : text;
 }
 
-}  // namespace
-
-// Without a loader of the system, the address of that is 0.
-bool can_load_shared_objects() { return ::getauxval(AT_BASE) != 0; }
-
-Result<std::string> load_shared_object(const std::string& path, WorkerRegistry& registry) {
+Result<std::string> load_workers_file(const std::string& path, WorkerRegistry& registry) {
   const auto fail = [&](const std::string& why) {
     return Error{"cannot load workers from " + path + ": " + why};
   };
   if (!can_load_shared_objects())
     return fail(
-        "this is the ringnode for every Linux, which cannot load any: build one, or install the "
-        "package");
+        "the static binary of ringnode cannot load C++ workers; compile the dependency again with "
+        "SUPERVISORRING_COMPILE=1, or use the ringnode of the Debian package");
   // Without a slash the loader would search its own directories instead of the working directory.
   const std::string file = path.find('/') == std::string::npos ? "./" + path : path;
   struct stat status {};
@@ -60,6 +56,17 @@ Result<std::string> load_shared_object(const std::string& path, WorkerRegistry& 
   } catch (const std::exception& exception) {
     return fail(std::string("its entry point threw: ") + exception.what());
   } catch (...) { return fail("its entry point threw"); }
+  return path;
+}
+
+}  // namespace
+
+// Without a loader of the system, the address of that is 0.
+bool can_load_shared_objects() { return ::getauxval(AT_BASE) != 0; }
+
+Result<std::string> load_shared_object(const std::string& path, WorkerRegistry& registry) {
+  for (const std::string& each : typed_paths(path))
+    if (auto loaded = load_workers_file(each, registry); !loaded) return loaded;
   return path;
 }
 

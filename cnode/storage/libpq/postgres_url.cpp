@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <optional>
 
+#include "otp/util/typed_text.h"
 #include "storage/libpq/libpq.h"
 
 namespace supervisorring {
@@ -19,12 +20,6 @@ constexpr std::array<std::string_view, 8> kPoolParameters{
 constexpr const char* kExpectedUrl =
     "expected postgres://user:password@host:port/database?parameter=value, with special "
     "characters percent-encoded";
-
-std::string_view without_blanks(std::string_view text) {
-  constexpr std::string_view kBlanks = " \t\r\n";
-  text.remove_prefix(std::min(text.find_first_not_of(kBlanks), text.size()));
-  return text.substr(0, text.find_last_not_of(kBlanks) + 1);
-}
 
 std::vector<std::string> separated_by(char separator, std::string_view text) {
   std::vector<std::string> parts(1);
@@ -131,7 +126,7 @@ std::string PostgresUrl::location() const {
 }
 
 bool is_postgres_url(std::string_view store) {
-  store = without_blanks(store);
+  store = typed_text(store);
   return store.starts_with("postgres://") || store.starts_with("postgresql://") ||
          store.starts_with("ecto://");
 }
@@ -140,7 +135,7 @@ Result<PostgresUrl> parse_postgres_url(std::string_view text) {
   if (!is_postgres_url(text)) return Error{kExpectedUrl};
   const Result<Libpq> pq = load_libpq();
   if (!pq) return Error{pq.error()};
-  text = without_blanks(text);
+  text = typed_text(text);
   text.remove_prefix(text.find("://") + 3);
   // As in libpq, a password may contain a question mark.
   const std::size_t at = text.substr(0, text.find('/')).find('@');

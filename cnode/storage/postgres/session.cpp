@@ -4,6 +4,7 @@
 #include <initializer_list>
 #include <utility>
 
+#include "storage/postgres/intended_schema.h"
 #include "storage/postgres/schema.h"
 #include "storage/postgres/session_statements.h"
 
@@ -275,19 +276,25 @@ void Session::open() {
 
 void Session::connected(const sql::Opened& opened) {
   is_pooled_ = opened.is_pooled;
+  sql::Transaction transaction{configuration(Phase::finding),
+                               {kFindTables, {sql::text(options_.schema)}}};
   if (options_.purpose == Purpose::backup)
-    return execute(Phase::finding,
-                   {{sql::kBeginSnapshot}, configuration(Phase::finding), {kLimitSnapshot}});
-  execute(Phase::finding,
-          {configuration(Phase::finding), {kFindTables, {sql::text(options_.schema)}}});
+    transaction.insert(transaction.begin(), {{sql::kBeginSnapshot}, {kLimitSnapshot}});
+  execute(Phase::finding, std::move(transaction));
 }
 
 void Session::found(ProcessContext& context, const sql::Row& row) {
+  const bool exist = row.boolean(0), are_current = row.boolean(1), are_usable = row.boolean(2);
+  const std::string intended = intended_schema(options_.schema);
+  if (!exist && options_.schema != intended) {
+    options_.schema = intended;
+    return execute(Phase::finding,
+                   {configuration(Phase::finding), {kFindTables, {sql::text(intended)}}});
+  }
   if (!is_member()) {
     phase_ = Phase::idle;
     return;
   }
-  const bool exist = row.boolean(0), are_current = row.boolean(1), are_usable = row.boolean(2);
   if (!exist && !options_.identity.empty()) return refuse_tables(context, "have vanished");
   if (const auto why = exist ? "" : listener_.why_not_create(context.time().now); !why.empty()) {
     ++misses_;
@@ -373,6 +380,11 @@ void Session::registered(ProcessContext& context, const sql::Results& results) {
   receipt_ = receipt.bigint(0);
   server_start_ = receipt.bytes(1);
   changes_cursor_ = receipt.bytes(2);
+  if (identity_.empty() && options_.schema != intended_schema(options_.schema))
+    context.log(LogLevel::warning,
+                "store_schema is taken literally, with its white space or quotes, because that "
+                "schema has tables. To correct it, stop all members and rename the schema to " +
+                    intended_schema(options_.schema));
   identity_ = options_.identity;
   if (renewing_) renewed(*renewing_, results, now);
   if (outage_) patient_until_ = now + kLease;

@@ -79,7 +79,7 @@ inline constexpr const char* kCheckCluster = R"(
                      'to "%s": give each cluster its own store_schema',
                      current_schema(), node, cluster, $2))
   from (select * from members
-        where id <> $1 and cluster not in ('', $2)
+        where id <> $1 and cluster <> $2 and btrim(cluster, E' \t\r\n"''') not in ('', $2)
           and (expires between now() - interval '10 s' and now() + interval '1 minute'
                or pg_postmaster_start_time() between now() - interval '10 s' and now())
         order by node limit 1) other)";

@@ -1,0 +1,40 @@
+// Reads each kind of setting as people type it, for the flags and the library's options.
+//
+// A BEAM needs its settings before it has a port program, so erl/base/supervisorring_typed.erl has
+// the same rules. The tests of both read test/golden/typed_values.txt.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "otp/util/typed_text.h"
+#include "supervisorring/result.h"
+
+namespace supervisorring {
+
+// Returns it in lower case, with dashes and without an atom's colon: `:Keep_All` is `keep-all`.
+std::string typed_word(std::string_view);
+// Takes decimal digits, which may be grouped by underscores.
+std::optional<std::int64_t> typed_number(std::string_view);
+// Takes `5m`, `1.5 s` or `1h30m`. A bare number counts in `unit`. Without one, it has to be 0.
+std::optional<std::chrono::milliseconds> typed_time(std::string_view,
+                                                    std::chrono::milliseconds unit = {});
+// Splits each value at commas and white space.
+std::vector<std::string> typed_list(const std::vector<std::string>&);
+
+// Expands a leading `~`.
+std::string intended_path(std::string_view);
+// The same, unless a file has the literal name.
+std::string typed_path(const std::string&);
+// The same for paths with commas between them.
+std::vector<std::string> typed_paths(const std::string&);
+
+// Returns the content of a text file without its byte order mark. The error, which is for UTF-16,
+// is to follow the file's name.
+Result<std::string_view> saved_text(std::string_view content);
+
+}  // namespace supervisorring

@@ -1,0 +1,129 @@
+%% Starts with other settings than the data was stored with: they serve it, refuse, or warn.
+-module(store_change_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2, command/1, command/2, data_dir/1]).
+-import(eventually, [eventually/3]).
+-import(embedded_SUITE, [ring/2, call/3]).
+-import(voters_SUITE, [status/2, has/2, await_log/2, stop/1]).
+
+-define(README, #{join => connected, partitions => quorum, cluster_size => 3}).
+
+suite() -> [{timetrap, {seconds, 180}}].
+
+all() ->
+    [an_unnamed_release_grows_to_three, a_node_under_keep_all_grows_to_three,
+     a_directory_is_found_under_both_spellings, {group, postgres}].
+
+groups() -> [{postgres, [a_move_to_postgres_and_back, a_schema_is_found_under_both_spellings]}].
+
+init_per_group(postgres, Config) -> postgres_kit:if_installed(Config).
+
+end_per_group(postgres, _Config) -> ok.
+
+an_unnamed_release_grows_to_three(_Config) ->
+    Env = (?README)#{cluster_size := 1, data_dir => data_dir("a")},
+    Release = [{"RELEASE_ROOT", data_dir("release")}],
+    ?assertEqual([{1, false}, {1, true}, {2, false}],
+                 [add_without_a_name(Env, Variables) || Variables <- [Release, [], Release]]),
+    joins_a_younger_cluster_with(2).
+
+a_node_under_keep_all_grows_to_three(_Config) ->
+    [First] = ring(["a"], #{}),
+    5 = call(First, 1, {add, 5}),
+    stop(First),
+    joins_a_younger_cluster_with(5).
+
+a_directory_is_found_under_both_spellings(_Config) ->
+    Dir = data_dir("a"),
+    stop(counting(1, #{data_dir => Dir ++ "\r\n"})),
+    Memory = counting(1, #{store => memory}),
+    ?assert(has(status(Memory, unserved), "because store is memory")),
+    stop(Memory),
+    "" = os:cmd("flock '" ++ Dir ++ "/lock' true"),
+    ok = file:rename(Dir, Dir ++ "\r"),
+    await_log(counting(2, #{data_dir => Dir ++ "\r"}), "is taken literally").
+
+a_move_to_postgres_and_back(Config) ->
+    Postgres = #{store => postgres_kit:url(postgres_kit:start("database"))},
+    File = store_SUITE:file(Config, "moved.backup"),
+    #{node := Node} = Embedded = counting(1, #{}),
+    {0, _} = command(Node, ["backup", File]),
+    stop(Embedded),
+    "" = os:cmd(lists:concat(["flock '", data_dir("a"), "/lock' cp -a '", data_dir("a"), "' '",
+                              data_dir("late"), "'"])),
+    stop(counting(1, Postgres)),
+    Moved = counting(2, Postgres),
+    await_log(Moved, "has data that is not served"),
+    ?assert(has(status(Moved, unserved), "ringnode restore")),
+    {0, _} = command(Node, ["restore", "--overwrite", File]),
+    ?assertEqual([], status(Moved, unserved)),
+    Late = embedded_SUITE:start("late", [Moved], Postgres#{join => [Node]}),
+    eventually(fun() -> status(Late, unserved) end, [], 20000),
+    lists:foreach(fun voters_SUITE:stop/1, [Late, Moved]),
+    Restored = counting(2, Postgres),
+    ?assertEqual([], status(Restored, unserved)),
+    stop(Restored),
+
+    Record = filename:join(data_dir("a"), "database"),
+    [begin
+         {Status, Text} = command(ring_cluster:run_args("a") ++ ["--store", Store]),
+         ?assertEqual({5, true}, {Status, has(Text, "PostgreSQL.*delete the file \\Q" ++ Record)})
+     end || Store <- ["", "memory"]],
+    ?assertEqual(file:read_file(Record), file:read_file(filename:join(data_dir("a"), "store"))),
+    ok = file:delete(Record),
+    await_log(counting(2, #{}), "has left PostgreSQL").
+
+a_schema_is_found_under_both_spellings(Config) ->
+    Server = postgres_kit:start("database"),
+    Env = fun(Schema) -> #{store => postgres_kit:url(Server) ++ "\n", store_schema => Schema} end,
+    [Unused] = ring(["a"], #{}),
+    stop(Unused),
+    #{node := Node} = First = counting(1, Env("prod\n")),
+    {0, Text} = command(Node, ["backup", store_SUITE:file(Config, "padded.backup")]),
+    ?assert(has(Text, " 1 state"), Text),
+    ?assertEqual([], status(First, unserved)),
+    stop(First),
+    Lost = counting(1, Env(nil)),
+    ?assert(has(status(Lost, unserved), "/prod is not served")),
+    stop(Lost),
+    "" = postgres_kit:psql(Server, "alter schema prod rename to \"prod\n\""),
+    Literal = counting(2, Env("prod\n")),
+    await_log(Literal, "is taken literally"),
+    ?assertEqual([], status(Literal, unserved)).
+
+%% Starts the member "a", whose server 1 then counts to that number.
+counting(Expected, Env) ->
+    [Member] = ring(["a"], Env),
+    ?assertEqual(Expected, call(Member, 1, {add, 1})),
+    Member.
+
+joins_a_younger_cluster_with(Count) ->
+    [New, _] = Younger = ring(["b", "c"], ?README),
+    [100 = call(New, Id, {add, 100}) || Id <- [1, 2]],
+    Old = voters_SUITE:begin_start("a", Younger, ?README),
+    Names = [Node || #{node := Node} <- [Old | Younger]],
+    [eventually(fun() -> status(Each, voters) end, Names, 40000) || Each <- [Old | Younger]],
+    ?assertEqual([Count, 100], [call(New, Id, get) || Id <- [1, 2]]),
+    ?assert(status(Old, displaced)).
+
+%% Returns the new count, and whether the node has warned that it keeps nothing.
+add_without_a_name(Env, Variables) ->
+    Paths = [filename:dirname(code:which(Module)) || Module <- [?MODULE, supervisorring]],
+    {ok, Peer, _} =
+        peer:start_link(#{connection => standard_io, args => ["-pa" | Paths], env => Variables}),
+    try peer:call(Peer, ?MODULE, add_and_stop, [Env#{program => ring_cluster:executable()}], 60000)
+    after peer:stop(Peer)
+    end.
+
+add_and_stop(Env) ->
+    log_lines:start(),
+    ring_cluster:configure(Env),
+    {ok, _} = application:ensure_all_started(supervisorring),
+    {ok, Pool} = 'Elixir.Supervisorring':start_link([{name, pool}, {on_demand, tally_server}]),
+    unlink(Pool),
+    Count = supervisorring:call(pool, 1, {add, 1}, 20000),
+    ok = application:stop(supervisorring),
+    {Count, has([Text || {warning, Text, _} <- log_lines:events()], "keeps no data")}.

@@ -15,7 +15,10 @@
 -type error() :: superseded | no_quorum | store_unavailable | not_replicated | binary().
 -type side_row() :: {Name :: binary(), Due :: integer(), binary()}.
 -type edits() :: {Erase :: [Name :: binary()], Put :: [side_row()]}.
--export_type([epoch/0, error/0, side_row/0, edits/0]).
+%% docs/internals/splices.md explains these two.
+-type save() :: binary() | {base, binary()} | {splice, Head :: binary(), Delta :: binary()}.
+-type commit_result() :: ok | {ok, Head :: binary()} | {error, needs_whole | error()}.
+-export_type([epoch/0, error/0, side_row/0, edits/0, save/0, commit_result/0]).
 
 %% What the last instance has saved, or Default.
 -spec restored(Part :: term(), Default) -> Default | term().
@@ -54,17 +57,18 @@ write(Part, State) ->
     outcome(ask(save_bytes, [Part, term_to_binary(State, [{minor_version, 2}])]), Generation).
 
 %% Begins to write the whole state. Pass the message that answers the request to commit_result/2.
--spec begin_commit(Encoded :: binary(), edits()) -> {Request :: reference(), Generation :: term()}.
-begin_commit(Bytes, Edits) ->
+-spec begin_commit(save(), edits()) -> {Request :: reference(), Generation :: term()}.
+begin_commit(Save, Edits) ->
     Generation = generation(),
     Child = case supervisorring_identity:own_child() of
                 {Sup, Id} -> [Sup, Id, holder];
                 {Sup, Id, {Role, _}} -> [Sup, Id, Role];
                 undefined -> exit({shutdown, {not_saved, superseded}})
             end,
-    {supervisorring_inputs:send_request(commit_bytes, Child ++ [[], Bytes, Edits]), Generation}.
+    {supervisorring_inputs:send_request(commit_bytes, Child ++ [[], Save, Edits]), Generation}.
 
--spec commit_result(Message :: tuple(), Generation :: term()) -> ok | {error, error()}.
+-spec commit_result(Message :: tuple(), Generation :: term()) -> commit_result().
+commit_result({_Request, {ok, {error, needs_whole} = Refusal}}, _Generation) -> Refusal;
 commit_result({_Request, {ok, Result}}, Generation) -> outcome(Result, Generation);
 commit_result(_NoProgram, _Generation) -> {error, not_replicated}.
 

@@ -433,7 +433,7 @@ add_edit(_Name, Row, {Erase, Put}) -> {Erase, [Row | Put]}.
 
 %% The record is put together from its encoded elements, so the state is not encoded again.
 -spec take_write(Clock :: fun(() -> time()), ledger()) ->
-          none | {Record :: binary(), supervisorring_checkpoint:edits(), ledger()}.
+          none | {Record :: erlang:iovec(), supervisorring_checkpoint:edits(), ledger()}.
 take_write(Clock, #ledger{unsaved = change, writing = none, requests = Before} = Ledger) ->
     {Version, [<<131, First/binary>> | Rest]} = Ledger#ledger.snapshot,
     State = [First | Rest],
@@ -441,7 +441,7 @@ take_write(Clock, #ledger{unsaved = change, writing = none, requests = Before} =
     Marks = case Ledger#ledger.is_deleted of true -> #{?DELETED => {0, {ok, []}}}; false -> #{} end,
     {Tail, Edits, Requests} = supervisorring_requests:take_write(Clock(), Room, Marks, Before),
     More = Ledger#ledger.message_edits,
-    {iolist_to_binary([head(Version), State, Tail]), maps:fold(fun add_edit/3, Edits, More),
+    {[head(Version) | State] ++ [Tail], maps:fold(fun add_edit/3, Edits, More),
      Ledger#ledger{unsaved = nothing, requests = Requests, waiting = [], is_stored = true,
                    writing = Ledger#ledger.waiting, message_edits = #{}}};
 take_write(_Clock, #ledger{}) ->
@@ -449,10 +449,10 @@ take_write(_Clock, #ledger{}) ->
 
 %% Returns the external format of a record up to its state.
 head(Version) when is_integer(Version), Version >= 0, Version < 256 ->
-    [<<131, 104, 6, 119, 7, "$server", 97, ?FORMAT, 97>>, Version];
+    <<131, 104, 6, 119, 7, "$server", 97, ?FORMAT, 97, Version>>;
 head(Version) ->
     <<131, 104, 3, Head/binary>> = term_to_binary({'$server', ?FORMAT, Version}),
-    [131, 104, 6, Head].
+    <<131, 104, 6, Head/binary>>.
 
 %% After an error the server has to end. Its callers repeat their requests at the next instance,
 %% unless the store has refused this very record.

@@ -106,6 +106,7 @@
                  ledger :: supervisorring_ledger:ledger(),
                  write = none :: none | reference(),
                  written = {0, 0, false} :: {Began :: microseconds(), Bytes :: integer(), term()},
+                 splicer = supervisorring_splicer:new() :: supervisorring_splicer:splicer(),
                  %% Deferred replies come to this alias. They are held while a callback runs.
                  alias :: reference(),
                  held = [] :: [{from(), Reply :: term()}],
@@ -516,10 +517,11 @@ write(#server{ledger = Before} = Server) ->
     case supervisorring_ledger:take_write(fun wall_ms/0, Before) of
         none -> Server;
         {Record, Edits, Ledger} ->
-            {Write, Generation} = begin_commit(Record, Edits, Server#server.host),
+            {Save, Splicer} = supervisorring_splicer:save(Record, Edits, Server#server.splicer),
+            {Write, Generation} = begin_commit(Save, Edits, Server#server.host),
             watch_blank(supervisorring_ledger:is_blank(Ledger)),
-            Server#server{ledger = Ledger, write = Write,
-                          written = {now_us(), byte_size(Record), Generation}}
+            Server#server{ledger = Ledger, write = Write, splicer = Splicer,
+                          written = {now_us(), iolist_size(Record), Generation}}
     end.
 
 begin_commit(Record, Edits, ring) -> supervisorring_checkpoint:begin_commit(Record, Edits);
@@ -532,8 +534,16 @@ commit_result(Answer, Generation) -> supervisorring_checkpoint:commit_result(Ans
 watch_blank(true) -> await_erasure();
 watch_blank(false) -> ok.
 
-written(Answer, #server{written = {Began, Bytes, Generation}, ledger = Before} = Server) ->
-    Result = commit_result(Answer, Generation),
+written(Answer, #server{written = {Began, Bytes, Generation}, splicer = Before} = Server) ->
+    case supervisorring_splicer:written(commit_result(Answer, Generation), Before) of
+        {again, Save, Edits} ->
+            {Write, Current} = begin_commit(Save, Edits, Server#server.host),
+            Server#server{write = Write, written = {Began, Bytes, Current}};
+        {Result, Splicer} ->
+            end_write(Result, Server#server{splicer = Splicer})
+    end.
+
+end_write(Result, #server{written = {Began, Bytes, _}, ledger = Before} = Server) ->
     case supervisorring_ledger:written(Result, Before) of
         {ok, Ledger} ->
             Took = now_us() - Began,
@@ -749,6 +759,9 @@ await_write(#server{write = Write} = Server) ->
             {Write, _} = Answer -> written(Answer, Server);
             {'DOWN', Write, _, _, _} = Down -> written(Down, Server)
         end
+    of
+        #server{write = none} = Written -> Written;
+        Repeating -> await_write(Repeating)
     catch
         exit:Reason -> process_flag(trap_exit, false), exit(self(), Reason), exit(Reason)
     end.

@@ -29,8 +29,10 @@ restore(Table, Module) ->
     end.
 
 %% Sends {Request, Result} to the caller.
--spec commit(ets:table(), Record :: binary(), supervisorring_checkpoint:edits()) ->
-          Request :: reference().
+-spec commit(ets:table(), Record :: binary() | {base, binary()},
+             supervisorring_checkpoint:edits()) -> Request :: reference().
+commit(Table, {base, Record}, Edits) ->
+    commit(Table, Record, Edits);
 commit(Table, Record, Edits) ->
     Request = make_ref(),
     self() ! {Request, case ets:lookup_element(Table, result, 2) of

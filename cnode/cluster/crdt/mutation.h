@@ -32,6 +32,7 @@ enum class Mutation {
   forget_unsynced,      // a member that could not write its disk vouches for it after a restart
   trust_old_disk,       // a disk that went back in time counts as intact
   await_all_disks,      // a view waits for the disks of all its members
+  stale_base,           // a spliced state is read without its deltas
 };
 
 #ifdef SUPERVISORRING_MUTANTS

@@ -18,6 +18,7 @@ constexpr std::array kStoreErrorNames{
     std::pair{StoreError::running, "running"},
     std::pair{StoreError::member_restarted, "member_restarted"},
     std::pair{StoreError::no_supervisor, "no_supervisor"},
+    std::pair{StoreError::needs_whole, "needs_whole"},
 };
 
 std::optional<StoreError> store_error_named(std::string_view text) {

@@ -26,6 +26,7 @@ enum class StoreError : std::uint8_t {
   running,            // Another member holds the child to be removed.
   member_restarted,   // The cursor is no longer valid.
   no_supervisor,      // The calling process is not a supervised child.
+  needs_whole,        // A splice is refused, and the server sends its whole record instead.
   held_by,            // Another member holds the child to be started. detail() names it.
   permanent,          // Another attempt would fail too. detail() says why.
 };
@@ -53,7 +54,9 @@ class StoreResult {
   explicit operator bool() const { return !error_; }
   bool is(StoreError error) const { return error_ == error; }
   // The error comes from the state of the cluster, and not from the child or its data.
-  bool is_temporary() const { return error_ && error_ != StoreError::permanent; }
+  bool is_temporary() const {
+    return error_ && !is(StoreError::permanent) && !is(StoreError::needs_whole);
+  }
 
   // REQUIRES: the answer is {ok, Value, ...}.
   const Term& value() const { return term_[1]; }

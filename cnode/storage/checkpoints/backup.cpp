@@ -2,6 +2,7 @@
 
 #include "storage/checkpoints/frozen_copy.h"
 #include "storage/checkpoints/scan_cursor.h"
+#include "storage/checkpoints/whole_version.h"
 #include "storage/interface/backup_record.h"
 #include "storage/specs/replicated_lists.h"
 #include "supervisorring/external_format.h"
@@ -118,6 +119,8 @@ void Backup::export_states(ProcessContext& context, const ExportPtr& job, const 
                        key.is_tuple(3) ? key[2] : Term(),
                        *version->value};
     if (version->side_rows.all) state.side_rows = *version->side_rows.all;
+    if (!spliced::make_whole(state.value, state.side_rows))
+      return then(context, abandon(*job, damaged_splices(record.key)));
     job->page.push_back(to_term(state));
   }
   then(context, finish_page(*job));

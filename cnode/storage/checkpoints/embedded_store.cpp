@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "storage/checkpoints/scan_cursor.h"
+#include "storage/checkpoints/whole_version.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {
@@ -21,10 +22,23 @@ bool is_message_or_receipt(const store::SideRow& row) {
   return row.name.starts_with('m') || row.name.starts_with('i');
 }
 
-StoreResult restore_answer(const store::Version* version) {
-  const auto bytes = version && version->value ? version->value->bytes : nullptr;
-  if (!bytes) return StoreResult::ok(Term());
-  const auto& rows = version->side_rows.all;
+// The cache has no values of a record whose versions are large together.
+std::vector<std::string> splice_rows_of(store::Replica& replica, const store::Record& record,
+                                        const store::Version& version) {
+  if (!version.side_rows.exist() || !version.value || version.value->size > spliced::kMaxHeadBytes)
+    return {};
+  if (version.value->bytes) return spliced::row_names_of(*version.value);
+  const store::Record loaded = replica.load(record);
+  const store::Version* const found = loaded.find(version.dot);
+  return found ? spliced::row_names_of(*found->value) : std::vector<std::string>();
+}
+
+StoreResult restore_answer(const store::Key& key, const store::Version* stored) {
+  if (!stored || !stored->value || !stored->value->bytes) return StoreResult::ok(Term());
+  const store::Version version = whole_version(*stored);
+  if (version.damaged) return damaged_splices(key);
+  const auto& bytes = version.value->bytes;
+  const auto& rows = version.side_rows.all;
   return StoreResult::ok(
       tuple(Term::binary_view(*bytes, bytes), rows ? side_rows_term(*rows) : Term()));
 }
@@ -61,8 +75,9 @@ std::map<std::string, Basis> bases_in(const Term& lineage) {
 
 Result<Term> state_of(const store::Version* version) {
   if (version == nullptr || !version->value) return Term();
-  if (version->damaged) return Error{"its saved state is damaged"};
-  const Result<Term> state = decode_state(*version->value->bytes);
+  const store::Version whole = whole_version(*version);
+  if (whole.damaged) return Error{"its saved state is damaged"};
+  const Result<Term> state = decode_state(*whole.value->bytes);
   return state ? tuple(*state) : state;
 }
 
@@ -195,7 +210,7 @@ void EmbeddedStore::read(ProcessContext& context, const ChildKey& child, Answer 
   const auto read_now = [this, key](ProcessContext& in, const Answer& answer) {
     const store::Record record = replica().load(*replica().find(key));
     if (record.is_damaged()) answer(in, StoreResult::permanent(describe_key(key) + " is damaged"));
-    else answer(in, restore_answer(to_restore(record.versions, {}, consistency())));
+    else answer(in, restore_answer(key, to_restore(record.versions, {}, consistency())));
   };
   queue_.when_readable(context, key.name, Barrier::yes, kReadTimeout, std::move(then), read_now);
 }
@@ -222,7 +237,11 @@ void EmbeddedStore::restore_now(ProcessContext& context, const Child& child, Rol
                              if (result) restore_again(in, child, role, part, then);
                              else then(in, result);
                            });
-  const StoreResult restored = restore_answer(version);
+  const StoreResult restored = restore_answer(record.key, version);
+  if (!restored) {
+    context.log(LogLevel::error, std::string(restored.detail().bytes()));
+    return then(context, restored);
+  }
   own.bases[part] = {basis_of_new(record.versions, preferred, consistency())};
   if (role != Role::holder) return then(context, restored);
   if (consistency() != Consistency::branching)
@@ -394,6 +413,13 @@ void EmbeddedStore::write(ProcessContext& context, const Child& child, const Par
   if (how == Consistency::branching) write.replaces = basis;
   const store::Version* const base = to_restore(versions, basis, how);
   if (base && std::ranges::count(basis, base->dot) > 0) write.base = base->dot;
+  if (const auto predecessor = spliced::predecessor_of(value.state)) {
+    if (!write.base || !base->value || base->value->checksum != *predecessor)
+      return then(context, StoreError::needs_whole);
+  } else if (write.base) {
+    std::ranges::move(splice_rows_of(replica(), *record, *base),
+                      std::back_inserter(write.edits.erase));
+  }
   keep_writer();
   const auto dot = records_.write(context, std::move(write));
   if (!dot) return then(context, StoreResult::permanent(dot.error()));

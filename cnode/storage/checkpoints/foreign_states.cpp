@@ -4,6 +4,7 @@
 
 #include "otp/term/answer.h"
 #include "storage/checkpoints/versions.h"
+#include "storage/checkpoints/whole_version.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {
@@ -63,7 +64,8 @@ ForeignStates::Parts ForeignStates::parts_of(const std::string& name) const {
   for (const store::RecordPtr& head : records_.replica().group(name)) {
     const store::Record record = records_.replica().load(*head);
     if (record.is_damaged()) throw Error{describe_key(record.key) + " is damaged"};
-    if (const store::Version* const version = state_in(record)) parts[record.key.part] = *version;
+    if (const store::Version* const version = state_in(record))
+      parts[record.key.part] = whole_version(*version);
   }
   return parts;
 }
@@ -158,7 +160,7 @@ void ForeignStates::take(ProcessContext& context, ClusterId from, store::Page pa
   const auto children = std::make_shared<Children>();
   for (const store::Record& record : page.records)
     if (const store::Version* const version = state_in(record); version && version->is_loaded())
-      (*children)[record.key.name][record.key.part] = *version;
+      (*children)[record.key.name][record.key.part] = whole_version(*version);
   const auto round = [this, from, children, clock = std::move(page.clock)](ProcessContext& in) {
     settle(in, from, *children);
     note_taken(in, from, clock);

@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "otp/supervisor/child_spec.h"
+#include "storage/interface/spliced_state.h"
 #include "storage/interface/store.h"
 #include "supervisorring/external_format.h"
 
@@ -59,7 +60,9 @@ Term to_term(const BackupRecord& record) {
 
 Result<BackupRecord> read_backup_record(const Term& term) {
   std::optional<BackupRecord> record = unverified_record(term);
-  if (record && term.is_tuple(5) && term[4] != checksum_term(*record))
+  // Release 0.4 exports a spliced state as it is stored.
+  if (record && term.is_tuple(5) &&
+      (term[4] != checksum_term(*record) || !spliced::make_whole(record->value, record->side_rows)))
     return Error{"the backup's record of child " + to_text(record->child.id, 200) + " of " +
                  to_text(record->child.supervisor, 100) + " has a wrong checksum"};
   if (!record ||

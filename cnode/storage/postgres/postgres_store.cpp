@@ -3,6 +3,7 @@
 #include <unordered_set>
 
 #include "storage/interface/backup_record.h"
+#include "storage/interface/spliced_state.h"
 #include "storage/postgres/statements.h"
 #include "supervisorring/external_format.h"
 
@@ -221,6 +222,8 @@ StoreResult PostgresStore::restored(ProcessContext& context, const Term& name, c
                                     Serial serial, const postgres::Record& record) {
   if (record.status == postgres::Status::superseded) return superseded(context, name, serial);
   if (record.status == postgres::Status::damaged) return report_damaged_row(context, name, part);
+  if (Holding* const own = find(name, serial); own && part.is_nil())
+    own->may_have_splices = record.has_splices;
   return StoreResult::ok(
       record.state ? tuple(Term::binary(*record.state->bytes), side_rows_term(record.side_rows))
                    : Term());
@@ -238,17 +241,24 @@ void PostgresStore::commit(ProcessContext& context, const ChildKey& child, Role 
   const auto serial = begin_request(context, child, role, then);
   if (!serial) return;
   Holding& own = holdings_.at(name);
+  const bool is_splice = spliced::predecessor_of(change.state).has_value();
+  const bool had_splices =
+      part.is_nil() && std::exchange(own.may_have_splices, spliced::is_head(change.state));
+  const bool erases = had_splices && !is_splice && tables_.is_on_demand(child);
   own.has_state = true;
   ++own.writes;
   read_ahead_.erase(name);
   postgres::Request request{.answer = std::move(then),
                             .timeout = postgres::kWriteTimeout,
-                            .by_arrays = change.edits.empty()};
+                            .by_arrays = change.edits.empty() && !erases};
   const store::Key key = postgres::record_key(name, part);
   if (request.by_arrays) request.statements.push_back(postgres::batched_commit(key, change.state));
-  else request.statements = postgres::commit(key, change.state, change.edits);
-  request.conclude = [this, name, serial](ProcessContext& in, const Outcome& outcome) {
+  else
+    request.statements =
+        postgres::commit(key, change.state, change.edits, postgres::ErasesSplices{erases});
+  request.conclude = [this, name, serial, is_splice](ProcessContext& in, const Outcome& outcome) {
     if (postgres::is_committed(outcome.results)) return StoreResult::ok();
+    if (is_splice) return StoreResult(StoreError::needs_whole);
     const StoreResult refused = superseded(in, name, *serial);
     // The first attempt may have committed before the claim was lost.
     const bool is_known = outcome.attempt == postgres::Attempt::first;
@@ -470,11 +480,13 @@ void PostgresStore::claim(ProcessContext& context, Contended start) {
       return StoreResult::held_by(claimed.previous_holder);
     }
     const auto ahead = read_ahead_.find(name);
+    const bool has_splices = claimed.record.has_splices;
     if (ahead != read_ahead_.end() && ahead->second.serial == serial)
       ahead->second.record = std::move(claimed.record);
     const Phase phase = is_in_table(name) ? Phase::held : Phase::ended;
     erase(name);
     describe(in, name, &(holdings_[name] = {serial, phase, *claimed.claim}), claimed.description);
+    if (Holding* const own = find(name, serial)) own->may_have_splices = has_splices;
     if (phase == Phase::ended) review_later(name, {});
     return StoreResult::ok();
   };

@@ -106,6 +106,7 @@ class PostgresStore final : public Store {
     std::uint64_t writes = 0;
     Serial as_candidate{};     // The instance may have asked for its epoch before it was adopted.
     bool was_offered = false;  // Another member may yet present a hop, and needs the row for it.
+    bool may_have_splices = true;
   };
   // The whole state as a claim has read it, for the first restore(). Any write discards it.
   struct ReadAhead {

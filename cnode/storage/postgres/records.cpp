@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 
+#include "storage/interface/spliced_state.h"
 #include "storage/postgres/statements.h"
 
 namespace supervisorring::postgres {
@@ -66,6 +67,9 @@ Record read_result(const store::Key& key, Replies replies) {
       if (!record.state) return {Status::damaged};
     }
   }
+  record.has_splices = std::ranges::any_of(record.side_rows, spliced::is_own_row);
+  if (record.state && !spliced::make_whole(*record.state, record.side_rows))
+    return {Status::damaged};
   std::ranges::sort(record.side_rows, {}, &store::SideRow::name);
   return record;
 }
@@ -89,6 +93,8 @@ std::vector<Scanned> scan_result(Replies replies) {
     if (row.bytes(1) != sealed(key, store::checksum_of(side))) page.back().state.reset();
     page.back().side_rows.push_back(std::move(side));
   }
+  for (Scanned& each : page)
+    if (each.state && !spliced::make_whole(*each.state, each.side_rows)) each.state.reset();
   return page;
 }
 
@@ -150,22 +156,29 @@ sql::Statement batched_commit(const store::Key& key, const store::Value& state) 
   sql::Statement statement{kSave, {sql::bytea(key.name), sql::bytea(key.part)}};
   statement.parameters.push_back(sql::bytea(*state.bytes));  // A braced list would copy it again.
   statement.parameters.push_back(sql::bytea(sealed(key, state.checksum)));
+  if (const auto predecessor = spliced::predecessor_of(state)) {
+    statement.text = kSaveSplices;
+    statement.parameters.push_back(sql::bytea(sealed(key, *predecessor)));
+  }
   return statement;
 }
 
 sql::Transaction commit(const store::Key& key, const store::Value& state,
-                        const store::SideRowEdits& edits) {
+                        const store::SideRowEdits& edits, ErasesSplices erases) {
   sql::Transaction statements;
   for (sql::Parameter& parameter : statements.emplace_back(batched_commit(key, state)).parameters)
     parameter = sql::bytea_array({parameter.value});
   const sql::Parameter name = sql::bytea(key.name), part = sql::bytea(key.part);
+  const sql::Parameter written =
+      sql::bytea(spliced::predecessor_of(state) ? sealed(key, state.checksum) : "");
+  if (erases == ErasesSplices::yes) statements.push_back({kEraseSplices, {name, part}});
   for (const std::string& row : edits.erase)
-    statements.push_back({kEraseSideRow, {name, part, sql::bytea(row)}});
+    statements.push_back({kEraseSideRow, {name, part, sql::bytea(row), written}});
   for (const store::SideRow& row : edits.put)
     statements.push_back(
         {kPutSideRow,
          {name, part, sql::bytea(row.name), as_bigint(row.due), sql::bytea(row.bytes),
-          sql::bytea(sealed(key, store::checksum_of(row)))}});
+          sql::bytea(sealed(key, store::checksum_of(row))), written}});
   return statements;
 }
 

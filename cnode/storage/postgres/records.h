@@ -27,6 +27,7 @@ struct Record {
   Status status = Status::ok;
   std::optional<store::Value> state;
   std::vector<store::SideRow> side_rows;  // sorted by name
+  bool has_splices = false;               // Their rows are left out, and the state is whole.
 };
 sql::Transaction read(const store::Key&, Asker);
 Record read_result(const store::Key&, Replies);
@@ -95,8 +96,11 @@ NextEpoch next_epoch_result(Replies);
 
 // ---- writing ---------------------------------------------------------------------------------
 
-// Writes all of it if this member has the claim, and otherwise nothing.
-sql::Transaction commit(const store::Key&, const store::Value&, const store::SideRowEdits&);
+enum class ErasesSplices : bool { no, yes };
+// Writes all of it if this member has the claim and a splice finds its predecessor, and otherwise
+// nothing.
+sql::Transaction commit(const store::Key&, const store::Value&, const store::SideRowEdits&,
+                        ErasesSplices = ErasesSplices::no);
 // A commit without edits, which shares its statement with others. The caller gathers each
 // parameter into an array, and the statement returns the positions that it has written.
 sql::Statement batched_commit(const store::Key&, const store::Value&);

@@ -104,13 +104,34 @@ inline constexpr const char* kRead = R"(
 // Takes arrays of keys, parts, states and checksums, and returns the positions that it has written.
 inline constexpr const char* kSave = "select save_states($1, $2, $3, $4, $5)";
 
-// These follow kSave, whose lock keeps the holder the same. $3 is the part, and $4 the row's name.
+// The same for heads (storage/interface/spliced_state.h). $6 has the checksums of those that they
+// may replace.
+inline constexpr const char* kSaveSplices = R"(
+  with held as materialized (
+    select r.* from unnest($2, $3, $4, $5, $6) with ordinality r (key, part, head, own, before, n)
+    join children c using (key) where c.holder = $1
+      and (select checksum from states s where s.key = r.key and s.part = r.part) in (before, own)
+    for share of c),
+  written as (
+    insert into states select key, part, head, own from held
+    on conflict (key, part) do update set state = excluded.state, checksum = excluded.checksum)
+  select n from held)";
+
+// These follow a save, whose lock keeps the holder the same. $3 is the part, and $4 the row's name.
+// The last parameter is empty, or the checksum that shows that kSaveSplices has written.
 inline constexpr const char* kEraseSideRow = R"(
   delete from side_rows where key = $2 and part = $3 and name = $4
-    and exists (select from children where key = $2 and holder = $1))";
+    and exists (select from children where key = $2 and holder = $1)
+    and ($5 = '' or $5 = (select checksum from states where key = $2 and part = $3)))";
 inline constexpr const char* kPutSideRow = R"(
   insert into side_rows select $2, $3, $4, $5, $6, $7 from children where key = $2 and holder = $1
+    and ($8 = '' or $8 = (select checksum from states where key = $2 and part = $3))
   on conflict (key, part, name) do update set due = $5, bytes = $6, checksum = $7)";
+
+// It follows kSave. $3 is the part.
+inline constexpr const char* kEraseSplices = R"(
+  delete from side_rows where key = $2 and part = $3 and name > 'splice' and name < 'splicf'
+    and exists (select from children where key = $2 and holder = $1))";
 
 // Returns at most $7 side rows that follow ($2, $3, $4, $5) and are due by $6.
 inline constexpr const char* kDue = R"(

@@ -1,9 +1,13 @@
 #include "supervision/processes/committer.h"
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "placement/owners/supervisors.h"
+#include "storage/interface/spliced_state.h"
 #include "supervision/processes/local_sup.h"
+#include "supervision/processes/splice_readers.h"
 #include "supervision/timers/dispatcher.h"
 
 namespace supervisorring {
@@ -11,10 +15,10 @@ namespace supervisorring {
 namespace {
 
 Store::Answer counting_save(ProcessContext& context, const SupervisorState& sup, const Term& id,
-                            const Commit& commit, Store::Answer then) {
+                            std::size_t bytes, Store::Answer then) {
   if (!sup.flags.on_demand) return then;
-  return [stats = sup.servers, id, bytes = commit.state.size, began = context.time().now,
-          then = std::move(then)](ProcessContext& in, const StoreResult& result) {
+  return [stats = sup.servers, id, bytes, began = context.time().now, then = std::move(then)](
+             ProcessContext& in, const StoreResult& result) {
     if (result) stats->saved(id, bytes, in.time().now - began, in.time().now);
     then(in, result);
   };
@@ -24,9 +28,41 @@ Store::Answer counting_save(ProcessContext& context, const SupervisorState& sup,
 
 void Committer::commit(ProcessContext& context, Source source, const ChildKey& child, Role role,
                        const Term& part, Commit change, Store::Answer then) {
+  const std::size_t size = change.state.size;
+  submit(context, source, child, role, part, std::move(change), size, std::move(then));
+}
+
+// A candidate's write is answered before it is made, so it must not depend on what is stored.
+void Committer::save(ProcessContext& context, Source source, const ChildKey& child, Role role,
+                     const Term& part, const Term& record, const Term& edits, Store::Answer then) {
+  const bool is_base = record.is_tagged("base", 2) && record[1].is_binary();
+  const bool is_splice =
+      record.is_tagged("splice", 3) && record[1].is_binary() && record[2].is_binary();
+  std::optional<spliced::Update> update;
+  if ((is_base || is_splice) && role == Role::holder && readers_.are_all_members())
+    update = is_base ? spliced::with_base(record[1].bytes())
+                     : spliced::with_delta(record[1].bytes(), record[2].bytes());
+  if (is_splice && !update) return then(context, StoreError::needs_whole);
+
+  const Term& whole = is_base ? record[1] : record;
+  const Term value = update ? binary(*update->head.bytes) : whole;
+  auto change = commit_in(value, edits);
+  if (!change) return then(context, StoreResult::permanent("the server's record is malformed"));
+  if (!update)
+    return commit(context, source, child, role, part, *std::move(change), std::move(then));
+  std::ranges::move(update->rows, std::back_inserter(change->edits.put));
+  submit(context, source, child, role, part, *std::move(change), update->state_size,
+         [value, then = std::move(then)](ProcessContext& in, const StoreResult& result) {
+           then(in, result ? StoreResult::ok(value) : result);
+         });
+}
+
+void Committer::submit(ProcessContext& context, Source source, const ChildKey& child, Role role,
+                       const Term& part, Commit change, std::size_t state_size,
+                       Store::Answer then) {
   const SupervisorState* const sup =
       source == Source::beam_checkpoint ? nullptr : supervisors_.find(child.supervisor);
-  if (sup) then = counting_save(context, *sup, child.id, change, std::move(then));
+  if (sup) then = counting_save(context, *sup, child.id, state_size, std::move(then));
   then = dispatcher_.watching(context, child, role, change, std::move(then));
   // A C++ candidate that has its state serves the callers that have found it by its registered
   // name. Their replies must wait for a real write.

@@ -11,6 +11,7 @@
 namespace supervisorring {
 
 class Dispatcher;
+class SpliceReaders;
 struct Supervisors;
 
 class Committer {
@@ -21,17 +22,25 @@ class Committer {
     native,  // REQUIRES: its local supervisor runs.
   };
 
-  Committer(const Supervisors& supervisors, Dispatcher& dispatcher, Store& store)
-      : supervisors_(supervisors), dispatcher_(dispatcher), store_(store) {}
+  Committer(const Supervisors& supervisors, Dispatcher& dispatcher, Store& store,
+            const SpliceReaders& readers)
+      : supervisors_(supervisors), dispatcher_(dispatcher), store_(store), readers_(readers) {}
 
   // Answers as Store::commit() does.
   void commit(ProcessContext&, Source, const ChildKey&, Role, const Term& part, Commit,
               Store::Answer);
+  // The same for a server's write, which may be a splice (docs/internals/splices.md).
+  void save(ProcessContext&, Source, const ChildKey&, Role, const Term& part, const Term& record,
+            const Term& edits, Store::Answer);
 
  private:
+  void submit(ProcessContext&, Source, const ChildKey&, Role, const Term& part, Commit,
+              std::size_t state_size, Store::Answer);
+
   const Supervisors& supervisors_;
   Dispatcher& dispatcher_;
   Store& store_;
+  const SpliceReaders& readers_;
 };
 
 }  // namespace supervisorring

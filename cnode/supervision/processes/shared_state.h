@@ -36,6 +36,7 @@
 #include "supervision/processes/committer.h"
 #include "supervision/processes/leave_state.h"
 #include "supervision/processes/spec_writer.h"
+#include "supervision/processes/splice_readers.h"
 #include "supervision/processes/top_sup.h"
 #include "supervision/timers/dispatcher.h"
 #include "supervisorring/worker.h"
@@ -58,6 +59,7 @@ struct SupervisionState {
     topics.insert(topics.begin(), &clocks);
     topics.push_back(&dispatcher);
     topics.push_back(&empty_declarations);
+    topics.push_back(&splice_readers);
     if (!stores.database) return;
     topics.push_back(stores.database.get());
     topics.push_back(&database_watch.emplace(ring, views, draining, *stores.database));
@@ -95,7 +97,8 @@ struct SupervisionState {
   SpecWriter keeper{ring, peers, supervisors, views, resolver};
   MemberClocks clocks{settings, peers, views, supervisors};
   Dispatcher dispatcher{settings, clocks, peers, views, supervisors, resolver, stores.store};
-  Committer committer{supervisors, dispatcher, stores.store};
+  SpliceReaders splice_readers{peers};
+  Committer committer{supervisors, dispatcher, stores.store, splice_readers};
 
   // Call it before the node starts.
   void set_host(Host& host, HostFactory& its_factory) {

@@ -80,10 +80,10 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
   });
   native.set_commit(
       [this](ProcessContext& context, const Term& record, const Term& edits, StoreAnswer then) {
-        auto commit = commit_in(record, edits);
-        if (!commit)
-          return then(context, StoreResult::permanent("the server's record is malformed"));
-        commit_for_caller(context, *state_, *std::move(commit), std::move(then));
+        const auto child = calling_child(context, state_->supervisors);
+        if (!child) return then(context, StoreError::no_supervisor);
+        state_->committer.save(context, Committer::Source::native, child->key, child->role, Term(),
+                               record, edits, answer_in_caller(context, std::move(then)));
       });
   node.at_start([this, top = std::move(top)](ProcessContext& context) {
     const auto spawn = [&](std::unique_ptr<Process> process, const Term& name, TrapExit trap) {

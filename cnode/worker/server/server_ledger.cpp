@@ -265,7 +265,8 @@ Term ServerLedger::served(const Reply& reply, const Term& self, WallMs now) cons
 
 // The record is put together from its encoded elements, so the state is not encoded again.
 std::optional<ServerLedger::Write> ServerLedger::take_write(WallMs now) {
-  if (unsaved_ != Unsaved::change || writing_) return std::nullopt;
+  if (writing_) return splicer_.take_repeat();
+  if (unsaved_ != Unsaved::change) return std::nullopt;
   const BytesView state = snapshot_[1].bytes().substr(1);
   const auto [tail, edits] = requests_.take_write(
       now, kMaxServerRecordBytes - std::min(kMaxServerRecordBytes, state.size()));
@@ -273,18 +274,25 @@ std::optional<ServerLedger::Write> ServerLedger::take_write(WallMs now) {
       std::make_shared<Bytes>(external_form(tuple(atom("$server"), integer(1), snapshot_[0])));
   record->at(2) = 6;  // the tuple's arity
   record->reserve(record->size() + state.size() + tail.size());
+  const std::size_t state_at = record->size();
   record->append(state).append(tail);
+  // The splicer keeps a large record, so the snapshot need not be a second copy.
+  if (record->size() >= Splicer::kLeastBytes)
+    snapshot_ =
+        tuple(snapshot_[0],
+              Term::binary_view(BytesView(*record).substr(state_at - 1, state.size() + 1), record));
   unsaved_ = Unsaved::nothing;
   is_stored_ = true;
   effects_.writing = std::exchange(effects_.waiting, 0);
   writing_ = std::exchange(waiting_, {});
-  return Write{Term::binary_view(*record, record),
-               with_row_edits(edits, std::exchange(message_edits_, {}))};
+  return splicer_.save(Term::binary_view(*record, record),
+                       with_row_edits(edits, std::exchange(message_edits_, {})));
 }
 
 // Callers repeat their requests at the successor, unless the store has refused this very record.
 // After a failure the write stays open, so no later reply leaves.
 std::optional<Term> ServerLedger::written(const StoreResult& result) {
+  if (!splicer_.written(result)) return std::nullopt;
   std::vector<Reply> replies = std::exchange(*writing_, {});
   if (result) {
     effects_.due += std::exchange(effects_.writing, 0);

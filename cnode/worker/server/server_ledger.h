@@ -16,6 +16,7 @@
 #include "cluster/member/store_result.h"
 #include "worker/server/inner_replies.h"
 #include "worker/server/request_table.h"
+#include "worker/server/splicer.h"
 
 namespace supervisorring {
 
@@ -29,9 +30,7 @@ class ServerLedger {
     Term result;
     bool acks_later = false;  // Its caller may acknowledge it with its next request.
   };
-  struct Write {
-    Term record, edits;  // as commit_in() of storage/interface/store.h takes them
-  };
+  using Write = Splicer::Write;
   enum class Activation : std::uint8_t { unchanged, changed, deleted };
   enum class Deletion : std::uint8_t { none, pending, due };
 
@@ -121,7 +120,8 @@ class ServerLedger {
   RequestTable requests_;
   InnerReplies inner_;
   Effects effects_;
-  Term snapshot_;
+  Term snapshot_;  // Its first byte is not used.
+  Splicer splicer_;
   std::uint64_t changes_ = 0;
   Unsaved unsaved_ = Unsaved::nothing;
   bool has_message_rows_ = false, is_stored_ = false, is_blank_ = false;

@@ -1,0 +1,39 @@
+// Splicer: turns the successive records of one server into what it sends to the store. A large
+// record that has changed little becomes a delta.
+//
+// docs/internals/splices.md has the protocol, and erl/server/supervisorring_splicer.erl is the same
+// on a BEAM.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+
+#include "cluster/member/store_result.h"
+
+namespace supervisorring {
+
+class Splicer {
+ public:
+  // Below this size, the bytes are a small part of what a save costs.
+  static constexpr std::size_t kLeastBytes = 8192;
+
+  struct Write {
+    Term record, edits;  // as Committer::save() takes them
+    std::size_t size;    // of the whole record
+  };
+
+  // `record` is a binary. REQUIRES: no write is open.
+  Write save(const Term& record, const Term& edits);
+  // Takes the store's answer. False: the write is still open, and take_repeat() has its new form.
+  bool written(const StoreResult&);
+  std::optional<Write> take_repeat();
+
+ private:
+  Term record_, head_;        // Each is [] if there is none to build on.
+  Term edits_;                // of an open splice
+  std::uint32_t misses_ = 0;  // So many records in a row had no delta.
+  bool repeats_ = false;
+};
+
+}  // namespace supervisorring

@@ -58,7 +58,8 @@ set(mutants_of_ring cluster/gossip/membership cluster/gossip/ring_records)
 set(mutants_of_others api/rpc/call cluster/crdt/lww_set cluster/views/candidates
   cluster/views/electorate cluster/views/next_view cluster/views/views placement/handoff/source
   placement/manager/child_manager placement/manager/holders placement/owners/disk_witness
-  storage/embedded/outbox supervision/timers/clock_history supervision/timers/member_clocks)
+  storage/embedded/outbox storage/interface/spliced_state supervision/timers/clock_history
+  supervision/timers/member_clocks)
 add_executable(ringsim_mutants)
 foreach(group mutants_of_ring mutants_of_others)
   list(TRANSFORM ${group} REPLACE ".+" "${PROJECT_SOURCE_DIR}/cnode/\\0.cpp")

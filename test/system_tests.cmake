@@ -82,6 +82,7 @@ sr_chaos_test(deploys_with_faults chaos LONG WITH SEED=1824 SEEDS=2)
 sr_system_test(build_last_release LONG COMMAND .ci/in-background 5 test/releases/build.sh 8dbc4133)
 set_tests_properties(build_last_release PROPERTIES FIXTURES_SETUP last_release PROCESSORS 1
   TIMEOUT 3600)
+set_property(TEST splices_SUITE APPEND PROPERTY FIXTURES_REQUIRED last_release)
 # `make test-upgrade` also runs it with PostgreSQL.
 sr_chaos_test(upgrade upgrade LONG NEEDS last_release WITH STORE=embedded)
 sr_system_test(deploys LONG LOCK checkout

@@ -9,17 +9,23 @@
 -define(ANCHOR_BYTES, 64).
 -define(CONVINCING_BYTES, 4096).
 -define(REALIGN_RADIUS, 16384).
+-define(WIDE_SEARCHES, 16).
+-define(WIDEST_RADIUS, 16#ffffff).
 -define(BYTES_PER_CHANGE, 2048).
 
 %% It begins at `from' before the change, and at `to' after it.
 -record(match, {from :: non_neg_integer(), to :: non_neg_integer(), size :: non_neg_integer()}).
+%% What the search may still spend.
+-record(budget, {bytes :: integer(), changes :: integer(), wide_searches :: integer()}).
 
 %% Returns `none' if the two differ too much.
 -spec between(Before :: binary(), After :: binary()) -> binary() | none.
 between(Before, After) ->
     Size = byte_size(After),
     Pair = {Before, After},
-    pieces(through(0, 0, 0, Pair), Size div 4, 16 + Size div ?BYTES_PER_CHANGE, Pair, []).
+    Budget = #budget{bytes = Size div 4, changes = 16 + Size div ?BYTES_PER_CHANGE,
+                     wide_searches = ?WIDE_SEARCHES},
+    pieces(through(0, 0, 0, Pair), Budget, Pair, []).
 
 %% Compares only whole parts. That suffices, and copies nothing, when the bulk of a state is in
 %% binaries that have not changed.
@@ -35,27 +41,31 @@ parts(_Before, [], _At, _Room, Pieces) ->
 parts(_Before, _After, _At, _Room, _Pieces) ->
     none.
 
-pieces(_Last, Room, Changes, _Pair, _Pieces) when Room < 0; Changes =:= 0 ->
+pieces(_Last, #budget{bytes = Room, changes = Left}, _Pair, _Pieces) when Room < 0; Left =:= 0 ->
     none;
-pieces(#match{from = From, to = To, size = Size}, _Room, _Changes, {_, After}, Pieces)
+pieces(#match{from = From, to = To, size = Size}, _Budget, {_, After}, Pieces)
   when To + Size =:= byte_size(After) ->
     encode(range(From, Size, Pieces));
-pieces(#match{from = From, size = Size} = Last, Room, Changes, {_, After} = Pair, Pieces) ->
-    Next = case next(Last, Room, Pair) of
-               none -> #match{from = 0, to = byte_size(After), size = 0};
-               Match -> Match
-           end,
+pieces(#match{from = From, size = Size} = Last, Budget, {_, After} = Pair, Pieces) ->
+    {Found, #budget{bytes = Room, changes = Changes} = Left} = next(Last, Budget, Pair),
+    Next = case Found of none -> #match{from = 0, to = byte_size(After), size = 0}; _ -> Found end,
     New = binary_part(After, reach(Last), Next#match.to - reach(Last)),
-    pieces(Next, Room - byte_size(New), Changes - 1, Pair, literal(New, range(From, Size, Pieces))).
+    pieces(Next, Left#budget{bytes = Room - byte_size(New), changes = Changes - 1}, Pair,
+           literal(New, range(From, Size, Pieces))).
 
-next(Last, Room, Pair) ->
+next(Last, #budget{bytes = Room, wide_searches = Wide} = Budget, Pair) ->
     case later(Last, 16, Room, Pair) of
         #match{size = Size} = Later when Size >= ?CONVINCING_BYTES ->
-            Later;
+            {Later, Budget};
+        #match{} = Later when Last#match.size < ?CONVINCING_BYTES, Wide > 0 ->
+            {further(anchored(Last, 0, ?WIDEST_RADIUS, Pair), Later),
+             Budget#budget{wide_searches = Wide - 1}};
         Later ->
-            AtOnce = anchored(Last, 0, ?REALIGN_RADIUS, Pair),
-            case reach(AtOnce) >= reach(Later) of true -> AtOnce; false -> Later end
+            {further(anchored(Last, 0, ?REALIGN_RADIUS, Pair), Later), Budget}
     end.
+
+further(One, Other) ->
+    case reach(One) >= reach(Other) of true -> One; false -> Other end.
 
 reach(none) -> 0;
 reach(#match{to = To, size = Size}) -> To + Size.

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <stdexcept>
+#include <string>
 
 #include "journal.h"
 #include "supervisorring/actor.h"
@@ -12,8 +13,9 @@ namespace supervisorring::chaos {
 
 struct Entries {
   std::vector<std::int64_t> values;
+  std::string log;
 };
-SR_STATE(Entries, 1, values);
+SR_STATE(Entries, 1, values, log);
 
 class Account : public Actor<Account, Entries> {
  public:
@@ -26,6 +28,10 @@ class Account : public Actor<Account, Entries> {
   Term append(std::int64_t value) {
     journal::record("apply", id_, instance_, {{atom("value"), integer(value)}});
     state.values.insert(state.values.begin(), value);
+    if (state.values.back() % 3 != 0) {
+      for (int i = 0; i < kLogRepeats; ++i) state.log.insert(0, std::to_string(value));
+      state.log.resize(kLogBytes, ' ');
+    }
     return read();
   }
 
@@ -68,6 +74,7 @@ class Account : public Actor<Account, Entries> {
 
  private:
   static constexpr std::chrono::milliseconds kSlow{50};
+  static constexpr int kLogBytes = 9000, kLogRepeats = 20;
 
   Term id_, instance_;
 };

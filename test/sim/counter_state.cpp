@@ -1,12 +1,30 @@
 #include "counter_state.h"
 
 #include <algorithm>
+#include <random>
 #include <span>
 #include <unordered_set>
 
 #include "describe.h"
+#include "worker/server/splicer.h"
 
 namespace supervisorring::sim {
+namespace {
+
+// Each count drops bytes at the front and adds others at the end, and every 64th changes them all.
+Term padding_for(std::int64_t count) {
+  constexpr std::size_t kShift = 300, kPeriod = 64;
+  static const Bytes noise = [] {
+    Bytes bytes(Splicer::kLeastBytes + kShift * kPeriod, '\0');
+    std::minstd_rand random(bytes.size());
+    for (char& byte : bytes) byte = static_cast<char>(random());
+    return bytes;
+  }();
+  const std::size_t first = static_cast<std::size_t>(count) % kPeriod * kShift;
+  return binary(BytesView(noise).substr(first, Splicer::kLeastBytes));
+}
+
+}  // namespace
 
 bool CounterState::is_increment(const Term& request) {
   return request.is_atom("increment") || request.is_tagged("increment", 2);
@@ -18,7 +36,7 @@ bool CounterState::is_transfer(const Term& request) {
 }
 
 Term CounterState::handle(const Term& request) {
-  if (request.is_atom("get_state")) return save();
+  if (request.is_atom("get_state")) return contents();
   if (request.is_tagged("set", 2)) load(request[1]);
   if (request.is_tagged("merge", 2)) merge(request[1]);
   if (is_increment(request)) ++count_;
@@ -57,9 +75,22 @@ void CounterState::undo_increment() {
   if (home_->journals) journal_.pop_back();
 }
 
-Term CounterState::save() const { return home_->journals ? Term::list(journal_) : integer(count_); }
+Term CounterState::save() const {
+  const bool is_large = home_->has_large_states && count_ > 0 && id_.atom_name().back() % 3 == 0;
+  return is_large ? tuple(contents(), padding_for(count_)) : contents();
+}
+
+Term CounterState::contents() const {
+  return home_->journals ? Term::list(journal_) : integer(count_);
+}
 
 void CounterState::load(const Term& state) {
+  if (state.is_tuple(2)) {
+    load(state[0]);
+    // The checker reports an entry that nobody has sent.
+    if (state[1] != padding_for(count_)) receive(atom("wrong_padding"));
+    return;
+  }
   if (!home_->journals) return void(count_ = state.to_int64());
   journal_.assign(state.elements().begin(), state.elements().end());
   count_ = std::ssize(journal_);
@@ -67,6 +98,7 @@ void CounterState::load(const Term& state) {
 }
 
 void CounterState::merge(const Term& state) {
+  if (state.is_tuple(2)) return merge(state[0]);
   if (!home_->journals) return load(state);
   const std::unordered_set<Term> known(journal_.begin(), journal_.end());
   for (const Term& number : state.elements())

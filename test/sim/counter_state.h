@@ -5,6 +5,8 @@
 //
 // In a bank, each increment also pays another counter by a saved message, sets a timer of its own,
 // and replaces the timer `latest`. What arrives is added to the journal.
+//
+// A large counter also saves a padding that follows from its count, so that its saves are splices.
 #pragma once
 
 #include <cstdint>
@@ -49,6 +51,7 @@ struct CounterHome {
   std::shared_ptr<std::multiset<std::string>> copies;
   std::shared_ptr<Executions> executions;
   std::function<void(const std::string& line)> trace;  // empty: none
+  bool has_large_states = false;  // for a third of the ids. REQUIRES: `journals`
 };
 
 // The reason with which init fails while CounterHome::starts_fail is set.
@@ -85,6 +88,7 @@ class CounterState {
   void merge(const Term& state);
 
  private:
+  Term contents() const;
   void trace(const char* what) const;
 
   std::shared_ptr<const CounterHome> home_;

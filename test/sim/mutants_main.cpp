@@ -83,6 +83,7 @@ const Mutant kMutants[] = {
     {Mutation::forget_unsynced, "disks: a stop forgets unsynced writes", "servers", 1, kDisks},
     {Mutation::trust_old_disk, "disks: an old copy counts", "servers", 12, kDisks},
     {Mutation::await_all_disks, "disks: a view waits for all", "one disk", 2, kDisks},
+    {Mutation::stale_base, "splices: only the base is read", "servers", 1, kOneBeam},
     {Mutation::stop_before_start, "stop before start in a move", "updates", 1, kCalm},
     {Mutation::start_before_answer, "start before the first answer", "logs", 1, kCalm},
     {Mutation::wall_clock, "wall-clock timestamps", "converged", 134, {}},

@@ -210,6 +210,7 @@ SimCluster::Member& SimCluster::add_member(const std::string& name) {
   member->runtime.set_clock([this, name] { return net_.time_on(name); });
   *member->counters = {name,          options_.saves, options_.journals, false,
                        options_.bank, member->copies, executions_,       {}};
+  member->counters->has_large_states = options_.has_large_states;
   if (options_.trace)
     member->counters->trace = [this](const std::string& line) {
       options_.trace(stamp(net_.time().now) + " " + line);

@@ -55,6 +55,7 @@ struct SimClusterOptions {
   // `states_on_disk`.
   bool has_files = false;
   Duration longest_write = kLongestWrite;
+  bool has_large_states = false;  // see counter_state.h
 };
 
 inline constexpr const char* kSupervisor = "counters";

@@ -16,6 +16,8 @@ constexpr std::size_t kMaxSize = (1U << 24) - 1;
 constexpr std::size_t kAnchorBytes = 64;
 // A shorter match may be with the wrong one of many similar elements, so the right one is sought.
 constexpr std::size_t kConvincingBytes = 4096, kRealignRadius = 16384;
+// After a large removal it is further away. So often it is sought in the whole string.
+constexpr int kWideSearches = 16;
 // Finding a change costs about as much as saving so many bytes.
 constexpr std::size_t kBytesPerChange = 2048;
 
@@ -108,12 +110,14 @@ class Matcher {
     return {from, to, size};
   }
 
-  std::optional<Match> next(const Match& last, std::size_t most_skipped) const {
+  std::optional<Match> next(const Match& last, std::size_t most_skipped) {
     std::optional<Match> later;
     for (std::size_t skip = 16; !later && skip <= most_skipped; skip *= 2)
       later = anchored(last, skip, 64 * skip);
     if (later && later->size >= kConvincingBytes) return later;
-    const auto at_once = anchored(last, 0, kRealignRadius);
+    const bool is_wide = later && last.size < kConvincingBytes && wide_searches_ > 0;
+    if (is_wide) --wide_searches_;
+    const auto at_once = anchored(last, 0, is_wide ? kMaxSize : kRealignRadius);
     return at_once && (!later || at_once->end() >= later->end()) ? at_once : later;
   }
 
@@ -134,12 +138,13 @@ class Matcher {
   }
 
   std::string_view before_, after_;
+  int wide_searches_ = kWideSearches;
 };
 
 }  // namespace
 
 std::optional<std::string> between(std::string_view before, std::string_view after) {
-  const Matcher matcher(before, after);
+  Matcher matcher(before, after);
   PieceWriter out;
   Match last = matcher.through(0, 0, 0);
   std::size_t room = after.size() / 4;

@@ -2,22 +2,26 @@ defmodule Chaos.Account do
   @moduledoc """
   The server on demand: a list of unique values, newest first, with the records of a ledger.
   `account.h` is its twin on C nodes.
+
+  Two thirds of them also have a large log that each value shifts, so that their saves are splices.
   """
   use Supervisorring.Server
   alias Chaos.{Journal, Member}
 
   @slow_ms 50
+  @log_bytes 9000
+  @log_repeats 20
 
   def init(_id), do: {:ok, %{values: []}}
 
-  def activate(id, %{values: values}) do
-    account = %{id: id, instance: {Member.of(node()), Journal.now()}, values: values}
+  def activate(id, %{values: values} = saved) do
+    account = Map.merge(saved, %{id: id, instance: {Member.of(node()), Journal.now()}})
     record(account, :init, [])
     record(account, :adopt, values: values)
     {:ok, account}
   end
 
-  def dump(account), do: %{values: account.values}
+  def dump(account), do: Map.take(account, [:values, :log])
 
   def handle_call({:append, value}, from, account),
     do: handle_call(:read, from, append(account, value))
@@ -60,7 +64,14 @@ defmodule Chaos.Account do
 
   defp append(account, value) do
     record(account, :apply, value: value)
-    %{account | values: [value | account.values]}
+    appended = %{account | values: [value | account.values]}
+    if rem(List.last(appended.values), 3) == 0, do: appended, else: log(appended, value)
+  end
+
+  defp log(account, value) do
+    entry = String.duplicate("#{value}", @log_repeats)
+    log = entry <> Map.get(account, :log, "") <> String.duplicate(" ", @log_bytes)
+    Map.put(account, :log, binary_part(log, 0, @log_bytes))
   end
 
   defp record(account, type, fields),

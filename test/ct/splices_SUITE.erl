@@ -20,7 +20,8 @@ groups() ->
     Cases = [small_changes_are_small_writes, a_state_survives_all_its_forms,
              the_limit_is_that_of_the_whole_state, a_splice_follows_only_its_own_head,
              a_wrong_checksum_is_damage, a_backup_has_whole_states, the_first_format_opens,
-             the_other_language_goes_on, release_0_4_serves_no_stale_state],
+             a_scan_has_whole_states, the_other_language_goes_on,
+             release_0_4_serves_no_stale_state],
     [{embedded, [both_languages_find_the_same_deltas, usual_changes_have_small_deltas,
                  malformed_deltas_are_refused | Cases]},
      {postgres, Cases}].
@@ -204,6 +205,12 @@ a_backup_has_whole_states(Config) ->
     in(Config, fun() -> [edit_often(Id, Text, 1, 8) || {Id, Text} <- Saved] end),
     {0, _} = ringnode("a", ["restore", "--overwrite", File]),
     in(Config, fun() -> go_on(Saved) end).
+
+a_scan_has_whole_states(Config) ->
+    on_each_host(Config, scan, fun(Id) ->
+        {Id, Text} = spliced(Id, 100000),
+        ?assert(map_get(Id, supervisorring:fold_states(pool, fun maps:put/3, #{})) =:= Text)
+    end).
 
 the_first_format_opens(Config) ->
     ?assertMatch({0, _}, ringnode("a", ["restore", store_SUITE:fixture("splices-1")])),

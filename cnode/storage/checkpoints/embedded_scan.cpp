@@ -7,6 +7,7 @@
 #include "otp/term/answer.h"
 #include "storage/checkpoints/scan_cursor.h"
 #include "storage/checkpoints/versions.h"
+#include "storage/checkpoints/whole_version.h"
 #include "storage/interface/keys.h"
 
 namespace supervisorring {
@@ -59,10 +60,11 @@ Term EmbeddedScan::content_of(const store::Record& record) const {
   if (!has_state(record)) return {};
   const store::Record loaded = records_.replica().load(record);
   const auto* const version = to_restore(loaded.versions, {}, consistency_in(views_.view()));
-  if (loaded.lost || (version && version->damaged))
+  const store::Version whole = version ? whole_version(*version) : store::Version{};
+  if (loaded.lost || whole.damaged)
     return error_answer(binary(describe_key(record.key) + " is damaged"));
-  if (!version || !version->value) return {};
-  return Term::binary_view(*version->value->bytes, version->value->bytes);
+  if (!whole.value) return {};
+  return Term::binary_view(*whole.value->bytes, whole.value->bytes);
 }
 
 // It reads only one record of a supervisor that is not wanted, since no id begins with byte 255.

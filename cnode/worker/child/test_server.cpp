@@ -75,7 +75,9 @@ void TestServer::postpone(ChildStrand& strand, const Term& row_id, std::int64_t 
 
 void TestServer::store(ChildStrand& strand, const ServerLedger::Write& write) {
   saved_.reset();
-  if (!ledger_.is_deleted()) saved_ = decode_whole(write.record.bytes()).value()[3];
+  // This store returns no head, so it gets no splice.
+  const Term& record = write.record.is_tagged("base", 2) ? write.record[1] : write.record;
+  if (!ledger_.is_deleted()) saved_ = decode_whole(record.bytes()).value()[3];
   for (const Term& name : write.edits[0].elements()) {
     timers_.erase(Bytes(name.bytes()));
     fired_.erase(Bytes(name.bytes()));

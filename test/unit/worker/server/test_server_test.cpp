@@ -49,6 +49,15 @@ TEST(ATestServer, SurvivesABadRequestAndABrokenLink) {
   EXPECT_FALSE(server.ended());
 }
 
+TEST(ATestServer, ShowsALargeStateThatChangesLittle) {
+  TestWorker<Register> server{AsServer()};
+  for (int number = 0; number < 4; ++number) {
+    const Term state = tuple(integer(number), binary(Bytes(20'000, 'x')));
+    server.cast(state);
+    EXPECT_TRUE(server.saved() == state) << number;
+  }
+}
+
 TEST(ATestServer, FiresTimersOnceItHasAStateAndAfterAMove) {
   TestWorker<Register> server{AsServer()};
   server.advance(std::chrono::hours(1));

@@ -84,12 +84,14 @@
                        without_supervisor := [node()], named := boolean(), on_demand => boolean(),
                        here := running | starting | restarting | stopping | terminated | none,
                        pid := pid() | undefined, by := native | beam | none,
+                       load => #{id := binary(), state := ok | slow | backlog | stuck,
+                                 queued | open_calls | running_ms | slowest_ms => integer()},
                        doing := binary(), next_try_ms := non_neg_integer() | none}.
 %% `digest': of the key, in hex; `point': the first place on the ring from there on, whose member
 %% owns the child. `excluded': members that do not count. `members_note': why `members' is not kept
 %% now, empty when it is. `named': by the definition or a handler.
 %% `here', `pid' and `by': of a copy on the member that answers. `doing': what the child waits for
-%% or is in, empty when nothing.
+%% or is in, empty when nothing. `load': the queue and the callback times of a server on demand.
 
 -type plan() :: #{node := node(), up := [node()], up_then := [node()],
                   supervisors := [#{supervisor := sup(), children := non_neg_integer(),
@@ -384,7 +386,7 @@ which_children(Sup) ->
 count_children(Sup) ->
     ask(count_children, [Sup]).
 
-%% @doc Returns this member's view of the members, the children and the handoffs.
+%% @doc Returns this member's health, and its view of the members, the children and the handoffs.
 -spec status() -> term().
 status() ->
     ask(status, []).

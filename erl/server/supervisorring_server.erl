@@ -94,6 +94,7 @@
                  host :: host(),
                  debug = [] :: [sys:dbg_opt()],
                  handler :: pid(),
+                 handler_since = now_us() :: microseconds(),
                  phase = activating :: phase(),
                  %% These tell what to do and to log if the handler ends.
                  item = none :: none | item(),
@@ -118,7 +119,7 @@
                  write_us = 0 :: microseconds(),
                  passivate_after :: timeout(),
                  used_at :: microseconds(),
-                 load = none :: none | #{retry | refusal | crash => pos_integer()}}).
+                 load = none :: none | #{retry | refusal | crash | slowest_ms => pos_integer()}}).
 -type server() :: #server{}.
 
 -define(HANDLER, supervisorring_handler).
@@ -129,6 +130,7 @@
 -define(TRUSTED_LATENESS_MS, 1000).
 -define(MAX_IDLE_CRASHES, 3).
 -define(REPORT_MS, 1000).
+-define(SLOW_CALLBACK_US, 100000).
 -define(LONGEST_TIMER_MS, 4294967295).
 %% ServerLedger::kErasuresWait is the same.
 -define(ERASURES_WAIT_MS, 500).
@@ -213,6 +215,9 @@ await_activation(#server{phase = activating, handler = Handler} = Server) ->
             proc_lib:init_ack({error, Reason}),
             exit(normal);
         {'EXIT', _, Reason} when Reason =/= normal -> abort(Reason, Server)
+    after ?REPORT_MS ->
+        notify(server_load, #{running_ms => running_ms(Server)}, Server),
+        await_activation(Server)
     end;
 await_activation(Server) ->
     Server.
@@ -234,6 +239,9 @@ restore(ring, _Module) ->
 -spec loop(server()) -> no_return().
 loop(#server{phase = idle, write = none} = Server) ->
     loop(supervisorring_hibernation:first_wait(), Server);
+%% This timeout notices a long callback, and leaves no timer behind after a short one.
+loop(#server{phase = Phase, load = none} = Server) when Phase =/= idle ->
+    loop(?REPORT_MS, Server);
 loop(Server) ->
     loop(infinity, Server).
 
@@ -251,10 +259,13 @@ loop(Ms, #server{handler = Handler, write = Write, closing = Closing, parent = P
         {'EXIT', Handler, Reason} -> crashed(Reason, Server);
         {'EXIT', Parent, Reason} -> shut_down(Reason, Server);
         {'$gen_call', From, '$last_use'} -> gen_server:reply(From, last_use(Server)), Server;
+        {?MODULE, load} -> reminded(load, Server);
         Message when Closing =:= none -> take(Message, debug(Message, Server))
     after Ms -> silence
     end,
     case Next of
+        silence when Server#server.phase =/= idle ->
+            advance(reminded(load, Server#server{load = #{}}));
         silence -> loop(supervisorring_hibernation:further_wait(Ms), Server);
         #server{} -> advance(Next)
     end.
@@ -288,7 +299,7 @@ take({'$gen_call', {_, _} = From, Request}, #server{ledger = Before} = Server) -
     Admitted = Server#server{ledger = Ledger},
     case {Verdict, Server#server.phase} of
         {new, idle} -> begin_item({call, From, Request, none}, Admitted);
-        {new, _} -> enqueue({call, From, Request, deadline(Call, Now)}, report_soon(Admitted));
+        {new, _} -> enqueue({call, From, Request, deadline(Call, Now)}, Admitted);
         {reuse, _} ->
             {key, Key} = element(2, Call),
             ?LOG:reused_key(Server#server.child, Key),
@@ -319,7 +330,10 @@ deadline({'$request', _, Expires, _, _, _}, Now)
   when Expires - ?CLOCK_SKEW_MS > Now - ?TRUSTED_LATENESS_MS -> Expires - ?CLOCK_SKEW_MS;
 deadline(_Request, _Now) -> none.
 
-enqueue(Item, #server{queue = Queue} = Server) -> Server#server{queue = queue:in(Item, Queue)}.
+enqueue(Item, #server{phase = idle, queue = Queue} = Server) ->
+    Server#server{queue = queue:in(Item, Queue)};
+enqueue(Item, #server{queue = Queue} = Server) ->
+    report_soon(Server#server{queue = queue:in(Item, Queue)}).
 
 %% The handler of a server that stops may be dead, so stop/2 sees to the effects.
 dispatch(#server{phase = idle, closing = {stop, _}} = Server) ->
@@ -421,7 +435,8 @@ event({activation_posts, Posts}, #server{ledger = Ledger} = Server) ->
      || Post <- Posts, element(1, Post) =:= schedule],
     Server#server{ledger = supervisorring_ledger:hold(Posts, Now, Ledger)};
 event({inner_call, Expires}, #server{phase = {_, From, _}, ledger = Ledger} = Server) ->
-    Server#server{ledger = supervisorring_ledger:inner_call(From, Expires, Ledger)};
+    Timed = note_duration(1000 * running_ms(Server), Server),
+    Timed#server{ledger = supervisorring_ledger:inner_call(From, Expires, Ledger)};
 event({inner_reply, Receipt}, #server{ledger = Ledger} = Server) ->
     Server#server{ledger = supervisorring_ledger:inner_reply(Receipt, Ledger)};
 event({effects, More}, #server{effects = Effects} = Server) ->
@@ -443,8 +458,10 @@ proceed(continue, Server) ->
     Server;
 proceed(idle, #server{phase = {request, _, Began}, handler_us = Mean} = Server) ->
     Now = now_us(),
-    Server#server{phase = idle, idle_crashes = 0, used_at = Now,
-                  handler_us = average(Mean, Now - Began)};
+    note_duration(Now - Began, Server#server{phase = idle, idle_crashes = 0, used_at = Now,
+                                             handler_us = average(Mean, Now - Began)});
+proceed(idle, #server{phase = {other, _, Began}} = Server) ->
+    note_duration(now_us() - Began, Server#server{phase = idle});
 proceed(idle, Server) ->
     Server#server{phase = idle};
 proceed({stop, Reason}, #server{phase = {Kind, _, _}} = Server) ->
@@ -488,7 +505,8 @@ crashed(Reason, #server{ending = refused, child = Child} = Server) ->
 crashed(Reason, #server{phase = Phase, idle_crashes = Before, effects = Effects} = Server) ->
     Crashes = case Phase of {request, _, _} -> 0; _ -> Before + 1 end,
     Committed = supervisorring_effects:stage(void, Effects),
-    Noted = note_crash(Reason, Server#server{idle_crashes = Crashes, effects = Committed}),
+    Timed = note_duration(1000 * running_ms(Server), Server),
+    Noted = note_crash(Reason, Timed#server{idle_crashes = Crashes, effects = Committed}),
     Failed = fail_deferred(Reason, fail_current(Reason, Noted)),
     if
         Phase =:= deleting -> exit(Reason);
@@ -506,6 +524,7 @@ note_crash(Reason, #server{module = Module, child = Child, job = Job} = Server) 
 
 restart(Phase, Start, #server{module = Module, child = Child, host = Host} = Server) ->
     Server#server{phase = Phase, job = {other, activation}, ending = none, metadata = #{},
+                  handler_since = now_us(),
                   handler = ?HANDLER:start_link(Module, Child, Start, callers(Host))}.
 
 %% Writes
@@ -607,9 +626,26 @@ reminded(held_posts, Server) ->
 reminded(load, #server{load = Load} = Server) ->
     Ledger = supervisorring_ledger:sweep(wall_ms(), Server#server.ledger),
     Open = supervisorring_ledger:open_calls(Ledger),
-    notify(server_load, Load#{open_calls => Open}, Server),
+    notify(server_load, Load#{open_calls => Open, queued => queued(Server),
+                              running_ms => running_ms(Server)}, Server),
     Reported = Server#server{load = none, ledger = Ledger},
-    case Open of 0 -> Reported; _ -> report_soon(Reported) end.
+    case {Open, Server#server.phase} of {0, idle} -> Reported; _ -> report_soon(Reported) end.
+
+%% While the server is closing, as for sys:get_state/1, requests wait in its mailbox.
+queued(#server{closing = none, queue = Queue}) -> queue:len(Queue);
+queued(#server{queue = Queue}) ->
+    queue:len(Queue) + element(2, process_info(self(), message_queue_len)).
+
+running_ms(#server{phase = idle}) -> 0;
+running_ms(#server{phase = {_, _, Began}}) -> (now_us() - Began) div 1000;
+running_ms(#server{phase = {stopping, _}}) -> 0;
+running_ms(#server{handler_since = Since}) -> (now_us() - Since) div 1000.
+
+note_duration(Us, Server) when Us < ?SLOW_CALLBACK_US ->
+    Server;
+note_duration(Us, Server) ->
+    #server{load = Load} = report_soon(Server),
+    Server#server{load = Load#{slowest_ms => max(Us div 1000, maps:get(slowest_ms, Load, 0))}}.
 
 %% A server that has never had a state may still have subscribers or a cache.
 may_end_early(#server{module = Module, ledger = Ledger}) ->

@@ -2,6 +2,57 @@
 groups:
   - name: supervisorring
     rules:
+      # These two follow the verdict, and so cover every cause. The others add detail.
+      - alert: NotServing
+        expr: >
+          supervisorring_health{verdict="not_serving"} == 1
+          unless ignoring (verdict) (supervisorring_drained + supervisorring_leaving > 0)
+        for: 2m
+        annotations:
+          summary: "{{ $labels.instance }} is not serving, and fails its readiness check."
+          action: ringnode status gives the cause and the remedy.
+      - alert: Degraded
+        expr: supervisorring_health_problem{level="degraded"} == 1
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} is degraded: {{ $labels.cause }}."
+          action: ringnode status gives the details and the remedy.
+      - alert: DamagedRecords
+        expr: supervisorring_damaged_records > 0
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} has damaged records without a good copy."
+          action: Its log names them. Start a member that has a copy, or restore a backup.
+      - alert: DeadLetters
+        expr: max without (instance, pod) (supervisorring_dead_letters) > 0
+        for: 1m
+        annotations:
+          summary: "{{ $labels.supervisor }} has {{ $value }} dead letters."
+          action: ringnode messages lists them. Fix the cause, and then retry or drop them.
+      - alert: OverdueMessages
+        expr: max without (instance, pod) (supervisorring_overdue_messages) > 0
+        for: 5m
+        annotations:
+          summary: "{{ $labels.supervisor }} has {{ $value }} overdue timers or messages."
+          action: ringnode messages lists them. Their targets crash, are busy or do not run.
+      - alert: SlowDisk
+        expr: supervisorring_disk_slow == 1
+        for: 2m
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is slow or hangs."
+          action: Repair the disk, or drain the node.
+      - alert: WrongClock
+        expr: supervisorring_health_problem{cause="wrong_clock"} == 1
+        for: 1m
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from the ring's time."
+          action: Check that the clocks of all members are synchronized.
+      - alert: StuckServers
+        expr: supervisorring_servers_stuck + supervisorring_servers_backlogged > 0
+        for: 2m
+        annotations:
+          summary: "Servers of {{ $labels.supervisor }} are stuck or cannot keep up."
+          action: ringnode status on {{ $labels.instance }} names them, with their queues.
       - alert: MemberDown
         expr: max(supervisorring_members - supervisorring_members_up - supervisorring_members_left) > 0
         for: 5m

@@ -60,8 +60,8 @@ a_browser_shows_the_page(Config) ->
             [#{node := First} = Beam] = dropin_kit:members(["http5"], #{http => address(Port)}),
             server_figures_SUITE:make_backlog(Beam),
             Second = ring_cluster:start_ringnode("http8", ["--join", atom_to_list(First)]),
-            eventually(fun() -> is_in("2 members", get(Port, "/state")) end, true, ?SETTLE_MS),
-            look(Config, Port, "well", "All is well.", Axe),
+            eventually(fun() -> is_in("members_up 2", get(Port, "/metrics")) end, true, ?SETTLE_MS),
+            look(Config, Port, "dead", "pool has 1 dead letter.", Axe),
             ring_cluster:kill(Second),
             Down = atom_to_list(ring_cluster:node_name("http8")) ++ " is down.",
             look(Config, Port, "down", Down, Axe),
@@ -101,13 +101,17 @@ axe() ->
         false -> {error, lists:append(Said)}
     end.
 
-%% A C node with a supervisor has every metric.
+%% A C node and a member with servers on demand have every metric between them.
 dashboard_and_alerts_name_what_there_is(_Config) ->
-    {200, Metrics} = metrics("http6"),
+    {200, OfCNode} = metrics("http6"),
+    Port = free_port:reserve(),
+    [Beam] = dropin_kit:members(["http9"], #{http => address(Port)}),
+    server_kit:supervise(Beam, [{name, pool}, {on_demand, tally_server}]),
+    {200, OfBeam} = get(Port, "/metrics"),
     Named = [Name || File <- ["dashboard.json", "alerts.yml"],
                      Name <- names(element(2, file:read_file(monitoring(File))))],
     ?assert(length(Named) > 20),
-    ?assertEqual([], lists:usort(Named) -- names(Metrics)).
+    ?assertEqual([], lists:usort(Named) -- names(OfCNode ++ OfBeam)).
 
 names(Text) ->
     {match, Names} = re:run(Text, "(?:supervisorring|erlang_vm_dist)_[a-z_]+",
@@ -125,7 +129,7 @@ prometheus_takes_metrics_and_alerts(Config) ->
                                        " 1>&2; echo $?")),
             ?assertNotEqual(nomatch, string:find(os:cmd(Promtool ++ " check rules " ++
                                                         monitoring("alerts.yml")),
-                                                 "SUCCESS: 7 rules found"))
+                                                 "SUCCESS: 15 rules found"))
     end.
 
 monitoring(File) -> filename:join([ring_cluster:root(), "priv", "monitoring", File]).

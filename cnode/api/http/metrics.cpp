@@ -1,6 +1,8 @@
 #include <algorithm>
 
 #include <limits>
+#include <set>
+#include "api/health/health.h"
 #include "api/http/exposition.h"
 #include "api/http/json.h"
 #include "api/http/site.h"
@@ -120,6 +122,8 @@ constexpr OfNode kOfServers[] = {
     {"crashes", "supervisorring_server_crashes_total", "Crashes of the callbacks of servers"},
     {"saved_bytes", "supervisorring_server_saved_bytes_total", "Bytes of the records saved"},
     {"open_calls", "supervisorring_server_open_calls", "Unanswered calls at servers with a queue"},
+    {"stuck", "supervisorring_servers_stuck", "Servers whose callback does not return"},
+    {"backlogged", "supervisorring_servers_backlogged", "Servers that cannot keep up"},
     {"pending_messages", "supervisorring_pending_messages",
      "Saved timers and messages in the ring"},
     {"overdue_messages", "supervisorring_overdue_messages", "Timers and messages that are late"},
@@ -134,7 +138,7 @@ MetricFamily server_family(const OfNode& figure, std::span<const Term> superviso
   MetricFamily family{figure.name, figure.help, type, {}};
   for (const Term& sup : supervisors) {
     const Term* const servers = sup.find("servers");
-    if (servers == nullptr || !servers->is_map()) continue;
+    if (servers == nullptr || !servers->is_map() || !servers->find(figure.key)) continue;
     const Labels labels{{"supervisor", std::string(sup.at("name").atom_name())}};
     family.metric.push_back(type == MetricType::Histogram
                                 ? histogram(labels, servers->at(figure.key))
@@ -143,10 +147,25 @@ MetricFamily server_family(const OfNode& figure, std::span<const Term> superviso
   return family;
 }
 
+std::vector<MetricFamily> health_families(const Health& health) {
+  const MetricType gauge = MetricType::Gauge;
+  MetricFamily verdict{"supervisorring_health", "1 for the node's current verdict", gauge, {}};
+  for (const HealthLevel level : {HealthLevel::ok, HealthLevel::degraded, HealthLevel::not_serving})
+    verdict.metric.push_back(
+        metric({{"verdict", name_of(level)}}, gauge, level == health.verdict() ? 1 : 0));
+  MetricFamily causes{"supervisorring_health_problem", "1 for each current problem", gauge, {}};
+  std::set<std::string_view> seen;
+  for (const HealthProblem& problem : health.problems)
+    if (seen.insert(problem.cause).second)
+      causes.metric.push_back(
+          metric({{"cause", problem.cause}, {"level", name_of(problem.level)}}, gauge, 1));
+  return {verdict, causes};
+}
+
 }  // namespace
 
 std::string metrics_text(const Term& status) {
-  std::vector<MetricFamily> families;
+  std::vector<MetricFamily> families = health_families(assess_health(status));
   const auto add = [&](const char* name, const char* help, MetricType type) -> MetricFamily& {
     return families.emplace_back(MetricFamily{name, help, type, {}});
   };
@@ -213,9 +232,7 @@ std::string metrics_text(const Term& status) {
         if (const Term* const durations = history->find(atom(each.key)))
           family.metric.push_back(histogram({name_of(sup)}, *durations));
   }
-  for (const OfNode& each : kOfServers)
-    if (MetricFamily family = server_family(each, supervisors); !family.metric.empty())
-      families.push_back(std::move(family));
+  for (const OfNode& each : kOfServers) families.push_back(server_family(each, supervisors));
   MetricFamily& calls = add("supervisorring_call_duration_seconds",
                             "How long C++ children took for a call", MetricType::Histogram);
   if (const Term* const durations = status.find(atom("calls")))

@@ -4,9 +4,12 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
+#include <set>
 #include <vector>
 
-#include <optional>
+#include "api/health/health.h"
+#include "api/health/phrases.h"
 #include "api/http/json.h"
 
 namespace supervisorring {
@@ -14,7 +17,7 @@ namespace {
 
 using nlohmann::json;
 
-constexpr std::size_t kMaxNames = 5;   // in one sentence
+constexpr std::size_t kMaxSlowServers = 20;
 constexpr std::size_t kMaxId = 2'000;  // bytes of an id that can be asked for
 
 // 'sha256-…' of what stands between the tags, as the policy has it.
@@ -29,24 +32,49 @@ std::string hash_of(std::string_view tag) {
   return "'sha256-" + std::string(text.begin(), text.end() - 1) + "'";
 }
 
-// "1,234 children"
-std::string count(std::size_t n, const std::string& one, const std::string& more) {
-  std::string digits = std::to_string(n);
-  for (std::size_t at = digits.size(); at > 3;) digits.insert(at -= 3, ",");
-  return digits + " " + (n == 1 ? one : more);
+// Returns the statuses of this node and of the members that have answered, by name.
+json statuses_of(const json& overview) {
+  json statuses = overview.value("others", json::object());
+  statuses[overview["status"]["node"].get<std::string>()] = overview["status"];
+  return statuses;
 }
 
-// "a, b and 3 more"
-std::string names_of(const std::vector<std::string>& names) {
-  std::string text;
-  for (std::size_t i = 0; i < names.size() && i < kMaxNames; ++i)
-    text += (i == 0 ? "" : i + 1 == names.size() ? " and " : ", ") + names[i];
-  if (names.size() > kMaxNames)
-    text += " and " + std::to_string(names.size() - kMaxNames) + " more";
-  return text;
+bool has_servers(const json& sup) { return sup.contains("servers") && sup["servers"].is_object(); }
+
+// Every member knows all listed children, but only its own servers on demand.
+struct ChildCounts {
+  std::map<std::string, std::int64_t> by_member, by_supervisor;
+  std::set<std::string> listed;  // supervisors whose children this node knows
+  std::set<std::string> silent;  // members whose count is unknown
+};
+
+ChildCounts child_counts(const json& overview, const json& statuses) {
+  const json& status = overview["status"];
+  ChildCounts counts;
+  for (const auto& [node, count] : overview["owned"].items())
+    counts.by_member[node] = count.get<std::int64_t>();
+  for (const json& sup : status["supervisors"]) {
+    if (has_servers(sup) || sup["state"] != "running") continue;
+    counts.listed.insert(sup.value("name", ""));
+    counts.by_supervisor[sup.value("name", "")] = sup.value("known", 0);
+  }
+  for (const auto& [node, each] : statuses.items())
+    for (const json& sup : each.value("supervisors", json::array())) {
+      if (counts.listed.contains(sup.value("name", ""))) continue;
+      counts.by_member[node] += sup.value("active", 0);
+      counts.by_supervisor[sup.value("name", "")] += sup.value("active", 0);
+    }
+  if (!counts.listed.empty() && counts.by_supervisor.size() == counts.listed.size()) return counts;
+  for (const json& node : status[status["minority"] == true ? "members" : "up"])
+    if (const std::string name = node; !statuses.contains(name)) counts.silent.insert(name);
+  return counts;
 }
 
-json members_of(const json& overview) {
+json count_in(const std::map<std::string, std::int64_t>& counts, const std::string& name) {
+  return counts.contains(name) ? counts.at(name) : 0;
+}
+
+json members_of(const json& overview, const ChildCounts& counts) {
   const json &status = overview["status"], &up = status["up"], &drained = status["drained"],
              &left = status["left"];
   const std::string self = status["node"];
@@ -61,11 +89,12 @@ json members_of(const json& overview) {
                         : !has(up, node)                          ? "down"
                         : has(drained, node)                      ? "drained"
                                                                   : "up";
-    members.push_back({{"name", name},
-                       {"kind", overview["kinds"].value(name, "unknown")},
-                       {"state", state},
-                       {"share", status["shares"].value(name, 0.0)},
-                       {"children", overview["owned"].value(name, 0)}});
+    members.push_back(
+        {{"name", name},
+         {"kind", overview["kinds"].value(name, "unknown")},
+         {"state", state},
+         {"share", status["shares"].value(name, 0.0)},
+         {"children", counts.silent.contains(name) ? json() : count_in(counts.by_member, name)}});
   }
   return members;
 }
@@ -82,90 +111,87 @@ json moves_of(const json& overview) {
   return {{"left", left}, {"rate", status["drain"]["rate"]}, {"between", between}};
 }
 
-json verdict(const char* level, const std::string& text, const std::string& more) {
-  return {{"level", level}, {"text", text}, {"more", more}};
-}
-
-// Names the first child that cannot start, and counts the others.
-std::optional<json> failure_verdict(const json& status) {
-  std::size_t failing = 0;
-  for (const json& sup : status["supervisors"])
-    failing += sup.value("restarting", 0U) + sup.value("quarantined", 0U);
+json supervisors_of(const json& status, const ChildCounts& counts) {
+  json supervisors = json::array();
   for (const json& sup : status["supervisors"]) {
-    if (sup.value("failures", json::array()).empty()) continue;
-    const json& child = sup["failures"][0];
-    const bool waits = child["next_attempt_ms"].is_number();
-    return verdict(
-        "wrong", count(failing, "child cannot", "children cannot") + " start.",
-        "Child " +
-            child["id"].dump(-1, ' ', false, json::error_handler_t::replace).substr(0, kMaxId) +
-            " of " + sup["name"].get<std::string>() +
-            (waits ? " has failed: " : " is quarantined: ") + child["text"].get<std::string>() +
-            (waits ? ". The next attempt is in " +
-                         std::to_string((child["next_attempt_ms"].get<int>() + 999) / 1000) + " s."
-                   : ". Restart or delete it."));
+    const std::string name = sup["name"];
+    const bool is_known = counts.silent.empty() || counts.listed.contains(name);
+    supervisors.push_back({{"name", name},
+                           {"members", sup["members"]},
+                           {"children", is_known ? count_in(counts.by_supervisor, name) : json()},
+                           {"state", sup["state"]}});
+    if (has_servers(sup))
+      for (const char* key :
+           {"busiest", "largest", "pending_messages", "overdue_messages", "dead_letters"})
+        supervisors.back()[key] = sup["servers"].value(key, json());
   }
-  return std::nullopt;
+  return supervisors;
 }
 
-// The first that is true, the worst first.
-json verdict_of(const json& overview, const json& members, const json& moves) {
-  const json& status = overview["status"];
-  const std::string self = status["node"];
-  std::vector<std::string> down, drained, left;
-  std::size_t children = 0;
+json slow_servers_of(const json& statuses) {
+  std::multimap<std::pair<bool, std::int64_t>, json, std::greater<>> ranked;
+  for (const auto& [node, status] : statuses.items())
+    for (const json& sup : status.value("supervisors", json::array())) {
+      if (!has_servers(sup)) continue;
+      for (json load : sup["servers"].value("slowest", json::array())) {
+        load["node"] = node;
+        load["supervisor"] = sup["name"];
+        const auto ms = std::max(load["running_ms"], load["slowest_ms"]).get<std::int64_t>();
+        ranked.emplace(std::pair(load["state"] != "slow", ms), load);
+      }
+    }
+  json slow = json::array();
+  for (const auto& [rank, load] : ranked)
+    if (slow.size() < kMaxSlowServers) slow.push_back(load);
+  return slow;
+}
+
+// This node's problems come first. One that all members see is listed once.
+json problems_of(const json& overview, const Health& health) {
+  json problems = to_json(health.term().at("problems"));
+  for (json& problem : problems) problem["node"] = overview["status"]["node"];
+  const json others = overview.value("others", json::object());
+  for (const auto& [node, status] : others.items())
+    for (json problem : status.value("/health/problems"_json_pointer, json::array())) {
+      const std::string cause = problem["cause"];
+      const bool is_of_the_ring = cause == "dead_letters" || cause == "overdue" ||
+                                  cause == "member_down" || cause == "unowned_data" ||
+                                  cause == "displaced_states" || cause == "shared_schema";
+      const auto repeats = [&](const json& seen) {
+        return is_of_the_ring && seen["cause"] == cause && seen["node"] != node;
+      };
+      if (problem["routine"] == true || std::any_of(problems.begin(), problems.end(), repeats))
+        continue;
+      problem["node"] = node;
+      problems.push_back(problem);
+    }
+  return problems;
+}
+
+// "300 children on 3 members. Drained: d@h."
+std::string summary_of(const json& members, const ChildCounts& counts) {
+  std::vector<std::string> drained, left;
   for (const json& member : members) {
-    if (member["state"] == "down") down.push_back(member["name"]);
     if (member["state"] == "drained") drained.push_back(member["name"]);
     if (member["state"] == "left") left.push_back(member["name"]);
-    children += member["children"].get<std::size_t>();
   }
-  if (status["minority"] == true)
-    return verdict("wrong", self + " is in a minority.",
-                   "It reaches " + std::to_string(status["up"].size()) + " of " +
-                       count(members.size(), "member", "members") +
-                       ", and runs no children until it reaches more.");
-  if (const std::string why = status["cannot_run"]; !why.empty())
-    return verdict("wrong", self + " cannot run every supervisor.", why);
-  for (const json& sup : status["supervisors"])
-    if (const std::string state = sup["state"]; state == "down" || sup["why"] != "")
-      return verdict("wrong", "A supervisor does not run on " + self + ".", sup["why"]);
-  if (const auto failure = failure_verdict(status)) return *failure;
-  if (const std::string damage = status.value("/saved/damage"_json_pointer, ""); !damage.empty())
-    return verdict("wrong", self + " has damaged checkpoints.", damage);
-  if (const json copy = status.value("catching_up", json()); copy.is_object())
-    return verdict("busy", self + " is catching up.",
-                   "It is not ready: " + copy.value("note", "") + ".");
-  if (!down.empty())
-    return verdict("wrong",
-                   down.size() == 1 ? down[0] + " is down."
-                                    : std::to_string(down.size()) + " members are down.",
-                   (down.size() == 1 ? "It does not answer." : names_of(down) + " do not answer.") +
-                       " The other members own all children.");
-  if (const std::size_t failing = overview["failing"]; failing > 0)
-    return verdict("wrong", count(failing, "child does", "children do") + " not start or move.",
-                   self + " tries again. Its log says why.");
-  if (!status["unwritten"].empty())
-    return verdict("wrong", self + " cannot write its files.", status["unwritten"][0]["why"]);
-  if (status.contains("disk") && status["disk"]["slow"] == true)
-    return verdict("wrong", self + " has a slow disk.", status["disk"]["note"]);
-  if (!status["stuck"].empty())
-    return verdict("wrong", "Code of a child does not return.",
-                   "For " + status["stuck"][0]["seconds"].dump() + " s, on " + self + ".");
-  if (status["leaving"] == true)
-    return verdict("busy", self + " leaves the ring.", "It hands its children over first.");
-  if (status["settled"] != true)
-    return verdict("busy", self + " does not know the ring yet.",
-                   "It waits for another member to answer, and starts no child before.");
-  if (!moves.is_null())
-    return verdict(
-        "busy", "All is well. Children are moving.",
-        count(moves["left"], "child moves", "children move") + " away from " + self + ".");
-  return verdict("well", "All is well.",
-                 count(children, "child", "children") + " on " +
-                     count(members.size() - drained.size() - left.size(), "member", "members") +
-                     (drained.empty() ? "." : ". Drained: " + names_of(drained) + ".") +
-                     (left.empty() ? "" : " Left: " + names_of(left) + "."));
+  std::int64_t children = 0;
+  for (const auto& [node, count] : counts.by_member) children += count;
+  return (counts.silent.empty() ? phrase::count(children, "child", "children") + " on " : "") +
+         phrase::count(std::ssize(members) - std::ssize(drained) - std::ssize(left), "member",
+                       "members") +
+         (drained.empty() ? "." : ". Drained: " + phrase::names(drained) + ".") +
+         (left.empty() ? "" : " Left: " + phrase::names(left) + ".");
+}
+
+json headline_of(const json& problems, const json& moves, const std::string& summary) {
+  if (!problems.empty())
+    return {{"level", problems[0]["routine"] == true ? "busy" : "wrong"},
+            {"text", problems[0]["headline"]},
+            {"more", problems[0]["detail"]}};
+  return {{"level", moves.is_null() ? "well" : "busy"},
+          {"text", moves.is_null() ? "All is well." : "All is well. Children are moving."},
+          {"more", summary}};
 }
 
 }  // namespace
@@ -180,25 +206,21 @@ const std::string& page_policy() {
 std::string state_text(const Term& term) {
   const json overview = to_json(term);
   const json& status = overview["status"];
-  const json members = members_of(overview), moves = moves_of(overview);
-  json supervisors = json::array(), events = json::array();
-  for (const json& sup : status["supervisors"]) {
-    supervisors.push_back({{"name", sup["name"]},
-                           {"members", sup["members"]},
-                           {"children", sup["known"]},
-                           {"state", sup["state"]}});
-    if (const json servers = sup.value("servers", json()); servers.is_object())
-      for (const char* key :
-           {"busiest", "largest", "pending_messages", "overdue_messages", "dead_letters"})
-        supervisors.back()[key] = servers.value(key, json());
-  }
+  const Health health = assess_health(term.at("status"));
+  const json statuses = statuses_of(overview), problems = problems_of(overview, health);
+  const ChildCounts counts = child_counts(overview, statuses);
+  const json members = members_of(overview, counts), moves = moves_of(overview);
+  json events = json::array();
   for (const json& line : overview["log"])
     events.push_back({{"at", line[0]}, {"level", line[1]}, {"text", line[2]}});
   return text_of(json{{"seen_by", status["node"]},
-                      {"verdict", verdict_of(overview, members, moves)},
+                      {"health", name_of(health.verdict())},
+                      {"verdict", headline_of(problems, moves, summary_of(members, counts))},
+                      {"problems", problems},
+                      {"slow", slow_servers_of(statuses)},
                       {"partitions", status["partitions"]},
                       {"members", members},
-                      {"supervisors", supervisors},
+                      {"supervisors", supervisors_of(status, counts)},
                       {"moves", moves},
                       {"events", events}},
                  -1);

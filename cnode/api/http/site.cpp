@@ -1,8 +1,9 @@
 #include "api/http/site.h"
 
 #include <charconv>
-#include <span>
 
+#include "api/health/health.h"
+#include "api/http/dead_letters.h"
 #include "api/http/json.h"
 #include "api/http/page.h"
 #include "cluster/member/supervisor_definition.h"
@@ -13,21 +14,8 @@ namespace {
 constexpr const char* kText = "text/plain; charset=utf-8";
 constexpr const char* kJson = "application/json";
 constexpr const char* kPaths =
-    "there are /, /health/live, /health/ready, /metrics, /status, /state, /child, /children and "
-    "/plan\n";
-
-bool has_atom(const Term& map, const char* key, const char* name) {
-  const auto value = map.find(atom(key));
-  return value && value->is_atom(name);
-}
-
-bool is_true(const Term& map, const char* key) { return has_atom(map, key, "true"); }
-
-// Until then its copy does not count, so the ring cannot do without another voter.
-bool awaits_vote(const Term& status) {
-  return is_true(status, "awaits_vote") ||
-         (has_atom(status, "partitions", "quorum") && has_atom(status, "guarantees", "pending"));
-}
+    "there are /, /health/live, /health/ready, /metrics, /status, /state, /child, /children, "
+    "/dead_letters and /plan\n";
 
 std::string decode(std::string_view text) {
   std::string out;
@@ -97,30 +85,8 @@ Question child(std::string_view target) {
 std::string json_text(const Term& term) { return text_of(to_json(term), 2); }
 
 std::string why_not_ready(const Term& status) {
-  if (is_true(status, "leaving")) return "the node leaves the ring";
-  if (const auto drain = status.find(atom("drain")); drain && is_true(*drain, "self"))
-    return "the node is drained";
-  if (const Term* const disk = status.find("disk"); disk && is_true(*disk, "hangs"))
-    return text_of(disk->at("note"));
-  const Term* const cause = status.find("unavailable");
-  const std::string unavailable = cause ? text_of(*cause) : "";
-  if (is_true(status, "minority"))
-    return "the node is in a minority, and runs no children" + (cause ? ": " + unavailable : "");
-  if (const auto why = status.find(atom("cannot_run")); !is_true(status, "settled")) {
-    if (why && !text_of(*why).empty()) return "the node stands aside: " + text_of(*why);
-    return unavailable.empty() ? "the node does not know the ring yet" : unavailable;
-  }
-  if (const auto copy = status.find(atom("catching_up")); copy && copy->is_map())
-    return "the node is catching up: " + text_of(copy->at("note"));
-  if (!unavailable.empty()) return unavailable;
-  if (awaits_vote(status)) return "the voters have not admitted the node yet";
-  if (const Term* const clock = status.find("wrong_clock"); clock && !text_of(*clock).empty())
-    return text_of(*clock);
-  const auto supervisors = status.find(atom("supervisors"));
-  for (const Term& sup : supervisors ? supervisors->elements() : std::span<const Term>())
-    if (const auto state = sup.find(atom("state")); state && !state->is_atom("running"))
-      return "the supervisor " + to_text(*sup.find(atom("name"))) + " is " + text_of(*state);
-  return {};
+  const Health health = assess_health(status);
+  return health.verdict() == HealthLevel::not_serving ? health.problems[0].detail : "";
 }
 
 Question read_get(std::string_view target) {
@@ -155,6 +121,10 @@ Question read_get(std::string_view target) {
             [](const auto& answers) {
               return HttpAnswer{200, kJson, children_text(answers[0])};
             }};
+  if (path == "/dead_letters") {
+    const auto sup = name_parameter(target, "sup");
+    return sup ? ask_for_dead_letters(*sup) : refuse(400, "sup: " + sup.error() + "\n");
+  }
   if (path == "/plan") {
     const auto node = name_parameter(target, "without");
     if (!node) return refuse(400, "without: " + node.error() + "\n");

@@ -252,7 +252,7 @@ void Composition::Impl::define_functions() {
       "supervisorring", "status", 0,
       [this](ProcessContext& context, std::vector<Term>, RpcDone done) {
         serverrings.status(context, [status = status(context), done = std::move(done)](Term rings) {
-          done(with_serverrings(status, std::move(rings)));
+          done(complete_status(status, std::move(rings)));
         });
       });
   define_overview(node, all.ring, all.supervisors, all.resolver,

@@ -14,6 +14,8 @@ namespace supervisorring {
 
 namespace {
 
+constexpr Duration kLoadTimeout = std::chrono::seconds(2);
+
 Term error_text(const std::string& text) { return tuple(atom("error"), Term::binary(text)); }
 
 Term hex(const Digest& digest) {
@@ -137,6 +139,27 @@ std::variant<Term, RpcError> explain(ProcessContext& context, const ExplainParts
         Term::binary(failure.is_map() ? describe_failure(failure) : explained->doing)},
        {atom("failure"), failure},
        {atom("next_try_ms"), next_try}});
+}
+
+// Only the holder of a server knows its load.
+void explain_with_load(ProcessContext& context, const ExplainParts& parts, const Term& name,
+                       const Term& id, const RpcDone& done) {
+  const auto answer = explain(context, parts, name, id);
+  const Term* const explained = std::get_if<Term>(&answer);
+  if (!explained || !explained->is_map() || !explained->at("on_demand").is_atom("true"))
+    return done(answer);
+  const auto add = [known = *explained, done](const Term& load) {
+    std::vector<Term::Pair> all(known.pairs().begin(), known.pairs().end());
+    if (load.is_map()) all.emplace_back(atom("load"), load);
+    done(Term::map(std::move(all)));
+  };
+  const SupervisorState& sup = *parts.supervisors.find(name);
+  const Route route = sup.manager->route(id, Need::process, context.time().now);
+  if (route.kind != Route::Kind::there)
+    return add(sup.servers->loads().load_of(id, context.time().now));
+  if (!parts.peers.is_ours(route.node, nullptr)) return done(answer);
+  context.call(tuple(name, route.node), tuple(atom("server_load"), id), CallOptions{kLoadTimeout},
+               [add](ProcessContext&, const CallResult& result) { add(result.value); });
 }
 
 Result<std::vector<MemberChange>> read_changes(const Term& changes) {
@@ -296,7 +319,7 @@ void plan(ProcessContext& context, const ExplainParts& parts, const Term& change
 void define_explain(Node& node, const ExplainParts& parts) {
   node.define_function("supervisorring", "explain", 2,
                        [parts](ProcessContext& context, std::vector<Term> a, RpcDone done) {
-                         done(explain(context, parts, a[0], a[1]));
+                         explain_with_load(context, parts, a[0], a[1], done);
                        });
   node.define_function("supervisorring", "plan", 1,
                        [parts](ProcessContext& context, std::vector<Term> a, RpcDone done) {

@@ -9,6 +9,9 @@ namespace supervisorring {
 namespace {
 
 constexpr std::size_t kMaxWaitingCounted = 10'000;  // of those that are to move
+constexpr Duration kMemberStatusTimeout = std::chrono::seconds(1);
+// The others are asked again after this time for each of them, which spares a large cluster.
+constexpr Duration kMemberStatusPause = std::chrono::milliseconds(50);
 
 using Counts = std::unordered_map<Term, std::size_t>;
 
@@ -35,26 +38,59 @@ class Overview {
         resolver_(resolver),
         status_(std::move(status)) {}
 
+  void answer(ProcessContext& context, const RpcDone& done) {
+    if (context.time().now < ask_again_at_) return done(look(context));
+    waiting_.push_back(done);
+    if (waiting_.size() > 1) return;
+    others_.clear();
+    unanswered_ = 1;
+    for (const Term& node : ring_.up()) {
+      const MemberKind kind = resolver_.kind_of(node);
+      if (node == ring_.self() || (kind != MemberKind::native && kind != MemberKind::beam))
+        continue;
+      ++unanswered_;
+      context.erpc(node, atom("supervisorring"), atom("status"), {}, kMemberStatusTimeout,
+                   [this, node](ProcessContext& later, const CallResult& result) {
+                     if (result.ok && result.value.is_map()) keep(node, result.value);
+                     count_answer(later);
+                   });
+    }
+    count_answer(context);
+  }
+
+ private:
+  void keep(const Term& node, const Term& status) {
+    std::vector<Term::Pair> parts;
+    for (const char* key : {"supervisors", "health"})
+      if (const Term* const part = status.find(key)) parts.emplace_back(atom(key), *part);
+    others_.emplace_back(node, Term::map(std::move(parts)));
+  }
+
+  void count_answer(ProcessContext& context) {
+    if (--unanswered_ > 0) return;
+    ask_again_at_ = context.time().now + std::ssize(others_) * kMemberStatusPause;
+    const Term overview = look(context);
+    for (const RpcDone& done : std::exchange(waiting_, {})) done(overview);
+  }
+
   Term look(ProcessContext& context) {
     Counts owned, moving;
-    std::size_t failing = 0;
     for (const auto& [name, sup] : supervisors_) {
       if (!sup->manager) continue;
-      for (const auto& [node, count] : owned_of(name, *sup->manager, context.time().now))
-        owned[node] += count;
+      if (sup->runs() && !sup->flags.on_demand)
+        for (const auto& [node, count] : owned_of(name, *sup->manager, context.time().now))
+          owned[node] += count;
       for (const auto& [node, count] : sup->manager->moving_to(kMaxWaitingCounted))
         moving[node] += count;
-      failing += sup->manager->failing() + (sup->local ? sup->local->failing().size() : 0);
     }
     return Term::map({{atom("status"), status_(context)},
                       {atom("kinds"), kinds()},
                       {atom("owned"), to_term(owned)},
                       {atom("moving"), to_term(moving)},
-                      {atom("failing"), Term::unsigned_integer(failing)},
+                      {atom("others"), Term::map(others_)},
                       {atom("log"), log()}});
   }
 
- private:
   const Counts& owned_of(const std::string& name, const ChildManager& manager, Instant now) {
     Owned& owned = owned_[name];
     const auto pause = std::chrono::duration<double>(static_cast<double>(manager.known_children()) /
@@ -95,6 +131,10 @@ class Overview {
   const OwnerResolver& resolver_;
   const std::function<Term(ProcessContext&)> status_;
   std::unordered_map<std::string, Owned> owned_;
+  std::vector<Term::Pair> others_;
+  std::vector<RpcDone> waiting_;  // for the answers of the others
+  std::size_t unanswered_ = 0;
+  Instant ask_again_at_{};
 };
 
 bool has_text(const Term& id, std::string_view text) {
@@ -128,7 +168,7 @@ void define_overview(Node& node, const RingView& ring, const Supervisors& superv
       std::make_shared<Overview>(node, ring, supervisors, resolver, std::move(status));
   node.define_function("supervisorring", "overview", 0,
                        [overview](ProcessContext& context, std::vector<Term>, RpcDone done) {
-                         done(overview->look(context));
+                         overview->answer(context, done);
                        });
   node.define_function("supervisorring", "find_children", 1,
                        [&supervisors](ProcessContext&, std::vector<Term> a, RpcDone done) {

@@ -4,9 +4,10 @@
 //
 //   #{status => what status/0 says,
 //     kinds => #{Node => native | beam | foreign | unknown},     of the members
-//     owned => #{Node => Count},       children that belong to each member, wherever they run
+//     others => #{Node => #{supervisors, health}},  from the status of those that have answered
+//     owned => #{Node => Count},       children that belong to each member, wherever they run, of
+//                                      the supervisors that run here and have no `on_demand`
 //     moving => #{Node => Count},      of this member's children: how many are to move there
-//     failing => Count,                children that this member tries again to start or to move
 //     log => [{Milliseconds, Level, Text}]}                      the last lines, the newest first
 //
 // find_children(Text) answers #{total => Count, children => [{Sup, Id, Owner}]}: those whose id has

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "api/health/health.h"
 #include "supervision/processes/failing_children.h"
 #include "supervision/processes/shared_state.h"
 #include "supervisorring/version.h"
@@ -48,11 +49,14 @@ Term history_of(const ChildManager::History& history) {
                     {atom("moves"), durations_term(history.moves)}});
 }
 
-Term servers_of(const SupervisorState& sup, const Dispatcher& dispatcher, Instant now) {
+Term servers_of(const SupervisionState& state, const SupervisorState& sup, Instant now) {
   if (!sup.flags.on_demand) return atom("false");
   std::vector<Term::Pair> figures = sup.servers->figures(now);
   figures.emplace_back(atom("saves"), durations_term(sup.servers->saves()));
-  for (Term::Pair& figure : dispatcher.figures(sup.name)) figures.push_back(std::move(figure));
+  std::ranges::move(sup.servers->loads().figures(now), std::back_inserter(figures));
+  // A member that is cut off from the store has only old counts.
+  if (state.availability.why_not(now).empty())
+    std::ranges::move(state.dispatcher.figures(sup.name), std::back_inserter(figures));
   return Term::map(std::move(figures));
 }
 
@@ -79,7 +83,8 @@ Term status_of(const SupervisionState& state, const SupervisorState& sup, Instan
                     {atom("progress"), Term::binary(sup.progress.now_left(now))},
                     {atom("history"),
                      history_of(sup.manager ? sup.manager->history() : ChildManager::History{})},
-                    {atom("servers"), servers_of(sup, state.dispatcher, now)},
+                    {atom("servers"), servers_of(state, sup, now)},
+                    {atom("retrying"), count(sup.manager ? sup.manager->failing() : 0)},
                     {atom("restarting"), count(failures.restarting)},
                     {atom("quarantined"), count(failures.quarantined)},
                     {atom("failures"), Term::list(std::move(failures.listed))},
@@ -115,8 +120,10 @@ Term other_partitions(const SupervisionState& state) {
   return Term::list(std::move(out));
 }
 
-Term saved_of(const store::Replica& replica) {
-  const std::size_t damaged = replica.repairs().damaged();
+Term saved_of(const Stores& stores) {
+  const store::Replica& replica = stores.records.replica();
+  const std::size_t damaged =
+      stores.database ? stores.database->store.damaged_rows() : replica.repairs().damaged();
   const std::string damage =
       damaged == 0
           ? ""
@@ -197,6 +204,7 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
        {atom("partitions"), atom(name_of(state.settings.partitions))},
        {atom("minority"), Term::boolean(state.ring.minority())},
        {atom("other_partitions"), other_partitions(state)},
+       {atom("other_cluster"), to_term(state.views.foreign())},
        {atom("guarantees"), atom(state.views.view()                ? "fenced"
                                  : state.views.has_older_members() ? "older"
                                                                    : "pending")},
@@ -216,7 +224,7 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
        {atom("states_dropped"), Term::unsigned_integer(state.dropped.count())},
        {atom("otp"), integer(otp_of_hash_format(state.ring.format()))},
        {atom("supervisors"), Term::list(std::move(supervisors))},
-       {atom("saved"), saved_of(state.stores.records.replica())},
+       {atom("saved"), saved_of(state.stores)},
        {atom("catching_up"), catching_up(state)},
        {atom("stuck"), stuck_of(state, context.time().now)},
        {atom("calls"), durations_term(state.native.calls())},
@@ -312,10 +320,11 @@ Term with_program_status(const Term& supervision, const Node& node, const Ring& 
   return Term::map(std::move(all));
 }
 
-Term with_serverrings(const Term& status, Term rings) {
+Term complete_status(const Term& status, Term rings) {
   const auto pairs = status.pairs();
   std::vector<Term::Pair> all(pairs.begin(), pairs.end());
   all.emplace_back(atom("serverrings"), std::move(rings));
+  all.emplace_back(atom("health"), assess_health(status).term());
   return Term::map(std::move(all));
 }
 

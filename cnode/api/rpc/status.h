@@ -30,7 +30,7 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 //     cluster => binary(), displaced => boolean(),  see storage/checkpoints/foreign_states.h
 //     store => embedded | memory | postgres,
 //     database => false | #{pooled, rewinds, strangers},  see placement/owners/database_watch.h
-//     saved => #{states, bytes, damaged, repaired, damage},  the embedded store
+//     saved => #{states, bytes, damaged, repaired, damage},  with PostgreSQL only the damage
 //     catching_up => false | #{copied, total, note},
 //     stuck => [#{pid, name, module, reason, seconds, supervisor, id, callback}],
 //     calls => Durations,          of C++ children here, without the time in their mailboxes
@@ -40,7 +40,9 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 // the program has started; Durations are #{count, seconds, within => [{Microseconds, Count}]}.
 // Its `servers` is false, or with on_demand #{activations, passivations, retries, refusals,
 // crashes, open_calls, saved_bytes, saves => Durations, busiest => [{IdText, Saves}], largest =>
-// [{IdText, Bytes}]}, and pending_messages, overdue_messages and dead_letters of the whole ring.
+// [{IdText, Bytes}]}, and pending_messages, overdue_messages and dead_letters of the whole ring,
+// while they are known. It also has the figures of placement/owners/server_loads.h. `known` counts
+// no server that is active on another member.
 Term status_term(ProcessContext&, const SupervisionState&);
 
 std::vector<UnwrittenFile> unwritten_maps(const SupervisionState&);
@@ -73,7 +75,8 @@ struct ProgramStatus {
 //     other_format => [Node],      up members that hash otherwise, and so disagree about owners
 //     ...}
 Term with_program_status(const Term& supervision, const Node&, const Ring&, const ProgramStatus&);
-// The same, with serverrings => [{Name, Status}] as Serverrings::status() gives them.
-Term with_serverrings(const Term& status, Term rings);
+// The same, with serverrings => [{Name, Status}] as Serverrings::status() gives them, and with
+// `health` (api/health/health.h).
+Term complete_status(const Term& status, Term rings);
 
 }  // namespace supervisorring

@@ -9,8 +9,6 @@ namespace supervisorring {
 namespace {
 
 constexpr Duration kStatsWindow = std::chrono::minutes(1);
-// A server with open calls reports them every second, unless it has ended.
-constexpr Duration kBacklogIsValid = std::chrono::seconds(3);
 constexpr std::size_t kShownWriters = 5, kKeptWriters = 32, kMaxWriters = 1'024;
 
 // Returns the entries with the highest values of that field, the highest first.
@@ -53,10 +51,10 @@ void ServerStats::reported(const Term& id, const Term& load, Instant now) {
   retries_ += count("retry");
   refusals_ += count("refusal");
   crashes_ += count("crash");
-  backlogs_[id] = {count("open_calls"), now + kBacklogIsValid};
-  if (now - swept_at_ < kBacklogIsValid) return;
-  swept_at_ = now;
-  std::erase_if(backlogs_, [now](const auto& each) { return each.second.valid_until < now; });
+  loads_.reported(id,
+                  {count("open_calls"), count("queued"), count("running_ms"), count("slowest_ms"),
+                   count("refusal")},
+                  now);
 }
 
 std::vector<Term::Pair> ServerStats::figures(Instant now) const {
@@ -70,16 +68,12 @@ std::vector<Term::Pair> ServerStats::figures(Instant now) const {
       shown.push_back(tuple(binary(to_text(id, 100)), Term::unsigned_integer(writer.*field)));
     return Term::list(std::move(shown));
   };
-  std::uint64_t open = 0;
-  for (const auto& [id, backlog] : backlogs_)
-    if (now <= backlog.valid_until) open += backlog.open_calls;
   return {{atom("activations"), Term::unsigned_integer(activations_)},
           {atom("passivations"), Term::unsigned_integer(passivations_)},
           {atom("saved_bytes"), Term::unsigned_integer(saved_bytes_)},
           {atom("retries"), Term::unsigned_integer(retries_)},
           {atom("refusals"), Term::unsigned_integer(refusals_)},
           {atom("crashes"), Term::unsigned_integer(crashes_)},
-          {atom("open_calls"), Term::unsigned_integer(open)},
           {atom("busiest"), top(&Writer::saves)},
           {atom("largest"), top(&Writer::bytes)}};
 }

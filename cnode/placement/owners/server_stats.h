@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "otp/term/durations.h"
+#include "placement/owners/server_loads.h"
 #include "supervisorring/term.h"
 
 namespace supervisorring {
@@ -19,20 +20,17 @@ class ServerStats {
   void passivated() { ++passivations_; }
   void saved(const Term& id, std::size_t bytes, Duration took, Instant now);
   // `load` is a map with the counts `retry`, `refusal` and `crash` since the last report, and with
-  // the current `open_calls`.
+  // the figures of ServerLoads::Report.
   void reported(const Term& id, const Term& load, Instant now);
 
   const Durations& saves() const { return saves_; }
+  const ServerLoads& loads() const { return loads_; }
   // Returns the other figures, as api/rpc/status.h names them.
   std::vector<Term::Pair> figures(Instant now) const;
 
  private:
   struct Writer {
     std::uint64_t saves = 0, bytes = 0;
-  };
-  struct Backlog {
-    std::uint64_t open_calls = 0;
-    Instant valid_until;
   };
   using Writers = std::unordered_map<Term, Writer>;
 
@@ -41,8 +39,7 @@ class ServerStats {
   std::uint64_t activations_ = 0, passivations_ = 0, saved_bytes_ = 0;
   std::uint64_t retries_ = 0, refusals_ = 0, crashes_ = 0;
   Durations saves_;
-  std::unordered_map<Term, Backlog> backlogs_;  // by id
-  Instant swept_at_{};
+  ServerLoads loads_;
   // The ids that have saved most, and the largest, in this minute and the one before.
   Writers current_, previous_;
   Instant minute_began_{};

@@ -2,6 +2,7 @@
 
 #include <span>
 
+#include "api/health/phrases.h"
 #include "program/cli/fields.h"
 
 namespace supervisorring {
@@ -85,8 +86,13 @@ std::string explain_text(const Term& explained) {
                     : "no, there is no such child");
   line("here", here_text(explained));
   const Term doing = value(explained, "doing");
+  const bool is_server = value(explained, "on_demand").is_atom("true");
+  if (const Term load = value(explained, "load"); load.is_map())
+    line("load", text_of(load, "state") + ": " + phrase::load(load));
+  else if (is_server) line("load", "unknown, since its holder has not reported it");
+  const char* const nothing = is_server ? "no start or handoff" : "nothing pending";
   std::string what =
-      doing.is_binary() && doing.as_text().value_or("").empty() ? "nothing pending" : shown(doing);
+      doing.is_binary() && doing.as_text().value_or("").empty() ? nothing : shown(doing);
   if (const Term next = value(explained, "next_try_ms"); next.as_int64())
     what += "; next try in " + to_text(next) + " ms";
   line("pending", what);

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <cmath>
 #include <cstdio>
 #include <span>
 
+#include "api/health/health.h"
+#include "api/health/phrases.h"
 #include "program/cli/fields.h"
 
 namespace supervisorring {
@@ -72,6 +75,32 @@ std::string guarantees(const Term& status) {
   return text;
 }
 
+// "slow_disk" becomes "SLOW DISK".
+std::string in_capitals(std::string name) {
+  for (char& c : name) c = c == '_' ? ' ' : static_cast<char>(std::toupper(c));
+  return name;
+}
+
+std::string drain_text(const Term& drain) {
+  const std::string rate = text_of(drain, "rate", "none");
+  return "it owns no children until undrain" +
+         (rate == "none" ? "" : ", " + rate + " moves a second");
+}
+
+std::string health_text(const Term& status) {
+  const Health health = assess_health(status);
+  if (health.problems.empty()) return "health: ok on this node\n";
+  std::string text = "health: " + in_capitals(name_of(health.verdict())) + "\n";
+  for (const HealthProblem& problem : health.problems) {
+    const std::string cause = problem.cause;
+    text += "  " + in_capitals(cause) + ": " +
+            (cause == "drained" ? drain_text(status.at("drain")) : shown(binary(problem.detail))) +
+            "\n";
+    if (!problem.command.empty()) text += "    $ " + shown(binary(problem.command)) + "\n";
+  }
+  return text;
+}
+
 std::string head(const Term& status) {
   std::string text = text_of(status, "node") + ": ringnode " + text_of(status, "version") +
                      ", running for " + duration(number_of(status, "uptime"));
@@ -93,44 +122,18 @@ std::string head(const Term& status) {
   if (minority) text += ", IN A MINORITY: nothing runs here";
   else if (unsettled && cannot_run.empty()) text += ", NOT SETTLED: no child is started yet";
   text += "\n";
-  if (const std::string why = text_of(status, "unavailable", ""); !why.empty())
-    text += "NO CALL IS SERVED: " + why + "\n";
+  text += health_text(status);
   text += guarantees(status);
-  if (is_true(status, "displaced"))
-    text += "DISPLACED STATES of another cluster are kept: see ringnode displaced\n";
   const Term* drain = field(status, "drain");
-  if (drain != nullptr && is_true(*drain, "self")) {
-    const std::string rate = text_of(*drain, "rate", "none");
-    text += "DRAINED: it owns no children until undrain" +
-            (rate == "none" ? "" : ", " + rate + " moves a second") + "\n";
-  }
   if (const Term* cordon = field(status, "cordon"); cordon != nullptr && is_true(*cordon, "self"))
     text += "CORDONED: it keeps its children (" + text_of(*cordon, "children") +
             ") and gets no new ones until uncordon\n";
   if (drain != nullptr && !text_of(*drain, "note", "").empty())
     text += text_of(*drain, "note", "") + "\n";
-  if (const Term* copy = field(status, "catching_up"); copy != nullptr && copy->is_map())
-    text += "CATCHING UP: " + text_of(*copy, "note") + "\n";
-  if (const Term* saved = field(status, "saved"); saved && !text_of(*saved, "damage", "").empty())
-    text += "DAMAGED: " + text_of(*saved, "damage") + "\n";
-  if (const Term* database = field(status, "database"); database && database->is_map()) {
-    for (const Term& node : list_of(*database, "strangers"))
-      text += "SHARED SCHEMA: " + shown(node) + " uses the same states, and is in another ring\n";
-    if (number_of(*database, "rewinds") > 0)
-      text += "REWOUND: PostgreSQL has gone back in time since this node started\n";
-  }
-  if (const Term* disk = field(status, "disk"); disk && is_true(*disk, "slow"))
-    text += "SLOW DISK: " + text_of(*disk, "note") + "\n";
-  for (const Term& file : list_of(status, "unwritten"))
-    text += "NOT WRITTEN for " + duration(number_of(file, "seconds")) +
-            ", tried again and again: " + text_of(file, "why") + "\n";
-  for (const Term& member : list_of(status, "other_format"))
-    text += "MIXED: " + shown(member) +
-            " places children as another OTP does, so they run twice or nowhere\n";
-  if (cannot_run.empty()) return text;
-  return text +
-         (is_true(status, "forced") ? "DEGRADED: " : "STANDING ASIDE, no child runs here: ") +
-         cannot_run + "\n";
+  if (const Term* database = field(status, "database");
+      database && number_of(*database, "rewinds") > 0)
+    text += "REWOUND: PostgreSQL has gone back in time since this node started\n";
+  return text;
 }
 
 std::string members(const Term& status) {
@@ -175,10 +178,13 @@ std::string failure(const Term& child) {
          " ms\n";
 }
 
-std::string supervisor(const Term& one) {
+std::string supervisor(const Term& one, bool is_served) {
   std::string text = "\nsupervisor " + text_of(one, "name") + ": " + text_of(one, "state") + ", " +
-                     std::to_string(number_of(one, "active")) + " children run here of " +
-                     std::to_string(number_of(one, "known")) + " in the cluster";
+                     std::to_string(number_of(one, "active")) + " children run here";
+  // A member does not know which servers on demand are active on the others.
+  if (is_served && text_of(one, "state") == "running" &&
+      text_of(one, "servers", "false") == "false")
+    text += " of " + std::to_string(number_of(one, "known")) + " in the cluster";
   text += counted(one, "waiting_to_start", "wait to start") +
           counted(one, "starting", "are starting") + counted(one, "asked_for", "are asked for") +
           counted(one, "waiting_to_move", "wait to move") +
@@ -197,6 +203,9 @@ std::string supervisor(const Term& one) {
                                counted(*servers, "overdue_messages", "OVERDUE") +
                                counted(*servers, "dead_letters", "DEAD");
     if (!counts.empty()) text += "  timers and messages in the cluster:" + counts.substr(1) + "\n";
+    for (const Term& load : list_of(*servers, "slowest"))
+      text += "  " + text_of(load, "id") + ": " + text_of(load, "state") + ": " +
+              phrase::load(load) + "\n";
   }
   std::vector<Term> failing;
   for (const Term& child : list_of(one, "failures")) {
@@ -231,31 +240,16 @@ std::string serverring(const Term& name, const Term& one) {
   return text;
 }
 
-std::string stuck(const Term& status) {
-  std::string text;
-  for (const Term& child : list_of(status, "stuck")) {
-    text += "\nSTUCK " + text_of(child, "pid") + " " + text_of(child, "module") +
-            (field(child, "name") != nullptr ? " " + text_of(child, "name") : "");
-    if (const Term* const sup = field(child, "supervisor"); sup != nullptr && sup->is_atom())
-      text += ", child " + text_of(child, "id") + " of " + shown(*sup);
-    const std::string time = duration(number_of(child, "seconds"));
-    const std::string callback = text_of(child, "callback", "");
-    text += callback.empty() ? ": its code has not returned for " + time + " since it ended with " +
-                                   text_of(child, "reason") + "\n"
-                             : ": " + callback + " has not returned for " + time + "\n";
-  }
-  return text;
-}
-
 }  // namespace
 
 std::string status_text(const Term& status) {
   if (!status.is_map()) return to_text(status) + "\n";
   std::string text = head(status) + members(status);
-  for (const Term& one : list_of(status, "supervisors")) text += supervisor(one);
+  const bool is_served = text_of(status, "unavailable", "").empty();
+  for (const Term& one : list_of(status, "supervisors")) text += supervisor(one, is_served);
   for (const Term& ring : list_of(status, "serverrings"))
     if (ring.is_tuple(2)) text += serverring(ring[0], ring[1]);
-  return text + stuck(status);
+  return text;
 }
 
 }  // namespace supervisorring

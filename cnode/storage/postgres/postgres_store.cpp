@@ -220,6 +220,7 @@ void PostgresStore::read(ProcessContext& context, const ChildKey& child, Answer 
 
 StoreResult PostgresStore::restored(ProcessContext& context, const Term& name, const Term& part,
                                     Serial serial, const postgres::Record& record) {
+  if (record.status == postgres::Status::damaged) damaged_.add(name, part);
   if (record.status == postgres::Status::superseded) return superseded(context, name, serial);
   if (record.status == postgres::Status::damaged) return report_damaged_row(context, name, part);
   if (Holding* const own = find(name, serial); own && part.is_nil())
@@ -693,6 +694,7 @@ void PostgresStore::review_later(const Term& name, Instant when) {
 }
 
 void PostgresStore::tick(ProcessContext& context) {
+  damaged_.tick(context, session_);
   for (Contended& start : std::exchange(contended_, {}))
     if (is_in_table(name_of(start.child))) claim(context, std::move(start));
   const Instant now = context.time().now;

@@ -20,6 +20,7 @@
 #include "cluster/views/view.h"
 #include "storage/interface/store.h"
 #include "storage/interface/upcalls.h"
+#include "storage/postgres/damaged_rows.h"
 #include "storage/postgres/database_lists.h"
 #include "storage/postgres/records.h"
 
@@ -57,6 +58,7 @@ class PostgresStore final : public Store {
   // Reads the rows of these children again.
   void refresh(ProcessContext&, const std::vector<postgres::RowKey>&);
   void tick(ProcessContext&);
+  std::size_t damaged_rows() const { return damaged_.count(); }
   void forget_callers() { contended_.clear(); }
 
   bool may_start(const ChildKey&) const override;
@@ -178,6 +180,7 @@ class PostgresStore final : public Store {
       to_review_;  // claims that are to be renewed or released, and when
   std::vector<Contended> contended_;
   std::uint64_t serials_ = 0;
+  DamagedRows damaged_;
 };
 
 }  // namespace supervisorring

@@ -538,6 +538,8 @@ void LocalSup::call_here(ProcessContext& context, const Term& from, const Term& 
   if (request.is_tagged("activate", 2)) return activator_->activate(context, from, request[1]);
   if (request.is_tagged("edit_messages", 2) && request[1].is_tuple(2))
     return editor_->edit(context, from, request[1][0], request[1][1]);
+  if (request.is_tagged("server_load", 2))
+    return context.reply(from, sup_->servers->loads().load_of(request[1], context.time().now));
   if (request.is_tagged("activate_for", 4)) return activator_->activate_for(context, from, request);
   if ((request.is_tagged("add_child", 2) || request.is_tagged("add_child_here", 2)) &&
       from.is_tuple(2))

@@ -98,14 +98,17 @@ void DueScanner::count(ProcessContext& context) {
 }
 
 std::vector<Term::Pair> DueScanner::figures(const Term& supervisor) const {
-  const auto figure = [&](const char* name, Backlog backlog) {
-    const auto& counts = censuses_.at(static_cast<std::size_t>(backlog)).complete;
-    const auto found = counts.find(supervisor);
-    return Term::Pair(atom(name),
-                      Term::unsigned_integer(found == counts.end() ? 0 : found->second));
-  };
-  return {figure("pending_messages", Backlog::pending),
-          figure("overdue_messages", Backlog::overdue), figure("dead_letters", Backlog::dead)};
+  static constexpr std::array kNames{"pending_messages", "overdue_messages", "dead_letters"};
+  std::vector<Term::Pair> figures;
+  for (std::size_t i = 0; i < censuses_.size(); ++i) {
+    const Census& census = censuses_.at(i);
+    const auto found = census.complete.find(supervisor);
+    if (found != census.complete.end())
+      figures.emplace_back(atom(kNames.at(i)), Term::unsigned_integer(found->second));
+    else if (!census.partial.contains(supervisor))
+      figures.emplace_back(atom(kNames.at(i)), integer(0));
+  }
+  return figures;
 }
 
 }  // namespace supervisorring

@@ -51,7 +51,8 @@ class DueScanner {
   void rewind() { ahead_.rewinds = behind_.rewinds = true; }
   // Counts one more page.
   void count(ProcessContext&);
-  // Returns the figures of the last complete counts, as api/rpc/status.h names them.
+  // Returns the figures of the last complete counts, as api/rpc/status.h names them. One is absent
+  // while the first count that has found such rows is under way.
   std::vector<Term::Pair> figures(const Term& supervisor) const;
 
  private:

@@ -946,7 +946,8 @@ void ChildStrand::activate_in_test() {
 }
 
 void ChildStrand::finish_server_job() {
-  if (state_ != State::running || is_suspended() || !object_) return;
+  if (state_ != State::running || !object_) return;
+  if (is_suspended()) return report_suspension();
   bool goes_on = true;
   const auto crash = try_callback("save_state", [&] { goes_on = server_->finish(*object_); });
   if (crash) return recover_server(*crash);
@@ -1002,6 +1003,11 @@ void ChildStrand::replace_server_object(const Term& reason) {
 
 void ChildStrand::report_server() {
   act({ChildAction::Kind::server_report, Term::boolean(is_idle_server()), server_->take_report()});
+  if (is_suspended()) report_suspension();
+}
+
+void ChildStrand::report_suspension() {
+  act({ChildAction::Kind::server_report, atom("false"), list({tuple(atom("suspended"))})});
 }
 
 // The next handler may take long, and the replies of earlier ones must not wait for it.

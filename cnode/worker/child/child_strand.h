@@ -197,6 +197,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void cancel_streams(const std::optional<Term>& reason = {});
   const StrandHome& home() const { return *home_; }
   const SupervisedChild& child() const { return identity_.child; }
+  bool is_server() const { return identity_.is_server; }
   bool is_first_start() const { return identity_.is_first; }
   // Names the module, the class, the callback, the id and the supervisor.
   std::string describe(const char* callback) const;
@@ -342,6 +343,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void discard_server_object(const Term& reason);
   void replace_server_object(const Term& reason);
   void report_server();
+  void report_suspension();
   void hand_over_actions();
   bool is_idle_server();
 

@@ -19,8 +19,12 @@ void StuckCallbacks::look(ProcessContext& context, const StrandHome& home) {
     const StuckChild child{
         strand.pid(), strand.worker().name,      strand.worker().module, atom("running"),
         now,          strand.child().supervisor, strand.child().id,      callback};
-    seen_.emplace(strand.pid(), Seen{&running, running.count(), child, strand.describe(callback)});
+    seen_.emplace(strand.pid(), Seen{&running, running.count(), child, strand.describe(callback),
+                                     strand.is_server()});
   });
+  for (const auto& [pid, seen] : seen_)
+    if (seen.is_server && seen.child.since != now)
+      context.send(pid, tuple(atom("$server_reminder"), atom("running")));
   for (auto& [pid, seen] : seen_)
     if (now - seen.child.since >= kStuckAfter && !std::exchange(seen.is_stuck, true))
       context.log(LogLevel::warning, "stuck for 5 s in " + seen.description);

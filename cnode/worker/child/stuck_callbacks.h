@@ -1,4 +1,5 @@
 // StuckCallbacks: finds the callbacks of one node's C++ children that do not return, and logs each.
+// It tells the front of a server much sooner, so that a call needs no timer of its own.
 #pragma once
 
 #include <string>
@@ -25,6 +26,7 @@ class StuckCallbacks {
     std::uint64_t count;  // as RunningChild has it
     StuckChild child;
     std::string description;
+    bool is_server;
     bool is_stuck = false;
   };
 

@@ -76,6 +76,7 @@ bool ServerFront::take(ProcessContext& context, const Term& message) {
   if (is_call ? !is_from_dispatcher(message[2]) : message.is_tagged("$gen_cast", 2))
     used_at_ = context.time().now;
   if (is_call) admit(context, message);
+  else if (!load_ && child_.strand_->queue_length() > 0) load_report(context);
   return is_call;
 }
 
@@ -141,6 +142,9 @@ void ServerFront::apply(ProcessContext& context, const Term& event) {
     warn(context, "has lost its tasks and timers, so " + std::to_string(ledger_.deferred().size()) +
                       " deferred calls exit.");
   ledger_.apply(event);
+  if (running_since_ &&
+      (what.is_atom("step") || what.is_atom("crashed") || what.is_atom("activated")))
+    note_duration(context, context.time().now - *std::exchange(running_since_, std::nullopt));
   if (what.is_atom("answer")) {
     used_at_ = context.time().now;
     if (event[2].is_atom("late")) count(context, "refusal", &Load::refusals);
@@ -154,6 +158,10 @@ void ServerFront::apply(ProcessContext& context, const Term& event) {
       remind(context, "held_posts", detail::saturated(std::chrono::milliseconds(*ms)));
   } else if (what.is_atom("crashed")) {
     count(context, "crash", &Load::crashes);
+  } else if (what.is_atom("suspended")) {
+    note_running(context);
+  } else if (what.is_atom("slow")) {
+    note_duration(context, std::chrono::microseconds(event[1].to_int64()));
   } else if (what.is_atom("ends")) {
     report_load(context);
   } else if (what.is_atom("stop")) {
@@ -296,8 +304,12 @@ void ServerFront::reminded(ProcessContext& context, const Term& what) {
   const auto idle = idle_for(context);
   const auto deletion = ledger_.deletion(wall_now(context));
   if (what.is_atom("load")) {
+    if (idle) running_since_.reset();
     report_load(context);
-    if (ledger_.open_calls() > 0) load_report(context);
+    if (ledger_.open_calls() > 0 || running_since_ || child_.strand_->queue_length() > 0)
+      load_report(context);
+  } else if (what.is_atom("running")) {
+    if (child_.strand_->is_scheduled()) note_running(context);
   } else if (what.is_atom("held_posts")) {
     warn_of_held_posts(context);
   } else if (what.is_atom("deletion")) {
@@ -336,12 +348,27 @@ void ServerFront::emit(ProcessContext& context, const char* event,
                tuple(context.self(), atom(event), Term::map(std::move(pairs))));
 }
 
+void ServerFront::note_running(ProcessContext& context) {
+  if (!running_since_) running_since_ = context.time().now;
+  load_report(context);
+}
+
+void ServerFront::note_duration(ProcessContext& context, Duration took) {
+  if (took < server::kSlowCallback) return;
+  Duration& slowest = load_report(context).slowest;
+  slowest = std::max(slowest, took);
+}
+
 void ServerFront::report_load(ProcessContext& context) {
+  const Duration running = running_since_ ? context.time().now - *running_since_ : Duration{};
   if (const auto load = std::exchange(load_, std::nullopt))
     tell(context, "server_load",
          Term::map({{atom("retry"), integer(load->retries)},
                     {atom("refusal"), integer(load->refusals)},
                     {atom("crash"), integer(load->crashes)},
+                    {atom("slowest_ms"), integer(load->slowest / std::chrono::milliseconds(1))},
+                    {atom("running_ms"), integer(running / std::chrono::milliseconds(1))},
+                    {atom("queued"), Term::unsigned_integer(child_.strand_->queue_length())},
                     {atom("open_calls"), Term::unsigned_integer(ledger_.open_calls())}}));
 }
 

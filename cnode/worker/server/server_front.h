@@ -37,6 +37,7 @@ class ServerFront {
  private:
   struct Load {
     std::int64_t retries = 0, refusals = 0, crashes = 0;
+    Duration slowest{};
   };
 
   // Returns the time for the ledger, and tells it how far that is in doubt.
@@ -60,6 +61,8 @@ class ServerFront {
   void count(ProcessContext&, const char* event, std::int64_t Load::*);
   void emit(ProcessContext&, const char* event,
             std::initializer_list<std::pair<const char*, std::int64_t>> measurements);
+  void note_running(ProcessContext&);
+  void note_duration(ProcessContext&, Duration took);
   void report_load(ProcessContext&);
   void tell(ProcessContext&, const char* tag, const Term& value);
 
@@ -70,6 +73,8 @@ class ServerFront {
   Instant used_at_;
   Duration write_time_{};  // a moving average
   std::optional<Load> load_;
+  // It is set only for a handler that is suspended, or that StuckCallbacks has noticed.
+  std::optional<Instant> running_since_;
   // No call is admitted before the saved requests have been loaded.
   std::vector<Term> before_activation_;
   bool is_active_ = false, is_terminating_ = false, worker_traps_exits_ = false;

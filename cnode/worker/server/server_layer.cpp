@@ -339,7 +339,10 @@ bool ServerLayer::finish(GenServer& worker) {
     step(worker);
   if (job_.began) {
     if (stop_reason_ && is_abnormal_stop(*stop_reason_)) throw GenServer::Exit{*stop_reason_};
-    handler_time_ += (steady_time(strand_) - *job_.began - handler_time_) / 4;
+    const Duration took = steady_time(strand_) - *job_.began;
+    handler_time_ += (took - handler_time_) / 4;
+    if (took >= server::kSlowCallback)
+      report_.push_back(tuple(atom("slow"), integer(took / std::chrono::microseconds(1))));
     idle_crashes_ = 0;
     if (job_.from.is_nil()) report_.push_back(tuple(atom("used")));
   }

@@ -15,6 +15,7 @@
 //   {receipt, Receipt}, of an inner call (inner_replies.h)
 //   {fail_deferred, Reason}     {effects, Count}, which wait for the steps so far
 //   {held, MsUntilDue | []}, for a post that waits for the first state
+//   {slow, Microseconds}, after a long request      {suspended}, whenever a handler awaits
 //   {ends}, after a crash that ends the child
 #pragma once
 

@@ -41,6 +41,8 @@ inline constexpr std::size_t kMaxOpenCalls = 10'000;
 inline constexpr int kMaxIdleCrashes = 3;
 // A report crosses the port, so a server sends one only so often, and only if it has news.
 inline constexpr Duration kReportInterval = std::chrono::seconds(1);
+// A callback that takes this long is reported. Scheduling alone seldom delays one so much.
+inline constexpr Duration kSlowCallback = std::chrono::milliseconds(100);
 // The store takes 1 MiB, which includes the other fields of the record.
 inline constexpr std::size_t kMaxStateBytes = (1U << 20) - 64;
 

@@ -1,6 +1,7 @@
-// Looks at the operator's page in Chromium, at two widths, in light and dark: as it opens, with the
-// first member's question answered, with the search open, and when the node has gone. Each time it
-// takes a picture and prints what is wrong: broken rules of axe, a page wider than its window.
+// Looks at the operator's page in Chromium, at two widths, in light and dark: with a dead letter
+// unfolded, with the first member's question answered, with the search open, and when the node has
+// gone. Each time it takes a picture and prints what is wrong: broken rules of axe, a page wider
+// than its window.
 //
 //   node look.mjs ADDRESS HEADLINE SUPERVISORS_TEXT FOLDER/NAME [axe.min.js]
 import { spawn } from "node:child_process";
@@ -81,6 +82,8 @@ for (const width of [390, 1280])
     await headlineEnds(headline);
     await until(
       `document.getElementById("sups").textContent.includes(${JSON.stringify(supervisorsText)})`);
+    await until(`document.querySelector("#letters summary")`);
+    await run(`document.querySelector("#letters summary").click()`);
     await look(name);
     await run(`document.querySelector("#members [data-ask]").click()`);
     await until(`document.querySelector("#answer h2")`);

@@ -13,7 +13,7 @@ using nlohmann::json;
 using test::T;
 
 // `changed`: of the status.
-Term overview(const std::string& changed = "", const std::string& failing = "0") {
+Term overview(const std::string& changed, const std::string& others) {
   return T(
       "#{status => #{node => a@h, members => [a@h, b@h, c@h], up => [a@h, b@h, c@h], drained => "
       "[], left => [], shares => #{a@h => 0.5, b@h => 0.25, c@h => 0.25}, settled => true, leaving "
@@ -23,11 +23,11 @@ Term overview(const std::string& changed = "", const std::string& failing = "0")
       "known => 9, state => running, why => <<>>, waiting_to_move => 0, moving => 0}]" +
       (changed.empty() ? "" : ", " + changed) +
       "}, kinds => #{a@h => native, b@h => beam}, owned => #{a@h => 1000005, b@h => 4}, moving => "
-      "#{b@h => 2}, failing => " +
-      failing + ", log => [{1000, notice, <<\"<b>\">>}]}");
+      "#{b@h => 2}, others => #{" +
+      others + "}, log => [{1000, notice, <<\"<b>\">>}]}");
 }
-json state(const std::string& changed = "", const std::string& failing = "0") {
-  return json::parse(state_text(overview(changed, failing)));
+json state(const std::string& changed = "", const std::string& others = "") {
+  return json::parse(state_text(overview(changed, others)));
 }
 
 TEST(HttpPage, TheStateHasMembersSupervisorsAndEvents) {
@@ -54,7 +54,8 @@ TEST(HttpPage, TheVerdictNamesTheWorst) {
   says(state("up => [a@h]"), "wrong", "2 members are down.");
   says(state("up => [a@h, b@h], left => [c@h]"), "well", "All is well.");
   says(state("up => [a@h], minority => true"), "wrong", "a@h is in a minority.");
-  says(state("", "1"), "wrong", "1 child does not start or move.");
+  says(state("supervisors => [#{name => s, members => all, state => running, retrying => 1}]"),
+       "wrong", "1 child does not start or move.");
   says(state("cannot_run => <<\"no module m\">>"), "wrong", "a@h cannot run every supervisor.");
   says(state("unwritten => [#{why => <<\"full\">>}]"), "wrong", "a@h cannot write its files.");
   says(state("stuck => [#{seconds => 7}]"), "wrong", "Code of a child does not return.");
@@ -66,6 +67,18 @@ TEST(HttpPage, TheVerdictNamesTheWorst) {
   says(moving, "busy", "All is well. Children are moving.");
   EXPECT_EQ(moving["moves"]["between"][0],
             json::parse(R"({"from": "a@h", "to": "b@h", "count": 2})"));
+}
+
+TEST(HttpPage, ACountOfServersNeedsEveryMember) {
+  const std::string pool =
+      "supervisors => [#{name => s, members => all, state => running, active => 7, servers => "
+      "#{}}]";
+  const std::string second = "b@h => #{" + pool + "}";
+  EXPECT_EQ(state(pool, second + ", c@h => #{" + pool + "}")["supervisors"][0]["children"], 21);
+  const json partial = state(pool, second);
+  EXPECT_EQ(partial["supervisors"][0]["children"], nullptr);
+  EXPECT_EQ(partial["members"][2]["children"], nullptr);
+  EXPECT_EQ(partial["verdict"]["more"], "3 members.");
 }
 
 TEST(HttpPage, AnIdIsTextToAskWithAndTextToRead) {

@@ -1,0 +1,325 @@
+#include "api/health/health.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <string_view>
+#include <utility>
+
+#include "api/health/phrases.h"
+
+namespace supervisorring {
+namespace {
+
+// A part of a status. Whatever is missing reads as empty, 0 or false.
+struct StatusPart {
+  Term term;
+
+  StatusPart operator[](std::string_view key) const {
+    const Term* const value = term.is_map() ? term.find(key) : nullptr;
+    return {value == nullptr ? Term() : *value};
+  }
+  bool is(const char* name = "true") const { return term.is_atom(name); }
+  std::int64_t number() const { return term.as_int64().value_or(0); }
+  std::string text() const {
+    if (term.is_atom()) return std::string(term.atom_name());
+    if (term.is_binary()) return std::string(term.bytes());
+    return term.is_nil() ? "" : to_text(term, 300);
+  }
+  // Returns a supervisor's name as people type it.
+  std::string name() const {
+    constexpr std::string_view kPrefix = "Elixir.";
+    return text().substr(text().starts_with(kPrefix) ? kPrefix.size() : 0);
+  }
+  std::vector<StatusPart> items() const {
+    std::vector<StatusPart> all;
+    if (term.is_list())
+      for (const Term& element : term.elements()) all.push_back({element});
+    return all;
+  }
+  std::vector<std::string> texts() const {
+    std::vector<std::string> all;
+    for (const StatusPart& item : items()) all.push_back(item.text());
+    return all;
+  }
+  bool has(const Term& element) const {
+    return term.is_list() && std::ranges::count(term.elements(), element) > 0;
+  }
+};
+
+class HealthAssessment {
+ public:
+  explicit HealthAssessment(const Term& status) : status_{status}, node_(status_["node"].text()) {}
+
+  Health run() {
+    check_maintenance();
+    check_disk();
+    check_admission();
+    check_clock();
+    check_members();
+    check_data();
+    for (const StatusPart& supervisor : status_["supervisors"].items()) {
+      check_children(supervisor);
+      check_servers(supervisor);
+      check_messages(supervisor);
+    }
+    check_callbacks();
+    std::ranges::stable_partition(problems_, [](const HealthProblem& problem) {
+      return problem.level == HealthLevel::not_serving;
+    });
+    return {std::move(problems_)};
+  }
+
+ private:
+  void not_serving(const char* cause, const std::string& predicate, const std::string& detail) {
+    problems_.push_back({HealthLevel::not_serving, cause, node_ + " " + predicate + ".", detail});
+  }
+  void routine(const char* cause, const std::string& predicate, const std::string& detail) {
+    not_serving(cause, predicate, detail);
+    problems_.back().is_routine = true;
+  }
+  void degraded(const char* cause, const std::string& headline, const std::string& detail) {
+    problems_.push_back({HealthLevel::degraded, cause, headline + ".", detail});
+  }
+  // Gives the last problem its command.
+  void suggest(const char* verb, std::vector<std::string> arguments = {}) {
+    arguments.insert(arguments.begin(), {verb, "--name", node_});
+    problems_.back().command = phrase::command(arguments);
+  }
+
+  void check_maintenance();
+  void check_disk();
+  void check_admission();
+  void check_clock();
+  void check_members();
+  void check_data();
+  void check_children(const StatusPart& supervisor);
+  void check_servers(const StatusPart& supervisor);
+  void check_messages(const StatusPart& supervisor);
+  void check_callbacks();
+
+  const StatusPart status_;
+  const std::string node_;
+  std::vector<HealthProblem> problems_;
+  std::vector<std::string> stuck_servers_;  // as "ID of SUPERVISOR"
+};
+
+void HealthAssessment::check_maintenance() {
+  if (status_["leaving"].is()) routine("leaving", "leaves the ring", "the node leaves the ring");
+  if (!status_["drain"]["self"].is()) return;
+  routine("drained", "is drained", "the node is drained");
+  suggest("undrain");
+}
+
+void HealthAssessment::check_disk() {
+  const StatusPart disk = status_["disk"];
+  if (disk["hangs"].is()) not_serving("slow_disk", "has a disk that hangs", disk["note"].text());
+  else if (disk["slow"].is())
+    degraded("slow_disk", node_ + " has a slow disk", disk["note"].text());
+  if (disk["slow"].is()) suggest("drain");
+  for (const StatusPart& file : status_["unwritten"].items())
+    degraded(
+        "not_written",
+        node_ + " cannot write " +
+            (file["file"].text() == "PostgreSQL" ? "to PostgreSQL" : "its files"),
+        file["why"].text() + " (retried for " + std::to_string(file["seconds"].number()) + " s)");
+}
+
+// These causes follow from each other, so only the first is named.
+void HealthAssessment::check_admission() {
+  const std::string why = status_["unavailable"].text(), cannot_run = status_["cannot_run"].text();
+  const bool is_settled = status_["settled"].is();
+  // Until then its copy does not count, so the ring cannot do without another voter.
+  const bool awaits_vote = status_["awaits_vote"].is() || (status_["partitions"].is("quorum") &&
+                                                           status_["guarantees"].is("pending"));
+  if (status_["minority"].is())
+    not_serving(
+        "no_call_is_served", "is in a minority",
+        "the node is in a minority, and runs no children" + (why.empty() ? "" : ": " + why));
+  else if (!is_settled && !cannot_run.empty())
+    not_serving("standing_aside", "cannot run every supervisor",
+                "the node stands aside: " + cannot_run);
+  else if (!is_settled && why.empty())
+    routine("joining", "does not know the ring yet", "the node does not know the ring yet");
+  else if (is_settled && status_["catching_up"].term.is_map())
+    routine("catching_up", "is catching up",
+            "the node is catching up: " + status_["catching_up"]["note"].text());
+  else if (!why.empty()) not_serving("no_call_is_served", "serves no calls", why);
+  else if (awaits_vote)
+    routine("joining", "waits for the voters", "the voters have not admitted the node yet");
+  if (is_settled && !cannot_run.empty())
+    degraded("cannot_run", node_ + " cannot run every supervisor", cannot_run);
+}
+
+// The offset is 0 while the clock agrees with the ring's.
+void HealthAssessment::check_clock() {
+  const std::int64_t offset_ms = status_["clock_offset_ms"].number();
+  if (const std::string far = status_["wrong_clock"].text(); !far.empty())
+    not_serving("wrong_clock", "has a wrong clock", far);
+  else if (offset_ms != 0)
+    degraded("wrong_clock", node_ + " has a wrong clock",
+             "the node's clock is " + std::to_string((std::abs(offset_ms) + 500) / 1'000) +
+                 (offset_ms > 0 ? " s ahead of" : " s behind") +
+                 " the ring's time; check that the members' clocks are synchronized");
+  if (offset_ms != 0) problems_.back().command = "timedatectl";
+}
+
+void HealthAssessment::check_members() {
+  std::vector<std::string> down;
+  for (const StatusPart& member : status_["members"].items())
+    if (!status_["up"].has(member.term) && !status_["left"].has(member.term) &&
+        member.text() != node_)
+      down.push_back(member.text());
+  if (!down.empty()) {
+    degraded(
+        "member_down",
+        down.size() == 1 ? down[0] + " is down" : std::to_string(down.size()) + " members are down",
+        "restart or reconnect " + phrase::names(down) +
+            "; remove a member only if it is gone for good");
+    if (!status_["minority"].is()) suggest("remove", {down[0]});
+  }
+  for (const std::string& member : status_["other_format"].texts())
+    degraded("mixed", "Members disagree on where children belong",
+             member + " places children as another OTP does, so they run twice or nowhere");
+  if (const auto others = status_["other_cluster"].texts(); !others.empty())
+    degraded(
+        "other_cluster", "Nodes of another cluster are connected",
+        "this cluster does not serve the states of " + phrase::names(others) + "; see the log");
+  for (const std::string& stranger : status_["database"]["strangers"].texts())
+    degraded("shared_schema", "Another ring uses the same schema",
+             stranger + " uses the same states, and is in another ring");
+}
+
+void HealthAssessment::check_data() {
+  if (const std::string damage = status_["saved"]["damage"].text(); !damage.empty()) {
+    degraded("damaged", node_ + " has damaged records",
+             damage +
+                 ". Unless a member with a copy returns, delete those children, or restore a "
+                 "backup, which resets every state in it");
+    suggest("restore", {"--overwrite", "BACKUP_FILE"});
+  }
+  for (const std::string& sentence : status_["unserved"].texts())
+    degraded("unserved_data", node_ + " has stored data that it does not serve", sentence);
+  for (const StatusPart& data : status_["unowned"].items()) {
+    const std::string name = data["supervisor"].name();
+    const std::string amount =
+        data["states"].term.is_nil()
+            ? "stored data"
+            : phrase::count(data["states"].number(), "state", "states") + " and " +
+                  phrase::count(data["timers"].number(), "timer or message", "timers or messages");
+    degraded("unowned_data", "The data of " + name + " has no supervisor",
+             "no member runs " + name + ", which has " + amount +
+                 "; start it under that name, or export and delete its data");
+    suggest("export", {name});
+  }
+  if (!status_["displaced"].is()) return;
+  degraded("displaced_states", "A merge has displaced states",
+           "states of another cluster are kept until you swap or drop them");
+  suggest("displaced");
+}
+
+void HealthAssessment::check_children(const StatusPart& supervisor) {
+  const std::string name = supervisor["name"].name(), why = supervisor["why"].text();
+  if (const std::string state = supervisor["state"].text(); !state.empty() && state != "running") {
+    not_serving("supervisor_not_running", "does not run " + name,
+                "the supervisor " + to_text(supervisor["name"].term) + " is " + state +
+                    (why.empty() ? "" : ": " + why));
+    problems_.back().is_routine = state == "reading" && why.empty();
+  }
+  if (const auto failures = supervisor["failures"].items(); !failures.empty()) {
+    const StatusPart next = failures[0]["next_attempt_ms"];
+    const std::string id = to_text(failures[0]["id"].term, 300);
+    const std::string reason = failures[0]["text"].text();
+    const auto count = supervisor["restarting"].number() + supervisor["quarantined"].number();
+    degraded("children_failing", phrase::count(count, "child", "children") + " cannot start",
+             "child " + id + " of " + name +
+                 (next.is("none") ? " is quarantined: " + reason + ". Restart or delete it"
+                                  : " has failed: " + phrase::short_reason(reason) +
+                                        ". The next attempt is in " +
+                                        std::to_string((next.number() + 999) / 1'000) + " s"));
+    suggest("restart", {name, id});
+  } else if (const std::int64_t count = supervisor["retrying"].number(); count > 0) {
+    degraded("children_failing",
+             phrase::count(count, "child does", "children do") + " not start or move",
+             "starts or handoffs of " + name + " have failed and are retried; the log says why");
+  }
+}
+
+void HealthAssessment::check_servers(const StatusPart& supervisor) {
+  const StatusPart servers = supervisor["servers"];
+  const std::string name = supervisor["name"].name();
+  std::string named_state;
+  for (const StatusPart& load : servers["slowest"].items()) {
+    const std::string state = load["state"].text(), server = load["id"].text() + " of " + name;
+    if (state == "stuck") stuck_servers_.push_back(server);
+    if (state == "slow" || std::exchange(named_state, state) == state) continue;
+    const std::string detail = "server " + server + " has " + phrase::load(load.term);
+    if (state == "stuck")
+      degraded("stuck",
+               phrase::count(servers["stuck"].number(), "server is", "servers are") + " stuck",
+               detail);
+    else
+      degraded(
+          "backlog",
+          phrase::count(servers["backlogged"].number(), "server", "servers") + " cannot keep up",
+          detail);
+    suggest("explain", {name, load["id"].text()});
+  }
+}
+
+void HealthAssessment::check_messages(const StatusPart& supervisor) {
+  const std::string name = supervisor["name"].name();
+  if (const std::int64_t dead = supervisor["servers"]["dead_letters"].number(); dead > 0) {
+    degraded("dead_letters", name + " has " + phrase::count(dead, "dead letter", "dead letters"),
+             phrase::count(dead, "message", "messages") + " of " + name +
+                 " failed at every attempt; fix the cause, and then retry or drop each");
+    suggest("messages", {name});
+  }
+  if (const std::int64_t late = supervisor["servers"]["overdue_messages"].number(); late > 0) {
+    const std::string count =
+        phrase::count(late, "overdue timer or message", "overdue timers or messages");
+    degraded("overdue", name + " has " + count,
+             "a target crashes, is busy or does not run, so " + name + " has " + count);
+    suggest("messages", {name});
+  }
+}
+
+// There is at most one for each thread of the C++ children.
+void HealthAssessment::check_callbacks() {
+  for (const StatusPart& child : status_["stuck"].items()) {
+    const std::string id = to_text(child["id"].term, 300), name = child["supervisor"].name();
+    if (std::ranges::count(stuck_servers_, id + " of " + name) > 0) continue;
+    const std::string callback = child["callback"].text(), registered = child["name"].text();
+    degraded("stuck", "Code of a child does not return",
+             child["pid"].text() + " " + child["module"].text() +
+                 (registered.empty() ? "" : " " + registered) +
+                 (name.empty() ? "" : ", child " + id + " of " + name) + ": " +
+                 (callback.empty() ? "its code" : callback) + " has not returned for " +
+                 child["seconds"].text() + " s" +
+                 (callback.empty() ? " since it ended with " + child["reason"].text() : ""));
+    if (!name.empty()) suggest("explain", {name, id});
+  }
+}
+
+}  // namespace
+
+const char* name_of(HealthLevel level) {
+  if (level == HealthLevel::ok) return "ok";
+  return level == HealthLevel::degraded ? "degraded" : "not_serving";
+}
+
+Term Health::term() const {
+  std::vector<Term> listed;
+  for (const HealthProblem& problem : problems)
+    listed.push_back(Term::map({{atom("level"), atom(name_of(problem.level))},
+                                {atom("cause"), atom(problem.cause)},
+                                {atom("headline"), binary(problem.headline)},
+                                {atom("detail"), binary(problem.detail)},
+                                {atom("command"), binary(problem.command)},
+                                {atom("routine"), Term::boolean(problem.is_routine)}}));
+  return Term::map({{atom("verdict"), atom(name_of(verdict()))},
+                    {atom("problems"), Term::list(std::move(listed))}});
+}
+
+Health assess_health(const Term& status) { return HealthAssessment(status).run(); }
+
+}  // namespace supervisorring

@@ -1,0 +1,25 @@
+// The phrases that the verdict, the commands and the dashboard share.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "supervisorring/term.h"
+
+namespace supervisorring::phrase {
+
+// "1,234 children"
+std::string count(std::int64_t number, std::string_view one, std::string_view several);
+// "a, b, c, d, e and 3 more"
+std::string names(const std::vector<std::string>&);
+// Returns `ringnode` with these arguments, quoted for a shell.
+std::string command(const std::vector<std::string>& arguments);
+// Describes a load of placement/owners/server_loads.h.
+std::string load(const Term&);
+// Returns a crash's reason without its stack trace, and an exception as "Name: message". `printed`
+// is the reason as Erlang text, which may be cut off anywhere.
+std::string short_reason(std::string_view printed);
+
+}  // namespace supervisorring::phrase

@@ -1,0 +1,51 @@
+// ServerLoads: which servers of one supervisor on this member are slow, stuck or have a queue.
+//
+// Nothing polls the servers. One that has a queue or a long callback reports each second, and the
+// others send nothing (docs/internals/servers.md). A server's load is
+//
+//   #{id => Text, state => ok | slow | backlog | stuck,
+//     queued => Count,       the calls, casts and messages that wait for the handler
+//     open_calls => Count,   the calls without a reply, including the running and deferred ones
+//     running_ms => Ms,      how long the current callback has run
+//     slowest_ms => Ms}      the longest callback of the last minute, or 0 if none was slow
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <unordered_map>
+#include <vector>
+
+#include "supervisorring/term.h"
+#include "supervisorring/time.h"
+
+namespace supervisorring {
+
+class ServerLoads {
+ public:
+  struct Report {
+    std::uint64_t open_calls = 0, queued = 0, running_ms = 0;
+    std::uint64_t slowest_ms = 0, refusals = 0;  // since the previous report
+  };
+  void reported(const Term& id, const Report&, Instant now);
+
+  Term load_of(const Term& id, Instant now) const;
+  // Returns `open_calls`, the counts `stuck` and `backlogged`, and the worst loads as `slowest`.
+  std::vector<Term::Pair> figures(Instant now) const;
+
+ private:
+  enum class State : std::uint8_t { ok, slow, backlog, stuck };
+  struct Load {
+    Report report;  // Its `slowest_ms` is that of `slowest_at`.
+    Instant reported_at, slowest_at;
+    std::optional<Instant> behind_since;
+
+    Load without_expired(Instant now) const;
+    State state() const;
+    Term term(const Term& id) const;
+  };
+
+  std::unordered_map<Term, Load> loads_;  // by id
+  Instant swept_at_{};
+};
+
+}  // namespace supervisorring

@@ -118,9 +118,9 @@ TEST_F(StatesOnDisk, AreCorruptWithAHiddenKeyOrADamagedColumnName) {
   for (int id = 0; id < 3; ++id) put(integer(id), atom("state"));
   close();
   const std::string intact = directory.read("states.db");
-  // The third page is the table, and the fourth its index.
+  // The fourth page is the table, and the fifth its index.
   constexpr std::size_t kPage = 8'192, kCells = 4;
-  for (const std::size_t at : {2 * kPage + kCells, 3 * kPage + kCells, intact.find("body BLOB")}) {
+  for (const std::size_t at : {3 * kPage + kCells, 4 * kPage + kCells, intact.find("body BLOB")}) {
     std::string bytes = intact;
     --bytes.at(at);
     directory.file("states.db", bytes);
@@ -193,6 +193,14 @@ TEST_F(StatesOnDisk, TakeNoMoreBytesPerSaveAfterManyWritersHaveLeft) {
   };
   const auto at_first = bytes_of_a_save(0);
   EXPECT_EQ(bytes_of_a_save(3'650), at_first);
+}
+
+TEST_F(StatesOnDisk, OfVersion4OpenWithTheirJournal) {
+  copy_fixture("states-4");
+  open();
+  expect_fixture();
+  EXPECT_EQ(replica->due(store::DueTime{7}, {}, 9).value(),
+            (std::vector{store::DueRow{store::DueTime{7}, key(integer(500)), "timer"}}));
 }
 
 TEST_F(StatesOnDisk, OfVersion3Open) {

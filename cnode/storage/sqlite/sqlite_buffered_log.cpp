@@ -2,10 +2,12 @@
 
 #include <sqlite3.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <memory>
 #include <new>
 #include <string>
+#include <string_view>
 
 namespace supervisorring::sqlite {
 
@@ -86,9 +88,52 @@ sqlite3_vfs* default_vfs() {
   return vfs;
 }
 
+// Returns the bytes between the cell pointers and the cells, if the page is a table leaf ("B-tree
+// Pages" in SQLite's file format).
+std::string_view unallocated_part(std::string_view page) {
+  constexpr char kTableLeaf = 0x0d;
+  constexpr std::size_t kCellCount = 3, kFirstCell = 5, kHeaderSize = 8;
+  if (page.size() < kHeaderSize || page.front() != kTableLeaf) return {};
+  const auto number_at = [page](std::size_t at) {
+    return std::size_t{static_cast<unsigned char>(page[at])} << 8 |
+           static_cast<unsigned char>(page[at + 1]);
+  };
+  const std::size_t begin = kHeaderSize + 2 * number_at(kCellCount), end = number_at(kFirstCell);
+  return begin < end && end <= page.size() ? page.substr(begin, end - begin) : std::string_view();
+}
+
+// The methods that the default VFS has for a database, which it writes one page at a time.
+struct ClearingMethods : sqlite3_io_methods {
+  explicit ClearingMethods(const sqlite3_io_methods* methods)
+      : sqlite3_io_methods(*methods), inner(methods) {
+    xWrite = write_page;
+  }
+
+  static int write_page(sqlite3_file* file, const void* bytes, int count, sqlite3_int64 offset) {
+    const auto write = static_cast<const ClearingMethods*>(file->pMethods)->inner->xWrite;
+    const std::string_view page(static_cast<const char*>(bytes), static_cast<std::size_t>(count));
+    const std::string_view unused = unallocated_part(page);
+    if (unused.empty()) return write(file, bytes, count, offset);
+    std::string cleared(page);
+    std::fill_n(cleared.begin() + (unused.data() - page.data()), unused.size(), '\0');
+    return write(file, cleared.data(), count, offset);
+  }
+
+  const sqlite3_io_methods* inner;
+};
+
+int open_database(const char* name, sqlite3_file* file, int flags, int* out_flags) {
+  const int status = default_vfs()->xOpen(default_vfs(), name, file, flags, out_flags);
+  if (status != SQLITE_OK) return status;
+  static const ClearingMethods methods(file->pMethods);
+  if (file->pMethods == methods.inner) file->pMethods = &methods;
+  return status;
+}
+
 int open_buffered(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags, int* out_flags) {
   static constexpr sqlite3_io_methods kMethods = log_methods();
   sqlite3_vfs* const vfs = default_vfs();
+  if ((flags & SQLITE_OPEN_MAIN_DB) != 0) return open_database(name, file, flags, out_flags);
   if ((flags & SQLITE_OPEN_WAL) == 0) return vfs->xOpen(vfs, name, file, flags, out_flags);
   auto* const log = ::new (file) BufferedLog{};
   const int status = vfs->xOpen(vfs, name, log->inner(), flags, out_flags);

@@ -1,6 +1,7 @@
 // A connection to SQLite that caches its statements. Every error is thrown as a store::DiskError.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <unordered_map>
@@ -85,6 +86,29 @@ class Query {
   sqlite3_stmt* const statement_;
 };
 
+// Runs a statement whose result is one number.
+inline std::size_t number_of(Connection& file, const char* sql) {
+  Query query(file, sql);
+  return query.next() ? query.number<std::size_t>(0) : 0;
+}
+
+// While it exists, statements call the function, if there is one, after every so many steps.
+class Progress {
+ public:
+  Progress(Connection& file, int steps, std::function<void()> call)
+      : file_(file), call_(std::move(call)) {
+    const auto report = [](void* self) { return static_cast<Progress*>(self)->call_(), 0; };
+    if (call_) sqlite3_progress_handler(file.get(), steps, report, this);
+  }
+  Progress(const Progress&) = delete;
+  Progress& operator=(const Progress&) = delete;
+  ~Progress() { sqlite3_progress_handler(file_.get(), 0, nullptr, nullptr); }
+
+ private:
+  Connection& file_;
+  const std::function<void()> call_;
+};
+
 // Makes commits durable and returns the file's version, which is 0 for a new one. A file of a later
 // version than `known` is an error, and is left alone.
 inline int open_for_writing(Connection& file, const std::string& name, int known) {
@@ -95,6 +119,7 @@ inline int open_for_writing(Connection& file, const std::string& name, int known
                            ", and this program knows version " + std::to_string(known) +
                            ": start the release that wrote it"};
   file.execute("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL");
+  file.execute(kPageLimit);
   return found;
 }
 

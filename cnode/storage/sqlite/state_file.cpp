@@ -1,9 +1,12 @@
 #include "storage/sqlite/state_file.h"
 
+#include <filesystem>
 #include <string_view>
 
 #include "storage/checkpoints/map_entries.h"
 #include "storage/embedded/table.h"
+#include "storage/sqlite/sqlite_purge.h"
+#include "storage/sqlite/state_writer.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {
@@ -12,21 +15,25 @@ namespace {
 
 using sqlite::Query;
 
-constexpr int kStateFileVersion = 3;
+constexpr int kStateFileVersion = 4;
 
-constexpr const char* kStateTables = R"(
-  CREATE TABLE header (id INTEGER PRIMARY KEY, sealed BLOB);
-  CREATE TABLE records (
-    position INTEGER PRIMARY KEY, name BLOB, part BLOB, checksum INTEGER, head BLOB, body BLOB);
-  CREATE UNIQUE INDEX records_by_key ON records (name, part);
-  CREATE TABLE side_rows (name BLOB, part BLOB, branch BLOB, row BLOB, due INTEGER, sealed BLOB);
-  CREATE UNIQUE INDEX side_rows_by_key ON side_rows (name, part, branch, row);
-  CREATE INDEX side_rows_by_due ON side_rows (due, name, part, row) WHERE due <> 0;
-  INSERT INTO header VALUES (1, NULL))";
+// The text of each definition is part of the format, since check_tables() compares it.
+constexpr const char* kStateTables =
+    "CREATE TABLE header (id INTEGER PRIMARY KEY, sealed BLOB, padding BLOB);"
+    "CREATE TABLE records (\n    position INTEGER PRIMARY KEY, name BLOB, part BLOB, "
+    "checksum INTEGER, head BLOB, body BLOB, padding BLOB);"
+    "CREATE UNIQUE INDEX records_by_key ON records (name, part);"
+    "CREATE TABLE side_rows (name BLOB, part BLOB, branch BLOB, row BLOB, due INTEGER, "
+    "sealed BLOB, padding BLOB);"
+    "CREATE UNIQUE INDEX side_rows_by_key ON side_rows (name, part, branch, row);"
+    "CREATE INDEX side_rows_by_due ON side_rows (due, name, part, row) WHERE due <> 0;"
+    "CREATE TABLE journal (slot INTEGER PRIMARY KEY, sealed BLOB);";
 
-std::uint64_t checksum_of_place(const store::Key& key, store::Position position) {
-  return static_cast<std::uint64_t>(checksum_of(key)) + static_cast<std::uint64_t>(position);
-}
+constexpr const char* kAddedByVersion4 =
+    "ALTER TABLE header ADD COLUMN padding BLOB;"
+    "ALTER TABLE records ADD COLUMN padding BLOB;"
+    "ALTER TABLE side_rows ADD COLUMN padding BLOB;"
+    "CREATE TABLE journal (slot INTEGER PRIMARY KEY, sealed BLOB);";
 
 std::string about_states(const std::string& path, const char* what) {
   return "the store of checkpoints " + path + " " + what;
@@ -44,16 +51,41 @@ void check_tables(sqlite::Connection& file) {
 }
 
 // No checksum shows that a damaged page hides a key, whose child would then start from nothing.
-void check_index(sqlite::Connection& file, std::function<void()> busy) {
+void check_index(sqlite::Connection& file, const std::function<void()>& busy) {
   constexpr int kStepsPerCall = 20'000;
-  const auto report = [](void* call) { return (*static_cast<std::function<void()>*>(call))(), 0; };
+  const sqlite::Progress progress(file, kStepsPerCall, busy);
   Query same(file,
              "SELECT (SELECT sum(position & 0x7fffffff) FROM records NOT INDEXED) IS "
              "(SELECT sum(position & 0x7fffffff) FROM records INDEXED BY records_by_key)");
-  if (busy) sqlite3_progress_handler(file.get(), kStepsPerCall, report, &busy);
-  same.next();  // An error closes the connection.
-  sqlite3_progress_handler(file.get(), 0, nullptr, nullptr);
+  same.next();
   if (!same.number<bool>(0)) file.fail_as_corrupt("its index does not match its records");
+}
+
+// These visit an entry of the journal's index, unless it is erased. They return false to stop.
+bool visit_entry(const store::Row& row, const store::Disk::Visit<store::Row>& visit) {
+  return row.head.empty() || visit({row.key, row.position, row.head,
+                                    row.body->size() <= store::kSmallBody ? row.body : nullptr});
+}
+
+bool visit_entry(const store::StoredSideRow& row,
+                 const store::Disk::Visit<store::StoredSideRow>& visit) {
+  return row.sealed.empty() || visit(store::StoredSideRow(row));
+}
+
+// Visits the rows of the journal from `first` on, and those of a table that they do not hide.
+template <class Id, class Row>
+void visit_merged(const std::map<Id, Row>& journal, const Id& first, Id Row::*id,
+                  const auto& next_in_table, const store::Disk::Visit<Row>& visit) {
+  auto newer = journal.lower_bound(first);
+  while (std::optional<Row> row = next_in_table()) {
+    bool is_hidden = false;
+    for (; newer != journal.end() && newer->first <= (*row).*id; ++newer) {
+      is_hidden = newer->first == (*row).*id;
+      if (!visit_entry(newer->second, visit)) return;
+    }
+    if (!is_hidden && !visit(*std::move(row))) return;
+  }
+  while (newer != journal.end() && visit_entry(newer->second, visit)) ++newer;
 }
 
 // The first transactions are small, so that even a slow disk soon lets `busy` run.
@@ -95,50 +127,77 @@ void migrate_row(sqlite::Connection& file, store::Table& table, const Result<Ter
 
 StateFile::StateFile(const std::string& directory, store::CopyState if_new,
                      const std::function<void()>& busy)
-    : directory_(directory),
-      path_(directory + "/" + kName),
-      writer_(path_, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE,
-              about_states(path_, "cannot be used")) {
-  sqlite::leave_alone_on_close(writer_.get(), true);
-  set_up(if_new);
-  check_tables(writer_);
-  reader_.emplace(path_, SQLITE_OPEN_READONLY, about_states(path_, "cannot be read"));
-  if (!store::decode_header(header())) writer_.fail_as_corrupt("its header has a wrong checksum");
-  if (Query(writer_, "SELECT 1 FROM sqlite_master WHERE name = 'rows'").next()) migrate(busy);
-  check_index(writer_, busy);
-  sqlite::leave_alone_on_close(writer_.get(), false);
-  writer_.set_subject(about_states(path_, "is not written"));
-}
-
-void StateFile::set_up(store::CopyState if_new) {
-  // Large states cost a third less than with 4 KiB, and small ones no more. Old files keep theirs.
-  writer_.execute("PRAGMA page_size = 8192");
-  const int found =
-      sqlite::open_for_writing(writer_, "the store of checkpoints " + path_, kStateFileVersion);
-  // Debian's SQLite would otherwise overwrite each replaced state with zeros. A checkpoint costs
-  // three syncs, and a longer log has more rewrites of a page, of which it copies only the last.
-  writer_.execute(
-      "PRAGMA secure_delete = FAST; PRAGMA journal_size_limit = 67108864;"
-      "PRAGMA wal_autocheckpoint = 2000");
-  if (found == kStateFileVersion) return;
-  writer_.execute("BEGIN IMMEDIATE");
-  if (found < 2) {
-    writer_.execute(kStateTables);
-    write_rows({.header = store::encode_header({.copy_state = if_new})});
+    : directory_(directory), path_(directory + "/" + kName) {
+  std::error_code ignored;
+  const bool was_killed = std::filesystem::exists(path_ + "-wal", ignored);
+  connect(if_new);
+  if (Query(*file_, "SELECT 1 FROM sqlite_master WHERE name = 'rows'").next()) migrate(busy);
+  check_index(*file_, busy);
+  if (!sqlite::can_shrink(*file_)) {
+    make_shrinkable(busy);
+    connect(if_new);
   }
-  writer_.execute("PRAGMA user_version = 3; COMMIT");
+  writer_ = std::make_unique<StateWriter>(*file_, journal_, header());
+  if (!store::decode_header(header())) file_->fail_as_corrupt("its journal has a wrong header");
+  if (was_killed) writer_->request_purge();
+  sqlite::leave_alone_on_close(file_->get(), false);
+  file_->set_subject(about_states(path_, "is not written"));
 }
 
-void StateFile::start(Written written) {
-  written_ = std::move(written);
-  thread_.start();
+StateFile::~StateFile() = default;
+
+void StateFile::connect(store::CopyState if_new) {
+  file_.emplace(path_, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE,
+                about_states(path_, "cannot be used"));
+  sqlite::leave_alone_on_close(file_->get(), true);
+  // Large states cost a third less than with 4 KiB.
+  file_->execute("PRAGMA page_size = 8192");
+  // Preparing this is enough for a new file. Running it would cost a transaction of three syncs.
+  sqlite::prepare(file_->get(), "PRAGMA auto_vacuum = INCREMENTAL");
+  const int found =
+      sqlite::open_for_writing(*file_, "the store of checkpoints " + path_, kStateFileVersion);
+  if (found < kStateFileVersion) upgrade(found, if_new);
+  check_tables(*file_);
+  reader_.emplace(path_, SQLITE_OPEN_READONLY, about_states(path_, "cannot be read"));
+  if (!store::decode_header(header())) file_->fail_as_corrupt("its header has a wrong checksum");
 }
 
+void StateFile::upgrade(int version, store::CopyState if_new) {
+  file_->execute("BEGIN IMMEDIATE");
+  if (version < 2) {
+    file_->execute(kStateTables);
+    const std::string first = store::encode_header({.copy_state = if_new});
+    Query(*file_, "INSERT INTO header VALUES (1, ?, NULL)", first).next();
+  } else {
+    file_->execute(kAddedByVersion4);
+  }
+  Journal(*file_).clear();
+  file_->execute("PRAGMA user_version = 4; COMMIT");
+}
+
+// It closes both connections.
+void StateFile::make_shrinkable(const std::function<void()>& busy) {
+  reader_.reset();
+  sqlite::leave_alone_on_close(file_->get(), false);
+  file_->set_subject(about_states(path_, "cannot be copied"));
+  try {
+    sqlite::rewrite_to_shrink(*std::move(file_), busy);
+  } catch (const store::DiskError& error) {
+    warning_ = error.text + ". Until a start has made a compact copy of " + kName +
+               ", that file does not shrink and may keep the bytes of deleted states";
+  }
+}
+
+void StateFile::start(Written written) { writer_->start(std::move(written)); }
+void StateFile::write(store::Transaction transaction) { writer_->write(std::move(transaction)); }
+void StateFile::wait() { writer_->wait(); }
 void StateFile::condemn() { sqlite::create_private(directory_ + "/" + kCondemnedName); }
 
 // ---- reading ---------------------------------------------------------------------------------
 
 std::string StateFile::header() {
+  const auto held = journal_.lock();
+  if (!journal_.content().header.empty()) return journal_.content().header;
   Query query(*reader_, "SELECT sealed FROM header");
   return query.next() ? query.bytes(0) : "";
 }
@@ -158,11 +217,12 @@ store::Row StateFile::row_of(const Query& query) const {
 // A search that a damaged key has misled ends beside that key. So a key is absent only if both of
 // its neighbours are intact.
 void StateFile::rows_from(const store::Key& key, const Visit<store::Row>& visit) {
+  const auto held = journal_.lock();
   Query rows(*reader_,
              "SELECT position, name, part, checksum, head, iif(length(body) <= ?3, body, NULL) "
              "FROM records WHERE (name, part) >= (?1, ?2) ORDER BY name, part",
              key.name, key.part, store::kSmallBody);
-  bool has_row = rows.next();
+  const bool has_row = rows.next();
   if (!has_row || checked_key(rows) != key) {
     Query before(*reader_,
                  "SELECT position, name, part, checksum FROM records WHERE (name, part) < (?, ?) "
@@ -170,70 +230,80 @@ void StateFile::rows_from(const store::Key& key, const Visit<store::Row>& visit)
                  key.name, key.part);
     if (before.next()) checked_key(before);
   }
-  while (has_row && visit(row_of(rows))) has_row = rows.next();
+  bool is_first = true;
+  const auto next = [&]() -> std::optional<store::Row> {
+    if (std::exchange(is_first, false) ? has_row : rows.next()) return row_of(rows);
+    return std::nullopt;
+  };
+  visit_merged(journal_.content().rows, key, &store::Row::key, next, visit);
 }
 
 void StateFile::rows_after(store::Position position, const Visit<store::Row>& visit) {
+  const auto held = journal_.lock();
+  const JournalIndex::Content& journal = journal_.content();
   Query rows(*reader_,
              "SELECT position, name, part, checksum, head, iif(length(body) <= ?2, body, NULL) "
              "FROM records WHERE position > ?1 ORDER BY position",
              position, store::kSmallBody);
-  while (rows.next() && visit(row_of(rows))) {}
+  auto newer = journal.by_position.upper_bound(position);
+  while (rows.next()) {
+    store::Row row = row_of(rows);
+    for (; newer != journal.by_position.end() && newer->first <= row.position; ++newer)
+      if (!visit_entry(*newer->second, visit)) return;
+    if (!journal.rows.contains(row.key) && !visit(std::move(row))) return;
+  }
+  while (newer != journal.by_position.end() && visit_entry(*newer->second, visit)) ++newer;
 }
 
 std::shared_ptr<const std::string> StateFile::body(store::Position position) {
+  const auto held = journal_.lock();
+  const auto& newer = journal_.content().by_position;
+  if (const auto found = newer.find(position); found != newer.end()) return found->second->body;
   Query row(*reader_, "SELECT body FROM records WHERE position = ?", position);
   return std::make_shared<const std::string>(row.next() ? row.bytes(0) : "");
 }
 
 void StateFile::side_rows_from(const store::SideRowId& id,
                                const Visit<store::StoredSideRow>& visit) {
+  const auto held = journal_.lock();
   Query rows(*reader_,
              "SELECT name, part, branch, row, due, sealed FROM side_rows "
              "WHERE (name, part, branch, row) >= (?, ?, ?, ?) ORDER BY name, part, branch, row",
              id.key.name, id.key.part, id.branch, id.name);
-  while (rows.next() && visit({{{rows.bytes(0), rows.bytes(1)}, rows.bytes(2), rows.bytes(3)},
-                               rows.number<store::DueTime>(4),
-                               rows.bytes(5)})) {}
+  const auto next = [&]() -> std::optional<store::StoredSideRow> {
+    if (!rows.next()) return std::nullopt;
+    return store::StoredSideRow{{{rows.bytes(0), rows.bytes(1)}, rows.bytes(2), rows.bytes(3)},
+                                rows.number<store::DueTime>(4),
+                                rows.bytes(5)};
+  };
+  visit_merged(journal_.content().side_rows, id, &store::StoredSideRow::id, next, visit);
 }
 
 void StateFile::due_after(const store::DueRow& cursor, const Visit<store::DueRow>& visit) {
+  const auto held = journal_.lock();
   Query rows(*reader_,
-             "SELECT due, name, part, row FROM side_rows WHERE due <> 0 "
+             "SELECT due, name, part, row, rowid FROM side_rows WHERE due <> 0 "
              "AND (due, name, part, row) > (?, ?, ?, ?) ORDER BY due, name, part, row",
              cursor.due, cursor.key.name, cursor.key.part, cursor.name);
-  while (rows.next() &&
-         visit({rows.number<store::DueTime>(0), {rows.bytes(1), rows.bytes(2)}, rows.bytes(3)})) {}
+  const auto& journal = journal_.content().due;
+  auto newer = journal.upper_bound(cursor);
+  while (rows.next()) {
+    store::DueRow row{
+        rows.number<store::DueTime>(0), {rows.bytes(1), rows.bytes(2)}, rows.bytes(3)};
+    for (; newer != journal.end() && *newer <= row; ++newer)
+      if (!visit(store::DueRow(*newer))) return;
+    if (!is_in_journal(row, rows.number<std::int64_t>(4)) && !visit(std::move(row))) return;
+  }
+  while (newer != journal.end() && visit(store::DueRow(*newer))) ++newer;
 }
 
-// ---- writing ---------------------------------------------------------------------------------
-
-void StateFile::write(store::Transaction transaction) {
-  thread_.post([this, transaction = std::move(transaction)] {
-    written_(sqlite::transact(writer_, [&] { write_rows(transaction); }));
-  });
-}
-
-void StateFile::write_rows(const store::Transaction& transaction) {
-  const auto run = [this](const char* sql, const auto&... parameters) {
-    Query(writer_, sql, parameters...).next();
-  };
-  for (const auto& [key, position, head, body] : transaction.rows) {
-    if (head.empty()) run("DELETE FROM records WHERE name = ? AND part = ?", key.name, key.part);
-    else
-      run("REPLACE INTO records VALUES (?, ?, ?, ?, ?, ?)", position, key.name, key.part,
-          checksum_of_place(key, position), head, *body);
-  }
-  for (const auto& [id, due, sealed] : transaction.side_rows) {
-    if (sealed.empty())
-      run("DELETE FROM side_rows WHERE name = ? AND part = ? AND branch = ? AND row = ?",
-          id.key.name, id.key.part, id.branch, id.name);
-    else
-      run("REPLACE INTO side_rows VALUES (?, ?, ?, ?, ?, ?)", id.key.name, id.key.part, id.branch,
-          id.name, due, sealed);
-  }
-  // While its size stays the same, SQLite writes only those of its pages that change.
-  run("UPDATE header SET sealed = ? WHERE id = 1", transaction.header);
+// The index by due time lacks the branch, so that is read only for keys that have just changed.
+bool StateFile::is_in_journal(const store::DueRow& row, std::int64_t rowid) {
+  const auto& journal = journal_.content().side_rows;
+  const auto first = journal.lower_bound({row.key});
+  if (first == journal.end() || first->first.key != row.key) return false;
+  Query branch(*reader_, "SELECT branch FROM side_rows WHERE rowid = ?", rowid);
+  return branch.next() && journal.contains({row.key, branch.bytes(0), row.name});
 }
 
 // ---- migration -------------------------------------------------------------------------------
@@ -245,23 +315,24 @@ void StateFile::write_rows(const store::Transaction& transaction) {
 // a migration that was killed goes on at the next start, and it needs little extra space.
 
 void StateFile::migrate(const std::function<void()>& busy) {
+  StateWriter writer(*file_, journal_, header());
   store::Table table(*this, {});
   std::size_t bytes = kLeastMigrated;
   for (bool is_done = false; !is_done; bytes = std::min(2 * bytes, kMostMigrated)) {
-    writer_.execute("BEGIN IMMEDIATE");
+    file_->execute("BEGIN IMMEDIATE");
     Bytes last;
-    for (sqlite::Query rows(writer_, "SELECT key, value FROM rows ORDER BY key");
+    for (sqlite::Query rows(*file_, "SELECT key, value FROM rows ORDER BY key");
          table.backlog() < bytes && !(is_done = !rows.next());)
-      migrate_row(writer_, table, decode_whole(last = rows.bytes(0)), decode_whole(rows.bytes(1)));
-    sqlite::Query(writer_, "DELETE FROM rows WHERE key <= ?", last).next();
+      migrate_row(*file_, table, decode_whole(last = rows.bytes(0)), decode_whole(rows.bytes(1)));
+    sqlite::Query(*file_, "DELETE FROM rows WHERE key <= ?", last).next();
     if (is_done) {
       store::Header& header = table.change_header();
       header.copy_state = store::CopyState::whole;
       header.history.horizon = header.clock;  // version 1 has no tombstones
-      writer_.execute("DROP TABLE rows; DROP TABLE large");
+      file_->execute("DROP TABLE rows; DROP TABLE large");
     }
-    write_rows(table.take_transaction());
-    writer_.execute("COMMIT");
+    writer.write_to_tables(table.take_transaction());
+    file_->execute("COMMIT");
     table.written(table.header().history.last());
     if (busy) busy();
   }

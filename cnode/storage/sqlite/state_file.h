@@ -1,18 +1,21 @@
 // StateFile: the Disk of the embedded store, in the SQLite database `states.db`.
 //
-// The node's thread reads through one connection, and a thread of this class writes through
-// another. Each row has a checksum of its key and position, which shows damage to the index.
+// The node's thread reads the tables through one connection, and merges them with the index of the
+// journal. A StateWriter writes through another connection.
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 
 #include "storage/embedded/rows.h"
+#include "storage/sqlite/journal_index.h"
 #include "storage/sqlite/sqlite_query.h"
-#include "storage/sqlite/writer_thread.h"
 
 namespace supervisorring {
+
+class StateWriter;
 
 class StateFile final : public store::Disk {
  public:
@@ -21,13 +24,16 @@ class StateFile final : public store::Disk {
   static constexpr const char* kCondemnedName = "states.db.condemned";
   using Written = std::function<void(std::optional<store::DiskError>)>;
 
-  // A missing file is created with that copy state. One of version 1 is migrated. `busy` is called
+  // A missing file is created with that copy state. An older one is migrated. `busy` is called
   // several times a second while the file is migrated or checked. Throws store::DiskError.
   StateFile(const std::string& directory, store::CopyState if_new,
             const std::function<void()>& busy);
   StateFile(const StateFile&) = delete;
   StateFile& operator=(const StateFile&) = delete;
+  ~StateFile() override;
 
+  // Tells why the file of an earlier release could not be made to shrink. It works all the same.
+  const std::optional<std::string>& warning() const { return warning_; }
   // `written` runs on the writing thread after each transaction.
   void start(Written);
 
@@ -39,21 +45,23 @@ class StateFile final : public store::Disk {
   void side_rows_from(const store::SideRowId&, const Visit<store::StoredSideRow>&) override;
   void due_after(const store::DueRow&, const Visit<store::DueRow>&) override;
   void write(store::Transaction) override;
-  void wait() override { thread_.flush(); }
+  void wait() override;
   void condemn() override;
 
  private:
-  void set_up(store::CopyState if_new);
+  void connect(store::CopyState if_new);
+  void upgrade(int version, store::CopyState if_new);
+  void make_shrinkable(const std::function<void()>& busy);
   store::Key checked_key(const sqlite::Query&) const;
   store::Row row_of(const sqlite::Query&) const;
-  void write_rows(const store::Transaction&);
+  bool is_in_journal(const store::DueRow&, std::int64_t rowid);
   void migrate(const std::function<void()>& busy);
 
   const std::string directory_, path_;
-  sqlite::Connection writer_;
-  std::optional<sqlite::Connection> reader_;
-  Written written_;
-  WriterThread thread_;  // It is destroyed first, and writes what still waits.
+  std::optional<sqlite::Connection> file_, reader_;
+  JournalIndex journal_;
+  std::optional<std::string> warning_;
+  std::unique_ptr<StateWriter> writer_;  // It is destroyed first.
 };
 
 }  // namespace supervisorring

@@ -27,6 +27,11 @@ void WriterThread::post(std::function<void()> job, Duration delay) {
   wake_.notify_one();
 }
 
+void WriterThread::set_alarm(std::chrono::steady_clock::time_point at, std::function<void()> job) {
+  alarm_at_ = at;
+  alarm_ = std::move(job);
+}
+
 void WriterThread::flush() {
   constexpr std::chrono::seconds kLongestFlush{30};
   std::unique_lock lock(mutex_);
@@ -37,8 +42,15 @@ void WriterThread::flush() {
 
 void WriterThread::run() {
   std::unique_lock lock(mutex_);
+  const auto has_work = [this] { return ends_ || !jobs_.empty(); };
   for (;;) {
-    wake_.wait(lock, [this] { return ends_ || !jobs_.empty(); });
+    if (alarm_ && !ends_ && alarm_at_ <= std::chrono::steady_clock::now()) {
+      lock.unlock();
+      std::exchange(alarm_, nullptr)();
+      lock.lock();
+    }
+    if (!alarm_) wake_.wait(lock, has_work);
+    else if (!wake_.wait_until(lock, alarm_at_, has_work)) continue;
     if (jobs_.empty()) return;
     Job job = std::move(jobs_.front());
     jobs_.pop_front();

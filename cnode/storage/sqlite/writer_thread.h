@@ -24,6 +24,9 @@ class WriterThread {
   void start();
   // The delay begins when the job before has ended. Any thread may call it.
   void post(std::function<void()> job, Duration delay = {});
+  // Runs the job at that time, or between the next two others. It replaces an alarm that has not
+  // run, and the destructor drops it. Only a job may call it once the thread has started.
+  void set_alarm(std::chrono::steady_clock::time_point at, std::function<void()> job);
   // Skips the delays of the jobs so far, and returns when they have run, or after 30 s.
   void flush();
 
@@ -39,6 +42,8 @@ class WriterThread {
   std::uint64_t posted_ = 0, awaited_ = 0, done_ = 0;
   bool ends_ = false;
   std::condition_variable wake_, progress_;
+  std::function<void()> alarm_;
+  std::chrono::steady_clock::time_point alarm_at_;
   std::thread thread_;
 };
 

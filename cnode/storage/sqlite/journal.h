@@ -1,0 +1,48 @@
+// Journal: the transactions of `states.db` that have committed, but are not in its tables yet.
+//
+// They form one stream of bytes, which is cut into the rows of the table `journal`. Each such slot
+// fills a page and is overwritten in place, so a small transaction changes only that page. A slot
+// has a checksum and tells whether the stream continues, so damage cannot pass for the end.
+//
+// All functions throw store::DiskError.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "storage/sqlite/sqlite_query.h"
+
+namespace supervisorring {
+
+class Journal {
+ public:
+  // Where the next transaction goes. The caller keeps it only if its own transaction commits.
+  struct End {
+    std::string header;  // The next one is stored as its difference from this one.
+    std::size_t slot = 0;
+    std::string bytes;  // that are already in this slot
+  };
+
+  explicit Journal(sqlite::Connection& file);
+
+  // Visits the transactions in their order. `header` is the one in the tables.
+  End replay(std::string header, const std::function<void(store::Transaction)>& visit);
+  End append(const End&, const store::Transaction&);
+  // Empties the journal. The old bytes stay in the unused slots.
+  void clear() { write_slot(0, "", Continues::no); }
+  // REQUIRES: the journal is empty.
+  void drop_unused_slots();
+
+  std::size_t bytes_before(const End& end) const {
+    return end.slot * slot_bytes_ + end.bytes.size();
+  }
+
+ private:
+  enum class Continues : bool { no, yes };
+  void write_slot(std::size_t slot, const std::string& bytes, Continues);
+
+  sqlite::Connection& file_;
+  const std::size_t slot_bytes_;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,71 @@
+// StateWriter: the thread that writes `states.db`.
+//
+// A small transaction commits to the journal. One that is large, or that finds the journal full,
+// goes to the tables and takes the journal's rows along. Some seconds after a write, the tables are
+// updated in any case. If a state was deleted or much space is free, a purge follows, which removes
+// the old bytes from both files. Transactions go on between its steps.
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <optional>
+
+#include "storage/sqlite/journal.h"
+#include "storage/sqlite/journal_index.h"
+#include "storage/sqlite/writer_thread.h"
+
+namespace supervisorring {
+
+// It is stored with each row, and shows damage to the index.
+std::uint64_t checksum_of_place(const store::Key&, store::Position);
+
+class StateWriter {
+ public:
+  using Written = std::function<void(std::optional<store::DiskError>)>;
+
+  // Reads the journal into the index. `header` is the one in the tables. Throws store::DiskError.
+  StateWriter(sqlite::Connection&, JournalIndex&, std::string header);
+  // Writes what still waits, and empties the journal if the disk allows.
+  ~StateWriter();
+
+  // For a migration, after which a new writer is needed. REQUIRES: the journal is empty.
+  void write_to_tables(const store::Transaction&);
+  // The files may have deleted states from before this start. Call it before start().
+  void request_purge() { needs_purge_ = true; }
+
+  void start(Written);
+  void write(store::Transaction);
+  void wait() { thread_.flush(); }
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  enum class Step { update_tables, release_pages, checkpoint, cut_log };
+
+  std::optional<store::DiskError> commit(store::Transaction);
+  bool suits_journal(const store::Transaction&) const;
+  std::optional<store::DiskError> update_tables(const store::Transaction&,
+                                                const std::function<void()>& also = {});
+  void put(const store::Row&);
+  void put(const store::StoredSideRow&);
+  std::string padding(std::size_t bytes) const;
+
+  void schedule_upkeep();
+  void do_upkeep();
+  Step take_step();
+  Step begin_upkeep();
+
+  sqlite::Connection& file_;
+  JournalIndex& index_;
+  const std::size_t page_size_;
+  Journal journal_;
+  Journal::End end_;
+  std::size_t deletions_ = 0;  // in the journal
+  bool needs_purge_ = false;
+  bool is_corrupt_ = false;  // The upkeep has found that, and the next transaction is to report it.
+  Step next_step_ = Step::update_tables;
+  std::optional<Clock::time_point> upkeep_by_;
+  Written written_;
+  WriterThread thread_;  // It is destroyed first.
+};
+
+}  // namespace supervisorring

@@ -5,6 +5,7 @@
 // encoding ends in eight bytes of checksum, least significant first.
 #pragma once
 
+#include <array>
 #include <concepts>
 #include <type_traits>
 #include <variant>
@@ -42,8 +43,12 @@ class Encoder {
   void put(const T& value) {
     if constexpr (Scalar<T>) {
       auto number = static_cast<std::uint64_t>(value);
-      for (; number >= 0x80; number >>= 7) bytes_ += static_cast<char>(number | 0x80);
-      bytes_ += static_cast<char>(number);
+      if (number < 0x80) return bytes_.push_back(static_cast<char>(number));
+      std::array<char, 10> digits{};
+      std::size_t count = 0;
+      for (; number >= 0x80; number >>= 7) digits[count++] = static_cast<char>(number | 0x80);
+      digits[count++] = static_cast<char>(number);
+      bytes_.append(digits.data(), count);
     } else {
       fields(*this, value);
     }
@@ -120,7 +125,10 @@ class Decoder {
   }
   template <class T>
   void get(std::vector<T>& items) {
-    for (std::uint64_t left = number(); left > 0 && !failed_; --left) get(items.emplace_back());
+    constexpr std::uint64_t kMostReserved = 256;  // The count may be a lie.
+    std::uint64_t left = number();
+    items.reserve(std::min(left, kMostReserved));
+    for (; left > 0 && !failed_; --left) get(items.emplace_back());
   }
   template <class T>
   void get(std::optional<T>& item) {

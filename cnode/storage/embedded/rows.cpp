@@ -7,16 +7,8 @@
 namespace supervisorring::store {
 
 void fields(auto& io, Is<History::Segment> auto& segment) { io(segment.last, segment.changes); }
-void fields(auto& io, Is<History> auto& history) {
-  io(history.segments, history.open, history.horizon, history.next_horizon);
-}
 void fields(auto& io, Is<Snapshot> auto& snapshot) {
   io(snapshot.next, snapshot.base, snapshot.records);
-}
-void fields(auto& io, Is<Header> auto& header) {
-  io(header.copy_state, header.clock, header.history, header.ticks_since_aging, header.snapshot,
-     header.highest_epoch, header.highest_floor, header.records, header.bytes,
-     header.has_had_side_rows);
 }
 
 namespace {
@@ -25,6 +17,14 @@ namespace {
 constexpr std::uint8_t kHeaderVersion = 3;
 // Padding keeps the size of the header steady, so that a disk can overwrite it in place.
 constexpr std::size_t kHeaderUnit = 512;
+
+// The two clocks stand in for the header's own, so that encoding need not copy the history.
+void header_fields(auto& io, Is<Header> auto& header, auto& clock, auto& horizon) {
+  auto& history = header.history;
+  io(header.copy_state, clock, history.segments, history.open, horizon, history.next_horizon,
+     header.ticks_since_aging, header.snapshot, header.highest_epoch, header.highest_floor,
+     header.records, header.bytes, header.has_had_side_rows);
+}
 
 void head_fields(auto& io, Is<Version> auto& version) {
   bool has_value = version.value.has_value();
@@ -46,13 +46,14 @@ Checksum seed_of(const SideRowId& id, DueTime due) {
 
 // The clock is stored as its difference from the horizon.
 std::string encode_header(const Header& header) {
-  Header rest = header;
-  const Clock horizon = std::exchange(rest.history.horizon, {});
-  Clock unreached = horizon;
+  const Clock& horizon = header.history.horizon;
+  Clock unreached = horizon, ahead = header.clock, none;
   unreached.erase_covered_by(header.clock);
-  rest.clock.erase_if([&](const Dot& dot) { return dot.sequence == horizon.of(dot.writer); });
+  ahead.erase_if([&](const Dot& dot) { return dot.sequence == horizon.of(dot.writer); });
   Encoder out(kHeaderUnit);
-  out(kHeaderVersion, horizon, unreached, rest, header.fence.ring, header.fence.epoch);
+  out(kHeaderVersion, horizon, unreached);
+  header_fields(out, header, ahead, none);
+  out(header.fence.ring, header.fence.epoch);
   out.pad(kHeaderUnit);
   return out.seal();
 }
@@ -63,13 +64,15 @@ std::optional<Header> decode_header(std::string_view bytes) {
   if (bytes.starts_with(static_cast<char>(kHeaderVersion))) {
     std::uint8_t version = 0;
     Clock horizon, unreached;
-    in(version, horizon, unreached, header, header.fence.ring, header.fence.epoch);
+    in(version, horizon, unreached);
+    header_fields(in, header, header.clock, header.history.horizon);
+    in(header.fence.ring, header.fence.epoch);
     in.skip_padding();
     header.history.horizon = horizon;
     horizon.erase_covered_by(unreached);
     header.clock.raise(horizon);
   } else {
-    in(header);
+    header_fields(in, header, header.clock, header.history.horizon);
   }
   return in.is_done() ? std::optional(std::move(header)) : std::nullopt;
 }

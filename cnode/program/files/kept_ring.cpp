@@ -136,6 +136,7 @@ Result<bool> open_states(const DataDirectory& directory, const std::function<voi
   } catch (const store::DiskError& error) {
     return error.is_corrupt ? replace_states(directory, error.text, kept) : Error{error.text};
   }
+  if (const auto& warning = kept.states->warning()) kept.warnings.push_back(*warning);
   return true;
 }
 

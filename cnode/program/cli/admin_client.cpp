@@ -26,6 +26,9 @@ std::variant<EiClient, Refusal> connect(const AdminOptions& options) {
   }
   auto client = EiClient::connect({*name, *cookie, *port, options.node_port, std::move(tls)},
                                   options.timeout);
+  if (!client && (cookie->starts_with(' ') || cookie->ends_with(' ')))
+    return Refusal{ExitStatus::no_answer,
+                   client.error() + ". The spaces around the cookie count as part of it"};
   if (!client) return Refusal{ExitStatus::no_answer, client.error()};
   return std::move(*client);
 }

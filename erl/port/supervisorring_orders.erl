@@ -8,13 +8,15 @@
 -include("../supervisorring.hrl").
 
 -export([new/2, next_life/2, perform/2]).
--export([down/4, called/3, helper_failed/3]).
+-export([down/4, called/3, replied/3, helper_failed/3]).
 
 -record(orders, {handler :: module(),
                  generation :: non_neg_integer(),
                  monitors = #{} :: #{supervisorring_long_orders:watch() => Ref :: term()},
                  refs = #{} :: #{Ref :: term() => supervisorring_long_orders:watch()},
-                 calls = #{} :: #{Id :: term() => pid()}}).
+                 %% A call has a process, or an alias if the owner has made it itself.
+                 calls = #{} :: #{Id :: term() => pid() | reference()},
+                 aliases = #{} :: #{reference() => Id :: term()}}).
 -opaque orders() :: #orders{}.
 -export_type([orders/0]).
 
@@ -27,7 +29,7 @@ new(Handler, Generation) ->
 -spec next_life(Generation :: pos_integer(), orders()) -> orders().
 next_life(Generation, #orders{handler = Handler, monitors = Monitors, calls = Calls}) ->
     [supervisorring_long_orders:unwatch(Monitor) || Monitor <- maps:keys(Monitors)],
-    [supervisorring_long_orders:forget(Pid) || Pid <- maps:values(Calls)],
+    [forget(Call) || Call <- maps:values(Calls)],
     Handler:program_gone(),
     #orders{handler = Handler, generation = Generation}.
 
@@ -60,6 +62,9 @@ carry_out({exit_signal, none, To, Reason}, _) ->
     exit(To, Reason);
 carry_out({exit_signal, Self, To, Reason}, _) ->
     Self ! {?ORDER, {exit_signal, To, Reason}};
+carry_out({call, Id, To, {'$request', _, _, _, _, Inner} = Request, _Timeout}, Orders)
+  when is_pid(To), node(To) =:= node(), element(1, Inner) =:= '$messages' ->
+    call_directly(Id, To, Request, Orders);
 carry_out({call, Id, To, Request, Timeout}, Orders) ->
     Pid = supervisorring_long_orders:call(self(), call_id(Id, Orders), To, Request, Timeout),
     calling(Id, Pid, Orders);
@@ -142,7 +147,7 @@ down(Monitor, Object, Reason, #orders{monitors = Monitors, refs = Refs} = Orders
             {{down, Ref, Object, Reason},
              Orders#orders{monitors = Rest, refs = maps:remove(Ref, Refs)}};
         error ->
-            {none, Orders}
+            replied(Monitor, {error, Reason}, Orders)
     end.
 
 %% Calls
@@ -153,15 +158,37 @@ call_id(Id, #orders{generation = Generation}) ->
 calling(Id, Pid, #orders{calls = Calls} = Orders) ->
     Orders#orders{calls = Calls#{Id => Pid}}.
 
+%% Each saved message takes several such calls. They cannot suspend the owner, no user code sees
+%% their caller, and the program cancels them when their time is over.
+-dialyzer({no_improper_lists, call_directly/4}).
+call_directly(Id, Server, Request, #orders{aliases = Aliases} = Orders) ->
+    Alias = monitor(process, Server, [{alias, reply_demonitor}]),
+    Server ! {'$gen_call', {self(), [alias | Alias]}, Request},
+    calling(Id, Alias, Orders#orders{aliases = Aliases#{Alias => Id}}).
+
+%% Returns what the program is told of such a call, if it still waits for it.
+-spec replied(Alias :: term(), {ok | error, term()}, orders()) ->
+          {supervisorring_protocol:event() | none, orders()}.
+replied(Alias, Result, #orders{calls = Calls, aliases = Aliases} = Orders) ->
+    case maps:take(Alias, Aliases) of
+        {Id, Rest} ->
+            {{called, Id, Result}, Orders#orders{calls = maps:remove(Id, Calls), aliases = Rest}};
+        error ->
+            {none, Orders}
+    end.
+
 erpc(Id, Node, Function, Timeout, Orders) ->
     Pid = supervisorring_long_orders:erpc(self(), call_id(Id, Orders), Node, Function, Timeout),
     calling(Id, Pid, Orders).
 
-cancel(Id, #orders{calls = Calls} = Orders) ->
+forget(Alias) when is_reference(Alias) -> true = demonitor(Alias), ok;
+forget(Pid) -> supervisorring_long_orders:forget(Pid).
+
+cancel(Id, #orders{calls = Calls, aliases = Aliases} = Orders) ->
     case maps:take(Id, Calls) of
-        {Pid, Rest} ->
-            supervisorring_long_orders:forget(Pid),
-            Orders#orders{calls = Rest};
+        {Call, Rest} ->
+            forget(Call),
+            Orders#orders{calls = Rest, aliases = maps:remove(Call, Aliases)};
         error ->
             Orders
     end.

@@ -63,12 +63,12 @@ unanswered_by(Deliveries) ->
 %% Notes that the program of that generation has the request.
 -spec mark_sent(seq(), pos_integer()) -> ok.
 mark_sent(Seq, Generation) ->
-    case ets:lookup(?REQUESTS, Seq) of
-        [{_, _, _, _, Deliveries}] ->
+    try ets:lookup_element(?REQUESTS, Seq, 5) of
+        Deliveries ->
             _ = ets:update_element(?REQUESTS, Seq, [{4, Generation}, {5, Deliveries + 1}]),
-            ok;
-        [] ->
             ok
+    catch
+        error:badarg -> ok
     end.
 
 %% Deletes the request with that tag, if there is one.

@@ -30,6 +30,7 @@
 -define(SILENT_TICKS, 5).           % heartbeats come every 200 ms
 -define(SILENT_TICKS_AT_START, 25). % loading the program and its workers
 -define(FLUSH_MS, 1000).            % for the last log lines and messages
+-define(MIN_HEAP_WORDS, 16000).     % It keeps little, so its heap would fill with each frame.
 -define(PIPE_BYTES, 65536).
 -define(TELL_TIMEOUT_MS, 10000).    % telling the others, behind handing children over
 
@@ -96,6 +97,7 @@ program() ->
 init(Handler) ->
     process_flag(trap_exit, true),
     process_flag(message_queue_data, off_heap),
+    _ = process_flag(min_heap_size, ?MIN_HEAP_WORDS),
     _ = process_flag(priority, high),
     _ = net_kernel:monitor_nodes(true, [{node_type, all}, nodedown_reason]),
     erlang:send_after(?TICK_MS, self(), tick),
@@ -155,6 +157,9 @@ handle({?ORDER, Message}, State) ->
 handle({'DOWN', Monitor, process, Object, Reason}, #state{orders = Orders} = State) ->
     {Input, Orders1} = supervisorring_orders:down(Monitor, Object, Reason, Orders),
     report(Input, State#state{orders = Orders1});
+handle({[alias | Alias], Reply}, #state{orders = Before} = State) ->
+    {Input, Orders} = supervisorring_orders:replied(Alias, {ok, Reply}, Before),
+    report(Input, State#state{orders = Orders});
 handle({called, Generation, Id, Result}, #state{orders = Orders} = State) ->
     {Wanted, Orders1} = supervisorring_orders:called(Generation, Id, Orders),
     report(case Wanted of true -> {called, Id, Result}; false -> none end,

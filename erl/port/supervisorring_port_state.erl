@@ -32,10 +32,13 @@ set(Key, Value) ->
     true = ets:insert(?MODULE, {Key, Value}),
     ok.
 
+%% Most keys are not set, and the table's write lock would hold up all its readers.
 -spec unset(key()) -> ok.
 unset(Key) ->
-    true = ets:delete(?MODULE, Key),
-    ok.
+    case ets:member(?MODULE, Key) of
+        true -> true = ets:delete(?MODULE, Key), ok;
+        false -> ok
+    end.
 
 %% Deletes the entry only if it still has that value.
 -spec unset(key(), Value :: term()) -> ok.

@@ -66,8 +66,15 @@ check(Module, Saved, {_, Encoded}) ->
             end
     end.
 
-may_have_pid(Encoded) ->
-    lists:any(fun(Part) -> binary:match(Part, ?PID_TAGS) =/= nomatch end, Encoded).
+may_have_pid([]) -> false;
+may_have_pid([Part | Rest]) -> binary:match(Part, pid_tags()) =/= nomatch orelse may_have_pid(Rest).
+
+%% Compiling the pattern takes longer than searching a small state.
+pid_tags() ->
+    case persistent_term:get(?MODULE, none) of
+        none -> persistent_term:put(?MODULE, binary:compile_pattern(?PID_TAGS)), pid_tags();
+        Pattern -> Pattern
+    end.
 
 warn_of(none, _Module) ->
     ok;

@@ -132,6 +132,8 @@
 -define(REPORT_MS, 1000).
 -define(SLOW_CALLBACK_US, 100000).
 -define(LONGEST_TIMER_MS, 4294967295).
+%% A saving call fits into this, so it takes one garbage collection after a hibernation, not three.
+-define(CALL_HEAP_WORDS, 1598).
 %% ServerLedger::kErasuresWait is the same.
 -define(ERASURES_WAIT_MS, 500).
 %% A deleted server does not stay active for replies that last longer, as by a wrong clock.
@@ -195,6 +197,7 @@ init({Parent, Module, Child, PassivateAfter, Host}) ->
                           Loaded -> Loaded
                       end,
     process_flag(trap_exit, true),
+    _ = process_flag(min_heap_size, ?CALL_HEAP_WORDS),
     Handler = ?HANDLER:start_link(Module, Child, Start, callers(Host)),
     Server = await_activation(#server{module = Module, child = Child, parent = Parent, host = Host,
                                       handler = Handler, ledger = Ledger, alias = alias(),

@@ -3,14 +3,13 @@
 #include <openssl/evp.h>
 
 #include <algorithm>
-#include <array>
-#include <cstdio>
 #include <cstdlib>
 #include <optional>
 #include <set>
 #include <span>
 #include <vector>
 
+#include "api/http/site.h"
 #include "otp/term/number_text.h"
 #include "otp/term/utf8.h"
 
@@ -81,6 +80,7 @@ bool has_colliding_keys(const Term& map) {
   return keys.size() < map.size();
 }
 
+// The JSON library writes only the strings, since it would round integers beyond 64 bits.
 class JsonWriter {
  public:
   explicit JsonWriter(std::string& out) : out_(out) {}
@@ -111,18 +111,8 @@ class JsonWriter {
   }
 
   void write_string(std::string_view utf8) {
-    out_ += '"';
-    for (const char c : utf8) {
-      if (c == '"' || c == '\\') out_ += '\\';
-      if (static_cast<unsigned char>(c) >= ' ') {
-        out_ += c;
-        continue;
-      }
-      std::array<char, 8> escape{};
-      std::snprintf(escape.data(), escape.size(), "\\u%04x", static_cast<unsigned char>(c));
-      out_ += c == '\n' ? "\\n" : escape.data();
-    }
-    out_ += '"';
+    out_ += json_text(binary(utf8));
+    out_.pop_back();  // That is its line end.
   }
 
   void write_base64(BytesView bytes) {

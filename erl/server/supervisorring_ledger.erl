@@ -286,6 +286,10 @@ answer(From, #call{key = Key, retries = Retries} = Call, Result, Ledger) ->
 %% failed may have undone its inner calls, whose saved replies would mislead a second attempt.
 conclude(#call{has_inner_calls = true} = Call, {failed, _} = Result, Ledger) ->
     save_result(Call, Result, Ledger);
+conclude(#call{key = {id, Key}, since = Since}, {failed, _} = Result, Ledger)
+  when is_reference(Key), Since =:= queued orelse Since =:= Ledger#ledger.changes ->
+    Requests = supervisorring_requests:forget(Key, Ledger#ledger.requests),
+    Ledger#ledger{requests = supervisorring_requests:add_failure(Key, Result, Requests)};
 conclude(#call{key = Key, since = Since}, _Result, Ledger) when Key =:= plain; Since =:= queued ->
     Ledger;
 conclude(#call{since = Since, must_save = MustSave} = Call, {Tag, _} = Result, Ledger)

@@ -9,6 +9,7 @@
 -module(supervisorring_requests).
 
 -export([load/3, check/4, add/4, forget/2, has/2, find/2, last_expiry/1, horizon/2, take_write/4]).
+-export([add_failure/3]).
 
 -type key() :: term().
 %% Milliseconds since 1970.
@@ -22,6 +23,7 @@
                 by_expiry = gb_trees:empty() :: gb_trees:tree({time(), integer()}, key()),
                 row_bytes = 0 :: integer(),
                 next_row = 0 :: integer(),
+                failures = [] :: [{reference(), result()}],
                 erased = [] :: [Name :: binary()]}).
 -opaque table() :: #table{}.
 -export_type([key/0, time/0, result/0, table/0]).
@@ -30,6 +32,7 @@
 -define(MAX_INLINE_BYTES, 65536).
 -define(MAX_ROW_BYTES, (32 * 1024 * 1024)).
 -define(PRUNED_ROWS, 64).
+-define(MAX_FAILURES, 16).
 -define(MOST_HORIZON_AHEAD_MS, 60000).
 
 -spec load(Horizon :: time(), #{key() => entry()}, [supervisorring_checkpoint:side_row()]) ->
@@ -58,7 +61,11 @@ check(Key, Expires, Now, Table) ->
         #table{inline = #{Key := {Until, Result}}} when Until > Over -> {retry, Result};
         #table{rows = #{Key := {{Until, Result}, _, _}}} when Until > Over -> {retry, Result};
         _ when Expires =< Now; Expires =< Horizon -> {refusal, {failed, expired}};
-        _ when is_reference(Key) -> new;
+        #table{failures = Failures} when is_reference(Key) ->
+            case lists:keyfind(Key, 1, Failures) of
+                {_, Result} -> {retry, Result};
+                false -> new
+            end;
         _ ->
             case is_full(Table) andalso is_full(prune(Now, Table)) of
                 true -> {refusal, {failed, too_many_requests}};
@@ -82,10 +89,16 @@ add(Key, Until, Result, #table{rows = Rows} = Table) when is_map_key(Key, Rows) 
 add(Key, Until, Result, #table{inline = Inline} = Table) ->
     Table#table{inline = Inline#{Key => {Until, Result}}}.
 
+%% Keeps the result of a request that has failed without a trace in the state. It is not saved.
+-spec add_failure(reference(), result(), table()) -> table().
+add_failure(Key, Result, #table{failures = Failures} = Table) ->
+    Table#table{failures = lists:sublist([{Key, Result} | Failures], ?MAX_FAILURES)}.
+
 -spec forget(key(), table()) -> table().
-forget(Key, #table{inline = Inline, rows = Rows} = Table) ->
+forget(Key, #table{inline = Inline, rows = Rows, failures = Failures} = Table) ->
     case maps:take(Key, Rows) of
-        error -> Table#table{inline = maps:remove(Key, Inline)};
+        error -> Table#table{inline = maps:remove(Key, Inline),
+                             failures = [Other || {Of, _} = Other <- Failures, Of =/= Key]};
         {{{Until, _}, Number, Bytes}, Rest} ->
             Table#table{rows = Rest, row_bytes = Table#table.row_bytes - Bytes,
                         by_expiry = gb_trees:delete({Until, Number}, Table#table.by_expiry),
@@ -93,8 +106,8 @@ forget(Key, #table{inline = Inline, rows = Rows} = Table) ->
     end.
 
 -spec has(key(), table()) -> boolean().
-has(Key, #table{inline = Inline, rows = Rows}) ->
-    is_map_key(Key, Inline) orelse is_map_key(Key, Rows).
+has(Key, #table{inline = Inline, rows = Rows, failures = Failures}) ->
+    is_map_key(Key, Inline) orelse is_map_key(Key, Rows) orelse lists:keymember(Key, 1, Failures).
 
 -spec find(key(), table()) -> result() | none.
 find(Key, Table) ->

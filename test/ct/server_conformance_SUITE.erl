@@ -21,6 +21,7 @@ groups() ->
     Cases = [a_reply_does_not_wait_for_a_later_handler, a_cycle_names_its_ids,
              an_inner_call_counts_once, replies_move_to_side_rows_and_expire,
              a_late_request_does_not_run, a_bad_request_fails_alone,
+             a_repeat_of_a_crashed_request_does_not_run,
              a_stop_causes_no_back_off, gen_server_stop_saves_earlier_casts,
              a_broken_link_fails_one_request, a_deferred_reply_counts_once,
              a_busy_server_stays, the_least_recently_used_makes_room, a_server_deletes_itself,
@@ -159,6 +160,17 @@ a_bad_request_fails_alone(Config) ->
         ?assertExit({{shutdown, asked}, _}, gen_server:call(Pid, {run, Bad(exit)}, infinity)),
         ?assertEqual({8, 10, Pid}, {run(Id, []), filelib:file_size(Runs), pid(Id)}),
         eventually(fun() -> maps:get(crashes, figures(Sup)) >= 10 end, true)
+    end).
+
+%% A caller repeats a request that was forwarded in a handoff and has no answer after 500 ms.
+a_repeat_of_a_crashed_request_does_not_run(Config) ->
+    each(Config, lasting, fun(Id) ->
+        [Pid, Runs, Until] = [pid(Id), flag(), os:system_time(millisecond) + 60000],
+        [First, Repeat] = [{'$request', Key, Until, Until, MustSave, {run, [{note, Runs}, exit]}}
+                           || Key <- [make_ref()], MustSave <- [false, true]],
+        [?assertEqual({'$served', Pid, {failed, {shutdown, asked}}}, gen_server:call(Pid, Request))
+         || Request <- [First, Repeat]],
+        ?assertEqual(1, filelib:file_size(Runs))
     end).
 
 a_stop_causes_no_back_off(Config) ->

@@ -15,6 +15,8 @@ constexpr std::size_t kMaxInlineBytes = 64U << 10;
 constexpr std::size_t kMaxReplyRowBytes = 32U << 20;
 // A write erases at most so many more rows than it can add.
 constexpr std::size_t kPrunedRows = 64;
+// A failure's reason can be large, and most are acknowledged at once.
+constexpr std::size_t kMaxFailures = 16;
 // A later horizon would refuse even the dispatcher's requests.
 constexpr Duration kMostHorizonAhead = 2 * server::kClockSkew;
 
@@ -71,6 +73,8 @@ std::pair<Admission, Term> RequestTable::check(const Term& key, WallMs expires, 
     return {Admission::retry, known->result};
   if (expires <= std::max(now, horizon_at(now)))
     return {Admission::refusal, server::failed(atom("expired"))};
+  if (const auto found = std::ranges::find(failures_, key, &Failure::key); found != failures_.end())
+    return {Admission::retry, found->result};
   if (!key.is_reference() && is_full()) {
     prune(now);
     if (is_full()) return {Admission::refusal, server::failed(atom("too_many_requests"))};
@@ -101,6 +105,16 @@ void RequestTable::add(const Term& key, WallMs until, const Term& result) {
   inline_.insert_or_assign(key, Entry{until, result});
 }
 
+void RequestTable::add_failure(const Term& key, const Term& result) {
+  if (failures_.size() == kMaxFailures) failures_.erase(failures_.begin());
+  failures_.push_back({key, result});
+}
+
+bool RequestTable::has(const Term& key) const {
+  return inline_.contains(key) || rows_.contains(key) ||
+         std::ranges::find(failures_, key, &Failure::key) != failures_.end();
+}
+
 void RequestTable::add_row(const Term& key, Row row) {
   by_expiry_.emplace(std::pair(row.entry.until, row.number), key);
   row_bytes_ += row.bytes;
@@ -110,6 +124,7 @@ void RequestTable::add_row(const Term& key, Row row) {
 
 void RequestTable::forget(const Term& key) {
   if (inline_.erase(key) > 0) return;
+  std::erase_if(failures_, [&key](const Failure& each) { return each.key == key; });
   const auto found = rows_.extract(key);
   if (found.empty()) return;
   const Row& row = found.mapped();

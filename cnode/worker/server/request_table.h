@@ -34,8 +34,11 @@ class RequestTable {
   // Entries stay so much longer. See RingTime::doubt().
   void set_doubt(Duration doubt) { doubt_ = doubt; }
   void add(const Term& key, WallMs until, const Term& result);
+  // Keeps the result of a request that has failed without a trace in the state. It is not saved.
+  // A repeat comes when the instance that forwarded the request in a handoff has stopped waiting.
+  void add_failure(const Term& key, const Term& result);
   void forget(const Term& key);
-  bool has(const Term& key) const { return inline_.contains(key) || rows_.contains(key); }
+  bool has(const Term& key) const;
   const Term* find(const Term& key) const;  // its result, or null
   WallMs last_expiry() const;               // when all entries will have expired
 
@@ -62,6 +65,9 @@ class RequestTable {
     std::uint64_t number;
     std::size_t bytes;
   };
+  struct Failure {
+    Term key, result;
+  };
 
   static Term row_term(const Term& key, const Entry&, std::uint64_t number);
   void add_row(const Term& key, Row);
@@ -78,6 +84,7 @@ class RequestTable {
   std::size_t row_bytes_ = 0;
   std::uint64_t next_row_ = 0;
   std::vector<Term> erased_;  // names, for the next write
+  std::vector<Failure> failures_;
 };
 
 }  // namespace supervisorring

@@ -225,7 +225,12 @@ void ServerLedger::answer(const Term& from, const Term& result) {
 // failed may have undone its inner calls, whose saved replies would mislead a second attempt.
 void ServerLedger::conclude(const Call& call, const Term& result) {
   if (!call.key) return;
-  if (!call.has_inner_calls || !result.is_tagged("failed", 2)) {
+  const bool has_failed = result.is_tagged("failed", 2);
+  if (!call.has_inner_calls || !has_failed) {
+    if (has_failed && call.key->is_reference() && call.since.value_or(changes_) == changes_) {
+      requests_.forget(*call.key);
+      return requests_.add_failure(*call.key, result);
+    }
     if (!call.since) return;
     if ((*call.since == changes_ || call.ack == Ack::never) &&
         !(call.must_save && result.is_tagged("ok", 2)))

@@ -104,23 +104,27 @@ bool SuperSup::ring_goes_on() const {
          });
 }
 
+bool SuperSup::leaves_for_good() const {
+  return parts_.settings.nano_ring && parts_.settings.nano_ring->forgets();
+}
+
 // Returns true once those that stay have the records.
 bool SuperSup::await_successors(ProcessContext& context) {
-  if (!data_)
-    data_.emplace(parts_.stores.records,
-                  parts_.settings.nano_ring && parts_.settings.nano_ring->forgets());
+  if (!data_) data_.emplace(parts_.stores.records, leaves_for_good());
   return data_->is_over(context);
 }
 
-// A member of the view also has the list of children.
+// A member of the view also has the list of children. A member that leaves in a minority cannot
+// give up its vote, so the others may need it back.
 DataLeft SuperSup::data_left() const {
   if (data_->has_failed()) return DataLeft::not_copied;
   const View* const view = parts_.views.view();
   const bool has_successor = std::ranges::any_of(data_->with_data(), [&](const Term& node) {
     return view ? view->find(node) != nullptr : parts_.views.has_older_members();
   });
-  return has_successor && !parts_.views.is_needed_as_voter() ? DataLeft::with_others
-                                                             : DataLeft::here;
+  const bool is_needed =
+      parts_.views.is_needed_as_voter() || parts_.views.voters().includes(parts_.ring.self());
+  return has_successor && !is_needed ? DataLeft::with_others : DataLeft::here;
 }
 
 // A child's checkpoints outlive it on the disk, or while another member stays. A server on demand
@@ -196,6 +200,10 @@ void SuperSup::check_leave(ProcessContext& context) {
     if (!may_go && now < leaver.until) return false;
     if (!data_) await_successors(context);
     parts_.leave.data_left = data_left();
+    if (leaves_for_good() && parts_.leave.data_left == DataLeft::here && !parts_.views.has_quorum())
+      context.log(LogLevel::warning,
+                  "left without a quorum, so this node is still a voter and keeps its files: "
+                  "start it again if the other members wait for it");
     drop_left(context, hope);
     parts_.leave.handoff_failed = hope;
     if (left > 0 && !hope && !ring_goes_on()) {

@@ -17,7 +17,9 @@ bool lacks_value(const Version& version) {
 }
 
 RecordPtr without_large_values(const RecordPtr& record) {
-  if (record->value_bytes() <= kSmallBody) return record;
+  std::size_t bytes = 0;
+  for (const Version& version : record->versions) bytes += version.value ? version.value->size : 0;
+  if (bytes <= kSmallBody) return record;
   auto head = std::make_shared<Record>(*record);
   for (Version& version : head->versions)
     if (version.value) version.value->bytes = nullptr;

@@ -19,6 +19,13 @@ TEST_F(SideRowsOfAState, CostAWriteOnlyWhatItChanges) {
   EXPECT_EQ(get("b", "k"), get("a", "k"));
 }
 
+// A save looks at the value that it replaces, and loading that would read all side rows.
+TEST_F(SideRowsOfAState, LeaveItsSmallValueInTheCache) {
+  put("a", "k", "1", {{}, {{"large", {}, std::string(2 * kSmallBody, 'x')}}});
+  advance(milliseconds(200));
+  EXPECT_NE(at("a").find({"k", ""})->versions.at(0).value->bytes, nullptr);
+}
+
 TEST_F(SideRowsOfAState, StayWithTheirSiblingAndGoWithIt) {
   put("a", "k", "1", {{}, {{"both", DueTime{5}, "x"}}});
   advance(milliseconds(100));

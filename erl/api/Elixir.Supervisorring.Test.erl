@@ -15,6 +15,8 @@
 
 -export_type([option/0]).
 
+-define(OPTIONS, [checkpoint, child, id, restore, restore_parts, server, supervisor]).
+
 -type option() :: {child, supervisorring:child_spec()}
                 | {server, module()} | {id, supervisorring:id()} | {supervisor, atom()}
                 | {restore, State :: term()}
@@ -25,6 +27,8 @@
 %%
 %% `server' takes the place of `child'. Its `init/1' gets `id', unless `restore' is its saved state.
 %% A handler that deletes its own server has to name `supervisor'.
+%%
+%% Any other option raises an error.
 
 %% @doc Returns the child's spec for `start_supervised!/1'. The child is not restarted.
 -spec child_spec([option()]) -> supervisor:child_spec().
@@ -67,7 +71,11 @@ timers(Pid) -> supervisorring_test_server:timers(Pid).
 advance(Pid, Milliseconds) -> supervisorring_test_server:advance(Pid, Milliseconds).
 
 spec(Options) when is_list(Options) ->
-    spec(maps:from_list(Options));
+    Given = maps:from_list(Options),
+    case maps:keys(maps:without(['$callers' | ?OPTIONS], Given)) of
+        [] -> spec(Given);
+        Unknown -> error({supervisorring, {unknown_options, Unknown}, {expected, ?OPTIONS}})
+    end;
 spec(#{server := Module} = Options) ->
     Child = {maps:get(supervisor, Options, nil), maps:get(id, Options, nil)},
     Callers = maps:get('$callers', Options, supervisorring_callers:own()),

@@ -257,6 +257,16 @@ defmodule ServerTest do
     await(fn -> Enum.empty?(Supervisorring.stored_ids(server)) end)
   end
 
+  test "a unit test refuses an unknown option, and names the known ones", %{server: server} do
+    known = [:checkpoint, :child, :id, :restore, :restore_parts, :server, :supervisor]
+
+    for start <- [&Test.start_link/1, &Test.child_spec/1],
+        options <- [[server: server], [child: {Agent, fn -> 0 end}], []] do
+      assert catch_error(start.([version: 1] ++ options)) ==
+               {:supervisorring, {:unknown_options, [:version]}, {:expected, known}}
+    end
+  end
+
   test "a unit test fires, postpones and retries saved timers", %{server: server} do
     define(server, """
     def handle_info(:tick, :busy), do: {:noreply, Supervisorring.Server.postpone(5)}

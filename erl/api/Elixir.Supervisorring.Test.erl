@@ -28,7 +28,7 @@
 %% `server' takes the place of `child'. Its `init/1' gets `id', unless `restore' is its saved state.
 %% A handler that deletes its own server has to name `supervisor'.
 %%
-%% Any other option raises an error.
+%% Any other option is ignored, with a warning.
 
 %% @doc Returns the child's spec for `start_supervised!/1'. The child is not restarted.
 -spec child_spec([option()]) -> supervisor:child_spec().
@@ -40,6 +40,9 @@ child_spec(Options) ->
 %% @doc Starts the child, linked to the caller, and returns what its start function returns.
 -spec start_link([option()]) -> term().
 start_link(Options) ->
+    [logger:warning("Supervisorring.Test ignores the unknown option ~tp; it takes ~w",
+                    [Name, ?OPTIONS])
+     || {Name, _} <- Options, not lists:member(Name, ['$callers' | ?OPTIONS])],
     #{start := Start} = spec(Options),
     Whole = [{[], State} || {restore, State} <- Options],
     Saved = maps:from_list(Whole ++ proplists:get_value(restore_parts, Options, [])),
@@ -71,11 +74,7 @@ timers(Pid) -> supervisorring_test_server:timers(Pid).
 advance(Pid, Milliseconds) -> supervisorring_test_server:advance(Pid, Milliseconds).
 
 spec(Options) when is_list(Options) ->
-    Given = maps:from_list(Options),
-    case maps:keys(maps:without(['$callers' | ?OPTIONS], Given)) of
-        [] -> spec(Given);
-        Unknown -> error({supervisorring, {unknown_options, Unknown}, {expected, ?OPTIONS}})
-    end;
+    spec(maps:from_list(Options));
 spec(#{server := Module} = Options) ->
     Child = {maps:get(supervisor, Options, nil), maps:get(id, Options, nil)},
     Callers = maps:get('$callers', Options, supervisorring_callers:own()),

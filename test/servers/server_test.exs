@@ -257,14 +257,11 @@ defmodule ServerTest do
     await(fn -> Enum.empty?(Supervisorring.stored_ids(server)) end)
   end
 
-  test "a unit test refuses an unknown option, and names the known ones", %{server: server} do
-    known = [:checkpoint, :child, :id, :restore, :restore_parts, :server, :supervisor]
+  test "a unit test warns of an unknown option, and names the known ones" do
+    options = [child: {Agent, fn -> 0 end}, version: 1]
 
-    for start <- [&Test.start_link/1, &Test.child_spec/1],
-        options <- [[server: server], [child: {Agent, fn -> 0 end}], []] do
-      assert catch_error(start.([version: 1] ++ options)) ==
-               {:supervisorring, {:unknown_options, [:version]}, {:expected, known}}
-    end
+    assert capture_log(fn -> start_supervised!({Test, options}) end) =~
+             "ignores the unknown option version; it takes [checkpoint,child,"
   end
 
   test "a unit test fires, postpones and retries saved timers", %{server: server} do

@@ -278,7 +278,7 @@ void HealthAssessment::check_messages(const StatusPart& supervisor) {
     const std::string count =
         phrase::count(late, "overdue timer or message", "overdue timers or messages");
     degraded("overdue", name + " has " + count,
-             "a target crashes, is busy or does not run, so " + name + " has " + count);
+             "a target crashes, postpones, is busy or does not run, so " + name + " has " + count);
     suggest("messages", {name});
   }
 }

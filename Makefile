@@ -91,9 +91,9 @@ CTEST = MAKEFLAGS= test/with-skip-report ctest --test-dir $(BUILD) -C System \
 
 # The unit tests, the simulator, the main suites, ExUnit and some chaos seeds.
 test: build
-	@$(CTEST) --label-exclude long
+	@$(CTEST) --label-exclude 'long|extra'
 
-# Those, and then the other suites and seeds, the upgrades, the packages and dependent projects.
+# Those, and then the other suites, more seeds, the upgrades, the packages and dependent projects.
 test-all: test
 	@scripts/setup $(DOCS_TOOLS)
 	@$(CTEST) --label-regex long

@@ -1,19 +1,22 @@
 # The tests with real BEAM nodes. They use the application that `make erl` has built, so CTest runs
-# them only with `-C System`. Those with the label `long` are left to `make test-all`.
+# them only with `-C System`. Those with the label `long` are left to `make test-all`. Those with
+# the label `extra` are further seeds, which `make test-chaos` and `make test-deploys` run.
 #
 # The Makefile gives CTest seven slots for every two CPUs. A test that computes takes three, one
 # that mostly waits for its nodes two, and a build at a low priority one.
 
-# sr_system_test(NAME [LONG] [WAITS] [LOCK RESOURCE] [NEEDS FIXTURE] COMMAND ...)
+# sr_system_test(NAME [LONG | EXTRA] [WAITS] [LOCK RESOURCE] [NEEDS FIXTURE] COMMAND ...)
 # The command runs in the root of the project, and may begin with VARIABLE=VALUE.
 function(sr_system_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "LONG;WAITS" "LOCK;NEEDS" COMMAND)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "LONG;EXTRA;WAITS" "LOCK;NEEDS" COMMAND)
   add_test(NAME ${name} CONFIGURATIONS System WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
     COMMAND env BUILD=${PROJECT_BINARY_DIR} ${arg_COMMAND})
   set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800
     RESOURCE_LOCK "${arg_LOCK}" FIXTURES_REQUIRED "${arg_NEEDS}")
   if(arg_LONG)
     set_tests_properties(${name} PROPERTIES LABELS long)
+  elseif(arg_EXTRA)
+    set_tests_properties(${name} PROPERTIES LABELS extra)
   endif()
   # The tests that take turns would otherwise run alone at the end.
   if(arg_LOCK)
@@ -69,16 +72,20 @@ endfunction()
 sr_chaos_test(chaos_checker unit)
 sr_chaos_test(chaos_first_seeds chaos WITH SEED=428 SEEDS=2)
 sr_chaos_test(chaos_c_nodes chaos WITH SEED=1 SEEDS=2 POLICY=quorum EVENTS=kill_c_nodes)
-sr_chaos_test(chaos_most_faults chaos LONG WITH SEED=430 SEEDS=12)
+sr_chaos_test(chaos_next_seeds chaos LONG WITH SEED=430 SEEDS=3)
+sr_chaos_test(chaos_most_faults chaos EXTRA WITH SEED=433 SEEDS=9)
 sr_chaos_test(chaos_bank chaos LONG WITH SEED=2964 SEEDS=2 POLICY=quorum BANK=1)
-sr_chaos_test(chaos_postgres chaos LONG WITH SEED=104 SEEDS=2 STORE=postgres)
-sr_chaos_test(chaos_postgres_bank chaos LONG WITH SEED=106 SEEDS=2 STORE=postgres BANK=1)
-sr_chaos_test(chaos_large_store chaos LONG
+sr_chaos_test(chaos_postgres chaos LONG WITH SEED=104 STORE=postgres)
+sr_chaos_test(chaos_postgres_more chaos EXTRA WITH SEED=105 STORE=postgres)
+sr_chaos_test(chaos_postgres_bank chaos LONG WITH SEED=106 STORE=postgres BANK=1)
+sr_chaos_test(chaos_postgres_bank_more chaos EXTRA WITH SEED=107 STORE=postgres BANK=1)
+sr_chaos_test(chaos_large_store chaos EXTRA
   WITH SEED=83 EVENTS=replace STATES=200000 KINDS=mixed_on_demand)
 sr_chaos_test(chaos_5100012 chaos LONG WITH SEED=5100012 STATES=0)
 sr_chaos_test(chaos_durable chaos LONG WITH CLASS=durable SEED=13 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_isolation chaos LONG WITH CLASS=isolation SEED=1)
-sr_chaos_test(deploys_with_faults chaos LONG WITH SEED=1824 SEEDS=2)
+sr_chaos_test(deploys_with_faults chaos LONG WITH SEED=1824)
+sr_chaos_test(deploys_with_more_faults chaos EXTRA WITH SEED=1825)
 sr_system_test(build_last_release LONG COMMAND .ci/in-background 5 test/releases/build.sh 8dbc4133)
 set_tests_properties(build_last_release PROPERTIES FIXTURES_SETUP last_release PROCESSORS 1
   TIMEOUT 3600)

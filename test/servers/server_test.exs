@@ -261,7 +261,7 @@ defmodule ServerTest do
     options = [child: {Agent, fn -> 0 end}, version: 1]
 
     assert capture_log(fn -> start_supervised!({Test, options}) end) =~
-             "ignores the unknown option version; it takes [checkpoint,child,"
+             "ignores the unknown option :version; it takes [:checkpoint, :child,"
   end
 
   test "a unit test fires, postpones and retries saved timers", %{server: server} do

@@ -411,12 +411,12 @@ void EmbeddedStore::write(ProcessContext& context, const Child& child, const Par
   write.edits = value.edits;
   write.needs_sync = std::ranges::any_of(value.edits.put, is_message_or_receipt);
   if (how == Consistency::branching) write.replaces = basis;
-  const store::Version* const base = to_restore(versions, basis, how);
-  if (base && std::ranges::count(basis, base->dot) > 0) write.base = base->dot;
+  const store::Version* const base = to_continue(versions, basis, how);
+  if (base) write.base = base->dot;
   if (const auto predecessor = spliced::predecessor_of(value.state)) {
-    if (!write.base || !base->value || base->value->checksum != *predecessor)
+    if (!base || !base->value || base->value->checksum != *predecessor)
       return then(context, StoreError::needs_whole);
-  } else if (write.base) {
+  } else if (base) {
     std::ranges::move(splice_rows_of(replica(), *record, *base),
                       std::back_inserter(write.edits.erase));
   }

@@ -52,6 +52,17 @@ const store::Version* to_restore(const store::Versions& versions, const Basis& b
   });
 }
 
+const store::Version* to_continue(const store::Versions& versions, const Basis& basis,
+                                  Consistency consistency) {
+  if (consistency == Consistency::branching)
+    for (const store::Dot& dot : basis) {
+      const auto own = std::ranges::find(versions, dot, &store::Version::dot);
+      if (own != versions.end() && own->value) return &*own;
+    }
+  const store::Version* const version = to_restore(versions, basis, consistency);
+  return version && includes(basis, *version) ? version : nullptr;
+}
+
 const store::Version* diverged_from(const store::Versions& versions, const Basis& basis) {
   const auto found = std::ranges::find_if(versions, [&](const store::Version& version) {
     return !includes(basis, version) && version.value.has_value();

@@ -41,6 +41,9 @@ Epoch highest_epoch(const store::Versions&);
 std::int64_t next_number(const store::Versions&, Epoch);
 // Returns the version from which a new instance starts, or null. It prefers one of `basis`.
 const store::Version* to_restore(const store::Versions&, const Basis& basis, Consistency);
+// Returns the version whose side rows the next write keeps, or null. After a merge that is the
+// instance's own, which comes first in `basis`, so its timers and messages still match its state.
+const store::Version* to_continue(const store::Versions&, const Basis& basis, Consistency);
 // Returns a version with a state outside `basis`, or null.
 const store::Version* diverged_from(const store::Versions&, const Basis& basis);
 // Returns the basis of an instance that starts from to_restore().

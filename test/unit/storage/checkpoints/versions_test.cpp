@@ -83,6 +83,15 @@ TEST(SavedVersions, ThatDivergedBothStayUntilOneInstanceHasMergedThem) {
   EXPECT_EQ(diverged_from(both, {left.dot, right.dot}), nullptr);
 }
 
+TEST(SavedVersions, AMergeKeepsTheSideRowsOfTheInstanceThatGoesOn) {
+  const Version own = by(1, "{1024, 6, {own}}"), longer = by(2, "{1024, 9, {longer}}");
+  const Versions both{own, longer};
+  EXPECT_EQ(to_continue(both, {own.dot, longer.dot}, Consistency::branching)->dot, own.dot);
+  EXPECT_EQ(to_continue(both, {longer.dot, own.dot}, Consistency::branching)->dot, longer.dot);
+  EXPECT_EQ(to_continue(both, {own.dot, longer.dot}, Consistency::fenced)->dot, longer.dot);
+  for (const Consistency how : kAll) EXPECT_EQ(to_continue(both, {}, how), nullptr);
+}
+
 TEST(SavedVersions, AClaimWithoutAStateDivergesFromNothing) {
   const Version claim = by(1, "{2048, 0, []}"), saved = by(2, "{1024, 3, {s}}");
   const Versions both{claim, saved};

@@ -44,6 +44,8 @@ void rewrite_to_shrink(Connection file, const std::function<void()>& busy) {
   const std::string path = sqlite3_db_filename(file.get(), "main"), copy = path + ".new";
   const FileDescriptor directory(
       ::open(std::filesystem::path(path).parent_path().c_str(), O_RDONLY | O_CLOEXEC));
+  if (directory.get() < 0)
+    throw store::DiskError{"cannot open the directory of " + path + ": " + std::strerror(errno)};
   try {
     {
       Connection original = std::move(file);

@@ -77,11 +77,15 @@ void ViewDriver::file_written(ProcessContext& context, const std::optional<Bytes
   });
 }
 
+bool ViewDriver::leaves_for_good() const {
+  return settings_.nano_ring && settings_.nano_ring->forgets();
+}
+
 bool ViewDriver::is_needed_as_voter() const {
   if (!view() || !voters().exist() || !ring_.leaving() || !core_->refusal().empty()) return false;
   if (view()->members.size() == 1 || !has_quorum() || ring_.minority()) return false;
   const bool votes = voters().includes(ring_.self());
-  if (settings_.nano_ring && settings_.nano_ring->forgets()) return votes || voters().changing();
+  if (leaves_for_good()) return votes || voters().changing();
   // Whether it keeps its vote is settled by a view that knows of its stop.
   if (!votes) return core_->phase() == Views::Phase::installed;
   NodeSet may_vote = view()->nodes();
@@ -197,7 +201,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   // The others would wait for the promise of a member that answers their probes.
   around.departing = has_to_hand_off() && !is_copying(ring.self());
   around.older_members = has_older_members();
-  around.retires = settings_.nano_ring && settings_.nano_ring->forgets();
+  around.retires = leaves_for_good();
   around.highest_epoch = stores_->highest_epoch();
   around.cluster_size = settings_.cluster_size;
   around.new_ring =

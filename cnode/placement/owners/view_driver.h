@@ -68,6 +68,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   bool awaits_vote() const;
   // This member leaves, and the voters still need it to agree on that.
   bool is_needed_as_voter() const;
+  bool leaves_for_good() const;
   // Counts the times at which a view has passed without this member.
   std::uint64_t times_fenced() const { return times_fenced_; }
   bool has_older_members() const override { return legacy_.any(); }

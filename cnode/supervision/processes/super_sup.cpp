@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "cluster/member/nano_ring.h"
 #include "supervision/processes/listeners.h"
 #include "supervision/processes/local_sup.h"
 
@@ -104,13 +103,9 @@ bool SuperSup::ring_goes_on() const {
          });
 }
 
-bool SuperSup::leaves_for_good() const {
-  return parts_.settings.nano_ring && parts_.settings.nano_ring->forgets();
-}
-
 // Returns true once those that stay have the records.
 bool SuperSup::await_successors(ProcessContext& context) {
-  if (!data_) data_.emplace(parts_.stores.records, leaves_for_good());
+  if (!data_) data_.emplace(parts_.stores.records, parts_.views.leaves_for_good());
   return data_->is_over(context);
 }
 
@@ -200,7 +195,8 @@ void SuperSup::check_leave(ProcessContext& context) {
     if (!may_go && now < leaver.until) return false;
     if (!data_) await_successors(context);
     parts_.leave.data_left = data_left();
-    if (leaves_for_good() && parts_.leave.data_left == DataLeft::here && !parts_.views.has_quorum())
+    if (parts_.views.leaves_for_good() && parts_.leave.data_left == DataLeft::here &&
+        !parts_.views.has_quorum())
       context.log(LogLevel::warning,
                   "left without a quorum, so this node is still a voter and keeps its files: "
                   "start it again if the other members wait for it");

@@ -57,7 +57,6 @@ class SuperSup : public Process {
   bool may_be_taken(SupervisorState&, Instant now) const;
   bool ring_goes_on() const;
   bool await_successors(ProcessContext&);
-  bool leaves_for_good() const;
   DataLeft data_left() const;
   void drop_left(ProcessContext&, bool successor) const;
   SupervisorState* by_global_name(const Term& global_sup) const;

@@ -81,8 +81,8 @@ init({top, Role}) ->
     create_tables(),
     tree(one_for_one,
          [places() | supervisorring_delegate:child_specs()] ++
-             [events('Elixir.NanoRing.Events'), events('Elixir.Supervisorring.Events')
-              | [member() || Role =:= member]]);
+             [events('Elixir.NanoRing.Events'), events('Elixir.Supervisorring.Events'),
+              events(supervisorring_own_events) | [member() || Role =:= member]]);
 init(member) ->
     supervisorring_names:await_orphans([supervisorring_gate, supervisorring_estate,
                                         supervisorring_relays, supervisorring_port]),

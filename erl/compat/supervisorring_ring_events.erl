@@ -8,7 +8,8 @@
 %% For the calling process, while it lives. `{gen_event_EXIT, _, _}': there are no more events.
 -spec subscribe() -> ok.
 subscribe() ->
-    gen_event:add_sup_handler('Elixir.NanoRing.Events', {?MODULE, self()}, self()).
+    %% This manager has no handlers of users, which might hang.
+    gen_event:add_sup_handler(supervisorring_own_events, {?MODULE, self()}, self()).
 
 -spec init(pid()) -> {ok, pid()}.
 init(To) ->

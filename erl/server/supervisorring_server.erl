@@ -605,10 +605,8 @@ reminded(idle, #server{passivate_after = After} = Server) ->
     case {idle_for(Server), Deletion} of
         {busy, _} -> remind(idle, After);
         {Idle, _} when Idle < 1000 * After -> remind(idle, After - Idle div 1000);
-        {_, none} -> notify(passivate, self(), Server), remind(idle, After);
-        {_, {pending, Ms}} when Ms > ?LONGEST_ERASURE_WAIT_MS ->
-            notify(passivate, self(), Server),
-            remind(idle, After);
+        {_, none} -> ask_for_passivation(Server);
+        {_, {pending, Ms}} when Ms > ?LONGEST_ERASURE_WAIT_MS -> ask_for_passivation(Server);
         _ -> await_erasure(), remind(idle, After)
     end,
     Server;
@@ -633,6 +631,11 @@ reminded(load, #server{load = Load} = Server) ->
                               running_ms => running_ms(Server)}, Server),
     Reported = Server#server{load = none, ledger = Ledger},
     case {Open, Server#server.phase} of {0, idle} -> Reported; _ -> report_soon(Reported) end.
+
+%% Thousands of servers may be waiting for their turn, and each repeat crosses the port.
+ask_for_passivation(#server{passivate_after = After} = Server) ->
+    notify(passivate, self(), Server),
+    remind(idle, max(After, ?REPORT_MS)).
 
 %% While the server is closing, as for sys:get_state/1, requests wait in its mailbox.
 queued(#server{closing = none, queue = Queue}) -> queue:len(Queue);

@@ -35,7 +35,8 @@ execute({owners, Sup, Owners}, _) ->
     in_turn(fun() -> supervisorring_ring:restrict(Sup, Owners) end);
 execute({notify, nano_ring, {What, Before, Now}}, _) ->
     Event = {What, supervisorring_elixir:map_set(Before), supervisorring_elixir:map_set(Now)},
-    in_turn(fun() -> gen_event:notify({'Elixir.NanoRing.Events', node()}, Event) end);
+    Managers = ['Elixir.NanoRing.Events', supervisorring_own_events],
+    in_turn(fun() -> [gen_event:notify({Manager, node()}, Event) || Manager <- Managers] end);
 execute({notify, supervisorring, Event}, _) ->
     in_turn(fun() -> gen_event:notify({'Elixir.Supervisorring.Events', node()}, Event) end);
 execute({start_child, Sup, Token, Id, Spec, Request, Place}, Generation) ->

@@ -17,7 +17,8 @@ suite() -> [{timetrap, {seconds, 120}}].
 
 all() ->
     [congestion_keeps_the_order, a_call_ends_if_congestion_follows_it,
-     hanging_callbacks_stall_nothing, supervisors_share_their_declarations, {group, ring}].
+     hanging_callbacks_stall_nothing, a_hanging_event_handler_stalls_no_listener,
+     passivations_take_turns, supervisors_share_their_declarations, {group, ring}].
 
 groups() ->
     [{ring, [waiting_callers_do_not_hold_up_handoffs, a_hung_client_stalls_nothing,
@@ -107,6 +108,39 @@ hanging_callbacks_stall_nothing(_Config) ->
         [receive Message -> ok end || Message <- [{hangs, listener}, {started, 1}, {started, 2}]],
         {ok, _} = supervisorring:start_child(rooms, count_child:spec(3)),
         ?assertEqual(1, supervisorring:call(rooms, 3, {add, 1}, ?MS))
+    end).
+
+a_hanging_event_handler_stalls_no_listener(_Config) ->
+    [First] = dropin_kit:members(["first"]),
+    in(First, fun() ->
+        dropin_kit:define(stuck, "init(State) -> {ok, State}. "
+                                 "handle_event(_, _) -> timer:sleep(infinity)."),
+        dropin_kit:define(notes, "on_node_up(_, Node, _) -> persistent_term:put(up, Node)."),
+        ok = gen_event:add_handler('Elixir.NanoRing.Events', stuck, []),
+        gen_event:notify('Elixir.NanoRing.Events', hang),
+        {ok, Top} = supervisorring_instance:start_link([{name, rooms}, {listeners, [notes]}]),
+        unlink(Top)
+    end),
+    #{node := Second} = ring_cluster:start_dropin("second", #{join => [node_name("first")]}),
+    eventually(First, fun() -> persistent_term:get(up, none) end, Second, ?MS).
+
+%% Each of these servers hangs in terminate/2. One has an open call when its turn comes.
+passivations_take_turns(_Config) ->
+    in(ring_cluster:start_dropin("crowded", #{}), fun() ->
+        register(?MODULE, self()),
+        dropin_kit:define(sticky, "init(Id) -> {ok, Id}. "
+                                  "handle_call(defer, _, Id) -> {noreply, Id};"
+                                  "handle_call(get, _, Id) -> {reply, Id, Id}. "
+                                  "terminate(_, Id) -> isolation_SUITE:hang(Id)."),
+        {ok, Sup} = supervisorring_plain:start_link([{name, crowd}, {on_demand, sticky}]),
+        unlink(Sup),
+        [Id = supervisorring:call(crowd, Id, get, ?MS) || Id <- lists:seq(1, 300)],
+        Servers = lists:sort(supervisor:which_children(crowd)),
+        {200, Busy, _, _} = lists:nth(200, Servers),
+        _ = gen_server:send_request(Busy, defer),
+        [crowd ! {passivate, Id, Pid} || {Id, Pid, _, _} <- Servers],
+        [receive {hangs, Id} -> ok end || Id <- lists:seq(1, 300), Id =/= 200],
+        ?assertEqual(200, gen_server:call(Busy, get, ?MS))
     end).
 
 log(#{meta := #{pid := Pid}}, _Config) -> [hang(log) || Pid =:= whereis(supervisorring_port)].

@@ -39,7 +39,8 @@ rounds() ->
      [supervisorring_delegates, supervisorring_estate, supervisorring_peer, counters],
      ['Elixir.NanoRing.Events', supervisorring_relays, 'counters.GlobalSup', watcher],
      ['Elixir.Supervisorring.Events', supervisorring_port, 'counters.ChildManager'],
-     [supervisorring_member_sup, guard, 'Elixir.Supervisorring.App.Sup.SuperSup']].
+     [supervisorring_member_sup, guard, 'Elixir.Supervisorring.App.Sup.SuperSup'],
+     [supervisorring_own_events]].
 
 survives(Victim, A, B, Count) ->
     ct:log("killing ~p", [Victim]),

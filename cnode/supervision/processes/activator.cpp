@@ -113,7 +113,11 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
 void Activator::start_server(ProcessContext& context, const Term& id, Answer then) {
   local_.start_server(context, sup_.flags.on_demand->spec_for(id),
                       [this, then = std::move(then)](ProcessContext& own, const SupReply& reply) {
-                        if (reply.value.is_tagged("ok", 2)) sup_.servers->activated();
+                        if (reply.value.is_tagged("ok", 2)) {
+                          sup_.servers->activated();
+                          turns_.note_activation();
+                          passivate_waiting(own);
+                        }
                         then(own, activation_answer(reply));
                       });
 }
@@ -211,6 +215,25 @@ void Activator::evict(ProcessContext& context, std::size_t count) {
                  });
 }
 
+void Activator::begin_passivation(ProcessContext& context, const PassivationTurns::Server& server) {
+  local_.to_manager(context, [server](ChildManager& manager, Instant now) {
+    manager.passivate(server.id, server.pid, now);
+  });
+}
+
+// A server may have got work while it has waited, so it is asked again.
+void Activator::passivate_waiting(ProcessContext& context) {
+  while (const auto next = turns_.next(context.time().now))
+    context.call(next->pid, atom("$last_use"), {kLastWords},
+                 [this, server = *next](ProcessContext& own, const CallResult& answer) {
+                   if (answer.ok && answer.value.is_int64()) return begin_passivation(own, server);
+                   turns_.withdraw(server.id);
+                   passivate_waiting(own);
+                 });
+  if (turns_.has_waiting() && !std::exchange(turn_timer_is_set_, true))
+    context.send_after(PassivationTurns::kLongestTurn, context.self(), atom("$turns_are_over"));
+}
+
 // A request may have slipped in just before the passivation, and is not cut short.
 void Activator::check_late_passivation(ProcessContext& context, const Term& pid) {
   if (!sup_.local->id_of(pid)) return;
@@ -236,9 +259,13 @@ bool Activator::handle_message(ProcessContext& context, const Term& message) {
     room_timer_is_set_ = false;
     make_room(context);
   } else if (message.is_tagged("passivate", 3)) {
-    local_.to_manager(context, [message](ChildManager& manager, Instant now) {
-      manager.passivate(message[1], message[2], now);
-    });
+    const PassivationTurns::Server server{message[1], message[2]};
+    if (!server.pid.is_pid()) return true;
+    if (turns_.ask(server, context.time().now)) begin_passivation(context, server);
+    else passivate_waiting(context);
+  } else if (message.is_atom("$turns_are_over")) {
+    turn_timer_is_set_ = false;
+    passivate_waiting(context);
   } else if (message.is_tagged("$passivation_is_late", 2)) {
     check_late_passivation(context, message[1]);
   } else if (message.is_tagged("activate_after", 3)) {
@@ -276,6 +303,8 @@ void Activator::forget_passivated(ProcessContext& context, const Term& id) {
   }
   local_.forget_holding(id);
   make_room(context);
+  turns_.withdraw(id);
+  passivate_waiting(context);
 }
 
 void Activator::delete_server(ProcessContext& context, const Term& id,

@@ -17,6 +17,7 @@
 #include "storage/interface/store.h"
 #include "supervision/processes/child_host.h"
 #include "supervision/processes/evictions.h"
+#include "supervision/processes/passivation_turns.h"
 
 namespace supervisorring {
 
@@ -73,6 +74,8 @@ class Activator {
   bool delegate(ProcessContext&, const Term& from, const Term& id);
   void make_room(ProcessContext&);
   void evict(ProcessContext&, std::size_t count);
+  void begin_passivation(ProcessContext&, const PassivationTurns::Server&);
+  void passivate_waiting(ProcessContext&);
   void check_late_passivation(ProcessContext&, const Term& pid);
 
   const Parts parts_;
@@ -82,6 +85,8 @@ class Activator {
   std::deque<Activation> awaiting_room_;
   bool room_timer_is_set_ = false;
   Evictions evictions_;
+  PassivationTurns turns_;
+  bool turn_timer_is_set_ = false;
   std::unordered_set<Term> erased_;  // servers that have deleted themselves, and have just ended
   std::unordered_map<Term, NodeSet> cannot_load_;  // the members that have been tried, by id
   Term last_delegate_;

@@ -370,7 +370,8 @@ each(Config, Kinds, Flavour, Fun) ->
 
 sup(Kind, Flavour) -> list_to_atom(lists:concat([Kind, "_", Flavour])).
 
-new_id(Sup) -> {Sup, erlang:unique_integer([positive])}.
+%% Members and clients both make ids, and unique_integer/1 is unique only on one node.
+new_id(Sup) -> {Sup, rand:uniform(1 bsl 56)}.
 
 run({Sup, _} = Id, Steps) -> supervisorring:call(Sup, Id, {run, Steps}, ?MS).
 

@@ -69,9 +69,18 @@ lookup(Key) ->
 running(Key) ->
     try ets:member(?CHILDREN, Key) andalso ets:lookup_element(?CHILDREN, Key, #child.state) of
         false -> none;
-        running -> ets:lookup_element(?CHILDREN, Key, #child.pid);
+        running -> pid_of(Key);
         starting -> starting;
         _ -> ended
+    catch
+        error:badarg -> none
+    end.
+
+%% The row may have been removed or replaced since its state was read.
+pid_of(Key) ->
+    try ets:lookup_element(?CHILDREN, Key, #child.pid) of
+        undefined -> starting;
+        Pid -> Pid
     catch
         error:badarg -> none
     end.

@@ -2,6 +2,7 @@
 %% the BEAM members a, b and c and the C nodes x and y. docs/internals/isolation.md has the rules.
 -module(isolation_SUITE).
 -include_lib("stdlib/include/assert.hrl").
+-include("../../erl/supervisorring.hrl").
 
 -compile([export_all, nowarn_export_all]).
 
@@ -18,7 +19,8 @@ suite() -> [{timetrap, {seconds, 120}}].
 all() ->
     [congestion_keeps_the_order, a_call_ends_if_congestion_follows_it,
      hanging_callbacks_stall_nothing, a_hanging_event_handler_stalls_no_listener,
-     passivations_take_turns, supervisors_share_their_declarations, {group, ring}].
+     passivations_take_turns, a_child_may_end_during_its_lookup,
+     supervisors_share_their_declarations, {group, ring}].
 
 groups() ->
     [{ring, [waiting_callers_do_not_hold_up_handoffs, a_hung_client_stalls_nothing,
@@ -142,6 +144,23 @@ passivations_take_turns(_Config) ->
         [receive {hangs, Id} -> ok end || Id <- lists:seq(1, 300), Id =/= 200],
         ?assertEqual(200, gen_server:call(Busy, get, ?MS))
     end).
+
+%% The gate makes this lookup, and its crash would restart all children of the member.
+a_child_may_end_during_its_lookup(_Config) ->
+    supervisorring_children:new(),
+    Key = {pool, 1},
+    Self = self(),
+    Churn = spawn_link(fun Again() ->
+        supervisorring_children:add(#child{key = Key}),
+        supervisorring_children:started(Key, Self),
+        supervisorring_children:remove(Key),
+        Again()
+    end),
+    Look = fun(_, Acc) -> ordsets:add_element(supervisorring_children:running(Key), Acc) end,
+    Seen = lists:foldl(Look, [], lists:seq(1, 200000)),
+    unlink(Churn),
+    exit(Churn, kill),
+    ?assertEqual([], Seen -- [none, starting, Self]).
 
 log(#{meta := #{pid := Pid}}, _Config) -> [hang(log) || Pid =:= whereis(supervisorring_port)].
 

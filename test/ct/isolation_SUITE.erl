@@ -20,7 +20,7 @@ all() ->
     [congestion_keeps_the_order, a_call_ends_if_congestion_follows_it,
      hanging_callbacks_stall_nothing, a_hanging_event_handler_stalls_no_listener,
      passivations_take_turns, a_child_may_end_during_its_lookup,
-     supervisors_share_their_declarations, {group, ring}].
+     a_start_concerns_no_other_supervisor, simultaneous_starts_wait_for_no_timeout, {group, ring}].
 
 groups() ->
     [{ring, [waiting_callers_do_not_hold_up_handoffs, a_hung_client_stalls_nothing,
@@ -171,25 +171,50 @@ hang(What) ->
     timer:sleep(infinity).
 
 %% Each start of a supervisor made every other one send a message to every member.
-supervisors_share_their_declarations(_Config) ->
+a_start_concerns_no_other_supervisor(_Config) ->
     [A, _] = Members = dropin_kit:members(["one", "two"]),
     Start = fun(N) ->
         Sup = list_to_atom("pool" ++ integer_to_list(N)),
         [server_kit:supervise(Each, [{name, Sup}, {on_demand, tally_server}]) || Each <- Members]
     end,
     lists:foreach(Start, lists:seq(1, 30)),
-    Tracer = in(A, fun() ->
+    NamesAnother = fun(N) ->
+        Heard = term_to_binary(heard_from_peers(A, fun() -> Start(N) end)),
+        ?assertNotEqual(nomatch, binary:match(Heard, <<"pool", (integer_to_binary(N))/binary>>)),
+        binary:match(Heard, <<"pool1">>) =/= nomatch
+    end,
+    %% A view that has taken a second is repeated for all supervisors.
+    ?assertMatch(Starts when length(Starts) < 3, lists:filter(NamesAnother, lists:seq(31, 40))),
+    in(A, fun() ->
+        [1 = supervisorring:call(Sup, Id, {add, 1}, ?MS)
+         || Sup <- [pool1, pool40], Id <- lists:seq(1, 20)]
+    end).
+
+%% A supervisor missed the activation of its view when the next view followed at once, and its
+%% start_link returned only after five seconds.
+simultaneous_starts_wait_for_no_timeout(_Config) ->
+    Members = dropin_kit:members(["first", "second", "third"]),
+    Start = fun(Member, N) ->
+        Options = [{name, list_to_atom("pool" ++ integer_to_list(N))}, {on_demand, tally_server}],
+        element(1, timer:tc(server_kit, supervise, [Member, Options]))
+    end,
+    [Start(Member, 0) || Member <- Members],
+    await(spawn_callers(length(Members), fun(Nth) ->
+        Longest = lists:max([Start(lists:nth(Nth, Members), N) || N <- lists:seq(1, 100)]),
+        ?assertMatch(Microseconds when Microseconds < 4_900_000, Longest)
+    end)).
+
+heard_from_peers(Member, Action) ->
+    Tracer = in(Member, fun() ->
         Pid = spawn(timer, sleep, [infinity]),
         erlang:trace(whereis(supervisorring_peer), true, ['receive', {tracer, Pid}]),
         Pid
     end),
-    Start(31),
-    in(A, fun() ->
-        [1 = supervisorring:call(pool1, Id, {add, 1}, ?MS) || Id <- lists:seq(1, 20)],
+    Action(),
+    in(Member, fun() ->
+        erlang:trace(whereis(supervisorring_peer), false, ['receive']),
         {messages, Traced} = process_info(Tracer, messages),
-        Tags = [element(1, Body) || {trace, _, _, {supervisorring_peer, _, Body}} <- Traced],
-        ?assertMatch(Count when Count > 0 andalso Count < 15,
-                     length([Tag || Tag <- Tags, Tag =:= holds orelse Tag =:= holds_none]))
+        [Body || {trace, _, _, {supervisorring_peer, _, Body}} <- Traced]
     end).
 
 %% A handoff waited for a deferred reply until migrate_timeout_ms, and so did all other calls.

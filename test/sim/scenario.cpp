@@ -24,6 +24,10 @@ namespace {
 
 constexpr std::uint64_t kFormingSeed = 1;  // of all formed lives, while they form
 
+bool has_spare(const ScenarioOptions& options) {
+  return options.seed % 5 == 2 && options.legacy == 0 && !options.formed;
+}
+
 SimClusterOptions cluster_options(const ScenarioOptions& life) {
   SimClusterOptions options;
   options.seed = kFormingSeed;
@@ -49,6 +53,7 @@ SimClusterOptions cluster_options(const ScenarioOptions& life) {
     options.passivate_after = life.passivate_after;
     options.cluster_size = static_cast<std::size_t>(life.cluster_size);
   }
+  options.has_spare = has_spare(life);
   options.trace = life.trace;
   return options;
 }
@@ -74,6 +79,7 @@ Scenario::Scenario(ScenarioOptions options)
 ScenarioResult Scenario::live(std::uint64_t seed) {
   random_ = Random(seed * 2 + (options_.calm ? 1 : 0));
   cluster_.network().reseed(random_.next());
+  if (has_spare(options_)) restart_spares();
   if (options_.parted || options_.servers) {
     if (options_.parted) live_parted();
     else if (options_.disk_faults) live_with_disk_faults();
@@ -347,6 +353,13 @@ void Scenario::watch() {
       restart_later(name, Files::kept, milliseconds(0), seconds(8));
     else lose([&] { cluster_.lose_list(name); });
   }
+}
+
+// The pause keeps the restarts within the intensity of the global supervisor.
+void Scenario::restart_spares() {
+  at(random_.between(seconds(2), seconds(3)), [this] { restart_spares(); });
+  for (const std::string& name : able())
+    if (!is_beam(name) && random_.percent(50)) cluster_.restart_spare(name);
 }
 
 // Legacy members do not ask to join. An operator adds those that another member does not know.

@@ -121,6 +121,7 @@ class Scenario {
   // Checks halts, errors, and whether members count themselves up.
   void watch();
   Faults faults() const { return options_.calm && !options_.killed ? Faults::no : Faults::yes; }
+  void restart_spares();
   void additions();
   void add_child(const std::string& by);
   void delete_child(const std::string& by, const std::string& id);

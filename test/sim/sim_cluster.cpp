@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/gossip/ring_message.h"
+#include "cluster/member/requests.h"
 #include "describe.h"
 #include "sim_beam.h"
 #include "sim_legacy.h"
@@ -69,6 +70,8 @@ class Counter : public GenServer {
   CounterState state_;
   std::string id_;
 };
+
+constexpr const char* kSpare = "spare";
 
 std::string spec_text(const std::string& id, bool registered = true) {
   return "{" + id + ", {gen_server, start_link, [" + (registered ? "{local, " + id + "}, " : "") +
@@ -263,7 +266,19 @@ void SimCluster::start(const std::string& name, const std::vector<std::string>& 
   member.composition =
       std::make_unique<Composition>(node, member.registry, member.runtime, std::move(composition));
   member.composition->define(definition()).value();
+  if (options_.has_spare) {
+    LocalDefinition spare;
+    spare.flags.period = 1;
+    member.composition->define({atom(kSpare), std::move(spare)}).value();
+  }
   net_.start(name);
+}
+
+void SimCluster::restart_spare(const std::string& name) {
+  net_.run(name, [](ProcessContext& context) {
+    if (const auto manager = context.whereis(name_of_child_manager(atom(kSpare))))
+      context.exit_signal(*manager, atom("kill"));
+  });
 }
 
 void SimCluster::start_beam(const std::string& name, const std::vector<std::string>& join) {

@@ -56,6 +56,7 @@ struct SimClusterOptions {
   bool has_files = false;
   Duration longest_write = kLongestWrite;
   bool has_large_states = false;  // see counter_state.h
+  bool has_spare = false;         // C nodes also run a supervisor without children.
 };
 
 inline constexpr const char* kSupervisor = "counters";
@@ -116,6 +117,9 @@ class SimCluster {
   void fail_starts(const std::string& name, bool fail) {
     members_.at(name)->counters->starts_fail = fail;
   }
+  // The view that follows is an amendment, which does not concern the counters. REQUIRES:
+  // `has_spare`, and the member is a C node.
+  void restart_spare(const std::string& name);
   // Calls supervisorring:call/4 from that process.
   static void call_by_id(ProcessContext&, const std::string& id, const Term& request,
                          CallContinuation then);

@@ -15,6 +15,7 @@ enum class MemberEvent : std::uint8_t {
 
   // The peer process checks whether the member can take part in a view.
   member_started,
+  manager_started,
   spec_store_changed,  // The specs in PostgreSQL have been loaded, or are no longer loaded.
 
   // A manager's process follows the ring and the view, performs the effects and sets its timer.
@@ -31,6 +32,7 @@ constexpr const char* event_name(MemberEvent event) {
   switch (event) {
     case MemberEvent::ring_changed: return "ring_changed";
     case MemberEvent::member_started: return "member_started";
+    case MemberEvent::manager_started: return "manager_started";
     case MemberEvent::spec_store_changed: return "spec_store_changed";
     case MemberEvent::view_changed: return "view_changed";
     case MemberEvent::view_activated: return "view_activated";

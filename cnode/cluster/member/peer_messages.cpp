@@ -48,6 +48,9 @@ struct BodyEncoder {
     return tuple(atom("released"), released.supervisor, released.id,
                  Term::boolean(released.deleted));
   }
+  Term operator()(const PeerRuns& news) const {
+    return tuple(atom("runs"), news.supervisor, Term::boolean(news.runs));
+  }
   Term operator()(const PeerOther& other) const { return other.body; }
 };
 
@@ -64,6 +67,11 @@ std::string_view text_of_atom(const Term& name) { return name.atom_name(); }
 
 bool has_atom(const std::vector<Term>& sorted, const Term& name) {
   return name.is_atom() && std::ranges::binary_search(sorted, name.atom_name(), {}, text_of_atom);
+}
+
+void insert_atom(std::vector<Term>& sorted, const Term& name) {
+  const auto place = std::ranges::lower_bound(sorted, name.atom_name(), {}, text_of_atom);
+  if (place == sorted.end() || *place != name) sorted.insert(place, name);
 }
 
 std::optional<std::vector<Term>> to_atoms(const Term* atoms) {
@@ -134,6 +142,8 @@ Result<PeerBody> decode_body(const Term& body) {
   if (body.is_tagged("holds", 6)) return decode_holds(body);
   if (body.is_tagged("released", 4) && body[1].is_atom())
     return PeerBody(PeerReleased{body[1], body[2], body[3].is_atom("true")});
+  if (body.is_tagged("runs", 3) && body[1].is_atom())
+    return PeerBody(PeerRuns{body[1], body[2].is_atom("true")});
   if (body.is_tagged("hello", 3) || body.is_tagged("hello_back", 3)) return decode_hello(body);
   if (body.is_tagged("leaving", 2) && body[1].is_reference()) return PeerBody(PeerLeaving{body[1]});
   if (body.is_tagged("ask", 3) && body[1].is_atom()) {
@@ -158,6 +168,12 @@ bool PeerHello::runs(const Term& supervisor) const { return has_atom(supervisors
 
 bool PeerHello::is_to_run(const Term& supervisor) const {
   return !named || has_atom(*named, supervisor);
+}
+
+void PeerHello::apply(const PeerRuns& news) {
+  if (named) insert_atom(*named, news.supervisor);
+  if (news.runs) insert_atom(supervisors, news.supervisor);
+  else std::erase(supervisors, news.supervisor);
 }
 
 Term encode_peer_message(const PeerMessage& message) {

@@ -28,6 +28,12 @@ inline constexpr std::int64_t kPeerVersion = 1;
 // Of ask and answer; keeps one message far below the frame limit
 inline constexpr std::size_t kMaxIdsInAMessage = 5'000;
 
+// {runs, Sup, Runs} amends the sender's hello: the supervisor has started or stopped there.
+struct PeerRuns {
+  Term supervisor;
+  bool runs;
+};
+
 // {hello, Version, Capabilities} asks for {hello_back, Version, Capabilities}.
 struct PeerHello {
   bool answer = false;  // hello_back
@@ -49,9 +55,10 @@ struct PeerHello {
   // peer process does not read (cluster/member/peer_topic.h).
   Term entries = Term::map({});
 
-  // REQUIRES of both: the lists are sorted by name, as they are after decoding.
+  // REQUIRES of these: the lists are sorted by name, as they are after decoding.
   bool runs(const Term& supervisor) const;
   bool is_to_run(const Term& supervisor) const;
+  void apply(const PeerRuns&);
 };
 // {leaving, Key}: the sender hands its children over and ends; it owns nothing from here on. The
 // key is from the receiver's hello.
@@ -89,8 +96,8 @@ struct PeerOther {
   Term body;
 };
 
-using PeerBody =
-    std::variant<PeerHello, PeerLeaving, PeerAsk, PeerAnswer, PeerHolds, PeerReleased, PeerOther>;
+using PeerBody = std::variant<PeerHello, PeerLeaving, PeerAsk, PeerAnswer, PeerHolds, PeerReleased,
+                              PeerRuns, PeerOther>;
 struct PeerMessage {
   Term from;  // a pid
   PeerBody body;

@@ -25,6 +25,7 @@ struct PeerInfo {
   Term store = {};                   // as Database::name() gives it, or [] for the embedded store
   // It runs a release before 0.4, and shares only the gossip with this member.
   bool is_outdated = false;
+  bool takes_amendments = false;  // It knows PeerRuns and cluster/views/amendments.h.
 
   bool is_beam() const { return hello && hello->kind.is_atom("beam"); }
   // REQUIRES: `hello` or `legacy` is set.

@@ -16,11 +16,12 @@ Term to_term(const Promise& promise) {
   const bool is_short = promise.replica == ReplicaId::none;
   std::optional<View> view = promise.view;
   if (view && is_short) view->voters = view->voters.names_only();
+  const Term weights = to_term(promise.weights);
   std::vector<Term> elements{to_term(promise.installed),
                              to_term(promise.complete),
                              view ? to_term(*view) : atom("none"),
                              to_term(is_short ? promise.voters.names_only() : promise.voters),
-                             to_term(promise.weights),
+                             promise.scope ? tuple(to_term(*promise.scope), weights) : weights,
                              Term::boolean(promise.retires)};
   if (!is_short)
     elements.push_back(tuple(integer(static_cast<std::int64_t>(promise.replica)),
@@ -33,12 +34,14 @@ Term to_term(const Promise& promise) {
 Promise read_promise(const Term& term) {
   if (!term.is_tuple(6) && !(term.is_tuple(7) && term[6].is_tuple(6)))
     throw BadTerm("expected a promise of six or seven elements");
+  const bool has_scope = term[4].is_tuple(2);
   Promise promise{read_view_number(term[0]),
                   read_view_number(term[1]),
                   term[2].is_atom("none") ? std::nullopt : std::optional(read_view(term[2])),
                   read_voters(term[3]),
-                  read_ring_weights(term[4]),
+                  read_ring_weights(has_scope ? term[4][1] : term[4]),
                   term[5].is_atom("true")};
+  if (has_scope) promise.scope = read_supervisor_names(term[4][0]);
   if (term.is_tuple(6)) return promise;
   const Term& more = term[6];
   promise.replica = ReplicaId{more[0].to_int64()};

@@ -22,18 +22,21 @@ struct Promise {
   ViewNumber installed = ViewNumber::none;  // its last view, which it may know only from its disk
   // It has every write that was acknowledged from memory up to this view. none: it has restarted.
   ViewNumber complete = ViewNumber::none;
-  std::optional<View> view;  // its last view, unless the leader has that or a later one
+  std::optional<View> view;  // its last view without weights, unless the leader has that
   Voters voters;
   std::vector<RingWeight> weights;
   bool retires = false;  // it leaves for good, and is not to be a voter
 
-  // Without a replica id, as in a ring without voters, a promise lacks all that follows.
+  // Without a replica id, as in a ring without voters, a promise lacks this group of fields.
   ReplicaId replica = ReplicaId::none;
   bool is_copy = false;  // its data directory has been copied since its last view
   bool stops = false;    // gracefully
   std::size_t cluster_size = 0;
   Founding founding = Founding::allowed;
   NodeSet forced_out;  // the voters that an operator has removed through this member
+
+  // `weights` is limited to these supervisors. The others have their weights of view `installed`.
+  ViewScope scope = kAllSupervisors;
 };
 
 using Promises = std::map<Term, Promise, Precedes>;

@@ -23,16 +23,22 @@ bool is_quorum_of(const NodeSet& voters, const Term& tie_breaker, const NodeSet&
   return !voters.empty() && members.contains(tie_breaker.is_nil() ? *voters.begin() : tie_breaker);
 }
 
-std::string_view supervisor_name(const RingWeight& weight) { return weight.supervisor.atom_name(); }
-
-// The weights are in the order of their supervisors' names.
-const RingWeight* weight_of(const View::Member& member, const Term& supervisor) {
-  const auto weight =
-      std::ranges::lower_bound(member.weights, supervisor.atom_name(), {}, supervisor_name);
-  return weight != member.weights.end() && weight->supervisor == supervisor ? &*weight : nullptr;
+std::set<Term, Precedes> read_atom_set(const Term& term, const char* what) {
+  std::set<Term, Precedes> atoms;
+  for (const Term& each : term.elements()) {
+    expect_shape(each.is_atom(), what);
+    atoms.insert(atoms.end(), each);
+  }
+  return atoms;
 }
 
 }  // namespace
+
+const RingWeight* find_weight(const std::vector<RingWeight>& weights, const Term& supervisor) {
+  const auto weight =
+      std::ranges::lower_bound(weights, supervisor.atom_name(), {}, &RingWeight::name);
+  return weight != weights.end() && weight->supervisor == supervisor ? &*weight : nullptr;
+}
 
 bool Voters::has_quorum(const NodeSet& members) const {
   return is_quorum_of(current, tie_breaker, members) &&
@@ -68,7 +74,8 @@ NodeSet View::nodes() const {
 NodeSet View::runners(const Term& supervisor) const {
   NodeSet nodes;
   for (const Member& member : members)
-    if (const RingWeight* const weight = weight_of(member, supervisor); weight && weight->runs)
+    if (const RingWeight* const weight = find_weight(member.weights, supervisor);
+        weight && weight->runs)
       nodes.insert(nodes.end(), member.node);
   return nodes;
 }
@@ -76,7 +83,7 @@ NodeSet View::runners(const Term& supervisor) const {
 std::vector<Term> View::owners(const Term& supervisor) const {
   std::vector<Term> nodes;
   for (const Member& member : members)
-    if (const RingWeight* const weight = weight_of(member, supervisor))
+    if (const RingWeight* const weight = find_weight(member.weights, supervisor))
       nodes.insert(nodes.end(), weight->count, member.node);
   return nodes;
 }
@@ -140,13 +147,10 @@ ViewNumber read_view_number(const Term& term) {
   return ViewNumber{number};
 }
 
-NodeSet read_nodes(const Term& term) {
-  NodeSet nodes;
-  for (const Term& node : term.elements()) {
-    expect_shape(node.is_atom(), "a node name");
-    nodes.insert(nodes.end(), node);
-  }
-  return nodes;
+NodeSet read_nodes(const Term& term) { return read_atom_set(term, "a node name"); }
+
+SupervisorSet read_supervisor_names(const Term& term) {
+  return read_atom_set(term, "a supervisor's name");
 }
 
 std::size_t read_cluster_size(const Term& term) {
@@ -178,8 +182,8 @@ std::vector<RingWeight> read_ring_weights(const Term& term) {
     expect_shape(count >= 0 && count <= kMaxRingWeight, "a weight of 0 to 16");
     all.push_back({weight[0], static_cast<unsigned>(count), weight[2].is_atom("true")});
   }
-  if (!std::ranges::is_sorted(all, {}, supervisor_name))
-    std::ranges::sort(all, {}, supervisor_name);
+  if (!std::ranges::is_sorted(all, {}, &RingWeight::name))
+    std::ranges::sort(all, {}, &RingWeight::name);
   return all;
 }
 

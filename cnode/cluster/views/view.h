@@ -7,7 +7,9 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
+#include <string_view>
 #include <vector>
 
 #include "cluster/views/epoch.h"
@@ -17,6 +19,11 @@
 namespace supervisorring {
 
 using NodeSet = std::set<Term, Precedes>;
+using SupervisorSet = std::set<Term, Precedes>;
+
+// The supervisors that a view concerns (amendments.h).
+using ViewScope = std::optional<SupervisorSet>;
+inline constexpr std::nullopt_t kAllSupervisors = std::nullopt;
 
 enum class ViewNumber : std::int64_t { none = 0 };
 
@@ -73,8 +80,11 @@ struct RingWeight {
   Term supervisor;
   unsigned count = 0;  // its weight on the supervisor's ring, or 0 if it is to own no child
   bool runs = true;    // false: it keeps its weight, but holds no child and declares none
+  std::string_view name() const { return supervisor.atom_name(); }
   bool operator==(const RingWeight&) const = default;
 };
+// Returns null if there is none. REQUIRES: the weights are in the order of their names.
+const RingWeight* find_weight(const std::vector<RingWeight>&, const Term& supervisor);
 
 // Any `size` of these voters have a member in common with every quorum.
 struct WriteQuorum {
@@ -114,6 +124,7 @@ Term to_term(const View&);
 ViewNumber read_view_number(const Term&);
 std::size_t read_cluster_size(const Term&);
 NodeSet read_nodes(const Term&);
+SupervisorSet read_supervisor_names(const Term&);
 Voters read_voters(const Term&);
 std::vector<RingWeight> read_ring_weights(const Term&);
 View read_view(const Term&);

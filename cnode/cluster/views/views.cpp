@@ -53,16 +53,16 @@ Views::Views(Term self, bool quorum, views::Birth birth, ViewRecord record,
 // ---- inputs ----------------------------------------------------------------------------------
 
 void Views::observe(views::Surroundings around) {
-  if (around.weights != around_.weights || around.retires != around_.retires ||
-      around.takes_part != around_.takes_part || around.stands_down != around_.stands_down ||
-      (quorum_ && around.stops != around_.stops))
-    outdated_ = true;
+  for (const Term& supervisor : differences(around.weights, around_.weights)) renew(supervisor);
+  if (around.retires != around_.retires || around.takes_part != around_.takes_part ||
+      around.stands_down != around_.stands_down || (quorum_ && around.stops != around_.stops))
+    outdate();
   if (around.up != around_.up || around.nodes != around_.nodes) refusals_ = 0;
   around_ = std::move(around);
   if (around_.older_members) {
     phase_ = Phase::none;
     view_.reset();
-    outdated_ = true;
+    outdate();
     refusal_.clear();
     dissolve_voters();
   }
@@ -81,12 +81,22 @@ void Views::reconnected(const Term& node) {
   refusals_ = 0;
   tell_if_excluded(node);
   if (proposal_ && proposal_->members.contains(node)) proposal_.reset(), renewal_asked_ = true;
-  if ((view_ && view_->find(node)) || node == asked_) outdated_ = true, asked_ = Term();
+  if ((view_ && view_->find(node)) || node == asked_) outdate(), asked_ = Term();
 }
 
 void Views::renew() {
-  outdated_ = true;
+  outdate();
   advance();
+}
+
+void Views::renew(const Term& supervisor) {
+  outdated_ = true;
+  amendments_.change(supervisor, promised_);
+}
+
+void Views::outdate() {
+  outdated_ = true;
+  amendments_.change_all(promised_);
 }
 
 void Views::say_goodbye() {
@@ -105,7 +115,7 @@ void Views::tick() {
   if (wants_view() && !only_awaits_disks() && ++ticks_waited_ >= patience) {
     ticks_waited_ = 0;
     asked_ = Term();
-    outdated_ = true;
+    outdate();
     if (around_.departing && !around_.up.contains(self_))
       for (const Term& node : around_.reachable) send(node, atom("hands_off"));
     if (proposal_)
@@ -166,7 +176,9 @@ void Views::dispatch(const Term& node, const Term& message) {
   } else if (message.is_tagged("refused", 3) && message[2].is_binary()) {
     if (read_view_number(message[1]) == promised_) refused(std::string(message[2].bytes()));
   } else if (message.is_tagged("install", 2)) {
-    handle_install(read_view(message[1]));
+    handle_install(read_view(message[1]), kAllSupervisors);
+  } else if (message.is_tagged("amend", 3)) {
+    handle_amend(read_view(message[1]), read_supervisor_names(message[2]));
   } else if (message.is_tagged("installed", 2) || message.is_tagged("accepted", 2)) {
     handle_installed(node, read_view_number(message[1]), OnDisk{message[0].is_atom("installed")});
   } else if (message.is_tagged("active", 2)) {
@@ -194,6 +206,10 @@ void Views::dispatch(const Term& node, const Term& message) {
 bool Views::wants_view() const {
   return takes_part() && (outdated_ || phase_ == Phase::none || phase_ == Phase::excluded ||
                           phase_ == Phase::installed || promised_ > view_->number || proposal_);
+}
+
+bool Views::has_members(const NodeSet& nodes) const {
+  return view() && std::ranges::equal(view_->members, nodes, {}, &View::Member::node);
 }
 
 void Views::advance() {
@@ -229,7 +245,9 @@ void Views::answer_prepare() {
     return;
   if (prepare.number <= taken) return send(prepare.leader, tuple(atom("renew"), to_term(taken)));
   promise(prepare.number);
-  Promise given = own_promise(prepare.known);
+  const bool may_amend = has_members(prepare.members) && view_->number == prepare.known &&
+                         around_.take_amendments.contains(prepare.leader);
+  Promise given = own_promise(prepare.known, may_amend ? amendments_.pending() : kAllSupervisors);
   if (!quorum_) given.replica = ReplicaId::none;
   const Term number = to_term(prepare.number), body = to_term(given);
   unsent_promise_ = views::Send{prepare.leader, tuple(atom("promise"), number, body)};
@@ -247,20 +265,22 @@ void Views::promise(ViewNumber number) {
   reserve(number);
 }
 
-Promise Views::own_promise(ViewNumber leader_knows) const {
+Promise Views::own_promise(ViewNumber leader_knows, const ViewScope& scope) const {
   const ViewNumber installed = view_ ? view_->number : record_.installed;
+  const bool tells_view = view_ && installed != leader_knows;
   return {.installed = installed,
           .complete = complete_,
-          .view = installed != leader_knows ? view_ : std::nullopt,
+          .view = tells_view ? std::optional(view_within(*view_, {})) : std::nullopt,
           .voters = record_.voters,
-          .weights = around_.weights,
+          .weights = weights_within(around_.weights, scope),
           .retires = around_.retires,
           .replica = record_.replica,
           .is_copy = record_.directory != birth_.directory,
           .stops = around_.stops,
           .cluster_size = around_.cluster_size,
           .founding = founding(),
-          .forced_out = forced_out_};
+          .forced_out = forced_out_,
+          .scope = scope};
 }
 
 void Views::refused(std::string why) {
@@ -268,7 +288,15 @@ void Views::refused(std::string why) {
   refusal_ = std::move(why);
 }
 
-void Views::handle_install(View view) {
+// This member has installed no view since its promise, which named the one that is amended.
+void Views::handle_amend(View view, SupervisorSet changed) {
+  if (!has_members(view.nodes())) return;
+  for (View::Member& member : view.members)
+    member.weights = amend(view_->find(member.node)->weights, changed, member.weights);
+  handle_install(std::move(view), std::move(changed));
+}
+
+void Views::handle_install(View view, ViewScope scope) {
   const View::Member* const own = view.find(self_);
   if (!own || !takes_part() || is_promise_void_ || view.number != promised_ ||
       (view_ && view_->number == promised_))
@@ -279,6 +307,7 @@ void Views::handle_install(View view) {
   if (continues && complete_ == view_->number) complete_ = view.number;
   is_admitted_ = is_admitted_ && continues;
   view_ = std::move(view);
+  amendments_.installed(view_->number, scope);
   phase_ = Phase::installed;
   ticks_waited_ = 0;
   synced_.clear();
@@ -287,7 +316,7 @@ void Views::handle_install(View view) {
   if (view_->voters.exist() || record_.voters.exist()) record_view();
   for (const Term& node : around_.reachable) tell_if_excluded(node);
   const bool fenced = same_ring && !continues && !mutated(Mutation::no_fencing);
-  effects_.emplace_back(views::Installed{fenced});
+  effects_.emplace_back(views::Installed{fenced, std::move(scope)});
   unsent_promise_.reset();
   owed_installed_ = view_->nodes();
   handle_installed(self_, view_->number, OnDisk::no);
@@ -327,7 +356,7 @@ void Views::tell_if_excluded(const Term& node) {
 void Views::handle_excluded(const Term& node, ViewNumber number) {
   highest_ = std::max(highest_, number);
   if (!view() || !view_->find(node) || number <= view_->number) return;
-  outdated_ = true;
+  outdate();
   if (view_->voters.exist() && !mutated(Mutation::no_fencing)) phase_ = Phase::excluded;
 }
 
@@ -384,7 +413,8 @@ bool Views::is_identity_stored() const {
 
 void Views::disown_replica() {
   record_.replica = birth_.replica;
-  is_promise_void_ = outdated_ = true;
+  is_promise_void_ = true;
+  outdate();
   asked_ = Term();
   persist();
 }
@@ -413,9 +443,7 @@ void Views::change_voters() {
 
 void Views::propose() {
   const NodeSet& members = candidates_.nodes();
-  const bool same_members =
-      proposal_ ? proposal_->members == members
-                : view() && std::ranges::equal(view_->members, members, {}, &View::Member::node);
+  const bool same_members = proposal_ ? proposal_->members == members : has_members(members);
   // The leader promises last, so its own news gets into a proposal that is under way.
   const bool own_news = outdated_ && (!proposal_ || proposal_->refused);
   const bool overtaken = proposal_ && !proposal_->refused && proposal_->number <= promised_;
@@ -447,6 +475,15 @@ void Views::send_prepare(const Term& node) {
 
 void Views::handle_promise(const Term& node, ViewNumber number, Promise promise, OnDisk on_disk) {
   if (!proposal_ || proposal_->number != number || !proposal_->members.contains(node)) return;
+  if (promise.scope) {
+    // The next prepare tells the member that this one has another view by now.
+    if (!view() || view_->number != promise.installed || !view_->find(node)) {
+      proposal_.reset();
+      renewal_asked_ = true;
+      return;
+    }
+    promise.weights = amend(view_->find(node)->weights, *promise.scope, promise.weights);
+  }
   proposal_->promises.insert_or_assign(node, std::move(promise));
   if (on_disk == OnDisk::yes) proposal_->reserved.insert(node);
 }
@@ -456,7 +493,7 @@ void Views::conclude() {
       proposal_->promises.size() + 1 < proposal_->members.size())
     return;
   Promises& promises = proposal_->promises;
-  promises.insert_or_assign(self_, own_promise(ViewNumber::none));
+  promises.insert_or_assign(self_, own_promise(ViewNumber::none, kAllSupervisors));
   const NodeSet beams = around_.electorate.beams_among(proposal_->members);
   auto next = next_view(proposal_->number, promises,
                         {quorum_, around_.nodes, around_.new_ring,
@@ -478,13 +515,26 @@ void Views::conclude() {
   has_founded_ = has_founded_ || std::ranges::none_of(promises, [](const auto& each) {
                    return each.second.voters.exist();
                  });
+  const ViewScope scope = scope_of(*proposal_);
   proposal_.reset();
   for (std::string& warning : next->warnings)
     effects_.emplace_back(views::Warn{std::move(warning)});
-  const Term install = tuple(atom("install"), to_term(next->view));
+  const Term install =
+      scope ? tuple(atom("amend"), to_term(view_within(next->view, *scope)), to_term(*scope))
+            : tuple(atom("install"), to_term(next->view));
   for (const View::Member& member : next->view.members)
     if (member.node != self_) send(member.node, install);
-  handle_install(std::move(next->view));
+  handle_install(std::move(next->view), scope);
+}
+
+ViewScope Views::scope_of(const Proposal& proposal) const {
+  if (!has_members(proposal.members)) return kAllSupervisors;
+  ViewScope scope = amendments_.pending();
+  for (const auto& [node, promise] : proposal.promises) {
+    if (promise.installed != view_->number) return kAllSupervisors;
+    if (node != self_) widen(scope, promise.scope);
+  }
+  return scope;
 }
 
 // ---- the cluster and its operators -----------------------------------------------------------
@@ -534,7 +584,8 @@ void Views::leave_voters() {
   view_.reset();
   complete_ = record_.installed = ViewNumber::none;
   record_.voters = {};
-  is_promise_void_ = outdated_ = true;
+  is_promise_void_ = true;
+  outdate();
   is_ordered_to_found_ = false;
   asked_ = Term();
   refusal_.clear();
@@ -562,7 +613,7 @@ void Views::record_view() {
   record_.directory = birth_.directory;
   record_.origin = Origin::fresh;
   if (const Term name = voters().name_of(record_.replica); !name.is_nil() && name != self_)
-    outdated_ = std::exchange(record_.replica, birth_.replica) != birth_.replica || outdated_;
+    if (std::exchange(record_.replica, birth_.replica) != birth_.replica) outdate();
   // A member that gives no replica id merges with any cluster, so the ring names the result.
   if (voters().exist() && voters().replicas.empty())
     record_.cluster = cluster_of_ring(voters().ring);

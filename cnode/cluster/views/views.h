@@ -3,6 +3,7 @@
 // The candidate whose name sorts first leads. It sends `prepare`, collects a `promise` from every
 // candidate, and sends `install`. Each member then tells all others `installed`, behind the state
 // of its replicas. It is active when it has heard that from all of them and has caught up.
+// A view that concerns only some supervisors has `amend` in place of `install` (amendments.h).
 //
 // A `promise` and an `installed` say that the sender's disk has them. Until it does, the member
 // sends `offer` and `accepted`, which suffice from a minority. So a slow disk delays no view.
@@ -27,6 +28,7 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/views/amendments.h"
 #include "cluster/views/autopilot.h"
 #include "cluster/views/candidates.h"
 #include "cluster/views/electorate.h"
@@ -80,6 +82,7 @@ struct Surroundings {
   bool awaits_bootstrap = false;
   Electorate electorate;
   Disks disks;
+  NodeSet take_amendments;  // Members of release 0.4 do not.
 };
 
 // What is particular to this start of the member.
@@ -99,6 +102,7 @@ struct Persist {
 // view() is a new one. Send the state of the replicas to its members before any later Send.
 struct Installed {
   bool fenced;  // a view has passed without this member, so its instances have been replaced
+  ViewScope scope;
 };
 struct Warn {
   std::string text;
@@ -136,6 +140,8 @@ class Views {
   void disown_replica();
   // Asks for a view that is newer than promised().
   void renew();
+  // Does the same for one supervisor. It has no effects before the next input.
+  void renew(const Term& supervisor);
   // Takes the node out of the voters of the next view, without their consent.
   void remove_voter(const Term& node);
   // Lets the members that are up found a cluster, however few they are, unless one has voters.
@@ -155,6 +161,8 @@ class Views {
   Phase phase() const { return phase_; }
   const View* view() const { return phase_ == Phase::none ? nullptr : &*view_; }
   ViewNumber promised() const { return promised_; }
+  // Returns the last view that has concerned the supervisor. REQUIRES: view()
+  ViewNumber number_for(const Term& supervisor) const { return amendments_.number_for(supervisor); }
   const ViewRecord& record() const { return record_; }
   const ViewRecord& stored_record() const { return stored_; }
   // Tells whether the disk says to which replica and cluster this member's data belongs.
@@ -196,14 +204,17 @@ class Views {
   void dispatch(const Term& node, const Term& message);
   void handle_renew(const Term& node, ViewNumber above);
   void handle_promise(const Term& node, ViewNumber, Promise, OnDisk);
-  void handle_install(View);
+  void handle_install(View, ViewScope);
+  void handle_amend(View, SupervisorSet);
   void handle_installed(const Term& node, ViewNumber, OnDisk);
   void handle_excluded(const Term& node, ViewNumber);
 
+  void outdate();
   void advance();
+  bool has_members(const NodeSet&) const;
   void answer_prepare();
   void promise(ViewNumber);
-  Promise own_promise(ViewNumber leader_knows) const;
+  Promise own_promise(ViewNumber leader_knows, const ViewScope&) const;
   void reserve(ViewNumber);
   void persist();
   void confirm_stored();
@@ -214,6 +225,7 @@ class Views {
   void propose();
   void send_prepare(const Term& node);
   void conclude();
+  ViewScope scope_of(const Proposal&) const;
   void change_voters();
   void refused(std::string why);
   void leave_voters();
@@ -240,6 +252,7 @@ class Views {
 
   Phase phase_ = Phase::none;
   std::optional<View> view_;
+  Amendments amendments_;
   ViewNumber promised_;
   ViewNumber highest_;                      // of all numbers that this member has heard of
   ViewNumber complete_ = ViewNumber::none;  // see Promise

@@ -303,6 +303,11 @@ void OwnerResolver::on_hello(const Term& node, const PeerHello& hello) {
                 [name = key_of(node)](const auto& each) { return each.first.second == name; });
 }
 
+void OwnerResolver::on_runs(const Term& node, const PeerRuns& news) {
+  if (const auto said = said_.find(node); said != said_.end()) said->second.apply(news);
+  if (SupervisorState* const sup = supervisors_.find(news.supervisor)) sup->owners.basis.reset();
+}
+
 void OwnerResolver::is_legacy(const Term& node) {
   is(node, MemberKind::foreign);
   forget_said(node);
@@ -373,13 +378,22 @@ void OwnerResolver::refresh(ProcessContext& context) {
     weights_.refresh(context, up);
     ++facts_;
   }
-  for (const auto& [name, sup] : supervisors_) {
-    if (!may_run(sup->phase)) continue;
-    const bool was_all = sup->owners.who.set.is_all();
-    decide(context, *sup);
-    if (others_own || !was_all || !sup->owners.who.set.is_all())
-      sup->manager_box.notify(context, MemberEvent::owners_changed);
-  }
+  for (const auto& [name, sup] : supervisors_) decide_again(context, *sup, others_own);
+}
+
+void OwnerResolver::refresh(ProcessContext& context, const SupervisorSet& supervisors) {
+  if (draining_.any()) return refresh(context);
+  for (const Term& name : supervisors)
+    if (SupervisorState* const sup = supervisors_.find(name))
+      decide_again(context, *sup, weights_.any());
+}
+
+void OwnerResolver::decide_again(ProcessContext& context, SupervisorState& sup, bool others_own) {
+  if (!may_run(sup.phase)) return;
+  const bool was_all = sup.owners.who.set.is_all();
+  decide(context, sup);
+  if (others_own || !was_all || !sup.owners.who.set.is_all())
+    sup.manager_box.notify(context, MemberEvent::owners_changed);
 }
 
 void OwnerResolver::decide(ProcessContext& context, SupervisorState& sup) {

@@ -124,9 +124,12 @@ class OwnerResolver {
   // ---- telling ------------------------------------------------------------------------------
   void started(ProcessContext&);
   void on_hello(const Term& node, const PeerHello&);
+  void on_runs(const Term& node, const PeerRuns&);
   void is_legacy(const Term& node);
   // Call it after any of these. Decides anew for all supervisors, and logs what changed.
   void refresh(ProcessContext&);
+  // Does the same after news that concerns only these supervisors.
+  void refresh(ProcessContext&, const SupervisorSet&);
   // After a change of the ring, and now and then: forgets who has gone, then calls refresh().
   void tick(ProcessContext&);
   void forget_strangers(ProcessContext&);
@@ -152,6 +155,7 @@ class OwnerResolver {
   bool everybody_is_known(const Term& supervisor) const;
   bool all_own(const SupervisorState&) const;
   void refresh_owners(SupervisorState&);
+  void decide_again(ProcessContext&, SupervisorState&, bool others_own);
   void is(const Term& node, MemberKind kind);
   void forget_said(const Term& node);
   std::string note(SupervisorState&);

@@ -79,6 +79,11 @@ struct SupervisorState {
   std::optional<Instant> up_until;
 
   bool runs() const { return phase == SupervisorPhase::running; }
+  // Returns what tells the peer process that it has started or stopped.
+  Term announcement() const {
+    const bool needs_hello = !flags.members.is_all() || !without_class.empty();
+    return needs_hello ? atom("$announce") : tuple(atom("$announce"), name);
+  }
   // A child on demand is in no list, unless the supervisor had it before it got that flag.
   bool is_unlisted(const Term& id) const { return flags.on_demand && !list->keeps(id); }
   bool is_static(const Term& id) const {
@@ -99,6 +104,11 @@ struct Supervisors {
   }
   void notify_managers(ProcessContext& from, MemberEvent event) const {
     for (const auto& [name, sup] : by_name) sup->manager_box.notify(from, event);
+  }
+  void notify_managers(ProcessContext& from, MemberEvent event, const ViewScope& scope) const {
+    if (!scope) return notify_managers(from, event);
+    for (const Term& name : *scope)
+      if (SupervisorState* const sup = find(name)) sup->manager_box.notify(from, event);
   }
 };
 

@@ -77,6 +77,11 @@ void ViewDriver::file_written(ProcessContext& context, const std::optional<Bytes
   });
 }
 
+bool ViewDriver::is_active_for(const Term& supervisor) const {
+  if (!view() || core_->phase() == Views::Phase::excluded || is_yielding()) return false;
+  return is_active() || (inactive_ && !inactive_->contains(supervisor));
+}
+
 bool ViewDriver::leaves_for_good() const {
   return settings_.nano_ring && settings_.nano_ring->forgets();
 }
@@ -99,9 +104,9 @@ bool ViewDriver::is_needed_as_voter() const {
 std::optional<RingWeight> ViewDriver::weight_of(SupervisorState& sup) const {
   const bool runs = sup.runs() || sup.phase == SupervisorPhase::restarting;
   if (!runs && sup.local_end != SupEndCause::auto_shutdown) return std::nullopt;
-  const std::vector<Term> eligible = sorted_members(*resolver_->eligible_ring(sup));
+  const auto eligible = resolver_->eligible_ring(sup);
   if (runs && !sup.owners.placed() && !(sup.local && sup.local->size() > 0)) return std::nullopt;
-  const auto count = ring_.settled() ? std::ranges::count(eligible, ring_.self()) : 0;
+  const auto count = ring_.settled() ? std::ranges::count(eligible->members(), ring_.self()) : 0;
   return RingWeight{sup.name, static_cast<unsigned>(count), runs};
 }
 
@@ -194,12 +199,15 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   around.nodes.insert(ring.nodes().begin(), ring.nodes().end());
   for (const auto& [node, incarnation] : incarnations_)
     if (!is_apart(node)) around.reachable.insert(node);
+  for (const auto& [node, peer] : peers_.connected)
+    if (peer.takes_amendments) around.take_amendments.insert(node);
+  around.weights.reserve(supervisors_.by_name.size());
   for (const auto& [name, sup] : supervisors_)
     if (const auto weight = weight_of(*sup)) around.weights.push_back(*weight);
   around.stands_down = ring.minority();
   around.takes_part = takes_part();
   // The others would wait for the promise of a member that answers their probes.
-  around.departing = has_to_hand_off() && !is_copying(ring.self());
+  around.departing = !ring.is_up(ring.self()) && !is_copying(ring.self()) && has_to_hand_off();
   around.older_members = has_older_members();
   around.retires = leaves_for_good();
   around.highest_epoch = stores_->highest_epoch();
@@ -260,6 +268,11 @@ void ViewDriver::renew(ProcessContext& context) {
     core_->renew();
     perform(own);
   });
+}
+
+void ViewDriver::renew(ProcessContext& context, const Term& supervisor) {
+  if (core_) core_->renew(supervisor);
+  peer_box_.notify(context, MemberEvent::manager_started);
 }
 
 void ViewDriver::say_goodbye(ProcessContext& context) {
@@ -337,7 +350,8 @@ void ViewDriver::check_replicas(ProcessContext& context) {
   if (voters().exist()) unsynced_ = stores_->begin_sync();
   core_->caught_up();
   stores_->ring_changed(context);
-  supervisors_.notify_managers(context, MemberEvent::view_activated);
+  supervisors_.notify_managers(context, MemberEvent::view_activated,
+                               std::exchange(inactive_, SupervisorSet()));
   perform(context);
 }
 
@@ -359,8 +373,7 @@ void ViewDriver::perform_effects(ProcessContext& context) {
                              peer_message(context.self(), tuple(kViewsTopic, send->message)));
     else if (const auto* persist = std::get_if<views::Persist>(&effect))
       file_.write(context, persist->record);
-    else if (const auto* news = std::get_if<views::Installed>(&effect))
-      installed(context, news->fenced);
+    else if (const auto* news = std::get_if<views::Installed>(&effect)) installed(context, *news);
     else context.log(LogLevel::warning, std::get<views::Warn>(effect).text);
   }
   announce_claim(context);
@@ -374,14 +387,17 @@ void ViewDriver::perform(ProcessContext& context) {
   check_replicas(context);
 }
 
-void ViewDriver::installed(ProcessContext& context, bool fenced) {
+void ViewDriver::installed(ProcessContext& context, const views::Installed& news) {
   unsynced_.reset();
+  widen(inactive_, news.scope);
   if (!view()) return;
-  settings_.host->keep(kKeptView, to_term(*view()));
+  settings_.host->keep(kKeptView, to_term(view_within(*view(), {})));
   settings_.host->view_is(to_term(view()->nodes()));
-  if (fenced) fence(context);
+  if (news.fenced) fence(context);
   stores_->view_installed(context);
-  tell_everybody(context);
+  if (!news.scope) return tell_everybody(context);
+  resolver_->refresh(context, *news.scope);
+  supervisors_.notify_managers(context, MemberEvent::view_changed, news.scope);
 }
 
 void ViewDriver::fence(ProcessContext& context) {

@@ -58,6 +58,12 @@ class ViewDriver final : public PeerTopic, public CurrentView {
     return core_ && core_->phase() == Views::Phase::active && !is_yielding();
   }
   ViewNumber promised() const { return core_ ? core_->promised() : ViewNumber::none; }
+  // Returns the last view that has concerned the supervisor, or `none` without a view().
+  ViewNumber number_for(const Term& supervisor) const {
+    return view() ? core_->number_for(supervisor) : ViewNumber::none;
+  }
+  // Tells whether that view has become active. Later ones, for other supervisors, need not be.
+  bool is_active_for(const Term& supervisor) const;
   const Voters& voters() const { return core_ ? core_->voters() : record_.voters; }
   bool has_quorum() const { return !core_ || core_->has_quorum(); }
   const Views* core() const { return core_.get(); }  // null before started()
@@ -107,6 +113,8 @@ class ViewDriver final : public PeerTopic, public CurrentView {
 
   // ---- from any process of the node ----------------------------------------------------------
   void renew(ProcessContext&) override;
+  // Asks for a view that is newer than promised() and concerns the supervisor.
+  void renew(ProcessContext&, const Term& supervisor);
   std::optional<Error> remove_voter(ProcessContext&, const Term& node);
   void bootstrap(ProcessContext&);
   void say_goodbye(ProcessContext&);
@@ -142,7 +150,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   void tell_copying(ProcessContext&, const Term& node) const;
   void perform_effects(ProcessContext&);
   void perform(ProcessContext&);
-  void installed(ProcessContext&, bool fenced);
+  void installed(ProcessContext&, const views::Installed&);
   void tell_everybody(ProcessContext&);
   void fence(ProcessContext&);
   void forget_kept_view();
@@ -186,6 +194,8 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   bool began_without_data_ = false;
   // What this member had when it became active, until that is on its disk.
   std::optional<SyncPoint> unsynced_;
+  // The views since the last active one have concerned these supervisors.
+  ViewScope inactive_ = kAllSupervisors;
   std::uint64_t times_fenced_ = 0;
   bool tick_is_due_ = false;
 };

@@ -32,7 +32,7 @@ void ManagerProcess::started(ProcessContext& context) {
   if (first) sup_->saved = parts_.store.states_of(sup_->name);
   sup_->manager->set_saved_states(sup_->saved.get());
   promised_before_ = parts_.views.promised();
-  parts_.views.renew(context);
+  parts_.views.renew(context, sup_->name);
   sup_->manager->await_view(context.time().now);
   // A plain pointer, because the supervisor owns its manager.
   sup_->manager->set_list([sup = sup_.get()](const Term& id) { return sup->list->find(id); });
@@ -208,7 +208,7 @@ std::shared_ptr<const Ring> ManagerProcess::owners() const {
 void ManagerProcess::follow_views(ProcessContext& context) {
   const Instant now = context.time().now;
   const View* const view = parts_.views.view();
-  const ViewNumber number = view ? view->number : ViewNumber::none;
+  const ViewNumber number = parts_.views.number_for(sup_->name);
   const bool inferring = parts_.views.has_older_members();
   // A minority has no use for its view, whose directory it forgets.
   const bool stands_down = parts_.ring.minority() && !last_minority_;
@@ -224,7 +224,8 @@ void ManagerProcess::follow_views(ProcessContext& context) {
 }
 
 void ManagerProcess::activate_view(ProcessContext& context) {
-  if (!parts_.views.is_active() || activated_ == followed_ || followed_ <= promised_before_) return;
+  if (activated_ == followed_ || followed_ <= promised_before_) return;
+  if (sup_->gone || !parts_.views.is_active_for(sup_->name)) return;
   activated_ = followed_;
   NodeSet runners = parts_.views.view()->runners(sup_->name);
   if (!runners.contains(context.node_name())) return;
@@ -354,7 +355,6 @@ void ManagerProcess::queue_step(ProcessContext& context, const handoff::Send& se
 }
 
 void ManagerProcess::flush(ProcessContext& context) {
-  if (!steps_.empty()) parts_.empty_declarations.flush(context);
   for (auto& [node, steps] : steps_)
     context.send_noconnect(tuple(kPeerName, node),
                            peer_message(context.self(), tuple(atom("handoff"), sup_->name,
@@ -402,8 +402,6 @@ void ManagerProcess::perform_one(ProcessContext& context, MgrEffect& effect) {
     });
   if (auto* e = std::get_if<MgrSend>(&effect)) {
     flush(context);
-    if (parts_.empty_declarations.add(context, e->node, e->body)) return;
-    parts_.empty_declarations.flush(context);
     return context.send(tuple(kPeerName, e->node), encode_peer_message({context.self(), e->body}));
   }
   if (auto* e = std::get_if<MgrReport>(&effect))

@@ -20,7 +20,6 @@
 #include "placement/owners/child_faults.h"
 #include "placement/owners/connected_nodes.h"
 #include "placement/owners/draining.h"
-#include "placement/owners/empty_declarations.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/router.h"
 #include "placement/owners/view_driver.h"
@@ -52,7 +51,6 @@ class ManagerProcess : public Process {
     DroppedStates& dropped;
     const WorkerRegistry& workers;
     MoveRate& move_rate;
-    EmptyDeclarations& empty_declarations;
   };
   ManagerProcess(const Parts& parts, std::shared_ptr<SupervisorState> sup)
       : parts_(parts), sup_(std::move(sup)) {}

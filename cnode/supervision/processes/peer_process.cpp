@@ -18,6 +18,12 @@ bool is_hello_or_gossip(const Term& body) {
          body.is_tagged("news", 3) || body.is_tagged("digest", 4);
 }
 
+void tell_manager(ProcessContext& context, SupervisorState& sup, const Term& node, PeerKind kind) {
+  sup.manager_box.put(context, [&sup, node, kind](ProcessContext& own) {
+    sup.manager->peer_is(node, kind, own.time().now);
+  });
+}
+
 }  // namespace
 
 void PeerProcess::started(ProcessContext& context) {
@@ -51,6 +57,8 @@ void PeerProcess::handle_message(ProcessContext& context, const Term& message) {
     handle_down(context, message[1], message[4]);
   } else if (message.is_atom("$announce")) {
     handle_announce(context);
+  } else if (message.is_tagged("$announce", 2)) {
+    announce_supervisor(context, message[1]);
   } else if (message == kPeerTickMessage) {
     tick(context);
   } else if (message.is_tagged("$gen_call", 3)) {
@@ -62,7 +70,7 @@ void PeerProcess::handle_message(ProcessContext& context, const Term& message) {
   // Most messages are about children or checkpoints, and change nothing that a view depends on.
   const bool is_news = !message.is_tagged("supervisorring_peer", 3) ||
                        message[2].is_tagged("hello", 3) || message[2].is_tagged("hello_back", 3) ||
-                       message[2].is_tagged("leaving", 2);
+                       message[2].is_tagged("leaving", 2) || message[2].is_tagged("runs", 3);
   if (is_news) parts_.views.refresh(context);
   else parts_.views.check_replicas(context);
 }
@@ -249,7 +257,7 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
     hello.key = peer->second.key;
     if (peer->second.is_outdated) hello.supervisors.clear();
   }
-  std::vector<Term::Pair> entries;
+  std::vector<Term::Pair> entries{{atom("amends"), Term::boolean(true)}};
   for (const PeerTopic* topic : parts_.topics)
     if (auto entry = topic->entry()) entries.push_back(std::move(*entry));
   hello.entries = Term::map(std::move(entries));
@@ -266,6 +274,29 @@ void PeerProcess::handle_announce(ProcessContext& context) {
   all_known_ = false;
   for (const auto& [node, peer] : parts_.peers.connected) send_hello(context, node, false);
   parts_.resolver.refresh(context);
+}
+
+// A node that has no peer process yet will ask for a hello when it gets one.
+void PeerProcess::announce_supervisor(ProcessContext& context, const Term& name) {
+  const SupervisorState* const sup = parts_.supervisors.find(name);
+  if (sup == nullptr) return;
+  const Term news = encode_peer_message({context.self(), PeerRuns{name, sup->runs()}});
+  for (const auto& [node, peer] : parts_.peers.connected) {
+    if (peer.takes_amendments) context.send(tuple(kPeerName, node), news);
+    else if (peer.hello || !peer.has_no_such_process) send_hello(context, node, false);
+  }
+  parts_.resolver.refresh(context, {name});
+}
+
+void PeerProcess::handle_runs(ProcessContext& context, const Term& node, const PeerRuns& news) {
+  const auto found = parts_.peers.connected.find(node);
+  if (found == parts_.peers.connected.end() || !found->second.hello) return;
+  PeerInfo& peer = found->second;
+  peer.hello->apply(news);
+  parts_.resolver.on_runs(node, news);
+  parts_.resolver.refresh(context, {news.supervisor});
+  if (SupervisorState* const sup = parts_.supervisors.find(news.supervisor))
+    tell_manager(context, *sup, node, peer.kind_for(sup->name));
 }
 
 void PeerProcess::became_legacy(ProcessContext& context, const Term& node) {
@@ -287,6 +318,7 @@ void PeerProcess::handle_peer_message(ProcessContext& context, const Term& messa
   if (!peer || !peer->hello) send_hello(context, node, false);
   if (auto* leaving = std::get_if<PeerLeaving>(&body))
     return handle_leaving(context, node, *leaving);
+  if (auto* news = std::get_if<PeerRuns>(&body)) return handle_runs(context, node, *news);
   if (auto* other = std::get_if<PeerOther>(&body)) return handle_other(context, node, other->body);
   if (auto* ask = std::get_if<PeerAsk>(&body)) return handle_ask(context, node, *ask);
   if (auto* answer = std::get_if<PeerAnswer>(&body))
@@ -340,6 +372,7 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
   peer.hello->entries = Term();  // the topics keep what they need of them
   peer.legacy = false;
   peer.is_outdated = hello.entries.find("cluster") == nullptr;
+  peer.takes_amendments = hello.entries.find("amends") != nullptr;
   if (peer.is_outdated) {
     peer.hello->supervisors.clear();
     peer.hello->members.clear();
@@ -377,9 +410,7 @@ void PeerProcess::tell_managers(ProcessContext& context, const Term& node, const
   for (const auto& [name, sup] : parts_.supervisors) {
     const PeerKind kind = peer.kind_for(sup->name);
     if (known != nullptr && known->runs(sup->name) == (kind != PeerKind::lacks_it)) continue;
-    sup->manager_box.put(context, [sup = sup, node, kind](ProcessContext& ctx) {
-      sup->manager->peer_is(node, kind, ctx.time().now);
-    });
+    tell_manager(context, *sup, node, kind);
   }
 }
 

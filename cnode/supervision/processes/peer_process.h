@@ -78,6 +78,8 @@ class PeerProcess : public Process {
                        const Term& steps);
   void handle_ring(ProcessContext&);
   void handle_announce(ProcessContext&);
+  void announce_supervisor(ProcessContext&, const Term& name);
+  void handle_runs(ProcessContext&, const Term& node, const PeerRuns&);
   void handle_may_join(ProcessContext&, const Term& from, const Term& members);
   void handle_added(ProcessContext&, const Term& from, const Term& supervisor);
   void tick(ProcessContext&);

@@ -24,7 +24,6 @@
 #include "placement/owners/database_watch.h"
 #include "placement/owners/draining.h"
 #include "placement/owners/electorate_topic.h"
-#include "placement/owners/empty_declarations.h"
 #include "placement/owners/local_children.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
@@ -58,7 +57,6 @@ struct SupervisionState {
     faults.connect(stores);
     topics.insert(topics.begin(), &clocks);
     topics.push_back(&dispatcher);
-    topics.push_back(&empty_declarations);
     topics.push_back(&splice_readers);
     if (!stores.database) return;
     topics.push_back(stores.database.get());
@@ -72,7 +70,6 @@ struct SupervisionState {
   HostFactory* factory = &c_node_factory();  // not owned
   Supervisors supervisors;
   LocalChildren local_children{ring, supervisors};
-  EmptyDeclarations empty_declarations{supervisors};
   Peers peers{ring};
   PostBox peer_box;
   TopSupHandle top;

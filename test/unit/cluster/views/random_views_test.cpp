@@ -36,8 +36,14 @@ class RandomViews : public ViewMembers {
     else if (dice < 33) tick(one);
     else if (dice < 45) write(one);
     else if (dice < 60) catch_up(one);
+    else if (dice < 68) change_supervisor(one);
     else
       for (int i = 0; i < 12; ++i) deliver({anybody(), anybody()});
+  }
+  void change_supervisor(char name) {
+    const auto count = static_cast<unsigned>(random_() % 4);
+    run_supervisor(name, "s" + std::to_string(random_() % 4),
+                   count < 3 ? std::optional(count) : std::nullopt);
   }
   void partition() {
     std::string sides[2];

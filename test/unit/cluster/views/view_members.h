@@ -70,8 +70,17 @@ class ViewMembers {
   void wipe(char name) { at(name).file.clear(), at(name).installed.clear(), boot(name); }
   void observe(char name) {
     at(name).around.electorate = electorate;
+    at(name).around.take_amendments = set_of(amending.find(name) != amending.npos ? amending : "");
     core(name).observe(at(name).around);
     perform(name);
+  }
+  // Without a count, the member stops the supervisor.
+  void run_supervisor(char name, const std::string& supervisor, std::optional<unsigned> count = 1) {
+    std::vector<RingWeight>& weights = at(name).around.weights;
+    std::erase_if(weights, [&](const RingWeight& each) { return each.name() == supervisor; });
+    if (count) weights.push_back({atom(supervisor), *count});
+    std::ranges::sort(weights, {}, &RingWeight::name);
+    observe(name);
   }
   void announce(std::string_view names, Electorate::Kind kind) {
     for (const char name : names) electorate.set(name_of(name), {kind});
@@ -122,6 +131,7 @@ class ViewMembers {
       EXPECT_LE(read_view_number(send.message[1]), m.stored.reserved) << name;
       if (quorum) { EXPECT_EQ(read_view_number(send.message[1]), m.stored.installed) << name; }
     }
+    sent.push_back(send.message);
     const auto link = links.find({name, send.node.atom_name()[0]});
     if (link != links.end()) link->second.push_back(send.message);
   }
@@ -134,8 +144,17 @@ class ViewMembers {
     if (!m.installed.empty()) { EXPECT_LT(m.installed.back().number, view.number) << name; }
     EXPECT_EQ(view.number, m.core->promised());
     if (quorum) { EXPECT_TRUE(view.voters.has_quorum(view.nodes())) << to_text(to_term(view)); }
+    if (installed.scope) expect_amendment(m.installed.back(), view, *installed.scope);
     m.installed.push_back(view);
     m.times_fenced += installed.fenced;
+  }
+  static void expect_amendment(const View& before, const View& view, const SupervisorSet& scope) {
+    ASSERT_EQ(before.nodes(), view.nodes());
+    for (const auto& [node, since, weights] : view.members) {
+      EXPECT_EQ(since, before.find(node)->since);
+      for (const Term& changed : differences(weights, before.find(node)->weights))
+        EXPECT_TRUE(scope.contains(changed));
+    }
   }
   void perform(char, Member& m, const views::Warn& warn) { m.warnings.push_back(warn.text); }
 
@@ -190,11 +209,18 @@ class ViewMembers {
       EXPECT_EQ(view_at(name), side) << name;
       EXPECT_EQ(to_term(*core(name).view()), to_term(*core(side[0]).view())) << name;
       EXPECT_FALSE(core(name).needs_tick()) << name;
+      const std::vector<RingWeight>& weights = at(name).around.weights;
+      EXPECT_EQ(to_term(core(name).view()->find(name_of(name))->weights), to_term(weights)) << name;
+      for (const RingWeight& each : weights)
+        EXPECT_EQ(core(name).number_for(each.supervisor),
+                  core(side[0]).number_for(each.supervisor));
     }
   }
 
   bool quorum = true;
-  std::string ring;  // all members, by gossip
+  std::string ring;                // all members, by gossip
+  std::string amending = "abcde";  // The others stand for release 0.4.
+  std::vector<Term> sent;
   Electorate electorate;
   std::int64_t last_ring = 0;
   std::map<char, Member> members;

@@ -18,6 +18,7 @@
 
 -spec start(application:start_type(), term()) -> {ok, pid()} | {error, term()}.
 start(_Type, _Args) ->
+    load_modules(),
     case supervisorring_settings:check() of
         ok ->
             Role = supervisorring_config:role(),
@@ -98,6 +99,13 @@ init(relays) ->
     tree(one_for_one,
          [#{id => Role, start => {supervisorring_relay, start_link, [Role]}} || Role <- Roles]).
 
+%% Outside a release, each module would be loaded at its first use, in the queue of the node's code
+%% server. On a busy machine, the first handoffs would then keep their servers paused for seconds.
+load_modules() ->
+    {ok, Own} = application:get_key(supervisorring, modules),
+    _ = code:ensure_modules_loaded([crypto, erpc, io_lib_format, io_lib_pretty, sys, timer | Own]),
+    ok.
+
 create_tables() ->
     supervisorring_recovery:new(),
     supervisorring_port_state:new(),
@@ -105,8 +113,6 @@ create_tables() ->
     supervisorring_callers:new(),
     supervisorring_children:new(),
     supervisorring_supervisors:new(),
-    %% Loaded when it is needed first, it would hold up calls for 50 ms.
-    {module, crypto} = code:ensure_loaded(crypto),
     supervisorring_ring:new().
 
 tree(Strategy, Children) -> {ok, {#{strategy => Strategy, intensity => 3, period => 5}, Children}}.

@@ -22,6 +22,10 @@ SR_STATE(Counts, 1, ticks, saves);
 
 class Pulse : public Actor<Pulse, Counts> {
  public:
+  void setup(Term id) {
+    if (id.is_tagged("poisonous", 2) && access("poison", F_OK) == 0) poison();
+  }
+
   void start(std::int64_t id, std::vector<std::int64_t> others, std::int64_t period_ms) {
     durable::schedule<&Pulse::tick>(
         atom("tick"), durable::every(std::chrono::milliseconds(period_ms)), id, others);

@@ -19,7 +19,7 @@ suite() -> [{timetrap, {seconds, 120}}].
 all() ->
     [congestion_keeps_the_order, a_call_ends_if_congestion_follows_it,
      hanging_callbacks_stall_nothing, a_hanging_event_handler_stalls_no_listener,
-     passivations_take_turns, a_child_may_end_during_its_lookup,
+     passivations_take_turns, a_child_may_end_during_its_lookup, handoffs_load_no_code,
      a_start_concerns_no_other_supervisor, simultaneous_starts_wait_for_no_timeout, {group, ring}].
 
 groups() ->
@@ -162,6 +162,24 @@ a_child_may_end_during_its_lookup(_Config) ->
     exit(Churn, kill),
     ?assertEqual([], Seen -- [none, starting, Self]).
 
+%% Servers stayed paused while their new member loaded some thirty modules, one after the other.
+handoffs_load_no_code(_Config) ->
+    [Old, New] = dropin_kit:members(["old", "new"]),
+    Ids = lists:seq(1, 20),
+    Add = fun() -> lists:usort([supervisorring:call(pool, Id, {add, 1}, ?MS) || Id <- Ids]) end,
+    Options = [{name, pool}, {on_demand, tally_server}],
+    server_kit:supervise(Old, Options),
+    [1] = in(Old, Add),
+    in(New, fun() ->
+        ok = code:ensure_modules_loaded([tally_server, eventually]),
+        Loaded = erlang:loaded(),
+        {ok, Sup} = supervisorring:start_link(Options),
+        unlink(Sup),
+        eventually(fun() -> supervisor:which_children(pool) =/= [] end, true, ?MS),
+        ?assertEqual([2], Add()),
+        ?assertEqual([], erlang:loaded() -- Loaded)
+    end).
+
 log(#{meta := #{pid := Pid}}, _Config) -> [hang(log) || Pid =:= whereis(supervisorring_port)].
 
 on_process_start(_Sup, Id, _Pid) -> ?MODULE ! {started, Id}.
@@ -175,7 +193,8 @@ a_start_concerns_no_other_supervisor(_Config) ->
     [A, _] = Members = dropin_kit:members(["one", "two"]),
     Start = fun(N) ->
         Sup = list_to_atom("pool" ++ integer_to_list(N)),
-        [server_kit:supervise(Each, [{name, Sup}, {on_demand, tally_server}]) || Each <- Members]
+        Options = [{name, Sup}, {on_demand, tally_server} | [{members, beam} || N rem 2 =:= 0]],
+        [server_kit:supervise(Each, Options) || Each <- Members]
     end,
     lists:foreach(Start, lists:seq(1, 30)),
     NamesAnother = fun(N) ->

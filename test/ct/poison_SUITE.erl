@@ -11,7 +11,8 @@
 suite() -> [{timetrap, {seconds, 180}}].
 
 all() -> [a_message_halts_its_beam, a_periodic_timer_aborts_in_cpp,
-          a_quarantined_server_is_purged].
+          a_quarantined_server_is_purged, a_quarantined_server_is_released,
+          a_timer_activates_a_deadly_server, a_message_creates_a_deadly_server].
 
 init_per_suite(Config) -> server_conformance_SUITE:init_per_suite(Config).
 
@@ -48,6 +49,70 @@ a_quarantined_server_is_purged(Config) ->
         ?assertMatch(#{supervisors := [#{quarantined := 1}]}, supervisorring:status())
     end).
 
+a_quarantined_server_is_released(Config) ->
+    in(start(scripted_worker, Config), fun() ->
+        Id = {pool, 1},
+        Quarantine = fun() ->
+            ?assertExit(_, run(Id, [kill_node])),
+            ok = supervisorring:terminate_child(pool, Id),
+            ?assert(has_quarantine())
+        end,
+        run(Id, [{add, 1}]),
+        Quarantine(),
+        ?assertMatch({ok, _}, supervisorring:restart_child(pool, Id)),
+        ?assertEqual(2, run(Id, [{add, 1}])),
+        Quarantine(),
+        ok = supervisorring:delete_child(pool, Id),
+        ?assertEqual(1, run(Id, [{add, 1}]))
+    end).
+
+a_timer_activates_a_deadly_server(Config) ->
+    survive_activation(activate, Config, fun(Deadly, Arm) ->
+        run(Deadly, [{schedule, soon, 2000, [{add, 1}]}]),
+        Arm(),
+        ok = supervisorring:terminate_child(pool, Deadly)
+    end).
+
+%% The activation of the innocent server is under way at the first deaths.
+a_message_creates_a_deadly_server(Config) ->
+    Innocent = {pool, {activate, script(slow, [{sleep, 700}])}},
+    Member = survive_activation(init, Config, fun(Deadly, Arm) ->
+        Arm(),
+        Tells = [{tell, Target, [{add, 1}]} || Target <- [Innocent, Deadly]],
+        run({pool, first}, [{schedule, soon, 2000, Tells}])
+    end),
+    in(Member, fun() -> await_count(Innocent, 1) end).
+
+%% `Post' leaves the server something to do, which has to happen once after its release.
+survive_activation(Callback, Config, Post) ->
+    Deaths = path(Callback),
+    Script = script(deadly, []),
+    Deadly = {pool, {Callback, Script}},
+    Arm = fun() -> ok = file:write_file(Script, term_to_binary([{note, Deaths}, kill_node])) end,
+    Start = fun() -> start(scripted_server, Config) end,
+    First = Start(),
+    in(First, fun() -> Post(Deadly, Arm) end),
+    Last = restart_until(fun has_quarantine/0, First, Start),
+    script(deadly, []),
+    in(Last, fun() ->
+        ?assertExit({{quarantined, _}, _}, run(Deadly, [])),
+        ?assertMatch({ok, _}, supervisorring:restart_child(pool, Deadly)),
+        await_count(Deadly, 1),
+        ?assertNot(has_quarantine())
+    end),
+    ?assertEqual(5, filelib:file_size(Deaths)),
+    Last.
+
+has_quarantine() ->
+    #{supervisors := [#{quarantined := Count}]} = supervisorring:status(),
+    Count > 0.
+
+script(Name, Steps) ->
+    ok = file:write_file(path(Name), term_to_binary(Steps)),
+    path(Name).
+
+path(Name) -> list_to_binary(filename:join(ring_cluster:dir(), Name)).
+
 %% The member may be killed before its supervisor has started.
 start(Module, Config) ->
     Env = #{partitions => quorum, cluster_size => 1,
@@ -58,19 +123,19 @@ start(Module, Config) ->
 
 %% Returns the member once it has a dead letter.
 survive(Module, Steps, Config) ->
-    Deaths = list_to_binary(filename:join(ring_cluster:dir(), Module)),
+    Deaths = path(Module),
     Start = fun() -> start(Module, Config) end,
     First = Start(),
     in(First, fun() -> run({pool, first}, Steps([{note, Deaths}, kill_node])) end),
-    Last = restart_until_buried(First, Start),
+    HasLetter = fun() -> supervisorring_messages:dead_letters(pool) =/= [] end,
+    Last = restart_until(HasLetter, First, Start),
     ?assertEqual(4, filelib:file_size(Deaths)),
     Last.
 
-restart_until_buried(#{peer := Peer} = Member, Start) ->
-    HasLetter = fun() -> supervisorring_messages:dead_letters(pool) =/= [] end,
-    IsOver = fun() -> not is_process_alive(Peer) orelse (catch in(Member, HasLetter)) end,
+restart_until(IsSetAside, #{peer := Peer} = Member, Start) ->
+    IsOver = fun() -> not is_process_alive(Peer) orelse (catch in(Member, IsSetAside)) end,
     eventually:eventually(IsOver, true, 60000),
     case is_process_alive(Peer) of
         true -> Member;
-        false -> restart_until_buried(Start(), Start)
+        false -> restart_until(IsSetAside, Start(), Start)
     end.

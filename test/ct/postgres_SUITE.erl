@@ -20,7 +20,8 @@ all() ->
      two_sides_never_both_hold_a_child, members_with_other_stores_are_refused,
      a_backup_moves_a_cluster_between_stores, a_newer_schema_is_left_alone,
      a_wrong_url_is_refused_without_its_password, the_first_schema_opens, revision_1_opens,
-     revision_2_opens, an_epoch_that_arrives_after_the_handoff_counts].
+     revision_2_opens, an_epoch_that_arrives_after_the_handoff_counts,
+     a_booting_member_has_no_other_store].
 
 init_per_suite(Config) -> postgres_kit:if_installed(Config).
 end_per_suite(_Config) -> ok.
@@ -147,6 +148,19 @@ members_with_other_stores_are_refused(Config) ->
                  {"cpp2", "store2", ["--store", url(Config)], "another PostgreSQL database"},
                  {"cpp3", "store3", ["--store", url(Config)], "does not use PostgreSQL"}]],
     ?assertEqual([0 || _ <- ?IDS], counts(Beam)).
+
+%% A joining node halted if a member had just restarted, and had not started the application yet.
+a_booting_member_has_no_other_store(Config) ->
+    #{node := Node} = Booting = ring_cluster:start_beam("booting"),
+    Joining = ring_cluster:start_dropin("joining", env(Config, #{join => [node_name("absent")]})),
+    MayJoin = fun() ->
+        true = net_kernel:connect_node(Node),
+        gen_server:call(supervisorring_peer, {may_join, [Node]}, 30000)
+    end,
+    ?assertEqual({ok, true}, in(Joining, MayJoin)),
+    in(Booting, fun() -> register('Elixir.NanoRing', spawn(timer, sleep, [infinity])) end),
+    {error, Why} = in(Joining, MayJoin),
+    ?assert(has(Why, "does not use PostgreSQL"), Why).
 
 a_backup_moves_a_cluster_between_stores(Config) ->
     [First] = with_children(["store1"], #{}),

@@ -49,7 +49,8 @@ struct BodyEncoder {
                  Term::boolean(released.deleted));
   }
   Term operator()(const PeerRuns& news) const {
-    return tuple(atom("runs"), news.supervisor, Term::boolean(news.runs));
+    return tuple(atom("runs"), news.supervisor, Term::boolean(news.runs), to_term(news.members),
+                 Term::boolean(news.is_to_run));
   }
   Term operator()(const PeerOther& other) const { return other.body; }
 };
@@ -84,14 +85,14 @@ std::optional<std::vector<Term>> to_atoms(const Term* atoms) {
   return out;
 }
 
-std::optional<std::vector<std::pair<Term, OwnerSet>>> to_owner_sets(const Term* members) {
-  std::vector<std::pair<Term, OwnerSet>> out;
+std::optional<std::map<Term, OwnerSet, Precedes>> to_owner_sets(const Term* members) {
+  std::map<Term, OwnerSet, Precedes> out;
   if (!members) return out;
   if (!members->is_map() || members->pairs().size() > kMaxIdsInAMessage) return std::nullopt;
   for (const auto& [supervisor, value] : members->pairs()) {
     auto set = read_owner_set(value);
     if (!supervisor.is_atom() || !set) return std::nullopt;
-    if (!set->is_all()) out.emplace_back(supervisor, std::move(*set));
+    if (!set->is_all()) out.emplace(supervisor, std::move(*set));
   }
   return out;
 }
@@ -129,6 +130,13 @@ Result<PeerBody> decode_hello(const Term& body) {
   return PeerBody(std::move(hello));
 }
 
+Result<PeerBody> decode_runs(const Term& body) {
+  auto members = read_owner_set(body[3]);
+  if (!body[1].is_atom() || !members) return expected("a supervisor and its members", body);
+  return PeerBody(
+      PeerRuns{body[1], body[2].is_atom("true"), std::move(*members), body[4].is_atom("true")});
+}
+
 Result<PeerBody> decode_holds(const Term& body) {
   const auto view = body[2].as_int64();
   auto ids = to_ids(body[3]), deleted = to_ids(body[4]);
@@ -142,8 +150,7 @@ Result<PeerBody> decode_body(const Term& body) {
   if (body.is_tagged("holds", 6)) return decode_holds(body);
   if (body.is_tagged("released", 4) && body[1].is_atom())
     return PeerBody(PeerReleased{body[1], body[2], body[3].is_atom("true")});
-  if (body.is_tagged("runs", 3) && body[1].is_atom())
-    return PeerBody(PeerRuns{body[1], body[2].is_atom("true")});
+  if (body.is_tagged("runs", 5)) return decode_runs(body);
   if (body.is_tagged("hello", 3) || body.is_tagged("hello_back", 3)) return decode_hello(body);
   if (body.is_tagged("leaving", 2) && body[1].is_reference()) return PeerBody(PeerLeaving{body[1]});
   if (body.is_tagged("ask", 3) && body[1].is_atom()) {
@@ -171,7 +178,9 @@ bool PeerHello::is_to_run(const Term& supervisor) const {
 }
 
 void PeerHello::apply(const PeerRuns& news) {
-  if (named) insert_atom(*named, news.supervisor);
+  if (named && news.is_to_run) insert_atom(*named, news.supervisor);
+  members.erase(news.supervisor);
+  if (news.runs && !news.members.is_all()) members.emplace(news.supervisor, news.members);
   if (news.runs) insert_atom(supervisors, news.supervisor);
   else std::erase(supervisors, news.supervisor);
 }

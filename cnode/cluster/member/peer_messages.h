@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -28,10 +29,13 @@ inline constexpr std::int64_t kPeerVersion = 1;
 // Of ask and answer; keeps one message far below the frame limit
 inline constexpr std::size_t kMaxIdsInAMessage = 5'000;
 
-// {runs, Sup, Runs} amends the sender's hello: the supervisor has started or stopped there.
+// {runs, Sup, Runs, Members, IsToRun} amends the sender's hello: the supervisor has started or
+// stopped there.
 struct PeerRuns {
   Term supervisor;
   bool runs;
+  OwnerSet members;
+  bool is_to_run;
 };
 
 // {hello, Version, Capabilities} asks for {hello_back, Version, Capabilities}.
@@ -42,7 +46,7 @@ struct PeerHello {
   std::vector<Term> supervisors;  // those that run there
   std::int64_t otp = 25;          // placement format: 25 (and below) or 26 (and above)
   // Of those supervisors who own their children by another set than all
-  std::vector<std::pair<Term, OwnerSet>> members = {};
+  std::map<Term, OwnerSet, Precedes> members = {};
   // The supervisors whose children a C node is to run, whether they run there or not. nullopt: a
   // BEAM, which is to run all of them.
   std::optional<std::vector<Term>> named = {};

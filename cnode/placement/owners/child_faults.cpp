@@ -79,6 +79,7 @@ void ChildFaults::start(std::vector<ChildFault> of_crash_file) {
 
 void ChildFaults::changed(const Term& name, const std::optional<Term>& value) {
   if (!name.is_tuple(3)) return;
+  if (listener_ != nullptr) listener_->changed(name, value);
   const auto is_it = [&](const ChildFault& fault) { return fault_name(fault) == name; };
   if (!value && std::ranges::any_of(unpublished_, is_it)) return;
   const Term child = tuple(name[0], name[1]);
@@ -91,7 +92,12 @@ void ChildFaults::changed(const Term& name, const std::optional<Term>& value) {
 
 void ChildFaults::record(ProcessContext& context, const ChildFault& fault,
                          const StoreAnswer& then) {
-  stores_->children.write(context, atom(kFaultsKey), fault_name(fault), fault_value(fault), then);
+  write(context, fault_name(fault), fault_value(fault), then);
+}
+
+void ChildFaults::write(ProcessContext& context, const Term& name, const Term& value,
+                        const StoreAnswer& then) {
+  stores_->children.write(context, atom(kFaultsKey), name, value, then);
 }
 
 void ChildFaults::remove(ProcessContext& context, const ChildFault& fault,
@@ -100,6 +106,10 @@ void ChildFaults::remove(ProcessContext& context, const ChildFault& fault,
   const auto is_it = [&](const ChildFault& each) { return fault_name(each) == name; };
   if (std::erase_if(unpublished_, is_it) > 0 && unpublished_.empty())
     context.remove_file(kCrashFileName);
+  erase(context, name, then);
+}
+
+void ChildFaults::erase(ProcessContext& context, const Term& name, const StoreAnswer& then) {
   if (!stores_->children.keeps(atom(kFaultsKey), name))
     return changed(name, std::nullopt), then(context, StoreResult::ok());
   if (stores_->database) stores_->store.remove(context, {atom(kFaultsKey), name}, then);

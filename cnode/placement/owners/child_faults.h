@@ -67,6 +67,11 @@ class ChildFaults : public PeerTopic, public FaultListener {
   void record(ProcessContext&, const ChildFault&, const StoreAnswer& then);
   void release(ProcessContext&, const ChildKey&, const StoreAnswer& then);
 
+  // ---- other records, which are the marks of supervision/timers/activation_guard.h -------------
+  void set_listener(FaultListener& listener) { listener_ = &listener; }
+  void write(ProcessContext&, const Term& name, const Term& value, const StoreAnswer& then);
+  void erase(ProcessContext&, const Term& name, const StoreAnswer& then);
+
   // ---- escalation ----------------------------------------------------------------------------
   void supervisor_started(const Term& supervisor);
   void children_known(const Term& supervisor, Instant now);
@@ -100,6 +105,7 @@ class ChildFaults : public PeerTopic, public FaultListener {
   const RingView& ring_;
   const Supervisors& supervisors_;
   Stores* stores_ = nullptr;
+  FaultListener* listener_ = nullptr;
   OrderedTable<Term, std::vector<Known>> by_child_;  // by {Supervisor, Id}
   std::unordered_map<Term, Incarnation> incarnations_;
   std::vector<ChildFault> unpublished_;  // they count here already

@@ -92,7 +92,7 @@ std::vector<MemberFacts> OwnerResolver::facts(const SupervisorState& sup,
     each.lacks_it = !said->second.is_to_run(sup.name);
     if (!said->second.runs(sup.name)) continue;
     const auto& members = said->second.members;
-    const auto set = std::ranges::find(members, sup.name, &std::pair<Term, OwnerSet>::first);
+    const auto set = members.find(sup.name);
     each.says = set == members.end() ? OwnerSet{} : set->second;
   }
   return out;
@@ -100,8 +100,7 @@ std::vector<MemberFacts> OwnerResolver::facts(const SupervisorState& sup,
 
 bool OwnerResolver::any_set(const SupervisorState& sup) const {
   return !sup.flags.members.is_all() || std::ranges::any_of(said_, [&](const auto& each) {
-    return (!each.second.is_to_run(sup.name) ||
-            std::ranges::count(each.second.members, sup.name, &std::pair<Term, OwnerSet>::first)) &&
+    return (!each.second.is_to_run(sup.name) || each.second.members.contains(sup.name)) &&
            ring_.is_up(each.first);
   });
 }
@@ -131,12 +130,12 @@ std::shared_ptr<const Ring> OwnerResolver::ring_of(const Eligible& who,
   return ring_.rings()->of(who.members, up);
 }
 
-// True in most clusters: nobody is drained or has a weight, no supervisor has `members`, and every
-// C++ node is to run it.
+// True in most clusters: nobody is drained or has a weight, the supervisor has no `members`, and
+// every C++ node is to run it.
 bool OwnerResolver::all_own(const SupervisorState& sup) const {
-  return announce_sets_ == 0 && sup.flags.members.is_all() && !draining_.any() && !weights_.any() &&
+  return sup.flags.members.is_all() && !draining_.any() && !weights_.any() &&
          sup.without_class.empty() && std::ranges::all_of(said_, [&](const auto& each) {
-           return each.second.is_to_run(sup.name);
+           return each.second.is_to_run(sup.name) && !each.second.members.contains(sup.name);
          });
 }
 
@@ -295,10 +294,8 @@ void OwnerResolver::on_hello(const Term& node, const PeerHello& hello) {
   is(node, hello.kind.is_atom("cnode")  ? MemberKind::native
            : hello.kind.is_atom("beam") ? MemberKind::beam
                                         : MemberKind::foreign);
-  forget_said(node);
   ++facts_;
   said_.insert_or_assign(node, hello);
-  announce_sets_ += hello.members.empty() ? 0 : 1;
   std::erase_if(legacy_runs_,
                 [name = key_of(node)](const auto& each) { return each.first.second == name; });
 }
@@ -314,13 +311,7 @@ void OwnerResolver::is_legacy(const Term& node) {
   asked_at_.reset();
 }
 
-void OwnerResolver::forget_said(const Term& node) {
-  const auto said = said_.find(node);
-  if (said == said_.end()) return;
-  announce_sets_ -= said->second.members.empty() ? 0 : 1;
-  said_.erase(said);
-  ++facts_;
-}
+void OwnerResolver::forget_said(const Term& node) { facts_ += said_.erase(node); }
 
 // What a node has said counts while it is a member or connected.
 void OwnerResolver::forget_strangers(ProcessContext& context) {
@@ -382,7 +373,6 @@ void OwnerResolver::refresh(ProcessContext& context) {
 }
 
 void OwnerResolver::refresh(ProcessContext& context, const SupervisorSet& supervisors) {
-  if (draining_.any()) return refresh(context);
   for (const Term& name : supervisors)
     if (SupervisorState* const sup = supervisors_.find(name))
       decide_again(context, *sup, weights_.any());

@@ -173,7 +173,6 @@ class OwnerResolver {
   ChildFaults& faults_;
   std::unordered_map<Term, MemberKind> kinds_;
   std::unordered_map<Term, PeerHello> said_;  // last, by node
-  std::size_t announce_sets_ = 0;             // of said_: those with any `members`
   // By supervisor and legacy member: whether it runs there.
   std::map<std::pair<std::string, std::string>, bool> legacy_runs_;
   std::uint64_t facts_ = 1;  // grows when any of these, or who is drained or leaving, changes

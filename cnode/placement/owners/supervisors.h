@@ -79,11 +79,6 @@ struct SupervisorState {
   std::optional<Instant> up_until;
 
   bool runs() const { return phase == SupervisorPhase::running; }
-  // Returns what tells the peer process that it has started or stopped.
-  Term announcement() const {
-    const bool needs_hello = !flags.members.is_all() || !without_class.empty();
-    return needs_hello ? atom("$announce") : tuple(atom("$announce"), name);
-  }
   // A child on demand is in no list, unless the supervisor had it before it got that flag.
   bool is_unlisted(const Term& id) const { return flags.on_demand && !list->keeps(id); }
   bool is_static(const Term& id) const {

@@ -82,6 +82,12 @@ bool ViewDriver::is_active_for(const Term& supervisor) const {
   return is_active() || (inactive_ && !inactive_->contains(supervisor));
 }
 
+Term ViewDriver::incarnation_of(const Term& node) const {
+  if (node == ring_.self()) return incarnation_;
+  const auto known = incarnations_.find(node);
+  return known != incarnations_.end() ? known->second : Term();
+}
+
 bool ViewDriver::leaves_for_good() const {
   return settings_.nano_ring && settings_.nano_ring->forgets();
 }

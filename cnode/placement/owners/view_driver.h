@@ -78,6 +78,8 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   // Counts the times at which a view has passed without this member.
   std::uint64_t times_fenced() const { return times_fenced_; }
   bool has_older_members() const override { return legacy_.any(); }
+  // Tells the runs of a member's program apart. It is [] unless that member is connected.
+  Term incarnation_of(const Term& node) const;
   bool knows_views(const Term& node) const override { return incarnations_.contains(node); }
   // The member is up and stays out of the views: until it has fetched the replicated maps, or
   // because it uses another store or belongs to another cluster.

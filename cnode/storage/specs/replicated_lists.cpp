@@ -84,6 +84,11 @@ void ReplicatedLists::forget_repeats(ProcessContext& context) {
 
 // ---- writing --------------------------------------------------------------------------------
 
+// The record of a fault has to outlast this member's death, also if no other member gets it.
+bool ReplicatedLists::needs_disk(const Term& key) const {
+  return key.is_tagged(kFaultsKey, 2) && ring_.up().size() == 1;
+}
+
 void ReplicatedLists::write(ProcessContext& context, const Term& supervisor, const Term& id,
                             const std::optional<Term>& spec, Answer then) {
   if (spec && is_void(*spec)) return then(context, StoreError::superseded);

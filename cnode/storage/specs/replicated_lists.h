@@ -73,6 +73,7 @@ class ReplicatedLists : public SharedMap, public SpecStore {
   void forget_repeats(ProcessContext&);
   std::optional<Term> spec_of(const Term& key) const override;
   void visit_specs(const Visit&) const override;
+  bool needs_disk(const Term& key) const override;
   void changed(ProcessContext&, const Term& key) override;
   void settled(ProcessContext&) override;  // children are known now that were deleted before
 

@@ -121,6 +121,7 @@ bool SharedMap::change(ProcessContext& context, const Term& key, const std::opti
   refresh_ring();
   const auto change = map_.write(key, value, replaces);
   if (change && *change == 0) return false;
+  if (change && needs_disk(key)) last_for_disk_ = *change;
   if (change) await(context, *change, std::move(then));
   else then(context, StoreResult::permanent(change.error()));
   return true;
@@ -142,7 +143,8 @@ void SharedMap::await(ProcessContext& context, std::int64_t change, Answer then)
 std::int64_t SharedMap::may_acknowledge(Instant now) const {
   const bool disks_lag =
       !unsaved_.empty() && now - unsaved_.front().since >= store::kMaxUnsyncedTime;
-  return sync_disks_ > 0 || disks_lag ? std::min(in_memory_, on_disk_) : in_memory_;
+  const bool awaits_disks = sync_disks_ > 0 || disks_lag || on_disk_ < last_for_disk_;
+  return awaits_disks ? std::min(in_memory_, on_disk_) : in_memory_;
 }
 
 void SharedMap::check_disk(Instant now) {

@@ -122,6 +122,7 @@ class SharedMap : public PeerTopic {
   // False: this member has written the key, and too few others are known to have that.
   bool is_acknowledged(const Term& key) const { return map_.change_of(key) <= acknowledged_; }
   virtual void changed(ProcessContext&, const Term& key) = 0;  // not for what the disk held
+  virtual bool needs_disk(const Term& /*key*/) const { return false; }  // even without set_sync()
   virtual void settled(ProcessContext&) {}  // after what came in has been worked in
 
   const RingView& ring_;
@@ -164,6 +165,7 @@ class SharedMap : public PeerTopic {
   Disk* disk_ = nullptr;
   std::size_t copies_;
   std::size_t sync_disks_ = 0;
+  std::int64_t last_for_disk_ = 0;  // the last change that needs_disk()
   std::optional<DiskFailure> failure_;
   store::WriteTimer timer_;
   std::int64_t given_ = 0, written_ = 0;      // numbers of the disk's writes

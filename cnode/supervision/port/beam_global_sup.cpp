@@ -35,7 +35,7 @@ void BeamGlobalSup::start_both(ProcessContext& context) {
   manager_ = *manager;
   sup_->phase = SupervisorPhase::running;
   context.log(LogLevel::info, "supervisor " + to_text(sup_->name) + " runs here");
-  context.send(kPeerName, sup_->announcement());
+  context.send(kPeerName, tuple(atom("$announce"), sup_->name));
 }
 
 void BeamGlobalSup::handle_message(ProcessContext& context, const Term& message) {
@@ -107,7 +107,7 @@ void BeamGlobalSup::ended(ProcessContext& context, const Term& reason) {
   sup_->why = "it ended: " + to_text(reason, 200);
   beam_.forget(sup_->name);
   parts_.resolver.ended(*sup_);
-  context.send(kPeerName, sup_->announcement());
+  context.send(kPeerName, tuple(atom("$announce"), sup_->name));
 }
 
 }  // namespace supervisorring

@@ -14,10 +14,6 @@ void BeamJoinGuard::handle_message(ProcessContext& context, const Term& message)
 }
 
 void BeamJoinGuard::ask_all(ProcessContext& context) {
-  beam_.elixir ? ask_for_supervisors(context) : answer_for_beam(context);
-}
-
-void BeamJoinGuard::ask_for_supervisors(ProcessContext& context) {
   const auto one_less = [this](ProcessContext& later) {
     if (--open_ == 0) await_supervisors(later);
   };
@@ -26,10 +22,12 @@ void BeamJoinGuard::ask_for_supervisors(ProcessContext& context) {
   open_ = 1;
   for (const Term& node : members_) {
     if (const PeerInfo* peer = parts_.peers.find(node); peer && peer->hello) continue;
+    if (!beam_.elixir && !context.is_connected(node)) continue;
     ++open_;
     context.erpc(node, atom("erlang"), atom("registered"), {}, kAnswer,
                  [this, node, one_less](ProcessContext& later, CallResult answer) {
-                   if (answer.ok && answer.value.is_proper_list())
+                   note_registered(node, answer);
+                   if (beam_.elixir && answer.ok && answer.value.is_proper_list())
                      for (const Term& name : answer.value.elements())
                        if (name.is_atom() && name.atom_name().ends_with(kManager))
                          awaited_.emplace_back(atom(name.atom_name().substr(
@@ -61,7 +59,9 @@ void BeamJoinGuard::answer_for_beam(ProcessContext& context) {
   Term answer = tuple(atom("ok"), atom("true"));
   for (const Term& node : members_) {
     const PeerInfo* const peer = parts_.peers.find(node);
-    if (beam_.elixir || (peer && peer->hello) || !context.is_connected(node)) continue;
+    if (beam_.elixir || (peer && peer->hello) || !context.is_connected(node) ||
+        booting_.contains(node))
+      continue;
     answer = tuple(
         atom("error"),
         Term::binary(to_text(node) + " runs the Elixir library, which calls 'Elixir.Supervisor' on "

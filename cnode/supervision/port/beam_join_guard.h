@@ -23,7 +23,6 @@ class BeamJoinGuard : public JoinGuard {
 
  private:
   void ask_all(ProcessContext&) override;
-  void ask_for_supervisors(ProcessContext&);
   void await_supervisors(ProcessContext&);
   void answer_for_beam(ProcessContext&);
 

@@ -177,7 +177,9 @@ void GlobalSup::start_both(ProcessContext& context) {
   announce(context);
 }
 
-void GlobalSup::announce(ProcessContext& context) { context.send(kPeerName, sup_->announcement()); }
+void GlobalSup::announce(ProcessContext& context) {
+  context.send(kPeerName, tuple(atom("$announce"), sup_->name));
+}
 
 void GlobalSup::handle_message(ProcessContext& context, const Term& message) {
   if (message.is_tagged("EXIT", 3)) return handle_exit(context, message[1], message[2]);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <unordered_map>
 
+#include "cluster/gossip/ring_message.h"
 #include "cluster/member/requests.h"
 #include "supervision/processes/child_host.h"
 #include "supervision/processes/peer_process.h"
@@ -59,9 +60,20 @@ bool JoinGuard::reading() const {
 // A member that is in the ring stays. It forms no view with the other one (view_driver.cpp).
 std::string JoinGuard::other_store() const {
   if (parts_.ring.settled()) return "";
-  for (const Term& node : members_)
+  for (const Term& node : members_) {
+    const PeerInfo* const peer = parts_.peers.find(node);
+    if (booting_.contains(node) && !(peer && peer->hello)) continue;
     if (std::string why = parts_.stores.other_store(node); !why.empty()) return why;
+  }
   return "";
+}
+
+void JoinGuard::note_registered(const Term& node, const CallResult& names) {
+  if (!names.ok || !names.value.is_proper_list()) return;
+  const auto has = [&](const char* name) {
+    return std::ranges::count(names.value.elements(), atom(name)) > 0;
+  };
+  if (!has(kNanoRingName) || has("supervisorring_member_sup")) booting_.insert(node);
 }
 
 void JoinGuard::ask_all(ProcessContext& context) {
@@ -125,7 +137,7 @@ std::vector<ChildSpec> JoinGuard::known_children(const Term& supervisor) const {
 bool JoinGuard::owned_here(const PeerHello& hello, const Term& supervisor) const {
   const SupervisorState* const sup = parts_.supervisors.find(supervisor);
   if (!sup) return false;
-  const auto set = std::ranges::find(hello.members, supervisor, &std::pair<Term, OwnerSet>::first);
+  const auto set = hello.members.find(supervisor);
   if (set == hello.members.end() || set->second.kind == OwnerSet::Kind::native) return true;
   // Here all members own the children, whatever the other member announced.
   if (sup->runs() && sup->owners.who.set.is_all()) return true;
@@ -154,6 +166,7 @@ void JoinGuard::ask_beam(ProcessContext& context, const Term& node) {
   ++open_;
   context.erpc(node, atom("erlang"), atom("registered"), {}, kAnswer,
                [this, node](ProcessContext& ctx, CallResult answer) {
+                 note_registered(node, answer);
                  if (!answer.ok || !answer.value.is_list())
                    skip(ctx, node, "what is registered there", answer.value);
                  else if (std::ranges::count(answer.value.elements(), kPeerName) > 0)

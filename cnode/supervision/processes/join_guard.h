@@ -52,12 +52,15 @@ class JoinGuard : public Process {
   virtual void ask_all(ProcessContext&);  // every member is known, or had its time
   // Says why this node, which is joining, cannot share the members' store. Empty: it can.
   std::string other_store() const;
+  // A BEAM that is booting has said no hello either, but is no legacy member.
+  void note_registered(const Term& node, const CallResult& names);
 
   const JoinGuardParts parts_;
   const Term from_;
   const std::vector<Term> members_;
   std::size_t open_ = 0;
   Instant begun_{};
+  std::unordered_set<Term> booting_;
 
  private:
   bool all_known() const;

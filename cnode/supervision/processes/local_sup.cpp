@@ -756,9 +756,12 @@ void LocalSup::release_first(ProcessContext& context, const Term& request, Here 
   const bool is_unknown = !sup_->local->find(request[1]) && !sup_->list->keeps(request[1]);
   const auto released = [=, this, self = context.self()](ProcessContext& in, const Term& result) {
     in.run_in(self, [=, this](ProcessContext& own) {
+      if (!result.is_atom("ok")) return failed(own, result);
+      const bool is_server = sup_->is_unlisted(request[1]);
+      const bool deletes = request[0].is_atom("delete_child");
       // The first start of such a child has killed its node before its spec was stored.
-      if (!result.is_atom("ok") || (is_unknown && request[0].is_atom("delete_child")))
-        return failed(own, result);
+      if (is_unknown && !is_server && deletes) return failed(own, result);
+      if (is_unknown && is_server && !deletes) return failed(own, ok_answer(atom("undefined")));
       here(own, request);
       perform(own);
     });

@@ -70,7 +70,7 @@ void PeerProcess::handle_message(ProcessContext& context, const Term& message) {
   // Most messages are about children or checkpoints, and change nothing that a view depends on.
   const bool is_news = !message.is_tagged("supervisorring_peer", 3) ||
                        message[2].is_tagged("hello", 3) || message[2].is_tagged("hello_back", 3) ||
-                       message[2].is_tagged("leaving", 2) || message[2].is_tagged("runs", 3);
+                       message[2].is_tagged("leaving", 2) || message[2].is_tagged("runs", 5);
   if (is_news) parts_.views.refresh(context);
   else parts_.views.check_replicas(context);
 }
@@ -248,7 +248,7 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
     if (hello.named && sup->without_class.empty()) hello.named->push_back(sup->name);
     if (!sup->runs()) continue;
     hello.supervisors.push_back(sup->name);
-    if (!sup->flags.members.is_all()) hello.members.emplace_back(sup->name, sup->flags.members);
+    if (!sup->flags.members.is_all()) hello.members.emplace(sup->name, sup->flags.members);
   }
   hello.otp = otp_of_hash_format(parts_.ring.format());
   hello.partitions = atom(name_of(parts_.settings.partitions));
@@ -280,7 +280,8 @@ void PeerProcess::handle_announce(ProcessContext& context) {
 void PeerProcess::announce_supervisor(ProcessContext& context, const Term& name) {
   const SupervisorState* const sup = parts_.supervisors.find(name);
   if (sup == nullptr) return;
-  const Term news = encode_peer_message({context.self(), PeerRuns{name, sup->runs()}});
+  const PeerRuns runs{name, sup->runs(), sup->flags.members, sup->without_class.empty()};
+  const Term news = encode_peer_message({context.self(), runs});
   for (const auto& [node, peer] : parts_.peers.connected) {
     if (peer.takes_amendments) context.send(tuple(kPeerName, node), news);
     else if (peer.hello || !peer.has_no_such_process) send_hello(context, node, false);
@@ -368,7 +369,7 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
                                      std::to_string(otp_of_hash_format(parts_.ring.format())) +
                                      ": they disagree about owners");
   all_known_ = false;
-  const std::optional<PeerHello> before = std::exchange(peer.hello, hello);
+  peer.hello = hello;
   peer.hello->entries = Term();  // the topics keep what they need of them
   peer.legacy = false;
   peer.is_outdated = hello.entries.find("cluster") == nullptr;
@@ -387,11 +388,7 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
   parts_.resolver.on_hello(node, *peer.hello);
   tell_topics(context, node, hello.entries);
   parts_.resolver.refresh(context);
-  // In a view, a supervisor that has started or stopped there is no news to the others.
-  const bool is_alike = before && parts_.views.view() != nullptr && before->kind == hello.kind &&
-                        before->named == hello.named && before->members == hello.members &&
-                        !parts_.views.stays_out(context.node_name());
-  tell_managers(context, node, is_alike ? &*before : nullptr);
+  tell_managers(context, node);
 }
 
 // A new node tries to join an outdated member and is refused, instead of founding an empty ring.
@@ -405,13 +402,10 @@ void PeerProcess::tell_topics(ProcessContext& context, const Term& node, const T
   }
 }
 
-void PeerProcess::tell_managers(ProcessContext& context, const Term& node, const PeerHello* known) {
+void PeerProcess::tell_managers(ProcessContext& context, const Term& node) {
   const PeerInfo& peer = parts_.peers.connected.at(node);
-  for (const auto& [name, sup] : parts_.supervisors) {
-    const PeerKind kind = peer.kind_for(sup->name);
-    if (known != nullptr && known->runs(sup->name) == (kind != PeerKind::lacks_it)) continue;
-    tell_manager(context, *sup, node, kind);
-  }
+  for (const auto& [name, sup] : parts_.supervisors)
+    tell_manager(context, *sup, node, peer.kind_for(sup->name));
 }
 
 void PeerProcess::handle_handoffs(ProcessContext& context, const Term& node, const Term& supervisor,

@@ -98,8 +98,7 @@ class PeerProcess : public Process {
   void handle_ask(ProcessContext&, const Term& node, const PeerAsk&);
   void answer_early_asks(ProcessContext&);
   void pass_on(ProcessContext&, const Term& node, const Term& supervisor, const PeerBody&);
-  // Leaves out those for which the hello `known` has said the same.
-  void tell_managers(ProcessContext&, const Term& node, const PeerHello* known = nullptr);
+  void tell_managers(ProcessContext&, const Term& node);
   void tell_gate(const Term& node);
 
   const Parts parts_;

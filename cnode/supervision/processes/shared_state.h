@@ -93,7 +93,8 @@ struct SupervisionState {
   OwnerResolver resolver{ring, settings, peers, views, supervisors, draining, weights, faults};
   SpecWriter keeper{ring, peers, supervisors, views, resolver};
   MemberClocks clocks{settings, peers, views, supervisors};
-  Dispatcher dispatcher{settings, clocks, peers, views, supervisors, resolver, stores.store};
+  Dispatcher dispatcher{settings,    clocks,   peers,        views,
+                        supervisors, resolver, stores.store, faults};
   SpliceReaders splice_readers{peers};
   Committer committer{supervisors, dispatcher, stores.store, splice_readers};
 

@@ -35,13 +35,11 @@ struct CallingChild {
 };
 
 // Finds the C++ child in whose process `context` is.
-std::optional<CallingChild> calling_child(ProcessContext& context, const Supervisors& supervisors) {
-  for (const auto& [name, sup] : supervisors) {
-    if (!sup->local_process) continue;
-    if (const auto instance = sup->local_process->identify(context.self()))
-      return CallingChild{{sup->name, instance->first}, instance->second};
-  }
-  return std::nullopt;
+std::optional<CallingChild> calling_child(ProcessContext& context, const SupervisorState* sup) {
+  if (sup == nullptr || !sup->local_process) return std::nullopt;
+  const auto instance = sup->local_process->identify(context.self());
+  if (!instance) return std::nullopt;
+  return CallingChild{{sup->name, instance->first}, instance->second};
 }
 
 Store::Answer answer_in_caller(ProcessContext& context, StoreAnswer then) {
@@ -51,16 +49,17 @@ Store::Answer answer_in_caller(ProcessContext& context, StoreAnswer then) {
   };
 }
 
-void claim_epoch_for_caller(ProcessContext& context, SupervisionState& all, StoreAnswer then) {
-  const auto child = calling_child(context, all.supervisors);
+void claim_epoch_for_caller(ProcessContext& context, SupervisionState& all, const Term& sup,
+                            StoreAnswer then) {
+  const auto child = calling_child(context, all.supervisors.find(sup));
   if (!child) return then(context, StoreError::no_supervisor);
   all.stores.store.claim_epoch(context, child->key, child->role,
                                answer_in_caller(context, std::move(then)));
 }
 
-void commit_for_caller(ProcessContext& context, SupervisionState& all, Commit commit,
-                       StoreAnswer then) {
-  const auto child = calling_child(context, all.supervisors);
+void commit_for_caller(ProcessContext& context, SupervisionState& all, const Term& sup,
+                       Commit commit, StoreAnswer then) {
+  const auto child = calling_child(context, all.supervisors.find(sup));
   if (!child) return then(context, StoreError::no_supervisor);
   all.committer.commit(context, Committer::Source::native, child->key, child->role, Term(),
                        std::move(commit), answer_in_caller(context, std::move(then)));
@@ -72,19 +71,21 @@ Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& worke
                          NativeRuntime& native, Top top, const DatabaseOptions& database)
     : state_(std::make_shared<SupervisionState>(view, workers, native, database)) {
   native.set_beams([all = state_.get()](const Term& id) { return beams_for(*all, id); });
-  native.set_claim_epoch([this](ProcessContext& context, StoreAnswer then) {
-    claim_epoch_for_caller(context, *state_, std::move(then));
+  native.set_claim_epoch([this](ProcessContext& context, const Term& sup, StoreAnswer then) {
+    claim_epoch_for_caller(context, *state_, sup, std::move(then));
   });
-  native.set_checkpoint([this](ProcessContext& context, const Term& state, StoreAnswer then) {
-    commit_for_caller(context, *state_, {store::Value::of(external_form(state))}, std::move(then));
-  });
-  native.set_commit(
-      [this](ProcessContext& context, const Term& record, const Term& edits, StoreAnswer then) {
-        const auto child = calling_child(context, state_->supervisors);
-        if (!child) return then(context, StoreError::no_supervisor);
-        state_->committer.save(context, Committer::Source::native, child->key, child->role, Term(),
-                               record, edits, answer_in_caller(context, std::move(then)));
+  native.set_checkpoint(
+      [this](ProcessContext& context, const Term& sup, const Term& state, StoreAnswer then) {
+        commit_for_caller(context, *state_, sup, {store::Value::of(external_form(state))},
+                          std::move(then));
       });
+  native.set_commit([this](ProcessContext& context, const Term& sup, const Term& record,
+                           const Term& edits, StoreAnswer then) {
+    const auto child = calling_child(context, state_->supervisors.find(sup));
+    if (!child) return then(context, StoreError::no_supervisor);
+    state_->committer.save(context, Committer::Source::native, child->key, child->role, Term(),
+                           record, edits, answer_in_caller(context, std::move(then)));
+  });
   node.at_start([this, top = std::move(top)](ProcessContext& context) {
     const auto spawn = [&](std::unique_ptr<Process> process, const Term& name, TrapExit trap) {
       SpawnOptions options{name, trap};

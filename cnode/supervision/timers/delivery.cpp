@@ -60,9 +60,11 @@ void Delivery::start(ProcessContext& context, WallMs confirmed) {
     rows_.erase(std::find_if(rows_.begin() + 1, rows_.end(), goes_apart), rows_.end());
     confirmed_ = confirmed;
     const auto cached = access_.recent_pid(context, target());
-    is_cached_pid_ = cached && !parts_.suspects.marks_of(context, rows_[0]);
+    const bool is_suspect = parts_.suspects.marks_of(context, rows_[0]).has_value();
+    if (is_suspect) parts_.guard.suspect(target());
+    is_cached_pid_ = cached && !is_suspect;
     if (is_cached_pid_) target_activated(context, {ServerAnswer::Kind::replied, *cached});
-    else access_.activate(context, target(), next(&Delivery::target_activated));
+    else parts_.guard.activate(context, target(), next(&Delivery::target_activated));
   } else if (kind == RowKind::receipt) {
     const std::int64_t counter = ReceiptBody::from(rows_[0].body).counter;
     parts_.senders.check(context, {queue[1][0], server_, queue[1][1], counter},
@@ -249,7 +251,7 @@ void Delivery::postpone_timer(ProcessContext& context, const ServerAnswer& obsta
 void Delivery::target_activated(ProcessContext& context, const ServerAnswer& answer) {
   if (!is_current()) return concluded(context, {});
   if (answer.kind != ServerAnswer::Kind::replied)
-    return acknowledge(context, ServerAnswer{.value = answer.value});
+    return acknowledge(context, ServerAnswer{.value = answer.value, .has_died = answer.has_died});
   target_pid_ = answer.value;
   if (const auto marks = parts_.suspects.marks_of(context, rows_[delivered_]))
     return delivered_ == 0 ? try_suspect(context, *marks) : acknowledge(context, std::nullopt);
@@ -297,7 +299,7 @@ void Delivery::delivered(ProcessContext& context) {
   if (answer.is("early")) return deliver(context);
   if (answer.kind == ServerAnswer::Kind::unavailable && !answer.has_died &&
       std::exchange(is_cached_pid_, false))
-    return access_.activate(context, target(), next(&Delivery::target_activated));
+    return parts_.guard.activate(context, target(), next(&Delivery::target_activated));
   const auto message = MessageBody::from(rows_[delivered_].body);
   if (answer.kind != ServerAnswer::Kind::failed ||
       message.crashes + 1 < message.notes.retry.attempts)

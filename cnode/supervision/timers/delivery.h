@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "supervision/timers/activation_guard.h"
 #include "supervision/timers/sender_cache.h"
 #include "supervision/timers/server_access.h"
 #include "supervision/timers/suspects.h"
@@ -35,6 +36,7 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
     ServerAccess& access;
     SenderCache& senders;
     Suspects& suspects;
+    ActivationGuard& guard;
     const ClockHistory& history;
     // It gets the node of the dead letter's server, and the metadata of the telemetry event.
     std::function<void(ProcessContext&, const Term& node, const Term& details)> buried;

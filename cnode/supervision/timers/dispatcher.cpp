@@ -60,8 +60,8 @@ class Dispatcher::Clock final : public Process {
 };
 
 Dispatcher::Dispatcher(const MemberSettings& settings, const MemberClocks& clocks,
-                       const Peers& peers, const CurrentView& views, const Supervisors& supervisors,
-                       OwnerResolver& resolver, Store& store)
+                       const Peers& peers, const ViewDriver& views, const Supervisors& supervisors,
+                       OwnerResolver& resolver, Store& store, ChildFaults& faults)
     : settings_(settings),
       clocks_(clocks),
       peers_(peers),
@@ -75,8 +75,10 @@ Dispatcher::Dispatcher(const MemberSettings& settings, const MemberClocks& clock
       scanner_(store, [this](ProcessContext& in, const auto& page) { found(in, page); }),
       audit_(store, access_, clocks.history()),
       suspects_(peers, views, clocks),
-      delivery_parts_{access_, senders_, suspects_, clocks.history(),
-                      std::bind_front(&Dispatcher::report_dead_letter, this)} {}
+      guard_(peers, views, access_, suspects_, faults),
+      delivery_parts_{access_,          senders_,
+                      suspects_,        guard_,
+                      clocks.history(), std::bind_front(&Dispatcher::report_dead_letter, this)} {}
 
 // ---- for operators ---------------------------------------------------------------------------
 
@@ -165,23 +167,33 @@ bool Dispatcher::can_work() const {
   return views_.view() != nullptr && !peers_.ring.minority();
 }
 
-// A wakeup may be waiting for a member that has failed, so all begin again with new owners.
+// A wakeup may be waiting for a member that has failed, so it begins again with new owners.
+void Dispatcher::follow_placements(ProcessContext& context) {
+  auto before = std::exchange(placements_, {});
+  if (!can_work()) return;
+  for (const auto& [name, sup] : supervisors_)
+    if (access_.supervisor(sup->name) != nullptr)
+      placements_[sup->name] = {views_.number_for(sup->name), views_.is_active_for(sup->name),
+                                resolver_.ring_of(*sup)};
+  if (placements_.empty() || placements_ == before) return;
+  access_.forget_pids();
+  audit_.rows_arrived(context.time().now);
+  scanner_.rewind();
+  std::vector<WakeupPtr> outdated;
+  for (const auto& [server, wakeup] : wakeups_) {
+    const auto current = placements_.find(server[0]);
+    if (current == placements_.end() || current->second != before[server[0]])
+      outdated.push_back(wakeup);
+  }
+  for (const WakeupPtr& wakeup : outdated) end_wakeup(context, wakeup, Retry::yes);
+}
+
 void Dispatcher::tick(ProcessContext& context) {
-  const auto has_servers = [&](const auto& each) {
-    return access_.supervisor(each.second->name) != nullptr;
-  };
   suspects_.tick(context);
   std::erase_if(held_, [&](const auto& each) { return each.second <= context.time().now; });
-  if (!can_work() || std::ranges::none_of(supervisors_, has_servers)) return void(placement_ = {});
-  Placement current{views_.view()->number, views_.is_active(), {}};
-  for (const auto& each : supervisors_)
-    if (has_servers(each)) current.rings.push_back(resolver_.ring_of(*each.second));
-  if (std::exchange(placement_, current) != current) {
-    access_.forget_pids();
-    audit_.rows_arrived(context.time().now);
-    scanner_.rewind();
-    while (!wakeups_.empty()) end_wakeup(context, WakeupPtr(wakeups_.begin()->second), Retry::yes);
-  }
+  follow_placements(context);
+  if (placements_.empty()) return;
+  guard_.tick(context);
   if (!pid_) return scanner_.probe(context);
   if (clock_steps_ != clocks_.history().steps()) clock_stepped(context);
   context.run_in(*pid_, [this](ProcessContext& own) { audit_.tick(own); });
@@ -253,9 +265,8 @@ void Dispatcher::advance(ProcessContext& context) {
     if (first > wall_ms(context))
       return wake_at(context, (first - WallMs{}) - context.ring_time()->at(context.time()));
     // Every other turn goes to the alarm that has just become due, which a backlog would make late.
-    const Term server =
-        (takes_newest_ ? std::prev(agenda_.upper_bound(wall_ms(context))) : agenda_.begin())
-            ->second;
+    const auto [due, server] =
+        *(takes_newest_ ? std::prev(agenda_.upper_bound(wall_ms(context))) : agenda_.begin());
     if (held_.contains(server)) {
       take_alarm(server);
       set_alarm(context, server, wall_ms(context) + kWakeAgainAfter);
@@ -266,6 +277,8 @@ void Dispatcher::advance(ProcessContext& context) {
       go_on(context, wakeup);
     } else if (waking_.size() < kMaxWaking) {
       takes_newest_ = !takes_newest_;
+      if (suspects_.was_due_at_death(context, due) && !access_.recent_pid(context, server))
+        guard_.suspect(server);
       begin_wakeup(context, server, take_alarm(server));
     } else {
       return wake_at(context, kHandlersCountFor);
@@ -306,13 +319,12 @@ void Dispatcher::activate(ProcessContext& context, const WakeupPtr& wakeup) {
   wakeup->phase = Wakeup::Phase::activating;
   wakeup->counts_until = context.time().now + kActivationCountsFor;
   wakeup->has_news = true;
-  access_.activate(
-      context, wakeup->server, [this, wakeup](ProcessContext& own, const auto& answer) {
-        if (wakeup->phase == Wakeup::Phase::over) return;
-        if (answer.kind != ServerAnswer::Kind::replied)
-          return end_wakeup(own, wakeup, Retry{answer.kind == ServerAnswer::Kind::unavailable});
-        activated(own, wakeup, answer.value);
-      });
+  guard_.activate(context, wakeup->server, [this, wakeup](ProcessContext& own, const auto& answer) {
+    if (wakeup->phase == Wakeup::Phase::over) return;
+    if (answer.kind != ServerAnswer::Kind::replied)
+      return end_wakeup(own, wakeup, Retry{answer.kind == ServerAnswer::Kind::unavailable});
+    activated(own, wakeup, answer.value);
+  });
 }
 
 void Dispatcher::go_on(ProcessContext& context, const WakeupPtr& wakeup) {

@@ -17,9 +17,9 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/member/current_view.h"
 #include "cluster/member/peer_topic.h"
 #include "otp/util/ordered_table.h"
+#include "placement/owners/view_driver.h"
 #include "supervision/timers/delivery.h"
 #include "supervision/timers/due_audit.h"
 #include "supervision/timers/due_scanner.h"
@@ -29,8 +29,8 @@ namespace supervisorring {
 
 class Dispatcher final : public PeerTopic {
  public:
-  Dispatcher(const MemberSettings&, const MemberClocks&, const Peers&, const CurrentView&,
-             const Supervisors&, OwnerResolver&, Store&);
+  Dispatcher(const MemberSettings&, const MemberClocks&, const Peers&, const ViewDriver&,
+             const Supervisors&, OwnerResolver&, Store&, ChildFaults&);
 
   // Returns `then`, and takes the rows of a holder's commit as hints once it has succeeded.
   Store::Answer watching(ProcessContext&, const ChildKey&, Role, const Commit&, Store::Answer then);
@@ -80,15 +80,16 @@ class Dispatcher final : public PeerTopic {
     std::size_t timers = 0;              // among those
   };
   using WakeupPtr = std::shared_ptr<Wakeup>;
-  // What the owners depend on.
+  // What the owners of a supervisor's servers depend on.
   struct Placement {
     ViewNumber view = ViewNumber::none;
     bool is_active = false;
-    std::vector<std::shared_ptr<const Ring>> rings;
+    std::shared_ptr<const Ring> ring;
     bool operator==(const Placement&) const = default;
   };
 
   bool can_work() const;
+  void follow_placements(ProcessContext&);
   void await_restore(ProcessContext&);
   void found(ProcessContext&, const std::vector<Store::Due>&);
   void set_alarm(ProcessContext&, const Term& server, WallMs due, WallMs confirmed = {});
@@ -111,7 +112,7 @@ class Dispatcher final : public PeerTopic {
   const MemberSettings& settings_;
   const MemberClocks& clocks_;
   const Peers& peers_;
-  const CurrentView& views_;
+  const ViewDriver& views_;
   const Supervisors& supervisors_;
   OwnerResolver& resolver_;
   ServerAccess access_;
@@ -119,8 +120,9 @@ class Dispatcher final : public PeerTopic {
   DueScanner scanner_;
   DueAudit audit_;
   Suspects suspects_;
+  ActivationGuard guard_;
   const Delivery::Parts delivery_parts_;
-  Placement placement_;
+  std::unordered_map<Term, Placement> placements_;  // by supervisor
   std::uint64_t clock_steps_ = 0;
   std::unordered_map<Term, Instant> held_;  // by server
   bool takes_newest_ = false;

@@ -63,13 +63,22 @@ bool ServerAccess::owns(ProcessContext& context, const Term& server) const {
 }
 
 void ServerAccess::activate(ProcessContext& context, const Term& server, const Then& then) {
-  using enum ServerAnswer::Kind;
   recent_.erase(server);
-  const auto activated = [this, server, then](ProcessContext& own, const CallResult& result) {
+  find_owner(context, server, [=, this](ProcessContext& own, const ServerAnswer& owner) {
+    if (owner.kind != ServerAnswer::Kind::replied) then(own, owner);
+    else activate_on(own, owner.value, server, then);
+  });
+}
+
+void ServerAccess::activate_on(ProcessContext& context, const Term& node, const Term& server,
+                               const Then& then) {
+  using enum ServerAnswer::Kind;
+  const bool was_alive = context.is_connected(node);
+  const auto activated = [=, this](ProcessContext& own, const CallResult& result) {
     const Term& value = result.value;
-    if (result.ok && value.is_tagged("failed", 2)) return then(own, {failed, value[1]});
-    if (!result.ok || !value.is_tagged("ok", 2) || !value[1].is_pid())
-      return then(own, {unavailable, value});
+    if (!result.ok) return then(own, {unavailable, value, was_alive && is_sudden_death(value)});
+    if (value.is_tagged("failed", 2)) return then(own, {failed, value[1]});
+    if (!value.is_tagged("ok", 2) || !value[1].is_pid()) return then(own, {unavailable, value});
     if (own.time().now >= recent_until_ || recent_.size() == kMaxRecentPids) {
       forget_pids();
       recent_until_ = own.time().now + kPidIsRecent;
@@ -77,10 +86,14 @@ void ServerAccess::activate(ProcessContext& context, const Term& server, const T
     recent_.insert_or_assign(server, value[1]);
     then(own, {replied, value[1]});
   };
-  const auto at_owner = [server, activated](ProcessContext& own, const CallResult& owner) {
-    if (!owner.ok || !owner.value.is_atom()) return activated(own, {false, owner.value});
-    own.call(tuple(server[0], owner.value), tuple(atom("activate"), server[1]),
-             {kActivationTimeout}, activated);
+  context.call(tuple(server[0], node), tuple(atom("activate"), server[1]), {kActivationTimeout},
+               activated);
+}
+
+void ServerAccess::find_owner(ProcessContext& context, const Term& server, const Then& then) const {
+  using enum ServerAnswer::Kind;
+  const auto at_owner = [then](ProcessContext& own, const CallResult& owner) {
+    then(own, {owner.ok && owner.value.is_atom() ? replied : unavailable, owner.value});
   };
   if (SupervisorState* const sup = supervisors_.find(server[0]); sup != nullptr && sup->runs()) {
     const auto owner = resolver_.owner_of(*sup, server[1]);

@@ -51,6 +51,9 @@ class ServerAccess {
   bool owns(ProcessContext&, const Term& server) const;
   // The reply is the pid.
   void activate(ProcessContext&, const Term& server, const Then&);
+  // These are its two steps. The reply of the first is a node.
+  void find_owner(ProcessContext&, const Term& server, const Then&) const;
+  void activate_on(ProcessContext&, const Term& node, const Term& server, const Then&);
   // Returns the pid that a recent activate() has given. That instance may have ended since.
   std::optional<Term> recent_pid(ProcessContext&, const Term& server) const;
   void forget_pids() { recent_ = decltype(recent_)(); }

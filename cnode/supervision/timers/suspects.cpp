@@ -40,6 +40,11 @@ void Suspects::watch_view(ProcessContext& context) {
   for (const View::Member& member : view->members) members_.emplace_back(member.node, member.since);
 }
 
+bool Suspects::was_due_at_death(ProcessContext& context, WallMs due) {
+  watch_view(context);
+  return due < wall_ms(context) + (suspects_until_ - context.time().now);
+}
+
 // A mark can also be left by a delivery that a handoff or a passivation has cut short.
 bool Suspects::may_have_killed(ProcessContext& context, const MessageRow& row,
                                const Term& instance) {
@@ -51,8 +56,7 @@ bool Suspects::may_have_killed(ProcessContext& context, const MessageRow& row,
 
 std::optional<std::int64_t> Suspects::marks_of(ProcessContext& context, const MessageRow& row) {
   if (const auto marks = RowNotes::in(row.body).marks) return marks;
-  watch_view(context);
-  if (row.due < wall_ms(context) + (suspects_until_ - context.time().now)) return 0;
+  if (was_due_at_death(context, row.due)) return 0;
   return std::nullopt;
 }
 

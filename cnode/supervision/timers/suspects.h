@@ -31,6 +31,8 @@ class Suspects {
 
   // An instance has died under a request. No view need show that, if its port program is back soon.
   void instance_died(ProcessContext& context) { last_death_ = context.time().now; }
+  Instant last_death() const { return last_death_; }
+  bool was_due_at_death(ProcessContext&, WallMs due);
   // Tells whether the row's last marked attempt may have killed its node.
   bool may_have_killed(ProcessContext&, const MessageRow&, const Term& instance);
   // Returns nullopt unless the row is a suspect.

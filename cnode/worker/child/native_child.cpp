@@ -434,7 +434,7 @@ void NativeChild::perform_epoch(ProcessContext& context, const ChildAction& acti
     strand_->push({Event::answer_ok, 0, number, result[1]});
   };
   if (rare().number > 0) answer(context, tuple(atom("ok"), integer(rare().number)));
-  else runtime_.claim_epoch(context, answer_as_term(answer));
+  else runtime_.claim_epoch(context, strand_->child().supervisor, answer_as_term(answer));
 }
 
 void NativeChild::perform_checkpoint(ProcessContext& context, const ChildAction& action) {
@@ -457,7 +457,7 @@ void NativeChild::perform_checkpoint(ProcessContext& context, const ChildAction&
     check_drained(own);
     finish_end(own);
   };
-  runtime_.checkpoint(context, action.term[0], answer_as_term(done));
+  runtime_.checkpoint(context, strand_->child().supervisor, action.term[0], answer_as_term(done));
 }
 
 void NativeChild::perform_log(ProcessContext& context, const ChildAction& action) {

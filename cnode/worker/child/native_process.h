@@ -53,14 +53,15 @@ class NativeRuntime {
  public:
   // Saves the state of the child that calls it. `then` runs in the child, and gets what the Store
   // answers.
-  using Checkpoint = std::function<void(ProcessContext&, const Term& state, StoreAnswer then)>;
+  using Checkpoint = std::function<void(ProcessContext&, const Term& supervisor, const Term& state,
+                                        StoreAnswer then)>;
   void set_checkpoint(Checkpoint);  // before the first child starts
   // The same. It saves the encoded record of a server on demand, with the edits of its side rows.
-  using CommitServer =
-      std::function<void(ProcessContext&, const Term& record, const Term& edits, StoreAnswer then)>;
+  using CommitServer = std::function<void(ProcessContext&, const Term& supervisor,
+                                          const Term& record, const Term& edits, StoreAnswer then)>;
   void set_commit(CommitServer);
   // The same. It claims an epoch for the child.
-  using ClaimEpoch = std::function<void(ProcessContext&, StoreAnswer then)>;
+  using ClaimEpoch = std::function<void(ProcessContext&, const Term& supervisor, StoreAnswer then)>;
   void set_claim_epoch(ClaimEpoch);
   // The same. Returns the BEAM members that are up, in the order in which this child asks them.
   using Beams = std::function<std::vector<Term>(const Term& id)>;

@@ -201,7 +201,7 @@ void ServerFront::advance(ProcessContext& context) {
   send_replies(context);
   if (const auto write = ledger_.take_write(wall_now(context)))
     child_.runtime_.commit(
-        context, write->record, write->edits,
+        context, child_.strand_->child().supervisor, write->record, write->edits,
         [this, began = context.time().now, bytes = static_cast<std::int64_t>(write->size)](
             ProcessContext& own, const StoreResult& result) {
           const Duration took = own.time().now - began;

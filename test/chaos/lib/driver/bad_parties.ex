@@ -37,21 +37,29 @@ defmodule Chaos.BadParties do
     for bytes <- [250_000, 16_000, 1000, 0], do: Enum.all?(1..20, fn _ -> flood.(bytes) == :ok end)
   end
 
+  def inject(plan, %{type: :poison, members: [member], form: :activation}) do
+    [id] = ids(member, :poisonous, 1)
+    File.touch!("poison")
+    post(:message, id, :save)
+
+    survive(plan, id, @most_deaths + 1, fn ->
+      with %{supervisors: all} <- Cluster.status(:a),
+           %{quarantined: 1} <- Enum.find(all, &(&1.name == Pulses)),
+           do: :ok
+    end)
+
+    File.rm!("poison")
+    restart = fn -> Cluster.call(:a, Supervisorring, :restart_child, [Pulses, id]) end
+    Await.until("the server is released", restart)
+  end
+
   def inject(plan, %{type: :poison, members: [member], form: form}) do
     [id] = ids(member, :poisoned, 1)
     post(form, id, :poison)
-    deaths = :counters.new(1, [])
 
-    Await.within(90_000, "the poison is set aside", fn ->
-      :counters.add(deaths, 1, restart_dead(plan))
-      if :counters.get(deaths, 1) > @most_deaths, do: give_up()
+    survive(plan, id, @most_deaths, fn ->
       with [%{kind: :dead}] <- Enum.filter(entries(id), &is_map/1), do: :ok
     end)
-
-    restart_dead(plan)
-    Await.warning(plan.members, "poisoned", "a log names the poisoned server")
-    Await.ready(plan, plan.members)
-    Chaos.Pulses.expect_beats(plan.members, 30_000)
   end
 
   @spec watch(struct()) :: :ok
@@ -81,6 +89,21 @@ defmodule Chaos.BadParties do
 
   defp entries(id), do: List.wrap(Cluster.call(:a, :supervisorring_messages, :list, [Pulses, id]))
 
+  defp survive(plan, {label, _number}, most_deaths, set_aside) do
+    deaths = :counters.new(1, [])
+
+    Await.within(90_000, "the poison is set aside", fn ->
+      :counters.add(deaths, 1, restart_dead(plan))
+      if :counters.get(deaths, 1) > most_deaths, do: give_up(most_deaths)
+      set_aside.()
+    end)
+
+    restart_dead(plan)
+    Await.warning(plan.members, label, "a log names the poisoned server")
+    Await.ready(plan, plan.members)
+    Chaos.Pulses.expect_beats(plan.members, 30_000)
+  end
+
   defp restart_dead(plan) do
     dead = Enum.reject(plan.members, &Cluster.running?/1)
 
@@ -90,8 +113,8 @@ defmodule Chaos.BadParties do
     length(dead)
   end
 
-  defp give_up do
-    seen = "more than #{@most_deaths} deaths"
+  defp give_up(most_deaths) do
+    seen = "more than #{most_deaths} deaths"
     Journal.record(:stall, rule: :progress, what: "the poison is set aside", seen: seen)
     throw(:stalled)
   end

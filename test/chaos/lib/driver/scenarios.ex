@@ -105,6 +105,7 @@ defmodule Chaos.Scenarios do
 
   defp rounds(type, empty) do
     forms = if type == :dead_target, do: [:retired, :hung], else: [:timer, :message]
+    forms = if type == :poison, do: [:activation | forms], else: forms
     [watched(empty, [event(type, [Enum.random(empty.members)], form: Enum.random(forms))])]
   end
 

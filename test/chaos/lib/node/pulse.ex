@@ -12,6 +12,7 @@ defmodule Chaos.Pulse do
 
   def activate(id, counts) do
     if match?({:activate, _}, id), do: hang()
+    if match?({:poisonous, _}, id) and File.exists?("poison"), do: perform(:poison)
     Process.put(:id, id)
     {:ok, counts}
   end

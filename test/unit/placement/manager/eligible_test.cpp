@@ -55,6 +55,22 @@ TEST(OwnerSets, StandInTheFlagMapOfInit) {
             T("{supervisor_data,{invalid_members,[]}}"));
 }
 
+TEST(OwnerSets, AreAnnouncedWithTheStartOfTheirSupervisor) {
+  PeerHello hello;
+  hello.named.emplace();
+  const auto hear = [&](const PeerRuns& news) {
+    const Term message = encode_peer_message({Term::pid(atom("a@h"), 1, 0, 1), news});
+    hello.apply(std::get<PeerRuns>(decode_peer_message(message).value().body));
+  };
+  hear({atom("s"), true, set_of("[b@h]"), true});
+  hear({atom("t"), true, {}, false});
+  EXPECT_EQ(hello.members.at(atom("s")), set_of("[b@h]"));
+  EXPECT_TRUE(hello.is_to_run(atom("s")));
+  EXPECT_TRUE(hello.runs(atom("t")) && !hello.is_to_run(atom("t")));
+  hear({atom("s"), false, set_of("[b@h]"), true});
+  EXPECT_TRUE(hello.members.empty());
+}
+
 TEST(OwnerSets, AreAnnouncedInHelloWhereTheyAreNotAll) {
   PeerHello hello;
   hello.kind = atom("cnode");

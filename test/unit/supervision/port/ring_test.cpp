@@ -160,6 +160,16 @@ TEST_F(PortRingTest, ABeamWithoutElixirDoesNotJoinLegacyMembers) {
   EXPECT_NE(to_text(*halt).find("this BEAM has no Elixir"), std::string::npos) << to_text(*halt);
 }
 
+TEST_F(PortRingTest, ABeamWithoutElixirJoinsBesideAMemberThatIsBooting) {
+  attach_map["join"] = T("[o@h]");
+  attach_map["beam"] = T("#{elixir => false}");
+  registered = T("[rex]");
+  start();
+  answer_as_legacy();
+  answer_as_before();
+  EXPECT_TRUE(joined);
+}
+
 TEST_F(PortRingTest, ItSaysHelloAsABeam) {
   start();
   clear();

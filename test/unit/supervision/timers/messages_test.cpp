@@ -1,12 +1,15 @@
 // Timers and messages on whole members, over times that a test of real nodes cannot wait for.
 #include <gtest/gtest.h>
 
+#include <fstream>
+#include <iterator>
 #include <string>
 #include <vector>
 
 #include "sim_cluster.h"
 #include "storage/interface/backup_record.h"
 #include "storage/interface/store.h"
+#include "supervision/timers/activation_guard.h"
 #include "supervision/timers/sender_cache.h"
 #include "supervisorring/external_format.h"
 #include "worker/server/message_table.h"
@@ -86,6 +89,66 @@ TEST_F(SavedMessages, AReceiptGoesAfterItsMessage) {
   cluster.advance(seconds(20));
   EXPECT_EQ(rows_of("c2"), 0U);
   EXPECT_EQ(ask("c2", "get_state"), "[{hello}]");
+}
+
+// The activation for an overdue timer hangs in each run of the member.
+class AHangingActivation : public SavedMessages {
+ protected:
+  AHangingActivation() {
+    ask("c1", "{schedule,name,{rang},5000,0}");
+    cluster.advance(seconds(1));
+    cluster.crash(kMember);
+    cluster.advance(seconds(10));
+  }
+  void crash_after(int runs, Duration lifetime) {
+    for (; runs > 0; --runs) {
+      cluster.start(kMember);
+      cluster.slow_children(kMember, Instant::max());
+      cluster.advance(lifetime);
+      cluster.crash(kMember);
+    }
+  }
+  bool is_quarantined() {
+    return cluster.rpc(kMember, "status", {}).at("supervisors")[0].at("quarantined") == integer(1);
+  }
+};
+
+TEST_F(AHangingActivation, IsQuarantinedIfItsMemberKeepsDyingDuringIt) {
+  crash_after(4, seconds(3));
+  start();
+  EXPECT_TRUE(is_quarantined());
+  cluster.rpc(kMember, "restart_child", {atom("counters"), atom("c1")});
+  cluster.advance(seconds(15));
+  EXPECT_EQ(ask("c1", "get_state"), "[{rang}]");
+}
+
+TEST_F(AHangingActivation, IsNotBlamedForLaterDeaths) {
+  crash_after(8, seconds(25));
+  start();
+  EXPECT_FALSE(is_quarantined());
+  EXPECT_EQ(ask("c1", "get_state"), "[{rang}]");
+}
+
+TEST_F(AHangingActivation, LeavesNoMarksOnceItHasSucceeded) {
+  crash_after(3, seconds(3));
+  start();
+  cluster.advance(minutes(11));
+  ask("c1", "{schedule,name,{again},5000,0}");
+  cluster.crash(kMember);
+  cluster.advance(seconds(10));
+  crash_after(3, seconds(3));
+  start();
+  EXPECT_FALSE(is_quarantined());
+  EXPECT_EQ(rows_of("c1"), 0U);
+}
+
+TEST(ActivationMarks, OfVersion1AreRead) {
+  std::ifstream file(SR_TEST_DIR "/golden/activation-mark-1.term", std::ios::binary);
+  const Term stored = decode_whole(Bytes(std::istreambuf_iterator<char>(file), {})).value();
+  const ActivationMark mark = ActivationMark::from(stored[0], stored[1]).value_or(ActivationMark{});
+  EXPECT_EQ(mark.count, 2);
+  EXPECT_EQ(mark.node, atom("a@h"));
+  EXPECT_EQ(tuple(mark.name(tuple(atom("pool"), integer(7))), mark.value()), stored);
 }
 
 class ADeliveredMessage : public SavedMessages {

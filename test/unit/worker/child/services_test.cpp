@@ -202,9 +202,10 @@ class Saver : public GenServer {
 
 // With nobody who waits for it, nobody heard of it.
 TEST_F(NativeNodes, AStateThatCannotBeSavedIsWorthALine) {
-  runtimes.at(kA).set_checkpoint([](ProcessContext& context, const Term&, const StoreAnswer& then) {
-    then(context, StoreResult::permanent("too large"));
-  });
+  runtimes.at(kA).set_checkpoint(
+      [](ProcessContext& context, const Term&, const Term&, const StoreAnswer& then) {
+        then(context, StoreResult::permanent("too large"));
+      });
   tell(kA, start<Saver>(kA, "saver"), "save");
   EXPECT_TRUE(net.logged(kA, "its state was not saved: <<\"too large\">>"));
 }

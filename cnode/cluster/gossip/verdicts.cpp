@@ -144,8 +144,13 @@ std::vector<Term> Verdicts::removed_by(const LwwSet& up) const {
 LwwSet Verdicts::without_contested(LwwSet up, const Term& sender, Time time) {
   std::vector<Term> to_ask;
   for (const Term& node : removed_by(up)) {
+    // A sender that is away has judged from behind a cut. When that heals, OTP's global may close
+    // the connections among the others for a moment.
+    const bool is_doubtful = me_.is_away(sender) || contested_.contains(node);
+    const bool may_live =
+        evidence_.is_heard(node, time.now) || (is_doubtful && !evidence_.is_suspected(node));
     const bool believed = !me_.takes_part() || sender == me_.self || sender == node ||
-                          !me_.nodes.is_member(node) || !evidence_.is_heard(node, time.now);
+                          !me_.nodes.is_member(node) || !may_live;
     if (believed) contested_.forget(node);
     else if (!contested_.merge(up.extract(node))) continue;  // contested already
     else to_ask.push_back(node);

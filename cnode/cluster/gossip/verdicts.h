@@ -1,9 +1,9 @@
 // Verdicts: takes members out of up_set and puts them back, by the evidence.
 //
 // A member is out when no connection to it can be opened, or when it stays silent. What a third
-// member says is not enough: a member that it has removed and that is heard here is asked first.
-// Such a removal is *contested* until that member answers, or fails to. A member that is out and
-// shows a sign of life is asked too, so partitions heal.
+// member says is not enough: a member that it has removed is asked first if it is heard here, or if
+// the third member is out itself. Such a removal is *contested* until that member answers, or fails
+// to. A member that is out and shows a sign of life is asked too, so partitions heal.
 #pragma once
 
 #include <functional>

@@ -262,6 +262,23 @@ TEST_F(RingNews, AMemberThatWasRemovedElsewhereAndDoesNotPutItselfBackIsGivenUp)
   EXPECT_FALSE(counts_up(name_of(3)));
 }
 
+// A majority that believes the removals of a returning member stops its children.
+TEST_F(RingNews, ARemovalByAMemberThatIsAwayIsCheckedEvenDuringAReconnection) {
+  start(5);
+  for (const int number : {2, 2, 3}) core->node_down(name_of(number), time());
+  pass(kChangesPause);
+  ASSERT_FALSE(counts_up(name_of(2)));
+  connect(name_of(2), true);
+  core->handle_news(name_of(2), news_of(name_of(3), false, seconds(900)), time());
+  pass(kChangesPause);
+  EXPECT_TRUE(counts_up(name_of(3)));
+  EXPECT_EQ(asked(name_of(3)), 1u);
+  core->handle_news(name_of(4), news_of(name_of(3), false, seconds(900)), time());
+  EXPECT_TRUE(counts_up(name_of(3))) << "a repetition is no further evidence";
+  core->node_down(name_of(3), time());
+  EXPECT_FALSE(counts_up(name_of(3)));
+}
+
 TEST_F(RingNews, WhatAMemberSaysOfItsOwnRemovalIsBelievedAtOnce) {
   start(30);
   core->handle_news(name_of(3), news_of(name_of(3), false, seconds(900)), time());

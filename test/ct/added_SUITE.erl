@@ -161,9 +161,7 @@ what_was_answered_outlives_the_whole_ring_again_and_again(_Config) ->
         Members = synced_members(Names),
         Before = in(Client, fun() -> ets:info(known, size) end),
         eventually(Client, fun() -> ets:info(known, size) > Before + 200 end, true, ?SETTLE_MS),
-        Pids = [in(Member, fun() -> [os:getpid(), " ", ring_cluster:program_pid(), " "] end)
-                || Member <- Members],
-        [] = os:cmd(["kill -KILL " | Pids]),
+        ring_cluster:kill_together(Members),
         [ring_cluster:stop_beam(Member) || Member <- Members]
      end || _ <- lists:seq(1, Kills)],
     in(Client, fun() -> [exit(Caller, kill) || Caller <- Callers] end),

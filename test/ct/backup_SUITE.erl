@@ -50,7 +50,7 @@ keeps_its_sum(Env, EnvOfCopy, Config) ->
     ?assertMatch({0, _}, command(Node, ["restore", "--overwrite", File])),
     ?assertEqual([0], lists:usort([run(One, N, []) || N <- Readers])),
     assert_sum(One),
-    store_SUITE:kill(Members),
+    ring_cluster:kill_together(Members),
     [#{node := CopyNode} = Copy] = bank(["copy"], EnvOfCopy),
     ?assertMatch({0, _}, command(CopyNode, ["restore", File])),
     assert_sum(Copy).
@@ -78,7 +78,7 @@ a_survivor_is_backed_up_with_a_warning(Config) ->
     7 = run(One, 1, [{add, 7}]),
     File = store_SUITE:file(Config, "survivor.backup"),
     {0, _} = command(Node, ["backup", File ++ ".before"]),
-    store_SUITE:kill(Lost),
+    ring_cluster:kill_together(Lost),
     [#{node := CopyNode} = Copy] = bank(["copy"], #{}),
     [begin
          {0, Text} = command(Target, [Command, File]),

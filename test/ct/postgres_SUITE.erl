@@ -7,7 +7,7 @@
 
 -import(ring_cluster, [in/2, node_name/1, command/2]).
 -import(eventually, [eventually/3, eventually/4]).
--import(store_SUITE, [with_children/2, start/2, counts/1, call/3, kill/1, large/1]).
+-import(store_SUITE, [with_children/2, start/2, counts/1, call/3, large/1]).
 
 -define(SUP, stored_sup).
 -define(IDS, lists:seq(1, 12)).
@@ -35,7 +35,7 @@ members_need_no_volumes(Config) ->
     [1 = call(First, Id, increment) || Id <- ?IDS],
     Epoch = call(First, 1, epoch),
     ?assertEqual([], filelib:wildcard(ring_cluster:data_dir("store*") ++ "/*.db")),
-    kill(Members),
+    ring_cluster:kill_together(Members),
     New = start("new", Env),
     ?assertEqual([1 || _ <- ?IDS], counts(New)),
     ?assert(call(New, 1, epoch) > Epoch).
@@ -128,7 +128,7 @@ two_sides_never_both_hold_a_child(Config) ->
     end,
     ?assertNotEqual(ok, move_kit:answer(Left, Late)),
     eventually(fun() -> holders(Left) end, [], 10000),
-    kill([Right]),
+    ring_cluster:kill_together([Right]),
     ?assertEqual([2 | [1 || _ <- tl(?IDS)]], counts(Left)).
 
 members_with_other_stores_are_refused(Config) ->

@@ -141,7 +141,7 @@ a_lost_schema_is_an_error_until_it_is_restored(Config) ->
     await(fun() -> catch call(One, 1, get) end, 1),
     ?assert(call(One, 1, epoch) > Epoch),
     ?assert(has(ring_cluster:status(Node), "REWOUND")),
-    store_SUITE:kill([One]),
+    ring_cluster:kill_together([One]),
     store_SUITE:await_end(["store1"]),
     drop_schema(Server),
     await_line(member("store1", Env), "have vanished"),

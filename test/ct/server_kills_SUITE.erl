@@ -86,7 +86,7 @@ start(Name, Env, _Args, _Config) ->
     Member.
 
 kill(#{os_pid := _} = Program) -> ring_cluster:kill(Program);
-kill(Beam) -> store_SUITE:kill([Beam]).
+kill(Beam) -> ring_cluster:kill_together([Beam]).
 
 add(_Caller) -> add_until_over([]).
 

@@ -50,7 +50,7 @@ a_kill_of_all_members_loses_nothing(_Config) ->
         Callers = [spawn_link(fun() -> Test ! {self(), count_until_killed(First, Id, Count)} end)
                    || {Id, Count} <- lists:zip(?IDS, Before)],
         timer:sleep(300),
-        kill(Members),
+        ring_cluster:kill_together(Members),
         Acknowledged = [receive {Caller, Count} -> Count end || Caller <- Callers],
         ?assert(lists:sum(Acknowledged) > lists:sum(Before)),
         await_end(?THREE),
@@ -69,7 +69,7 @@ an_old_copy_of_the_children_counts_as_lost(_Config) ->
     Directory = ring_cluster:data_dir(C),
     Files = fun() -> filelib:wildcard(filename:join(Directory, "children.db*")) end,
     eventually:eventually(fun() -> marked_transactions(Directory) > 0 end, 20000),
-    kill(Members),
+    ring_cluster:kill_together(Members),
     await_end(?THREE),
     Copy = [{File, file:read_file(File)} || File <- Files()],
     [Again | _] = Restarted = restart(?THREE, Env#{sync => true}),
@@ -80,7 +80,7 @@ an_old_copy_of_the_children_counts_as_lost(_Config) ->
         [{ok, _} = in(Again, Add) || _ <- ?IDS],
         marked_transactions(Directory) > Marked + 3 * length(?IDS)
     end, 30000),
-    kill(Restarted),
+    ring_cluster:kill_together(Restarted),
     await_end(?THREE),
     [ok = file:delete(File) || File <- Files()],
     [ok = file:write_file(File, Bytes) || {File, {ok, Bytes}} <- Copy],
@@ -125,7 +125,7 @@ a_new_member_gets_large_states(_Config) ->
     Second = start("store2", #{join => [node_name("store1")]}),
     eventually(Second, fun() -> supervisor:which_children(?SUP) =/= [] end, true, 20000),
     ?assertMatch([_], dropin_kit:lines(Second, "has fetched the children and checkpoints")),
-    kill([First]),
+    ring_cluster:kill_together([First]),
     ?assertEqual([], [Id || Id <- ?IDS, call(Second, Id, {restored, c}) =/= large(Id)]).
 
 the_last_member_to_leave_for_good_keeps_its_data(_Config) ->
@@ -142,7 +142,7 @@ renamed_members_keep_their_votes(_Config) ->
     Env = #{partitions => quorum, sync => true},
     [First | _] = Members = with_children(?THREE, Env),
     [1 = call(First, Id, increment) || Id <- ?IDS],
-    kill(Members),
+    ring_cluster:kill_together(Members),
     await_end(?THREE),
     Names = ["new1", "new2", "new3"],
     [#{node := Node} = New | _] = Renamed =
@@ -261,12 +261,6 @@ supervise(Member) ->
         {ok, Pid} = 'Elixir.Supervisorring':start_link([{name, ?SUP}, {max_restarts, 1000}]),
         unlink(Pid)
     end).
-
-kill(Members) ->
-    Pids = [in(Member, fun() -> [os:getpid(), " ", ring_cluster:program_pid(), " "] end)
-            || Member <- Members],
-    _ = os:cmd(lists:flatten(["kill -KILL " | Pids])),
-    ok.
 
 await_end(Names) ->
     eventually:eventually(fun() -> Names -- ring_cluster:epmd_names() =:= Names end, 30000).

@@ -16,7 +16,8 @@ all() -> [{group, embedded}, {group, postgres}].
 
 groups() ->
     Cases = [a_handler_postpones, a_loop_is_ended, the_sender_chooses_the_attempts,
-             a_stuck_server_is_purged, rows_of_a_wrong_clock_are_corrected, notes_load],
+             a_passivation_adds_no_attempt, a_stuck_server_is_purged,
+             rows_of_a_wrong_clock_are_corrected, notes_load],
     [{embedded, Cases ++ [a_dead_target_leaves_room, an_invalid_id_is_refused, bad_input_is_named,
                           a_dead_letter_is_an_event, slow_handlers_delay_no_other_timer]},
      {postgres, Cases}].
@@ -48,6 +49,21 @@ the_sender_chooses_the_attempts(Config) ->
         ok = supervisorring_messages:drop_dead_letters(Sup)
     end),
     each(Config, idle, fun({Sup, _}) -> await_dead_letters(Sup, 0) end).
+
+%% The sender is passivated while the handler runs, and in the second round a timer wakes it. The
+%% target is passivated while the sender starts again to confirm the dead letter.
+a_passivation_adds_no_attempt(Config) ->
+    each(Config, idle, fun({Sup, _}) ->
+        [begin
+             [Sender, Runs] = [scripted(Sup, activate, [{sleep, 200}]), flag()],
+             Steps = [{note, Runs}, {sleep, 900}, raise],
+             run(Sender, [{retried, 1, 1, {tell, new_id(Sup), Steps}} | Timers]),
+             await_dead_letters(Sup, 1),
+             ?assertEqual(1, filelib:file_size(Runs)),
+             ok = supervisorring_messages:drop_dead_letters(Sup),
+             await_dead_letters(Sup, 0)
+         end || Timers <- [[], [{schedule, a, 200, []}]]]
+    end).
 
 %% Each run adds 1, and none of them counts as the only attempt.
 a_handler_postpones(Config) ->

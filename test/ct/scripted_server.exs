@@ -40,6 +40,7 @@ defmodule ScriptedServer do
 
   defp effect({:note, path}, _), do: File.write!(path, ".", [:append, :raw])
   defp effect({:block, path}, _), do: wait_for(path)
+  defp effect({:sleep, ms}, _), do: Process.sleep(ms)
   defp effect({:await, path}, _), do: Task.await(Task.async(fn -> wait_for(path) end), :infinity)
   defp effect({:link, pid}, _), do: Process.link(pid)
   defp effect(:raise, _), do: raise("asked")

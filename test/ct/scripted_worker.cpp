@@ -76,6 +76,8 @@ class Scripted : public Actor<Scripted, ScriptedCount>, public Activated {
 
   void carry_out(const Term& step) {
     while (is_waiting("block", step)) std::this_thread::sleep_for(kPoll);
+    if (step.is_tagged("sleep", 2))
+      std::this_thread::sleep_for(std::chrono::milliseconds(step[1].to_int64()));
     if (step.is_tagged("add", 2)) state.count += step[1].to_int64();
     if (step.is_tagged("note", 2))
       std::ofstream(std::string(step[1].bytes()), std::ios::app) << '.';

@@ -20,6 +20,8 @@ constexpr std::int64_t kLoggedPostponement = 10;
 constexpr std::size_t kMaxOpenDeliveries = 256;
 // An older write would leave the delivery too little of its life.
 constexpr Duration kConfirmationLasts = std::chrono::seconds(5);
+// Under `max_active`, a server can be passivated again before a request has reached it.
+constexpr int kMaxReactivations = 3;
 
 std::chrono::milliseconds backoff_of(const RetryPolicy& retry, std::int64_t earlier_attempts) {
   std::int64_t pause = std::max<std::int64_t>(retry.first_ms, 1);
@@ -81,23 +83,31 @@ ServerAccess::Then Delivery::next(Step step) {
   };
 }
 
-// The server may have been passivated or moved while the delivery has waited for another one.
+// A server may have been passivated or moved while the delivery has waited for another one. Giving
+// up would lose the outcome of an attempt, so that the handler would run once more than it may.
+void Delivery::ask(ProcessContext& context, Party party, const Term& request, Step step,
+                   int activations) {
+  const bool is_own = party == Party::own;
+  const ServerAccess::Then then = next(step);
+  const auto again = [=, this](ProcessContext& own, const ServerAnswer& activated) {
+    if (is_abandoned() || activated.kind != ServerAnswer::Kind::replied)
+      return then(own, activated);
+    (is_own ? pid_ : target_pid_) = activated.value;
+    ask(own, party, request, step, activations + 1);
+  };
+  access_.ask(context, is_own ? pid_ : target_pid_, request, is_own ? wall_ms(context) : confirmed_,
+              [=, this](ProcessContext& own, const ServerAnswer& answer) {
+                if (answer.kind != ServerAnswer::Kind::unavailable || is_abandoned() ||
+                    activations == kMaxReactivations)
+                  then(own, answer);
+                else access_.activate(own, is_own ? server_ : target(), again);
+              });
+}
+
 void Delivery::ask_own(ProcessContext& context, const MessageRow& guard,
                        std::vector<Term> operations, Step step) {
   if (is_abandoned()) return;
-  const Term request = table_change(guard.is_present(), std::move(operations));
-  const ServerAccess::Then then = next(step);
-  const auto again = [this, request, then](ProcessContext& own, const ServerAnswer& activated) {
-    if (is_abandoned()) return end_turn(own);
-    if (activated.kind != ServerAnswer::Kind::replied) return then(own, activated);
-    pid_ = activated.value;
-    access_.ask(own, pid_, request, wall_ms(own), then);
-  };
-  access_.ask(context, pid_, request, wall_ms(context),
-              [this, again, then](ProcessContext& own, const ServerAnswer& answer) {
-                if (answer.kind != ServerAnswer::Kind::unavailable) then(own, answer);
-                else access_.activate(own, server_, again);
-              });
+  ask(context, Party::own, table_change(guard.is_present(), std::move(operations)), step);
 }
 
 void Delivery::conclude(ProcessContext& context, std::vector<Term> operations) {
@@ -314,8 +324,8 @@ void Delivery::bury_message(ProcessContext& context, const ServerAnswer& confirm
   const auto message = MessageBody::from(rows_[delivered_].body);
   const Term bury = burial(context, atom("cast"), message.bytes, tuple(atom("from"), server_),
                            message.notes.retry);
-  access_.ask(context, target_pid_, table_change(in_turn(context, delivered_), {bury}), confirmed_,
-              next(&Delivery::message_buried));
+  ask(context, Party::target, table_change(in_turn(context, delivered_), {bury}),
+      &Delivery::message_buried);
 }
 
 void Delivery::message_buried(ProcessContext& context, const ServerAnswer& answer) {

@@ -66,6 +66,9 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   ServerAccess::Then next(Step);
   bool is_current() const { return mandate_() == Mandate::current; }
   bool is_abandoned() const { return mandate_() == Mandate::abandoned; }
+  enum class Party : std::uint8_t { own, target };
+  // The request must run no handler, since it may be sent again.
+  void ask(ProcessContext&, Party, const Term& request, Step, int activations = 0);
   void ask_own(ProcessContext&, const MessageRow& guard, std::vector<Term> operations, Step);
   void conclude(ProcessContext&, std::vector<Term> operations);
   void concluded(ProcessContext&, const ServerAnswer&);

@@ -321,9 +321,9 @@ void Dispatcher::activate(ProcessContext& context, const WakeupPtr& wakeup) {
   wakeup->has_news = true;
   guard_.activate(context, wakeup->server, [this, wakeup](ProcessContext& own, const auto& answer) {
     if (wakeup->phase == Wakeup::Phase::over) return;
-    if (answer.kind != ServerAnswer::Kind::replied)
-      return end_wakeup(own, wakeup, Retry{answer.kind == ServerAnswer::Kind::unavailable});
-    activated(own, wakeup, answer.value);
+    if (answer.kind == ServerAnswer::Kind::replied) return activated(own, wakeup, answer.value);
+    wakeup->phase = Wakeup::Phase::running_deliveries;
+    instance_lost(own, wakeup, Retry{answer.kind == ServerAnswer::Kind::unavailable});
   });
 }
 
@@ -346,11 +346,12 @@ void Dispatcher::go_on(ProcessContext& context, const WakeupPtr& wakeup) {
               wall_ms(context),
               [this, wakeup, confirmed](ProcessContext& own, const ServerAnswer& answer) {
                 if (wakeup->phase == Wakeup::Phase::over) return;
+                wakeup->phase = Wakeup::Phase::running_deliveries;
                 const bool was_cached = std::exchange(wakeup->is_cached_pid, false);
                 if (answer.kind == ServerAnswer::Kind::replied)
                   listed(own, wakeup, answer.value, confirmed);
                 else if (was_cached) activate(own, wakeup);
-                else end_wakeup(own, wakeup, Retry::yes);
+                else instance_lost(own, wakeup, Retry::yes);
               });
 }
 
@@ -373,7 +374,6 @@ void Dispatcher::listed(ProcessContext& context, const WakeupPtr& wakeup, const 
     set_alarm(context, wakeup->server,
               std::max(WallMs{listing[1].to_int64()}, wall_ms(context) + pause));
   }
-  wakeup->phase = Wakeup::Phase::running_deliveries;
   for (DueQueue& queue : queues) run_delivery(context, wakeup, std::move(queue), confirmed);
   go_on(context, wakeup);
 }
@@ -387,9 +387,9 @@ void Dispatcher::run_delivery(ProcessContext& context, const WakeupPtr& wakeup, 
   wakeup->busy.insert(name);
   const auto done = [this, wakeup, name, is_timer, listing = wakeup->listings](ProcessContext& own,
                                                                                Delivery::End end) {
-    if (end == Delivery::End::lost) return end_wakeup(own, wakeup, Retry::yes);
     if (is_timer) --wakeup->timers;
     wakeup->busy.erase(name);
+    if (end == Delivery::End::lost) return instance_lost(own, wakeup, Retry::yes);
     // A later listing has left this queue out.
     if (end == Delivery::End::changed || listing != wakeup->listings) wakeup->has_news = true;
     go_on(own, wakeup);
@@ -402,6 +402,15 @@ void Dispatcher::run_delivery(ProcessContext& context, const WakeupPtr& wakeup, 
   std::make_shared<Delivery>(delivery_parts_, wakeup->server, wakeup->pid, std::move(queue),
                              mandate, done)
       ->start(context, confirmed);
+}
+
+// A wakeup outlasts the instance while it has deliveries, which a new wakeup would begin again.
+void Dispatcher::instance_lost(ProcessContext& context, const WakeupPtr& wakeup, Retry retry) {
+  if (wakeup->phase == Wakeup::Phase::over) return;
+  if (wakeup->busy.empty() || !access_.owns(context, wakeup->server))
+    return end_wakeup(context, wakeup, retry);
+  wakeup->is_cached_pid = true;
+  if (retry == Retry::yes) set_alarm(context, wakeup->server, wall_ms(context) + kWakeAgainAfter);
 }
 
 // The scan of a new owner finds what is left.

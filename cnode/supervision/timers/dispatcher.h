@@ -107,6 +107,7 @@ class Dispatcher final : public PeerTopic {
   void listed(ProcessContext&, const WakeupPtr&, const Term& listing, WallMs confirmed);
   void run_delivery(ProcessContext&, const WakeupPtr&, DueQueue, WallMs confirmed);
   enum class Retry : bool { no, yes };
+  void instance_lost(ProcessContext&, const WakeupPtr&, Retry);
   void end_wakeup(ProcessContext&, const WakeupPtr&, Retry);
 
   const MemberSettings& settings_;

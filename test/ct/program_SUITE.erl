@@ -83,7 +83,9 @@ status_shows_the_node(_Config) ->
 
 a_node_that_does_not_answer_is_said(_Config) ->
     {?NO_ANSWER, Text} = ring_cluster:command('nobody@127.0.0.1', ["status"]),
-    ?assertMatch({match, _}, re:run(Text, "nobody@127.0.0.1")).
+    ?assertMatch({match, _}, re:run(Text, "nobody@127.0.0.1")),
+    ?assertMatch({?NO_ANSWER, <<"ringnode ready: ", _/binary>>},
+                 ring_cluster:command('nobody@127.0.0.1', ["ready"])).
 
 leave_ends_the_node(_Config) ->
     #{node := Node} = Program = ring_cluster:start_ringnode("leaver"),

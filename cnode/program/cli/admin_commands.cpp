@@ -119,11 +119,11 @@ ExitStatus print_status(const AdminOptions& options, StatusForm form, std::ostre
 
 ExitStatus ready(const AdminOptions& options, std::ostream& out, std::ostream& errors) {
   std::string why;
-  const auto say = [&why](const Term& status) {
-    why = why_not_ready(status);
-    return (why.empty() ? "ready" : why) + "\n";
-  };
-  const ExitStatus answered = ask(options, "status", {}, say, out, errors);
+  const ExitStatus answered = run_command("ready", errors, [&] {
+    EiClient client = client_for(options);
+    why = why_not_ready(ask_node(client, options, "status", {}));
+    out << (why.empty() ? "ready" : why) << '\n';
+  });
   return answered == ExitStatus::ok && !why.empty() ? ExitStatus::not_ready : answered;
 }
 

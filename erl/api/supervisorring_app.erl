@@ -81,7 +81,7 @@ init({top, Role}) ->
     supervisorring_names:await_orphans([supervisorring_member_sup]),
     create_tables(),
     tree(one_for_one,
-         [places() | supervisorring_delegate:child_specs()] ++
+         [places() | supervisorring_delegate_registry:child_specs()] ++
              [events('Elixir.NanoRing.Events'), events('Elixir.Supervisorring.Events'),
               events(supervisorring_own_events) | [member() || Role =:= member]]);
 init(member) ->
@@ -113,6 +113,7 @@ create_tables() ->
     supervisorring_callers:new(),
     supervisorring_children:new(),
     supervisorring_supervisors:new(),
+    supervisorring_delegate_registry:new(),
     supervisorring_ring:new().
 
 tree(Strategy, Children) -> {ok, {#{strategy => Strategy, intensity => 3, period => 5}, Children}}.

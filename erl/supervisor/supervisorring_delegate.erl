@@ -7,7 +7,7 @@
 %% that it got, and the successor has attached, they wait in the mailbox.
 -module(supervisorring_delegate).
 
--export([child_specs/0, attach/4, init/4]).
+-export([attach/4, init/4]).
 
 -type membership() :: {pg, Scope :: atom(), Group :: term()}
                     | {pubsub, Name :: atom(), Topic :: binary()}
@@ -15,6 +15,7 @@
 -type role() :: holder | candidate.
 -type error() :: {already_started, pid() | undefined} | {not_running, atom()}
                | {bad_membership, term()}.
+-export_type([membership/0]).
 
 -record(delegate, {membership :: membership(),
                    instances :: #{pid() => Monitor :: reference()},
@@ -22,53 +23,54 @@
 
 -define(TAG, '$delegate').
 -define(PATIENCE_MS, 5000).
--define(RETRY_MS, 100).
-
--spec child_specs() -> [supervisor:child_spec()].
-child_specs() -> [#{id => Scope, start => {pg, start_link, [Scope]}} || Scope <- scopes()].
-
-%% The :pg scopes in which a delegate is found by its child and its membership. A scope of OTP 29
-%% crashes its namesakes on OTP 25, even outside the ring. The releases between may meet both.
-scopes() ->
-    Release = list_to_integer(erlang:system_info(otp_release)),
-    [supervisorring_delegates || Release < 29] ++ [supervisorring_delegates_26 || Release >= 26].
 
 -spec attach(supervisorring:child_name(), membership(), Instance :: pid(), role()) ->
           {ok, pid()} | {error, error()}.
 attach(Child, Membership, Instance, Role) ->
-    Delegates = [Pid || Scope <- scopes(), Pid <- pg:get_members(Scope, {Child, Membership})],
-    attach(lists:uniq(Delegates), Child, Membership, Instance, Role).
+    attach(find({Child, Membership}, Role), Child, Membership, Instance, Role).
+
+%% A candidate must not miss the delegate of its predecessor, or it would get messages twice. A
+%% holder needs one on a node that is not up only if it has the global name.
+find({_Child, Membership} = Key, Role) ->
+    IsUp = fun(Pid) -> supervisorring_liveness:status(node(Pid)) =:= up end,
+    {Up, Others} = lists:partition(IsUp, supervisorring_delegate_registry:known(Key)),
+    case {Role, Membership} of
+        {candidate, _} when Up =:= [] -> supervisorring_delegate_registry:search(Key) ++ Others;
+        {candidate, _} -> Up ++ Others;
+        {holder, {global, _}} -> Up ++ Others;
+        {holder, _} -> Up
+    end.
 
 attach([], Child, Membership, Instance, _Role) ->
     proc_lib:start(?MODULE, init, [self(), Child, Membership, Instance]);
 attach([Delegate | Others], Child, Membership, Instance, Role) ->
+    Ask = fun() -> ask_to_attach(Delegate, Instance, Role) end,
+    case supervisorring_step:run(node(Delegate), Ask, ?PATIENCE_MS, []) of
+        {ok, attached} ->
+            {ok, Delegate};
+        _GoneOrSilent ->
+            supervisorring_remote:send_unordered(Delegate, {?TAG, Instance, detach}),
+            attach(Others, Child, Membership, Instance, Role)
+    end.
+
+ask_to_attach(Delegate, Instance, Role) ->
     Alias = monitor(process, Delegate, [{alias, reply_demonitor}]),
     Delegate ! {?TAG, Instance, {attach, Role, Alias}},
     receive
-        {Alias, attached} -> {ok, Delegate};
-        {'DOWN', Alias, process, _, _} -> attach(Others, Child, Membership, Instance, Role)
-    after ?PATIENCE_MS ->
-        Delegate ! {?TAG, Instance, detach},
-        attach(Others, Child, Membership, Instance, Role)
+        {Alias, attached} -> attached;
+        {'DOWN', Alias, process, _, _} -> gone
     end.
 
 -spec init(Parent :: pid(), supervisorring:child_name(), membership(), Instance :: pid()) -> ok.
 init(Parent, Child, Membership, Instance) ->
     case acquire(Membership) of
         ok ->
-            _ = [advertise({Scope, {Child, Membership}}) || Scope <- scopes()],
+            supervisorring_delegate_registry:add({Child, Membership}),
             proc_lib:init_ack(Parent, {ok, self()}),
             loop(#delegate{membership = Membership, target = Instance,
                            instances = #{Instance => watch(Instance)}});
         {error, _} = Error ->
             proc_lib:init_ack(Parent, Error)
-    end.
-
-%% A scope that has been restarted has forgotten its members.
-advertise({Scope, Name} = Group) ->
-    _ = monitor(process, Scope, [{tag, {?TAG, Group}}]),
-    try pg:join(Scope, Name, self())
-    catch exit:_ScopeIsDown -> ok
     end.
 
 acquire({global, Name}) ->
@@ -100,10 +102,6 @@ loop(#delegate{target = Target} = Delegate) ->
         {?TAG, _Monitor, process, Instance, Reason} -> remove(Instance, Reason, Delegate);
         {?TAG, Target, {moved, Successor}} -> pass_to(Successor, Delegate);
         {?TAG, Instance, {moved, _Successor}} -> release(Instance, none), loop(Delegate);
-        {{?TAG, Group}, _Monitor, process, _Scope, _Reason} ->
-            _ = erlang:send_after(?RETRY_MS, self(), {?TAG, advertise, Group}),
-            loop(Delegate);
-        {?TAG, advertise, Group} -> advertise(Group), loop(Delegate);
         Message ->
             Target ! Message,
             loop(Delegate)

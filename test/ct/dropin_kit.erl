@@ -142,7 +142,7 @@ stop_program() ->
 
 %% Loads a module with these functions, which is in no file.
 define(Module, Functions) ->
-    Source = ["-module(", atom_to_list(Module), "). -compile([export_all, nowarn_export_all]). ",
+    Source = [io_lib:format("-module(~w). -compile([export_all, nowarn_export_all]). ", [Module]),
               Functions],
     {ok, Tokens, _} = erl_scan:string(lists:flatten(Source)),
     {ok, Module, Code} = compile:forms(forms(Tokens)),

@@ -13,7 +13,7 @@ init_per_suite(Config) ->
 
 %% Returns a BEAM member, and the members that hold children.
 ring(Config, Count, Args) ->
-    Names = lists:sublist(["x", "y"], Count),
+    Names = lists:sublist(["x", "y", "z"], Count),
     Workers = proplists:get_value(workers, Config),
     {Beam, Holders} = start(proplists:get_value(kind, Config, c_node), Workers, Names, Args),
     Owners = fun() -> lists:usort([catch supervisorring:find(?SUP, Id) || Id <- ids()]) end,

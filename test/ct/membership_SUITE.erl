@@ -12,7 +12,9 @@
 
 suite() -> [{timetrap, {seconds, 90}}].
 
-all() -> [{group, c_node}, {group, beside_a_beam}, a_lost_delegate_is_replaced].
+all() ->
+    [{group, c_node}, {group, beside_a_beam}, a_lost_delegate_is_replaced,
+     a_hung_member_stalls_no_subscription].
 
 groups() ->
     Cases = [groups_and_names_outlast_a_handoff, names_are_unique_and_callable,
@@ -103,7 +105,7 @@ a_lost_delegate_is_replaced(Config) ->
         add(1, [{pg, pg, news}]),
         [] = call(1, heard),
         [First] = pg:get_members(news),
-        [#{id := Scope} | _] = supervisorring_delegate:child_specs(),
+        [#{id := Scope} | _] = supervisorring_delegate_registry:child_specs(),
         exit(whereis(Scope), kill),
         Advertised = fun() ->
             _ = sys:get_state(Scope),
@@ -118,3 +120,32 @@ a_lost_delegate_is_replaced(Config) ->
         [Member ! {note, again} || Member <- pg:get_members(news)],
         eventually(fun() -> call(1, heard) end, [again], 5000)
     end).
+
+%% Its children subscribe again on x, and move on to y, while it blocks the :pg scopes of both.
+a_hung_member_stalls_no_subscription(Config) ->
+    {Beam, [X, Y, Hung] = Holders} = engine_kit:ring([{kind, beside_a_beam} | Config], 3, []),
+    [in(Member, fun start_pubsub/0) || Member <- Holders],
+    Ids = in(Beam, fun() -> engine_kit:held_by(Hung) end),
+    Heard = fun() -> lists:usort([catch supervisorring:call(?SUP, Id, heard) || Id <- Ids]) end,
+    Subscribers = fun() ->
+        lists:sort([Pid || Member <- [X, Y], {Pid} <- in(Member, fun() -> ets:tab2list(bus) end)])
+    end,
+    in(Beam, fun() -> [add(Id, [{pubsub, bus, <<"news">>}]) || Id <- Ids] end),
+    eventually(Beam, Heard, [[]], 5000),
+    isolation_SUITE:while_frozen(in(Hung, fun os:getpid/0), fun() ->
+        [in(Member, fun() -> isolation_SUITE:congest(maps:get(node, Hung)) end)
+         || Member <- [X, Y]],
+        eventually(fun() -> length(Subscribers()) end, length(Ids), 20000),
+        eventually(Beam, Heard, [[]], 5000),
+        Before = Subscribers(),
+        [engine_kit:drain(Beam, X, Id) || Id <- Ids],
+        in(Beam, fun() -> [Pid ! {note, once} || Pid <- Before] end),
+        eventually(Beam, Heard, [[once]], 5000),
+        ?assertEqual(Before, Subscribers())
+    end).
+
+%% As in Phoenix.PubSub, a subscription is local to its node.
+start_pubsub() ->
+    dropin_kit:define('Elixir.Phoenix.PubSub', "subscribe(T, _) -> ets:insert(T, {self()}), ok."),
+    register(bus, spawn(timer, sleep, [infinity])),
+    ets:give_away(ets:new(bus, [named_table, public]), whereis(bus), []).

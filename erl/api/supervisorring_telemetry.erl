@@ -31,7 +31,8 @@ global_count(#{node := Self, up := Up, supervisors := Supervisors}) ->
     Pools = [Name || #{name := Name, servers := #{}} <- Supervisors],
     IsPool = fun(#{name := Name}) -> lists:member(Name, Pools) end,
     Others = [Node || Pools =/= [], Node <- Up, Node =/= Self],
-    Answers = erpc:multicall(Others, supervisorring, status, [], ?MEMBER_TIMEOUT_MS),
+    Answers =
+        supervisorring_remote:multicall(Others, supervisorring, status, [], ?MEMBER_TIMEOUT_MS),
     case [Theirs || {ok, #{supervisors := Theirs}} <- Answers] of
         All when length(All) =:= length(Others) ->
             {Own, Listed} = lists:partition(IsPool, Supervisors),

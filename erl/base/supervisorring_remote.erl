@@ -1,4 +1,4 @@
-%% Sends and monitors that never suspend the calling process.
+%% Sends, calls and monitors that never suspend the calling process.
 %%
 %% The BEAM suspends a process that sends any signal on a congested connection, which lasts a minute
 %% if the other node hangs. Here a helper for that node waits instead (supervisorring_background).
@@ -8,7 +8,7 @@
 -compile({no_auto_import, [monitor/2, demonitor/1]}).
 
 -export([send/3, cast/2, reply/2, after_sent/2, is_send_queue/1, send_unordered/2]).
--export([monitor/2, demonitor/1, node_of/1]).
+-export([multicall/5, monitor/2, demonitor/1, node_of/1]).
 
 -type destination() :: pid() | reference() | atom() | {atom(), node()}.
 -type monitor() :: reference() | {Helper :: pid(), reference()}.
@@ -62,6 +62,26 @@ send_unordered(To, Message) ->
     case erlang:send(To, Message, [noconnect, nosuspend]) of
         nosuspend -> _ = spawn(erlang, send, [To, Message, [noconnect]]), ok;
         _ -> ok
+    end.
+
+%% Calls
+
+%% Behaves like erpc:multicall/5, but its timeout also holds on a congested connection.
+-spec multicall([node()], module(), atom(), Args :: [term()], Ms :: non_neg_integer()) ->
+          [{ok | error | exit | throw, term()}].
+-dialyzer({no_return, multicall/5}).
+multicall(Nodes, Module, Function, Args, Ms) ->
+    Deadline = supervisorring_deadline:from_timeout(Ms),
+    Helpers = [spawn_monitor(fun() -> exit(erpc:multicall([Node], Module, Function, Args, Ms)) end)
+               || Node <- Nodes],
+    [await_answer(Helper, Deadline) || Helper <- Helpers].
+
+await_answer({Helper, Monitor}, Deadline) ->
+    receive {'DOWN', Monitor, process, Helper, [Answer]} -> Answer
+    after supervisorring_deadline:left(Deadline) ->
+        demonitor(Monitor),
+        exit(Helper, kill),
+        {error, {erpc, timeout}}
     end.
 
 %% Monitors

@@ -31,7 +31,8 @@ hazards(Term) ->
 check([], _Nodes) ->
     ok;
 check([Hazard | Rest], Nodes) ->
-    Answers = erpc:multicall(Nodes, erlang, binary_to_term, [sample(Hazard)], ?ASK_MS),
+    Answers =
+        supervisorring_remote:multicall(Nodes, erlang, binary_to_term, [sample(Hazard)], ?ASK_MS),
     case [Node || {Node, Answer} <- lists:zip(Nodes, Answers), objects(Hazard, Answer)] of
         [] ->
             check(Rest, Nodes);

@@ -66,7 +66,8 @@ join_connected() ->
     case supervisorring_config:may_join_connected() of
         true ->
             _ = supervisorring_member:request(join_connected, []),
-            Found = erpc:multicall(nodes(), erlang, whereis, [supervisorring_peer], ?JOIN_MS),
+            Found = supervisorring_remote:multicall(nodes(), erlang, whereis,
+                                                    [supervisorring_peer], ?JOIN_MS),
             await_up([node(Peer) || {ok, Peer} <- Found, is_pid(Peer)], ?JOIN_MS);
         false ->
             ok

@@ -68,16 +68,6 @@ known(Key) ->
 %% Asks all members at once. C nodes and earlier releases answer with an error.
 -spec search(key()) -> [pid()].
 search(Key) ->
-    Asker = self(),
-    Helpers = [spawn_link(fun() -> Asker ! {self(), ask(Node, Key)} end)
-               || Node <- nodes(), supervisorring_liveness:status(Node) =:= up],
-    lists:append([receive {Helper, Pids} -> Pids end || Helper <- Helpers]).
-
-ask(Node, Key) ->
-    Ask = fun() -> erpc:call(Node, ?MODULE, local, [Key]) end,
-    try supervisorring_step:run(Node, Ask, ?SEARCH_MS, []) of
-        {ok, Pids} -> Pids;
-        {error, _} -> []
-    catch
-        _:_ -> []
-    end.
+    Up = [Node || Node <- nodes(), supervisorring_liveness:status(Node) =:= up],
+    Answers = supervisorring_remote:multicall(Up, ?MODULE, local, [Key], ?SEARCH_MS),
+    [Pid || {ok, Pids} <- Answers, Pid <- Pids].

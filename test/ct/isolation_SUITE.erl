@@ -64,6 +64,8 @@ congestion_keeps_the_order(_Config) ->
             Large = binary:copy(<<0>>, 30000000),
             ?assertExit({timeout, _}, supervisorring_step:call({nobody, Node}, Large, 300, [])),
             congest(Node),
+            ?assertEqual([{error, {erpc, timeout}}, {ok, node()}],
+                         supervisorring_remote:multicall([Node, node()], erlang, node, [], 1000)),
             [supervisorring_remote:send(Pid, N, []) || N <- lists:seq(1, 1000)],
             supervisorring_remote:demonitor(supervisorring_remote:monitor({init, Node}, never)),
             supervisorring_remote:monitor(Pid, ended)

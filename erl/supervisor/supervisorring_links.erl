@@ -42,7 +42,9 @@ is_parent(Keeper, Pid) ->
 possible_children(Keeper, [_, _ | _] = Spawned) ->
     case process_info(Keeper, [current_function, backtrace]) of
         [{current_function, {proc_lib, _, _}}, {backtrace, Text}] ->
-            [Frame | _] = binary:split(Text, <<"Return addr">>),
+            %% A keeper that is just looking at its mailbox has an empty frame on top.
+            Stack = lists:last(binary:split(Text, <<"y(0)">>)),
+            [Frame | _] = binary:split(Stack, <<"Return addr">>),
             [Pid || Pid <- Spawned, binary:match(Frame, printed(Pid)) =/= nomatch];
         _ ->
             Spawned

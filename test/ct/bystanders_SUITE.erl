@@ -17,7 +17,7 @@ suite() -> [{timetrap, {seconds, 60}}].
 
 all() ->
     [shared_processes_fare_as_under_otp, an_aborted_init_kills_only_the_child,
-     an_aborted_start_function_that_returns_leaves_no_child,
+     a_keeper_that_is_awake_loses_its_child, an_aborted_start_function_that_returns_leaves_no_child,
      handoffs_leave_shared_processes_alone, a_program_that_has_ended_gets_no_signal].
 
 init_per_testcase(_Case, Config) -> [{beam, member("beam", [])} | Config].
@@ -60,6 +60,18 @@ an_aborted_init_kills_only_the_child(Config) ->
         await_gone(Child),
         assert_untouched(shared())
     end).
+
+%% The order to abort wakes the keeper just before its stack is read. Many messages keep it awake.
+a_keeper_that_is_awake_loses_its_child(_Config) ->
+    Test = self(),
+    [begin
+         Keeper = spawn(fun() -> process_flag(trap_exit, true), start_link(Test, hang) end),
+         Child = receive {child, Pid} -> Pid end,
+         [Keeper ! wake || _ <- lists:seq(1, 10 * Round)],
+         supervisorring_links:kill_start(Keeper, Test),
+         await_gone(Child),
+         [exit(Shared, kill) || {_, Shared} <- shared()]
+     end || Round <- lists:seq(1, 1000)].
 
 an_aborted_start_function_that_returns_leaves_no_child(Config) ->
     in(Config, fun() ->

@@ -143,7 +143,7 @@ other([], [Former | _]) ->
         {error, _IsAMountPoint} -> Former
     end;
 other([], []) ->
-    New = named(hd(roots())),
+    New = named(root_for_new()),
     log(case lists:member(mix_env(), [dev, test]) of true -> info; false -> warning end,
         "starts with the empty data directory ~ts", New),
     New.
@@ -154,6 +154,22 @@ log(Level, What, Dir) ->
 
 roots() ->
     [filename:absname("data") | [filename:join(Root, "data") || Root <- env("RELEASE_ROOT")]].
+
+%% Phoenix's bin/server changes into bin/, whereas the volume is mounted below the release's root.
+root_for_new() ->
+    {ok, Cwd} = file:get_cwd(),
+    case [Root || Root <- env("RELEASE_ROOT"), is_inside(Cwd, inode(Root))] of
+        [Root] -> filename:absname(filename:join(Root, "data"));
+        [] -> filename:absname("data")
+    end.
+
+%% Inodes are compared, since the root may be named through a link.
+is_inside(Dir, Root) ->
+    case {inode(Dir), filename:dirname(Dir)} of
+        {[_] = Root, _} -> true;
+        {_, Dir} -> false;
+        {_, Parent} -> is_inside(Parent, Root)
+    end.
 
 named(Root) -> filename:join(Root, hd(parts(node()))).
 

@@ -10,6 +10,7 @@ suite() -> [{timetrap, {seconds, 60}}].
 
 all() ->
     [another_working_directory_finds_the_data, a_renamed_release_finds_its_volume,
+     a_node_inside_its_release_uses_the_root, data_below_bin_is_still_found,
      a_release_remembers_its_data_dir].
 
 another_working_directory_finds_the_data(Config) ->
@@ -49,6 +50,25 @@ a_release_remembers_its_data_dir(Config) ->
         Seen
     end,
     ?assertEqual([{1, 0}, {2, 0}, {1, 1}], lists:map(Run, [Volume ++ "/data/app", nil, "typo"])).
+
+%% Phoenix's bin/server put the data into bin/data, beside the volume.
+a_node_inside_its_release_uses_the_root(Config) ->
+    Root = folder("shop", Config),
+    ok = file:make_symlink(Root, Root ++ "-current"),
+    Release = ["-env", "RELEASE_ROOT", Root ++ "-current/"],
+    ?assertEqual(1, add(start("inside", folder("shop/bin", Config), Release))),
+    ?assertEqual(1, add(start("outside", folder("shop2", Config), Release))),
+    ?assertEqual(["data/inside/states.db"], filelib:wildcard("**/states.db", Root)),
+    ?assertEqual(["data/outside/states.db"], filelib:wildcard("**/states.db", Root ++ "2")).
+
+data_below_bin_is_still_found(Config) ->
+    Bin = folder("older/bin", Config),
+    Release = ["-env", "RELEASE_ROOT", filename:dirname(Bin)],
+    Run = fun(Name, Args) ->
+        Beam = start(Name, Bin, Args),
+        try add(Beam) after stop(Beam, Bin) end
+    end,
+    ?assertEqual([1, 2, 3], [Run("old", []), Run("old", Release), Run("renamed", Release)]).
 
 folder(Name, Config) ->
     Folder = filename:join(proplists:get_value(priv_dir, Config), Name),

@@ -9,8 +9,9 @@
 -define(TRANSFER_KEY, supervisorring_transfer). % `runner' while migrate/3 or conflict/3 runs
 -define(HANDLER_KEY, supervisorring_handler).   % the context of a server's callback
 -define(SERVER_KEY, supervisorring_server).     % `deleted' until a server has erased its record
+-define(OWES_KEY, supervisorring_owes_replies). % `true' in a suspended server with deferred calls
 
-%% A handoff of a server waits this long for deferred replies, as in
+%% The pause of a server waits this long for deferred replies, as in
 %% cnode/worker/child/native_child.cpp.
 -define(DEFERRED_GRACE_MS, 500).
 

@@ -127,7 +127,8 @@ start_child(Sup, Spec) -> supervisorring:start_child(Sup, Spec).
 ensure_started(Sup, Spec) -> supervisorring:ensure_started(Sup, Spec).
 
 %% @doc Terminates the child and deletes it with its checkpoints. Returns `:ok', or
-%% `{:error, :not_found}' if there is no such child.
+%% `{:error, :not_found}' if there is no such child. The removal is completed even if the caller
+%% dies, so a child can remove itself.
 %%
 %% A server on demand loses its saved state and timers, also while it is passivated. If its own
 %% callback calls this, that happens when the callback returns.

@@ -19,7 +19,7 @@
 -export([whereis_name/1, register_name/2, unregister_name/1, send/2]).
 %% Asked of members by clients and C++ nodes.
 -export([locate/2, place/2, definition/1, store/1, resolve_id/2, stored_page/2, may_repeat/2]).
--export([cluster/1, keep_child/3, forget_child/2, identify/2, states_page/2]).
+-export([cluster/1, keep_child/3, forget_child/2, identify/2, states_page/2, carry_out_removal/2]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
               explained/0, plan/0, option/0]).
@@ -268,13 +268,18 @@ ensure_started(Sup, Given) ->
     supervisorring_ensure:started(Sup, supervisorring_specs:complete(Given)).
 
 %% @doc Terminates the child and deletes it with its checkpoints. The error is `not_found' if there
-%% is no such child.
+%% is no such child. The removal is completed even if the caller dies, so a child can remove itself.
 %%
 %% A server on demand loses its saved state and timers, also while it is passivated. If its own
 %% callback calls this, that happens when the callback returns.
 -spec remove_child(sup(), id()) -> ok | {error, term()}.
 remove_child(Sup, Id) ->
     supervisorring_ensure:removed(Sup, Id).
+
+%% @private For a node that leaves the steps of remove_child/2 to this member.
+-spec carry_out_removal(sup(), id()) -> ok | {error, term()}.
+carry_out_removal(Sup, Id) ->
+    supervisorring_ensure:carry_out_removal(Sup, Id).
 
 %% @doc Starts the children concurrently, and returns the results in the order of the specs.
 -spec start_children(sup(), [child_spec()]) -> [term()].
@@ -472,7 +477,8 @@ uncordon(Options) ->
 
 %% @doc Returns the pid of a running child, for `{via, supervisorring, {Sup, Id}}'.
 -spec whereis_name(child_name()) -> pid() | undefined.
-whereis_name(Name) -> supervisorring_lookup:whereis_name(Name).
+whereis_name({_Sup, _Id} = Name) -> supervisorring_lookup:whereis_name(Name);
+whereis_name(Other) -> supervisorring_hints:bad_name(Other).
 
 %% @doc Returns the pid of the child, on any node, or `undefined' if it does not run.
 %%
@@ -502,7 +508,9 @@ register_name({_Sup, _Id} = Name, Pid) when is_pid(Pid) ->
     case supervisorring_member:is_starting(Name) of
         true -> yes;
         false -> supervisorring_hints:refuse_name(Name)
-    end.
+    end;
+register_name(Other, Pid) when is_pid(Pid) ->
+    supervisorring_hints:bad_name(Other).
 
 %% @doc Does nothing.
 -spec unregister_name(child_name()) -> ok.
@@ -511,7 +519,8 @@ unregister_name({_Sup, _Id}) ->
 
 %% @doc Sends a message to a running child; exits with badarg where there is none.
 -spec send(child_name(), Message) -> pid() | no_return() when Message :: term().
-send(Name, Message) -> supervisorring_call:send(Name, Message).
+send({_Sup, _Id} = Name, Message) -> supervisorring_call:send(Name, Message);
+send(Other, _Message) -> supervisorring_hints:bad_name(Other).
 
 ask(Function, Args) -> supervisorring_lookup:ask(Function, Args).
 

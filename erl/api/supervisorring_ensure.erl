@@ -1,11 +1,13 @@
 %% Calls that bring a child into a state by several changes, between which others may change it too.
 -module(supervisorring_ensure).
 
--export([started/2, removed/2]).
+-export([started/2, removed/2, carry_out_removal/2]).
 
 -define(ATTEMPTS, 20).
 -define(PAUSE_MS, 25).
 -define(ASK_MS, 5000).
+%% Another member gets 10 s for a change, and this leaves it time for the deletion too.
+-define(REMOVAL_MS, 15000).
 
 -spec started(supervisorring:sup(), supervisorring:child_spec()) -> {ok, pid()} | {error, term()}.
 started(Sup, Spec) ->
@@ -29,7 +31,8 @@ restart(Sup, Id) ->
 
 is_failing(Sup, Id) ->
     try erpc:call(supervisorring:find(Sup, Id), supervisorring, explain, [Sup, Id], ?ASK_MS) of
-        #{failure := #{}} -> true;
+        #{failure := #{reason := Reason}, node := Node} ->
+            not supervisorring_code:is_mended(Node, Reason, ?ASK_MS);
         _ -> false
     catch
         _:_OwnerIsGone -> false
@@ -44,8 +47,56 @@ with_pid(_Ignored) -> {error, ignore}.
 removed(Sup, Id) ->
     case supervisorring_context:delete_if_own({Sup, Id}) of
         true -> ok;
-        false -> repeat(fun() -> remove(Sup, Id) end, ?ATTEMPTS)
+        false -> supervisorring_detached:run(fun() -> remove_anywhere(Sup, Id) end)
     end.
+
+%% The caller's whole node may die, so the steps are left to another one where that is possible.
+remove_anywhere(Sup, Id) ->
+    Result = case supervisorring_member:runs(Sup) of
+                 true -> remove_at(remover(Sup, Id), Sup, Id);
+                 false -> remove_as_client(Sup, Id)
+             end,
+    supervisorring_places:changed({Sup, Id}, Result).
+
+%% A handler's del/1 runs on the caller's node.
+remover(Sup, Id) ->
+    case supervisorring_supervisors:handlers(Sup) of
+        [] -> supervisorring_ring:owner(Sup, Id);
+        [_ | _] -> node()
+    end.
+
+remove_at(Node, Sup, Id) when Node =:= node(); Node =:= undecided ->
+    carry_out_removal(Sup, Id);
+remove_at(Node, Sup, Id) ->
+    Remove = fun() -> erpc:call(Node, supervisorring, carry_out_removal, [Sup, Id]) end,
+    try supervisorring_step:run(Node, Remove, ?REMOVAL_MS, []) of
+        {ok, {error, {no_program, left}}} -> carry_out_removal(Sup, Id);
+        {ok, Result} -> Result;
+        {error, _} -> {error, child_server_timeout}
+    catch
+        %% Legacy nodes and members of 0.5 lack that function.
+        error:{exception, undef, _} -> carry_out_removal(Sup, Id);
+        _:_OwnerIsGone ->
+            supervisorring_change:again(carry_out_removal, [Sup, Id], carry_out_removal(Sup, Id))
+    end.
+
+remove_as_client(Sup, Id) ->
+    try
+        supervisorring_client:change(carry_out_removal, [Sup, Id])
+    catch
+        exit:{Reason, {supervisorring, carry_out_removal, Args}} ->
+            case may_be_older_member(Reason) of
+                true -> carry_out_removal(Sup, Id);
+                false -> exit({Reason, {supervisorring, terminate_child, Args}})
+            end
+    end.
+
+may_be_older_member({no_member, Tried}) -> lists:keymember(undef, 2, Tried);
+may_be_older_member(Reason) -> Reason =:= noproc.
+
+%% Takes the steps in the calling process. cnode/api/rpc/removal.h is the same on a C node.
+-spec carry_out_removal(supervisorring:sup(), supervisorring:id()) -> ok | {error, term()}.
+carry_out_removal(Sup, Id) -> repeat(fun() -> remove(Sup, Id) end, ?ATTEMPTS).
 
 %% A change of membership starts a terminated child again. A temporary one is gone when it ends.
 remove(Sup, Id) ->

@@ -77,11 +77,19 @@ ask_module({_Id, _Type, [Module]}, Function, Pids) ->
     Loaded = code:ensure_loaded(Module),
     case erlang:function_exported(Module, Function, 2) of
         true -> apply(Module, Function, Pids);
-        %% A C++ child has save_state() instead of a module.
-        false when Loaded =/= {module, Module} -> ran(none);
+        false when Loaded =/= {module, Module} -> without_module(Module, Function, Pids);
         false -> is_server(Module) orelse tell_once(Module, Function), ran(none)
     end;
 ask_module(_Child, _Function, _Pids) -> ran(none).
+
+%% A C++ child has save_state() instead of a module. But the module of a running process is only
+%% being compiled, so its handoff has to fail and keep the state.
+without_module(Module, Function, Pids) ->
+    case [Pid || Pid <- Pids, node(Pid) =:= node(),
+                 {Of, _, _} <- [proc_lib:initial_call(Pid)], Of =:= Module] of
+        [] -> ran(none);
+        [_ | _] -> apply(Module, Function, Pids)
+    end.
 
 %% Its state travels through the store.
 is_server(Module) ->

@@ -274,7 +274,7 @@ enter(Node, Ticket, #request{sup = Sup, id = Id} = Request) ->
         {go, Pid} -> to_process(Pid, Request, Leave);
         %% The server runs on another member.
         none when is_tuple(Ticket) -> activate(Request);
-        {failed, Reason} -> exit({{not_started, Reason}, {supervisorring, call, []}});
+        {failed, Reason} -> restart_or_exit(Reason, {not_started, Reason}, Request);
         Other -> sent_on(Other, Request)
     catch
         exit:{timeout, {gen_server, call, [Gate | _]} = Where} -> Leave(), exit({timeout, Where});
@@ -363,9 +363,23 @@ wait_at_owner(Owner, Message, #request{sup = Sup, id = Id} = Request) ->
 not_running(Request) ->
     case is_expected(Request) of
         no -> exit({noproc, {supervisorring, call, []}});
-        {fails, Reason} -> exit({Reason, {supervisorring, call, []}});
+        {fails, Reason} -> restart_or_exit(Reason, Reason, Request);
         Idle -> again(Request#request{idle = Idle})
     end.
+
+%% A child that lacked a module, as under a code reloader, need not wait for the end of its backoff.
+restart_or_exit({backoff, Reason}, Exit, #request{sup = Sup, id = Id} = Request) ->
+    Owner = supervisorring_lookup:find(Sup, Id, left(Request)),
+    case supervisorring_code:is_mended(Owner, Reason, left(Request)) of
+        true ->
+            Restart = fun() -> supervisorring_lookup:change(restart_child, [Sup, Id]) end,
+            _ = supervisorring_step:run(Owner, Restart, left(Request), [down]),
+            again(Request);
+        false ->
+            exit({Exit, {supervisorring, call, []}})
+    end;
+restart_or_exit(_Failure, Exit, _Request) ->
+    exit({Exit, {supervisorring, call, []}}).
 
 again(Request) -> find(pause(Request)).
 

@@ -23,7 +23,8 @@ again(restart_child, [Sup, Id], {error, running} = Running) ->
         undefined -> Running;
         Pid -> {ok, Pid}
     end;
-again(End, _, {error, not_found}) when End =:= terminate_child; End =:= delete_child -> ok;
+again(End, _, {error, not_found})
+  when End =:= terminate_child; End =:= delete_child; End =:= carry_out_removal -> ok;
 again(_Function, _, Answer) -> Answer.
 
 %% The attempts of a start_child request are numbered in its spec

@@ -155,7 +155,11 @@ add_at_next_owner(Sup, Spec) ->
 
 %% For a supervisor with a handler, and where the owner is not known here to be one of ours.
 start_and_keep(Sup, Spec) ->
-    request(start_child, [Sup, Spec], fun(Started) -> keep(Sup, Spec, Started) end).
+    in_two_steps(start_child, [Sup, Spec], fun(Started) -> keep(Sup, Spec, Started) end).
+
+%% The second step changes the list of children, which has to follow even if the caller dies.
+in_two_steps(Function, Args, Then) ->
+    supervisorring_detached:run(fun() -> request(Function, Args, Then) end).
 
 keep(Sup, Spec, Started) when element(1, Started) =:= ok ->
     Id = case Spec of #{id := Of} -> Of; _ -> element(1, Spec) end,
@@ -163,7 +167,8 @@ keep(Sup, Spec, Started) when element(1, Started) =:= ok ->
         the_ring -> in_place_of_ok(request(keep_child, [Sup, Id, Spec]), Started);
         none -> {error, {cannot_match_handler, Id}};
         Handler ->
-            setelement(1, Started, Handler:add(supervisorring_change:without_attempt(Spec)))
+            Add = fun() -> Handler:add(supervisorring_change:without_attempt(Spec)) end,
+            setelement(1, Started, supervisorring_detached:in_caller(Add))
     end;
 keep(Sup, Spec, {error, {already_started, Pid}} = Running) ->
     case supervisorring_change:is_repeat(Spec) of
@@ -176,13 +181,13 @@ keep(_Sup, _Spec, NotStarted) ->
 %% The handler's del/1 has the last word.
 -spec delete_child(supervisorring:sup(), supervisorring:id()) -> term().
 delete_child(Sup, Id) ->
-    request(delete_child, [Sup, Id], fun(Deleted) -> forget(Sup, Id, Deleted) end).
+    in_two_steps(delete_child, [Sup, Id], fun(Deleted) -> forget(Sup, Id, Deleted) end).
 
 forget(Sup, Id, ok) ->
     case handler(Sup, Id) of
         the_ring -> request(forget_child, [Sup, Id]);
         none -> {error, {cannot_match_handler, Id}};
-        Handler -> Handler:del(Id)
+        Handler -> supervisorring_detached:in_caller(fun() -> Handler:del(Id) end)
     end;
 forget(_Sup, _Id, NotDeleted) ->
     NotDeleted.
@@ -204,7 +209,7 @@ handler(Sup, Id) ->
 
 %% A handler that cannot answer does not look after the id; that is worth a line.
 matches(Module, Sup, Id) ->
-    try Module:match(Id) of
+    try supervisorring_detached:in_caller(fun() -> Module:match(Id) end) of
         true -> true;
         false -> false;
         nil -> false;

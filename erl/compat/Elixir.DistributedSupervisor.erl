@@ -64,15 +64,20 @@ start_child(Name, Given) ->
 -spec start_child(name(), given_spec(), node() | nil) -> on_start_child().
 start_child(Name, Given, Node) ->
     case supervisorring_named_specs:complete(Name, Given) of
-        {ok, #{id := Id} = Spec} when Node =:= nil ->
-            started(supervisorring:start_child(Name, Spec), Name, Id);
-        {ok, #{id := Id} = Spec} ->
-            started(supervisorring:start_child(Name, Spec#{node => Node}), Name, Id);
+        {ok, Spec} when Node =:= nil ->
+            start(Name, Spec);
+        {ok, Spec} ->
+            start(Name, Spec#{node => Node});
         error ->
             logger:warning("supervisorring: ~tp cannot start a child of this spec: ~tP",
                            [Name, Given, 15]),
             {error, {incorrect_spec, Given}}
     end.
+
+%% A child that returns `ignore' is removed in a second step.
+start(Name, #{id := Id} = Spec) ->
+    Start = fun() -> started(supervisorring:start_child(Name, Spec), Name, Id) end,
+    supervisorring_detached:run(Start).
 
 %% As Elixir's `DynamicSupervisor' answers: an error without the child's record around it, and
 %% nothing is left of a child that did not want to run.

@@ -2,15 +2,15 @@
 %% has some. It hears of a child when that registers its name, and the events of the ring say who is
 %% up. The program announces C++ children (cnode/supervision/processes/listeners.h).
 %%
-%% This process waits for nothing. Each listener has a queue of its own, and so have the questions
-%% about each node (supervisorring_background).
+%% This process waits for nothing. Each listener has a process of its own (supervisorring_listener),
+%% and the questions about each node have a queue (supervisorring_background).
 -module(supervisorring_listeners).
 -behaviour(gen_server).
 
 -export([name/1, start_link/2, started/2, terminating/4]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2, terminate/2]).
 
--record(state, {sup :: supervisorring:sup(), listeners :: [module()],
+-record(state, {sup :: supervisorring:sup(), listeners :: [pid()],
                 hidden :: [node()], % remembered for when they are down
                 children = #{} :: #{supervisorring_remote:monitor() => supervisorring:id()}}).
 
@@ -38,7 +38,8 @@ init({Sup, Listeners}) ->
     process_flag(trap_exit, true),
     ok = supervisorring_ring_events:subscribe(),
     {ok, #state{sup = Sup, hidden = nodes(hidden),
-                listeners = [Module || Module <- Listeners, is_there(Module)]}}.
+                listeners = [supervisorring_listener:start_link(Module)
+                             || Module <- Listeners, is_there(Module)]}}.
 
 is_there(Module) ->
     case code:ensure_loaded(Module) of
@@ -87,8 +88,8 @@ handle_info(_Unknown, State) ->
     {noreply, State}.
 
 -spec terminate(term(), #state{}) -> ok.
-terminate(_Reason, _State) ->
-    supervisorring_background:flush(?FLUSH_MS).
+terminate(_Reason, #state{listeners = Listeners}) ->
+    supervisorring_listener:stop(Listeners, ?FLUSH_MS).
 
 %% One node tells: of those that are up and have listeners, that whose name sorts first.
 examine(Callback, Node, Up, Sup) ->
@@ -116,20 +117,8 @@ node_type(Node, #state{hidden = Hidden}) ->
     end.
 
 tell(Callback, Args, #state{sup = Sup, listeners = Listeners}) ->
-    lists:foreach(fun(Listener) ->
-        Call = fun() -> call(Listener, Callback, [Sup | Args]) end,
-        supervisorring_background:run({listener, Listener}, Call)
-    end, Listeners).
-
-%% Callbacks are optional. What one raises ends neither this process nor the others' calls.
-call(Listener, Callback, Args) ->
-    try erlang:function_exported(Listener, Callback, length(Args)) andalso
-            apply(Listener, Callback, Args)
-    catch
-        Class:Reason:Stack ->
-            logger:error("supervisorring: the listener ~tp:~tp failed: ~tp",
-                         [Listener, Callback, {Class, Reason, Stack}])
-    end.
+    Tell = fun(Listener) -> supervisorring_listener:tell(Listener, Callback, [Sup | Args]) end,
+    lists:foreach(Tell, Listeners).
 
 %% The instance of this node is being stopped: the listeners on these other nodes hear of it, and
 %% how its children are.

@@ -92,7 +92,8 @@
       | {handoff_done, sup(), Ticket :: term(), verb_result()}.
 
 -type start_result() :: {ok, pid()} | {ok, pid(), Info :: term()} | ignore | {error, term()}.
--type verb_result() :: {paused | idle | passivated | busy, pid()} | adopted | gone | retired
+-type verb_result() :: {paused | idle | owes_replies | passivated | busy, pid()}
+                     | adopted | gone | retired
                      | {transferred, Ran :: migrate | conflict | none, Disturbed :: boolean()}
                      | {raised, suspend | migrate | conflict, Reason :: term()}.
 

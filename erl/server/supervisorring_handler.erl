@@ -5,8 +5,8 @@
 %% and other messages stay in supervisorring_mailbox.
 -module(supervisorring_handler).
 
--export([start_link/4, run/2, ask/2, stop/3, traps_exits/1]).
--export([init/5, loop/2]).
+-export([start_link/4, restart_link/4, run/2, ask/2, stop/3, traps_exits/1]).
+-export([init/5, init_again/5, loop/2]).
 
 -type child() :: supervisorring:child_name().
 -type effects() :: [supervisorring_effects:effect()].
@@ -23,7 +23,7 @@
 %% The server gets these as {?MODULE, Handler, Event}.
 -type event() :: {activated, changed | unchanged, supervisorring_ledger:snapshot(), next()}
                | {step, supervisorring_ledger:step(), [Reply :: term()], next()}
-               | {message, Number :: non_neg_integer()} | skipped | timed_out
+               | {message, Number :: non_neg_integer()} | skipped | timed_out | delayed
                | {post, Alias :: reference(), supervisorring_message_table:post()}
                | {activation_posts, [supervisorring_message_table:post(), ...]}
                | {effects, effects()} | {count, crash} | {ending, ending()}
@@ -36,9 +36,10 @@
                   module :: module(),
                   child :: child(),
                   callers :: [pid()], % of the unit test that runs it
-                  %% These two are of the code that has made the state.
+                  %% These three are of the code that has made the state.
                   md5 = <<>> :: binary(),
                   version = 1 :: pos_integer(),
+                  has_dump = false :: boolean(),
                   state :: term(),
                   reported :: term(), % the dump that the server has
                   metadata = #{} :: logger:metadata(), % likewise
@@ -54,6 +55,11 @@
 -spec start_link(module(), child(), start(), Callers :: [pid()]) -> pid().
 start_link(Module, Child, Start, Callers) ->
     proc_lib:spawn_link(?MODULE, init, [self(), Module, Child, Start, Callers]).
+
+%% The same for a server that is active, which waits for a missing module and keeps its queue.
+-spec restart_link(module(), child(), start(), Callers :: [pid()]) -> pid().
+restart_link(Module, Child, Start, Callers) ->
+    proc_lib:spawn_link(?MODULE, init_again, [self(), Module, Child, Start, Callers]).
 
 %% These three require that the handler is idle.
 -spec run(pid(), job()) -> ok.
@@ -101,24 +107,31 @@ init(Server, Module, Child, Start, Callers) ->
             finish(failed, exit_reason({Class, Reason, Stack}), New)
     end.
 
+-spec init_again(Server :: pid(), module(), child(), start(), Callers :: [pid()]) -> no_return().
+init_again(Server, Module, Child, Start, Callers) ->
+    supervisorring_code:await(Module),
+    init(Server, Module, Child, Start, Callers).
+
 with_code(#handler{module = Module} = Handler) ->
     Md5 = Module:module_info(md5),
-    Handler#handler{md5 = Md5, version = ?SAVED:version(Module)}.
+    Handler#handler{md5 = Md5, version = ?SAVED:version(Module),
+                    has_dump = supervisorring_code:exports(Module, dump, 1)}.
 
 activate(initial, #handler{module = Module, child = {_, Id}} = Handler) ->
     {State, Action} = started(returned(Module, init, [Id]), infinity),
     activate(State, Action, Handler);
 activate({Version, Saved}, #handler{module = Module} = Handler) ->
     case ?SAVED:can_load(Module, Version) of
-        true -> activate(?SAVED:load(Module, Version, Saved), infinity, Handler);
+        true -> activate(?SAVED:load_for_activation(Module, Version, Saved), infinity, Handler);
         false -> refused
     end.
 
 activate(Loaded, First, #handler{module = Module, child = {_, Id}} = Handler) ->
     {State, Action} = started(optional(Module, activate, [Id, Loaded], {ok, Loaded}), First),
-    Dump = ?SAVED:dump(Module, State),
+    Dump = dump(State, Handler),
+    check_version(Handler),
     Snapshot = ?SAVED:snapshot(Handler#handler.version, Dump),
-    How = case State =:= Loaded orelse Dump =:= Loaded orelse dumps_as(Dump, Module, Loaded) of
+    How = case State =:= Loaded orelse Dump =:= Loaded orelse dumps_as(Dump, Loaded, Handler) of
               true -> unchanged;
               false -> ?SAVED:check(Module, Dump, Snapshot), changed
           end,
@@ -131,8 +144,8 @@ started({stop, Reason}, _Default) -> exit(Reason);
 started(Other, _Default) -> exit({bad_return_value, Other}).
 
 %% dump/1 need not accept a state that has not been activated.
-dumps_as(Dump, Module, Loaded) ->
-    try ?SAVED:dump(Module, Loaded) =:= Dump
+dumps_as(Dump, Loaded, Handler) ->
+    try dump(Loaded, Handler) =:= Dump
     catch error:_ -> false
     end.
 
@@ -156,8 +169,7 @@ reloaded(Version, #handler{version = Version, state = State, reported = Dump} = 
 %% With dump/1, only activate/2 can make a state of what upgrade/2 returns. It needs a new process,
 %% where it does not subscribe a second time.
 reloaded(Old, #handler{module = Module, state = State, reported = Dump} = Handler) ->
-    case State =:= Dump andalso not erlang:function_exported(Module, dump, 1)
-        andalso ?SAVED:can_load(Module, Old) of
+    case State =:= Dump andalso not Handler#handler.has_dump andalso ?SAVED:can_load(Module, Old) of
         true ->
             Upgraded = ?SAVED:load(Module, Old, State),
             Handler#handler{state = Upgraded, reported = Upgraded};
@@ -165,15 +177,29 @@ reloaded(Old, #handler{module = Module, state = State, reported = Dump} = Handle
             outdated
     end.
 
+%% The module may have gone while the callback ran.
+dump(State, #handler{has_dump = false}) ->
+    State;
+dump(State, #handler{module = Module}) ->
+    supervisorring_code:await(Module),
+    Module:dump(State).
+
+check_version(#handler{module = Module, version = Version}) ->
+    supervisorring_code:await(Module),
+    case ?SAVED:version(Module) of
+        Version -> ok;
+        _ -> exit({version_changed, Module})
+    end.
+
 %% A callback of the old code may return after a reload, and the new dump/1 would misread its state.
 step(State, #handler{module = Module, version = Version, reported = Reported} = Handler) ->
-    case ?SAVED:dump(Module, State) of
+    case dump(State, Handler) of
         Reported ->
             {unchanged, Handler#handler{state = State}};
         Dump ->
-            case Dump =:= State orelse ?SAVED:version(Module) =:= Version of
-                true -> ok;
-                false -> exit({version_changed, Module})
+            case Dump of
+                State -> ok;
+                _ -> check_version(Handler)
             end,
             Snapshot = ?SAVED:snapshot(Version, Dump),
             ?SAVED:check(Module, Dump, Snapshot),
@@ -226,7 +252,23 @@ skip(#handler{timeout = Timeout} = Handler) ->
 expose(#handler{mailbox = Mailbox} = Handler) ->
     Handler#handler{mailbox = supervisorring_mailbox:expose(Mailbox)}.
 
-handle(Job, #handler{module = Module, child = Child} = Before) ->
+handle(Job, #handler{module = Module} = Handler) ->
+    case erlang:module_loaded(Module) of
+        true ->
+            handle_with_code(Job, Handler);
+        false ->
+            supervisorring_code:await(Module),
+            handle_after_wait(Job, Handler)
+    end.
+
+%% Only the server knows whether the caller still waits.
+handle_after_wait({call, _, _}, Handler) ->
+    report(delayed, Handler),
+    loop(Handler#handler.timeout, Handler);
+handle_after_wait(Job, Handler) ->
+    handle(Job, Handler).
+
+handle_with_code(Job, #handler{module = Module, child = Child} = Before) ->
     case current(Before) of
         outdated when element(1, Job) =:= continue ->
             terminate({stop, {version_changed, Module}, []}, Job, Before);
@@ -269,7 +311,7 @@ invoke({cast, Request}, #handler{child = Child} = Handler) ->
     span(handle_cast, [Request], Handler);
 invoke({info, Message}, #handler{module = Module, child = {_, Id} = Child} = Handler) ->
     supervisorring_context:open(Child, message),
-    case erlang:function_exported(Module, handle_info, 2) of
+    case supervisorring_code:exports(Module, handle_info, 2) of
         true ->
             span(handle_info, [Message], Handler);
         false ->
@@ -447,7 +489,7 @@ finish(Ending, Reason, #handler{child = Child} = Handler) ->
     exit(Reason).
 
 optional(Module, Function, Args, Default) ->
-    case erlang:function_exported(Module, Function, length(Args)) of
+    case supervisorring_code:exports(Module, Function, length(Args)) of
         true -> returned(Module, Function, Args);
         false -> Default
     end.

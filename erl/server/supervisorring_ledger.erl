@@ -6,7 +6,7 @@
 -export([load/1, snapshot/1, admit/4, activated/3, step/3, step/4, answer/3, forget/2]).
 -export([take_write/2, written/2, sweep/2, is_open/2, open_calls/1, is_settled/1, deletion/2]).
 -export([post/3, hold/3, serve_dispatcher/4, roll_back/1, save_erasures/2]).
--export([inner_call/3, inner_reply/2, deferred/1, is_blank/1, holds_posts/1]).
+-export([inner_call/3, inner_reply/2, deferred/1, has_deferred/1, is_blank/1, holds_posts/1]).
 -export([save_activation/1, writes_done/1, writes_needed/1]).
 
 -type from() :: gen_server:from().
@@ -100,16 +100,17 @@ has_state(#ledger{is_stored = IsStored, unsaved = Unsaved, is_deleted = IsDelete
 
 %% Calls
 
-%% Only a new call is to be run. `reuse' is a retry whose idempotency key had another request.
+%% Only a new call is to be run. `reuse' is a retry whose idempotency key had another request,
+%% and `failed_before' one that gets the saved failure of its key.
 -spec admit(from(), Request :: term(), time(), ledger()) ->
-          {new | retry | reuse | refusal, ledger()}.
+          {new | retry | reuse | failed_before | refusal, ledger()}.
 admit(From, {'$request', {key, _} = Key, _, _, _, Request} = Call, Now, Before) ->
     Digest = supervisorring_digests:of_request(Key, Request),
     case admit_call(From, Call, Now, Before) of
         {new, #ledger{open = #{From := Opened} = Open} = Ledger} ->
             {new, Ledger#ledger{open = Open#{From := Opened#call{digest = Digest}}}};
         {retry, Ledger} ->
-            {case is_reused(Key, Digest, Ledger) of true -> reuse; false -> retry end, Ledger};
+            {kind_of_retry(Key, Digest, Ledger), Ledger};
         Refusal ->
             Refusal
     end;
@@ -117,6 +118,13 @@ admit(From, {'$request', _, _, _, Acks, _} = Call, Now, Ledger) when length(Acks
     admit_call(From, Call, Now, lists:foldl(fun forget/2, Ledger, Acks));
 admit(From, Call, Now, Ledger) ->
     admit_call(From, Call, Now, Ledger).
+
+kind_of_retry(Key, Digest, #ledger{requests = Requests} = Ledger) ->
+    case {is_reused(Key, Digest, Ledger), supervisorring_requests:find(Key, Requests)} of
+        {true, _} -> reuse;
+        {false, {failed, Reason}} when Reason =/= reply_lost -> failed_before;
+        {false, _} -> retry
+    end.
 
 is_reused(Key, Digest, #ledger{by_key = ByKey, open = Open, requests = Requests}) ->
     case ByKey of
@@ -169,6 +177,12 @@ sweep(Now, #ledger{open = Open} = Ledger) ->
 -spec deferred(ledger()) -> [from()].
 deferred(#ledger{open = Open}) ->
     [From || {From, #call{since = Since}} <- maps:to_list(Open), Since =/= queued].
+
+-spec has_deferred(ledger()) -> boolean().
+has_deferred(#ledger{open = Open}) -> is_any_deferred(maps:next(maps:iterator(Open))).
+
+is_any_deferred({_, #call{since = queued}, Rest}) -> is_any_deferred(maps:next(Rest));
+is_any_deferred(Next) -> Next =/= none.
 
 %% Takes an acknowledgement, and passes it on for the inner calls.
 -spec forget(supervisorring_requests:key(), ledger()) -> ledger().

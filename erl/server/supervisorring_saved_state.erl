@@ -1,17 +1,17 @@
 %% Converts between the state of a server's module and what is saved of it.
 -module(supervisorring_saved_state).
 
--export([version/1, can_load/2, load/3, dump/2, snapshot/2, check/3]).
+-export([version/1, can_load/2, load/3, load_for_activation/3, snapshot/2, check/3]).
 
 %% The store takes 1 MiB, which includes the other fields of the record.
 -define(MAX_STATE_BYTES, (1024 * 1024 - 64)).
 %% NEW_PID_EXT and SMALL_ATOM_UTF8_EXT begin each encoded pid, and each closure contains a pid.
 -define(PID_TAGS, <<88, 119>>).
 
-%% All functions require that the module is loaded.
+%% All functions raise `undef' if they need the module and it is missing.
 -spec version(module()) -> pos_integer().
 version(Module) ->
-    case erlang:function_exported(Module, version, 0) of
+    case supervisorring_code:exports(Module, version, 0) of
         true -> Module:version();
         false -> 1
     end.
@@ -19,15 +19,30 @@ version(Module) ->
 -spec can_load(module(), Version :: pos_integer()) -> boolean().
 can_load(Module, Version) ->
     Own = version(Module),
-    Version =:= Own orelse Version < Own andalso erlang:function_exported(Module, upgrade, 2).
+    Version =:= Own orelse Version < Own andalso supervisorring_code:exports(Module, upgrade, 2).
 
 %% The defaults come last, so that upgrade/2 sees which fields were saved.
 -spec load(module(), Version :: pos_integer(), Saved :: term()) -> term().
-load(Module, Version, Saved) ->
-    supervisorring_structs:complete(case version(Module) of
-                                        Version -> Saved;
-                                        _ -> upgrade(Module, Version, Saved)
-                                    end).
+load(Module, Version, Saved) -> supervisorring_structs:complete(current(Module, Version, Saved)).
+
+%% Release 0.4 added no defaults, so an activate/2 that was written for it may look for the gaps.
+-spec load_for_activation(module(), Version :: pos_integer(), Saved :: term()) -> term().
+load_for_activation(Module, Version, Saved) ->
+    {Loaded, Added} = supervisorring_structs:complete_and_list(current(Module, Version, Saved)),
+    _ = [supervisorring_once:log({new_fields, Module, Struct, Fields}, warning,
+                                 "a saved ~tp lacks the fields ~0tp, which get their defaults "
+                                 "before activate/2 of ~tp runs, so Map.put_new/3 there does not "
+                                 "set them. If the defaults are not right for old states, raise "
+                                 "the version and set the fields in upgrade/2.",
+                                 [Struct, Fields, Module])
+         || {Struct, Fields} <- Added, supervisorring_code:exports(Module, activate, 2)],
+    Loaded.
+
+current(Module, Version, Saved) ->
+    case version(Module) of
+        Version -> Saved;
+        _ -> upgrade(Module, Version, Saved)
+    end.
 
 upgrade(Module, Version, Saved) ->
     Upgraded = Module:upgrade(Version, Saved),
@@ -40,13 +55,6 @@ upgrade(Module, Version, Saved) ->
         _ -> ok
     end,
     Upgraded.
-
--spec dump(module(), State :: term()) -> Saved :: term().
-dump(Module, State) ->
-    case erlang:function_exported(Module, dump, 1) of
-        true -> Module:dump(State);
-        false -> State
-    end.
 
 %% Large binaries of the state are copied only once, into the record.
 -spec snapshot(Version :: pos_integer(), Saved :: term()) -> supervisorring_ledger:snapshot().

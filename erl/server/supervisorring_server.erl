@@ -114,6 +114,8 @@
                  %% No request is taken until the queue is empty and saved, and this is done.
                  closing = none :: none | closing(),
                  was_replaced = false :: boolean(), % by sys:replace_state/2, in a handoff
+                 %% A handoff waits for the deferred replies, or is about to pause the server.
+                 handoff = none :: none | {waits, from()} | {pauses_by, microseconds()},
                  idle_crashes = 0 :: non_neg_integer(),
                  handler_us = 0 :: microseconds(),
                  write_us = 0 :: microseconds(),
@@ -128,6 +130,7 @@
 -define(FIRST_REQUEST_US, 1000000).
 -define(CLOCK_SKEW_MS, 30000).
 -define(TRUSTED_LATENESS_MS, 1000).
+-define(TIME_TO_PAUSE_US, 250000).
 -define(MAX_IDLE_CRASHES, 3).
 -define(REPORT_MS, 1000).
 -define(SLOW_CALLBACK_US, 100000).
@@ -253,7 +256,8 @@ loop(hibernate, Server) ->
 loop(Ms, #server{handler = Handler, write = Write, closing = Closing, parent = Parent} = Server) ->
     Next = receive
         {?HANDLER, Handler, Event}
-          when Closing =:= none; Event =:= skipped; element(1, Event) =/= message ->
+          when Closing =:= none; Event =:= skipped; Event =:= delayed;
+               element(1, Event) =/= message ->
             event(Event, Server);
         {[[alias | Alias] | From], Reply} when Alias =:= Server#server.alias ->
             deferred(From, Reply, Server);
@@ -262,6 +266,7 @@ loop(Ms, #server{handler = Handler, write = Write, closing = Closing, parent = P
         {'EXIT', Handler, Reason} -> crashed(Reason, Server);
         {'EXIT', Parent, Reason} -> shut_down(Reason, Server);
         {'$gen_call', From, '$last_use'} -> gen_server:reply(From, last_use(Server)), Server;
+        {'$gen_call', From, '$await_replies'} -> Server#server{handoff = {waits, From}};
         {?MODULE, load} -> reminded(load, Server);
         Message when Closing =:= none -> take(Message, debug(Message, Server))
     after Ms -> silence
@@ -274,7 +279,7 @@ loop(Ms, #server{handler = Handler, write = Write, closing = Closing, parent = P
     end.
 
 advance(Before) ->
-    Server = write(prepare_closing(dispatch(Before))),
+    Server = write(prepare_closing(dispatch(release_handoff(Before)))),
     #server{phase = Phase, closing = Closing, ledger = Ledger} = Server,
     case {Phase, supervisorring_ledger:is_settled(Ledger)} of
         {idle, true} when Closing =/= none -> close(Closing, Server#server{closing = none});
@@ -284,6 +289,17 @@ advance(Before) ->
             loop(Rest#server{phase = {request, none, now_us()}});
         _ -> loop(Server)
     end.
+
+release_handoff(#server{handoff = {waits, From}, ledger = Ledger} = Server) ->
+    case supervisorring_ledger:has_deferred(Ledger) of
+        true ->
+            Server;
+        false ->
+            gen_server:reply(From, ok),
+            Server#server{handoff = {pauses_by, now_us() + ?TIME_TO_PAUSE_US}}
+    end;
+release_handoff(Server) ->
+    Server.
 
 %% A delivered message that stayed in the store would activate the server again.
 prepare_closing(#server{closing = none} = Server) -> Server;
@@ -306,6 +322,10 @@ take({'$gen_call', {_, _} = From, Request}, #server{ledger = Before} = Server) -
         {reuse, _} ->
             {key, Key} = element(2, Call),
             ?LOG:reused_key(Server#server.child, Key),
+            count(retry, Admitted#server{used_at = now_us()});
+        {failed_before, _} ->
+            {key, Key} = element(2, Call),
+            ?LOG:saved_failure(Server#server.module, Server#server.child, Key),
             count(retry, Admitted#server{used_at = now_us()});
         _ -> count(Verdict, Admitted#server{used_at = now_us()})
     end;
@@ -363,21 +383,30 @@ take_effects(#server{ledger = Ledger, effects = Effects} = Server) ->
 
 begin_item(Item, Server) -> start(Item, Server#server{item = Item}).
 
--dialyzer({no_improper_lists, start/2}).
-start({call, {Caller, _} = From, Request, Deadline}, #server{alias = Alias} = Server) ->
+start({call, From, Request, Deadline}, Server) ->
     NeededMs = 2 * (Server#server.handler_us + Server#server.write_us) div 1000,
     case Deadline =/= none andalso wall_ms() + NeededMs >= Deadline of
         true -> count(refusal, answer(From, late, Server));
         false when element(1, Request) =:= '$request',
                    element(1, element(6, Request)) =:= '$messages' ->
             serve_dispatcher(From, element(6, Request), Server);
-        false -> run(request, From, {call, {Caller, [[alias | Alias] | From]}, Request}, Server)
+        false -> serve(From, Request, Server)
     end;
 start({cast, _} = Job, Server) -> run(request, none, Job, Server);
 start({info, _} = Job, Server) -> run(other, none, Job, Server);
 start({own, Pid, Number}, #server{handler = Pid} = Server) ->
     run(other, none, {message, Number}, Server);
 start({own, _Dead, _Number}, Server) -> Server.
+
+%% The caller repeats a call that is turned back, and then waits at the gate.
+-dialyzer({no_improper_lists, serve/3}).
+serve(From, {'$request', _, _, _, _, _} = Request, #server{handoff = {pauses_by, Us}} = Server) ->
+    case now_us() < Us of
+        true -> answer(From, late, Server);
+        false -> serve(From, Request, Server#server{handoff = none})
+    end;
+serve({Caller, _} = From, Request, #server{alias = Alias} = Server) ->
+    run(request, From, {call, {Caller, [[alias | Alias] | From]}, Request}, Server).
 
 %% Only a request that runs a handler counts as a use.
 serve_dispatcher(From, Request, #server{ledger = Before} = Server) ->
@@ -450,6 +479,12 @@ event({count, What}, Server) -> count(What, Server);
 event({message, Number}, Server) -> enqueue({own, Server#server.handler, Number}, Server);
 event(skipped, #server{held = Held, ledger = Ledger} = Server) ->
     next(idle, release(Held, Ledger, Server));
+event(delayed, #server{item = {call, From, Request, Known}, queue = Queue} = Server) ->
+    {_Callers, Call} = supervisorring_server_call:unwrap(Request),
+    Deadline = case Known of none -> deadline(Call, wall_ms() - running_ms(Server)); _ -> Known end,
+    %% The wait for the module must not count as the time that a handler takes.
+    event(skipped, Server#server{phase = {other, none, now_us()},
+                                 queue = queue:in_r({call, From, Request, Deadline}, Queue)});
 event(timed_out, #server{phase = idle} = Server) -> enqueue({info, timeout}, Server);
 event(timed_out, Server) -> Server.
 
@@ -513,8 +548,16 @@ crashed(Reason, #server{phase = Phase, idle_crashes = Before, effects = Effects}
     Failed = fail_deferred(Reason, fail_current(Reason, Noted)),
     if
         Phase =:= deleting -> exit(Reason);
-        Phase =:= activating; Crashes > ?MAX_IDLE_CRASHES -> stop_when_saved(Reason, Failed);
+        Phase =:= activating; Crashes > ?MAX_IDLE_CRASHES -> give_up(Reason, Failed);
         true -> restart(activating, supervisorring_ledger:snapshot(Failed#server.ledger), Failed)
+    end.
+
+%% Restarts would not bring a missing module back, and their backoff would outlast its return. After
+%% a shutdown, the next request activates the server.
+give_up(Reason, Server) ->
+    case supervisorring_code:is_missing(Reason) of
+        true -> stop_when_saved({shutdown, Reason}, Server);
+        false -> stop_when_saved(Reason, Server)
     end.
 
 note_crash(_Reason, #server{ending = refused} = Server) ->
@@ -528,7 +571,7 @@ note_crash(Reason, #server{module = Module, child = Child, job = Job} = Server) 
 restart(Phase, Start, #server{module = Module, child = Child, host = Host} = Server) ->
     Server#server{phase = Phase, job = {other, activation}, ending = none, metadata = #{},
                   handler_since = now_us(),
-                  handler = ?HANDLER:start_link(Module, Child, Start, callers(Host))}.
+                  handler = ?HANDLER:restart_link(Module, Child, Start, callers(Host))}.
 
 %% Writes
 
@@ -541,7 +584,7 @@ write(#server{ledger = Before} = Server) ->
         {Record, Edits, Ledger} ->
             {Save, Splicer} = supervisorring_splicer:save(Record, Edits, Server#server.splicer),
             {Write, Generation} = begin_commit(Save, Edits, Server#server.host),
-            watch_blank(supervisorring_ledger:is_blank(Ledger)),
+            watch_blank(supervisorring_ledger:is_blank(Ledger), Server),
             Server#server{ledger = Ledger, write = Write, splicer = Splicer,
                           written = {now_us(), iolist_size(Record), Generation}}
     end.
@@ -553,8 +596,12 @@ begin_commit(Record, Edits, {test, Table, _}) ->
 commit_result({_Write, Result}, test) -> Result;
 commit_result(Answer, Generation) -> supervisorring_checkpoint:commit_result(Answer, Generation).
 
-watch_blank(true) -> await_erasure();
-watch_blank(false) -> ok.
+%% In release 0.4 this write stored the initial state, and so started the timers of init/1.
+watch_blank(true, Server) ->
+    warn_of_held_posts(Server),
+    await_erasure();
+watch_blank(false, _Server) ->
+    ok.
 
 written(Answer, #server{written = {Began, Bytes, Generation}, splicer = Before} = Server) ->
     case supervisorring_splicer:written(commit_result(Answer, Generation), Before) of
@@ -656,7 +703,7 @@ note_duration(Us, Server) ->
 %% A server that has never had a state may still have subscribers or a cache.
 may_end_early(#server{module = Module, ledger = Ledger}) ->
     not supervisorring_ledger:is_blank(Ledger) orelse
-        not lists:any(fun({Name, Arity}) -> erlang:function_exported(Module, Name, Arity) end,
+        not lists:any(fun({Name, Arity}) -> supervisorring_code:may_export(Module, Name, Arity) end,
                       [{activate, 2}, {handle_info, 2}, {dump, 1}]).
 
 warn_of_held_posts(#server{module = Module, child = Child, ledger = Ledger}) ->
@@ -709,6 +756,9 @@ stop_when_saved(Reason, Server) ->
 
 -spec close(closing(), server()) -> no_return().
 close({system, From, Request}, #server{parent = Parent, debug = Debug} = Server) ->
+    %% The guard of a handoff reads this, since a suspended server answers no call.
+    Ledger = supervisorring_ledger:sweep(wall_ms(), Server#server.ledger),
+    put(?OWES_KEY, supervisorring_ledger:has_deferred(Ledger)),
     sys:handle_system_msg(Request, From, Parent, ?MODULE, Debug, Server);
 close(passivate, Server) ->
     Why = case deletion(Server) of

@@ -4,7 +4,7 @@
 
 -export([is_abnormal/1, crash/5, crash_by_signal/5, status/2]).
 -export([reused_key/2, stranded_calls/2, lost_effects/2, unsaved_posts/2, unsaved_timer/3,
-         reloaded/2, refused_state/2]).
+         saved_failure/3, reloaded/2, refused_state/2]).
 
 -type child() :: supervisorring:child_name().
 -type job() :: supervisorring_handler:job() | {continue, term()} | {other, term()}.
@@ -26,7 +26,7 @@ crash(Module, Child, Job, State, Reason) ->
 %% For the server, which runs no user code, and so omits what format_status/1 might hide.
 -spec crash_by_signal(module(), child(), job(), Reason :: term(), logger:metadata()) -> ok.
 crash_by_signal(Module, Child, Job, Reason, Metadata) ->
-    Message = case erlang:function_exported(Module, format_status, 1) of
+    Message = case supervisorring_code:may_export(Module, format_status, 1) of
                   true -> unknown;
                   false -> last_message(Job)
               end,
@@ -43,13 +43,15 @@ status(Module, State) ->
 
 format_status(Module, Occasion, #{state := State} = Status) ->
     try
-        case [Arity || Arity <- [1, 2], erlang:function_exported(Module, format_status, Arity)] of
+        case [Arity || Arity <- [1, 2], supervisorring_code:exports(Module, format_status, Arity)] of
             [] -> Status;
             [1 | _] -> maps:merge(Status, Module:format_status(Status));
             [2] ->
                 Status#{state := Module:format_status(Occasion, [get(), State]), is_whole => true}
         end
     catch
+        %% Without the module, nobody knows what it would hide.
+        error:undef -> Status#{state := unknown, message => unknown};
         _:_ -> Status#{state := format_status_has_crashed}
     end.
 
@@ -112,6 +114,14 @@ reused_key(Child, Key) ->
     warn(Child, "got the idempotency key ~tP with another request than before, and has replied "
                 "as to the first. Give each request a key of its own.", [Key, 20]).
 
+-spec saved_failure(module(), child(), Key :: term()) -> ok.
+saved_failure(Module, {Sup, Id}, Key) ->
+    supervisorring_once:log({saved_failure, Sup, Module}, warning,
+                            "server ~tP of ~tp does not run the call with the idempotency key ~tP "
+                            "again, since it has failed after calling another server or saving a "
+                            "change. That failure is its result, and a new attempt needs a new "
+                            "key.", [Id, 10, Sup, Key, 20]).
+
 -spec stranded_calls(child(), Count :: non_neg_integer()) -> ok.
 stranded_calls(_Child, 0) -> ok;
 stranded_calls(Child, Count) ->
@@ -138,7 +148,8 @@ unsaved_posts(Module, {Sup, Id}) ->
     supervisorring_once:log({unsaved_posts, Sup, Module}, warning,
                             "the timers and messages that server ~tP of ~tp has set up in its "
                             "activation do not fire, since it has no saved state. They begin when "
-                            "a handler changes the state, or calls schedule/3 or tell/3.",
+                            "a handler changes the state, or calls schedule/3 or tell/3. A "
+                            "consistent or keyed read saves no state.",
                             [Id, 10, Sup]).
 
 %% The VM does not tell who has timers, so the first message that may come from one gets the hint.
@@ -149,7 +160,7 @@ unsaved_timer(_Module, _Child, Message)
        element(1, Message) =:= '$gen_cast'; element(1, Message) =:= system ->
     ok;
 unsaved_timer(Module, {Sup, Id}, _Message) ->
-    case erlang:function_exported(Module, activate, 2) of
+    case supervisorring_code:may_export(Module, activate, 2) of
         true -> ok;
         false ->
             supervisorring_once:log({unsaved_timer, Module}, notice,

@@ -1,28 +1,35 @@
 %% Gives the Elixir structs in a term the fields that their modules have gained, with the defaults.
 -module(supervisorring_structs).
 
--export([complete/1]).
+-export([complete/1, complete_and_list/1]).
 
 -spec complete(term()) -> term().
-complete(Term) ->
-    case survey(Term, {complete, #{}}) of
-        {complete, _} -> Term;
-        {incomplete, Defaults} -> fill(Term, Defaults)
+complete(Term) -> element(1, complete_and_list(Term)).
+
+%% Also returns the fields that were added, by the module of their struct.
+-spec complete_and_list(term()) -> {term(), [{module(), Fields :: [atom(), ...]}]}.
+complete_and_list(Term) ->
+    case survey(Term, {#{}, #{}}) of
+        {Gaps, _} when map_size(Gaps) =:= 0 -> {Term, []};
+        {Gaps, Defaults} -> {fill(Term, Defaults), maps:to_list(Gaps)}
     end.
 
 %% Each module is asked once, since the code server searches all folders for a missing one.
-survey(#{'__struct__' := Module} = Struct, {Verdict, Defaults})
+survey(#{'__struct__' := Module} = Struct, {Gaps, Defaults})
   when is_atom(Module), not is_map_key(Module, Defaults) ->
-    survey(Struct, {Verdict, Defaults#{Module => defaults(Module)}});
-survey(#{} = Map, {_, Defaults} = Before) ->
-    Found = case map_size(with_defaults(Map, Defaults)) > map_size(Map) of
-                true -> {incomplete, Defaults};
-                false -> Before
-            end,
+    survey(Struct, {Gaps, Defaults#{Module => defaults(Module)}});
+survey(#{} = Map, {Gaps, Defaults}) ->
+    Found = {note_gaps(Map, with_defaults(Map, Defaults), Gaps), Defaults},
     survey(maps:values(Map), survey(maps:keys(Map), Found));
 survey([Head | Tail], Found) -> survey(Tail, survey(Head, Found));
 survey(Tuple, Found) when is_tuple(Tuple) -> survey(tuple_to_list(Tuple), Found);
 survey(_Leaf, Found) -> Found.
+
+note_gaps(Map, Whole, Gaps) when map_size(Whole) =:= map_size(Map) ->
+    Gaps;
+note_gaps(#{'__struct__' := Module} = Struct, Whole, Gaps) ->
+    Fields = maps:keys(Whole) -- maps:keys(Struct),
+    Gaps#{Module => lists:usort(Fields ++ maps:get(Module, Gaps, []))}.
 
 defaults(Module) ->
     try #{} = Module:'__struct__'()

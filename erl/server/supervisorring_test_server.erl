@@ -18,7 +18,6 @@
 
 -spec restore(ets:table(), module()) -> [] | {Record :: binary(), []}.
 restore(Table, Module) ->
-    _ = code:ensure_loaded(Module),
     supervisorring_test_store:share(Table),
     true = ets:insert(Table, {now, supervisorring_time:now_ms()}),
     case ets:lookup(Table, {part, []}) of

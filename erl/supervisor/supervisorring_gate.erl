@@ -273,8 +273,8 @@ execute({retire, Old, Successor, ByPid}, Key, Command, #gate{paused = Paused} = 
         false -> send_on(Key, Command, Successor, ByPid, State)
     end.
 
-%% A pause waits neither for a client that hangs nor for the deferred replies of a server, whose
-%% callers repeat their requests. A server answers a system message once it has handled its queue.
+%% A pause waits neither for a client that hangs nor for the deferred replies of a server, which
+%% its guard reports. A server answers a system message once it has handled its queue.
 hurry({Sup, _} = Key, #pause{pid = Pid, open = Open, draining = {_, _, Timer}}, State) ->
     Tickets = maps:keys(Open),
     _ = [Pid ! {system, {self(), {caught_up, Key, Timer}}, {debug, {remove, ?MODULE}}}

@@ -64,7 +64,7 @@ loop(#guard{key = Key, pid = Pid} = Guard) ->
             Suspended = Guard#guard{suspended = true},
             Report(Command, case system(suspend, Suspended, Ms) of
                                 timeout -> {raised, suspend, timeout};
-                                _ -> {paused_or_idle(Suspended, Ms), Pid}
+                                _ -> {pause_result(Suspended, Ms), Pid}
                             end),
             loop(Suspended);
         {?ORDER, {transfer, Command, Call, Ms}} ->
@@ -75,6 +75,13 @@ loop(#guard{key = Key, pid = Pid} = Guard) ->
         {?ORDER, {retire, Old, Successor}} ->
             Old =:= Pid andalso forward_mailbox(Successor, Guard),
             stop_if_retired(Old)
+    end.
+
+pause_result(#guard{key = {Sup, _}, pid = Pid} = Guard, Ms) ->
+    case supervisorring_on_demand:is(Sup, 0) andalso
+        lists:member({?OWES_KEY, true}, supervisorring_identity:dictionary(Pid)) of
+        true -> owes_replies;
+        false -> paused_or_idle(Guard, Ms)
     end.
 
 %% The program knows more of a C++ server, once its proxy has passed on all that it was sent.
@@ -92,7 +99,7 @@ paused_or_idle(#guard{key = {Sup, _}, pid = Pid} = Guard, Ms) ->
 %% set up in activate/2, or arrive in handle_info/2. A deleted one has yet to erase its record.
 -spec only_serves(Start :: {module(), atom(), [term()]} | module(), pid()) -> boolean().
 only_serves({supervisorring_server, start_link, [Module | _]}, Pid) ->
-    not lists:any(fun(Callback) -> erlang:function_exported(Module, Callback, 2) end,
+    not lists:any(fun(Callback) -> supervisorring_code:may_export(Module, Callback, 2) end,
                   [activate, handle_info, migrate]) andalso
         not lists:member({?SERVER_KEY, deleted}, supervisorring_identity:dictionary(Pid));
 only_serves(_Start, _Pid) ->
@@ -164,14 +171,15 @@ runner({Module, Function, Args}, Event) ->
                        conflict -> Apply()
                    end}).
 
-%% Returns which function of the user has run. A module need not have either.
+%% Returns which function of the user has run. A module need not have either, but one that is
+%% missing may.
 apply_callback(Module, Function, Args) ->
     try apply(Module, Function, Args) of
         {'$supervisorring_ran', Ran} -> {ok, Ran};
         _ -> {ok, Function}
     catch
         error:undef:Stack ->
-            case Stack of
+            case erlang:module_loaded(Module) andalso Stack of
                 [{Module, conflict, Args, _} | _] -> apply_callback(Module, migrate, Args);
                 [{Module, migrate, Args, _} | _] -> {ok, none};
                 _ -> {error, {undef, Stack}}

@@ -46,6 +46,9 @@ class Pulse : public Actor<Pulse, Counts> {
     close(file);
   }
 
+  CallReaction handle_call(const Term& request, const From& from) override;
+  void answer(Term from) { reply(From{std::move(from)}, atom("ok")); }
+
   void save() { ++state.saves; }
 
   void by_timer(Term handler) {
@@ -76,6 +79,14 @@ class Pulse : public Actor<Pulse, Counts> {
     std::raise(SIGKILL);
   }
 };
-SR_HANDLERS(Pulse, start, tick, beat, save, by_timer, by_message, flood, pad, hang, poison);
+SR_HANDLERS(Pulse, start, tick, beat, save, by_timer, by_message, flood, pad, hang, poison, answer);
+
+inline GenServer::CallReaction Pulse::handle_call(const Term& request, const From& from) {
+  if (!request.is_tagged("reply_after", 2)) return Actor::handle_call(request, from);
+  save();
+  process().send_after(std::chrono::milliseconds(request[1].to_int64()),
+                       tuple(atom("answer"), from.term));
+  return noreply();
+}
 
 }  // namespace supervisorring::chaos

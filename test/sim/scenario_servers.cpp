@@ -112,6 +112,8 @@ void Scenario::spend_voucher(const std::string& by, std::int64_t number) {
   const auto paid = [this, number, change](ProcessContext& context, const CallResult& result) {
     if (!result.ok || !result.value.is_int64()) return;
     ledger_->vouchers.insert(number);
+    if (!is_beam(std::string(context.node_name().atom_name())))
+      return change(context, "carry_out_removal", [](ProcessContext&, const CallResult&) {});
     change(context, "terminate_child", [change](ProcessContext& own, const CallResult&) {
       change(own, "delete_child", [](ProcessContext&, const CallResult&) {});
     });

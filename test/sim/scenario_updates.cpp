@@ -79,6 +79,10 @@ void Scenario::increment(const std::string& by, const std::string& id) {
   cluster_.network().run(by, [=, this](ProcessContext& context) {
     if (direct) call_directly(context, atom(id), options_.registered, request, answered);
     else SimCluster::call_by_id(context, id, request, answered);
+    // So the faults also meet handoffs that wait for a deferred reply.
+    if (options_.servers && options_.seed % 4 == 2 && number % 8 == 0)
+      SimCluster::call_by_id(context, id, tuple(atom("reply_after"), integer(number * 997 % 4'000)),
+                             [](ProcessContext&, const CallResult&) {});
   });
 }
 

@@ -41,6 +41,11 @@ class Counter : public GenServer {
       });
       return noreply();
     }
+    if (request.is_tagged("reply_after", 2)) {
+      process().send_after(std::chrono::milliseconds(request[1].to_int64()),
+                           tuple(atom("reply_to"), from.term));
+      return noreply();
+    }
     for (const Term& each : state_.posts_for(request)) post(each);
     if (home_->saves && CounterState::is_increment(request))
       return reply(state_.handle(request)).after_checkpoint();
@@ -52,6 +57,10 @@ class Counter : public GenServer {
     return noreply();
   }
   Reaction handle_info(const Term& message) override {
+    if (message.is_tagged("reply_to", 2)) {
+      reply(From{message[1]}, atom("ok"));
+      return noreply();
+    }
     const bool is_timer =
         message.is_tuple(1) || message.is_tagged("fired", 2) || message.is_tagged("latest", 2);
     return is_timer ? handle_cast(message) : GenServer::handle_info(message);

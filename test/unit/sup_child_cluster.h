@@ -237,6 +237,7 @@ class ChildManagerCluster : public testing::Test {
     return Done{.state = tuple(integer(m.state.at(to_text(ticket.id))))};
   }
   std::optional<Done> run(Member&, const Ticket&, const handoff::Passivate&) { return Done{}; }
+  std::optional<Done> run(Member&, const Ticket&, const handoff::AwaitReplies&) { return Done{}; }
   std::optional<Done> run(Member& m, const Ticket& ticket, const handoff::Stop&) {
     m.sup->moved_away(ticket.id, now);
     return Done{.state = tuple(integer(m.state.extract(to_text(ticket.id)).mapped()))};

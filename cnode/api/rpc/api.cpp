@@ -4,6 +4,7 @@
 #include "api/rpc/drain.h"
 #include "api/rpc/exec.h"
 #include "api/rpc/explain.h"
+#include "api/rpc/removal.h"
 #include "api/rpc/store_proxy.h"
 #include "cluster/member/peer_messages.h"
 #include "otp/supervisor/start_answer.h"
@@ -276,6 +277,7 @@ void define_supervisorring(Node& node, const State& state) {
     define_change(name, [state, name](ProcessContext& ctx, const auto& a, ApiAnswer then) {
       change(ctx, state, a[0], a[1], tuple(atom(name), a[1]), std::move(then));
     });
+  define_removal(node);
   // For C++ nodes that run the same supervisor: {ok, Module, {Flags, Specs}}, as on a BEAM.
   define("definition", 1, [state](ProcessContext&, std::vector<Term> a, RpcDone done) {
     const SupervisorState* const sup = state->find(a[0]);

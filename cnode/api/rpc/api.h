@@ -7,7 +7,7 @@
 //                         definition/1: what the supervisor's init/1 gave
 //                         call/4 (call.h), exec/3,4,5 (exec.h), explain/2, plan/1 (explain.h),
 //                         overview/0, find_children/1 (overview.h),
-//                         drain/0,1, undrain/0 (drain.h)
+//                         drain/0,1, undrain/0 (drain.h), carry_out_removal/2 (removal.h)
 //   'Elixir.Supervisor'   the changes and lists above, of this node's own local supervisor
 #pragma once
 

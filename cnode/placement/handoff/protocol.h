@@ -22,6 +22,10 @@ inline constexpr Duration kMoveStepTimeout = std::chrono::seconds(20);
 
 namespace handoff {
 
+// A server waits this long for its deferred replies before it moves. That is twice the default
+// timeout of a call, and a third of the default time for a graceful stop.
+inline constexpr Duration kLongestReplyWait = std::chrono::seconds(10);
+
 // One attempt. Its source counts from a random number, so no two programs use the same one.
 enum class Number : std::int64_t {};
 
@@ -133,9 +137,14 @@ struct Discard {};
 struct Passivate {
   Instance instance;
 };
+// Waits until a server on demand, which is not paused, has no deferred reply open. The server then
+// turns new calls back for a moment, so that the next Pause finds none either.
+struct AwaitReplies {
+  Term pid;
+};
 
-using Verb =
-    std::variant<Pause, Transfer, Stop, Resume, Retire, Start, Adopt, Absorb, Discard, Passivate>;
+using Verb = std::variant<Pause, Transfer, Stop, Resume, Retire, Start, Adopt, Absorb, Discard,
+                          Passivate, AwaitReplies>;
 
 struct Ticket {
   Side side;
@@ -156,6 +165,7 @@ struct Done {
   Callback callback = Callback::none;  // Transfer, Absorb: the function of the user that ran
   bool disturbed = false;              // Transfer: the instance served another caller meanwhile
   bool idle = false;                   // Pause: Passivate may succeed. Passivate: it has
+  bool owes_replies = false;           // Pause: it is a server with deferred replies open
 };
 
 // ---- effects ---------------------------------------------------------------------------------

@@ -49,7 +49,9 @@ void Source::advance(Handoff& handoff, Instant now) {
   if (needs_room && !admit_or_queue(handoff, now)) return;
   if (offers) return offer(handoff, intent, now);
   if (!std::exchange(handoff.paused, true)) {
-    const bool suspend = plan.order != Order::start_first || plan.purpose == Purpose::merge;
+    // Only a suspended server can say for certain that it owes no reply.
+    const bool suspend =
+        plan.order != Order::start_first || plan.purpose == Purpose::merge || plan.on_demand;
     return command(handoff, Phase::pausing, Pause{plan.instance.pid, suspend});
   }
   if (!handoff.there && plan.order == Order::stop_first && !handoff.stopped) {
@@ -92,6 +94,41 @@ void Source::admit_queued(Instant now) {
     admit(found->second, now);
     advance(found->second, now);
   }
+}
+
+// An instance that has a duplicate or has been overtaken must not go on serving.
+bool Source::may_await_replies(const Handoff& handoff, Instant now) const {
+  const Plan& plan = handoff.plan;
+  if (plan.purpose != Purpose::move || plan.peer != Peer::current || plan.target == self_)
+    return false;
+  const Standing standing = saved_->standing(plan.id);
+  if (standing == Standing::stale || standing == Standing::diverged) return false;
+  return now < reply_waits_end_ &&
+         now < handoff.replies_awaited_since.value_or(now) + kLongestReplyWait;
+}
+
+void Source::await_replies(Handoff& handoff, Instant now) {
+  Plan& plan = handoff.plan;
+  // A candidate's state would be out of date, and the next pause must not wait for another start.
+  if (std::exchange(handoff.there, std::nullopt)) send(handoff, Abort{});
+  if (plan.order == Order::start_first) plan.order = Order::pause_first;
+  resume(handoff);
+  handoff.paused = false;
+  handoff.admitted.reset();
+  --admitted_;
+  if (!handoff.replies_awaited_since) handoff.replies_awaited_since = now;
+  awaiting_replies_.insert(plan.id);
+  handoff.number = new_number();
+  command(handoff, Phase::awaiting_replies, AwaitReplies{plan.instance.pid});
+}
+
+void Source::end_reply_wait(Handoff& handoff) {
+  awaiting_replies_.erase(handoff.plan.id);
+  // A late result of AwaitReplies must not pass for that of the next command.
+  handoff.number = new_number();
+  handoff.phase = Phase::queued;
+  // It goes first, since the server turns calls back only for a moment.
+  queued_.push_front(handoff.plan.id);
 }
 
 void Source::offer(Handoff& handoff, Intent intent, Instant now) {
@@ -207,6 +244,8 @@ void Source::finish(Handoff& handoff, Instant now) {
   const Plan& plan = handoff.plan;
   outcomes_.push_back(handoff.failed.value_or(
       Outcome{plan.id, plan.target, plan.purpose, now - handoff.began, std::nullopt}));
+  outcomes_.back().cut_replies = handoff.owes_replies && !handoff.failed;
+  awaiting_replies_.erase(plan.id);
   if (handoff.admitted) {
     --admitted_;
     const bool was_short = !handoff.failed && now - *handoff.admitted < kShortPause;
@@ -305,6 +344,7 @@ void Source::done(const Ticket& ticket, const Done& done, Instant now) {
     send(handoff, Open{});
     return finish(handoff, now);
   }
+  if (handoff.phase == Phase::awaiting_replies) return end_reply_wait(handoff);
   // A legacy member cannot be told to discard its instance, so that one runs on without the state.
   const bool goes_on = handoff.plan.peer == Peer::legacy && handoff.phase == Phase::transferring;
   if (done.error && goes_on) {
@@ -316,9 +356,15 @@ void Source::done(const Ticket& ticket, const Done& done, Instant now) {
     return fail(handoff, *done.error, false, now);
   }
   if (handoff.phase == Phase::transferring) return transferred(handoff, done, now);
-  if (handoff.phase == Phase::pausing) handoff.plan.instance = done.instance;
-  else if (handoff.phase == Phase::stopping) handoff.state = done.state;
-  else if (handoff.phase != Phase::passivating) return;
+  if (handoff.phase == Phase::pausing) {
+    handoff.plan.instance = done.instance;
+    handoff.owes_replies = done.owes_replies;
+    if (done.owes_replies && may_await_replies(handoff, now)) return await_replies(handoff, now);
+  } else if (handoff.phase == Phase::stopping) {
+    handoff.state = done.state;
+  } else if (handoff.phase != Phase::passivating) {
+    return;
+  }
   if (done.idle && handoff.phase == Phase::passivating) {
     finish(handoff, now);
     outcomes_.back().passivated = true;
@@ -425,11 +471,15 @@ void Source::forget_all() {
   handoffs_.clear();
   queued_.clear();
   ready_.clear();
+  awaiting_replies_.clear();
   bytes_in_flight_.clear();
   admitted_ = 0;
 }
 
 void Source::timeout(Instant now) {
+  for (auto& [id, handoff] : handoffs_)
+    if (handoff.phase == Phase::awaiting_replies && !may_await_replies(handoff, now))
+      end_reply_wait(handoff);
   const auto is_late = [now](const Handoff& each) {
     return each.deadline && *each.deadline <= now;
   };
@@ -490,6 +540,7 @@ std::string Source::doing(const Term& id) const {
   static constexpr const char* kPhases[] = {"offered to ",
                                             "offered to ",
                                             "queued for ",
+                                            "waiting for its deferred replies before it moves to ",
                                             "being paused for ",
                                             "being stopped for ",
                                             "waiting to start again on ",

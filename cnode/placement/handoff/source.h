@@ -14,6 +14,10 @@
 // all: its state is in the store, and its next request activates it at its owner. Any other goes on
 // in its order, which activates it at the target, or leaves it here if that fails.
 //
+// A server that turns out to owe deferred replies is resumed, since they may depend on further
+// requests. It serves in the phase `awaiting_replies`, and is paused again when it owes none or its
+// time is over.
+//
 // Only so many children are paused at once. The others wait in the phase `queued`, which comes
 // before `pausing`, and go on serving requests.
 //
@@ -31,6 +35,7 @@
 #include <ranges>
 #include <string>
 #include <unordered_map>
+#include <unordered_set>
 
 #include "otp/util/ordered_table.h"
 #include "placement/handoff/protocol.h"
@@ -78,8 +83,9 @@ struct Outcome {
   Purpose purpose;
   Duration took;
   std::optional<std::string> failure;
-  bool transient = false;   // the target was only not ready, or things have changed
-  bool passivated = false;  // the target has not heard of it
+  bool transient = false;    // the target was only not ready, or things have changed
+  bool passivated = false;   // the target has not heard of it
+  bool cut_replies = false;  // the server has moved with deferred replies open
 };
 
 class Source {
@@ -90,6 +96,8 @@ class Source {
   void set_migrate_timeout(Duration timeout) { migrate_timeout_ = timeout; }
   void set_saved_states(SavedStates* saved) { saved_ = saved; }
   void limit_paused(std::size_t most) { max_paused_ = most; }
+  // No server waits for its deferred replies beyond this time.
+  void limit_reply_waits(Instant until) { reply_waits_end_ = until; }
 
   // ---- inputs --------------------------------------------------------------------------------
   // REQUIRES: the child has no handoff here.
@@ -119,6 +127,8 @@ class Source {
   std::vector<Outcome> take_outcomes() { return std::exchange(outcomes_, {}); }
 
   std::size_t size() const { return handoffs_.size(); }
+  // Leaves out the servers that await their replies, which must not hold up other handoffs.
+  std::size_t under_way() const { return size() - awaiting_replies_.size(); }
   auto ids() const { return std::views::keys(handoffs_); }
   bool contains(const Term& id) const { return handoffs_.contains(id); }
   // Returns the targets of the handoffs that are committing.
@@ -140,6 +150,7 @@ class Source {
     asking,
     offered,
     queued,
+    awaiting_replies,
     pausing,
     stopping,
     stranded,  // it was stopped, and did not start again here either
@@ -156,8 +167,10 @@ class Source {
     Phase phase = Phase::offered;
     std::optional<Instant> deadline = {};
     std::optional<Instant> admitted = {};  // since then it counts as paused
+    std::optional<Instant> replies_awaited_since = {};
     bool paused = false, stopped = false;
-    bool interrupted = false;  // while it was stopping or passivating
+    bool owes_replies = false;  // as of its last pause
+    bool interrupted = false;   // while it was stopping or passivating
     std::optional<Instance> there = {};
     Term lineage_there = {};  // in a merge
     Revision revision = {};   // of the saved state, when the candidate was asked for
@@ -179,6 +192,9 @@ class Source {
   bool admit_or_queue(Handoff&, Instant now);
   void admit(Handoff&, Instant now);
   std::size_t most_paused(Instant now) const;
+  bool may_await_replies(const Handoff&, Instant now) const;
+  void await_replies(Handoff&, Instant now);
+  void end_reply_wait(Handoff&);
   void offer(Handoff&, Intent, Instant now);
   void offer_anew(Handoff&, Instant now);
   void transfer(Handoff&, Instant now);
@@ -205,6 +221,8 @@ class Source {
   std::deque<Term> queued_;                                // ids that wait for room to pause
   std::deque<Term> ready_;                                 // ids that wait for room to commit
   std::unordered_map<Term, std::size_t> bytes_in_flight_;  // by target
+  std::unordered_set<Term> awaiting_replies_;              // the ids in that phase
+  Instant reply_waits_end_ = Instant::max();
   std::size_t max_paused_ = kMaxPaused, admitted_ = 0;
   Instant admitted_at_{}, pauses_are_short_until_{};
   std::vector<Outcome> outcomes_;

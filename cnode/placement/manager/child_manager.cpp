@@ -115,6 +115,7 @@ void ChildManager::ring_changed(std::shared_ptr<const Ring> up, std::shared_ptr<
     forget_starts();
     retries_.limit_pause(kLastRetryOfLeaver, now);
   }
+  if (leaving_ && !leaving) out_.limit_reply_waits(Instant::max());
   settled_ = settled;
   leaving_ = leaving;
   if (!settled_ && !leaving_) children_.forget_owners();
@@ -779,9 +780,9 @@ std::size_t ChildManager::most_handoffs() const {
 std::size_t ChildManager::room_for_handoffs(Instant now) const {
   if (to_move_.empty()) return 0;
   const std::size_t most = most_handoffs();
-  if (out_.size() >= most) return 0;
+  if (out_.under_way() >= most) return 0;
   const bool is_wave_under_way = out_.begun_since(now - handoff::kWaveInterval, most) > most / 2;
-  return is_wave_under_way ? 0 : most - out_.size();
+  return is_wave_under_way ? 0 : most - out_.under_way();
 }
 
 void ChildManager::begin_handoffs(Instant now) {
@@ -853,6 +854,10 @@ void ChildManager::conclude(const handoff::Outcome& outcome, Instant now) {
   // The source has left such an instance paused. The end of a replay may change its standing.
   const bool is_stale = outcome.failure && saved_->standing(id) == Standing::stale;
   trials_.conclude(outcome);
+  if (outcome.cut_replies)
+    effects_.report(SupReport::Level::notice, id,
+                    " has moved with deferred replies open, so those calls run again or exit "
+                    "with reply_lost");
   if (local) {
     conclude_local(outcome);
   } else if (outcome.passivated) {
@@ -1004,7 +1009,7 @@ void ChildManager::review_instances(Instant now) {
     ids.erase(ids.begin());
     review_instance(id, now);
   };
-  while (!to_review_with_room_.empty() && out_.size() < most_handoffs())
+  while (!to_review_with_room_.empty() && out_.under_way() < most_handoffs())
     review_first(to_review_with_room_);
   while (!to_review_.empty()) review_first(to_review_);
 }
@@ -1013,7 +1018,7 @@ void ChildManager::review_instance(const Term& id, Instant now) {
   if (!children_.running(id) || moves(id) || ending_.contains(id) || passivating_.contains(id))
     return;
   const auto hand_off_here = [&](handoff::Purpose purpose) {
-    if (out_.size() < most_handoffs()) begin_handoff(id, members_.self(), purpose, now);
+    if (out_.under_way() < most_handoffs()) begin_handoff(id, members_.self(), purpose, now);
     else to_review_with_room_.try_emplace(id);
   };
   const Standing standing = saved_->standing(id);

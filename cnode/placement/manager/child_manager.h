@@ -54,6 +54,7 @@ class ChildManager {
   void set_list(std::function<SharedSpec(const Term& id)> list) { list_ = std::move(list); }
   // How long the user's migrate may take.
   void set_migrate_timeout(Duration timeout) { out_.set_migrate_timeout(timeout); }
+  void limit_reply_waits(Instant until) { out_.limit_reply_waits(until); }
   // It is not owned.
   void set_saved_states(SavedStates* saved) {
     saved_ = saved, out_.set_saved_states(saved), in_.set_saved_states(saved);

@@ -26,24 +26,37 @@ std::string why_not_changed(const Term& why) {
   return to_text(why, 500);
 }
 
-// Returns the answer, unless that is an error. Throws Refusal if there is none, since a late answer
-// would pass for that of the next request.
-std::variant<Term, admin::Refusal> call_change(EiClient& client, const AdminOptions& options,
-                                               const std::string& function,
-                                               const std::vector<Term>& child) {
+// Throws Refusal if there is no answer, since a late one would pass for that of the next request.
+Term call_change(EiClient& client, const AdminOptions& options, const std::string& function,
+                 const std::vector<Term>& child) {
   const auto answer =
       client.rpc("supervisorring", function, child, std::max(options.timeout, kChildChangeTimeout));
   if (!answer) throw admin::Refusal{ExitStatus::no_answer, answer.error()};
-  if (admin::exit_reason(*answer).is_atom("noproc"))
-    return admin::Refusal{ExitStatus::usage, options.name + " runs no supervisor " +
-                                                 to_text(child[0], 200) +
-                                                 "; ask a node that does (--name)"};
-  if (const auto why = admin::refused(*answer, function + "/2"))
-    return admin::Refusal{ExitStatus::no_answer, *why};
-  if (!answer->is_tagged("error", 2)) return *answer;
-  return admin::Refusal{
-      (*answer)[1].is_atom("not_found") ? ExitStatus::usage : ExitStatus::no_answer,
-      "child " + to_text(child[1], 200) + ": " + why_not_changed((*answer)[1])};
+  return *answer;
+}
+
+// The node takes both steps, since this command may be interrupted between them.
+Term call_removal(EiClient& client, const AdminOptions& options, const std::vector<Term>& child) {
+  Term answer = call_change(client, options, "carry_out_removal", child);
+  const bool is_older_node = admin::exit_reason(answer).is_atom("undef");
+  if (is_older_node) call_change(client, options, "terminate_child", child);
+  // A child that cannot be terminated may still have a record, such as that of its quarantine.
+  if (is_older_node || answer.is_tagged("error", 2))
+    return call_change(client, options, "delete_child", child);
+  return answer;
+}
+
+void throw_if_refused(const Term& answer, const AdminOptions& options, const std::string& function,
+                      const std::vector<Term>& child) {
+  if (admin::exit_reason(answer).is_atom("noproc"))
+    throw admin::Refusal{ExitStatus::usage, options.name + " runs no supervisor " +
+                                                to_text(child[0], 200) +
+                                                "; ask a node that does (--name)"};
+  if (const auto why = admin::refused(answer, function + "/2"))
+    throw admin::Refusal{ExitStatus::no_answer, *why};
+  if (answer.is_tagged("error", 2))
+    throw admin::Refusal{answer[1].is_atom("not_found") ? ExitStatus::usage : ExitStatus::no_answer,
+                         "child " + to_text(child[1], 200) + ": " + why_not_changed(answer[1])};
 }
 
 void change_unowned(EiClient& client, AdminOptions options, ChildCommand command,
@@ -70,14 +83,12 @@ ExitStatus change_child(const AdminOptions& options, ChildCommand command,
     if (typed.presence == admin::Presence::unowned) {
       change_unowned(client, options, command, name, typed.id);
     } else {
-      // Whatever this fails for, the deletion says so too.
-      if (command == ChildCommand::remove)
-        call_change(client, options, "terminate_child", {name, typed.id});
-      const auto answer =
-          call_change(client, options, std::string(words.name) + "_child", {name, typed.id});
-      if (const auto* refusal = std::get_if<admin::Refusal>(&answer))
-        throw admin::Refusal(*refusal);
-      const Term& result = std::get<Term>(answer);
+      const std::vector<Term> child{name, typed.id};
+      const std::string function = std::string(words.name) + "_child";
+      const Term result = command == ChildCommand::remove
+                              ? call_removal(client, options, child)
+                              : call_change(client, options, function, child);
+      throw_if_refused(result, options, function, child);
       waits = result.is_tuple(2) && !result[1].is_pid();
     }
     out << "child " << to_text(typed.id, 200) << ' '

@@ -61,8 +61,33 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
   pause_native(context, native_, pause.pid, settings_.migrate_timeout,
                [this, ticket, pid = pause.pid](ProcessContext& own, const Result<Term>& access) {
                  if (!access) return fail(own, ticket, access.error());
-                 report(own, ticket, {.instance = {pid, *access, true}, .idle = true});
+                 paused(own, ticket, {.instance = {pid, *access, true}, .idle = true});
                });
+}
+
+// The BEAM says whether a module owes replies. A C++ server is asked once it has handled its queue.
+void Instances::paused(ProcessContext& context, const Ticket& ticket, handoff::Done done) {
+  const auto view = sup_.local->find(ticket.id);
+  if (!done.instance.native || ticket.side != handoff::Side::source || !view ||
+      !view->spec.is_on_demand())
+    return report(context, ticket, std::move(done));
+  const auto answered = [=, this](ProcessContext& own, const CallResult& owes) mutable {
+    done.owes_replies = owes.ok && owes.value.is_atom("true");
+    report(own, ticket, done);
+  };
+  const Term& pid = done.instance.pid;
+  // The handoff may have ended meanwhile, and then nobody would resume the instance.
+  if (!sup_.local->is_handing_off(pid)) return report(context, ticket, done);
+  when_paused(context, pid, [pid, answered](ProcessContext& own) {
+    own.call(pid, atom("$owes_replies"), {kMoveStepTimeout}, answered);
+  });
+}
+
+// However the wait ends, the next Pause finds out how the server stands.
+void Instances::run(ProcessContext& context, const Ticket& ticket,
+                    const handoff::AwaitReplies& await) {
+  context.call(await.pid, atom("$await_replies"), {handoff::kLongestReplyWait},
+               [this, ticket](ProcessContext& own, const CallResult&) { report(own, ticket, {}); });
 }
 
 // Beside a BEAM the gate holds the requests. A C++ instance goes on answering, since migrate calls
@@ -255,10 +280,12 @@ void Instances::host_done(ProcessContext& context, const Term& term, const Term&
   if (!term.is_tuple(3) || !term[2].is_int64()) return;
   const Ticket ticket{term[0].is_atom("true") ? handoff::Side::source : handoff::Side::target,
                       term[1], handoff::Number{term[2].to_int64()}};
-  if (result.is_tagged("paused", 2) || result.is_tagged("idle", 2))
-    return report(context, ticket,
+  if (result.is_tagged("paused", 2) || result.is_tagged("idle", 2) ||
+      result.is_tagged("owes_replies", 2))
+    return paused(context, ticket,
                   {.instance = {result[1], result[1], is_native(ticket.id)},
-                   .idle = result[0].is_atom("idle")});
+                   .idle = result[0].is_atom("idle"),
+                   .owes_replies = result[0].is_atom("owes_replies")});
   if (result.is_tagged("passivated", 2)) return passivated(context, ticket, result[1]);
   if (result.is_tagged("busy", 2)) return not_passivated(context, ticket, result[1]);
   if (result.is_tagged("transferred", 3)) {

@@ -76,6 +76,8 @@ class Instances {
   void run(ProcessContext&, const Ticket&, const handoff::Resume&);
   void run(ProcessContext&, const Ticket&, const handoff::Retire&);
   void run(ProcessContext&, const Ticket&, const handoff::Absorb&);
+  void run(ProcessContext&, const Ticket&, const handoff::AwaitReplies&);
+  void paused(ProcessContext&, const Ticket&, handoff::Done);
   void when_paused(ProcessContext&, const Term& pid, ProcessWork then);
   void halt(ProcessContext&, const Ticket&, const Term& pid);
   void transferred_on_beam(ProcessContext&, const Ticket&, handoff::Done);

@@ -79,6 +79,10 @@ void SuperSup::handle_prepare_leave(ProcessContext& context, const Term& from) {
     for (const auto& [name, sup] : parts_.supervisors)
       if (sup->runs()) announce_termination(context, parts_.peers, sup->name);
   leavers_.push_back({from, context.time().now + parts_.leave.timeout});
+  // The other half of the time is for the handoffs themselves.
+  for (const auto& [name, sup] : parts_.supervisors)
+    if (sup->manager)
+      sup->manager->limit_reply_waits(context.time().now + parts_.leave.timeout / 2);
   check_leave(context);
 }
 

@@ -18,8 +18,8 @@ using Action = ChildAction::Kind;
 
 constexpr std::size_t kKeptActions = 4 * kEventsPerTurn;  // room that is kept
 constexpr Duration kWarnEvery = std::chrono::seconds(10);
-// A handoff waits this long for a server's deferred reply, counted from the call. The caller then
-// repeats its request at the successor.
+// A pause holds a server's requests this long for a deferred reply, counted from the call. For a
+// later one, the server is resumed (placement/handoff/source.h).
 constexpr Duration kDeferredGrace = std::chrono::milliseconds(500);
 
 bool is_call(const Term& message) {

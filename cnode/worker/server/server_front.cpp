@@ -56,6 +56,12 @@ bool ServerFront::handle_at_once(ProcessContext& context, const Term& message) {
     if (is_terminating_) return context.reply(message[1], atom("terminating")), true;
     const Term last_use = integer(in_microseconds(used_at_.time_since_epoch()));
     context.reply(message[1], idle_for(context) ? last_use : atom("busy"));
+  } else if (message.is_tagged("$gen_call", 3) && message[2].is_atom("$owes_replies")) {
+    ledger_.sweep(wall_now(context));
+    context.reply(message[1], Term::boolean(ledger_.has_deferred()));
+  } else if (message.is_tagged("$gen_call", 3) && message[2].is_atom("$await_replies")) {
+    waiting_handoff_ = message[1];
+    release_handoff(context);
   } else if (message.is_tagged("EXIT", 3) && message[1] != child_.parent_ && !worker_traps_exits_) {
     if (!message[2].is_atom("normal"))
       child_.strand_->push_urgent({ChildEvent::Kind::crash, 0, 0, message[2]});
@@ -88,13 +94,15 @@ void ServerFront::admit(ProcessContext& context, const Term& call) {
   const Admission admission = ledger_.admit(from, request, now);
   if (admission != Admission::refusal)
     child_.note_deferred(context, {ChildAction::Kind::deferred, from});
-  if (admission == Admission::retry && ledger_.reuses_key(request))
-    warn(context, "got the idempotency key " + to_text(request[1][1], 200) +
-                      " with another request than before, and has replied as to the first. Give "
-                      "each request a key of its own.");
+  if (admission == Admission::retry) warn_of_retry(context, request);
   if (admission != Admission::fresh) {
     if (admission == Admission::retry) count(context, "retry", &Load::retries);
     else count(context, "refusal", &Load::refusals);
+    return advance(context);
+  }
+  if (context.time().now < turns_back_until_ && server::has_id(request) &&
+      !is_from_dispatcher(request)) {
+    ledger_.answer(from, atom("late"));
     return advance(context);
   }
   WallMs deadline{};
@@ -177,12 +185,25 @@ void ServerFront::warn(ProcessContext& context, const std::string& text) {
   context.log(LogLevel::warning, child_.strand_->server_name() + " " + text);
 }
 
+void ServerFront::warn_of_retry(ProcessContext& context, const Term& request) {
+  if (ledger_.reuses_key(request))
+    warn(context, "got the idempotency key " + to_text(request[1][1], 200) +
+                      " with another request than before, and has replied as to the first. Give "
+                      "each request a key of its own.");
+  else if (ledger_.has_failed_before(request) &&
+           server::claim_hint(server::Hint::saved_failure, child_.strand_->worker().module))
+    warn(context, "does not run the call with the idempotency key " + to_text(request[1][1], 200) +
+                      " again, since it has failed after calling another server or saving a "
+                      "change. That failure is its result, and a new attempt needs a new key.");
+}
+
 void ServerFront::warn_of_held_posts(ProcessContext& context) {
   if (has_held_posts_ && !ledger_.has_had_state() &&
       server::claim_hint(server::Hint::unsaved_posts, child_.strand_->worker().module))
     warn(context,
          "has set up timers or messages in its activation that do not fire, since it has no saved "
-         "state. They begin when a handler changes the state, or calls schedule() or tell().");
+         "state. They begin when a handler changes the state, or calls schedule() or tell(). A "
+         "consistent or keyed read saves no state.");
 }
 
 void ServerFront::activated(ProcessContext& context) {
@@ -196,8 +217,11 @@ void ServerFront::activated(ProcessContext& context) {
 void ServerFront::advance(ProcessContext& context) {
   if (const std::uint64_t count = ledger_.take_due_effects(); count > 0)
     child_.strand_->push_urgent({ChildEvent::Kind::saved, 0, count, {}});
+  // In release 0.4 such a write stored the initial state, and so started the timers of setup().
+  if (ledger_.is_blank() && !awaits_erasure_) warn_of_held_posts(context);
   await_erasure(context);
   send_acks(context);
+  release_handoff(context);
   send_replies(context);
   if (const auto write = ledger_.take_write(wall_now(context)))
     child_.runtime_.commit(
@@ -217,6 +241,12 @@ void ServerFront::advance(ProcessContext& context) {
 
 void ServerFront::send_acks(ProcessContext& context) {
   for (const auto& [holder, message] : ledger_.take_acks()) context.send_noconnect(holder, message);
+}
+
+void ServerFront::release_handoff(ProcessContext& context) {
+  if (waiting_handoff_.is_nil() || ledger_.has_deferred()) return;
+  context.reply(std::exchange(waiting_handoff_, Term()), atom("ok"));
+  turns_back_until_ = context.time().now + server::kTimeToPause;
 }
 
 void ServerFront::send_replies(ProcessContext& context) {

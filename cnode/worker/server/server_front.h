@@ -46,9 +46,11 @@ class ServerFront {
   void apply(ProcessContext&, const Term& event);
   void activated(ProcessContext&);
   void warn(ProcessContext&, const std::string& text);
+  void warn_of_retry(ProcessContext&, const Term& request);
   void warn_of_held_posts(ProcessContext&);
   void send_acks(ProcessContext&);
   void advance(ProcessContext&);
+  void release_handoff(ProcessContext&);
   void send_replies(ProcessContext&);
   void written(ProcessContext&, const StoreResult&);
   void settled(ProcessContext&);
@@ -72,6 +74,8 @@ class ServerFront {
   const Instant started_at_;
   Instant used_at_;
   Duration write_time_{};  // a moving average
+  Term waiting_handoff_;   // the From of '$await_replies', or []
+  Instant turns_back_until_{};
   std::optional<Load> load_;
   // It is set only for a handler that is suspended, or that StuckCallbacks has noticed.
   std::optional<Instant> running_since_;

@@ -107,11 +107,20 @@ bool ServerLedger::reuses_key(const Term& request) const {
                                 : server::has_other_digest(digest, requests_);
 }
 
+bool ServerLedger::has_failed_before(const Term& request) const {
+  const Term* const result = request[1].is_tagged("key", 2) ? requests_.find(request[1]) : nullptr;
+  return result != nullptr && result->is_tagged("failed", 2) && !(*result)[1].is_atom("reply_lost");
+}
+
 std::vector<Term> ServerLedger::deferred() const {
   std::vector<Term> callers;
   for (const auto& [from, call] : open_)
     if (call.since) callers.push_back(from);
   return callers;
+}
+
+bool ServerLedger::has_deferred() const {
+  return std::ranges::any_of(open_, [](const auto& each) { return each.second.since.has_value(); });
 }
 
 void ServerLedger::forget(const Term& key) {

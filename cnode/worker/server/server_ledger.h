@@ -78,8 +78,11 @@ class ServerLedger {
 
   // Tells whether a retry has another request than its idempotency key had before.
   bool reuses_key(const Term& request) const;
+  // Tells whether a retry gets the saved failure of its idempotency key.
+  bool has_failed_before(const Term& request) const;
   // Returns the open calls whose handlers have returned.
   std::vector<Term> deferred() const;
+  bool has_deferred() const;
   bool is_open(const Term& from) const { return open_.contains(from); }
   std::size_t open_calls() const { return open_.size(); }
   bool is_settled() const { return unsaved_ != Unsaved::change && !writing_; }

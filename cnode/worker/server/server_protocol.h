@@ -35,6 +35,9 @@ inline constexpr std::chrono::milliseconds kLongestTimeout = std::chrono::hours(
 inline constexpr Duration kTrustedLateness = std::chrono::seconds(1);
 // The request that has activated a server may take longer to arrive than `passivate_after`.
 inline constexpr Duration kFirstRequest = std::chrono::seconds(1);
+// After the last deferred reply that a handoff has awaited, new calls are turned back for this
+// long. A caller's next call would otherwise arrive before the pause, and be deferred again.
+inline constexpr Duration kTimeToPause = std::chrono::milliseconds(250);
 // It is the number of calls that a handoff holds for a child.
 inline constexpr std::size_t kMaxOpenCalls = 10'000;
 // A server that keeps crashing without a request has not really activated.

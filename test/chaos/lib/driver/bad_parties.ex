@@ -10,7 +10,7 @@ defmodule Chaos.BadParties do
   @most_deaths 5
 
   @spec types() :: [atom()]
-  def types, do: [:hang_client, :hang_callbacks, :dead_target, :poison]
+  def types, do: [:hang_client, :hang_callbacks, :dead_target, :poison, :slow_replies]
 
   @spec inject(map(), map()) :: term()
   def inject(plan, %{type: :hang_client, members: [client]}), do: HungClient.hang(plan, client)
@@ -26,6 +26,17 @@ defmodule Chaos.BadParties do
     ids(member, :handler, @hanging_handlers)
     |> Task.async_stream(&post(form, &1, :hang), max_concurrency: 200, timeout: :infinity)
     |> Stream.run()
+  end
+
+  # The calls follow each other without a gap, and the member is drained meanwhile.
+  def inject(_plan, %{type: :slow_replies, members: [member]}) do
+    callers =
+      for id <- ids(member, :slow, 5) do
+        call = fn -> Chaos.Pulses.call(:a, id, {:reply_after, 1500}) end
+        Task.async(fn -> for _ <- 1..4, do: Await.expect(0, "a deferred reply arrives", call) end)
+      end
+
+    Process.put(:slow_callers, callers)
   end
 
   # Ever smaller messages leave no room in the backlog of the member's pulse.
@@ -77,6 +88,7 @@ defmodule Chaos.BadParties do
   end
 
   def undo(%{type: :hang_callbacks}), do: File.rm!("hang")
+  def undo(%{type: :slow_replies}), do: Task.await_many(Process.delete(:slow_callers), :infinity)
   def undo(_event), do: :ok
 
   defp ids(member, label, count),

@@ -14,7 +14,7 @@ defmodule Chaos.Scenarios do
   @spec names(atom(), atom()) :: [atom()]
   def names(:durable, :postgres), do: [:power_cut, :stop_all, :wrong_clock, :backup]
   def names(:durable, :embedded), do: names(:durable, :postgres) ++ [:old_disk | @disk_faults]
-  def names(:isolation, _store), do: [:hang_client, :hang_callbacks, :dead_target, :poison]
+  def names(:isolation, _store), do: Chaos.BadParties.types()
 
   @doc "`choices` is as for `Chaos.Schedule.plan/2`, with the class and a `sync` setting or nil."
   @spec plan(pos_integer(), map()) :: map()
@@ -102,6 +102,11 @@ defmodule Chaos.Scenarios do
     do: [%{empty | events: [event(:backup, [Enum.random(empty.members)])], hold: 0}]
 
   defp rounds(:hang_client, empty), do: [watched(empty, [event(:hang_client, [:t])])]
+
+  defp rounds(:slow_replies, empty) do
+    hit = [Enum.random(empty.members)]
+    [watched(empty, [event(:slow_replies, hit), event(:drain, hit, delay_ms: 500)])]
+  end
 
   defp rounds(type, empty) do
     forms = if type == :dead_target, do: [:retired, :hung], else: [:timer, :message]

@@ -19,6 +19,11 @@ defmodule Chaos.Pulse do
 
   def terminate(_reason, _counts), do: if(match?({:terminate, _}, Process.get(:id)), do: hang())
 
+  def handle_call({:reply_after, ms}, from, counts) do
+    Process.send_after(self(), {:answer, from}, ms)
+    {:noreply, %{counts | saves: counts.saves + 1}}
+  end
+
   def handle_call(request, _from, counts) do
     perform(request)
     {:reply, :ok, %{counts | saves: counts.saves + 1}}
@@ -49,6 +54,7 @@ defmodule Chaos.Pulse do
   defp perform({:by_timer, message}), do: Server.schedule(message, message, after: 500)
   defp perform({:by_message, id, message}), do: Server.tell(Pulses, id, message)
   defp perform({:pad, _padding}), do: :ok
+  defp perform({:answer, from}), do: GenServer.reply(from, :ok)
   defp perform(:save), do: :ok
   defp perform(:hang), do: hang()
 

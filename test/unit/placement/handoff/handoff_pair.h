@@ -16,8 +16,9 @@ inline const Term kHolder = atom("a"), kNext = atom("b"), kId = atom("child");
 inline constexpr Order kOrders[] = {Order::start_first, Order::pause_first, Order::stop_first};
 inline constexpr const char* kStepNames[] = {"offer",   "commit",  "open",    "abort", "vacant",
                                              "started", "running", "refused", "taken"};
-inline constexpr const char* kVerbNames[] = {"Pause", "Transfer", "Stop",   "Resume",  "Retire",
-                                             "Start", "Adopt",    "Absorb", "Discard", "Passivate"};
+inline constexpr const char* kVerbNames[] = {"Pause",   "Transfer",  "Stop",        "Resume",
+                                             "Retire",  "Start",     "Adopt",       "Absorb",
+                                             "Discard", "Passivate", "AwaitReplies"};
 
 struct FakeSavedStates : SavedStates {
   Standing standing(const Term&) const override { return stands; }
@@ -108,9 +109,10 @@ class HandoffPair {
   bool changes_language = false;
   bool has_callback = true;  // migrate or conflict
   bool idle = true;          // Passivate succeeds
-  int disturbed = 0;         // so many transfers are
-  std::string failing;       // this command fails, at every attempt
-  bool falls_back = false;   // migrate runs in place of conflict
+  bool owes_replies = false;
+  int disturbed = 0;        // so many transfers are
+  std::string failing;      // this command fails, at every attempt
+  bool falls_back = false;  // migrate runs in place of conflict
   Term objection, last_lineage, dropped_lineage;
   std::optional<Term> record;
   std::vector<std::string> dropped;
@@ -160,8 +162,10 @@ class HandoffPair {
 
   std::optional<Done> run(Member& m, const Pause& pause) {
     m.paused = true;
-    return Done{.instance = {pause.pid, pause.pid, native}, .idle = true};
+    return Done{
+        .instance = {pause.pid, pause.pid, native}, .idle = true, .owes_replies = owes_replies};
   }
+  std::optional<Done> run(Member&, const AwaitReplies&) { return Done{}; }
   std::optional<Done> run(Member& m, const Passivate&) {
     if (idle) m.pid = Term();
     return Done{.idle = idle};

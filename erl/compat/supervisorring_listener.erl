@@ -1,0 +1,56 @@
+%% The process that runs the callbacks of one listener of a `DistributedSupervisor'. It lasts as
+%% long as that supervisor, so a listener can keep ETS tables and a process dictionary.
+-module(supervisorring_listener).
+
+-export([start_link/1, tell/3, stop/2]).
+-export([loop/1]).
+
+%% A listener that hangs must not use up the node's memory.
+-define(MAX_EVENTS, 100000).
+
+-spec start_link(module()) -> pid().
+start_link(Module) -> spawn_link(?MODULE, loop, [Module]).
+
+%% Does not wait for the listener. A full queue drops the event.
+-spec tell(pid(), Callback :: atom(), Args :: [term()]) -> ok.
+tell(Listener, Callback, Args) ->
+    case process_info(Listener, message_queue_len) of
+        {_, Length} when Length < ?MAX_EVENTS ->
+            Listener ! {?MODULE, Callback, Args},
+            ok;
+        _ ->
+            ok
+    end.
+
+%% Gives the listeners that long to handle the events that they have.
+-spec stop([pid()], Ms :: non_neg_integer()) -> ok.
+stop(Listeners, Ms) ->
+    Deadline = supervisorring_deadline:from_timeout(Ms),
+    lists:foreach(fun(Listener) ->
+        Monitor = monitor(process, Listener),
+        Listener ! {?MODULE, stop},
+        receive {'DOWN', Monitor, process, _, _} -> true
+        after supervisorring_deadline:left(Deadline) -> exit(Listener, kill)
+        end
+    end, Listeners).
+
+-spec loop(module()) -> no_return().
+loop(Module) ->
+    receive
+        {?MODULE, stop} -> exit(shutdown);
+        {?MODULE, Callback, Args} -> call(Module, Callback, Args);
+        _Other -> ok
+    end,
+    ?MODULE:loop(Module).
+
+%% Callbacks are optional, and one that raises does not end the process.
+call(Module, Callback, Args) ->
+    try
+        _ = [apply(Module, Callback, Args)
+             || supervisorring_code:exports(Module, Callback, length(Args))],
+        ok
+    catch
+        Class:Reason:Stack ->
+            logger:error("supervisorring: the listener ~tp:~tp failed: ~tp",
+                         [Module, Callback, {Class, Reason, Stack}])
+    end.

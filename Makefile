@@ -9,7 +9,7 @@ export HEX_OFFLINE = 1
 # `make test-tools` puts promtool here.
 export PATH := $(PATH):$(CURDIR)/_build/tools
 # Many BEAMs share few processors here, so their idle schedulers must not spin.
-test test-all check lint-new: export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
+test test-all test-releases check lint-new: export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
 
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
   newer-otp test-tutorials test-oracle app-package test-app-package test-example \
@@ -136,9 +136,10 @@ test-elixir: erl
 test-oracle: erl
 	@ORACLE_SEED=$(or $(SEED),1) ORACLE_SEEDS=$(or $(SEEDS),1000) test/ct/run.sh server_oracle_SUITE
 
-# The examples, exports, commands and flags of the earlier releases.
-test-releases: erl
+# The examples, exports, commands and flags of the earlier releases, and the tests of the last one.
+test-releases: build
 	@BUILD=$(abspath $(BUILD)) test/releases/run.sh
+	@BUILD=$(abspath $(BUILD)) test/releases/tests.sh
 
 # Small projects that have this one as a dependency: rebar3 (_checkouts, git)
 # and Mix (path, git), built as releases, and CMake. All are run.

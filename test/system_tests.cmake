@@ -84,13 +84,18 @@ sr_chaos_test(chaos_large_store chaos EXTRA
 sr_chaos_test(chaos_5100012 chaos LONG WITH SEED=5100012 STATES=0)
 sr_chaos_test(chaos_durable chaos LONG WITH CLASS=durable SEED=13 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_isolation chaos LONG WITH CLASS=isolation SEED=1)
+sr_chaos_test(chaos_slow_replies chaos LONG WITH CLASS=isolation EVENTS=slow_replies SEED=1)
 sr_chaos_test(chaos_deadly_activation chaos LONG WITH CLASS=isolation EVENTS=poison SEED=101)
 sr_chaos_test(deploys_with_faults chaos LONG WITH SEED=1824)
 sr_chaos_test(deploys_with_more_faults chaos EXTRA WITH SEED=1825)
-sr_system_test(build_last_release LONG COMMAND .ci/in-background 5 test/releases/build.sh 8dbc4133)
-set_tests_properties(build_last_release PROPERTIES FIXTURES_SETUP last_release PROCESSORS 1
-  TIMEOUT 3600)
-set_property(TEST splices_SUITE APPEND PROPERTY FIXTURES_REQUIRED last_release)
+function(sr_release_fixture name commit)
+  sr_system_test(build_${name} LONG COMMAND .ci/in-background 5 test/releases/build.sh ${commit})
+  set_tests_properties(build_${name} PROPERTIES FIXTURES_SETUP ${name} PROCESSORS 1 TIMEOUT 3600)
+endfunction()
+sr_release_fixture(last_release 96eb8541)
+sr_release_fixture(release_0_4 8dbc4133)
+set_property(TEST splices_SUITE APPEND PROPERTY FIXTURES_REQUIRED release_0_4)
+set_property(TEST removal_SUITE APPEND PROPERTY FIXTURES_REQUIRED last_release)
 # `make test-upgrade` also runs it with PostgreSQL.
 sr_chaos_test(upgrade upgrade LONG NEEDS last_release WITH STORE=embedded)
 sr_system_test(deploys LONG LOCK checkout
@@ -100,6 +105,7 @@ sr_system_test(deploys LONG LOCK checkout
 
 set(make make --no-print-directory -o setup -o erl -o priv JOBS=1)
 sr_system_test(released_programs LONG COMMAND test/releases/run.sh)
+sr_system_test(released_tests LONG LOCK checkout COMMAND test/releases/tests.sh --slice)
 sr_system_test(packages LONG LOCK checkout COMMAND ${make} test-packages)
 sr_system_test(dependency LONG LOCK checkout COMMAND ${make} test-dependency)
 sr_system_test(app_package LONG LOCK checkout COMMAND ${make} test-app-package)

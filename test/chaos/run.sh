@@ -8,7 +8,7 @@
 #   run.sh show DIRECTORY [CHILD]   checks a kept run again, or prints the records of one child
 set -eu
 
-last_release=8dbc4133 # 0.4
+last_release=96eb8541 # 0.5
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
 built=$(realpath "${BUILT:-$root}")

@@ -31,15 +31,16 @@ check_beam() {
 }
 
 check_commands() {
-  local word help=""
+  local word help="" cli
+  cli=$(find cnode -type d -name cli)
   while read -r word; do
     help+=$("$root/priv/ringnode" "$word" --help)
     grep -q "Usage: .*ringnode $word" <<<"$help" || { echo "ringnode $word is gone"; return 1; }
-  done < <(grep -ozP 'add_subcommand\(\s*"\K[a-z]+' -rh cnode/cli | tr '\0' '\n')
+  done < <(grep -ozP 'add_subcommand\(\s*"\K[a-z]+' -rh "$cli" | tr '\0' '\n')
   [ -n "$help" ]
   while read -r word; do
     grep -qE -- "^ *$word\\b" <<<"$help" || { echo "the flag $word is gone"; return 1; }
-  done < <(grep -ozP 'add_(option|flag)\(\s*"\K--[a-z-]+' -rh cnode/cli | tr '\0' '\n')
+  done < <(grep -ozP 'add_(option|flag)\(\s*"\K--[a-z-]+' -rh "$cli" | tr '\0' '\n')
 }
 
 # The earlier releases all had the CMake version 0.1.0, which their users may ask for.
@@ -53,7 +54,7 @@ check_cmake() {
 }
 
 check_cmake
-for each in 0.1=bc717d0 0.2=38723a3 0.3=6ea0628 0.4=8dbc4133; do
+for each in 0.1=bc717d0 0.2=38723a3 0.3=6ea0628 0.4=8dbc4133 0.5=96eb8541; do
   release=${each%=*} commit=${each#*=}
   if ! git -C "$root" cat-file -e "$commit^{commit}" 2>/dev/null; then
     printf 'test-releases\tThe history of this checkout lacks release %s.\n' "$release" \

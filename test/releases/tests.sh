@@ -1,0 +1,128 @@
+#!/bin/bash
+# Runs the tests of the last release, unchanged, against this build. differences.txt lists those
+# that may fail.
+#
+#   tests.sh            runs all parts
+#   tests.sh PART...    `guides`, `elixir`, `servers`, `shop`, or a suite such as child_SUITE
+#   tests.sh --slice    runs `servers`, and each part in which a line has changed or gone since
+#
+# The slice is for CI, which runs the other parts anyway as today's tests.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+release=0.5 commit=96eb8541
+export root=$PWD tree=$PWD/_build/releases/tests BUILD=${BUILD:-$PWD/_build/release}
+export SUPERVISORRING_NO_BUILD=1 LC_ALL=C.UTF-8
+
+# The tree of the release, with links to this checkout in place of the product.
+unpack() {
+  local path
+  rm -rf "$tree" && mkdir -p "$tree"/{_build,logs}
+  git archive "$commit" | tar -x -C "$tree"
+  public_suites >"$tree/suites"
+  for path in erl priv scripts mix.exs rebar.config cnode/include _build/{default,release,otp}; do
+    rm -rf "${tree:?}/$path"
+    ln -s "$root/$path" "$tree/$path"
+  done
+}
+
+# Prints the suites that name no internal module, and speak no internal protocol.
+public_suites() {
+  {
+    basename -a -s .erl "$tree"/erl/*/supervisorring_*.erl | grep -vE '_(server|messages)$'
+    printf '%s\n' fake supervising_beam raw_peer supervisorring_peer
+  } >"$tree/internals"
+  grep -LwFf "$tree/internals" "$tree"/test/ct/*_SUITE.erl | xargs basename -a -s .erl
+}
+
+compile_suites() {
+  local app=$tree/_build/test/lib/supervisorring
+  mkdir -p "$app/test"
+  cp -r "$tree/test/ct" "$app/test"
+  ln -s "$root/_build/default/lib/supervisorring/ebin" "$root/priv" "$app"
+  # The public suites take some helpers from the others.
+  erlc -W0 -pa "$app/ebin" -o "$app/test/ct" "$tree"/test/ct/*.erl
+  (cd "$tree/test/legacy" && MIX_ENV=prod mix compile >/dev/null)
+  elixir -e 'IO.write(:code.lib_dir(:elixir))' >"$tree/_build/test/elixir_lib"
+}
+
+# Prints the code blocks of a page, and any other file whole.
+code_of() {
+  if [[ $1 = *.md ]]; then sed -n '/^ *```./,/^ *```$/p' "$1"; else cat "$1"; fi
+}
+
+# Prints those of the release's files in which a line of code has changed or gone. A suite may have
+# moved to another folder.
+changed() {
+  local file today
+  git ls-tree -r --name-only "$commit" -- "$@" | while read -r file; do
+    today=$file
+    [ -f "$today" ] || today=$(git ls-files "test/ct/*/${file##*/}")
+    if grep -q '^<' <(diff <(code_of "$tree/$file") <(code_of "${today:-/dev/null}")); then
+      echo "$file"
+    fi
+  done
+}
+
+slice() {
+  echo servers
+  [ -z "$(changed README.md guides)" ] || echo guides
+  [ -z "$(changed test/elixir/{lib,test/{library,members,user_sup}_test.exs})" ] || echo elixir
+  [ -z "$(changed examples test/example)" ] || echo shop
+  changed test/ct | sed 's,.*/,,; s/\.erl$//' | grep -xFf "$tree/suites" || true
+}
+
+run_part() {
+  cd "$tree" || return
+  case $1 in
+    guides) cd test/elixir && mix test test/documents_test.exs ;;
+    elixir) cd test/elixir && mix test test/{library,members,user_sup}_test.exs ;;
+    servers) elixir test/servers/server_test.exs ;;
+    shop) elixir test/example/ticket_shop.exs ;;
+    *) test/ct/suite.sh "$1" ;;
+  esac
+}
+
+# A part passes if it names the tests that have failed, and all of them are listed.
+judge() {
+  local log=$tree/logs/$1 failed listed
+  if (run_part "$1") >"$log" 2>&1 </dev/null; then
+    echo "$1: passed ($SECONDS s)"
+    return
+  fi
+  failed=$(sed -nE 's/^FAILED: (\w+:\w+)$/\1/p; s/^ +[0-9]+\) //p' "$log")
+  listed=$(sed -nE 's/^([^#].*) \| (corrected|time|text) \| .+/\1/p' \
+    "$root/test/releases/differences.txt")
+  if [ -n "$failed" ] && ! grep -qvxF -e "$listed" <<<"$failed"; then
+    echo "$1: passed, except as listed: ${failed//$'\n'/, }"
+    return
+  fi
+  tail -n 80 "$log"
+  echo "$1: FAILED. Its output is in $log."
+  return 1
+}
+export -f run_part judge
+
+# Judges the parts that it reads, $1 at a time.
+# shellcheck disable=SC2016
+judge_each() { xargs -r -P "$1" -n 1 bash -c 'judge "$0"'; }
+
+if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
+  printf 'test-releases\tThe history of this checkout lacks release %s.\n' "$release" \
+    >>"${SKIP_REPORT:-/dev/stdout}"
+  exit
+fi
+unpack
+case ${1:-} in
+  "") parts=$(printf '%s\n' servers guides elixir shop | cat - "$tree/suites") ;;
+  --slice) parts=$(slice) ;;
+  *) parts=$(printf '%s\n' "$@") ;;
+esac
+[[ $parts != *_SUITE* ]] || compile_suites
+
+# These share the machine's epmd and a Mix project, whereas each suite has a cluster of its own.
+sed /_SUITE/d <<<"$parts" | judge_each 1 &
+status=0
+sed -n /_SUITE/p <<<"$parts" | judge_each "${SUITES_AT_ONCE:-3}" || status=1
+wait $! || status=1
+[ $status != 0 ] || echo "$release: its tests pass against this build"
+exit $status

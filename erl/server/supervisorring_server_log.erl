@@ -43,7 +43,7 @@ status(Module, State) ->
 
 format_status(Module, Occasion, #{state := State} = Status) ->
     try
-        case [Arity || Arity <- [1, 2], supervisorring_code:exports(Module, format_status, Arity)] of
+        case [N || N <- [1, 2], supervisorring_code:exports(Module, format_status, N)] of
             [] -> Status;
             [1 | _] -> maps:merge(Status, Module:format_status(Status));
             [2] ->

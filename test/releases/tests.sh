@@ -7,6 +7,7 @@
 #   tests.sh --slice    runs `servers`, and each part in which a line has changed or gone since
 #
 # The slice is for CI, which runs the other parts anyway as today's tests.
+# shellcheck disable=SC2016,SC2317  # xargs calls the functions, and the backticks are Markdown.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 release=0.5 commit=96eb8541
@@ -103,7 +104,6 @@ judge() {
 export -f run_part judge
 
 # Judges the parts that it reads, $1 at a time.
-# shellcheck disable=SC2016
 judge_each() { xargs -r -P "$1" -n 1 bash -c 'judge "$0"'; }
 
 if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then

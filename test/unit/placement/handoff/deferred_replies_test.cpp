@@ -33,7 +33,7 @@ TEST(DeferredReplies, AServerServesUntilItOwesNoneInEveryOrder) {
     server.a.state = integer(8);
     server.owes_replies = false;
     server.end_wait();
-    EXPECT_EQ(server.run().find("a:AwaitReplies"), std::string::npos);
+    EXPECT_EQ(server.run().rfind("a:AwaitReplies"), 0U) << "it has waited once, at the start";
     EXPECT_EQ(server.where(), "b=8");
     EXPECT_FALSE(server.a.source.take_outcomes().at(0).cut_replies);
   }

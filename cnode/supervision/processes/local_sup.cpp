@@ -288,9 +288,10 @@ void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
   native.is_first = is_first_start(start);
   native.server = server_options(start.spec->start);
   // One that a legacy member has started here gets its state by migrate/3. One that has run here
-  // is started again by restart_child.
-  const bool restores =
-      (!callers_.contains(start.call) || start.replaces.is_pid()) && parts_.store.may_have(child);
+  // is started again by restart_child. A start_child may also overtake a failover.
+  const bool exists = parts_.views.view() && sup_->manager && sup_->manager->spec_of(child.id);
+  const bool restores = (!callers_.contains(start.call) || start.replaces.is_pid() || exists) &&
+                        parts_.store.may_have(child);
   if (restores) native.held = NativeHeld::yes;
   native_starts_.emplace(start.token, NativeStarting{start.spec->id, restores});
   if (!parts_.native.stuck(start.replaces))

@@ -41,6 +41,19 @@ TEST_F(SavedCounters, GoOnElsewhereWhenTheirMemberIsKilled) {
   EXPECT_EQ(cluster.increment(kN1, id), 3);
 }
 
+// The call was taken for the move of a legacy member, whose state comes by migrate/3.
+TEST_F(SavedCounters, GoOnWhenAStartOvertakesTheirFailover) {
+  ASSERT_EQ(cluster.increment(kN1, id), 1);
+  for (const char* member : {kN1, kN3}) cluster.fail_starts(member, true);
+  cluster.crash(kN2);
+  cluster.advance(milliseconds(500));
+  for (const char* member : {kN1, kN3}) cluster.fail_starts(member, false);
+  const auto started =
+      cluster.call(kN1, atom("counters"), tuple(atom("start_child"), SimCluster::spec_of(id)));
+  ASSERT_TRUE(started && started->is_tagged("ok", 2));
+  EXPECT_EQ(cluster.increment(kN1, id), 2);
+}
+
 TEST_F(SavedCounters, GoOnWhenTheyCrash) {
   ASSERT_EQ(cluster.increment(kN1, id), 1);
   cluster.crash_child(kN1, id);

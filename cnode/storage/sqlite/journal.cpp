@@ -70,6 +70,8 @@ Journal::End Journal::replay(std::string header,
       end.header.replace(offset, bytes.size(), bytes);
     }
     if (header_size == 0 || header_size > end.header.size()) file_.fail_as_corrupt(kDamaged);
+    for (const store::Row& row : transaction.rows)
+      if (!row.body) file_.fail_as_corrupt(kDamaged);
     end.header.resize(header_size);
     transaction.header = end.header;
     visit(std::move(transaction));

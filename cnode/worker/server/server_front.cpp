@@ -359,7 +359,7 @@ void ServerFront::reminded(ProcessContext& context, const Term& what) {
 ServerFront::Load& ServerFront::load_report(ProcessContext& context) {
   if (load_) return *load_;
   remind(context, "load", server::kReportInterval);
-  return load_.emplace();
+  return load_.emplace(Load{});
 }
 
 void ServerFront::count(ProcessContext& context, const char* event, std::int64_t Load::*counter) {

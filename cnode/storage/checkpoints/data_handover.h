@@ -23,14 +23,17 @@ class DataHandover {
   const NodeSet& with_data() const { return successors_.with_data; }
   // Members stay, and none of them has the data.
   bool has_failed() const {
-    return successors_.with_data.empty() && !successors_.without_data.empty();
+    return successors_.with_data.empty() && (is_overdue_ || !successors_.without_data.empty());
   }
+  // From now on only a copy undoes a failure. A hung member that is declared down does not.
+  void pass_timeout() { is_overdue_ = has_failed(); }
 
  private:
   ReplicaDriver& records_;
   const store::Clock clock_;
   const bool is_for_good_;
   ReplicaDriver::Successors successors_;
+  bool is_overdue_ = false;
 };
 
 }  // namespace supervisorring

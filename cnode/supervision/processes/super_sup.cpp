@@ -14,6 +14,8 @@ constexpr Duration kLeaveCheck = std::chrono::milliseconds(20);
 // A check that comes this late shows that the node was paused. One that keeps stalling still ends.
 constexpr Duration kLeastPause = std::chrono::seconds(1);
 constexpr int kMaxSkippedPauses = 3;
+// The data, the vote and the last calls get so long, even if the handoffs use up the leave timeout.
+constexpr Duration kAfterHandoffs = std::chrono::seconds(3);
 const Term kCheckLeaveMessage = atom("$check_leave");
 
 }  // namespace
@@ -109,7 +111,10 @@ bool SuperSup::ring_goes_on() const {
 
 // Returns true once those that stay have the records.
 bool SuperSup::await_successors(ProcessContext& context) {
-  if (!data_) data_.emplace(parts_.stores.records, parts_.views.leaves_for_good());
+  if (!data_) {
+    data_.emplace(parts_.stores.records, parts_.views.leaves_for_good());
+    data_until_ = context.time().now + kAfterHandoffs;
+  }
   return data_->is_over(context);
 }
 
@@ -186,18 +191,21 @@ void SuperSup::check_leave(ProcessContext& context) {
     left += std::max<std::size_t>(1, sup->local->active());
     hope = hope || may_be_taken(*sup, now);
   }
-  const bool is_needed = hope || passing_on || parts_.views.is_needed_as_voter();
+  const bool is_late = now >= leavers_.back().until;
+  const bool hands_off = hope && !is_late;
+  const bool is_needed = hands_off || (passing_on && !is_late) || parts_.views.is_needed_as_voter();
   if (is_needed) {
     has_handed_over_ = true;
     last_calls_.reset();
   }
-  if (hope) data_.reset();
-  const bool has_successors = !hope && await_successors(context);
+  if (hands_off) data_.reset();
+  const bool has_successors = !hands_off && await_successors(context);
+  if (is_late) data_->pass_timeout();
+  // The calls to children that stay here would never end.
   const bool may_go =
-      !is_needed && (!has_handed_over_ || await_last_calls(context)) && has_successors;
+      !is_needed && (!has_handed_over_ || hope || await_last_calls(context)) && has_successors;
   std::erase_if(leavers_, [&](const Leaver& leaver) {
-    if (!may_go && now < leaver.until) return false;
-    if (!data_) await_successors(context);
+    if (!may_go && (hands_off || now < std::max(leaver.until, data_until_))) return false;
     parts_.leave.data_left = data_left();
     if (parts_.views.leaves_for_good() && parts_.leave.data_left == DataLeft::here &&
         !parts_.views.has_quorum())

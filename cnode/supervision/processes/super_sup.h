@@ -72,7 +72,7 @@ class SuperSup : public Process {
   std::shared_ptr<CallerDrain> last_calls_;  // null until the children are gone
   std::optional<DataHandover> data_;         // the same
   bool has_handed_over_ = false, check_is_due_ = false;
-  Instant checked_at_{};
+  Instant checked_at_{}, data_until_{};
 };
 
 }  // namespace supervisorring

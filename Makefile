@@ -107,7 +107,8 @@ newer-otp:
 	@.ci/newer-otp
 
 lint-tools:
-	@scripts/setup clang-format clang-22 clang-tidy-22 shellcheck erlang-dialyzer libzstd-dev
+	@scripts/setup clang-format clang-22 clang-tidy-22 shellcheck erlang-dialyzer libzstd-dev \
+	  clang-16 libclang-rt-16-dev
 
 # The checks of new files: all, or make lint-new CHECKS="xref dialyzer". .ci/lint names them.
 lint-new: lint-tools
@@ -218,7 +219,7 @@ sim: setup $(BUILD)/build.ninja
 	@cmake --build $(BUILD) -j $(JOBS) --target ringsim
 	@for lives in "--seed 1 $(NODES:%=--nodes %)" "--class killed $(NODES:%=--nodes %)" \
 	  "--class servers" "--class deploys" "--class mixed" "--class bank" "--class durable" \
-	  --serverring; \
+	  "--class lasting" --serverring; \
 	do $(BUILD)/test/ringsim $$lives --seeds $(or $(SEEDS),1000) --fresh || exit 1; done
 
 -include test/chaos/chaos.mk

@@ -43,6 +43,7 @@ add_test(NAME ringsim_late_passivation COMMAND ringsim --class deploys --seed 74
 add_test(NAME ringsim_bank COMMAND ringsim --class bank --seed 4 --steps 16)
 add_test(NAME ringsim_bank_slice COMMAND ringsim --class bank --seed 1 --seeds 6 --fresh)
 add_test(NAME ringsim_durable COMMAND ringsim --class durable --seed 1 --seeds 30 --fresh)
+add_test(NAME ringsim_lasting COMMAND ringsim --class lasting --seed 1 --seeds 40 --fresh)
 # A server without a state kept the messages of a record that came from a late member.
 add_test(NAME ringsim_late_record COMMAND ringsim --class durable --seed 810225)
 add_test(NAME ringsim_bank_without_receipts COMMAND ringsim --class bank-without-receipts --seed 4)
@@ -59,7 +60,8 @@ set(mutants_of_others api/rpc/call cluster/crdt/lww_set cluster/views/candidates
   cluster/views/electorate cluster/views/next_view cluster/views/views placement/handoff/source
   placement/manager/child_manager placement/manager/holders placement/owners/disk_witness
   storage/embedded/outbox storage/interface/spliced_state supervision/timers/clock_history
-  supervision/timers/member_clocks)
+  supervision/timers/member_clocks cluster/views/links storage/embedded/catch_up
+  storage/embedded/replica)
 add_executable(ringsim_mutants)
 foreach(group mutants_of_ring mutants_of_others)
   list(TRANSFORM ${group} REPLACE ".+" "${PROJECT_SOURCE_DIR}/cnode/\\0.cpp")

@@ -28,7 +28,9 @@ Stores::Stores(const RingView& ring, const MemberSettings& settings, const Peers
       backends(peers, database.get()),
       lists(ring, settings, peers, views, tables, fault_listener, backends),
       records(ring, settings, peers, peer_box, views, backends),
-      checkpoints(ring, settings, views, tables, holders, records, lists) {}
+      checkpoints(ring, settings, views, tables, holders, records, lists) {
+  lists.limit_sources([this](const Term& node) { return records.has_writes_set_aside(node); });
+}
 
 bool Stores::awaits_data(Joiner member) const {
   if (database) return member.is_new && !database->lists.is_loaded();

@@ -162,8 +162,9 @@ tried(Fun) ->
 %% Connects to a node. Success shows as nodeup; the owner hears of a failure only.
 -spec connect(pid(), node()) -> pid().
 connect(Owner, Node) ->
+    Connect = supervisorring_hiding:connector(Node),
     spawn(fun() ->
-              case net_kernel:connect_node(Node) of
+              case Connect(Node) of
                   true -> ok;
                   Failed -> Owner ! {not_connected, Node, why_not(Failed)}
               end

@@ -79,6 +79,8 @@ carry_out({cancel, Id}, Orders) ->
     cancel(Id, Orders);
 carry_out({connect, Node}, _) ->
     connect(Node);
+carry_out({hide, IsHidden}, _) ->
+    supervisorring_hiding:set(IsHidden);
 carry_out({keep, Key, Value}, _) ->
     supervisorring_recovery:keep(Key, Value);
 carry_out({unkeep, Key}, _) ->

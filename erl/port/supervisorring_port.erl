@@ -32,7 +32,8 @@
 -define(FLUSH_MS, 1000).            % for the last log lines and messages
 -define(MIN_HEAP_WORDS, 16000).     % It keeps little, so its heap would fill with each frame.
 -define(PIPE_BYTES, 65536).
--define(TELL_TIMEOUT_MS, 10000).    % telling the others, behind handing children over
+-define(EXIT_MS, 10000).            % Only a disk that hangs takes so long.
+-define(TELL_TIMEOUT_MS, 25000).    % for all steps of a leave that follow the handoffs
 
 -record(state,
         {handler :: module(),
@@ -100,6 +101,7 @@ init(Handler) ->
     _ = process_flag(min_heap_size, ?MIN_HEAP_WORDS),
     _ = process_flag(priority, high),
     _ = net_kernel:monitor_nodes(true, [{node_type, all}, nodedown_reason]),
+    lists:foreach(fun supervisorring_tcp:limit_backoff/1, nodes(connected)),
     erlang:send_after(?TICK_MS, self(), tick),
     supervisorring_port_state:set(has_left, false),
     %% An owner before this one may have left a program that is stopped.
@@ -165,6 +167,7 @@ handle({called, Generation, Id, Result}, #state{orders = Orders} = State) ->
     report(case Wanted of true -> {called, Id, Result}; false -> none end,
            State#state{orders = Orders1});
 handle({nodeup, Node, _Info}, State) ->
+    supervisorring_tcp:limit_backoff(Node),
     case supervisorring_long_orders:can_be_member(Node) of
         true -> report({nodeup, Node}, State);
         false -> State
@@ -214,6 +217,7 @@ start_program(#state{phase = down, lease = ending} = State) ->
     State;
 start_program(#state{phase = down, generation = Before, orders = Orders,
                      handler = Handler} = State) ->
+    supervisorring_hiding:set(false),
     Generation = Before + 1,
     supervisorring_port_state:set(generation, Generation),
     Now = now_ms(),
@@ -281,10 +285,15 @@ program_left(State) ->
 program_left(Result, #state{leaving = Leaving, handler = Handler} = State) ->
     supervisorring_pending:answered(leave),
     supervisorring_port_state:set(has_left, true),
+    supervisorring_port_state:set(acks, false),
+    supervisorring_program:close(State#state.port, undefined),
+    %% The program dies with this BEAM, and has yet to move its write-ahead logs into the databases.
+    supervisorring_program:await_exit(State#state.process, ?EXIT_MS) orelse
+        log(warning, "the program has not exited within ~b ms, so its databases may be complete "
+            "only together with their -wal files", [?EXIT_MS]),
     supervisorring_background:flush(?FLUSH_MS),
     [gen_server:reply(From, Result) || From <- Leaving],
-    supervisorring_program:close(State#state.port, undefined),
-    supervisorring_port_state:set(acks, false),
+    supervisorring_hiding:set(false),
     Handler:left(),
     refuse_all(State#state{phase = left, port = undefined, leaving = [], ready = false,
                            inputs = supervisorring_inputs:none(State#state.generation),

@@ -5,13 +5,14 @@
 %%   acks         whether the relays acknowledge gossip
 %%   has_left     whether this member has left the ring
 %%   view         the members of the last view
+%%   hidden_from  the nodes whose connections this member has made hidden
 %%   run          the state of the function that an `exec' request runs
 %%   last_run     the process of the latest such function for a child
 -module(supervisorring_port_state).
 
 -export([new/0, get/2, set/2, unset/1, unset/2]).
 
--type key() :: generation | os_process | acks | has_left | view
+-type key() :: generation | os_process | acks | has_left | view | hidden_from
              | {run, supervisorring_pending:tag()} | {last_run, supervisorring_children:key()}.
 
 %% Creates the table, which the caller owns.

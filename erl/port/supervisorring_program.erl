@@ -5,7 +5,7 @@
 %% program cannot be started or refuses, they are spaced.
 -module(supervisorring_program).
 
--export([open/0, close/2, kill/1, traffic/1, is_busy/1]).
+-export([open/0, close/2, await_exit/2, kill/1, traffic/1, is_busy/1]).
 -export([nothing_unread/0, write/3, write_again/2]).
 -export([short_lives/3, short_lives/0, back_off/1, describe/1, announce/1]).
 
@@ -51,6 +51,14 @@ open(Program) ->
 close(Port, Process) ->
     _ = try port_close(Port) catch error:badarg -> closed_already end,
     kill(Process).
+
+%% Returns false if the program still runs after that time.
+-spec await_exit(process() | undefined, Ms :: integer()) -> boolean().
+await_exit(Process, Ms) ->
+    case Process =/= undefined andalso exists(Process) of
+        true when Ms > 0 -> timer:sleep(10), await_exit(Process, Ms - 10);
+        Runs -> not Runs
+    end.
 
 %% Kills the program by a signal, unless it has ended. A stopped one does not see its input close.
 -spec kill(process() | undefined) -> ok.

@@ -36,7 +36,7 @@
       | {erpc, token(), node(), module(), Function :: atom(), Args :: [term()], timeout()}
       | {run, token(), fun(() -> term()), timeout(), Tag :: reference(), {sup(), id()}}
       | {await_run, token(), Tag :: reference()} | {cancel, token()}
-      | {connect, node()}
+      | {connect, node()} | {hide, boolean()}
       | {keep, supervisorring_recovery:key(), term()} | {unkeep, supervisorring_recovery:key()}
       | {time, CorrectionMs :: integer(), DoubtMs :: non_neg_integer()}
       | {answer, reference(), {ok | again | exit | error | throw, term()}}

@@ -5,9 +5,11 @@
 #include <sys/wait.h>
 
 #include <csignal>
+#include <thread>
 
 #include "program/files/kept_ring.h"
 #include "ring_of_two.h"
+#include "storage/checkpoints/frozen_copy.h"
 #include "storage/embedded/replica.h"
 #include "storage/interface/keys.h"
 
@@ -42,6 +44,10 @@ class StatesOnDisk : public ::testing::Test {
     if (record.is_damaged()) return atom("damaged");
     if (record.versions.empty()) return atom("absent");
     return decode_whole(*record.versions[0].value->bytes).value();
+  }
+  store::Soundness verify() {
+    for (;; std::this_thread::yield())
+      if (const auto result = file->verify(); result != store::Soundness::unknown) return result;
   }
   void copy_fixture(const char* name) {
     fs::copy_file(fs::path(SR_TEST_DIR) / "golden" / name / "states.db",
@@ -110,7 +116,37 @@ TEST_F(StatesOnDisk, AreNeverAbsentBecauseAKeyIsDamaged) {
       for (int i = 10; i < 50; ++i)
         EXPECT_TRUE(get(id(i)) == integer(i) || get(id(i)) == atom("damaged")) << i;
       EXPECT_EQ(replica->corruption().has_value(), get(id(29)) == atom("damaged"));
+      EXPECT_EQ(verify(), store::Soundness::corrupt);
     }
+  close();
+  directory.file("states.db", intact);
+  open();
+  EXPECT_EQ(verify(), store::Soundness::sound);
+}
+
+// The old versions were kept in memory, and a backup failed when they exceeded 256 MiB.
+TEST_F(StatesOnDisk, AreBackedUpAsTheyWereWhileAllOfThemChange) {
+  constexpr int kStates = 300;
+  const auto large = [](int id) { return tuple(integer(id), binary(std::string(1'000'000, 'x'))); };
+  for (int id = 0; id < kStates; ++id) {
+    if (id % 30 == 0) open();
+    put(integer(id), large(id), {{}, {{"timer", store::DueTime{7}, "ring"}}});
+  }
+  open();
+  FrozenCopy copy(*replica);
+  replica->before_change([&](const store::Record& record) { copy.keep(*replica, record); });
+  for (int id = 0; id < kStates; ++id) put(integer(id), atom("new"));
+  std::set<int> ids;
+  while (!copy.is_read()) {
+    const std::vector<store::Record> page = copy.next_page(*replica).value();
+    for (const store::Record& record : page) {
+      const auto id = static_cast<int>(child_named(record.key.name)->id.to_int64());
+      EXPECT_TRUE(ids.insert(id).second);
+      EXPECT_TRUE(*record.versions.at(0).value->bytes == external_form(large(id)));
+      EXPECT_EQ(record.versions[0].side_rows.all->at(0).bytes, "ring");
+    }
+  }
+  EXPECT_EQ(std::ssize(ids), kStates);
 }
 
 TEST_F(StatesOnDisk, AreCorruptWithAHiddenKeyOrADamagedColumnName) {

@@ -2,6 +2,7 @@
 
 #include "counter_state.h"
 #include "describe.h"
+#include "sim_state_disk.h"
 #include "supervisorring/exit_status.h"
 
 namespace supervisorring::sim {
@@ -14,7 +15,7 @@ std::optional<std::string> check_logs(const SimNetwork& network, std::size_t& fr
     if (has("state dropped: ") && has("no migrate has run")) continue;
     if (faults == Faults::no && (has("state dropped: ") || has(" ran twice: ")))
       return short_name(line.node) + " logged, although nothing has failed: " + line.text;
-    if (line.level != LogLevel::error || has(kStartRefused)) continue;
+    if (line.level != LogLevel::error || has(kStartRefused) || has(kReadFails)) continue;
     // A member that is cut off reaches no copy. The checkers "repair" and "ready" demand that it
     // gets one later.
     if (faults == Faults::yes && has("no member that is up has ")) continue;

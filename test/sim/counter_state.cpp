@@ -11,17 +11,19 @@
 namespace supervisorring::sim {
 namespace {
 
+bool is_heavy(const Term& id) { return id.atom_name().starts_with(kHeavyServer); }
+
 // Each count drops bytes at the front and adds others at the end, and every 64th changes them all.
-Term padding_for(std::int64_t count) {
-  constexpr std::size_t kShift = 300, kPeriod = 64;
+Term padding_for(const Term& id, std::int64_t count) {
+  constexpr std::size_t kShift = 300, kPeriod = 64, kHeavyBytes = 400'000;
   static const Bytes noise = [] {
-    Bytes bytes(Splicer::kLeastBytes + kShift * kPeriod, '\0');
+    Bytes bytes(kHeavyBytes + kShift * kPeriod, '\0');
     std::minstd_rand random(bytes.size());
     for (char& byte : bytes) byte = static_cast<char>(random());
     return bytes;
   }();
   const std::size_t first = static_cast<std::size_t>(count) % kPeriod * kShift;
-  return binary(BytesView(noise).substr(first, Splicer::kLeastBytes));
+  return binary(BytesView(noise).substr(first, is_heavy(id) ? kHeavyBytes : Splicer::kLeastBytes));
 }
 
 }  // namespace
@@ -76,8 +78,9 @@ void CounterState::undo_increment() {
 }
 
 Term CounterState::save() const {
-  const bool is_large = home_->has_large_states && count_ > 0 && id_.atom_name().back() % 3 == 0;
-  return is_large ? tuple(contents(), padding_for(count_)) : contents();
+  const bool is_large =
+      home_->has_large_states && count_ > 0 && (is_heavy(id_) || id_.atom_name().back() % 3 == 0);
+  return is_large ? tuple(contents(), padding_for(id_, count_)) : contents();
 }
 
 Term CounterState::contents() const {
@@ -88,7 +91,7 @@ void CounterState::load(const Term& state) {
   if (state.is_tuple(2)) {
     load(state[0]);
     // The checker reports an entry that nobody has sent.
-    if (state[1] != padding_for(count_)) receive(atom("wrong_padding"));
+    if (state[1] != padding_for(id_, count_)) receive(atom("wrong_padding"));
     return;
   }
   if (!home_->journals) return void(count_ = state.to_int64());

@@ -37,6 +37,8 @@ inline std::string payee_of(std::int64_t number) {
 
 // Such a server stands beside the bank, and has neither messages nor timers.
 inline bool is_plain_server(std::string_view id) { return id.starts_with('p'); }
+// A plain server whose id begins with this has a padding of 400 KB.
+inline constexpr const char* kHeavyServer = "p_heavy";
 
 // The server that vouchers pay (Scenario::spend_voucher).
 inline constexpr const char* kTill = "till";

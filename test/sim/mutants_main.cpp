@@ -64,6 +64,14 @@ const ScenarioOptions kDisks{.servers = true,
                              .states_on_disk = true,
                              .passivate_after = std::chrono::seconds(3)};
 
+ScenarioOptions lasting_faults(bool is_busy) {
+  ScenarioOptions options = kDisks;
+  options.lasting = true;
+  options.busy = is_busy;
+  return options;
+}
+const ScenarioOptions kLasting = lasting_faults(false), kBusy = lasting_faults(true);
+
 // The rules are those of ownership and handoffs.
 const Mutant kMutants[] = {
     {Mutation::start_unasked, "rule 1: start before all have declared", "logs", 1, kCalm},
@@ -83,6 +91,10 @@ const Mutant kMutants[] = {
     {Mutation::forget_unsynced, "disks: a stop forgets unsynced writes", "servers", 1, kDisks},
     {Mutation::trust_old_disk, "disks: an old copy counts", "servers", 12, kDisks},
     {Mutation::await_all_disks, "disks: a view waits for all", "one disk", 2, kDisks},
+    {Mutation::transitive_links, "lasting: links are transitive", "service", 2, kLasting},
+    {Mutation::endless_delta, "lasting: a delta never ends", "catch-up", 4, kBusy},
+    {Mutation::mutual_reliance, "lasting: copies rely on each other", "copies", 12, kLasting},
+    {Mutation::any_source, "lasting: an old copy replaces a file", "logs", 9, kLasting},
     {Mutation::stale_base, "splices: only the base is read", "servers", 1, kOneBeam},
     {Mutation::stop_before_start, "stop before start in a move", "updates", 1, kCalm},
     {Mutation::start_before_answer, "start before the first answer", "logs", 1, kCalm},

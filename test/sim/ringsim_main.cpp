@@ -3,7 +3,7 @@
 //   ringsim [--seed N] [--seeds COUNT]   lives with these seeds; --fresh adds one of a new seed
 //     [--nodes M|M-N] [--legacy L] [--beams B] [--steps K]
 //     [--class calm|killed|wild|stateful|parted|servers|deploys|mixed|bank|bank-without-receipts
-//              |durable]
+//              |durable|lasting]
 //                                        else these follow from the seed
 //     [--policy keep-all|quorum]         what members do in a partition
 //     [--split]                          great clusters are split in two as well
@@ -69,7 +69,8 @@ std::string text(const char* format, Values... values) {
   std::fputs(
       "usage: ringsim [--seed N] [--seeds COUNT] [--nodes M|M-N] [--legacy L] [--beams B] [--steps "
       "K] [--class "
-      "calm|killed|wild|stateful|parted|servers|deploys|mixed|bank|bank-without-receipts|durable] "
+      "calm|killed|wild|stateful|parted|servers|deploys|mixed|bank|bank-without-receipts|durable"
+      "|lasting] "
       "[--policy keep-all|quorum] [--split] "
       "[--fresh] "
       "[--twice] "
@@ -123,7 +124,7 @@ Options read(int count, char** arguments) {
       (!options.kind.empty() && options.kind != "calm" && options.kind != "wild" &&
        options.kind != "killed" && options.kind != "stateful" && options.kind != "parted" &&
        options.kind != "servers" && options.kind != "deploys" && options.kind != "mixed" &&
-       options.kind != "durable" && options.kind != "bank" &&
+       options.kind != "durable" && options.kind != "lasting" && options.kind != "bank" &&
        options.kind != "bank-without-receipts"))
     usage();
   return options;
@@ -136,7 +137,7 @@ const char* checkpoints_of(const ScenarioOptions& scenario) {
 }
 
 const char* kind_of(const ScenarioOptions& scenario) {
-  if (scenario.disk_faults) return "durable";
+  if (scenario.disk_faults) return scenario.lasting ? "lasting" : "durable";
   if (scenario.bank != Bank::none)
     return scenario.bank == Bank::sound ? "bank" : "bank-without-receipts";
   if (scenario.mixed) return "mixed";
@@ -187,7 +188,13 @@ void vary_servers(ScenarioOptions& scenario, const Options& options) {
   if (scenario.disk_faults) {
     scenario.quorum = true;
     scenario.sync = scenario.seed % 2 == 0;
-    scenario.clock_faults = scenario.seed % 4 >= 2;
+    scenario.clock_faults = scenario.seed % 4 >= 2 && !scenario.lasting;
+  }
+  // Such a life costs as much as many others. The simulated BEAM saves no splices.
+  scenario.busy = scenario.lasting && scenario.seed % 25 == 0;
+  if (scenario.busy) {
+    scenario.beams = 0;
+    scenario.passivate_after = std::chrono::seconds(3);
   }
   if (!scenario.mixed) return;
   scenario.quorum = true;
@@ -228,7 +235,8 @@ ScenarioOptions scenario_of(std::uint64_t seed, const Options& options) {
   if (kind.starts_with("bank"))
     scenario.bank = kind == "bank" ? Bank::sound : Bank::without_receipts;
   scenario.deploys = kind == "deploys" || (scenario.bank != Bank::none && seed % 3 == 0);
-  scenario.disk_faults = kind == "durable";
+  scenario.lasting = kind == "lasting";
+  scenario.disk_faults = kind == "durable" || scenario.lasting;
   if (scenario.disk_faults) scenario.bank = Bank::sound;
   scenario.mixed = kind == "mixed";
   scenario.clock_faults = scenario.bank == Bank::sound && seed % 2 == 1;

@@ -14,6 +14,7 @@
 #include "check_sets.h"
 #include "check_updates.h"
 #include "describe.h"
+#include "sim_state_disk.h"
 
 namespace supervisorring::sim {
 
@@ -319,8 +320,9 @@ void Scenario::observe(const std::string& node, const Effect& effect) {
   if (const auto* line = std::get_if<LogLine>(&effect)) hear(node, *line);
   if (const auto* file = std::get_if<PersistFile>(&effect)) hash(file->content);
   if (const auto* halt = std::get_if<HaltNode>(&effect)) {
-    if (const auto wrong = check_halt(node, *halt, leaving_.contains(node), faults()))
-      fail("halt", *wrong);
+    const bool is_condemned = options_.lasting && cluster_.states_of(node).is_condemned();
+    const auto wrong = check_halt(node, *halt, leaving_.contains(node), faults());
+    if (wrong && !is_condemned) fail("halt", *wrong);
     memory_lost(node);
   }
   if (!options_.trace) return;

@@ -1,6 +1,6 @@
 // Scenario: a cluster's life from one seed: faults, an end of all faults, and then the checks.
 //
-// run() lives it. There are nine classes of lives:
+// run() lives it. There are ten classes of lives:
 //
 //   calm      members join, leave and start again, starts fail, and all members pause at once; no
 //             counter may lose an answered increment
@@ -15,6 +15,8 @@
 //   mixed     servers under quorum, where all C nodes die at once and the BEAMs have to go on
 //   durable   the bank under quorum, where each disk fails in its own way, all members stop or lose
 //             power, and they return in any order
+//   lasting   the same bank, where links and disks stay broken for minutes, and a quorum has to
+//             serve meanwhile
 //
 // Counters are incremented in all but parted lives. Without legacy members, some are drained too,
 // and users add and delete children that the members keep a list of. The first member keeps its
@@ -34,6 +36,7 @@
 #include "check_copies.h"
 #include "check_health.h"
 #include "check_self.h"
+#include "check_service.h"
 #include "ledger.h"
 #include "orders.h"
 #include "random.h"
@@ -67,8 +70,10 @@ struct ScenarioOptions {
   bool deploys = false;       // REQUIRES: `servers`
   bool mixed = false;        // REQUIRES: `servers`, and `beams` is more than half of `cluster_size`
   bool disk_faults = false;  // REQUIRES: `bank`, `quorum` and `states_on_disk`
-  int cluster_size = 0;      // of `servers`
-  bool quorum = false;       // what a partition does
+  bool lasting = false;      // REQUIRES: `disk_faults`
+  bool busy = false;  // The only fault is a load of large states. REQUIRES: `lasting`, no `beams`
+  int cluster_size = 0;  // of `servers`
+  bool quorum = false;   // what a partition does
   // As in SimClusterOptions.
   bool saves = false, registered = true, stop_first = false, migrates = true;
   bool states_on_disk = false;
@@ -179,6 +184,7 @@ class Scenario {
   std::optional<std::string> find_departed_names();
 
   // scenario_disks.cpp
+  static std::vector<std::string> bank_accounts();
   void live_with_disk_faults();
   void call_for(Duration time, const std::vector<std::string>& ids);
   void break_disk(const std::string& name);
@@ -191,6 +197,24 @@ class Scenario {
   std::vector<std::string> shuffled_names();
   std::vector<std::string> spare_voters();
   std::optional<std::string> find_pending_message();
+
+  // scenario_lasting.cpp
+  void outlast_fault();
+  void outlast_broken_links();
+  void outlast_bad_disk();
+  void fail_reads_of_all_copies();
+  void set_all_copies_aside();
+  void restart_beside_busy_states();
+  void keep_busy(const std::string& id, const std::shared_ptr<bool>& is_busy);
+  void break_link_of(const std::string& name);
+  void fail_syncs(const std::string& name);
+  void fail_reads(const std::string& name, bool fail);
+  std::string write_without_one_member();
+  void operate_during_fault(Names& current, const std::string& bad_disk);
+  Names expect_lasting_service(const Names& current, const std::string& bad_disk);
+  void expect_all_ready(const std::string& checker, Duration within);
+  Names ready_members();
+  Voters latest_voters();
 
   // scenario_mixed.cpp
   bool can_lose_c_nodes() const;
@@ -259,6 +283,7 @@ class Scenario {
   // When children of each member crashed last, so that no intensity is exceeded.
   std::map<std::string, Instant> crashed_children_;
   std::map<std::pair<std::string, std::string>, int> cuts_;  // from, to: how many faults hold it
+  std::set<std::pair<std::string, std::string>> refused_;
   std::size_t logs_checked_ = 0;
   std::map<std::string, Instant> memory_lost_;  // the last time, by member
   Instant next_removal_{};

@@ -20,21 +20,21 @@ using std::chrono::seconds;
 
 namespace {
 
-constexpr int kStepsPerEpisode = 14;
+constexpr int kStepsPerEpisode = 14, kStepsPerLastingFault = 40;
 // By then the sound disks have every write, and each member has stored the marks of the others.
 constexpr Duration kDisksSettle = milliseconds(1'500);
 constexpr const char* kOldCopy = "copy@shelf";
 
 const std::vector<std::string> kPlainServers{"p0", "p1", "p2", "p3"};
 
-std::vector<std::string> bank_accounts() {
+}  // namespace
+
+std::vector<std::string> Scenario::bank_accounts() {
   std::vector<std::string> ids;
   ids.reserve(kCalledServers);
   for (int i = 0; i < kCalledServers; ++i) ids.push_back(payee_of(i));
   return ids;
 }
-
-}  // namespace
 
 void Scenario::live_with_disk_faults() {
   SimNetwork& network = cluster_.network();
@@ -43,12 +43,14 @@ void Scenario::live_with_disk_faults() {
   for (const std::string& name : names_) start(name, Files::kept), pass(milliseconds(300));
   increments();
   if (options_.clock_faults) disturb_clocks();
-  for (int step = 0; step < options_.steps; step += kStepsPerEpisode) {
+  const int steps_per_episode = options_.lasting ? kStepsPerLastingFault : kStepsPerEpisode;
+  for (int step = 0; step < options_.steps; step += steps_per_episode) {
     await_ready();
     pass(kDisksSettle);
     if (result_.failure) return;
     const std::uint64_t what = random_.below(100);
-    if (what < 60) end_all_on_bad_disks();
+    if (options_.lasting) outlast_fault();
+    else if (what < 60) end_all_on_bad_disks();
     else if (what < 80) restore_old_disk();
     else change_view_beside_bad_disk();
   }

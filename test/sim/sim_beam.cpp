@@ -251,6 +251,7 @@ class BeamPort : public Process {
     else if (what == "view") follow_view(context, order[1]);
     else if (what == "log") context.log(level_of(order[1]), std::string(order[2].bytes()));
     else if (what == "exit_signal") context.exit_signal(order[2], order[3]);
+    else if (what == "hide") return;  // No `global` is simulated.
     else if (what == "halt") halt(context, order);
     else context.log(LogLevel::error, "the simulated shim does not know " + to_text(order, 200));
   }

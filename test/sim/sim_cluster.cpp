@@ -243,6 +243,8 @@ CompositionConfig SimCluster::configure(const std::string& name,
   auto* const children = static_cast<SimDisk*>(disk_of({name, StoredMap::children}));
   auto* const states = static_cast<SimStateDisk*>(disk_of({name, StoredMap::states}));
   composition.children_disk = children, composition.states_disk = states;
+  if (states) states->open();
+  if (states && states->has_set_aside()) composition.damaged_states = kStatesSetAside;
   if (children) composition.children = children->rows();
   // Small enough for a run to have deltas, evictions and collected tombstones.
   composition.store_limits = {

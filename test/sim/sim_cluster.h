@@ -18,6 +18,7 @@
 #include "counter_state.h"
 #include "sim_disk.h"
 #include "sim_network.h"
+#include "sim_state_disk.h"
 #include "supervisorring/worker.h"
 #include "worker/child/native_process.h"
 #include "worker/threads/inline_worker_pool.h"
@@ -145,7 +146,8 @@ class SimCluster {
   void replace_list(const std::string& name, const std::vector<replica::Row>& rows) {
     static_cast<SimDisk&>(*disks_.at({name, StoredMap::children})).replace(rows);
   }
-  void flip_bit(const std::string& name);  // on its disk of checkpoints
+  SimStateDisk& states_of(const std::string& name);
+  void flip_bit(const std::string& name);  // on that disk
   // Gives a new member the files of another. Only a volume that is moved stays the same directory.
   enum class Volume : bool { moved, copied };
   void copy_directory(const std::string& from, const std::string& to, Volume);

@@ -55,9 +55,11 @@ void SimCluster::for_disks_of(const std::string& name, void (SlowDisk::*what)())
   }
 }
 
-void SimCluster::flip_bit(const std::string& name) {
-  static_cast<SimStateDisk&>(*disks_.at({name, StoredMap::states})).flip_bit(net_.random());
+SimStateDisk& SimCluster::states_of(const std::string& name) {
+  return static_cast<SimStateDisk&>(*disk_of({name, StoredMap::states}));
 }
+
+void SimCluster::flip_bit(const std::string& name) { states_of(name).flip_bit(net_.random()); }
 
 bool SimCluster::anybody_knows(const std::string& id, SimDisk::Knows what) const {
   return std::ranges::any_of(disks_, [&](const auto& disk) {
@@ -126,10 +128,7 @@ void SimCluster::copy_directory(const std::string& from, const std::string& to, 
 }
 
 void SimCluster::copy_checkpoints(const std::string& from, const std::string& to) {
-  const auto states_of = [this](const std::string& name) -> store::MemoryDisk& {
-    return *static_cast<SimStateDisk*>(disk_of({name, StoredMap::states}));
-  };
-  states_of(to) = states_of(from);
+  static_cast<store::MemoryDisk&>(states_of(to)) = states_of(from);
 }
 
 }  // namespace supervisorring::sim

@@ -3,8 +3,12 @@
 
 #include "sim_disk.h"
 #include "storage/embedded/memory_disk.h"
+#include "storage/embedded/rows.h"
 
 namespace supervisorring::sim {
+
+inline constexpr const char* kReadFails = "the simulated device cannot be read";
+inline constexpr const char* kStatesSetAside = "states.db.damaged";
 
 class SimStateDisk final : public SlowDisk, public store::MemoryDisk {
  public:
@@ -32,6 +36,49 @@ class SimStateDisk final : public SlowDisk, public store::MemoryDisk {
     crash();
     static_cast<MemoryDisk&>(*this) = {};
   }
+
+  void fail_reads(bool fail) { reads_fail_ = fail; }
+  void rows_from(const store::Key& key, const Visit<store::Row>& visit) override {
+    begin_read();
+    MemoryDisk::rows_from(key, visit);
+  }
+  void rows_after(store::Position position, const Visit<store::Row>& visit) override {
+    begin_read();
+    MemoryDisk::rows_after(position, visit);
+  }
+  std::shared_ptr<const std::string> body(store::Position position) override {
+    begin_read();
+    return MemoryDisk::body(position);
+  }
+  void side_rows_from(const store::SideRowId& id,
+                      const Visit<store::StoredSideRow>& visit) override {
+    begin_read();
+    MemoryDisk::side_rows_from(id, visit);
+  }
+
+  store::Soundness verify() override {
+    return reads_fail_ ? store::Soundness::corrupt : store::Soundness::sound;
+  }
+  void condemn() override { is_condemned_ = true; }
+  bool is_condemned() const { return is_condemned_; }
+  // Does at a start what program/files/kept_ring.h does.
+  void open() {
+    if (!std::exchange(is_condemned_, false)) return;
+    set_aside_ = std::exchange(static_cast<MemoryDisk&>(*this), {});
+    MemoryDisk::write({.header = store::encode_header({.copy_state = store::CopyState::partial})});
+  }
+  bool has_set_aside() const { return set_aside_.has_value(); }
+  void discard_set_aside() { set_aside_.reset(); }
+  void put_back() { static_cast<MemoryDisk&>(*this) = *std::exchange(set_aside_, std::nullopt); }
+
+ private:
+  // SQLite reports EIO as corruption.
+  void begin_read() const {
+    if (reads_fail_) throw store::DiskError{kReadFails, true};
+  }
+
+  bool reads_fail_ = false, is_condemned_ = false;
+  std::optional<MemoryDisk> set_aside_;
 };
 
 }  // namespace supervisorring::sim

@@ -164,10 +164,12 @@ void HealthAssessment::check_clock() {
 }
 
 void HealthAssessment::check_members() {
+  const std::string links = status_["broken_links"].text();
+  if (!links.empty()) degraded("broken_link", "Some members cannot reach each other", links);
   std::vector<std::string> down;
   for (const StatusPart& member : status_["members"].items())
     if (!status_["up"].has(member.term) && !status_["left"].has(member.term) &&
-        member.text() != node_)
+        member.text() != node_ && (links.empty() || !status_["cut_off"].has(member.term)))
       down.push_back(member.text());
   if (!down.empty()) {
     degraded(
@@ -190,6 +192,8 @@ void HealthAssessment::check_members() {
 }
 
 void HealthAssessment::check_data() {
+  if (const std::string loss = status_["lost_writes"].text(); !loss.empty())
+    degraded("lost_writes", "Acknowledged writes may be lost", loss);
   if (const std::string damage = status_["saved"]["damage"].text(); !damage.empty()) {
     degraded("damaged", node_ + " has damaged records",
              damage +

@@ -42,6 +42,7 @@ struct Composition::Impl {
 
   void start_maps();
   void watch_disk();
+  SetAside file_set_aside() const;
   void flush() const;
   NanoRingHooks hooks();
   Supervision::Top top();
@@ -135,9 +136,25 @@ void Composition::Impl::watch_disk() {
   SupervisionState& all = *supervision.state();
   const DiskWatch::Options options{config.is_behind, config.states_sync, config.list_sync};
   all.topics.push_back(&disk.emplace(config.ring.self, all.views, all.stores, options));
-  if (all.settings.uses_voters())
-    all.topics.push_back(&witness.emplace(
-        all.views, all.stores, config.views.value_or(ViewRecord{}), std::move(config.marks)));
+  if (!all.settings.uses_voters()) return;
+  all.stores.records.note_set_aside(file_set_aside());
+  all.topics.push_back(&witness.emplace(all.views, all.stores, config.views.value_or(ViewRecord{}),
+                                        std::move(config.marks)));
+}
+
+// A file that has been replaced by a complete one no longer counts.
+SetAside Composition::Impl::file_set_aside() const {
+  const Stores& stores = supervision.state()->stores;
+  if (!config.views || !stores.records.has_disk()) return {};
+  const Epoch epoch = first_epoch(config.views->installed);
+  if (stores.copy_state() == store::CopyState::partial && !config.damaged_states.empty()) {
+    const auto mark = config.marks.find(config.views->replica);
+    return {config.damaged_states,
+            {epoch, mark == config.marks.end() ? 0 : mark->second.checkpoints}};
+  }
+  if (stores.has_lost_specs() && !config.damaged_children.empty())
+    return {config.damaged_children, {epoch}};
+  return {};
 }
 
 void Composition::Impl::flush() const {
@@ -296,6 +313,8 @@ Term Composition::Impl::status(ProcessContext& context) const {
   std::vector<Term::Pair> fields(of_member.pairs().begin(), of_member.pairs().end());
   if (const Term data = unowned->status(context.time().now); !data.is_nil())
     fields.emplace_back(atom("unowned"), data);
+  if (witness && !witness->loss().empty())
+    fields.emplace_back(atom("lost_writes"), binary(witness->loss()));
   return with_program_status(
       Term::map(std::move(fields)), node, *supervision.state()->resolver.ring_of_all(),
       {context.time().now, context.time().now - started, config.published, config.force, cannot_run,

@@ -64,9 +64,11 @@ struct CompositionConfig {
   // What the file `views` holds.
   std::optional<ViewRecord> views;
   DirectoryId directory = DirectoryId::unknown;
-  DiskMarks marks;                  // what the file `marks` holds
-  bool has_files = false;           // Composition::views_written() will be called
-  bool is_behind = false;           // the file `behind` exists
+  DiskMarks marks;         // what the file `marks` holds
+  bool has_files = false;  // Composition::views_written() will be called
+  bool is_behind = false;  // the file `behind` exists
+  // These name the files that were set aside as corrupt, or are "".
+  std::string damaged_states, damaged_children;
   std::vector<ChildFault> crashes;  // what the file `crash` holds
   // Members of GenServerrings, as Serverrings has them.
   std::vector<Worker> serverrings;

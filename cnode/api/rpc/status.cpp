@@ -154,9 +154,10 @@ Term catching_up(const SupervisionState& state) {
   if (!state.views.is_catching_up()) return atom("false");
   const auto progress = state.stores.records.progress();
   const auto [source, copied, total] = progress.value_or(store::CopyProgress{});
-  const std::string note = state.stores.lists.lacks_source() ? kNoListRemedy
+  const std::string set_aside = state.stores.records.set_aside().note();
+  const std::string note = state.stores.lists.lacks_source() ? set_aside + kNoListRemedy
                            : !progress      ? "it compares its data with that of the other members"
-                           : source.empty() ? kNoSourceRemedy
+                           : source.empty() ? set_aside + kNoSourceRemedy
                                             : "it has copied " + std::to_string(copied) + " of " +
                                                   std::to_string(total) + " records from " + source;
   return Term::map({{atom("copied"), Term::unsigned_integer(copied)},
@@ -203,6 +204,8 @@ Term status_term(ProcessContext& context, const SupervisionState& state) {
                    {atom("note"), Term::binary(state.draining.note())}})},
        {atom("partitions"), atom(name_of(state.settings.partitions))},
        {atom("minority"), Term::boolean(state.ring.minority())},
+       {atom("broken_links"), binary(state.links.note())},
+       {atom("cut_off"), Term::list(state.ring.hidden())},
        {atom("other_partitions"), other_partitions(state)},
        {atom("other_cluster"), to_term(state.views.foreign())},
        {atom("guarantees"), atom(state.views.view()                ? "fenced"

@@ -33,6 +33,10 @@ enum class Mutation {
   trust_old_disk,       // a disk that went back in time counts as intact
   await_all_disks,      // a view waits for the disks of all its members
   stale_base,           // a spliced state is read without its deltas
+  transitive_links,     // members that a third one reaches are taken to reach each other
+  endless_delta,        // catching up follows the changed records for as long as they change
+  mutual_reliance,      // a corrupt copy is given up for another that is corrupt too
+  any_source,           // a file that was set aside is replaced from a member that lacks its writes
 };
 
 #ifdef SUPERVISORRING_MUTANTS

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "cluster/gossip/membership_effect.h"
+#include "cluster/gossip/partition.h"
 #include "cluster/gossip/ring_sets.h"
 #include "supervisorring/time.h"
 
@@ -33,6 +34,7 @@ struct MemberState : RingSets {
   std::vector<Term> recorded_nodes, recorded_up;
   // When the changes that a great ring gathers now will be recorded.
   std::optional<Instant> record_at;
+  Exclusion exclusion;
   std::mt19937_64 random;
   membership::Effects effects;
 

@@ -75,6 +75,9 @@ class Membership {
   void majority_is(Majority majority) {
     if (me_.phase != Phase::gone) records_.majority_is(majority);
   }
+  void exclude(Exclusion exclusion) {
+    if (me_.phase != Phase::gone) records_.exclude(std::move(exclusion));
+  }
   // Starts a ring of its own, unless it has found one.
   void found(Time);
   // Whether every up member is one of ours, and no other member is known for a legacy one.

@@ -5,6 +5,7 @@
 // node_set up, or half without the member whose name sorts first.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string_view>
 #include <vector>
@@ -17,6 +18,21 @@ enum class PartitionPolicy : std::uint8_t { keep_all, quorum };
 
 // What the views say about this side.
 enum class Majority : std::uint8_t { by_gossip, present, absent };
+
+// How broken links change what gossip says (cluster/views/links.h). The lists are sorted.
+struct Exclusion {
+  std::vector<Term> hidden;  // These members are not shown as up.
+  std::vector<Term> alive;   // Their reports arrive, so a failed link to them is no evidence.
+  bool hides_all = false;    // This member is left out, and so is a minority of one.
+
+  bool hides(const Term& other) const {
+    return hides_all || std::ranges::binary_search(hidden, other, precedes);
+  }
+  bool vouches_for(const Term& other) const {
+    return std::ranges::binary_search(alive, other, precedes);
+  }
+  bool operator==(const Exclusion&) const = default;
+};
 
 inline std::string_view name_of(PartitionPolicy policy) {
   return policy == PartitionPolicy::quorum ? "quorum" : "keep_all";

@@ -104,13 +104,19 @@ void RingRecords::persist_format() {
   format_in_file_ = format;
 }
 
+void RingRecords::exclude(Exclusion exclusion) {
+  me_.exclusion = std::move(exclusion);
+  shown_.reset();
+  publish();
+}
+
 void RingRecords::publish() {
   const bool quorum =
       partitions_ == PartitionPolicy::quorum && me_.takes_part() && !mutated(Mutation::no_quorum);
   const bool minority =
-      quorum && (majority_ == Majority::by_gossip ? in_minority(me_.recorded_nodes, me_.recorded_up)
-                                                  : majority_ == Majority::absent);
-  if (std::exchange(minority_, minority) != minority) tell_of_minority();
+      quorum &&
+      (me_.exclusion.hides_all || majority_ == Majority::absent ||
+       (majority_ == Majority::by_gossip && in_minority(me_.recorded_nodes, me_.recorded_up)));
   const bool leaving = me_.phase == MemberPhase::leaving || me_.phase == MemberPhase::gone;
   const Shown shown{recorded_members_,
                     {.settled = me_.settled && !minority,
@@ -121,15 +127,17 @@ void RingRecords::publish() {
   if (shown_ == shown) return;
   shown_ = shown;
   RingState state = shown.flags;
-  state.up = me_.recorded_up;
+  for (const Term& node : me_.recorded_up)
+    (node != me_.self && me_.exclusion.hides(node) ? state.hidden : state.up).push_back(node);
+  if (std::exchange(minority_, minority) != minority) tell_of_minority(state.up.size());
   state.nodes = me_.recorded_nodes;
   if (shown.hides_self) std::erase(state.up, me_.self);
   me_.emit(Publish{std::move(state)});
 }
 
-void RingRecords::tell_of_minority() {
-  const std::string count = std::to_string(me_.recorded_up.size()) + " of " +
-                            std::to_string(me_.recorded_nodes.size()) + " members are up";
+void RingRecords::tell_of_minority(std::size_t up) {
+  const std::string count =
+      std::to_string(up) + " of " + std::to_string(me_.recorded_nodes.size()) + " members are up";
   if (minority_)
     me_.log(Level::warning, "in a minority: " + count +
                                 "; nothing runs here until there are more (--partitions quorum)");

@@ -25,6 +25,7 @@ class RingRecords {
   void format_changed();
   void persist_format();
   void majority_is(Majority majority) { majority_ = majority, publish(); }
+  void exclude(Exclusion);
   // --partitions quorum: nothing may run here.
   bool is_minority() const { return minority_; }
 
@@ -39,7 +40,7 @@ class RingRecords {
   void note_changed(const std::string& why);
   void persist_nodes();
   void publish();
-  void tell_of_minority();
+  void tell_of_minority(std::size_t up);
 
   MemberState& me_;
   const HashAgreement& hashing_;

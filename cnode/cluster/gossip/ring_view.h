@@ -26,7 +26,8 @@ struct RingState {
   bool settled = false;
   bool leaving = false;  // for good: hand children over and end
   HashFormat format = HashFormat::minor_version_1;
-  bool minority = false;  // see partition.h
+  bool minority = false;          // see partition.h
+  std::vector<Term> hidden = {};  // Gossip counts these as up, but an Exclusion hides them.
 
   bool operator==(const RingState&) const = default;
 };
@@ -55,6 +56,7 @@ class RingView {
   const std::shared_ptr<const Ring>& ring() const { return ring_; }  // never null; may be empty
   const std::vector<Term>& up() const { return state_.up; }
   const std::vector<Term>& nodes() const { return state_.nodes; }
+  const std::vector<Term>& hidden() const { return state_.hidden; }
   bool settled() const { return state_.settled; }
   bool leaving() const { return state_.leaving; }
   bool minority() const { return state_.minority; }

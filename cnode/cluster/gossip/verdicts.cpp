@@ -9,6 +9,7 @@ using namespace membership;
 void Verdicts::found_down(const Term& node, const std::string& why, Time time,
                           Gossip::Audience audience) {
   evidence_.failed(node, time.now);
+  if (me_.exclusion.vouches_for(node)) return;
   contested_.forget(node);
   me_.up.remove(node, time.wall);
   up_changed_(why, time);
@@ -27,6 +28,8 @@ void Verdicts::found_up(const Term& node, const std::string& why, Time time) {
 // ---- connections ----------------------------------------------------------------------------
 
 void Verdicts::disconnected(const Term& node, bool was_connected, Time time) {
+  // It may be reconnecting as a hidden node, which a connection from here would undo.
+  if (me_.exclusion.hides(node) && me_.exclusion.vouches_for(node)) return;
   switch (evidence_.after_disconnect(node, was_connected, time.now)) {
     case Evidence::Next::wait: return;
     case Evidence::Next::reconnect: return me_.emit(Connect{node});

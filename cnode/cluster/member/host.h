@@ -36,6 +36,8 @@ class Host {
   virtual void is_up(const Term& /*supervisor*/) {}
   // These are the members of the view now.
   virtual void view_is(const Term& /*nodes*/) {}
+  // Makes the node's connections hidden, or visible again (erl/port/supervisorring_hiding.erl).
+  virtual void hide(bool /*is_hidden*/) {}
   virtual void state_dropped(const Term& /*supervisor*/, const Term& /*id*/,
                              const std::string& /*cause*/) {}
   // The values are those of otp/node/ring_time.h.

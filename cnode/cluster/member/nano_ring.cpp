@@ -247,6 +247,10 @@ void NanoRing::majority_is(ProcessContext& from, Majority majority) {
   input(from, [majority](Membership& core, Time) { core.majority_is(majority); });
 }
 
+void NanoRing::exclude(ProcessContext& from, const Exclusion& exclusion) {
+  input(from, [exclusion](Membership& core, Time) { core.exclude(exclusion); });
+}
+
 void NanoRing::found(ProcessContext& from) {
   input(from, [](Membership& core, Time now) { core.found(now); });
 }

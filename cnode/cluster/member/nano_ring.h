@@ -69,6 +69,7 @@ class NanoRing : public PeerTopic {
   // These are inputs of Membership.
   void forget_departed(ProcessContext&, std::vector<Term> names);
   void majority_is(ProcessContext&, Majority);
+  void exclude(ProcessContext&, const Exclusion&);
   void found(ProcessContext&);
   // --join dns: as Membership has it. The node has started.
   void looked_up(ProcessContext&, std::vector<Term> members);

@@ -26,6 +26,7 @@ struct PeerInfo {
   // It runs a release before 0.4, and shares only the gossip with this member.
   bool is_outdated = false;
   bool takes_amendments = false;  // It knows PeerRuns and cluster/views/amendments.h.
+  bool is_heard = false;          // A message has come since LinkWatch last looked.
 
   bool is_beam() const { return hello && hello->kind.is_atom("beam"); }
   // REQUIRES: `hello` or `legacy` is set.
@@ -47,6 +48,10 @@ struct Peers {
     return !ring.is_up(node) && (known ? known->leaving : left.contains(node));
   }
   const PeerInfo* find(const Term& node) const {
+    const auto it = connected.find(node);
+    return it == connected.end() ? nullptr : &it->second;
+  }
+  PeerInfo* find(const Term& node) {
     const auto it = connected.find(node);
     return it == connected.end() ? nullptr : &it->second;
   }

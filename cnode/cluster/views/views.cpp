@@ -71,7 +71,9 @@ void Views::observe(views::Surroundings around) {
 }
 
 void Views::update_candidates() {
-  for (const Term& node : candidates_.update(around_.up, around_.reachable, view()))
+  NodeSet reachable = around_.reachable;
+  for (const Term& node : around_.hidden) reachable.erase(node);
+  for (const Term& node : candidates_.update(around_.up, reachable, view()))
     send(node, atom("probe"));
 }
 

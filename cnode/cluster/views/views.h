@@ -83,6 +83,7 @@ struct Surroundings {
   Electorate electorate;
   Disks disks;
   NodeSet take_amendments;  // Members of release 0.4 do not.
+  NodeSet hidden;           // These are no candidates, even if they answer probes (links.h).
 };
 
 // What is particular to this start of the member.

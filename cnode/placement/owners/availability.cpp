@@ -25,6 +25,7 @@ std::string Availability::why_no_view(Instant now) const {
   const Views* const core = views_.core();
   if (views_.is_yielding()) return "the node hands its states to an older cluster; wait for that";
   if (stores_.lists.lacks_source()) return kNoListRemedy;
+  if (ring_.minority() && !links_.note().empty()) return links_.note();
   if (core != nullptr && !core->refusal().empty()) return core->refusal();
   if (ring_.minority() && views_.voters().exist())
     return too_few_voters(views_.voters(), views_.present());

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "placement/owners/connected_nodes.h"
+#include "placement/owners/link_watch.h"
 #include "placement/owners/view_driver.h"
 
 namespace supervisorring {
@@ -17,8 +18,8 @@ inline constexpr Duration kOutageAfter = std::chrono::seconds(3);
 class Availability final : public PeerTopic {
  public:
   Availability(const RingView& ring, const ViewDriver& views, const ConnectedNodes& connected,
-               const Stores& stores)
-      : ring_(ring), views_(views), connected_(connected), stores_(stores) {}
+               const Stores& stores, const LinkWatch& links)
+      : ring_(ring), views_(views), connected_(connected), stores_(stores), links_(links) {}
 
   // Returns "" if calls are served.
   std::string why_not(Instant now) const;
@@ -36,6 +37,7 @@ class Availability final : public PeerTopic {
   const ViewDriver& views_;
   const ConnectedNodes& connected_;
   const Stores& stores_;
+  const LinkWatch& links_;
   std::optional<Instant> changing_since_;  // the view has not been active with all its members
   std::string cause_, logged_;
   Instant cause_since_;

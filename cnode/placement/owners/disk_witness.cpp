@@ -13,16 +13,21 @@ DiskWitness::DiskWitness(ViewDriver& views, const Stores& stores, const ViewReco
       stores_(stores),
       replica_at_start_(record.replica),
       mark_at_start_(mark_with(record)),
+      cluster_at_start_(record.cluster),
+      voters_at_start_(std::ssize(record.voters.current)),
       marks_(std::move(marks)),
-      in_file_(marks_) {
+      in_file_(marks_),
+      marks_at_start_(marks_) {
+  // A member that knows of its loss vouches for nothing anyway.
+  if (!stores.lacks_checkpoints() && !stores.has_lost_specs())
+    for (const auto& [node, replica] : record.voters.replicas) unmet_.insert(replica);
   compare_with(marks_, std::string("its file ") + kMarksFileName);
 }
 
 DiskMark DiskWitness::mark_with(const ViewRecord& record) const {
   DiskMark mark{.view = record.installed, .specs = stores_.lists.transactions()};
   if (stores_.records.has_disk())
-    for (const store::Dot& dot : stores_.records.replica().disk().synced().dots())
-      mark.checkpoints += std::min(dot.sequence, INT64_MAX - mark.checkpoints);
+    mark.checkpoints = stores_.records.replica().disk().synced().changes();
   return mark;
 }
 
@@ -44,7 +49,12 @@ Result<bool> DiskWitness::on_hello(ProcessContext& /*context*/, const Term& node
   if (marks == nullptr) return true;
   told_.try_emplace(node);
   try {
-    compare_with(read_disk_marks(*marks), std::string(node.atom_name()));
+    DiskMarks theirs = read_disk_marks(*marks);
+    compare_with(theirs, std::string(node.atom_name()));
+    // The mark of an earlier view may be that of a file which has been replaced since.
+    const auto& [view, checkpoints, specs] = theirs[replica_at_start_];
+    if (view >= mark_at_start_.view && !mark_at_start_.covers({{}, checkpoints, specs}))
+      knowing_more_.insert(node);
   } catch (const BadTerm& error) { return Error{std::string("marks: ") + error.what()}; }
   return true;
 }
@@ -67,12 +77,50 @@ void DiskWitness::announce(ProcessContext& context) {
   const DiskMark mark = marks_[record.replica] = mark_with(record);
   const Term body = tuple(atom("marks"), to_term(DiskMarks{{record.replica, mark}}));
   for (auto& [node, told] : told_)
-    if (std::exchange(told, mark) != mark)
+    if (views_.view()->find(node) != nullptr && std::exchange(told, mark) != mark)
       context.send_noconnect(tuple(kPeerName, node), peer_message(context.self(), body));
+}
+
+// One disk may have had writes that were never acknowledged, but not a majority of them.
+void DiskWitness::check_first_view(ProcessContext& context) {
+  const DiskMarks marks = std::exchange(marks_at_start_, {});
+  if (views_.core()->record().cluster != cluster_at_start_ || !stores_.records.has_disk()) return;
+  const std::int64_t changes = views_.changes_at_activation();
+  const auto had_more = [changes](const auto& each) { return each.second.checkpoints > changes; };
+  const auto count = std::ranges::count_if(marks, had_more);
+  if (2 * count > std::max(std::ssize(marks), voters_at_start_))
+    report_loss(context,
+                "the disks of most voters once had more checkpoints than the ring has now");
+}
+
+// A witness that came in time has made this member a new replica.
+void DiskWitness::hear_late_witnesses(ProcessContext& context) {
+  if (views_.core()->record().replica != replica_at_start_) return;
+  const Voters& voters = views_.voters();
+  std::erase_if(unmet_, [&](ReplicaId replica) {
+    // A member without a vote cannot be recognized, and may get the marks of this run.
+    const Term node = voters.name_of(replica);
+    if (node.is_nil()) return true;
+    if (views_.view()->find(node) == nullptr) return false;
+    if (knowing_more_.contains(node))
+      report_loss(context,
+                  "this node has served from a data directory that had gone back in "
+                  "time, as " +
+                      std::string(node.atom_name()) + " shows");
+    return true;
+  });
+}
+
+void DiskWitness::report_loss(ProcessContext& context, const std::string& proof) {
+  if (!loss_.empty()) return;
+  loss_ = proof + "; check the data or restore a backup, and restart the node to clear this";
+  context.log(LogLevel::error, "acknowledged writes may be lost: " + loss_);
 }
 
 void DiskWitness::tick(ProcessContext& context) {
   if (views_.is_active()) {
+    check_first_view(context);
+    hear_late_witnesses(context);
     announce(context);
     std::erase_if(
         marks_, [this](const auto& each) { return views_.voters().name_of(each.first).is_nil(); });

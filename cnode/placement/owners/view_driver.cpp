@@ -140,6 +140,8 @@ bool ViewDriver::is_outside() const {
 
 // A member joins a view only with the data, since it may become a voter there.
 bool ViewDriver::awaits_maps() const {
+  // A member that is far behind cannot serve its ids, so it leaves the view until it has the data.
+  if (voters().exist() && stores_->records.is_far_behind()) return true;
   return stores_->awaits_data({.is_new = is_new(), .is_outside = is_outside()});
 }
 
@@ -202,6 +204,7 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   around.up.insert(ring.up().begin(), ring.up().end());
   for (const Term& node : copying_) around.up.erase(node);
   std::erase_if(around.up, [this](const Term& node) { return is_apart(node); });
+  around.hidden.insert(ring.hidden().begin(), ring.hidden().end());
   around.nodes.insert(ring.nodes().begin(), ring.nodes().end());
   for (const auto& [node, incarnation] : incarnations_)
     if (!is_apart(node)) around.reachable.insert(node);
@@ -354,6 +357,8 @@ void ViewDriver::check_replicas(ProcessContext& context) {
   if (unsynced_) return check_synced(context);
   if (core_->phase() != Views::Phase::catching_up || !stores_->has_caught_up()) return;
   if (voters().exist()) unsynced_ = stores_->begin_sync();
+  if (!core_->has_been_active())
+    changes_at_activation_ = stores_->records.replica().clock().changes();
   core_->caught_up();
   stores_->ring_changed(context);
   supervisors_.notify_managers(context, MemberEvent::view_activated,
@@ -429,6 +434,10 @@ NodeSet ViewDriver::present() const {
   return nodes;
 }
 
+Voters ViewDriver::voters_beside_database() const {
+  return electorate_.electorate().voters_among(departures_.electorate());
+}
+
 // A database fences by itself. So there a side only has to give way to a larger one.
 Majority ViewDriver::majority() const {
   if (settings_.partitions != PartitionPolicy::quorum) return Majority::by_gossip;
@@ -438,7 +447,7 @@ Majority ViewDriver::majority() const {
   if (voters().exist()) return voters().has_quorum(up) ? Majority::present : Majority::absent;
   if (uses_voters()) return claims_.oldest_that_serves() ? Majority::present : Majority::by_gossip;
   const Electorate& electorate = electorate_.electorate();
-  const Voters recent = electorate.voters_among(departures_.electorate());
+  const Voters recent = voters_beside_database();
   if (recent.has_quorum(up) && 2 * up.size() > recent.least()) return Majority::present;
   const Voters all = electorate.voters_among({ring_.nodes().begin(), ring_.nodes().end()});
   return all.has_quorum(up) ? Majority::present : Majority::absent;
@@ -464,6 +473,7 @@ std::size_t ViewDriver::cluster_size() const {
 void ViewDriver::refresh_departures(Instant now) {
   NodeSet up(ring_.up().begin(), ring_.up().end()), left;
   up.insert(ring_.self());
+  up.insert(ring_.hidden().begin(), ring_.hidden().end());
   if (ring_.up() != ring_.nodes())
     for (const Term& node : ring_.nodes())
       if (peers_.has_left(node)) left.insert(node);

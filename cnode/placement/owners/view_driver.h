@@ -65,6 +65,8 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   // Tells whether that view has become active. Later ones, for other supervisors, need not be.
   bool is_active_for(const Term& supervisor) const;
   const Voters& voters() const { return core_ ? core_->voters() : record_.voters; }
+  // A ring with PostgreSQL stores no voters, so they follow from its recent members.
+  Voters voters_beside_database() const;
   bool has_quorum() const { return !core_ || core_->has_quorum(); }
   const Views* core() const { return core_.get(); }  // null before started()
   bool uses_voters() const { return settings_.uses_voters(); }
@@ -94,8 +96,11 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   const ViewFile& file() const { return file_; }
   // All that this member had when it became active is on its disk.
   bool has_synced() const { return is_active() && !unsynced_; }
+  // The store had so many changes when this member first became active.
+  std::int64_t changes_at_activation() const { return changes_at_activation_; }
   // What is noted here counts from the next refresh() on.
   views::Disks& disks() { return disks_; }
+  const views::Disks& disks() const { return disks_; }
   // Any process may call it. `content` is as for ViewFile::written().
   void file_written(ProcessContext&, const std::optional<Bytes>& content);
   // This member's disk is an old copy, as `witness` shows. It does nothing once there is a view.
@@ -199,6 +204,7 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   // The views since the last active one have concerned these supervisors.
   ViewScope inactive_ = kAllSupervisors;
   std::uint64_t times_fenced_ = 0;
+  std::int64_t changes_at_activation_ = 0;
   bool tick_is_due_ = false;
 };
 

@@ -133,6 +133,8 @@ std::string head(const Term& status) {
   if (const Term* database = field(status, "database");
       database && number_of(*database, "rewinds") > 0)
     text += "REWOUND: PostgreSQL has gone back in time since this node started\n";
+  if (field(status, "lost_writes") != nullptr)
+    text += "REWOUND: the store has gone back in time since this node last ran\n";
   return text;
 }
 

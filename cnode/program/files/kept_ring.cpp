@@ -82,6 +82,13 @@ Result<std::string> set_map_aside(const DataDirectory& directory, const std::str
   return aside;
 }
 
+// Returns a pattern, since there may also be logs and numbered files, or "" if there is none.
+std::string files_set_aside(const DataDirectory& directory, const char* name) {
+  const std::string first = directory.path() + "/" + name + ".damaged";
+  std::error_code missing;
+  return std::filesystem::exists(first, missing) ? first + "*" : "";
+}
+
 // A corrupt file is replaced only if another member can have its data. The marker has to stay until
 // the new file says that it lacks the data, so that a kill cannot leave one that seems new.
 template <class File>
@@ -184,6 +191,8 @@ Result<KeptRing> read_ring_files(const DataDirectory& directory, KeptMaps maps,
   kept.children = std::move(*children);
   if (maps == KeptMaps::children) return kept;
   if (const auto opened = open_states(directory, busy, kept); !opened) return Error{opened.error()};
+  kept.damaged_states = files_set_aside(directory, StateFile::kName);
+  kept.damaged_children = files_set_aside(directory, MapFile::kName);
   return kept;
 }
 

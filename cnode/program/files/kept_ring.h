@@ -40,7 +40,8 @@ struct KeptRing {
   std::string tables_path;
   StoreRecord store_record;
   KeptMap children;
-  std::unique_ptr<StateFile> states;  // null: they are not kept here
+  std::unique_ptr<StateFile> states;             // null: they are not kept here
+  std::string damaged_states, damaged_children;  // as in CompositionConfig
   std::vector<std::string> warnings;
 };
 

@@ -86,6 +86,8 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.has_files = true;
   composition.marks = std::move(kept.marks);
   composition.is_behind = kept.is_behind;
+  composition.damaged_states = kept.damaged_states;
+  composition.damaged_children = kept.damaged_children;
   if (options.partitions == "quorum") composition.cluster_size = options.cluster_size;
   composition.awaits_bootstrap = options.bootstrap == "manual";
   composition.crashes = std::move(kept.crashes);

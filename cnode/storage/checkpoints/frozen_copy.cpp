@@ -7,8 +7,6 @@ namespace {
 
 // The kept records have larger pages, so that they go faster than writers add to them.
 constexpr std::size_t kScannedPageBytes = 1 << 20, kKeptPageBytes = 16 << 20;
-// A reader that stalls must not exhaust the member's memory.
-constexpr std::size_t kMaxKeptBytes = 256 << 20;
 
 }  // namespace
 
@@ -17,23 +15,26 @@ bool FrozenCopy::is_original(const store::Record& record) const {
 }
 
 void FrozenCopy::keep(store::Replica& replica, const store::Record& record) {
-  if (has_overflowed_ || !next_ || record.key < *next_ || !is_original(record)) return;
-  const auto [kept, is_new] = kept_.emplace(record.key, replica.load(record));
-  if (is_new) kept_bytes_ += kept->second.loaded_bytes();
-  has_overflowed_ = kept_bytes_ > kMaxKeptBytes;
-  if (has_overflowed_) kept_.clear();
+  if (failure_ || !next_ || record.key < *next_ || !is_original(record)) return;
+  try {
+    kept_.push(replica, replica.load(record));
+  } catch (const store::DiskError& error) {
+    failure_ = Error{"the backup has fallen behind the writes, and " + error.text};
+    kept_ = {};
+  }
 }
 
 Result<std::vector<store::Record>> FrozenCopy::next_page(store::Replica& replica) {
-  if (has_overflowed_) return Error{"the backup has fallen 256 MiB behind the writes"};
+  if (failure_) return *failure_;
   if (replica.next_dot().writer != writer_ ||
       replica.header().copy_state != store::CopyState::whole)
     return Error{"the node does not have the whole store"};
   std::vector<store::Record> page;
   std::size_t bytes = 0;
-  while (!kept_.empty() && bytes < kKeptPageBytes)
-    bytes += page.emplace_back(std::move(kept_.extract(kept_.begin()).mapped())).loaded_bytes();
-  kept_bytes_ -= bytes;
+  try {
+    while (!kept_.empty() && bytes < kKeptPageBytes)
+      bytes += page.emplace_back(kept_.pop()).loaded_bytes();
+  } catch (const store::DiskError& error) { return Error{error.text}; }
   if (!next_ || bytes >= kScannedPageBytes) return page;
 
   const auto records = replica.scan(*next_, kScannedRecords + 1);

@@ -1,14 +1,13 @@
 // FrozenCopy: reads the records of a replica as they were at one instant, while writes go on.
 //
-// It copies on write. A record that changes before it has been read is kept in memory, and is among
-// the next that are read. So the memory depends on the writes between two pages.
+// It copies on write. A record that changes before it has been read is kept in a queue, and is
+// among the next that are read.
 #pragma once
 
-#include <map>
 #include <optional>
 #include <vector>
 
-#include "storage/embedded/replica.h"
+#include "storage/checkpoints/record_queue.h"
 
 namespace supervisorring {
 
@@ -29,9 +28,8 @@ class FrozenCopy {
   const store::Writer writer_;
   const store::Position last_;
   std::optional<store::Key> next_ = store::Key{};
-  std::map<store::Key, store::Record> kept_;
-  std::size_t kept_bytes_ = 0;
-  bool has_overflowed_ = false;
+  RecordQueue kept_;
+  std::optional<Error> failure_;
 };
 
 }  // namespace supervisorring

@@ -15,6 +15,8 @@ const Term kRecordsTopic = atom("records");
 const Term kStoreTimer = atom("$store_timer");
 // The others may only be starting.
 constexpr int kTicksUntilComplaint = 10;
+// By then the requests that wait for this member's copy have failed.
+constexpr int kTicksUntilFarBehind = kStoreTimeout / store::kTick;
 
 std::string no_good_copy(const store::Key& key) {
   return describe_key(key) +
@@ -160,6 +162,7 @@ void ReplicaDriver::tick(ProcessContext& context) {
   replica_->tick(now, store::Replica::Serves{may_acknowledge()});
   ring_changed(context);
   check_damage(context);
+  ticks_behind_ = progress() ? std::min(ticks_behind_ + 1, kTicksUntilFarBehind) : 0;
   listener_->swept(context);
   std::optional<store::Sequence> late;
   for (const auto& [write, waiting] : waiting_)
@@ -176,16 +179,15 @@ void ReplicaDriver::tick(ProcessContext& context) {
 // A corrupt file is given up only when another member has all that was in it.
 void ReplicaDriver::check_damage(ProcessContext& context) {
   ticks_without_source_ = lacks_source() && !erased_ ? ticks_without_source_ + 1 : 0;
-  if (ticks_without_source_ == kTicksUntilComplaint) context.log(LogLevel::error, kNoSourceRemedy);
-  const auto& corruption = replica_->corruption();
-  if (!corruption || !has_disk()) return;
-  if (!clock_at_corruption_) {
-    clock_at_corruption_ = replica_->clock();
-    context.log(LogLevel::error, *corruption +
-                                     ". It is replaced once another member has the data. Without "
-                                     "one, put back a copy of the file, or restore a backup");
-  }
-  if (successors(context, *clock_at_corruption_, Kept::on_disk).with_data.empty()) return;
+  if (ticks_without_source_ == kTicksUntilComplaint)
+    context.log(LogLevel::error, set_aside_.note() + kNoSourceRemedy);
+  if (!has_disk() || !corruption_.check(context, *replica_, *options_.disk)) return;
+  const auto can_be_relied_on = [this](const Term& node) {
+    const store::Peer* const peer = replica_->peers().heard(node.atom_name());
+    return peer != nullptr && corruption_.has_heard_of_doubt(*peer);
+  };
+  const Successors others = successors(context, corruption_.clock(), Kept::on_disk);
+  if (std::ranges::none_of(others.with_data, can_be_relied_on)) return;
   options_.disk->condemn();
   context.halt(to_int(ExitStatus::data_dir),
                "states.db is corrupt: the next start copies it from the other members");
@@ -364,6 +366,21 @@ bool ReplicaDriver::lacks_source() const {
 std::optional<store::CopyProgress> ReplicaDriver::progress() const {
   const auto progress = replica_->catch_up().progress();
   return progress || !lacks_source() ? progress : store::CopyProgress{};
+}
+
+bool ReplicaDriver::is_far_behind() const {
+  return ticks_behind_ == kTicksUntilFarBehind && progress();
+}
+
+void ReplicaDriver::note_set_aside(SetAside file) {
+  set_aside_ = std::move(file);
+  replica_->require(set_aside_.writes);
+}
+
+bool ReplicaDriver::has_writes_set_aside(const Term& node) const {
+  if (set_aside_.writes.epoch == Epoch::none) return true;
+  const store::Peer* const peer = replica_->peers().heard(node.atom_name());
+  return peer != nullptr && set_aside_.writes.are_in(*peer->status);
 }
 
 bool ReplicaDriver::is_learner() const {

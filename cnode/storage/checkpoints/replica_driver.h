@@ -14,6 +14,8 @@
 #include "cluster/member/store_result.h"
 #include "cluster/views/view.h"
 #include "otp/node/post_box.h"
+#include "storage/checkpoints/corruption_watch.h"
+#include "storage/checkpoints/set_aside.h"
 #include "storage/embedded/memory_disk.h"
 #include "storage/embedded/replica.h"
 #include "storage/interface/upcalls.h"
@@ -83,6 +85,11 @@ class ReplicaDriver final : public PeerTopic {
   bool is_learner() const;
   // Returns nullopt unless catching up takes more than a moment.
   std::optional<store::CopyProgress> progress() const;
+  bool is_far_behind() const;  // It has been catching up for seconds.
+  // Only a member that has the file's writes may replace it. Call it before the node starts.
+  void note_set_aside(SetAside);
+  const SetAside& set_aside() const { return set_aside_; }
+  bool has_writes_set_aside(const Term& node) const;
   bool has_heard_all() const;  // the members that are up
   bool has_all_of_group() const;
   enum class Kept : bool { in_memory, on_disk };
@@ -152,8 +159,9 @@ class ReplicaDriver final : public PeerTopic {
   bool is_disk_paused_ = false;
   std::optional<Instant> timer_at_;
   Term timer_;
-  std::optional<store::Clock> clock_at_corruption_;
-  int ticks_without_source_ = 0;
+  CorruptionWatch corruption_;
+  SetAside set_aside_;
+  int ticks_without_source_ = 0, ticks_behind_ = 0;
 };
 
 // What an operator can do while no member can give this one the data.

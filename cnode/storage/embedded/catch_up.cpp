@@ -1,14 +1,23 @@
 #include "storage/embedded/catch_up.h"
 
+#include "cluster/crdt/mutation.h"
+
 namespace supervisorring::store {
 
 namespace {
 
-// It pauses only after a page during which changes have arrived.
-Duration pause_of_first_copy(const Peers& peers, Duration page) {
-  const auto has_written = [](const auto& each) { return !each.second.inbox.empty(); };
-  if (std::ranges::none_of(peers.all, has_written)) return Duration::zero();
-  return std::min(kCopyPauseFactor * page, kLongestCopyPause);
+// It pauses only after a page during which the source has changed.
+Duration pause_of_first_copy(bool has_changed, Duration page) {
+  return has_changed ? std::min(kCopyPauseFactor * page, kLongestCopyPause) : Duration::zero();
+}
+
+// A source that is behind its own horizon has records that do not show which versions they have
+// replaced. Its clock shows that only later, so the pages so far then have to be read again.
+bool continues_delta(Peer& peer, const Page& page) {
+  if (page.is_snapshot || peer.delta.position == Position::none) peer.behind_horizon.reset();
+  if (peer.behind_horizon) return peer.behind_horizon->covers(page.clock.meet(page.horizon));
+  if (!page.clock.covers(page.horizon)) peer.behind_horizon = page.clock;
+  return true;
 }
 
 }  // namespace
@@ -18,6 +27,7 @@ bool CatchUp::is_source(const Peer& peer) const {
   const Header& header = copy_.header();
   if (!peer.is_whole()) return false;
   if (header.copy_state != CopyState::partial) return !peer.ahead.empty();
+  if (!required_.are_in(*peer.status) && !mutated(Mutation::any_source)) return false;
   return !header.snapshot || !header.snapshot->base.meet(peer.clock).empty();
 }
 
@@ -54,6 +64,14 @@ void CatchUp::review(Peer& peer, Instant now) {
 
 void CatchUp::step(Instant now) {
   next_.reset();
+  // The writers' own messages have closed the gap, and will bring the rest.
+  if (chase_ && !copy_.header().snapshot && copy_.clock().covers(chase_->goal)) {
+    chase_.reset();
+    for (auto& [member, peer] : peers_.all) {
+      peer.request.reset();
+      if (std::exchange(peer.has_more_pages, false)) peer.fetch_at.reset();
+    }
+  }
   const Duration patience = copy_.header().snapshot ? kAwaitPageOfSnapshot : kAwaitPage;
   Instant free_at = now;
   std::pair<const Member, Peer>* best = nullptr;
@@ -75,9 +93,31 @@ void CatchUp::step(Instant now) {
   }
   if (is_fetching()) return;
   progress_.reset();
+  chase_.reset();
   // What was only in the memory of the source is gone with it.
   if (!best && disk_.state() == DiskState::none && copy_.header().copy_state == CopyState::partial)
     copy_.table().change_header().copy_state = CopyState::whole;
+}
+
+// A delta may waste as many pages as a snapshot would take: those for the heads of all records, and
+// those that it has needed so far.
+void CatchUp::begin_chase(const Page& page) {
+  constexpr std::size_t kLeastPages = 4;
+  const std::size_t pages = kLeastPages + copy_.header().records / limits_.page_records;
+  chase_ = Chase{page.clock, static_cast<std::int64_t>(pages)};
+}
+
+void CatchUp::count_page(const Page& page, std::size_t growth) {
+  if (!chase_) begin_chase(page);
+  if (needs_snapshot()) return;
+  const auto is_old = [this](const Record& record) { return chase_->goal.covers(record.seen); };
+  const auto pages = static_cast<std::int64_t>(growth);
+  chase_->pages_left += std::ranges::all_of(page.records, is_old) ? pages : -pages;
+}
+
+bool CatchUp::needs_snapshot() const {
+  return copy_.header().copy_state == CopyState::partial ||
+         (chase_ && chase_->pages_left < 0 && !mutated(Mutation::endless_delta));
 }
 
 void CatchUp::fetch(const Member& member, Peer& peer, Instant now) {
@@ -85,8 +125,8 @@ void CatchUp::fetch(const Member& member, Peer& peer, Instant now) {
   if (!peer.has_more_pages) peer.delta = {}, peer.left = SIZE_MAX, peer.growth = 1;
   peer.request = Peer::Request{++requests_, now};
   peers_.send(member, Fetch{requests_, header.clock, peer.delta,
-                            header.snapshot ? header.snapshot->next : Key{},
-                            header.copy_state == CopyState::partial, peer.growth});
+                            header.snapshot ? header.snapshot->next : Key{}, needs_snapshot(),
+                            peer.growth});
 }
 
 void CatchUp::received(const Member& member, Peer& peer, const Page& page, Instant now) {
@@ -97,19 +137,24 @@ void CatchUp::received(const Member& member, Peer& peer, const Page& page, Insta
   peer.overdue = {};
   peer.has_more_pages = false;
   peer.has(page.clock);
+  if (!continues_delta(peer, page)) return;
   if (!copy_.take(page, peer.status->fence) || (page.is_last && copy_.clock().covers(page.clock)))
     return;
 
-  // A snapshot of several pages is followed by a delta.
+  // A delta follows a snapshot that could not replay all changes.
+  if (!page.is_snapshot) count_page(page, peer.growth);
+  else if (!copy_.header().snapshot) begin_chase(page);
+  const bool has_changed = std::exchange(source_clock_, page.clock) != page.clock;
   for (auto& [name, other] : peers_.all) other.has_more_pages = false;
   peer.has_more_pages = true;
   peer.fetch_at = copy_.header().copy_state == CopyState::partial
-                      ? now + pause_of_first_copy(peers_, took)
+                      ? now + pause_of_first_copy(has_changed && progress_, took)
                       : now;
   peer.delta = page.delta;
   if (!progress_) progress_.emplace();
   progress_->source = member;
   if (page.is_snapshot) {
+    peer.growth = 1;
     const auto& snapshot = copy_.header().snapshot;
     progress_->copied = snapshot ? std::min(snapshot->records, page.total) : page.total;
     progress_->total = page.total;

@@ -57,6 +57,12 @@ class Clock {
   }
 
   const std::vector<Dot>& dots() const { return dots_; }  // in the order of their writers
+  // Returns the number of changes that it covers.
+  std::int64_t changes() const {
+    std::int64_t sum = 0;
+    for (const Dot& dot : dots_) sum += std::min(dot.sequence, INT64_MAX - sum);
+    return sum;
+  }
   bool empty() const { return dots_.empty(); }
   bool operator==(const Clock&) const = default;
 

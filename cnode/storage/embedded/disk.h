@@ -43,6 +43,16 @@ struct Transaction {
   std::string header;
 };
 
+// A temporary queue of byte strings, which takes no memory. Its functions throw DiskError.
+class Spool {
+ public:
+  virtual ~Spool() = default;
+  virtual void push(std::string_view) = 0;
+  virtual std::string pop() = 0;  // REQUIRES: it is not empty.
+};
+
+enum class Soundness : std::uint8_t { unknown, sound, corrupt };
+
 class Disk {
  public:
   template <class T>
@@ -63,6 +73,11 @@ class Disk {
   virtual void write(Transaction) = 0;
   // Returns when all transactions have been attempted.
   virtual void wait() {}
+  // Returns null if the disk has no room apart from memory.
+  virtual std::unique_ptr<Spool> make_spool() { return nullptr; }
+  // Reads and checks everything in the background. Call it until it has a result; the call after
+  // that begins another check.
+  virtual Soundness verify() { return Soundness::sound; }
   // The next start is to replace this disk with an empty one.
   virtual void condemn() {}
 };

@@ -105,6 +105,14 @@ bool LocalCopy::apply(const Change& change) {
 }
 
 bool LocalCopy::apply_to(const Record& old, const Change& change) {
+  if (!change_record(old, change)) return false;
+  Header& header = table_.change_header();
+  header.clock.raise(change.dot);
+  if (header.copy_state == CopyState::empty) header.copy_state = CopyState::whole;
+  return true;
+}
+
+bool LocalCopy::change_record(const Record& old, const Change& change) {
   Record record{change.key, {}, old.seen, std::max(old.floor, change.floor)};
   for (const Version& version : old.versions)
     if (std::ranges::count(change.replaces, version.dot) == 0) record.versions.push_back(version);
@@ -128,9 +136,6 @@ bool LocalCopy::apply_to(const Record& old, const Change& change) {
   normalize(record);
   put(old, std::move(record));
   if (adds) table_.edit_side_rows(change.key, branch, change.edits);
-  Header& header = table_.change_header();
-  header.clock.raise(change.dot);
-  if (header.copy_state == CopyState::empty) header.copy_state = CopyState::whole;
   return true;
 }
 
@@ -233,9 +238,38 @@ LocalCopy::AbsentFloors LocalCopy::absent_floors(const Page& page, const Fence& 
   return {is_ahead ? header().fence.epoch : Epoch::none, is_behind ? of_source.epoch : Epoch::none};
 }
 
-bool LocalCopy::take(const Page& page, const Fence& of_source) {
+bool LocalCopy::has_reached(const Dot& dot) const {
   const auto& snapshot = header().snapshot;
-  if (page.is_snapshot && page.from != (snapshot ? snapshot->next : Key{})) return false;
+  return clock().covers(dot) || (snapshot && snapshot->base.covers(dot));
+}
+
+bool LocalCopy::replay(const Change& change) {
+  const auto is_here = [this](const Dot& dot) { return has_reached(dot); };
+  if (is_here(change.dot)) return true;
+  if (!header().snapshot || !is_here({change.dot.writer, change.dot.sequence - 1}) ||
+      !std::ranges::all_of(change.replaces, is_here))
+    return false;
+  // The pages bring the other keys.
+  if (change.key < header().snapshot->next) {
+    const RecordPtr old = table_.find(change.key);
+    // Behind the horizon, a record no longer shows whether its page has brought the change.
+    if (old->lost || header().history.horizon.covers(change.dot)) return false;
+    const bool is_reflected =
+        old->seen.covers(change.dot) &&
+        std::ranges::none_of(change.replaces, [&](const Dot& dot) { return old->find(dot); });
+    if (!is_reflected && !change_record(*old, change)) return false;
+  }
+  table_.change_header().snapshot->base.raise(change.dot);
+  return true;
+}
+
+bool LocalCopy::continues_snapshot(const Page& page) const {
+  const auto& snapshot = header().snapshot;
+  return page.is_snapshot && page.from == (snapshot ? snapshot->next : Key{});
+}
+
+bool LocalCopy::take(const Page& page, const Fence& of_source) {
+  if (page.is_snapshot && !continues_snapshot(page)) return false;
   const AbsentFloors floors = absent_floors(page, of_source);
   table_.change_header().history.raise_horizon(page.horizon);
   if (!page.is_last && clock().empty()) table_.change_header().copy_state = CopyState::partial;

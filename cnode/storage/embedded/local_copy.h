@@ -61,6 +61,12 @@ class LocalCopy {
   Page page_for(const Fetch&);
   // False: it does not continue the snapshot, and was ignored.
   bool take(const Page&, const Fence& of_source);
+  bool continues_snapshot(const Page&) const;
+  // Advances the base of the unfinished snapshot by a change, and returns false if it cannot.
+  // REQUIRES: the snapshot's next page covers the change, and is taken next.
+  bool replay(const Change&);
+  // Tells whether the changes of that writer are here up to this one, in the keys copied so far.
+  bool has_reached(const Dot&) const;
   // Tells whether the tombstones may be gone that would void the late writes of that replica.
   bool has_left_behind(const Fence&, const Clock&) const;
   // Returns the deletions of such writes, which take() has found here or in its page.
@@ -94,6 +100,7 @@ class LocalCopy {
   Clock needed_by(const Record& lost) const;
   bool is_forgettable(const Dot&) const;
   bool apply_to(const Record& old, const Change&);
+  bool change_record(const Record& old, const Change&);
   void put(const Record& old, Record);
   void merge_into(const Record& old, const Record& theirs, const Clock& their_clock,
                   AbsentFloors = {});

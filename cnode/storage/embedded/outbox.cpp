@@ -62,6 +62,12 @@ void Outbox::send_now() {
   transmit();
 }
 
+Round Outbox::ping() {
+  cut();
+  transmit();
+  return round_;
+}
+
 void Outbox::remind(Instant now) {
   if (!barriers_.empty() && !gathered_since_) gathered_since_ = now;
 }

@@ -38,6 +38,8 @@ class Outbox {
   void view_changed();
   // Sends what has gathered.
   void send_now();
+  // The same, even if nothing has. Returns the message's round.
+  Round ping();
   // Asks again for answers that may have been lost.
   void remind(Instant now);
   void step(const Clock&, Instant now);

@@ -26,6 +26,18 @@ struct Group {
   bool operator==(const Group&) const = default;
 };
 
+// What is known of the writes in a file that has been set aside.
+struct LostWrites {
+  Epoch epoch = Epoch::none;  // The last view of its member began with it.
+  std::int64_t changes = 0;   // The file had at least so many.
+
+  // A replica that was active in a later view has all that has committed.
+  bool are_in(const Status& other) const {
+    return other.fence.epoch > epoch ||
+           (other.fence.epoch == epoch && other.clock.changes() >= changes);
+  }
+};
+
 // A member that is connected. All of it is forgotten when that member reconnects or restarts.
 struct Peer {
   std::optional<Status> status;  // the last one. Until the first, other messages are ignored
@@ -47,6 +59,7 @@ struct Peer {
   // For Replica: its changes that cannot be applied yet.
   std::deque<Change> inbox;
   std::size_t inbox_bytes = 0;
+  std::optional<Fetch> unanswered;  // Its page could not be read.
   Round received = 0;
   Ack last_ack;
   std::optional<Instant> ack_by;  // Until then, the next Ack waits for the disk.
@@ -62,9 +75,14 @@ struct Peer {
   std::optional<Instant> fetch_at;
   std::optional<Request> request;
   DeltaCursor delta;
+  std::optional<Clock> behind_horizon;  // The source had this clock when it was so in this delta.
   std::size_t left = 0, growth = 1;
   bool has_more_pages = false;
 
+  void drop_first_change() {
+    inbox_bytes -= inbox.front().size();
+    inbox.pop_front();
+  }
   Writer writer() const { return status ? status->writer : Writer::none; }
   bool is_whole() const { return status && status->copy_state == CopyState::whole; }
   void has(const auto& dot_or_clock) { clock.raise(dot_or_clock), ahead.raise(dot_or_clock); }

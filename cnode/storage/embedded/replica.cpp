@@ -1,5 +1,7 @@
 #include "storage/embedded/replica.h"
 
+#include "cluster/crdt/mutation.h"
+
 namespace supervisorring::store {
 
 namespace {
@@ -155,7 +157,7 @@ void Replica::set_group(Group group) {
   if (group_.view != ViewId::none && header().copy_state == CopyState::empty)
     copy_.table().change_header().copy_state = CopyState::whole;
   for (auto& [member, peer] : peers_.all) send_status(member, peer, Asks{!peer.status});
-  announced_ = {header().copy_state, disk_writes_.state()};
+  announced_ = {header().copy_state, disk_state()};
 }
 
 // A ring is named after the first writer among its founders. Rings that merge keep the first name.
@@ -178,8 +180,13 @@ void Replica::connected(const Member& member) {
 void Replica::send_status(const Member& member, Peer& peer, Asks asks) {
   outbox_.send_now();
   peer.told = outbox_.last();
-  peers_.send(member, Status{writer_, group_.view, header().copy_state, disk_writes_.state(),
-                             clock(), disk_writes_.synced(), asks == Asks::yes, header().fence});
+  peers_.send(member, Status{writer_, group_.view, header().copy_state, disk_state(), clock(),
+                             disk_writes_.synced(), asks == Asks::yes, header().fence});
+}
+
+DiskState Replica::disk_state() const {
+  const bool is_doubted = corruption_ && disk_.is_durable() && !mutated(Mutation::mutual_reliance);
+  return is_doubted ? DiskState::failing : disk_writes_.state();
 }
 
 bool Replica::has_all_of(std::string_view member) const {
@@ -246,20 +253,41 @@ void Replica::handle(const Member&, Peer& peer, const Ack& ack, Instant) {
   peer.has(ack.recent);
 }
 
-void Replica::handle(const Member& member, Peer&, const Fetch& fetch, Instant) {
-  if (auto page = page_for(fetch)) peers_.send(member, std::move(*page));
+void Replica::handle(const Member& member, Peer& peer, const Fetch& fetch, Instant) {
+  auto page = page_for(fetch);
+  peer.unanswered = page ? std::nullopt : std::optional(fetch);
+  if (page) peers_.send(member, std::move(*page));
 }
 
-// The pages that follow bring what the source has, so the inboxes need not keep it.
 void Replica::handle(const Member& member, Peer& peer, const Page& page, Instant now) {
   if (page.clock.of(writer_) > outbox_.last()) return;
   for (const Dot& dot : page.clock.dots())
     if (!clock().covers(dot)) recent_.raise(dot);
+  if (copy_.continues_snapshot(page) && !mutated(Mutation::endless_delta))
+    attempt([&] { replay_inboxes(page.clock); });
   catch_up_.received(member, peer, page, now);
   for (Write& deletion : copy_.take_late_writes()) (void)write(std::move(deletion), now);
+  // A change behind a gap cannot be applied, and one behind the horizon might be applied twice.
+  const auto is_useless = [&](const Dot& dot) {
+    return page.clock.covers(dot) &&
+           (!copy_.has_reached({dot.writer, dot.sequence - 1}) || page.horizon.covers(dot));
+  };
   for (auto& [name, each] : peers_.all)
-    for (; !each.inbox.empty() && page.clock.covers(each.inbox.front().dot); each.inbox.pop_front())
-      each.inbox_bytes -= each.inbox.front().size();
+    while (!each.inbox.empty() && is_useless(each.inbox.front().dot)) each.drop_first_change();
+}
+
+// So the inboxes have to hold only the changes that arrive during one page of a snapshot.
+void Replica::replay_inboxes(const Clock& of_page) {
+  for (bool again = true; std::exchange(again, false);) {
+    for (auto& [member, peer] : peers_.all) {
+      for (; !peer.inbox.empty(); peer.drop_first_change()) {
+        const Change& change = peer.inbox.front();
+        if (!of_page.covers(change.dot) || may_be_late(peer, change) || !copy_.replay(change))
+          break;
+        again = true;
+      }
+    }
+  }
 }
 
 void Replica::handle(const Member& member, Peer&, const Repair& repair, Instant) {
@@ -298,7 +326,7 @@ bool Replica::apply_inbox(Peer& peer, Instant now) {
   const bool may_apply = header().copy_state != CopyState::partial && !is_congested() &&
                          (!clock().empty() || peer.at_first.empty());
   bool has_applied = false;
-  for (; !peer.inbox.empty(); peer.inbox.pop_front()) {
+  for (; !peer.inbox.empty(); peer.drop_first_change()) {
     const Change& change = peer.inbox.front();
     if (!clock().covers(change.dot)) {
       const bool is_ready = may_apply && copy_.is_ready(change);
@@ -309,7 +337,6 @@ bool Replica::apply_inbox(Peer& peer, Instant now) {
       if (!is_applied && peer.inbox_bytes <= limits_.inbox_bytes) break;
       has_applied = has_applied || is_applied;
     }
-    peer.inbox_bytes -= change.size();
   }
   return has_applied;
 }
@@ -366,12 +393,16 @@ void Replica::move_horizon() {
 
 void Replica::tick(Instant now, Serves serves) {
   ++ticks_;
-  const bool is_stuck = std::exchange(written_at_tick_, outbox_.last()) > outbox_.committed();
+  const bool lacks_source = header().copy_state == CopyState::partial && !catch_up_.is_fetching();
+  const bool is_stuck =
+      std::exchange(written_at_tick_, outbox_.last()) > outbox_.committed() || lacks_source;
   for (auto& [member, peer] : peers_.all)
     if (!peer.status || is_stuck || peer.told < outbox_.last() || ticks_ % kTicksPerStatus == 0)
       send_status(member, peer, Asks{!peer.status || is_stuck});
   outbox_.remind(now);
   if (header().copy_state != CopyState::whole) return;
+  for (auto& [member, peer] : peers_.all)
+    if (const auto fetch = peer.unanswered) handle(member, peer, *fetch, now);
   if (serves == Serves::yes) move_horizon();
   attempt([&] { copy_.scrub(); });
   attempt([&] { repairs_.tick(now); });
@@ -385,7 +416,7 @@ Effects Replica::step(Instant now) {
     for (const Key& key : effects.changed) repairs_.changed(key);
     repairs_.step(now);
   });
-  const std::pair state(header().copy_state, disk_writes_.state());
+  const std::pair state(header().copy_state, disk_state());
   if (std::exchange(announced_, state) != state)
     for (auto& [member, peer] : peers_.all) send_status(member, peer, Asks::no);
   outbox_.step(clock(), now);

@@ -53,6 +53,12 @@ class Replica {
   // Returns the messages by which all members hear of the writes so far.
   std::vector<Send> announce_writes();
   void ask_for_status(const Member&);
+  // A peer that has confirmed the result has heard all that this member has sent so far.
+  Round ping() { return outbox_.ping(); }
+  void require(const LostWrites& writes) { catch_up_.require(writes); }
+  // A check has found the disk sound.
+  void trust_disk() { corruption_.reset(); }
+  std::unique_ptr<Spool> make_spool() { return disk_.make_spool(); }
   // Erases a page without tombstones. Returns true when the disk is as new, and this object is then
   // of no further use. REQUIRES: it has no peers.
   bool erase_some();
@@ -95,8 +101,9 @@ class Replica {
   bool has_all_of(std::string_view member) const;
   // Tells whether all is synced here that the member had when it connected.
   bool has_copied_from(std::string_view member) const;
-  // The disk is corrupt beyond single records.
+  // The disk seems corrupt beyond single records. The others are told that it fails.
   const std::optional<std::string>& corruption() const { return corruption_; }
+  DiskState disk_state() const;
 
  private:
   template <class Work>
@@ -114,6 +121,7 @@ class Replica {
   bool is_congested() const { return disk_writes_.is_behind_by(limits_.backlog_of_changes); }
   bool is_on_its_way(const Dot&) const;
   bool apply(const Change&);
+  void replay_inboxes(const Clock& of_page);
   void apply_inboxes(Instant now);
   bool apply_inbox(Peer&, Instant now);
   void acknowledge(const Member&, Peer&, Instant now);

@@ -324,7 +324,9 @@ void SharedMap::offer_copy(ProcessContext& context, const Term& node) {
 
 // The disk writes in order, so the mark is not removed before the copy is stored.
 void SharedMap::accept_copy(ProcessContext& context) {
-  const auto is_copied = [this](const Term& node) { return map_.has_all_of({node}); };
+  const auto is_copied = [this](const Term& node) {
+    return is_source_(node) && map_.has_all_of({node});
+  };
   if (!is_lost_ || std::ranges::none_of(intact_peers_, is_copied)) return;
   is_lost_ = false;
   if (disk_ != nullptr) disk_->write(given_, {{atom(kLostRow), std::nullopt}});

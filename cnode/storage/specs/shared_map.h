@@ -87,6 +87,9 @@ class SharedMap : public PeerTopic {
   // It is lost, or this member is new and would take a lost one for an empty one.
   bool awaits_copy() const;
   bool lacks_source() const;  // and no copy has begun for a while
+  // A lost map counts as copied only from the members for which this holds.
+  using IsSource = std::function<bool(const Term& node)>;
+  void limit_sources(IsSource is_source) { is_source_ = std::move(is_source); }
   void note_earlier_view() { has_had_view_ = true; }
 
   // This member knows what the members know that are up.
@@ -178,6 +181,7 @@ class SharedMap : public PeerTopic {
   std::optional<Instant> next_tick_;
   bool is_lost_ = false, has_had_view_ = false;
   NodeSet lost_peers_, intact_peers_;  // the connected members that are known to be so
+  IsSource is_source_ = [](const Term&) { return true; };
   int ticks_without_source_ = 0;
 };
 

@@ -46,6 +46,22 @@ int flush_first(sqlite3_file* file, Arguments... arguments) {
   return status == SQLITE_OK ? pass_on<kMethod>(file, arguments...) : status;
 }
 
+// SQLite takes EIO for corruption, but the next attempt often succeeds.
+int read_with_retries(const auto& read) {
+  constexpr int kAttempts = 3;
+  for (int attempt = 1;; ++attempt) {
+    const int status = read();
+    if (status == SQLITE_OK || status == SQLITE_IOERR_SHORT_READ || attempt == kAttempts)
+      return status;
+  }
+}
+
+int read_from_log(sqlite3_file* file, void* bytes, int count, sqlite3_int64 offset) {
+  if (const int status = BufferedLog::of(file).flush(); status != SQLITE_OK) return status;
+  return read_with_retries(
+      [&] { return pass_on<&sqlite3_io_methods::xRead>(file, bytes, count, offset); });
+}
+
 int write_to_log(sqlite3_file* file, const void* bytes, int count, sqlite3_int64 offset) {
   BufferedLog& log = BufferedLog::of(file);
   const auto size = static_cast<std::size_t>(count);
@@ -70,7 +86,7 @@ constexpr sqlite3_io_methods log_methods() {
   methods.iVersion = 1;
   methods.xClose = close_log;
   methods.xWrite = write_to_log;
-  methods.xRead = flush_first<&Methods::xRead>;
+  methods.xRead = read_from_log;
   methods.xTruncate = flush_first<&Methods::xTruncate>;
   methods.xSync = flush_first<&Methods::xSync>;
   methods.xFileSize = flush_first<&Methods::xFileSize>;
@@ -106,7 +122,13 @@ std::string_view unallocated_part(std::string_view page) {
 struct ClearingMethods : sqlite3_io_methods {
   explicit ClearingMethods(const sqlite3_io_methods* methods)
       : sqlite3_io_methods(*methods), inner(methods) {
+    xRead = read_page;
     xWrite = write_page;
+  }
+
+  static int read_page(sqlite3_file* file, void* bytes, int count, sqlite3_int64 offset) {
+    const auto read = static_cast<const ClearingMethods*>(file->pMethods)->inner->xRead;
+    return read_with_retries([&] { return read(file, bytes, count, offset); });
   }
 
   static int write_page(sqlite3_file* file, const void* bytes, int count, sqlite3_int64 offset) {

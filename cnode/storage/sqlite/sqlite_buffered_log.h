@@ -2,7 +2,8 @@
 //
 // SQLite makes two system calls for each page that it logs. This VFS makes one for about thirty
 // pages. It also zeroes the unallocated part of each table leaf that it writes to the database,
-// where SQLite leaves copies of the rows that it has moved. Otherwise it is the default one.
+// where SQLite leaves copies of the rows that it has moved, and it repeats a read that fails.
+// Otherwise it is the default one.
 #pragma once
 
 namespace supervisorring::sqlite {

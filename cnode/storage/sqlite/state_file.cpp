@@ -5,6 +5,7 @@
 
 #include "storage/checkpoints/map_entries.h"
 #include "storage/embedded/table.h"
+#include "storage/sqlite/spool_file.h"
 #include "storage/sqlite/sqlite_purge.h"
 #include "storage/sqlite/state_writer.h"
 #include "supervisorring/external_format.h"
@@ -192,6 +193,16 @@ void StateFile::start(Written written) { writer_->start(std::move(written)); }
 void StateFile::write(store::Transaction transaction) { writer_->write(std::move(transaction)); }
 void StateFile::wait() { writer_->wait(); }
 void StateFile::condemn() { sqlite::create_private(directory_ + "/" + kCondemnedName); }
+
+std::unique_ptr<store::Spool> StateFile::make_spool() {
+  return std::make_unique<SpoolFile>(directory_);
+}
+
+store::Soundness StateFile::verify() {
+  // The cache may have a page that was misread.
+  sqlite3_db_release_memory(reader_->get());
+  return check_.poll();
+}
 
 // ---- reading ---------------------------------------------------------------------------------
 

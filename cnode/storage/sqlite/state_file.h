@@ -12,6 +12,7 @@
 #include "storage/embedded/rows.h"
 #include "storage/sqlite/journal_index.h"
 #include "storage/sqlite/sqlite_query.h"
+#include "storage/sqlite/state_check.h"
 
 namespace supervisorring {
 
@@ -46,6 +47,8 @@ class StateFile final : public store::Disk {
   void due_after(const store::DueRow&, const Visit<store::DueRow>&) override;
   void write(store::Transaction) override;
   void wait() override;
+  std::unique_ptr<store::Spool> make_spool() override;
+  store::Soundness verify() override;
   void condemn() override;
 
  private:
@@ -61,6 +64,7 @@ class StateFile final : public store::Disk {
   std::optional<sqlite::Connection> file_, reader_;
   JournalIndex journal_;
   std::optional<std::string> warning_;
+  StateCheck check_{path_};
   std::unique_ptr<StateWriter> writer_;  // It is destroyed first.
 };
 

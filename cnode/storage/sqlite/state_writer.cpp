@@ -123,6 +123,7 @@ std::optional<store::DiskError> StateWriter::update_tables(const store::Transact
   if (error) return error;
   end_ = {transaction.header};
   deletions_ = 0;
+  is_corrupt_ = false;
   index_.clear();
   return std::nullopt;
 }

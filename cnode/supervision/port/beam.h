@@ -70,6 +70,7 @@ class Beam : public Host, public HostFactory {
   }
   void is_up(const Term& supervisor) override { order(tuple(atom("supervisor_up"), supervisor)); }
   void view_is(const Term& nodes) override { order(tuple(atom("view"), nodes)); }
+  void hide(bool is_hidden) override { order(tuple(atom("hide"), Term::boolean(is_hidden))); }
   void state_dropped(const Term& supervisor, const Term& id, const std::string& cause) override {
     order(tuple(atom("state_dropped"), supervisor, id, binary(cause)));
   }

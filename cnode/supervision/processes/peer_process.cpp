@@ -308,7 +308,8 @@ void PeerProcess::became_legacy(ProcessContext& context, const Term& node) {
 }
 
 void PeerProcess::handle_peer_message(ProcessContext& context, const Term& message) {
-  const PeerInfo* const peer = message[1].is_pid() ? parts_.peers.find(message[1].node()) : nullptr;
+  PeerInfo* const peer = message[1].is_pid() ? parts_.peers.find(message[1].node()) : nullptr;
+  if (peer) peer->is_heard = true;
   if (peer && peer->is_outdated && !is_hello_or_gossip(message[2])) return;
   auto decoded = decode_peer_message(message);
   if (!decoded) return context.log(LogLevel::warning, decoded.error());

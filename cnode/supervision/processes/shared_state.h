@@ -56,6 +56,7 @@ struct SupervisionState {
     draining.connect(resolver);
     faults.connect(stores);
     topics.insert(topics.begin(), &clocks);
+    topics.push_back(&links);
     topics.push_back(&dispatcher);
     topics.push_back(&splice_readers);
     if (!stores.database) return;
@@ -86,7 +87,8 @@ struct SupervisionState {
   Stores stores;
   std::optional<DatabaseWatch> database_watch;
   ClusterMerge merge{views, stores.records, peer_box};
-  Availability availability{ring, views, connected, stores};
+  LinkWatch links{settings, peers, views, stores};
+  Availability availability{ring, views, connected, stores, links};
   // They are not owned. A member has to hear of the views before it hears of the maps.
   std::vector<PeerTopic*> topics{&electorate,     &views,  &draining,  &weights, &stores.lists,
                                  &stores.records, &faults, &connected, &merge,   &availability};

@@ -40,6 +40,12 @@ class BadDisks : public testing::Test {
     start({kA});
     EXPECT_EQ(cluster.count(kB, "c1"), count);
   }
+  void expect_report_of_loss(const std::string& name, const char* proof) {
+    EXPECT_TRUE(cluster.network().logged(name, proof));
+    const Term health = cluster.rpc(name, "status", {}).at("health");
+    ASSERT_EQ(health.at("verdict"), atom("degraded"));
+    EXPECT_EQ(health.at("problems")[0].at("cause"), atom("lost_writes"));
+  }
   // Only a and c get the third increment.
   void copy_c_and_go_on() {
     cluster.copy_directory(kC, kCopy, SimCluster::Volume::moved);
@@ -109,6 +115,36 @@ TEST_F(BadDisks, OldCopiesOnAllMembersGoOn) {
   for (const auto& name : {kA, kB, kC}) cluster.copy_checkpoints(kCopy, name);
   start({kA, kB, kC});
   EXPECT_EQ(increment(), 2);
+  expect_report_of_loss(kA, "once had more checkpoints");
+}
+
+TEST_F(BadDisks, AnOldCopyIsReportedWhenItsWitnessComesLate) {
+  cluster.crash(kB);
+  cluster.advance(seconds(5));
+  cluster.copy_directory(kC, kCopy, SimCluster::Volume::moved);
+  ASSERT_EQ(increment(), 2);
+  cluster.advance(seconds(2));
+  kill_all();
+  cluster.copy_directory(kCopy, kC, SimCluster::Volume::moved);
+  start({kB, kC});
+  ASSERT_EQ(cluster.count(kB, "c1"), 1);
+  start({kA});
+  expect_report_of_loss(kC, "gone back in time, as n1@h1 shows");
+}
+
+TEST_F(BadDisks, FilesThatWereSetAsideAreAwaitedUntilTheOperatorGivesThemUp) {
+  copy_c_and_go_on();
+  for (const auto& name : {kA, kC}) cluster.states_of(name).condemn();
+  start({kA, kB, kC});
+  EXPECT_NE(why_unready(kA).find("may be only in states.db.damaged"), std::string::npos);
+  EXPECT_EQ(cluster.count(kB, "c1"), std::nullopt);
+  for (const auto& name : {kA, kC}) {
+    cluster.crash(name);
+    cluster.states_of(name).discard_set_aside();
+  }
+  start({kA, kC});
+  EXPECT_EQ(cluster.count(kB, "c1"), 2);
+  expect_report_of_loss(kA, "once had more checkpoints");
 }
 
 TEST_F(BadDisks, AreNotSuspectedAfterAPowerCut) {

@@ -68,6 +68,43 @@ TEST_F(CatchingUp, EndsWhileOthersWriteMoreThanAPageAtATime) {
   }));
 }
 
+// The changes are small and the records large, and no inbox holds the changes of a whole copy.
+TEST_F(CatchingUp, EndsWhileAllRecordsChangeFasterThanTheyAreRead) {
+  limits.max_page_growth = 2;
+  limits.inbox_bytes = 20'000;
+  form({"a", "b", "c"});
+  std::minstd_rand random(nodes.size());
+  const auto change_some = [&] {
+    for (int i = 0; i < 10; ++i) {
+      const Member writer = i % 2 == 0 ? "a" : "b";
+      const std::string name = std::to_string(random() % 60) + writer;
+      const std::string text = std::to_string(random());
+      if (random() % 100 == 0) erase(writer, name);
+      else if (get(writer, name).empty())
+        put(writer, name, text, {.put = {{"base", {}, std::string(3'000, 'x')}}});
+      else put(writer, name, text, {.put = {{text.substr(0, 1), {}, text}}});
+    }
+  };
+  for (const Member member : {"c", "d"}) {
+    kill(member);
+    for (int i = 0; i < 50; ++i) {
+      change_some();
+      advance(kTurn);
+    }
+    start(member);
+    connect_all();
+    ASSERT_TRUE(run_until(
+        [&] {
+          change_some();
+          return at(member).has_copied_from("a") && !at(member).catch_up().progress();
+        },
+        seconds(10)))
+        << member;
+    advance(milliseconds(50));
+    EXPECT_EQ(contents(member), contents("a"));
+  }
+}
+
 TEST_F(CatchingUp, PausesBetweenPagesOnlyWhileOthersWrite) {
   fill("a", 2'000);
   start("d"), connect_all();

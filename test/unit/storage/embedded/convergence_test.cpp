@@ -89,5 +89,14 @@ TEST(RandomReplicas, EndWithExactlyTheVersionsThatNobodyReplaced) {
   }
 }
 
+// Replaced versions stayed if the source of a delta completed its own snapshot meanwhile.
+TEST(RandomReplicas, LearnWhatASourceBehindItsHorizonHasReplaced) {
+  for (const std::uint64_t seed : {679, 729, 1'111, 1'193}) {
+    RandomRun run(seed);
+    for (int step = 0; step < 500; ++step) run.act();
+    run.check();
+  }
+}
+
 }  // namespace
 }  // namespace supervisorring::store::test

@@ -17,6 +17,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <ctime>
+#include <fstream>
 #include <string>
 
 namespace {
@@ -28,6 +29,9 @@ struct Controls {
   // This counter shows the driver that a fault took effect.
   std::atomic<std::int64_t> slow_syncs;
   std::atomic<std::int64_t> read_ms;
+  // So many of the next reads fail with EIO.
+  std::atomic<std::int64_t> failing_reads;
+  std::atomic<std::int64_t> syncs_fail;
 };
 
 // In an undo log, it is followed by the `length` bytes that a write has replaced.
@@ -64,7 +68,8 @@ void log_undo(int file, const struct stat& status, off_t offset, std::size_t siz
   const UndoHeader header{status.st_size, offset, length};
   std::string entry(sizeof header + length, '\0');
   std::memcpy(entry.data(), &header, sizeof header);
-  if (length > 0 && pread(file, &entry[sizeof header], length, offset) != length) std::abort();
+  if (length > 0 && syscall(SYS_pread64, file, &entry[sizeof header], length, offset) != length)
+    std::abort();
   // An empty file may have the inode of a deleted one.
   const int mode = status.st_size == 0 ? O_TRUNC : O_APPEND;
   const int log = open(undo_log(status).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | mode, 0600);
@@ -100,6 +105,16 @@ void wait_if_uncached() {
     usleep(static_cast<useconds_t>(delay_ms * 1000));
 }
 
+// As on Linux, no later sync writes what a failed one should have.
+void take_back(int file, std::istream& log) {
+  UndoHeader header{};
+  if (!log.read(reinterpret_cast<char*>(&header), sizeof header)) return;
+  std::string old(header.length, '\0');
+  log.read(old.data(), header.length);
+  take_back(file, log);
+  syscall(SYS_pwrite64, file, old.data(), old.size(), header.offset);
+}
+
 int sync_file(long system_call, int file) {
   if (const std::int64_t delay_ms = disk->sync_ms; delay_ms > 0) {
     ++disk->slow_syncs;
@@ -110,8 +125,14 @@ int sync_file(long system_call, int file) {
   wait_while_hung();
   struct stat status = {};
   if (fstat(file, &status) != 0) return -1;
+  const bool fails = disk->syncs_fail != 0;
+  if (fails) {
+    std::ifstream log(undo_log(status), std::ios::binary);
+    take_back(file, log);
+  }
   unlink(undo_log(status).c_str());
-  return 0;
+  errno = EIO;
+  return fails ? -1 : 0;
 }
 
 }  // namespace
@@ -131,6 +152,11 @@ ssize_t pwrite(int file, const void* bytes, size_t size, off_t offset) {
 
 ssize_t pread64(int file, void* bytes, size_t size, off64_t offset) {
   wait_if_uncached();
+  if (disk->failing_reads > 0) {
+    --disk->failing_reads;
+    errno = EIO;
+    return -1;
+  }
   return syscall(SYS_pread64, file, bytes, size, offset);
 }
 

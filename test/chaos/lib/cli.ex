@@ -151,9 +151,9 @@ defmodule Chaos.CLI do
 
   defp choices do
     [store | _] = choose("STORE", [:embedded, :postgres])
-    [class | _] = choose("CLASS", [:general, :durable, :isolation])
+    [class | _] = choose("CLASS", [:general, :durable, :isolation, :lasting])
     general? = class == :general
-    if general? and option("SYNC"), do: refuse("SYNC needs CLASS=durable or CLASS=isolation.")
+    if general? and option("SYNC"), do: refuse("SYNC needs a CLASS other than general.")
 
     %{
       class: class,

@@ -17,7 +17,7 @@ defmodule Chaos.Round do
   @deploys @graceful_deploys ++ @abrupt_deploys
   @harmless [:backup, :hang_client, :hang_callbacks, :dead_target, :slow_replies]
   @healthy [:join, :drain, :stop, :upgrade, :replace | @graceful_deploys] ++ @harmless
-  @disk_faults [:lag_disk, :hang_disk, :no_space]
+  @disk_faults [:lag_disk, :hang_disk, :no_space, :failed_syncs]
 
   @variants Map.new(
               Enum.map([:stop_all, :damage | @graceful_deploys], &{&1, :stop}) ++
@@ -87,7 +87,7 @@ defmodule Chaos.Round do
   def overlaps?(round, from, to), do: from <= round.ended and to >= round.began
 
   @doc "Tells whether a member that still runs may be declared down."
-  def split?(round), do: has?(round, [:cut, :reset, :pause | @disk_faults])
+  def split?(round), do: has?(round, [:cut, :reset, :broken_links, :pause | @disk_faults])
 
   @doc "Tells whether both sides of a split may write."
   def branches?(round), do: round.policy == :keep_all and round.store == :embedded
@@ -131,7 +131,8 @@ defmodule Chaos.Round do
 
   @doc "Tells whether the member's instances may be fenced, or stopped for lack of a quorum."
   def may_be_fenced?(round, member) do
-    member in targets(round, [:pause, :cut_database | @disk_faults]) or has?(round, [:poison]) or
+    member in targets(round, [:pause, :cut_database | @disk_faults]) or
+      has?(round, [:poison, :broken_links]) or
       not keeps_authority?(round, side(round, member)) or
       claims_race?(round)
   end
@@ -191,10 +192,10 @@ defmodule Chaos.Round do
       has?(round, [:join, :drain, :stop, :kill, :kill_port, :pause])
   end
 
-  defp keeps_authority?(%{policy: :keep_all}, _side), do: true
+  def keeps_authority?(%{policy: :keep_all}, _side), do: true
 
   # A restarted port program does not count until it has caught up, which takes a quorum.
-  defp keeps_authority?(round, side) do
+  def keeps_authority?(round, side) do
     voting = side -- targets(round, [:stop, :upgrade, :kill, :pause, :kill_port | @disk_faults])
 
     cond do
@@ -210,7 +211,7 @@ defmodule Chaos.Round do
   end
 
   # In a deploy, any member that comes or goes may have a vote or none, and any may break a tie.
-  defp may_have_quorum?(round, members) do
+  def may_have_quorum?(round, members) do
     if deploy?(round),
       do: not outvote?(round, running(round, round.members) -- members, members),
       else: Enum.any?(voter_sets(round), &Voters.quorum?(members, &1))

@@ -62,6 +62,7 @@ defmodule Chaos.Check.Members do
         :kill_database,
         :pause,
         :cut,
+        :broken_links,
         :reset | Round.disk_faults()
       ])
 

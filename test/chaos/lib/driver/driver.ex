@@ -4,7 +4,7 @@ defmodule Chaos.Driver do
   `Chaos.Checker` judges the history afterwards.
   """
   alias Chaos.{Archive, Await, BadChildren, Child, Cluster, Database, Disk, Event, Journal, Load}
-  alias Chaos.{Backup, BadParties, MachineFaults, Member, Network, Pulses, Round}
+  alias Chaos.{Backup, BadParties, LastingFaults, MachineFaults, Member, Network, Pulses, Round}
 
   def main do
     plan = "plan" |> File.read!() |> :erlang.binary_to_term() |> Map.put(:began, Journal.now())
@@ -128,6 +128,9 @@ defmodule Chaos.Driver do
 
   defp hold(%{class: :durable} = plan, %{hold: :watch} = round),
     do: MachineFaults.watch(plan, round)
+
+  defp hold(%{class: :lasting} = plan, %{hold: :watch} = round),
+    do: LastingFaults.watch(plan, round)
 
   defp hold(%{class: :isolation}, %{hold: :watch} = round), do: BadParties.watch(round)
   defp hold(_plan, round), do: Process.sleep(round.hold)

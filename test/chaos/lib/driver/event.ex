@@ -1,10 +1,11 @@
 defmodule Chaos.Event do
   @moduledoc "Injects the events of a round and undoes them."
   alias Chaos.{Await, BadChildren, Child, Cluster, Database, Disk, Journal, Network}
-  alias Chaos.{Backup, BadParties, Deploy, MachineFaults, Replacement, Round}
+  alias Chaos.{Backup, BadParties, Deploy, LastingFaults, MachineFaults, Replacement, Round}
 
   @machine_faults MachineFaults.types()
   @bad_parties BadParties.types()
+  @lasting_faults LastingFaults.types()
   # This is longer than the default leave timeout.
   @hindered_exit_ms 45_000
   @calls_between_ms 1500
@@ -26,6 +27,9 @@ defmodule Chaos.Event do
 
   defp apply_event(_plan, _round, event) when event.type in @machine_faults,
     do: MachineFaults.inject(event)
+
+  defp apply_event(_plan, _round, event) when event.type in @lasting_faults,
+    do: LastingFaults.inject(event)
 
   defp apply_event(plan, _round, event) when event.type in @bad_parties,
     do: BadParties.inject(plan, event)
@@ -99,7 +103,7 @@ defmodule Chaos.Event do
   end
 
   defp undo_faults(plan, round, members) do
-    if Round.has?(round, [:cut, :reset, :cut_database]), do: Network.heal()
+    if Round.has?(round, [:cut, :reset, :broken_links, :cut_database]), do: Network.heal()
     if Round.has?(round, [:pause, :pause_all]), do: Network.signal(members, "CONT")
     Enum.each(Path.wildcard("fail_*"), &File.rm!/1)
     Enum.each(Round.targets(round, [:full_disk]), &Disk.free/1)
@@ -138,6 +142,7 @@ defmodule Chaos.Event do
 
     if Round.has?(round, [:kill_database, :cut_database]), do: Database.await_members(round.members)
     MachineFaults.correct_clocks(plan, round)
+    LastingFaults.recover(plan, round)
   end
 
   # The members that are back may wait for the others. If they serve, the gap ends early.

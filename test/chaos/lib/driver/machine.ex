@@ -5,7 +5,9 @@ defmodule Chaos.Machine do
   """
 
   # These are the fields of `Controls`, in their order.
-  @fields Enum.with_index(~w(clock_ahead_s sync_ms hangs is_full is_volatile slow_syncs read_ms)a)
+  @fields Enum.with_index(~w(clock_ahead_s sync_ms hangs is_full is_volatile slow_syncs read_ms
+                             failing_reads syncs_fail)a)
+  @sector 512
 
   @spec environment(atom()) :: [String.t()]
   def environment(name) do
@@ -31,18 +33,35 @@ defmodule Chaos.Machine do
   Takes back what a stopped member has written to each file since its last sync, and returns the
   number of those writes. Changes to the directory stay. SQLite's shared memory is lost.
   """
-  @spec lose_unsynced(atom()) :: non_neg_integer()
-  def lose_unsynced(member) do
+  @spec lose_unsynced(atom(), :all | :some_sectors) :: non_neg_integer()
+  def lose_unsynced(member, what \\ :all) do
     Enum.each(Path.wildcard("data/#{member}/*-shm"), &File.rm!/1)
 
     counts =
       for path <- Path.wildcard("data/#{member}/*", match_dot: true),
           %{type: :regular, size: size, inode: inode} when size > 0 <- [File.stat!(path)],
           {:ok, log} <- [File.read("#{directory(member)}/#{inode}.undo")],
-          do: File.open!(path, [:read, :write, :raw], &undo(&1, log))
+          do: take_back(path, log, what)
 
     Enum.each(Path.wildcard("#{directory(member)}/*.undo"), &File.rm!/1)
     Enum.sum(counts)
+  end
+
+  defp take_back(path, log, :all), do: File.open!(path, [:read, :write, :raw], &undo(&1, log))
+
+  # Any sector of the unsynced writes may have reached the disk all the same.
+  defp take_back(path, log, :some_sectors) do
+    written = File.read!(path)
+    count = take_back(path, log, :all)
+    share = Enum.random([0.5, 0.95])
+
+    kept =
+      for at <- 0..(byte_size(written) - 1)//@sector,
+          :rand.uniform() < share,
+          do: {at, binary_slice(written, at, @sector)}
+
+    :ok = File.open!(path, [:read, :write, :raw], &:file.pwrite(&1, kept))
+    count
   end
 
   defp undo(file, log) do

@@ -7,7 +7,7 @@ defmodule Chaos.MachineFaults do
   @far_s 3600
 
   @spec types() :: [atom()]
-  def types, do: [:power_cut, :old_disk, :wrong_clock | Round.disk_faults()]
+  def types, do: [:power_cut, :torn_writes, :old_disk, :wrong_clock | Round.disk_faults()]
 
   @spec inject(map()) :: term()
   def inject(%{members: members} = event) do
@@ -15,9 +15,10 @@ defmodule Chaos.MachineFaults do
       :lag_disk -> set(members, sync_ms: event.sync_ms, read_ms: event.sync_ms)
       :hang_disk -> set(members, hangs: 1)
       :no_space -> set(members, is_full: 1)
+      :failed_syncs -> set(members, syncs_fail: 1)
       :wrong_clock -> set(members, clock_ahead_s: event.ahead_s)
       :power_cut -> cut_power(members)
-      :old_disk -> :ok
+      type when type in [:torn_writes, :old_disk] -> :ok
     end
   end
 
@@ -46,12 +47,15 @@ defmodule Chaos.MachineFaults do
   @doc "Gives each disk its content for the restart, and ends its faults."
   @spec repair_disks(struct()) :: :ok
   def repair_disks(round) do
+    what = if Round.has?(round, [:torn_writes]), do: :some_sectors, else: :all
+
     for member <- Round.targets(round, [:power_cut]),
-        do: Journal.record(:unsynced, member: member, writes: Machine.lose_unsynced(member))
+        do: Journal.record(:unsynced, member: member, writes: Machine.lose_unsynced(member, what))
 
     Enum.each(Round.targets(round, [:copy_disk]), &Disk.copy/1)
     for %{type: :old_disk} = old <- round.events, do: Disk.revert(hd(old.members), old.files)
-    set(Round.targets(round, Round.disk_faults()), sync_ms: 0, read_ms: 0, hangs: 0, is_full: 0)
+    sound = [sync_ms: 0, read_ms: 0, hangs: 0, is_full: 0, syncs_fail: 0]
+    set(Round.targets(round, Round.disk_faults()), sound)
   end
 
   @doc "Corrects the clocks once all members run, and gives the ring a minute to recover."

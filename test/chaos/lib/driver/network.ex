@@ -5,9 +5,6 @@ defmodule Chaos.Network do
   """
   import Chaos.Member, only: [address: 1, gateway: 1]
 
-  # Where Linux can limit TCP's backoff, a connection resumes within a second of the heal.
-  @rto_max "/proc/sys/net/ipv4/tcp_rto_max_ms"
-
   # The routes in this table pass TCP's bare acknowledgements, and are too narrow for any message.
   @narrow 100
   @narrow_mtu 68
@@ -29,7 +26,6 @@ defmodule Chaos.Network do
       ip -n #{member} link set eth0 up
       ip -n #{member} route add default via #{gateway(member)}
       ip netns exec #{member} epmd -daemon
-      ip netns exec #{member} sh -c '[ ! -e #{@rto_max} ] || echo 1000 >#{@rto_max}'
       """)
     end
   end
@@ -43,6 +39,17 @@ defmodule Chaos.Network do
   """
   def cut_one_way([from, to]), do: add_rules(pairs(from, to), "table #{@narrow}")
 
+  @doc "Drops all packets from one member to another, as a wrong firewall rule does."
+  def drop(from, to), do: add_rules([{from, to}], "blackhole")
+
+  @doc "Closes the connection of two members, and lets each new attempt fail at once."
+  def reject(a, b) do
+    for {from, to} <- [{a, b}, {b, a}],
+        do: shell("ip -n #{from} route replace prohibit #{address(to)}")
+
+    reset([[a], [b]])
+  end
+
   @doc "Drops what these ports of the driver's namespace send to the member."
   def cut_ports(member, ports) do
     for port <- ports do
@@ -53,7 +60,10 @@ defmodule Chaos.Network do
     shell("ip route flush cache")
   end
 
-  def heal, do: shell("ip rule flush priority #{@cut_priority}")
+  def heal do
+    shell("ip rule flush priority #{@cut_priority}")
+    shell("for member in $(ls /run/netns); do ip -n $member route flush type prohibit; done")
+  end
 
   @doc "Closes the connections between two sides, at both ends."
   def reset([left, right]) do

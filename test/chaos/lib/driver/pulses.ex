@@ -62,14 +62,23 @@ defmodule Chaos.Pulses do
   @spec expect_unharmed([atom()], pos_integer(), pos_integer()) :: :ok
   def expect_unharmed(members, duration_ms, overdue_ms \\ @overdue_ms) do
     until = Journal.now() + duration_ms * 1000
-
-    callers =
-      for caller <- members, Member.beam?(caller), id <- Enum.map(members, &id/1) do
-        Task.async(fn -> repeat(until, fn -> save(caller, id) end) end)
-      end
-
+    callers = start_callers(members, members, until)
     repeat(until, fn -> expect_beats(members, overdue_ms) end)
     Enum.each(callers, &Task.await(&1, :infinity))
+  end
+
+  @doc "For that long, the callers must reach the pulses of the members, wherever those run now."
+  @spec expect_replies([atom()], [atom()], pos_integer()) :: :ok
+  def expect_replies(callers, members, duration_ms) do
+    callers
+    |> start_callers(members, Journal.now() + duration_ms * 1000)
+    |> Enum.each(&Task.await(&1, :infinity))
+  end
+
+  defp start_callers(callers, members, until) do
+    for caller <- callers, Member.beam?(caller), id <- Enum.map(members, &id/1) do
+      Task.async(fn -> repeat(until, fn -> save(caller, id) end) end)
+    end
   end
 
   defp save(caller, id) do

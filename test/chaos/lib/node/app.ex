@@ -7,6 +7,7 @@ defmodule Chaos.App do
   @supervisors %{
     Bank => [on_demand: Chaos.Bank, passivate_after: 250],
     Pulses => [on_demand: Chaos.Pulse, passivate_after: 250],
+    Heavy => [on_demand: Chaos.Heavy, members: :beam],
     DemandOnBeam => [members: :beam] ++ @on_demand,
     DemandOnNative => [members: :native] ++ @on_demand,
     DemandOnAll => @on_demand,
@@ -39,7 +40,7 @@ defmodule Chaos.App do
 
   def start(_type, plan) do
     names = [OnBeam | Enum.map(plan.children, & &1.supervisor)] ++ Archive.supervisors(plan)
-    others = Chaos.Bank.supervisors(plan) ++ Chaos.Pulses.supervisors(plan)
+    others = Enum.flat_map([Chaos.Bank, Chaos.Pulses, Chaos.Heavy], & &1.supervisors(plan))
 
     # The intensity admits the crashes that a schedule injects, and little more.
     supervisors =

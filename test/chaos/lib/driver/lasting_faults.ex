@@ -1,0 +1,86 @@
+defmodule Chaos.LastingFaults do
+  @moduledoc "Injects broken links, read errors and busy large states, and demands service."
+  alias Chaos.{Await, Cluster, Heavy, Machine, MachineFaults, Network, Pulses, Round}
+
+  @serves_within_ms 15_000
+  @returns_within_ms 10_000
+
+  @spec types() :: [atom()]
+  def types, do: [:broken_links, :read_errors, :busy_states]
+
+  @spec inject(map()) :: term()
+  def inject(%{type: :broken_links, links: links}) do
+    for {from, to, how} <- links do
+      case how do
+        :both_ways -> Network.cut([[from], [to]])
+        :data -> Network.cut_one_way([[from], [to]])
+        :packets -> Network.drop(from, to)
+        :reject -> Network.reject(from, to)
+        :reset -> [[from], [to]] |> tap(&Network.cut/1) |> Network.reset()
+      end
+    end
+  end
+
+  def inject(%{type: :read_errors, members: members, count: count}),
+    do: Enum.each(members, &Machine.set(&1, failing_reads: count))
+
+  def inject(%{type: :busy_states}) do
+    load = fn -> with [] <- Cluster.call(:a, Heavy, :load, [], :infinity), do: :ok end
+    Await.expect(0, "the large states are saved", load)
+    File.touch!("busy")
+    Process.put(Heavy, Task.async(Await, :expect, [0, "each large state counts its calls", load]))
+  end
+
+  @spec watch(map(), struct()) :: term()
+  def watch(plan, %{events: [%{type: :broken_links} = event | _]} = round) do
+    Process.sleep(@serves_within_ms)
+    running = round.members -- Round.targets(round, [:stop])
+    ready = Enum.filter(running ++ Round.newcomers(round), &ready?(plan, &1))
+
+    possible? =
+      Enum.any?(subsets(running), &(linked?(&1, event) and Round.keeps_authority?(round, &1)))
+
+    Await.expect(0, "the ready members are a quorum that is fully connected", fn ->
+      served? = Round.may_have_quorum?(round, ready) or not possible?
+      if served? and linked?(ready, event), do: :ok, else: ready
+    end)
+
+    Pulses.expect_replies(ready, round.members, event.watch_ms)
+  end
+
+  def watch(_plan, %{events: [_stop, %{type: :read_errors, members: members}]} = round) do
+    Await.until("the reads have failed", fn ->
+      with [] <- Enum.filter(members, &(Machine.get(&1, :failing_reads) > 0)), do: :ok
+    end)
+
+    Process.sleep(5000)
+    Pulses.expect_replies(members, round.members, 2000)
+  end
+
+  def watch(plan, round), do: MachineFaults.watch(plan, round)
+
+  @doc "Demands the recovery, once the links work and the members have been started."
+  @spec recover(map(), struct()) :: term()
+  def recover(plan, round) do
+    if Round.has?(round, [:broken_links]) and not Round.has?(round, [:stop]) do
+      Await.expect(@returns_within_ms, "all members are back after the repair", fn ->
+        with [] <- Enum.reject(round.members, &ready?(plan, &1)), do: :ok
+      end)
+    end
+
+    with %Task{} = load <- Process.delete(Heavy) do
+      Enum.each(round.members, &Await.booted/1)
+      Await.ready(plan, round.members)
+      File.rm!("busy")
+      Task.await(load, :infinity)
+    end
+  end
+
+  defp ready?(plan, member), do: Cluster.command(plan.build, member, ["ready"]) == :ok
+
+  defp linked?(members, event),
+    do: not Enum.any?(event.links, fn {from, to, _how} -> from in members and to in members end)
+
+  defp subsets([]), do: [[]]
+  defp subsets([first | rest]), do: Enum.flat_map(subsets(rest), &[&1, [first | &1]])
+end

@@ -1,0 +1,31 @@
+defmodule Chaos.Heavy do
+  @moduledoc "A server with a large state, of which each call changes a few bytes, and its load."
+  use Supervisorring.Server
+
+  @servers 100
+  @callers 10
+  @bytes 400_000
+
+  def init(_id), do: {:ok, {0, :rand.bytes(@bytes)}}
+  def handle_call(:count, _from, {count, bytes}), do: {:reply, count + 1, {count + 1, bytes}}
+
+  @spec supervisors(map()) :: [atom()]
+  def supervisors(plan), do: if(:busy_states in (plan[:scenarios] || []), do: [Heavy], else: [])
+
+  @doc "Calls each server twice, and while the file `busy` exists. Returns those that miscounted."
+  @spec load() :: [pos_integer()]
+  def load do
+    1..@servers
+    |> Enum.chunk_every(div(@servers, @callers))
+    |> Enum.map(&Task.async(fn -> repeat(&1, count(&1)) end))
+    |> Enum.flat_map(&Task.await(&1, :infinity))
+  end
+
+  defp repeat(ids, before) do
+    counts = count(ids)
+    wrong = for {id, old, new} <- Enum.zip([ids, before, counts]), new != old + 1, do: id
+    if wrong == [] and File.exists?("busy"), do: repeat(ids, counts), else: wrong
+  end
+
+  defp count(ids), do: Enum.map(ids, &Supervisorring.call(Heavy, &1, :count, 15_000))
+end

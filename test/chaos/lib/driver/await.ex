@@ -57,24 +57,16 @@ defmodule Chaos.Await do
     )
   end
 
-  @doc """
-  Waits until every member sees all others up and, under `quorum`, the right voters. `releases` says
-  what the oldest member runs: `:current` or `:earlier`.
-  """
-  def membership(plan, members, releases) do
+  @doc "Waits until every member sees all others up and, under `quorum`, the right voters."
+  def membership(plan, members) do
     wanted = %{up: node_names(members), settled: true, minority: false, drained: []}
     fenced = Map.put(wanted, :guarantees, :fenced)
 
     choices =
-      cond do
-        plan.policy != :quorum or plan.store != :embedded ->
-          [fenced]
-
-        releases == :earlier ->
-          [Map.put(fenced, :voters, wanted.up)]
-
-        true ->
-          for {set, _} <- Voters.settled(members), do: Map.put(fenced, :voters, node_names(set))
+      if plan.policy == :quorum and plan.store == :embedded do
+        for {set, _} <- Voters.settled(members), do: Map.put(fenced, :voters, node_names(set))
+      else
+        [fenced]
       end
 
     copied(plan, "the members agree on the ring", fn ->

@@ -40,13 +40,12 @@ defmodule Chaos.Driver do
   end
 
   defp boot(%{members: [first | _] = members} = plan) do
-    releases = if plan.initial_build == plan.build, do: :current, else: :earlier
     {founders, others} = Enum.split(members, if(plan.connected, do: 2, else: 1))
     for member <- founders, do: Cluster.start(plan, member, plan.initial_build, [])
     load(founders, false)
     for member <- others, do: Cluster.start(plan, member, plan.initial_build, [first])
     load(others, false)
-    Await.membership(plan, members, releases)
+    Await.membership(plan, members)
     Archive.fill(plan, first)
     Backup.prepare(plan, first)
 
@@ -59,7 +58,7 @@ defmodule Chaos.Driver do
     Await.placement(plan, members)
     Await.replies(first, Enum.map(plan.children, &%{&1 | writers: :all}), :call)
     Pulses.start(plan)
-    settle(plan, members, releases)
+    settle(plan, members)
   end
 
   defp start_children(member, supervisor, children) do
@@ -83,16 +82,13 @@ defmodule Chaos.Driver do
     round = mark(round, :healing)
     Event.undo(plan, round)
     members = Round.members_after(round)
-    holders = settle(plan, members, releases(round))
+    holders = settle(plan, members)
     for member <- Round.targets(round, [:damage]), do: Await.repaired(plan, member)
     mark(round, :ended)
     # These reads belong to no round, so the next round cannot excuse what this one has lost.
     Await.replies(hd(members), plan.children, :read)
     holders
   end
-
-  defp releases(%{outdated: []}), do: :current
-  defp releases(_round), do: :earlier
 
   defp mark(round, phase) do
     round = Map.replace!(round, phase, Journal.now())
@@ -135,14 +131,14 @@ defmodule Chaos.Driver do
   defp hold(%{class: :isolation}, %{hold: :watch} = round), do: BadParties.watch(round)
   defp hold(_plan, round), do: Process.sleep(round.hold)
 
-  defp settle(plan, members, releases) do
-    Await.membership(plan, members, releases)
+  defp settle(plan, members) do
+    Await.membership(plan, members)
     Await.ready(plan, members)
     load(members, true)
     Await.placement(plan, members)
     Await.replies(members |> Enum.filter(&Member.beam?/1) |> Enum.random(), plan.children, :call)
     Process.sleep(300)
-    Await.membership(plan, members, releases)
+    Await.membership(plan, members)
     Enum.each(members, &record_counter/1)
     BadChildren.await_listed(plan, hd(members))
     Await.handoffs(members)

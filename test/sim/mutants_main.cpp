@@ -89,7 +89,8 @@ const Mutant kMutants[] = {
     {Mutation::best_disk, "disks: the best one bounds a loss", "servers", 3, kDisks},
     {Mutation::unsynced_messages, "disks: messages leave from memory", "servers", 3, kDisks},
     {Mutation::forget_unsynced, "disks: a stop forgets unsynced writes", "servers", 1, kDisks},
-    {Mutation::trust_old_disk, "disks: an old copy counts", "servers", 12, kDisks},
+    // The members report this loss themselves, before a read can show it.
+    {Mutation::trust_old_disk, "disks: an old copy counts", "logs", 15, kDisks},
     {Mutation::await_all_disks, "disks: a view waits for all", "one disk", 2, kDisks},
     {Mutation::transitive_links, "lasting: links are transitive", "service", 2, kLasting},
     {Mutation::endless_delta, "lasting: a delta never ends", "catch-up", 4, kBusy},

@@ -12,7 +12,6 @@ bool CorruptionWatch::check(ProcessContext& context, store::Replica& replica, st
   if (state_ == State::trusted) {
     state_ = State::doubted;
     clock_ = replica.clock();
-    round_ = round;
     context.log(LogLevel::warning, *why + "; the file is being checked");
   }
   const store::Soundness result = disk.verify();
@@ -24,6 +23,8 @@ bool CorruptionWatch::check(ProcessContext& context, store::Replica& replica, st
   if (result != store::Soundness::corrupt) return false;
   if (state_ == State::doubted && ++failed_checks_ == kChecksUntilCorrupt) {
     state_ = State::corrupt;
+    // The reads of another member may have failed during the checks, so it is asked afterwards.
+    round_ = round;
     context.log(LogLevel::error, *why +
                                      ". It is replaced once another member has the data. Without "
                                      "one, put back a copy of the file, or restore a backup");

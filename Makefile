@@ -9,7 +9,8 @@ export HEX_OFFLINE = 1
 # `make test-tools` puts promtool here.
 export PATH := $(PATH):$(CURDIR)/_build/tools
 # Many BEAMs share few processors here, so their idle schedulers must not spin.
-test test-all test-releases check lint-new: export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
+test test-all test-releases check lint-new: \
+  export ERL_FLAGS += +sbwt none +sbwtdcpu none +sbwtdio none
 
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
   newer-otp test-tutorials test-oracle app-package test-app-package test-example \

@@ -85,6 +85,14 @@ std::vector<Term> wanted_changes(const Voters& voters, const Staying& staying, c
   return changes;
 }
 
+// Two of three voters can write, but not two of four.
+bool can_write(const NodeSet& voters, const Intentions& now) {
+  const auto writes = [&](const Term& node) {
+    return now.members.contains(node) && !now.failing.contains(node);
+  };
+  return 2 * std::ranges::count_if(voters, writes) > std::ssize(voters);
+}
+
 // An absent voter may be a C node.
 Term wanted_tie_breaker(const NodeSet& voters, const Intentions& now, const Staying& staying) {
   if (std::ranges::includes(now.beams, voters, precedes)) return {};
@@ -164,6 +172,7 @@ std::optional<Voters> next_change(const Voters& voters, const Intentions& now,
   for (const Term& node : wanted_changes(voters, staying, next_to_go(voters, now, removed))) {
     NodeSet next = voters.current;
     if (next.erase(node) == 0) next.insert(node);
+    if (next.contains(node) && now.failing.contains(node) && !can_write(next, now)) continue;
     if (auto joint = change_to(std::move(next))) return joint;
   }
   if (voters.tie_breaker == wanted_tie_breaker(voters.current, now, staying)) return std::nullopt;

@@ -4,6 +4,7 @@
 //   - A rename changes no quorum: the same replicas form one before and after it.
 //   - A replica has at most one vote, however many members bring a copy of it.
 //   - Only an operator takes the voters below Voters::least().
+//   - A member whose disk fails gets no vote if a majority would then depend on such disks.
 //   - A C node gets a vote only while the BEAM members that stay remain a quorum without all C
 //     nodes, unless they are too few for that (electorate.h).
 #pragma once
@@ -25,6 +26,7 @@ struct Intentions {
   NodeSet members, stopping, retiring;
   NodeSet beams;  // as Electorate::beams_among() returns them
   std::size_t cluster_size = 0;
+  NodeSet failing = {};  // Their disks take no writes.
 };
 Intentions intentions_of(const Promises&, NodeSet beams);
 

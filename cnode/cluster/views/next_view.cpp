@@ -127,7 +127,9 @@ Result<Voters> continued_voters(Voters voters, const Promises& promises, const V
   voters.previous.clear();
   voters.previous_tie_breaker = Term();
   record_replicas(voters, promises);
-  return next_change(voters, intentions_of(promises, rules.beams), rules.removed).value_or(voters);
+  Intentions intentions = intentions_of(promises, rules.beams);
+  intentions.failing = rules.failing;
+  return next_change(voters, intentions, rules.removed).value_or(voters);
 }
 
 Result<Voters> founded_voters(Founding founding, const Promises& promises, const ViewRules& rules) {

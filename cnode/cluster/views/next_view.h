@@ -23,6 +23,7 @@ struct ViewRules {
   // When these members last ended, their disks lacked writes that were acknowledged from memory.
   NodeSet behind;
   bool is_founding = false;  // The leader has founded the ring, and has not been active yet.
+  NodeSet failing = {};      // see Intentions
 };
 
 struct NextView {

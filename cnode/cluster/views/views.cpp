@@ -439,6 +439,7 @@ void Views::change_voters() {
   if (view_->members.front().node != self_) return;
   Voters now = voters();
   if (now.cluster_size == 0) now.cluster_size = intentions_.cluster_size;
+  intentions_.failing = around_.disks.failing;
   const auto joint = now.changing() ? now : next_change(now, intentions_, around_.removed);
   if (joint && joint->has_quorum(synced_)) renewal_asked_ = true;
 }
@@ -497,10 +498,11 @@ void Views::conclude() {
   Promises& promises = proposal_->promises;
   promises.insert_or_assign(self_, own_promise(ViewNumber::none, kAllSupervisors));
   const NodeSet beams = around_.electorate.beams_among(proposal_->members);
-  auto next = next_view(proposal_->number, promises,
-                        {quorum_, around_.nodes, around_.new_ring,
-                         view_ ? view_->number : ViewNumber::none, synced_, around_.removed, beams,
-                         around_.disks.behind, has_founded_ && complete_ == ViewNumber::none});
+  auto next =
+      next_view(proposal_->number, promises,
+                {quorum_, around_.nodes, around_.new_ring, view_ ? view_->number : ViewNumber::none,
+                 synced_, around_.removed, beams, around_.disks.behind,
+                 has_founded_ && complete_ == ViewNumber::none, around_.disks.failing});
   if (stored_.reserved >= proposal_->number || may_skip_disk(self_))
     proposal_->reserved.insert(self_);
   proposal_->awaits_disks = next && !are_enough_disks(proposal_->reserved, next->view);

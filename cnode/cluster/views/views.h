@@ -62,6 +62,7 @@ struct Disks {
   bool is_down = false;  // This member's disk fails or hangs.
   NodeSet take_offers;   // These members know `offer` and `accepted`. Those of release 0.4 do not.
   NodeSet behind;        // See ViewRules.
+  NodeSet failing;       // See Intentions.
 };
 
 // What the rest of the member knows.

@@ -70,6 +70,15 @@ void DiskWatch::update_file(ProcessContext& context) {
   else context.remove_file(kBehindFileName);
 }
 
+void DiskWatch::announce_failure(ProcessContext& context) {
+  NodeSet& failing = views_.disks().failing;
+  const bool fails = views_.disks().is_down || stores_.records.replica().disk().failure();
+  if (fails == failing.contains(self_)) return;
+  if (fails) failing.insert(self_);
+  else failing.erase(self_);
+  context.send(kPeerName, atom("$announce"));
+}
+
 void DiskWatch::after_sync(ProcessContext& context, ProcessWork then) {
   awaited_ = stores_.begin_sync();
   after_sync_ = std::move(then);
@@ -86,6 +95,7 @@ void DiskWatch::tick(ProcessContext& context) {
   const Instant now = context.time().now;
   const DiskHealth current = health(now);
   views_.disks().is_down = current.state == hangs || views_.file().is_down(now);
+  announce_failure(context);
   if (current.state > logged_) context.log(LogLevel::warning, current.note);
   if (current.state == ok && logged_ != ok)
     context.log(LogLevel::notice, "the disk keeps up again");
@@ -97,8 +107,10 @@ void DiskWatch::tick(ProcessContext& context) {
     std::exchange(after_sync_, nullptr)(context);
 }
 
+// Data depends on `behind`, and only availability on `fails`.
 std::optional<Term::Pair> DiskWatch::entry() const {
-  return Term::Pair{atom("disk"), atom(views_.disks().behind.contains(self_) ? "behind" : "ok")};
+  if (views_.disks().behind.contains(self_)) return Term::Pair{atom("disk"), atom("behind")};
+  return Term::Pair{atom("disk"), atom(views_.disks().failing.contains(self_) ? "fails" : "ok")};
 }
 
 Result<bool> DiskWatch::on_hello(ProcessContext& context, const Term& node, const Term& entries) {
@@ -106,12 +118,15 @@ Result<bool> DiskWatch::on_hello(ProcessContext& context, const Term& node, cons
   const Term* const disk = entries.find("disk");
   if (disk != nullptr) views_.disks().take_offers.insert(node);
   if (disk != nullptr && disk->is_atom("behind")) views_.disks().behind.insert(node);
+  // A disk that is behind has failed, and has not shown yet that it works again.
+  if (disk != nullptr && !disk->is_atom("ok")) views_.disks().failing.insert(node);
   return true;
 }
 
 void DiskWatch::gone(ProcessContext& /*context*/, const Term& node) {
   views_.disks().take_offers.erase(node);
   views_.disks().behind.erase(node);
+  views_.disks().failing.erase(node);
 }
 
 }  // namespace supervisorring

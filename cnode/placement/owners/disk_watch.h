@@ -40,6 +40,7 @@ class DiskWatch final : public PeerTopic {
   bool checkpoints_stall(Instant now) const;
   bool specs_stall(Instant now) const;
   void update_file(ProcessContext&);
+  void announce_failure(ProcessContext&);
 
   const Term self_;
   ViewDriver& views_;

@@ -15,10 +15,13 @@
 %% It owns the table, and calls flush/0 and pass_on/1 when it is asked to.
 -define(OWNER, supervisorring_places).
 
-%% Creates the table of {Server, Holder, Key}. It has the row {timer} while a flush is scheduled.
+%% Creates the table of {{Hash, Key, Holder}, Server}. It has the row {timer} while a flush is
+%% scheduled. An id may look like a pattern, so its hash leads the key.
+%%
+%% It must not be a bag. While one is traversed, ets:take/2 miscounts its rows, and OTP 25 aborts.
 -spec new() -> ok.
 new() ->
-    ?MODULE = ets:new(?MODULE, [named_table, public, duplicate_bag, {write_concurrency, true}]),
+    ?MODULE = ets:new(?MODULE, [named_table, public, ordered_set, {write_concurrency, true}]),
     ok.
 
 -spec add(supervisorring:child_name(), holder(), Key :: reference()) -> ok.
@@ -26,7 +29,7 @@ add(_Server, {later, Pid, _}, Key) when node(Pid) =:= node() ->
     pass_on([{Pid, Key}]);
 add(Server, {later, Pid, _} = Holder, Key) ->
     try
-        true = ets:insert(?MODULE, {Server, Holder, Key}),
+        true = ets:insert(?MODULE, {{erlang:phash2(Server), Key, Holder}, Server}),
         case ets:insert_new(?MODULE, {timer}) of
             true -> _ = erlang:send_after(?FLUSH_MS, ?OWNER, flush_acks), ok;
             false -> ok
@@ -39,7 +42,7 @@ add(Server, {later, Pid, _} = Holder, Key) ->
 %% Returns the keys for the next request to that server.
 -spec take(supervisorring:child_name()) -> [reference()].
 take(Server) ->
-    try [Key || {_, _, Key} <- ets:take(?MODULE, Server)]
+    try [Key || {{_, Key, _} = Ack, Of} <- owed(erlang:phash2(Server)), Of =:= Server, claim(Ack)]
     catch error:badarg -> []
     end.
 
@@ -47,10 +50,13 @@ take(Server) ->
 flush() ->
     true = ets:delete(?MODULE, timer),
     Owed = [{{Relay, node(Pid)}, {Pid, Key}}
-            || {Server, _, _} <- ets:tab2list(?MODULE),
-               {_, {later, Pid, Relay}, Key} <- ets:take(?MODULE, Server)],
+            || {{_, Key, {later, Pid, Relay}} = Ack, _} <- owed('_'), claim(Ack)],
     maps:foreach(fun send/2,
                  maps:groups_from_list(fun({To, _}) -> To end, fun({_, Ack}) -> Ack end, Owed)).
+
+owed(Hash) -> ets:match_object(?MODULE, {{Hash, '_', '_'}, '_'}).
+
+claim(Ack) -> ets:take(?MODULE, Ack) =/= [].
 
 send({none, _Node}, Acks) -> pass_on(Acks);
 send(Relay, Acks) -> supervisorring_remote:send(Relay, {acks, Acks}, [noconnect]).

@@ -10,6 +10,7 @@
 -define(HANDLER_KEY, supervisorring_handler).   % the context of a server's callback
 -define(SERVER_KEY, supervisorring_server).     % `deleted' until a server has erased its record
 -define(OWES_KEY, supervisorring_owes_replies). % `true' in a suspended server with deferred calls
+-define(CASTS_KEY, supervisorring_casts).       % {Child, QueuedCasts} in a server that shuts down
 
 %% The pause of a server waits this long for deferred replies, as in
 %% cnode/worker/child/native_child.cpp.

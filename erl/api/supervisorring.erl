@@ -20,6 +20,7 @@
 %% Asked of members by clients and C++ nodes.
 -export([locate/2, place/2, definition/1, store/1, resolve_id/2, stored_page/2, may_repeat/2]).
 -export([cluster/1, keep_child/3, forget_child/2, identify/2, states_page/2, carry_out_removal/2]).
+-export([find_id/2, ask_encoded/2]).
 
 -export_type([sup/0, id/0, child_spec/0, child_name/0, members/0, flags/0, counts/0,
               explained/0, plan/0, option/0]).
@@ -554,3 +555,12 @@ resolve_id(Sup, Text) -> ask(resolve_id, [Sup, Text]).
 -spec identify(sup(), Text :: binary()) ->
           {ok | unowned | unknown | unlisted | unavailable, id()} | {error, binary()}.
 identify(Sup, Text) -> supervisorring_lookup:ask_store(identify, [Sup, Text]).
+
+%% @private The same.
+-spec find_id(sup(), Text :: binary()) ->
+          {ok | unowned | unknown | absent | unlisted | unavailable, id()} | {error, binary()}.
+find_id(Sup, Text) -> supervisorring_lookup:ask_store(find_id, [Sup, Text]).
+
+%% @private For requests whose atoms may not exist (cnode/api/rpc/encoded_request.h).
+-spec ask_encoded(sup() | binary(), Request :: binary()) -> binary().
+ask_encoded(Sup, Request) -> supervisorring_lookup:ask_encoded(Sup, Request).

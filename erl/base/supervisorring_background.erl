@@ -18,9 +18,12 @@
 %% Runs the job after the earlier ones with that key. A full queue drops it.
 -spec run(Key :: term(), Job :: fun(() -> term())) -> ok.
 run(Key, Job) ->
-    case unfinished(Key) < ?MAX_JOBS of
-        true -> acquire(Key, fun work/1) ! {?MODULE, Job}, ok;
-        false -> ok
+    try unfinished(Key) < ?MAX_JOBS andalso acquire(Key, fun work/1) of
+        false -> ok;
+        Helper -> Helper ! {?MODULE, Job}, ok
+    catch
+        %% In a full process table, the owner had better wait than crash.
+        error:system_limit -> _ = Job(), ok
     end.
 
 -spec work(counter()) -> ok.

@@ -18,14 +18,48 @@ is_job() ->
 %% Does nothing on other nodes. After a failure, which net_kernel logs, no member is found.
 -spec start_distribution() -> ok.
 start_distribution() ->
-    _ = not is_alive() andalso is_job() andalso
-        net_kernel:start(unique_name(),
-                         #{name_domain => name_domain(), dist_listen => false, hidden => true}),
-    ok.
+    case not is_alive() andalso is_job() of
+        true ->
+            Started = alias([reply]),
+            _ = spawn(fun() -> hold_name(Started) end),
+            receive Started -> ok end;
+        false ->
+            ok
+    end.
 
-unique_name() ->
-    Name = ?PREFIX ++ binary_to_list(binary:encode_hex(crypto:strong_rand_bytes(6))),
-    list_to_atom(lists:append(lists:join("@", [Name | tl(release_parts())]))).
+%% The name is taken while this process lives, so a stop of the application must not end it.
+-spec hold_name(Started :: reference()) -> ok.
+hold_name(Started) ->
+    group_leader(whereis(init), self()),
+    _ = try
+        Name = list_to_atom(lists:append(lists:join("@", [free_name() | tl(release_parts())]))),
+        net_kernel:start(Name,
+                         #{name_domain => name_domain(), dist_listen => false, hidden => true})
+    after
+        Started ! Started
+    end,
+    Monitor = monitor(process, net_kernel),
+    receive {'DOWN', Monitor, _, _, _} -> ok end.
+
+%% Members keep each name as an atom, so names are reused as in cnode/program/net/transient_name.h.
+-spec free_name() -> string().
+free_name() ->
+    case {file:read_file("/proc/sys/kernel/random/boot_id"), file:read_link("/proc/self/ns/net")} of
+        {{ok, Boot}, {ok, Network}} -> free_name(stem(erlang:md5([Boot, Network])), 1);
+        _ -> random_name()
+    end.
+
+free_name(Stem, Number) ->
+    Name = Stem ++ "-" ++ integer_to_list(Number),
+    case gen_udp:open(0, [{ifaddr, {local, list_to_binary([0, Name])}}, {active, false}]) of
+        {ok, _Lock} -> Name;
+        {error, eaddrinuse} -> free_name(Stem, Number + 1);
+        {error, _Sandboxed} -> random_name()
+    end.
+
+random_name() -> stem(crypto:strong_rand_bytes(6)).
+
+stem(<<Bytes:6/binary, _/binary>>) -> ?PREFIX ++ binary_to_list(binary:encode_hex(Bytes)).
 
 name_domain() ->
     case os:getenv("RELEASE_DISTRIBUTION") of

@@ -96,10 +96,14 @@ monitor(Target, Tag) ->
         Node ->
             Owner = self(),
             Loop = fun(Counter) -> start_watching(Owner, Counter) end,
-            Helper = supervisorring_background:acquire({monitors, Node}, Loop),
-            Ref = make_ref(),
-            Helper ! {monitor, Ref, Target, Tag},
-            {Helper, Ref}
+            try supervisorring_background:acquire({monitors, Node}, Loop) of
+                Helper ->
+                    Ref = make_ref(),
+                    Helper ! {monitor, Ref, Target, Tag},
+                    {Helper, Ref}
+            catch
+                error:system_limit -> erlang:monitor(process, Target, [{tag, Tag}])
+            end
     end.
 
 -spec demonitor(monitor()) -> ok.

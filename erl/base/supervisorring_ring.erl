@@ -11,8 +11,8 @@
 %% lock and copy nothing. The term itself changes only when an array has to grow: all processes are
 %% scanned for an old one, which takes 50 to 100 ms for a heap of 390 MB.
 %%
-%% A supervisor with owners of its own (`members' in its flags) has an array of its own:
-%% {@link restrict/2}.
+%% Supervisors with other owners ({@link restrict/2}) use further arrays, the slots. Those with the
+%% same owners share one, as all do while a member joins.
 %%
 %% Lists and sets, which are asked for less often, are rows of an ets table. Its owner is the
 %% process that calls {@link new/0}, which should live as long as the application.
@@ -34,14 +34,9 @@
 %% Word 1 of the array: Version:40, Bits:6, Format:1; 0 while there is no ring. The lowest bit of
 %% Version says which half counts; Bits is the binary logarithm of the number of buckets.
 -define(STATE, 1).
-%% In its place: the supervisor has no owners of its own any more.
--define(FOLLOWS, -1).
-%% Word 2: how many names have an index. An index is never given to another name, so that a
-%% reader of an old half does not name the wrong member.
--define(NAMES, 2).
-%% Word 3: the version that was written last.
--define(VERSION, 3).
--define(HEADER, 3).
+%% Word 2: the version that was written last.
+-define(VERSION, 2).
+-define(HEADER, 2).
 %% A point is three words: the first 43 bits of its digest and 16 bits of its member's index;
 %% the next 59 bits; the last 58. All words are small integers.
 -define(WORDS, 3).
@@ -50,7 +45,6 @@
 -define(MAX_C, (1 bsl 58 - 1)).
 -define(FIRST_CAPACITY, 2400).
 -define(FIRST_FORMAT, 25).
--define(MAX_NAMES, 65535).
 
 %% @doc Makes the table; there is no ring until one is put.
 -spec new() -> ok.
@@ -79,7 +73,7 @@ put(#{up := Up0, format := Format} = Ring) ->
         {true, #{up := Before}} -> put_points(Up, Before, Format);
         _ -> put_points(Up, [], Format)
     end,
-    [write_owners(Sup, Own, Format) || FormatBefore =/= Format, {Sup, Own} <- restricted()],
+    [write_slot(Slot, Own, Format) || FormatBefore =/= Format, {Slot, Own} <- slots()],
     ets:insert(?MODULE, {ring, Ring#{up := Up}}),
     ok.
 
@@ -100,12 +94,31 @@ restrict(Sup, all) ->
     true = ets:delete(?MODULE, {owners, Sup}),
     ok;
 restrict(Sup, Members) ->
+    Slot = slot_for(Members),
     true = ets:insert(?MODULE, {{owners, Sup}, Members}),
-    write_owners(Sup, Members, maps:get(format, view(), ?FIRST_FORMAT)).
+    _ = has_own_owners(Sup) orelse persistent_term:put({?MODULE, owners, Sup}, atomics:new(1, [])),
+    atomics:put(slot_cell(Sup), 1, Slot).
+
+slot_for(Members) ->
+    Slots = slots(),
+    case lists:keyfind(Members, 2, Slots) of
+        {Shared, _} ->
+            Shared;
+        false ->
+            Used = [atomics:get(slot_cell(Sup), 1) || {Sup, _} <- restricted()],
+            [Free | _] = lists:seq(1, length(Slots) + 1) -- Used,
+            write_slot(Free, Members, maps:get(format, view(), ?FIRST_FORMAT)),
+            true = ets:insert(?MODULE, {slots, lists:keystore(Free, 1, Slots, {Free, Members})}),
+            Free
+    end.
+
+slots() -> stored(slots, []).
+
+stored(Key, Default) -> proplists:get_value(Key, ets:lookup(?MODULE, Key), Default).
 
 restricted() -> [{Sup, Members} || [Sup, Members] <- ets:match(?MODULE, {{owners, '$1'}, '$2'})].
 
-follow_ring(Sup) -> [atomics:put(Array, ?STATE, ?FOLLOWS) || {Array, _, _} <- [own_array(Sup)]].
+follow_ring(Sup) -> [atomics:put(slot_cell(Sup), 1, 0) || has_own_owners(Sup)].
 
 %% @doc The up members, in ascending order.
 -spec up() -> [node()].
@@ -140,19 +153,30 @@ view() ->
 %% program can place the id (supervisorring_key).
 -spec owner(supervisorring:sup(), supervisorring:id()) -> node() | undecided.
 owner(Sup, Id) ->
-    case own_array(Sup) of
-        none -> owner(ring_array(), Sup, Id);
-        Own -> owner(Own, Sup, Id)
+    case slot_cell(Sup) of
+        none ->
+            owner(ring_array(), Sup, Id);
+        Cell ->
+            Slot = atomics:get(Cell, 1),
+            Owner = owner(slot_array(Slot), Sup, Id),
+            %% The slot may have gone to other supervisors meanwhile.
+            case atomics:get(Cell, 1) of
+                Slot -> Owner;
+                _ -> owner(Sup, Id)
+            end
     end.
 
 %% @doc False if the supervisor's children have always belonged to all up members.
 -spec has_own_owners(supervisorring:sup()) -> boolean().
 has_own_owners(Sup) ->
-    own_array(Sup) =/= none.
+    slot_cell(Sup) =/= none.
 
 ring_array() -> persistent_term:get(?MODULE, none).
 
-own_array(Sup) -> persistent_term:get({?MODULE, owners, Sup}, none).
+slot_cell(Sup) -> persistent_term:get({?MODULE, owners, Sup}, none).
+
+slot_array(0) -> ring_array();
+slot_array(Slot) -> persistent_term:get({?MODULE, slot, Slot}, none).
 
 owner(none, _Sup, _Id) ->
     undecided;
@@ -160,8 +184,6 @@ owner({Array, _Capacity, Half}, Sup, Id) ->
     case atomics:get(Array, ?STATE) of
         0 ->
             undecided;
-        ?FOLLOWS ->
-            owner(ring_array(), Sup, Id);
         State ->
             Format = 25 + (State band 1),
             case supervisorring_key:has_digest(Id) of
@@ -173,19 +195,16 @@ owner({Array, _Capacity, Half}, Sup, Id) ->
 look_up(Array, Half, State, <<First:59, _:101>> = Digest, Sup, Id) ->
     Base = base((State bsr 7) band 1, Half),
     Version = State bsr 7,
-    case atomics:get(Array, Base + (First bsr (59 - (State bsr 1) band 63))) of
-        Word when Word bsr 16 =:= Version ->
-            persistent_term:get({?MODULE, Word band 16#ffff});
-        Word when Word < 0 ->
-            Index = scan(Array, -Word, First bsr 16, Digest),
-            %% What was read may have been written to meanwhile, but only when the state has
-            %% changed.
-            case atomics:get(Array, ?STATE) of
-                State -> persistent_term:get({?MODULE, Index});
-                _ -> owner(Sup, Id)
-            end;
-        _ ->
-            owner(Sup, Id)
+    Index = case atomics:get(Array, Base + (First bsr (59 - (State bsr 1) band 63))) of
+                Word when Word bsr 16 =:= Version -> Word band 16#ffff;
+                Word when Word < 0 -> scan(Array, -Word, First bsr 16, Digest);
+                _ -> 0
+            end,
+    Member = persistent_term:get({?MODULE, Index}, undecided),
+    %% What was read may have been written to meanwhile, but only when the state has changed.
+    case atomics:get(Array, ?STATE) of
+        State -> Member;
+        _ -> owner(Sup, Id)
     end;
 look_up(_Array, _Half, _State, Node, Sup, _Id) ->
     case lists:member(Node, up(Sup)) of
@@ -225,14 +244,9 @@ put_points(Up, Before, Format) ->
                  Before -> points(Up);
                  Gone -> lists:merge(points_but_for(Gone, length(Before)), points(Up -- Before))
              end,
-    {Array, _, _} = Known = array_for(length(Points)),
-    case indexes(Array, Up) of
-        too_many ->
-            no_points();
-        Indexes ->
-            write_half(Known, Points, Indexes, Format),
-            persistent_term:put(?MODULE, Known)
-    end.
+    Known = array_for(length(Points)),
+    write_half(Known, Points, indexes(Up), Format),
+    persistent_term:put(?MODULE, Known).
 
 %% Into the half that nobody reads, which then counts.
 write_half({Array, Capacity, Half}, Points, Indexes, Format) ->
@@ -244,17 +258,14 @@ write_half({Array, Capacity, Half}, Points, Indexes, Format) ->
     atomics:put(Array, ?VERSION, Version),
     atomics:put(Array, ?STATE, (Version bsl 7) bor (Bits bsl 1) bor (Format - 25)).
 
-%% The array of a supervisor with owners of its own: the one before, or a larger one. Names have
-%% their index in the ring's own array. Nobody is up, or too many names: there is no ring.
-write_owners(Sup, Members, Format) ->
-    {Names, _, _} = Ring = array_for(0),
-    persistent_term:put(?MODULE, Ring),
-    Known = {Array, _, _} = array_for(?POINTS_PER_MEMBER * length(Members), own_array(Sup)),
-    case Members =/= [] andalso indexes(Names, Members) of
-        #{} = Indexes -> write_half(Known, points(Members), Indexes, Format);
-        _ -> atomics:put(Array, ?STATE, 0)
+%% Uses the array that the slot has, or a larger one. Without members there is no ring.
+write_slot(Slot, Members, Format) ->
+    Known = {Array, _, _} = array_for(?POINTS_PER_MEMBER * length(Members), slot_array(Slot)),
+    case Members of
+        [] -> atomics:put(Array, ?STATE, 0);
+        _ -> write_half(Known, points(Members), indexes(Members), Format)
     end,
-    persistent_term:put({?MODULE, owners, Sup}, Known).
+    persistent_term:put({?MODULE, slot, Slot}, Known).
 
 has_points() ->
     Ring = ring_array(),
@@ -281,7 +292,7 @@ point(Name, Number, Member) ->
 points_but_for(Gone, Members) ->
     {Array, Capacity, Half} = array_for(0),
     First = base(atomics:get(Array, ?VERSION) band 1, Half) + bucket_room(Capacity),
-    Left = maps:from_keys([persistent_term:get({?MODULE, Member}) || Member <- Gone], []),
+    Left = maps:from_keys(maps:values(maps:with(Gone, stored(indexes, #{}))), []),
     read_back(Array, First, First + ?WORDS * ?POINTS_PER_MEMBER * Members, Left, []).
 
 read_back(_Array, First, First, _Gone, Points) ->
@@ -349,8 +360,7 @@ grown(_Count, Capacity, Before) ->
     %% A reader of a half that is being written finds an end, whatever it reads before.
     [write_point(Array, base(Number + 1, Half) - ?WORDS, ?MAX_A, ?MAX_B, ?MAX_C, 0)
      || Number <- [0, 1]],
-    Before =/= none andalso
-        [atomics:put(Array, Word, atomics:get(Before, Word)) || Word <- [?NAMES, ?VERSION]],
+    Before =/= none andalso atomics:put(Array, ?VERSION, atomics:get(Before, ?VERSION)),
     {Array, Capacity, Half}.
 
 base(Number, Half) ->
@@ -366,22 +376,19 @@ bucket_bits(Points) ->
 bucket_bits(Buckets, Bits) when 1 bsl Bits >= Buckets -> Bits;
 bucket_bits(Buckets, Bits) -> bucket_bits(Buckets, Bits + 1).
 
-indexes(Array, Members) ->
-    try
-        maps:from_list([{Member, index(Array, Member)} || Member <- Members])
-    catch
-        throw:too_many -> too_many
-    end.
-
-index(Array, Member) ->
-    case persistent_term:get({?MODULE, Member}, none) of
-        none ->
-            Index = atomics:get(Array, ?NAMES) + 1,
-            Index =< ?MAX_NAMES orelse throw(too_many),
-            persistent_term:put({?MODULE, Index}, Member),
-            persistent_term:put({?MODULE, Member}, Index),
-            atomics:put(Array, ?NAMES, Index),
-            Index;
-        Index ->
-            Index
+%% Returns the numbers by which the arrays name members. A new member gets one that no array uses,
+%% since each deploy may bring new names.
+indexes(Members) ->
+    Known = stored(indexes, #{}),
+    case lists:usort(Members) -- maps:keys(Known) of
+        [] ->
+            Known;
+        New ->
+            Kept = maps:with(lists:append([Members, up() | [Own || {_, Own} <- slots()]]), Known),
+            Free = lists:seq(1, map_size(Kept) + length(New)) -- maps:values(Kept),
+            Added = lists:zip(New, lists:sublist(Free, length(New))),
+            _ = [persistent_term:put({?MODULE, Index}, Member) || {Member, Index} <- Added],
+            Indexes = maps:merge(Kept, maps:from_list(Added)),
+            true = ets:insert(?MODULE, {indexes, Indexes}),
+            Indexes
     end.

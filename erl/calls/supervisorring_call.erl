@@ -204,12 +204,20 @@ find(#request{sup = Sup} = Request) ->
 %% The owner's gate activates the server and admits the call in one exchange.
 find_on_demand(#request{sup = Sup, id = Id, what = {How, _}} = Request) ->
     supervisorring_callers:leave({Sup, Id}),
-    Owner = try How =:= call andalso owner(Request)
+    Owner = try How =:= call andalso supervisorring_lookup:find(Sup, Id, left(Request))
             catch exit:_NoOwner -> false
             end,
-    case Owner =/= false andalso supervisorring_routing:has_gate(Owner) of
+    case Owner =/= false andalso has_gate(Owner) of
         true -> enter(Owner, {activate, make_ref(), supervisorring_places:borrower()}, Request);
-        _ -> activate(Request)
+        false when Owner =:= false -> activate(Request);
+        false ->
+            activated(supervisorring_on_demand:activate(Sup, Id, Owner, left(Request)), Request)
+    end.
+
+has_gate(Node) ->
+    case supervisorring_member:is_here() of
+        true -> supervisorring_routing:has_gate(Node) =:= true;
+        false -> supervisorring_places:knows_gate(Node)
     end.
 
 activate(#request{sup = Sup, id = Id} = Request) ->

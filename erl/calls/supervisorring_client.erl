@@ -24,6 +24,7 @@
 -define(CHANGE_TIMEOUT_MS, 15000).
 %% A member repeats a request fewer times than this.
 -define(ATTEMPTS_OF_A_MEMBER, 16).
+-define(MAX_LATE, 64).
 
 -spec ask(Function :: atom(), Args :: [term()]) -> term().
 ask(Function, Args) ->
@@ -122,7 +123,7 @@ try_members([Member | Rest], Kind, Function, Args, Tried) ->
     GiveUp = case {Kind, Rest} of {{ask, _}, [_ | _]} -> [suspect, down]; _ -> [] end,
     case call(Member, Kind, Function, Args, GiveUp) of
         {answer, Answer} ->
-            _ = [persistent_term:put({?MODULE, late, Member}, false) || is_late(Member)],
+            _ = [persistent_term:erase({?MODULE, late, Member}) || is_late(Member)],
             _ = supervisorring_settings:get(members) =:= [] orelse remember(Member),
             case lists:keymember(may_have_done_it, 2, Tried) of
                 true -> supervisorring_change:again(Function, Args, Answer);
@@ -211,7 +212,12 @@ is_late(Member) -> late_since(Member) =/= false.
 
 late_since(Member) -> persistent_term:get({?MODULE, late, Member}, false).
 
+%% A member that is gone for good never clears its mark, so a new one displaces the oldest.
 mark_late(Member) ->
+    Marks = [{-Since, Key} || not is_late(Member),
+                              {{?MODULE, late, _} = Key, Since} <- persistent_term:get()],
+    _ = [persistent_term:erase(Key)
+         || {Place, {_, Key}} <- lists:enumerate(lists:sort(Marks)), Place >= ?MAX_LATE],
     persistent_term:put({?MODULE, late, Member}, erlang:unique_integer([monotonic, positive])).
 
 %% The member that answered last, then the others in the order configured; first those that are

@@ -74,7 +74,7 @@ probed(Node, IfSilent) ->
             _ -> start_probe(Node, up, IfSilent)
         end
     catch
-        error:badarg -> up
+        error:Reason when Reason =:= badarg; Reason =:= system_limit -> up
     end.
 
 start_probe(Node, Before, IfSilent) ->

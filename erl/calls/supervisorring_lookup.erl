@@ -2,7 +2,7 @@
 %% supervisor uses its own tables and port program, and any other node acts as a client.
 -module(supervisorring_lookup).
 
--export([find/2, find/3, whereis_name/1, ask/2, ask/3, ask_store/2, change/2]).
+-export([find/2, find/3, whereis_name/1, ask/2, ask/3, ask_store/2, ask_encoded/2, change/2]).
 
 -spec find(supervisorring:sup(), supervisorring:id()) -> node().
 find(Sup, Id) -> find(Sup, Id, infinity).
@@ -60,6 +60,18 @@ ask_store(Function, Args) ->
                 true -> supervisorring_inputs:request(Function, Args);
                 false -> exit(Reason)
             end
+    end.
+
+%% A member has the names of all supervisors as atoms, and a client only those that it has used.
+-spec ask_encoded(supervisorring:sup() | binary(), Request :: binary()) -> binary().
+ask_encoded(Sup, Request) when is_atom(Sup) ->
+    ask_store(ask_encoded, [Sup, Request]);
+ask_encoded(Name, Request) ->
+    Sup = try binary_to_existing_atom(Name) catch error:badarg -> '' end,
+    case {Sup, supervisorring_member:is_here()} of
+        {'', true} -> supervisorring_inputs:request(ask_encoded, [Name, Request]);
+        {_, true} -> ask_encoded(Sup, Request);
+        {_, false} -> supervisorring_client:ask(ask_encoded, [Name, Request])
     end.
 
 %% An explanation describes the member that gives it.

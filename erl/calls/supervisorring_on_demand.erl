@@ -1,7 +1,7 @@
 %% Tells whether a supervisor has servers on demand, activates them, and lists the stored ones.
 -module(supervisorring_on_demand).
 
--export([declare/2, may_be/1, is/2, await/2, activate/3, fold_ids/3, stream_ids/1]).
+-export([declare/2, may_be/1, is/2, await/2, activate/3, activate/4, fold_ids/3, stream_ids/1]).
 
 -type option() :: {timeout, timeout()} | {consistent, boolean()} | {idempotency_key, term()}
                 | {keep_key, Ms :: pos_integer()}.
@@ -46,10 +46,18 @@ ask_member(Sup, Timeout) ->
 
 %% Returns `undefined' if it is worth trying again, and exits if the child cannot start.
 -spec activate(supervisorring:sup(), supervisorring:id(), timeout()) -> pid() | undefined.
-activate(Sup, Id, Timeout) ->
+activate(Sup, Id, Timeout) -> activate(Sup, Id, undecided, Timeout).
+
+%% The same, for a caller that may have looked the owner up.
+-spec activate(supervisorring:sup(), supervisorring:id(), node() | undecided, timeout()) ->
+          pid() | undefined.
+activate(Sup, Id, Known, Timeout) ->
     Deadline = supervisorring_deadline:from_timeout(Timeout),
     try
-        Owner = supervisorring_lookup:find(Sup, Id, Timeout),
+        Owner = case Known of
+                    undecided -> supervisorring_lookup:find(Sup, Id, Timeout);
+                    _ -> Known
+                end,
         Left = supervisorring_deadline:left(Deadline),
         supervisorring_step:call({Sup, Owner}, {activate, Id}, Left, [down])
     of

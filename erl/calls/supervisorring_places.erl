@@ -15,7 +15,8 @@
 -behaviour(gen_server).
 
 -export([start_link/0, find/2, learn/2, pid/1, enter/1, leave/1, callers/1, forget/1,
-         members_gone/1, changed/2, forget_member/1, has_ticket/1, borrower/0, watch/3]).
+         members_gone/1, changed/2, forget_member/1, has_ticket/1, borrower/0, watch/3,
+         knows_gate/1]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
 -type key() :: supervisorring_children:key().
@@ -27,11 +28,14 @@
                 lender = none :: none | {Gate :: pid(), supervisorring_tickets:ticket()}}).
 
 %% Of the children that are asked back: who still calls them.
--record(state, {open = #{} :: #{key() => #{Caller :: pid() => Monitor :: reference()}}}).
+-record(state, {open = #{} :: #{key() => #{Caller :: pid() => Monitor :: reference()}},
+                waiters = idle :: supervisorring_waiters:activity()}).
 
 -define(PLACES, supervisorring_places).
 %% {Caller, Key, Alias | none}: a process has one call open at a time.
 -define(TICKETS, supervisorring_places_tickets).
+%% {Node} for each connected member whose gate has lent a child.
+-define(GATES, supervisorring_places_gates).
 %% What is called beyond these goes by the gate each time.
 -define(MAX_PLACES, 100000).
 -define(SWEEP_MS, 60000).
@@ -55,6 +59,13 @@ find(Owner, Key) ->
         _ -> undefined
     catch
         exit:_ -> undefined
+    end.
+
+%% Nobody tells a client which members have a gate, so it goes by what it has seen.
+-spec knows_gate(node()) -> boolean().
+knows_gate(Node) ->
+    try ets:member(?GATES, Node)
+    catch error:badarg -> false
     end.
 
 %% Returns the process to which a gate may lend children for this node.
@@ -178,8 +189,10 @@ init([]) ->
     ?PLACES = ets:new(?PLACES, [named_table, public, {keypos, #place.key},
                                 {read_concurrency, true}]),
     ?TICKETS = ets:new(?TICKETS, [named_table, public, {write_concurrency, true}]),
+    ?GATES = ets:new(?GATES, [named_table, {read_concurrency, true}]),
     supervisorring_last_calls:new(),
     supervisorring_liveness:new(),
+    supervisorring_waiters:new(),
     supervisorring_acks:new(),
     _ = net_kernel:monitor_nodes(true, [{node_type, all}]),
     erlang:send_after(?SWEEP_MS, self(), sweep),
@@ -200,6 +213,7 @@ handle_cast({known, Key, Pid}, State) ->
     ets:member(?PLACES, Key) orelse add(Key, Pid, none),
     {noreply, State};
 handle_cast({lent, Gate, Children}, State) ->
+    _ = node(Gate) =:= node() orelse ets:insert(?GATES, {node(Gate)}),
     [case ets:member(?PLACES, Key) orelse has_come(Key, Pid) of
          true -> give_back(Key, {Gate, Ticket});
          false -> add(Key, Pid, {Gate, Ticket})
@@ -236,9 +250,12 @@ handle_info({{ended, Key}, Monitor, process, _, _}, State) ->
     {noreply, State};
 %% A monitor is set a moment after its child is known, and so maybe only on the next connection.
 handle_info({nodedown, Node, _Info}, State) ->
+    true = ets:delete(?GATES, Node),
     interrupt([Ticket || {_, Key, _} = Ticket <- ets:tab2list(?TICKETS), Pid <- [pid(Key)],
                          is_pid(Pid), node(Pid) =:= Node]),
     {noreply, State};
+handle_info({supervisorring_waiters, Event}, #state{waiters = Activity} = State) ->
+    {noreply, State#state{waiters = supervisorring_waiters:handle(Event, Activity)}};
 handle_info(flush_acks, State) ->
     supervisorring_acks:flush(),
     {noreply, State};
@@ -255,6 +272,7 @@ handle_info(sweep, State) ->
                                      not is_process_alive(Caller)],
     supervisorring_last_calls:sweep(),
     supervisorring_liveness:sweep(),
+    supervisorring_waiters:sweep(),
     supervisorring_acks:flush(),
     {noreply, State};
 handle_info(_Late, State) ->

@@ -13,9 +13,10 @@
 %% The step is given up when its node has one of these.
 -type give_up() :: [supervisorring_liveness:status()].
 
-%% The node is checked at growing intervals, since very many callers may wait for a long time.
+%% A caller that has waited so long has the node watched (supervisorring_waiters).
 -define(FIRST_CHECK_MS, 100).
--define(LAST_CHECK_MS, 1000).
+%% It looks this often whether the application has started, which does the watching.
+-define(UNWATCHED_CHECK_MS, 1000).
 %% A node that has replied this recently is unlikely to hang behind a congested connection already.
 -define(JUST_NOW_MS, 20).
 %% Replies are noted only this often, so that callers do not contend.
@@ -149,32 +150,38 @@ in_helper(Node, Fun, Timeout, GiveUp) ->
 %% A prompt reply costs no look at the clock.
 await(Alias, Node, Timeout, GiveUp) ->
     Ms = case GiveUp of [] -> Timeout; _ -> min(Timeout, ?FIRST_CHECK_MS) end,
-    receive
-        {[alias | Alias], Reply} -> {ok, Reply};
-        {'DOWN', Alias, _, _, Reason} -> {error, Reason}
-    after Ms ->
-        Left = case Timeout of infinity -> infinity; _ -> Timeout - Ms end,
-        await(Alias, Node, supervisorring_deadline:from_timeout(Left), GiveUp, 0)
+    case receive_result(Alias, Ms) of
+        none when Ms =:= Timeout -> {given_up, timeout};
+        none ->
+            Left = case Timeout of infinity -> infinity; _ -> Timeout - Ms end,
+            await_long(Alias, Node, supervisorring_deadline:from_timeout(Left), GiveUp);
+        Result -> Result
     end.
 
-await(Alias, Node, Deadline, GiveUp, Ms) ->
+await_long(Alias, Node, Deadline, GiveUp) ->
+    Left = supervisorring_deadline:left(Deadline),
+    Watch = supervisorring_waiters:add(Node, GiveUp -- [no_ticket], Alias),
+    Result = case {has_failed(Node, GiveUp), Watch} of
+                 {true, _} -> {given_up, noconnection};
+                 {false, no_table} -> receive_result(Alias, min(Left, ?UNWATCHED_CHECK_MS));
+                 {false, {ok, _}} -> receive_result(Alias, Left)
+             end,
+    _ = [supervisorring_waiters:remove(Waiter) || {ok, Waiter} <- [Watch]],
+    case Result =:= none andalso supervisorring_deadline:left(Deadline) of
+        false -> Result;
+        0 -> {given_up, timeout};
+        _ -> await_long(Alias, Node, Deadline, GiveUp)
+    end.
+
+receive_result(Alias, Timeout) ->
     receive
         {[alias | Alias], Reply} -> {ok, Reply};
-        {'DOWN', Alias, _, _, Reason} -> {error, Reason}
-    after Ms ->
-        HasFailed = has_failed(Node, GiveUp),
-        case supervisorring_deadline:left(Deadline) of
-            0 -> {given_up, timeout};
-            _ when HasFailed -> {given_up, noconnection};
-            Left ->
-                Next = lists:min([Left, max(?FIRST_CHECK_MS, Ms + Ms div 16), ?LAST_CHECK_MS]),
-                await(Alias, Node, Deadline, GiveUp, Next)
-        end
+        {'DOWN', Alias, _, _, Reason} -> {error, Reason};
+        {Alias, _Monitor, process, _Watcher, _} -> none
+    after Timeout -> none
     end.
 
 %% A location cache that has restarted has lost its tickets together with its monitors.
-has_failed(_Node, []) ->
-    false;
 has_failed(Node, GiveUp) ->
     lists:member(supervisorring_liveness:status(Node), GiveUp) orelse
         lists:member(no_ticket, GiveUp) andalso not supervisorring_places:has_ticket(self()).

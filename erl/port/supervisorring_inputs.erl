@@ -13,7 +13,7 @@
 -export([request_change/2, send_request/2]).
 -export([input/1, report/1, handoff_done/3, request/2, request_message/2, request_supervisor/1]).
 -export([started/3, child_started/4, child_exited/2, relay_started/0, end_native/1]).
--export([none/1, open/3, attached/1, take/2, input/2, report/2, ordered/2]).
+-export([none/1, open/3, attached/1, take/2, input/2, report/2, report_resources/1, ordered/2]).
 -export([due/1, waited/1, flush/1, write_again/1, take_oversized/1, attach_again/2]).
 
 -type event() :: supervisorring_protocol:event().
@@ -30,6 +30,7 @@
                  awaited = 0 :: non_neg_integer(),       % results of starts and of verbs
                  urgent = false :: boolean(),            % something else has gathered
                  gathered = [] :: [event()],             % the newest first
+                 resources = none :: none | supervisorring_resources:report(), % the last one
                  count = 0 :: non_neg_integer(),
                  unread = supervisorring_program:nothing_unread()}).
 -opaque inputs() :: #inputs{}.
@@ -213,6 +214,14 @@ report(none, Inputs) -> Inputs;
 report(_Input, #inputs{phase = none} = Inputs) -> Inputs;
 report(Input, Inputs) -> input(Input, Inputs).
 
+%% Tells the program how full the VM's tables are, unless it knows.
+-spec report_resources(inputs()) -> inputs().
+report_resources(#inputs{phase = Phase, resources = Known} = Inputs) ->
+    case supervisorring_resources:read() of
+        Report when Report =:= Known; Phase =/= attached -> Inputs;
+        Report -> add(Report, Inputs#inputs{resources = Report})
+    end.
+
 %% Notes an order of the program, if a result is to follow.
 -spec ordered(supervisorring_protocol:command(), inputs()) -> inputs().
 ordered({handoff, _Sup, _Id, _Command, resume}, Inputs) -> Inputs;
@@ -274,7 +283,13 @@ waited(Inputs) -> Inputs.
 -spec flush(inputs()) -> {ok, inputs()} | {over, Bytes :: pos_integer(), inputs()}.
 flush(#inputs{count = 0} = Inputs) ->
     {ok, Inputs#inputs{urgent = false}};
-flush(#inputs{port = Port, gathered = Gathered, unread = Unread} = Inputs) ->
+flush(#inputs{resources = Known} = Inputs) ->
+    case supervisorring_resources:is_far_off(Known) of
+        true -> write(report_resources(Inputs));
+        false -> write(Inputs)
+    end.
+
+write(#inputs{port = Port, gathered = Gathered, unread = Unread} = Inputs) ->
     Written = Inputs#inputs{gathered = [], count = 0},
     case supervisorring_program:write(Port, lists:reverse(Gathered), Unread) of
         {over, Bytes} ->
@@ -327,7 +342,7 @@ attach(Generation, Relays, Children) ->
       supervisors => supervisors(Children),
       join => supervisorring_config:join(),
       data_dir => supervisorring_data_dir:path(),
-      beam => #{elixir => Elixir}}.
+      beam => #{elixir => Elixir, os_pid => list_to_integer(os:getpid())}}.
 
 %% Atoms are written the new way from OTP 26 on.
 otp() ->

@@ -179,13 +179,19 @@ why_not(ignored) -> <<"this node is not distributed">>.
 -spec can_be_member(node()) -> boolean().
 can_be_member(Node) ->
     case lists:member(Node, nodes(hidden)) of
-        true ->
-            Probe = await_blocked(spawn_opt(fun() -> probe(Node) end, [link, {priority, high}])),
+        true -> takes_spawn_requests(Node) andalso lists:member(Node, nodes(hidden));
+        false -> lists:member(Node, nodes())
+    end.
+
+%% A C node that cannot be probed for lack of a process still says hello itself.
+takes_spawn_requests(Node) ->
+    try await_blocked(spawn_opt(fun() -> probe(Node) end, [link, {priority, high}])) of
+        Probe ->
             IsAccepted = is_process_alive(Probe),
             true = kill(Probe),
-            IsAccepted andalso lists:member(Node, nodes(hidden));
-        false ->
-            lists:member(Node, nodes())
+            IsAccepted
+    catch
+        error:system_limit -> false
     end.
 
 probe(Node) ->

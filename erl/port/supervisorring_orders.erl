@@ -65,6 +65,9 @@ carry_out({exit_signal, Self, To, Reason}, _) ->
 carry_out({call, Id, To, {'$request', _, _, _, _, Inner} = Request, _Timeout}, Orders)
   when is_pid(To), node(To) =:= node(), element(1, Inner) =:= '$messages' ->
     call_directly(Id, To, Request, Orders);
+%% A thousand servers are asked at once, just when processes are scarce.
+carry_out({call, Id, To, '$last_use', _Timeout}, Orders) when is_pid(To), node(To) =:= node() ->
+    call_directly(Id, To, '$last_use', Orders);
 carry_out({call, Id, To, Request, Timeout}, Orders) ->
     Pid = supervisorring_long_orders:call(self(), call_id(Id, Orders), To, Request, Timeout),
     calling(Id, Pid, Orders);

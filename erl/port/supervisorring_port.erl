@@ -179,7 +179,8 @@ handle({not_connected, Node, Why}, State) ->
     report({nodedown, Node, Why}, State);
 handle(tick, State) ->
     erlang:send_after(?TICK_MS, self(), tick),
-    check_lease(check_life(skip_work(skip_pause(State))));
+    Inputs = supervisorring_inputs:report_resources(State#state.inputs),
+    check_lease(check_life(skip_work(skip_pause(State#state{inputs = Inputs}))));
 handle(write_again, #state{inputs = Inputs} = State) ->
     State#state{inputs = supervisorring_inputs:write_again(Inputs)};
 handle(start, State) ->

@@ -82,7 +82,7 @@
       | {proxy_exit, Proxy :: pid(), Proxy :: pid(), Reason :: term()}
       | {down, token(), pid() | {atom(), node()}, Reason :: term()}
       | {called, token(), {ok | error, term()}}
-      | {nodeup, node()} | {nodedown, node(), Why :: binary()}
+      | {nodeup, node()} | {nodedown, node(), Why :: binary()} | supervisorring_resources:report()
       | {request, reference(), Function :: atom(), Args :: [term()]}
       | {leave, Forget :: boolean(), HandOverMs :: non_neg_integer()}
       | {supervisor, supervisor()} | {supervisor_gone, sup(), Reason :: term()}
@@ -101,7 +101,7 @@
                     lease_ms := non_neg_integer(), relays := relays(), connected := [node()],
                     kept := [{supervisorring_recovery:key(), term()}], join := [node()],
                     supervisors := [supervisor()], data_dir := binary(),
-                    beam := #{elixir := boolean()}}.
+                    beam := #{elixir := boolean(), os_pid := pos_integer()}}.
 -type relays() :: #{nano_ring | super_sup | peer => pid()}.
 %% The flags and specs are those that the module's init/1 returned.
 -type supervisor() :: #{name := sup(), module := module(), args := term(),

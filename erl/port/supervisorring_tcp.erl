@@ -17,8 +17,9 @@
 %% Returns at once. It does nothing where the kernel or the distribution lacks the option.
 -spec limit_backoff(node()) -> ok.
 limit_backoff(Node) ->
-    _ = os:type() =:= {unix, linux} andalso spawn(fun() -> limit(Node, ?ATTEMPTS) end),
-    ok.
+    try os:type() =:= {unix, linux} andalso spawn(fun() -> limit(Node, ?ATTEMPTS) end) of _ -> ok
+    catch error:system_limit -> ok
+    end.
 
 -spec limit(node(), Attempts :: pos_integer()) -> Ignored :: term().
 limit(Node, Attempts) ->

@@ -46,6 +46,7 @@
 -define(MAX_RECEIPT_BYTES, (12 * 1024 * 1024)).
 -define(LISTED_LANES, 128).
 -define(LISTED_ROWS, 128).
+-define(BATCH_MS, 15000).
 
 %% Exits if a row has another format.
 -spec load([supervisorring_checkpoint:side_row()]) -> table().
@@ -320,6 +321,10 @@ head(Queue, #table{queues = Queues, rows = Rows}) ->
     case Queues of
         #{Queue := Numbers} ->
             Number = gb_sets:smallest(Numbers),
-            [{(map_get(Number, Rows))#row.due, Number}];
+            [{turn_of(Queue, (map_get(Number, Rows))#row.due), Number}];
         #{} -> []
     end.
+
+%% Receipts expire in batches, as by turn_of() of cnode/worker/server/message_rows.h.
+turn_of({receipt, _}, Due) -> (Due + ?BATCH_MS - 1) div ?BATCH_MS * ?BATCH_MS;
+turn_of(_Queue, Due) -> Due.

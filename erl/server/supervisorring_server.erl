@@ -343,7 +343,7 @@ take({'EXIT', _, Reason} = Exit, #server{handler = Handler} = Server) ->
     case ?HANDLER:traps_exits(Handler) of
         true -> enqueue({info, Exit}, Server);
         false when Reason =:= normal -> Server;
-        false -> abort(Reason, Server)
+        false -> abort(Reason, drop_queue(Server))
     end;
 take(Message, Server) -> enqueue({info, Message}, Server).
 
@@ -392,7 +392,9 @@ start({call, From, Request, Deadline}, Server) ->
             serve_dispatcher(From, element(6, Request), Server);
         false -> serve(From, Request, Server)
     end;
-start({cast, _} = Job, Server) -> run(request, none, Job, Server);
+start({cast, _} = Job, Server) ->
+    _ = [put(?CASTS_KEY, {Child, Queued - 1}) || {Child, Queued} <- [get(?CASTS_KEY)]],
+    run(request, none, Job, Server);
 start({info, _} = Job, Server) -> run(other, none, Job, Server);
 start({own, Pid, Number}, #server{handler = Pid} = Server) ->
     run(other, none, {message, Number}, Server);
@@ -624,8 +626,10 @@ end_write(Result, #server{written = {Began, Bytes, _}, ledger = Before} = Server
         {not_saved, Why} = NotSaved ->
             is_binary(Why) andalso logger:error("supervisorring: server ~tP: not saved: ~ts",
                                                 [Server#server.child, 12, Why]),
-            Server#server.phase =:= idle orelse abort({shutdown, NotSaved}, Server),
-            stop({shutdown, NotSaved}, Server)
+            case Server#server.phase of
+                idle -> stop({shutdown, NotSaved}, drop_queue(Server));
+                _ -> abort({shutdown, NotSaved}, drop_queue(Server))
+            end
     end.
 
 average(Mean, Sample) -> Mean + (Sample - Mean) div 4.
@@ -746,13 +750,23 @@ shut_down(Reason, #server{handler = Handler, effects = Effects, job = Job} = Ser
     HasEffects = is_process_alive(Handler) andalso
         (element(1, Job) =:= effects orelse supervisorring_effects:count(Effects) > 0),
     case ?HANDLER:traps_exits(Handler) of
-        true -> Server#server{closing = {stop, Reason}};
-        false when HasEffects -> Server#server{closing = {abort, Reason}, queue = queue:new()};
-        false -> abort(Reason, write(reminded({erasures, all}, Server)))
+        true ->
+            put(?CASTS_KEY, {Server#server.child, queued_casts(Server)}),
+            Server#server{closing = {stop, Reason}};
+        false when HasEffects -> drop_queue(Server#server{closing = {abort, Reason}});
+        false -> abort(Reason, drop_queue(write(reminded({erasures, all}, Server))))
     end.
 
 stop_when_saved(Reason, Server) ->
-    Server#server{phase = idle, queue = queue:new(), closing = {stop, Reason}}.
+    drop_queue(Server#server{phase = idle, closing = {stop, Reason}}).
+
+%% The callers of the queued calls repeat them.
+drop_queue(#server{child = Child} = Server) ->
+    erase(?CASTS_KEY),
+    supervisorring_casts:dropped(Child, queued_casts(Server) + supervisorring_casts:flush()),
+    Server#server{queue = queue:new()}.
+
+queued_casts(#server{queue = Queue}) -> length([Cast || {cast, Cast} <- queue:to_list(Queue)]).
 
 -spec close(closing(), server()) -> no_return().
 close({system, From, Request}, #server{parent = Parent, debug = Debug} = Server) ->
@@ -768,9 +782,9 @@ close(passivate, Server) ->
           end,
     stop({shutdown, Why}, Server);
 close({abort, Reason}, Server) ->
-    abort(Reason, Server);
+    abort(Reason, drop_queue(Server));
 close({stop, Reason}, Server) ->
-    stop(Reason, Server).
+    stop(Reason, drop_queue(Server)).
 
 -spec stop(Reason :: term(), server()) -> no_return().
 stop(Reason, #server{handler = Handler, child = Child} = Server) ->

@@ -51,6 +51,7 @@
 -define(SHORT_GRACE_MS, 25).
 -define(SETTLE_TRIES, 200).           % of 10 ms each
 %% So many other children are lent along with one: who looks for one will soon look for more.
+%% Servers on demand are not, since most are passivated before the borrower has called them.
 -define(LENT_ALONG, 15).
 
 %% Starts the gate of this member.
@@ -94,7 +95,11 @@ leave_ring(Forget, HandOverMs) ->
     settle(?SETTLE_TRIES),
     Result.
 
-settle(0) -> ok;
+settle(0) ->
+    try gen_server:call(?MODULE, held_casts) of
+        Held -> maps:foreach(fun supervisorring_casts:dropped/2, Held)
+    catch exit:_NoGate -> ok
+    end;
 settle(Tries) ->
     try gen_server:call(?MODULE, is_settled) of
         true -> ok;
@@ -133,6 +138,8 @@ handle_call(program_gone, _From, #gate{paused = Paused} = State) ->
     Undone = [Key || {Sup, Id} = Key <- maps:keys(Paused),
                      supervisorring_routing:handoff_phase(Sup, Id) =/= committing],
     {reply, ok, lists:foldl(fun resume/2, State, Undone)};
+handle_call(held_casts, _From, #gate{waiting = Waiting} = State) ->
+    {reply, supervisorring_waiting:count_casts(Waiting), State};
 handle_call(is_settled, _From, State) ->
     #gate{telling = Telling, waiting = Waiting} = Swept = sweep_waiting(State),
     {reply, Telling =:= #{} andalso supervisorring_waiting:children(Waiting) =:= [], Swept};
@@ -385,7 +392,8 @@ deliver(Key, #gate{waiting = Waiting} = State) ->
 
 %% The callers of the borrower's node then need not come here.
 lend({go, Pid}, Key, Borrower, #gate{watched = Watched} = State) when is_pid(Borrower) ->
-    Others = [{Other, There} || Other <- supervisorring_children:some_after(Key, ?LENT_ALONG),
+    Others = [{Other, There} || not supervisorring_on_demand:is(element(1, Key), 0),
+                                Other <- supervisorring_children:some_after(Key, ?LENT_ALONG),
                                 tuple_size(Other) =:= 2,
                                 not supervisorring_tickets:is_lent(Other, Borrower),
                                 {go, There} <- [way(Other, State)]],

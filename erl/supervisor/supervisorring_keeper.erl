@@ -215,7 +215,10 @@ obey(Pid, Generation, Reason) ->
     case supervisorring_port_state:get(generation, 0) of
         Current when Generation >= Current ->
             _ = erlang:monitor(process, Pid),
-            exit(Pid, Reason);
+            case Reason of
+                kill -> supervisorring_casts:kill(Pid);
+                _ -> exit(Pid, Reason)
+            end;
         _ ->
             ok
     end.
@@ -237,7 +240,7 @@ stop_child(Key, Pid, Spec) ->
     Reason = receive
                  {'DOWN', Monitor, process, Pid, Ended} -> Ended
              after timeout(Shutdown) ->
-                 exit(Pid, kill),
+                 supervisorring_casts:kill(Pid),
                  receive {'DOWN', Monitor, process, Pid, Ended} -> Ended end
              end,
     tuple_size(Key) =:= 3 andalso supervisorring_children:remove(Key),

@@ -100,13 +100,25 @@ handle(Message, Local) ->
 %% The row is gone when the children were stopped meanwhile.
 start(Key) ->
     case supervisorring_children:lookup(Key) of
-        #child{kind = keeper, keeper = undefined} = Child ->
-            begin_keeper(Key, supervisorring_keeper:start_link(Child, self()));
-        #child{kind = proxy, keeper = undefined} = Child ->
-            begin_keeper(Key, supervisorring_proxy:start_link(Child, self()));
+        #child{keeper = undefined} = Child ->
+            try start_keeper(Child) of
+                Keeper -> begin_keeper(Key, Keeper)
+            catch
+                error:system_limit -> no_process_for(Child)
+            end;
         _ ->
             ok
     end.
+
+start_keeper(#child{kind = keeper} = Child) -> supervisorring_keeper:start_link(Child, self());
+start_keeper(#child{kind = proxy} = Child) -> supervisorring_proxy:start_link(Child, self()).
+
+no_process_for(#child{kind = keeper} = Child) ->
+    start_failed(Child, system_limit);
+no_process_for(#child{kind = proxy, key = Key, generation = Generation, token = Token}) ->
+    supervisorring_children:remove(Key),
+    supervisorring_inputs:started(Generation, Token,
+                                  {proxy_started, element(1, Key), Token, {error, system_limit}}).
 
 %% The program wants to hear nothing more of it.
 discard(#child{key = Key} = Child) ->

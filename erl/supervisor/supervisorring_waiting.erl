@@ -5,7 +5,7 @@
 %% child that does not run for longer than 30 s.
 -module(supervisorring_waiting).
 
--export([new/0, children/1, is_empty/2, has_room/1, has_room/2]).
+-export([new/0, children/1, count_casts/1, is_empty/2, has_room/1, has_room/2]).
 -export([enter/4, cast/3, take/2, deliver/2]).
 -export([drop/3, drop_late/2, caller_gone/2]).
 
@@ -39,6 +39,10 @@ new() ->
 -spec children(waiting()) -> [key()].
 children(#waiting{queues = Queues}) ->
     maps:keys(Queues).
+
+-spec count_casts(waiting()) -> #{key() => non_neg_integer()}.
+count_casts(#waiting{queues = Queues}) ->
+    maps:map(fun(_, Items) -> length([Cast || {cast, Cast, _} <- maps:values(Items)]) end, Queues).
 
 %% Whether nothing waits for the child.
 -spec is_empty(key(), waiting()) -> boolean().

@@ -12,6 +12,7 @@
 -export([start_ringnode/1, start_ringnode/2, run_ringnode/2, run/3, run_args/1,
          kill/1, kill_together/1, freeze/1,
          signal/2, exit_status/1, await_exit/2, log/1, command/1, command/2, status/1]).
+-export([start_unnamed/1]).
 -export([start_beam/1, start_beam/2, start_legacy/1, start_legacy/2, start_legacy/3, start_dropin/2,
          start_dropin/3,
          start_application/2, start_client/2, configure/1, stop_beam/1, in/2, in/3]).
@@ -226,6 +227,15 @@ start_beam(Name) ->
 -spec start_beam(name(), [string()]) -> beam().
 start_beam(Name, Args) ->
     start_peer(Name, [test_ebin(), shim_ebin()], Args).
+
+%% The same without a name, for a node that starts its distribution itself.
+-spec start_unnamed([string()]) -> beam().
+start_unnamed(Args) ->
+    {ok, Peer, Node} =
+        peer:start(#{connection => standard_io, wait_boot => 120000,
+                     args => ["-setcookie", ?COOKIE, "-pa", test_ebin(), shim_ebin() | Args]}),
+    call({peer, Peer}),
+    #{peer => Peer, node => Node}.
 
 start_peer({Name, #{host := Host, enter := [Enter | Into]}}, Dirs, Args) ->
     start_peer(Name, #{host => Host, exec => {os:find_executable(Enter), Into ++ ["erl"]}},

@@ -73,6 +73,7 @@ effect({after_save, To, Message}, _) -> supervisorring_server:after_save(fun() -
 effect(passivate, #{id := {Sup, _} = Id}) -> ok = supervisorring:terminate_child(Sup, Id);
 effect(checkpoint, State) -> ok = supervisorring:checkpoint(State);
 effect({link, Pid}, _) -> link(Pid);
+effect(trap_exits, _) -> process_flag(trap_exit, true);
 effect(raise, _) -> error(asked);
 effect(exit, _) -> exit({shutdown, asked});
 effect(answer, #{from := From, count := Count}) -> gen_server:reply(From, Count);

@@ -123,9 +123,9 @@ void Scenario::spend_voucher(const std::string& by, std::int64_t number) {
                          [=](ProcessContext& in) { SimCluster::call_by_id(in, id, pay, paid); });
 }
 
-// The last messages wait for up to half a minute, and their receipts stay for 195 s more.
+// The last messages wait for up to half a minute, and their receipts stay for 240 s more.
 void Scenario::await_empty_tables(const std::vector<std::string>& ids) {
-  pass(seconds(235));
+  pass(seconds(280));
   for (const std::string& id : ids) {
     const Term read =
         cluster_.rpc(names_.front(), "store", {tuple(atom("read"), atom("counters"), atom(id))});

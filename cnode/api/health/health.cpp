@@ -54,6 +54,8 @@ class HealthAssessment {
     check_maintenance();
     check_disk();
     check_admission();
+    check_disk_space();
+    check_tables();
     check_clock();
     check_members();
     check_data();
@@ -89,6 +91,8 @@ class HealthAssessment {
   void check_maintenance();
   void check_disk();
   void check_admission();
+  void check_disk_space();
+  void check_tables();
   void check_clock();
   void check_members();
   void check_data();
@@ -122,6 +126,37 @@ void HealthAssessment::check_disk() {
         node_ + " cannot write " +
             (file["file"].text() == "PostgreSQL" ? "to PostgreSQL" : "its files"),
         file["why"].text() + " (retried for " + std::to_string(file["seconds"].number()) + " s)");
+}
+
+// A tenth of a large disk is still plenty, and two gigabytes may be all of a small one.
+void HealthAssessment::check_disk_space() {
+  constexpr std::int64_t kMiB = 1 << 20, kAmpleBytes = 2'048 * kMiB;
+  const StatusPart disk = status_["resources"]["disk_bytes"];
+  const std::int64_t size = disk["limit"].number(), left = size - disk["used"].number();
+  if (left >= std::min(size / 10, kAmpleBytes)) return;
+  // An idle member has no failed write that would show this.
+  if (left == 0)
+    return degraded("low_disk_space", "The disk of " + node_ + " takes no writes",
+                    "the file system of the data directory is full, out of inodes or read-only");
+  degraded("low_disk_space", node_ + " is running out of disk space",
+           "the file system of the data directory has " + std::to_string(left / kMiB) + " of " +
+               std::to_string(size / kMiB) + " MiB left; free some space or enlarge it");
+}
+
+void HealthAssessment::check_tables() {
+  const auto check = [this](const std::string& resource, const char* cause, const char* remedy) {
+    constexpr std::int64_t kWarningPercent = 80;
+    const StatusPart usage = status_["resources"][resource];
+    const std::int64_t used = usage["used"].number(), limit = usage["limit"].number();
+    if (limit == 0 || 100 * used < kWarningPercent * limit) return;
+    degraded(cause, node_ + " is running out of " + resource,
+             std::to_string(used) + " of " + std::to_string(limit) + " " + resource +
+                 " are in use; " + remedy);
+  };
+  check("processes", "low_processes", "lower passivate_after, add members, or raise +P of a BEAM");
+  check("atoms", "low_atoms", "the VM ends at the limit, so restart it and find what creates them");
+  check("ports", "low_ports", "look for leaked sockets, or raise +Q");
+  check("descriptors", "low_descriptors", "look for leaked files and sockets, or raise ulimit -n");
 }
 
 // These causes follow from each other, so only the first is named.

@@ -59,6 +59,10 @@ constexpr OfNode kOfStore[] = {
     {"damaged", "supervisorring_damaged_records", "Damaged records without a good copy"},
     {"repaired", "supervisorring_repaired_records_total", "Records replaced by a good copy"}};
 
+constexpr OfNode kOfResources[] = {
+    {"used", "supervisorring_resource_used", "How much of a limited resource is in use"},
+    {"limit", "supervisorring_resource_limit", "How much of that resource the node can use"}};
+
 // Children are counted by state: those that run, and those on their way to or from this node.
 constexpr OfNode kStates[] = {{"active", "running", ""},
                               {"waiting_to_start", "waiting_to_start", ""},
@@ -191,6 +195,13 @@ std::string metrics_text(const Term& status) {
   for (const OfNode& each : kOfDisk)
     add(each.name, each.help, MetricType::Gauge)
         .metric.push_back(metric({}, MetricType::Gauge, disk ? number(*disk, each.key) : 0));
+  for (const OfNode& each : kOfResources) {
+    MetricFamily& family = add(each.name, each.help, MetricType::Gauge);
+    if (const Term* const resources = status.find("resources"))
+      for (const auto& [name, usage] : resources->pairs())
+        family.metric.push_back(
+            metric({{"resource", text_of(name)}}, MetricType::Gauge, number(usage, each.key)));
+  }
   const Term* const saved = status.find("saved");
   for (const OfNode& each : kOfStore) {
     const bool counts = std::string_view(each.name).ends_with("_total");

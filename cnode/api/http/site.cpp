@@ -6,6 +6,7 @@
 #include "api/http/dead_letters.h"
 #include "api/http/json.h"
 #include "api/http/page.h"
+#include "api/rpc/resolve_id.h"
 #include "cluster/member/supervisor_definition.h"
 
 namespace supervisorring {
@@ -59,10 +60,12 @@ HttpAnswer json_or_error(const Term& answer, const Term& shown) {
   return {200, kJson, json_text(shown)};
 }
 
-Question child(const Term& sup, const Term& id) {
-  const std::vector<Term> both{sup, id};
-  return {{{"explain", both}, {"whereis", both}}, [](const std::vector<Term>& answers) {
-            const Term node = answers[1].is_pid() ? answers[1].node() : atom("undefined");
+// Asking other members about a child that does not exist would leave its atoms on their BEAMs.
+Question child(const Term& sup, const Term& id, bool may_exist) {
+  std::vector<NodeCall> calls{{"explain", {sup, id}}};
+  if (may_exist) calls.push_back({"whereis", {sup, id}});
+  return {calls, [](const std::vector<Term>& answers) {
+            const Term node = answers.back().is_pid() ? answers.back().node() : atom("undefined");
             return json_or_error(answers[0],
                                  Term::map({{atom("child"), answers[0]}, {atom("node"), node}}));
           }};
@@ -72,11 +75,14 @@ Question child(std::string_view target) {
   if (parameter(target, "sup").empty()) return refuse(400, "sup: the parameter is missing\n");
   const auto sup = name_parameter(target, "sup");
   if (!sup) return refuse(400, "sup: " + sup.error() + "\n");
-  return {{{"resolve_id", {*sup, Term::binary(parameter(target, "id"))}}},
+  const std::string text = parameter(target, "id");
+  return {{{"find_id", {*sup, Term::binary(text)}}},
           {},
-          [sup = *sup](const std::vector<Term>& answers) {
-            if (answers[0].is_tagged("ok", 2)) return child(sup, answers[0][1]);
-            return refuse(400, "id: " + text_of(answers[0][1]) + "\n");
+          [sup = *sup, text](const std::vector<Term>& answers) {
+            const Term id = id_or_error(answers[0], text);
+            if (!id.is_tagged("ok", 2)) return refuse(400, "id: " + text_of(id[1]) + "\n");
+            const Term& presence = answers[0][0];
+            return child(sup, id[1], !presence.is_atom("unknown") && !presence.is_atom("absent"));
           }};
 }
 

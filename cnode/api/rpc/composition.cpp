@@ -6,6 +6,7 @@
 #include "api/rpc/backup_steps.h"
 #include "api/rpc/clear.h"
 #include "api/rpc/cluster_requests.h"
+#include "api/rpc/encoded_request.h"
 #include "api/rpc/overview.h"
 #include "api/rpc/resolve_id.h"
 #include "api/rpc/status.h"
@@ -245,7 +246,8 @@ void Composition::Impl::define_functions() {
   all.topics.push_back(&unowned.emplace(all.supervisors, all.views, all.stores, *scan));
   const StoreProxy proxy{all.supervisors, all.views, all.stores};
   define_stored_pages(node, all.stores.store, *scan, *unowned, proxy);
-  define_resolve_id(node, all.faults, *unowned, proxy);
+  define_resolve_id(node, all.faults, *unowned, all.resolver, proxy);
+  define_encoded_requests(node);
   backup_steps.emplace(BackupParts{all.ring, all.settings, all.views, all.stores, all.supervisors,
                                    all.dispatcher, *unowned});
   all.topics.push_back(&*backup_steps);
@@ -315,6 +317,8 @@ Term Composition::Impl::status(ProcessContext& context) const {
     fields.emplace_back(atom("unowned"), data);
   if (witness && !witness->loss().empty())
     fields.emplace_back(atom("lost_writes"), binary(witness->loss()));
+  fields.emplace_back(atom("resources"),
+                      resources_term(*supervision.state(), config.system_resources()));
   return with_program_status(
       Term::map(std::move(fields)), node, *supervision.state()->resolver.ring_of_all(),
       {context.time().now, context.time().now - started, config.published, config.force, cannot_run,

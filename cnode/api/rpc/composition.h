@@ -11,6 +11,7 @@
 
 #include "cluster/gossip/membership.h"
 #include "cluster/member/requests.h"
+#include "cluster/member/resources.h"
 #include "cluster/member/supervisor_definition.h"
 #include "cluster/views/disk_marks.h"
 #include "cluster/views/view_record.h"
@@ -67,6 +68,7 @@ struct CompositionConfig {
   DiskMarks marks;         // what the file `marks` holds
   bool has_files = false;  // Composition::views_written() will be called
   bool is_behind = false;  // the file `behind` exists
+  ReadSystemResources system_resources = [] { return SystemResources{}; };
   // These name the files that were set aside as corrupt, or are "".
   std::string damaged_states, damaged_children;
   std::vector<ChildFault> crashes;  // what the file `crash` holds

@@ -5,6 +5,7 @@
 #include <unordered_set>
 
 #include "api/rpc/api.h"
+#include "api/rpc/encoded_request.h"
 #include "cluster/member/node_names.h"
 #include "placement/manager/ring_plan.h"
 #include "supervision/processes/child_host.h"
@@ -158,8 +159,8 @@ void explain_with_load(ProcessContext& context, const ExplainParts& parts, const
   if (route.kind != Route::Kind::there)
     return add(sup.servers->loads().load_of(id, context.time().now));
   if (!parts.peers.is_ours(route.node, nullptr)) return done(answer);
-  context.call(tuple(name, route.node), tuple(atom("server_load"), id), CallOptions{kLoadTimeout},
-               [add](ProcessContext&, const CallResult& result) { add(result.value); });
+  ask_about_id(context, {route.node, name, "server_load", id}, kLoadTimeout,
+               [add](ProcessContext&, const Term& load) { add(load); });
 }
 
 Result<std::vector<MemberChange>> read_changes(const Term& changes) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "api/rpc/encoded_request.h"
 #include "api/rpc/explain.h"
 #include "api/rpc/id_readings.h"
 #include "otp/term/answer.h"
@@ -24,9 +25,10 @@ struct IdSources {
   const Stores& stores;
   const ChildFaults& faults;
   const UnownedData& unowned;
+  OwnerResolver& resolver;
 };
 
-// One request of identify/2. Each step runs only if those before it have found nothing.
+// One request of find_id/2. Each step runs only if those before it have found nothing.
 class IdSearch final : public Process {
  public:
   using Done = std::function<void(const Term&)>;
@@ -86,21 +88,36 @@ class IdSearch final : public Process {
     else conclude(context);
   }
 
-  // The request is routed to the holder, where it waits while the server starts.
   void find_instances(ProcessContext& context) {
     open_ = readings_.size();
     for (const Term& id : readings_)
-      context.call(tuple(supervisor_, context.node_name()), tuple(atom("get_childspec"), id),
-                   {kReadTimeout}, [this, id](ProcessContext& own, const CallResult& answer) {
-                     if (answer.value.is_tagged("ok", 2) || answer.value.is_atom("timeout"))
-                       found_.push_back(id);
-                     if (--open_ == 0) conclude(own);
-                   });
+      ask_owner(context, id, [this, id](ProcessContext& own, const Term& answer) {
+        if (answer.is_tagged("ok", 2) || answer.is_atom("timeout")) found_.push_back(id);
+        if (--open_ == 0) conclude(own);
+      });
+  }
+
+  // A handler's child, or a temporary one, may be known only where it runs.
+  void confirm_absence(ProcessContext& context) {
+    ask_owner(context, readings_.front(), [this](ProcessContext& own, const Term& answer) {
+      guess(own, answer == error_answer(atom("not_found")) ? "absent" : "unlisted");
+    });
+  }
+
+  // The owner routes the request to the holder, where it waits while the child starts.
+  void ask_owner(ProcessContext& context, const Term& id, const TermAnswer& then) {
+    SupervisorState* const sup = sources_.supervisors.find(supervisor_);
+    const auto owner = sup && sup->runs() && has_atoms(id)
+                           ? sources_.resolver.owner_of(*sup, id).node
+                           : std::nullopt;
+    ask_about_id(context, {owner.value_or(context.node_name()), supervisor_, "get_childspec", id},
+                 kReadTimeout, then);
   }
 
   void conclude(ProcessContext& context) {
     if (found_.empty()) {
       const bool is_sure = has_servers_ || sources_.unowned.may_have_states(supervisor_);
+      if (!is_sure && !is_unowned_ && has_atoms(readings_.front())) return confirm_absence(context);
       return guess(context, is_sure ? "unknown" : "unlisted");
     }
     if (found_.size() == 1)
@@ -128,7 +145,9 @@ class IdSearch final : public Process {
   bool is_unowned_ = false, has_servers_ = false, has_failed_ = false;
 };
 
-Term ok_or_error(const Term& answer, const std::string& text) {
+}  // namespace
+
+Term id_or_error(const Term& answer, const std::string& text) {
   if (answer[0].is_atom("error")) return answer;
   if (answer[0].is_atom("unavailable"))
     return error_answer(binary("the store does not answer, so it cannot tell which id is meant"));
@@ -137,11 +156,9 @@ Term ok_or_error(const Term& answer, const std::string& text) {
   return is_found || literal ? ok_answer(answer[1]) : error_answer(binary(literal.error()));
 }
 
-}  // namespace
-
 void define_resolve_id(Node& node, const ChildFaults& faults, const UnownedData& unowned,
-                       const StoreProxy& proxy) {
-  const IdSources sources{proxy.supervisors, proxy.stores, faults, unowned};
+                       OwnerResolver& resolver, const StoreProxy& proxy) {
+  const IdSources sources{proxy.supervisors, proxy.stores, faults, unowned, resolver};
   const auto define = [&](const char* name, Term (*shape)(const Term&, const std::string&)) {
     const auto search = [sources, shape](ProcessContext& context,
                                          const std::vector<Term>& arguments, const RpcDone& done) {
@@ -151,10 +168,15 @@ void define_resolve_id(Node& node, const ChildFaults& faults, const UnownedData&
       if (!context.spawn(std::make_unique<IdSearch>(sources, arguments[0], text, answer), {}))
         done(error_answer(binary("the node has too many processes")));
     };
-    node.define_function("supervisorring", name, 2, proxy.or_else(name, search));
+    // The member that answers for one that catches up may be of release 0.5.
+    const char* const proxied = std::string_view(name) == "find_id" ? "identify" : name;
+    node.define_function("supervisorring", name, 2, proxy.or_else(proxied, search));
   };
-  define("identify", [](const Term& answer, const std::string&) { return answer; });
-  define("resolve_id", ok_or_error);
+  define("find_id", [](const Term& answer, const std::string&) { return answer; });
+  define("identify", [](const Term& answer, const std::string&) {
+    return answer[0].is_atom("absent") ? tuple(atom("unlisted"), answer[1]) : answer;
+  });
+  define("resolve_id", id_or_error);
 }
 
 }  // namespace supervisorring

@@ -1,4 +1,4 @@
-// identify(Supervisor, Text): the child that an operator means by what they have typed.
+// find_id(Supervisor, Text): the child that an operator means by what they have typed.
 //
 // Of the readings of the text (id_readings.h), that is the one which is a child or has a saved
 // state, or else the one which is active. The text may also be as a command has printed it.
@@ -6,11 +6,13 @@
 //   {ok, Id}
 //   {unowned, Id}          No member runs its supervisor.
 //   {unknown, Guess}       There is no such server.
+//   {absent, Guess}        There is no such child, as its owner confirms.
 //   {unlisted, Guess}      This member knows no such child or supervisor, but another one may.
 //   {unavailable, Guess}   The store does not answer.
 //   {error, Text}          The text fits several ids.
 //
-// resolve_id/2 answers only {ok, Id}, also with a guess, or {error, Text}.
+// The commands of earlier releases ask identify/2, which says `unlisted` for `absent`, or
+// resolve_id/2, which answers as id_or_error() does.
 #pragma once
 
 #include "api/rpc/store_proxy.h"
@@ -20,6 +22,10 @@
 
 namespace supervisorring {
 
-void define_resolve_id(Node&, const ChildFaults&, const UnownedData&, const StoreProxy&);
+// Turns the answer for that text into {ok, Id}, also with a guess, or {error, Text}.
+Term id_or_error(const Term& answer, const std::string& text);
+
+void define_resolve_id(Node&, const ChildFaults&, const UnownedData&, OwnerResolver&,
+                       const StoreProxy&);
 
 }  // namespace supervisorring

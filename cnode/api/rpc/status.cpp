@@ -277,6 +277,23 @@ Term unwritten(const Node& node, const ProgramStatus& program) {
 
 }  // namespace
 
+Term resources_term(const SupervisionState& state, const SystemResources& system) {
+  std::vector<Term::Pair> resources;
+  const auto add = [&](const char* name, ResourceUsage usage) {
+    if (usage.limit == 0) return;
+    resources.emplace_back(atom(name),
+                           Term::map({{atom("used"), Term::unsigned_integer(usage.used)},
+                                      {atom("limit"), Term::unsigned_integer(usage.limit)}}));
+  };
+  const VmResources vm = state.settings.host->vm_resources();
+  add("processes", state.process_budget.usage());
+  add("atoms", vm.atoms);
+  add("ports", vm.ports);
+  add("descriptors", system.descriptors);
+  add("disk_bytes", system.disk_bytes);
+  return Term::map(std::move(resources));
+}
+
 std::vector<UnwrittenFile> unwritten_maps(const SupervisionState& state) {
   std::vector<UnwrittenFile> files;
   if (const auto& failure = state.stores.lists.disk_failure())

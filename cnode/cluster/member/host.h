@@ -9,6 +9,7 @@
 
 #include <string>
 #include <vector>
+#include "cluster/member/resources.h"
 #include "otp/supervisor/owner_set.h"
 #include "supervisorring/time.h"
 
@@ -19,6 +20,7 @@ class Host {
   virtual ~Host() = default;
 
   virtual MemberKind kind() const { return MemberKind::native; }
+  virtual VmResources vm_resources() const { return {}; }
 
   // ---- what a successor of this program is handed: nothing, where it ends with the node -----
   virtual void keep(const Term& /*key*/, const Term& /*value*/) {}

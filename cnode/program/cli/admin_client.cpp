@@ -49,6 +49,18 @@ EiClient client_for(const AdminOptions& options) {
   return std::get<EiClient>(std::move(connected));
 }
 
+void avoid_new_atoms(EiClient& client, const AdminOptions& options, const Term& typed) {
+  const Result<bool> are_new = client.lacks_atoms_of(typed, options.timeout);
+  if (!are_new) throw Refusal{ExitStatus::no_answer, are_new.error()};
+  client.hide_atoms(*are_new);
+}
+
+EiClient client_for(const AdminOptions& options, const Term& typed) {
+  EiClient client = client_for(options);
+  avoid_new_atoms(client, options, typed);
+  return client;
+}
+
 Term ask_node(EiClient& client, const AdminOptions& options, const std::string& function,
               const std::vector<Term>& arguments) {
   const auto answer = client.rpc("supervisorring", function, arguments, options.timeout);
@@ -100,8 +112,10 @@ Term supervisor_named(const std::string& text) {
   return *name;
 }
 
-TypedId identify(EiClient& client, const AdminOptions& options, const Term& supervisor,
-                 const std::string& text) {
+namespace {
+
+TypedId ask_for_id(EiClient& client, const AdminOptions& options, const Term& supervisor,
+                   const std::string& text) {
   const auto ask = [&](const char* function) {
     const auto answer =
         client.rpc("supervisorring", function, {supervisor, binary(text)}, options.timeout);
@@ -109,8 +123,10 @@ TypedId identify(EiClient& client, const AdminOptions& options, const Term& supe
     if (answer->is_tagged("error", 2)) throw as_it_says((*answer)[1]);
     return *answer;
   };
-  constexpr std::array kTags{"ok", "unowned", "unknown", "unlisted", "unavailable"};
-  const Term answer = ask("identify");
+  constexpr std::array kTags{"ok", "unowned", "unknown", "unlisted", "unavailable", "absent"};
+  Term answer = ask("find_id");
+  // Release 0.5 lacks that function.
+  if (exit_reason(answer).is_atom("undef")) answer = ask("identify");
   for (std::size_t tag = 0; tag < kTags.size(); ++tag)
     if (answer.is_tagged(kTags.at(tag), 2)) return {answer[1], static_cast<Presence>(tag)};
   // Release 0.4 has only resolve_id/2, which takes 007 for 7.
@@ -125,10 +141,25 @@ TypedId identify(EiClient& client, const AdminOptions& options, const Term& supe
   return {is_misread ? binary(text) : older[1], Presence::ok};
 }
 
+}  // namespace
+
+TypedId identify(EiClient& client, const AdminOptions& options, const Term& supervisor,
+                 const std::string& text) {
+  // The answer has a guess even if there is no such id.
+  client.hide_atoms(true);
+  TypedId typed = ask_for_id(client, options, supervisor, text);
+  client.hide_atoms(false);
+  if (typed.presence != Presence::ok && typed.presence != Presence::unowned)
+    avoid_new_atoms(client, options, tuple(supervisor, typed.id));
+  return typed;
+}
+
 TypedId existing_id(EiClient& client, const AdminOptions& options, const Term& supervisor,
                     const std::string& text) {
   TypedId typed = identify(client, options, supervisor, text);
   if (typed.presence == Presence::unknown) throw no_such_id(supervisor, text);
+  if (typed.presence == Presence::absent)
+    throw Refusal{ExitStatus::usage, "child " + text + ": there is no such child"};
   if (typed.presence == Presence::unavailable)
     throw Refusal{ExitStatus::no_answer, "the store does not answer, so the id " + text +
                                              " cannot be looked up: ringnode status says why"};

@@ -25,6 +25,9 @@ std::variant<EiClient, Refusal> connect(const AdminOptions&);
 ExitStatus run_command(const char* name, std::ostream& errors, const std::function<void()>& run);
 // These throw Refusal, unless the node has answered and not with an error.
 EiClient client_for(const AdminOptions&);
+// The requests that follow may contain this term, and create none of its atoms on the node.
+void avoid_new_atoms(EiClient&, const AdminOptions&, const Term& typed);
+EiClient client_for(const AdminOptions&, const Term& typed);
 Term ask_node(EiClient&, const AdminOptions&, const std::string& function,
               const std::vector<Term>& arguments);
 
@@ -41,7 +44,7 @@ std::string why_not_done(const Term& answer);
 Term supervisor_named(const std::string& text);
 
 // These are the answers of api/rpc/resolve_id.h.
-enum class Presence : std::uint8_t { ok, unowned, unknown, unlisted, unavailable };
+enum class Presence : std::uint8_t { ok, unowned, unknown, unlisted, unavailable, absent };
 struct TypedId {
   Term id;
   Presence presence;

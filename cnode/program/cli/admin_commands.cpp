@@ -81,7 +81,7 @@ ExitStatus explain(const AdminOptions& options, const std::string& supervisor,
     explained = ask(connected, options, "explain", {name, typed.id}, view(as_term, explain_text),
                     out, errors);
     const bool is_unknown =
-        typed.presence == Presence::unknown || typed.presence == Presence::unlisted;
+        typed.presence != Presence::ok && typed.presence != Presence::unavailable;
     if (explained == ExitStatus::ok && is_unknown) throw no_such_id(name, id);
   });
   return identified == ExitStatus::ok ? explained : identified;
@@ -107,8 +107,13 @@ ExitStatus plan(const AdminOptions& options, const std::vector<std::string>& wit
     errors << "ringnode plan: " << *why << '\n';
     return ExitStatus::usage;
   }
-  return ask(options, "plan", {Term::list(std::move(changes))}, view(as_term, plan_text), out,
-             errors);
+  ExitStatus planned = ExitStatus::ok;
+  const ExitStatus reached = run_command("plan", errors, [&] {
+    const Term request = Term::list(std::move(changes));
+    std::variant<EiClient, Refusal> connected = client_for(options, request);
+    planned = ask(connected, options, "plan", {request}, view(as_term, plan_text), out, errors);
+  });
+  return reached == ExitStatus::ok ? planned : reached;
 }
 
 ExitStatus print_status(const AdminOptions& options, StatusForm form, std::ostream& out,
@@ -219,6 +224,7 @@ ExitStatus remove(const AdminOptions& options, const std::string& member, Force 
     return nodes && nodes->is_list() && std::ranges::count(nodes->elements(), atom(member)) > 0;
   };
   if (!lists("members") && !(force == Force::yes && lists("voters"))) {
+    client.hide_atoms(true);
     const auto departed = client.rpc("supervisorring", "cluster",
                                      {tuple(atom("has_departed"), atom(member))}, options.timeout);
     if (!departed || !departed->is_atom("true"))

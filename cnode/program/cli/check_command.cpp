@@ -21,7 +21,7 @@ class StateCheck {
       : options_(options),
         supervisor_(std::move(supervisor)),
         registry_(registry),
-        client_(admin::client_for(options)) {}
+        client_(admin::client_for(options, supervisor_)) {}
 
   void run(std::ostream& out);
 

@@ -77,6 +77,11 @@ class Socket {
     }
   }
 
+  void note_greeting(BytesView bytes) {
+    constexpr std::size_t kLongestStatus = 20;
+    given_.greeting += bytes.substr(0, kLongestStatus - given_.greeting.size());
+  }
+
  private:
   int fail(const std::string& why) {
     given_.failure = why;
@@ -117,6 +122,11 @@ Clock::time_point after(unsigned limit) {
 Socket& of(void* context) { return *static_cast<Socket*>(context); }
 
 }  // namespace
+
+bool EiCarrier::is_name_taken() const {
+  return greeting.ends_with("salive") || greeting.ends_with("snok") ||
+         greeting.ends_with("sok_simultaneous");
+}
 
 int connect_carrier(EiCarrier& carrier, std::uint16_t port, std::chrono::milliseconds timeout) {
   const auto until = Clock::now() + timeout;
@@ -164,6 +174,7 @@ ei_socket_callbacks* ei_carrier_callbacks() {
             std::size_t count = 0;
             const int error =
                 of(context).read({into, static_cast<std::size_t>(*size)}, count, after(limit));
+            of(context).note_greeting({into, count});
             *size = static_cast<ssize_t>(count);
             return error;
           },

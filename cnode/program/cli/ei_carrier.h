@@ -20,6 +20,11 @@ struct EiCarrier {
   std::string host;          // that is called
   std::string failure;       // what ei has no error for
   FileDescriptor socket;     // until ei takes it
+  // The first bytes from the node have the status of the handshake, which ei does not report.
+  std::string greeting = {};
+
+  // Tells whether the node has turned the handshake down because it knows one of the same name.
+  bool is_name_taken() const;
 };
 
 // Opens the TCP connection, to the first address of the host that accepts. Returns 0 or an errno.

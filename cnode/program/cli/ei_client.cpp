@@ -8,10 +8,12 @@
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
-#include <ctime>
+#include <random>
 
+#include "api/rpc/encoded_request.h"
 #include "program/cli/ei_carrier.h"
 #include "program/net/epmd_lookup.h"
+#include "program/net/transient_name.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {
@@ -54,14 +56,14 @@ std::string why_not_connected(int error, const std::string& name) {
 }
 
 // As a node of its own, which is registered nowhere.
-bool initialise(ei_cnode& ec, const std::string& cookie, EiCarrier& carrier) {
+bool initialise(ei_cnode& ec, const std::string& alive, const std::string& cookie,
+                EiCarrier& carrier) {
   const std::string host = "127.0.0.1";
-  const std::string alive = "ringnode_" + std::to_string(::getpid()) + "_" +
-                            std::to_string(Clock::now().time_since_epoch().count());
   const std::string full = alive + "@" + host;
   struct in_addr address {};
   address.s_addr = htonl(INADDR_LOOPBACK);
-  const auto creation = static_cast<unsigned>(std::time(nullptr));
+  // It tells this client from earlier ones of its name. The values below 4 are reserved.
+  const unsigned creation = std::random_device()() | 4U;
   return ei_connect_xinit_ussi(&ec, host.c_str(), alive.c_str(), full.c_str(), &address,
                                cookie.c_str(), creation, ei_carrier_callbacks(),
                                sizeof(ei_socket_callbacks), &carrier) >= 0;
@@ -70,6 +72,8 @@ bool initialise(ei_cnode& ec, const std::string& cookie, EiCarrier& carrier) {
 }  // namespace
 
 struct EiClient::Impl {
+  std::vector<TransientName> names;  // The last one is in use.
+  bool hides_atoms = false;
   ei_cnode ec{};
   EiCarrier carrier;
   int fd = -1;
@@ -89,25 +93,53 @@ Result<EiClient> EiClient::connect(const EiTarget& target, std::chrono::millisec
   if (ei_init() != 0) return Error{"erl_interface cannot be initialised"};
   auto impl = std::make_unique<Impl>();
   impl->node = target.node.whole();
-  impl->carrier = {target.tls, target.node.host, {}, {}};
-  if (!initialise(impl->ec, target.cookie, impl->carrier))
-    return Error{"erl_interface cannot be initialised"};
   const auto port = port_of(target, timeout);
   if (!port) return Error{port.error()};
-  if (const int error = connect_carrier(impl->carrier, *port, timeout))
-    return Error{why_not_connected(error, impl->node)};
-  erl_errno = 0;
-  in_addr unused{};
-  impl->fd =
-      ei_xconnect_host_port_tmo(&impl->ec, &unused, *port, static_cast<unsigned>(timeout.count()));
+  // The node may not have noticed yet that the last holder of a name has gone.
+  constexpr std::size_t kMostNamesTried = 64;
+  do {
+    impl->carrier = {target.tls, target.node.host, {}, {}};
+    const TransientName& name = impl->names.emplace_back("ringnode_");
+    if (!initialise(impl->ec, name.alive(), target.cookie, impl->carrier))
+      return Error{"erl_interface cannot be initialised"};
+    if (const int error = connect_carrier(impl->carrier, *port, timeout))
+      return Error{why_not_connected(error, impl->node)};
+    erl_errno = 0;
+    in_addr unused{};
+    impl->fd = ei_xconnect_host_port_tmo(&impl->ec, &unused, *port,
+                                         static_cast<unsigned>(timeout.count()));
+  } while (impl->fd < 0 && impl->carrier.is_name_taken() && impl->names.size() < kMostNamesTried);
   if (impl->fd < 0 && !impl->carrier.failure.empty())
     return Error{"no connection to " + impl->node + ": " + impl->carrier.failure};
   if (impl->fd < 0) return Error{why_not_connected(erl_errno, impl->node)};
   return EiClient(std::move(impl));
 }
 
+Result<bool> EiClient::lacks_atoms_of(const Term& term, std::chrono::milliseconds timeout) {
+  if (!has_atoms(term)) return false;
+  const auto answer = call("erlang", "binary_to_term",
+                           {binary(external_form(term)), list({atom("safe")})}, timeout);
+  if (!answer) return Error{answer.error()};
+  // A C node, which keeps no atoms, fails with `undef`.
+  return *answer != term && answer->is_tagged("badrpc", 2) && (*answer)[1].is_tagged("EXIT", 2) &&
+         (*answer)[1][1].is_tagged("badarg", 2);
+}
+
+void EiClient::hide_atoms(bool hides) { impl_->hides_atoms = hides; }
+
 Result<Term> EiClient::rpc(const std::string& module, const std::string& function,
                            const std::vector<Term>& arguments, std::chrono::milliseconds timeout) {
+  if (impl_->hides_atoms && module == "supervisorring") {
+    auto answer = call(module, kAskEncoded, encode_request(function, arguments), timeout);
+    if (!answer) return answer;
+    // Otherwise the node is of an older release, or cannot ask a member and will say why.
+    if (answer->is_binary()) return decode_whole(answer->bytes());
+  }
+  return call(module, function, arguments, timeout);
+}
+
+Result<Term> EiClient::call(const std::string& module, const std::string& function,
+                            const std::vector<Term>& arguments, std::chrono::milliseconds timeout) {
   const auto deadline = Clock::now() + timeout;
   Bytes encoded;
   encode_body(Term::list(arguments), AtomEncoding::minor_version_2, encoded);
@@ -127,6 +159,8 @@ Result<Term> EiClient::rpc(const std::string& module, const std::string& functio
     if (got != ERL_MSG)
       return Error{impl_->node + " closed the connection before it answered " + module + ":" +
                    function};
+    // This is the late answer to an earlier command of the same name.
+    if (message.to.creation != ei_self(&impl_->ec)->creation) continue;
     const auto term =
         decode_whole(BytesView(answer.x.buff, static_cast<std::size_t>(answer.x.index)));
     if (!term) return Error{impl_->node + " sent what is no term: " + term.error()};

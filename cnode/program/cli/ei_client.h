@@ -35,12 +35,18 @@ class EiClient {
   // rpc:call(Node, Module, Function, Arguments): the value, {badrpc, Reason} included.
   Result<Term> rpc(const std::string& module, const std::string& function,
                    const std::vector<Term>& arguments, std::chrono::milliseconds timeout);
+  // Tells whether sending the term would add to the node's atom table.
+  Result<bool> lacks_atoms_of(const Term&, std::chrono::milliseconds timeout);
+  // While this is set, requests to `supervisorring` are sent as in api/rpc/encoded_request.h.
+  void hide_atoms(bool hides);
   // Waits until the node closes the connection. False: it did not within the time.
   bool wait_closed(std::chrono::milliseconds timeout);
 
  private:
   struct Impl;
   explicit EiClient(std::unique_ptr<Impl>);
+  Result<Term> call(const std::string& module, const std::string& function,
+                    const std::vector<Term>& arguments, std::chrono::milliseconds timeout);
   std::unique_ptr<Impl> impl_;
 };
 

@@ -91,7 +91,7 @@ ExitStatus messages_command(const MessageOptions& options, std::ostream& out,
                             std::ostream& errors) {
   const auto run = [&] {
     const Term supervisor = admin::supervisor_named(options.supervisor);
-    EiClient client = admin::client_for(options.node);
+    EiClient client = admin::client_for(options.node, supervisor);
     const char* const bulk = bulk_change_of(options);
     AdminOptions node = options.node;
     if (bulk != nullptr || options.retry || options.drop) node.timeout += kMessageChangeTakes;

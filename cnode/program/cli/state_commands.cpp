@@ -22,11 +22,11 @@ constexpr int kAttemptsForPage = 4;
 // node has closed the connection while the reader of a pipe has kept this command waiting.
 void for_each_stored(const AdminOptions& options, const char* function, const Term& supervisor,
                      const std::function<void(const Term&)>& visit) {
-  EiClient client = admin::client_for(options);
+  EiClient client = admin::client_for(options, supervisor);
   const auto read_page = [&](const Term& cursor) {
     for (int attempt = 1;; ++attempt) {
       try {
-        if (attempt > 1) client = admin::client_for(options);
+        if (attempt > 1) client = admin::client_for(options, supervisor);
         return admin::ask_node(client, options, function, {supervisor, cursor});
       } catch (const admin::Refusal& refusal) {
         if (cursor.is_atom("start") || refusal.status != ExitStatus::no_answer ||

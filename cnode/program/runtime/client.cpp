@@ -10,6 +10,7 @@
 #include "program/files/typed_values.h"
 #include "program/net/epmd_port.h"
 #include "program/net/join_names.h"
+#include "program/net/transient_name.h"
 #include "program/runtime/driver.h"
 #include "program/runtime/node_program.h"
 #include "program/runtime/response_state.h"
@@ -24,14 +25,14 @@ T valid_option(const char* name, Result<T> result) {
   return std::move(result).value();
 }
 
-NodeConfig client_config(const ClientOptions& options) {
+NodeConfig client_config(const ClientOptions& options, const TransientName& unnamed) {
   if (typed_list(options.members).empty())
     throw std::invalid_argument("members: expected at least one");
   if (options.tick_time < std::chrono::seconds(1) || options.tick_time > std::chrono::hours(1))
     throw std::invalid_argument("tick_time: expected 1 to 3600 s");
   NodeConfig config;
   const std::string_view name = typed_text(options.name);
-  config.name = name.empty() ? "client_" + std::to_string(system_random()) + "@127.0.0.1"
+  config.name = name.empty() ? unnamed.alive() + "@127.0.0.1"
                              : valid_option("name", parse_node_name(name)).whole();
   config.cookie = valid_option("cookie_file", find_cookie(cookie_sources(options.cookie_file)));
   config.epmd_port = valid_option("epmd_port", epmd_port(options.epmd_port));
@@ -82,6 +83,7 @@ class ClientNode {
   }
   void answer(const std::shared_ptr<ResponseState>&, const std::variant<Term, RpcError>&);
 
+  const TransientName default_name_{"client_"};
   std::mutex mutex_;  // guards the next two
   std::unordered_set<std::shared_ptr<ResponseState>> open_;
   bool is_closed_ = false;
@@ -99,7 +101,7 @@ class ClientNode {
 
 ClientNode::ClientNode(const ClientOptions& options)
     : driver_({.log = [this](LogLevel level, const std::string& line) { note(level, line); }}),
-      node_(client_config(options), nullptr) {
+      node_(client_config(options, default_name_), nullptr) {
   if (!options.tls.empty())
     driver_.speak_tls(valid_option("tls", Tls::open(options.tls, [](const std::string&) {})));
   read_members(typed_list(options.members));

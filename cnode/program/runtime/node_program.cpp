@@ -1,5 +1,7 @@
 #include "program/runtime/node_program.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <random>
@@ -84,6 +86,10 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.directory = kept.directory;
   composition.store_record = std::move(kept.store_record);
   composition.has_files = true;
+  composition.system_resources = [this] { return sampler_.latest(); };
+  os_processes_.push_back(::getpid());
+  if (composition.port && composition.port->os_pid > 0)
+    os_processes_.push_back(composition.port->os_pid);
   composition.marks = std::move(kept.marks);
   composition.is_behind = kept.is_behind;
   composition.damaged_states = kept.damaged_states;
@@ -213,6 +219,7 @@ Result<bool> NodeProgram::serve_http(const std::string& address) {
 int NodeProgram::run(DataDirectory& files, std::chrono::milliseconds grace) {
   for (const std::string& warning : warnings_) node_->log(LogLevel::warning, warning);
   start_files();
+  sampler_.start(files.path(), os_processes_);
   FaultReporter reporter(driver_, *node_, *composition_, files);
   runtime_.set_on_fault([&reporter](const StrandFault& fault) { reporter.report(fault); });
   if (handles_faults_) install_fault_handler();

@@ -14,6 +14,7 @@
 #include "program/net/http_server.h"
 #include "program/net/join_names.h"
 #include "program/runtime/driver.h"
+#include "program/runtime/resource_sampler.h"
 #include "storage/libpq/postgres_connection.h"
 #include "supervisorring/cnode.h"
 
@@ -59,6 +60,8 @@ class NodeProgram {
   std::unique_ptr<MapFile> list_;
   std::unique_ptr<StateFile> states_;
   const bool list_sync_, handles_faults_;
+  std::vector<pid_t> os_processes_;  // this program, and its BEAM if it has one
+  ResourceSampler sampler_;
   std::unique_ptr<Composition> composition_;
   std::unique_ptr<Node> node_;  // goes early: its processes refer to the composition
   std::unique_ptr<HttpServer> http_;

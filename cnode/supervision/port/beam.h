@@ -61,6 +61,7 @@ class Beam : public Host, public HostFactory {
 
   // ---- as a Host ----------------------------------------------------------------------------
   MemberKind kind() const override { return MemberKind::beam; }
+  VmResources vm_resources() const override { return resources; }
   std::unique_ptr<ChildHost> children_of(LocalSup&, const WorkerRegistry&,
                                          std::shared_ptr<SupervisorState>) override;
   std::unique_ptr<JoinGuard> join_guard(const JoinGuardParts&, const Term& from,
@@ -85,6 +86,7 @@ class Beam : public Host, public HostFactory {
                 delay ? integer(*delay / std::chrono::milliseconds(1)) : atom("infinity")));
   }
 
+  VmResources resources;  // as the BEAM has reported them last
   // Until when join guards wait for supervisors to start here. The first guard sets it.
   std::optional<Instant> supervisors_start_by;
   // The children of each local supervisor that runs, by supervisor.

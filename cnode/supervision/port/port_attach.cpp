@@ -73,6 +73,7 @@ Result<bool> parse_ring(const Term& map, PortAttach& out) {
   const Term elixir = beam.is_map() ? value_of(beam, "elixir") : Term();
   if (!elixir.is_atom("true") && !elixir.is_atom("false"))
     return expected("beam with elixir true or false", beam);
+  out.os_pid = static_cast<int>(value_of(beam, "os_pid").as_int64().value_or(0));
   out.elixir = elixir.is_atom("true");
   return true;
 }

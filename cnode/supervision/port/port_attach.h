@@ -51,6 +51,7 @@ struct PortAttach {
   std::vector<PortSupervisor> supervisors;
   std::vector<Term> join;
   std::optional<std::string> data_dir;
+  int os_pid = 0;      // of the BEAM
   bool elixir = true;  // has 'Elixir.Supervisor', which legacy members call
 };
 

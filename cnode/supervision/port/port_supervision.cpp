@@ -23,6 +23,13 @@ Result<LwwSet> read_set(const Term& term) {
   return received ? member_set(*std::move(received)) : Result<LwwSet>(Error{received.error()});
 }
 
+// Takes {Used, Limit}.
+ResourceUsage read_usage(const Term& pair) {
+  if (!pair.is_tuple(2)) return {};
+  return {static_cast<std::uint32_t>(pair[0].as_int64().value_or(0)),
+          static_cast<std::uint32_t>(pair[1].as_int64().value_or(0))};
+}
+
 std::vector<Term> sorted(const Term& list) {
   std::vector<Term> terms(list.elements().begin(), list.elements().end());
   std::ranges::sort(terms, precedes);
@@ -247,6 +254,10 @@ void PortSupervision::handle_input(ProcessContext& context, const Term& input) {
   if (input.is_tagged("supervisor_gone", 3)) return handle_gone(context, input);
   if (input.is_tagged("leave", 3)) return handle_leave(context, input);
   if (input.is_tagged("handoff_done", 4)) return handle_handoff_done(context, input);
+  if (input.is_tagged("resources", 4)) {
+    beam_.resources = {read_usage(input[1]), read_usage(input[2]), read_usage(input[3])};
+    return;
+  }
   context.log(LogLevel::error, "the port: expected an input, got " + to_text(input, 300));
 }
 

@@ -14,6 +14,8 @@ namespace supervisorring {
 namespace {
 
 constexpr Duration kRoomPatience = std::chrono::seconds(5);
+// A new server is idle after a second, and a caller with the default timeout is to get the refusal.
+constexpr Duration kFullTablePatience = std::chrono::seconds(3);
 constexpr Duration kLookForRoom = std::chrono::milliseconds(50);
 // After the open calls, which may take `migrate_timeout`.
 constexpr Duration kLastWords = std::chrono::seconds(5);
@@ -94,13 +96,7 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
       !sup_.manager->knows_holders() || deleting_.contains(id))
     return context.reply(from, error_answer(atom("not_ready")));
   const bool is_new = !view || view->state == Supervisor::ChildState::down;
-  if (is_new && on_demand->max_active &&
-      sup_.local->active() + sup_.local->starting() >= *on_demand->max_active) {
-    if (awaiting_room_.size() >= kMaxWaitingCalls)
-      return context.reply(from, tuple(atom("failed"), atom("max_active")));
-    awaiting_room_.push_back({from, id, context.time().now + kRoomPatience});
-    return make_room(context);
-  }
+  if (is_new && room() == 0) return await_room(context, from, id);
   if (view && is_new) local_.delete_entry(context, id);
   start_server(context, id, [this, from, id](ProcessContext& own, const Term& answer) {
     const bool cannot_load = answer.is_tagged("failed", 2) && answer[1].is_tagged("bad_state", 2);
@@ -155,9 +151,8 @@ bool Activator::delegate(ProcessContext& context, const Term& from, const Term& 
 void Activator::activate_for(ProcessContext& context, const Term& from, const Term& request) {
   const auto& on_demand = sup_.flags.on_demand;
   if (!on_demand || !sup_.manager) return context.reply(from, atom("declined"));
-  const bool is_full = on_demand->max_active &&
-                       sup_.local->active() + sup_.local->starting() >= *on_demand->max_active;
-  if (is_full) evict(context, 1);
+  const bool is_full = room() == 0;
+  if (is_full) free_places(context, 1);
   if (is_full || !sup_.manager->accept_delegation(request[1], request[2],
                                                   ViewNumber{request[3].as_int64().value_or(0)}))
     return context.reply(from, atom("declined"));
@@ -165,16 +160,32 @@ void Activator::activate_for(ProcessContext& context, const Term& from, const Te
                [from](ProcessContext& own, const Term& answer) { own.reply(from, answer); });
 }
 
+std::uint64_t Activator::room_under_max_active() const {
+  const std::uint64_t most = sup_.flags.on_demand->max_active.value_or(UINT64_MAX);
+  return most - std::min<std::uint64_t>(most, sup_.local->active() + sup_.local->starting());
+}
+
+std::uint64_t Activator::room() const {
+  return std::min(room_under_max_active(), parts_.process_budget.room());
+}
+
+void Activator::await_room(ProcessContext& context, const Term& from, const Term& id) {
+  if (awaiting_room_.size() >= kMaxWaitingCalls || parts_.process_budget.donors().empty())
+    return context.reply(from, tuple(atom("failed"), atom("max_active")));
+  const Duration patience = room_under_max_active() == 0 ? kRoomPatience : kFullTablePatience;
+  awaiting_room_.push_back({from, id, context.time().now + patience});
+  make_room(context);
+}
+
 // Each activation is routed again, since the ring may have changed while it has waited.
 void Activator::make_room(ProcessContext& context) {
   if (awaiting_room_.empty()) return;
-  const std::uint64_t most = *sup_.flags.on_demand->max_active;
-  const std::uint64_t used = sup_.local->active() + sup_.local->starting();
-  std::uint64_t room = most - std::min(most, used);
+  const std::uint64_t places = room();
+  std::uint64_t left = places;
   for (; !awaiting_room_.empty(); awaiting_room_.pop_front()) {
     const Activation& first = awaiting_room_.front();
-    if (room > 0) {
-      --room;
+    if (left > 0) {
+      --left;
       context.send(context.self(),
                    tuple(atom("$gen_call"), first.from, tuple(atom("activate"), first.id)));
     } else if (first.until <= context.time().now) {
@@ -184,11 +195,21 @@ void Activator::make_room(ProcessContext& context) {
     }
   }
   if (awaiting_room_.empty()) return;
-  // Half of the instances stay, so that each gets to serve the request that has activated it.
-  const std::uint64_t wanted = std::min<std::uint64_t>(awaiting_room_.size(), (most + 1) / 2);
-  if (used >= most) evict(context, used - (most - wanted));
+  if (places == 0) free_places(context, awaiting_room_.size());
   if (!std::exchange(room_timer_is_set_, true))
     context.send_after(kLookForRoom, context.self(), atom("$look_for_room"));
+}
+
+void Activator::free_places(ProcessContext& context, std::uint64_t wanted) {
+  if (room_under_max_active() > 0) {
+    for (const Term& donor : parts_.process_budget.donors())
+      context.send(donor, tuple(atom("$evict"), Term::unsigned_integer(wanted)));
+    return;
+  }
+  const std::uint64_t most = *sup_.flags.on_demand->max_active;
+  // Half of the instances stay, so that each gets to serve the request that has activated it.
+  const std::uint64_t staying = most - std::min(wanted, (most + 1) / 2);
+  evict(context, sup_.local->active() + sup_.local->starting() - staying);
 }
 
 // `count` includes the servers that are being passivated already.
@@ -258,6 +279,8 @@ bool Activator::handle_message(ProcessContext& context, const Term& message) {
   if (message.is_atom("$look_for_room")) {
     room_timer_is_set_ = false;
     make_room(context);
+  } else if (message.is_tagged("$evict", 2)) {
+    evict(context, static_cast<std::size_t>(message[1].as_int64().value_or(0)));
   } else if (message.is_tagged("passivate", 3)) {
     const PassivationTurns::Server server{message[1], message[2]};
     if (!server.pid.is_pid()) return true;

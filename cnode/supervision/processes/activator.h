@@ -18,6 +18,7 @@
 #include "supervision/processes/child_host.h"
 #include "supervision/processes/evictions.h"
 #include "supervision/processes/passivation_turns.h"
+#include "supervision/processes/process_budget.h"
 
 namespace supervisorring {
 
@@ -33,6 +34,7 @@ class Activator {
     OwnerResolver& resolver;
     Store& store;
     Dispatcher& dispatcher;
+    const ProcessBudget& process_budget;
   };
   using Answer = std::function<void(ProcessContext&, const Term& result)>;
 
@@ -72,7 +74,12 @@ class Activator {
 
   void start_server(ProcessContext&, const Term& id, Answer then);
   bool delegate(ProcessContext&, const Term& from, const Term& id);
+  // These return how many more servers may start.
+  std::uint64_t room_under_max_active() const;
+  std::uint64_t room() const;
+  void await_room(ProcessContext&, const Term& from, const Term& id);
   void make_room(ProcessContext&);
+  void free_places(ProcessContext&, std::uint64_t wanted);
   void evict(ProcessContext&, std::size_t count);
   void begin_passivation(ProcessContext&, const PassivationTurns::Server&);
   void passivate_waiting(ProcessContext&);

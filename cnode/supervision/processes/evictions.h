@@ -1,4 +1,4 @@
-// Evictions: which servers on demand make room under `max_active`.
+// Evictions: which servers on demand make room under `max_active`, or in a full process table.
 //
 // Calls go straight to the servers, so only they know when they were used. A survey asks them, and
 // the idle ones become candidates, the least recently used first. A candidate is asked again just

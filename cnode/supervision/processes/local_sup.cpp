@@ -81,8 +81,9 @@ void LocalSup::started(ProcessContext& context) {
   instances_ =
       std::make_unique<Instances>(*this, *host_, *sup_, parts_.settings, parts_.peers, parts_.store,
                                   parts_.faults, parts_.dropped, parts_.workers, parts_.native);
-  const Activator::Parts parts{parts_.ring,     parts_.settings, parts_.views,
-                               parts_.resolver, parts_.store,    parts_.dispatcher};
+  const Activator::Parts parts{parts_.ring,          parts_.settings, parts_.views,
+                               parts_.resolver,      parts_.store,    parts_.dispatcher,
+                               parts_.process_budget};
   activator_ = std::make_unique<Activator>(parts, *this, *host_, *sup_);
   editor_ = std::make_unique<MessageEditor>(*this, *sup_, parts_.store, parts_.dispatcher);
   host_->started(context);

@@ -33,6 +33,7 @@ namespace supervisorring {
 class Activator;
 class Dispatcher;
 class MessageEditor;
+class ProcessBudget;
 
 class LocalSup : public Process {
  public:
@@ -51,6 +52,7 @@ class LocalSup : public Process {
     HostFactory& factory;
     SpecWriter& keeper;
     Dispatcher& dispatcher;
+    const ProcessBudget& process_budget;
   };
   LocalSup(const Parts& parts, std::shared_ptr<SupervisorState> sup, Term parent);
   ~LocalSup() override;

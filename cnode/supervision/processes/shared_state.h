@@ -34,6 +34,7 @@
 #include "supervision/processes/child_host.h"
 #include "supervision/processes/committer.h"
 #include "supervision/processes/leave_state.h"
+#include "supervision/processes/process_budget.h"
 #include "supervision/processes/spec_writer.h"
 #include "supervision/processes/splice_readers.h"
 #include "supervision/processes/top_sup.h"
@@ -44,12 +45,13 @@
 namespace supervisorring {
 
 struct SupervisionState {
-  SupervisionState(RingView& view, const WorkerRegistry& registry, NativeRuntime& runtime,
-                   const DatabaseOptions& options)
+  SupervisionState(const Node& node, RingView& view, const WorkerRegistry& registry,
+                   NativeRuntime& runtime, const DatabaseOptions& options)
       : ring(view),
         workers(registry),
         native(runtime),
         settings{.has_database = options.connection != nullptr},
+        process_budget(node, settings, supervisors),
         stores(ring, settings, peers, peer_box, views, local_children, local_children, faults,
                options) {
     views.connect(stores, draining, resolver);
@@ -58,6 +60,7 @@ struct SupervisionState {
     topics.insert(topics.begin(), &clocks);
     topics.push_back(&links);
     topics.push_back(&dispatcher);
+    topics.push_back(&dispatcher.census());
     topics.push_back(&splice_readers);
     if (!stores.database) return;
     topics.push_back(stores.database.get());
@@ -70,6 +73,7 @@ struct SupervisionState {
   MemberSettings settings;
   HostFactory* factory = &c_node_factory();  // not owned
   Supervisors supervisors;
+  ProcessBudget process_budget;
   LocalChildren local_children{ring, supervisors};
   Peers peers{ring};
   PostBox peer_box;

@@ -69,7 +69,7 @@ void commit_for_caller(ProcessContext& context, SupervisionState& all, const Ter
 
 Supervision::Supervision(Node& node, RingView& view, const WorkerRegistry& workers,
                          NativeRuntime& native, Top top, const DatabaseOptions& database)
-    : state_(std::make_shared<SupervisionState>(view, workers, native, database)) {
+    : state_(std::make_shared<SupervisionState>(node, view, workers, native, database)) {
   native.set_beams([all = state_.get()](const Term& id) { return beams_for(*all, id); });
   native.set_claim_epoch([this](ProcessContext& context, const Term& sup, StoreAnswer then) {
     claim_epoch_for_caller(context, *state_, sup, std::move(then));
@@ -147,10 +147,10 @@ std::unique_ptr<Process> Supervision::global_sup(std::shared_ptr<SupervisorState
 
 std::unique_ptr<Process> Supervision::local_sup(std::shared_ptr<SupervisorState> sup, Term parent) {
   SupervisionState& all = *state_;
-  const LocalSup::Parts parts{all.ring,     all.settings,  all.peers,           all.views,
-                              all.resolver, all.faults,    all.stores.store,    all.dropped,
-                              all.workers,  all.native,    all.ambiguous_exits, *all.factory,
-                              all.keeper,   all.dispatcher};
+  const LocalSup::Parts parts{all.ring,     all.settings,   all.peers,           all.views,
+                              all.resolver, all.faults,     all.stores.store,    all.dropped,
+                              all.workers,  all.native,     all.ambiguous_exits, *all.factory,
+                              all.keeper,   all.dispatcher, all.process_budget};
   return std::make_unique<LocalSup>(parts, std::move(sup), std::move(parent));
 }
 

@@ -44,8 +44,8 @@ std::string server_text(const Term& server) {
 }  // namespace
 
 void Delivery::start(ProcessContext& context, WallMs confirmed) {
-  const Term queue = rows_[0].queue;
-  const RowKind kind = kind_of_queue(queue);
+  const RowKind kind = kind_of_queue(rows_[0].queue);
+  if (kind == RowKind::receipt) return check_receipts(context);
   const WallMs now = wall_ms(context);
   if (const auto due = corrected_due(rows_[0], parts_.history, now); due && *due > now) {
     conclude(context, {wait_until(rows_[0], *due, now)});  // The clock has stepped ahead.
@@ -67,10 +67,6 @@ void Delivery::start(ProcessContext& context, WallMs confirmed) {
     is_cached_pid_ = cached && !is_suspect;
     if (is_cached_pid_) target_activated(context, {ServerAnswer::Kind::replied, *cached});
     else parts_.guard.activate(context, target(), next(&Delivery::target_activated));
-  } else if (kind == RowKind::receipt) {
-    const std::int64_t counter = ReceiptBody::from(rows_[0].body).counter;
-    parts_.senders.check(context, {queue[1][0], server_, queue[1][1], counter},
-                         std::bind_front(&Delivery::sender_checked, shared_from_this()));
   } else {
     conclude(context, {rows_[0].update(kParked, rows_[0].body)});
   }
@@ -387,13 +383,38 @@ Term Delivery::postponement(ProcessContext& context, const ServerAnswer& obstacl
 
 // ---- receipts --------------------------------------------------------------------------------
 
-void Delivery::sender_checked(ProcessContext& context, bool is_needed) {
-  const MessageRow& row = rows_[0];
+void Delivery::check_receipts(ProcessContext& context) {
+  const WallMs now = wall_ms(context);
+  for (std::size_t index = 0; index < rows_.size(); ++index) {
+    const MessageRow& row = rows_[index];
+    if (const auto due = corrected_due(row, parts_.history, now); due && *due > now) {
+      add_receipt_change(context, wait_until(row, *due, now));  // The clock has stepped ahead.
+      continue;
+    }
+    const std::int64_t counter = ReceiptBody::from(row.body).counter;
+    parts_.senders.check(context, {row.queue[1][0], server_, row.queue[1][1], counter},
+                         std::bind_front(&Delivery::sender_checked, shared_from_this(), index));
+  }
+}
+
+void Delivery::sender_checked(std::size_t index, ProcessContext& context, bool is_needed) {
+  const MessageRow& row = rows_[index];
   auto receipt = ReceiptBody::from(row.body);
-  if (!is_needed && receipt.is_released) return conclude(context, {row.erase()});
+  if (!is_needed && receipt.is_released) return add_receipt_change(context, row.erase());
   receipt.is_released = !is_needed;
   const WallMs due = wall_ms(context) + (is_needed ? kReceiptIsKept : kReleasedReceiptIsKept);
-  conclude(context, {tuple(atom("set"), row.queue, to_term(due), receipt.term())});
+  add_receipt_change(context, tuple(atom("set"), row.queue, to_term(due), receipt.term()));
+}
+
+// If a new message has renewed one of the receipts, the next listing has the others again.
+void Delivery::add_receipt_change(ProcessContext& context, Term operation) {
+  receipt_changes_.push_back(std::move(operation));
+  if (receipt_changes_.size() < rows_.size() || is_abandoned()) return;
+  std::vector<Term> guards;
+  guards.reserve(rows_.size());
+  for (const MessageRow& row : rows_) guards.push_back(row.is_present());
+  ask(context, Party::own, table_change(Term::list(std::move(guards)), std::move(receipt_changes_)),
+      &Delivery::concluded);
 }
 
 }  // namespace supervisorring

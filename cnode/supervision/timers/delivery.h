@@ -1,5 +1,5 @@
 // Delivery: the dispatcher's work on one queue whose first row is due. It fires a timer, delivers
-// messages, or lets a receipt go. docs/internals/messages.md has the steps and their invariants.
+// messages, or lets receipts go. docs/internals/messages.md has the steps and their invariants.
 //
 // Every step is guarded, so a delivery may be abandoned, or run beside another one for its queue.
 #pragma once
@@ -19,6 +19,7 @@
 
 namespace supervisorring {
 
+// Each receipt is a queue of its own, but those of one listing form one of these.
 struct DueQueue {
   std::vector<MessageRow> rows;  // the first ones, and at least one
   std::size_t length = 0;
@@ -99,7 +100,9 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   void acknowledge(ProcessContext&, const std::optional<ServerAnswer>& obstacle);
   Term postponement(ProcessContext&, const ServerAnswer& obstacle) const;
 
-  void sender_checked(ProcessContext&, bool is_needed);
+  void check_receipts(ProcessContext&);
+  void sender_checked(std::size_t index, ProcessContext&, bool is_needed);
+  void add_receipt_change(ProcessContext&, Term operation);
 
   const Parts& parts_;
   ServerAccess& access_;
@@ -114,6 +117,8 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   DeadBody dead_;
   std::vector<MessageRow> marked_;  // `rows_` as they are saved during the attempt of a suspect
   Suspects::Turn turn_ = Suspects::Turn::none;
+
+  std::vector<Term> receipt_changes_;
 
   WallMs confirmed_{};
   Term target_pid_;  // the instance that runs the handler

@@ -35,13 +35,17 @@ constexpr Duration kRestorePause = std::chrono::seconds(5);
 std::vector<DueQueue> queues_in(const Term& listing) {
   if (!listing.is_tuple(2)) throw BadTerm("expected a listing, got " + to_text(listing, 100));
   std::vector<DueQueue> queues;
+  DueQueue receipts;
   for (const Term& listed : listing[0].elements()) {
     DueQueue queue{{}, static_cast<std::size_t>(listed[1].to_int64())};
     for (const Term& row : listed[2].elements())
       queue.rows.push_back(MessageRow::checked(
           {listed[0], row[0].to_int64(), row[1], WallMs{row[2].to_int64()}, row[3]}));
-    if (!queue.rows.empty()) queues.push_back(std::move(queue));
+    if (queue.rows.empty()) continue;
+    if (kind_of_queue(listed[0]) == RowKind::receipt) receipts.rows.push_back(queue.rows[0]);
+    else queues.push_back(std::move(queue));
   }
+  if (!receipts.rows.empty()) queues.push_back(std::move(receipts));
   return queues;
 }
 
@@ -73,6 +77,7 @@ Dispatcher::Dispatcher(const MemberSettings& settings, const MemberClocks& clock
         access_.read(own, sender, std::move(then), RowKind::message);
       }),
       scanner_(store, [this](ProcessContext& in, const auto& page) { found(in, page); }),
+      census_(store, views),
       audit_(store, access_, clocks.history()),
       suspects_(peers, views, clocks),
       guard_(peers, views, access_, suspects_, faults),
@@ -198,7 +203,7 @@ void Dispatcher::tick(ProcessContext& context) {
   if (clock_steps_ != clocks_.history().steps()) clock_stepped(context);
   context.run_in(*pid_, [this](ProcessContext& own) { audit_.tick(own); });
   senders_.expire(context.time().now);
-  scanner_.count(context);
+  census_.count(context);
   nudge(context);
 }
 
@@ -214,8 +219,12 @@ void Dispatcher::found(ProcessContext& context, const std::vector<Store::Due>& p
   if (context.time().now < restored_at_) return;
   for (const auto& [row, child] : page) {
     const Term server = tuple(child.supervisor, child.id);
-    if (kind_of_row(row.name) && access_.owns(context, server))
-      set_alarm(context, server, wall_ms(row.due));
+    const auto kind = kind_of_row(row.name);
+    if (!kind) continue;
+    // A receipt whose turn is beyond the horizon is found again among the overdue rows.
+    const WallMs turn = turn_of(*kind, wall_ms(row.due));
+    if (turn <= wall_ms(context) + kAlarmHorizon && access_.owns(context, server))
+      set_alarm(context, server, turn);
   }
   scan_at_ = context.time().now + kPagePause;
   nudge(context);
@@ -380,15 +389,16 @@ void Dispatcher::listed(ProcessContext& context, const WakeupPtr& wakeup, const 
 
 void Dispatcher::run_delivery(ProcessContext& context, const WakeupPtr& wakeup, DueQueue queue,
                               WallMs confirmed) {
-  const Term name = queue.rows[0].queue;
-  const bool is_timer = kind_of_queue(name) == RowKind::timer;
+  const bool is_timer = kind_of_queue(queue.rows[0].queue) == RowKind::timer;
   if (is_timer && wakeup->timers == kTimersAtOnce) return void(wakeup->has_news = true);
   if (is_timer) ++wakeup->timers;
-  wakeup->busy.insert(name);
-  const auto done = [this, wakeup, name, is_timer, listing = wakeup->listings](ProcessContext& own,
-                                                                               Delivery::End end) {
+  std::vector<Term> names;
+  for (const MessageRow& row : queue.rows)
+    if (wakeup->busy.insert(row.queue).second) names.push_back(row.queue);
+  const auto done = [this, wakeup, names, is_timer, listing = wakeup->listings](ProcessContext& own,
+                                                                                Delivery::End end) {
     if (is_timer) --wakeup->timers;
-    wakeup->busy.erase(name);
+    for (const Term& name : names) wakeup->busy.erase(name);
     if (end == Delivery::End::lost) return instance_lost(own, wakeup, Retry::yes);
     // A later listing has left this queue out.
     if (end == Delivery::End::changed || listing != wakeup->listings) wakeup->has_news = true;

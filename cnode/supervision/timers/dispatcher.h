@@ -22,6 +22,7 @@
 #include "placement/owners/view_driver.h"
 #include "supervision/timers/delivery.h"
 #include "supervision/timers/due_audit.h"
+#include "supervision/timers/due_census.h"
 #include "supervision/timers/due_scanner.h"
 #include "supervision/timers/server_access.h"
 
@@ -51,7 +52,8 @@ class Dispatcher final : public PeerTopic {
   bool has_members_of_0_4() const;
 
   ServerAccess& access() { return access_; }
-  std::vector<Term::Pair> figures(const Term& name) const { return scanner_.figures(name); }
+  std::vector<Term::Pair> figures(const Term& name) const { return census_.figures(name); }
+  PeerTopic& census() { return census_; }
 
   Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
   std::optional<Result<bool>> handle(ProcessContext&, const Term&, const Term& body) override;
@@ -119,6 +121,7 @@ class Dispatcher final : public PeerTopic {
   ServerAccess access_;
   SenderCache senders_;
   DueScanner scanner_;
+  DueCensus census_;
   DueAudit audit_;
   Suspects suspects_;
   ActivationGuard guard_;

@@ -4,15 +4,13 @@ namespace supervisorring {
 namespace {
 
 // A page holds up the node's thread, or the session in PostgreSQL, for some milliseconds.
-constexpr std::size_t kWakingPage = 500, kCountedPage = 2'000;
+constexpr std::size_t kWakingPage = 500;
 constexpr Duration kIndexProbeInterval = std::chrono::seconds(1);
 // The scan runs twice a second, so it may miss a turn without making a timer late.
 constexpr Duration kScanAhead = std::chrono::milliseconds(1'500);
 constexpr Duration kScanPause = std::chrono::milliseconds(400);
 constexpr Duration kRescanPause = std::chrono::seconds(10);
 constexpr Duration kOverdueAfter = std::chrono::seconds(5);
-// Where a page is slow, as during a long snapshot in PostgreSQL, counting must leave time to wake.
-constexpr int kCountPauseFactor = 20;
 
 }  // namespace
 
@@ -76,39 +74,6 @@ void DueScanner::scan(ProcessContext& context, Crowded crowded) {
          if (is_last) behind_ = {{}, in.time().now + kRescanPause, false, behind_.rewinds};
          if (!page.empty()) found_(in, page);
        });
-}
-
-void DueScanner::count(ProcessContext& context) {
-  turn_ = (turn_ + 1) % censuses_.size();
-  const auto backlog = static_cast<Backlog>(turn_);
-  Census& census = censuses_.at(turn_);
-  if (std::exchange(census.cursor.rewinds, false)) census.cursor.after = first_of(backlog);
-  read(context, census.cursor, last_of(backlog, wall_ms(context)), kCountedPage,
-       [&census, backlog, began = context.time().now](ProcessContext& in, const auto& page,
-                                                      bool is_last) {
-         census.cursor.next_at = in.time().now + kCountPauseFactor * (in.time().now - began);
-         for (const auto& [row, child] : page) {
-           const auto kind = kind_of_row(row.name);
-           if (kind && is_in(backlog, *kind, wall_ms(row.due), wall_ms(in)))
-             ++census.partial[child.supervisor];
-         }
-         census.cursor.rewinds = is_last;
-         if (is_last) census.complete = std::exchange(census.partial, {});
-       });
-}
-
-std::vector<Term::Pair> DueScanner::figures(const Term& supervisor) const {
-  static constexpr std::array kNames{"pending_messages", "overdue_messages", "dead_letters"};
-  std::vector<Term::Pair> figures;
-  for (std::size_t i = 0; i < censuses_.size(); ++i) {
-    const Census& census = censuses_.at(i);
-    const auto found = census.complete.find(supervisor);
-    if (found != census.complete.end())
-      figures.emplace_back(atom(kNames.at(i)), Term::unsigned_integer(found->second));
-    else if (!census.partial.contains(supervisor))
-      figures.emplace_back(atom(kNames.at(i)), integer(0));
-  }
-  return figures;
 }
 
 }  // namespace supervisorring

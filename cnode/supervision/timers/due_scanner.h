@@ -1,16 +1,14 @@
-// DueScanner: reads the store's index of due times in pages, to wake servers and to count their
-// timers and messages. Its memory does not depend on the number of rows.
+// DueScanner: reads the store's index of due times in pages, to wake servers. Its memory does not
+// depend on the number of rows.
 //
 // One cursor runs a little ahead of the clock. The index is only a hint that may lag, so a second
 // cursor reads all that is overdue again and again.
 #pragma once
 
-#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -49,21 +47,12 @@ class DueScanner {
   void scan(ProcessContext&, Crowded);
   // The owners have changed, so rows that were passed over may be this member's now.
   void rewind() { ahead_.rewinds = behind_.rewinds = true; }
-  // Counts one more page.
-  void count(ProcessContext&);
-  // Returns the figures of the last complete counts, as api/rpc/status.h names them. One is absent
-  // while the first count that has found such rows is under way.
-  std::vector<Term::Pair> figures(const Term& supervisor) const;
 
  private:
   struct Cursor {
     store::DueRow after = {};
     Instant next_at = {};
     bool is_reading = false, rewinds = true;
-  };
-  struct Census {
-    Cursor cursor;
-    std::unordered_map<Term, std::uint64_t> partial, complete;  // by supervisor
   };
   using Page = std::function<void(ProcessContext&, const std::vector<Store::Due>&, bool is_last)>;
 
@@ -72,8 +61,6 @@ class DueScanner {
   Store& store_;
   const Found found_;
   Cursor probe_, ahead_, behind_;
-  std::array<Census, 3> censuses_;  // by Backlog
-  std::size_t turn_ = 0;
   bool is_in_burst_ = false;  // The last page ahead was full.
 };
 

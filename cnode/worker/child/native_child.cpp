@@ -96,6 +96,11 @@ void NativeChild::ended(ProcessContext& context, const Term& reason) {
   if (starting_) answer_start(context, NativeStartFailed{reason});
   if (!strand_) return;
   if (server() && reason.is_atom("shutdown")) server()->shut_down(context);
+  if (server() && phase_ != Phase::forwarding) {
+    const auto is_cast = [](const Term& message) { return message.is_tagged("$gen_cast", 2); };
+    server()->log_dropped_casts(
+        context, rare_->handing ? std::ranges::count_if(rare_->handing->waiting, is_cast) : 0);
+  }
   --runtime_.running;
   if (strand_->is_released()) return;
   const Worker& worker = strand_->worker();

@@ -26,6 +26,14 @@ inline constexpr WallMs kSuspended{std::int64_t{1} << 50};
 // No time or period is longer, so no sum of them reaches kParked.
 inline constexpr std::int64_t kMaxTimerMs = std::int64_t{1} << 48;
 
+// Returns when a row that is due then gets its turn. Receipts wait for the next multiple of 15 s,
+// so that those of one server expire in one write.
+inline WallMs turn_of(RowKind kind, WallMs due) {
+  constexpr std::int64_t kBatchMs = 15'000;
+  if (kind != RowKind::receipt || due >= kSuspended) return due;
+  return WallMs{(static_cast<std::int64_t>(due) + kBatchMs - 1) / kBatchMs * kBatchMs};
+}
+
 struct MessageRow {
   Term queue;
   std::int64_t number = 0;  // It orders the queue, and a later instance may use it again.

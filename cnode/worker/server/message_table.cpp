@@ -221,10 +221,13 @@ void MessageTable::stage(std::int64_t number, std::optional<Entry> entry) {
 std::optional<MessageTable::Entry> MessageTable::replace(std::int64_t number,
                                                          std::optional<Entry> entry) {
   const auto in_queue = [this](const Term& queue, const auto& change) {
-    if (const MessageRow* const head = head_of(queue)) heads_.erase({head->due, head->number});
+    const RowKind kind = kind_of_queue(queue);
+    if (const MessageRow* const head = head_of(queue))
+      heads_.erase({turn_of(kind, head->due), head->number});
     change(queues_[queue]);
     if (queues_[queue].numbers.empty()) queues_.erase(queue);
-    if (const MessageRow* const head = head_of(queue)) heads_.emplace(head->due, head->number);
+    if (const MessageRow* const head = head_of(queue))
+      heads_.emplace(turn_of(kind, head->due), head->number);
   };
   std::optional<Entry> old;
   if (const auto found = rows_.find(number); found != rows_.end()) {

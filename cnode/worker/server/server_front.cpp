@@ -46,6 +46,14 @@ void ServerFront::shut_down(ProcessContext& context) {
   if (!ledger_.is_settled()) advance(context);
 }
 
+void ServerFront::log_dropped_casts(ProcessContext& context, std::int64_t held) {
+  if (open_casts_ + held <= 0) return;
+  const SupervisedChild& own = child_.strand_->child();
+  context.log(LogLevel::warning, std::to_string(open_casts_ + held) + " queued casts to " +
+                                     to_text(own.id, 200) + " of " + to_text(own.supervisor, 100) +
+                                     " are dropped by its stop");
+}
+
 // ---- messages --------------------------------------------------------------------------------
 
 bool ServerFront::handle_at_once(ProcessContext& context, const Term& message) {
@@ -81,6 +89,7 @@ bool ServerFront::take(ProcessContext& context, const Term& message) {
   const bool is_call = message.is_tagged("$gen_call", 3) && message[1].is_tuple(2);
   if (is_call ? !is_from_dispatcher(message[2]) : message.is_tagged("$gen_cast", 2))
     used_at_ = context.time().now;
+  if (message.is_tagged("$gen_cast", 2) && !message[1].is_atom("$passivate")) ++open_casts_;
   if (is_call) admit(context, message);
   else if (!load_ && child_.strand_->queue_length() > 0) load_report(context);
   return is_call;
@@ -158,6 +167,8 @@ void ServerFront::apply(ProcessContext& context, const Term& event) {
     if (event[2].is_atom("late")) count(context, "refusal", &Load::refusals);
   } else if (what.is_atom("activated")) {
     activated(context);
+  } else if (what.is_atom("cast_taken")) {
+    --open_casts_;
   } else if (what.is_atom("used")) {
     used_at_ = context.time().now;
   } else if (what.is_atom("held")) {

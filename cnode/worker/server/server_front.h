@@ -31,6 +31,8 @@ class ServerFront {
   Term load(const Term& state);
   // Begins the write that erases delivered messages, which nobody waits for.
   void shut_down(ProcessContext&);
+  // The process ends without passing its mailbox on. `held` are the casts of a pause.
+  void log_dropped_casts(ProcessContext&, std::int64_t held);
   bool is_settled() const { return ledger_.is_settled(); }
   bool is_deleted() const { return ledger_.is_deleted(); }
 
@@ -76,6 +78,7 @@ class ServerFront {
   Duration write_time_{};  // a moving average
   Term waiting_handoff_;   // the From of '$await_replies', or []
   Instant turns_back_until_{};
+  std::int64_t open_casts_ = 0;  // They are queued or running.
   std::optional<Load> load_;
   // It is set only for a handler that is suspended, or that StuckCallbacks has noticed.
   std::optional<Instant> running_since_;

@@ -275,7 +275,10 @@ std::optional<Term> ServerLayer::begin_call(const Term& from, const Term& messag
   return request[5];
 }
 
-void ServerLayer::begin_cast() { job_.began = steady_time(strand_); }
+void ServerLayer::begin_cast() {
+  job_.began = steady_time(strand_);
+  report_.push_back(tuple(atom("cast_taken")));
+}
 
 Term ServerLayer::inner_call(const Term& target, Duration timeout, bool blocks) {
   const Duration lasts =

@@ -8,7 +8,7 @@
 //   {step, From | [], Snapshot | [], InnerCallsKeptUntil}
 //   {answer, From, Result}      {fail, From, Reason}, if that call is still open
 //   {crashed}                   {stop, Reason}, once everything is saved
-//   {used}, at the end of a cast
+//   {cast_taken}                {used}, at the end of a cast
 //   {edit, Edits, HasRows}, of the message table
 //   {tended, From, Result}, for a request of the dispatcher that ran no handler
 //   {inner_calls, From, KeptUntil}, of a handler that has crashed

@@ -49,6 +49,26 @@ void expect_verdict(HealthLevel level, const std::string& cause, const std::stri
   EXPECT_NE(metrics.find("{cause=\"" + cause + "\",level=\"" + name), std::string::npos);
 }
 
+TEST(Health, WarnsBeforeAResourceRunsOut) {
+  const auto usage = [](const std::string& resource, std::int64_t used, std::int64_t limit) {
+    return "resources => #{" + resource + " => #{used => " + std::to_string(used) + ", limit => " +
+           std::to_string(limit) + "}}";
+  };
+  for (const std::string table : {"processes", "atoms", "ports", "descriptors"}) {
+    expect_verdict(HealthLevel::ok, "", usage(table, 79, 100));
+    expect_verdict(HealthLevel::degraded, "low_" + table, usage(table, 80, 100));
+    const std::string metrics = metrics_text(healthy_status_with(usage(table, 80, 100)));
+    EXPECT_NE(metrics.find("resource_used{resource=\"" + table + "\"} 80\n"), std::string::npos);
+  }
+  constexpr std::int64_t kGiB = 1 << 30;
+  expect_verdict(HealthLevel::ok, "", usage("disk_bytes", kGiB / 2, kGiB));
+  expect_verdict(HealthLevel::ok, "", usage("disk_bytes", 97 * kGiB, 100 * kGiB));
+  expect_verdict(HealthLevel::degraded, "low_disk_space",
+                 usage("disk_bytes", 99 * kGiB, 100 * kGiB));
+  const Health full = assess_health(healthy_status_with(usage("disk_bytes", kGiB, kGiB)));
+  EXPECT_EQ(full.problems.at(0).headline, "The disk of a@h takes no writes.");
+}
+
 TEST(HealthVerdict, WhatNeedsNoOperatorIsOk) {
   expect_verdict(HealthLevel::ok, "", "up => [a@h], left => [b@h]");
   expect_verdict(HealthLevel::ok, "", pool_with("pending_messages => 9"));

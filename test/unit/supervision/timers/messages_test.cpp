@@ -83,10 +83,10 @@ TEST_F(SavedMessages, MissedPeriodsFireOnce) {
 
 TEST_F(SavedMessages, AReceiptGoesAfterItsMessage) {
   ask("c1", "{tell,counters,c2,{hello}}");
-  cluster.advance(seconds(185));
+  cluster.advance(seconds(194));
   EXPECT_EQ(rows_of("c1"), 0U);
   EXPECT_EQ(rows_of("c2"), 1U);
-  cluster.advance(seconds(20));
+  cluster.advance(seconds(46));
   EXPECT_EQ(rows_of("c2"), 0U);
   EXPECT_EQ(ask("c2", "get_state"), "[{hello}]");
 }

@@ -1,0 +1,37 @@
+// What a node can run out of.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+
+namespace supervisorring {
+
+// A limit of 0 means that the node has no such resource, or does not know.
+struct ResourceUsage {
+  std::uint64_t used = 0, limit = 0;
+
+  std::uint64_t left() const { return limit - std::min(used, limit); }
+  double share() const {
+    return limit == 0 ? 0 : static_cast<double>(used) / static_cast<double>(limit);
+  }
+};
+
+// A BEAM and its port program have limits of their own, and either may be reached first.
+inline ResourceUsage fuller_of(ResourceUsage a, ResourceUsage b) {
+  return a.limit == 0 || b.share() > a.share() ? b : a;
+}
+
+// The BEAM beside a port program reports this.
+struct VmResources {
+  ResourceUsage processes, atoms, ports;
+};
+
+struct SystemResources {
+  ResourceUsage descriptors;
+  ResourceUsage disk_bytes;  // of the file system that has the data directory
+};
+// It must not block.
+using ReadSystemResources = std::function<SystemResources()>;
+
+}  // namespace supervisorring

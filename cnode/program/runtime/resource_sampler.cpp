@@ -1,0 +1,67 @@
+#include "program/runtime/resource_sampler.h"
+
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include <chrono>
+#include <condition_variable>
+#include <filesystem>
+
+namespace supervisorring {
+namespace {
+
+constexpr std::chrono::seconds kResourceSampleInterval(2);
+
+ResourceUsage descriptors_of(pid_t process) {
+  const std::string folder = "/proc/" + std::to_string(process) + "/fd";
+  rlimit limit{};
+  struct stat status {};
+  if (::prlimit(process, RLIMIT_NOFILE, nullptr, &limit) != 0 ||
+      ::stat(folder.c_str(), &status) != 0)
+    return {};
+  // Since Linux 6.2 the size is the count.
+  ResourceUsage usage{static_cast<std::uint64_t>(status.st_size), limit.rlim_cur};
+  if (usage.used > 0) return usage;
+  std::error_code error;
+  for (std::filesystem::directory_iterator each(folder, error), end; each != end;
+       each.increment(error))
+    ++usage.used;
+  if (error == std::errc::too_many_files_open) usage.used = usage.limit;
+  return usage;
+}
+
+// As in df, the blocks that are reserved for root do not count.
+ResourceUsage disk_bytes_of(const std::string& directory) {
+  struct statvfs disk {};
+  if (::statvfs(directory.c_str(), &disk) != 0) return {};
+  const std::uint64_t used = (disk.f_blocks - disk.f_bfree) * disk.f_frsize;
+  // Some file systems have no limit on their files, and report 0.
+  const bool takes_nothing =
+      (disk.f_flag & ST_RDONLY) != 0 || (disk.f_files > 0 && disk.f_favail == 0);
+  return {used, used + (takes_nothing ? 0 : disk.f_bavail * disk.f_frsize)};
+}
+
+}  // namespace
+
+void ResourceSampler::start(std::string directory, std::vector<pid_t> processes) {
+  thread_ = std::jthread([this, directory = std::move(directory),
+                          processes = std::move(processes)](const std::stop_token& stop) {
+    std::condition_variable_any pause;
+    while (!stop.stop_requested()) {
+      SystemResources sample{.disk_bytes = disk_bytes_of(directory)};
+      for (const pid_t process : processes)
+        sample.descriptors = fuller_of(sample.descriptors, descriptors_of(process));
+      std::unique_lock lock(mutex_);
+      latest_ = sample;
+      pause.wait_for(lock, stop, kResourceSampleInterval, [] { return false; });
+    }
+  });
+}
+
+SystemResources ResourceSampler::latest() const {
+  const std::lock_guard lock(mutex_);
+  return latest_;
+}
+
+}  // namespace supervisorring

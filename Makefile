@@ -15,7 +15,8 @@ test test-all test-releases check lint-new: \
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
   newer-otp test-tutorials test-oracle app-package test-app-package test-example \
   test test-all tidy test-cpp test-erl test-elixir test-dependency test-packages \
-  test-releases interop static package release docs format lint bench asan tsan fuzz soak sim clean
+  test-releases interop static package release docs format lint bench asan tsan fuzz soak sim clean \
+  uptime
 
 all: setup erl
 
@@ -174,6 +175,13 @@ soak: setup erl
 	@[ -z "$(SANITIZER)" ] || { cmake --preset $(SANITIZER) >/dev/null && \
 	  cmake --build _build/$(SANITIZER) -j $(JOBS) --target ringnode; }
 	@MINUTES=$(or $(MINUTES),10) SANITIZER=$(SANITIZER) rebar3 ct --verbose --suite test/ct/soak_SUITE
+
+# Routine work on nodes that stay up, for hours: make uptime CHEAP=1000 COSTLY=20 STORE=postgres.
+uptime: setup erl
+	@test/ct/compile.sh
+	@for suite in uptime_SUITE $$([ ! -d _build/otp/29 ] || echo uptime_SUITE-29); do \
+	  CHEAP=$(or $(CHEAP),100000) COSTLY=$(or $(COSTLY),1000) test/ct/suite.sh $$suite && \
+	  cat _build/test/logs/$$suite/output || exit 1; done
 
 # HTML in _build/docs: the pages, the Elixir and Erlang modules, the C++ classes.
 DOCS_TOOLS = doxygen doxygen-awesome-css

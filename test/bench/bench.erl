@@ -52,7 +52,7 @@ main() ->
         ++ bench_postgres:rows() ++ bench_stored:rows()
         ++ bench_bad_child:rows() ++ bench_workers:rows() ++ bench_servers:rows()
         ++ bench_quorum:rows() ++ bench_handlers:rows() ++ bench_timers:rows()
-        ++ bench_isolation:rows(),
+        ++ bench_isolation:rows() ++ bench_lives:rows(),
     Wanted = string:lexemes(os:getenv("BENCH_ROWS", ""), " "),
     try
         [Row(Dir) || {Name, Row} <- Rows, Wanted =:= [] orelse lists:member(Name, Wanted)]

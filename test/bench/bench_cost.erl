@@ -35,7 +35,7 @@ counters() ->
      field([os:getpid() | programs()], "io", "write_bytes")].
 
 programs() ->
-    case lists:keymember(supervisorring, 1, application:which_applications()) of
+    case is_pid(whereis(supervisorring_port)) of
         true -> tl(bench_quorum_load:os_pids());
         false -> []
     end.

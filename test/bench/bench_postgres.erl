@@ -5,7 +5,7 @@
 %%   growth    the size of the tables during BENCH_UPDATES (a million) updates of 10,000 servers
 -module(bench_postgres).
 
--export([rows/0, paced/2]).
+-export([rows/0, paced/2, with_server/2, cpu_us/2]).
 
 -define(RUNS, 5).
 -define(CALLERS, [1, 16, 256]).
@@ -50,16 +50,15 @@ database(Dir, Server) ->
     io:format("us of PostgreSQL's CPU per update, 12 / 3 members: ~b / ~b = ~.2f (target 1.5)~n",
               [Twelve, Three, Twelve / Three]).
 
-cpu_per_update(Dir, #{url := Url, program := Program}, Size) ->
+cpu_per_update(Dir, #{url := Url} = Server, Size) ->
     Schema = "of_" ++ integer_to_list(Size),
     {Members, Pids} = bench_store:ring(Dir, Size, [{store, Url}, {store_schema, Schema}]),
-    {os_pid, OsPid} = erlang:port_info(Program, os_pid),
-    Run = fun(_) ->
-        Before = cpu_us(integer_to_list(OsPid)),
+    Update = fun() ->
         Results = erpc:multicall([Node || {_, Node} <- Members], ?MODULE, paced, [Pids, 400]),
         [{ok, ok}] = lists:usort(Results),
-        (cpu_us(integer_to_list(OsPid)) - Before) div (400 * Size)
+        ok
     end,
+    Run = fun(_) -> cpu_us(Server, Update) div (400 * Size) end,
     Median = bench:median(lists:map(Run, lists:seq(1, ?RUNS))),
     stop(Members),
     Median.
@@ -74,16 +73,25 @@ paced(Pids, Count) ->
         ok = gen_server:call(lists:nth(1 + N rem length(Own), Own), update)
     end, lists:seq(1, Count)).
 
-%% It counts the process and its descendants, also those that have exited.
+%% Returns the CPU time that the server takes while the function runs.
+-spec cpu_us(server(), fun(() -> ok)) -> integer().
+cpu_us(#{program := Program}, Run) ->
+    {os_pid, OsPid} = erlang:port_info(Program, os_pid),
+    Before = cpu_us(integer_to_list(OsPid)),
+    ok = Run(),
+    cpu_us(integer_to_list(OsPid)) - Before.
+
+%% It counts the process and its descendants, also those that have exited. Ticks would be too
+%% coarse for the others, which are mostly idle.
 -spec cpu_us(string()) -> non_neg_integer().
 cpu_us(OsPid) ->
-    Words = case file:read_file("/proc/" ++ OsPid ++ "/stat") of
-                {ok, Text} -> string:lexemes(binary_to_list(Text), " ");
-                {error, _} -> []
-            end,
-    Ticks = [list_to_integer(Word) || {N, Word} <- lists:enumerate(Words), N >= 14, N =< 17],
+    Sum = fun(File, Positions) ->
+        lists:sum([binary_to_integer(lists:nth(N, string:lexemes(Text, " ")))
+                   || {ok, Text} <- [file:read_file("/proc/" ++ OsPid ++ File)], N <- Positions])
+    end,
     Children = string:lexemes(os:cmd("ps -o pid= --ppid " ++ OsPid), " \n"),
-    10000 * lists:sum(Ticks) + lists:sum(lists:map(fun cpu_us/1, Children)).
+    Sum("/schedstat", [1]) div 1000 + 10000 * Sum("/stat", [16, 17])
+        + lists:sum(lists:map(fun cpu_us/1, Children)).
 
 -spec growth(file:filename(), server()) -> ok.
 growth(Dir, #{url := Url} = Server) ->

@@ -16,7 +16,8 @@
 %% takes part in all rows but `fill'. The rows have `sync: false' unless they say otherwise.
 -module(bench_quorum).
 
--export([rows/0, compare/4, rate/3, transpose/1]).
+-export([rows/0, compare/4, report/4, rounds/0, rate/3, transpose/1]).
+-export([releases/0, ring/4, beam/1, start/4, await_ready/3, on/3, nodes_of/1, ids/2, stop/1]).
 
 -type member() :: {Peer :: pid(), node()}.
 
@@ -199,10 +200,15 @@ fill(Dir, Release, [First | _] = Members) ->
 %% Prints a column for each contender, and in brackets the first one's figure divided by its own.
 -spec compare(iodata(), [iodata()], [{string(), Each}], fun((Each) -> [number()])) -> [ok].
 compare(Title, Labels, Contenders, Measure) ->
-    [Count] = option("BENCH_ROUNDS", "5"),
-    Rounds = [[Measure(Each) || {_, Each} <- Contenders] || _ <- lists:seq(1, Count)],
+    report(Title, Labels, Contenders,
+           [[Measure(Each) || {_, Each} <- Contenders] || _ <- lists:seq(1, rounds())]).
+
+rounds() -> hd(option("BENCH_ROUNDS", "5")).
+
+%% A round has the figures of each contender.
+report(Title, Labels, Contenders, Rounds) ->
     Medians = [lists:map(fun bench:median/1, transpose(Own)) || Own <- transpose(Rounds)],
-    io:format("~s; medians of ~b~n", [Title, Count]),
+    io:format("~s; medians of ~b~n", [Title, length(Rounds)]),
     print("", [Name || {Name, _} <- Contenders]),
     [print(Label, [integer_to_list(round(First)) | [cell(First, Other) || Other <- Others]])
      || {Label, [First | Others]} <- lists:zip(Labels, transpose(Medians))].
@@ -247,11 +253,13 @@ releases() ->
         || Root <- [os:getenv("EARLIER", "")], Root =/= "",
            Ebin <- [Root ++ "/_build/default/lib/supervisorring/ebin"]]].
 
-ring(Dir, Release, Settings) ->
-    [{_, First} | _] = Members = [beam(Release) || _ <- [1, 2, 3]],
+ring(Dir, Release, Settings) -> ring(Dir, Release, Settings, 3).
+
+ring(Dir, Release, Settings, Size) ->
+    [{_, First} | _] = Members = [beam(Release) || _ <- lists:seq(1, Size)],
     _ = [start(Member, Dir, Release, [{join, [First] -- [Node]} | Settings])
          || {_, Node} = Member <- Members],
-    await_owners(Members, 3),
+    await_owners(Members, Size),
     _ = [await_ready(Member, Dir, Release) || Member <- Members],
     Members.
 

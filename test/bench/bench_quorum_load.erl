@@ -4,13 +4,15 @@
 
 -export([start/2, owners/0, owned_by/2, active/0, passivate/0, each/2, backup_entry/1]).
 -export([start_load/2, start_load/3, stop_load/1, prepare_rewrites/1, transfers/2]).
+-export([start_client/2, start_supervisors/1, start_waiting/2]).
 -export([os_pids/0, reset_peak/0, peak/0]).
 -export([init/1, handle_call/3, handle_cast/2]).
 
 -type id() :: {Number :: pos_integer(), StateBytes :: pos_integer()}.
 %% The servers that save in Mnesia or ra are called by pid.
 -type server() :: id() | pid().
--type request() :: update | rewrite | has_been_updated | updates | {pay, id()}.
+-type request() :: update | rewrite | has_been_updated | updates | {pay, id()} | wait
+                 | {timers, pos_integer()}.
 -type state() :: {Updates :: non_neg_integer(), binary()}.
 -type load() :: {BeganUs :: integer(), Callers :: [pid()]}.
 
@@ -21,16 +23,34 @@
 
 -spec start(AppFile :: string(), [{atom(), term()}]) -> true.
 start(AppFile, Settings) ->
+    start_application(AppFile, Settings),
+    start_supervisor(?SUP).
+
+-spec start_client(AppFile :: string(), [node()]) -> ok.
+start_client(AppFile, Members) -> start_application(AppFile, [{members, Members}]).
+
+-spec start_supervisors(Count :: non_neg_integer()) -> [true].
+start_supervisors(Count) ->
+    [start_supervisor(list_to_atom("further" ++ integer_to_list(N))) || N <- lists:seq(1, Count)].
+
+-spec start_waiting([id()], CallersEach :: pos_integer()) -> [pid()].
+start_waiting(Ids, Each) ->
+    [spawn(fun() -> call(Id, wait) end) || _ <- lists:seq(1, Each), Id <- Ids].
+
+start_application(AppFile, Settings) ->
     {ok, [Application]} = file:consult(AppFile),
     ok = application:load(Application),
     ok = application:set_env([{supervisorring, Settings}]),
     {ok, _} = application:ensure_all_started(supervisorring),
-    {ok, Sup} = supervisorring_plain:start_link([{name, ?SUP}, {on_demand, ?MODULE},
+    ok.
+
+start_supervisor(Name) ->
+    {ok, Sup} = supervisorring_plain:start_link([{name, Name}, {on_demand, ?MODULE},
                                                  {passivate_after, infinity}]),
     unlink(Sup).
 
 -spec owners() -> pos_integer().
-owners() -> length(lists:usort([supervisorring:find(?SUP, N) || N <- lists:seq(1, 64)])).
+owners() -> length(lists:usort([supervisorring:find(?SUP, N) || N <- lists:seq(1, 256)])).
 
 -spec owned_by(node(), [id()]) -> [id()].
 owned_by(Node, Ids) -> [Id || Id <- Ids, supervisorring:find(?SUP, Id) =:= Node].
@@ -129,7 +149,12 @@ peak_kib(OsPid) ->
 -spec init(id()) -> {ok, state()}.
 init({_Number, Bytes}) -> {ok, {0, rand:bytes(Bytes - 8)}}.
 
--spec handle_call(request(), gen_server:from(), state()) -> {reply, boolean() | integer(), state()}.
+-spec handle_call(request(), gen_server:from(), state()) ->
+          {reply, boolean() | integer(), state()} | {noreply, state()}.
+handle_call(wait, _From, State) -> {noreply, State};
+handle_call({timers, Count}, From, State) ->
+    _ = [supervisorring_server:schedule(N, due, [{'after', 86400000}]) || N <- lists:seq(1, Count)],
+    handle_call(update, From, State);
 handle_call(has_been_updated, _From, {Count, _} = State) -> {reply, Count > 0, State};
 handle_call(updates, _From, {Count, _} = State) -> {reply, Count, State};
 handle_call(update, _From, {Count, Bytes}) -> {reply, true, {Count + 1, Bytes}};

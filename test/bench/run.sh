@@ -18,6 +18,7 @@ beam_rows="$beam_rows pooler database growth stored"
 beam_rows="$beam_rows shared checkpoints postgres capacity crashloop blocked typed stream large"
 beam_rows="$beam_rows servers handlers passive saves synced megabyte moves bystander fill"
 beam_rows="$beam_rows rewritten transfers idle timers pending isolation"
+beam_rows="$beam_rows first receipts undue supervisors waiting"
 wanted() { [ -z "$rows" ] || case " $rows " in *" $1 "*) ;; *) return 1 ;; esac; }
 cd "$(dirname "$0")"
 dir=$(mktemp -d)

@@ -13,23 +13,22 @@ ActorBase& ActorBase::current() {
 }
 
 void ActorBase::after_delay(detail::AnyDuration delay, Continuation then) {
-  ChildStrand::running().request(
-      {ChildAction::Kind::start_timer, {}, {}, 0, detail::saturated(delay)}, std::move(then));
+  ChildStrand& strand = ChildStrand::running();
+  strand.act(child_action::StartTimer{strand.await(std::move(then)), detail::saturated(delay)});
 }
 
 void ActorBase::after_checkpoint(Continuation then) {
-  ChildStrand& strand = ChildStrand::running();
-  strand.before_awaited_checkpoint();
-  strand.request(strand.take_checkpoint(), std::move(then));
+  ChildStrand::running().checkpoint_now(std::move(then));
 }
 
 void ActorBase::reply_after_checkpoint(const std::optional<From>& from, Term value) {
   if (!from) return checkpoint();
-  ChildStrand::running().checkpoint(tuple(from->term, std::move(value)));
+  ChildStrand::running().checkpoint(child_action::Reply{from->term, std::move(value)});
 }
 
 void ActorBase::note_handler(bool only_reads, bool is_coroutine) {
-  if (ChildStrand::runs_any()) ChildStrand::running().note_handler(only_reads, is_coroutine);
+  ServerRunner* const runner = ChildStrand::runs_any() ? ChildStrand::running().runner() : nullptr;
+  if (runner != nullptr) runner->note_handler(only_reads, is_coroutine);
 }
 
 void ActorBase::warn_of_hook(std::string text) {

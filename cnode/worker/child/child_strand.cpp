@@ -13,10 +13,11 @@
 
 #include "otp/node/identity.h"
 #include "otp/term/extent.h"
+#include "otp/util/overloaded.h"
 #include "supervisorring/actor_base.h"
 #include "supervisorring/external_format.h"
 #include "worker/child/open_stream.h"
-#include "worker/threads/running_child.h"
+#include "worker/child/user_code.h"
 
 namespace supervisorring {
 
@@ -24,24 +25,28 @@ namespace {
 
 constexpr std::size_t kKeptEvents = 4 * kEventsPerTurn;  // a batch keeps no more room
 
-using Event = ChildEvent::Kind;
-using Action = ChildAction::Kind;
+namespace event = child_event;
+namespace action = child_action;
 
-const Term kOk = atom("ok");
-
-Term cpp_exception(const char* what) { return tuple(atom("cpp_exception"), binary(what)); }
-
-// REQUIRES: an exception is being handled.
-Term reason_of_exception() {
-  try {
-    throw;
-  } catch (const GenServer::Exit& exit) {
-    return exit.reason;
-  } catch (const std::exception& exception) {
-    return cpp_exception(exception.what());
-  } catch (...) { return cpp_exception("not a std::exception"); }
+template <class... Kinds>
+bool is_one_of(const ChildAction& what) {
+  return (std::holds_alternative<Kinds>(what) || ...);
 }
 
+std::uint32_t mailbox_cost(const Term& term) {
+  return static_cast<std::uint32_t>(std::min(approximate_size(term), kMostMessageCost));
+}
+
+// Returns the refusal if no message can carry the state to another member.
+std::optional<action::StateTooLarge> check_size(PauseStep step, const Term& state) {
+  const std::size_t size =
+      state.is_binary() ? state.bytes().size() : external_form(tuple(state)).size();
+  if (size <= kLargestState) return std::nullopt;
+  return action::StateTooLarge{step, "save_state() gives " + std::to_string(size) +
+                                         " bytes, the limit is " + std::to_string(kLargestState)};
+}
+
+// A From is usually passed on near the top of a tuple, and a search of all messages would be slow.
 constexpr int kMentionDepth = 3;
 bool mentions(const Term& term, const Term& part, int depth) {
   return term == part || (depth > 0 && term.is_tuple() &&
@@ -103,7 +108,7 @@ ActorBase* ChildStrand::actor() const {
 bool ChildStrand::is_suspended() const { return actor() != nullptr && actor()->is_suspended(); }
 
 bool ChildStrand::holds_messages() const {
-  return is_suspended() || (server_ && server_->is_stopping());
+  return is_suspended() || (server() && server()->is_stopping());
 }
 
 void StrandHome::add_done(Done what) {
@@ -121,7 +126,7 @@ void StrandHome::hand_on_done() {
   }
   for (Done& each : taken)
     if (const auto child = each.child.lock())
-      child->push({ChildEvent::Kind::answer_ok, 0, each.number, std::move(each.value)});
+      child->push(event::Succeeded{each.request, std::move(each.value)});
 }
 
 ChildStrand::ChildStrand(std::shared_ptr<StrandHome> home, Worker worker, Identity identity)
@@ -138,25 +143,31 @@ void ChildStrand::wake(std::unique_lock<SmallMutex> lock) {
 
 void ChildStrand::begin() { wake(std::unique_lock(mutex_)); }
 
-bool ChildStrand::push(ChildEvent&& event) {
-  event.size = static_cast<std::uint32_t>(
-      std::min<std::size_t>(approximate_size(event.term), kMostMessageCost));
+bool ChildStrand::offer(Term& message, WallMs deadline) {
+  const std::uint32_t size = mailbox_cost(message);
   std::unique_lock lock(mutex_);
-  // The child itself has asked for answers and timers
-  const bool from_outside = event.kind == ChildEvent::Kind::message;
-  if (from_outside &&
-      (mailbox_count_ >= kMaxMailboxMessages || mailbox_bytes_ + event.size > kMaxMailboxBytes))
+  if (mailbox_count_ >= kMaxMailboxMessages || mailbox_bytes_ + size > kMaxMailboxBytes)
     return false;
-  ++mailbox_count_;
-  mailbox_bytes_ += event.size;
-  mailbox_.push_back(std::move(event));
-  wake(std::move(lock));
+  enqueue(std::move(lock), {event::Message{std::move(message), deadline}, size});
   return true;
+}
+
+void ChildStrand::push(ChildEvent event) {
+  const auto* const answer = std::get_if<event::Succeeded>(&event);
+  const std::uint32_t size = answer != nullptr ? mailbox_cost(answer->value) : 0;
+  enqueue(std::unique_lock(mutex_), {std::move(event), size});
+}
+
+void ChildStrand::enqueue(std::unique_lock<SmallMutex> lock, Queued queued) {
+  ++mailbox_count_;
+  mailbox_bytes_ += queued.size;
+  mailbox_.push_back(std::move(queued));
+  wake(std::move(lock));
 }
 
 void ChildStrand::push_urgent(ChildEvent event) {
   // A callback may be waiting for a consumer.
-  if (event.kind == ChildEvent::Kind::stop) cancel_streams();
+  if (std::holds_alternative<event::Stop>(event)) cancel_streams();
   std::unique_lock lock(mutex_);
   urgent_.push_back(std::move(event));
   urgent_pending_.store(true, std::memory_order_release);
@@ -191,11 +202,22 @@ std::vector<ChildAction> ChildStrand::take_actions(std::vector<ChildAction> room
   return std::exchange(outbox_, std::move(room));
 }
 
-std::vector<ChildEvent> ChildStrand::take_mailbox() {
+std::vector<Term> ChildStrand::take_mailbox() {
   std::lock_guard lock(mutex_);
   mailbox_count_ = 0;
   mailbox_bytes_ = 0;
-  return std::exchange(mailbox_, {});
+  std::vector<Term> messages;
+  for (Queued& queued : std::exchange(mailbox_, {}))
+    if (auto* const message = std::get_if<event::Message>(&queued.event))
+      messages.push_back(std::move(message->term));
+  return messages;
+}
+
+// No other thread has `work_` while no turn is scheduled.
+bool ChildStrand::is_busy() {
+  const std::lock_guard lock(mutex_);
+  return scheduled_ || mailbox_count_ > 0 || !outbox_.empty() ||
+         (work_ && !work_->continuations.empty());
 }
 
 bool ChildStrand::is_scheduled() {
@@ -214,8 +236,9 @@ std::optional<std::vector<Term>> ChildStrand::waiting_messages() {
   if (scheduled_ && mailbox_count_ > begun_.load() + mailbox_.size()) return std::nullopt;
   std::vector<Term> messages;
   const auto add = [&messages](const auto& events) {
-    for (const ChildEvent& event : events)
-      if (event.kind == ChildEvent::Kind::message) messages.push_back(event.term);
+    for (const Queued& queued : events)
+      if (const auto* const message = std::get_if<event::Message>(&queued.event))
+        messages.push_back(message->term);
   };
   if (!scheduled_ && work_) {
     add(work_->postponed);
@@ -240,8 +263,8 @@ Strand::Next ChildStrand::run_turn() {
     handled = handle_mailbox();
     save_checkpoint();
   }
-  if (state_ == State::ended && (object_ || server_)) {
-    if (server_) server_->drop_effects();
+  if (state_ == State::ended && (object_ || server())) {
+    if (server()) server()->drop_effects();
     destroy_object();  // outside of its callbacks, and before the node hears of the end
     released_.store(true, std::memory_order_release);
   }
@@ -260,16 +283,18 @@ int ChildStrand::handle_mailbox() {
       continue;
     }
     if (is_blocked(congested | suspended)) break;
-    std::optional<ChildEvent> event = next_event();
-    if (!event) break;
-    if (server_ && handled > 0) hand_over_actions();
-    work_->handled_bytes += event->size;
+    const std::optional<Queued> next = next_event();
+    if (!next) break;
+    if (runner_ && handled > 0) hand_over_actions();
+    work_->handled_bytes += next->size;
     if (handled++ == 0) began = std::chrono::steady_clock::now();
     begun_.store(static_cast<std::uint16_t>(handled), std::memory_order_relaxed);
-    dispatch(*event);
+    dispatch(next->event);
     if (unanswered_ != Unanswered::nothing) continue_start();
-    else if (server_ && event->kind != ChildEvent::Kind::flush) finish_server_job();
-    if (work_->freeze && !holds_messages()) handle_freeze(*std::exchange(work_->freeze, {}), true);
+    else if (runner_ && state_ == State::running &&
+             !std::holds_alternative<event::Flush>(next->event))
+      runner_->finish_job();
+    if (work_->freeze && !holds_messages()) handle_freeze({*std::exchange(work_->freeze, {})});
   }
   if (work_ && work_->calls > 0)
     home_->calls.add(std::exchange(work_->calls, 0u),
@@ -277,17 +302,17 @@ int ChildStrand::handle_mailbox() {
   return handled;
 }
 
-std::optional<ChildEvent> ChildStrand::next_event() {
+std::optional<ChildStrand::Queued> ChildStrand::next_event() {
   const bool holds = holds_messages();
   if (!holds && work_ && !work_->postponed.empty()) {
-    ChildEvent event = std::move(work_->postponed.front());
+    Queued first = std::move(work_->postponed.front());
     work_->postponed.pop_front();
-    return event;
+    return first;
   }
   while ((work_ && work_->batch_next < work_->batch.size()) || take_batch()) {
-    ChildEvent& event = work_->batch[work_->batch_next++];
-    if (!holds || (is_suspended() && is_answer(event))) return std::move(event);
-    work_->postponed.push_back(std::move(event));
+    Queued& next = work_->batch[work_->batch_next++];
+    if (!holds || (is_suspended() && is_answer(next.event))) return std::move(next);
+    work_->postponed.push_back(std::move(next));
   }
   return std::nullopt;
 }
@@ -302,9 +327,10 @@ bool ChildStrand::has_event() const {
 
 // A timer that a handler awaits has a continuation.
 bool ChildStrand::is_answer(const ChildEvent& event) const {
-  using Kind = ChildEvent::Kind;
-  return event.kind == Kind::answer_ok || event.kind == Kind::answer_error ||
-         (event.kind == Kind::timer_fired && work_->continuations.contains(event.number));
+  if (const auto* const fired = std::get_if<event::TimerFired>(&event))
+    return work_->continuations.contains(fired->timer);
+  return std::holds_alternative<event::Succeeded>(event) ||
+         std::holds_alternative<event::Failed>(event);
 }
 
 // False: nothing waits.
@@ -348,12 +374,26 @@ void ChildStrand::put_back_batch() {
   work_->batch_next = 0;
 }
 
+// The next handler may take long, and the replies of earlier ones must not wait for it.
+void ChildStrand::hand_over_actions() {
+  auto& actions = work().actions;
+  {
+    const std::lock_guard lock(mutex_);
+    if (actions.empty() || dead_.load(std::memory_order_acquire)) return;
+    const bool is_announced = !outbox_.empty();
+    std::ranges::move(actions, std::back_inserter(outbox_));
+    actions.clear();
+    if (is_announced) return;
+  }
+  home_->pool.add_ready(identity_.pid);
+}
+
 // Hands over what the turn wants done, and says whether there is more to handle.
 Strand::Next ChildStrand::finish_turn(int handled) {
   bool was_empty = false;
   bool more = false;
   bool dead = false;
-  std::vector<ChildEvent> dropped;
+  std::vector<Queued> dropped;
   std::unique_ptr<Work> unused;
   {
     std::lock_guard lock(mutex_);
@@ -393,11 +433,11 @@ void ChildStrand::destroy_object() {
 }
 
 void ChildStrand::clean_up() {
-  std::vector<ChildEvent> dropped;
+  std::vector<Queued> dropped;
   std::vector<ChildEvent> dropped_urgent;
   std::vector<ChildAction> dropped_actions;
   destroy_object();
-  server_.reset();
+  runner_.reset();
   work_.reset();
   state_ = State::ended;
   {
@@ -427,41 +467,32 @@ void ChildStrand::guarded(const char* name, Callback&& callback) {
   } catch (...) { crash(reason_of_exception()); }
 }
 
-std::optional<Term> ChildStrand::try_callback(const char* name,
-                                              const std::function<void()>& callback) {
-  try {
-    const RunningChild::Callback running(name);
-    callback();
-    return std::nullopt;
-  } catch (...) { return reason_of_exception(); }
-}
-
 void ChildStrand::crash(Term reason) {
   if (unanswered_ != Unanswered::nothing) return end(std::move(reason), CallTerminate::no);
-  if (server_ && state_ == State::running && !server_->is_stopping()) recover_server(reason);
+  if (server() && state_ == State::running && !server()->is_stopping()) runner_->recover(reason);
   else end(std::move(reason), CallTerminate::yes);
 }
 
-void ChildStrand::dispatch(ChildEvent& event) {
-  switch (event.kind) {
-    case Event::message:
-      return handle_message(event.term, WallMs{static_cast<std::int64_t>(event.number)});
-    case Event::timer_fired: return handle_timer(event.number);
-    case Event::answer_ok: return handle_answer(event.number, true, event.term);
-    case Event::answer_error: return handle_answer(event.number, false, event.term);
-    case Event::flush:
-      save_checkpoint();
-      return act({Action::flushed, {}, Term::boolean(is_idle_server()), event.number});
-    case Event::stop: return handed_off_ = event.number == 1, handle_stop(event.term);
-    case Event::stop_when_saved: return server_->stop(event.term);
-    case Event::freeze: return handle_freeze(event.number, !event.term.is_atom("no_state"));
-    case Event::unfreeze: return handle_unfreeze();
-    case Event::crash: return crash(event.term);
-    case Event::abort: return end(event.term, CallTerminate::yes);
-    case Event::saved: return run_effects(event.number);
-    case Event::release: return handle_release(event.term);
-    case Event::conflict: return handle_conflict(event.term);
-  }
+void ChildStrand::dispatch(const ChildEvent& any) {
+  const Overloaded cases{[this](const event::Message& e) { handle_message(e.term, e.deadline); },
+                         [this](const event::TimerFired& e) { handle_timer(e.timer); },
+                         [this](const event::Succeeded& e) {
+                           handle_answer(e.request, {true, e.value});
+                         },
+                         [this](const event::Failed& e) {
+                           handle_answer(e.request, {false, e.reason});
+                         },
+                         [this](const event::Flush& e) { handle_flush(e.step); },
+                         [this](const event::StopWhenSaved& e) { server()->stop(e.reason); },
+                         [this](const event::Stop& e) { handle_stop(e); },
+                         [this](const event::Abort& e) { end(e.reason, CallTerminate::yes); },
+                         [this](const event::Crash& e) { crash(e.reason); },
+                         [this](const event::Freeze& e) { handle_freeze(e); },
+                         [this](const event::Unfreeze&) { handle_unfreeze(); },
+                         [this](const event::Release& e) { handle_release(e.state); },
+                         [this](const event::Conflict& e) { handle_conflict(e.state); },
+                         [this](const event::EffectsDue& e) { runner_->run_effects(e.count); }};
+  std::visit(cases, any);
 }
 
 GenServer::InitResult ChildStrand::make_object() {
@@ -471,27 +502,34 @@ GenServer::InitResult ChildStrand::make_object() {
   const GenServer& object = *object_;
   class_ = &typeid(object);
   if (state_ == State::fresh) is_actor_ = dynamic_cast<const ActorBase*>(&object) != nullptr;
-  if (server_) server_->open_posts();
+  if (server()) server()->open_posts();
   return object_->init(worker_.argument);
 }
 
+std::optional<Term> ChildStrand::terminate_object(const Term& reason) {
+  return try_callback("terminate", [&] {
+    if (actor() != nullptr) actor()->cancel();
+    if (object_) object_->terminate(reason);
+  });
+}
+
 void ChildStrand::handle_init() {
+  using Outcome = action::InitDone::Result;
   const auto failed = [this](Term reason) {
-    act({Action::init_done, {}, tuple(atom("error"), reason)});
+    act(action::InitDone{Outcome::error, reason});
     end(std::move(reason), CallTerminate::no);
   };
+  if (identity_.is_server) runner_ = std::make_unique<ServerRunner>(*this);
   try {
     const RunningChild::Callback running("init");
     GenServer::InitResult result = make_object();
     if (auto* stop = std::get_if<GenServer::Stop>(&result)) return failed(std::move(stop->reason));
     if (std::holds_alternative<GenServer::Ignore>(result)) {
-      act({Action::init_done, {}, atom("ignore")});
+      act(action::InitDone{Outcome::ignore});
       return end(atom("normal"), CallTerminate::no);
     }
-    if (identity_.is_server)
-      server_ = std::make_unique<ServerLayer>(*this, std::exchange(work().posts, {}),
-                                              std::exchange(work().effects, {}));
-    if (server_ && !identity_.held) server_->activate(*object_, Term()), report_server();
+    if (runner_) runner_->first_init_done();
+    if (runner_ && !identity_.held) runner_->activate(std::nullopt);
     else if (!identity_.held) activate_in_test();
     state_ = identity_.held ? State::held : State::running;
     unanswered_ = Unanswered::init;
@@ -500,93 +538,108 @@ void ChildStrand::handle_init() {
   } catch (...) { failed(reason_of_exception()); }
 }
 
+// A TestWorker has a ServerRunner only with AsServer.
+void ChildStrand::activate_in_test() {
+  if (!home_->on_post) return;
+  if (auto* const activated = dynamic_cast<Activated*>(object_.get())) activated->activate();
+}
+
 void ChildStrand::answer_start() {
-  if (unanswered_ == Unanswered::init) act({Action::init_done, {}, kOk});
-  if (unanswered_ == Unanswered::release) act({Action::done, {}, Term::boolean(true)});
+  if (unanswered_ == Unanswered::init) act(action::InitDone{action::InitDone::Result::ok});
+  if (unanswered_ == Unanswered::release) act(action::StateTaken{});
   unanswered_ = Unanswered::nothing;
 }
 
 // A candidate cannot write yet, so a change by its setup() counts as one by activate().
 void ChildStrand::continue_start() {
   if (is_suspended()) return;
-  if (server_ && identity_.is_candidate)
-    guarded("save_state", [&] { server_->finish_setup(*object_), report_server(); });
+  if (runner_ && identity_.is_candidate) guarded("save_state", [&] { runner_->finish_setup(); });
   answer_start();
-  if (server_ && !identity_.is_candidate) finish_server_job();
-}
-
-// Only the holder can write, and a candidate does not become that before its start is answered.
-void ChildStrand::before_awaited_checkpoint() {
-  if (identity_.is_candidate) answer_start();
+  if (runner_ && !identity_.is_candidate && state_ == State::running) runner_->finish_job();
 }
 
 // As a gen_server, a child that traps exits first handles the messages that came before the stop.
-void ChildStrand::handle_stop(const Term& reason) {
+void ChildStrand::handle_stop(const event::Stop& stop) {
+  handed_off_ = stop.is_handoff;
   const bool waits = trapping_ && state_ == State::running;
-  if (!waits) return end(reason, CallTerminate::yes);
+  if (!waits) return end(stop.reason, CallTerminate::yes);
   std::lock_guard lock(mutex_);
+  // Neither sys:suspend/1 nor a slow peer may keep the stop from its turn.
   blocks_ = 0;
   ++mailbox_count_;
-  mailbox_.push_back({server_ ? Event::stop_when_saved : Event::stop, 0, 0, reason});
+  if (runner_) mailbox_.push_back({event::StopWhenSaved{stop.reason}});
+  else mailbox_.push_back({event::Stop{stop.reason}});
   trapping_ = false;  // the second time it ends
 }
 
 void ChildStrand::reply(const Term& from, Term value) {
-  if (server_) server_->reply(from, std::move(value));
-  else act({Action::reply, from, std::move(value)});
+  if (server()) server()->reply(from, std::move(value));
+  else act(action::Reply{from, std::move(value)});
 }
 
 void ChildStrand::before_coroutine() {
-  if (wants_checkpoint()) act(take_checkpoint());
+  if (wants_checkpoint()) take_checkpoint();
 }
 
-void ChildStrand::checkpoint(std::optional<Term> reply) {
-  if (server_) {
-    if (reply) server_->reply((*reply)[0], (*reply)[1]);
-    return server_->force_save();
+void ChildStrand::checkpoint(std::optional<action::Reply> reply) {
+  if (server()) {
+    if (reply) server()->reply(reply->from, reply->value);
+    return server()->force_save();
   }
   auto& replies = work().checkpoint;
   if (!replies) replies.emplace();
   if (reply) replies->push_back(std::move(*reply));
 }
 
-ChildAction ChildStrand::take_checkpoint() {
-  if (server_) {
-    server_->force_save();
-    server_->step(*object_);
-    return {Action::server_report, {}, server_->take_report()};
-  }
-  std::vector<Term> replies = std::exchange(work().checkpoint, {}).value_or(std::vector<Term>());
+void ChildStrand::checkpoint_now(GenServer::Continuation then) {
+  // Only the holder can write, and a candidate does not become that before its start is answered.
+  if (identity_.is_candidate) answer_start();
+  const RequestId request{next_number_++};
+  // It may throw, and then nothing is to wait for an answer.
+  take_checkpoint(request);
+  work().continuations.emplace(request, std::move(then));
+}
+
+void ChildStrand::take_checkpoint(RequestId request) {
+  if (server()) return runner_->save_now(request);
+  auto replies = std::exchange(work().checkpoint, {}).value_or(std::vector<action::Reply>());
   std::optional<Term> state = object_->save_state();
   if (!state) throw std::logic_error("a checkpoint needs save_state()");
   if (const auto cause = too_deep_to_share(measure(*state)))
     throw GenServer::Exit{unsupported_term(*cause)};
-  return {Action::checkpoint, {}, tuple(std::move(*state), Term::list(std::move(replies)))};
+  act(action::Checkpoint{std::move(*state), std::move(replies), request});
 }
 
 void ChildStrand::save_checkpoint() {
   if (!wants_checkpoint() || state_ != State::running) return;
-  guarded("save_state", [&] { act(take_checkpoint()); });
+  guarded("save_state", [&] { take_checkpoint(); });
 }
 
-void ChildStrand::handle_freeze(std::uint64_t request, bool with_state) {
-  if (with_state && holds_messages()) return void(work().freeze = request);
+void ChildStrand::handle_flush(PauseStep step) {
+  save_checkpoint();
+  act(action::Flushed{step, runner_ && runner_->is_idle()});
+}
+
+void ChildStrand::handle_freeze(const event::Freeze& freeze) {
+  // The state would show half of a suspended handler.
+  if (freeze.takes_state && holds_messages()) {
+    work().freeze = freeze.step;
+    return;
+  }
   save_checkpoint();
   if (state_ != State::running) return;
   guarded("save_state", [&] {
-    if (server_ && with_state) server_->prepare_handoff(), report_server();
-    std::optional<Term> state = !with_state ? std::nullopt
-                                : server_   ? server_->last_good()
-                                            : object_->save_state();
+    std::optional<server_report::Contents> contents;
+    std::optional<Term> state;
+    if (freeze.takes_state && runner_) contents = runner_->prepare_handoff();
+    else if (freeze.takes_state) state = object_->save_state();
     state_ = State::frozen;
     put_back_batch();
-    Term taken = state ? tuple(*state) : Term();
-    const std::size_t size =
-        state && state->is_binary() ? state->bytes().size() : external_form(taken).size();
-    if (size > kLargestState)
-      taken = binary("save_state() gives " + std::to_string(size) + " bytes, the limit is " +
-                     std::to_string(kLargestState));
-    act({Action::frozen, {}, std::move(taken), request});
+    const Term sent = contents ? tuple(contents->version, contents->state, contents->message_rows)
+                               : state.value_or(Term());
+    if (auto refusal = check_size(freeze.step, sent)) act(*std::move(refusal));
+    else if (contents) act(action::ServerFrozen{freeze.step, *std::move(contents)});
+    else act(action::Frozen{freeze.step, std::move(state)});
   });
 }
 
@@ -595,18 +648,14 @@ void ChildStrand::handle_unfreeze() {
   if (state_ == State::frozen) state_ = State::running;
 }
 
-void ChildStrand::handle_release(const Term& state) {
+void ChildStrand::handle_release(const std::optional<Term>& state) {
   if ((state_ != State::held && state_ != State::running) || !object_) return;
   guarded("load_state", [&] {
-    // A candidate may get a second state, and no object is activated twice.
-    if (server_ && std::exchange(state_, State::held) == State::running &&
-        dynamic_cast<Activated*>(object_.get()) != nullptr) {
-      discard_server_object(atom("shutdown"));
-      if (!std::holds_alternative<GenServer::Ok>(make_object()))
-        throw GenServer::Exit{atom("init_failed")};
-    }
-    if (server_) server_->activate(*object_, state), report_server();
-    else if (state.is_tuple(1)) object_->load_state(state[0]);
+    // While it is held, a crash ends the start, and does not make yet another object.
+    if (runner_ && std::exchange(state_, State::held) == State::running)
+      runner_->replace_activated_object();
+    if (runner_) runner_->activate(state);
+    else if (state) object_->load_state(*state);
     activate_in_test();
     state_ = State::running;
     unanswered_ = Unanswered::release;
@@ -618,23 +667,18 @@ void ChildStrand::handle_conflict(const Term& state) {
   if (state_ != State::running || !object_) return;
   const auto failure = try_callback("conflict", [&] {
     merged_ = true;
-    if (server_) server_->may_change();
-    object_->conflict(server_ ? ServerLayer::state_in(state[0]) : state[0]);
-    act({Action::done, {}, Term::boolean(merged_)});
+    if (server()) server()->may_change();
+    object_->conflict(server() ? ServerLayer::state_in(state) : state);
+    act(action::StateTaken{merged_});
   });
   if (failure) end(*failure, CallTerminate::yes);
-  else if (server_) finish_server_job();
+  else if (runner_) runner_->finish_job();
 }
 
 void ChildStrand::handle_message(const Term& message, WallMs deadline) {
   if (message.is_tagged("$gen_call", 3) && message[1].is_tuple(2))
     return handle_call(message, deadline);
-  if (server_) server_->set_message(message);
-  if (server_ && message.is_tagged("$gen_cast", 2)) {
-    if (message[1].is_atom("$passivate"))
-      return server_->stop(tuple(atom("shutdown"), atom("passivated")));
-    server_->begin_cast();
-  }
+  if (runner_ && !runner_->begin_message(message)) return;
   if (message.is_tagged("$gen_cast", 2))
     return guarded("handle_cast", [&] { react(object_->handle_cast(message[1])); });
   if (message.is_tagged("system", 3))
@@ -651,16 +695,17 @@ void ChildStrand::handle_call(const Term& message, WallMs deadline) {
     GenServer::From from{message[1]};
     ++work().calls;
     const std::size_t first_action = work_->actions.size();
-    if (server_) return serve(from, message[2], deadline);
+    if (runner_) return runner_->serve(from, message[2], deadline);
     GenServer::CallReaction reaction = object_->handle_call(message[2], from);
     if (auto* reply = std::get_if<GenServer::Reply>(&reaction)) {
-      if (reply->waits) return checkpoint(tuple(std::move(from.term), std::move(reply->value)));
-      return act({Action::reply, std::move(from.term), std::move(reply->value)});
+      if (reply->waits)
+        return checkpoint(action::Reply{std::move(from.term), std::move(reply->value)});
+      return act(action::Reply{std::move(from.term), std::move(reply->value)});
     }
     auto* stop = std::get_if<GenServer::Stop>(&reaction);
     if (!stop) return note_deferred(from.term, first_action);
-    std::optional<ChildAction> last_reply;
-    if (stop->reply) last_reply = ChildAction{Action::reply, from.term, std::move(*stop->reply)};
+    std::optional<action::Reply> last_reply;
+    if (stop->reply) last_reply = action::Reply{from.term, std::move(*stop->reply)};
     end(std::move(stop->reason), CallTerminate::yes, std::move(last_reply));
   });
 }
@@ -674,10 +719,11 @@ void ChildStrand::show_state(const Term& from, const Term& request) {
   if (failure) {
     const Term reason = tuple(atom("callback_failed"), tuple(worker_.module, atom("save_state")),
                               tuple(atom("error"), *failure));
-    return act({Action::reply, from, tuple(atom("error"), reason)});
+    return act(action::Reply{from, tuple(atom("error"), reason)});
   }
-  if (!state) state = is_actor_ || server_ ? atom("nil") : tuple(atom("cpp"), binary(class_name()));
-  act({Action::show_state, from, *std::move(state), request.is_atom("get_status") ? 1U : 0U});
+  if (!state)
+    state = is_actor_ || server() ? atom("nil") : tuple(atom("cpp"), binary(class_name()));
+  act(action::ShowState{from, *std::move(state), request.is_atom("get_status")});
 }
 
 // A resume or a handoff may have overtaken the message.
@@ -686,72 +732,71 @@ void ChildStrand::handle_suspend(const Term& from) {
     const std::lock_guard lock(mutex_);
     if (is_blocked(suspend_asked)) block(suspended);
   }
-  act({Action::reply, from, kOk});
+  act(action::Reply{from, atom("ok")});
 }
 
 // A call that the callback has passed on is answered by somebody else, unseen from here.
 void ChildStrand::note_deferred(const Term& from, std::size_t first_action) {
   const auto actions = std::span(work_->actions).subspan(first_action);
-  const auto answers = [&](const ChildAction& action) {
-    return action.kind == Action::reply && action.to == from;
+  const auto answers = [&](const ChildAction& any) {
+    const auto* const reply = std::get_if<action::Reply>(&any);
+    return reply != nullptr && reply->from == from;
   };
-  const auto passes_on = [&](const ChildAction& action) {
-    return (action.kind == Action::send || action.kind == Action::cast) && action.to != pid() &&
-           mentions(action.term, from, kMentionDepth);
+  const auto carries_from = [&](const auto* sent) {
+    return sent != nullptr && sent->to != pid() && mentions(sent->message, from, kMentionDepth);
+  };
+  const auto passes_on = [&](const ChildAction& any) {
+    return carries_from(std::get_if<action::Send>(&any)) ||
+           carries_from(std::get_if<action::Cast>(&any));
   };
   if (std::ranges::any_of(actions, answers)) return;
-  act({Action::deferred, from, {}, std::ranges::any_of(actions, passes_on) ? 1U : 0U});
+  act(action::Defer{from, std::ranges::any_of(actions, passes_on)});
 }
 
 void ChildStrand::react(GenServer::Reaction reaction) {
   auto* const stop = std::get_if<GenServer::Stop>(&reaction);
-  if (stop && server_) server_->handler_stops(std::move(stop->reason));
+  if (stop && server()) server()->handler_stops(std::move(stop->reason));
   else if (stop) end(std::move(stop->reason), CallTerminate::yes);
 }
 
-void ChildStrand::handle_timer(std::uint64_t number) {
-  const auto timer = work().timers.find(number);
-  if (timer == work().timers.end()) return handle_answer(number, true, {});  // awaited or cancelled
+void ChildStrand::handle_timer(RequestId id) {
+  const auto timer = work().timers.find(id);
+  if (timer == work().timers.end()) return handle_answer(id, {true, {}});  // awaited or cancelled
   const PendingTimer fired = std::move(timer->second);
   work().timers.erase(timer);
-  if (fired.to) return act({Action::send, *fired.to, fired.message});
-  if (server_) server_->set_message(fired.message);
+  if (fired.to) return act(action::Send{*fired.to, fired.message});
+  if (server()) server()->set_message(fired.message);
   guarded("handle_info", [&] { react(object_->handle_info(fired.message)); });
 }
 
-void ChildStrand::handle_answer(std::uint64_t number, bool ok, const Term& value) {
-  const auto found = work().continuations.find(number);
+void ChildStrand::handle_answer(RequestId request, const Answer& answer) {
+  const auto found = work().continuations.find(request);
   if (found == work().continuations.end()) return;
   const GenServer::Continuation then = std::move(found->second);
   work().continuations.erase(found);
-  if (server_ && !is_suspended()) server_->may_change();
+  if (server() && !is_suspended()) server()->may_change();
   guarded("a continuation", [&] {
-    then({ok, value});
+    then(answer);
     object_->continued();
   });
 }
 
 // In gen_server's order: terminate(), the reply of a {stop, Reason, Reply, State}, the exit.
 void ChildStrand::end(Term reason, CallTerminate call_terminate,
-                      std::optional<ChildAction> last_reply) {
+                      std::optional<action::Reply> last_reply) {
   if (state_ == State::ended) return;
   const bool is_starting = state_ < State::running || unanswered_ != Unanswered::nothing;
   state_ = State::ended;
-  if (unanswered_ == Unanswered::init) act({Action::init_done, {}, tuple(atom("error"), reason)});
+  if (unanswered_ == Unanswered::init)
+    act(action::InitDone{action::InitDone::Result::error, reason});
   unanswered_ = Unanswered::nothing;
-  if (server_) server_->close_posts();
+  if (runner_) runner_->close();
   cancel_streams();
   if (dead_.load(std::memory_order_acquire)) return;  // a kill gives no time to terminate
-  if (object_ && call_terminate == CallTerminate::yes) {
-    try {
-      const RunningChild::Callback running("terminate");
-      if (is_actor_) actor()->cancel();
-      object_->terminate(reason);
-    } catch (...) { reason = reason_of_exception(); }
-  }
-  if (identity_.is_server) log_end_of_server(reason, is_starting);
+  if (call_terminate == CallTerminate::yes) reason = terminate_object(reason).value_or(reason);
+  if (runner_) runner_->log_end(reason, is_starting);
   if (last_reply) act(std::move(*last_reply));
-  act({Action::end, {}, std::move(reason)});
+  act(action::End{std::move(reason)});
 }
 
 // ---- services -------------------------------------------------------------------------------
@@ -766,48 +811,69 @@ Term ChildStrand::make_ref() {
   return Term::reference(home_->node, identity_.pid.creation(), words);
 }
 
-void ChildStrand::request(ChildAction action, GenServer::Continuation then) {
-  action.number = next_number_++;
-  work().continuations.emplace(action.number, std::move(then));
-  act(std::move(action));
+void ChildStrand::act(ChildAction&& what) {
+  using namespace child_action;
+  if (is_one_of<Send, Cast, Call, Erpc, Link, Join>(what)) has_contacts_ = true;
+  work().actions.push_back(std::move(what));
+}
+
+RequestId ChildStrand::await(GenServer::Continuation then) {
+  const RequestId request{next_number_++};
+  work().continuations.emplace(request, std::move(then));
+  return request;
+}
+
+void ChildStrand::forget_requests(RequestId first) {
+  auto& continuations = work().continuations;
+  continuations.erase(continuations.lower_bound(first), continuations.end());
+}
+
+bool ChildStrand::expects_messages() const {
+  return has_contacts_ || open_requests() > 0 ||
+         (work_ && (!work_->timers.empty() || !work_->monitors.empty()));
+}
+
+void ChildStrand::reset_process() {
+  for (const auto& [timer, pending] : std::exchange(work().timers, {}))
+    act(action::CancelTimer{timer});
+  work_->monitors.clear();
+  if (trapping_) trap_exit(false);
 }
 
 std::function<void(Term)> ChildStrand::when_done(GenServer::Continuation then) {
-  const std::uint64_t number = next_number_++;
-  work().continuations.emplace(number, std::move(then));
-  return [home = home_, child = weak_from_this(), number](Term value) {
-    home->add_done({child, number, std::move(value)});
+  return [home = home_, child = weak_from_this(), request = await(std::move(then))](Term value) {
+    home->add_done({child, request, std::move(value)});
   };
 }
 
 GenServer::Timer ChildStrand::start_timer(Duration delay, std::optional<Term> to, Term message) {
   const std::uint64_t number = next_number_++;
-  work().timers.emplace(number, PendingTimer{std::move(to), std::move(message)});
-  act({Action::start_timer, {}, {}, number, delay});
+  work().timers.emplace(RequestId{number}, PendingTimer{std::move(to), std::move(message)});
+  act(action::StartTimer{RequestId{number}, delay});
   return {number};
 }
 
 bool ChildStrand::cancel_timer(GenServer::Timer timer) {
-  if (work().timers.erase(timer.id) == 0) return false;
-  act({Action::cancel_timer, {}, {}, timer.id});
+  if (work().timers.erase(RequestId{timer.id}) == 0) return false;
+  act(action::CancelTimer{RequestId{timer.id}});
   return true;
 }
 
 Term ChildStrand::monitor(const Term& target) {
   Term reference = make_ref();
   work().monitors.insert(words_of(reference));
-  act({Action::monitor, target, reference});
+  act(action::Monitor{target, reference});
   return reference;
 }
 
 void ChildStrand::demonitor(const Term& reference) {
   if (!reference.is_reference() || work().monitors.erase(words_of(reference)) == 0) return;
-  act({Action::demonitor, {}, reference});
+  act(action::Demonitor{reference});
 }
 
 void ChildStrand::trap_exit(bool trap) {
   trapping_ = trap;
-  act({Action::trap_exit, {}, {}, trap ? 1u : 0u});
+  act(action::TrapExits{trap});
 }
 
 // ---- names -----------------------------------------------------------------------------------
@@ -835,205 +901,13 @@ std::string ChildStrand::log_prefix() const {
   return text + " (" + to_text(worker_.module) + ")";
 }
 
-std::string ChildStrand::server_name() const {
-  return "server " + to_text(child().id, 200) + " of " + to_text(child().supervisor, 100);
-}
-
-void ChildStrand::log(GenServer::Severity severity, const std::string& text) {
-  act({Action::log, {}, binary(text), static_cast<std::uint64_t>(severity)});
-}
-
 std::vector<std::pair<LogLevel, std::string>> ChildStrand::unlogged_lines() const {
   std::vector<std::pair<LogLevel, std::string>> lines;
   if (!work_) return lines;
-  for (const ChildAction& action : work_->actions)
-    if (action.kind == ChildAction::Kind::log)
-      lines.emplace_back(static_cast<LogLevel>(action.number),
-                         log_prefix() + ": " + std::string(action.term.bytes()));
+  for (const ChildAction& any : work_->actions)
+    if (const auto* const line = std::get_if<action::Log>(&any))
+      lines.emplace_back(line->level, log_prefix() + ": " + line->text);
   return lines;
-}
-
-// ---- servers ---------------------------------------------------------------------------------
-
-void ChildStrand::serve(const GenServer::From& from, const Term& request, WallMs deadline) {
-  const std::optional<Term> admitted = server_->begin_call(from.term, request, deadline);
-  if (!admitted) return;
-  server_->set_message(*admitted);
-  if (is_from_dispatcher(request)) {
-    const Term job = server_->serve_dispatcher(*admitted);
-    if (job.is_nil()) return;
-    server_->set_message(job[1]);
-    return react(job[0].is_atom("cast") ? object_->handle_cast(job[1])
-                                        : object_->handle_info(job[1]));
-  }
-  GenServer::CallReaction reaction = object_->handle_call(*admitted, from);
-  if (auto* reply = std::get_if<GenServer::Reply>(&reaction)) {
-    server_->reply(from.term, std::move(reply->value));
-  } else if (auto* stop = std::get_if<GenServer::Stop>(&reaction)) {
-    if (stop->reply) server_->reply(from.term, std::move(*stop->reply));
-    server_->handler_stops(std::move(stop->reason));
-  }
-}
-
-// Continuations of earlier handlers can run while this one is suspended.
-void ChildStrand::note_handler(bool only_reads, bool is_coroutine) {
-  if (!server_) return;
-  if (only_reads && (!is_coroutine || work().continuations.empty())) server_->only_reads();
-  else server_->may_change();
-}
-
-bool ChildStrand::post(const Term& operation) {
-  if (home_->on_post) home_->on_post(operation);
-  else if (server_ && server_->may_post()) return server_->post(operation);
-  else if (identity_.is_server && state_ == State::fresh) work().posts.push_back(operation);
-  else throw std::logic_error("tell, schedule and cancel need a running server on demand");
-  return true;
-}
-
-void ChildStrand::after_save(std::function<void()> effect) {
-  if (home_->on_post) when_done([effect = std::move(effect)](const Answer&) { effect(); })({});
-  else if (server_ && server_->may_post()) server_->after_save(std::move(effect));
-  else if (identity_.is_server && state_ == State::fresh)
-    work().effects.push_back({{}, std::move(effect)});
-  else throw std::logic_error("after_save needs a handler of a server on demand");
-}
-
-// The step of an effect is saved, so its failure undoes nothing and spares the others.
-void ChildStrand::run_effects(std::uint64_t count) {
-  server_->run_effects(count, [this](const AfterSave& effect) {
-    const std::uint64_t first_request = next_number_;
-    if (const auto failure = try_callback("after_save", effect.run)) {
-      log_crash(*failure, atom("after_save"));
-      server_->count_crash();
-    }
-    auto& continuations = work().continuations;
-    if (effect.replaced)
-      continuations.erase(continuations.lower_bound(first_request), continuations.end());
-  });
-  report_server();
-}
-
-void ChildStrand::log_crash(const Term& reason, const Term& message) {
-  if (is_abnormal_stop(reason))
-    log(GenServer::Severity::error, server_name() + " has crashed: " + to_text(reason, 500) +
-                                        ". Last message: " + to_text(message, 500));
-}
-
-void ChildStrand::log_lost_requests() {
-  if (const std::size_t count = work().continuations.size(); count > 0)
-    log(GenServer::Severity::warning,
-        server_name() + " loses its running tasks: nothing awaits the results of " +
-            std::to_string(count) + " any more");
-}
-
-// A server without an object has logged its crash, and a state that it refuses is none.
-void ChildStrand::log_end_of_server(const Term& reason, bool is_starting) {
-  log_lost_requests();
-  if (server_ && server_->waiting_effects() > 0)
-    log(GenServer::Severity::warning, server_name() + " ends before " +
-                                          std::to_string(server_->waiting_effects()) +
-                                          " after_save functions have run");
-  if (!is_abnormal_stop(reason) || reason.is_tagged("bad_state", 2) || (server_ && !object_))
-    return;
-  log_crash(reason, is_starting || !server_ ? atom("activation") : server_->message());
-  act({Action::server_report, {}, list({tuple(atom("crashed")), tuple(atom("ends"))})});
-}
-
-// A TestWorker has a ServerLayer only with AsServer.
-void ChildStrand::activate_in_test() {
-  if (!home_->on_post) return;
-  if (auto* const activated = dynamic_cast<Activated*>(object_.get())) activated->activate();
-}
-
-void ChildStrand::finish_server_job() {
-  if (state_ != State::running || !object_) return;
-  if (is_suspended()) return report_suspension();
-  bool goes_on = true;
-  const auto crash = try_callback("save_state", [&] { goes_on = server_->finish(*object_); });
-  if (crash) return recover_server(*crash);
-  if (!goes_on) replace_server_object(tuple(atom("shutdown"), atom("deleted")));
-  report_server();
-}
-
-void ChildStrand::recover_server(const Term& reason) {
-  log_crash(reason, server_->message());
-  log_lost_requests();
-  if (server_->crashed(reason)) {
-    replace_server_object(reason);
-  } else {
-    discard_server_object(reason);
-    server_->give_up(reason);
-  }
-  report_server();
-}
-
-// Nothing that it has asked for may reach the next object.
-void ChildStrand::discard_server_object(const Term& reason) {
-  server_->close_posts();
-  cancel_streams(reason);
-  const auto failure = try_callback("terminate", [&] {
-    if (actor() != nullptr) actor()->cancel();
-    if (object_) object_->terminate(reason);
-  });
-  if (failure) log_crash(*failure, atom("terminate"));
-  work().continuations.clear();
-  server_->keep_for_effects(object_);
-  destroy_object();
-  while (!work_->timers.empty()) cancel_timer({work_->timers.begin()->first});
-  work_->monitors.clear();
-  if (trapping_) trap_exit(false);
-}
-
-void ChildStrand::replace_server_object(const Term& reason) {
-  discard_server_object(reason);
-  const auto failure = try_callback("init", [&] {
-    const GenServer::InitResult result = make_object();
-    if (const auto* stop = std::get_if<GenServer::Stop>(&result))
-      throw GenServer::Exit{stop->reason};
-    if (std::holds_alternative<GenServer::Ignore>(result)) throw GenServer::Exit{atom("normal")};
-    server_->reactivate(*object_);
-  });
-  if (!failure) return;
-  log_crash(*failure, atom("activation"));
-  server_->count_crash();
-  work().continuations.clear();
-  destroy_object();
-  server_->give_up(*failure);
-}
-
-void ChildStrand::report_server() {
-  act({ChildAction::Kind::server_report, Term::boolean(is_idle_server()), server_->take_report()});
-  if (is_suspended()) report_suspension();
-}
-
-void ChildStrand::report_suspension() {
-  act({ChildAction::Kind::server_report, atom("false"), list({tuple(atom("suspended"))})});
-}
-
-// The next handler may take long, and the replies of earlier ones must not wait for it.
-void ChildStrand::hand_over_actions() {
-  auto& actions = work().actions;
-  {
-    const std::lock_guard lock(mutex_);
-    if (actions.empty() || dead_.load(std::memory_order_acquire)) return;
-    const bool is_announced = !outbox_.empty();
-    std::ranges::move(actions, std::back_inserter(outbox_));
-    actions.clear();
-    if (is_announced) return;
-  }
-  home_->pool.add_ready(identity_.pid);
-}
-
-bool ChildStrand::is_idle_server() {
-  return server_ && !holds_messages() && !has_contacts_ && work().timers.empty() &&
-         work().monitors.empty() && work().continuations.empty();
-}
-
-// No other thread has `work_` while no turn is scheduled.
-bool ChildStrand::is_busy() {
-  const std::lock_guard lock(mutex_);
-  return scheduled_ || mailbox_count_ > 0 || !outbox_.empty() ||
-         (work_ && !work_->continuations.empty());
 }
 
 // ---- streams ---------------------------------------------------------------------------------
@@ -1047,7 +921,7 @@ std::shared_ptr<OpenStream> ChildStrand::open_stream(const Term& consumer, const
     if (!streams_->try_emplace(alias, stream).second) return nullptr;
   }
   if (dead_.load(std::memory_order_acquire)) stream->end(std::nullopt);
-  act_now({ChildAction::Kind::open_stream, alias, consumer});
+  act_now(action::BeginStream{alias, consumer});
   return stream;
 }
 

@@ -1,9 +1,10 @@
 // ChildStrand: the half of a C++ child that runs its code: mailbox, gen_server object, results.
 //
-// The node's thread calls begin(), then push() for each message, and performs what take_actions()
+// The node's thread calls begin(), then offer() for each message, and performs what take_actions()
 // gives it (native_child.h). The pool's threads call run_turn(). Urgent events (stop, freeze, ...)
 // are handled before the next message. While the child is held or frozen, messages wait. So they do
-// while a handler of an Actor is suspended (supervisorring/actor_base.h).
+// while a handler of an Actor is suspended (supervisorring/actor_base.h). A server on demand also
+// has a ServerRunner.
 #pragma once
 
 #include <atomic>
@@ -23,8 +24,9 @@
 #include "otp/term/durations.h"
 #include "supervisorring/gen_server.h"
 #include "supervisorring/worker.h"
+#include "worker/child/child_actions.h"
 #include "worker/child/native_process.h"
-#include "worker/server/server_layer.h"
+#include "worker/server/server_runner.h"
 #include "worker/threads/small_mutex.h"
 #include "worker/threads/strand_pool.h"
 
@@ -42,72 +44,6 @@ inline constexpr int kEventsPerTurn = 256;  // then other strands have their tur
 // About how many bytes a term holds. Looks at 64 of its parts only.
 std::size_t approximate_size(const Term& term);
 
-struct ChildEvent {
-  enum class Kind : std::uint8_t {
-    message,          // term. number: the deadline of a call to a server on demand, or 0
-    timer_fired,      // number
-    answer_ok,        // number, term: the reply
-    answer_error,     // number, term: the reason
-    flush,            // number: the request
-    stop_when_saved,  // term: the reason
-    // urgent:
-    stop,    // term: the reason. The parent wants it. number: 1 in a handoff
-    freeze,  // number: the request. Calls save_state(), unless term is `no_state`
-    unfreeze,
-    crash,     // term: the reason. A link of a server on demand has broken
-    abort,     // term: the reason. Its front has it end, whatever waits
-    saved,     // number: how many functions of after_save() are due
-    release,   // term: {State} or []
-    conflict,  // term: {State}, of another copy that ends
-  };
-  Kind kind;
-  std::uint32_t size = 0;  // approximate_size(term), set by push()
-  std::uint64_t number = 0;
-  Term term;
-};
-
-struct ChildAction {
-  enum class Kind : std::uint8_t {
-    send,           // to, term
-    reply,          // to: From, term
-    fail_call,      // to: From, term: the reason
-    cast,           // to, term
-    call,           // to, term, number: the request, delay
-    erpc,           // to: node, term: {Module, Function, Arguments}, number, delay
-    start_timer,    // number, delay
-    cancel_timer,   // number
-    monitor,        // to, term: the child's reference
-    demonitor,      // term
-    link,           // to
-    unlink,         // to
-    trap_exit,      // number: 0 or 1
-    exit_signal,    // to, term
-    keep_file,      // to: its name, term: the content, both binaries; without content: delete it
-    epoch,          // term: the atom epoch, number: the request
-    checkpoint,     // term: {State, [{From, Reply}]}: replies that wait until the state is saved.
-                    // number: the request, or 0
-    show_state,     // to: From of sys:get_state/1, term. number: 1 for sys:get_status/1
-    log,            // term: text as a binary, number: GenServer::Severity
-    init_done,      // term: ok | ignore | {error, Reason}
-    frozen,         // term: {State}, [] or why it cannot be sent; number: the request
-    done,           // release or conflict. term: false if the child has no conflict()
-    deferred,       // to: From of a call without a reply. number: 1 if it has been passed on
-    open_stream,    // to: its alias, term: the consumer's process
-    end_stream,     // to: its alias, term: the last event, or []
-    join,           // term: the membership (memberships.h), number: the request
-    leave,          // term: the membership
-    flushed,        // number: the request. term: true for an idle server on demand
-    server_report,  // term: see server_layer.h. number: a request that waits for the write, or 0.
-                    // to: true if the server is idle, as in `flushed`
-    end,            // term: the exit reason
-  };
-  Kind kind;
-  Term to;
-  Term term;
-  std::uint64_t number = 0;
-  Duration delay{};
-};
-
 class ActorBase;
 class ChildStrand;
 class OpenStream;
@@ -124,7 +60,7 @@ struct StrandHome {
   // What a thread of its own has done for a child.
   struct Done {
     std::weak_ptr<ChildStrand> child;
-    std::uint64_t number;  // of its continuation
+    RequestId request;
     Term value;
   };
   void add_done(Done);  // any thread
@@ -161,8 +97,10 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
 
   // ---- the node's thread --------------------------------------------------------------------
   void begin();  // makes the object
-  // False: the mailbox is full, and `event` is as it was.
-  bool push(ChildEvent&& event);
+  // Returns false, and leaves the message as it was, if the mailbox is full.
+  bool offer(Term& message, WallMs deadline = {});
+  // The child or its process has asked for these events, so the mailbox's limits do not apply.
+  void push(ChildEvent event);
   void push_urgent(ChildEvent event);
   // Why the mailbox waits. sys:suspend/1 is only `asked` until the messages before it are handled.
   enum Block : std::uint8_t { congested = 1, suspended = 2, suspend_asked = 4 };
@@ -176,8 +114,8 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void kill();
   // What the child wants done since the last call. `room`: an empty vector to be filled next.
   std::vector<ChildAction> take_actions(std::vector<ChildAction> room = {});
-  // What waits, oldest first. REQUIRES: a `frozen` was taken and no unfreeze pushed.
-  std::vector<ChildEvent> take_mailbox();
+  // Returns the messages that wait, the oldest first. REQUIRES: the child is frozen.
+  std::vector<Term> take_mailbox();
   // A callback runs, or an event or an answer is awaited.
   bool is_busy();
   bool is_scheduled();
@@ -202,7 +140,6 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   // Names the module, the class, the callback, the id and the supervisor.
   std::string describe(const char* callback) const;
   std::string log_prefix() const;
-  std::string server_name() const;
   // Returns what the child has logged in this turn. REQUIRES: its thread stands still.
   std::vector<std::pair<LogLevel, std::string>> unlogged_lines() const;
 
@@ -214,27 +151,16 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   const Term& pid() const { return identity_.pid; }
   const Term& node() const { return home_->node; }
   Term make_ref();
-  void act(ChildAction action) {
-    using enum ChildAction::Kind;
-    const ChildAction::Kind kind = action.kind;
-    if (kind == send || kind == cast || kind == call || kind == erpc || kind == link ||
-        kind == join)
-      has_contacts_ = true;
-    work().actions.push_back(std::move(action));
-  }
+  void act(ChildAction&&);
   void reply(const Term& from, Term value);
   // At the end of this turn the state is saved, once for all that want it.
-  void checkpoint(std::optional<Term> reply);  // {From, Reply}
+  void checkpoint(std::optional<child_action::Reply>);
+  void checkpoint_now(GenServer::Continuation then);
   // Earlier replies may wait for a checkpoint, which must not show half of the next handler.
   void before_coroutine();
-  void before_awaited_checkpoint();
-  void note_handler(bool only_reads, bool is_coroutine);
-  // Takes an operation of supervisorring/durable.h. Returns false if the backlog is full.
-  bool post(const Term& operation);
-  void after_save(std::function<void()> effect);
-  void log(GenServer::Severity, const std::string& text);
-  ChildAction take_checkpoint();  // calls save_state()
-  void request(ChildAction action, GenServer::Continuation then);
+  void log(LogLevel level, std::string text) { act(child_action::Log{level, std::move(text)}); }
+  // Returns the id for the action whose answer `then` gets.
+  RequestId await(GenServer::Continuation then);
   std::function<void(Term)> when_done(GenServer::Continuation then);
   // Null if a stream with this alias is open.
   std::shared_ptr<OpenStream> open_stream(const Term& consumer, const Term& alias,
@@ -242,8 +168,9 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   // The child whose code the calling thread runs. Throws std::logic_error if there is none.
   static ChildStrand& running();
   static bool runs_any() { return running_ != nullptr; }
-  ActorBase* actor() const;                              // null for other workers
-  ServerLayer* server() const { return server_.get(); }  // null for other children, and in init()
+  ActorBase* actor() const;                               // null for other workers
+  ServerRunner* runner() const { return runner_.get(); }  // null for other children
+  ServerLayer* server() const { return runner_ ? runner_->layer() : nullptr; }
   bool is_suspended() const;
   // The calling thread runs this child's code.
   bool runs_here() const { return running_ == this; }
@@ -254,6 +181,21 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void trap_exit(bool trap);
   bool is_handed_off() const { return handed_off_; }
   void note_no_conflict() { merged_ = false; }
+
+  // The ServerRunner replaces the object with these.
+  GenServer* object() const { return object_.get(); }
+  GenServer::InitResult make_object();
+  // Returns the reason if terminate() throws.
+  std::optional<Term> terminate_object(const Term& reason);
+  std::unique_ptr<GenServer> take_object() { return std::move(object_); }
+  void destroy_object();
+  // Drops the object's timers and monitors, and no longer traps exits.
+  void reset_process();
+  RequestId next_request() const { return RequestId{next_number_}; }
+  std::size_t open_requests() const { return work_ ? work_->continuations.size() : 0; }
+  void forget_requests(RequestId first = RequestId::none);
+  // The child has a timer, a monitor or a request, or may have subscribed to something.
+  bool expects_messages() const;
 
  private:
   static thread_local ChildStrand* running_;
@@ -266,21 +208,24 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
     std::optional<Term> to;
     Term message;
   };
+  struct Queued {
+    ChildEvent event;
+    std::uint32_t size = 0;  // It counts against kMaxMailboxBytes.
+  };
   // What a child needs only while it has something to do.
   struct Work {
-    std::vector<ChildEvent> batch;  // taken from the mailbox, handled up to batch_next
+    std::vector<Queued> batch;  // taken from the mailbox, handled up to batch_next
     std::size_t batch_next = 0;
-    std::list<ChildEvent> postponed;   // taken from the batch while a handler was suspended
+    std::list<Queued> postponed;       // taken from the batch while a handler was suspended
     std::size_t handled_bytes = 0;     // in this turn
     unsigned calls = 0;                // the same
     std::vector<ChildAction> actions;  // of this turn
-    std::map<std::uint64_t, PendingTimer> timers;
-    std::map<std::uint64_t, GenServer::Continuation> continuations;
+    std::map<RequestId, PendingTimer> timers;
+    std::map<RequestId, GenServer::Continuation> continuations;
     std::set<std::vector<std::uint32_t>> monitors;  // words of the references of live monitors
-    std::optional<std::uint64_t> freeze;            // the request that waits for a handler
-    std::optional<std::vector<Term>> checkpoint;    // asked for in this turn, by these replies
-    std::vector<Term> posts;                        // of a server's first init()
-    std::list<AfterSave> effects;                   // the same
+    std::optional<PauseStep> freeze;                // It waits for a suspended handler.
+    // A checkpoint has been asked for in this turn, and these wait for it.
+    std::optional<std::vector<child_action::Reply>> checkpoint;
 
     bool idle() const {
       return batch_next == batch.size() && postponed.empty() && actions.empty() && timers.empty() &&
@@ -292,67 +237,59 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
     return *work_;
   }
 
+  // The mailbox and the turns
   void wake(std::unique_lock<SmallMutex> lock);
+  void enqueue(std::unique_lock<SmallMutex> lock, Queued);
   int handle_mailbox();
-  std::optional<ChildEvent> next_event();
+  std::optional<Queued> next_event();
   bool has_event() const;
   bool is_answer(const ChildEvent&) const;
   bool holds_messages() const;  // all but answers
   void handle_urgent();
-  void dispatch(ChildEvent& event);
+  void put_back_batch();
+  bool take_batch();
+  void hand_over_actions();
+  Next finish_turn(int handled);
+  void clean_up();
+
+  // Events
+  void dispatch(const ChildEvent&);
   void handle_init();
+  void activate_in_test();
   void answer_start();
   void continue_start();
-  void save_checkpoint();
-  void handle_stop(const Term& reason);
-  void handle_freeze(std::uint64_t request, bool with_state);
+  void handle_stop(const child_event::Stop&);
+  void handle_flush(PauseStep);
+  void handle_freeze(const child_event::Freeze&);
   void handle_unfreeze();
-  void handle_release(const Term& state);
+  void handle_release(const std::optional<Term>& state);
   void handle_conflict(const Term& state);
   void handle_message(const Term& message, WallMs deadline);
   void handle_call(const Term& message, WallMs deadline);
   void show_state(const Term& from, const Term& request);
   void handle_suspend(const Term& from);
   void note_deferred(const Term& from, std::size_t first_action);
-  void handle_timer(std::uint64_t number);
-  void handle_answer(std::uint64_t number, bool ok, const Term& value);
+  void handle_timer(RequestId);
+  void handle_answer(RequestId, const Answer&);
+
+  // What follows from a callback
   template <class Callback>
   void guarded(const char* name, Callback&& callback);
-  // Returns the reason of the exception that user code has thrown, if any.
-  static std::optional<Term> try_callback(const char* name, const std::function<void()>&);
-  GenServer::InitResult make_object();
-  void destroy_object();
   void react(GenServer::Reaction reaction);
   void crash(Term reason);
   bool wants_checkpoint() const { return work_ && work_->checkpoint; }
+  void take_checkpoint(RequestId = RequestId::none);  // It calls save_state().
+  void save_checkpoint();
   enum class CallTerminate : bool { no, yes };
-  void end(Term reason, CallTerminate, std::optional<ChildAction> last_reply = std::nullopt);
-  void put_back_batch();
-  bool take_batch();
-  Next finish_turn(int handled);
-  void clean_up();
-
-  void serve(const GenServer::From& from, const Term& request, WallMs deadline);
-  void activate_in_test();
-  void finish_server_job();
-  void run_effects(std::uint64_t count);
-  void log_crash(const Term& reason, const Term& message);
-  void log_lost_requests();
-  void log_end_of_server(const Term& reason, bool is_starting);
-  void recover_server(const Term& reason);
-  void discard_server_object(const Term& reason);
-  void replace_server_object(const Term& reason);
-  void report_server();
-  void report_suspension();
-  void hand_over_actions();
-  bool is_idle_server();
+  void end(Term reason, CallTerminate,
+           std::optional<child_action::Reply> last_reply = std::nullopt);
 
   std::atomic<bool> dead_{false};      // set by the node's thread
   std::atomic<bool> released_{false};  // set by the strand
   std::atomic<bool> urgent_pending_{false};
   std::atomic<std::uint8_t> blocks_{0};
   bool trapping_ = false;          // the strand only
-  bool is_actor_ = false;          // set before `init_done`
+  bool is_actor_ = false;          // set before InitDone
   bool handed_off_ : 1 = false;    // the strand only
   bool merged_ : 1 = false;        // the strand only
   bool has_contacts_ : 1 = false;  // the strand only. It may have subscribed to something
@@ -363,7 +300,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   SmallMutex mutex_;                     // guards the next block
   std::uint32_t mailbox_count_ = 0;      // of mailbox_ and what is left of the batch
   std::size_t mailbox_bytes_ = 0;        // the same
-  std::vector<ChildEvent> mailbox_;
+  std::vector<Queued> mailbox_;
   std::vector<ChildEvent> urgent_;
   std::vector<ChildAction> outbox_;
   using Streams = std::unordered_map<Term, std::shared_ptr<OpenStream>>;  // by alias
@@ -375,7 +312,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
 
   // The strand only.
   std::unique_ptr<GenServer> object_;
-  std::unique_ptr<ServerLayer> server_;                // of a child on demand
+  std::unique_ptr<ServerRunner> runner_;               // of a child on demand
   std::atomic<const std::type_info*> class_{nullptr};  // of the object; any thread reads it
   std::unique_ptr<Work> work_;
   std::uint64_t next_number_ = 1;

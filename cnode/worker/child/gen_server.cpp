@@ -11,7 +11,7 @@
 namespace supervisorring {
 namespace {
 
-using Kind = ChildAction::Kind;
+namespace action = child_action;
 
 // For a change the owner may have to take the child first
 constexpr Duration kAskTimeout = std::chrono::seconds(30);
@@ -65,16 +65,16 @@ const Term& GenServer::Process::node_name() const { return strand_.node(); }
 Term GenServer::Process::make_ref() { return strand_.make_ref(); }
 
 void GenServer::Process::send(const Term& to, Term message) {
-  strand_.act({Kind::send, to, std::move(message)});
+  strand_.act(action::Send{to, std::move(message)});
 }
 void GenServer::Process::cast(const Term& to, Term request) {
-  strand_.act({Kind::cast, to, std::move(request)});
+  strand_.act(action::Cast{to, std::move(request)});
 }
 
 void GenServer::Process::call(const Term& to, Term request, detail::AnyDuration timeout,
                               Continuation then) {
-  strand_.request({Kind::call, to, std::move(request), 0, detail::saturated(timeout)},
-                  std::move(then));
+  strand_.act(action::Call{to, std::move(request), detail::saturated(timeout),
+                           strand_.await(std::move(then))});
 }
 
 void GenServer::Process::call_child(const Term& supervisor, const Term& id, Term request,
@@ -101,23 +101,21 @@ std::function<void(Term)> GenServer::Process::when_done(Continuation then) {
 }
 
 void GenServer::Process::epoch(Continuation then) {
-  strand_.request({Kind::epoch, {}, atom("epoch")}, std::move(then));
+  strand_.act(action::ClaimEpoch{strand_.await(std::move(then))});
 }
 
 void GenServer::Process::erpc(const Term& node, std::string_view module, std::string_view function,
                               std::vector<Term> arguments, detail::AnyDuration timeout,
                               Continuation then) {
   Term what = tuple(atom(module), atom(function), Term::list(std::move(arguments)));
-  strand_.request({Kind::erpc, node, std::move(what), 0, detail::saturated(timeout)},
-                  std::move(then));
+  strand_.act(action::Erpc{node, std::move(what), detail::saturated(timeout),
+                           strand_.await(std::move(then))});
 }
 
 void GenServer::Process::join(const Term& membership, Continuation then) {
-  strand_.request({Kind::join, {}, membership}, std::move(then));
+  strand_.act(action::Join{membership, strand_.await(std::move(then))});
 }
-void GenServer::Process::leave(const Term& membership) {
-  strand_.act({Kind::leave, {}, membership});
-}
+void GenServer::Process::leave(const Term& membership) { strand_.act(action::Leave{membership}); }
 
 void GenServer::Process::ask(std::string_view function, const Term& supervisor, const Term& what,
                              Continuation then) {
@@ -153,13 +151,16 @@ bool GenServer::Process::cancel_timer(Timer timer) { return strand_.cancel_timer
 
 Term GenServer::Process::monitor(const Term& target) { return strand_.monitor(target); }
 void GenServer::Process::demonitor(const Term& reference) { strand_.demonitor(reference); }
-void GenServer::Process::link(const Term& pid) { strand_.act({Kind::link, pid, {}}); }
-void GenServer::Process::unlink(const Term& pid) { strand_.act({Kind::unlink, pid, {}}); }
+void GenServer::Process::link(const Term& pid) { strand_.act(action::Link{pid}); }
+void GenServer::Process::unlink(const Term& pid) { strand_.act(action::Unlink{pid}); }
 void GenServer::Process::trap_exit(bool trap) { strand_.trap_exit(trap); }
 void GenServer::Process::exit(const Term& pid, Term reason) {
-  strand_.act({Kind::exit_signal, pid, std::move(reason)});
+  strand_.act(action::SendExit{pid, std::move(reason)});
 }
 
-void GenServer::Process::log(Severity severity, std::string text) { strand_.log(severity, text); }
+void GenServer::Process::log(Severity severity, std::string text) {
+  static_assert(static_cast<int>(Severity::error) == static_cast<int>(LogLevel::error));
+  strand_.log(static_cast<LogLevel>(severity), std::move(text));
+}
 
 }  // namespace supervisorring

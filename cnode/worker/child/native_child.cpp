@@ -7,14 +7,15 @@
 #include "otp/node/ambiguous_exits.h"
 #include "otp/node/system_message.h"
 #include "otp/term/extent.h"
+#include "otp/util/overloaded.h"
 #include "worker/child/open_stream.h"
 
 namespace supervisorring {
 
 namespace {
 
-using Event = ChildEvent::Kind;
-using Action = ChildAction::Kind;
+namespace event = child_event;
+namespace action = child_action;
 
 constexpr std::size_t kKeptActions = 4 * kEventsPerTurn;  // room that is kept
 constexpr Duration kWarnEvery = std::chrono::seconds(10);
@@ -24,6 +25,14 @@ constexpr Duration kDeferredGrace = std::chrono::milliseconds(500);
 
 bool is_call(const Term& message) {
   return message.is_tagged("$gen_call", 3) && message[1].is_tuple(2) && message[1][0].is_pid();
+}
+
+// Returns null unless the action sends a message or a request.
+Term* addressee_of(ChildAction& any) {
+  if (auto* const send = std::get_if<action::Send>(&any)) return &send->to;
+  if (auto* const cast = std::get_if<action::Cast>(&any)) return &cast->to;
+  if (auto* const call = std::get_if<action::Call>(&any)) return &call->to;
+  return nullptr;
 }
 
 bool is_quiet(const Term& reason) {
@@ -141,13 +150,13 @@ void NativeChild::handle_message(ProcessContext& context, const Term& message) {
     return handle_hand_message(context, message);
   if (rare_ && message.is_tuple(2) && !rare_->timer_token.is_nil() &&
       message[0] == rare_->timer_token) {
-    const auto number = static_cast<std::uint64_t>(message[1].to_int64());
-    if (rare_->timers.erase(number) > 0 && phase_ != Phase::forwarding)
-      strand_->push({Event::timer_fired, 0, number, {}});
+    const auto timer = static_cast<RequestId>(message[1].to_int64());
+    if (rare_->timers.erase(timer) > 0 && phase_ != Phase::forwarding)
+      strand_->push(event::TimerFired{timer});
     return;
   }
   if (message.is_tagged("EXIT", 3) && !parent_.is_nil() && message[1] == parent_) {
-    return strand_->push_urgent({Event::stop, 0, 0, message[2]});
+    return strand_->push_urgent(event::Stop{message[2]});
   }
   if (rare_ && message.is_tagged("DOWN", 5) && !rare_->monitors_by_node.empty())
     return handle_down(context, message);
@@ -163,9 +172,7 @@ void NativeChild::deliver(ProcessContext& context, Term&& message) {
 
 void NativeChild::enqueue(ProcessContext& context, Term&& message) {
   if (server() && server()->take(context, message)) return;
-  ChildEvent event{Event::message, 0, 0, std::move(message)};
-  // push() takes it only where there is room. NOLINTNEXTLINE(bugprone-use-after-move)
-  if (!strand_->push(std::move(event))) refuse(context, event.term);
+  if (!strand_->offer(message)) refuse(context, message);
 }
 
 void NativeChild::refuse(ProcessContext& context, const Term& message) {
@@ -229,7 +236,7 @@ void NativeChild::handle_system(ProcessContext& context, const Term& message) {
   } else if (!request.is_atom("get_state") && !request.is_atom("get_status")) {
     return answer_system_message(context, *this, message);
   }
-  if (is_suspended) strand_->push_urgent({Event::message, 0, 0, message});
+  if (is_suspended) strand_->push_urgent(event::Message{message});
   else if (phase_ == Phase::paused) enqueue(context, Term(message));
   else deliver(context, Term(message));
 }
@@ -238,10 +245,11 @@ void NativeChild::handle_system(ProcessContext& context, const Term& message) {
 void NativeChild::handle_sys_terminate(ProcessContext& context, const Term& from,
                                        const Term& reason) {
   context.reply(from, atom("ok"));
-  if (phase_ != Phase::running) return strand_->push_urgent({Event::stop, 0, 0, reason});
+  if (phase_ != Phase::running) return strand_->push_urgent(event::Stop{reason});
   strand_->cancel_streams();
-  if (strand_->is_blocked(kSuspension)) return strand_->push_urgent({Event::abort, 0, 0, reason});
-  strand_->push({server() ? Event::stop_when_saved : Event::abort, 0, 0, reason});
+  if (strand_->is_blocked(kSuspension)) return strand_->push_urgent(event::Abort{reason});
+  if (server()) strand_->push(event::StopWhenSaved{reason});
+  else strand_->push(event::Abort{reason});
 }
 
 // A suspended proxy holds messages, which a handoff has to take along. It passes the first request
@@ -257,11 +265,11 @@ void NativeChild::resume_proxy(ProcessContext& context, const std::function<void
   });
 }
 
-void NativeChild::perform_show_state(ProcessContext& context, const ChildAction& action) {
-  if (action.number == 0) return answer_state(context, action.to, action.term);
-  answer_status(context, action.to,
+void NativeChild::perform(ProcessContext& context, const action::ShowState& show) {
+  if (!show.as_status) return answer_state(context, show.from, show.state);
+  answer_status(context, show.from,
                 {"Status for C++ worker " + strand_->class_name(), dictionary(), parent_,
-                 action.term, Suspended{strand_->is_blocked(ChildStrand::suspended)}});
+                 show.state, Suspended{strand_->is_blocked(ChildStrand::suspended)}});
 }
 
 std::size_t NativeChild::message_queue_len() const {
@@ -289,15 +297,17 @@ Term NativeChild::dictionary() const {
 // `stop` and `wait` are answered by the end of the process.
 void NativeChild::handle_control(ProcessContext& context, const Term& from, const Term& request) {
   const std::string_view what = request[1].atom_name();
-  if (what == "stop") return strand_->push_urgent({Event::stop, 0, 0, request[2]});
+  if (what == "stop") return strand_->push_urgent(event::Stop{request[2]});
   if (what == "is_idle") return context.reply(from, Term::boolean(is_idle()));
   if (what == "pause") return handle_control_pause(context, from, request[2]);
   if (what == "halt") return handle_control_halt(context, from);
   if (what == "forward") return handle_control_forward(context, from, request[2]);
   if (what == "release") {
     rare().asker = from;
-    return strand_->push_urgent(
-        {Event::release, 0, 0, server() ? server()->load(request[2]) : request[2]});
+    event::Release release;
+    if (request[2].is_tuple(1))
+      release.state = server() ? server()->load(request[2][0]) : request[2][0];
+    return strand_->push_urgent(std::move(release));
   }
   if (what != "seal" && what != "conflict") return;
   if (phase_ != Phase::paused && phase_ != Phase::frozen)
@@ -305,7 +315,7 @@ void NativeChild::handle_control(ProcessContext& context, const Term& from, cons
   if (what == "seal") return freeze(from, request[2].is_atom("true"));
   unseal();
   rare().asker = from;
-  strand_->push_urgent({Event::conflict, 0, 0, request[2]});
+  strand_->push_urgent(event::Conflict{request[2][0]});
 }
 
 // ---- what the strand wants done -------------------------------------------------------------
@@ -323,9 +333,11 @@ void NativeChild::worker_ready(ProcessContext& context) {
       rare().unperformed.push_back(std::move(action));
       continue;
     }
+    // An alias belongs to somebody who has asked for the message.
+    const Term* const to = addressee_of(action);
     sends_unasked_ =
-        (action.kind == Action::send || action.kind == Action::cast) && !action.to.is_reference();
-    perform(context, action);
+        to != nullptr && !to->is_reference() && !std::holds_alternative<action::Call>(action);
+    dispatch(context, action);
   }
   sends_unasked_ = false;
   actions.clear();
@@ -333,152 +345,136 @@ void NativeChild::worker_ready(ProcessContext& context) {
     runtime_.actions = std::move(actions);
 }
 
-void NativeChild::perform(ProcessContext& context, ChildAction& action) {
-  if (action.to.is_tagged("global", 2) &&
-      (action.kind == Action::send || action.kind == Action::cast || action.kind == Action::call))
-    return send_to_global(context, std::move(action));
-  if (server() && server()->perform(context, action)) return;
-  switch (action.kind) {
-    case Action::server_report: return;
-    case Action::open_stream:
-    case Action::end_stream: return perform_stream(context, action);
-    case Action::join:
-    case Action::leave: return perform_membership(context, action);
-    case Action::send: return context.send(action.to, action.term);
-    case Action::reply:
-    case Action::fail_call:
-      if (action.kind == Action::reply) context.reply(action.to, action.term);
-      else context.fail_call(action.to, action.term);
-      if (rare_ && rare_->deferred.erase(action.to) > 0) check_drained(context);
-      return;
-    case Action::deferred: return note_deferred(context, action);
-    case Action::flushed: return flushed(context, action);
-    case Action::cast: return context.send(action.to, tuple(atom("$gen_cast"), action.term));
-    case Action::call:
-    case Action::erpc: return perform_request(context, action);
-    case Action::start_timer:
-    case Action::cancel_timer: return perform_timer(context, action);
-    case Action::monitor:
-    case Action::demonitor: return perform_monitor(context, action);
-    case Action::link: return context.link(action.to);
-    case Action::unlink: return context.unlink(action.to);
-    case Action::trap_exit: return context.trap_exit(action.number ? TrapExit::yes : TrapExit::no);
-    case Action::exit_signal: return context.exit_signal(action.to, action.term);
-    case Action::keep_file: return perform_keep_file(context, action);
-    case Action::epoch: return perform_epoch(context, action);
-    case Action::checkpoint: return perform_checkpoint(context, action);
-    case Action::show_state: return perform_show_state(context, action);
-    case Action::log: return perform_log(context, action);
-    case Action::frozen: return perform_frozen(context, action);
-    case Action::init_done: return finish_start(context, action.term);
-    case Action::done: return answer_asker(context, action.term);
-    case Action::end: rare().end_reason = action.term; return finish_end(context);
-  }
+void NativeChild::dispatch(ProcessContext& context, ChildAction& any) {
+  if (const Term* const to = addressee_of(any); to != nullptr && to->is_tagged("global", 2))
+    return send_to_global(context, std::move(any));
+  const Overloaded cases{
+      [&](const action::Send& a) { context.send(a.to, a.message); },
+      [&](const action::Cast& a) { context.cast(a.to, a.message); },
+      [&](const action::Call& a) {
+        context.call(a.to, a.message, {a.timeout}, answering(a.request));
+      },
+      [&](const action::Unlink& a) { context.unlink(a.pid); },
+      [&](const action::SendExit& a) { context.exit_signal(a.pid, a.reason); },
+      [&](const action::Log& a) { context.log(a.level, describe() + ": " + a.text); },
+      [&](const action::StateTaken& a) { answer_asker(context, Term::boolean(a.is_used)); },
+      [&](const action::ServerFrozen& a) { server()->frozen(context, a); },
+      [&](const action::ServerReport& a) { server()->take_report(context, a); },
+      [&](const auto& other) { perform(context, other); }};
+  std::visit(cases, any);
 }
 
-CallContinuation NativeChild::answering(std::uint64_t request) {
+void NativeChild::perform(ProcessContext& context, const action::Reply& reply) {
+  context.reply(reply.from, reply.value);
+  if (rare_ && rare_->deferred.erase(reply.from) > 0) check_drained(context);
+}
+
+// A link that breaks is to cost a server its object, and not this process with its queue. So a
+// server's process traps exits in any case, and its front goes by what the object has asked for.
+void NativeChild::perform(ProcessContext& context, const action::Link& link) {
+  if (server()) context.trap_exit(TrapExit::yes);
+  context.link(link.pid);
+}
+
+void NativeChild::perform(ProcessContext& context, const action::TrapExits& wanted) {
+  context.trap_exit(TrapExit{wanted.traps || server() != nullptr});
+  if (server()) server()->set_worker_traps_exits(wanted.traps);
+}
+
+CallContinuation NativeChild::answering(RequestId request) {
   return [this, request](ProcessContext&, CallResult result) {
+    // The code that has asked has ended with the handoff.
     if (phase_ == Phase::forwarding) return;
-    strand_->push(
-        {result.ok ? Event::answer_ok : Event::answer_error, 0, request, std::move(result.value)});
+    strand_->push(event::answer(request, result.ok, std::move(result.value)));
   };
 }
 
-void NativeChild::perform_request(ProcessContext& context, ChildAction& action) {
-  CallContinuation then = answering(action.number);
-  if (action.kind == Action::call)
-    return context.call(action.to, action.term, {action.delay}, std::move(then));
-  if (action.to.is_atom(GenServer::kAnyBeam)) action.to = any_beam();
-  if (action.to.is_nil()) return then(context, {false, tuple(atom("erpc"), atom("no_beam"))});
-  const auto arguments = action.term[2].elements();
-  context.erpc(action.to, action.term[0], action.term[1], {arguments.begin(), arguments.end()},
-               action.delay, std::move(then));
+void NativeChild::perform(ProcessContext& context, const action::Erpc& erpc) {
+  CallContinuation then = answering(erpc.request);
+  const Term node = erpc.node.is_atom(GenServer::kAnyBeam) ? any_beam() : erpc.node;
+  if (node.is_nil()) return then(context, {false, tuple(atom("erpc"), atom("no_beam"))});
+  const auto arguments = erpc.mfa[2].elements();
+  context.erpc(node, erpc.mfa[0], erpc.mfa[1], {arguments.begin(), arguments.end()}, erpc.timeout,
+               std::move(then));
 }
 
-void NativeChild::perform_timer(ProcessContext& context, ChildAction& action) {
-  if (action.kind == Action::start_timer) {
-    if (rare().timer_token.is_nil()) rare().timer_token = context.make_ref();
-    const Term message =
-        tuple(rare().timer_token, integer(static_cast<std::int64_t>(action.number)));
-    rare().timers.insert_or_assign(action.number,
-                                   context.send_after(action.delay, context.self(), message));
-    return;
-  }
-  const auto timer = rare().timers.find(action.number);
-  if (timer == rare().timers.end()) return;
-  context.cancel_timer(timer->second);
-  rare().timers.erase(timer);
+void NativeChild::perform(ProcessContext& context, const action::StartTimer& start) {
+  if (rare().timer_token.is_nil()) rare().timer_token = context.make_ref();
+  const Term message = tuple(rare().timer_token, integer(static_cast<std::int64_t>(start.timer)));
+  rare().timers.insert_or_assign(start.timer,
+                                 context.send_after(start.delay, context.self(), message));
 }
 
-void NativeChild::perform_monitor(ProcessContext& context, ChildAction& action) {
-  if (action.kind == Action::monitor) {
-    const Term of_node = context.monitor(action.to);
-    rare().monitors.insert_or_assign(action.term, of_node);
-    rare().monitors_by_node.insert_or_assign(of_node, action.term);
-    return;
-  }
-  const auto known = rare().monitors.find(action.term);
-  if (known == rare().monitors.end()) return;
-  context.demonitor(known->second);
-  rare().monitors_by_node.erase(known->second);
-  rare().monitors.erase(known);
+void NativeChild::perform(ProcessContext& context, const action::CancelTimer& cancel) {
+  if (const auto timer = rare().timers.extract(cancel.timer)) context.cancel_timer(timer.mapped());
 }
 
-void NativeChild::perform_keep_file(ProcessContext& context, const ChildAction& action) {
-  const std::string name(action.to.bytes());
-  if (action.term.bytes().empty()) context.remove_file(name);
-  else context.persist(name, Bytes(action.term.bytes()));
+void NativeChild::perform(ProcessContext& context, const action::Monitor& monitor) {
+  const Term of_node = context.monitor(monitor.target);
+  rare().monitors.insert_or_assign(monitor.reference, of_node);
+  rare().monitors_by_node.insert_or_assign(of_node, monitor.reference);
 }
 
-void NativeChild::perform_epoch(ProcessContext& context, const ChildAction& action) {
-  const auto answer = [this, number = action.number](ProcessContext&, const Term& result) {
-    if (phase_ == Phase::forwarding) return;
-    if (!result.is_tagged("ok", 2))
-      return void(strand_->push({Event::answer_error, 0, number, result[1]}));
-    rare().number = result[1].to_int64();
-    strand_->push({Event::answer_ok, 0, number, result[1]});
+void NativeChild::perform(ProcessContext& context, const action::Demonitor& demonitor) {
+  const auto known = rare().monitors.extract(demonitor.reference);
+  if (known.empty()) return;
+  context.demonitor(known.mapped());
+  rare().monitors_by_node.erase(known.mapped());
+}
+
+void NativeChild::perform(ProcessContext& context, const action::KeepFile& file) {
+  const std::string name(file.name.bytes());
+  if (file.content.bytes().empty()) context.remove_file(name);
+  else context.persist(name, Bytes(file.content.bytes()));
+}
+
+// An instance keeps its first epoch.
+void NativeChild::perform(ProcessContext& context, const action::ClaimEpoch& claim) {
+  const auto answer = [this, claim](ProcessContext& own, const Term& result) {
+    const bool has_epoch = result.is_tagged("ok", 2);
+    if (has_epoch) rare().number = result[1].to_int64();
+    answering(claim.request)(own, {has_epoch, result[1]});
   };
   if (rare().number > 0) answer(context, tuple(atom("ok"), integer(rare().number)));
   else runtime_.claim_epoch(context, strand_->child().supervisor, answer_as_term(answer));
 }
 
-void NativeChild::perform_checkpoint(ProcessContext& context, const ChildAction& action) {
+void NativeChild::perform(ProcessContext& context, const action::Checkpoint& checkpoint) {
   ++rare().open_forwards;
-  const auto done = [this, replies = action.term[1], number = action.number](ProcessContext& own,
-                                                                             const Term& result) {
+  const auto done = [this, replies = checkpoint.replies, request = checkpoint.request](
+                        ProcessContext& own, const Term& result) {
     const bool saved = result.is_atom("ok");
     const Term reason = saved ? Term() : tuple(atom("no_checkpoint"), result[1]);
-    for (const Term& waits : replies.elements()) {
-      if (saved) own.reply(waits[0], waits[1]);
-      else own.fail_call(waits[0], reason);
-      rare_->deferred.erase(waits[0]);
+    for (const action::Reply& reply : replies) {
+      if (saved) own.reply(reply.from, reply.value);
+      else own.fail_call(reply.from, reason);
+      rare_->deferred.erase(reply.from);
     }
-    if (number != 0 && phase_ != Phase::forwarding)
-      strand_->push({saved ? Event::answer_ok : Event::answer_error, 0, number, reason});
-    if (!saved && number == 0 && replies.elements().empty())
+    if (request != RequestId::none) answering(request)(own, {saved, reason});
+    // Nobody else hears of this failure.
+    else if (!saved && replies.empty())
       own.log(LogLevel::warning,
               describe() + ": its state was not saved: " + to_text(result[1], 200));
     --rare_->open_forwards;
     check_drained(own);
     finish_end(own);
   };
-  runtime_.checkpoint(context, strand_->child().supervisor, action.term[0], answer_as_term(done));
+  runtime_.checkpoint(context, strand_->child().supervisor, checkpoint.state, answer_as_term(done));
 }
 
-void NativeChild::perform_log(ProcessContext& context, const ChildAction& action) {
-  static_assert(static_cast<int>(GenServer::Severity::error) == static_cast<int>(LogLevel::error));
-  context.log(static_cast<LogLevel>(action.number),
-              describe() + ": " + std::string(action.term.bytes()));
-}
-
-// `result` of init(): ok | ignore | {error, Reason}.
-void NativeChild::finish_start(ProcessContext& context, const Term& result) {
+void NativeChild::perform(ProcessContext& context, const action::InitDone& init) {
   phase_ = Phase::running;
-  began_ = result.is_atom("ok");
+  began_ = init.result == action::InitDone::Result::ok;
+  // The parent learns of a failed start from the answer, and must not get an exit signal too.
   if (!began_ && !parent_.is_nil()) context.unlink(parent_);
   if (began_) answer_start(context, NativeStarted{context.self()});
-  else if (result.is_atom("ignore")) answer_start(context, NativeIgnored{});
-  else answer_start(context, NativeStartFailed{result[1]});
+  else if (init.result == action::InitDone::Result::ignore) answer_start(context, NativeIgnored{});
+  else answer_start(context, NativeStartFailed{init.reason});
+}
+
+void NativeChild::perform(ProcessContext& context, const action::End& end) {
+  rare().end_reason = end.reason;
+  finish_end(context);
 }
 
 void NativeChild::answer_start(ProcessContext& context, NativeStartResult result) {
@@ -503,15 +499,15 @@ void NativeChild::finish_end(ProcessContext& context) {
 
 // ---- open calls ------------------------------------------------------------------------------
 
-void NativeChild::note_deferred(ProcessContext& context, const ChildAction& action) {
+void NativeChild::perform(ProcessContext& context, const action::Defer& call) {
   auto& deferred = rare().deferred;
   if (deferred.size() >= kMaxDeferredCalls) {
     deferred.erase(deferred.begin());
     rare_->lost_track = true;
   }
   const Duration longest = server() ? kDeferredGrace : kDeferredCallIsOpen;
-  const Duration patience = action.number == 0 ? longest : Duration::zero();
-  deferred.try_emplace(action.to, context.time().now + patience);
+  const Duration patience = call.is_passed_on ? Duration::zero() : longest;
+  deferred.try_emplace(call.from, context.time().now + patience);
 }
 
 bool NativeChild::has_open_calls(Instant now) const {
@@ -522,6 +518,11 @@ bool NativeChild::has_open_calls(Instant now) const {
 }
 
 // ---- pausing ---------------------------------------------------------------------------------
+
+PauseStep NativeChild::next_step() {
+  rare_->step = PauseStep{static_cast<std::uint64_t>(rare_->step) + 1};
+  return rare_->step;
+}
 
 void NativeChild::handle_control_pause(ProcessContext& context, const Term& from,
                                        const Term& patience_ms) {
@@ -534,9 +535,8 @@ void NativeChild::handle_control_pause(ProcessContext& context, const Term& from
   rare().handing = std::make_unique<Handing>();
   rare_->handing->way_in = *way_in;
   rare_->asker = from;
-  const auto flush = [this, request = ++rare_->request] {
-    if (phase_ == Phase::flushing && request == rare_->request)
-      strand_->push({ChildEvent::Kind::flush, 0, request, {}});
+  const auto flush = [this, step = next_step()] {
+    if (phase_ == Phase::flushing && step == rare_->step) strand_->push(event::Flush{step});
   };
   if (was_suspended) resume_proxy(context, flush);
   else flush();
@@ -545,10 +545,10 @@ void NativeChild::handle_control_pause(ProcessContext& context, const Term& from
 }
 
 // The messages from before the pause have been handled. Open calls may need other messages.
-void NativeChild::flushed(ProcessContext& context, const ChildAction& action) {
-  if (phase_ != Phase::flushing || action.number != rare_->request) return;
+void NativeChild::perform(ProcessContext& context, const action::Flushed& flushed) {
+  if (phase_ != Phase::flushing || flushed.step != rare_->step) return;
   rare_->handing->was_idle =
-      action.term.is_atom("true") && !server()->is_deleted() && !has_open_calls(context.time().now);
+      flushed.is_idle_server && !server()->is_deleted() && !has_open_calls(context.time().now);
   phase_ = Phase::draining;
   check_drained(context);
   if (phase_ != Phase::draining) return;
@@ -608,21 +608,31 @@ void NativeChild::freeze(const Term& from, bool with_state) {
   unseal();
   phase_ = Phase::freezing;
   rare().asker = from;
-  strand_->push_urgent(
-      {ChildEvent::Kind::freeze, 0, ++rare_->request, with_state ? Term() : atom("no_state")});
+  strand_->push_urgent(event::Freeze{next_step(), with_state});
 }
 
 void NativeChild::unseal() {
   if (phase_ != Phase::freezing && phase_ != Phase::frozen) return;
   phase_ = Phase::paused;
-  strand_->push_urgent({ChildEvent::Kind::unfreeze});
+  strand_->push_urgent(event::Unfreeze{});
 }
 
-void NativeChild::perform_frozen(ProcessContext& context, const ChildAction& action) {
-  if (phase_ != Phase::freezing || action.number != rare().request) return;
+bool NativeChild::finish_freeze(ProcessContext& context, PauseStep step) {
+  if (phase_ != Phase::freezing || step != rare().step) return false;
   phase_ = Phase::frozen;
-  if (rare_->new_pid.is_pid()) return begin_forwarding(context);
-  const Term state = unless_undecodable(action.term, has_proxy_);
+  if (!rare_->new_pid.is_pid()) return true;
+  begin_forwarding(context);
+  return false;
+}
+
+void NativeChild::perform(ProcessContext& context, const action::StateTooLarge& refusal) {
+  if (finish_freeze(context, refusal.step))
+    context.fail_call(*std::exchange(rare_->asker, {}), binary(refusal.why));
+}
+
+void NativeChild::perform(ProcessContext& context, const action::Frozen& frozen) {
+  if (!finish_freeze(context, frozen.step)) return;
+  const Term state = unless_undecodable(frozen.state ? tuple(*frozen.state) : Term(), has_proxy_);
   if (state.is_binary()) context.fail_call(*std::exchange(rare_->asker, {}), state);
   else answer_asker(context, state);
 }
@@ -633,14 +643,13 @@ void NativeChild::handle_control_halt(ProcessContext& context, const Term& from)
   phase_ = Phase::halted;
   rare_->asker = from;
   take_back_mailbox();
-  strand_->push_urgent({ChildEvent::Kind::stop, 0, 1, atom("shutdown")});
+  strand_->push_urgent(event::Stop{.reason = atom("shutdown"), .is_handoff = true});
 }
 
 void NativeChild::take_back_mailbox() {
   auto& waiting = rare_->handing->waiting;
-  std::vector<ChildEvent> mailbox = strand_->take_mailbox();
-  for (ChildEvent& event : mailbox | std::views::reverse)
-    if (event.kind == ChildEvent::Kind::message) waiting.push_front(std::move(event.term));
+  std::vector<Term> mailbox = strand_->take_mailbox();
+  for (Term& message : mailbox | std::views::reverse) waiting.push_front(std::move(message));
 }
 
 // ---- the end of a handoff --------------------------------------------------------------------
@@ -668,7 +677,7 @@ void NativeChild::handle_control_forward(ProcessContext& context, const Term& fr
 void NativeChild::begin_forwarding(ProcessContext& context) {
   if (phase_ == Phase::frozen) {
     take_back_mailbox();
-    strand_->push_urgent({ChildEvent::Kind::stop, 0, 1, atom("shutdown")});
+    strand_->push_urgent(event::Stop{.reason = atom("shutdown"), .is_handoff = true});
   }
   phase_ = Phase::forwarding;
   const auto handing = std::move(rare_->handing);
@@ -703,19 +712,22 @@ Memberships& NativeChild::memberships() {
 
 // As in OTP, the name is taken before init() runs.
 void NativeChild::begin_with_global_name(ProcessContext& context) {
-  memberships().join(context, strand_->worker().name,
-                     [this](ProcessContext& own, const CallResult& result) {
-                       if (result.ok) return strand_->begin();
-                       if (!starting_) return own.exit(result.value);
-                       finish_start(own, tuple(atom("error"), result.value));
-                       own.exit(atom("normal"));
-                     });
+  memberships().join(
+      context, strand_->worker().name, [this](ProcessContext& own, const CallResult& result) {
+        if (result.ok) return strand_->begin();
+        if (!starting_) return own.exit(result.value);
+        perform(own, action::InitDone{action::InitDone::Result::error, result.value});
+        own.exit(atom("normal"));
+      });
 }
 
-void NativeChild::perform_membership(ProcessContext& context, const ChildAction& action) {
-  if (phase_ == Phase::forwarding) return;
-  if (action.kind == ChildAction::Kind::leave) return memberships().leave(context, action.term);
-  memberships().join(context, action.term, answering(action.number));
+void NativeChild::perform(ProcessContext& context, const action::Join& join) {
+  if (phase_ != Phase::forwarding)
+    memberships().join(context, join.membership, answering(join.request));
+}
+
+void NativeChild::perform(ProcessContext& context, const action::Leave& leave) {
+  if (phase_ != Phase::forwarding) memberships().leave(context, leave.membership);
 }
 
 Term NativeChild::any_beam() const {
@@ -733,10 +745,10 @@ void NativeChild::look_up_global(ProcessContext& context) {
   const auto found = [this](ProcessContext& own, const CallResult& result) {
     ChildAction action = std::move(rare_->to_global.front());
     rare_->to_global.pop_front();
-    action.to = result.value;
-    if (result.ok && result.value.is_pid()) perform(own, action);
-    else if (action.kind == ChildAction::Kind::call)
-      answering(action.number)(own, {false, result.ok ? atom("noproc") : result.value});
+    *addressee_of(action) = result.value;
+    if (result.ok && result.value.is_pid()) dispatch(own, action);
+    else if (const auto* const call = std::get_if<action::Call>(&action))
+      answering(call->request)(own, {false, result.ok ? atom("noproc") : result.value});
     if (rare_->to_global.empty()) finish_end(own);
     else look_up_global(own);
   };
@@ -745,21 +757,22 @@ void NativeChild::look_up_global(ProcessContext& context) {
     return context.run_in(context.self(), [found](ProcessContext& own) {
       found(own, {false, atom("no_beam")});
     });
-  context.erpc(beam, atom("global"), atom("whereis_name"), {rare_->to_global.front().to[1]},
-               CallOptions{}.timeout, found);
+  context.erpc(beam, atom("global"), atom("whereis_name"),
+               {(*addressee_of(rare_->to_global.front()))[1]}, CallOptions{}.timeout, found);
 }
 
 // ---- streams ---------------------------------------------------------------------------------
 
-void NativeChild::perform_stream(ProcessContext& context, const ChildAction& action) {
-  const Term& alias = action.to;
-  if (action.kind == ChildAction::Kind::open_stream) {
-    const Term monitor = context.monitor(action.term);
-    rare().stream_monitors.emplace(alias, monitor);
-    rare_->streams_by_monitor.emplace(monitor, alias);
-    return context.send(alias, tuple(alias, tuple(atom("open"), context.self())));
-  }
-  if (!action.term.is_nil()) context.send(alias, tuple(alias, action.term));
+void NativeChild::perform(ProcessContext& context, const action::BeginStream& stream) {
+  const Term monitor = context.monitor(stream.consumer);
+  rare().stream_monitors.emplace(stream.alias, monitor);
+  rare_->streams_by_monitor.emplace(monitor, stream.alias);
+  context.send(stream.alias, tuple(stream.alias, tuple(atom("open"), context.self())));
+}
+
+void NativeChild::perform(ProcessContext& context, const action::EndStream& stream) {
+  const Term& alias = stream.alias;
+  if (stream.last_event) context.send(alias, tuple(alias, *stream.last_event));
   strand_->forget_stream(alias);
   const auto monitor = rare().stream_monitors.extract(alias);
   if (monitor.empty()) return;

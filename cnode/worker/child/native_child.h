@@ -86,10 +86,8 @@ class NativeChild : public MailboxProcess {
   static constexpr std::uint8_t kSuspension = ChildStrand::suspended | ChildStrand::suspend_asked;
 
   void handle_control(ProcessContext&, const Term& from, const Term& request);
-  void note_deferred(ProcessContext&, const ChildAction&);
   bool has_open_calls(Instant now) const;
   void handle_control_pause(ProcessContext&, const Term& from, const Term& patience_ms);
-  void flushed(ProcessContext&, const ChildAction&);
   bool is_idle() const;
   void check_drained(ProcessContext&);
   void answer_asker(ProcessContext&, const Term& value);
@@ -104,12 +102,10 @@ class NativeChild : public MailboxProcess {
   void begin_forwarding(ProcessContext&);
   Term reason_after_forwarding(ProcessContext&);
 
-  void perform_stream(ProcessContext&, const ChildAction& action);
   bool handle_stream_message(const Term& message);
 
   Memberships& memberships();
   void begin_with_global_name(ProcessContext&);
-  void perform_membership(ProcessContext&, const ChildAction& action);
   Term any_beam() const;  // [] if none is up
   void send_to_global(ProcessContext&, ChildAction&& action);
   void look_up_global(ProcessContext&);
@@ -123,18 +119,33 @@ class NativeChild : public MailboxProcess {
   void forward(ProcessContext&, const Term& message);
   void refuse(ProcessContext&, const Term& message);
 
-  void perform(ProcessContext&, ChildAction& action);
-  void perform_request(ProcessContext&, ChildAction& action);
-  CallContinuation answering(std::uint64_t request);
-  void perform_timer(ProcessContext&, ChildAction& action);
-  void perform_monitor(ProcessContext&, ChildAction& action);
-  void perform_epoch(ProcessContext&, const ChildAction& action);
-  void perform_checkpoint(ProcessContext&, const ChildAction& action);
-  void perform_keep_file(ProcessContext&, const ChildAction& action);
-  void perform_show_state(ProcessContext&, const ChildAction& action);
-  void perform_log(ProcessContext&, const ChildAction& action);
-  void perform_frozen(ProcessContext&, const ChildAction& action);
-  void finish_start(ProcessContext&, const Term& result);
+  void dispatch(ProcessContext&, ChildAction&);
+  void perform(ProcessContext&, const child_action::Erpc&);
+  void perform(ProcessContext&, const child_action::Reply&);
+  void perform(ProcessContext&, const child_action::Defer&);
+  void perform(ProcessContext&, const child_action::Monitor&);
+  void perform(ProcessContext&, const child_action::Demonitor&);
+  void perform(ProcessContext&, const child_action::Link&);
+  void perform(ProcessContext&, const child_action::TrapExits&);
+  void perform(ProcessContext&, const child_action::StartTimer&);
+  void perform(ProcessContext&, const child_action::CancelTimer&);
+  void perform(ProcessContext&, const child_action::KeepFile&);
+  void perform(ProcessContext&, const child_action::ClaimEpoch&);
+  void perform(ProcessContext&, const child_action::Checkpoint&);
+  void perform(ProcessContext&, const child_action::Join&);
+  void perform(ProcessContext&, const child_action::Leave&);
+  void perform(ProcessContext&, const child_action::BeginStream&);
+  void perform(ProcessContext&, const child_action::EndStream&);
+  void perform(ProcessContext&, const child_action::ShowState&);
+  void perform(ProcessContext&, const child_action::InitDone&);
+  void perform(ProcessContext&, const child_action::Flushed&);
+  void perform(ProcessContext&, const child_action::Frozen&);
+  void perform(ProcessContext&, const child_action::StateTooLarge&);
+  void perform(ProcessContext&, const child_action::End&);
+  CallContinuation answering(RequestId);
+  // Returns true if somebody waits for the state that this freeze has taken.
+  bool finish_freeze(ProcessContext&, PauseStep);
+  PauseStep next_step();
   void answer_start(ProcessContext&, NativeStartResult result);
   void finish_end(ProcessContext&);
   std::string describe() const { return strand_->log_prefix(); }
@@ -156,7 +167,7 @@ class NativeChild : public MailboxProcess {
   struct Rare {
     Term timer_token;  // {timer_token, Number} is a timer's message; [] before the first timer
     std::optional<Term> asker;       // who waits for the answer to the last control request
-    std::uint64_t request = 0;       // the number of the last flush or freeze
+    PauseStep step{};                // the last flush or freeze
     std::optional<Term> end_reason;  // what the strand ended with
     Term new_pid;                    // where messages go, when forwarding
     std::size_t open_forwards = 0;   // and replies that wait for a checkpoint
@@ -164,7 +175,7 @@ class NativeChild : public MailboxProcess {
     bool forward_limit_reached = false;
     OrderedTable<Term, Instant> deferred;  // calls without a reply, and until when each is open
     bool lost_track = false;               // there have been more of them than are kept
-    std::unordered_map<std::uint64_t, Term> timers;   // the node's references, by the child's
+    std::unordered_map<RequestId, Term> timers;       // the node's references, by the child's
     std::unordered_map<Term, Term> monitors;          // the same
     std::unordered_map<Term, Term> monitors_by_node;  // the child's references, by the node's
     Instant next_full_warning{};

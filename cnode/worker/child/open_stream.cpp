@@ -36,8 +36,8 @@ bool OpenStream::send(Term value) {
   const std::lock_guard lock(mutex_);
   if (state_ == State::ended || !child) return true;
   credit_ -= cost;
-  child->act_now({ChildAction::Kind::send, alias_,
-                  tuple(alias_, tuple(atom("item"), integer(cost), std::move(value)))});
+  child->act_now(child_action::Send{
+      alias_, tuple(alias_, tuple(atom("item"), integer(cost), std::move(value)))});
   return is_ready();
 }
 
@@ -62,7 +62,7 @@ void OpenStream::end(std::optional<Term> last) {
   const auto child = child_.lock();
   std::unique_lock lock(mutex_);
   if (std::exchange(state_, State::ended) == State::ended) return;
-  if (child) child->act_now({ChildAction::Kind::end_stream, alias_, last.value_or(Term())});
+  if (child) child->act_now(child_action::EndStream{alias_, last});
   wake_all(std::move(lock));
 }
 

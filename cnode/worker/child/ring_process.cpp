@@ -156,8 +156,7 @@ class RingProcess final : public GenServer {
                    });
   }
   void perform(const serverring::Keep& file) {
-    strand_->act(
-        {ChildAction::Kind::keep_file, binary(ring_file_name(name_)), binary(file.content)});
+    strand_->act(child_action::KeepFile{binary(ring_file_name(name_)), binary(file.content)});
   }
   void perform(const serverring::Rest&) {
     const auto others = static_cast<std::int64_t>(ring_->up().size());

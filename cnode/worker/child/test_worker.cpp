@@ -1,11 +1,12 @@
 #include <algorithm>
 #include <stdexcept>
 
+#include "otp/util/overloaded.h"
 #include "supervisorring/external_format.h"
 #include "supervisorring/testing.h"
 #include "worker/child/child_strand.h"
-#include "worker/child/test_server.h"
 #include "worker/server/message_rows.h"
+#include "worker/server/test_server.h"
 #include "worker/threads/inline_worker_pool.h"
 
 namespace supervisorring {
@@ -13,7 +14,7 @@ namespace supervisorring {
 struct TestWorkerBase::Impl {
   struct Due {
     detail::AnyDuration at;
-    std::uint64_t number;
+    RequestId id;
     Term saved = {};  // the operation that has scheduled a durable timer
   };
 
@@ -31,9 +32,9 @@ struct TestWorkerBase::Impl {
     };
     if (as_server != nullptr) {
       child = {as_server->supervisor, as_server->id};
-      const Term record = server.emplace().restore(*as_server);
+      const std::optional<Term> record = server.emplace().restore(*as_server);
       strand = new_strand(true);
-      push_urgent(*strand, ChildEvent::Kind::release, record);
+      push_urgent(*strand, child_event::Release{record});
       return;
     }
     home->on_post = [this](const Term& operation) { posted.push_back(operation); };
@@ -54,13 +55,17 @@ struct TestWorkerBase::Impl {
     run(*made);
     return made;
   }
-  void push(ChildEvent::Kind kind, std::uint64_t number, const Term& term) {
-    if (server && kind == ChildEvent::Kind::message) server->deliver(*strand, term);
-    else strand->push({kind, 0, number, term});
+  void deliver(Term message) {
+    if (server) server->deliver(*strand, message);
+    else strand->offer(message);
     run(*strand);
   }
-  void push_urgent(ChildStrand& to, ChildEvent::Kind kind, const Term& term) {
-    to.push_urgent({kind, 0, 0, term});
+  void push(ChildEvent event) {
+    strand->push(std::move(event));
+    run(*strand);
+  }
+  void push_urgent(ChildStrand& to, ChildEvent event) {
+    to.push_urgent(std::move(event));
     run(to);
   }
   // Until nothing is left to do.
@@ -80,7 +85,8 @@ struct TestWorkerBase::Impl {
   detail::AnyDuration from_now(std::chrono::milliseconds delay) const {
     return now + std::max(delay, std::chrono::milliseconds(0));
   }
-  void perform(ChildAction& action);
+  void perform(const ChildAction&);
+  void take_reply(const child_action::Reply&);
 
   InlineWorkerPool pool;
   Worker worker;
@@ -98,7 +104,7 @@ struct TestWorkerBase::Impl {
   bool is_moving = false;
   std::optional<Term> reply;  // of the last call
   std::optional<Term> ended;
-  Term state;  // {State} or [], of a move
+  std::optional<Result<std::optional<Term>>> frozen;  // the state for a move, once it is taken
   std::vector<Message> sent;
   std::vector<Request> asked;
   std::vector<std::string> logged;
@@ -112,7 +118,7 @@ void TestWorkerBase::Impl::apply(const Term& operation) {
     if (firing.is_nil()) return;
     std::erase_if(timers, [&](const Due& due) { return due.saved == firing; });
     const std::chrono::milliseconds delay(std::max<std::int64_t>(operation[1].to_int64(), 1));
-    return timers.push_back({from_now(delay), 0, firing});
+    return timers.push_back({from_now(delay), RequestId::none, firing});
   }
   const Term& lane = operation[1];
   if (kind_of_queue(lane) == RowKind::message)
@@ -129,8 +135,8 @@ void TestWorkerBase::Impl::apply(const Term& operation) {
   }
   if (operation[0].is_atom("clear")) return;
   const std::chrono::milliseconds at(operation[2].to_int64());
-  timers.push_back(
-      {from_now(at - began - std::chrono::ceil<std::chrono::milliseconds>(now)), 0, operation});
+  timers.push_back({from_now(at - began - std::chrono::ceil<std::chrono::milliseconds>(now)),
+                    RequestId::none, operation});
 }
 
 void TestWorkerBase::Impl::fire_saved(Due due) {
@@ -138,15 +144,14 @@ void TestWorkerBase::Impl::fire_saved(Due due) {
   firing = due.saved;
   due.at = from_now(std::chrono::milliseconds(timer.every_ms));
   if (timer.every_ms > 0 && !ended) timers.push_back(std::move(due));
-  push(ChildEvent::Kind::message, 0, decode_whole(timer.bytes.bytes()).value());
+  deliver(decode_whole(timer.bytes.bytes()).value());
   firing = {};
 }
 
 void TestWorkerBase::Impl::collect_from_server() {
   for (Message& told : server->take_told()) sent.push_back(std::move(told));
   for (const ServerLedger::Reply& each : server->take_replies()) {
-    ChildAction answer{ChildAction::Kind::reply, each.from, each.result[1]};
-    if (each.result[0].is_atom("ok")) perform(answer);
+    if (each.result[0].is_atom("ok")) take_reply({each.from, each.result[1]});
     else failed.push_back({each.from, each.result[1]});
   }
 }
@@ -162,45 +167,59 @@ bool TestWorkerBase::Impl::fire_server_timer(detail::AnyDuration until) {
   return true;
 }
 
-void TestWorkerBase::Impl::perform(ChildAction& action) {
-  using Kind = ChildAction::Kind;
-  switch (action.kind) {
-    case Kind::reply:
-      if (calling && action.to[1] == integer(last_call)) reply = action.term;
-      else sent.push_back({action.to, action.term});
-      return;
-    case Kind::send:
-    case Kind::cast: return sent.push_back({action.to, action.term});
-    case Kind::call:
-    case Kind::epoch:
-    case Kind::join:
-    case Kind::erpc: return asked.push_back({action.to, action.term, action.number});
-    case Kind::start_timer:
-      return timers.push_back({now + std::max(action.delay, Duration::zero()), action.number});
-    case Kind::cancel_timer:
-      std::erase_if(timers, [&](const Due& due) { return due.number == action.number; });
-      return;
-    case Kind::init_done:
-      if (action.term.is_atom("ignore")) ended = action.term;
-      return;
-    case Kind::checkpoint:
-      for (const Term& waits : action.term[1].elements()) {
-        ChildAction now{Kind::reply, waits[0], waits[1]};
-        perform(now);
-      }
-      if (action.number != 0) strand->push({ChildEvent::Kind::answer_ok, 0, action.number, {}});
-      return;
-    case Kind::end_stream:
-      if (!action.term.is_nil()) sent.push_back({action.to, tuple(action.to, action.term)});
-      return strand->forget_stream(action.to);
-    case Kind::show_state: return sent.push_back({action.to, action.term});
-    case Kind::frozen: state = action.term; return;
-    case Kind::end:
-      if (!ended) ended = action.term;
-      return;
-    case Kind::log: logged.emplace_back(action.term.bytes()); return;
-    default: return;  // links and monitors have nobody here
-  }
+void TestWorkerBase::Impl::take_reply(const child_action::Reply& given) {
+  if (calling && given.from[1] == integer(last_call)) reply = given.value;
+  else sent.push_back({given.from, given.value});
+}
+
+void TestWorkerBase::Impl::perform(const ChildAction& any) {
+  namespace action = child_action;
+  const auto ask = [this](const Term& to, const Term& what, RequestId request) {
+    asked.push_back({to, what, static_cast<std::uint64_t>(request)});
+  };
+  const Overloaded cases{[&](const action::Reply& a) { take_reply(a); },
+                         [&](const action::Send& a) {
+                           sent.push_back({a.to, a.message});
+                         },
+                         [&](const action::Cast& a) {
+                           sent.push_back({a.to, a.message});
+                         },
+                         [&](const action::Call& a) { ask(a.to, a.message, a.request); },
+                         [&](const action::Erpc& a) { ask(a.node, a.mfa, a.request); },
+                         [&](const action::ClaimEpoch& a) { ask({}, atom("epoch"), a.request); },
+                         [&](const action::Join& a) { ask({}, a.membership, a.request); },
+                         [&](const action::StartTimer& a) {
+                           timers.push_back({now + std::max(a.delay, Duration::zero()), a.timer});
+                         },
+                         [&](const action::CancelTimer& a) {
+                           std::erase_if(timers, [&](const Due& due) { return due.id == a.timer; });
+                         },
+                         [&](const action::InitDone& a) {
+                           if (a.result == action::InitDone::Result::ignore) ended = atom("ignore");
+                         },
+                         [&](const action::Checkpoint& a) {
+                           for (const action::Reply& waiting : a.replies) take_reply(waiting);
+                           if (a.request != RequestId::none)
+                             strand->push(child_event::Succeeded{a.request});
+                         },
+                         [&](const action::EndStream& a) {
+                           if (a.last_event)
+                             sent.push_back({a.alias, tuple(a.alias, *a.last_event)});
+                           strand->forget_stream(a.alias);
+                         },
+                         [&](const action::ShowState& a) {
+                           sent.push_back({a.from, a.state});
+                         },
+                         [&](const action::Frozen& a) { frozen.emplace(a.state); },
+                         [&](const action::ServerFrozen& a) {
+                           frozen.emplace(std::optional(server->hand_off(a.contents)));
+                         },
+                         [&](const action::StateTooLarge& a) { frozen.emplace(Error{a.why}); },
+                         [&](const action::End& a) { ended = ended.value_or(a.reason); },
+                         [&](const action::Log& a) { logged.push_back(a.text); },
+                         // Links and monitors have nobody here.
+                         [](const auto&) {}};
+  std::visit(cases, any);
 }
 
 TestWorkerBase::TestWorkerBase(GenServerFactory make, const Term& argument)
@@ -214,15 +233,13 @@ std::optional<Term> TestWorkerBase::call(const Term& request) {
   const Term from =
       tuple(Term::pid(atom("caller@localhost"), 1, 0, 1), integer(++impl_->last_call));
   impl_->calling = true;
-  impl_->push(ChildEvent::Kind::message, 0, tuple(atom("$gen_call"), from, request));
+  impl_->deliver(tuple(atom("$gen_call"), from, request));
   impl_->calling = false;
   return impl_->reply;
 }
 
 void TestWorkerBase::cast(const Term& request) { info(tuple(atom("$gen_cast"), request)); }
-void TestWorkerBase::info(const Term& message) {
-  impl_->push(ChildEvent::Kind::message, 0, message);
-}
+void TestWorkerBase::info(const Term& message) { impl_->deliver(message); }
 
 void TestWorkerBase::advance(detail::AnyDuration time) {
   impl_->run(*impl_->strand);
@@ -236,39 +253,32 @@ void TestWorkerBase::advance(detail::AnyDuration time) {
     const Impl::Due due = std::move(*next);
     impl_->timers.erase(next);
     impl_->now = due.at;
-    if (due.saved.is_nil()) impl_->push(ChildEvent::Kind::timer_fired, due.number, {});
+    if (due.saved.is_nil()) impl_->push(child_event::TimerFired{due.id});
     else impl_->fire_saved(due);
   }
   impl_->now = until;
 }
 
 void TestWorkerBase::move() {
-  const Term unfrozen = binary("");
-  impl_->state = unfrozen;
-  impl_->push_urgent(*impl_->strand, ChildEvent::Kind::freeze, {});
+  impl_->push_urgent(*impl_->strand, child_event::Freeze{});
+  const auto frozen = std::exchange(impl_->frozen, std::nullopt);
   if (impl_->ended) return;
-  if (impl_->state == unfrozen) {
-    impl_->push_urgent(*impl_->strand, ChildEvent::Kind::unfreeze, {});
-    throw std::logic_error("a worker does not move while a handler is suspended");
-  }
-  if (impl_->state.is_binary()) {
-    impl_->push_urgent(*impl_->strand, ChildEvent::Kind::unfreeze, {});
-    throw std::length_error(std::string(impl_->state.bytes()));
-  }
+  if (!frozen || !*frozen) impl_->push_urgent(*impl_->strand, child_event::Unfreeze{});
+  if (!frozen) throw std::logic_error("a worker does not move while a handler is suspended");
+  if (!*frozen) throw std::length_error(frozen->error());
   const std::shared_ptr<ChildStrand> old = impl_->strand;
   std::erase_if(impl_->timers, [](const Impl::Due& due) { return due.saved.is_nil(); });
-  if (impl_->server) impl_->state = impl_->server->hand_off(impl_->state);
   impl_->is_moving = true;
   impl_->strand = impl_->new_strand(true);
-  impl_->push_urgent(*impl_->strand, ChildEvent::Kind::release, impl_->state);
+  impl_->push_urgent(*impl_->strand, child_event::Release{**frozen});
   impl_->is_moving = false;
   const std::optional<Term> ended = impl_->ended;
-  impl_->push_urgent(*old, ChildEvent::Kind::stop, atom("shutdown"));
+  impl_->push_urgent(*old, child_event::Stop{atom("shutdown")});
   impl_->ended = ended;
 }
 
 void TestWorkerBase::stop(const Term& reason) {
-  impl_->push_urgent(*impl_->strand, ChildEvent::Kind::stop, reason);
+  impl_->push_urgent(*impl_->strand, child_event::Stop{reason});
 }
 
 const std::optional<Term>& TestWorkerBase::ended() const { return impl_->ended; }
@@ -288,8 +298,7 @@ std::optional<Term> TestWorkerBase::saved() const {
 }
 
 void TestWorkerBase::answer(const Request& request, const Answer& answer) {
-  impl_->push(answer.ok ? ChildEvent::Kind::answer_ok : ChildEvent::Kind::answer_error,
-              request.number, answer.value);
+  impl_->push(child_event::answer(RequestId{request.number}, answer.ok, answer.value));
 }
 
 }  // namespace supervisorring

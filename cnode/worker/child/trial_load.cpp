@@ -21,11 +21,11 @@ std::optional<Term> trial_load(const WorkerRegistry& registry, const SupervisedC
                             .held = true,
                             .child = child,
                             .is_server = server_options(start).has_value()});
-  strand->push_urgent({ChildEvent::Kind::release, 0, 0, tuple(stored)});
+  strand->push_urgent(child_event::Release{stored});
   pool.run();
   std::optional<Term> reason;
   for (const ChildAction& action : strand->take_actions())
-    if (action.kind == ChildAction::Kind::end) reason = action.term;
+    if (const auto* const end = std::get_if<child_action::End>(&action)) reason = end->reason;
   strand->kill();
   pool.run();
   const std::lock_guard lock(home->mutex);

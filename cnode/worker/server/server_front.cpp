@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "otp/util/overloaded.h"
 #include "worker/child/native_child.h"
 #include "worker/server/server_hints.h"
 #include "worker/server/wall_time.h"
@@ -33,11 +34,14 @@ WallMs ServerFront::wall_now(ProcessContext& context) {
   return wall_ms(context);
 }
 
-Term ServerFront::load(const Term& state) {
+Term ServerFront::load(const Term& record) {
   try {
-    if (state.is_tuple(1) && server::is_record(state[0])) ledger_.load(state[0]);
-    return state;
-  } catch (const BadTerm&) { return tuple(atom("unreadable")); }
+    if (server::is_record(record)) ledger_.load(record);
+    return record;
+  } catch (const BadTerm&) {
+    // The worker refuses this as it does any unknown format.
+    return atom("unreadable");
+  }
 }
 
 void ServerFront::shut_down(ProcessContext& context) {
@@ -71,8 +75,7 @@ bool ServerFront::handle_at_once(ProcessContext& context, const Term& message) {
     waiting_handoff_ = message[1];
     release_handoff(context);
   } else if (message.is_tagged("EXIT", 3) && message[1] != child_.parent_ && !worker_traps_exits_) {
-    if (!message[2].is_atom("normal"))
-      child_.strand_->push_urgent({ChildEvent::Kind::crash, 0, 0, message[2]});
+    if (!message[2].is_atom("normal")) child_.strand_->push_urgent(child_event::Crash{message[2]});
   } else {
     return false;
   }
@@ -101,14 +104,14 @@ void ServerFront::admit(ProcessContext& context, const Term& call) {
   const Term request = server::unwrap(call[2]).call;
   const WallMs now = wall_now(context);
   const Admission admission = ledger_.admit(from, request, now);
-  if (admission != Admission::refusal)
-    child_.note_deferred(context, {ChildAction::Kind::deferred, from});
+  if (admission != Admission::refusal) child_.perform(context, child_action::Defer{from});
   if (admission == Admission::retry) warn_of_retry(context, request);
   if (admission != Admission::fresh) {
     if (admission == Admission::retry) count(context, "retry", &Load::retries);
     else count(context, "refusal", &Load::refusals);
     return advance(context);
   }
+  // Its caller repeats it, and then waits at the gate for the handoff.
   if (context.time().now < turns_back_until_ && server::has_id(request) &&
       !is_from_dispatcher(request)) {
     ledger_.answer(from, atom("late"));
@@ -118,82 +121,82 @@ void ServerFront::admit(ProcessContext& context, const Term& call) {
   if (server::has_id(request) && child_.strand_->is_busy()) {
     load_report(context);
     const WallMs given = WallMs{request[2].to_int64()} + -server::kClockSkew;
+    // The reply may have to wait for the open write, and then for its own.
     if (given + server::kTrustedLateness > now) deadline = given + -2 * write_time_;
   }
-  if (child_.strand_->push(
-          {ChildEvent::Kind::message, 0, static_cast<std::uint64_t>(deadline), call}))
-    return;
+  if (Term message = call; child_.strand_->offer(message, deadline)) return;
   ledger_.answer(from, server::failed(tuple(atom("mailbox_full"), context.self())));
   advance(context);
 }
 
 // ---- what the strand reports -----------------------------------------------------------------
 
-bool ServerFront::perform(ProcessContext& context, const ChildAction& action) {
-  using Kind = ChildAction::Kind;
-  // A link that breaks is to cost the worker's object, and not this process with its queue.
-  if (action.kind == Kind::link || action.kind == Kind::trap_exit) context.trap_exit(TrapExit::yes);
-  if (action.kind == Kind::trap_exit) {
-    worker_traps_exits_ = action.number != 0;
-  } else if (action.kind == Kind::server_report) {
-    only_serves_ = action.to.is_atom("true");
-    for (const Term& event : action.term.elements()) apply(context, event);
-    if (action.number != 0) checkpoints_.push_back(action.number);
-    for (Term& message : std::exchange(before_activation_, {}))
-      child_.enqueue(context, std::move(message));
-  } else if (action.kind == Kind::frozen && action.term.is_tuple(1)) {
-    if (!is_deleted())
-      ledger_.step(Term(), Term(), {});  // The successor takes the state for saved.
-    ledger_.save_erasures(ledger_.erasure_batch());
-    frozen_ = action;
-  } else {
-    return false;
-  }
+void ServerFront::take_report(ProcessContext& context, const child_action::ServerReport& report) {
+  only_serves_ = report.is_idle_server;
+  for (const ServerEvent& event : report.events) apply(context, event);
+  if (report.request != RequestId::none) checkpoints_.push_back(report.request);
+  for (Term& message : std::exchange(before_activation_, {}))
+    child_.enqueue(context, std::move(message));
   advance(context);
-  return true;
 }
 
-void ServerFront::apply(ProcessContext& context, const Term& event) {
-  const Term& what = event[0];
-  if (what.is_atom("fail_deferred") && !ledger_.deferred().empty())
+void ServerFront::frozen(ProcessContext& context, const child_action::ServerFrozen& frozen) {
+  // The successor takes the state for saved, so a change by activate() has to be written now.
+  if (!is_deleted()) ledger_.step(Term(), Term(), {});
+  ledger_.save_erasures(ledger_.erasure_batch());
+  frozen_ = frozen;
+  advance(context);
+}
+
+void ServerFront::apply(ProcessContext& context, const ServerEvent& event) {
+  namespace report = server_report;
+  if (std::holds_alternative<report::FailDeferred>(event) && ledger_.has_deferred())
     warn(context, "has lost its tasks and timers, so " + std::to_string(ledger_.deferred().size()) +
                       " deferred calls exit.");
   ledger_.apply(event);
-  if (running_since_ &&
-      (what.is_atom("step") || what.is_atom("crashed") || what.is_atom("activated")))
-    note_duration(context, context.time().now - *std::exchange(running_since_, std::nullopt));
-  if (what.is_atom("answer")) {
-    used_at_ = context.time().now;
-    if (event[2].is_atom("late")) count(context, "refusal", &Load::refusals);
-  } else if (what.is_atom("activated")) {
-    activated(context);
-  } else if (what.is_atom("cast_taken")) {
-    --open_casts_;
-  } else if (what.is_atom("used")) {
-    used_at_ = context.time().now;
-  } else if (what.is_atom("held")) {
-    has_held_posts_ = true;
-    if (const auto ms = event[1].as_int64())
-      remind(context, "held_posts", detail::saturated(std::chrono::milliseconds(*ms)));
-  } else if (what.is_atom("crashed")) {
-    count(context, "crash", &Load::crashes);
-  } else if (what.is_atom("suspended")) {
-    note_running(context);
-  } else if (what.is_atom("slow")) {
-    note_duration(context, std::chrono::microseconds(event[1].to_int64()));
-  } else if (what.is_atom("ends")) {
-    report_load(context);
-  } else if (what.is_atom("stop")) {
-    ledger_.save_erasures(ledger_.erasure_batch());
-    stop_reason_ = event[1];
-  } else if (what.is_atom("erased")) {
-    context.send_after(ServerLedger::kErasuresWait, context.self(),
-                       tuple(atom("$server_reminder"), integer(ledger_.erasure_batch())));
-  }
+  const Overloaded cases{
+      [&](const report::Activated&) {
+        callback_returned(context);
+        activated(context);
+      },
+      [&](const report::Step&) { callback_returned(context); },
+      [&](const report::Answered& answer) {
+        used_at_ = context.time().now;
+        if (answer.result.is_atom("late")) count(context, "refusal", &Load::refusals);
+      },
+      [&](const report::RowsErased&) {
+        context.send_after(ServerLedger::kErasuresWait, context.self(),
+                           tuple(atom("$server_reminder"), integer(ledger_.erasure_batch())));
+      },
+      [&](const report::CastBegun&) { --open_casts_; },
+      [&](const report::CastDone&) { used_at_ = context.time().now; },
+      [&](const report::HandlerSuspended&) { note_running(context); },
+      [&](const report::SlowRequest& slow) { note_duration(context, slow.took); },
+      [&](const report::Crashed&) {
+        callback_returned(context);
+        count(context, "crash", &Load::crashes);
+      },
+      [&](const report::PostHeld& post) {
+        has_held_posts_ = true;
+        if (post.due_in) remind(context, "held_posts", detail::saturated(*post.due_in));
+      },
+      [&](const report::StopAsked& stop) {
+        // A delivered message that stayed in the store would activate the server again.
+        ledger_.save_erasures(ledger_.erasure_batch());
+        stop_reason_ = stop.reason;
+      },
+      [&](const report::Ending&) { report_load(context); },
+      [](const auto& /*only_for_the_ledger*/) {}};
+  std::visit(cases, event);
+}
+
+void ServerFront::callback_returned(ProcessContext& context) {
+  if (const auto since = std::exchange(running_since_, std::nullopt))
+    note_duration(context, context.time().now - *since);
 }
 
 void ServerFront::warn(ProcessContext& context, const std::string& text) {
-  context.log(LogLevel::warning, child_.strand_->server_name() + " " + text);
+  context.log(LogLevel::warning, server_name(child_.strand_->child()) + " " + text);
 }
 
 void ServerFront::warn_of_retry(ProcessContext& context, const Term& request) {
@@ -221,13 +224,14 @@ void ServerFront::activated(ProcessContext& context) {
   if (std::exchange(is_active_, true)) return;
   emit(context, "activation", {{"duration_us", in_microseconds(context.time().now - started_at_)}});
   used_at_ = context.time().now;
+  // No request follows an activation that is only to erase the record.
   if (ledger_.deletion(wall_now(context)) != ServerLedger::Deletion::due)
     used_at_ += server::kFirstRequest;
 }
 
 void ServerFront::advance(ProcessContext& context) {
   if (const std::uint64_t count = ledger_.take_due_effects(); count > 0)
-    child_.strand_->push_urgent({ChildEvent::Kind::saved, 0, count, {}});
+    child_.strand_->push_urgent(child_event::EffectsDue{count});
   // In release 0.4 such a write stored the initial state, and so started the timers of setup().
   if (ledger_.is_blank() && !awaits_erasure_) warn_of_held_posts(context);
   await_erasure(context);
@@ -282,18 +286,18 @@ void ServerFront::written(ProcessContext& context, const StoreResult& result) {
     if (result.is(StoreError::permanent))
       context.log(LogLevel::error, "server " + to_text(tuple(own.supervisor, own.id), 300) +
                                        ": not saved: " + std::string(result.detail().bytes()));
-    child_.strand_->push_urgent({ChildEvent::Kind::abort, 0, 0, *reason});
+    child_.strand_->push_urgent(child_event::Abort{*reason});
   }
   advance(context);
 }
 
 void ServerFront::settled(ProcessContext& context) {
-  for (const std::uint64_t number : std::exchange(checkpoints_, {}))
-    child_.strand_->push({ChildEvent::Kind::answer_ok, 0, number, {}});
-  if (auto frozen = std::exchange(frozen_, std::nullopt)) {
-    frozen->term =
-        tuple(ledger_.record(frozen->term[0][0], frozen->term[0][1], frozen->term[0][2]));
-    child_.perform_frozen(context, *frozen);
+  for (const RequestId request : std::exchange(checkpoints_, {}))
+    child_.strand_->push(child_event::Succeeded{request});
+  if (const auto frozen = std::exchange(frozen_, std::nullopt)) {
+    const auto& [version, state, message_rows] = frozen->contents;
+    child_.perform(
+        context, child_action::Frozen{frozen->step, ledger_.record(version, state, message_rows)});
   }
   if (auto reason = std::exchange(stop_reason_, std::nullopt)) {
     if (*reason == tuple(atom("shutdown"), atom("passivated")))
@@ -301,7 +305,7 @@ void ServerFront::settled(ProcessContext& context) {
     report_load(context);
     warn_of_held_posts(context);
     is_terminating_ = true;
-    child_.strand_->push_urgent({ChildEvent::Kind::abort, 0, 0, *reason});
+    child_.strand_->push_urgent(child_event::Abort{*reason});
   }
   child_.check_drained(context);
 }

@@ -25,10 +25,12 @@ class ServerFront {
   // These return false if the message is not theirs. Only take() keeps to the order of the queue.
   bool handle_at_once(ProcessContext&, const Term& message);
   bool take(ProcessContext&, const Term& message);
-  // Returns false if the child has to perform it.
-  bool perform(ProcessContext&, const ChildAction&);
-  // Takes the requests out of {Record} or [], and returns what the worker is to load.
-  Term load(const Term& state);
+  void take_report(ProcessContext&, const child_action::ServerReport&);
+  // Completes the record, and hands it to the child once everything is saved.
+  void frozen(ProcessContext&, const child_action::ServerFrozen&);
+  void set_worker_traps_exits(bool traps) { worker_traps_exits_ = traps; }
+  // Takes the requests out of the record, and returns what the worker is to load.
+  Term load(const Term& record);
   // Begins the write that erases delivered messages, which nobody waits for.
   void shut_down(ProcessContext&);
   // The process ends without passing its mailbox on. `held` are the casts of a pause.
@@ -45,7 +47,8 @@ class ServerFront {
   // Returns the time for the ledger, and tells it how far that is in doubt.
   WallMs wall_now(ProcessContext&);
   void admit(ProcessContext&, const Term& call);
-  void apply(ProcessContext&, const Term& event);
+  void apply(ProcessContext&, const ServerEvent&);
+  void callback_returned(ProcessContext&);
   void activated(ProcessContext&);
   void warn(ProcessContext&, const std::string& text);
   void warn_of_retry(ProcessContext&, const Term& request);
@@ -87,11 +90,11 @@ class ServerFront {
   bool is_active_ = false, is_terminating_ = false, worker_traps_exits_ = false;
   bool awaits_erasure_ = false;  // its reminder runs
   bool has_held_posts_ = false;
-  bool only_serves_ =
-      false;  // It has no timers, monitors or contacts that a passivation would end.
+  // It has no timers, monitors or contacts that a passivation would end.
+  bool only_serves_ = false;
   // These wait until everything is saved.
-  std::vector<std::uint64_t> checkpoints_;
-  std::optional<ChildAction> frozen_;
+  std::vector<RequestId> checkpoints_;
+  std::optional<child_action::ServerFrozen> frozen_;
   std::optional<Term> stop_reason_;
 };
 

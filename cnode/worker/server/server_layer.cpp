@@ -12,7 +12,6 @@
 #include "supervisorring/stored_form.h"
 #include "worker/child/child_strand.h"
 #include "worker/server/server_hints.h"
-#include "worker/server/server_ledger.h"
 
 namespace supervisorring {
 namespace {
@@ -95,19 +94,19 @@ Term ServerLayer::current_state(GenServer& worker) {
   return *std::move(state);
 }
 
-void ServerLayer::activate(GenServer& worker, const Term& record) {
-  load_messages(record);
-  if (record.is_tuple(1)) {
-    if (!server::is_record(record[0]))
+void ServerLayer::activate(GenServer& worker, const std::optional<Term>& record) {
+  load_messages(record.value_or(Term()));
+  if (record) {
+    if (!server::is_record(*record))
       throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
-    const Term &version = record[0][2], &state = record[0][3];
+    const Term &version = (*record)[2], &state = (*record)[3];
     const bool has_version = version_in(current_state(worker)) != nullptr && state.is_map();
     if (!has_version && version != integer(1))
       throw GenServer::Exit{tuple(atom("bad_state"), tuple(atom("version"), version))};
     if (version_in(state) != nullptr)
       throw GenServer::Exit{tuple(atom("bad_state"), binary("__version__: the key is reserved"))};
     unclaimed_ = state;
-    stored_ = record[0][5].find(server::kDeletedMark) != nullptr ? Stored::deletion : Stored::state;
+    stored_ = (*record)[5].find(server::kDeletedMark) != nullptr ? Stored::deletion : Stored::state;
     worker.load_state(has_version ? with_version(state, version) : state);
   }
   run_activate(worker);
@@ -133,13 +132,14 @@ void ServerLayer::finish_setup(GenServer& worker) {
 }
 
 void ServerLayer::report_activation(const Term& loaded) {
-  using enum ServerLedger::Activation;
+  using enum server_report::Activation;
   const auto how = job_.deletes                           ? deleted
                    : detail::is_identical(state_, loaded) ? unchanged
                                                           : changed;
+  // The request that has deleted the server is saved together with the new object's state.
   if (job_.deletes)
-    report_.push_back(tuple(atom("step"), job_.from, Term(), to_term(job_.inner_calls_kept_until)));
-  report_.push_back(tuple(atom("activated"), integer(static_cast<int>(how)), snapshot_of(state_)));
+    report_.emplace_back(server_report::Step{job_.from, Term(), job_.inner_calls_kept_until});
+  report_.emplace_back(server_report::Activated{how, snapshot_of(state_)});
   if (how != unchanged) activation_has_changed_ = how == changed;
   if (job_.deletes) stored_ = Stored::deletion;
   if (job_.deletes && messages_) messages_->drop_own();
@@ -147,7 +147,7 @@ void ServerLayer::report_activation(const Term& loaded) {
   hold_posts();
   report_replies();
   if (job_.deletes)
-    report_.push_back(tuple(atom("fail_deferred"), tuple(atom("shutdown"), atom("deleted"))));
+    report_.emplace_back(server_report::FailDeferred{tuple(atom("shutdown"), atom("deleted"))});
   job_ = {};
 }
 
@@ -156,9 +156,9 @@ Term ServerLayer::state_in(const Term& record) {
   return record[3].is_map() ? with_version(record[3], record[2]) : record[3];
 }
 
-Term ServerLayer::last_good() const {
+server_report::Contents ServerLayer::last_good() const {
   const Term parts = version_and_state(state_);
-  return tuple(parts[0], parts[1], messages_ ? messages_->side_rows() : Term());
+  return {parts[0], parts[1], messages_ ? messages_->side_rows() : Term()};
 }
 
 // ---- timers and messages ---------------------------------------------------------------------
@@ -172,9 +172,9 @@ MessageTable& ServerLayer::messages(const Term& side_rows) {
 
 void ServerLayer::load_messages(const Term& record) {
   messages_.reset();
-  if (!record.is_tuple(1) || !record[0].is_tuple(7)) return;
+  if (!record.is_tuple(7)) return;
   try {
-    if (MessageTable::has_any(record[0][6])) messages(record[0][6]);
+    if (MessageTable::has_any(record[6])) messages(record[6]);
   } catch (const BadTerm&) {
     throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
   }
@@ -189,6 +189,7 @@ void ServerLayer::close_posts() {
 bool ServerLayer::post(const Term& operation) {
   if (posts_ == Posts::held) return job_.activation_posts.push_back(operation), true;
   report_held();
+  // The first row stores the server, so what its activation has posted goes along.
   if (!held_.empty()) force_save();
   stage_held();
   return messages().post(operation);
@@ -205,10 +206,9 @@ void ServerLayer::hold_posts() {
   if (posts_ != Posts::held) return;
   for (Term& each : std::exchange(job_.activation_posts, {})) {
     if (stored_ == Stored::nothing && !each[0].is_atom("clear")) {
-      const auto left = each[2].to_int64() - static_cast<std::int64_t>(wall_time(strand_));
-      report_.push_back(tuple(atom("held"), each[0].is_atom("set")
-                                                ? integer(std::max<std::int64_t>(left, 0))
-                                                : Term()));
+      const auto left = std::max(WallMs{each[2].to_int64()} - wall_time(strand_), {});
+      const bool is_timer = each[0].is_atom("set");
+      report_.emplace_back(server_report::PostHeld{is_timer ? std::optional(left) : std::nullopt});
     }
     held_.push_back(std::move(each));
   }
@@ -232,18 +232,21 @@ void ServerLayer::prepare_handoff() {
 
 void ServerLayer::report_edits() {
   if (stored_ == Stored::nothing) stored_ = Stored::state;
-  report_.push_back(tuple(atom("edit"), messages_->commit(), Term::boolean(!messages_->empty())));
+  report_.emplace_back(server_report::RowsEdited{messages_->commit(), !messages_->empty()});
 }
 
-Term ServerLayer::serve_dispatcher(const Term& request) {
+std::optional<ServerLayer::DueMessage> ServerLayer::serve_dispatcher(const Term& request) {
   report_held();
   const auto [reply, writes, job] = messages().serve(request, wall_time(strand_));
   if (job.is_nil()) {
-    if (writes) report_edits(), report_held();
-    else if (messages_->is_staged())
-      report_.push_back(
-          tuple(atom("erased"), messages_->commit(), Term::boolean(!messages_->empty())));
-    report_.push_back(tuple(atom("tended"), job_.from, ok_answer(reply)));
+    if (writes) {
+      report_edits();
+      // That write may be the first one, for which the activation's posts have waited.
+      report_held();
+    } else if (messages_->is_staged()) {
+      report_.emplace_back(server_report::RowsErased{messages_->commit(), !messages_->empty()});
+    }
+    report_.emplace_back(server_report::DispatcherAnswered{job_.from, ok_answer(reply)});
     job_.has_no_handler = true;
     return {};
   }
@@ -254,15 +257,16 @@ Term ServerLayer::serve_dispatcher(const Term& request) {
     delete_itself();
     return {};
   }
-  return tuple(job[0], decode_whole(job[1].bytes()).value());
+  return DueMessage{job[0].is_atom("cast"), decode_whole(job[1].bytes()).value()};
 }
 
 // ---- one message -----------------------------------------------------------------------------
 
 std::optional<Term> ServerLayer::begin_call(const Term& from, const Term& message,
                                             WallMs deadline) {
+  // The factor leaves a margin, since the average hides the slow runs of a handler.
   if (deadline != WallMs{} && wall_time(strand_) + 2 * handler_time_ >= deadline) {
-    report_.push_back(tuple(atom("answer"), from, atom("late")));
+    report_.emplace_back(server_report::Answered{from, atom("late")});
     return std::nullopt;
   }
   job_.began = steady_time(strand_);
@@ -277,7 +281,7 @@ std::optional<Term> ServerLayer::begin_call(const Term& from, const Term& messag
 
 void ServerLayer::begin_cast() {
   job_.began = steady_time(strand_);
-  report_.push_back(tuple(atom("cast_taken")));
+  report_.emplace_back(server_report::CastBegun{});
 }
 
 Term ServerLayer::inner_call(const Term& target, Duration timeout, bool blocks) {
@@ -307,13 +311,14 @@ void ServerLayer::step(GenServer& worker) {
       throw GenServer::Exit{tuple(
           atom("not_saved"),
           binary("the state has " + std::to_string(size) + " bytes, and the limit is 1 MiB"))};
+    // Each level takes at least a byte, so a small state need not be measured.
     if (snapshot[1].bytes().size() > kMaxSharedDepth) refuse_if_too_deep(state);
     if (const auto hint =
             server::transient_state_hint(strand_.worker().module, state, snapshot[1].bytes()))
-      strand_.log(GenServer::Severity::warning, *hint);
+      strand_.log(LogLevel::warning, *hint);
     state_ = std::move(state);
   }
-  report_.push_back(tuple(atom("step"), job_.from, snapshot, to_term(job_.inner_calls_kept_until)));
+  report_.emplace_back(server_report::Step{job_.from, snapshot, job_.inner_calls_kept_until});
   if (messages_ && messages_->is_staged()) report_edits();
   if (std::exchange(activation_has_changed_, false) || !snapshot.is_nil()) stored_ = Stored::state;
   hold_posts();
@@ -323,11 +328,11 @@ void ServerLayer::step(GenServer& worker) {
 
 void ServerLayer::report_replies() {
   if (!job_.effects.empty()) {
-    report_.push_back(tuple(atom("effects"), Term::unsigned_integer(job_.effects.size())));
+    report_.emplace_back(server_report::EffectsAdded{job_.effects.size()});
     effects_.splice(effects_.end(), job_.effects);
   }
   for (auto& [from, value] : std::exchange(job_.replies, {}))
-    report_.push_back(tuple(atom("answer"), from, ok_answer(std::move(value))));
+    report_.emplace_back(server_report::Answered{from, ok_answer(std::move(value))});
 }
 
 bool ServerLayer::finish(GenServer& worker) {
@@ -344,10 +349,9 @@ bool ServerLayer::finish(GenServer& worker) {
     if (stop_reason_ && is_abnormal_stop(*stop_reason_)) throw GenServer::Exit{*stop_reason_};
     const Duration took = steady_time(strand_) - *job_.began;
     handler_time_ += (took - handler_time_) / 4;
-    if (took >= server::kSlowCallback)
-      report_.push_back(tuple(atom("slow"), integer(took / std::chrono::microseconds(1))));
+    if (took >= server::kSlowCallback) report_.emplace_back(server_report::SlowRequest{took});
     idle_crashes_ = 0;
-    if (job_.from.is_nil()) report_.push_back(tuple(atom("used")));
+    if (job_.from.is_nil()) report_.emplace_back(server_report::CastDone{});
   }
   if (stop_reason_) give_up(*stop_reason_);
   else message_ = {};
@@ -364,20 +368,21 @@ bool ServerLayer::crashed(const Term& reason) {
   count_crash();
   message_ = {};
   if (job.key)
-    report_.push_back(tuple(atom("inner_calls"), job.from, to_term(job.inner_calls_kept_until)));
-  report_.push_back(tuple(atom("fail"), job.from, reason));
+    report_.emplace_back(server_report::InnerCallsMade{job.from, job.inner_calls_kept_until});
+  report_.emplace_back(server_report::FailIfOpen{job.from, reason});
   for (const auto& [from, value] : job.replies)
-    report_.push_back(tuple(atom("fail"), from, reason));
-  report_.push_back(tuple(atom("fail_deferred"), reason));
+    report_.emplace_back(server_report::FailIfOpen{from, reason});
+  report_.emplace_back(server_report::FailDeferred{reason});
+  // A request that crashes is its caller's problem, and must not take the server from others.
   idle_crashes_ = job.began ? 0 : idle_crashes_ + 1;
   return idle_crashes_ <= server::kMaxIdleCrashes;
 }
 
 void ServerLayer::give_up(const Term& reason) {
-  report_.push_back(tuple(atom("fail"), job_.from, reason));
-  if (job_.stops) report_.push_back(tuple(atom("fail_deferred"), reason));
-  report_.push_back(tuple(atom("stop"), reason));
-  stop_reason_ = report_.back()[1];
+  report_.emplace_back(server_report::FailIfOpen{job_.from, reason});
+  if (job_.stops) report_.emplace_back(server_report::FailDeferred{reason});
+  report_.emplace_back(server_report::StopAsked{reason});
+  stop_reason_ = Term(reason);  // It may be that very reason.
 }
 
 // ---- effects ---------------------------------------------------------------------------------
@@ -395,9 +400,7 @@ void ServerLayer::run_effects(std::uint64_t count,
   job_ = std::move(suspended);
 }
 
-void ServerLayer::keep_for_effects(std::unique_ptr<GenServer>& object) {
-  if (effects_.empty() && job_.effects.empty()) return;
-  const std::shared_ptr<GenServer> replaced = std::move(object);
+void ServerLayer::keep_for_effects(const std::shared_ptr<GenServer>& replaced) {
   for (std::list<AfterSave>* const effects : {&effects_, &job_.effects})
     for (AfterSave& effect : *effects)
       if (!effect.replaced) effect.replaced = replaced;

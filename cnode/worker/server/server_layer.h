@@ -1,22 +1,6 @@
 // ServerLayer: the handler of docs/internals/servers.md for a C++ worker with save_state(). It
 // lives on the worker's strand, and tells the front (server_front.h) what each callback has done.
 // erl/server/supervisorring_handler.erl does the same for a module.
-//
-// A report is a list of these, which the front applies together:
-//
-//   {activated, ServerLedger::Activation, Snapshot}
-//   {step, From | [], Snapshot | [], InnerCallsKeptUntil}
-//   {answer, From, Result}      {fail, From, Reason}, if that call is still open
-//   {crashed}                   {stop, Reason}, once everything is saved
-//   {cast_taken}                {used}, at the end of a cast
-//   {edit, Edits, HasRows}, of the message table
-//   {tended, From, Result}, for a request of the dispatcher that ran no handler
-//   {inner_calls, From, KeptUntil}, of a handler that has crashed
-//   {receipt, Receipt}, of an inner call (inner_replies.h)
-//   {fail_deferred, Reason}     {effects, Count}, which wait for the steps so far
-//   {held, MsUntilDue | []}, for a post that waits for the first state
-//   {slow, Microseconds}, after a long request      {suspended}, whenever a handler awaits
-//   {ends}, after a crash that ends the child
 #pragma once
 
 #include <cstdint>
@@ -30,7 +14,7 @@
 
 #include "supervisorring/gen_server.h"
 #include "worker/server/message_table.h"
-#include "worker/server/server_protocol.h"
+#include "worker/server/server_reports.h"
 
 namespace supervisorring {
 
@@ -56,14 +40,14 @@ class ServerLayer {
   }
 
   // ---- activation. These call the worker, and may throw what it throws --------------------------
-  // After init(). `record` is [] if nothing was saved, and otherwise {Record}.
-  void activate(GenServer&, const Term& record);
+  // After init(), with the record if one was saved.
+  void activate(GenServer&, const std::optional<Term>& record);
   // For the object that replaces one that has crashed or was deleted.
   void reactivate(GenServer&);
   // For a setup() that was still suspended at the activation.
   void finish_setup(GenServer&);
   static Term state_in(const Term& record);
-  Term last_good() const;  // {Version, State, MessageRows}
+  server_report::Contents last_good() const;
 
   // ---- one message -----------------------------------------------------------------------------
   // Returns the request for the worker, or nullopt if the call is too late. 0 is no deadline.
@@ -75,8 +59,12 @@ class ServerLayer {
   // The state is not encoded after a message for which only the first of these was called.
   void only_reads() { job_.reads = true; }
   void may_change() { job_.may_change = true; }
-  // Follows begin_call(). Returns {cast | info, Message} for the worker, or [].
-  Term serve_dispatcher(const Term& request);
+  struct DueMessage {
+    bool is_cast;
+    Term message;
+  };
+  // Follows begin_call(). Returns what the worker has to handle, if anything.
+  std::optional<DueMessage> serve_dispatcher(const Term& request);
   // The handler runs for a saved timer or message.
   bool is_delivery() const { return job_.is_delivery; }
   void reply(const Term& from, Term value) { job_.replies.emplace_back(from, std::move(value)); }
@@ -89,7 +77,9 @@ class ServerLayer {
   }
   // Returns {Key, KeepUntil, BlockedServers} for a call to that {Supervisor, Id}.
   Term inner_call(const Term& target, Duration timeout, bool blocks);
-  void inner_reply(const Term& receipt) { report_.push_back(tuple(atom("receipt"), receipt)); }
+  void inner_reply(const Term& receipt) {
+    report_.emplace_back(server_report::InnerReply{receipt});
+  }
   // Notes the state and the replies so far. Throws Exit if the state is too large.
   void step(GenServer&);
   // The handler is done. Returns false if the server has deleted itself, and needs a new object.
@@ -118,21 +108,19 @@ class ServerLayer {
   void after_save(std::function<void()> effect) { job_.effects.push_back({{}, std::move(effect)}); }
   // Passes so many to `run`, apart from the job of a handler that may be suspended.
   void run_effects(std::uint64_t count, const std::function<void(const AfterSave&)>& run);
-  // Takes the object away if an effect may refer to it.
-  void keep_for_effects(std::unique_ptr<GenServer>&);
+  bool has_effects() const { return !effects_.empty() || !job_.effects.empty(); }
+  // Keeps a replaced object until the effects that may refer to it have run.
+  void keep_for_effects(const std::shared_ptr<GenServer>& replaced);
   std::size_t waiting_effects() const { return effects_.size(); }
   void drop_effects();
 
-  void count_crash() { report_.push_back(tuple(atom("crashed"))); }
-  Term take_report() { return Term::list(std::exchange(report_, {})); }
+  void count_crash() { report_.emplace_back(server_report::Crashed{}); }
+  std::vector<ServerEvent> take_report() { return std::exchange(report_, {}); }
   bool is_stopping() const { return stop_reason_.has_value(); }
 
  private:
-  enum class Posts : std::uint8_t {
-    held,
-    staged,
-    refused
-  };  // in an activation, after it, at the end
+  // Posts are held during an activation, staged after it, and refused once the object ends.
+  enum class Posts : std::uint8_t { held, staged, refused };
   enum class Stored : std::uint8_t { nothing, deletion, state };  // once the reports are saved
   struct Job {
     std::optional<Instant> began;  // of a request
@@ -166,7 +154,7 @@ class ServerLayer {
   Job job_;
   Term message_;
   std::list<AfterSave> effects_;  // Their steps have been reported.
-  std::vector<Term> report_;
+  std::vector<ServerEvent> report_;
   std::optional<Term> stop_reason_;
   Duration handler_time_{};  // a moving average
   int idle_crashes_ = 0;

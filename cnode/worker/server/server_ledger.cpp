@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "otp/util/overloaded.h"
 #include "supervisorring/external_format.h"
 #include "worker/server/message_table.h"
 #include "worker/server/request_digests.h"
@@ -10,9 +11,11 @@
 namespace supervisorring {
 namespace {
 
+// The store takes 1 MiB, and the fields before the state take less than 32 bytes.
 constexpr std::size_t kMaxServerRecordBytes = (1U << 20) - 32;
 // A call without an id has no known deadline.
 constexpr Duration kPlainCallIsOpen = std::chrono::seconds(60);
+// A sweep goes through all open calls, so an overloaded server must not make one for each refusal.
 constexpr Duration kSweepOpenCalls = std::chrono::seconds(1);
 
 std::vector<Term> elements_of(const Term& list) {
@@ -49,6 +52,7 @@ Term ServerLedger::record(const Term& version, const Term& state, const Term& me
 
 Admission ServerLedger::admit(const Term& from, const Term& request, WallMs now) {
   if (!server::has_id(request)) return open(from, {std::nullopt, now + kPlainCallIsOpen}, now);
+  // In place of MustSave, a caller may list the replies that it has got, which saves it a message.
   if (request[4].is_proper_list())
     for (const Term& acknowledged : request[4].elements()) forget(acknowledged);
   const Term& key = request[1];
@@ -57,6 +61,8 @@ Admission ServerLedger::admit(const Term& from, const Term& request, WallMs now)
     Call& call = open_.at(first->second);
     call.retries.push_back(from);
     call.keep = std::max(call.keep, keep);
+    // The first attempt may have run on an instance that has failed since. Only a write shows that
+    // this one is still the holder.
     call.must_save = true;
     return Admission::retry;
   }
@@ -65,6 +71,7 @@ Admission ServerLedger::admit(const Term& from, const Term& request, WallMs now)
     return open(
         from, {key, keep, request[4].is_atom("true"), server::digest_of(request), ack_of(request)},
         now);
+  // A remembered result may not be saved yet, so it waits like any other.
   release({from, key, result});
   return admission;
 }
@@ -81,6 +88,7 @@ Admission ServerLedger::open(const Term& from, Call call, WallMs now) {
   if (open_.size() >= server::kMaxOpenCalls && std::chrono::abs(now - swept_at_) > kSweepOpenCalls)
     sweep(now);
   if (open_.size() >= server::kMaxOpenCalls) {
+    // A refusal shows nothing of the state, so it need not wait for a write.
     released_.push_back({from, call.key, server::failed(atom("overloaded"))});
     return Admission::refusal;
   }
@@ -125,6 +133,7 @@ bool ServerLedger::has_deferred() const {
 
 void ServerLedger::forget(const Term& key) {
   if (key.is_tagged("$reply", 3) && key[2].is_int64()) {
+    // The caller no longer needs the reply, but a late repeat still must not run.
     if (requests_.has(key[1]))
       requests_.add(key[1], WallMs{key[2].to_int64()}, server::failed(atom("reply_lost")));
     inner_.release(key[1], InnerReplies::Release::replies);
@@ -136,29 +145,26 @@ void ServerLedger::forget(const Term& key) {
 
 // ---- what the callbacks have done ------------------------------------------------------------
 
-void ServerLedger::apply(const Term& event) {
-  const Term& what = event[0];
-  if (what.is_atom("step")) {
-    step(event[1], event[2], WallMs{event[3].to_int64()});
-  } else if (what.is_atom("answer") || what.is_atom("tended")) {
-    answer(event[1], event[2]);
-  } else if (what.is_atom("edit")) {
-    edit(event[1], event[2].is_atom("true"));
-  } else if (what.is_atom("erased")) {
-    erase_later(event[1], event[2].is_atom("true"));
-  } else if (what.is_atom("receipt")) {
-    inner_.add(event[1]);
-  } else if (what.is_atom("effects")) {
-    add_effects(static_cast<std::uint64_t>(event[1].to_int64()));
-  } else if (what.is_atom("inner_calls")) {
-    note_inner_calls(event[1], WallMs{event[2].to_int64()});
-  } else if (what.is_atom("fail")) {
-    if (is_open(event[1])) answer(event[1], server::failed(event[2]));
-  } else if (what.is_atom("fail_deferred")) {
-    for (const Term& from : deferred()) answer(from, server::failed(event[1]));
-  } else if (what.is_atom("activated")) {
-    activated(static_cast<Activation>(event[1].to_int64()), event[2]);
-  }
+void ServerLedger::apply(const ServerEvent& event) {
+  namespace report = server_report;
+  const Overloaded cases{
+      [this](const report::Activated& e) { activated(e.how, e.snapshot); },
+      [this](const report::Step& e) { step(e.from, e.snapshot, e.inner_calls_kept_until); },
+      [this](const report::Answered& e) { answer(e.from, e.result); },
+      [this](const report::DispatcherAnswered& e) { answer(e.from, e.result); },
+      [this](const report::FailIfOpen& e) {
+        if (is_open(e.from)) answer(e.from, server::failed(e.reason));
+      },
+      [this](const report::FailDeferred& e) {
+        for (const Term& from : deferred()) answer(from, server::failed(e.reason));
+      },
+      [this](const report::RowsEdited& e) { edit(e.edits, e.has_rows); },
+      [this](const report::RowsErased& e) { erase_later(e.edits, e.has_rows); },
+      [this](const report::InnerCallsMade& e) { note_inner_calls(e.from, e.kept_until); },
+      [this](const report::InnerReply& e) { inner_.add(e.receipt); },
+      [this](const report::EffectsAdded& e) { add_effects(e.count); },
+      [](const auto& /*only_for_the_front*/) {}};
+  std::visit(cases, event);
 }
 
 void ServerLedger::note_inner_calls(const Term& from, WallMs kept_until) {
@@ -193,6 +199,7 @@ void ServerLedger::step(const Term& from, const Term& snapshot, WallMs inner_cal
     call.since = call.since.value_or(changes_);
     if (call.key) requests_.add(*call.key, call.keep, server::failed(atom("reply_lost")));
   }
+  // A read causes no write, unless its reply may show what activate() has changed.
   if (snapshot.is_nil() && unsaved_ != Unsaved::activation) return;
   unsaved_ = Unsaved::change;
   requests_.set_deleted(false);
@@ -205,12 +212,14 @@ void ServerLedger::edit(const Term& edits, bool has_rows) {
   for (const Term& name : edits[0].elements()) message_edits_[Bytes(name.bytes())] = Term();
   for (const Term& row : edits[1].elements()) message_edits_[Bytes(row[0].bytes())] = row;
   has_message_rows_ = has_rows;
+  // The mark only stood for a record without a state, which must stay now that it has rows.
   if (is_blank_) requests_.set_deleted(false);
   unsaved_ = Unsaved::change;
   ++changes_;
 }
 
 void ServerLedger::erase_later(const Term& edits, bool has_rows) {
+  // The reminder for an earlier batch must not cut the wait of this one short.
   if (message_edits_.empty()) ++erasure_batch_;
   for (const Term& name : edits[0].elements()) message_edits_[Bytes(name.bytes())] = Term();
   has_message_rows_ = has_rows;
@@ -236,10 +245,12 @@ void ServerLedger::conclude(const Call& call, const Term& result) {
   if (!call.key) return;
   const bool has_failed = result.is_tagged("failed", 2);
   if (!call.has_inner_calls || !has_failed) {
+    // The failure is remembered in memory, so that a retry does not crash the handler again.
     if (has_failed && call.key->is_reference() && call.since.value_or(changes_) == changes_) {
       requests_.forget(*call.key);
       return requests_.add_failure(*call.key, result);
     }
+    // Its handler has not run.
     if (!call.since) return;
     if ((*call.since == changes_ || call.ack == Ack::never) &&
         !(call.must_save && result.is_tagged("ok", 2)))
@@ -256,6 +267,7 @@ void ServerLedger::conclude(const Call& call, const Term& result) {
 }
 
 void ServerLedger::release(Reply reply) {
+  // Even the reply of a read may show an earlier change, so it waits for that change's write.
   if (unsaved_ == Unsaved::change) waiting_.push_back(std::move(reply));
   else if (writing_) writing_->push_back(std::move(reply));
   else released_.push_back(std::move(reply));
@@ -279,8 +291,11 @@ Term ServerLedger::served(const Reply& reply, const Term& self, WallMs now) cons
 
 // The record is put together from its encoded elements, so the state is not encoded again.
 std::optional<ServerLedger::Write> ServerLedger::take_write(WallMs now) {
+  // One write is open at a time, which is what batches the steps. A splice that the store has
+  // refused goes again as a whole record.
   if (writing_) return splicer_.take_repeat();
   if (unsaved_ != Unsaved::change) return std::nullopt;
+  // The version byte of the external format belongs only before the whole record.
   const BytesView state = snapshot_[1].bytes().substr(1);
   const auto [tail, edits] = requests_.take_write(
       now, kMaxServerRecordBytes - std::min(kMaxServerRecordBytes, state.size()));
@@ -311,6 +326,8 @@ std::optional<Term> ServerLedger::written(const StoreResult& result) {
   if (result) {
     effects_.due += std::exchange(effects_.writing, 0);
     for (Reply& reply : replies) {
+      // Nobody acknowledges a keyed request. Once it is saved, its handler cannot run again and ask
+      // for those replies.
       if (reply.key && reply.key->is_tagged("key", 2))
         inner_.release(*reply.key, InnerReplies::Release::replies);
       released_.push_back(std::move(reply));

@@ -16,6 +16,7 @@
 #include "cluster/member/store_result.h"
 #include "worker/server/inner_replies.h"
 #include "worker/server/request_table.h"
+#include "worker/server/server_reports.h"
 #include "worker/server/splicer.h"
 
 namespace supervisorring {
@@ -31,7 +32,7 @@ class ServerLedger {
     bool acks_later = false;  // Its caller may acknowledge it with its next request.
   };
   using Write = Splicer::Write;
-  enum class Activation : std::uint8_t { unchanged, changed, deleted };
+  using Activation = server_report::Activation;
   enum class Deletion : std::uint8_t { none, pending, due };
 
   // Takes over the requests of a record. Throws BadTerm. REQUIRES: server::is_record().
@@ -45,8 +46,8 @@ class ServerLedger {
   void set_doubt(Duration doubt) { requests_.set_doubt(doubt); }
   // Takes an acknowledgement, and passes it on for the inner calls.
   void forget(const Term& key);
-  // Takes an event of a report (server_layer.h), and ignores those that are only for the front.
-  void apply(const Term& event);
+  // Ignores the events that are only for the front.
+  void apply(const ServerEvent&);
   void activated(Activation, const Term& snapshot);
   // A callback has returned. `from` is [] unless it was for a call, and `snapshot` unless it has
   // changed the state.

@@ -24,14 +24,14 @@ std::string start(const char* state = "#{'__version__' => 2}") {
   const auto strand = std::make_shared<ChildStrand>(
       std::make_shared<StrandHome>(pool), Worker{make, {}, atom("test"), {}, {}},
       ChildStrand::Identity{.pid = Term::pid(atom("test@localhost"), 1, 0, 1), .held = true});
-  strand->push_urgent({ChildEvent::Kind::release, 0, 0, tuple(T(state))});
-  strand->push({ChildEvent::Kind::message, 0, 0, atom("cents")});
+  strand->push_urgent(child_event::Release{T(state)});
+  strand->push(child_event::Message{atom("cents")});
   pool.run();
   std::string seen;
   for (const ChildAction& action : strand->take_actions()) {
-    if (action.kind == ChildAction::Kind::end) seen += to_text(action.term);
-    if (action.kind == ChildAction::Kind::log)
-      seen += action.term.bytes().substr(0, action.term.bytes().find(' ') + 1);
+    if (const auto* end = std::get_if<child_action::End>(&action)) seen += to_text(end->reason);
+    if (const auto* log = std::get_if<child_action::Log>(&action))
+      seen += log->text.substr(0, log->text.find(' ') + 1);
   }
   return seen;
 }

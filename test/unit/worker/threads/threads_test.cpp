@@ -96,8 +96,7 @@ TEST(ThreadWorkerPool, EveryCallOfEveryStrandIsAnsweredOnceAndInOrder) {
   constexpr int kCalls = 3000;
   const Term call = parse_term("{'$gen_call', {caller, tag}, hello}").value();
   for (int i = 0; i < kCalls; ++i) {
-    for (auto& [number, strand] : strands)
-      ASSERT_TRUE(strand->push({ChildEvent::Kind::message, 0, 0, call}));
+    for (auto& [number, strand] : strands) strand->push(child_event::Message{call});
   }
   std::map<std::uint32_t, std::int64_t> counts;
   for (int replies = 0; replies < kCalls * 8;) {
@@ -105,9 +104,10 @@ TEST(ThreadWorkerPool, EveryCallOfEveryStrandIsAnsweredOnceAndInOrder) {
     if (HasFatalFailure()) return;
     for (const Term& pid : pool.take_ready()) {
       for (const ChildAction& action : strands[pid.pid_id()]->take_actions()) {
-        if (action.kind != ChildAction::Kind::reply) continue;
+        const auto* const reply = std::get_if<child_action::Reply>(&action);
+        if (reply == nullptr) continue;
         ++replies;
-        ASSERT_EQ(action.term.to_int64(), ++counts[pid.pid_id()]);
+        ASSERT_EQ(reply->value.to_int64(), ++counts[pid.pid_id()]);
       }
     }
   }
@@ -119,7 +119,7 @@ TEST(ThreadWorkerPool, AKilledStrandIsReleasedWhenItsCallbackReturnsAndOthersRun
   ThreadWorkerPool pool(1, driver.waker());
   const auto home = std::make_shared<StrandHome>(pool, atom("a@h"), pid_number(0));
   const auto stuck = make_strand<Blocked>(1, home, true);
-  stuck->push({ChildEvent::Kind::message, 0, 0, atom("wait")});
+  stuck->push(child_event::Message{atom("wait")});
   while (waiting_at_gate == 0) std::this_thread::yield();
   stuck->kill();
   EXPECT_FALSE(stuck->is_released());
@@ -143,18 +143,16 @@ TEST(ThreadWorkerPool, WhileCodeDoesNotReturnOtherThreadsStandInForItsOwn) {
   while (other->take_actions().empty()) std::this_thread::yield();
   const std::shared_ptr<ChildStrand> stuck[] = {make_strand<Blocked>(1, home),
                                                 make_strand<Blocked>(2, home)};
-  for (const auto& each : stuck) each->push({ChildEvent::Kind::message, 0, 0, atom("wait")});
+  for (const auto& each : stuck) each->push(child_event::Message{atom("wait")});
   while (waiting_at_gate < 2) std::this_thread::yield();
   for (int i = 0; i < 3; ++i) {
-    other->push({ChildEvent::Kind::message, 0, 0,
-                 parse_term("{'$gen_call', {caller, tag}, hello}").value()});
+    other->push(child_event::Message{parse_term("{'$gen_call', {caller, tag}, hello}").value()});
     while (other->take_actions().empty()) std::this_thread::yield();
   }
   EXPECT_EQ(pool.running_threads(), 3u);
   open_gate();
   while (pool.running_threads() > 1) std::this_thread::yield();
-  other->push(
-      {ChildEvent::Kind::message, 0, 0, parse_term("{'$gen_call', {caller, tag}, hello}").value()});
+  other->push(child_event::Message{parse_term("{'$gen_call', {caller, tag}, hello}").value()});
   while (other->take_actions().empty()) std::this_thread::yield();
   EXPECT_TRUE(pool.shut_down(10s));
 }
@@ -165,7 +163,7 @@ TEST(ThreadWorkerPool, ShutDownSaysWhenSomeCodeDoesNotReturn) {
   ThreadWorkerPool pool(1, driver.waker());
   const auto stuck =
       make_strand<Blocked>(1, std::make_shared<StrandHome>(pool, atom("a@h"), pid_number(0)));
-  stuck->push({ChildEvent::Kind::message, 0, 0, atom("wait")});
+  stuck->push(child_event::Message{atom("wait")});
   while (waiting_at_gate == 0) std::this_thread::yield();
   EXPECT_FALSE(pool.shut_down(10ms));
   open_gate();
@@ -196,8 +194,8 @@ TEST(ThreadWorkerPool, WhatOtherThreadsHaveDoneComesBackToTheChild) {
   const auto strand = make_strand<Delegating>(1, home);
   constexpr std::int64_t kCalls = 500;
   for (std::int64_t i = 0; i < kCalls; ++i)
-    ASSERT_TRUE(strand->push({ChildEvent::Kind::message, 0, 0,
-                              tuple(atom("$gen_call"), parse_term("{c, t}").value(), integer(i))}));
+    strand->push(
+        child_event::Message{tuple(atom("$gen_call"), parse_term("{c, t}").value(), integer(i))});
   std::set<std::int64_t> answered;
   std::int64_t count = 0;
   while (count < kCalls) {
@@ -206,9 +204,10 @@ TEST(ThreadWorkerPool, WhatOtherThreadsHaveDoneComesBackToTheChild) {
     for (const Term& pid : pool.take_ready()) {
       if (pid == home->janitor) home->hand_on_done();
       for (const ChildAction& action : strand->take_actions()) {
-        if (action.kind != ChildAction::Kind::reply) continue;
-        answered.insert(action.term[0][0].to_int64());
-        ASSERT_EQ(action.term[1].to_int64(), ++count);
+        const auto* const reply = std::get_if<child_action::Reply>(&action);
+        if (reply == nullptr) continue;
+        answered.insert(reply->value[0][0].to_int64());
+        ASSERT_EQ(reply->value[1].to_int64(), ++count);
       }
     }
   }

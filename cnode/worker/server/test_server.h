@@ -17,9 +17,9 @@ namespace supervisorring {
 class TestServer {
  public:
   // Returns what the first instance is released with.
-  Term restore(const AsServer&);
+  std::optional<Term> restore(const AsServer&);
   // Returns the same for a successor, from the state of a frozen instance.
-  Term hand_off(const Term& frozen) const;
+  Term hand_off(const server_report::Contents&) const;
   void deliver(ChildStrand&, const Term& message);
   // Takes any action of the strand. Returns false if the TestWorker has to perform it.
   bool perform(ChildStrand&, const ChildAction&);
@@ -37,7 +37,7 @@ class TestServer {
  private:
   using Rows = std::map<Bytes, MessageRow>;  // by name
 
-  void apply_report(ChildStrand&, const ChildAction&);
+  void apply_report(ChildStrand&, const child_action::ServerReport&);
   void store(ChildStrand&, const ServerLedger::Write&);
   void postpone(ChildStrand&, const Term& row_id, std::int64_t delay_ms);
   Rows::const_iterator first_timer() const;

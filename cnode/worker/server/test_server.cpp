@@ -1,4 +1,4 @@
-#include "worker/child/test_server.h"
+#include "worker/server/test_server.h"
 
 #include <algorithm>
 #include <utility>
@@ -13,55 +13,57 @@ void ask_as_dispatcher(ChildStrand& strand, const MessageRow& row, const Term& o
                        const Term& job) {
   const Term request = tuple(atom("$messages"), row.is_present(), list({operation}), job);
   const Term call = tuple(atom("$request"), row.id, integer(0), integer(0), atom("false"), request);
-  strand.push({ChildEvent::Kind::message, 0, 0,
-               tuple(atom("$gen_call"), tuple(atom("dispatcher"), row.id), call)});
+  strand.push(
+      child_event::Message{tuple(atom("$gen_call"), tuple(atom("dispatcher"), row.id), call)});
 }
 
 }  // namespace
 
-Term TestServer::restore(const AsServer& options) {
+std::optional<Term> TestServer::restore(const AsServer& options) {
   saved_ = options.saved;
   if (!saved_) return {};
   const Term record = ledger_.record(integer(options.version), *saved_);
   ledger_.load(record);
-  return tuple(record);
+  return record;
 }
 
-Term TestServer::hand_off(const Term& frozen) const {
-  return tuple(ledger_.record(frozen[0][0], frozen[0][1], frozen[0][2]));
+Term TestServer::hand_off(const server_report::Contents& frozen) const {
+  return ledger_.record(frozen.version, frozen.state, frozen.message_rows);
 }
 
 void TestServer::deliver(ChildStrand& strand, const Term& message) {
   if (message.is_tagged("$gen_call", 3)) ledger_.admit(message[1], message[2], wall_time(strand));
-  if (!message.is_tagged("EXIT", 3) || traps_exits_)
-    strand.push({ChildEvent::Kind::message, 0, 0, message});
-  else if (!message[2].is_atom("normal"))
-    strand.push_urgent({ChildEvent::Kind::crash, 0, 0, message[2]});
+  if (!message.is_tagged("EXIT", 3) || traps_exits_) strand.push(child_event::Message{message});
+  else if (!message[2].is_atom("normal")) strand.push_urgent(child_event::Crash{message[2]});
 }
 
 bool TestServer::perform(ChildStrand& strand, const ChildAction& action) {
-  using Kind = ChildAction::Kind;
-  if (action.kind == Kind::server_report) apply_report(strand, action);
-  else if (action.kind == Kind::trap_exit) traps_exits_ = action.number != 0;
-  else if (action.kind == Kind::send && action.to == strand.pid()) deliver(strand, action.term);
-  else if (action.kind == Kind::cast && action.to == strand.pid())
-    deliver(strand, tuple(atom("$gen_cast"), action.term));
+  const auto* const send = std::get_if<child_action::Send>(&action);
+  const auto* const cast = std::get_if<child_action::Cast>(&action);
+  if (const auto* report = std::get_if<child_action::ServerReport>(&action))
+    apply_report(strand, *report);
+  else if (const auto* trap = std::get_if<child_action::TrapExits>(&action))
+    traps_exits_ = trap->traps;
+  else if (send != nullptr && send->to == strand.pid()) deliver(strand, send->message);
+  else if (cast != nullptr && cast->to == strand.pid())
+    deliver(strand, tuple(atom("$gen_cast"), cast->message));
   else return false;
   return true;
 }
 
-void TestServer::apply_report(ChildStrand& strand, const ChildAction& report) {
-  using Event = ChildEvent::Kind;
-  for (const Term& event : report.term.elements()) ledger_.apply(event);
+void TestServer::apply_report(ChildStrand& strand, const child_action::ServerReport& report) {
+  for (const ServerEvent& event : report.events) ledger_.apply(event);
   if (const auto write = ledger_.take_write(wall_time(strand))) store(strand, *write);
   if (const std::uint64_t count = ledger_.take_due_effects(); count > 0)
-    strand.push_urgent({Event::saved, 0, count, {}});
-  if (report.number != 0) strand.push({Event::answer_ok, 0, report.number, {}});
-  for (const Term& event : report.term.elements()) {
-    if (event[0].is_atom("stop")) strand.push_urgent({Event::abort, 0, 0, event[1]});
-    if (event[0].is_atom("answer") && event[1][0].is_atom("dispatcher") &&
-        event[2][1].is_tagged("postponed", 2))
-      postpone(strand, event[1][1], event[2][1][1].to_int64());
+    strand.push_urgent(child_event::EffectsDue{count});
+  if (report.request != RequestId::none) strand.push(child_event::Succeeded{report.request});
+  for (const ServerEvent& event : report.events) {
+    if (const auto* const stop = std::get_if<server_report::StopAsked>(&event))
+      strand.push_urgent(child_event::Abort{stop->reason});
+    const auto* const answer = std::get_if<server_report::Answered>(&event);
+    if (answer != nullptr && answer->from[0].is_atom("dispatcher") &&
+        answer->result[1].is_tagged("postponed", 2))
+      postpone(strand, answer->from[1], answer->result[1][1].to_int64());
   }
 }
 

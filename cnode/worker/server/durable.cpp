@@ -18,8 +18,16 @@ namespace {
 // The dispatcher names the timers that it is busy with in each request.
 constexpr std::size_t kMaxTimerNameBytes = 1024;
 
+ServerRunner& posting_server(const char* refusal) {
+  ServerRunner* const runner = ChildStrand::running().runner();
+  if (runner == nullptr || !runner->may_post()) throw std::logic_error(refusal);
+  return *runner;
+}
+
 void post(const Term& operation) {
-  if (ChildStrand::running().post(operation)) return;
+  if (const auto& in_test = ChildStrand::running().home().on_post) return in_test(operation);
+  if (posting_server("tell, schedule and cancel need a running server on demand").post(operation))
+    return;
   const std::string what = operation[1][0].is_atom("timer")
                                ? "timers"
                                : "messages for a target, and less if others have a backlog too";
@@ -45,7 +53,11 @@ RetryPolicy policy_of(const Retry& retry) {
 
 void after_save(std::function<void()> effect) {
   if (!effect) throw std::invalid_argument("after_save: the function is empty");
-  ChildStrand::running().after_save(std::move(effect));
+  ChildStrand& strand = ChildStrand::running();
+  // A TestWorker without AsServer saves nothing, so the effect only waits for the handler's end.
+  if (strand.home().on_post)
+    return strand.when_done([effect = std::move(effect)](const Answer&) { effect(); })({});
+  posting_server("after_save needs a handler of a server on demand").after_save(std::move(effect));
 }
 
 void tell(const Term& supervisor, const Term& id, const Term& message) {

@@ -1,0 +1,13 @@
+// Combines lambdas into one visitor for std::visit.
+#pragma once
+
+namespace supervisorring {
+
+template <class... Cases>
+struct Overloaded : Cases... {
+  using Cases::operator()...;
+};
+template <class... Cases>
+Overloaded(Cases...) -> Overloaded<Cases...>;
+
+}  // namespace supervisorring

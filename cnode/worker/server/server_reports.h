@@ -1,0 +1,101 @@
+// What the handler of a C++ server (server_layer.h) tells its front (server_front.h).
+//
+// server_ledger.h describes snapshots and results, and storage/interface/store.h describes edits.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <variant>
+
+#include "worker/server/server_protocol.h"
+
+namespace supervisorring {
+namespace server_report {
+
+// The handler's part of a record, for a handoff.
+struct Contents {
+  Term version, state, message_rows;
+};
+
+// ---- for the ledger ----
+
+enum class Activation : std::uint8_t { unchanged, changed, deleted };
+struct Activated {
+  Activation how;
+  Term snapshot;
+};
+// A callback has returned.
+struct Step {
+  Term from;      // It is [] unless the callback was for a call.
+  Term snapshot;  // It is [] unless the state has changed.
+  WallMs inner_calls_kept_until;
+};
+struct Answered {
+  Term from, result;
+};
+// The same for a request of the dispatcher that ran no handler, and so is no use of the server.
+struct DispatcherAnswered {
+  Term from, result;
+};
+struct FailIfOpen {
+  Term from, reason;
+};
+struct FailDeferred {
+  Term reason;
+};
+// The message table has changed, and needs a write.
+struct RowsEdited {
+  Term edits;
+  bool has_rows;
+};
+// Delivered messages have left the table, which can wait for the next write.
+struct RowsErased {
+  Term edits;
+  bool has_rows;
+};
+// A handler has crashed after calling other servers, so there is no Step that says so.
+struct InnerCallsMade {
+  Term from;
+  WallMs kept_until;
+};
+// See inner_replies.h.
+struct InnerReply {
+  Term receipt;
+};
+// So many functions of after_save() wait for the steps so far.
+struct EffectsAdded {
+  std::uint64_t count;
+};
+
+// ---- only for the front ----
+
+struct CastBegun {};
+struct CastDone {};
+// A handler awaits something.
+struct HandlerSuspended {};
+struct SlowRequest {
+  Duration took;
+};
+struct Crashed {};
+// A timer or message of the activation waits for the first saved state.
+struct PostHeld {
+  std::optional<std::chrono::milliseconds> due_in;  // of a timer
+};
+// The server is to end once everything is saved.
+struct StopAsked {
+  Term reason;
+};
+// A crash ends the child at once, so this is the last chance to report its load.
+struct Ending {};
+
+using Any =
+    std::variant<Activated, Step, Answered, DispatcherAnswered, FailIfOpen, FailDeferred,
+                 RowsEdited, RowsErased, InnerCallsMade, InnerReply, EffectsAdded, CastBegun,
+                 CastDone, HandlerSuspended, SlowRequest, Crashed, PostHeld, StopAsked, Ending>;
+
+}  // namespace server_report
+
+using ServerEvent = server_report::Any;
+
+}  // namespace supervisorring

@@ -1,0 +1,220 @@
+#include "worker/server/server_runner.h"
+
+#include "supervisorring/actor_base.h"
+#include "worker/child/child_strand.h"
+#include "worker/child/user_code.h"
+
+namespace supervisorring {
+
+std::string server_name(const SupervisedChild& child) {
+  return "server " + to_text(child.id, 200) + " of " + to_text(child.supervisor, 100);
+}
+
+// ---- activation ------------------------------------------------------------------------------
+
+void ServerRunner::first_init_done() {
+  layer_.emplace(strand_, std::move(first_posts_), std::move(first_effects_));
+}
+
+void ServerRunner::activate(const std::optional<Term>& record) {
+  layer_->activate(*strand_.object(), record);
+  report();
+}
+
+void ServerRunner::replace_activated_object() {
+  if (dynamic_cast<Activated*>(strand_.object()) == nullptr) return;
+  discard_object(atom("shutdown"));
+  if (!std::holds_alternative<GenServer::Ok>(strand_.make_object()))
+    throw GenServer::Exit{atom("init_failed")};
+}
+
+void ServerRunner::finish_setup() {
+  layer_->finish_setup(*strand_.object());
+  report();
+}
+
+server_report::Contents ServerRunner::prepare_handoff() {
+  layer_->prepare_handoff();
+  report();
+  return layer_->last_good();
+}
+
+// ---- one message -----------------------------------------------------------------------------
+
+void ServerRunner::serve(const GenServer::From& from, const Term& request, WallMs deadline) {
+  const std::optional<Term> admitted = layer_->begin_call(from.term, request, deadline);
+  if (!admitted) return;
+  layer_->set_message(*admitted);
+  GenServer& object = *strand_.object();
+  if (is_from_dispatcher(request)) {
+    const auto delivery = layer_->serve_dispatcher(*admitted);
+    if (!delivery) return;
+    layer_->set_message(delivery->message);
+    GenServer::Reaction reaction = delivery->is_cast ? object.handle_cast(delivery->message)
+                                                     : object.handle_info(delivery->message);
+    if (auto* stop = std::get_if<GenServer::Stop>(&reaction))
+      layer_->handler_stops(std::move(stop->reason));
+    return;
+  }
+  GenServer::CallReaction reaction = object.handle_call(*admitted, from);
+  if (auto* reply = std::get_if<GenServer::Reply>(&reaction)) {
+    layer_->reply(from.term, std::move(reply->value));
+  } else if (auto* stop = std::get_if<GenServer::Stop>(&reaction)) {
+    if (stop->reply) layer_->reply(from.term, std::move(*stop->reply));
+    layer_->handler_stops(std::move(stop->reason));
+  }
+}
+
+bool ServerRunner::begin_message(const Term& message) {
+  layer_->set_message(message);
+  if (!message.is_tagged("$gen_cast", 2)) return true;
+  // It comes as a cast, so that all requests before it are handled.
+  if (message[1].is_atom("$passivate")) {
+    layer_->stop(tuple(atom("shutdown"), atom("passivated")));
+    return false;
+  }
+  layer_->begin_cast();
+  return true;
+}
+
+void ServerRunner::save_now(RequestId request) {
+  layer_->force_save();
+  layer_->step(*strand_.object());
+  strand_.act(child_action::ServerReport{.events = layer_->take_report(), .request = request});
+}
+
+void ServerRunner::finish_job() {
+  // A server that has given up has no object, and waits for its front to end it.
+  if (strand_.object() == nullptr) return;
+  if (strand_.is_suspended()) return report_suspension();
+  bool goes_on = true;
+  const auto crash =
+      try_callback("save_state", [&] { goes_on = layer_->finish(*strand_.object()); });
+  if (crash) return recover(*crash);
+  if (!goes_on) replace_object(tuple(atom("shutdown"), atom("deleted")));
+  report();
+}
+
+void ServerRunner::report() {
+  strand_.act(child_action::ServerReport{layer_->take_report(), is_idle()});
+  if (strand_.is_suspended()) report_suspension();
+}
+
+void ServerRunner::report_suspension() {
+  strand_.act(child_action::ServerReport{{server_report::HandlerSuspended{}}});
+}
+
+bool ServerRunner::is_idle() const {
+  return !strand_.is_suspended() && !layer_->is_stopping() && !strand_.expects_messages();
+}
+
+// ---- for the object's code -------------------------------------------------------------------
+
+// Continuations of earlier handlers can run while this one is suspended.
+void ServerRunner::note_handler(bool only_reads, bool is_coroutine) {
+  if (!layer_) return;
+  if (only_reads && (!is_coroutine || strand_.open_requests() == 0)) layer_->only_reads();
+  else layer_->may_change();
+}
+
+bool ServerRunner::post(const Term& operation) {
+  if (layer_) return layer_->post(operation);
+  first_posts_.push_back(operation);
+  return true;
+}
+
+void ServerRunner::after_save(std::function<void()> effect) {
+  if (layer_) layer_->after_save(std::move(effect));
+  else first_effects_.push_back({{}, std::move(effect)});
+}
+
+// The step of an effect is saved, so its failure undoes nothing and spares the others.
+void ServerRunner::run_effects(std::uint64_t count) {
+  layer_->run_effects(count, [this](const AfterSave& effect) {
+    const RequestId first_request = strand_.next_request();
+    if (const auto failure = try_callback("after_save", effect.run)) {
+      log_crash(*failure, atom("after_save"));
+      layer_->count_crash();
+    }
+    // Their continuations would refer to an object that is destroyed with this effect.
+    if (effect.replaced) strand_.forget_requests(first_request);
+  });
+  report();
+}
+
+// ---- crashes ---------------------------------------------------------------------------------
+
+void ServerRunner::recover(const Term& reason) {
+  log_crash(reason, layer_->message());
+  log_lost_requests();
+  if (layer_->crashed(reason)) {
+    replace_object(reason);
+  } else {
+    discard_object(reason);
+    layer_->give_up(reason);
+  }
+  report();
+}
+
+// Nothing that it has asked for may reach the next object.
+void ServerRunner::discard_object(const Term& reason) {
+  layer_->close_posts();
+  strand_.cancel_streams(reason);
+  if (const auto failure = strand_.terminate_object(reason)) log_crash(*failure, atom("terminate"));
+  strand_.forget_requests();
+  if (layer_->has_effects()) layer_->keep_for_effects(strand_.take_object());
+  strand_.destroy_object();
+  strand_.reset_process();
+}
+
+void ServerRunner::replace_object(const Term& reason) {
+  discard_object(reason);
+  const auto failure = try_callback("init", [&] {
+    const GenServer::InitResult result = strand_.make_object();
+    if (const auto* stop = std::get_if<GenServer::Stop>(&result))
+      throw GenServer::Exit{stop->reason};
+    if (std::holds_alternative<GenServer::Ignore>(result)) throw GenServer::Exit{atom("normal")};
+    layer_->reactivate(*strand_.object());
+  });
+  if (!failure) return;
+  log_crash(*failure, atom("activation"));
+  layer_->count_crash();
+  strand_.forget_requests();
+  strand_.destroy_object();
+  layer_->give_up(*failure);
+}
+
+void ServerRunner::close() {
+  has_ended_ = true;
+  if (layer_) layer_->close_posts();
+}
+
+void ServerRunner::log_crash(const Term& reason, const Term& message) {
+  if (is_abnormal_stop(reason))
+    strand_.log(LogLevel::error, server_name(strand_.child()) +
+                                     " has crashed: " + to_text(reason, 500) +
+                                     ". Last message: " + to_text(message, 500));
+}
+
+void ServerRunner::log_lost_requests() {
+  if (const std::size_t count = strand_.open_requests(); count > 0)
+    strand_.log(LogLevel::warning, server_name(strand_.child()) +
+                                       " loses its running tasks: nothing awaits the results of " +
+                                       std::to_string(count) + " any more");
+}
+
+void ServerRunner::log_end(const Term& reason, bool is_starting) {
+  log_lost_requests();
+  if (layer_ && layer_->waiting_effects() > 0)
+    strand_.log(LogLevel::warning, server_name(strand_.child()) + " ends before " +
+                                       std::to_string(layer_->waiting_effects()) +
+                                       " after_save functions have run");
+  // A server without an object has logged its crash, and a state that it refuses is no crash.
+  if (!is_abnormal_stop(reason) || reason.is_tagged("bad_state", 2) ||
+      (layer_ && strand_.object() == nullptr))
+    return;
+  log_crash(reason, is_starting || !layer_ ? atom("activation") : layer_->message());
+  strand_.act(child_action::ServerReport{{server_report::Crashed{}, server_report::Ending{}}});
+}
+
+}  // namespace supervisorring

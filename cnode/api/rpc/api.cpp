@@ -93,7 +93,7 @@ void api_delete_child(ProcessContext& context, const State& state, const Term& s
              return;
            state->find(sup)->list->remove(
                ctx, id, [state, sup, then](ProcessContext& in, const StoreResult& result) {
-                 state->keeper.list_changed(in, sup);
+                 state->spec_writer.list_changed(in, sup);
                  then(in, result.to_term());
                });
          });
@@ -291,7 +291,7 @@ void define_supervisorring(Node& node, const State& state) {
   // For a BEAM, which has started or deleted the child, and has no handler for it.
   define_stored("keep_child", 3, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->find(a[0])) return done(noproc(a[0], a[1]));
-    state->keeper.keep(ctx, a[0], a[2], to_store_answer(std::move(done)));
+    state->spec_writer.keep(ctx, a[0], a[2], to_store_answer(std::move(done)));
   });
   define_stored("forget_child", 2, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->find(a[0])) return done(noproc(a[0], a[1]));
@@ -449,7 +449,7 @@ void api_start_child(ProcessContext& context, std::shared_ptr<SupervisionState> 
         };
         if (!state->find(sup)->list->spreads_itself() ||
             !proxy_of(*state).ask(ctx, sup, "keep_child", {sup, child->id, spec}, kept))
-          state->keeper.keep(ctx, sup, spec, answer_as_term(kept), child);
+          state->spec_writer.keep(ctx, sup, spec, answer_as_term(kept), child);
       });
 }
 

@@ -7,6 +7,7 @@
 #include "cluster/member/shared_terms.h"
 #include "otp/supervisor/start_answer.h"
 #include "otp/supervisor/start_attempt.h"
+#include "otp/util/overloaded.h"
 #include "supervision/processes/activator.h"
 #include "supervision/processes/change_request.h"
 #include "supervision/processes/failing_children.h"
@@ -23,35 +24,11 @@ namespace {
 
 const Term kSupervisorTimeout = atom("$supervisor_timeout");
 
-// Returns the child that the request is for, and what it needs of that child.
-std::optional<std::pair<Term, Need>> need_of(const Term& request) {
-  if (!request.is_tuple(2) || !request[0].is_atom()) return std::nullopt;
-  const std::string_view what = request[0].atom_name();
-  const Term& argument = request[1];
-  if (what == "terminate_child") return std::pair(argument, Need::end);
-  if (what == "edit_messages" && argument.is_tuple(2)) return std::pair(argument[0], Need::start);
-  if (what == "activate") return std::pair(argument, Need::start);
-  if (what == "restart_child" || what == "delete_child" || what == "get_childspec")
-    return std::pair(argument, Need::entry);
-  const Term* const id = id_in(argument);
-  if (!id) return std::nullopt;
-  if (what == "add_child_here") return std::pair(*id, Need::start_here);
-  if (what == "start_child") return std::pair(*id, Need::start_placed);
-  if (what != "add_child" && what != "start_new_child") return std::nullopt;
-  return std::pair(*id,
-                   argument.is_map() && argument.find("node") ? Need::start_placed : Need::start);
-}
-
 // supervisor:which_child/2 of OTP 28.
 Term which_child_of(const Term& children, const Term& id) {
   for (const Term& child : children.elements())
     if (child[0] == id) return ok_answer(child);
   return error_answer(atom("not_found"));
-}
-
-bool is_change_of_entry(const Term& request) {
-  return request.is_tagged("terminate_child", 2) || request.is_tagged("restart_child", 2) ||
-         request.is_tagged("delete_child", 2);
 }
 
 Term minority_refusal(const RingView& ring) {
@@ -100,7 +77,7 @@ void LocalSup::ended(ProcessContext& context, const Term&) {
 void LocalSup::handle_message(ProcessContext& context, const Term& message) {
   if (sup_->local_box.handle(context, message)) {
   } else if (message.is_tagged("$gen_call", 3)) {
-    handle_call(context, message[1], message[2]);
+    accept(context, {SupRequest::parse(message[2]), asked_by::Process{message[1]}});
   } else if (message.is_tagged("EXIT", 3)) {
     handle_exit(context, message[1], message[2]);
   } else if (host_->handle_message(context, message)) {
@@ -148,8 +125,7 @@ std::optional<std::pair<Term, Role>> LocalSup::identify(const Term& pid) const {
 void LocalSup::start_children(ProcessContext& context, const std::vector<MgrStart>& starts) {
   const Instant now = context.time().now;
   for (const MgrStart& start : starts) {
-    const CallId id = next_call_++;
-    starts_.emplace(id, start.spec->id);
+    const CallId id = calls_.open(asked_by::Manager{start.spec->id});
     if (start.is_there) sup_->local->call(id, tuple(atom("restart_child"), start.spec->id), now);
     // The supervisor itself checks whether it takes significant children.
     else if (start.spec->significant)
@@ -160,9 +136,8 @@ void LocalSup::start_children(ProcessContext& context, const std::vector<MgrStar
 }
 
 void LocalSup::start_server(ProcessContext& context, const SharedSpec& spec, Started then) {
-  const CallId id = next_call_++;
-  if (is_in_minority()) return then(context, {id, minority_refusal(parts_.ring)});
-  server_starts_.emplace(id, std::move(then));
+  const CallId id = calls_.open(asked_by::Activator{std::move(then)});
+  if (is_in_minority()) return close_call(context, {id, minority_refusal(parts_.ring)});
   sup_->local->start_child(id, spec, context.time().now);
   perform(context);
 }
@@ -172,7 +147,7 @@ void LocalSup::passivate(ProcessContext& context, const Term& id, const Term& pi
 }
 
 void LocalSup::delete_entry(ProcessContext& context, const Term& id) {
-  sup_->local->call(next_call_++, tuple(atom("delete_child"), id), context.time().now);
+  sup_->local->call(calls_.unawaited(), tuple(atom("delete_child"), id), context.time().now);
 }
 
 void LocalSup::tell_starts_done(ProcessContext& context) {
@@ -187,17 +162,21 @@ void LocalSup::perform(ProcessContext& context) {
   for (auto effects = sup_->local->take_effects(); !effects.empty();
        effects = sup_->local->take_effects()) {
     for (const SupEffect& effect : effects) {
-      if (auto* e = std::get_if<SupStart>(&effect)) start(context, *e);
-      else if (auto* e = std::get_if<SupAbandon>(&effect)) end_start(context, *e);
-      else if (auto* e = std::get_if<SupExitChild>(&effect)) exit_child(context, *e);
-      else if (auto* e = std::get_if<SupEndedForGood>(&effect)) forget(context, e->id);
-      else if (auto* e = std::get_if<SupFailing>(&effect)) tell_of_failure(context, *e);
-      else if (auto* e = std::get_if<SupReply>(&effect)) answer(context, *e);
-      else if (auto* e = std::get_if<SupReport>(&effect))
-        context.log(e->level == SupReport::Level::error ? LogLevel::error : LogLevel::notice,
-                    e->text);
-      else if (auto* e = std::get_if<SupEnd>(&effect))
-        sup_->local_end = e->cause, context.exit(e->reason);
+      std::visit(Overloaded{[&](const SupStart& e) { start(context, e); },
+                            [&](const SupAbandon& e) { end_start(context, e); },
+                            [&](const SupExitChild& e) { exit_child(context, e); },
+                            [&](const SupEndedForGood& e) { forget(context, e.id); },
+                            [&](const SupFailing& e) { tell_of_failure(context, e); },
+                            [&](const SupReply& e) { close_call(context, e); },
+                            [&](const SupReport& e) {
+                              const bool is_error = e.level == SupReport::Level::error;
+                              context.log(is_error ? LogLevel::error : LogLevel::notice, e.text);
+                            },
+                            [&](const SupEnd& e) {
+                              sup_->local_end = e.cause;
+                              context.exit(e.reason);
+                            }},
+                 effect);
     }
   }
   host_->changed(context);
@@ -291,8 +270,9 @@ void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
   // One that a legacy member has started here gets its state by migrate/3. One that has run here
   // is started again by restart_child. A start_child may also overtake a failover.
   const bool exists = parts_.views.view() && sup_->manager && sup_->manager->spec_of(child.id);
-  const bool restores = (!callers_.contains(start.call) || start.replaces.is_pid() || exists) &&
-                        parts_.store.may_have(child);
+  const bool restores =
+      (!calls_.is<asked_by::Process>(start.call) || start.replaces.is_pid() || exists) &&
+      parts_.store.may_have(child);
   if (restores) native.held = NativeHeld::yes;
   native_starts_.emplace(start.token, NativeStarting{start.spec->id, restores});
   if (!parts_.native.stuck(start.replaces))
@@ -308,7 +288,7 @@ bool LocalSup::is_first_start(const SupStart& start) const {
   const Term& id = start.spec->id;
   if (start.call == 0 || start.replaces.is_pid()) return false;
   if (start.spec->is_on_demand()) return !sup_->saved->has_state(id);
-  if (!starts_.contains(start.call)) return true;
+  if (!calls_.is<asked_by::Manager>(start.call)) return true;
   return sup_->is_static(id) && !sup_->manager->has_failed_over(id) && !sup_->saved->has_state(id);
 }
 
@@ -464,23 +444,24 @@ void LocalSup::forget(ProcessContext& context, const Term& id) {
   sup_->list->remove(context, id, [](ProcessContext&, const StoreResult&) {});
 }
 
-void LocalSup::answer(ProcessContext& context, const SupReply& reply) {
-  const CallId call = reply.call;
-  const Term& value = reply.value;
-  if (!tags_.empty()) tags_.erase(call);
-  if (const auto start = starts_.find(call); start != starts_.end()) {
-    starts_done_.push_back({std::move(start->second), value});
-    starts_.erase(start);
-  } else if (const auto caller = callers_.find(call); caller != callers_.end()) {
-    context.reply(caller->second, value);
-    callers_.erase(caller);
-  } else if (const auto it = answers_.find(call); it != answers_.end()) {
-    Answer then = std::move(it->second);
-    answers_.erase(it);
-    then(context, value);
-  } else if (const auto server = server_starts_.extract(call)) {
-    server.mapped()(context, reply);
-  }
+void LocalSup::close_call(ProcessContext& context, const SupReply& reply) {
+  const auto caller = calls_.close(reply.call);
+  if (!caller) return;
+  if (const auto* const activator = std::get_if<asked_by::Activator>(&*caller))
+    activator->then(context, reply);
+  else answer(context, *caller, reply.value);
+}
+
+void LocalSup::answer(ProcessContext& context, const SupCaller& caller, const Term& value) {
+  std::visit(Overloaded{[&](const asked_by::Process& by) { context.reply(by.from, value); },
+                        [&](const asked_by::Code& by) { by.then(context, value); },
+                        [&](const asked_by::Manager& by) {
+                          starts_done_.push_back({by.child, value});
+                        },
+                        [&](const asked_by::Activator& by) {
+                          by.then(context, {0, value});
+                        }},
+             caller);
 }
 
 void LocalSup::to_manager(ProcessContext& context,
@@ -492,74 +473,109 @@ void LocalSup::to_manager(ProcessContext& context,
 
 // ---- requests --------------------------------------------------------------------------------
 
-// `here` carries the request out if this member holds the child, or is to start it. Otherwise
-// `elsewhere` gets the holder's answer.
-void LocalSup::route(ProcessContext& context, const Term& request, Here here, Answer elsewhere) {
-  const Router::Routed routed = Router::unwrap(request);
-  const auto need = need_of(routed.request);
-  if (!need) return here(context, routed.request);
-  if (need->second == Need::end || need->second == Need::entry || suits_any_member(request))
-    return route_by_id(context, routed, *need, std::move(here), std::move(elsewhere));
+void LocalSup::request(ProcessContext& context, const Term& tag, const Term& request, Answer then,
+                       const SharedSpec& parsed) {
+  Call call{SupRequest::parse(request), asked_by::Code{std::move(then), tag}};
+  call.request.spec = parsed;
+  accept(context, std::move(call));
+}
+
+void LocalSup::accept(ProcessContext& context, Call call) {
+  if (!call.request.need) return dispatch(context, std::move(call));
+  const Need need = *call.request.need;
+  if (need == Need::end || need == Need::entry || suits_any_member(call.request.term()))
+    return route(context, call, need);
   // Every member receives the id and the spec of a child that starts.
-  const Term failure = atom(routed.request[0].is_atom("activate") ? "failed" : "error");
-  ask_members_to_decode(
-      context, parts_.ring.up(), routed.request,
-      [=, this, need = *need](ProcessContext& in, const std::optional<Term>& refusal) {
-        if (refusal) elsewhere(in, tuple(failure, *refusal));
-        else route_by_id(in, routed, need, here, elsewhere);
-      });
+  const Term failure = atom(call.request.is(Kind::activate) ? "failed" : "error");
+  ask_members_to_decode(context, parts_.ring.up(), call.request.term(),
+                        [=, this](ProcessContext& in, const std::optional<Term>& refusal) {
+                          if (refusal) answer(in, call.caller, tuple(failure, *refusal));
+                          else route(in, call, need);
+                        });
 }
 
-void LocalSup::route_by_id(ProcessContext& context, const Router::Routed& routed,
-                           const std::pair<Term, Need>& need, Here here, Answer elsewhere) {
-  sup_->router.route(
-      context, routed, need.first, need.second,
-      [this, routed, here = std::move(here), elsewhere = std::move(elsewhere)](ProcessContext& own,
-                                                                               const Route& route) {
-        if (route.kind == Route::Kind::here)
-          return release_first(own, routed.request, here, elsewhere), perform(own);
-        if (route.kind == Route::Kind::wait)
-          return elsewhere(own, error_answer(atom("child_server_timeout")));
-        sup_->router.forward(
-            own, parts_.ring, parts_.views, sup_->name, route.node, routed,
-            [elsewhere, may_retry = has_next_owner(parts_.peers, parts_.views.view(), route.node)](
-                ProcessContext& last, const CallResult& answer) {
-              elsewhere(last, answer_of_member(answer, may_retry));
-            });
-      });
+// The call stays here if this member holds the child, or is to start it.
+void LocalSup::route(ProcessContext& context, const Call& call, Need need) {
+  const auto routed = [this, call](ProcessContext& own, const Route& route) {
+    if (route.kind == Route::Kind::here) {
+      if (releases_faults(call.request)) release_first(own, call);
+      else dispatch(own, call);
+      return perform(own);
+    }
+    if (route.kind == Route::Kind::wait)
+      return answer(own, call.caller, error_answer(atom("child_server_timeout")));
+    const bool may_retry = has_next_owner(parts_.peers, parts_.views.view(), route.node);
+    sup_->router.forward(
+        own, parts_.ring, parts_.views, sup_->name, route.node, call.request.routed,
+        [this, caller = call.caller, may_retry](ProcessContext& last, const CallResult& result) {
+          answer(last, caller, answer_of_member(result, may_retry));
+        });
+  };
+  sup_->router.route(context, call.request.routed, call.request.id, need, routed);
 }
 
-void LocalSup::handle_call(ProcessContext& context, const Term& from, const Term& request) {
-  route(
-      context, request,
-      [this, from](ProcessContext& own, const Term& here) { call_here(own, from, here); },
-      [from](ProcessContext& own, const Term& answer) { own.reply(from, answer); });
-}
-
-void LocalSup::call_here(ProcessContext& context, const Term& from, const Term& request) {
-  if (request.is_tagged("activate", 2)) return activator_->activate(context, from, request[1]);
-  if (request.is_tagged("edit_messages", 2) && request[1].is_tuple(2))
-    return editor_->edit(context, from, request[1][0], request[1][1]);
-  if (request.is_tagged("server_load", 2))
-    return context.reply(from, sup_->servers->loads().load_of(request[1], context.time().now));
-  if (request.is_tagged("activate_for", 4)) return activator_->activate_for(context, from, request);
-  if ((request.is_tagged("add_child", 2) || request.is_tagged("add_child_here", 2)) &&
-      from.is_tuple(2))
-    return add_child(context, from, request[1]);
-  if (request.is_tagged("delete_child", 2) && from.is_tuple(2))
-    return request_here(context, from[1], request,
-                        [from](ProcessContext& own, const Term& done) { own.reply(from, done); });
-  prepare_failing(context, request);
-  const CallId id = next_call_++;
-  if (from.is_tuple(2)) {
-    const auto begun = host_->begun_before(from[1], id);
-    if (begun.answer) return context.reply(from, *begun.answer);
-    if (begun.under_way) return void(callers_[id] = from);
+void LocalSup::dispatch(ProcessContext& context, Call call) {
+  const SupRequest& request = call.request;
+  if (request.is(Kind::delete_child)) return delete_child(context, call);
+  // Only processes send the requests that OTP's supervisor does not have.
+  if (const auto* const process = std::get_if<asked_by::Process>(&call.caller)) {
+    const Term& from = process->from;
+    if (request.is(Kind::activate)) return activator_->activate(context, from, request.id);
+    if (request.is(Kind::activate_for))
+      return activator_->activate_for(context, from, request.term());
+    if (request.is(Kind::edit_messages))
+      return editor_->edit(context, from, request.id, request.argument()[1]);
+    if (request.is(Kind::server_load))
+      return context.reply(from, sup_->servers->loads().load_of(request.id, context.time().now));
+    if (request.is(Kind::add_child, Kind::add_child_here) && from.is_tuple(2))
+      return add_child(context, from, request.argument());
   }
-  if (const auto answer = answered_at_once(request)) return context.reply(from, *answer);
-  callers_[id] = from;
+  carry_out(context, std::move(call));
+}
+
+void LocalSup::carry_out(ProcessContext& context, Call call) {
+  const SupRequest& request = call.request;
+  take_up_failing(context, request);
+  // A child that waits in backoff can be deleted without being terminated first.
+  if (request.is(Kind::delete_child) && sup_->local->awaits_attempt(request.id))
+    terminate_here(context, request.id);
+
+  const auto tag = request_tag(call.caller);
+  const CallId id = calls_.open(std::move(call.caller));
+  // The BEAM repeats its open requests to a new port program, which must not start a child twice.
+  const auto begun = tag ? host_->begun_before(*tag, id) : ChildHost::Begun{};
+  if (begun.under_way) return;
+  if (const auto known = begun.answer ? begun.answer : answered_at_once(request))
+    return close_call(context, {id, *known});
   note_end_requested(context, request);
-  sup_->local->call(id, request, context.time().now);
+  sup_->local->call(id, request.term(), context.time().now, request.spec);
+  perform(context);
+}
+
+void LocalSup::delete_child(ProcessContext& context, const Call& call) {
+  const Term id = call.request.id;
+  const Answer then = [this, caller = call.caller](ProcessContext& own, const Term& result) {
+    answer(own, caller, result);
+  };
+  const auto view = sup_->local->find(id);
+  const bool is_refused =
+      (view && view->state == Supervisor::ChildState::running) || is_in_minority();
+  if (sup_->is_unlisted(id) && !is_refused && !call.has_read_record) {
+    // The owner may change while the server's record is read, so the call is routed anew.
+    const Call again{SupRequest::parse(call.request.term()), call.caller, true};
+    return activator_->delete_server(
+        context, id, [this, again](ProcessContext& own) { accept(own, again); }, then);
+  }
+  // What the child has saved goes before the answer, since one that is added under its id is new.
+  const auto deleted = [this, id, then](ProcessContext& own, const Term& result) {
+    if (!result.is_atom("ok")) return then(own, result);
+    const auto removed = [then, self = own.self()](ProcessContext& in, const Term& outcome) {
+      in.run_in(self, [=](ProcessContext& last) { then(last, outcome); });
+    };
+    parts_.dispatcher.forget({sup_->name, id});
+    parts_.store.remove(own, {sup_->name, id}, answer_as_term(removed));
+  };
+  carry_out(context, {call.request, asked_by::Code{deleted, request_tag(call.caller)}});
 }
 
 // start_child, answered when the supervisor's list has the child, too. A new child is written down
@@ -577,10 +593,13 @@ void LocalSup::add_child(ProcessContext& context, const Term& from, const Term& 
   const bool is_new = id && !was_there && !sup_->list->keeps(*id);
   const auto [listed, child] = to_keep(spec, parsed);
   const auto added =
-      std::make_shared<AddedChild>(parts_.keeper, sup_, from, listed, child, was_there);
-  request_here(
-      context, from[1], tuple(atom("start_new_child"), spec),
-      [added](ProcessContext& own, const Term& answer) { added->started(own, answer); }, parsed);
+      std::make_shared<AddedChild>(parts_.spec_writer, sup_, from, listed, child, was_there);
+  SupRequest start = SupRequest::parse(tuple(atom("start_new_child"), spec));
+  start.spec = parsed;
+  const auto started = [added](ProcessContext& own, const Term& result) {
+    added->started(own, result);
+  };
+  carry_out(context, {std::move(start), asked_by::Code{started, from[1]}});
   if (is_new && !added->is_started() && sup_->local->find(*id) && sup_->list->adds_while_starting())
     added->keep(context);
 }
@@ -622,161 +641,95 @@ bool LocalSup::is_in_minority() const {
   return parts_.ring.minority() || (sup_->manager && sup_->manager->stands_down());
 }
 
-std::optional<Term> LocalSup::answered_at_once(const Term& request) const {
-  if (request.is_atom("which_children") && !sup_->local->stopping())
+std::optional<Term> LocalSup::answered_at_once(const SupRequest& request) const {
+  if (request.is(Kind::which_children) && !sup_->local->stopping())
     return which_children_here(*sup_);
-  if (request.is_tagged("which_child", 2) && !sup_->local->stopping())
-    return which_child_of(which_children_here(*sup_), request[1]);
-  if (request.is_atom("count_children") && !sup_->local->stopping())
+  if (request.is(Kind::which_child) && !sup_->local->stopping())
+    return which_child_of(which_children_here(*sup_), request.id);
+  if (request.is(Kind::count_children) && !sup_->local->stopping())
     return count_children_here(*sup_);
   const bool minority = is_in_minority();
-  const bool deletes = request.is_tagged("delete_child", 2);
+  const bool deletes = request.is(Kind::delete_child);
   // A child on demand that is not active has nothing but its saved state.
-  if ((deletes || request.is_tagged("terminate_child", 2)) && activator_->is_passive(request[1]))
+  if ((deletes || request.is(Kind::terminate_child)) && activator_->is_passive(request.id))
     return atom("ok");
   // It was deleted before, but the members' list did not hear of that: who asks again tells it.
-  if (deletes && !minority && !sup_->local->find(request[1]) && sup_->list->spreads_itself() &&
-      sup_->list->keeps(request[1])) {
+  if (deletes && !minority && !sup_->local->find(request.id) && sup_->list->spreads_itself() &&
+      sup_->list->keeps(request.id)) {
     // A member that leaves starts nothing, so the child may only be waiting for an owner.
     if (parts_.ring.leaving())
       return error_answer(tuple(atom("no_member_up"), to_term(sup_->flags.members)));
-    const bool is_gone = sup_->manager && sup_->manager->is_gone_for_good(request[1]);
+    const bool is_gone = sup_->manager && sup_->manager->is_gone_for_good(request.id);
     return is_gone ? atom("ok") : error_answer(atom("restarting"));
   }
   // A minority starts nothing, and deletes nothing that the majority may run.
-  const bool starts = request.is_tagged("start_child", 2) ||
-                      request.is_tagged("start_new_child", 2) ||
-                      request.is_tagged("restart_child", 2);
+  const bool starts = request.is(Kind::start_child, Kind::start_new_child, Kind::restart_child);
   if (!minority || !(starts || deletes)) return std::nullopt;
   return minority_refusal(parts_.ring);
 }
 
-void LocalSup::note_end_requested(ProcessContext& context, const Term& request) {
-  const bool terminate = request.is_tagged("terminate_child", 2);
-  const bool forget = request.is_tagged("delete_child", 2);
-  const auto view = terminate || forget ? sup_->local->find(request[1]) : std::nullopt;
+void LocalSup::note_end_requested(ProcessContext& context, const SupRequest& request) {
+  const bool terminate = request.is(Kind::terminate_child);
+  const bool forget = request.is(Kind::delete_child);
+  const auto view = terminate || forget ? sup_->local->find(request.id) : std::nullopt;
   if (!view || !sup_->manager) return;
   // A deletion ends no child that runs or starts.
   if (forget && view->state != Supervisor::ChildState::down &&
       view->state != Supervisor::ChildState::stopping)
     return;
   // The manager reads the table, so it has to know why a child is gone before it sees that.
-  sup_->manager->end_requested(request[1], context.time().now);
+  sup_->manager->end_requested(request.id, context.time().now);
   if (forget && view->state == Supervisor::ChildState::down)
-    sup_->manager->delete_requested(request[1], context.time().now);
+    sup_->manager->delete_requested(request.id, context.time().now);
   sup_->manager_box.notify(context, MemberEvent::end_requested);
 }
 
-// What a deleted child has saved goes before the answer: one that is added under its id is new.
-LocalSup::Answer LocalSup::after_forgetting(const Term& id, Answer then) {
-  return [=, this](ProcessContext& context, const Term& answer) {
-    if (!answer.is_atom("ok")) return then(context, answer);
-    const auto removed = [=, self = context.self()](ProcessContext& in, const Term& result) {
-      in.run_in(self, [=](ProcessContext& own) { then(own, result); });
-    };
-    parts_.dispatcher.forget({sup_->name, id});
-    parts_.store.remove(context, {sup_->name, id}, answer_as_term(removed));
-  };
-}
-
-void LocalSup::request(ProcessContext& context, const Term& tag, const Term& request, Answer then,
-                       const SharedSpec& parsed) {
-  route(
-      context, request,
-      [this, tag, then, parsed](ProcessContext& own, const Term& here) {
-        request_here(own, tag, here, then, parsed);
-      },
-      then);
-}
-
-void LocalSup::request_here(ProcessContext& context, const Term& tag, const Term& request,
-                            Answer then, const SharedSpec& parsed) {
-  if (request.is_tagged("delete_child", 2) && sup_->is_unlisted(request[1]))
-    delete_server(context, tag, request[1], then);
-  else carry_out(context, tag, request, std::move(then), parsed);
-}
-
-void LocalSup::delete_server(ProcessContext& context, const Term& tag, const Term& id,
-                             const Answer& then) {
-  const Term request = tuple(atom("delete_child"), id);
-  const auto here = [=, this](ProcessContext& own, const Term& routed) {
-    carry_out(own, tag, routed, then);
-  };
-  const auto view = sup_->local->find(id);
-  const bool runs = view && view->state == Supervisor::ChildState::running;
-  if (runs || is_in_minority()) return here(context, request);  // It is refused.
-  // The owner may change while the server's record is read.
-  const auto route_again = [=, this](ProcessContext& own) { route(own, request, here, then); };
-  activator_->delete_server(context, id, route_again, then);
-}
-
-void LocalSup::carry_out(ProcessContext& context, const Term& tag, const Term& request, Answer then,
-                         const SharedSpec& parsed) {
-  if (request.is_tagged("delete_child", 2)) then = after_forgetting(request[1], std::move(then));
-  prepare_failing(context, request);
-  const CallId id = next_call_++;
-  const auto begun = host_->begun_before(tag, id);
-  if (begun.answer) return then(context, *begun.answer);
-  if (!begun.under_way)
-    if (const auto answer = answered_at_once(request)) return then(context, *answer);
-  answers_[id] = std::move(then);
-  tags_[id] = tag;
-  if (begun.under_way) return;
-  note_end_requested(context, request);
-  sup_->local->call(id, request, context.time().now, parsed);
-  perform(context);
-}
-
-Term LocalSup::tag_of(CallId call) const {
-  if (const auto tag = tags_.find(call); tag != tags_.end()) return tag->second;
-  const auto caller = callers_.find(call);
-  return caller == callers_.end() || !caller->second.is_tuple(2) ? atom("none") : caller->second[1];
-}
+Term LocalSup::tag_of(CallId call) const { return calls_.tag_of(call).value_or(atom("none")); }
 
 void LocalSup::call(ProcessContext& context, const Term& request, Answer then) {
-  const CallId id = next_call_++;
-  answers_[id] = std::move(then);
-  sup_->local->call(id, request, context.time().now);
+  sup_->local->call(calls_.open(asked_by::Code{std::move(then)}), request, context.time().now);
   perform(context);
 }
 
 // ---- children that cannot start --------------------------------------------------------------
 
 // A restart or a deletion releases a child that does not run from its faults.
-void LocalSup::release_first(ProcessContext& context, const Term& request, Here here,
-                             Answer failed) {
-  const bool releases =
-      request.is_tagged("restart_child", 2) || request.is_tagged("delete_child", 2);
-  const auto view = releases ? sup_->local->find(request[1]) : std::nullopt;
-  if (!releases || !parts_.faults.has({sup_->name, request[1]}) || (view && view->pid.is_pid()) ||
-      parts_.ring.minority())
-    return here(context, request);
+bool LocalSup::releases_faults(const SupRequest& request) const {
+  if (!request.is(Kind::restart_child, Kind::delete_child) || parts_.ring.minority()) return false;
+  const auto view = sup_->local->find(request.id);
+  return parts_.faults.has({sup_->name, request.id}) && !(view && view->pid.is_pid());
+}
+
+void LocalSup::release_first(ProcessContext& context, const Call& call) {
+  const SupRequest& request = call.request;
   take_up_failing(context, request);
   // Otherwise its next attempt could come between the release and the request.
-  if (sup_->local->awaits_attempt(request[1]) && request[0].is_atom("delete_child"))
-    terminate_here(context, request[1]);
-  const bool is_unknown = !sup_->local->find(request[1]) && !sup_->list->keeps(request[1]);
+  if (sup_->local->awaits_attempt(request.id) && request.is(Kind::delete_child))
+    terminate_here(context, request.id);
+  const bool is_unknown = !sup_->local->find(request.id) && !sup_->list->keeps(request.id);
   const auto released = [=, this, self = context.self()](ProcessContext& in, const Term& result) {
     in.run_in(self, [=, this](ProcessContext& own) {
-      if (!result.is_atom("ok")) return failed(own, result);
-      const bool is_server = sup_->is_unlisted(request[1]);
-      const bool deletes = request[0].is_atom("delete_child");
+      if (!result.is_atom("ok")) return answer(own, call.caller, result);
+      const bool is_server = sup_->is_unlisted(request.id);
+      const bool deletes = request.is(Kind::delete_child);
       // The first start of such a child has killed its node before its spec was stored.
-      if (is_unknown && !is_server && deletes) return failed(own, result);
-      if (is_unknown && is_server && !deletes) return failed(own, ok_answer(atom("undefined")));
-      here(own, request);
+      if (is_unknown && !is_server && deletes) return answer(own, call.caller, result);
+      if (is_unknown && is_server && !deletes)
+        return answer(own, call.caller, ok_answer(atom("undefined")));
+      dispatch(own, call);
       perform(own);
     });
   };
-  parts_.faults.release(context, {sup_->name, request[1]}, answer_as_term(released));
+  parts_.faults.release(context, {sup_->name, request.id}, answer_as_term(released));
 }
 
 // The supervisor's table takes over a child whose start the manager tries again.
-void LocalSup::take_up_failing(ProcessContext& context, const Term& request) {
-  if (!is_change_of_entry(request) || !sup_->manager) return;
-  const Term& id = request[1];
+void LocalSup::take_up_failing(ProcessContext& context, const SupRequest& request) {
+  if (!request.is(Kind::terminate_child, Kind::restart_child, Kind::delete_child) || !sup_->manager)
+    return;
+  const Term& id = request.id;
   if (sup_->manager->is_starting(id)) {
-    if (request[0].is_atom("terminate_child")) sup_->local->keep_if_start_fails(id);
+    if (request.is(Kind::terminate_child)) sup_->local->keep_if_start_fails(id);
     return;
   }
   const SharedSpec spec =
@@ -789,15 +742,8 @@ void LocalSup::take_up_failing(ProcessContext& context, const Term& request) {
 
 void LocalSup::terminate_here(ProcessContext& context, const Term& id) {
   const Term request = tuple(atom("terminate_child"), id);
-  note_end_requested(context, request);
-  sup_->local->call(next_call_++, request, context.time().now);
-}
-
-// A child that waits in backoff can be deleted without being terminated first.
-void LocalSup::prepare_failing(ProcessContext& context, const Term& request) {
-  take_up_failing(context, request);
-  if (request.is_tagged("delete_child", 2) && sup_->local->awaits_attempt(request[1]))
-    terminate_here(context, request[1]);
+  note_end_requested(context, SupRequest::parse(request));
+  sup_->local->call(calls_.unawaited(), request, context.time().now);
 }
 
 void LocalSup::tell_of_failure(ProcessContext& context, const SupFailing& child) {

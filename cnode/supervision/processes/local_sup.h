@@ -24,7 +24,9 @@
 #include "storage/interface/store.h"
 #include "supervision/processes/child_host.h"
 #include "supervision/processes/instances.h"
+#include "supervision/processes/open_calls.h"
 #include "supervision/processes/spec_writer.h"
+#include "supervision/processes/sup_request.h"
 #include "supervisorring/worker.h"
 #include "worker/child/native_process.h"
 
@@ -50,7 +52,7 @@ class LocalSup : public Process {
     NativeRuntime& native;
     AmbiguousExits& ambiguous_exits;
     HostFactory& factory;
-    SpecWriter& keeper;
+    SpecWriter& spec_writer;
     Dispatcher& dispatcher;
     const ProcessBudget& process_budget;
   };
@@ -102,27 +104,30 @@ class LocalSup : public Process {
   std::size_t passing_on() const { return instances_->passing_on(); }
 
  private:
+  using Kind = SupRequest::Kind;
+  struct Call {
+    SupRequest request;
+    SupCaller caller;
+    bool has_read_record = false;  // of the server that it deletes
+  };
+
   void handle_exit(ProcessContext&, const Term& pid, const Term& reason);
-  void handle_call(ProcessContext&, const Term& from, const Term& request);
-  using Here = std::function<void(ProcessContext&, const Term& request)>;
-  void route(ProcessContext&, const Term& request, Here here, Answer elsewhere);
-  void route_by_id(ProcessContext&, const Router::Routed&, const std::pair<Term, Need>&, Here here,
-                   Answer elsewhere);
-  void call_here(ProcessContext&, const Term& from, const Term& request);
-  void request_here(ProcessContext&, const Term& tag, const Term& request, Answer then,
-                    const SharedSpec& parsed = {});
-  void delete_server(ProcessContext&, const Term& tag, const Term& id, const Answer& then);
-  void carry_out(ProcessContext&, const Term& tag, const Term& request, Answer then,
-                 const SharedSpec& parsed = {});
+
+  // A call passes through these in order, unless one of them answers it.
+  void accept(ProcessContext&, Call);
+  void route(ProcessContext&, const Call&, Need);
+  void dispatch(ProcessContext&, Call);
+  void carry_out(ProcessContext&, Call);
+
+  void delete_child(ProcessContext&, const Call&);
   bool is_in_minority() const;
   void add_child(ProcessContext&, const Term& from, const Term& spec);
-  Answer after_forgetting(const Term& id, Answer then);
   bool add_on_beam(ProcessContext&, const Term& from, const Term& spec, const ChildSpec&);
   std::pair<Term, SharedSpec> to_keep(const Term& spec, const SharedSpec& parsed) const;
 
-  void release_first(ProcessContext&, const Term& request, Here here, Answer failed);
-  void prepare_failing(ProcessContext&, const Term& request);
-  void take_up_failing(ProcessContext&, const Term& request);
+  bool releases_faults(const SupRequest&) const;
+  void release_first(ProcessContext&, const Call&);
+  void take_up_failing(ProcessContext&, const SupRequest&);
   void terminate_here(ProcessContext&, const Term& id);
   void tell_of_failure(ProcessContext&, const SupFailing&);
 
@@ -134,23 +139,19 @@ class LocalSup : public Process {
   void end_start(ProcessContext&, const SupAbandon&);
   void exit_child(ProcessContext&, const SupExitChild&);
   void forget(ProcessContext&, const Term& id);
-  void answer(ProcessContext&, const SupReply&);
+  void close_call(ProcessContext&, const SupReply&);
+  void answer(ProcessContext&, const SupCaller&, const Term& value);
   void tell_starts_done(ProcessContext&);
   void tell_of_table(ProcessContext&);
   void native_started(ProcessContext&, StartToken, const Term& pid, const Term& reason);
   void set_timer(ProcessContext&);
-  void note_end_requested(ProcessContext&, const Term& request);
-  std::optional<Term> answered_at_once(const Term& request) const;
+  void note_end_requested(ProcessContext&, const SupRequest&);
+  std::optional<Term> answered_at_once(const SupRequest&) const;
 
   const Parts parts_;
   std::shared_ptr<SupervisorState> sup_;
   const Term parent_;
-  CallId next_call_ = 1;
-  std::unordered_map<CallId, Term> callers_;  // From
-  std::unordered_map<CallId, Answer> answers_;
-  std::unordered_map<CallId, Started> server_starts_;
-  std::unordered_map<CallId, Term> tags_;    // of request()s
-  std::unordered_map<CallId, Term> starts_;  // of start_children(): the child's id
+  OpenCalls calls_;
   struct StartDone {
     Term id, result;
   };

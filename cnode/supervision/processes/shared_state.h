@@ -97,7 +97,7 @@ struct SupervisionState {
   std::vector<PeerTopic*> topics{&electorate,     &views,  &draining,  &weights, &stores.lists,
                                  &stores.records, &faults, &connected, &merge,   &availability};
   OwnerResolver resolver{ring, settings, peers, views, supervisors, draining, weights, faults};
-  SpecWriter keeper{ring, peers, supervisors, views, resolver};
+  SpecWriter spec_writer{ring, peers, supervisors, views, resolver};
   MemberClocks clocks{settings, peers, views, supervisors};
   Dispatcher dispatcher{settings,    clocks,   peers,        views,
                         supervisors, resolver, stores.store, faults};

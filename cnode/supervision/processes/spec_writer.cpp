@@ -65,7 +65,7 @@ void SpecWriter::keep(ProcessContext& context, const Term& sup, const Term& spec
 
 void AddedChild::keep(ProcessContext& context) {
   keeps_ = true;
-  keeper_.keep(context, sup_->name, spec_, when_kept(), parsed_);
+  spec_writer_.keep(context, sup_->name, spec_, when_kept(), parsed_);
 }
 
 SpecSource::Answer AddedChild::when_kept() {
@@ -87,7 +87,7 @@ void AddedChild::started(ProcessContext& context, const Term& answer) {
   const bool is_early =
       kind == StartAnswer::Kind::ran_already && is_listed && !sup_->list->is_confirmed(*id);
   if (kind == StartAnswer::Kind::ran_already && is_repeat(spec_))
-    keeper_.keep(context, sup_->name, spec_, when_kept(), parsed_);
+    spec_writer_.keep(context, sup_->name, spec_, when_kept(), parsed_);
   else if (was_begun || is_early) sup_->list->confirm(context, *id, when_kept());
   else if (kind == StartAnswer::Kind::started) keep(context);
   else context.reply(from_, answer);

@@ -46,9 +46,9 @@ class AddedChild : public std::enable_shared_from_this<AddedChild> {
  public:
   // `spec` is what the list is to say of it, and `parsed` is null if that is invalid. `was_there`
   // tells that the supervisor's table has the id already.
-  AddedChild(SpecWriter& keeper, std::shared_ptr<SupervisorState> sup, Term from, Term spec,
+  AddedChild(SpecWriter& spec_writer, std::shared_ptr<SupervisorState> sup, Term from, Term spec,
              SharedSpec parsed, bool was_there)
-      : keeper_(keeper),
+      : spec_writer_(spec_writer),
         sup_(std::move(sup)),
         from_(std::move(from)),
         spec_(std::move(spec)),
@@ -64,7 +64,7 @@ class AddedChild : public std::enable_shared_from_this<AddedChild> {
   SpecSource::Answer when_kept();
   void answer(ProcessContext&);
 
-  SpecWriter& keeper_;
+  SpecWriter& spec_writer_;
   const std::shared_ptr<SupervisorState> sup_;
   const Term from_, spec_;
   const SharedSpec parsed_;

@@ -108,7 +108,7 @@ void ChildManager::ring_changed(std::shared_ptr<const Ring> up, std::shared_ptr<
                                 HashFormat format, bool settled, bool leaving, Instant now) {
   const auto lost = members_.ring_changed(std::move(up), std::move(owners), now);
   names_.ring_changed();
-  ring_will_change_ = false;
+  schedule_.set_awaits_ring(false);
   children_.set_format(format);
   if (leaving && !leaving_) {
     leaving_since_ = now;
@@ -130,8 +130,9 @@ void ChildManager::stand_down(bool down, Instant now) {
 }
 
 void ChildManager::keep_children(bool keep, Instant now) {
-  if (std::exchange(keeps_children_, keep) == keep) return;
-  if (keep) to_move_.clear();
+  if (keeps_children() == keep) return;
+  declarations_.set_cordoned(keep);
+  if (keep) schedule_.cancel_moves();
   else replan(now, false);
 }
 
@@ -143,7 +144,7 @@ void ChildManager::forget_starts() {
 }
 
 void ChildManager::drop_all(const std::string& why, Instant now) {
-  to_move_.clear();
+  schedule_.cancel_moves();
   retries_.clear();
   out_.abandon_all(why, now);
   in_.abandon_all(atom("not_ready"));
@@ -229,7 +230,7 @@ void ChildManager::timeout(Instant now) {
 std::optional<Instant> ChildManager::next_timeout() const {
   const bool ends = stood_down_ && local_ && local_->active() + local_->starting() > 0;
   const bool idle = holders_.asks().size() + out_.size() + in_.size() == 0 && retries_.empty();
-  return idle && to_move_.empty() && !ends ? std::nullopt : std::optional(next_sweep_);
+  return idle && schedule_.queued_count() == 0 && !ends ? std::nullopt : std::optional(next_sweep_);
 }
 
 // ---- where a child belongs --------------------------------------------------------------------
@@ -301,14 +302,14 @@ void ChildManager::place_elsewhere(const Term& id, KnownChild& child, Instant no
   }
   const auto view = children_.view(id);
   child.in_table = view.has_value();
-  if (!view || (keeps_children_ && !over)) return;
+  if (!view || (keeps_children() && !over)) return;
   const bool runs = view->state == Supervisor::ChildState::running;
   const bool down = view->state == Supervisor::ChildState::down;
   if (down && !holders_.are_inferred() && went_to(id, now) == members_.self())
     retries_.later({id, "it was terminated just now", Failure::Tell::late}, now);
   else if (down) effects_.add(MgrDelete{id});
   else if (local_->awaits_attempt(id)) effects_.add(MgrStop{id});
-  else if (runs && moves(child) && !over) to_move_.try_emplace(id);
+  else if (runs && moves(child) && !over) schedule_.queue_move(id);
   else if (runs && !ending_.contains(id)) {
     if (!over && !saved_->has_state(id))
       effects_.add(handoff::Dropped{id, "the member that it is pinned to owns no children"});
@@ -335,7 +336,7 @@ void ChildManager::queue_starts(const std::vector<Term>& ids) {
 }
 
 void ChildManager::end_requested(const Term& id, Instant now) {
-  note_went(id, members_.self(), now);
+  declarations_.note_went(id, members_.self(), now);
   if (starting_.contains(id)) ended_starts_.insert(id);
   // What was about to start and is not in the table leaves no trace there: the next change of the
   // ring starts it all the same.
@@ -412,7 +413,7 @@ void ChildManager::start_done(const Term& id, const Term& result, Instant now) {
   }
   KnownChild* const child = children_.find(id);
   if (child && child->owner && !is_ours(child)) place_elsewhere(id, *child, now);
-  release_if_gone(id, now);
+  declarations_.release_if_gone(id, now);
   pump(now);
 }
 
@@ -480,6 +481,7 @@ bool ChildManager::has_failed_over(const Term& id) const {
 void ChildManager::await_view(Instant now) {
   const bool were_inferred = holders_.are_inferred();
   holders_.await_view();
+  declarations_.end_view();
   if (!were_inferred) return;
   queue_starts({holders_.asks().ids().begin(), holders_.asks().ids().end()});
   holders_.asks().clear();
@@ -492,7 +494,6 @@ void ChildManager::fence(Instant now) {
 }
 
 void ChildManager::view_activated(ViewNumber view, NodeSet runners, Instant now) {
-  trials_ = {};
   for (const Term& node : out_.undecided())
     if (runners.contains(node)) out_.repeat_commits(node);
     else out_.lost(node, now);
@@ -503,10 +504,10 @@ void ChildManager::view_activated(ViewNumber view, NodeSet runners, Instant now)
     if (!runners.contains(node)) in_.interrupted(node);
   runners.erase(members_.self());
   holders_.begin_view(view, std::move(runners));
-  for (const Term& id : std::exchange(duplicated_, {})) to_review_.try_emplace(id);
+  schedule_.begin_view();
   for (const Term& id : saved_->take_contested()) {
     if (saved_->standing(id) == Standing::stale && !moves(id)) depose(id);
-    else to_review_.try_emplace(id);
+    else schedule_.review(id);
   }
   pump(now);
 }
@@ -514,6 +515,7 @@ void ChildManager::view_activated(ViewNumber view, NodeSet runners, Instant now)
 void ChildManager::infer_ownership(Instant now) {
   if (holders_.are_inferred()) return;
   holders_.infer();
+  declarations_.end_view();
   members_.follow_views(false, now);
   // These have waited for a next view, which does not come now.
   for (const Term& node : out_.undecided())
@@ -533,19 +535,12 @@ void ChildManager::infer_ownership(Instant now) {
 
 // ---- declaring -------------------------------------------------------------------------------
 
-// A child that was terminated a moment ago counts, since it is probably deleted next.
-bool ChildManager::holds(const Term& id, Instant now) const {
-  if (out_.contains(id)) return out_.holds(id) || out_.target(id) == members_.self();
-  const auto view = children_.view(id);
-  if (!view) return starting_.contains(id);
-  return view->state != Supervisor::ChildState::down || keeps_children_ ||
-         went_to(id, now) == members_.self();
-}
-
 void ChildManager::pump_directory(Instant now) {
   // Who holds a child is open from its commit until the answer.
-  if (holders_.is_declaration_due() && local_ && out_.undecided().empty() && !in_.adopts_any())
-    declare(now);
+  if (holders_.is_declaration_due() && local_ && out_.undecided().empty() && !in_.adopts_any()) {
+    if (leaving_ && mutated(Mutation::no_probe)) declarations_.declare({}, now);
+    else declarations_.declare(declarations_.held_for_others(now), now);
+  }
   if (!holders_.take_completion()) return;
   // An `open` of another member may have been lost. That of this one is still to come.
   for (const Term& node : in_.sources())
@@ -553,26 +548,6 @@ void ChildManager::pump_directory(Instant now) {
   for (const auto& [id, nothing] : awaited_) queue_start(id);
   awaited_.clear();
   retries_.all_are_due(now);
-}
-
-void ChildManager::declare(Instant now) {
-  if (holders_.others().empty()) return holders_.declare({}, {});
-  std::vector<Holders::Held> held;
-  const auto add = [&](const Term& id) {
-    if (leaving_ && mutated(Mutation::no_probe)) return;
-    const auto* const item = children_.seen(id);
-    const auto owner = item ? owner_of(item->second) : std::nullopt;
-    if (owner && holders_.others().contains(*owner) && holds(id, now)) held.push_back({id, *owner});
-  };
-  local_->for_each([&](const Supervisor::View& view) { add(view.spec.id); });
-  for (const Term& id : out_.ids()) add(id);
-  for (const auto& [id, since] : starting_) add(id);
-  holders_.declare(held, names_.deleted_since(now - kWentJustNow, kMaxIdsInAMessage));
-}
-
-void ChildManager::release_if_gone(const Term& id, Instant now) {
-  if (holders_.is_declared(id) && !holds(id, now) && !out_.contains(id))
-    holders_.release(id, names_.is_deleted(id));
 }
 
 // Takes up what has happened in the supervisor's table.
@@ -585,7 +560,7 @@ void ChildManager::follow_table(Instant now) {
   if (!changes.since(followed_until, ids)) {
     ids.assign(holders_.asks().ids().begin(), holders_.asks().ids().end());
     ids.insert(ids.end(), out_.ids().begin(), out_.ids().end());
-    for (const Term& id : holders_.declared_ids()) ids.push_back(id);
+    for (const Term& id : declarations_.ids()) ids.push_back(id);
     for (const auto& [id, pid] : passivating_) ids.push_back(id);
   }
   for (const Term& id : ids) {
@@ -594,7 +569,7 @@ void ChildManager::follow_table(Instant now) {
     if (view) holders_.asks().erase(id);
     if (out_.contains(id)) out_.instance_is(id, view ? view->pid : Term(), now);
     follow_passivation(id, now);
-    release_if_gone(id, now);
+    declarations_.release_if_gone(id, now);
   }
 }
 
@@ -609,8 +584,7 @@ void ChildManager::handle_released(const Term& node, const PeerReleased& release
   holders_.remove(node, released.id);
   if (released.deleted) deleted_elsewhere(released.id, now);
   if (awaited_.erase(released.id) > 0) queue_start(released.id);
-  duplicated_.erase(released.id);
-  to_review_.try_emplace(released.id);
+  schedule_.released(released.id);
 }
 
 // The child's list hears of a deletion only after its holder has answered.
@@ -760,7 +734,8 @@ void ChildManager::pump_handoffs(Instant now) {
     for (const handoff::Outcome& outcome : out_.take_outcomes())
       more = true, conclude(outcome, now);
     for (const auto& arrival : in_.take_arrivals()) more = true, conclude(arrival, now);
-    review_instances(now);
+    if (knows_holders() && !stood_down_)
+      while (const auto id = schedule_.next_review()) review_instance(*id, now);
     out_.admit_queued(now);
     begin_handoffs(now);
     more = more || !handoff_effects_.empty();
@@ -769,39 +744,20 @@ void ChildManager::pump_handoffs(Instant now) {
 
 // ---- handoffs from this member ---------------------------------------------------------------
 
-// A member that gives all its children away is in a hurry. Its successors start as many at once as
-// they would if it failed.
-std::size_t ChildManager::most_handoffs() const {
-  const bool all_have_to_go = !members_.nobody() && !members_.ring()->has(members_.self());
-  const std::size_t starts = all_have_to_go ? max_starts_ * members_.ring()->size() : 0;
-  return std::clamp(starts, kMaxMovesInFlight, kMaxMovesOfLeaver);
-}
-
-std::size_t ChildManager::room_for_handoffs(Instant now) const {
-  if (to_move_.empty()) return 0;
-  const std::size_t most = most_handoffs();
-  if (out_.under_way() >= most) return 0;
-  const bool is_wave_under_way = out_.begun_since(now - handoff::kWaveInterval, most) > most / 2;
-  return is_wave_under_way ? 0 : most - out_.under_way();
-}
-
 void ChildManager::begin_handoffs(Instant now) {
-  const bool may = holders_.are_inferred() || holders_.has_declared();
-  const std::size_t limit = out_.size() + room_for_handoffs(now);
-  while (may && local_ && !stood_down_ && !ring_will_change_ && !to_move_.empty() &&
-         out_.size() < limit) {
-    const Term id = to_move_.begin()->first;
+  if (!local_ || stood_down_ || !(holders_.are_inferred() || holders_.has_declared())) return;
+  const auto check = [this](const Term& id) -> std::optional<HandoffSchedule::Move> {
     const KnownChild* const child = children_.find(id);
     const bool goes = child && child->owner && !is_ours(child) && moves(*child) && !moves(id) &&
                       !ending_.contains(id) && !passivating_.contains(id) &&
                       children_.running(id).has_value();
-    const auto trial = goes ? trial_for(id, *child->owner) : std::nullopt;
-    if (trial && trials_.is_awaited(*trial, now)) return;
-    if (goes && move_rate_ && !move_rate_->take(now)) return;
-    to_move_.erase(to_move_.begin());
-    if (goes && is_over(id, *child)) effects_.add(MgrStop{id});
-    else if (goes) hand_off(id, *child->owner, now);
-  }
+    if (!goes) return std::nullopt;
+    return HandoffSchedule::Move{id, *child->owner, trial_for(id, *child->owner)};
+  };
+  schedule_.begin_moves(now, check, [this, now](const HandoffSchedule::Move& move) {
+    if (is_over(move.id, *children_.find(move.id))) effects_.add(MgrStop{move.id});
+    else hand_off(move.id, move.target, now);
+  });
 }
 
 void ChildManager::hand_off(const Term& id, const Term& target, Instant now) {
@@ -818,7 +774,7 @@ void ChildManager::hand_off(const Term& id, const Term& target, Instant now) {
                            .tell = Failure::Tell::late,
                            .cause = Failure::Cause::store},
                           now);
-  if (holders_.are_recorded()) holders_.hold_for(id, target);
+  if (holders_.are_recorded()) declarations_.hold_for(id, target);
   if (mutated(Mutation::stop_before_start)) return effects_.add(MgrStop{id});
   begin_handoff(id, target, handoff::Purpose::move, now);
 }
@@ -838,8 +794,8 @@ void ChildManager::begin_handoff(const Term& id, const Term& target, handoff::Pu
   const bool by_state =
       !plan.beside_beam && (target == members_.self() || kind == PeerKind::runs_it);
   if (const auto trial = trial_for(id, target)) {
-    plan.may_passivate = trials_.has_passed(*trial);
-    trials_.begin(id, *trial, now);
+    plan.may_passivate = schedule_.trials().has_passed(*trial);
+    schedule_.trials().begin(id, *trial, now);
   }
   if (purpose == Purpose::replay) plan.order = Order::start_first;
   else if (local_->flags().handoff == HandoffOrder::stop_first) plan.order = Order::stop_first;
@@ -853,7 +809,7 @@ void ChildManager::conclude(const handoff::Outcome& outcome, Instant now) {
   const bool local = outcome.target == members_.self();
   // The source has left such an instance paused. The end of a replay may change its standing.
   const bool is_stale = outcome.failure && saved_->standing(id) == Standing::stale;
-  trials_.conclude(outcome);
+  schedule_.trials().conclude(outcome);
   if (outcome.cut_replies)
     effects_.report(SupReport::Level::notice, id,
                     " has moved with deferred replies open, so those calls run again or exit "
@@ -865,9 +821,8 @@ void ChildManager::conclude(const handoff::Outcome& outcome, Instant now) {
     retries_.erase(id);
   } else if (!outcome.failure) {
     history_.moves.add(outcome.took);
-    note_went(id, outcome.target, now);
     retries_.erase(id);
-    holders_.handed_off(id, outcome.target);
+    declarations_.handed_off(id, outcome.target, now);
     // An instance that was restarted meanwhile is not the one whose state has moved.
     if (children_.is_busy(id)) depose(id);
   } else if (local_ && !stood_down_) {
@@ -882,9 +837,9 @@ void ChildManager::conclude(const handoff::Outcome& outcome, Instant now) {
     if (local_ && !ending_.contains(id)) effects_.add(release_held_requests(id));
   } else if (!local || !outcome.failure || outcome.transient ||
              outcome.purpose == handoff::Purpose::replay) {
-    to_review_.try_emplace(id);
+    schedule_.review(id);
   }
-  release_if_gone(id, now);
+  declarations_.release_if_gone(id, now);
 
   KnownChild* const child = children_.find(id);
   if (!child || stood_down_) return;
@@ -912,18 +867,6 @@ void ChildManager::conclude_local(const handoff::Outcome& outcome) {
     effects_.report(SupReport::Level::error, id,
                     " keeps an epoch that is not the highest: " + *outcome.failure);
   }
-}
-
-void ChildManager::note_went(const Term& id, const Term& to, Instant now) {
-  while (!went_.empty() && now - went_.begin()->second.at >= kWentJustNow)
-    went_.erase(went_.begin());
-  went_.erase(id);
-  went_.try_emplace(id, now, to);
-}
-
-Term ChildManager::went_to(const Term& id, Instant now) const {
-  const auto went = went_.find(id);
-  return went == went_.end() || now - went->second.at >= kWentJustNow ? Term() : went->second.to;
 }
 
 // ---- handoffs to this member -----------------------------------------------------------------
@@ -985,7 +928,7 @@ Term ChildManager::objection_to_commit(const Term& source, const Term& id) {
 void ChildManager::conclude(const handoff::Target::Arrival& arrival, Instant now) {
   const Term& id = arrival.id;
   if (arrival.source == members_.self() || stood_down_) return;
-  to_review_.try_emplace(id);
+  schedule_.review(id);
   if (arrival.arrived) {
     holders_.remove(arrival.source, id);
     awaited_.erase(id);
@@ -1002,24 +945,12 @@ void ChildManager::conclude(const handoff::Target::Arrival& arrival, Instant now
 
 // ---- instances that others have overtaken ----------------------------------------------------
 
-void ChildManager::review_instances(Instant now) {
-  if (!knows_holders() || stood_down_) return;
-  const auto review_first = [&](auto& ids) {
-    const Term id = ids.begin()->first;
-    ids.erase(ids.begin());
-    review_instance(id, now);
-  };
-  while (!to_review_with_room_.empty() && out_.under_way() < most_handoffs())
-    review_first(to_review_with_room_);
-  while (!to_review_.empty()) review_first(to_review_);
-}
-
 void ChildManager::review_instance(const Term& id, Instant now) {
   if (!children_.running(id) || moves(id) || ending_.contains(id) || passivating_.contains(id))
     return;
   const auto hand_off_here = [&](handoff::Purpose purpose) {
-    if (out_.under_way() < most_handoffs()) begin_handoff(id, members_.self(), purpose, now);
-    else to_review_with_room_.try_emplace(id);
+    if (schedule_.has_room()) begin_handoff(id, members_.self(), purpose, now);
+    else schedule_.review_when_there_is_room(id);
   };
   const Standing standing = saved_->standing(id);
   // A server on demand is not among the known children until the ring changes.
@@ -1027,7 +958,7 @@ void ChildManager::review_instance(const Term& id, Instant now) {
   const Result<Term> owner = owner_of(id);
   const bool ours = child ? is_ours(child) : owner && *owner == members_.self();
   if (standing == Standing::stale) depose(id);
-  else if (holders_.find(id)) duplicated_.insert(id);
+  else if (holders_.find(id)) schedule_.review_after_release(id);
   else if (standing == Standing::diverged && ours && !mutated(Mutation::no_merge))
     hand_off_here(handoff::Purpose::replay);
   else if (saved_->is_outranked(id) && (ours || retries_.find(id)) && saved_->is_claimed(id))
@@ -1051,7 +982,7 @@ void ChildManager::depose(const Term& id) {
 // After a deposition, or because nobody named it; then it may have been named again meanwhile.
 void ChildManager::stopped(const Term& id, Instant now) {
   if (ending_.erase(id) > 0 && !moves(id)) effects_.add(release_held_requests(id));
-  release_if_gone(id, now);
+  declarations_.release_if_gone(id, now);
   if (KnownChild* const child = children_.find(id); child && !child->wanted) {
     if (!moves(id)) children_.forget(id);
   } else if (child) {
@@ -1088,7 +1019,7 @@ bool ChildManager::accept_delegation(const Term& id, const Term& owner, ViewNumb
   if (!holders_.has_declared() || view != holders_.view() || !holders_.others().contains(owner) ||
       stood_down_ || leaving_ || children_.view(id) || moves(id))
     return false;
-  return holders_.hold_for(id, owner);
+  return declarations_.hold_for(id, owner);
 }
 
 // States that have diverged are merged by a handoff.
@@ -1153,8 +1084,8 @@ bool ChildManager::nobody_takes(Instant now) const {
 }
 
 ChildManager::Status ChildManager::status() const {
-  return {to_start_.size(), starting_.size(), holders_.asks().size() + awaited_.size(),
-          to_move_.size(),  out_.size(),      in_.size()};
+  return {to_start_.size(),         starting_.size(), holders_.asks().size() + awaited_.size(),
+          schedule_.queued_count(), out_.size(),      in_.size()};
 }
 
 std::string ChildManager::doing(const Term& id) const {
@@ -1165,7 +1096,7 @@ std::string ChildManager::doing(const Term& id) const {
   if (const Term* const holder = holders_.find(id)) return "held by " + to_text(*holder);
   const KnownChild* const child = children_.find(id);
   if (child && child->queued_to_start) return "waiting to start";
-  if (to_move_.contains(id)) return "waiting to move";
+  if (schedule_.has_queued(id)) return "waiting to move";
   const bool in_doubt = settled_ && !knows_holders() && !children_.view(id);
   return in_doubt ? "waiting for the members to agree on a view" : "";
 }
@@ -1227,7 +1158,7 @@ Result<ChildManager::Explained> ChildManager::explain(const Term& id, Instant no
 std::unordered_map<Term, std::size_t> ChildManager::moving_to(std::size_t limit) const {
   std::unordered_map<Term, std::size_t> counts;
   for (const Term& id : out_.ids()) ++counts[out_.target(id)];
-  for (const Term& id : std::views::keys(to_move_) | std::views::take(limit))
+  for (const Term& id : schedule_.queued_ids() | std::views::take(limit))
     if (const KnownChild* const child = children_.find(id);
         child && child->owner && !is_ours(child) && moves(*child))
       ++counts[*child->owner];

@@ -16,9 +16,9 @@
 #include "otp/term/durations.h"
 #include "placement/handoff/source.h"
 #include "placement/handoff/target.h"
-#include "placement/manager/activation_trials.h"
+#include "placement/manager/declarations.h"
+#include "placement/manager/handoff_schedule.h"
 #include "placement/manager/holders.h"
-#include "placement/manager/move_rate.h"
 #include "placement/manager/named_children.h"
 #include "placement/manager/route.h"
 
@@ -26,15 +26,6 @@ namespace supervisorring {
 
 // leaving: for how long nobody taking a child is no answer yet
 inline constexpr Duration kLastTries = std::chrono::seconds(3);
-// When its owner asks, a child counts as `here` that went to a third member, while that one is up,
-// or was terminated: whoever did that probably deletes it next.
-inline constexpr Duration kWentJustNow = std::chrono::seconds(2);
-
-// More handoffs at once shorten a join, but hold each call to a moving child for longer.
-inline constexpr std::size_t kMaxMovesInFlight = 64;
-// Bounds the candidates of a member that is drained or leaves. handoff::kMaxPaused bounds how many
-// of its children are paused meanwhile.
-inline constexpr std::size_t kMaxMovesOfLeaver = 512;
 // A member that leaves tries a failed handoff again at least this often.
 inline constexpr Duration kLastRetryOfLeaver = std::chrono::seconds(1);
 
@@ -64,7 +55,7 @@ class ChildManager {
   void limit_paused(std::size_t most) { out_.limit_paused(most); }
   // How many children may move away a second; not owned, may be shared with other supervisors'.
   // None: as many as kMaxMovesInFlight allow.
-  void set_move_rate(MoveRate* rate) { move_rate_ = rate; }
+  void set_move_rate(MoveRate* rate) { schedule_.set_rate(rate); }
   // Where the rings that it is given come from; without it, a store of its own.
   void share_rings(std::shared_ptr<RingStore> rings) { members_.share_rings(std::move(rings)); }
 
@@ -86,7 +77,7 @@ class ChildManager {
                     HashFormat format, bool settled, bool leaving, Instant now);
   // true: a ring_changed() will follow. No move begins until then: it would go by the old ring.
   // false: it will not follow.
-  void ring_will_change(bool will) { ring_will_change_ = will; }
+  void ring_will_change(bool will) { schedule_.set_awaits_ring(will); }
   // In a minority under the policy quorum (cluster/gossip/partition.h): ends what runs and begins
   // nothing. REQUIRES: the ring is not settled while it is so.
   void stand_down(bool down, Instant now);
@@ -129,14 +120,17 @@ class ChildManager {
   // Somebody asked for it to be forgotten (delete_child).
   void delete_requested(const Term& id, Instant now) { names_.deleted(id, now); }
   // The child has restarted from a checkpoint that has diverged from another one.
-  void review(const Term& id, Instant now) { to_review_.try_emplace(id), pump(now); }
+  void review(const Term& id, Instant now) {
+    schedule_.review(id);
+    pump(now);
+  }
   // The store has given the child to another member.
   void claim_lost(const Term& id, Instant now);
   // The local supervisor's table has changed.
   void table_changed(Instant now) { pump(now); }
   // Whether table_changed() may have something to do.
   bool watches_table() const {
-    return out_.size() + holders_.declared_count() + passivating_.size() > 0;
+    return out_.size() + declarations_.size() + passivating_.size() > 0;
   }
   // Takes ask, answer, holds and released of this supervisor.
   void received(const Term& node, const PeerBody& body, Instant now);
@@ -179,12 +173,12 @@ class ChildManager {
   bool is_gone_for_good(const Term& id) const;
   // False: it is not known yet which children other members hold.
   bool knows_holders() const { return holders_.are_known(); }
-  bool keeps_children() const { return keeps_children_; }
+  bool keeps_children() const { return declarations_.is_cordoned(); }
   bool stands_down() const { return stood_down_; }
   // Its instance here is being terminated because it is not the holder.
   bool is_deposed(const Term& id) const { return ending_.contains(id); }
   // Where it has moved to just now; this member: it was terminated just now; []: neither.
-  Term went_to(const Term& id, Instant now) const;
+  Term went_to(const Term& id, Instant now) const { return declarations_.went_to(id, now); }
   // Where it lies on the ring.
   Result<Digest> key_of(const Term& id, HashFormat format) const {
     return children_.key_of(id, format);
@@ -279,19 +273,15 @@ class ChildManager {
   // Handoffs
   void deliver(const Term& node, const handoff::Message&, Instant now);
   void pump_handoffs(Instant now);
-  std::size_t most_handoffs() const;
-  std::size_t room_for_handoffs(Instant now) const;
   void begin_handoffs(Instant now);
   void hand_off(const Term& id, const Term& target, Instant now);
   void begin_handoff(const Term& id, const Term& target, handoff::Purpose, Instant now);
   void conclude(const handoff::Outcome&, Instant now);
   void conclude_local(const handoff::Outcome&);
-  void note_went(const Term& id, const Term& to, Instant now);
   void admit_offers();
   void admit(const handoff::Target::Offered&);
   Term objection_to_commit(const Term& source, const Term& id);
   void conclude(const handoff::Target::Arrival&, Instant now);
-  void review_instances(Instant now);
   void review_instance(const Term& id, Instant now);
   void depose(const Term& id);
 
@@ -301,10 +291,7 @@ class ChildManager {
   void follow_passivation(const Term& id, Instant now);
 
   // Holders and routing
-  bool holds(const Term& id, Instant now) const;
   void pump_directory(Instant now);
-  void declare(Instant now);
-  void release_if_gone(const Term& id, Instant now);
   void follow_table(Instant now);
   void handle_holds(const Term& node, const PeerHolds&, Instant now);
   void handle_released(const Term& node, const PeerReleased&, Instant now);
@@ -328,15 +315,10 @@ class ChildManager {
   handoff::Effects handoff_effects_;
   handoff::Target in_{handoff_effects_};
   handoff::Source out_;
-  ActivationTrials trials_;  // of this view
-  OrderedTable<Term, std::monostate> to_move_, to_review_;
-  OrderedTable<Term, std::monostate> to_review_with_room_;  // these need a handoff of their own
-  std::unordered_set<Term> duplicated_;  // to review when the other instance has been merged
   SavedStates* saved_ = &no_saved_states();
   const Supervisor* local_ = nullptr;
   std::function<bool(const ChildSpec&)> native_;
   std::function<SharedSpec(const Term& id)> list_;
-  MoveRate* move_rate_ = nullptr;
   std::size_t max_starts_ = kMaxStartsInFlight;
   std::deque<Term> to_start_;                   // ids; those that are queued_to_start wait
   std::unordered_map<Term, Instant> starting_;  // since when
@@ -344,16 +326,11 @@ class ChildManager {
   std::unordered_set<Term> ended_starts_;       // of those, see end_requested()
   std::unordered_set<Term> ending_;             // see is_deposed()
   std::unordered_map<Term, Term> passivating_;  // pids, by id. Invariant: none of them moves
-  struct Went {
-    Instant at;
-    Term to;
-  };
-  OrderedTable<Term, Went> went_;  // see went_to(); the oldest first
+  HandoffSchedule schedule_{members_, out_, max_starts_};
+  Declarations declarations_{{members_, children_, names_, out_, starting_, holders_, effects_}};
   bool settled_ = false;
   bool leaving_ = false;
   bool stood_down_ = false;
-  bool keeps_children_ = false;
-  bool ring_will_change_ = false;
   bool list_has_all_ = false;  // but for temporary children
   Instant leaving_since_{};
   Instant next_sweep_{};

@@ -1,14 +1,9 @@
-// Holders: what this member knows about who holds the children of one supervisor, and what it has
-// told the other members about the children that it holds.
+// Holders: what this member knows about who holds the children of one supervisor.
 //
 // In a view, holders are recorded: every member declares its children to their owners
 // (directory.h). Beside legacy members there are no views, so holders are inferred by asking
-// (who_runs_it.h). ChildManager decides what this member holds, and what to start.
+// (who_runs_it.h). ChildManager decides what to start.
 #pragma once
-
-#include <ranges>
-#include <utility>
-#include <vector>
 
 #include "placement/manager/directory.h"
 #include "placement/manager/who_runs_it.h"
@@ -17,8 +12,7 @@ namespace supervisorring {
 
 class Holders {
  public:
-  Holders(const MembersView& members, ChildEffects& effects)
-      : effects_(effects), asks_(members, effects) {}
+  Holders(const MembersView& members, ChildEffects& effects) : asks_(members, effects) {}
 
   // ---- views ------------------------------------------------------------------------------------
   // No holder is known until the next view has begun and all its members have declared.
@@ -38,24 +32,10 @@ class Holders {
   ViewNumber view() const { return directory_.view(); }
   const NodeSet& others() const { return others_; }
 
-  // ---- children that this member holds for other owners -----------------------------------------
-  struct Held {
-    Term id, owner;
-  };
+  // ---- this member's own declaration (declarations.h) -------------------------------------------
   bool is_declaration_due() const { return declaration_ == Declaration::due; }
   bool has_declared() const { return declaration_ == Declaration::sent; }
-  // Sends the declaration to every other member. `held` may name a child more than once.
-  void declare(const std::vector<Held>& held, const std::vector<Term>& deleted);
-  // Adds a child of which the owner learns by an offer or a delegation. Returns false if the child
-  // is declared already.
-  bool hold_for(const Term& id, const Term& owner);
-  // An owner that has taken the child over needs no release.
-  void handed_off(const Term& id, const Term& target);
-  // Tells the owner that this member no longer holds the child. REQUIRES: is_declared(id)
-  void release(const Term& id, bool is_deleted);
-  bool is_declared(const Term& id) const { return declared_to_.contains(id); }
-  std::size_t declared_count() const { return declared_to_.size(); }
-  auto declared_ids() const { return std::views::keys(declared_to_); }
+  void on_own_declaration() { declaration_ = Declaration::sent; }
 
   // ---- children that other members hold for this owner ------------------------------------------
   void on_declaration(const Term& node, const PeerHolds&);
@@ -71,11 +51,9 @@ class Holders {
   enum class Mode : std::uint8_t { pending, recorded, inferred };
   enum class Declaration : std::uint8_t { none, due, sent };
 
-  ChildEffects& effects_;
   Mode mode_ = Mode::inferred;
   NodeSet others_;
   Declaration declaration_ = Declaration::none;
-  OrderedTable<Term, Term> declared_to_;  // It maps a child's id to its owner.
   Directory directory_;
   bool was_complete_ = false;
   WhoRunsIt asks_;

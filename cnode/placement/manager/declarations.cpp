@@ -1,0 +1,86 @@
+#include "placement/manager/declarations.h"
+
+#include <algorithm>
+#include <span>
+
+namespace supervisorring {
+
+void Declarations::note_went(const Term& id, const Term& to, Instant now) {
+  while (!went_.empty() && now - went_.begin()->second.at >= kWentJustNow)
+    went_.erase(went_.begin());
+  went_.erase(id);
+  went_.try_emplace(id, now, to);
+}
+
+Term Declarations::went_to(const Term& id, Instant now) const {
+  const auto went = went_.find(id);
+  return went == went_.end() || now - went->second.at >= kWentJustNow ? Term() : went->second.to;
+}
+
+bool Declarations::holds(const Term& id, Instant now) const {
+  const Term& self = parts_.members.self();
+  if (parts_.source.contains(id))
+    return parts_.source.holds(id) || parts_.source.target(id) == self;
+  const auto view = parts_.children.view(id);
+  if (!view) return parts_.starting.contains(id);
+  // A child that was terminated a moment ago counts, since it is probably deleted next.
+  return view->state != Supervisor::ChildState::down || is_cordoned_ || went_to(id, now) == self;
+}
+
+std::vector<Declarations::Held> Declarations::held_for_others(Instant now) const {
+  std::vector<Held> held;
+  if (parts_.holders.others().empty()) return held;
+  const auto add = [&](const Term& id) {
+    const auto* const item = parts_.children.seen(id);
+    if (item == nullptr || !item->second.has_position || parts_.members.nobody()) return;
+    const Term owner = owner_on(*parts_.members.ring(), item->second);
+    if (parts_.holders.others().contains(owner) && holds(id, now)) held.push_back({id, owner});
+  };
+  parts_.children.local()->for_each([&](const Supervisor::View& view) { add(view.spec.id); });
+  for (const Term& id : parts_.source.ids()) add(id);
+  for (const auto& [id, since] : parts_.starting) add(id);
+  return held;
+}
+
+void Declarations::declare(const std::vector<Held>& held, Instant now) {
+  parts_.holders.on_own_declaration();
+  // The owner's list may not know of a deletion yet, and would start the child again.
+  const std::vector<Term> deleted =
+      parts_.names.deleted_since(now - kWentJustNow, kMaxIdsInAMessage);
+  std::unordered_map<Term, std::vector<Term>> by_owner;
+  for (const auto& [id, owner] : held)
+    if (hold_for(id, owner)) by_owner[owner].push_back(id);
+  for (const Term& node : parts_.holders.others()) {
+    std::span<const Term> ids = by_owner[node];
+    do {
+      const auto part = ids.first(std::min(ids.size(), kMaxIdsInAMessage));
+      ids = ids.subspan(part.size());
+      parts_.effects.add(MgrSend{node, PeerHolds{parts_.effects.supervisor(),
+                                                 parts_.holders.view(),
+                                                 {part.begin(), part.end()},
+                                                 ids.empty() ? deleted : std::vector<Term>(),
+                                                 ids.empty()}});
+    } while (!ids.empty());
+  }
+}
+
+bool Declarations::hold_for(const Term& id, const Term& owner) {
+  return declared_to_.try_emplace(id, owner).second;
+}
+
+void Declarations::handed_off(const Term& id, const Term& target, Instant now) {
+  note_went(id, target, now);
+  const auto declared = declared_to_.find(id);
+  if (declared != declared_to_.end() && declared->second == target) declared_to_.erase(declared);
+}
+
+void Declarations::release_if_gone(const Term& id, Instant now) {
+  const auto declared = declared_to_.find(id);
+  // Only the outcome of a handoff tells whether its owner needs a release.
+  if (declared == declared_to_.end() || parts_.source.contains(id) || holds(id, now)) return;
+  parts_.effects.add(MgrSend{declared->second, PeerReleased{parts_.effects.supervisor(), id,
+                                                            parts_.names.is_deleted(id)}});
+  declared_to_.erase(declared);
+}
+
+}  // namespace supervisorring

@@ -52,28 +52,13 @@ program() ->
 %% What the program is started with; the rest it is told when it attaches.
 -spec program_args() -> [string() | binary()].
 program_args() ->
-    Workers = [["--workers", Path] || Path <- setting(workers)],
     Names = [["--join", Name] || Name <- listed_to_join(), not is_atom(Name)],
-    Http = [["--http", Address] || Address <- [setting(http)], Address =/= undefined],
-    Size = [["--cluster-size", integer_to_list(N)] || N <- [setting(cluster_size)], is_integer(N)],
-    Number = fun(Key) -> integer_to_list(setting(Key)) end,
-    ["port" | lists:append(Workers ++ Names ++ Http ++ Size)]
+    ["port" | supervisorring_settings:flags()] ++ lists:append(Names)
         ++ ["--join-connected" || is_alive(), setting(join) =:= connected]
         ++ ["--hidden" || is_hidden()]
-        ++ ["--partitions=quorum" || has_quorum()]
         ++ ["--bootstrap=manual" || is_alive(), setting(bootstrap) =:= manual]
-        ++ ["--list-sync" || setting(list_sync)]
-        ++ ["--sync" || setting(sync) =:= true]
         ++ ["--no-sync" || setting(sync) =:= false]
-        ++ ["--cluster-name=" ++ Name || Name <- [setting(cluster_name)], Name =/= undefined]
-        ++ ["--store-schema", setting(store_schema),
-            "--migrate-timeout", Number(migrate_timeout_ms) ++ "ms",
-            "--leave-timeout", Number(leave_timeout_ms) ++ "ms",
-            "--forget-names-after", Number(forget_names_after_days) ++ "ms",
-            "--max-concurrent-starts", Number(max_concurrent_starts),
-            "--weight", Number(weight),
-            "--list-copies", Number(list_copies),
-            "--log-level", atom_to_list(log_level())].
+        ++ ["--log-level", atom_to_list(log_level())].
 
 %% The store's URL may have a password, and other users can read a program's arguments.
 -spec program_env() -> [{os:env_var_name(), os:env_var_value()}].

@@ -5,7 +5,7 @@
 %% here, since data may exist under it. All times are returned in milliseconds.
 -module(supervisorring_settings).
 
--export([check/0, get/1]).
+-export([check/0, get/1, flags/0]).
 -compile({no_auto_import, [get/1]}).
 
 -type key() :: join | cluster_size | members | program | data_dir | workers | partitions | store
@@ -23,30 +23,31 @@
 %% Mix reads the first while it compiles.
 -define(OTHER_KEYS, [prebuilt, included_applications]).
 
-%% guides/reference.md says what each key does.
--spec table() -> #{key() => {kind(), Default :: term()}}.
+%% guides/reference.md says what each key does. A key with a flag is passed on to the port program.
+-spec table() -> #{key() => {kind(), Default :: term()} | {kind(), term(), Flag :: string()}}.
 table() ->
     #{join => {join, undefined},
-      cluster_size => {{integer, 1, 4096}, undefined},
+      cluster_size => {{integer, 1, 4096}, undefined, "--cluster-size"},
       bootstrap => {{one_of, [auto, manual]}, auto},
       members => {nodes, []},
       program => {program, undefined},
       data_dir => {path, undefined},
-      workers => {paths, []},
-      partitions => {{one_of, [keep_all, quorum]}, keep_all},
+      workers => {paths, [], "--workers"},
+      partitions => {{one_of, [keep_all, quorum]}, keep_all, "--partitions"},
       store => {store, "embedded"},
-      store_schema => {name, "supervisorring"},
-      cluster_name => {name, undefined},
-      sync => {boolean, undefined},
-      list_sync => {boolean, false},
-      list_copies => {{integer, 1, 1000}, 2},
-      weight => {{integer, 1, 16}, 1},
-      http => {address, undefined},
+      store_schema => {name, "supervisorring", "--store-schema"},
+      cluster_name => {name, undefined, "--cluster-name"},
+      sync => {boolean, undefined, "--sync"},
+      list_sync => {boolean, false, "--list-sync"},
+      list_copies => {{integer, 1, 1000}, 2, "--list-copies"},
+      weight => {{integer, 1, 16}, 1, "--weight"},
+      http => {address, undefined, "--http"},
       log_level => {{one_of, [debug, info, notice, warning, error]}, undefined},
-      max_concurrent_starts => {{integer, 1, 1000000}, 256},
-      migrate_timeout_ms => {{time, 1, "1s", "10m"}, 10000},
-      leave_timeout_ms => {{time, 1, "0s", "24h"}, 30000},
-      forget_names_after_days => {{time, ?DAY_MS, "0s", "3650d"}, 30 * ?DAY_MS},
+      max_concurrent_starts => {{integer, 1, 1000000}, 256, "--max-concurrent-starts"},
+      migrate_timeout_ms => {{time, 1, "1s", "10m"}, 10000, "--migrate-timeout"},
+      leave_timeout_ms => {{time, 1, "0s", "24h"}, 30000, "--leave-timeout"},
+      forget_names_after_days =>
+          {{time, ?DAY_MS, "0s", "3650d"}, 30 * ?DAY_MS, "--forget-names-after"},
       lease_ms => {{time, 1, "0s", "24h"}, 5000}}.
 
 %% Logs a warning for each unknown key, and an error for each wrong value. Returns the first error.
@@ -85,9 +86,24 @@ get(Key) ->
         {error, _} -> element(2, maps:get(Key, table()))
     end.
 
+%% Returns the port program's arguments for the keys that have a flag.
+-spec flags() -> [string()].
+flags() ->
+    lists:append([arguments(Flag, Kind, get(Key))
+                  || {Key, {Kind, _Default, Flag}} <- maps:to_list(table())]).
+
+-spec arguments(Flag :: string(), kind(), Value :: term()) -> [string()].
+arguments(_Flag, _Kind, undefined) -> [];
+arguments(Flag, boolean, IsSet) -> [Flag || IsSet];
+arguments(Flag, paths, Paths) -> lists:append([[Flag, Path] || Path <- Paths]);
+arguments(Flag, {time, _, _, _}, Ms) -> [Flag, integer_to_list(Ms) ++ "ms"];
+%% A name may begin with a hyphen.
+arguments(Flag, name, Name) -> [Flag ++ "=" ++ Name];
+arguments(Flag, _Kind, Value) -> [Flag, lists:concat([Value])].
+
 -spec read(key()) -> {ok, term()} | {error, error()}.
 read(Key) ->
-    {Kind, Default} = maps:get(Key, table()),
+    [Kind, Default | _] = tuple_to_list(maps:get(Key, table())),
     Given = application:get_env(?APP, Key, nil),
     try
         {ok, case is_unset(Kind, Given) of true -> Default; false -> parse(Kind, Given) end}

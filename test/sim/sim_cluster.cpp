@@ -249,9 +249,9 @@ CompositionConfig SimCluster::configure(const std::string& name,
   // Small enough for a run to have deltas, evictions and collected tombstones.
   composition.store_limits = {
       .page_records = 64, .segment_length = 16, .cache_bytes = 20'000, .ticks_per_age = 20};
-  composition.list_sync = options_.list_sync.has_value() || options_.sync;
+  composition.options.list_sync = options_.list_sync.has_value() || options_.sync;
   composition.states_sync = options_.sync;
-  composition.cluster_size = options_.cluster_size;
+  composition.options.cluster_size = static_cast<unsigned>(options_.cluster_size);
   composition.max_paused = options_.max_paused;
   composition.on_ring_change.push_back(
       [view = &members_.at(name)->view](const RingChange& change) { *view = change; });
@@ -271,7 +271,7 @@ void SimCluster::start(const std::string& name, const std::vector<std::string>& 
   Node& node = net_.add_node(std::move(config), &member.pool);
 
   CompositionConfig composition = configure(name, join);
-  composition.force = how.force;
+  composition.options.force = how.force;
   composition.ring.format = how.format;
   composition.ring.resume = how.resume;
   member.composition =

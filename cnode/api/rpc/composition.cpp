@@ -83,16 +83,12 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
       serverrings(runtime, std::move(config.serverrings)),
       unserved(config.store_record, supervision.state()->stores.database.get(),
                config.database.location) {
-  if (config.max_concurrent_starts > 0)
-    supervision.state()->settings.max_starts = config.max_concurrent_starts;
+  supervision.state()->settings.options = config.options;
   if (config.max_paused) supervision.state()->settings.max_paused = *config.max_paused;
   nano_ring.add_to(node);
-  supervision.state()->settings.migrate_timeout = config.migrate_timeout;
-  supervision.state()->leave.timeout = config.leave_timeout;
-  supervision.state()->weights.set_own(config.weight);
+  supervision.state()->leave.timeout = detail::saturated(config.options.leave_timeout);
+  supervision.state()->weights.set_own(config.options.weight);
   supervision.state()->settings.partitions = config.ring.partitions;
-  supervision.state()->settings.cluster_size = config.cluster_size;
-  supervision.state()->settings.awaits_bootstrap = config.awaits_bootstrap;
   supervision.state()->connected.set_mode(config.join_mode);
   supervision.state()->settings.nano_ring = &nano_ring;
   ViewRecord views = config.views.value_or(ViewRecord{});
@@ -122,12 +118,12 @@ Composition::Impl::Impl(Node& the_node, const WorkerRegistry& registry, NativeRu
 
 void Composition::Impl::start_maps() {
   SupervisionState& all = *supervision.state();
-  all.stores.lists.set_copies(config.list_copies);
-  if (config.list_sync) all.stores.lists.set_sync(config.list_copies);
+  all.stores.lists.set_copies(config.options.list_copies);
+  if (config.options.list_sync) all.stores.lists.set_sync(config.options.list_copies);
   const auto list = all.stores.lists.start(std::exchange(config.children, {}), config.children_disk,
                                            config.ring.seed + 1);
   if (!list) node.log(LogLevel::error, "the list of children on disk is not used: " + list.error());
-  const std::size_t least_disks = config.list_sync ? config.list_copies : 1;
+  const std::size_t least_disks = config.options.list_sync ? config.options.list_copies : 1;
   all.stores.records.start(
       {config.states_disk, config.states_sync ? least_disks : 0, config.store_limits},
       config.ring.seed + 2);
@@ -135,7 +131,7 @@ void Composition::Impl::start_maps() {
 
 void Composition::Impl::watch_disk() {
   SupervisionState& all = *supervision.state();
-  const DiskWatch::Options options{config.is_behind, config.states_sync, config.list_sync};
+  const DiskWatch::Options options{config.is_behind, config.states_sync, config.options.list_sync};
   all.topics.push_back(&disk.emplace(config.ring.self, all.views, all.stores, options));
   if (!all.settings.uses_voters()) return;
   all.stores.records.note_set_aside(file_set_aside());
@@ -215,7 +211,7 @@ NanoRingHooks Composition::Impl::hooks() {
 // With --force the guard decides nothing. It is asked all the same, for the log and the status.
 void Composition::Impl::may_join(ProcessContext& context, std::vector<Term> members,
                                  NanoRingHooks::MayJoin then) {
-  if (!config.force) {
+  if (!config.options.force) {
     return supervision.may_join(
         context, std::move(members),
         [this, then = std::move(then)](ProcessContext& later, Result<bool> may) {
@@ -321,7 +317,8 @@ Term Composition::Impl::status(ProcessContext& context) const {
                       resources_term(*supervision.state(), config.system_resources()));
   return with_program_status(
       Term::map(std::move(fields)), node, *supervision.state()->resolver.ring_of_all(),
-      {context.time().now, context.time().now - started, config.published, config.force, cannot_run,
+      {context.time().now, context.time().now - started, config.options.published,
+       config.options.force, cannot_run,
        membership == nullptr ? std::vector<Term>() : membership->other_format(),
        config.port != nullptr, unwritten_maps(*supervision.state()),
        disk ? disk->health(context.time().now) : DiskHealth{}, unserved.lines()});

@@ -31,23 +31,15 @@
 namespace supervisorring {
 
 struct CompositionConfig {
+  CNodeOptions options;
   MembershipConfig ring;
   JoinMode join_mode = JoinMode::listed;
-  std::size_t cluster_size = 0;  // as expected by the user; 0: unknown
-  bool awaits_bootstrap = false;
-  bool force = false;
-  bool published = false;
   std::vector<std::function<void(const RingChange&)>> on_ring_change;
   std::function<void()> on_removed;  // empty: leaves, forgets and ends
   std::function<void()> on_started;
-  // For a child's migrate, in C++ or Erlang. A child that takes longer stays, and moves later.
-  Duration migrate_timeout = kMigrateTimeout;
-  Duration leave_timeout = kLeaveTimeout;  // for handing children over when this node leaves
   // If supervisors end more often, the node leaves with ExitStatus::top_intensity. none: a
   // supervisor that has ended is not started again here.
   std::optional<TopIntensity> top_intensity;
-  unsigned weight = 1;                    // of this member: 1 to kMaxWeight
-  std::size_t max_concurrent_starts = 0;  // of one supervisor; 0: as many as is usual
   std::optional<std::size_t> max_paused;  // the simulator lowers handoff::kMaxPaused
   // Shared by several nodes in one thread; none: the node has its own.
   std::shared_ptr<RingStore> rings;
@@ -56,9 +48,6 @@ struct CompositionConfig {
   ReplicatedLists::Disk* children_disk = nullptr;
   store::Disk* states_disk = nullptr;  // the same for the checkpoints
   store::Limits store_limits;
-  // So many members know an added child when start_child answers, on their disks if `list_sync`.
-  std::size_t list_copies = kListCopies;
-  bool list_sync = false;
   bool states_sync = false;  // checkpoints are acknowledged from the disks
   DatabaseOptions database;  // it takes the place of both maps
   StoreRecord store_record;

@@ -3,14 +3,14 @@
 
 #include <cstddef>
 
-#include "supervisorring/time.h"
+#include "supervisorring/cnode_options.h"
 
 namespace supervisorring {
 
-// Bounds the starts that a change of the ring puts on the worker pool at once.
-inline constexpr std::size_t kMaxStartsInFlight = 256;
-// The default time for open calls to finish, and again for the user's migrate.
-inline constexpr Duration kMigrateTimeout = std::chrono::seconds(10);
+inline const CNodeOptions& default_options() {
+  static const CNodeOptions kDefaults;
+  return kDefaults;
+}
 
 namespace handoff {
 // Bounds the paused children, and their states in memory. Twice as many are paused while each pause

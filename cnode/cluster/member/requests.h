@@ -19,7 +19,6 @@ inline const Term kPeerName = atom("supervisorring_peer");
 
 // For handing children over before this member leaves. A move takes milliseconds, but a `migrate`
 // of the user's and one more try may take 30 s.
-inline constexpr Duration kLeaveTimeout = std::chrono::seconds(30);
 // A change that takes longer is answered {error, child_server_timeout}, as by the original.
 inline constexpr Duration kChangeTimeout = std::chrono::seconds(10);
 inline Term answer_to_change(const CallResult& result) {

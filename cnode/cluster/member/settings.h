@@ -6,22 +6,30 @@
 #include "cluster/member/defaults.h"
 #include "cluster/member/host.h"
 #include "otp/supervisor/supervisor.h"
+#include "supervisorring/any_duration.h"
 
 namespace supervisorring {
 
 class NanoRing;
 
 struct MemberSettings {
+  CNodeOptions options;  // as the user has given them
   bool has_database = false;
-  std::size_t max_starts = kMaxStartsInFlight;   // of one supervisor
-  std::size_t max_paused = handoff::kMaxPaused;  // likewise
-  Duration migrate_timeout = kMigrateTimeout;
+  std::size_t max_paused = handoff::kMaxPaused;  // of one supervisor
   PartitionPolicy partitions = PartitionPolicy::keep_all;
-  std::size_t cluster_size = 0;   // as expected by the user; 0: unknown
-  bool awaits_bootstrap = false;  // only an operator founds a cluster
   Host* host = &c_node_host();    // not owned
   NanoRing* nano_ring = nullptr;  // not owned. Null: the node has no ring of its own
 
+  // This applies to each supervisor. A program may pass 0 for the default.
+  std::size_t max_starts() const {
+    return (options.max_concurrent_starts > 0 ? options : default_options()).max_concurrent_starts;
+  }
+  Duration migrate_timeout() const { return detail::saturated(options.migrate_timeout); }
+  // Returns 0 if the user expects no size.
+  std::size_t cluster_size() const {
+    return partitions == PartitionPolicy::quorum ? options.cluster_size : 0;
+  }
+  bool awaits_bootstrap() const { return options.bootstrap == "manual"; }
   // A database takes the place of the voters.
   bool uses_voters() const { return partitions == PartitionPolicy::quorum && !has_database; }
 };

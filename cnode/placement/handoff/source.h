@@ -216,7 +216,7 @@ class Source {
   Number next_;
   Effects& effects_;
   SavedStates* saved_ = &no_saved_states();
-  Duration migrate_timeout_ = kMigrateTimeout;
+  Duration migrate_timeout_ = default_options().migrate_timeout;
   OrderedTable<Term, Handoff> handoffs_;                   // by child id, the oldest first
   std::deque<Term> queued_;                                // ids that wait for room to pause
   std::deque<Term> ready_;                                 // ids that wait for room to commit

@@ -319,7 +319,7 @@ class ChildManager {
   const Supervisor* local_ = nullptr;
   std::function<bool(const ChildSpec&)> native_;
   std::function<SharedSpec(const Term& id)> list_;
-  std::size_t max_starts_ = kMaxStartsInFlight;
+  std::size_t max_starts_ = default_options().max_concurrent_starts;
   std::deque<Term> to_start_;                   // ids; those that are queued_to_start wait
   std::unordered_map<Term, Instant> starting_;  // since when
   std::unordered_set<Term> refused_starts_;     // of those, see store_refused()

@@ -16,9 +16,9 @@ constexpr std::string_view kJoinsConnectedKey = "joins_connected";
 void ConnectedNodes::started(ProcessContext& context) {
   may_found_at_ = context.time().now + kAwaitSupervisor;
   if (settings_.host->kept(atom(kJoinsConnectedKey)) != nullptr) mode_ = JoinMode::connected;
-  if (mode_ == JoinMode::connected && settings_.cluster_size > 1)
+  if (mode_ == JoinMode::connected && settings_.cluster_size() > 1)
     context.log(LogLevel::info, "a new ring needs " +
-                                    std::to_string(settings_.cluster_size / 2 + 1) +
+                                    std::to_string(settings_.cluster_size() / 2 + 1) +
                                     " connected nodes, more than half of cluster_size");
 }
 
@@ -85,7 +85,7 @@ std::size_t ConnectedNodes::founders() const {
 void ConnectedNodes::propose_targets(ProcessContext& context) {
   if (mode_ != JoinMode::connected || settings_.nano_ring == nullptr) return;
   std::vector<Term> nodes = targets();
-  if (context.time().now >= may_found_at_ && 2 * founders() > settings_.cluster_size)
+  if (context.time().now >= may_found_at_ && 2 * founders() > settings_.cluster_size())
     nodes.push_back(ring_.self());
   if (std::exchange(proposed_, nodes) != nodes) settings_.nano_ring->looked_up(context, nodes);
 }

@@ -7,12 +7,12 @@ namespace supervisorring {
 void ElectorateTopic::started(const ProcessContext& context) {
   using enum Electorate::Kind;
   const bool is_beam = settings_.host->kind() == MemberKind::beam;
-  electorate_.set(context.node_name(), {is_beam ? beam : c_node, settings_.cluster_size});
+  electorate_.set(context.node_name(), {is_beam ? beam : c_node, settings_.cluster_size()});
 }
 
 std::optional<Term::Pair> ElectorateTopic::entry() const {
   if (settings_.partitions != PartitionPolicy::quorum) return std::nullopt;
-  return Term::Pair{atom("cluster_size"), Term::unsigned_integer(settings_.cluster_size)};
+  return Term::Pair{atom("cluster_size"), Term::unsigned_integer(settings_.cluster_size())};
 }
 
 Result<bool> ElectorateTopic::on_hello(ProcessContext&, const Term& node, const Term& entries) {

@@ -220,13 +220,13 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   around.older_members = has_older_members();
   around.retires = leaves_for_good();
   around.highest_epoch = stores_->highest_epoch();
-  around.cluster_size = settings_.cluster_size;
+  around.cluster_size = settings_.cluster_size();
   around.new_ring =
       new_ring_at(context.time().wall, static_cast<std::uint64_t>(incarnation_.to_int64()));
   around.removed = removed_members();
   around.disks = disks_;
   around.stops = ring.leaving();
-  around.awaits_bootstrap = settings_.awaits_bootstrap;
+  around.awaits_bootstrap = settings_.awaits_bootstrap();
   if (uses_voters()) around.electorate = electorate_.electorate();
   return around;
 }
@@ -467,7 +467,7 @@ Majority ViewDriver::majority_beside_older_members() const {
 }
 
 std::size_t ViewDriver::cluster_size() const {
-  return std::max(settings_.cluster_size, voters().cluster_size);
+  return std::max(settings_.cluster_size(), voters().cluster_size);
 }
 
 void ViewDriver::refresh_departures(Instant now) {

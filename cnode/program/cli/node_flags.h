@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "cluster/member/defaults.h"
 #include "placement/owners/eligible.h"
 #include "program/cli/run_command.h"
 #include "program/cli/typed_flags.h"
@@ -35,24 +36,22 @@ inline void add_node_port(CLI::App& command, std::uint16_t& port) {
              "port of all nodes without epmd, like a BEAM's -erl_epmd_port (default: use epmd)");
 }
 
-inline void add_max_concurrent_starts(CLI::App& command, unsigned& most) {
-  add_number(command, "--max-concurrent-starts", most, 1, 1'000'000,
-             "how many children of a supervisor may be starting at once (default: 256)");
+// The help takes a default from the value that CNodeOptions has before the flags are read.
+inline std::string with_default(const std::string& help, unsigned value) {
+  return help + " (default: " + std::to_string(value) + ")";
 }
 
-inline void add_migrate_timeout(CLI::App& command, std::chrono::milliseconds& timeout) {
-  add_time(command, "--migrate-timeout", timeout, {"1s", "10m"},
-           "time for migrate in a handoff, 1s to 10m (default: 10s)");
-}
-
-inline void add_forget_names(CLI::App& command, std::chrono::seconds& after) {
-  add_time(command, "--forget-names-after", after, {"0s", "3650d"},
-           "retention of former members' names; 0 is forever (default: 30d)");
+inline std::string with_default(const std::string& help, std::chrono::milliseconds value) {
+  constexpr std::chrono::days kDay{1};
+  return help + " (default: " +
+         (value >= kDay ? std::to_string(value / kDay) + "d)"
+                        : std::to_string(value / std::chrono::seconds(1)) + "s)");
 }
 
 inline CLI::Option* add_leave_timeout(CLI::App& command, std::chrono::milliseconds& timeout) {
   return add_time(command, "--leave-timeout", timeout, {"0s", "24h"},
-                  "time for handoffs in a graceful shutdown, up to 24h (default: 30s)");
+                  with_default("time for handoffs in a graceful shutdown, up to 24h",
+                               default_options().leave_timeout));
 }
 
 inline void add_partitions(CLI::App& command, CNodeOptions& options) {
@@ -72,8 +71,9 @@ inline void add_store(CLI::App& command, CNodeOptions& options) {
           "where checkpoints are kept: embedded (the default), on the disk of every member, "
           "memory, or postgres://user:password@host/database")
       ->envname("SUPERVISORRING_STORE");
-  command.add_option("--store-schema", options.store_schema,
-                     "the schema of this cluster in PostgreSQL (default: supervisorring)");
+  command.add_option(
+      "--store-schema", options.store_schema,
+      "the schema of this cluster in PostgreSQL (default: " + options.store_schema + ")");
   command.add_option("--cluster-name", options.cluster_name,
                      "refuse a schema in PostgreSQL that a cluster with another name uses");
   // As in a BEAM's configuration, --sync=false is more than the absence of --sync.
@@ -88,28 +88,44 @@ inline void add_store(CLI::App& command, CNodeOptions& options) {
                 "acknowledge checkpoints from memory, even under --partitions quorum")
       ->transform(unpadded);
   add_number(command, "--list-copies", options.list_copies, 1, 1000,
-             "replicas that must acknowledge a dynamic child (default: 2)");
+             with_default("replicas that must acknowledge a dynamic child", options.list_copies));
   command.add_flag("--list-sync", options.list_sync, "as --sync, for children only")
       ->transform(unpadded);
 }
 
-inline void add_weight(CLI::App& command, unsigned& weight) {
-  add_number(command, "--weight", weight, 1, kMaxWeight,
-             "1 to 16: a node of weight 2 owns twice as many children as one of weight 1 "
-             "(default: 1)");
-}
-
-inline void add_http(CLI::App& command, std::string& address) {
-  command.add_option("--http", address,
-                     "[ADDRESS:]PORT for the dashboard, health checks and metrics (default: none)");
-}
-
-inline void add_join(CLI::App& command, std::vector<std::string>& join) {
+// Adds the settings that a C node and a port program have in common.
+inline void add_member_flags(CLI::App& command, CNodeOptions& options,
+                             std::vector<std::string>& workers) {
   command
-      .add_option("--join", join,
+      .add_option("--join", options.join,
                   "a member to join, or dns:NAME for DNS discovery; may be repeated")
       ->take_all()
       ->allow_extra_args(false);
+  command.add_option("--workers", workers, "shared object with C++ children; may be repeated")
+      ->take_all()
+      ->allow_extra_args(false);
+  add_number(command, "--threads", options.threads, 1, 1024,
+             "threads for C++ children (default: one less than there are processors)");
+  add_time(command, "--migrate-timeout", options.migrate_timeout, {"1s", "10m"},
+           with_default("time for migrate in a handoff, 1s to 10m", options.migrate_timeout));
+  add_leave_timeout(command, options.leave_timeout);
+  add_time(
+      command, "--forget-names-after", options.forget_names_after, {"0s", "3650d"},
+      with_default("retention of former members' names; 0 is forever", options.forget_names_after));
+  add_number(command, "--max-concurrent-starts", options.max_concurrent_starts, 1, 1'000'000,
+             with_default("how many children of a supervisor may be starting at once",
+                          options.max_concurrent_starts));
+  add_partitions(command, options);
+  add_store(command, options);
+  add_number(
+      command, "--weight", options.weight, 1, kMaxWeight,
+      with_default("1 to 16: a node of weight 2 owns twice as many children as one of weight 1",
+                   options.weight));
+  command.add_option("--http", options.http,
+                     "[ADDRESS:]PORT for the dashboard, health checks and metrics (default: none)");
+  add_choice(command, "--log-level", options.log_level,
+             {"debug", "info", "notice", "warning", "error"},
+             "debug, info, notice, warning or error (default: " + options.log_level + ")");
 }
 
 inline CLI::App* add_run(CLI::App& app, RunOptions& options) {
@@ -118,7 +134,6 @@ inline CLI::App* add_run(CLI::App& app, RunOptions& options) {
   run->add_option("--name", node.name, "name@host of this node")->required();
   run->add_option("--cookie-file", node.cookie_file,
                   "cookie file (default: $RELEASE_COOKIE, then ~/.erlang.cookie)");
-  add_join(*run, node.join);
   run->add_option("--data-dir", node.data_dir,
                   "for the membership, children and checkpoints (default: data/NAME@HOST)");
   run->add_option("--listen", node.listen,
@@ -140,65 +155,35 @@ inline CLI::App* add_run(CLI::App& app, RunOptions& options) {
          "Module:init(Arg) at Node does; may be repeated")
       ->take_all()
       ->allow_extra_args(false);
-  run->add_option("--workers", options.workers, "shared object with C++ children; may be repeated")
-      ->take_all()
-      ->allow_extra_args(false);
-  add_number(*run, "--threads", node.threads, 1, 1024,
-             "threads for C++ children (default: one less than there are processors)");
+  add_member_flags(*run, node, options.workers);
   run->add_option("--otp", node.otp,
                   "the OTP release whose placement to use; otherwise learnt from the cluster")
       ->transform(otp_release());
   run->add_flag("--force", node.force,
                 "join although this node cannot run every supervisor of the cluster");
   add_time(*run, "--join-timeout", node.join_timeout, {"0s", "36500d"},
-           "time to wait for a stored member that is silent (default: 5s)");
+           with_default("time to wait for a stored member that is silent", node.join_timeout));
   add_time(*run, "--tick-time", node.tick_time, {"1s", "1h", std::chrono::seconds(1)},
            "net_ticktime in seconds, the same on all nodes (default: 60)");
   run->add_option("--max-message", node.max_message,
                   "the largest message, and the memory for incomplete ones (default: 1GiB)")
       ->transform(CLI::AsSizeValue(true))
       ->transform(unpadded);
-  add_migrate_timeout(*run, node.migrate_timeout);
-  add_leave_timeout(*run, node.leave_timeout);
-  add_forget_names(*run, node.forget_names_after);
-  add_max_concurrent_starts(*run, node.max_concurrent_starts);
-  add_partitions(*run, node);
-  add_store(*run, node);
-  add_weight(*run, node.weight);
-  add_http(*run, node.http);
   run->add_option("--top-intensity", options.top_intensity,
                   "RESTARTS/SECONDS of supervisors before the node exits with status 11, or never "
                   "(default: 3/5)");
   run->add_flag("--published", node.published, "be visible in nodes(); otherwise hidden");
   add_number(*run, "--epmd-port", node.epmd_port, 1, 65535, "default: $ERL_EPMD_PORT, then 4369");
   add_node_port(*run, node.node_port);
-  add_choice(*run, "--log-level", node.log_level, {"debug", "info", "notice", "warning", "error"},
-             "debug, info, notice, warning or error (default: info)");
   return run;
 }
 
 inline CLI::App* add_port(CLI::App& app, PortOptions& options) {
   CLI::App* port = app.add_subcommand("port", "run as the port program of a BEAM node (internal)");
-  port->add_option("--workers", options.workers, "shared object with C++ children; may be repeated")
-      ->take_all()
-      ->allow_extra_args(false);
-  add_number(*port, "--threads", options.threads, 1, 1024,
-             "threads for C++ children (default: one less than there are processors)");
-  add_join(*port, options.join);
+  add_member_flags(*port, options, options.workers);
   port->add_flag("--join-connected", options.join_connected, "join the connected nodes");
   port->add_flag("--hidden", options.hidden,
                  "the BEAM is hidden, so connected nodes do not join it");
-  add_migrate_timeout(*port, options.migrate_timeout);
-  add_leave_timeout(*port, options.leave_timeout);
-  add_forget_names(*port, options.forget_names_after);
-  add_max_concurrent_starts(*port, options.max_concurrent_starts);
-  add_partitions(*port, options);
-  add_store(*port, options);
-  add_weight(*port, options.weight);
-  add_http(*port, options.http);
-  add_choice(*port, "--log-level", options.log_level,
-             {"debug", "info", "notice", "warning", "error"},
-             "debug, info, notice, warning or error (default: info)");
   return port;
 }
 

@@ -23,7 +23,7 @@ inline CLI::Option* add_typed(CLI::App& command, const std::string& name, const 
 
 template <class Number>
 void add_number(CLI::App& command, const char* name, Number& target, std::int64_t least,
-                std::int64_t most, const char* help) {
+                std::int64_t most, const std::string& help) {
   const auto read = [&target, least, most](const std::string& text) {
     const auto number = typed_number(text);
     if (!number || *number < least || *number > most) return false;
@@ -41,7 +41,7 @@ struct TimeRange {
 
 template <class Length>
 CLI::Option* add_time(CLI::App& command, const char* name, Length& target, const TimeRange& range,
-                      const char* help) {
+                      const std::string& help) {
   const auto read = [&target, range](const std::string& text) {
     const auto time = typed_time(text, range.unit);
     if (!time || time < typed_time(range.least) || time > typed_time(range.most)) return false;
@@ -54,7 +54,7 @@ CLI::Option* add_time(CLI::App& command, const char* name, Length& target, const
 }
 
 inline void add_choice(CLI::App& command, const char* name, std::string& target,
-                       std::initializer_list<const char*> words, const char* help) {
+                       std::initializer_list<const char*> words, const std::string& help) {
   const std::vector<std::string> choices(words.begin(), words.end());
   std::string listed;
   for (const std::string& each : choices) listed += (listed.empty() ? "" : ", ") + each;

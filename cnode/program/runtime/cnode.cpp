@@ -222,9 +222,7 @@ void CNode::Impl::complete(CompositionConfig& config) {
   config.ring.self = Term::atom(options.name);
   if (options.otp != 0) config.ring.format = hash_format_of_otp(options.otp);
   config.ring.join_timeout = detail::saturated(options.join_timeout);
-  config.force = options.force;
   config.on_started = [this] { node_started(); };
-  config.published = options.published;
   if (options.top_restarts >= 0)
     config.top_intensity = TopIntensity{options.top_restarts, options.top_period.count()};
 }

@@ -94,17 +94,11 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.is_behind = kept.is_behind;
   composition.damaged_states = kept.damaged_states;
   composition.damaged_children = kept.damaged_children;
-  if (options.partitions == "quorum") composition.cluster_size = options.cluster_size;
-  composition.awaits_bootstrap = options.bootstrap == "manual";
   composition.crashes = std::move(kept.crashes);
-  composition.migrate_timeout = detail::saturated(options.migrate_timeout);
-  composition.leave_timeout = detail::saturated(options.leave_timeout);
-  composition.weight = options.weight;
-  composition.list_copies = options.list_copies;
-  composition.list_sync = list_sync_;
+  composition.options = options;
+  composition.options.list_sync = list_sync_;
   composition.states_sync =
       options.sync || (options.partitions == "quorum" && states_ != nullptr && !options.no_sync);
-  composition.max_concurrent_starts = options.max_concurrent_starts;
   if (is_postgres_url(options.store)) composition.database = connect_database(options, kept);
   node_ = std::make_unique<Node>(std::move(node), &pool_);
   composition_ = std::make_unique<Composition>(*node_, workers, runtime_, std::move(composition));

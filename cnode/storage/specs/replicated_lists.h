@@ -13,8 +13,6 @@
 
 namespace supervisorring {
 
-// Members that know a change when it is answered: losing any one then loses nothing.
-inline constexpr std::size_t kListCopies = 2;
 // A repeat is forgotten when all members have been in the view with it for this long.
 inline constexpr Duration kRememberRepeats = std::chrono::seconds(60);
 
@@ -26,7 +24,7 @@ class ReplicatedLists : public SharedMap, public SpecStore {
                   CurrentView& views, const ChildTables& tables, FaultListener& fault_listener,
                   const StoreCheck& check)
       : SharedMap(ring, settings, peers, views, check, "children", "the list of added children",
-                  kListCopies),
+                  default_options().list_copies),
         SpecStore(peers, tables, fault_listener) {}
 
   Result<bool> start(const std::vector<replica::Row>& rows, Disk* disk, std::uint64_t seed);

@@ -310,7 +310,7 @@ bool Activator::handle_message(ProcessContext& context, const Term& message) {
 // gate sends it, when no other request is on its way.
 void Activator::passivate(ProcessContext& context, const Term& id, const Term& pid) {
   const auto patience =
-      std::chrono::duration_cast<std::chrono::milliseconds>(parts_.settings.migrate_timeout);
+      std::chrono::duration_cast<std::chrono::milliseconds>(parts_.settings.migrate_timeout());
   if (parts_.settings.host->kind() == MemberKind::native) context.cast(pid, atom("$passivate"));
   else host_.instruct(id, atom("none"), tuple(atom("passivate"), pid, integer(patience.count())));
   context.send_after(patience + kLastWords, context.self(),

@@ -57,8 +57,8 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
   sup_.local->set_handing_off(pause.pid, true);
   if (settings_.host->kind() == MemberKind::beam)
     return instruct(ticket, tuple(atom("pause"), pause.pid, Term::boolean(pause.suspend),
-                                  in_milliseconds(settings_.migrate_timeout)));
-  pause_native(context, native_, pause.pid, settings_.migrate_timeout,
+                                  in_milliseconds(settings_.migrate_timeout())));
+  pause_native(context, native_, pause.pid, settings_.migrate_timeout(),
                [this, ticket, pid = pause.pid](ProcessContext& own, const Result<Term>& access) {
                  if (!access) return fail(own, ticket, access.error());
                  paused(own, ticket, {.instance = {pid, *access, true}, .idle = true});
@@ -95,7 +95,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket,
 void Instances::when_paused(ProcessContext& context, const Term& pid, ProcessWork then) {
   if (settings_.host->kind() == MemberKind::native || paused_.contains(pid)) return then(context);
   paused_.insert(pid);
-  pause_native(context, native_, pid, settings_.migrate_timeout,
+  pause_native(context, native_, pid, settings_.migrate_timeout(),
                [then = std::move(then)](ProcessContext& own, const Result<Term>&) { then(own); });
 }
 
@@ -118,7 +118,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket,
   const Term call = tuple(sup_.module, atom(name_of(transfer.callback)),
                           list({child_for_callback(transfer.spec), from.access, to.access}));
   instruct(ticket, tuple(atom("transfer"), call, transfer.from_shadow ? to.pid : from.pid,
-                         in_milliseconds(settings_.migrate_timeout)));
+                         in_milliseconds(settings_.migrate_timeout())));
 }
 
 // Where a BEAM takes part, a C++ child's state goes by the supervisor's function. Without one it
@@ -142,7 +142,7 @@ void Instances::call_on_target(ProcessContext& context, const Ticket& ticket,
   context.erpc(
       node, sup_.module, atom(function),
       {child_for_callback(transfer.spec), transfer.from.access, transfer.to.access},
-      settings_.migrate_timeout, [=, this](ProcessContext& own, const CallResult& answer) {
+      settings_.migrate_timeout(), [=, this](ProcessContext& own, const CallResult& answer) {
         const bool undefined = !answer.ok && is_undefined(answer.value, sup_.module, function);
         if (undefined && callback == Callback::conflict)
           return call_on_target(own, ticket, transfer, Callback::migrate);
@@ -164,7 +164,7 @@ void Instances::seal_without_callback(ProcessContext& context, const Ticket& tic
   if (transfer.to.native) return seal(context, ticket, pid, NativeSeal::with_state, {});
   if (sup_.flags.on_demand || sup_.saved->has_state(ticket.id))
     return seal(context, ticket, pid, NativeSeal::bare, {});
-  seal_native(context, native_, pid, NativeSeal::with_state, settings_.migrate_timeout,
+  seal_native(context, native_, pid, NativeSeal::with_state, settings_.migrate_timeout(),
               [this, ticket, pid](ProcessContext& own, const Result<Term>& state) {
                 const bool is_lost =
                     !(state && state->is_nil()) && !sup_.saved->has_state(ticket.id);
@@ -177,7 +177,7 @@ void Instances::seal_without_callback(ProcessContext& context, const Ticket& tic
 
 void Instances::seal(ProcessContext& context, const Ticket& ticket, const Term& pid, NativeSeal how,
                      handoff::Done done) {
-  seal_native(context, native_, pid, how, settings_.migrate_timeout,
+  seal_native(context, native_, pid, how, settings_.migrate_timeout(),
               [=, this](ProcessContext& own, const Result<Term>& state) mutable {
                 // An instance may stop itself once migrate has its state.
                 if (!state && done.callback == Callback::none)
@@ -202,11 +202,11 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
 }
 
 void Instances::halt(ProcessContext& context, const Ticket& ticket, const Term& pid) {
-  seal_native(context, native_, pid, NativeSeal::with_state, settings_.migrate_timeout,
+  seal_native(context, native_, pid, NativeSeal::with_state, settings_.migrate_timeout(),
               [=, this](ProcessContext& own, const Result<Term>& state) {
                 if (!state)
                   return fail(own, ticket, "its state could not be taken: " + state.error());
-                halt_native(own, native_, pid, settings_.migrate_timeout,
+                halt_native(own, native_, pid, settings_.migrate_timeout(),
                             [=, this](ProcessContext& in) {
                               halted_.insert_or_assign(ticket.id, pid);
                               if (sup_.local->id_of(pid))
@@ -263,7 +263,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
            {.callback = answer->is_atom("true") ? Callback::conflict : Callback::none});
   };
   when_paused(context, absorb.pid, [this, absorb, merged](ProcessContext& own) {
-    conflict_native(own, native_, absorb.pid, absorb.state[0], settings_.migrate_timeout, merged);
+    conflict_native(own, native_, absorb.pid, absorb.state[0], settings_.migrate_timeout(), merged);
   });
 }
 
@@ -409,7 +409,7 @@ void Instances::release(ProcessContext& context, const Ticket& ticket, std::opti
   const Candidate* const held = candidate(ticket);
   if (!held) return;
   release_native(
-      context, native_, held->pid, std::move(state), settings_.migrate_timeout,
+      context, native_, held->pid, std::move(state), settings_.migrate_timeout(),
       [this, ticket, then = std::move(then)](ProcessContext& own, const Result<Term>& released) {
         if (released) then(own);
         else fail(own, ticket, released.error());
@@ -509,7 +509,7 @@ void Instances::run(ProcessContext& context, const Ticket& ticket,
     else passivated(own, ticket, pid);
   };
   when_paused(context, pid, [=, this](ProcessContext& own) {
-    is_native_idle(own, native_, pid, settings_.migrate_timeout, answered);
+    is_native_idle(own, native_, pid, settings_.migrate_timeout(), answered);
   });
 }
 

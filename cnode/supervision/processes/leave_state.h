@@ -3,6 +3,7 @@
 
 #include <cstdint>
 
+#include "cluster/member/defaults.h"
 #include "cluster/member/requests.h"
 #include "supervisorring/time.h"
 
@@ -16,7 +17,7 @@ enum class DataLeft : std::uint8_t {
 };
 
 struct LeaveState {
-  Duration timeout = kLeaveTimeout;
+  Duration timeout = default_options().leave_timeout;
   bool handoff_failed = false;  // This member has left children that another one was to take.
   DataLeft data_left = DataLeft::here;
 };

@@ -44,7 +44,7 @@ LocalSup::~LocalSup() = default;
 
 void LocalSup::started(ProcessContext& context) {
   sup_->local = std::make_unique<Supervisor>(sup_->name, sup_->flags);
-  sup_->local->limit_starts(parts_.settings.max_starts);
+  sup_->local->limit_starts(parts_.settings.max_starts());
   // Plain pointers, because both own the supervisor.
   sup_->local->set_backs_off(
       [&faults = parts_.faults, sup = sup_.get()](const Term& id, Instant now) {

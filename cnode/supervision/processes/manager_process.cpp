@@ -24,8 +24,8 @@ void ManagerProcess::started(ProcessContext& context) {
   if (first)
     sup_->manager =
         std::make_unique<ChildManager>(sup_->name, context.node_name(), context.random() >> 2);
-  sup_->manager->set_migrate_timeout(parts_.settings.migrate_timeout);
-  sup_->manager->limit_starts(parts_.settings.max_starts);
+  sup_->manager->set_migrate_timeout(parts_.settings.migrate_timeout());
+  sup_->manager->limit_starts(parts_.settings.max_starts());
   sup_->manager->limit_paused(parts_.settings.max_paused);
   sup_->manager->set_move_rate(&parts_.move_rate);
   sup_->manager->share_rings(parts_.ring.rings());

@@ -261,7 +261,7 @@ TEST_F(SupCluster, AChildThatIsAskedForItsStateAgainBeforeItAnswersStaysFrozen) 
   const auto& manager = *members.at(source)->supervision->state()->find(T("'Elixir.S'"))->manager;
   ASSERT_EQ(manager.pending(1).at(0).second, "being paused for " + others[0]);
   net.stall(others[0]);  // what it has sent there is not answered
-  wait(kMigrateTimeout + std::chrono::milliseconds(500));
+  wait(default_options().migrate_timeout + std::chrono::milliseconds(500));
   std::string answer;
   const auto ask = [&] {
     net.run(source, [&](ProcessContext& context) {

@@ -94,8 +94,6 @@ function(sr_release_fixture name commit)
   set_tests_properties(build_${name} PROPERTIES FIXTURES_SETUP ${name} PROCESSORS 1 TIMEOUT 3600)
 endfunction()
 sr_release_fixture(last_release 96eb8541)
-sr_release_fixture(release_0_4 8dbc4133)
-set_property(TEST splices_SUITE APPEND PROPERTY FIXTURES_REQUIRED release_0_4)
 set_property(TEST removal_SUITE APPEND PROPERTY FIXTURES_REQUIRED last_release)
 # `make test-upgrade` also runs it with PostgreSQL.
 sr_chaos_test(upgrade upgrade LONG NEEDS last_release WITH STORE=embedded)

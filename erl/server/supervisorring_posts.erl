@@ -1,5 +1,5 @@
 %% Checks the arguments of tell, schedule and cancel, and hands them to the server whose callback
-%% runs. cnode/worker/child/durable.cpp is the same for a C++ server, and explains the limits.
+%% runs. cnode/worker/server/durable.cpp is the same for a C++ server, and explains the limits.
 -module(supervisorring_posts).
 
 -export([tell/4, schedule/3, cancel/1, postpone/1]).

@@ -1,4 +1,4 @@
-%% Members of the releases before 0.4 are kept apart, and upgrade with a stop. Such a member is
+%% Members of the releases before 0.5 are kept apart, and upgrade with a stop. Such a member is
 %% played by the legacy gossip and a process that says that release's hello.
 -module(outdated_SUITE).
 -include_lib("stdlib/include/assert.hrl").
@@ -13,7 +13,7 @@
 -define(QUORUM, #{join => connected, partitions => quorum, cluster_size => 3}).
 -define(KEEP_ALL, #{join => connected, partitions => keep_all}).
 -define(IDS, lists:seq(1, 20)).
--define(ADVICE, " runs a release before 0.4 (upgrade all members to 0.4 first, or stop them all").
+-define(ADVICE, " runs a release before 0.5 (upgrade all members to 0.5 first, or stop them all").
 
 suite() -> [{timetrap, {seconds, 90}}].
 
@@ -31,16 +31,17 @@ under_keep_all(_Config) -> kept_apart(?KEEP_ALL, hellos()).
 with_postgres_under_quorum(_Config) -> with_postgres(?QUORUM, "quorum").
 with_postgres_under_keep_all(_Config) -> with_postgres(?KEEP_ALL, "keep_all").
 
-%% Only 0.3 could use PostgreSQL.
+%% Releases before 0.3 could not use PostgreSQL.
 with_postgres(Env, Database) ->
-    {Name, Hello} = lists:last(hellos()),
     Url = postgres_kit:url(postgres_kit:start(Database)),
-    kept_apart(Env#{store => Url}, [{Name, Hello#{store => postgres}}]).
+    kept_apart(Env#{store => Url},
+               [{Name, Hello#{store => postgres}} || {Name, Hello} <- lists:nthtail(2, hellos())]).
 
 hellos() ->
     [{"release1", #{features => [ask, members, drain, cordon, news, digest, gate]}},
      {"release2", #{key => make_ref()}},
-     {"release3", #{key => make_ref(), views => 7, features => [ask, members, drain]}}].
+     {"release3", #{key => make_ref(), views => 7, features => [ask, members, drain]}},
+     {"release4", #{key => make_ref(), views => 7, cluster => {0, unfounded}}}].
 
 kept_apart(#{partitions := Policy} = Env, Hellos) ->
     [#{node := Node} = First | _] = Members = embedded_SUITE:ring(["x", "y"], Env),
@@ -71,7 +72,7 @@ a_newcomer_is_refused(Env, Node) ->
         ++ [Arg || #{partitions := quorum} <- [Env], Arg <- ["--partitions", "quorum"]]
         ++ [Arg || #{store := Url} <- [Env], Arg <- ["--store", Url]],
     {Status, Text} = ring_cluster:command(ring_cluster:run_args("z") ++ Args),
-    ?assert(Status > 0 andalso has(Text, "not joining: .*runs a release before 0.4"), Text).
+    ?assert(Status > 0 andalso has(Text, "not joining: .*runs a release before 0.5"), Text).
 
 %% Their file `views' has neither replica ids nor the cluster's id.
 voters_of_0_3_upgrade_with_a_stop(_Config) ->
@@ -98,7 +99,8 @@ a_schema_in_use_by_0_3_keeps_its_version(_Config) ->
     Holder = " from pg_locks where locktype = 'advisory' and objid = 7",
     eventually(fun() -> Psql("select count(*)" ++ Holder) end, "1", 20000),
     Member = ring_cluster:start_dropin("store1", #{store => postgres_kit:url(Server)}),
-    eventually(fun() -> dropin_kit:lines(Member, "old" ?ADVICE) =/= [] end, true, 20000),
+    Advice = "old runs a release before 0.4 (upgrade all members to 0.4 first, or stop them all",
+    eventually(fun() -> dropin_kit:lines(Member, Advice) =/= [] end, true, 20000),
     Version = "select version from supervisorring.supervisorring_store",
     ?assertEqual("1", Psql(Version)),
     "t" = Psql("select pg_terminate_backend(pid)" ++ Holder),

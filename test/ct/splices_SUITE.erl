@@ -20,8 +20,7 @@ groups() ->
     Cases = [small_changes_are_small_writes, a_state_survives_all_its_forms,
              the_limit_is_that_of_the_whole_state, a_splice_follows_only_its_own_head,
              a_wrong_checksum_is_damage, a_backup_has_whole_states, the_first_format_opens,
-             a_scan_has_whole_states, the_other_language_goes_on,
-             release_0_4_serves_no_stale_state],
+             a_scan_has_whole_states, the_other_language_goes_on],
     [{embedded, [both_languages_find_the_same_deltas, usual_changes_have_small_deltas,
                  malformed_deltas_are_refused | Cases]},
      {postgres, Cases}].
@@ -46,13 +45,13 @@ end_per_group(_Group, Config) -> ring_cluster:stop_since(proplists:get_value(mar
 
 ring(Store, Args, Config) ->
     Env = #{store => Store, partitions => quorum},
-    Beam = member("a", Env, []),
+    Beam = member("a", Env),
     server_kit:c_node("x", ["a"], [pool], ["--partitions", "quorum" | Args], Config),
     server_kit:await_owners(Beam, pool, ?HOSTS),
-    [{beam, Beam}, {env, Env} | Config].
+    [{beam, Beam} | Config].
 
-member(Name, Env, Args) ->
-    Beam = ring_cluster:start_dropin(Name, Env, Args),
+member(Name, Env) ->
+    Beam = ring_cluster:start_dropin(Name, Env),
     server_kit:supervise(Beam, [{name, pool}, {on_demand, document_server}]),
     Beam.
 
@@ -230,35 +229,6 @@ the_other_language_goes_on(Config) ->
     {0, _} = ringnode("x", ["undrain"]),
     server_kit:await_owners(proplists:get_value(beam, Config), pool, ?HOSTS),
     in(Config, fun() -> await_holder(Saved, "x"), go_on(InErlang) end).
-
-release_0_4_serves_no_stale_state(Config) ->
-    Release = os:getenv("EARLIER", ring_cluster:root() ++ "/_build/releases/8dbc4133"),
-    case filelib:is_regular(Release ++ "/priv/ringnode") of
-        true -> meet_release(Release, Config);
-        false -> {skip, "Release 0.4 is missing; \"test/releases/build.sh 8dbc4133\" builds it."}
-    end.
-
-%% It passes the spliced servers on to the others, whose next saves are whole, so that it can load
-%% them afterwards.
-meet_release(Release, Config) ->
-    Saved = in(Config, fun() -> [spliced(Id, 20000) || Id <- lists:seq(1, 24)] end),
-    in(Config, fun() -> lists:foreach(fun passivate/1, lists:seq(1, 12)) end),
-    start_release(Release, Config),
-    in(Config, fun() ->
-        Theirs = [Each || {Id, _} = Each <- Saved,
-                          supervisorring:find(pool, Id) =:= node_name("old")],
-        ?assertEqual([false, true], lists:usort([Id > 12 || {Id, _} <- Theirs])),
-        Whole = go_on(Theirs),
-        [assert_loads(Id, Text) || {Id, Text} <- Whole],
-        await_holder(Whole, "old"),
-        go_on(Whole)
-    end).
-
-start_release(Release, Config) ->
-    Env = proplists:get_value(env, Config),
-    member("old", Env#{program => Release ++ "/priv/ringnode", join => [node_name("a")]},
-           ["-pa", Release ++ "/_build/default/lib/supervisorring/ebin"]),
-    server_kit:await_owners(proplists:get_value(beam, Config), pool, ["old" | ?HOSTS]).
 
 %% Returns how many bytes have gone to the database's log, or between the members.
 traffic(Config) ->

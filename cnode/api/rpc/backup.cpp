@@ -33,16 +33,15 @@ Term snapshot_answer(const StoreResult& opened, const char* kind) {
 void open_while_held(ProcessContext& context, BackupSteps& steps, const RpcDone& done) {
   const auto hold = static_cast<std::int64_t>(context.random() >> 8);
   const ViewDriver& views = steps.parts().views;
-  const char* const kind = steps.do_all_take_part() ? "consistent" : "uncoordinated";
   const auto finish = [&steps, hold, done](ProcessContext& in, const Term& answer) {
     steps.ask_all(in, BackupStep::release, hold, [](ProcessContext&, const Term&) {});
     done(answer);
   };
-  const auto opened = [&views, kind, finish, view = views.promised(), began = context.time().now](
+  const auto opened = [&views, finish, view = views.promised(), began = context.time().now](
                           ProcessContext& in, const StoreResult& result) {
     if (views.promised() != view) finish(in, try_again("the view keeps changing"));
     else if (in.time().now - began >= kLongestHold) finish(in, try_again("the node lags behind"));
-    else finish(in, snapshot_answer(result, kind));
+    else finish(in, snapshot_answer(result, "consistent"));
   };
   steps.ask_all(context, BackupStep::hold, hold,
                 [&steps, finish, opened](ProcessContext& in, const Term& missing) {

@@ -1,6 +1,6 @@
 // supervisorring:store/1: what `ringnode backup`, `restore` and `remove --force` ask of a member.
 //
-//   {snapshot, MayBeStale}         {ok, Cursor, consistent | uncoordinated | stale}
+//   {snapshot, MayBeStale}         {ok, Cursor, consistent | stale}
 //   {export, start | Cursor}       {ok, [Record], Cursor | {done, Epoch}, Done, Total}
 //   {reserve, Epoch}               ok once all later epochs are above it, and until then `wait`
 //   {restore, pause | resume}      ok once all members have stopped or resumed their deliveries

@@ -39,27 +39,14 @@ bool has_stale_instance(const SupervisorState& sup) {
 
 // ---- asking ----------------------------------------------------------------------------------
 
-bool BackupSteps::is_of_0_4(const Term& node) const {
-  const auto found = takes_part_.find(node);
-  return found != takes_part_.end() && !found->second;
-}
-
-bool BackupSteps::do_all_take_part() const {
-  const View* const view = parts_.views.view();
-  return view != nullptr && std::ranges::none_of(view->members, [this](const View::Member& each) {
-           return is_of_0_4(each.node);
-         });
-}
-
 void BackupSteps::ask_all(ProcessContext& context, Step step, std::int64_t argument, Done then) {
   const Term self = parts_.ring.self();
   NodeSet awaited = parts_.views.view() ? parts_.views.view()->nodes() : NodeSet{};
   awaited.insert(self);
   const auto round = static_cast<std::int64_t>(context.random() >> 8) | 1;
-  for (const auto& [node, takes_part] : takes_part_) {
+  for (const Term& node : connected_) {
     if (awaited.contains(node) || parts_.ring.is_up(node))
       send_step(context, node, round, step, argument);
-    if (!takes_part) awaited.erase(node);
   }
   rounds_[round] = {std::move(awaited), context.time().now + kBackupStepTimeout, std::move(then)};
   take(context, step, argument, [this, round, self](ProcessContext& in, bool is_taken) {
@@ -70,11 +57,8 @@ void BackupSteps::ask_all(ProcessContext& context, Step step, std::int64_t argum
 void BackupSteps::send_step(ProcessContext& context, const Term& node, std::int64_t round,
                             Step step, std::int64_t argument) {
   const Term name = atom(kBackupStepNames.at(static_cast<std::size_t>(step)));
-  if (!is_of_0_4(node))
-    send_to_member(context, node,
-                   tuple(atom("backup_step"), integer(round), name, integer(argument)));
-  else if (step == Step::pause || step == Step::stay_paused)
-    send_to_member(context, node, tuple(atom("restoring")));
+  send_to_member(context, node,
+                 tuple(atom("backup_step"), integer(round), name, integer(argument)));
 }
 
 void BackupSteps::answered(ProcessContext& context, std::int64_t round, const Term& node,
@@ -138,12 +122,14 @@ bool BackupSteps::has_started() const {
 
 // ---- inputs ----------------------------------------------------------------------------------
 
+// Members of release 0.5 look for this.
 std::optional<Term::Pair> BackupSteps::entry() const {
   return Term::Pair{atom(kBackupStepsEntry), Term::boolean(true)};
 }
 
-Result<bool> BackupSteps::on_hello(ProcessContext& context, const Term& node, const Term& entries) {
-  takes_part_[node] = entries.find(kBackupStepsEntry) != nullptr;
+Result<bool> BackupSteps::on_hello(ProcessContext& context, const Term& node,
+                                   const Term& /*entries*/) {
+  connected_.insert(node);
   if (is_restoring()) send_step(context, node, 0, Step::stay_paused, 0);
   return true;
 }
@@ -174,7 +160,7 @@ void BackupSteps::tick(ProcessContext& context) {
     if (round.until <= now) late.emplace_back(number, *round.awaited.begin());
   for (const auto& [number, node] : late) answered(context, number, node, false);
   if (!restore_progress_) return;
-  for (const auto& [node, takes_part] : takes_part_)
+  for (const Term& node : connected_)
     if (parts_.ring.is_up(node)) send_step(context, node, 0, Step::stay_paused, 0);
   if (now - *restore_progress_ < kRestoreIsStalled) return;
   restore_progress_ = now;

@@ -36,9 +36,8 @@ class BackupSteps final : public PeerTopic {
   explicit BackupSteps(const BackupParts& parts) : parts_(parts) {}
   const BackupParts& parts() const { return parts_; }
 
-  // Waits for the members of the view, except for those of release 0.4.
+  // Waits for the members of the view.
   void ask_all(ProcessContext&, Step, std::int64_t argument, Done);
-  bool do_all_take_part() const;
 
   // This member keeps all others paused from the first call until the step `resume`.
   void note_restoring(Instant now) { restore_progress_ = now; }
@@ -49,7 +48,7 @@ class BackupSteps final : public PeerTopic {
   std::optional<Term::Pair> entry() const override;
   Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
-  void gone(ProcessContext&, const Term& node) override { takes_part_.erase(node); }
+  void gone(ProcessContext&, const Term& node) override { connected_.erase(node); }
   void tick(ProcessContext&) override;
 
  private:
@@ -60,7 +59,6 @@ class BackupSteps final : public PeerTopic {
   };
   using Reply = std::function<void(ProcessContext&, bool is_taken)>;
 
-  bool is_of_0_4(const Term& node) const;
   void send_step(ProcessContext&, const Term& node, std::int64_t round, Step,
                  std::int64_t argument);
   void answered(ProcessContext&, std::int64_t round, const Term& node, bool is_taken);
@@ -70,7 +68,7 @@ class BackupSteps final : public PeerTopic {
   bool has_started() const;
 
   const BackupParts parts_;
-  std::map<Term, bool, Precedes> takes_part_;  // by connected node
+  NodeSet connected_;
   std::map<std::int64_t, Round> rounds_;
   std::map<std::int64_t, Instant> holds_;
   Instant paused_until_{};

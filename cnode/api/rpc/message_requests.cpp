@@ -95,8 +95,7 @@ class MessageEdits final : public Process {
  public:
   MessageEdits(const MessageRequestParts& parts, Term server, std::deque<Term> changes,
                RpcDone done)
-      : dispatcher_(parts.dispatcher),
-        unowned_(parts.unowned),
+      : unowned_(parts.unowned),
         server_(std::move(server)),
         changes_(std::move(changes)),
         done_(std::move(done)) {}
@@ -118,12 +117,6 @@ class MessageEdits final : public Process {
           context, {server_[0], server_[1]}, change,
           [this, self = context.self()](ProcessContext& in, const Term& answer) {
             in.run_in(self, [this, answer](ProcessContext& own) { answered(own, answer); });
-          });
-    if (dispatcher_.has_members_of_0_4())
-      return dispatcher_.access().activate_and_ask(
-          context, server_, change, [this](ProcessContext& own, const ServerAnswer& answer) {
-            const bool has_failed = answer.kind == ServerAnswer::Kind::failed;
-            answered(own, has_failed ? tuple(atom("failed"), answer.value) : answer.value);
           });
     context.call(
         tuple(server_[0], context.node_name()),
@@ -151,7 +144,6 @@ class MessageEdits final : public Process {
     context.exit(atom("normal"));
   }
 
-  Dispatcher& dispatcher_;
   UnownedData& unowned_;
   const Term server_;
   std::deque<Term> changes_;
@@ -180,11 +172,9 @@ Term retry_of(const MessageRow& row, std::span<const MessageRow> suspended, Wall
                TimerBody{dead.callback, dead.bytes, now, 0, 0, {dead.notes.retry, now}}.term());
 }
 
-// A table of release 0.4 takes only one guard.
 void retry_or_drop(ProcessContext& context, const MessageRequestParts& parts, const Term& server,
                    const Term& request, const std::vector<MessageRow>& all, const RpcDone& done) {
   const bool retries = request[0].is_atom("retry") || request[0].is_atom("retry_dead");
-  const std::size_t at_once = parts.dispatcher.has_members_of_0_4() ? 1 : kRowsOfOneEdit;
   std::vector<MessageRow> suspended;
   std::ranges::copy_if(all, std::back_inserter(suspended),
                        [](const MessageRow& row) { return row.due == kSuspended; });
@@ -197,15 +187,13 @@ void retry_or_drop(ProcessContext& context, const MessageRequestParts& parts, co
   };
   for (const MessageRow& row : all) {
     const bool is_dead = kind_of_queue(row.queue) == RowKind::dead;
-    if (request.is_tuple(3) ? request[2] != integer(row.number)
-                            : !is_dead && !request[0].is_atom("drop_all"))
-      continue;
+    if (request.is_tuple(3) ? request[2] != integer(row.number) : !is_dead) continue;
     if (retries && !is_dead)
       return done(message_error("number " + std::to_string(row.number) + " is no dead letter"));
     guards.push_back(row.is_present());
     operations.push_back(row.erase());
     if (retries) operations.push_back(retry_of(row, suspended, wall_ms(context)));
-    if (guards.size() == at_once) add_change();
+    if (guards.size() == kRowsOfOneEdit) add_change();
   }
   if (!guards.empty()) add_change();
   if (changes.empty() && request.is_tuple(3))
@@ -230,7 +218,7 @@ void serve_message_request(ProcessContext& context, const MessageRequestParts& p
       !request.is_tagged("drop_dead", 2) && !request.is_tagged("drop_all", 2))
     return done(RpcError{atom("error"), atom("badarg")});
   const Term server = tuple(supervisor, request[1]);
-  if (request[0].is_atom("drop_all") && !parts.dispatcher.has_members_of_0_4())
+  if (request[0].is_atom("drop_all"))
     return edit_messages(context, parts, server, {table_change(atom("always"), {atom("purge")})},
                          done);
   const auto with_rows = [=](ProcessContext& own, Result<std::vector<MessageRow>> rows) {

@@ -23,10 +23,9 @@ struct PeerInfo {
   bool leaving = false;              // it hands its children over
   Term key;                          // that it was told, see PeerHello
   Term store = {};                   // as Database::name() gives it, or [] for the embedded store
-  // It runs a release before 0.4, and shares only the gossip with this member.
+  // It runs a release before 0.5, and shares only the gossip with this member.
   bool is_outdated = false;
-  bool takes_amendments = false;  // It knows PeerRuns and cluster/views/amendments.h.
-  bool is_heard = false;          // A message has come since LinkWatch last looked.
+  bool is_heard = false;  // A message has come since LinkWatch last looked.
 
   bool is_beam() const { return hello && hello->kind.is_atom("beam"); }
   // REQUIRES: `hello` or `legacy` is set.

@@ -17,8 +17,6 @@ inline Term name_of_child_manager(const Term& sup) {
 inline const Term kSuperSupName = atom("Elixir.Supervisorring.App.Sup.SuperSup");
 inline const Term kPeerName = atom("supervisorring_peer");
 
-// For handing children over before this member leaves. A move takes milliseconds, but a `migrate`
-// of the user's and one more try may take 30 s.
 // A change that takes longer is answered {error, child_server_timeout}, as by the original.
 inline constexpr Duration kChangeTimeout = std::chrono::seconds(10);
 inline Term answer_to_change(const CallResult& result) {

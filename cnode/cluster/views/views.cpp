@@ -247,14 +247,13 @@ void Views::answer_prepare() {
     return;
   if (prepare.number <= taken) return send(prepare.leader, tuple(atom("renew"), to_term(taken)));
   promise(prepare.number);
-  const bool may_amend = has_members(prepare.members) && view_->number == prepare.known &&
-                         around_.take_amendments.contains(prepare.leader);
+  const bool may_amend = has_members(prepare.members) && view_->number == prepare.known;
   Promise given = own_promise(prepare.known, may_amend ? amendments_.pending() : kAllSupervisors);
   if (!quorum_) given.replica = ReplicaId::none;
   const Term number = to_term(prepare.number), body = to_term(given);
   unsent_promise_ = views::Send{prepare.leader, tuple(atom("promise"), number, body)};
   confirm_stored();
-  if (unsent_promise_ && around_.disks.take_offers.contains(prepare.leader))
+  if (unsent_promise_ && prepare.leader != self_)
     send(prepare.leader, tuple(atom("offer"), number, body));
 }
 
@@ -324,8 +323,7 @@ void Views::handle_install(View view, ViewScope scope) {
   handle_installed(self_, view_->number, OnDisk::no);
   confirm_stored();
   for (const Term& node : owed_installed_)
-    if (around_.disks.take_offers.contains(node))
-      send(node, tuple(atom("accepted"), to_term(view_->number)));
+    if (node != self_) send(node, tuple(atom("accepted"), to_term(view_->number)));
   std::erase_if(confirmed_,
                 [this](const auto& each) { return each.second.number < view_->number; });
   update_candidates();
@@ -384,19 +382,16 @@ void Views::stored(ViewRecord record) {
   advance();
 }
 
-// A disk that is down must not stop a ring without voters, or a member that takes no offers.
-bool Views::may_skip_disk(const Term& receiver) const {
-  return around_.disks.is_down &&
-         (!quorum_ || (receiver != self_ && !around_.disks.take_offers.contains(receiver)));
-}
+// A disk that is down must not stop a ring without voters.
+bool Views::may_skip_disk() const { return around_.disks.is_down && !quorum_; }
 
 void Views::confirm_stored() {
-  if (unsent_promise_ && (stored_.reserved >= promised_ || may_skip_disk(unsent_promise_->node)))
+  if (unsent_promise_ && (stored_.reserved >= promised_ || may_skip_disk()))
     effects_.emplace_back(*std::exchange(unsent_promise_, std::nullopt));
   if (!view_) return owed_installed_.clear();
   const bool is_stored = !view_->voters.exist() || stored_.installed == view_->number;
   for (const Term& node : std::exchange(owed_installed_, {})) {
-    if (!is_stored && !may_skip_disk(node)) owed_installed_.insert(node);
+    if (!is_stored && !may_skip_disk()) owed_installed_.insert(node);
     else if (node == self_) handle_installed(self_, view_->number, OnDisk::yes);
     else send(node, tuple(atom("installed"), to_term(view_->number)));
   }
@@ -503,8 +498,7 @@ void Views::conclude() {
                 {quorum_, around_.nodes, around_.new_ring, view_ ? view_->number : ViewNumber::none,
                  synced_, around_.removed, beams, around_.disks.behind,
                  has_founded_ && complete_ == ViewNumber::none, around_.disks.failing});
-  if (stored_.reserved >= proposal_->number || may_skip_disk(self_))
-    proposal_->reserved.insert(self_);
+  if (stored_.reserved >= proposal_->number || may_skip_disk()) proposal_->reserved.insert(self_);
   proposal_->awaits_disks = next && !are_enough_disks(proposal_->reserved, next->view);
   if (proposal_->awaits_disks) return;
   promise(proposal_->number);

@@ -60,7 +60,6 @@ inline constexpr Duration kTick = std::chrono::milliseconds(250);
 
 struct Disks {
   bool is_down = false;  // This member's disk fails or hangs.
-  NodeSet take_offers;   // These members know `offer` and `accepted`. Those of release 0.4 do not.
   NodeSet behind;        // See ViewRules.
   NodeSet failing;       // See Intentions.
 };
@@ -83,8 +82,7 @@ struct Surroundings {
   bool awaits_bootstrap = false;
   Electorate electorate;
   Disks disks;
-  NodeSet take_amendments;  // Members of release 0.4 do not.
-  NodeSet hidden;           // These are no candidates, even if they answer probes (links.h).
+  NodeSet hidden;  // These are no candidates, even if they answer probes (links.h).
 };
 
 // What is particular to this start of the member.
@@ -220,7 +218,7 @@ class Views {
   void reserve(ViewNumber);
   void persist();
   void confirm_stored();
-  bool may_skip_disk(const Term& receiver) const;
+  bool may_skip_disk() const;
   NodeSet confirmers(OnDisk at_least) const;
   bool only_awaits_disks() const;
   void ask_for_view();

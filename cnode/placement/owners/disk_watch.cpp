@@ -116,7 +116,6 @@ std::optional<Term::Pair> DiskWatch::entry() const {
 Result<bool> DiskWatch::on_hello(ProcessContext& context, const Term& node, const Term& entries) {
   gone(context, node);
   const Term* const disk = entries.find("disk");
-  if (disk != nullptr) views_.disks().take_offers.insert(node);
   if (disk != nullptr && disk->is_atom("behind")) views_.disks().behind.insert(node);
   // A disk that is behind has failed, and has not shown yet that it works again.
   if (disk != nullptr && !disk->is_atom("ok")) views_.disks().failing.insert(node);
@@ -124,7 +123,6 @@ Result<bool> DiskWatch::on_hello(ProcessContext& context, const Term& node, cons
 }
 
 void DiskWatch::gone(ProcessContext& /*context*/, const Term& node) {
-  views_.disks().take_offers.erase(node);
   views_.disks().behind.erase(node);
   views_.disks().failing.erase(node);
 }

@@ -208,8 +208,6 @@ views::Surroundings ViewDriver::surroundings(const ProcessContext& context) {
   around.nodes.insert(ring.nodes().begin(), ring.nodes().end());
   for (const auto& [node, incarnation] : incarnations_)
     if (!is_apart(node)) around.reachable.insert(node);
-  for (const auto& [node, peer] : peers_.connected)
-    if (peer.takes_amendments) around.take_amendments.insert(node);
   around.weights.reserve(supervisors_.by_name.size());
   for (const auto& [name, sup] : supervisors_)
     if (const auto weight = weight_of(*sup)) around.weights.push_back(*weight);

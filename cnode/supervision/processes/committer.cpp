@@ -7,7 +7,6 @@
 #include "placement/owners/supervisors.h"
 #include "storage/interface/spliced_state.h"
 #include "supervision/processes/local_sup.h"
-#include "supervision/processes/splice_readers.h"
 #include "supervision/timers/dispatcher.h"
 
 namespace supervisorring {
@@ -39,7 +38,7 @@ void Committer::save(ProcessContext& context, Source source, const ChildKey& chi
   const bool is_splice =
       record.is_tagged("splice", 3) && record[1].is_binary() && record[2].is_binary();
   std::optional<spliced::Update> update;
-  if ((is_base || is_splice) && role == Role::holder && readers_.are_all_members())
+  if ((is_base || is_splice) && role == Role::holder)
     update = is_base ? spliced::with_base(record[1].bytes())
                      : spliced::with_delta(record[1].bytes(), record[2].bytes());
   if (is_splice && !update) return then(context, StoreError::needs_whole);

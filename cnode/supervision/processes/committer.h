@@ -11,7 +11,6 @@
 namespace supervisorring {
 
 class Dispatcher;
-class SpliceReaders;
 struct Supervisors;
 
 class Committer {
@@ -22,9 +21,8 @@ class Committer {
     native,  // REQUIRES: its local supervisor runs.
   };
 
-  Committer(const Supervisors& supervisors, Dispatcher& dispatcher, Store& store,
-            const SpliceReaders& readers)
-      : supervisors_(supervisors), dispatcher_(dispatcher), store_(store), readers_(readers) {}
+  Committer(const Supervisors& supervisors, Dispatcher& dispatcher, Store& store)
+      : supervisors_(supervisors), dispatcher_(dispatcher), store_(store) {}
 
   // Answers as Store::commit() does.
   void commit(ProcessContext&, Source, const ChildKey&, Role, const Term& part, Commit,
@@ -40,7 +38,6 @@ class Committer {
   const Supervisors& supervisors_;
   Dispatcher& dispatcher_;
   Store& store_;
-  const SpliceReaders& readers_;
 };
 
 }  // namespace supervisorring

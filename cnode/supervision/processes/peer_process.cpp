@@ -257,7 +257,9 @@ void PeerProcess::send_hello(ProcessContext& context, const Term& node, bool ans
     hello.key = peer->second.key;
     if (peer->second.is_outdated) hello.supervisors.clear();
   }
-  std::vector<Term::Pair> entries{{atom("amends"), Term::boolean(true)}};
+  // Members of release 0.5 look for these.
+  std::vector<Term::Pair> entries{{atom("amends"), Term::boolean(true)},
+                                  {atom("with_splices"), integer(1)}};
   for (const PeerTopic* topic : parts_.topics)
     if (auto entry = topic->entry()) entries.push_back(std::move(*entry));
   hello.entries = Term::map(std::move(entries));
@@ -283,7 +285,7 @@ void PeerProcess::announce_supervisor(ProcessContext& context, const Term& name)
   const PeerRuns runs{name, sup->runs(), sup->flags.members, sup->without_class.empty()};
   const Term news = encode_peer_message({context.self(), runs});
   for (const auto& [node, peer] : parts_.peers.connected) {
-    if (peer.takes_amendments) context.send(tuple(kPeerName, node), news);
+    if (peer.hello && !peer.is_outdated) context.send(tuple(kPeerName, node), news);
     else if (peer.hello || !peer.has_no_such_process) send_hello(context, node, false);
   }
   parts_.resolver.refresh(context, {name});
@@ -373,8 +375,7 @@ void PeerProcess::handle_hello(ProcessContext& context, const Term& node, const 
   peer.hello = hello;
   peer.hello->entries = Term();  // the topics keep what they need of them
   peer.legacy = false;
-  peer.is_outdated = hello.entries.find("cluster") == nullptr;
-  peer.takes_amendments = hello.entries.find("amends") != nullptr;
+  peer.is_outdated = hello.entries.find("amends") == nullptr;
   if (peer.is_outdated) {
     peer.hello->supervisors.clear();
     peer.hello->members.clear();

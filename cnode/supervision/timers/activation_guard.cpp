@@ -104,7 +104,7 @@ void ActivationGuard::attempt(ProcessContext& context, const Term& server,
 }
 
 void ActivationGuard::quarantine(ProcessContext& context, const Term& server, const Then& then) {
-  // One record of this kind is enough for a quarantine, also in release 0.4.
+  // One record of this kind is enough for a quarantine.
   const ChildFault fault{{server[0], server[1]},
                          static_cast<std::int64_t>(context.random() >> 8),
                          ChildFault::Kind::killed_in_first_start,

@@ -338,8 +338,8 @@ void Delivery::acknowledge(ProcessContext& context, const std::optional<ServerAn
   for (std::size_t index = 0; index < delivered_; ++index)
     operations.push_back(rows_[index].erase());
   if (delivered_ == length_) end_ = End::drained;
-  // The erasure of a suspect or a dead letter must not get lost, and an instance on another member
-  // may be of release 0.4.
+  // The erasure of a suspect or a dead letter must not get lost. An instance is on another member
+  // only for a while, so its erasure is saved at once too.
   if (!obstacle && marked_.empty() && dead_.reason.is_nil() && pid_.node() == context.node_name()) {
     if (is_abandoned()) return;
     return access_.ask(

@@ -79,7 +79,7 @@ Dispatcher::Dispatcher(const MemberSettings& settings, const MemberClocks& clock
       scanner_(store, [this](ProcessContext& in, const auto& page) { found(in, page); }),
       census_(store, views),
       audit_(store, access_, clocks.history()),
-      suspects_(peers, views, clocks),
+      suspects_(peers, views),
       guard_(peers, views, access_, suspects_, faults),
       delivery_parts_{access_,          senders_,
                       suspects_,        guard_,
@@ -97,18 +97,11 @@ void Dispatcher::supersede(ProcessContext& context, const Term& server) {
     end_wakeup(context, WakeupPtr(open->second), Retry::no);
 }
 
-bool Dispatcher::has_members_of_0_4() const {
-  return std::ranges::any_of(peers_.ring.up(), [&](const Term& node) {
-    const PeerInfo* const peer = peers_.find(node);
-    return peer != nullptr && peer->hello && !clocks_.compares_with(node);
-  });
-}
-
 // Only a BEAM has telemetry. The one of the dead letter's server is preferred.
 void Dispatcher::report_dead_letter(ProcessContext& context, const Term& node,
                                     const Term& details) const {
   const PeerInfo* const peer = peers_.find(node);
-  if (peer != nullptr && peer->is_beam() && clocks_.compares_with(node))
+  if (peer != nullptr && peer->is_beam())
     send_peer_note(context, node, tuple(atom("dead_letter"), details));
   else settings_.host->dead_letter(details);
 }

@@ -49,7 +49,6 @@ class Dispatcher final : public PeerTopic {
   // The deliveries that are under way start no new attempt.
   void supersede(ProcessContext&, const Term& server);
   void release(const Term& server) { held_.erase(server); }
-  bool has_members_of_0_4() const;
 
   ServerAccess& access() { return access_; }
   std::vector<Term::Pair> figures(const Term& name) const { return census_.figures(name); }

@@ -31,7 +31,7 @@ class MemberClocks final : public PeerTopic {
   RingTime::Micros offset() const { return -correction_; }
   // Returns "" unless this machine's clock is far from that of a majority.
   std::string why_not_ready() const;
-  // Tells whether that member is connected and runs release 0.5 or later.
+  // Tells whether that member is connected and has said hello.
   bool compares_with(const Term& node) const;
 
   std::optional<Term::Pair> entry() const override;

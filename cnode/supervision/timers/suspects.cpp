@@ -62,9 +62,10 @@ std::optional<std::int64_t> Suspects::marks_of(ProcessContext& context, const Me
 
 // ---- turns -----------------------------------------------------------------------------------
 
-// This member grants the turns on one of release 0.4 itself.
+// This member grants its own turns, and those on a node that it cannot ask yet.
 void Suspects::send(ProcessContext& context, const Term& node, const Term& body) {
-  if (clocks_.compares_with(node)) send_peer_note(context, node, body);
+  const PeerInfo* const peer = peers_.find(node);
+  if (peer != nullptr && peer->hello) send_peer_note(context, node, body);
   else handle(context, context.node_name(), body);
 }
 

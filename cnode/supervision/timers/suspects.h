@@ -26,8 +26,7 @@ class Suspects {
   static constexpr const char* kReason = "killed_its_node";  // of its dead letter
   enum class Turn : std::int64_t { none = 0 };
 
-  Suspects(const Peers& peers, const CurrentView& views, const MemberClocks& clocks)
-      : peers_(peers), views_(views), clocks_(clocks) {}
+  Suspects(const Peers& peers, const CurrentView& views) : peers_(peers), views_(views) {}
 
   // An instance has died under a request. No view need show that, if its port program is back soon.
   void instance_died(ProcessContext& context) { last_death_ = context.time().now; }
@@ -69,7 +68,6 @@ class Suspects {
 
   const Peers& peers_;
   const CurrentView& views_;
-  const MemberClocks& clocks_;
   ViewNumber view_ = ViewNumber::none;
   std::vector<std::pair<Term, ViewNumber>> members_;  // of that view, with their `since`
   Instant last_death_{}, suspects_until_{};

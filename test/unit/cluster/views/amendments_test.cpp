@@ -68,14 +68,5 @@ TEST_F(AmendedViews, AMemberThatMissedAnAmendmentGetsTheWholeView) {
   EXPECT_EQ(runners("added"), "a");
 }
 
-TEST_F(AmendedViews, AMemberOfAnEarlierReleaseGetsNone) {
-  for (const char* const upgraded : {"ab", "bc"}) {
-    amending = upgraded;
-    for (const char name : ring) run_supervisor(name, upgraded);
-    EXPECT_TRUE(is_bystander_concerned());
-  }
-  for (const Term& message : sent) EXPECT_FALSE(message.is_tagged("amend", 3));
-}
-
 }  // namespace
 }  // namespace supervisorring::views_test

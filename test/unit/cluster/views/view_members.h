@@ -70,7 +70,6 @@ class ViewMembers {
   void wipe(char name) { at(name).file.clear(), at(name).installed.clear(), boot(name); }
   void observe(char name) {
     at(name).around.electorate = electorate;
-    at(name).around.take_amendments = set_of(amending.find(name) != amending.npos ? amending : "");
     core(name).observe(at(name).around);
     perform(name);
   }
@@ -218,8 +217,7 @@ class ViewMembers {
   }
 
   bool quorum = true;
-  std::string ring;                // all members, by gossip
-  std::string amending = "abcde";  // The others stand for release 0.4.
+  std::string ring;  // all members, by gossip
   std::vector<Term> sent;
   Electorate electorate;
   std::int64_t last_ring = 0;

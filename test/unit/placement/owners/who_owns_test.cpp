@@ -25,7 +25,8 @@ class WhoOwnsChildren : public SupCluster {
   }
 
   static inline const char* kBeam =
-      "#{cluster => {0, unfounded}, kind => beam, format => 25, supervisors => ['Elixir.S'], "
+      "#{amends => true, cluster => {0, unfounded}, kind => beam, format => 25, supervisors => "
+      "['Elixir.S'], "
       "members => #{'Elixir.S' => ";
 
   // A node with the Elixir library: it has no supervisorring_peer, and a child manager once it runs
@@ -185,7 +186,9 @@ TEST_F(WhoOwnsChildren, AMemberIsCountedWhenItHasSaidWhatItIs) {
 
 TEST_F(WhoOwnsChildren, TheFirstRingWaitsForTheKinds) {
   const auto speaks = std::make_shared<bool>(false);
-  add_peer("d@h", "#{cluster => {0, unfounded}, kind => cnode, format => 25, supervisors => []}",
+  add_peer("d@h",
+           "#{amends => true, cluster => {0, unfounded}, kind => cnode, format => 25, supervisors "
+           "=> []}",
            speaks);
   add_owning("a@h", "native");
   set_ring("a@h", {"a@h", "d@h"});

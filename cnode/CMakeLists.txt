@@ -52,8 +52,8 @@ endfunction()
 # The sub-folders that are apart have using-directives or local names that clash with others.
 sr_module(otp USES crypto APART term dist)
 sr_module(cluster USES sr_otp APART gossip "(crdt|serverring)")
-sr_module(storage USES sr_cluster APART replica SOURCES storage/* storage/interface/*
-  storage/embedded/* storage/checkpoints/* storage/replica/* storage/specs/* storage/postgres/*)
+sr_module(storage USES sr_cluster APART spec_map SOURCES storage/* storage/interface/*
+  storage/embedded/* storage/checkpoints/* storage/spec_map/* storage/specs/* storage/postgres/*)
 sr_module(placement USES sr_storage)
 sr_module(worker USES sr_cluster Threads::Threads)
 sr_module(supervision USES sr_placement sr_worker)

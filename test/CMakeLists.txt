@@ -60,9 +60,9 @@ add_test(NAME ringsim_servers_replay COMMAND ringsim --class servers --seed 2 --
 # cluster/crdt/mutation.h are compiled once more, and the linker prefers them to those in the libraries.
 # If one is missing here, its mutant survives and the test fails.
 set(mutants_of_ring cluster/gossip/membership cluster/gossip/ring_records)
-set(mutants_of_others api/rpc/call cluster/crdt/lww_set cluster/views/candidates
+set(mutants_of_others api/calls/call cluster/crdt/lww_set cluster/views/candidates
   cluster/views/electorate cluster/views/next_view cluster/views/views placement/handoff/source
-  placement/manager/child_manager placement/manager/holders placement/owners/disk_witness
+  placement/manager/child_manager placement/manager/holders placement/watches/disk_witness
   storage/embedded/outbox storage/interface/spliced_state supervision/timers/clock_history
   supervision/timers/member_clocks cluster/views/links storage/embedded/catch_up
   storage/embedded/replica)
@@ -82,8 +82,8 @@ target_link_libraries(ringsim_mutants PRIVATE sr_sim)
 add_test(NAME ringsim_mutants COMMAND ringsim_mutants)
 
 # The replicated map with one rule left out after the other, each of which its judge has to report.
-file(GLOB replica_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/cnode/storage/replica/*.cpp)
-add_executable(replica_mutants ${replica_sources} unit/storage/replica/lives_test.cpp)
+file(GLOB replica_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/cnode/storage/spec_map/*.cpp)
+add_executable(replica_mutants ${replica_sources} unit/storage/spec_map/lives_test.cpp)
 sr_unity(replica_mutants)
 target_compile_definitions(replica_mutants PRIVATE SUPERVISORRING_MUTANTS)
 target_link_libraries(replica_mutants PRIVATE sr_otp GTest::gtest GTest::gtest_main)
@@ -106,8 +106,8 @@ target_include_directories(unit_tests PRIVATE unit)
 target_compile_definitions(unit_tests PRIVATE SR_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
 sr_unity(unit_tests)
 # The tests of modules that need the same headers are one translation unit.
-foreach(group otp_worker cluster_replica manager_handoff_embedded_postgres
-    supervision_api_owners_legacy_checkpoints_specs)
+foreach(group otp_worker cluster_spec.map manager_handoff_embedded_postgres
+    supervision_api_owners_stats_legacy_checkpoints_specs)
   string(REPLACE "_" "|" folders ${group})
   set(sources ${unit_sources})
   list(FILTER sources INCLUDE REGEX "/unit/(storage/|placement/)?(${folders})/")

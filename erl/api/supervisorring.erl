@@ -497,7 +497,7 @@ locate(Sup, Id) -> ask(locate, [Sup, Id]).
 place(Sup, Id) ->
     supervisorring_call:place(Sup, Id).
 
-%% @private Whether a call that found the process gone may be sent again (cnode/api/rpc/call.h).
+%% @private Whether a call that found the process gone may be sent again (cnode/api/calls/call.h).
 -spec may_repeat(sup(), pid()) -> boolean() | not_yet.
 may_repeat(Sup, Pid) -> supervisorring_call:may_repeat(Sup, Pid).
 
@@ -527,11 +527,11 @@ ask(Function, Args) -> supervisorring_lookup:ask(Function, Args).
 
 change(Function, Args) -> supervisorring_lookup:change(Function, Args).
 
-%% @private For `ringnode backup', `restore' and `remove --force' (cnode/api/rpc/backup.h).
+%% @private For `ringnode backup', `restore' and `remove --force' (cnode/api/data/backup.h).
 -spec store(Request :: tuple() | restart_stale) -> ok | wait | tuple().
 store(Request) -> ask_own_member(store, Request).
 
-%% @private For `ringnode bootstrap', `displaced' and `remove' (cnode/api/rpc/cluster_requests.h).
+%% @private For `ringnode bootstrap', `displaced' and `remove' (cnode/api/admin/cluster_requests.h).
 -spec cluster(Request :: bootstrap | tuple()) -> ok | already_founded | boolean() | tuple().
 cluster(Request) -> ask_own_member(cluster, Request).
 
@@ -547,7 +547,7 @@ keep_child(Sup, Id, Spec) -> supervisorring_member:request(keep_child, [Sup, Id,
 -spec forget_child(sup(), id()) -> ok | {error, term()}.
 forget_child(Sup, Id) -> supervisorring_member:request(forget_child, [Sup, Id]).
 
-%% @private For the commands of `ringnode' (cnode/api/rpc/resolve_id.h).
+%% @private For the commands of `ringnode' (cnode/api/admin/resolve_id.h).
 -spec resolve_id(sup(), Text :: binary()) -> {ok, id()} | {error, binary()}.
 resolve_id(Sup, Text) -> ask(resolve_id, [Sup, Text]).
 
@@ -561,6 +561,6 @@ identify(Sup, Text) -> supervisorring_lookup:ask_store(identify, [Sup, Text]).
           {ok | unowned | unknown | absent | unlisted | unavailable, id()} | {error, binary()}.
 find_id(Sup, Text) -> supervisorring_lookup:ask_store(find_id, [Sup, Text]).
 
-%% @private For requests whose atoms may not exist (cnode/api/rpc/encoded_request.h).
+%% @private For requests whose atoms may not exist (cnode/api/admin/encoded_request.h).
 -spec ask_encoded(sup() | binary(), Request :: binary()) -> binary().
 ask_encoded(Sup, Request) -> supervisorring_lookup:ask_encoded(Sup, Request).

@@ -94,7 +94,7 @@ remove_as_client(Sup, Id) ->
 may_be_older_member({no_member, Tried}) -> lists:keymember(undef, 2, Tried);
 may_be_older_member(Reason) -> Reason =:= noproc.
 
-%% Takes the steps in the calling process. cnode/api/rpc/removal.h is the same on a C node.
+%% Takes the steps in the calling process. cnode/api/calls/removal.h is the same on a C node.
 -spec carry_out_removal(supervisorring:sup(), supervisorring:id()) -> ok | {error, term()}.
 carry_out_removal(Sup, Id) -> repeat(fun() -> remove(Sup, Id) end, ?ATTEMPTS).
 

@@ -60,7 +60,7 @@ page(Sup, Cursor, Deadline) ->
             exit({Why, {supervisorring, fold_states, [Sup]}})
     end.
 
-%% cnode/api/rpc/stored_state.h does the same in C++.
+%% cnode/api/data/stored_state.h does the same in C++.
 states_in(Sup, _Module, {error, Why}) ->
     exit({Why, {supervisorring, fold_states, [Sup]}});
 states_in(_Sup, Module, Bytes) ->

@@ -1,5 +1,5 @@
 %% A call of a server on demand, which is repeated under one request id until it has an answer.
-%% cnode/api/rpc/server_call.cpp is the same on a C node.
+%% cnode/api/calls/server_call.cpp is the same on a C node.
 %%
 %% A request that was sent once and has been answered has no twin on its way, so the child may
 %% forget it (supervisorring_acks). Any other is remembered until it has expired.

@@ -61,7 +61,7 @@ init({Sup, Module, Args}) ->
             throw({stop, {bad_return, {Module, init, Other}}})
     end.
 
-%% See cnode/api/rpc/clear.h. A member that gets into no view is waiting for others, who have the
+%% See cnode/api/data/clear.h. A member that gets into no view is waiting for others, who have the
 %% data.
 clear(Sup, Specs, LeftMs) ->
     Ids = [case Spec of #{id := Id} -> Id; _ -> element(1, Spec) end

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "driver.h"
-#include "storage/replica/replica.h"
+#include "storage/spec_map/replica.h"
 #include "supervisorring/external_format.h"
 
 using namespace supervisorring;

@@ -104,7 +104,7 @@ TEST(Layers, OnlyTheProgramAndTheDatabaseDriversDoIo) {
 TEST(Layers, TheStateMachinesKnowNeitherProcessesNorWorkers) {
   expect_free_of({"otp/util", "otp/term", "otp/dist", "otp/supervisor", "cluster/crdt",
                   "cluster/hash_ring", "cluster/gossip", "cluster/views", "cluster/serverring",
-                  "storage/embedded", "storage/replica", "placement/manager", "placement/handoff"},
+                  "storage/embedded", "storage/spec_map", "placement/manager", "placement/handoff"},
                  {"otp/node/", "supervisorring/cnode.h", "supervisorring/worker.h",
                   "supervisorring/gen_server"});
 }
@@ -116,10 +116,10 @@ TEST(Layers, TheBackendsOfTheStoreKnowNoTerms) {
 }
 
 TEST(Layers, OnlyAssemblyAndReportsSeeTheWholeMember) {
-  const Names sources{"api/rpc/api.cpp", "api/rpc/composition.cpp", "api/rpc/status.cpp",
+  const Names sources{"api/rpc/api.cpp", "api/rpc/composition.cpp", "api/admin/status.cpp",
                       "supervision/port/port_supervision.cpp",
                       "supervision/processes/supervision.cpp"};
-  const Names headers{"api/rpc/api.h", "api/rpc/status.h", "supervision/processes/shared_state.h",
+  const Names headers{"api/rpc/api.h", "api/admin/status.h", "supervision/processes/shared_state.h",
                       "supervision/processes/supervision.h"};
   const std::regex use("(SupervisionState|shared_state\\.h\")");
   for (const auto& [file, included] : includes()) {

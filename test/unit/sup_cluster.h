@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "api/admin/status.h"
 #include "api/rpc/api.h"
-#include "api/rpc/status.h"
 #include "sim_network.h"
 #include "supervision/processes/shared_state.h"
 #include "supervision/processes/supervision.h"

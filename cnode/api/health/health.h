@@ -31,7 +31,7 @@ struct Health {
   Term term() const;
 };
 
-// Takes a status (api/rpc/status.h) of any release.
+// Takes a status (api/admin/status.h) of any release.
 Health assess_health(const Term& status);
 
 }  // namespace supervisorring

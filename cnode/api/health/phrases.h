@@ -16,7 +16,7 @@ std::string count(std::int64_t number, std::string_view one, std::string_view se
 std::string names(const std::vector<std::string>&);
 // Returns `ringnode` with these arguments, quoted for a shell.
 std::string command(const std::vector<std::string>& arguments);
-// Describes a load of placement/owners/server_loads.h.
+// Describes a load of placement/stats/server_loads.h.
 std::string load(const Term&);
 // Returns a crash's reason without its stack trace, and an exception as "Name: message". `printed`
 // is the reason as Erlang text, which may be cut off anywhere.

@@ -1,5 +1,5 @@
 // GET /dead_letters?sup=NAME: the first dead letters of a supervisor, for the dashboard. It reads
-// the store (api/rpc/message_requests.h) and activates no server. The response is
+// the store (api/data/message_requests.h) and activates no server. The response is
 //
 //   [{id, number, at, source, message, summary, reason}]
 //

@@ -1,5 +1,5 @@
 // The operator's page and the JSON that it reads. What the node is asked for it:
-// api/rpc/overview.h.
+// api/admin/overview.h.
 #pragma once
 
 #include <string>
@@ -18,7 +18,7 @@ const std::string& page_policy();
 //   {seen_by, verdict: {level: well | busy | wrong, text, more}, partitions,
 //    health: ok | degraded | not_serving,                           of this node
 //    problems: [{node, ...}],             of all members, see api/health/health.h
-//    slow: [{node, supervisor, ...}],     of all members, see placement/owners/server_loads.h
+//    slow: [{node, supervisor, ...}],     of all members, see placement/stats/server_loads.h
 //    members: [{name, kind, state: up | down | drained | leaving, share, children}],
 //    supervisors: [{name, members, children, state}],
 //    moves: null | {left, rate, between: [{from, to, count}]},      away from this node

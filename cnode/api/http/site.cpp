@@ -2,11 +2,11 @@
 
 #include <charconv>
 
+#include "api/admin/resolve_id.h"
 #include "api/health/health.h"
 #include "api/http/dead_letters.h"
 #include "api/http/json.h"
 #include "api/http/page.h"
-#include "api/rpc/resolve_id.h"
 #include "cluster/member/supervisor_definition.h"
 
 namespace supervisorring {

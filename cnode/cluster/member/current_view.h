@@ -1,6 +1,6 @@
 // CurrentView: the agreement on views, as the stores see it.
 //
-// placement/owners/view_driver.h implements it.
+// placement/membership/view_driver.h implements it.
 #pragma once
 
 #include "cluster/views/view.h"

@@ -6,10 +6,10 @@
 #include "cluster/member/node_names.h"
 #include "cluster/member/peer_messages.h"
 #include "cluster/member/requests.h"
+#include "placement/membership/view_driver.h"
 #include "placement/owners/child_faults.h"
 #include "placement/owners/draining.h"
 #include "placement/owners/supervisors.h"
-#include "placement/owners/view_driver.h"
 #include "placement/owners/weights.h"
 
 namespace supervisorring {

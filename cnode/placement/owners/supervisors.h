@@ -18,7 +18,7 @@
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/repeatable_calls.h"
 #include "placement/owners/router.h"
-#include "placement/owners/server_stats.h"
+#include "placement/stats/server_stats.h"
 #include "storage/interface/spec_source.h"
 
 namespace supervisorring {

@@ -4,7 +4,7 @@
 #include <array>
 #include <ostream>
 
-#include "api/rpc/id_readings.h"
+#include "api/admin/id_readings.h"
 #include "cluster/member/supervisor_definition.h"
 #include "program/files/cookie.h"
 #include "program/net/epmd_port.h"

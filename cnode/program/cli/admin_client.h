@@ -43,7 +43,7 @@ std::string why_not_done(const Term& answer);
 // Throws Refusal if the text is no name.
 Term supervisor_named(const std::string& text);
 
-// These are the answers of api/rpc/resolve_id.h.
+// These are the answers of api/admin/resolve_id.h.
 enum class Presence : std::uint8_t { ok, unowned, unknown, unlisted, unavailable, absent };
 struct TypedId {
   Term id;

@@ -10,7 +10,7 @@
 #include <cstring>
 #include <random>
 
-#include "api/rpc/encoded_request.h"
+#include "api/admin/encoded_request.h"
 #include "program/cli/ei_carrier.h"
 #include "program/net/epmd_lookup.h"
 #include "program/net/transient_name.h"

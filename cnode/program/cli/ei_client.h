@@ -37,7 +37,7 @@ class EiClient {
                    const std::vector<Term>& arguments, std::chrono::milliseconds timeout);
   // Tells whether sending the term would add to the node's atom table.
   Result<bool> lacks_atoms_of(const Term&, std::chrono::milliseconds timeout);
-  // While this is set, requests to `supervisorring` are sent as in api/rpc/encoded_request.h.
+  // While this is set, requests to `supervisorring` are sent as in api/admin/encoded_request.h.
   void hide_atoms(bool hides);
   // Waits until the node closes the connection. False: it did not within the time.
   bool wait_closed(std::chrono::milliseconds timeout);

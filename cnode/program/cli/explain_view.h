@@ -1,4 +1,4 @@
-// The answers of supervisorring:explain/2 and plan/1 (api/rpc/explain.h) as text for a terminal.
+// The answers of supervisorring:explain/2 and plan/1 (api/admin/explain.h) as text for a terminal.
 //
 // The node may be of another version: fields that are missing or of another type are shown as `?`.
 #pragma once

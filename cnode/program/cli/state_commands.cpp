@@ -5,7 +5,7 @@
 #include <ostream>
 #include <thread>
 
-#include "api/rpc/stored_state.h"
+#include "api/data/stored_state.h"
 #include "program/cli/admin_client.h"
 #include "program/cli/command_files.h"
 #include "program/cli/export_json.h"

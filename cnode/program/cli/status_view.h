@@ -1,4 +1,4 @@
-// The answer of supervisorring:status/0 (api/rpc/status.h) as text for a terminal.
+// The answer of supervisorring:status/0 (api/admin/status.h) as text for a terminal.
 //
 // The node may be of another version: keys that are missing or of another type are left out.
 #pragma once

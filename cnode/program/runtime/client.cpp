@@ -5,7 +5,7 @@
 #include <thread>
 #include <unordered_set>
 
-#include "api/rpc/remote_requests.h"
+#include "api/calls/remote_requests.h"
 #include "program/files/cookie.h"
 #include "program/files/typed_values.h"
 #include "program/net/epmd_port.h"

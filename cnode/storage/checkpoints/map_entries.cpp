@@ -4,7 +4,7 @@
 
 #include "cluster/views/view.h"
 #include "storage/interface/keys.h"
-#include "storage/replica/limits.h"
+#include "storage/spec_map/limits.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring::compat {

@@ -1,10 +1,10 @@
 // Checkpoints as version 1 of states.db stores them: entries of a replicated map
-// (storage/replica/), whose values are {Epoch, Number, {State} | [] | {Bytes, Hash}}. The last is
+// (storage/spec_map/), whose values are {Epoch, Number, {State} | [] | {Bytes, Hash}}. The last is
 // the stub of a large state that is stored apart.
 #pragma once
 
 #include "storage/embedded/record.h"
-#include "storage/replica/message.h"
+#include "storage/spec_map/message.h"
 
 namespace supervisorring::compat {
 

@@ -102,7 +102,7 @@ class Store {
   virtual void due(ProcessContext&, store::DueTime until, const store::DueRow& after,
                    std::size_t count, DuePage) = 0;
 
-  // ---- for backups. api/rpc/backup.h has the answers ------------------------------------------
+  // ---- for backups. api/data/backup.h has the answers ------------------------------------------
   enum class Overwrite : bool { no, yes };
   // `local` is for a member without a quorum, and reads whatever it has.
   enum class Reads : bool { committed, local };

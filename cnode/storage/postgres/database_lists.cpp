@@ -5,7 +5,7 @@
 #include "otp/supervisor/start_attempt.h"
 #include "storage/postgres/records.h"
 #include "storage/postgres/statements.h"
-#include "storage/replica/limits.h"
+#include "storage/spec_map/limits.h"
 #include "supervisorring/external_format.h"
 
 namespace supervisorring {

@@ -1,4 +1,4 @@
-// ReplicatedLists: the SpecStore that all our members keep, as one replicated map (replica/).
+// ReplicatedLists: the SpecStore that all our members keep, as one replicated map (spec_map/).
 //
 // The key {Supervisor, Id} has the spec. {Supervisor, Id, Request} has the number of an attempt
 // that has voided the earlier ones (otp/supervisor/start_attempt.h), until no member can still
@@ -45,7 +45,7 @@ class ReplicatedLists : public SharedMap, public SpecStore {
   bool is_void(const Term& spec) const override;
 
   std::size_t size() const { return map().entries().size(); }
-  // For a backup (api/rpc/backup.h). Returns [] for an entry that is no child. REQUIRES: i <
+  // For a backup (api/data/backup.h). Returns [] for an entry that is no child. REQUIRES: i <
   // size().
   Term record_at(std::size_t i) const;
 

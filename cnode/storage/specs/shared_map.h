@@ -1,4 +1,4 @@
-// SharedMap: a replicated map (replica/) that our members keep, and who waits for its changes.
+// SharedMap: a replicated map (spec_map/) that our members keep, and who waits for its changes.
 //
 // Derive from it, and add the object to the member's topics. start() it before the node
 // starts. changed() is called for each key that has another value. What other members say comes
@@ -20,7 +20,7 @@
 #include "cluster/member/store_result.h"
 #include "storage/embedded/write_timer.h"
 #include "storage/interface/upcalls.h"
-#include "storage/replica/replica.h"
+#include "storage/spec_map/replica.h"
 
 namespace supervisorring {
 

@@ -10,10 +10,10 @@
 #include <memory>
 
 #include "cluster/member/peers.h"
+#include "placement/membership/view_driver.h"
 #include "placement/owners/child_faults.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
-#include "placement/owners/view_driver.h"
 #include "storage/interface/store.h"
 #include "supervision/port/beam.h"
 #include "supervision/processes/make_change.h"

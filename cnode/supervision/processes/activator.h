@@ -11,9 +11,9 @@
 
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/settings.h"
+#include "placement/membership/view_driver.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
-#include "placement/owners/view_driver.h"
 #include "storage/interface/store.h"
 #include "supervision/processes/child_host.h"
 #include "supervision/processes/evictions.h"

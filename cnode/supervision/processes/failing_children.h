@@ -6,9 +6,9 @@
 #pragma once
 
 #include "cluster/member/host.h"
+#include "placement/membership/view_driver.h"
 #include "placement/owners/child_faults.h"
 #include "placement/owners/supervisors.h"
-#include "placement/owners/view_driver.h"
 
 namespace supervisorring {
 

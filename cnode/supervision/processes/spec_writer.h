@@ -9,9 +9,9 @@
 
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/peers.h"
+#include "placement/membership/view_driver.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
-#include "placement/owners/view_driver.h"
 #include "supervision/processes/closure_warning.h"
 
 namespace supervisorring {

@@ -20,8 +20,8 @@
 #include <vector>
 
 #include "otp/util/ordered_table.h"
+#include "placement/membership/view_driver.h"
 #include "placement/owners/child_faults.h"
-#include "placement/owners/view_driver.h"
 #include "supervision/timers/server_access.h"
 #include "supervision/timers/suspects.h"
 

@@ -19,7 +19,7 @@
 
 #include "cluster/member/peer_topic.h"
 #include "otp/util/ordered_table.h"
-#include "placement/owners/view_driver.h"
+#include "placement/membership/view_driver.h"
 #include "supervision/timers/delivery.h"
 #include "supervision/timers/due_audit.h"
 #include "supervision/timers/due_census.h"

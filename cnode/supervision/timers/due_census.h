@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "cluster/member/peer_topic.h"
-#include "placement/owners/view_driver.h"
+#include "placement/membership/view_driver.h"
 #include "supervision/timers/due_scanner.h"
 
 namespace supervisorring {
@@ -22,8 +22,8 @@ class DueCensus final : public PeerTopic {
 
   // Counts one more page, if that is up to this member.
   void count(ProcessContext&);
-  // Returns the figures of the last complete counts, as api/rpc/status.h names them. One is absent
-  // while the first count that has found such rows is under way.
+  // Returns the figures of the last complete counts, as api/admin/status.h names them. One is
+  // absent while the first count that has found such rows is under way.
   std::vector<Term::Pair> figures(const Term& supervisor) const;
 
   std::optional<Term::Pair> entry() const override;

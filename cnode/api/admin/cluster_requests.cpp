@@ -1,0 +1,54 @@
+#include "api/admin/cluster_requests.h"
+
+#include <array>
+
+#include "cluster/member/nano_ring.h"
+#include "cluster/views/enum_atoms.h"
+#include "placement/membership/view_driver.h"
+#include "storage/checkpoints/foreign_states.h"
+
+namespace supervisorring {
+
+namespace {
+
+constexpr std::array kDisplacedActions{"list", "swap", "drop"};
+
+// Instances whose state has been swapped are restarted in the next view.
+void answer_displaced(ProcessContext& context, ViewDriver& views, ForeignStates& states,
+                      const Term& request, const RpcDone& done) {
+  const auto action = read_enum<DisplacedAction>(request[1], kDisplacedActions);
+  std::optional<ChildKey> only;
+  if (request[2].is_tuple(2)) only = {request[2][0], request[2][1]};
+  else if (!request[2].is_atom("all")) throw BadTerm("expected all or a child");
+  if (!views.uses_voters()) return done(tuple(atom("ok"), Term(), atom("done")));
+  states.displaced(context, action, only, std::string(request[3].bytes()),
+                   [&views, action, done](ProcessContext& in, const Term& result) {
+                     if (action == DisplacedAction::swap) views.renew(in);
+                     done(result);
+                   });
+}
+
+}  // namespace
+
+void define_cluster_requests(Node& node, ViewDriver& views, const NanoRing& ring,
+                             ForeignStates& states) {
+  const auto answer = [&](ProcessContext& context, const std::vector<Term>& arguments,
+                          const RpcDone& done) {
+    const Term& request = arguments[0];
+    if (request.is_atom("bootstrap")) {
+      const bool is_founded = views.voters().exist() || views.view() != nullptr;
+      views.bootstrap(context);
+      return done(atom(is_founded ? "already_founded" : "ok"));
+    }
+    if (request.is_tagged("has_departed", 2))
+      return done(Term::boolean(ring.membership()->has_departed(request[1])));
+    try {
+      if (!request.is_tagged("displaced", 4) || !request[3].is_binary())
+        throw BadTerm("expected a request");
+      answer_displaced(context, views, states, request, done);
+    } catch (const BadTerm&) { done(RpcError{atom("error"), atom("badarg")}); }
+  };
+  node.define_function("supervisorring", "cluster", 1, answer, Callers::operators);
+}
+
+}  // namespace supervisorring

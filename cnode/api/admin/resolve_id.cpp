@@ -1,0 +1,182 @@
+#include "api/admin/resolve_id.h"
+
+#include <algorithm>
+#include <memory>
+
+#include "api/admin/encoded_request.h"
+#include "api/admin/explain.h"
+#include "api/admin/id_readings.h"
+#include "otp/term/answer.h"
+#include "otp/term/typed_id.h"
+
+namespace supervisorring {
+namespace {
+
+// A reference has lost its creation, and a long id its end.
+bool is_printed_as(const Term& id, std::string_view text) {
+  const std::string printed = to_text(id, text.size() + 16);
+  constexpr std::string_view kCut = "...";
+  if (!text.ends_with(kCut)) return printed == text;
+  return text != kCut && printed.starts_with(text.substr(0, text.size() - kCut.size()));
+}
+
+struct IdSources {
+  const Supervisors& supervisors;
+  const Stores& stores;
+  const ChildFaults& faults;
+  const UnownedData& unowned;
+  OwnerResolver& resolver;
+};
+
+// One request of find_id/2. Each step runs only if those before it have found nothing.
+class IdSearch final : public Process {
+ public:
+  using Done = std::function<void(const Term&)>;
+  IdSearch(const IdSources& sources, Term supervisor, std::string text, Done done)
+      : sources_(sources),
+        supervisor_(std::move(supervisor)),
+        text_(std::move(text)),
+        readings_(id_readings(text_)),
+        done_(std::move(done)) {}
+
+  void started(ProcessContext& context) override {
+    const SupervisorState* const sup = sources_.supervisors.find(supervisor_);
+    is_unowned_ = sources_.unowned.is_unowned(supervisor_);
+    has_servers_ = !is_unowned_ && sup && sup->flags.on_demand;
+    if (!sup && !is_unowned_) return guess(context, "unlisted");
+    if (!has_servers_) find_children();
+    if (found_.empty()) find_states(context);
+    else conclude(context);
+  }
+  void handle_message(ProcessContext&, const Term&) override {}
+
+ private:
+  void find_children() {
+    const SupervisorState* const sup = sources_.supervisors.find(supervisor_);
+    const ChildManager* const manager = sup && !is_unowned_ ? sup->manager.get() : nullptr;
+    for (const Term& id : readings_)
+      if (sources_.stores.children.keeps(supervisor_, id) ||
+          (manager && (manager->spec_of(id) || (sup->local && sup->local->find(id)) ||
+                       sources_.faults.quarantine({supervisor_, id}))))
+        found_.push_back(id);
+    if (!manager || !found_.empty() || read_id(text_)) return;
+    for (const Term& id : manager->known_ids(kMaxPlanned))
+      if (found_.size() < 2 && is_printed_as(id, text_)) found_.push_back(id);
+  }
+
+  // A damaged state counts as one.
+  void find_states(ProcessContext& context) {
+    open_ = readings_.size();
+    for (const Term& id : readings_)
+      sources_.stores.store.read(
+          context, {supervisor_, id},
+          [this, id, self = context.self()](ProcessContext& in, const StoreResult& result) {
+            in.run_in(self, [this, id, result](ProcessContext& own) {
+              if (result.is_temporary()) has_failed_ = true;
+              else if (!result || !result.value().is_nil()) found_.push_back(id);
+              if (--open_ == 0) states_read(own);
+            });
+          });
+  }
+
+  void states_read(ProcessContext& context) {
+    if (has_failed_ && !has_servers_)
+      return guess(context, is_unowned_ ? "unavailable" : "unlisted");
+    if (has_failed_) return guess(context, is_explicit_id(text_) ? "ok" : "unavailable");
+    if (has_servers_ && found_.empty()) find_children();
+    if (has_servers_ && found_.empty()) find_instances(context);
+    else conclude(context);
+  }
+
+  void find_instances(ProcessContext& context) {
+    open_ = readings_.size();
+    for (const Term& id : readings_)
+      ask_owner(context, id, [this, id](ProcessContext& own, const Term& answer) {
+        if (answer.is_tagged("ok", 2) || answer.is_atom("timeout")) found_.push_back(id);
+        if (--open_ == 0) conclude(own);
+      });
+  }
+
+  // A handler's child, or a temporary one, may be known only where it runs.
+  void confirm_absence(ProcessContext& context) {
+    ask_owner(context, readings_.front(), [this](ProcessContext& own, const Term& answer) {
+      guess(own, answer == error_answer(atom("not_found")) ? "absent" : "unlisted");
+    });
+  }
+
+  // The owner routes the request to the holder, where it waits while the child starts.
+  void ask_owner(ProcessContext& context, const Term& id, const TermAnswer& then) {
+    SupervisorState* const sup = sources_.supervisors.find(supervisor_);
+    const auto owner = sup && sup->runs() && has_atoms(id)
+                           ? sources_.resolver.owner_of(*sup, id).node
+                           : std::nullopt;
+    ask_about_id(context, {owner.value_or(context.node_name()), supervisor_, "get_childspec", id},
+                 kReadTimeout, then);
+  }
+
+  void conclude(ProcessContext& context) {
+    if (found_.empty()) {
+      const bool is_sure = has_servers_ || sources_.unowned.may_have_states(supervisor_);
+      if (!is_sure && !is_unowned_ && has_atoms(readings_.front())) return confirm_absence(context);
+      return guess(context, is_sure ? "unknown" : "unlisted");
+    }
+    if (found_.size() == 1)
+      return finish(context, tuple(atom(is_unowned_ ? "unowned" : "ok"), found_[0]));
+    std::ranges::sort(found_, precedes);
+    finish(context, error_answer(binary("Id " + text_ + " is ambiguous: write " +
+                                        distinct_spellings(found_))));
+  }
+
+  void guess(ProcessContext& context, const char* tag) {
+    finish(context, tuple(atom(tag), readings_.front()));
+  }
+  void finish(ProcessContext& context, const Term& answer) {
+    done_(answer);
+    context.exit(atom("normal"));
+  }
+
+  const IdSources sources_;
+  const Term supervisor_;
+  const std::string text_;
+  const std::vector<Term> readings_;
+  const Done done_;
+  std::vector<Term> found_;
+  std::size_t open_ = 0;
+  bool is_unowned_ = false, has_servers_ = false, has_failed_ = false;
+};
+
+}  // namespace
+
+Term id_or_error(const Term& answer, const std::string& text) {
+  if (answer[0].is_atom("error")) return answer;
+  if (answer[0].is_atom("unavailable"))
+    return error_answer(binary("the store does not answer, so it cannot tell which id is meant"));
+  const Result<Term> literal = read_id(text);
+  const bool is_found = answer[0].is_atom("ok") || answer[0].is_atom("unowned");
+  return is_found || literal ? ok_answer(answer[1]) : error_answer(binary(literal.error()));
+}
+
+void define_resolve_id(Node& node, const ChildFaults& faults, const UnownedData& unowned,
+                       OwnerResolver& resolver, const StoreProxy& proxy) {
+  const IdSources sources{proxy.supervisors, proxy.stores, faults, unowned, resolver};
+  const auto define = [&](const char* name, Term (*shape)(const Term&, const std::string&)) {
+    const auto search = [sources, shape](ProcessContext& context,
+                                         const std::vector<Term>& arguments, const RpcDone& done) {
+      if (!arguments[1].is_binary()) return done(RpcError{atom("error"), atom("badarg")});
+      const std::string text(arguments[1].bytes());
+      const auto answer = [=](const Term& result) { done(shape(result, text)); };
+      if (!context.spawn(std::make_unique<IdSearch>(sources, arguments[0], text, answer), {}))
+        done(error_answer(binary("the node has too many processes")));
+    };
+    // The member that answers for one that catches up may be of release 0.5.
+    const char* const proxied = std::string_view(name) == "find_id" ? "identify" : name;
+    node.define_function("supervisorring", name, 2, proxy.or_else(proxied, search));
+  };
+  define("find_id", [](const Term& answer, const std::string&) { return answer; });
+  define("identify", [](const Term& answer, const std::string&) {
+    return answer[0].is_atom("absent") ? tuple(atom("unlisted"), answer[1]) : answer;
+  });
+  define("resolve_id", id_or_error);
+}
+
+}  // namespace supervisorring

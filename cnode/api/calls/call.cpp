@@ -1,0 +1,227 @@
+#include "api/calls/call.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "api/calls/remote_requests.h"
+#include "api/calls/retried_call.h"
+#include "api/calls/server_call.h"
+#include "cluster/crdt/mutation.h"
+#include "placement/watches/availability.h"
+
+namespace supervisorring {
+
+namespace {
+
+constexpr Duration kFirstPause = std::chrono::milliseconds(10);
+// A child that does not run for so long is not about to be started.
+constexpr Duration kNoSignOfLife = std::chrono::seconds(2);
+// The owner may take 10 s for a start, and the list of children is written after that.
+constexpr std::chrono::seconds kAtHostTimeout{25};
+
+class ChildCall final : public RetriedCall {
+ public:
+  ChildCall(std::vector<Term> arguments, Duration timeout, RpcDone done)
+      : RetriedCall(std::move(arguments), timeout, kFirstPause, std::move(done)) {}
+
+ private:
+  struct Ended {
+    Term pid, reason;
+  };
+
+  void attempt(ProcessContext& context) override {
+    if (const auto ended = std::exchange(undecided_, std::nullopt))
+      return ask_holder(context, *ended);
+    context.erpc(context.node_name(), atom("supervisorring"), atom("place"),
+                 {arguments_[0], arguments_[1]}, left(context),
+                 [this](ProcessContext& own, const CallResult& place) {
+                   if (!place.ok) return pass_on(own, place);
+                   if (place.value.is_tagged("gate", 2)) return call_there(own, place.value[1]);
+                   if (place.value.is_tuple(2)) return call(own, place.value[1]);
+                   ask_owner(own);
+                 });
+  }
+
+  // Only its owner knows whether the child is in backoff.
+  void ask_owner(ProcessContext& context) {
+    const std::vector<Term> child{arguments_[0], arguments_[1]};
+    const auto explained = [this](ProcessContext& own, const CallResult& answer) {
+      const Term* const failure = answer.value.is_map() ? answer.value.find("failure") : nullptr;
+      if (failure && failure->is_map() && !failure->at("state").is_atom("retrying"))
+        return fail(own, tuple(failure->at("state"), failure->at("reason")));
+      if (elapsed(own) > kNoSignOfLife) return fail(own, atom("noproc"));
+      again(own);
+    };
+    context.erpc(context.node_name(), atom("supervisorring"), atom("find"), child, left(context),
+                 [=, this](ProcessContext& own, const CallResult& owner) {
+                   if (!owner.ok || !owner.value.is_atom()) return explained(own, owner);
+                   own.erpc(owner.value, atom("supervisorring"), atom("explain"), child,
+                            std::min(left(own), kLongestPause), explained);
+                 });
+  }
+
+  void call_there(ProcessContext& context, const Term& node) {
+    auto arguments = arguments_;
+    arguments[3] =
+        integer(std::chrono::duration_cast<std::chrono::milliseconds>(left(context)).count());
+    context.erpc(node, atom("supervisorring"), atom("call"), std::move(arguments), left(context),
+                 [this](ProcessContext& own, const CallResult& result) { pass_on(own, result); });
+  }
+
+  void call(ProcessContext& context, const Term& pid) {
+    context.call(pid, arguments_[2], {left(context)},
+                 [this, pid](ProcessContext& own, const CallResult& result) {
+                   if (result.ok) return pass_on(own, result);
+                   if (mutated(Mutation::repeat_call)) return again(own);
+                   if (!reads_as_undelivered(result.value)) return fail(own, result.value);
+                   ask_holder(own, {pid, result.value});
+                 });
+  }
+
+  // If the holder has left or is an older member, the reason is taken at its word.
+  void ask_holder(ProcessContext& context, const Ended& ended) {
+    const Term node = ended.pid.node();
+    if (node != context.node_name() && !context.is_connected(node)) return again(context);
+    context.erpc(node, atom("supervisorring"), atom("may_repeat"), {arguments_[0], ended.pid},
+                 left(context), [this, ended](ProcessContext& own, const CallResult& answer) {
+                   if (answer.value.is_atom("false")) return fail(own, ended.reason);
+                   if (answer.value.is_atom("not_yet")) undecided_ = ended;
+                   again(own);
+                 });
+  }
+
+  void pass_on(ProcessContext& context, const CallResult& result) {
+    const Term& value = result.value;
+    if (result.ok) finish(context, value);
+    else if (value.is_tagged("erpc", 2) && value[1].is_atom("timeout")) fail(context, value[1]);
+    else if (value.is_tagged("exit", 2)) finish(context, RpcError{value[0], value[1]});
+    else finish(context, RpcError{atom("error"), value});
+  }
+
+  std::optional<Ended> undecided_;  // its supervisor has yet to hear of the exit
+};
+
+struct CallParts {
+  const Supervisors& supervisors;
+  OwnerResolver& resolver;
+  RemoteSupervisors& remote;
+};
+
+void begin_call(ProcessContext&, CallParts, std::vector<Term> arguments, const CallSettings&,
+                const RpcDone&);
+
+// Only the supervisor's definition tells whether the call needs an id.
+class CallAfterDefinition final : public RetriedCall {
+ public:
+  CallAfterDefinition(CallParts parts, std::vector<Term> arguments, const CallSettings& settings,
+                      const RpcDone& done)
+      : RetriedCall(std::move(arguments), settings.timeout, kFirstPause, done),
+        parts_(parts),
+        settings_(settings),
+        answer_(done) {}
+
+  static bool is_needed(const SupervisorState* sup) {
+    return sup != nullptr && sup->phase == SupervisorPhase::reading;
+  }
+
+ private:
+  void attempt(ProcessContext& context) override {
+    if (is_needed(parts_.supervisors.find(arguments_[0]))) return again(context);
+    settings_.timeout = std::chrono::floor<std::chrono::milliseconds>(left(context));
+    begin_call(context, parts_, arguments_, settings_, answer_);
+    context.exit(atom("normal"));
+  }
+
+  const CallParts parts_;
+  CallSettings settings_;
+  const RpcDone answer_;
+};
+
+void begin_call(ProcessContext& context, CallParts parts, std::vector<Term> arguments,
+                const CallSettings& settings, const RpcDone& done) {
+  arguments[3] = integer(settings.timeout.count());
+  const SupervisorState* const sup = parts.supervisors.find(arguments[0]);
+  std::unique_ptr<Process> call;
+  if (!sup && arguments[0].is_atom())
+    call = make_remote_call(
+        {parts.remote, arguments[0], arguments[1], arguments[2], settings, false, done});
+  else if (CallAfterDefinition::is_needed(sup))
+    call = std::make_unique<CallAfterDefinition>(parts, std::move(arguments), settings, done);
+  else if (sup && sup->flags.on_demand)
+    call =
+        make_server_call(parts.supervisors, parts.resolver, std::move(arguments), settings, done);
+  else if (settings.needs_server()) return done(RpcError{atom("error"), atom("not_on_demand")});
+  else call = std::make_unique<ChildCall>(std::move(arguments), settings.timeout, done);
+  if (!context.spawn(std::move(call), {})) done(RpcError{atom("error"), atom("system_limit")});
+}
+
+// In an outage, the exit has [{timeout, Ms}, {unavailable, Text}] for the timeout, as on a BEAM.
+RpcDone naming_outage(const Availability& availability, Instant began, RpcDone done) {
+  return [&availability, began, done = std::move(done)](std::variant<Term, RpcError> result) {
+    auto* const error = std::get_if<RpcError>(&result);
+    const Term exit = error ? error->reason : Term();
+    if (!exit.is_tuple(2) || !exit[1].is_tagged("supervisorring", 3))
+      return done(std::move(result));
+    const Term& call = exit[1][2];
+    const std::string cause = availability.why_not(began);
+    if (!cause.empty() && call.is_proper_list() && call.size() == 4 && call[3].is_int64()) {
+      const Term options =
+          list({tuple(atom("timeout"), call[3]), tuple(atom("unavailable"), binary(cause))});
+      error->reason =
+          tuple(exit[0], tuple(exit[1][0], exit[1][1], list({call[0], call[1], call[2], options})));
+    }
+    done(std::move(result));
+  };
+}
+
+Term may_repeat(const Supervisors& supervisors, const AmbiguousExits& ambiguous_exits,
+                const Term& name, const Term& pid) {
+  const SupervisorState* const sup = supervisors.find(name);
+  if (sup && sup->local && sup->local->id_of(pid)) return atom("not_yet");
+  return Term::boolean(!ambiguous_exits.contains(pid));
+}
+
+void at_host(ProcessContext& context, const Node& node, CallParts parts,
+             const std::vector<Term>& arguments, const RpcDone& done) {
+  static constexpr std::string_view kFunctions[] = {"find", "start_child", "terminate_child",
+                                                    "restart_child", "delete_child"};
+  const Term &supervisor = arguments[0], &function = arguments[1], &what = arguments[2];
+  if (!function.is_atom() || std::ranges::count(kFunctions, function.atom_name()) == 0)
+    return done(RpcError{atom("error"), atom("badarg")});
+  if (!supervisor.is_atom() || parts.supervisors.find(supervisor))
+    return (*node.function(atom("supervisorring"), function, 2))(context, {supervisor, what}, done);
+  if (!context.spawn(make_remote_apply(
+                         {parts.remote, supervisor, what, function, {kAtHostTimeout}, false, done}),
+                     {}))
+    done(RpcError{atom("error"), atom("system_limit")});
+}
+
+}  // namespace
+
+void define_call(Node& node, const Supervisors& supervisors, OwnerResolver& resolver,
+                 const AmbiguousExits& ambiguous_exits, const Availability& availability,
+                 const RingView& ring) {
+  node.define_function(
+      "supervisorring", "may_repeat", 2,
+      [&supervisors, &ambiguous_exits](ProcessContext&, std::vector<Term> arguments, RpcDone done) {
+        done(may_repeat(supervisors, ambiguous_exits, arguments[0], arguments[1]));
+      });
+  const auto remote = std::make_shared<RemoteSupervisors>([&ring] { return ring.up(); });
+  node.define_function(
+      "supervisorring", "at_host", 3,
+      [&node, &supervisors, &resolver, remote](
+          ProcessContext& context, const std::vector<Term>& arguments, const RpcDone& done) {
+        at_host(context, node, {supervisors, resolver, *remote}, arguments, done);
+      });
+  const auto call = [&supervisors, &resolver, &availability, remote](
+                        ProcessContext& context, std::vector<Term> arguments, const RpcDone& done) {
+    const auto settings = CallSettings::read(arguments[3]);
+    if (!settings) return done(RpcError{atom("error"), atom("badarg")});
+    begin_call(context, {supervisors, resolver, *remote}, std::move(arguments), *settings,
+               naming_outage(availability, context.time().now, done));
+  };
+  node.define_function("supervisorring", "call", 4, call);
+}
+
+}  // namespace supervisorring

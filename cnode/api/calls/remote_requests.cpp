@@ -1,0 +1,326 @@
+#include "api/calls/remote_requests.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "api/calls/retried_call.h"
+#include "api/data/stored_state.h"
+#include "otp/term/answer.h"
+
+namespace supervisorring {
+namespace {
+
+class AtHost : public RetriedCall {
+ public:
+  explicit AtHost(RemoteRequest request)
+      : RetriedCall({request.supervisor, request.id, request.message,
+                     integer(request.settings.timeout.count())},
+                    std::min(request.settings.timeout, server::kLongestTimeout),
+                    std::chrono::milliseconds(2), std::move(request.done)),
+        remote_(request.remote),
+        settings_(std::move(request.settings)),
+        awaits_supervisor_(request.awaits_supervisor) {}
+
+ protected:
+  using Found = std::function<void(ProcessContext&, const Term& pid)>;
+
+  virtual void attempt_at_host(ProcessContext&) = 0;
+
+  const Term& supervisor() const { return arguments_[0]; }
+  const Term& id() const { return arguments_[1]; }
+  const Term& message() const { return arguments_[2]; }
+  Term child() const { return tuple(supervisor(), id()); }
+  static Term gate_of(const Term& node) { return tuple(atom("supervisorring_gate"), node); }
+
+  // Nobody tells a client that a member hangs. So a step that may be repeated is given up early,
+  // though later each time, since it may just be slow.
+  Duration patience(ProcessContext& context) const {
+    return std::min(left(context), std::max(kHostPatience, elapsed(context) / 2));
+  }
+  void ask(ProcessContext& context, std::string_view function, std::vector<Term> arguments,
+           Duration timeout, CallContinuation then) const {
+    context.erpc(host_.node, atom("supervisorring"), atom(function), std::move(arguments), timeout,
+                 std::move(then));
+  }
+  void try_other_host(ProcessContext& context) {
+    remote_.drop_host(supervisor(), host_.node);
+    again(context);
+  }
+
+  // The host routes this to the server's holder or owner.
+  void activate(ProcessContext& context, Found then) {
+    context.call(tuple(supervisor(), host_.node), tuple(atom("activate"), id()),
+                 {patience(context)},
+                 [this, then = std::move(then)](ProcessContext& own, const CallResult& answer) {
+                   const Term value = answer.ok ? answer.value : Term();
+                   if (value.is_tagged("ok", 2) && value[1].is_pid()) then(own, value[1]);
+                   else if (value.is_tagged("failed", 2)) fail(own, value[1]);
+                   else try_other_host(own);
+                 });
+  }
+
+  void ask_once(ProcessContext& context, std::string_view function, std::vector<Term> arguments) {
+    ask(context, function, std::move(arguments), left(context),
+        [this](ProcessContext& own, const CallResult& answer) {
+          if (answer.ok) return finish(own, answer.value);
+          remote_.drop_host(supervisor(), host_.node);
+          fail(own,
+               answer.value.is_tagged("erpc", 2) ? answer.value[1] : exit_reason(answer.value));
+        });
+  }
+
+  RemoteSupervisors& remote_;
+  const CallSettings settings_;
+  RemoteSupervisors::Host host_{};
+
+ private:
+  void attempt(ProcessContext& context) final {
+    if (const auto host = remote_.host(context, supervisor())) {
+      host_ = *host;
+      return left(context) > Duration{} ? attempt_at_host(context) : again(context);
+    }
+    const auto absence = remote_.absence(supervisor());
+    if (absence && !awaits_supervisor_ &&
+        absence->confirmed_at >= context.time().now - elapsed(context))
+      return fail(context, atom("noproc"));
+    if (absence && left(context) == Duration{})
+      return fail(context, atom(absence->has_answer ? "noproc" : "no_member"));
+    again(context);
+  }
+
+  const bool awaits_supervisor_;
+};
+
+// A call to a server on demand goes straight to its process. Any other is made by the host.
+class RemoteCall final : public AtHost {
+ public:
+  using AtHost::AtHost;
+
+ private:
+  void attempt_at_host(ProcessContext& context) override {
+    if (!host_.is_on_demand) {
+      if (settings_.needs_server()) return fail(context, atom("not_on_demand"));
+      const Term timeout = integer(left(context) / std::chrono::milliseconds(1));
+      return ask_once(context, "call", {supervisor(), id(), message(), timeout});
+    }
+    if (!request_) request_.emplace(context, message(), settings_);
+    if (const auto cycle = request_->cycle(supervisor(), id())) return fail(context, *cycle);
+    const auto place = remote_.place(child());
+    if (!place || !context.is_connected(place->pid.node()))
+      activate(context, [this](ProcessContext& own, const Term& pid) { enter(own, pid.node()); });
+    else if (place->needs_ticket) enter(context, place->pid.node());
+    else call(context, place->pid);
+  }
+
+  // A handoff on a BEAM waits only for the calls that have a ticket. A C node gives none.
+  void enter(ProcessContext& context, const Term& node) {
+    // The member that did not answer has lost this server, so its others need not be tried there.
+    const Term before = std::exchange(member_, node);
+    if (std::exchange(was_silent_, false) && before != node) remote_.drop_places_on(before);
+    ticket_ = {gate_of(node), context.make_ref()};
+    context.call(ticket_->gate, tuple(atom("enter"), child(), ticket_->reference),
+                 {patience(context)}, [this](ProcessContext& own, const CallResult& answer) {
+                   const Term& way = answer.value;
+                   if (way.is_tagged("pid", 2)) ticket_.reset();
+                   else if (!way.is_tagged("go", 2)) return look_again(own, answer);
+                   if (!way[1].is_pid()) return look_again(own, answer);
+                   remote_.learn_place(child(), {way[1], ticket_.has_value()});
+                   call(own, way[1]);
+                 });
+  }
+
+  void call(ProcessContext& context, const Term& pid) {
+    member_ = pid.node();
+    context.call(pid, request_->next_message(), {patience(context)},
+                 [this, pid](ProcessContext& own, const CallResult& answer) {
+                   using Kind = ServerRequest::Verdict::Kind;
+                   // A read of a server that has been passivated is not to cost a write.
+                   if (!answer.ok && answer.value.is_atom("noproc")) request_->undelivered();
+                   const auto [kind, value] = request_->read(own, answer);
+                   if (kind == Kind::retry) look_again(own, answer);
+                   else if (kind == Kind::reply) finish(own, value);
+                   else fail(own, value);
+                 });
+  }
+
+  void look_again(ProcessContext& context, const CallResult& answer) {
+    was_silent_ = !answer.ok && answer.value.is_atom("timeout");
+    return_ticket(context);
+    remote_.drop_place(child());
+    again(context);
+  }
+  void ended(ProcessContext& context, const Term&) override { return_ticket(context); }
+  void return_ticket(ProcessContext& context) {
+    if (const auto ticket = std::exchange(ticket_, std::nullopt))
+      context.send_noconnect(
+          ticket->gate, tuple(atom("$gen_cast"), tuple(atom("leave"), child(), ticket->reference)));
+  }
+
+  struct GateTicket {
+    Term gate, reference;
+  };
+  std::optional<ServerRequest> request_;
+  std::optional<GateTicket> ticket_;
+  Term member_;  // The last attempt went there.
+  bool was_silent_ = false;
+};
+
+class RemoteCast final : public AtHost {
+ public:
+  using AtHost::AtHost;
+
+ private:
+  void attempt_at_host(ProcessContext& context) override {
+    if (host_.is_on_demand)
+      return activate(context, [this](ProcessContext& own, const Term& pid) { deliver(own, pid); });
+    ask(context, "whereis", {supervisor(), id()}, patience(context),
+        [this](ProcessContext& own, const CallResult& answer) {
+          if (!answer.ok) try_other_host(own);
+          else if (answer.value.is_pid()) deliver(own, answer.value);
+          else if (elapsed(own) > kHostPatience) fail(own, atom("noproc"));
+          else again(own);
+        });
+  }
+
+  // It is sent again only if the gate has refused it. A legacy member has no gate.
+  void deliver(ProcessContext& context, const Term& pid) {
+    if (!context.is_connected(pid.node())) return context.connect(pid.node()), again(context);
+    context.call(gate_of(pid.node()), tuple(atom("cast"), child(), message(), atom("now")),
+                 {left(context)}, [this, pid](ProcessContext& own, const CallResult& answer) {
+                   const bool has_no_gate = !answer.ok && answer.value.is_atom("noproc");
+                   if (has_no_gate && !host_.is_on_demand)
+                     own.cast(pid, message()), finish(own, atom("ok"));
+                   else if (answer.ok && answer.value.is_atom("ok")) finish(own, answer.value);
+                   else if (answer.ok || has_no_gate) again(own);
+                   else fail(own, answer.value);
+                 });
+  }
+};
+
+// The host takes the steps, since this node may end between them. For a host of 0.5 this one does.
+class RemoteRemoval final : public AtHost {
+ public:
+  using AtHost::AtHost;
+
+ private:
+  void attempt_at_host(ProcessContext& context) override {
+    if (!has_older_host_)
+      return change(context, "carry_out_removal",
+                    [this](ProcessContext& own) { finish(own, atom("ok")); });
+    change(context, "terminate_child", [this](ProcessContext& own) {
+      may_be_removed_ = true;
+      change(own, "delete_child", [this](ProcessContext& last) { finish(last, atom("ok")); });
+    });
+  }
+
+  // It is not given up early, since a late deletion could hit a state that was saved afterwards.
+  void change(ProcessContext& context, const char* function, ProcessWork then) {
+    ask(context, function, {supervisor(), id()}, left(context),
+        [this, then = std::move(then)](ProcessContext& own, const CallResult& answer) {
+          if (!answer.ok) return unanswered(own, answer.value);
+          if (!answer.value.is_tagged("error", 2)) return then(own);
+          const Term& why = answer.value[1];
+          if (why.is_atom("not_found") && may_be_removed_) finish(own, atom("ok"));
+          else if (why.is_atom("not_found") || left(own) < 2 * kLongestPause) fail(own, why);
+          else try_other_host(own);
+        });
+  }
+
+  void unanswered(ProcessContext& context, const Term& why) {
+    const bool lacks_function = why.is_tagged("exception", 3) && why[1].is_atom("undef");
+    if (lacks_function && !std::exchange(has_older_host_, true)) return attempt_at_host(context);
+    may_be_removed_ = may_be_removed_ || why.is_tagged("erpc", 2);
+    try_other_host(context);
+  }
+
+  bool has_older_host_ = false, may_be_removed_ = false;
+};
+
+// A cursor belongs to its member, so another host starts from the beginning.
+class RemoteListing final : public AtHost {
+ public:
+  using AtHost::AtHost;
+
+ private:
+  void attempt_at_host(ProcessContext& context) override {
+    ids_.clear();
+    read_page(context, atom("start"));
+  }
+
+  void read_page(ProcessContext& context, const Term& cursor) {
+    ask(context, "stored_page", {supervisor(), cursor}, patience(context),
+        [this](ProcessContext& own, const CallResult& answer) {
+          const Term& page = answer.value;
+          if (!page.is_tagged("ok", 3) || !page[1].is_proper_list()) return try_other_host(own);
+          ids_.insert(ids_.end(), page[1].elements().begin(), page[1].elements().end());
+          if (!page[2].is_atom("done")) return read_page(own, page[2]);
+          std::ranges::sort(ids_,
+                            [](const Term& a, const Term& b) { return compare_exact(a, b) < 0; });
+          ids_.erase(std::unique(ids_.begin(), ids_.end()), ids_.end());
+          finish(own, Term::list(std::move(ids_)));
+        });
+  }
+
+  std::vector<Term> ids_;
+};
+
+class RemoteStatesPage final : public AtHost {
+ public:
+  using AtHost::AtHost;
+
+ private:
+  void attempt_at_host(ProcessContext& context) override {
+    ask(context, "states_page", {supervisor(), message()}, patience(context),
+        [this](ProcessContext& own, const CallResult& answer) {
+          const Term& page = answer.value;
+          if (page.is_tagged("ok", 3) && page[1].is_proper_list()) decode(own, page[1], page[2]);
+          else if (page.is_tagged("error", 2) && page[1].is_binary()) fail(own, page[1]);
+          else try_other_host(own);
+        });
+  }
+
+  void decode(ProcessContext& context, const Term& entries, const Term& next) {
+    std::vector<Term> states;
+    for (const Term& entry : entries.elements()) {
+      const auto saved = stored_state_in(entry.is_tuple(2) ? entry[1] : Term());
+      if (!saved) return fail(context, binary(saved.error()));
+      if (*saved) states.push_back(tuple(entry[0], (*saved)->state, (*saved)->version));
+    }
+    finish(context, tuple(Term::list(std::move(states)), next));
+  }
+};
+
+class RemoteApply final : public AtHost {
+ public:
+  using AtHost::AtHost;
+
+ private:
+  void attempt_at_host(ProcessContext& context) override {
+    ask_once(context, message().atom_name(), {supervisor(), id()});
+  }
+};
+
+}  // namespace
+
+std::unique_ptr<Process> make_remote_call(RemoteRequest request) {
+  return std::make_unique<RemoteCall>(std::move(request));
+}
+std::unique_ptr<Process> make_remote_cast(RemoteRequest request) {
+  return std::make_unique<RemoteCast>(std::move(request));
+}
+std::unique_ptr<Process> make_remote_removal(RemoteRequest request) {
+  return std::make_unique<RemoteRemoval>(std::move(request));
+}
+std::unique_ptr<Process> make_remote_listing(RemoteRequest request) {
+  return std::make_unique<RemoteListing>(std::move(request));
+}
+std::unique_ptr<Process> make_remote_states_page(RemoteRequest request) {
+  return std::make_unique<RemoteStatesPage>(std::move(request));
+}
+std::unique_ptr<Process> make_remote_apply(RemoteRequest request) {
+  return std::make_unique<RemoteApply>(std::move(request));
+}
+
+}  // namespace supervisorring

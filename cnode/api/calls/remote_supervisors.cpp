@@ -1,0 +1,97 @@
+#include "api/calls/remote_supervisors.h"
+
+#include <algorithm>
+#include <memory>
+
+namespace supervisorring {
+namespace {
+
+// They take about 20 MiB.
+constexpr std::size_t kMostRemotePlaces = 100'000;
+constexpr Duration kBetweenSearches = std::chrono::milliseconds(20);
+// It includes the setup of a connection.
+constexpr Duration kDefinitionTimeout = std::chrono::seconds(10);
+
+}  // namespace
+
+// Asks the nodes at once. It is a process of its own, since it outlives the request that began it.
+class RemoteSupervisors::Search final : public Process {
+ public:
+  Search(Known& known, Term supervisor, std::vector<Term> nodes)
+      : known_(known), supervisor_(std::move(supervisor)), nodes_(std::move(nodes)) {}
+
+  void started(ProcessContext& context) override {
+    began_ = context.time().now;
+    for (const Term& node : nodes_) {
+      if (std::ranges::count(known_.asked, node) > 0) continue;
+      known_.asked.push_back(node);
+      ++open_;
+      context.erpc(node, atom("supervisorring"), atom("definition"), {supervisor_},
+                   kDefinitionTimeout, [this, node](ProcessContext& own, const CallResult& answer) {
+                     note(node, answer);
+                     if (--open_ == 0) conclude(own);
+                   });
+    }
+    if (open_ == 0) conclude(context);
+  }
+  void handle_message(ProcessContext&, const Term&) override {}
+
+ private:
+  void note(const Term& node, const CallResult& answer) {
+    std::erase(known_.asked, node);
+    const Term& value = answer.value;
+    if (answer.ok && value.is_tagged("ok", 3) && value[2].is_tuple(2)) {
+      const Term& flags = value[2][0];
+      known_.hosts.push_back({node, flags.is_map() && flags.find("on_demand") != nullptr});
+      known_.absence.reset();
+    } else if (!value.is_tagged("erpc", 2) && known_.absence) {
+      known_.absence->has_answer = true;
+      ++denials_;
+    }
+  }
+  void conclude(ProcessContext& context) {
+    if (known_.absence && denials_ == nodes_.size()) known_.absence->confirmed_at = began_;
+    context.exit(atom("normal"));
+  }
+
+  Known& known_;
+  const Term supervisor_;
+  const std::vector<Term> nodes_;
+  Instant began_{};
+  std::size_t open_ = 0, denials_ = 0;
+};
+
+std::optional<RemoteSupervisors::Host> RemoteSupervisors::host(ProcessContext& context,
+                                                               const Term& supervisor) {
+  Known& known = known_[supervisor];
+  std::erase_if(known.hosts, [&](const Host& each) { return !context.is_connected(each.node); });
+  if (!known.hosts.empty()) return known.hosts.front();
+  if (context.time().now < known.next_search) return std::nullopt;
+  known.next_search = context.time().now + kBetweenSearches;
+  std::vector<Term> nodes = candidates_();
+  std::erase(nodes, context.node_name());
+  context.spawn(std::make_unique<Search>(known, supervisor, std::move(nodes)), {});
+  return std::nullopt;
+}
+
+void RemoteSupervisors::drop_host(const Term& supervisor, const Term& node) {
+  std::erase_if(known_[supervisor].hosts, [&](const Host& each) { return each.node == node; });
+}
+
+std::optional<RemoteSupervisors::Place> RemoteSupervisors::place(const Term& child) const {
+  const auto found = places_.find(child);
+  return found != places_.end() ? std::optional(found->second) : std::nullopt;
+}
+
+void RemoteSupervisors::drop_places_on(const Term& node) {
+  if (nodes_with_places_.erase(node) > 0)
+    std::erase_if(places_, [&](const auto& each) { return each.second.pid.node() == node; });
+}
+
+void RemoteSupervisors::learn_place(const Term& child, Place place) {
+  if (places_.size() >= kMostRemotePlaces) places_.clear();
+  nodes_with_places_.insert(place.pid.node());
+  places_.insert_or_assign(child, std::move(place));
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,76 @@
+#include "api/calls/server_call.h"
+
+#include <algorithm>
+
+#include "api/calls/retried_call.h"
+#include "otp/term/extent.h"
+#include "worker/server/server_protocol.h"
+
+namespace supervisorring {
+namespace {
+
+class ServerCall final : public RetriedCall {
+ public:
+  ServerCall(const Supervisors& supervisors, OwnerResolver& resolver, std::vector<Term> arguments,
+             const CallSettings& settings, RpcDone done)
+      : RetriedCall(std::move(arguments), std::min(settings.timeout, server::kLongestTimeout),
+                    kFirstPause, std::move(done)),
+        supervisors_(supervisors),
+        resolver_(resolver),
+        settings_(settings) {}
+
+  void started(ProcessContext& context) override {
+    request_.emplace(context, arguments_[2], settings_);
+    if (const auto cycle = request_->cycle(arguments_[0], arguments_[1]))
+      return fail(context, *cycle);
+    RetriedCall::started(context);
+  }
+
+ private:
+  static constexpr Duration kFirstPause = std::chrono::milliseconds(2);
+
+  RepeatableCalls& calls() const { return supervisors_.find(arguments_[0])->repeatable_calls; }
+
+  void attempt(ProcessContext& context) override {
+    const auto owner = resolver_.owner_of(*supervisors_.find(arguments_[0]), arguments_[1]);
+    if (!owner.node) {
+      const auto place = child_digest(arguments_[0], arguments_[1], HashFormat::minor_version_2);
+      return place ? again(context) : fail(context, unsupported_term("the id " + place.error()));
+    }
+    calls().call(context, tuple(arguments_[0], *owner.node), tuple(atom("activate"), arguments_[1]),
+                 left(context), [this](ProcessContext& own, const CallResult& answer) {
+                   if (answer.ok && answer.value.is_tagged("ok", 2))
+                     return call(own, answer.value[1]);
+                   if (answer.ok && answer.value.is_tagged("failed", 2))
+                     return fail(own, answer.value[1]);
+                   again(own);
+                 });
+  }
+
+  void call(ProcessContext& context, const Term& pid) {
+    calls().call(context, pid, request_->next_message(), left(context),
+                 [this, pid](ProcessContext& own, const CallResult& answer) {
+                   using Kind = ServerRequest::Verdict::Kind;
+                   const auto [kind, value] = request_->read(own, answer);
+                   if (kind == Kind::retry) again(own);
+                   else if (kind == Kind::reply) finish(own, value);
+                   else fail(own, value);
+                 });
+  }
+
+  const Supervisors& supervisors_;
+  OwnerResolver& resolver_;
+  const CallSettings settings_;
+  std::optional<ServerRequest> request_;
+};
+
+}  // namespace
+
+std::unique_ptr<Process> make_server_call(const Supervisors& supervisors, OwnerResolver& resolver,
+                                          std::vector<Term> arguments, const CallSettings& settings,
+                                          RpcDone done) {
+  return std::make_unique<ServerCall>(supervisors, resolver, std::move(arguments), settings,
+                                      std::move(done));
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,143 @@
+#include "api/calls/server_request.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "supervisorring/any_duration.h"
+#include "worker/server/wall_time.h"
+
+namespace supervisorring {
+namespace {
+
+constexpr Duration kLearntTimeLasts = std::chrono::hours(24);
+
+// A client has no part in the members' comparison of clocks, and goes by what servers tell it.
+void learn_time(ProcessContext& context, WallMs told, Duration age) {
+  const WallMs own = wall_ms(context);
+  const bool agrees =
+      told <= own + RingTime::kTolerance && told >= own + -(age + RingTime::kTolerance);
+  if (agrees || context.ring_time()->is_permanent()) return;
+  const Time time = context.time();
+  context.ring_time()->set(time, (told - WallMs{}) - time.wall, time.now + kLearntTimeLasts);
+}
+
+bool is_clock_reading(const Term& term) {
+  const auto is_time = [](const Term& time) {
+    return time.is_int64() && time.to_int64() >= 0 &&
+           time.to_int64() < Duration::max() / std::chrono::milliseconds(1);
+  };
+  return term.is_tagged("clock", 3) && is_time(term[1]) && is_time(term[2]);
+}
+
+bool read_milliseconds(const Term& term, std::int64_t least, std::chrono::milliseconds& time) {
+  time = std::chrono::floor<std::chrono::milliseconds>(
+      detail::saturated(std::chrono::milliseconds(term.as_int64().value_or(-1))));
+  return time.count() >= least;
+}
+
+bool read_call_option(const Term& option, CallSettings& settings) {
+  if (!option.is_tuple(2)) return false;
+  const Term &name = option[0], &value = option[1];
+  if (name.is_atom("timeout")) return read_milliseconds(value, 0, settings.timeout);
+  if (name.is_atom("keep_key")) return read_milliseconds(value, 1, settings.keep_key);
+  if (name.is_atom("consistent")) {
+    settings.consistent = value.is_atom("true");
+    return settings.consistent || value.is_atom("false");
+  }
+  if (name.is_atom("idempotency_key")) {
+    if (!value.is_atom("nil")) settings.idempotency_key = value;
+    return true;
+  }
+  settings.inner = value;
+  return name.is_atom("$inner");
+}
+
+}  // namespace
+
+std::optional<CallSettings> CallSettings::read(const Term& given) {
+  CallSettings settings;
+  const auto read_one = [&](const Term& option) { return read_call_option(option, settings); };
+  const bool is_valid = given.is_proper_list() ? std::ranges::all_of(given.elements(), read_one)
+                                               : read_milliseconds(given, 0, settings.timeout);
+  settings.timeout = std::min(settings.timeout, detail::kLongestBeamTimeout);
+  return is_valid ? std::optional(std::move(settings)) : std::nullopt;
+}
+
+ServerRequest::ServerRequest(ProcessContext& context, Term request, const CallSettings& settings)
+    : request_(std::move(request)),
+      expires_(wall_ms(context) +
+               (std::min(settings.timeout, server::kLongestTimeout) + server::kClockSkew)),
+      deadline_(context.time().now + std::min(settings.timeout, server::kLongestTimeout)),
+      began_(context.time().now),
+      must_save_(settings.needs_server()) {
+  const Term& inner = settings.inner;
+  const bool is_inner = inner.is_tuple(3) && inner[2].is_proper_list();
+  if (is_inner) blocked_ = inner[2];
+  if (settings.idempotency_key) {
+    key_ = tuple(atom("key"), *settings.idempotency_key);
+    keep_ = wall_ms(context) + settings.keep_key;
+  } else if (is_inner) {
+    key_ = inner[0];
+    keep_ = WallMs{inner[1].as_int64().value_or(0)};
+  } else {
+    key_ = context.make_ref();
+  }
+}
+
+std::optional<Term> ServerRequest::cycle(const Term& supervisor, const Term& id) const {
+  const auto servers = blocked_.elements();
+  const Term target = tuple(supervisor, id);
+  std::vector<Term> cycle(std::ranges::find(servers, target), servers.end());
+  if (cycle.empty()) return std::nullopt;
+  cycle.push_back(target);
+  return tuple(atom("call_cycle"), Term::list(std::move(cycle)));
+}
+
+Term ServerRequest::next_message() {
+  const bool is_repeat = ++sent_ > 1;
+  return server::wrap(
+      blocked_, tuple(atom("$request"), key_, to_term(expires_), to_term(std::max(expires_, keep_)),
+                      Term::boolean(is_repeat || must_save_), request_));
+}
+
+// A refused request may expire later, unless an earlier attempt may have run and been pruned.
+bool ServerRequest::restamp(ProcessContext& context, const Term& clock) {
+  const WallMs horizon{clock[2].to_int64()};
+  const WallMs floor = std::max(WallMs{clock[1].to_int64()}, horizon);
+  if (expires_ > floor || (sent_ > 1 && expires_ <= horizon)) return false;
+  const WallMs expires = floor + (deadline_ - context.time().now + server::kClockSkew);
+  if (keep_ != WallMs{}) keep_ = shifted(keep_, expires - expires_);
+  expires_ = expires;
+  undelivered();
+  return true;
+}
+
+ServerRequest::Verdict ServerRequest::read(ProcessContext& context, const CallResult& answer) {
+  using Kind = Verdict::Kind;
+  const Term& value = answer.value;
+  if (!answer.ok) {
+    const bool is_final = value.is_tagged("message_too_large", 2) ||
+                          value.is_tagged("mailbox_full", 2) ||
+                          value.is_tagged("unsupported_term", 2);
+    return {is_final ? Kind::failure : Kind::retry, value};
+  }
+  if (!value.is_tagged("$served", 3) || !value[2].is_tuple(2)) return {Kind::reply, value};
+  if (value[1].is_atom("late")) return {Kind::retry};
+  if (is_clock_reading(value[1])) {
+    learn_time(context, WallMs{value[1][1].to_int64()}, context.time().now - began_);
+    if (server::is_expired(value[2]) && restamp(context, value[1])) return {Kind::retry};
+  }
+  if (value[1].is_pid() && sent_ == 1 && keep_ == WallMs{})
+    context.send(value[1], tuple(atom("$forget"), key_));
+  // The calling server acknowledges it together with its outer call (inner_replies.h).
+  if (value[1].is_pid() && server::is_inner(key_) && keep_ != WallMs{} &&
+      value[2][0].is_atom("ok")) {
+    const Term receipt =
+        tuple(value[1], key_, to_term(std::max(expires_, keep_)), Term::boolean(sent_ == 1));
+    return {Kind::reply, tuple(atom("$receipt"), receipt, value[2][1])};
+  }
+  return {value[2][0].is_atom("ok") ? Kind::reply : Kind::failure, value[2][1]};
+}
+
+}  // namespace supervisorring

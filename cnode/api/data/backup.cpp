@@ -1,0 +1,211 @@
+#include "api/data/backup.h"
+
+#include "api/data/backup_steps.h"
+#include "api/data/message_requests.h"
+#include "api/data/store_proxy.h"
+#include "api/data/unowned_data.h"
+#include "cluster/gossip/ring_message.h"
+#include "cluster/member/nano_ring.h"
+#include "otp/term/answer.h"
+#include "storage/interface/backup_record.h"
+#include "supervision/timers/dispatcher.h"
+
+namespace supervisorring {
+namespace {
+
+Term not_done(const std::string& text) { return error_answer(Term::binary(text)); }
+
+TermAnswer to_operator(const RpcDone& done) {
+  return [done](ProcessContext&, const Term& result) { done(result); };
+}
+
+using BackupStep = BackupSteps::Step;
+
+Term try_again(const std::string& why) { return tuple(atom("wait"), Term::binary(why)); }
+
+Term snapshot_answer(const StoreResult& opened, const char* kind) {
+  if (opened.is_temporary()) return try_again("the store answers " + to_text(opened.reason()));
+  const Term answer = opened.to_term();
+  return answer.is_tagged("ok", 2) ? tuple(answer[0], answer[1], atom(kind)) : answer;
+}
+
+// While no member acknowledges a write, a barrier brings all on which any other can depend.
+void open_while_held(ProcessContext& context, BackupSteps& steps, const RpcDone& done) {
+  const auto hold = static_cast<std::int64_t>(context.random() >> 8);
+  const ViewDriver& views = steps.parts().views;
+  const auto finish = [&steps, hold, done](ProcessContext& in, const Term& answer) {
+    steps.ask_all(in, BackupStep::release, hold, [](ProcessContext&, const Term&) {});
+    done(answer);
+  };
+  const auto opened = [&views, finish, view = views.promised(), began = context.time().now](
+                          ProcessContext& in, const StoreResult& result) {
+    if (views.promised() != view) finish(in, try_again("the view keeps changing"));
+    else if (in.time().now - began >= kLongestHold) finish(in, try_again("the node lags behind"));
+    else finish(in, snapshot_answer(result, "consistent"));
+  };
+  steps.ask_all(context, BackupStep::hold, hold,
+                [&steps, finish, opened](ProcessContext& in, const Term& missing) {
+                  if (missing.is_nil())
+                    steps.parts().stores.store.open_snapshot(in, Store::Reads::committed, opened);
+                  else finish(in, try_again(to_text(missing) + " does not answer"));
+                });
+}
+
+// A rehearsal without the hold keeps a slow member from stalling the writes of all.
+void rehearse_hold(ProcessContext& context, BackupSteps& steps, const RpcDone& done) {
+  const auto caught_up = [&steps, done, began = context.time().now](ProcessContext& in,
+                                                                    const StoreResult& result) {
+    if (result && in.time().now - began < kLongestHold) open_while_held(in, steps, done);
+    else done(try_again("the node lags behind, or another member is slow"));
+  };
+  steps.ask_all(context, BackupStep::ping, 0,
+                [&steps, done, caught_up](ProcessContext& in, const Term& missing) {
+                  if (missing.is_nil()) steps.parts().stores.records.after_barrier(in, caught_up);
+                  else done(try_again(to_text(missing) + " does not answer"));
+                });
+}
+
+void open_snapshot(ProcessContext& context, BackupSteps& steps, bool may_be_stale,
+                   const RpcDone& done) {
+  const BackupParts& parts = steps.parts();
+  const auto open = [&](Store::Reads reads, const char* kind) {
+    parts.stores.store.open_snapshot(context, reads,
+                                     [kind, done](ProcessContext&, const StoreResult& result) {
+                                       done(snapshot_answer(result, kind));
+                                     });
+  };
+  if (!parts.stores.database && !parts.views.has_older_members()) {
+    if (parts.ring.minority() || (may_be_stale && !parts.views.is_active()))
+      return open(Store::Reads::local, "stale");
+    if (!parts.views.is_active()) return done(try_again("the node is in no view"));
+    if (parts.stores.records.may_lag()) return rehearse_hold(context, steps, done);
+  }
+  open(Store::Reads::committed, "consistent");
+}
+
+void take_restore_step(ProcessContext& context, BackupSteps& steps, const Term& name,
+                       const RpcDone& done) {
+  const auto ask = [&](BackupStep step, std::int64_t argument, const char* otherwise) {
+    steps.ask_all(context, step, argument,
+                  [&steps, step, otherwise, done](ProcessContext& in, const Term& missing) {
+                    // A member that misses `resume` goes on by itself.
+                    if (!missing.is_nil() && step != BackupStep::resume)
+                      return done(try_again(to_text(missing) + otherwise));
+                    if (step == BackupStep::pause) steps.note_restoring(in.time().now);
+                    done(atom("ok"));
+                  });
+  };
+  if (name.is_atom("view")) return done(ok_answer(to_term(steps.parts().views.promised())));
+  if (name.is_atom("pause")) return ask(BackupStep::pause, 0, " does not answer");
+  if (name.is_atom("start")) return ask(BackupStep::start, 0, " is still starting children");
+  if (name.is_tagged("settle", 2) && name[1].is_int64())
+    return ask(BackupStep::settle, name[1].to_int64(), " may still run children with old states");
+  if (!name.is_atom("resume")) return done(RpcError{atom("error"), atom("badarg")});
+  if (steps.is_restoring()) return ask(BackupStep::resume, 0, "");
+  done(not_done("the node has restarted, or another restore has begun"));
+}
+
+// The epoch at the end is also above those that the members may be giving out in their views.
+void export_records(ProcessContext& context, const BackupParts& parts, const Term& cursor,
+                    const RpcDone& done) {
+  parts.stores.store.export_page(
+      context, cursor, [parts, done](ProcessContext&, const StoreResult& result) {
+        const Term page = result.to_term();
+        if (!result || !page[2].is_tagged("done", 2)) return done(page);
+        const Epoch epoch =
+            std::max(Epoch{page[2][1].to_int64()}, first_epoch(parts.views.promised() + 1));
+        done(tuple(page[0], page[1], tuple(atom("done"), to_term(epoch)), page[3], page[4]));
+      });
+}
+
+void reserve_epochs(ProcessContext& context, const BackupParts& parts, const Term& number,
+                    const RpcDone& done) {
+  const Epoch epoch{number.as_int64().value_or(-1)};
+  if (epoch < Epoch::none || view_of(epoch) >= ViewNumber{kMaxViewNumber / 2})
+    return done(not_done("expected an epoch, got " + to_text(number, 100)));
+  parts.stores.store.reserve_epochs(context, epoch, answer_as_term(to_operator(done)));
+}
+
+struct PageImport {
+  std::vector<BackupRecord> records;
+  Store::Overwrite overwrite;
+  RpcDone done;
+  bool is_paused;  // The command of release 0.4 does not ask for that.
+  std::size_t next = 0;
+  std::int64_t skipped = 0;
+};
+
+void import_rest(ProcessContext& context, const BackupParts& parts,
+                 const std::shared_ptr<PageImport>& page) {
+  std::span<const BackupRecord> slice = std::span(page->records).subspan(page->next);
+  slice = slice.first(std::min(slice.size(), parts.stores.store.max_records_per_import()));
+  page->next += slice.size();
+  if (!page->is_paused) parts.dispatcher.restoring(context, slice);
+  const auto imported = [parts, page](ProcessContext& in, const StoreResult& result) {
+    if (!result) return page->done(result.to_term());
+    page->skipped += result.value().to_int64();
+    if (page->next < page->records.size()) import_rest(in, parts, page);
+    else page->done(ok_answer(integer(page->skipped)));
+  };
+  parts.stores.store.import(context, slice, page->overwrite, imported);
+}
+
+void import_records(ProcessContext& context, BackupSteps& steps, const Term& terms, bool overwrite,
+                    const RpcDone& done) {
+  const BackupParts& parts = steps.parts();
+  if (steps.is_restoring()) steps.note_restoring(context.time().now);
+  if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
+  std::vector<BackupRecord> records;
+  for (const Term& term : terms.elements()) {
+    Result<BackupRecord> record = read_backup_record(term);
+    if (!record) return done(not_done(record.error()));
+    records.push_back(std::move(record).value());
+  }
+  PageImport page{std::move(records), Store::Overwrite{overwrite}, done, steps.is_restoring()};
+  import_rest(context, parts, std::make_shared<PageImport>(std::move(page)));
+}
+
+void read_state(ProcessContext& context, const BackupParts& parts, const Term& request,
+                const RpcDone& done) {
+  const StoreProxy proxy{parts.supervisors, parts.views, parts.stores};
+  if (!proxy.ask(context, request[1], "store", {request}, to_operator(done)))
+    parts.stores.store.read(context, {request[1], request[2]}, answer_as_term(to_operator(done)));
+}
+
+Term remove_by_force(ProcessContext& context, const BackupParts& parts, const Term& node) {
+  if (!is_member_name(node)) return not_done("expected a node, got " + to_text(node, 100));
+  if (parts.ring.is_up(node)) return not_done(to_text(node) + " is up");
+  if (const auto error = parts.views.remove_voter(context, node)) return not_done(error->text);
+  parts.settings.nano_ring->remove_by_force(context, node);
+  return atom("ok");
+}
+
+}  // namespace
+
+void define_backup(Node& node, BackupSteps& steps) {
+  const auto store = [&steps](ProcessContext& context, const std::vector<Term>& arguments,
+                              const RpcDone& done) {
+    const BackupParts& parts = steps.parts();
+    const Term& request = arguments[0];
+    if (request.is_tagged("snapshot", 2))
+      return open_snapshot(context, steps, request[1].is_atom("true"), done);
+    if (request.is_tagged("restore", 2)) return take_restore_step(context, steps, request[1], done);
+    if (request.is_tagged("export", 2)) return export_records(context, parts, request[1], done);
+    if (request.is_tagged("reserve", 2)) return reserve_epochs(context, parts, request[1], done);
+    if (request.is_tagged("import", 3) && request[1].is_proper_list())
+      return import_records(context, steps, request[1], request[2].is_atom("true"), done);
+    if (request.is_tagged("read", 3)) return read_state(context, parts, request, done);
+    if (request.is_tagged("delete", 3))
+      return parts.unowned.remove(context, {request[1], request[2]},
+                                  answer_as_term(to_operator(done)));
+    if (request.is_tagged("messages", 3))
+      return serve_message_request(context, {parts.dispatcher, parts.stores.store, parts.unowned},
+                                   request[1], request[2], done);
+    if (request.is_atom("restart_stale")) return parts.views.renew(context), done(atom("ok"));
+    if (request.is_tagged("remove", 2)) return done(remove_by_force(context, parts, request[1]));
+    done(RpcError{atom("error"), atom("badarg")});
+  };
+  node.define_function("supervisorring", "store", 1, store, Callers::operators);
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,44 @@
+// supervisorring:store/1: what `ringnode backup`, `restore` and `remove --force` ask of a member.
+//
+//   {snapshot, MayBeStale}         {ok, Cursor, consistent | stale}
+//   {export, start | Cursor}       {ok, [Record], Cursor | {done, Epoch}, Done, Total}
+//   {reserve, Epoch}               ok once all later epochs are above it, and until then `wait`
+//   {restore, pause | resume}      ok once all members have stopped or resumed their deliveries
+//   {import, [Record], Overwrite}  {ok, Skipped} once the members have acknowledged the others
+//   {read, Supervisor, Id}         as Store::read(), for `ringnode show`
+//   {delete, Supervisor, Id}       ok, for a child of a supervisor that no member runs
+//   {messages, Supervisor, _}      see api/data/message_requests.h
+//   restart_stale                  ok. Instances whose state was imported start again from it
+//   {restore, view}                {ok, View}, which is to be asked before restart_stale
+//   {restore, {settle, View}}      ok once those instances have ended on all members
+//   {restore, start}               ok once all members have started their children
+//   {remove, Node}                 ok. The node is no member and no voter, without a quorum
+//
+// storage/interface/backup_record.h has the formats of a Record. All states come first. Any answer
+// may be {error, Text}. `snapshot` and `restore` may answer {wait, Text}, and are then repeated.
+#pragma once
+
+#include "cluster/gossip/ring_view.h"
+#include "cluster/member/settings.h"
+#include "otp/node/node.h"
+#include "placement/membership/view_driver.h"
+#include "storage/stores.h"
+
+namespace supervisorring {
+
+class BackupSteps;
+class Dispatcher;
+class UnownedData;
+
+struct BackupParts {
+  const RingView& ring;
+  const MemberSettings& settings;
+  ViewDriver& views;
+  Stores& stores;
+  const Supervisors& supervisors;
+  Dispatcher& dispatcher;
+  UnownedData& unowned;
+};
+void define_backup(Node&, BackupSteps&);
+
+}  // namespace supervisorring

@@ -1,0 +1,172 @@
+#include "api/data/backup_steps.h"
+
+#include <algorithm>
+#include <array>
+#include <vector>
+
+#include "cluster/member/peer_messages.h"
+#include "cluster/member/requests.h"
+#include "supervision/timers/dispatcher.h"
+
+namespace supervisorring {
+namespace {
+
+constexpr std::array kBackupStepNames{"ping",        "hold",   "release", "pause",
+                                      "stay_paused", "resume", "settle",  "start"};
+constexpr const char* kBackupStepsEntry = "with_backup_steps";
+constexpr Duration kBackupStepTimeout = std::chrono::seconds(3);
+constexpr Duration kDeliveryPauseLasts = std::chrono::seconds(20);
+constexpr Duration kRestoreIsStalled = std::chrono::seconds(40);
+
+void send_to_member(ProcessContext& context, const Term& node, const Term& body) {
+  const Term sender = context.whereis(kPeerName).value_or(context.self());
+  context.send_noconnect(tuple(kPeerName, node), peer_message(sender, body));
+}
+
+bool has_stale_instance(const SupervisorState& sup) {
+  using State = Supervisor::ChildState;
+  bool found = false;
+  if (!sup.local || !sup.manager || !sup.saved) return found;
+  sup.local->for_each([&](const Supervisor::View& child) {
+    if (found || child.state == State::down || child.state == State::restarting) return;
+    found = sup.manager->is_deposed(child.spec.id) ||
+            sup.saved->standing(child.spec.id) == Standing::stale;
+  });
+  return found;
+}
+
+}  // namespace
+
+// ---- asking ----------------------------------------------------------------------------------
+
+void BackupSteps::ask_all(ProcessContext& context, Step step, std::int64_t argument, Done then) {
+  const Term self = parts_.ring.self();
+  NodeSet awaited = parts_.views.view() ? parts_.views.view()->nodes() : NodeSet{};
+  awaited.insert(self);
+  const auto round = static_cast<std::int64_t>(context.random() >> 8) | 1;
+  for (const Term& node : connected_) {
+    if (awaited.contains(node) || parts_.ring.is_up(node))
+      send_step(context, node, round, step, argument);
+  }
+  rounds_[round] = {std::move(awaited), context.time().now + kBackupStepTimeout, std::move(then)};
+  take(context, step, argument, [this, round, self](ProcessContext& in, bool is_taken) {
+    answered(in, round, self, is_taken);
+  });
+}
+
+void BackupSteps::send_step(ProcessContext& context, const Term& node, std::int64_t round,
+                            Step step, std::int64_t argument) {
+  const Term name = atom(kBackupStepNames.at(static_cast<std::size_t>(step)));
+  send_to_member(context, node,
+                 tuple(atom("backup_step"), integer(round), name, integer(argument)));
+}
+
+void BackupSteps::answered(ProcessContext& context, std::int64_t round, const Term& node,
+                           bool is_taken) {
+  const auto found = rounds_.find(round);
+  if (found == rounds_.end() || found->second.awaited.erase(node) == 0) return;
+  if (is_taken && !found->second.awaited.empty()) return;
+  rounds_.extract(found).mapped().then(context, is_taken ? Term() : node);
+}
+
+// ---- taking a step ---------------------------------------------------------------------------
+
+void BackupSteps::take(ProcessContext& context, Step step, std::int64_t argument,
+                       const Reply& reply) {
+  const Instant now = context.time().now;
+  const auto check_settled = [=, this](ProcessContext& in) {
+    reply(in, has_settled(ViewNumber{argument}));
+  };
+  // A restore takes over from one that was interrupted.
+  if (step == Step::pause || step == Step::resume) restore_progress_.reset();
+  if (step == Step::resume && on_restored_) on_restored_(context);
+  switch (step) {
+    case Step::ping: break;
+    case Step::hold: holds_[argument] = now + kLongestHold; break;
+    case Step::release: holds_.erase(argument); break;
+    case Step::pause:
+    case Step::stay_paused: paused_until_ = now + kDeliveryPauseLasts; break;
+    case Step::resume: paused_until_ = {}; break;
+    case Step::settle:
+      if (!parts_.stores.database) return check_settled(context);
+      return parts_.stores.database->catch_up(context, check_settled);
+    case Step::start: return reply(context, has_started());
+  }
+  enforce(context);
+  reply(context, true);
+}
+
+void BackupSteps::enforce(ProcessContext& context) {
+  const Instant now = context.time().now;
+  std::erase_if(holds_, [now](const auto& each) { return each.second <= now; });
+  parts_.stores.records.hold_answers(context, !holds_.empty());
+  parts_.dispatcher.set_paused(context, is_restoring() || now < paused_until_);
+}
+
+bool BackupSteps::has_settled(ViewNumber after) const {
+  const View* const view = parts_.views.view();
+  return view != nullptr && view->number > after && parts_.views.is_active() &&
+         std::ranges::none_of(parts_.supervisors,
+                              [](const auto& each) { return has_stale_instance(*each.second); });
+}
+
+bool BackupSteps::has_started() const {
+  return std::ranges::all_of(parts_.supervisors, [](const auto& each) {
+    const SupervisorState& sup = *each.second;
+    if (!sup.runs() || !sup.manager) return true;
+    const ChildManager::Status status = sup.manager->status();
+    return sup.manager->knows_holders() &&
+           status.waiting_to_start + status.starting + status.asked_for == 0;
+  });
+}
+
+// ---- inputs ----------------------------------------------------------------------------------
+
+// Members of release 0.5 look for this.
+std::optional<Term::Pair> BackupSteps::entry() const {
+  return Term::Pair{atom(kBackupStepsEntry), Term::boolean(true)};
+}
+
+Result<bool> BackupSteps::on_hello(ProcessContext& context, const Term& node,
+                                   const Term& /*entries*/) {
+  connected_.insert(node);
+  if (is_restoring()) send_step(context, node, 0, Step::stay_paused, 0);
+  return true;
+}
+
+std::optional<Result<bool>> BackupSteps::handle(ProcessContext& context, const Term& node,
+                                                const Term& body) {
+  if (body.is_tagged("backup_step_taken", 3) && body[1].is_int64()) {
+    answered(context, body[1].to_int64(), node, body[2].is_atom("true"));
+    return Result<bool>(true);
+  }
+  if (!body.is_tagged("backup_step", 4)) return std::nullopt;
+  const auto* const name = std::ranges::find_if(
+      kBackupStepNames, [&](const char* each) { return body[2].is_atom(each); });
+  if (name == kBackupStepNames.end() || !body[3].is_int64())
+    return Result<bool>(Error{"expected a step of a backup, got " + to_text(body, 200)});
+  take(context, static_cast<Step>(name - kBackupStepNames.begin()), body[3].to_int64(),
+       [node, round = body[1]](ProcessContext& in, bool is_taken) {
+         send_to_member(in, node, tuple(atom("backup_step_taken"), round, Term::boolean(is_taken)));
+       });
+  return Result<bool>(true);
+}
+
+void BackupSteps::tick(ProcessContext& context) {
+  const Instant now = context.time().now;
+  enforce(context);
+  std::vector<std::pair<std::int64_t, Term>> late;
+  for (const auto& [number, round] : rounds_)
+    if (round.until <= now) late.emplace_back(number, *round.awaited.begin());
+  for (const auto& [number, node] : late) answered(context, number, node, false);
+  if (!restore_progress_) return;
+  for (const Term& node : connected_)
+    if (parts_.ring.is_up(node)) send_step(context, node, 0, Step::stay_paused, 0);
+  if (now - *restore_progress_ < kRestoreIsStalled) return;
+  restore_progress_ = now;
+  context.log(LogLevel::error,
+              "a restore is incomplete, so no member delivers timers or messages. Run ringnode "
+              "restore again, or restart this node to go on with what has been restored");
+}
+
+}  // namespace supervisorring

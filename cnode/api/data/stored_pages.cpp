@@ -1,0 +1,54 @@
+#include "api/data/stored_pages.h"
+
+#include <functional>
+#include <utility>
+#include <vector>
+
+#include "storage/checkpoints/embedded_scan.h"
+#include "storage/postgres/database_scan.h"
+
+namespace supervisorring {
+namespace {
+
+using ReadPage =
+    std::function<void(ProcessContext&, const Term& supervisor, const Term& cursor, StoreAnswer)>;
+
+// A misspelt name must not look like a supervisor without states. So the cursor of one that is not
+// defined here is {none_yet, Cursor} until a page has shown a state.
+RpcFunction paging(const Supervisors& supervisors, const UnownedData& unowned, ReadPage read) {
+  return [&supervisors, &unowned, read = std::move(read)](
+             ProcessContext& context, const std::vector<Term>& arguments, const RpcDone& done) {
+    const Term &supervisor = arguments[0], &given = arguments[1];
+    const RpcError no_supervisor{atom("exit"), tuple(atom("noproc"), supervisor)};
+    const bool is_defined = supervisors.find(supervisor) != nullptr;
+    if (!is_defined && !unowned.is_unowned(supervisor)) return done(no_supervisor);
+    Term cursor = given;
+    if (given.is_tagged("none_yet", 2)) cursor = is_defined ? atom("start") : given[1];
+    const bool is_doubted = !is_defined && (given.is_atom("start") || cursor != given);
+    read(context, supervisor, cursor, [=](ProcessContext&, const StoreResult& result) {
+      const Term page = result.to_term();
+      if (!result || !is_doubted || !page[1].is_nil()) done(page);
+      else if (page[2].is_atom("done")) done(no_supervisor);
+      else done(tuple(page[0], page[1], tuple(atom("none_yet"), page[2])));
+    });
+  };
+}
+
+}  // namespace
+
+std::unique_ptr<StateScan> make_state_scan(Stores& stores, const CurrentView& views) {
+  if (stores.database) return std::make_unique<DatabaseScan>(stores.database->scans);
+  return std::make_unique<EmbeddedScan>(stores.records, views);
+}
+
+void define_stored_pages(Node& node, Store& store, StateScan& scan, const UnownedData& unowned,
+                         const StoreProxy& proxy) {
+  const auto define = [&](const char* name, ReadPage read) {
+    node.define_function("supervisorring", name, 2,
+                         proxy.or_else(name, paging(proxy.supervisors, unowned, std::move(read))));
+  };
+  define("stored_page", std::bind_front(&Store::list_ids, &store));
+  define("states_page", std::bind_front(&StateScan::read, &scan));
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,24 @@
+#include "api/data/stored_state.h"
+
+#include "storage/interface/store.h"
+#include "worker/server/server_protocol.h"
+
+namespace supervisorring {
+
+Result<std::optional<StoredState>> stored_state_in(const Term& content) {
+  if (!content.is_binary())
+    return Error{content.is_tagged("error", 2) ? content[1].as_text().value_or("?") : "no state"};
+  const Result<Term> saved = decode_state(content.bytes());
+  if (!saved) return Error{saved.error()};
+  if (!server::is_record(*saved)) {
+    // The checkpoint of an Actor has its version in it.
+    const Term* const version = saved->is_map() ? saved->find("__version__") : nullptr;
+    return std::optional(
+        StoredState{version && version->is_int64() ? *version : integer(1), *saved});
+  }
+  const Term& entries = (*saved)[5];
+  if (entries.is_map() && entries.find(server::kDeletedMark)) return std::optional<StoredState>();
+  return std::optional(StoredState{(*saved)[2], (*saved)[3]});
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,156 @@
+#include "api/data/unowned_data.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "storage/interface/backup_record.h"
+#include "supervision/timers/due_scanner.h"
+#include "supervisorring/external_format.h"
+#include "worker/server/message_table.h"
+
+namespace supervisorring {
+namespace {
+
+// An application starts its supervisors one after another.
+constexpr Duration kUnownedAfter = std::chrono::seconds(3);
+constexpr Duration kShortestRecountPause = std::chrono::seconds(2);
+constexpr Duration kLongestRecountPause = std::chrono::seconds(60);
+constexpr std::size_t kUnownedRowsInPage = 2'000;
+
+StoreResult not_unowned() {
+  return StoreResult::permanent("a member may run the supervisor now: try again");
+}
+
+Term unowned_edit_failure(const StoreResult& result) {
+  return tuple(atom(result.is_temporary() ? "error" : "failed"), result.reason());
+}
+
+// `saved` is {Bytes, [SideRow]}.
+BackupRecord with_rows_of(const MessageTable& table, const ChildKey& child, const Term& saved) {
+  std::vector<store::SideRow> rows = side_rows_in(saved[1]).value();
+  std::erase_if(rows, [](const store::SideRow& row) { return kind_of_row(row.name).has_value(); });
+  const std::vector<store::SideRow> edited = side_rows_in(table.side_rows()).value();
+  rows.insert(rows.end(), edited.begin(), edited.end());
+  return {BackupRecord::Kind::state, child, Term(), store::Value::of(Bytes(saved[0].bytes())),
+          std::move(rows)};
+}
+
+}  // namespace
+
+// Names such as '$displaced' are the store's own.
+bool UnownedData::is_unowned(const Term& supervisor) const {
+  const View* const view = views_.view();
+  if (view == nullptr || !supervisor.is_atom() || supervisor.atom_name().starts_with('$'))
+    return false;
+  const SupervisorState* const own = supervisors_.find(supervisor);
+  if (own && !own->gone && (own->runs() || own->phase == SupervisorPhase::restarting)) return false;
+  return view->runners(supervisor).empty();
+}
+
+bool UnownedData::may_have_states(const Term& supervisor) const {
+  return is_unowned(supervisor) &&
+         (found_.contains(supervisor) || counted_in_ != views_.view()->number);
+}
+
+Term UnownedData::status(Instant now) const {
+  std::vector<Term> entries;
+  for (const auto& [supervisor, found] : found_) {
+    if (now < found.since + kUnownedAfter || !is_unowned(supervisor)) continue;
+    std::vector<Term::Pair> fields{{atom("supervisor"), supervisor}};
+    if (found.counts) {
+      fields.emplace_back(atom("states"), Term::unsigned_integer(found.counts->states));
+      fields.emplace_back(atom("timers"), Term::unsigned_integer(found.counts->timers));
+    }
+    entries.push_back(Term::map(std::move(fields)));
+  }
+  return Term::list(std::move(entries));
+}
+
+// ---- counting --------------------------------------------------------------------------------
+
+void UnownedData::tick(ProcessContext& context) {
+  const View* const view = views_.view();
+  if (is_reading_ || view == nullptr || !views_.is_active()) return;
+  const Database* const database = stores_.database.get();
+  if (database && (database->session.outage() || database->session.identity().empty())) return;
+  const Instant now = context.time().now;
+  const bool is_new_view = view->number != (pass_ ? pass_->view : counted_in_);
+  if (is_new_view || (!pass_ && !found_.empty() && now >= next_pass_))
+    pass_ = Pass{view->number, now};
+  if (!pass_) return;
+  is_reading_ = true;
+  if (pass_->cursor.is_atom("done")) count_timers(context);
+  else count_states(context);
+}
+
+void UnownedData::count_states(ProcessContext& context) {
+  const auto take = [this](ProcessContext& in, const StoreResult& page) {
+    is_reading_ = false;
+    if (!page) return;
+    for (const Term& supervisor : page.value().elements())
+      if (pass_->counts[supervisor].states++ == 0) found_.emplace(supervisor, Found{in.time().now});
+    pass_->cursor = page.to_term()[2];
+    if (pass_->cursor.is_atom("done") && pass_->counts.empty()) finish_pass(in.time().now);
+  };
+  const auto is_wanted = [this](const Term& supervisor) { return is_unowned(supervisor); };
+  scan_.list_owners(context, is_wanted, pass_->cursor, take);
+}
+
+void UnownedData::count_timers(ProcessContext& context) {
+  const auto take = [this](ProcessContext& in, const Result<std::vector<Store::Due>>& page) {
+    is_reading_ = false;
+    if (!page) return;
+    for (const auto& [row, child] : *page) {
+      const auto counts = pass_->counts.find(child.supervisor);
+      const auto kind = kind_of_row(row.name);
+      if (counts != pass_->counts.end() && (kind == RowKind::timer || kind == RowKind::message))
+        ++counts->second.timers;
+    }
+    if (page->size() < kUnownedRowsInPage) finish_pass(in.time().now);
+    else pass_->last_row = page->back().row;
+  };
+  stores_.store.due(context, due_time(kSuspended), pass_->last_row, kUnownedRowsInPage, take);
+}
+
+void UnownedData::finish_pass(Instant now) {
+  std::erase_if(found_, [this](const auto& each) { return !pass_->counts.contains(each.first); });
+  for (auto& [supervisor, found] : found_) found.counts = pass_->counts.at(supervisor);
+  counted_in_ = pass_->view;
+  next_pass_ =
+      now + std::clamp<Duration>(now - pass_->began, kShortestRecountPause, kLongestRecountPause);
+  pass_.reset();
+}
+
+// ---- changing --------------------------------------------------------------------------------
+
+void UnownedData::remove(ProcessContext& context, const ChildKey& child, const StoreAnswer& then) {
+  if (!is_unowned(child.supervisor) || !views_.is_active()) return then(context, not_unowned());
+  stores_.store.remove(context, child, [=, this](ProcessContext& in, const StoreResult& result) {
+    if (!result || !stores_.children.keeps(child.supervisor, child.id)) return then(in, result);
+    stores_.children.write(in, child.supervisor, child.id, std::nullopt, then);
+  });
+}
+
+void UnownedData::edit_messages(ProcessContext& context, const ChildKey& child, const Term& change,
+                                const TermAnswer& then) {
+  const auto written = [then](ProcessContext& in, const StoreResult& result) {
+    then(in, result ? atom("done") : unowned_edit_failure(result));
+  };
+  stores_.store.read(context, child, [=, this](ProcessContext& in, const StoreResult& read) {
+    if (!read) return written(in, read);
+    if (!is_unowned(child.supervisor)) return written(in, not_unowned());
+    if (read.value().is_nil()) return then(in, atom("stale"));
+    try {
+      const Term origin = tuple(in.make_ref(), to_term(wall_ms(in)));
+      MessageTable table(binary(external_form(origin)), read.value()[1]);
+      const Term reply = table.serve(change, wall_ms(in)).reply;
+      if (!reply.is_atom("done")) return then(in, reply);
+      table.commit();
+      const BackupRecord record = with_rows_of(table, child, read.value());
+      stores_.store.import(in, {&record, 1}, Store::Overwrite::yes, written);
+    } catch (const BadTerm& error) { written(in, StoreResult::permanent(error.what())); }
+  });
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,115 @@
+#include "placement/membership/cluster_merge.h"
+
+#include "cluster/member/requests.h"
+
+namespace supervisorring {
+
+std::optional<Term::Pair> ClusterMerge::entry() const {
+  return Term::Pair{atom("cluster"), to_term(views_.claim())};
+}
+
+void ClusterMerge::tell(ProcessContext& context, const Term& node, const Term& body) const {
+  context.send_noconnect(tuple(kPeerName, node), peer_message(peer_box_.pid(), body));
+}
+
+void ClusterMerge::tick(ProcessContext& context) {
+  std::erase_if(receipts_, [&](const auto& each) {
+    if (!records_.replica().disk().synced().covers(each.second.clock)) return false;
+    return tell(context, each.first, each.second.message), true;
+  });
+  if (phase_ == Phase::erases) return;
+  const auto older = views_.older_cluster();
+  if (!older) {
+    if (std::exchange(phase_, Phase::apart) == Phase::offers) views_.set_yielding(context, false);
+    return;
+  }
+  if (phase_ == Phase::offers && older->cluster == older_) {
+    if (context.time().now - offered_at_ > kStoreTimeout) offer(context);
+    return;
+  }
+  older_ = older->cluster;
+  const store::Header& header = records_.replica().header();
+  if (header.clock.empty() && header.records == 0) return views_.become_learner_of(context, older_);
+  context.log(LogLevel::warning,
+              to_text(older->member, 100) +
+                  " belongs to another cluster, which is older: this member "
+                  "stops its children, hands its states to that one and joins it");
+  phase_ = Phase::offers;
+  from_ = {};
+  has_damage_ = false;
+  views_.set_yielding(context, true);
+  if (header.copy_state == store::CopyState::partial) begin_erasing(context);
+  else offer(context);
+}
+
+// After a damaged record the last page has no clock, so that another member's copy is still taken.
+void ClusterMerge::offer(ProcessContext& context) {
+  offered_at_ = context.time().now;
+  offer_ = context.make_ref();
+  const auto older = views_.older_cluster();
+  if (!older || older->cluster != older_) return;
+  auto page = states_.read_page(from_);
+  if (!page) return context.log(LogLevel::error, "cannot hand over the states: " + page.error());
+  std::erase_if(page->records, [&](const store::Record& record) {
+    if (!record.is_damaged()) return false;
+    context.log(LogLevel::warning, describe_key(record.key) + " is damaged here, and is left out");
+    has_damage_ = true;
+    return true;
+  });
+  next_ = page->is_last ? std::nullopt : std::optional(page->next);
+  if (page->is_last && !has_damage_) page->clock = records_.replica().clock();
+  tell(context, older->member,
+       tuple(atom("foreign_states"), offer_,
+             integer(static_cast<std::int64_t>(views_.claim().cluster)),
+             binary(store::encode(std::move(*page)))));
+}
+
+void ClusterMerge::handle_taken(ProcessContext& context) {
+  if (!next_) return begin_erasing(context);
+  from_ = *next_;
+  offer(context);
+}
+
+// The member gives up its vote first, and names the older cluster only when nothing of its own is
+// left. So a restart at any point finds it in one of the two.
+void ClusterMerge::begin_erasing(ProcessContext& context) {
+  phase_ = Phase::erases;
+  views_.become_learner_of(context, views_.claim().cluster);
+  records_.erase_all(context, [this](ProcessContext& later) {
+    phase_ = Phase::apart;
+    views_.become_learner_of(later, older_);
+    views_.set_yielding(later, false);
+  });
+}
+
+Result<bool> ClusterMerge::handle_offer(ProcessContext& context, const Term& node,
+                                        const Term& body) {
+  auto message = store::decode_message(body[3].is_binary() ? body[3].bytes() : "");
+  auto* const page = message ? std::get_if<store::Page>(&*message) : nullptr;
+  if (page == nullptr || !body[2].is_int64())
+    return Error{"from " + to_text(node, 100) + ": expected a page of states"};
+  const ClusterId theirs{body[2].to_int64()};
+  const ClusterClaim own = views_.claim();
+  if (own.stage != ClusterClaim::Stage::serves || own.cluster >= theirs) return true;
+  const Term receipt = tuple(atom("foreign_states_taken"), body[1]);
+  const bool is_last = page->is_last;
+  states_.take(context, theirs, std::move(*page),
+               [=, this](ProcessContext& in, const Term& result) {
+                 if (!result.is_atom("ok"))
+                   in.log(LogLevel::warning,
+                          "states of another cluster are not taken yet: " + to_text(result, 300));
+                 else if (is_last) receipts_[node] = {receipt, records_.replica().clock()};
+                 else tell(in, node, receipt);
+               });
+  return true;
+}
+
+std::optional<Result<bool>> ClusterMerge::handle(ProcessContext& context, const Term& node,
+                                                 const Term& body) {
+  if (body.is_tagged("foreign_states", 4)) return handle_offer(context, node, body);
+  if (!body.is_tagged("foreign_states_taken", 2)) return std::nullopt;
+  if (phase_ == Phase::offers && body[1] == offer_) handle_taken(context);
+  return Result<bool>(true);
+}
+
+}  // namespace supervisorring

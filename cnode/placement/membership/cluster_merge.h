@@ -1,0 +1,62 @@
+// ClusterMerge: how a member goes over to an older cluster, and how one of that takes its states.
+//
+//   apart -> offers -> erases -> apart, as a learner of the older cluster
+//
+// Invariants:
+//   - A member yields only to a cluster that is older and serves. If none serves any more while it
+//     offers, it goes on in its own.
+//   - From its first offer on, it holds no child and shares its records with nobody.
+//   - It erases its records only when all have committed in the older cluster, and are on the disk
+//     of the member that has taken them.
+//
+// There is one for each node. It runs in the peer process.
+#pragma once
+
+#include "placement/membership/view_driver.h"
+#include "storage/checkpoints/foreign_states.h"
+
+namespace supervisorring {
+
+class ClusterMerge final : public PeerTopic {
+ public:
+  ClusterMerge(ViewDriver& views, ReplicaDriver& records, const PostBox& peer_box)
+      : views_(views), records_(records), peer_box_(peer_box), states_(records, views) {}
+
+  ForeignStates& states() { return states_; }
+  const ForeignStates& states() const { return states_; }
+
+  std::optional<Term::Pair> entry() const override;
+  Result<bool> on_hello(ProcessContext&, const Term&, const Term&) override { return true; }
+  std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
+  void tick(ProcessContext&) override;
+
+ private:
+  enum class Phase : std::uint8_t { apart, offers, erases };
+  // The answer to a last page, which waits for the disk.
+  struct Receipt {
+    Term message;
+    store::Clock clock;
+  };
+
+  void offer(ProcessContext&);
+  void handle_taken(ProcessContext&);
+  void begin_erasing(ProcessContext&);
+  Result<bool> handle_offer(ProcessContext&, const Term& node, const Term& body);
+  void tell(ProcessContext&, const Term& node, const Term& body) const;
+
+  ViewDriver& views_;
+  ReplicaDriver& records_;
+  const PostBox& peer_box_;
+  ForeignStates states_;
+
+  Phase phase_ = Phase::apart;
+  ClusterId older_ = ClusterId::none;
+  store::Key from_;                 // the first key of the page that is under way
+  std::optional<store::Key> next_;  // that of the following page, if there is one
+  Term offer_;                      // the reference of that page
+  Instant offered_at_;
+  bool has_damage_ = false;
+  std::map<Term, Receipt, Precedes> receipts_;
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,111 @@
+#include "placement/membership/connected_nodes.h"
+
+#include <algorithm>
+
+#include "cluster/member/nano_ring.h"
+#include "placement/owners/supervisors.h"
+
+namespace supervisorring {
+
+namespace {
+
+constexpr std::string_view kJoinsConnectedKey = "joins_connected";
+
+}  // namespace
+
+void ConnectedNodes::started(ProcessContext& context) {
+  may_found_at_ = context.time().now + kAwaitSupervisor;
+  if (settings_.host->kept(atom(kJoinsConnectedKey)) != nullptr) mode_ = JoinMode::connected;
+  if (mode_ == JoinMode::connected && settings_.cluster_size() > 1)
+    context.log(LogLevel::info, "a new ring needs " +
+                                    std::to_string(settings_.cluster_size() / 2 + 1) +
+                                    " connected nodes, more than half of cluster_size");
+}
+
+Term ConnectedNodes::join(ProcessContext& context) {
+  if (mode_ == JoinMode::hidden) return Term::nil();
+  mode_ = JoinMode::connected;
+  settings_.host->keep(atom(kJoinsConnectedKey), atom("true"));
+  propose_targets(context);
+  return Term::list(targets());
+}
+
+void ConnectedNodes::supervisor_starts(Instant now) {
+  may_found_at_ = std::min(may_found_at_, now + kAwaitConnections);
+}
+
+std::optional<Term::Pair> ConnectedNodes::entry() const {
+  if (mode_ != JoinMode::hidden) return std::nullopt;
+  return Term::Pair{atom("hidden"), atom("true")};
+}
+
+Result<bool> ConnectedNodes::on_hello(ProcessContext& context, const Term& node,
+                                      const Term& entries) {
+  const PeerInfo* const peer = peers_.find(node);
+  if (!peer || !peer->hello || std::ranges::binary_search(ring_.nodes(), node, precedes))
+    return true;
+  const PeerHello& hello = *peer->hello;
+  const bool agrees = hello.otp == otp_of_hash_format(ring_.format()) &&
+                      hello.partitions == atom(name_of(settings_.partitions));
+  Stranger& stranger = strangers_.try_emplace(node, Stranger{context.time().now}).first->second;
+  stranger.may_be_joined =
+      agrees && hello.kind.is_atom("beam") && entries.find("hidden") == nullptr;
+  // A C node learns the placement format only when it joins.
+  stranger.may_found =
+      stranger.may_be_joined ||
+      (!hello.kind.is_atom("beam") && hello.partitions == atom(name_of(settings_.partitions)));
+  propose_targets(context);
+  return true;
+}
+
+void ConnectedNodes::tick(ProcessContext& context) {
+  std::erase_if(strangers_, [this](const auto& each) {
+    return std::ranges::binary_search(ring_.nodes(), each.first, precedes);
+  });
+  propose_targets(context);
+  if (!ring_.settled()) return;
+  for (auto& [node, stranger] : strangers_)
+    if (!stranger.warned && context.time().now - stranger.since >= kStrangerStays)
+      warn(context, node, stranger);
+}
+
+std::vector<Term> ConnectedNodes::targets() const {
+  std::vector<Term> nodes;
+  for (const auto& [node, stranger] : strangers_)
+    if (stranger.may_be_joined) nodes.push_back(node);
+  return nodes;
+}
+
+std::size_t ConnectedNodes::founders() const {
+  const auto counts = [](const auto& each) { return each.second.may_found; };
+  return 1 + static_cast<std::size_t>(std::ranges::count_if(strangers_, counts));
+}
+
+// A member may found a ring only if it is among its own targets.
+void ConnectedNodes::propose_targets(ProcessContext& context) {
+  if (mode_ != JoinMode::connected || settings_.nano_ring == nullptr) return;
+  std::vector<Term> nodes = targets();
+  if (context.time().now >= may_found_at_ && 2 * founders() > settings_.cluster_size())
+    nodes.push_back(ring_.self());
+  if (std::exchange(proposed_, nodes) != nodes) settings_.nano_ring->looked_up(context, nodes);
+}
+
+void ConnectedNodes::warn(ProcessContext& context, const Term& node, Stranger& stranger) const {
+  const PeerInfo* const peer = peers_.find(node);
+  if (!peer || !peer->hello) return;
+  for (const Term& name : peer->hello->supervisors) {
+    const SupervisorState* const sup = supervisors_.find(name);
+    if (!sup || !sup->runs()) continue;
+    stranger.warned = true;
+    return context.log(
+        LogLevel::warning,
+        to_text(node, 300) + " is connected and runs the supervisor " + to_text(name, 200) +
+            ", but is no member of this ring, so children run twice. " +
+            (stranger.may_be_joined && settings_.host->kind() == MemberKind::beam
+                 ? "To form one ring, set join: :connected"
+                 : "To form one ring, name a member in its join. Both need the same partitions "
+                   "and placement format"));
+  }
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,81 @@
+#include "placement/stats/server_stats.h"
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <utility>
+
+namespace supervisorring {
+namespace {
+
+constexpr Duration kStatsWindow = std::chrono::minutes(1);
+constexpr std::size_t kShownWriters = 5, kKeptWriters = 32, kMaxWriters = 1'024;
+
+// Returns the entries with the highest values of that field, the highest first.
+template <class Map, class Field>
+auto top_writers(const Map& writers, Field field, std::size_t count) {
+  std::vector<std::pair<Term, typename Map::mapped_type>> top(writers.begin(), writers.end());
+  const auto end = top.begin() + static_cast<std::ptrdiff_t>(std::min(count, top.size()));
+  std::ranges::partial_sort(top, end, std::greater(),
+                            [&](const auto& each) { return each.second.*field; });
+  top.erase(end, top.end());
+  return top;
+}
+
+}  // namespace
+
+void ServerStats::saved(const Term& id, std::size_t bytes, Duration took, Instant now) {
+  saves_.add(took);
+  saved_bytes_ += bytes;
+  if (now - minute_began_ >= kStatsWindow) {
+    previous_ = std::exchange(current_, {});
+    if (now - std::exchange(minute_began_, now) >= 2 * kStatsWindow) previous_.clear();
+  }
+  if (current_.size() >= kMaxWriters) trim();
+  Writer& writer = current_[id];
+  writer = {writer.saves + 1, bytes};
+}
+
+void ServerStats::trim() {
+  Writers kept;
+  for (const auto field : {&Writer::saves, &Writer::bytes})
+    for (auto& entry : top_writers(current_, field, kKeptWriters)) kept.insert(std::move(entry));
+  current_ = std::move(kept);
+}
+
+void ServerStats::reported(const Term& id, const Term& load, Instant now) {
+  const auto count = [&](const char* key) {
+    const Term* const value = load.is_map() ? load.find(key) : nullptr;
+    return static_cast<std::uint64_t>(value != nullptr ? value->as_int64().value_or(0) : 0);
+  };
+  retries_ += count("retry");
+  refusals_ += count("refusal");
+  crashes_ += count("crash");
+  loads_.reported(id,
+                  {count("open_calls"), count("queued"), count("running_ms"), count("slowest_ms"),
+                   count("refusal")},
+                  now);
+}
+
+std::vector<Term::Pair> ServerStats::figures(Instant now) const {
+  Writers recent = now - minute_began_ < kStatsWindow ? previous_ : Writers();
+  if (now - minute_began_ < 2 * kStatsWindow)
+    for (const auto& [id, writer] : current_)
+      recent[id] = {recent[id].saves + writer.saves, writer.bytes};
+  const auto top = [&](std::uint64_t Writer::*field) {
+    std::vector<Term> shown;
+    for (const auto& [id, writer] : top_writers(recent, field, kShownWriters))
+      shown.push_back(tuple(binary(to_text(id, 100)), Term::unsigned_integer(writer.*field)));
+    return Term::list(std::move(shown));
+  };
+  return {{atom("activations"), Term::unsigned_integer(activations_)},
+          {atom("passivations"), Term::unsigned_integer(passivations_)},
+          {atom("saved_bytes"), Term::unsigned_integer(saved_bytes_)},
+          {atom("retries"), Term::unsigned_integer(retries_)},
+          {atom("refusals"), Term::unsigned_integer(refusals_)},
+          {atom("crashes"), Term::unsigned_integer(crashes_)},
+          {atom("busiest"), top(&Writer::saves)},
+          {atom("largest"), top(&Writer::bytes)}};
+}
+
+}  // namespace supervisorring

@@ -1,0 +1,48 @@
+// ServerStats: what the servers on demand of one supervisor have done on this member.
+//
+// Activations and saves pass through the member anyway. The servers report the rest.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <unordered_map>
+#include <vector>
+
+#include "otp/term/durations.h"
+#include "placement/stats/server_loads.h"
+#include "supervisorring/term.h"
+
+namespace supervisorring {
+
+class ServerStats {
+ public:
+  void activated() { ++activations_; }
+  void passivated() { ++passivations_; }
+  void saved(const Term& id, std::size_t bytes, Duration took, Instant now);
+  // `load` is a map with the counts `retry`, `refusal` and `crash` since the last report, and with
+  // the figures of ServerLoads::Report.
+  void reported(const Term& id, const Term& load, Instant now);
+
+  const Durations& saves() const { return saves_; }
+  const ServerLoads& loads() const { return loads_; }
+  // Returns the other figures, as api/admin/status.h names them.
+  std::vector<Term::Pair> figures(Instant now) const;
+
+ private:
+  struct Writer {
+    std::uint64_t saves = 0, bytes = 0;
+  };
+  using Writers = std::unordered_map<Term, Writer>;
+
+  void trim();
+
+  std::uint64_t activations_ = 0, passivations_ = 0, saved_bytes_ = 0;
+  std::uint64_t retries_ = 0, refusals_ = 0, crashes_ = 0;
+  Durations saves_;
+  ServerLoads loads_;
+  // The ids that have saved most, and the largest, in this minute and the one before.
+  Writers current_, previous_;
+  Instant minute_began_{};
+};
+
+}  // namespace supervisorring

@@ -1,0 +1,89 @@
+#include "placement/watches/availability.h"
+
+#include <algorithm>
+
+#include "storage/stores.h"
+
+namespace supervisorring {
+
+std::string Availability::why_not_joined() const {
+  const std::size_t nodes = connected_.founders();
+  if (connected_.joins_connected() && 2 * nodes <= views_.cluster_size())
+    return too_few_nodes(nodes, views_.cluster_size());
+  return "the node does not know the ring yet; if that lasts, check join and the cookie, and that "
+         "discovery also lists nodes that are not ready";
+}
+
+bool Availability::is_view_whole() const {
+  if (!views_.is_active()) return false;
+  return std::ranges::all_of(views_.view()->members, [this](const View::Member& member) {
+    return member.node == ring_.self() || views_.knows_views(member.node);
+  });
+}
+
+std::string Availability::why_no_view(Instant now) const {
+  const Views* const core = views_.core();
+  if (views_.is_yielding()) return "the node hands its states to an older cluster; wait for that";
+  if (stores_.lists.lacks_source()) return kNoListRemedy;
+  if (ring_.minority() && !links_.note().empty()) return links_.note();
+  if (core != nullptr && !core->refusal().empty()) return core->refusal();
+  if (ring_.minority() && views_.voters().exist())
+    return too_few_voters(views_.voters(), views_.present());
+  if (ring_.minority())
+    return std::to_string(ring_.up().size()) + " of " + std::to_string(ring_.nodes().size()) +
+           " members are up, which is no quorum; start or reconnect the others, or use ringnode "
+           "remove --force on those that are lost for good";
+  if (core == nullptr || !ring_.settled()) return why_not_joined();
+  if (stores_.database && !stores_.database->lists.is_loaded())
+    return "the node has not reached PostgreSQL yet";
+  if (views_.has_older_members()) return {};
+  if (views_.is_catching_up()) return "the node is catching up; wait until it has copied the store";
+  if (views_.uses_voters() && (!core->has_been_active() || core->phase() == Views::Phase::excluded))
+    return "the voters have not admitted the node to a view yet; it has to reach all members";
+  if (!changing_since_ || now - *changing_since_ < kOutageAfter || is_view_whole()) return {};
+  return "the members do not agree on a view; check that " +
+         to_text(to_term(core->candidates()), 300) +
+         " run and can all reach each other, and that their disks work";
+}
+
+std::string Availability::why_no_writes(Instant now) const {
+  if (stores_.database) {
+    const auto& outage = stores_.database->session.outage();
+    return outage ? "PostgreSQL is not available; check the server and the store's URL" : "";
+  }
+  const auto& failure = stores_.records.replica().disk().failure();
+  const auto unsynced = stores_.records.replica().outbox().unsynced_since();
+  if (!unsynced || now - *unsynced <= store::kRetryDisk) return {};
+  if (failure) return "too few members can write; repair their disks: " + failure->error.text;
+  // The members have the writes in memory, so only their disks can be the cause.
+  const bool disks_stall = now - *unsynced > kStoreTimeout && is_view_whole() &&
+                           stores_.records.replica().outbox().awaited().empty();
+  return disks_stall ? "too few members can write; their status names the disks to repair" : "";
+}
+
+std::string Availability::why_not(Instant now) const {
+  const std::string no_view = why_no_view(now), no_writes = why_no_writes(now);
+  if (no_view.empty() || !no_writes.empty()) return no_writes;
+  const NodeSet& foreign = views_.foreign();
+  if (foreign.empty() || views_.is_yielding()) return no_view;
+  return no_view + ". The other cluster, of " + to_text(to_term(foreign), 200) +
+         ", lacks this node's states, so keep its data directory. The two merge once the older "
+         "one has a quorum";
+}
+
+// Catching up, leaving and a failing store have lines of their own.
+void Availability::tick(ProcessContext& context) {
+  const Instant now = context.time().now;
+  if (is_view_whole() || !ring_.settled() || views_.has_older_members()) changing_since_.reset();
+  else if (!changing_since_) changing_since_ = now;
+  if (const std::string why = why_not(now); std::exchange(cause_, why) != why) cause_since_ = now;
+  if (cause_.empty() && !std::exchange(logged_, "").empty())
+    context.log(LogLevel::notice, "calls are served");
+  if (cause_ == logged_ || now - cause_since_ < kOutageAfter || ring_.leaving() ||
+      views_.is_catching_up() || !why_no_writes(now).empty())
+    return;
+  logged_ = cause_;
+  context.log(LogLevel::warning, "no call is served: " + cause_);
+}
+
+}  // namespace supervisorring

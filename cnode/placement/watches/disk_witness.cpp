@@ -1,0 +1,142 @@
+#include "placement/watches/disk_witness.h"
+
+#include "cluster/crdt/mutation.h"
+#include "cluster/member/peer_messages.h"
+#include "cluster/member/requests.h"
+#include "storage/stores.h"
+
+namespace supervisorring {
+
+DiskWitness::DiskWitness(ViewDriver& views, const Stores& stores, const ViewRecord& record,
+                         DiskMarks marks)
+    : views_(views),
+      stores_(stores),
+      replica_at_start_(record.replica),
+      mark_at_start_(mark_with(record)),
+      cluster_at_start_(record.cluster),
+      voters_at_start_(std::ssize(record.voters.current)),
+      marks_(std::move(marks)),
+      in_file_(marks_),
+      marks_at_start_(marks_) {
+  // A member that knows of its loss vouches for nothing anyway.
+  if (!stores.lacks_checkpoints() && !stores.has_lost_specs())
+    for (const auto& [node, replica] : record.voters.replicas) unmet_.insert(replica);
+  compare_with(marks_, std::string("its file ") + kMarksFileName);
+}
+
+DiskMark DiskWitness::mark_with(const ViewRecord& record) const {
+  DiskMark mark{.view = record.installed, .specs = stores_.lists.transactions()};
+  if (stores_.records.has_disk())
+    mark.checkpoints = stores_.records.replica().disk().synced().changes();
+  return mark;
+}
+
+void DiskWitness::compare_with(const DiskMarks& marks, const std::string& witness) {
+  const auto known = marks.find(replica_at_start_);
+  if (known != marks.end() && !mark_at_start_.covers(known->second) &&
+      !mutated(Mutation::trust_old_disk))
+    views_.distrust_disk(witness);
+}
+
+std::optional<Term::Pair> DiskWitness::entry() const {
+  return Term::Pair{atom("marks"), to_term(marks_)};
+}
+
+Result<bool> DiskWitness::on_hello(ProcessContext& /*context*/, const Term& node,
+                                   const Term& entries) {
+  told_.erase(node);
+  const Term* const marks = entries.find("marks");
+  if (marks == nullptr) return true;
+  told_.try_emplace(node);
+  try {
+    DiskMarks theirs = read_disk_marks(*marks);
+    compare_with(theirs, std::string(node.atom_name()));
+    // The mark of an earlier view may be that of a file which has been replaced since.
+    const auto& [view, checkpoints, specs] = theirs[replica_at_start_];
+    if (view >= mark_at_start_.view && !mark_at_start_.covers({{}, checkpoints, specs}))
+      knowing_more_.insert(node);
+  } catch (const BadTerm& error) { return Error{std::string("marks: ") + error.what()}; }
+  return true;
+}
+
+std::optional<Result<bool>> DiskWitness::handle(ProcessContext& /*context*/, const Term& node,
+                                                const Term& body) {
+  if (!body.is_tagged("marks", 2)) return std::nullopt;
+  try {
+    for (const auto& [replica, mark] : read_disk_marks(body[1]))
+      if (views_.voters().name_of(replica) == node) marks_[replica] = mark;
+  } catch (const BadTerm& error) {
+    return Result<bool>(Error{std::string("marks: ") + error.what()});
+  }
+  return Result<bool>(true);
+}
+
+void DiskWitness::announce(ProcessContext& context) {
+  const ViewRecord& record = views_.core()->stored_record();
+  if (views_.voters().name_of(record.replica) != context.node_name()) return;
+  const DiskMark mark = marks_[record.replica] = mark_with(record);
+  const Term body = tuple(atom("marks"), to_term(DiskMarks{{record.replica, mark}}));
+  for (auto& [node, told] : told_)
+    if (views_.view()->find(node) != nullptr && std::exchange(told, mark) != mark)
+      context.send_noconnect(tuple(kPeerName, node), peer_message(context.self(), body));
+}
+
+// One disk may have had writes that were never acknowledged, but not a majority of them.
+void DiskWitness::check_first_view(ProcessContext& context) {
+  const DiskMarks marks = std::exchange(marks_at_start_, {});
+  if (views_.core()->record().cluster != cluster_at_start_ || !stores_.records.has_disk()) return;
+  const std::int64_t changes = views_.changes_at_activation();
+  const auto had_more = [changes](const auto& each) { return each.second.checkpoints > changes; };
+  const auto count = std::ranges::count_if(marks, had_more);
+  if (2 * count > std::max(std::ssize(marks), voters_at_start_))
+    report_loss(context,
+                "the disks of most voters once had more checkpoints than the ring has now");
+}
+
+// A witness that came in time has made this member a new replica.
+void DiskWitness::hear_late_witnesses(ProcessContext& context) {
+  if (views_.core()->record().replica != replica_at_start_) return;
+  const Voters& voters = views_.voters();
+  std::erase_if(unmet_, [&](ReplicaId replica) {
+    // A member without a vote cannot be recognized, and may get the marks of this run.
+    const Term node = voters.name_of(replica);
+    if (node.is_nil()) return true;
+    if (views_.view()->find(node) == nullptr) return false;
+    if (knowing_more_.contains(node))
+      report_loss(context,
+                  "this node has served from a data directory that had gone back in "
+                  "time, as " +
+                      std::string(node.atom_name()) + " shows");
+    return true;
+  });
+}
+
+void DiskWitness::report_loss(ProcessContext& context, const std::string& proof) {
+  if (!loss_.empty()) return;
+  loss_ = proof + "; check the data or restore a backup, and restart the node to clear this";
+  context.log(LogLevel::error, "acknowledged writes may be lost: " + loss_);
+}
+
+void DiskWitness::tick(ProcessContext& context) {
+  if (views_.is_active()) {
+    check_first_view(context);
+    hear_late_witnesses(context);
+    announce(context);
+    std::erase_if(
+        marks_, [this](const auto& each) { return views_.voters().name_of(each.first).is_nil(); });
+  }
+  // Under load the marks change all the time, and their file is to take little of the disk's time.
+  constexpr int kWritesPerSave = 20;
+  const Instant now = context.time().now;
+  if (now - saved_at_ >= kWritesPerSave * stores_.records.replica().disk().timer().usual(now))
+    save(context);
+}
+
+void DiskWitness::save(ProcessContext& context) {
+  if (marks_ == in_file_) return;
+  saved_at_ = context.time().now;
+  in_file_ = marks_;
+  context.persist(kMarksFileName, write_marks_file(marks_));
+}
+
+}  // namespace supervisorring

@@ -204,7 +204,7 @@ lint: erl tidy lint-new
 	@rebar3 xref
 	@rebar3 dialyzer
 
-# All rows, or make bench ROWS="start crash"; test/bench/run.sh names them.
+# All rows, or make bench ROWS="saves idle"; test/bench/run.sh names them.
 bench: setup erl
 	@cmake --build $(BUILD) -j $(JOBS)
 	@test/bench/run.sh $(BUILD) $(ROWS)

@@ -3,9 +3,6 @@
 %%   checkpoints  updates a second on three members, beside Mnesia and ra, and on larger rings. A
 %%                caller calls one of 1,000 servers by pid, which stores 100 bytes and then replies.
 %%                ra takes part if RA_EBINS lists the directories of ra and its dependencies.
-%%   postgres     the same with the store in PostgreSQL, beside pgbench, and the machine's CPU time
-%%                per update on 3 and 12 members
-%%   capacity     the memory of the port programs with 2 GB of states, also while a member joins
 -module(bench_store).
 -behaviour(gen_server).
 
@@ -22,8 +19,7 @@
 -define(RUN_MS, 600).
 
 rows() ->
-    [{"checkpoints", fun checkpoints/1}, {"postgres", fun postgres/1},
-     {"capacity", fun capacity/1}].
+    [{"checkpoints", fun checkpoints/1}].
 
 checkpoints(Dir) ->
     io:format("updates a second                    1 caller  16 callers  256 callers~n"),
@@ -50,27 +46,6 @@ compare(Contenders) ->
 rate({[{_, First} | _], Pids}, Callers) ->
     erpc:call(First, ?MODULE, load, [Pids, Callers, ?RUN_MS]) * 1000 div ?RUN_MS.
 
-postgres(Dir) ->
-    {Server, Url, Bin} = start_postgres(Dir),
-    Ring = fun(Size) ->
-        ring(Dir, Size, [{store, Url}, {store_schema, "of_" ++ integer_to_list(Size)}])
-    end,
-    {Members, _} = Three = Ring(3),
-    Runs = [{[rate(Three, Callers) || Callers <- [1, 16, 256]], pgbench(Dir, Url, Bin),
-             cpu_per_update(Three)} || _ <- lists:seq(1, ?RUNS)],
-    {Rates, Pgbench, Cpu} = lists:unzip3(Runs),
-    [peer:stop(Peer) || {Peer, _} <- Members],
-    {More, _} = Twelve = Ring(12),
-    CpuOfTwelve = [cpu_per_update(Twelve) || _ <- lists:seq(1, ?RUNS)],
-    [peer:stop(Peer) || {Peer, _} <- More],
-    {os_pid, OsPid} = erlang:port_info(Server, os_pid),
-    _ = os:cmd("kill -KILL " ++ integer_to_list(OsPid)),
-    io:format("updates a second in PostgreSQL, 1 / 16 / 256 callers: ~b / ~b / ~b~n"
-              "    pgbench, the same update, 16 clients: ~b~n"
-              "    us of CPU per update, 3 / 12 members: ~b / ~b~n",
-              [bench:median([lists:nth(N, Run) || Run <- Rates]) || N <- [1, 2, 3]]
-              ++ [bench:median(Figures) || Figures <- [Pgbench, Cpu, CpuOfTwelve]]).
-
 start_postgres(Dir) ->
     {ok, Socket} = gen_tcp:listen(0, [{ip, loopback}]),
     {ok, Port} = inet:port(Socket),
@@ -84,44 +59,6 @@ start_postgres(Dir) ->
                 "select id, 1::bigint as epoch, sha512(null) as state "
                 "from generate_series(1, 1000) id; alter table states add primary key (id)'"),
     {Server, Url, Bin}.
-
-%% One conditional update of 100 bytes in each transaction, as a prepared statement.
-pgbench(Dir, Url, Bin) ->
-    Script = filename:join(Dir, "update.sql"),
-    ok = file:write_file(Script, ["\\set id random(1, 1000)\nupdate states set state = '",
-                                  lists:duplicate(100, $x), "' where id = :id and epoch = 1;\n"]),
-    Report = os:cmd(Bin ++ "/pgbench -n -M prepared -c 16 -j 2 -T 1 -f " ++ Script ++ " " ++ Url),
-    {match, [Rate]} = re:run(Report, "tps = (\\d+)", [{capture, all_but_first, list}]),
-    list_to_integer(Rate).
-
-%% It counts all processes of the machine, with 256 callers.
-cpu_per_update({[{_, First} | _], Pids}) ->
-    Before = busy_us(),
-    Updates = erpc:call(First, ?MODULE, load, [Pids, 256, 2 * ?RUN_MS]),
-    (busy_us() - Before) div Updates.
-
-busy_us() ->
-    {ok, Stat} = file:read_file("/proc/stat"),
-    [<<"cpu">>, User, Nice, System, _Idle, _Wait, Irq, Soft | _] = string:lexemes(Stat, " \n"),
-    10000 * lists:sum([binary_to_integer(Ticks) || Ticks <- [User, Nice, System, Irq, Soft]]).
-
-capacity(Dir) ->
-    {[{_, First} | _] = Members, Pids} = ring(Dir, 2, []),
-    [ok = gen_server:call(Pid, {fill, Part}, infinity) || Pid <- Pids, Part <- [one, two]],
-    {_, New} = Joined = member(Dir, [{join, [First]}]),
-    ok = erpc:call(New, ?MODULE, supervise, []),
-    await_children(New, 3000),
-    Peaks = [erpc:call(Node, ?MODULE, peak, []) / 1024 || {_, Node} <- Members ++ [Joined]],
-    io:format("2 GB of states, a third member joins: peak MiB of each program ~s~n",
-              [bench:each("~.1f", Peaks)]),
-    [peer:stop(Peer) || {Peer, _} <- [Joined | Members]],
-    ok.
-
-await_children(Node, Tries) when Tries > 0 ->
-    case erpc:call(Node, supervisor, which_children, [?SUP]) of
-        [] -> timer:sleep(100), await_children(Node, Tries - 1);
-        _ -> ok
-    end.
 
 %% Clusters, as {Members, Pids}
 

@@ -36,8 +36,7 @@ stop(Members) -> [peer:stop(Peer) || {Peer, _} <- Members].
 %% On a member
 
 supervise() ->
-    {ok, Sup} = supervisorring_plain:start_link([{name, ?SUP}, {on_demand, ?MODULE},
-                                                 {passivate_after, infinity}]),
+    {ok, Sup} = supervisorring_plain:start_link([{name, ?SUP}, {on_demand, ?MODULE}]),
     unlink(Sup).
 
 %% Calls each child once, and returns the microseconds that it took.

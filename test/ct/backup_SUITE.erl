@@ -5,7 +5,8 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, command/2]).
--import(postgres_SUITE, [has/2]).
+-import(postgres_ring_kit, [has/2]).
+-import(bank_kit, [await/2, bank/2, run/3]).
 
 %% Large states lie between the accounts, so that a backup has them on several pages.
 -define(STATES, 180).
@@ -42,7 +43,7 @@ keeps_its_sum(Env, EnvOfCopy, Config) ->
     [run(One, From, [{every, pay, 50, [{add, -From}, {tell, {bank, To}, [{add, From}]}]}])
      || {From, To} <- lists:zip(?ACCOUNTS, lists:reverse(?ACCOUNTS))],
     await(fun() -> run(One, ?STATES, []) < -5 * ?STATES end, true),
-    File = store_SUITE:file(Config, "bank.backup"),
+    File = store_kit:file(Config, "bank.backup"),
     {0, Text} = command(Node, ["backup", File]),
     ?assertNot(has(Text, "warning"), Text),
     Readers = lists:seq(1, 9),
@@ -69,14 +70,14 @@ an_incomplete_restore_delivers_nothing(_Config) ->
     [run(One, N, [{tell, {bank, target}, [{add, 1}]}]) || N <- ?ACCOUNTS],
     timer:sleep(1000),
     ?assertEqual(0, run(One, target, [])),
-    ?assertMatch({0, _}, command(Other, ["restore", store_SUITE:fixture("backup-3")])),
+    ?assertMatch({0, _}, command(Other, ["restore", store_kit:fixture("backup-3")])),
     await(fun() -> run(One, target, []) end, length(?ACCOUNTS)).
 
 a_survivor_is_backed_up_with_a_warning(Config) ->
     [#{node := Node} = One | Lost] = bank(["bank1", "bank2", "bank3"], #{partitions => quorum}),
     await(fun() -> length(maps:get(voters, in(One, fun supervisorring:status/0))) end, 3),
     7 = run(One, 1, [{add, 7}]),
-    File = store_SUITE:file(Config, "survivor.backup"),
+    File = store_kit:file(Config, "survivor.backup"),
     {0, _} = command(Node, ["backup", File ++ ".before"]),
     ring_cluster:kill_together(Lost),
     [#{node := CopyNode} = Copy] = bank(["copy"], #{}),
@@ -89,8 +90,8 @@ a_survivor_is_backed_up_with_a_warning(Config) ->
 %% The epoch used to be outside the checksum.
 every_byte_of_version_3_counts(Config) ->
     [#{node := Node} = One] = bank(["bank1"], #{}),
-    {ok, Whole} = file:read_file(store_SUITE:fixture("backup-3")),
-    File = store_SUITE:file(Config, "damaged.backup"),
+    {ok, Whole} = file:read_file(store_kit:fixture("backup-3")),
+    File = store_kit:file(Config, "damaged.backup"),
     Restore = fun(Content) ->
         ok = file:write_file(File, Content),
         element(1, command(Node, ["restore", File]))
@@ -102,16 +103,3 @@ every_byte_of_version_3_counts(Config) ->
     ?assertEqual(10, Restore([Whole, 0])),
     ?assertEqual(0, Restore(Whole)),
     ?assertEqual(7, run(One, 1, [])).
-
--spec bank([string()], map()) -> [ring_cluster:beam()].
-bank(Names, Env) ->
-    Members = dropin_kit:members(Names, Env),
-    [server_kit:supervise(Each, [{name, bank}, {on_demand, scripted_server}]) || Each <- Members],
-    server_kit:await_owners(hd(Members), bank, Names),
-    Members.
-
--spec run(ring_cluster:beam(), term(), list()) -> integer().
-run(Member, Name, Steps) ->
-    in(Member, fun() -> supervisorring:call(bank, {bank, Name}, {run, Steps}, 30000) end).
-
-await(Fun, Expected) -> eventually:eventually(Fun, Expected, 60000).

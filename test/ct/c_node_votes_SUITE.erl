@@ -6,7 +6,7 @@
 
 -import(ring_cluster, [in/2]).
 -import(eventually, [eventually/3]).
--import(voters_SUITE, [status/2]).
+-import(voters_kit, [status/2]).
 
 suite() -> [{timetrap, {seconds, 120}}].
 
@@ -33,7 +33,7 @@ a_beam_breaks_the_tie(Config) -> outlive(["dev1", "dev2", "dev3"], 6, 0, Config)
 
 a_beam_beside_a_legacy_member_is_no_minority(Config) ->
     #{node := Legacy} = ring_cluster:start_legacy("legacy1"),
-    Beam = embedded_SUITE:start("dev1", [], #{partitions => quorum, join => [Legacy]}),
+    Beam = embedded_kit:start("dev1", [], #{partitions => quorum, join => [Legacy]}),
     CNodes = c_nodes(["dev1"], [], Config),
     eventually(fun() -> length(status(Beam, up)) end, 5, 30000),
     kill([Pid || #{os_pid := Pid} <- CNodes]),
@@ -44,12 +44,12 @@ a_beam_beside_a_legacy_member_is_no_minority(Config) ->
 outlive(Names, ClusterSize, DyingBeams, Config) ->
     {Store, Flags} = store(Config),
     Env = Store#{join => connected, partitions => quorum, cluster_size => ClusterSize},
-    Start = fun(Name, Earlier) -> Earlier ++ [voters_SUITE:begin_start(Name, Earlier, Env)] end,
+    Start = fun(Name, Earlier) -> Earlier ++ [voters_kit:begin_start(Name, Earlier, Env)] end,
     {Dying, [Survivor | _]} = lists:split(DyingBeams, lists:foldl(Start, [], Names)),
     CNodes = c_nodes(Names, Flags, Config),
     server_kit:await_owners(Survivor, pool, Names ++ [Name || #{name := Name} <- CNodes]),
     Add = fun() ->
-        lists:usort([embedded_SUITE:call(Survivor, Id, {add, 1}) || Id <- lists:seq(1, 64)])
+        lists:usort([embedded_kit:call(Survivor, Id, {add, 1}) || Id <- lists:seq(1, 64)])
     end,
     [1] = Add(),
     kill([Pid || #{os_pid := Pid} <- CNodes]

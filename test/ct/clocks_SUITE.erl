@@ -5,7 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1]).
--import(server_conformance_SUITE, [run/2, keyed/3, eventually/2]).
+-import(scripted_kit, [run/2, keyed/3, eventually/2]).
 
 -define(SUPS, [scripted_server, scripted_worker]).
 -define(DAY_S, 86400).
@@ -17,7 +17,7 @@ all() -> [a_lone_member_goes_by_elapsed_time, a_member_goes_by_the_majority, a_c
 
 init_per_suite(Config) ->
     [{preload, cpp_workers:compile("test/ct/wrong_clock.cpp", [])}
-     | server_conformance_SUITE:init_per_suite(Config)].
+     | scripted_kit:init_per_suite(Config)].
 
 end_per_suite(_Config) -> ok.
 
@@ -50,7 +50,7 @@ a_member_goes_by_the_majority(Config) ->
     in(C, fun() -> [run(Id, [{every, a, 200, [{add, 1}]}]) || Id <- Ids] end),
     in(A, fun() ->
         [eventually(fun() -> run(Id, []) > 1 end, true) || Id <- Ids],
-        Latest = lists:max([At || Id <- Ids, #{at := At} <- messages_SUITE:list(Id)]),
+        Latest = lists:max([At || Id <- Ids, #{at := At} <- messages_kit:list(Id)]),
         ?assert(Latest < os:system_time(millisecond) + 5000)
     end),
     set_clock("c", 0),

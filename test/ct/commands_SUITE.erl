@@ -171,7 +171,7 @@ expect(Config, Script, Status, Part) ->
 %% In the script, `ring' is ringnode with the flags that reach the first member.
 shell(Config, Script) ->
     #{node := Node} = proplists:get_value(beam, Config),
-    File = store_SUITE:file(Config, "script.sh"),
+    File = store_kit:file(Config, "script.sh"),
     ok = file:write_file(File, ["set -eo pipefail; cd \"${0%/*}\"; program=$1; shift\n"
                                 "flags=(\"$@\")\n"
                                 "ring() { \"$program\" \"$1\" \"${flags[@]}\" \"${@:2}\"; }\n",

@@ -6,6 +6,7 @@
 
 -import(ring_cluster, [in/2]).
 -import(eventually, [eventually/3, eventually/4]).
+-import(connected_kit, [add/2]).
 
 -define(IDS, lists:seq(1, 20)).
 
@@ -117,12 +118,6 @@ member(Name, Env, Options) ->
 connect(From, #{node := To}) -> true = in(From, fun() -> net_kernel:connect_node(To) end).
 
 names(Members) -> [Node || #{node := Node} <- Members].
-
-add(Member, Ids) ->
-    in(Member, fun() ->
-        [{ok, _} = supervisorring:start_child(counters, count_child:spec(Id)) || Id <- Ids],
-        [Id = supervisorring:call(counters, Id, {add, Id}) || Id <- Ids]
-    end).
 
 counts(Member) -> in(Member, fun() -> [supervisorring:call(counters, Id, get) || Id <- ?IDS] end).
 

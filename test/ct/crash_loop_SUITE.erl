@@ -40,7 +40,7 @@ siblings_notice_nothing(Config) ->
 
 operators_see_it(Config) ->
     Port = free_port:reserve(),
-    [#{node := Node} = Member] = ring(["a"], #{http => http_SUITE:address(Port)},
+    [#{node := Node} = Member] = ring(["a"], #{http => http_kit:address(Port)},
                                       [{on_crash_loop, backoff}]),
     in(Member, fun() ->
         dropin_kit:define(telemetry, "execute(Event, _, Metadata) -> persistent_term:put(Event, "
@@ -53,9 +53,9 @@ operators_see_it(Config) ->
     Command = fun(Args) -> ring_cluster:command(Node, Args) end,
     Shows(fun() -> Command(["status"]) end, "bad: CRASH LOOP: {shutdown,bad_row}; next attempt in"),
     Shows(fun() -> Command(["explain", "looping_sup", "bad"]) end, "bad_row}; next try in \\d+ ms"),
-    Shows(fun() -> http_SUITE:get(Port, "/metrics") end,
+    Shows(fun() -> http_kit:get(Port, "/metrics") end,
           "next_attempt_seconds{.*id=\"bad\",state=\"backoff\",reason=\"shutdown\"}"),
-    Shows(fun() -> http_SUITE:get(Port, "/state") end, "bad_row}. The next attempt is in \\d+ s"),
+    Shows(fun() -> http_kit:get(Port, "/state") end, "bad_row}. The next attempt is in \\d+ s"),
     ?assertMatch(#{supervisor := ?SUP, id := bad, reason := ?REASON, next_attempt_ms := Ms}
                    when is_integer(Ms),
                  in(Member, fun() -> persistent_term:get([supervisorring, child, failed]) end)),

@@ -6,6 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(proper_types, [exactly/1, frequency/1, list/1, oneof/1, range/2]).
+-import(crdt_kit, [with_funs/1]).
 
 -define(CRDT, 'Elixir.Supervisorring.Crdt').
 
@@ -55,12 +56,6 @@ again({update, Crdt, Context, Actor, Operation, _}) ->
     ?CRDT:update(Crdt, Context, Actor, with_funs(Operation));
 again({merge, Crdt, Other, _}) -> ?CRDT:merge(Crdt, Other);
 again({value, Crdt, _}) -> ?CRDT:value(Crdt).
-
-%% In the data a new field's content stands for the function that makes it.
-with_funs({update, Name, Operation, New}) -> {update, Name, with_funs(Operation), fun() -> New end};
-with_funs({update, Operations}) -> {update, [with_funs(Each) || Each <- Operations]};
-with_funs({update, Name, Operation}) -> {update, Name, with_funs(Operation)};
-with_funs(Operation) -> Operation.
 
 %% ---- laws ---------------------------------------------------------------------------------------
 

@@ -4,9 +4,9 @@
 
 -compile([export_all, nowarn_export_all]).
 
--import(server_conformance_SUITE,
+-import(scripted_kit,
         [each/3, each/4, new_id/1, run/2, occupy/2, flag/0, set/1, await_notes/2, eventually/2]).
--import(messages_SUITE, [list/1, await_count/2, scripted/3]).
+-import(messages_kit, [list/1, await_count/2, scripted/3]).
 
 -define(DAY, 86400000).
 
@@ -22,13 +22,13 @@ groups() ->
                           a_dead_letter_is_an_event, slow_handlers_delay_no_other_timer]},
      {postgres, Cases}].
 
-init_per_suite(Config) -> server_conformance_SUITE:init_per_suite(Config).
+init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
 end_per_suite(_Config) -> ok.
 
-init_per_group(Backend, Config) -> server_conformance_SUITE:init_per_group(Backend, Config).
+init_per_group(Backend, Config) -> scripted_kit:init_per_group(Backend, Config).
 
-end_per_group(Backend, Config) -> server_conformance_SUITE:end_per_group(Backend, Config).
+end_per_group(Backend, Config) -> scripted_kit:end_per_group(Backend, Config).
 
 the_sender_chooses_the_attempts(Config) ->
     each(Config, idle, fun({Sup, _} = Id) ->
@@ -125,16 +125,16 @@ rows_of_a_wrong_clock_are_corrected(Config) ->
                         {$t, Later, {timer, b}, {info, Job([{add, 100}]), Later, 50, 0}}])],
         Replies = #{make_ref() => {Then + 60000, {ok, done}}},
         Record = {'$server', 1, 1, #{count => 0}, Then - 60000, Replies},
-        messages_SUITE:store_record(Id, Record, Rows),
-        messages_SUITE:restore(messages_SUITE:backup_of(Id)),
+        messages_kit:store_record(Id, Record, Rows),
+        messages_kit:restore(messages_kit:backup_of(Id)),
         eventually(fun() -> [At || #{at := At} <- list(Id)] end, [Later]),
         await_count(Id, 11)
     end).
 
 notes_load(Config) ->
-    {ok, Rows} = file:consult(store_SUITE:fixture("messages-1-notes.term")),
+    {ok, Rows} = file:consult(store_kit:fixture("messages-1-notes.term")),
     each(Config, lasting, fun({Sup, _} = Id) ->
-        messages_SUITE:store_rows(Id, Rows),
+        messages_kit:store_rows(Id, Rows),
         eventually(fun() -> [Kind || #{kind := Kind} <- list(Id)] end, [timer, dead, dead]),
         ?assertMatch([#{name := marked, suspended := true} | _], list(Id)),
         [Dead] = [Number || #{reason := <<"killed_its_node">>, number := Number} <- list(Id)],

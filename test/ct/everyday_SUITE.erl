@@ -61,7 +61,7 @@ starts_empty(Env) ->
 without_persist_another_members_children_stay(_Config) ->
     [A, B] = ring(["a", "b"], #{}, [{persist, false}]),
     Ids = lists:seq(1, 10),
-    connected_SUITE:add(A, Ids),
+    connected_kit:add(A, Ids),
     in(B, fun() -> count_child:unsupervise(), count_child:supervise([{persist, false}]) end),
     ?assertEqual(Ids, in(B, fun() -> [supervisorring:call(counters, Id, get) || Id <- Ids] end)).
 
@@ -74,17 +74,17 @@ commands_take_ids_as_they_are_typed(_Config) ->
     in(A, fun() -> [{ok, _} = supervisorring:start_child(counters, count_child:spec(Id))
                     || Id <- Ids] end),
     Explain = fun(Id) -> ring_cluster:command(Node, ["explain", ":counters", Id]) end,
-    {200, Listed} = http_SUITE:get(Port, "/children?text=Ref"),
+    {200, Listed} = http_kit:get(Port, "/children?text=Ref"),
     {match, [Printed]} = re:run(Listed, "#Ref<[^>]*>", [{capture, first, list}]),
     [begin
          {0, Text} = Explain(Id),
          ?assertMatch({Id, {match, _}}, {Id, re:run(Text, "known +yes")}),
          Query = uri_string:compose_query([{"sup", "counters"}, {"id", Id}]),
-         {200, Json} = http_SUITE:get(Port, "/child?" ++ unicode:characters_to_list(Query)),
+         {200, Json} = http_kit:get(Port, "/child?" ++ unicode:characters_to_list(Query)),
          ?assertMatch({Id, {match, _}}, {Id, re:run(Json, "\"named\": true")})
      end || Id <- ["\"lobby\"", "lobby", <<"<<\"", Cafe/binary, "\">>">>, ":hall", "hall",
                    "MyApp.Room", "{:room, \"a\"}", "cart-17", "~c\"both\"", Printed]],
-    ?assertMatch({400, _}, http_SUITE:get(Port, "/child?sup=counters&id=%")),
+    ?assertMatch({400, _}, http_kit:get(Port, "/child?sup=counters&id=%")),
     ?assertEqual({1, <<"ringnode delete: Id \"both\" is ambiguous: write ~c\"both\" or "
                        "<<\"both\">>\n">>},
                  ring_cluster:command(Node, ["delete", "counters", "\"both\""])),

@@ -5,7 +5,7 @@
 
 -compile([export_all, nowarn_export_all]).
 
--import(server_conformance_SUITE, [each/3, new_id/1, occupy/2, run/2, send/2, set/1, eventually/2]).
+-import(scripted_kit, [each/3, new_id/1, occupy/2, run/2, send/2, set/1, eventually/2]).
 
 suite() -> [{timetrap, {seconds, 120}}].
 
@@ -16,7 +16,7 @@ groups() ->
                  dead_letters_are_listed]},
      {postgres, [a_damaged_row_counts_until_it_is_repaired, dead_letters_are_listed]}].
 
-init_per_suite(Config) -> server_conformance_SUITE:init_per_suite(Config).
+init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
 end_per_suite(_Config) -> ok.
 
@@ -31,12 +31,12 @@ init_per_group(postgres, Config) ->
             ring(#{store => Url}, ["--store", Url], [{mark, Mark}, {server, Server} | Config])
     end.
 
-end_per_group(Store, Config) -> server_conformance_SUITE:end_per_group(Store, Config).
+end_per_group(Store, Config) -> scripted_kit:end_per_group(Store, Config).
 
 ring(Env, Flags, Config) ->
     [Beam, CNode] = Ports = [free_port:reserve(), free_port:reserve()],
-    server_conformance_SUITE:ring(Env#{http => http_SUITE:address(Beam)},
-                                  ["--http", http_SUITE:address(CNode) | Flags],
+    scripted_kit:ring(Env#{http => http_kit:address(Beam)},
+                                  ["--http", http_kit:address(CNode) | Flags],
                                   [{ports, Ports} | Config]).
 
 servers_are_counted_on_all_members(Config) ->
@@ -66,7 +66,7 @@ stuck_servers_are_named(Config) ->
         [await_page(Port, "/state", Text) || Port <- ports(Config)],
         ?assertMatch(#{health := #{verdict := degraded, problems := [#{cause := stuck} | _]}},
                      erpc:call(supervisorring:find(Sup, Blocked), supervisorring, status, [])),
-        [?assertMatch({200, _}, http_SUITE:get(Port, "/health/ready")) || Port <- ports(Config)],
+        [?assertMatch({200, _}, http_kit:get(Port, "/health/ready")) || Port <- ports(Config)],
         [set(Flag) || Flag <- Flags],
         [eventually(fun() -> load(Id) end, {slow, 0}) || Id <- Ids]
     end),
@@ -85,9 +85,9 @@ dead_letters_are_listed(Config) ->
         await_page(Port, "/dead_letters?sup=" ++ atom_to_list(Sup), "\"summary\": \"[^{]*asked\""),
         await_page(Port, "/state", atom_to_list(Sup) ++ " has 1 dead letter"),
         await_page(Port, "/metrics", "health{verdict=\"degraded\"} 1"),
-        ?assertMatch({200, _}, http_SUITE:get(Port, "/health/ready"))
+        ?assertMatch({200, _}, http_kit:get(Port, "/health/ready"))
     end),
-    ?assertMatch({404, _}, http_SUITE:get(Beam, "/dead_letters?sup=no_such")),
+    ?assertMatch({404, _}, http_kit:get(Beam, "/dead_letters?sup=no_such")),
     ?assert(matches(ring_cluster:status(ring_cluster:node_name("x")),
                     "DEAD LETTERS: .*\n +\\$ ringnode messages --name x")).
 
@@ -113,7 +113,7 @@ ports(Config) -> proplists:get_value(ports, Config).
 
 await_page(Port, Path, Pattern) ->
     eventually(fun() ->
-        {_, Body} = http_SUITE:get(Port, Path),
+        {_, Body} = http_kit:get(Port, Path),
         case matches(Body, Pattern) of true -> found; false -> {Pattern, list_to_binary(Body)} end
     end, found).
 

@@ -7,7 +7,7 @@
 
 -import(ring_cluster, [in/2]).
 -import(eventually, [eventually/2]).
--import(wire_SUITE, [is_well/1, log_size/1, eventually_logged/3, rss_kib/1]).
+-import(wire_kit, [is_well/1, log_size/1, eventually_logged/3, rss_kib/1]).
 
 -define(CHILDREN, 20000).
 %% TermType::pid and TermType::atom.
@@ -30,7 +30,7 @@ cases() ->
 init_per_group(Carrier, Config) ->
     Crowd = lists:flatten(io_lib:format("'Elixir.Crowd'=my_sup@~s={counters,~b}",
                                         [ring_cluster:node_name("dev"), ?CHILDREN])),
-    Target = wire_SUITE:start_target(Carrier, ["--supervisor", Crowd], Config),
+    Target = wire_kit:start_target(Carrier, ["--supervisor", Crowd], Config),
     #{node := Node} = proplists:get_value(program, Target),
     in(Target, fun() ->
         eventually:eventually(
@@ -40,7 +40,7 @@ init_per_group(Carrier, Config) ->
     end),
     Target.
 
-end_per_group(_Carrier, Config) -> wire_SUITE:stop_target(Config).
+end_per_group(_Carrier, Config) -> wire_kit:stop_target(Config).
 
 %% Without the cookie
 

@@ -6,6 +6,7 @@
 
 -import(ring_cluster, [in/2]).
 -import(eventually, [eventually/2, eventually/3, eventually/4]).
+-import(http_kit, [address/1, get/2]).
 
 -define(SETTLE_MS, 20000).
 
@@ -58,7 +59,7 @@ a_browser_shows_the_page(Config) ->
             Axe = axe(),
             Port = free_port:reserve(),
             [#{node := First} = Beam] = dropin_kit:members(["http5"], #{http => address(Port)}),
-            server_figures_SUITE:make_backlog(Beam),
+            backlog_kit:make_backlog(Beam),
             Second = ring_cluster:start_ringnode("http8", ["--join", atom_to_list(First)]),
             eventually(fun() -> is_in("members_up 2", get(Port, "/metrics")) end, true, ?SETTLE_MS),
             look(Config, Port, "dead", "pool has 1 dead letter.", Axe),
@@ -186,34 +187,5 @@ telemetry_hears_of_moves(_Config) ->
                      ets:lookup(told, [supervisorring, status])
                  end)).
 
-address(Port) -> "127.0.0.1:" ++ integer_to_list(Port).
-
 is_in(Text, {200, Body}) -> string:find(Body, Text) =/= nomatch;
 is_in(_Text, _Refused) -> false.
-
-%% The status and the body.
-get(Port, Path) ->
-    case gen_tcp:connect({127, 0, 0, 1}, Port, [{active, false}, {packet, http}]) of
-        {ok, Socket} ->
-            ok = gen_tcp:send(Socket, ["GET ", Path, " HTTP/1.1\r\nHost: h\r\n"
-                                       "Connection: close\r\n\r\n"]),
-            answer(Socket, none);
-        {error, _} = Error -> Error
-    end.
-
-answer(Socket, Status) ->
-    case gen_tcp:recv(Socket, 0, 5000) of
-        {ok, {http_response, _, Code, _}} -> answer(Socket, Code);
-        {ok, {http_header, _, _, _, _}} -> answer(Socket, Status);
-        {ok, http_eoh} ->
-            ok = inet:setopts(Socket, [{packet, raw}]),
-            {Status, body(Socket)};
-        {error, _} = Error -> Error
-    end.
-
-%% Until the server closes the connection.
-body(Socket) ->
-    case gen_tcp:recv(Socket, 0, 5000) of
-        {ok, Part} -> Part ++ body(Socket);
-        {error, closed} -> ""
-    end.

@@ -9,6 +9,7 @@
 -import(ring_cluster, [in/2, in/3, node_name/1]).
 -import(eventually, [eventually/3, eventually/4]).
 -import(server_kit, [await/1, spawn_callers/2]).
+-import(hanging_kit, [congest/1, while_frozen/2]).
 
 -define(BEAMS, ["a", "b", "c"]).
 %% Whatever waits for a tick timeout or for migrate_timeout_ms takes a minute.
@@ -334,11 +335,3 @@ cache(Sup, Id, Read) ->
 while_drained(Names, Fun) ->
     [ok = supervisorring:drain([{node, node_name(Name)}]) || Name <- Names],
     try Fun() after [supervisorring:undrain([{node, node_name(Name)}]) || Name <- Names] end.
-
-while_frozen(OsPid, Fun) ->
-    ring_cluster:freeze(OsPid),
-    try Fun() after os:cmd("kill -CONT " ++ OsPid) end.
-
-%% The kernel's buffers grow for a while.
-congest(Node) ->
-    [begin timer:sleep(50), remote_monitors_SUITE:congest(Node) end || _ <- lists:seq(1, 10)].

@@ -132,8 +132,8 @@ a_hung_member_stalls_no_subscription(Config) ->
     end,
     in(Beam, fun() -> [add(Id, [{pubsub, bus, <<"news">>}]) || Id <- Ids] end),
     eventually(Beam, Heard, [[]], 5000),
-    isolation_SUITE:while_frozen(in(Hung, fun os:getpid/0), fun() ->
-        [in(Member, fun() -> isolation_SUITE:congest(maps:get(node, Hung)) end)
+    hanging_kit:while_frozen(in(Hung, fun os:getpid/0), fun() ->
+        [in(Member, fun() -> hanging_kit:congest(maps:get(node, Hung)) end)
          || Member <- [X, Y]],
         eventually(fun() -> length(Subscribers()) end, length(Ids), 20000),
         eventually(Beam, Heard, [[]], 5000),

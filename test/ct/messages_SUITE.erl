@@ -5,9 +5,12 @@
 
 -compile([export_all, nowarn_export_all]).
 
--import(server_conformance_SUITE,
-        [each/3, each/4, sup/2, new_id/1, run/2, result/1, occupy/2, pid/1, kill/1,
-         stored/1, figures/1, flag/0, set/1, await_notes/2, await_passivation/1, eventually/2]).
+-import(scripted_kit,
+        [each/3, each/4, sup/2, new_id/1, run/2, occupy/2, kill/1, stored/1, figures/1, flag/0,
+         set/1, await_notes/2, await_passivation/1, eventually/2]).
+-import(messages_kit,
+        [append/2, as_dispatcher/2, await_count/2, backup_of/1, list/1, restore/1, scripted/3,
+         store_rows/2]).
 
 -define(KINDS, [erlang, elixir, beside, c_node]).
 -define(DAY, 86400000).
@@ -27,13 +30,13 @@ groups() ->
                           an_activation_revives_no_deleted_server]},
      {postgres, Cases}].
 
-init_per_suite(Config) -> server_conformance_SUITE:init_per_suite(Config).
+init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
 end_per_suite(_Config) -> ok.
 
-init_per_group(Backend, Config) -> server_conformance_SUITE:init_per_group(Backend, Config).
+init_per_group(Backend, Config) -> scripted_kit:init_per_group(Backend, Config).
 
-end_per_group(Backend, Config) -> server_conformance_SUITE:end_per_group(Backend, Config).
+end_per_group(Backend, Config) -> scripted_kit:end_per_group(Backend, Config).
 
 %% The C node runs only two of the targets' supervisors.
 messages_keep_their_order(Config) ->
@@ -132,7 +135,7 @@ an_activation_leaves_a_timer_its_time(Config) ->
 an_activation_revives_no_deleted_server(Config) ->
     each(Config, lasting, fun({Sup, _}) ->
         Id = scripted(Sup, activate, [{add, 1}, {every, a, ?DAY, []}]),
-        server_conformance_SUITE:evict(server_kit:call_briefly(Sup, Id, {run, [delete]})),
+        scripted_kit:evict(server_kit:call_briefly(Sup, Id, {run, [delete]})),
         eventually(fun() -> stored(Id) end, [])
     end).
 
@@ -227,7 +230,7 @@ a_twin_takes_over_from_a_backup(Config) ->
     end).
 
 format_1_loads(Config) ->
-    {ok, Rows} = file:consult(store_SUITE:fixture("messages-1.term")),
+    {ok, Rows} = file:consult(store_kit:fixture("messages-1.term")),
     each(Config, lasting, fun({Sup, _} = Lasting) ->
         store_rows(Lasting, [{<<"t", 1:64>>, 0, term_to_binary({2, future})}]),
         ?assertExit({{_BadStateOrBackoff, _}, _}, run(Lasting, [])),
@@ -265,50 +268,4 @@ bad_input_is_named(Config) ->
         ?assertEqual({0, []}, {run(Id, []), list(Id)})
     end).
 
-list({Sup, _} = Id) -> supervisorring_messages:list(Sup, Id).
-
 timer_names(Id) -> [Name || #{kind := timer, name := Name} <- list(Id)].
-
-%% Returns an id that runs the steps in that callback.
-scripted(Sup, Callback, Steps) ->
-    Path = flag(),
-    ok = file:write_file(Path, term_to_binary(Steps)),
-    {Sup, {Callback, Path}}.
-
-await_count(Id, Count) -> eventually(fun() -> run(Id, []) end, Count).
-
-as_dispatcher(Id, Request) ->
-    Until = os:system_time(millisecond) + 60000,
-    Call = {'$request', make_ref(), Until, Until, false, Request},
-    result(gen_server:send_request(pid(Id), Call)).
-
-append(Id, Rows) ->
-    Guard = {next, {receipt, {{test, 1}, <<>>}}, 0, 1, os:system_time(millisecond) + ?DAY},
-    Operations = [{append, Lane, 1, Body} || {Lane, Body} <- Rows],
-    {ok, done} = as_dispatcher(Id, {'$messages', Guard, Operations, []}).
-
-backup_of(Id) -> backup_of(Id, start).
-
-backup_of({Sup, _} = Id, Cursor) ->
-    {ok, Records, Next, _, _} = supervisorring:store({export, Cursor}),
-    case lists:keyfind({Sup, Id}, 2, Records) of
-        false -> backup_of(Id, Next);
-        Record -> Record
-    end.
-
-restore(Record) -> {ok, 0} = supervisorring:store({import, [Record], true}).
-
-store_rows(Id, Rows) -> store_record(Id, {'$server', 1, 1, #{count => 0}, 0, #{}}, Rows).
-
-%% Writes them behind the back of an instance, and ends that.
-store_record({Sup, _} = Id, Record, Rows) ->
-    Go = occupy(Id, await),
-    Args = [Sup, Id, holder, [], term_to_binary(Record), {[], Rows}],
-    Pid = pid(Id),
-    Commit = fun() when node(Pid) =:= node() -> supervisorring_member:request(commit_bytes, Args);
-                () -> erpc:call(node(Pid), supervisorring, commit_bytes, Args)
-             end,
-    eventually(Commit, ok),
-    Monitor = monitor(process, Pid),
-    exit(Pid, kill),
-    receive {'DOWN', Monitor, _, _, _} -> set(Go) end.

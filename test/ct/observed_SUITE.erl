@@ -12,9 +12,9 @@
 all() ->
     [observer_chooses_a_program, live_dashboard_chooses_a_program].
 
-init_per_suite(Config) -> otp_SUITE:init_per_suite(Config).
-end_per_suite(Config) -> otp_SUITE:end_per_suite(Config).
-init_per_testcase(Case, Config) -> otp_SUITE:init_per_testcase(Case, Config).
+init_per_suite(Config) -> otp_kit:init_per_suite(Config).
+end_per_suite(Config) -> otp_kit:end_per_suite(Config).
+init_per_testcase(Case, Config) -> otp_kit:init_per_testcase(Case, Config).
 
 %% What observer (OTP 25 to 29) asks when somebody chooses the node there, opens every tab, and the
 %% window of a process. A question that fails there closes observer or disconnects the nodes.

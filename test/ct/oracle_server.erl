@@ -10,7 +10,7 @@ evaluate({decode, Bytes}) -> binary_to_term(Bytes);
 evaluate({compare, A, B}) -> {order(A, B), order(#{A => []}, #{B => []}), A =:= B};
 evaluate({merge, A, B}) -> described(?CRDT:merge(A, B));
 evaluate({update, Payload, Context, Actor, Operation}) ->
-    try ?CRDT:update(Payload, Context, Actor, crdt_SUITE:with_funs(Operation)) of
+    try ?CRDT:update(Payload, Context, Actor, crdt_kit:with_funs(Operation)) of
         {ok, Updated} -> described(Updated);
         {error, {precondition, _}} -> refused
     catch

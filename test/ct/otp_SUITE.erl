@@ -9,6 +9,7 @@
 
 -import(proper_types, [atom/0, binary/0, bitstring/0, byte/0, exactly/1, float/0, frequency/1,
                        integer/0, list/1, oneof/1, range/2]).
+-import(otp_kit, [all_children_answer/1]).
 
 %% As proper.hrl defines them, which is not where rebar3 looks for headers.
 %% The program of the suite, the only member of its ring.
@@ -30,16 +31,11 @@ all() ->
      a_short_tick_time_keeps_an_idle_connection, large_messages_both_ways,
      any_term_comes_back_as_it_went, chosen_terms_come_back_as_they_went].
 
-init_per_suite(Config) ->
-    #{node := DevNode} = Dev = ring_cluster:start_beam("dev"),
-    Program = ring_cluster:start_ringnode("cpp1", my_sup:arguments(DevNode)),
-    [{beam, Dev}, {program, Program} | Config].
+init_per_suite(Config) -> otp_kit:init_per_suite(Config).
 
-end_per_suite(_Config) -> ok.
+end_per_suite(Config) -> otp_kit:end_per_suite(Config).
 
-init_per_testcase(_Case, Config) ->
-    in(Config, fun() -> all_children_answer(?NODE) end),
-    Config.
+init_per_testcase(Case, Config) -> otp_kit:init_per_testcase(Case, Config).
 
 %% Requests
 
@@ -459,10 +455,6 @@ improper([Head], Tail) -> [Head | Tail];
 improper([Head | More], Tail) -> [Head | improper(More, Tail)].
 
 %% Helpers
-
-all_children_answer(Node) ->
-    eventually:eventually(fun() -> [true = is_integer(gen_server:call({Id, Node}, get))
-                                      || Id <- my_sup:ids()], ok end, ok, 15000).
 
 pid_of(Node, Id) ->
     erpc:call(Node, supervisorring, whereis, [my_sup:name(), Id]).

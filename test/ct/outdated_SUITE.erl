@@ -7,8 +7,8 @@
 
 -import(ring_cluster, [in/2, node_name/1]).
 -import(eventually, [eventually/3]).
--import(embedded_SUITE, [call/3]).
--import(voters_SUITE, [status/2, has/2]).
+-import(embedded_kit, [call/3]).
+-import(voters_kit, [status/2, has/2]).
 
 -define(QUORUM, #{join => connected, partitions => quorum, cluster_size => 3}).
 -define(KEEP_ALL, #{join => connected, partitions => keep_all}).
@@ -44,7 +44,7 @@ hellos() ->
      {"release4", #{key => make_ref(), views => 7, cluster => {0, unfounded}}}].
 
 kept_apart(#{partitions := Policy} = Env, Hellos) ->
-    [#{node := Node} = First | _] = Members = embedded_SUITE:ring(["x", "y"], Env),
+    [#{node := Node} = First | _] = Members = embedded_kit:ring(["x", "y"], Env),
     [1 = call(First, Id, {add, 1}) || Id <- ?IDS],
     Voters = status(First, voters),
     Outdated = [join(Name, Hello#{partitions => Policy}, Node) || {Name, Hello} <- Hellos],
@@ -77,23 +77,23 @@ a_newcomer_is_refused(Env, Node) ->
 %% Their file `views' has neither replica ids nor the cluster's id.
 voters_of_0_3_upgrade_with_a_stop(_Config) ->
     Names = ["store1", "store2", "store3"],
-    Nodes = store_SUITE:nodes_of(Names),
+    Nodes = store_kit:nodes_of(Names),
     Views = term_to_binary({supervisorring_views, 1, 19, 4, {77, 3, Nodes, []}}),
     [begin
-         store_SUITE:copy_fixture("store-1/data", Name),
+         store_kit:copy_fixture("store-1/data", Name),
          ok = file:write_file(filename:join(ring_cluster:data_dir(Name), "views"), Views)
      end || Name <- Names],
-    [First | _] = Members = store_SUITE:restart(Names, ?QUORUM),
-    lists:foreach(fun embedded_SUITE:await_ready/1, Members),
-    ?assertEqual([1], lists:usort(store_SUITE:counts(First))),
-    ?assertEqual(2, store_SUITE:call(First, 1, increment)),
+    [First | _] = Members = store_kit:restart(Names, ?QUORUM),
+    lists:foreach(fun embedded_kit:await_ready/1, Members),
+    ?assertEqual([1], lists:usort(store_kit:counts(First))),
+    ?assertEqual(2, store_kit:call(First, 1, increment)),
     ?assertEqual(Nodes, status(First, voters)).
 
 %% A member of 0.3 holds the advisory lock on its id for as long as it is connected.
 a_schema_in_use_by_0_3_keeps_its_version(_Config) ->
     Server = postgres_kit:start("database"),
     Psql = fun(Query) -> postgres_kit:psql(Server, Query) end,
-    "" = postgres_kit:psql_file(Server, store_SUITE:fixture("store-1/postgres.sql")),
+    "" = postgres_kit:psql_file(Server, store_kit:fixture("store-1/postgres.sql")),
     "" = Psql("insert into supervisorring.members values (7, 'old', now() + interval '1 hour')"),
     spawn(fun() -> Psql("select pg_advisory_lock(7), pg_sleep(300)") end),
     Holder = " from pg_locks where locktype = 'advisory' and objid = 7",
@@ -105,9 +105,9 @@ a_schema_in_use_by_0_3_keeps_its_version(_Config) ->
     ?assertEqual("1", Psql(Version)),
     "t" = Psql("select pg_terminate_backend(pid)" ++ Holder),
     eventually(fun() -> Psql(Version) end, "2", 20000),
-    store_SUITE:supervise(Member),
-    embedded_SUITE:await_ready(Member),
-    ?assertEqual(2, store_SUITE:call(Member, 1, increment)).
+    store_kit:supervise(Member),
+    embedded_kit:await_ready(Member),
+    ?assertEqual(2, store_kit:call(Member, 1, increment)).
 
 %% The outdated member
 

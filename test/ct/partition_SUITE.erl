@@ -11,6 +11,7 @@
 
 -import(ring_cluster, [in/2]).
 -import(eventually, [eventually/3]).
+-import(hosts_kit, [copies/2, ids/1, owners/1, program/6, programs/3, settled/1]).
 
 -define(SUP, 'Elixir.MySup').
 %% A silent host is given up after as many rounds of gossip as there are members, at most.
@@ -26,33 +27,14 @@ all() ->
      a_child_that_ran_twice_goes_on_saving, a_dropped_state_does_not_come_back,
      a_minority_under_quorum, a_minority_of_beams_under_quorum].
 
-init_per_suite(Config) ->
-    with_hosts(3, Config).
+init_per_suite(Config) -> hosts_kit:init_per_suite(Config).
 
-%% Each with an epmd.
-with_hosts(Count, Config) ->
-    case netns:up(Count) of
-        {ok, Net} ->
-            [_ = enter(Net, I, "epmd", ["epmd", "-port", integer_to_list(ring_cluster:epmd_port())])
-             || I <- lists:seq(1, Count)],
-            [{net, Net} | Config];
-        {error, Why} ->
-            {skip, "hosts that can be cut off need root and iproute2: " ++ Why}
-    end.
-
-end_per_suite(Config) ->
-    ring_cluster:stop(),
-    netns:down(proplists:get_value(net, Config)).
+end_per_suite(Config) -> hosts_kit:end_per_suite(Config).
 
 end_per_testcase(_Case, Config) ->
     Net = proplists:get_value(net, Config),
     [catch netns:heal(Net, I, J) || {I, J} <- [{1, 2}, {1, 3}, {2, 3}]],
     ok.
-
-enter(Net, I, Name, [Command | Args]) ->
-    #{enter := [Enter | Into]} = netns:site(Net, I),
-    ring_cluster:run(Name ++ integer_to_list(I), os:find_executable(Enter),
-                     Into ++ [os:find_executable(Command) | Args]).
 
 %% C nodes
 
@@ -309,31 +291,8 @@ legacy(Net, Hosts) ->
 programs(Config, Hosts) ->
     programs(Config, Hosts, []).
 
-programs(Config, Hosts, Options) ->
-    Net = proplists:get_value(net, Config),
-    [program(Net, I, hd(Hosts), Options) || I <- Hosts].
-
-program(Net, I, First, Options) ->
-    Asked = ring_cluster:start_beam({"ask", netns:site(Net, I)}, ["-hidden"]),
-    #{node := Ask} = Asked,
-    program(Net, I, "'Elixir.MySup'=my_sup@" ++ atom_to_list(Ask),
-            [netns:node_name(Net, "cpp", First) || I =/= First], Asked, Options).
-
 program(Net, I, Supervisor, Join, Asked) ->
     program(Net, I, Supervisor, Join, Asked, []).
-
-program(Net, I, Supervisor, Join, Asked, Options) ->
-    Node = netns:node_name(Net, "cpp", I),
-    Name = "cpp_" ++ integer_to_list(I),
-    ["run", "--name", _ | Args] = ring_cluster:run_args(Name),
-    Program = enter(Net, I, "cpp", [ring_cluster:executable(), "run", "--name",
-                                    atom_to_list(Node) | without_listen(Args)]
-              ++ Options ++ ["--supervisor", Supervisor]
-                  ++ [Option || To <- Join, Option <- ["--join", atom_to_list(To)]]),
-    #{host => I, node => Node, ask => Asked, program => Program, sup => ?SUP, ids => my_sup:ids()}.
-
-without_listen(["--listen", _ | Args]) -> Args;
-without_listen([Arg | Args]) -> [Arg | without_listen(Args)].
 
 beams(Config, Hosts, Args) ->
     beams(Config, Hosts, Args, #{}).
@@ -359,31 +318,8 @@ beams(Config, Hosts, Args, More) ->
          #{host => I, node => Node, ask => Beam, sup => ?SUP, ids => my_sup:ids()}
      end || I <- Hosts].
 
-%% All of them, and nobody else, are up for each, and every child runs once, on its owner.
-settled(Members) ->
-    Nodes = lists:sort([Node || #{node := Node} <- Members]),
-    eventually(fun() -> [in(Ask, fun() -> ring_view:up(Node) end)
-                         || #{ask := Ask, node := Node} <- Members] end,
-               [Nodes || _ <- Members], ?SEEN_MS),
-    %% A legacy member's child manager hears of the ring later than its NanoRing: what it says is
-    %% asked for each time.
-    eventually(fun() -> [{Id, Runs, Owner} || {Id, Owner} <- owners(Members),
-                                              Runs <- [copies(Members, Id)], Runs =/= Owner] end,
-               [], ?SEEN_MS).
-
-owners([#{ask := Ask, node := Node, sup := Sup} | _] = Members) ->
-    Ids = ids(Members),
-    in(Ask, fun() -> [{Id, [ring_view:owner(Node, Sup, Id)]} || Id <- Ids] end).
-
-ids([#{ids := Ids} | _]) -> Ids.
-
 homeless(Members) ->
     [Id || Id <- ids(Members), copies(Members, Id) =:= []].
-
-%% The members on which it runs, each asked on its own host.
-copies(Members, Id) ->
-    [Node || #{ask := Ask, node := Node, sup := Sup} <- Members,
-             lists:keymember(Id, 1, in(Ask, fun() -> ring_view:running(Sup, [Node]) end))].
 
 %% On the one among them that runs it.
 get(Members, Id) ->

@@ -5,8 +5,8 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
--import(server_conformance_SUITE, [run/2]).
--import(messages_SUITE, [list/1, await_count/2]).
+-import(scripted_kit, [run/2]).
+-import(messages_kit, [list/1, await_count/2]).
 
 suite() -> [{timetrap, {seconds, 180}}].
 
@@ -14,7 +14,7 @@ all() -> [a_message_halts_its_beam, a_periodic_timer_aborts_in_cpp,
           a_quarantined_server_is_purged, a_quarantined_server_is_released,
           a_timer_activates_a_deadly_server, a_message_creates_a_deadly_server].
 
-init_per_suite(Config) -> server_conformance_SUITE:init_per_suite(Config).
+init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
 end_per_suite(_Config) -> ok.
 

@@ -7,7 +7,8 @@
 
 -import(ring_cluster, [in/2, node_name/1, command/2]).
 -import(eventually, [eventually/3, eventually/4]).
--import(store_SUITE, [with_children/2, start/2, counts/1, call/3, large/1]).
+-import(store_kit, [with_children/2, start/2, counts/1, call/3, large/1]).
+-import(postgres_ring_kit, [has/2, holders/1, server/1, url/1]).
 
 -define(SUP, stored_sup).
 -define(IDS, lists:seq(1, 12)).
@@ -166,7 +167,7 @@ a_backup_moves_a_cluster_between_stores(Config) ->
     [First] = with_children(["store1"], #{}),
     [1 = call(First, Id, increment) || Id <- ?IDS],
     [ok = call(First, Id, {save, picture, large(Id)}) || Id <- [1, 2, 3]],
-    File = store_SUITE:file(Config, "moved.backup"),
+    File = store_kit:file(Config, "moved.backup"),
     Move = fun(#{node := Node} = To, #{node := FromNode} = From) ->
         {0, _} = command(FromNode, ["backup", File]),
         {0, Text} = command(Node, ["restore", File]),
@@ -192,7 +193,7 @@ a_newer_schema_is_left_alone(Config) ->
     Before = Psql(Rows),
     #{node := Node} = One = ring_cluster:start_dropin("store1", env(Config, #{})),
     eventually(fun() -> has(ring_cluster:status(Node), "has version 3") end, true, 10000),
-    store_SUITE:supervise(One),
+    store_kit:supervise(One),
     ?assertEqual([], holders(One)),
     ?assertEqual(Before, Psql(Rows)).
 
@@ -226,7 +227,7 @@ revision_1_opens(Config) -> opens(Config, "store-1/postgres-revision-1.sql").
 revision_2_opens(Config) -> opens(Config, "store-1/postgres-revision-2.sql").
 
 opens(Config, Name) ->
-    Fixture = store_SUITE:fixture(Name),
+    Fixture = store_kit:fixture(Name),
     "" = postgres_kit:psql_file(server(Config), Fixture),
     ?assertEqual([1 || _ <- ?IDS], counts(start("store1", env(Config, #{})))).
 
@@ -268,13 +269,5 @@ eager() ->
     end.
 
 load_fixture(Config) ->
-    "" = postgres_kit:psql_file(server(Config), store_SUITE:fixture("store-1/postgres.sql")).
-
-server(Config) -> proplists:get_value(server, Config).
-url(Config) -> postgres_kit:url(server(Config)).
+    "" = postgres_kit:psql_file(server(Config), store_kit:fixture("store-1/postgres.sql")).
 env(Config, Env) -> Env#{store => list_to_binary(url(Config))}.
-has(Text, Part) -> string:find(Text, Part) =/= nomatch.
-
-holders(Member) ->
-    Children = in(Member, fun() -> supervisorring:which_children(?SUP) end),
-    lists:usort([node(Pid) || {_, Pid, _, _} <- Children, is_pid(Pid)]).

@@ -4,9 +4,9 @@
 
 -compile([export_all, nowarn_export_all]).
 
--import(backup_SUITE, [run/3, await/2]).
+-import(bank_kit, [run/3, await/2]).
 -import(postgres_kit, [psql/2, url/1]).
--import(postgres_SUITE, [server/1]).
+-import(postgres_ring_kit, [server/1]).
 
 suite() -> [{timetrap, {seconds, 120}}].
 
@@ -22,7 +22,7 @@ end_per_testcase(_Case, _Config) -> ok.
 
 a_published_schema_is_upgraded(Config) ->
     Server = server(Config),
-    "" = postgres_kit:psql_file(Server, store_SUITE:fixture("store-1/postgres-revision-2.sql")),
+    "" = postgres_kit:psql_file(Server, store_kit:fixture("store-1/postgres-revision-2.sql")),
     "" = psql(Server, "set client_min_messages = error; create publication every for all tables"),
     One = member(url(Server)),
     fire_timer(One),
@@ -40,7 +40,7 @@ a_refused_save_is_no_outage(Config) ->
     Add = fun(N) -> catch supervisorring:call(bank, {bank, N}, {run, [{add, N}]}, 10000) end,
     Results = ring_cluster:in(One, fun() -> server_kit:in_parallel(90, Add) end),
     ?assertEqual([$M], lists:seq(1, 90) -- Results),
-    postgres_operations_SUITE:await_line(One, "not this one"),
+    postgres_ring_kit:await_line(One, "not this one"),
     assert_no_outage(One).
 
 %% A long snapshot makes the scan for due timers slow. Here it never ends.
@@ -68,7 +68,7 @@ full_tls_records_are_read(Config) ->
      end || Bytes <- lists:seq(10000, 22000, 1000)],
     assert_no_outage(One).
 
-member(Url) -> hd(backup_SUITE:bank(["bank1"], #{store => Url})).
+member(Url) -> hd(bank_kit:bank(["bank1"], #{store => Url})).
 
 %% Only a scan finds a timer that is so far ahead.
 fire_timer(Member) ->

@@ -6,8 +6,9 @@
 
 -import(ring_cluster, [in/2]).
 -import(postgres_kit, [psql/2, url/1]).
--import(postgres_SUITE, [server/1, has/2, holders/1]).
--import(store_SUITE, [with_children/2, counts/1, call/3]).
+-import(postgres_ring_kit, [server/1, has/2, holders/1]).
+-import(store_kit, [with_children/2, counts/1, call/3]).
+-import(postgres_ring_kit, [await/2, await_line/2]).
 
 -define(SUP, stored_sup).
 -define(IDS, lists:seq(1, 12)).
@@ -55,7 +56,7 @@ a_member_that_is_cut_off_gives_up_its_children(Config) ->
     [#{node := Stays} = One] = with_children(["store1"], Env),
     #{node := Cut} = Two = member("store2", Env#{store => url(Pooler), join => [Stays]}),
     await_ready(Two),
-    store_SUITE:supervise(Two),
+    store_kit:supervise(Two),
     ring_cluster:start_ringnode("cpp", ["--join", atom_to_list(Stays), "--store", url(Pooler),
                                         "--supervisor", atom_to_list(?SUP), "--workers",
                                         cpp_workers:compile("test/ct/saving_worker.cpp", [])]),
@@ -102,7 +103,7 @@ other_work_delays_only_what_it_locks(Config) ->
     Locker = " from pg_stat_activity where wait_event = 'PgSleep'",
     await(fun() -> psql(Server, "select count(*)" ++ Locker) end, "1"),
     postgres_kit:hold_marked(Proxy),
-    Backup = ["backup", store_SUITE:file(Config, "slow.backup")],
+    Backup = ["backup", store_kit:file(Config, "slow.backup")],
     spawn(fun() -> catch ring_cluster:command(Node, Backup) end),
     await(fun() -> postgres_kit:marked_requests(Proxy) > 0 end, true),
     Save = fun Again() ->
@@ -125,7 +126,7 @@ a_lost_schema_is_an_error_until_it_is_restored(Config) ->
     Env = #{store => url(Server)},
     [#{node := Node} = One] = with_children(["store1"], Env),
     1 = call(One, 1, increment),
-    Dump = store_SUITE:file(Config, "dump.sql"),
+    Dump = store_kit:file(Config, "dump.sql"),
     "" = postgres_kit:dump(Server, Dump),
     2 = call(One, 1, increment),
     in(One, fun() ->
@@ -142,7 +143,7 @@ a_lost_schema_is_an_error_until_it_is_restored(Config) ->
     ?assert(call(One, 1, epoch) > Epoch),
     ?assert(has(ring_cluster:status(Node), "REWOUND")),
     ring_cluster:kill_together([One]),
-    store_SUITE:await_end(["store1"]),
+    store_kit:await_end(["store1"]),
     drop_schema(Server),
     await_line(member("store1", Env), "have vanished"),
     ?assertEqual("", psql(Server, "select to_regnamespace('supervisorring')")).
@@ -158,19 +159,19 @@ a_role_without_ddl_rights_works(Config) ->
     ["" = psql(Server, Sql) || _ <- [first, again]],
     add_children(One),
     ?assertEqual(1, call(One, 1, increment)),
-    File = store_SUITE:file(Config, "app.backup"),
+    File = store_kit:file(Config, "app.backup"),
     [?assertMatch({0, _}, ring_cluster:command(maps:get(node, One), Command))
-     || Command <- [["backup", File], ["restore", store_SUITE:fixture("backup-2")]]].
+     || Command <- [["backup", File], ["restore", store_kit:fixture("backup-2")]]].
 
 %% On a slow server, a transaction with a whole page of the backup would outlast the lease.
 a_restore_uses_short_transactions(Config) ->
     Server = server(Config),
     #{node := Node} = One = member("store1", #{store => url(Server)}),
     await_ready(One),
-    embedded_SUITE:restore(One, lists:seq(1, 250), 1, [], Config),
+    embedded_kit:restore(One, lists:seq(1, 250), 1, [], Config),
     ?assertEqual("250|100", psql(Server, "select sum(count), max(count) from (select count(*) "
                                          "from supervisorring.states group by xmin::text) t")),
-    {0, Again} = ring_cluster:command(Node, ["restore", embedded_SUITE:backup_file(Config)]),
+    {0, Again} = ring_cluster:command(Node, ["restore", embedded_kit:backup_file(Config)]),
     ?assert(has(Again, "skipped 250")).
 
 -spec member(string(), map()) -> ring_cluster:beam().
@@ -179,7 +180,7 @@ member(Name, Env) -> ring_cluster:start_dropin(Name, Env).
 -spec add_children(ring_cluster:beam()) -> [{ok, pid()}].
 add_children(Member) ->
     await_ready(Member),
-    store_SUITE:supervise(Member),
+    store_kit:supervise(Member),
     [{ok, _} = in(Member, fun() -> supervisorring:start_child(?SUP, saving_child:spec(Id)) end)
      || Id <- ?IDS].
 
@@ -201,7 +202,3 @@ await_placed(Member) ->
         is_pid(Pid) andalso node(Pid) =:= supervisorring:find(?SUP, Id)
     end,
     await(fun() -> in(Member, fun() -> lists:filter(IsPlaced, ?IDS) end) end, ?IDS).
-
-await_line(Member, Text) -> await(fun() -> dropin_kit:lines(Member, Text) =/= [] end, true).
-
-await(Fun, Expected) -> eventually:eventually(Fun, Expected, 60000).

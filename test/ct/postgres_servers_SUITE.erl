@@ -6,7 +6,7 @@
 
 -import(ring_cluster, [in/2, command/2]).
 -import(eventually, [eventually/3]).
--import(postgres_SUITE, [server/1, has/2]).
+-import(postgres_ring_kit, [server/1, has/2]).
 
 suite() -> [{timetrap, {seconds, 120}}].
 
@@ -39,7 +39,7 @@ an_id_that_was_only_read_leaves_no_row(Config) ->
 a_damaged_state_fails_its_id_until_it_is_mended(Config) ->
     #{node := Node} = One = member("store1", server(Config), [{passivate_after, 50}]),
     [77 = call(One, Id, {add, 77}) || Id <- [sound, restored, deleted]],
-    File = store_SUITE:file(Config, "sound.backup"),
+    File = store_kit:file(Config, "sound.backup"),
     {0, _} = command(Node, ["backup", File]),
     await_release(Config),
     [damage(Config, Id) || Id <- [restored, deleted]],
@@ -59,7 +59,7 @@ a_c_node_refuses_a_damaged_state(Config) ->
     One = member("store1", server(Config), [{passivate_after, 50}]),
     [77 = call(One, Id, {add, 77}) || Id <- lists:seq(1, 20)],
     await_release(Config),
-    server_kit:c_node("cpp", ["store1"], [tallies], ["--store", postgres_SUITE:url(Config)],
+    server_kit:c_node("cpp", ["store1"], [tallies], ["--store", postgres_ring_kit:url(Config)],
                       server_kit:init_per_suite(Config)),
     server_kit:await_owners(One, tallies, ["store1", "cpp"]),
     [Sound, Damaged | _] = in(One, fun() ->

@@ -5,6 +5,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2]).
+-import(hanging_kit, [fill_buffer/1]).
 
 suite() -> [{timetrap, {seconds, 60}}].
 
@@ -34,7 +35,7 @@ a_hung_node_does_not_block_the_owner(_Config) ->
         Before = perform([{monitor, before, Target}]),
         "" = os:cmd("kill -STOP " ++ OsPid),
         {ok, _} = timer:exit_after(10000, blocked),
-        [begin congest(Node), timer:sleep(50) end || _ <- lists:seq(1, 10)],
+        [begin fill_buffer(Node), timer:sleep(50) end || _ <- lists:seq(1, 10)],
         During = perform([{monitor, during, Target}, {demonitor, before}], Before),
         "" = os:cmd("kill -KILL " ++ OsPid),
         down(During)
@@ -53,7 +54,7 @@ killed_helpers_are_noticed(_Config) ->
         Self = self(),
         Echo = spawn(Node, fun() -> receive again -> Self ! echo end end),
         ring_cluster:freeze(OsPid),
-        [begin timer:sleep(50), congest(Node) end || _ <- lists:seq(1, 10)],
+        [begin timer:sleep(50), fill_buffer(Node) end || _ <- lists:seq(1, 10)],
         {replace_program, State} = try kill_helper({send, Echo, lost})
                                    after os:cmd("kill -CONT " ++ OsPid)
                                    end,
@@ -67,12 +68,6 @@ kill_helper(Order) ->
     [Helper] = element(2, process_info(self(), links)) -- Before,
     exit(Helper, kill),
     receive {'EXIT', Helper, Why} -> supervisorring_orders:helper_failed(Helper, Why, State) end.
-
-congest(Node) ->
-    case erlang:send({nobody, Node}, binary:copy(<<0>>, 50000), [nosuspend]) of
-        ok -> congest(Node);
-        nosuspend -> ok
-    end.
 
 perform(Orders) -> perform(Orders, supervisorring_orders:new(supervisorring_commands, 1)).
 

@@ -38,10 +38,10 @@ a_deploy_goes_by_the_probes_alone(_Config) ->
     Ports = maps:from_list([{Name, free_port:reserve()} || Name <- ?PROGRAMS]),
     Start = fun(Name) ->
         Port = maps:get(Name, Ports),
-        Program = start_program(Dev, Name, [["--http", http_SUITE:address(Port)] |
+        Program = start_program(Dev, Name, [["--http", http_kit:address(Port)] |
                                             [["--join", atom_to_list(First)]
                                              || node_name(Name) =/= First]]),
-        eventually(fun() -> http_SUITE:get(Port, "/health/ready") end, {200, "ready\n"},
+        eventually(fun() -> http_kit:get(Port, "/health/ready") end, {200, "ready\n"},
                    ?SETTLE_MS),
         Program
     end,

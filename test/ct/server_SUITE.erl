@@ -7,6 +7,7 @@
 -import(ring_cluster, [in/2, node_name/1]).
 -import(eventually, [eventually/3, eventually/4]).
 -import(server_kit, [supervise/2, in_parallel/2, miscounted/2]).
+-import(server_kit, [kill/2]).
 
 -define(SUPS, [{lasting, []}, {idle, [{passivate_after, 20}]}, {bounded, [{max_active, 4}]}]).
 
@@ -353,11 +354,5 @@ on(Config, Fun) -> in(proplists:get_value(member, Config), Fun).
 ids(Tag) -> [{Tag, N} || N <- lists:seq(1, 8)].
 
 call(Sup, Id, Request) -> supervisorring:call(Sup, Id, Request, 20000).
-
-kill(Sup, Id) ->
-    Pid = supervisorring:whereis(Sup, Id),
-    Monitor = monitor(process, Pid),
-    exit(Pid, kill),
-    receive {'DOWN', Monitor, _, _, _} -> ok end.
 
 await_passivation() -> eventually(fun() -> supervisorring:which_children(idle) end, [], 10000).

@@ -7,10 +7,11 @@
 
 -import(ring_cluster, [in/2, node_name/1]).
 -import(server_kit, [in_parallel/2]).
+-import(scripted_kit,
+        [async/1, await_notes/2, await_passivation/1, each/3, each/4, eventually/2, evict/1,
+         figures/1, flag/0, keyed/3, kill/1, new_id/1, occupy/2, pid/1, result/1, run/2, send/2,
+         send/3, set/1, stored/1, sup/2]).
 
--define(KINDS, [{erlang, scripted_server, "a"}, {elixir, 'Elixir.ScriptedServer', "a"},
-                {beside, scripted_worker, "a"}, {c_node, scripted_worker, "x"}]).
--define(FLAVOURS, [{lasting, []}, {idle, [{passivate_after, 20}]}, {bounded, [{max_active, 3}]}]).
 -define(MS, 30000).
 
 suite() -> [{timetrap, {seconds, 90}}].
@@ -31,38 +32,13 @@ groups() ->
     [{embedded, Cases ++ [a_long_queue_refuses_at_once, telemetry_has_every_event]},
      {postgres, Cases}].
 
-init_per_suite(Config) ->
-    [{workers, cpp_workers:compile("test/ct/scripted_worker.cpp", [])} | Config].
+init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
 end_per_suite(_Config) -> ok.
 
-init_per_group(embedded, Config) -> ring(#{}, [], [{mark, ring_cluster:mark()} | Config]);
-init_per_group(postgres, Config) ->
-    case postgres_kit:if_installed(Config) of
-        {skip, _} = Skip -> Skip;
-        _ ->
-            Mark = ring_cluster:mark(),
-            Server = postgres_kit:start("database"),
-            Url = postgres_kit:url(Server),
-            ring(#{store => Url}, ["--store", Url], [{mark, Mark}, {server, Server} | Config])
-    end.
+init_per_group(Group, Config) -> scripted_kit:init_per_group(Group, Config).
 
-end_per_group(_Backend, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
-
-ring(Env, Flags, Config) ->
-    [Beam] = dropin_kit:members(["a"], Env#{workers => [proplists:get_value(workers, Config)]}),
-    Source = filename:join(ring_cluster:root(), <<"test/ct/scripted_server.exs">>),
-    in(Beam, fun() ->
-        {ok, _} = application:ensure_all_started(elixir),
-        'Elixir.Code':require_file(Source)
-    end),
-    [server_kit:supervise(Beam, [{name, sup(Kind, Flavour)}, {on_demand, Module},
-                                 {members, [node_name(Host)]} | Options])
-     || {Kind, Module, Host} <- ?KINDS, {Flavour, Options} <- ?FLAVOURS],
-    Native = [sup(c_node, Flavour) || {Flavour, _} <- ?FLAVOURS],
-    server_kit:c_node("x", ["a"], [sup(erlang, lasting) | Native], Flags, Config),
-    [server_kit:await_owners(Beam, Sup, ["x"]) || Sup <- Native],
-    [{member, Beam} | Config].
+end_per_group(Group, Config) -> scripted_kit:end_per_group(Group, Config).
 
 a_reply_does_not_wait_for_a_later_handler(Config) ->
     each(Config, lasting, fun(Id) ->
@@ -70,7 +46,7 @@ a_reply_does_not_wait_for_a_later_handler(Config) ->
         Sent = [send(Id, Steps) || Steps <- [[{block, First}], [{add, 1}], [{add, 1}]]],
         Blocked = send(Id, [{block, Last}]),
         set(First),
-        ?assertEqual([{ok, 0}, {ok, 1}, {ok, 2}], lists:map(fun result/1, Sent)),
+        ?assertEqual([{ok, 0}, {ok, 1}, {ok, 2}], lists:map(fun scripted_kit:result/1, Sent)),
         set(Last),
         ?assertEqual({ok, 2}, result(Blocked))
     end).
@@ -225,7 +201,7 @@ a_busy_server_stays(Config) ->
         set(Go),
         run(Deferring, [answer]),
         ?assertEqual([1], server_kit:await(Caller)),
-        lists:foreach(fun await_passivation/1, [Deferring, Working])
+        lists:foreach(fun scripted_kit:await_passivation/1, [Deferring, Working])
     end).
 
 the_least_recently_used_makes_room(Config) ->
@@ -257,7 +233,7 @@ a_server_deletes_itself(Config) ->
         ?assertEqual(7, keyed(Keyed, {run, [delete]}, key)),
         ?assertEqual([7, 0], [run(Id, [delete]), run(Id, [])]),
         eventually(fun() -> stored(Id) end, []),
-        lists:foreach(fun kill/1, [Keyed, Reused]),
+        lists:foreach(fun scripted_kit:kill/1, [Keyed, Reused]),
         ?assertEqual([7, 0, 1], [keyed(Keyed, {run, []}, key), run(Keyed, []), run(Reused, [])])
     end).
 
@@ -270,15 +246,13 @@ a_deletion_outlasts_its_instance(Config) ->
              Monitor = monitor(process, Pid),
              End(Pid),
              receive {'DOWN', Monitor, _, _, _} -> ok end
-         end || {Id, End} <- [{Reused, fun evict/1}, {Evicted, fun evict/1},
+         end || {Id, End} <- [{Reused, fun scripted_kit:evict/1}, {Evicted, fun scripted_kit:evict/1},
                               {Killed, fun(Pid) -> exit(Pid, kill) end}]],
         ?assertEqual([0, 1], [run(Killed, []), run(Reused, [{add, 1}])]),
         eventually(fun() -> [stored(Evicted), stored(Killed)] end, [[], []]),
         kill(Reused),
         ?assertEqual(1, run(Reused, []))
     end).
-
-evict(Pid) -> gen_server:cast(Pid, '$passivate').
 
 a_change_in_activate_is_saved(Config) ->
     each(Config, idle, fun({Sup, _} = Unchanged) ->
@@ -353,74 +327,3 @@ telemetry_has_every_event(Config) ->
          || Event <- [{activation, [duration_us]}, {save, [bytes, duration_us, open_calls]}
                       | [{Name, [count]} || Name <- [retry, crash, refusal, passivation]]]]
     end).
-
-%% Runs the function on the member for all kinds at once, each with a new id.
-each(Config, Flavour, Fun) -> each(Config, [Kind || {Kind, _, _} <- ?KINDS], Flavour, Fun).
-
-each(Config, Kinds, Flavour, Fun) ->
-    Check = fun(Kind) ->
-        put(directory, proplists:get_value(priv_dir, Config)),
-        try Fun(new_id(sup(Kind, Flavour))) of _ -> []
-        catch _:Reason:Stack -> [{Kind, Reason, lists:sublist(Stack, 3)}]
-        end
-    end,
-    ?assertEqual([], in(proplists:get_value(member, Config), fun() ->
-        lists:append(in_parallel(length(Kinds), fun(N) -> Check(lists:nth(N, Kinds)) end))
-    end)).
-
-sup(Kind, Flavour) -> list_to_atom(lists:concat([Kind, "_", Flavour])).
-
-%% Members and clients both make ids, and unique_integer/1 is unique only on one node.
-new_id(Sup) -> {Sup, rand:uniform(1 bsl 56)}.
-
-run({Sup, _} = Id, Steps) -> supervisorring:call(Sup, Id, {run, Steps}, ?MS).
-
-keyed({Sup, _} = Id, Request, Key) ->
-    supervisorring:call(Sup, Id, Request, [{idempotency_key, Key}, {timeout, ?MS}]).
-
-%% The requests of one process are queued in their order.
-send(Id, Steps) -> send(Id, Steps, ?MS).
-
-send(Id, Steps, Timeout) ->
-    Until = os:system_time(millisecond) + Timeout + 30000,
-    gen_server:send_request(pid(Id), {'$request', make_ref(), Until, Until, false, {run, Steps}}).
-
-result(Sent) ->
-    {reply, {'$served', _, Result}} = gen_server:receive_response(Sent, ?MS),
-    Result.
-
-async(Fun) -> server_kit:spawn_callers(1, fun(_) -> Fun() end).
-
-%% Keeps the server in the handler of a cast until the returned flag is set.
-occupy({Sup, _} = Id, How) ->
-    [Begun, Go] = [flag(), flag()],
-    supervisorring:cast(Sup, Id, {run, [{note, Begun}, {How, Go}]}),
-    await_notes(Begun, 1),
-    Go.
-
-pid({Sup, _} = Id) ->
-    case supervisorring_on_demand:activate(Sup, Id, ?MS) of
-        undefined -> pid(Id);
-        Pid -> Pid
-    end.
-
-kill({Sup, _} = Id) -> server_SUITE:kill(Sup, Id).
-
-stored({Sup, _} = Id) ->
-    {ok, Stored} = supervisorring:store({read, Sup, Id}),
-    Stored.
-
-figures(Sup) ->
-    #{supervisors := All} = erpc:call(supervisorring:find(Sup, any), supervisorring, status, []),
-    hd([Figures || #{name := Name, servers := Figures} <- All, Name =:= Sup]).
-
-flag() -> filename:join(get(directory), binary:encode_hex(rand:bytes(8))).
-
-set(Flag) -> ok = file:write_file(Flag, "").
-
-await_notes(Flag, Count) -> eventually(fun() -> filelib:file_size(Flag) end, Count).
-
-await_passivation({Sup, _} = Id) ->
-    eventually(fun() -> supervisorring:whereis(Sup, Id) end, undefined).
-
-eventually(Fun, Expected) -> eventually:eventually(Fun, Expected, ?MS).

@@ -5,7 +5,7 @@
 
 -compile([export_all, nowarn_export_all]).
 
--import(server_conformance_SUITE,
+-import(scripted_kit,
         [each/3, each/4, new_id/1, run/2, pid/1, stored/1, flag/0, set/1, async/1, await_notes/2,
          eventually/2]).
 
@@ -23,15 +23,15 @@ groups() ->
                  a_lost_erasure_repeats_no_message, a_terminated_sender_erases_first,
                  an_idle_server_hibernates, a_timeout_outlasts_the_idle_time]}].
 
-init_per_suite(Config) -> server_conformance_SUITE:init_per_suite(Config).
+init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
 end_per_suite(_Config) -> ok.
 
 init_per_group(Backend, Config) ->
-    Ring = server_conformance_SUITE:init_per_group(Backend, Config),
+    Ring = scripted_kit:init_per_group(Backend, Config),
     [{client, ring_cluster:start_client("client", [ring_cluster:node_name("a")])} | Ring].
 
-end_per_group(Backend, Config) -> server_conformance_SUITE:end_per_group(Backend, Config).
+end_per_group(Backend, Config) -> scripted_kit:end_per_group(Backend, Config).
 
 %% On a slow machine, pings and a few separate acknowledgements add to them.
 a_call_takes_two_packets(Config) ->
@@ -78,10 +78,10 @@ interrupt(Id, Fault) ->
 an_erasure_shares_the_next_write(Config) ->
     each(Config, lasting, fun({Sup, _} = Sender) ->
         Target = new_id(Sup),
-        Saves = fun() -> map_get(count, map_get(saves, server_conformance_SUITE:figures(Sup))) end,
+        Saves = fun() -> map_get(count, map_get(saves, scripted_kit:figures(Sup))) end,
         Before = Saves(),
         [transfer(Sender, Target, N) || N <- lists:seq(1, 20)],
-        eventually(fun() -> messages_SUITE:list(Sender) end, []),
+        eventually(fun() -> messages_kit:list(Sender) end, []),
         ?assertMatch(Count when Count > 40 andalso Count < 55, Saves() - Before)
     end).
 
@@ -89,9 +89,9 @@ a_lost_erasure_repeats_no_message(Config) ->
     each(Config, lasting, fun({Sup, _} = Sender) ->
         Target = new_id(Sup),
         transfer(Sender, Target, 1),
-        server_conformance_SUITE:kill(Sender),
+        scripted_kit:kill(Sender),
         run(Sender, [{tell, Target, [{add, 10}]}]),
-        eventually(fun() -> messages_SUITE:list(Sender) end, []),
+        eventually(fun() -> messages_kit:list(Sender) end, []),
         ?assertEqual(11, run(Target, []))
     end).
 
@@ -100,7 +100,7 @@ a_terminated_sender_erases_first(Config) ->
     each(Config, lasting, fun({Sup, _} = Sender) ->
         transfer(Sender, new_id(Sup), 1),
         ok = supervisorring:terminate_child(Sup, Sender),
-        eventually(fun() -> messages_SUITE:list(Sender) end, []),
+        eventually(fun() -> messages_kit:list(Sender) end, []),
         ?assertEqual(undefined, supervisorring:whereis(Sup, Sender))
     end).
 

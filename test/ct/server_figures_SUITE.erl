@@ -6,12 +6,13 @@
 
 -import(ring_cluster, [in/2]).
 -import(eventually, [eventually/3]).
+-import(backlog_kit, [make_backlog/1]).
 
 all() -> [every_event_is_counted, the_backlog_is_shown].
 
 every_event_is_counted(_Config) ->
     Port = free_port:reserve(),
-    [Member] = dropin_kit:members(["a"], #{http => http_SUITE:address(Port)}),
+    [Member] = dropin_kit:members(["a"], #{http => http_kit:address(Port)}),
     server_kit:supervise(Member, [{name, pool}, {on_demand, tally_server}, {passivate_after, 500}]),
     Events = in(Member, fun() ->
         register(told, self()),
@@ -24,39 +25,29 @@ every_event_is_counted(_Config) ->
     ?assertEqual([activation, crash, passivation, retry, save], lists:usort(Events)),
     [eventually(fun() ->
          Line = "supervisorring_server_" ++ Name ++ "{supervisor=\"pool\"} [1-9]",
-         re:run(element(2, http_SUITE:get(Port, "/metrics")), Line, [{capture, none}])
+         re:run(element(2, http_kit:get(Port, "/metrics")), Line, [{capture, none}])
      end, match, 10000)
      || Name <- ["activations_total", "passivations_total", "retries_total", "crashes_total",
                  "saved_bytes_total", "save_duration_seconds_count"]],
-    {200, Page} = http_SUITE:get(Port, "/state"),
+    {200, Page} = http_kit:get(Port, "/state"),
     [?assertMatch({match, _}, re:run(Page, List ++ "\"\\W+cart"))
      || List <- ["busiest", "largest"]].
 
 the_backlog_is_shown(_Config) ->
     Port = free_port:reserve(),
-    [#{node := Node} = Member] = dropin_kit:members(["b"], #{http => http_SUITE:address(Port)}),
+    [#{node := Node} = Member] = dropin_kit:members(["b"], #{http => http_kit:address(Port)}),
     make_backlog(Member),
     Shows = fun(Read, Part) ->
         eventually(fun() -> string:find(element(2, Read()), Part) =/= nomatch end, true, 60000)
     end,
     [begin
-         Shows(fun() -> http_SUITE:get(Port, "/metrics") end,
+         Shows(fun() -> http_kit:get(Port, "/metrics") end,
                ["supervisorring_", Name, "{supervisor=\"pool\"} ", Count, "\n"]),
-         Shows(fun() -> http_SUITE:get(Port, "/state") end, [Name, "\":", Count])
+         Shows(fun() -> http_kit:get(Port, "/state") end, [Name, "\":", Count])
      end || {Name, Count} <- [{"pending_messages", "3"}, {"overdue_messages", "2"},
                               {"dead_letters", "1"}]],
     Shows(fun() -> ring_cluster:command(Node, ["status"]) end,
           "timers and messages in the cluster: 3 pending, 2 OVERDUE, 1 DEAD\n").
-
-%% Leaves a timer, two messages that wait for their targets, and a dead letter.
-make_backlog(Member) ->
-    server_kit:supervise(Member, [{name, pool}, {on_demand, scripted_server}, {members, beam}]),
-    in(Member, fun() ->
-        server_conformance_SUITE:run({pool, 1}, [{schedule, later, 86400000, []},
-                                                 {tell, {nowhere, 1}, []},
-                                                 {tell, {nowhere, 2}, []}]),
-        messages_SUITE:append({pool, 1}, [{{timer, bad}, {info, term_to_binary(bad), 1, 0, 9}}])
-    end).
 
 events(Seen) ->
     receive

@@ -64,7 +64,7 @@ run(Env, Args, Config) ->
         Name = lists:nth(1 + Number rem length(?NAMES), ?NAMES),
         timer:sleep(rand:uniform(500)),
         kill(maps:get(Name, Running)),
-        store_SUITE:await_end([Name]),
+        store_kit:await_end([Name]),
         Restarted = Running#{Name := Start(Name)},
         server_kit:await_owners(Client, ?SUP, ?NAMES),
         Restarted

@@ -63,3 +63,9 @@ miscounted(Sup, Replies) ->
      || {Id, Counts} <- maps:to_list(ById),
         Last <- [supervisorring:call(Sup, Id, get, [{consistent, true}, {timeout, 60000}])],
         Due <- [lists:seq(1, min(Last, 1000000))], lists:sort(Counts) =/= Due].
+
+kill(Sup, Id) ->
+    Pid = supervisorring:whereis(Sup, Id),
+    Monitor = monitor(process, Pid),
+    exit(Pid, kill),
+    receive {'DOWN', Monitor, _, _, _} -> ok end.

@@ -173,7 +173,7 @@ an_oversized_state_fails_one_call(Config) ->
         ?assertEqual([2, 1005, 1006], Batch([{a, {add, 1}}, {b, {pad, 1046000}}, {h, {add, 1}}])),
         ?assertEqual([1007, not_saved], Batch([{i, {add, 1}}, {j, {pad, ?TOO_LARGE}}])),
         ?assertEqual(Pid, supervisorring:whereis(plain, Id)),
-        server_SUITE:kill(plain, Id),
+        server_kit:kill(plain, Id),
         ?assertEqual(1007, call(plain, Id, get))
     end).
 

@@ -5,10 +5,10 @@
 
 -compile([export_all, nowarn_export_all]).
 
--import(server_conformance_SUITE,
+-import(scripted_kit,
         [each/3, each/4, new_id/1, sup/2, run/2, keyed/3, kill/1, stored/1, pid/1, send/2, result/1,
          occupy/2, flag/0, set/1, await_passivation/1, eventually/2, figures/1]).
--import(messages_SUITE, [scripted/3]).
+-import(messages_kit, [scripted/3]).
 
 -define(MS, 30000).
 %% The BEAM has the log of these kinds.
@@ -26,13 +26,13 @@ groups() ->
                           a_timer_that_cannot_fire_is_logged, a_misspelt_module_is_named]},
      {postgres, Cases}].
 
-init_per_suite(Config) -> server_conformance_SUITE:init_per_suite(Config).
+init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
 end_per_suite(_Config) -> ok.
 
-init_per_group(Backend, Config) -> server_conformance_SUITE:init_per_group(Backend, Config).
+init_per_group(Backend, Config) -> scripted_kit:init_per_group(Backend, Config).
 
-end_per_group(Backend, Config) -> server_conformance_SUITE:end_per_group(Backend, Config).
+end_per_group(Backend, Config) -> scripted_kit:end_per_group(Backend, Config).
 
 %% The second attempt got the saved reply of an inner call that the first had undone.
 a_failure_after_inner_calls_is_remembered(Config) ->

@@ -10,7 +10,7 @@ init([]) -> {ok, ?CRDT:new(map)}.
 handle_call(get, _From, Map) ->
     {reply, ?CRDT:value(Map), Map};
 handle_call({as, Actor, Operation}, _From, Map) ->
-    {ok, Updated} = ?CRDT:update(Map, Actor, crdt_SUITE:with_funs(Operation)),
+    {ok, Updated} = ?CRDT:update(Map, Actor, crdt_kit:with_funs(Operation)),
     {reply, ok, Updated};
 handle_call(Operation, From, Map) ->
     handle_call({as, self(), Operation}, From, Map).

@@ -45,7 +45,7 @@ rows_follow_their_state(Config) ->
     ok = commit(Config, {[<<"a">>], ?ROWS}),
     ok = ask(Config, save_bytes, [deep_state()]),
     await_rows(Config),
-    File = store_SUITE:file(Config, "rows.backup"),
+    File = store_kit:file(Config, "rows.backup"),
     {0, _} = ringnode(Config, ["backup", File]),
     ok = commit(Config, {[<<"b">>], [{<<"d">>, 0, <<"later">>}]}),
     {0, _} = ringnode(Config, ["restore", File]),
@@ -62,14 +62,14 @@ rows_follow_their_state(Config) ->
 
 a_backup_of_version_2_restores(Config) ->
     remove(Config),
-    ?assertMatch({0, _}, ringnode(Config, ["restore", store_SUITE:fixture("backup-2")])),
+    ?assertMatch({0, _}, ringnode(Config, ["restore", store_kit:fixture("backup-2")])),
     await_rows(Config).
 
 %% The fixture has 20 calls that have each added 1, under the keys 1 to 20.
 saved_replies_load(Config) ->
     server_kit:supervise(proplists:get_value(member, Config),
                          [{name, replies}, {on_demand, tally_server}]),
-    ?assertMatch({0, _}, ringnode(Config, ["restore", store_SUITE:fixture("replies-1")])),
+    ?assertMatch({0, _}, ringnode(Config, ["restore", store_kit:fixture("replies-1")])),
     Add = fun(Key) -> supervisorring:call(replies, 1, {add, 100}, [{idempotency_key, Key}]) end,
     ?assertEqual(lists:seq(1, 20) ++ [120],
                  on(Config, fun() -> lists:map(Add, lists:seq(1, 21)) end)).

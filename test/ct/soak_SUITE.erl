@@ -27,7 +27,7 @@ init_per_suite(Config) ->
     Reports = filename:join(proplists:get_value(priv_dir, Config), "sanitizer"),
     Flags = sanitize(os:getenv("SANITIZER", ""), Reports),
     Workers = cpp_workers:compile("test/ct/saving_worker.cpp", Flags),
-    partition_SUITE:with_hosts(4, [{workers, Workers}, {reports, Reports} | Config]).
+    hosts_kit:with_hosts(4, [{workers, Workers}, {reports, Reports} | Config]).
 
 %% Every report is a file.
 sanitize("", _Reports) ->
@@ -40,7 +40,7 @@ sanitize(Preset, Reports) ->
     [maps:get(Preset, #{"asan" => "-fsanitize=address,undefined", "tsan" => "-fsanitize=thread"})].
 
 end_per_suite(Config) ->
-    partition_SUITE:end_per_suite(Config).
+    hosts_kit:end_per_suite(Config).
 
 no_rest(Config) ->
     Minutes = list_to_integer(os:getenv("MINUTES", "0")),
@@ -127,7 +127,7 @@ start(#{net := Net}, {beam, I}, Ring) ->
     await_up(Ring#{{beam, I} => #{ask => Beam, node => maps:get(node, Beam)}});
 start(#{net := Net, workers := Workers}, {cpp, I}, Ring) ->
     #{ask := Beam, node := Source} = maps:get({beam, 1}, Ring),
-    Program = partition_SUITE:program(Net, I, lists:concat([?SUP, "@", Source]), nodes_of(Ring),
+    Program = hosts_kit:program(Net, I, lists:concat([?SUP, "@", Source]), nodes_of(Ring),
                                       Beam, ["--workers", Workers]),
     await_up(Ring#{{cpp, I} => Program}).
 

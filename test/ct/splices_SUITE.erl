@@ -188,7 +188,7 @@ a_wrong_checksum_is_damage(Config) ->
         assert_names_damage(io_lib:format("~p", [catch call(Id, get)])),
         Id
     end),
-    {Status, Text} = ringnode("a", ["backup", store_SUITE:file(Config, "damaged.backup")]),
+    {Status, Text} = ringnode("a", ["backup", store_kit:file(Config, "damaged.backup")]),
     ?assertNotEqual(0, Status),
     assert_names_damage(Text),
     in(Config, fun() -> lists:foreach(fun remove/1, Ids) end).
@@ -197,7 +197,7 @@ assert_names_damage(Text) -> ?assertNotEqual(nomatch, string:find(Text, "is dama
 
 a_backup_has_whole_states(Config) ->
     Saved = on_each_host(Config, backup, fun(Id) -> spliced(Id, 100000) end),
-    File = store_SUITE:file(Config, lists:concat([erlang:unique_integer([positive]), ".backup"])),
+    File = store_kit:file(Config, lists:concat([erlang:unique_integer([positive]), ".backup"])),
     {0, _} = ringnode("a", ["backup", File]),
     {ok, Backup} = file:read_file(File),
     ?assertEqual(nomatch, binary:match(Backup, <<"splice">>)),
@@ -212,7 +212,7 @@ a_scan_has_whole_states(Config) ->
     end).
 
 the_first_format_opens(Config) ->
-    ?assertMatch({0, _}, ringnode("a", ["restore", store_SUITE:fixture("splices-1")])),
+    ?assertMatch({0, _}, ringnode("a", ["restore", store_kit:fixture("splices-1")])),
     in(Config, fun() -> go_on([{fixture, edited(<<>>, edits_of_fixture())}]) end).
 
 %% These leave two rows of the base, a row with a delta, and a delta in the head.

@@ -6,8 +6,8 @@
 
 -import(ring_cluster, [in/2, command/1, command/2, data_dir/1]).
 -import(eventually, [eventually/3]).
--import(embedded_SUITE, [ring/2, call/3]).
--import(voters_SUITE, [status/2, has/2, await_log/2, stop/1]).
+-import(embedded_kit, [ring/2, call/3]).
+-import(voters_kit, [status/2, has/2, await_log/2, stop/1]).
 
 -define(README, #{join => connected, partitions => quorum, cluster_size => 3}).
 
@@ -48,7 +48,7 @@ a_directory_is_found_under_both_spellings(_Config) ->
 
 a_move_to_postgres_and_back(Config) ->
     Postgres = #{store => postgres_kit:url(postgres_kit:start("database"))},
-    File = store_SUITE:file(Config, "moved.backup"),
+    File = store_kit:file(Config, "moved.backup"),
     #{node := Node} = Embedded = counting(1, #{}),
     {0, _} = command(Node, ["backup", File]),
     stop(Embedded),
@@ -60,9 +60,9 @@ a_move_to_postgres_and_back(Config) ->
     ?assert(has(status(Moved, unserved), "ringnode restore")),
     {0, _} = command(Node, ["restore", "--overwrite", File]),
     ?assertEqual([], status(Moved, unserved)),
-    Late = embedded_SUITE:start("late", [Moved], Postgres#{join => [Node]}),
+    Late = embedded_kit:start("late", [Moved], Postgres#{join => [Node]}),
     eventually(fun() -> status(Late, unserved) end, [], 20000),
-    lists:foreach(fun voters_SUITE:stop/1, [Late, Moved]),
+    lists:foreach(fun voters_kit:stop/1, [Late, Moved]),
     Restored = counting(2, Postgres),
     ?assertEqual([], status(Restored, unserved)),
     stop(Restored),
@@ -82,7 +82,7 @@ a_schema_is_found_under_both_spellings(Config) ->
     [Unused] = ring(["a"], #{}),
     stop(Unused),
     #{node := Node} = First = counting(1, Env("prod\n")),
-    {0, Text} = command(Node, ["backup", store_SUITE:file(Config, "padded.backup")]),
+    {0, Text} = command(Node, ["backup", store_kit:file(Config, "padded.backup")]),
     ?assert(has(Text, " 1 state"), Text),
     ?assertEqual([], status(First, unserved)),
     stop(First),
@@ -103,7 +103,7 @@ counting(Expected, Env) ->
 joins_a_younger_cluster_with(Count) ->
     [New, _] = Younger = ring(["b", "c"], ?README),
     [100 = call(New, Id, {add, 100}) || Id <- [1, 2]],
-    Old = voters_SUITE:begin_start("a", Younger, ?README),
+    Old = voters_kit:begin_start("a", Younger, ?README),
     Names = [Node || #{node := Node} <- [Old | Younger]],
     [eventually(fun() -> status(Each, voters) end, Names, 40000) || Each <- [Old | Younger]],
     ?assertEqual([Count, 100], [call(New, Id, get) || Id <- [1, 2]]),

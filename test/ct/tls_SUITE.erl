@@ -7,6 +7,7 @@
 
 -import(ring_cluster, [in/2]).
 -import(eventually, [eventually/2, eventually/4]).
+-import(tls_kit, [beam_flags/1, issue/4, options/4]).
 
 -define(NODE, 'cpp1@127.0.0.1').
 -define(SUP, 'Elixir.MixedSup').
@@ -23,30 +24,14 @@ groups() ->
                      in_silence]},
      {files, [], [renewed_certificates_are_used, an_option_that_only_a_beam_follows]}].
 
-init_per_suite(Config) ->
-    Ring = certificates:authority("ring"),
-    With = [{ring, Ring}, {other, certificates:authority("other")} | Config],
-    [{good, options(With, "good", ring, good)} | With].
+init_per_suite(Config) -> tls_kit:init_per_suite(Config).
 
 end_per_suite(_Config) -> ok.
-
-%% The options of one who has such a certificate, and who trusts the ring's authority.
-options(Config, Name, Authority, Kind) ->
-    certificates:options(issue(Config, Name, Authority, Kind), []).
-
-issue(Config, Name, Authority, Kind) ->
-    Dir = filename:join(proplists:get_value(priv_dir, Config), Name),
-    certificates:issue(proplists:get_value(Authority, Config), proplists:get_value(ring, Config),
-                       Dir, Kind),
-    Dir.
 
 start_beam(Name, File) ->
     Beam = ring_cluster:start_beam(Name, beam_flags(File)),
     in(Beam, fun log_lines:start/0),
     Beam.
-
-beam_flags(File) ->
-    ["-proto_dist", "inet_tls", "-ssl_dist_optfile", File].
 
 start_program(Name, File) ->
     ring_cluster:start_ringnode(Name, ["--tls", File]).

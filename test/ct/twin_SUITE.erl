@@ -205,8 +205,8 @@ a_client_calls_both_kinds(Config) ->
                                       {"x", native_tallies, ["--gtest_filter=-*Plain*"]}]].
 
 a_client_speaks_tls(Config) ->
-    File = proplists:get_value(good, tls_SUITE:init_per_suite(Config)),
-    Beam = ring_cluster:start_dropin("b", #{}, tls_SUITE:beam_flags(File)),
+    File = proplists:get_value(good, tls_kit:init_per_suite(Config)),
+    Beam = ring_cluster:start_dropin("b", #{}, tls_kit:beam_flags(File)),
     server_kit:supervise(Beam, [{name, tallies}, {members, beam}, {on_demand, tally_server}]),
     server_kit:supervise(Beam, [{name, native}, {members, native}, {on_demand, native_tally}]),
     server_kit:c_node("z", ["b"], [native], ["--tls", File], Config),

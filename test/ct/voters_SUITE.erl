@@ -6,8 +6,9 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(ring_cluster, [in/2, node_name/1, command/2, data_dir/1]).
--import(eventually, [eventually/2, eventually/3]).
--import(embedded_SUITE, [ring/2, boot/3, start/3, await_ready/1, call/3]).
+-import(eventually, [eventually/3]).
+-import(embedded_kit, [ring/2, start/3, await_ready/1, call/3]).
+-import(voters_kit, [await_log/2, begin_start/3, has/2, status/2, stop/1]).
 
 -define(README, #{join => connected, partitions => quorum, cluster_size => 3}).
 
@@ -35,7 +36,7 @@ a_lost_quorum_is_explained_and_forced_through_a_new_node(_Config) ->
 a_moved_directory_votes_and_its_copy_does_not(_Config) ->
     [A | _] = Old = ring(["a", "b", "c"], ?README),
     5 = call(A, 1, {add, 5}),
-    lists:foreach(fun stop/1, Old),
+    lists:foreach(fun voters_kit:stop/1, Old),
     [ok = file:rename(data_dir(From), data_dir(To)) || {From, To} <- [{"a", "x"}, {"b", "z"}]],
     "" = os:cmd(lists:concat(["cp -a '", data_dir("x"), "' '", data_dir("y"), "'"])),
     X = begin_start("x", [], ?README),
@@ -73,7 +74,7 @@ the_older_cluster_keeps_its_states(_Config) ->
 
 displaced_states_are_restored(_Config) ->
     [#{node := Node} = Lone] = ring(["a"], (?README)#{cluster_size := 1}),
-    ?assertMatch({0, _}, command(Node, ["restore", store_SUITE:fixture("displaced-1")])),
+    ?assertMatch({0, _}, command(Node, ["restore", store_kit:fixture("displaced-1")])),
     ?assertMatch({0, _}, command(Node, ["displaced", "--swap"])),
     ?assertEqual([1, 2, 3], [call(Lone, Id, get) || Id <- [1, 2, 3]]).
 
@@ -114,28 +115,9 @@ a_c_node_names_the_cause_to_its_callers(Config) ->
     ?assertMatch({0, _}, command(Node, ["bootstrap"])),
     ?assertEqual(1, Call(15000)).
 
-%% A supervisor's start waits for some seconds where the member cannot settle.
-begin_start(Name, Others, Env) ->
-    Member = boot(Name, Others, Env),
-    spawn(fun() -> catch embedded_SUITE:supervise(Member) end),
-    eventually(fun() -> in(Member, fun() -> is_pid(whereis(pool)) end) end, 20000),
-    Member.
-
-stop(Member) ->
-    ok = in(Member, fun supervisorring:leave/0),
-    ring_cluster:stop_beam(Member).
-
 await_cause(#{node := Node}, Pattern) ->
     eventually(fun() ->
         {Status, Text} = command(Node, ["ready"]),
         Status =/= 0 andalso has(Text, Pattern) orelse Text
     end, true, 20000),
     ?assert(has(ring_cluster:status(Node), "NO CALL IS SERVED: .*" ++ Pattern)).
-
-await_log(Member, Pattern) ->
-    Warnings = fun() -> [Text || {warning, Text, _} <- log_lines:events()] end,
-    eventually(fun() -> has(in(Member, Warnings), Pattern) end, 20000).
-
-status(Member, Key) -> in(Member, fun() -> maps:get(Key, supervisorring:status()) end).
-
-has(Text, Pattern) -> re:run(Text, Pattern) =/= nomatch.

@@ -4,7 +4,7 @@
 
 -compile([export_all, nowarn_export_all]).
 
--import(partition_SUITE, [enter/4, programs/3, settled/1]).
+-import(hosts_kit, [enter/4, programs/3, settled/1]).
 -import(ring_cluster, [in/2]).
 -import(eventually, [eventually/2, eventually/3]).
 
@@ -14,8 +14,8 @@ all() ->
     [only_allowed_nodes_connect, a_node_that_may_not_connect_is_not_called,
      only_operators_have_a_node_leave_or_drain, who_tries_cookies_is_refused_for_a_while].
 
-init_per_suite(Config) -> partition_SUITE:init_per_suite(Config).
-end_per_suite(Config) -> partition_SUITE:end_per_suite(Config).
+init_per_suite(Config) -> hosts_kit:init_per_suite(Config).
+end_per_suite(Config) -> hosts_kit:end_per_suite(Config).
 
 only_allowed_nodes_connect(Config) ->
     #{node := Node} = Member = member(Config, ["--allow", "10.77.0.2", "--allow", "friend@"]),

@@ -1,5 +1,4 @@
-# What a user types: make demo, make test, make install, make package, make docs.
-# What a developer types besides: make check, format, lint, bench, asan, tsan, fuzz, soak, sim.
+# `make help` lists the targets, and test/README.md maps the tests.
 
 JOBS  ?= $(shell nproc)
 SLOTS  = $$((7 * $(JOBS) / 2))
@@ -16,15 +15,18 @@ test test-all test-releases check lint-new: \
   newer-otp test-tutorials test-oracle app-package test-app-package test-example \
   test test-all tidy test-cpp test-erl test-elixir test-dependency test-packages \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim clean \
-  uptime
+  uptime help
 
-all: setup erl
+all: setup erl ## install what is missing, and build the application
 
-setup:
+help:
+	@sed -nE 's/^([a-z -]+):.* ## /\1\t/p' $(MAKEFILE_LIST) | expand -t 18
+
+setup: ## install the Debian packages
 	@scripts/setup
 
 # The program and the demo's workers, into priv/: what the OTP application ships.
-priv: $(BUILD)/build.ninja
+priv: $(BUILD)/build.ninja ## build the C++ program
 	@[ -x $(BUILD)/cnode/program/cli/ringnode ] || \
 	  echo "building the C++ program, once: about 4 minutes on 2 processors"
 	@cmake --build $(BUILD) -j $(JOBS) --target ringnode counter visits
@@ -37,53 +39,53 @@ $(BUILD)/build.ninja:
 
 # For C++ workers and programs: ringnode, the headers, the library.
 PREFIX ?= /usr/local
-install: setup priv
+install: setup priv ## install the program, headers and library in PREFIX
 	@cmake --install $(BUILD) --prefix $(PREFIX) >/dev/null && echo "installed in $(PREFIX)"
 
 # The program for every Linux. The linker warns of loading libraries, which it does not do.
-static: priv
+static: priv ## build the static binary
 	@scripts/static-libpq $(BUILD)/libpq
 	@cmake --build $(BUILD) --target ringnode_static >$(BUILD)/static.log || \
 	  { cat $(BUILD)/static.log; exit 1; }
 
 # For this release of Debian, in _build/packages: the program as a service, the library, the pages.
-package: setup priv docs
+package: setup priv docs ## build the Debian packages
 	@rm -rf _build/packages
 	@cpack --config $(BUILD)/CPackConfig.cmake -B _build/packages >/dev/null
 	@rm -rf _build/packages/_CPack_Packages
 	@ls _build/packages/*.deb
 
 # The OTP application for Mix and rebar3, with the static binary inside, in _build/dist.
-app-package: setup static
+app-package: setup static ## build the package for Mix and rebar3
 	@scripts/package $(BUILD) _build/dist
 
 # A release, in _build/dist: the packages, the program for every Linux, the changes, checksums.
-release: package static
+release: package static ## build all files of a release
 	@rm -rf _build/dist && mkdir _build/dist
 	@cp _build/packages/*.deb $(BUILD)/cnode/program/cli/ringnode-*-linux-* CHANGELOG.md _build/dist
 	@scripts/package $(BUILD) _build/dist >/dev/null
 	@cd _build/dist && sha256sum * >SHA256SUMS && cat SHA256SUMS
 
 # The OTP application; its compile hook makes `priv`.
-erl:
+erl: ## build the application
 	@rebar3 compile
 
-demo: setup erl
+demo: setup erl ## start the demo
 	@test/demo/demo.sh
 
-demo-stop:
+demo-stop: ## stop the demo
 	@test/demo/demo.sh stop
 
 # The application, the program and the C++ tests.
-build: setup erl $(BUILD)/build.ninja
+build: setup erl $(BUILD)/build.ninja ## build the application and the C++ tests
 	@cmake --build $(BUILD) -j $(JOBS)
 
 # A first answer, within three minutes after `make build`.
 CHECK_SUITES = checkpoint child one_member shim
-check: build lint-tools
+check: build lint-tools ## run the quick checks and a few tests
 	@.ci/lint quick
 	@ctest --test-dir $(BUILD) -j $(SLOTS) --output-on-failure -R '^(unit|story|ringsim_replays)$$'
-	@rebar3 ct --suite "$$(echo $(CHECK_SUITES:%=test/ct/%_SUITE) | tr ' ' ,)"
+	@test/ct/run.sh $(CHECK_SUITES:%=%_SUITE)
 	@echo "The quick checks passed. 'make test-all' runs all tests, and 'make lint' all checks."
 
 # test/system_tests.cmake lists the tests with BEAM nodes, and explains the slots. A run ends with a
@@ -92,92 +94,93 @@ CTEST = MAKEFLAGS= test/with-skip-report ctest --test-dir $(BUILD) -C System \
   -j $(SLOTS) --output-on-failure --no-tests=error
 
 # The unit tests, the simulator, the main suites, ExUnit and some chaos seeds.
-test: build
+test: build ## run the main tests, with fixed seeds
 	@$(CTEST) --label-exclude 'long|extra'
 
 # Those, and then the other suites, more seeds, the upgrades, the packages and dependent projects.
-test-all: test
+test-all: test ## also run the long tests, and fresh seeds
 	@scripts/setup $(DOCS_TOOLS)
 	@$(CTEST) --label-regex long
 
 # PostgreSQL, Chromium, Node.js and promtool. The tests that need a missing one are skipped.
-test-tools:
+test-tools: ## install the optional tools of the tests
 	@.ci/test-tools
 
 # With these, `make test-all` also runs the main suites on OTP 29, and upgrades to it.
-newer-otp:
+newer-otp: ## install OTP 27 and 29 for the tests
 	@.ci/newer-otp
 
-lint-tools:
+lint-tools: ## install the tools of the static checks
 	@scripts/setup clang-format clang-22 clang-tidy-22 shellcheck erlang-dialyzer libzstd-dev \
 	  clang-16 libclang-rt-16-dev
 
 # The checks of new files: all, or make lint-new CHECKS="xref dialyzer". .ci/lint names them.
-lint-new: lint-tools
+lint-new: lint-tools ## run the checks of new files
 	@.ci/lint $(CHECKS)
 
 # clang-tidy with the checks of .clang-tidy. Version 22 skips system headers, which makes it three
 # times as fast as version 16.
-tidy: setup
+tidy: setup ## run clang-tidy
 	@scripts/setup clang-tidy-22
 	@cmake --preset debug -DSUPERVISORRING_TESTS=OFF -DSUPERVISORRING_UNITY=ON \
 	  -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON -B _build/lint >/dev/null
 	@run-clang-tidy-22 -quiet -p _build/lint -j $(JOBS) \
 	  -extra-arg=-Wno-unused-command-line-argument cnode 2>/dev/null
 
-test-cpp: $(BUILD)/build.ninja
+test-cpp: $(BUILD)/build.ninja ## run the C++ tests
 	@cmake --build $(BUILD) -j $(JOBS)
 	@ctest --test-dir $(BUILD) -j $(SLOTS) --output-on-failure
 
-test-erl: build
+test-erl: build ## run all Common Test suites
 	@$(CTEST) -R _SUITE
 
-test-elixir: erl
+test-elixir: erl ## run the ExUnit tests
 	@$(CTEST) -R '^(elixir|elixir_servers|legacy_stand_in)$$'
 
 # Compares servers on demand with a real gen_server: make test-oracle SEED=5000 SEEDS=10000.
-test-oracle: erl
+test-oracle: erl ## compare servers with a real gen_server
 	@ORACLE_SEED=$(or $(SEED),1) ORACLE_SEEDS=$(or $(SEEDS),1000) test/ct/run.sh server_oracle_SUITE
 
 # The examples, exports, commands and flags of the earlier releases, and the tests of the last one.
-test-releases: build
+test-releases: build ## run the programs and tests of earlier releases
 	@BUILD=$(abspath $(BUILD)) test/releases/run.sh
 	@BUILD=$(abspath $(BUILD)) test/releases/tests.sh
 
 # Small projects that have this one as a dependency: rebar3 (_checkouts, git)
 # and Mix (path, git), built as releases, and CMake. All are run.
-test-dependency: erl static
+test-dependency: erl static ## build and run projects that depend on this one
 	@BUILD=$(abspath $(BUILD)) test/dependency/run.sh
 
 # Follows the tutorials step by step, in empty folders.
-test-tutorials: erl
+test-tutorials: erl ## follow the tutorials
 	@test/dependency/run.sh elixir_tutorial erlang_tutorial cpp_tutorial
 
 # The packages in a fresh Debian: as root, or it is skipped.
-test-packages: release
+test-packages: release ## install the packages in a fresh Debian
 	@[ "$$(id -u)" != 0 ] || scripts/setup debootstrap
 	@test/packages/run.sh _build/dist
 
 # New Mix and rebar3 projects use the application's package, without and with a compiler.
-test-app-package: static
+test-app-package: static ## use the package in new Mix and rebar3 projects
 	@BUILD=$(abspath $(BUILD)) test/packages/application.sh
 
 # The ticket shop's own tests, and its release on three nodes through a kill and a deploy.
-test-example: erl
+test-example: erl ## test the ticket shop
 	@elixir test/example/ticket_shop.exs
 
 # All tests on other releases of Debian, and rings of members on several: as root, an hour or more.
-interop: setup erl
+interop: setup erl ## run all tests on other releases of Debian
 	@test/interop/run.sh $(RELEASES)
 
 # Real nodes that get no rest, as root: make soak MINUTES=60, SANITIZER=asan or tsan.
-soak: setup erl
+soak: setup erl ## run a ring under load and faults for MINUTES
 	@[ -z "$(SANITIZER)" ] || { cmake --preset $(SANITIZER) >/dev/null && \
 	  cmake --build _build/$(SANITIZER) -j $(JOBS) --target ringnode; }
-	@MINUTES=$(or $(MINUTES),10) SANITIZER=$(SANITIZER) rebar3 ct --verbose --suite test/ct/soak_SUITE
+	@MINUTES=$(or $(MINUTES),10) SANITIZER=$(SANITIZER) test/ct/run.sh soak_SUITE
+	@cat _build/test/logs/soak_SUITE/output
 
 # Routine work on nodes that stay up, for hours: make uptime CHEAP=1000 COSTLY=20 STORE=postgres.
-uptime: setup erl
+uptime: setup erl ## check that routine work leaves nothing behind
 	@test/ct/compile.sh
 	@for suite in uptime_SUITE $$([ ! -d _build/otp/29 ] || echo uptime_SUITE-29); do \
 	  CHEAP=$(or $(CHEAP),100000) COSTLY=$(or $(COSTLY),1000) test/ct/suite.sh $$suite && \
@@ -185,7 +188,7 @@ uptime: setup erl
 
 # HTML in _build/docs: the pages, the Elixir and Erlang modules, the C++ classes.
 DOCS_TOOLS = doxygen doxygen-awesome-css
-docs: erl
+docs: erl ## build the HTML documentation
 	@scripts/setup $(DOCS_TOOLS)
 	@rm -rf _build/docs && mkdir -p _build/docs/modules
 	@escript docs/html/modules.escript _build/default/lib/supervisorring _build/docs/modules
@@ -193,30 +196,30 @@ docs: erl
 	@echo "file://$(CURDIR)/_build/docs/index.html"
 
 # All C++ files and the new Elixir files. Erlang keeps to .editorconfig by hand.
-format:
+format: ## format the code
 	@scripts/setup clang-format
 	@{ git ls-files '*.h' '*.cpp'; .ci/new-files '*.h' '*.cpp' '*.cc'; } | xargs clang-format -i
 	@.ci/new-files '*.ex' '*.exs' | xargs -r mix format
 
 # clang-tidy, cross references and Dialyzer. Takes minutes; the first run also makes Dialyzer's
 # table.
-lint: erl tidy lint-new
+lint: erl tidy lint-new ## run all static checks
 	@rebar3 xref
 	@rebar3 dialyzer
 
 # All rows, or make bench ROWS="saves idle"; test/bench/run.sh names them.
-bench: setup erl
+bench: setup erl ## run the benchmarks, or ROWS of them
 	@cmake --build $(BUILD) -j $(JOBS)
 	@test/bench/run.sh $(BUILD) $(ROWS)
 
-asan tsan: setup
+asan tsan: setup ## run the C++ tests with sanitizers
 	@cmake --preset $@ >/dev/null
 	@cmake --build _build/$@ -j $(JOBS)
 	@ctest --test-dir _build/$@ --output-on-failure
 
 # Every fuzz harness for a minute, or SECONDS, guided by coverage. Inputs that reach something new
 # are kept in _build/fuzz/corpus, those that fail in _build/fuzz/found.
-fuzz: setup
+fuzz: setup ## run each fuzz harness for SECONDS
 	@scripts/setup clang-16 libclang-rt-16-dev
 	@cmake --preset fuzz >/dev/null
 	@cmake --build _build/fuzz -j $(JOBS) --target fuzz_programs
@@ -224,7 +227,7 @@ fuzz: setup
 
 # Lives of whole clusters with faults, from seeds: make sim SEEDS=10000 NODES=3-50. One that fails
 # prints how to replay it.
-sim: setup $(BUILD)/build.ninja
+sim: setup $(BUILD)/build.ninja ## simulate SEEDS clusters of each class
 	@cmake --build $(BUILD) -j $(JOBS) --target ringsim
 	@for lives in "--seed 1 $(NODES:%=--nodes %)" "--class killed $(NODES:%=--nodes %)" \
 	  "--class servers" "--class deploys" "--class mixed" "--class bank" "--class durable" \
@@ -233,5 +236,5 @@ sim: setup $(BUILD)/build.ninja
 
 -include test/chaos/chaos.mk
 
-clean:
+clean: ## delete what was built
 	@rm -rf _build priv/ringnode priv/lib*.so test/elixir/_build test/legacy/_build

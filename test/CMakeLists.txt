@@ -119,7 +119,7 @@ if(NOT SUPERVISORRING_UNITY)
 endif()
 add_test(NAME unit COMMAND unit_tests)
 
-# ct/twin_SUITE.erl runs it against a cluster.
+# ct/cpp/twin_SUITE.erl runs it against a cluster.
 add_executable(client_tests client/client_test.cpp)
 target_link_libraries(client_tests PRIVATE sr_program GTest::gtest)
 target_compile_options(client_tests PRIVATE -O0)

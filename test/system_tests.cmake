@@ -38,8 +38,8 @@ set(suites_on_otp_29 bystanders calls_in_moves checkpoint guest membership one_m
 
 sr_system_test(compile_suites COMMAND test/ct/compile.sh)
 set_tests_properties(compile_suites PROPERTIES FIXTURES_SETUP suites RUN_SERIAL TRUE COST 2000)
-file(GLOB suites CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/ct ct/*_SUITE.erl)
-list(TRANSFORM suites REPLACE "_SUITE.erl" "")
+file(GLOB suites CONFIGURE_DEPENDS ct/*/*_SUITE.erl)
+list(TRANSFORM suites REPLACE ".*/(.*)_SUITE.erl" "\\1")
 foreach(suite ${suites})
   set(length LONG)
   if(suite IN_LIST main_suites)

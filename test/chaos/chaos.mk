@@ -5,7 +5,7 @@
 # A checkout that BUILT names is tested as it is.
 chaos chaos-kills deploys test-chaos test-deploys test-upgrade: $(if $(BUILT),,erl)
 
-chaos:
+chaos: ## inject faults into real nodes, with fresh seeds
 	@JOBS=$(JOBS) test/chaos/run.sh chaos
 
 # Calls to children on demand, with each store. `make test-all` runs three kills.
@@ -13,12 +13,12 @@ chaos-kills:
 	@KILLS=$(or $(KILLS),100) test/ct/run.sh server_kills_SUITE
 
 # A year of deploys with each store: make deploys REPLACEMENTS=365 STATES=100000.
-deploys:
+deploys: ## take the README's release through many deploys
 	@test/chaos/run.sh deploys
 
 # test/system_tests.cmake has the seeds.
 test-chaos test-deploys:
 	@$(CTEST) -R '^$(@:test-%=%)'
 
-test-upgrade:
+test-upgrade: ## upgrade from the last release under load
 	@JOBS=$(JOBS) test/chaos/run.sh upgrade

@@ -14,7 +14,7 @@ namespace client_test {
 
 using namespace std::chrono_literals;
 
-// The requests of test/ct/tally_server.erl.
+// The requests of test/ct/user_code/tally_server.erl.
 struct Tally : Actor<Tally> {
   std::int64_t get() const { return 0; }
   std::int64_t add(std::int64_t amount) { return amount; }

@@ -3,5 +3,5 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 test/ct/compile.sh
-[ $# -gt 0 ] || set -- test/ct/*_SUITE.erl
+[ $# -gt 0 ] || set -- test/ct/*/*_SUITE.erl
 basename -a -s .erl "$@" | xargs -P "${SUITES_AT_ONCE:-3}" -n 1 test/ct/suite.sh

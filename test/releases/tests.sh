@@ -51,25 +51,36 @@ code_of() {
   if [[ $1 = *.md ]]; then sed -n '/^ *```./,/^ *```$/p' "$1"; else cat "$1"; fi
 }
 
-# Prints those of the release's files in which a line of code has changed or gone. A suite may have
-# moved to another folder.
+# Prints those of the release's files in which a line of code has changed or gone.
 changed() {
   local file today
   git ls-tree -r --name-only "$commit" -- "$@" | while read -r file; do
     today=$file
-    [ -f "$today" ] || today=$(git ls-files "test/ct/*/${file##*/}")
-    if grep -q '^<' <(diff <(code_of "$tree/$file") <(code_of "${today:-/dev/null}")); then
+    [ -f "$today" ] || today=/dev/null
+    if grep -q '^<' <(diff <(code_of "$tree/$file") <(code_of "$today")); then
       echo "$file"
     fi
   done
 }
+
+# Prints the lines of suites, without what depends on where their helpers are.
+lines_of() {
+  sed -E '/^-import/ { :more; /\)\.$/! { N; b more }; d }; /^ *(%|$)/d; s/^ +//
+          s/\w+_(SUITE|kit)://g; s,test/ct/\w+/,test/ct/,' "$@" | sort -u
+}
+
+has_changed() {
+  comm -23 <(lines_of "$tree/test/ct/$1.erl") <(lines_of test/ct/*/{"$1",*_kit}.erl) | grep -c .
+} >/dev/null
 
 slice() {
   echo servers
   [ -z "$(changed README.md guides)" ] || echo guides
   [ -z "$(changed test/elixir/{lib,test/{library,members,user_sup}_test.exs})" ] || echo elixir
   [ -z "$(changed examples test/example)" ] || echo shop
-  changed test/ct | sed 's,.*/,,; s/\.erl$//' | grep -xFf "$tree/suites" || true
+  while read -r suite; do
+    ! has_changed "$suite" || echo "$suite"
+  done <"$tree/suites"
 }
 
 run_part() {

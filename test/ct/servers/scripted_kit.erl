@@ -1,0 +1,119 @@
+%% A ring with scripted servers in each language, and the requests to them.
+-module(scripted_kit).
+-include_lib("stdlib/include/assert.hrl").
+
+-export([async/1, await_notes/2, await_passivation/1, each/3, each/4, end_per_group/2, eventually/2,
+         evict/1, figures/1, flag/0, init_per_group/2, init_per_suite/1, keyed/3, kill/1, new_id/1,
+         occupy/2, pid/1, result/1, ring/3, run/2, send/2, send/3, set/1, stored/1, sup/2]).
+
+-import(ring_cluster, [in/2, node_name/1]).
+-import(server_kit, [in_parallel/2]).
+
+-define(KINDS, [{erlang, scripted_server, "a"}, {elixir, 'Elixir.ScriptedServer', "a"},
+                {beside, scripted_worker, "a"}, {c_node, scripted_worker, "x"}]).
+-define(FLAVOURS, [{lasting, []}, {idle, [{passivate_after, 20}]}, {bounded, [{max_active, 3}]}]).
+-define(MS, 30000).
+
+init_per_suite(Config) ->
+    [{workers, cpp_workers:compile("test/ct/workers/scripted_worker.cpp", [])} | Config].
+
+init_per_group(embedded, Config) -> ring(#{}, [], [{mark, ring_cluster:mark()} | Config]);
+init_per_group(postgres, Config) ->
+    case postgres_kit:if_installed(Config) of
+        {skip, _} = Skip -> Skip;
+        _ ->
+            Mark = ring_cluster:mark(),
+            Server = postgres_kit:start("database"),
+            Url = postgres_kit:url(Server),
+            ring(#{store => Url}, ["--store", Url], [{mark, Mark}, {server, Server} | Config])
+    end.
+
+end_per_group(_Backend, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+
+ring(Env, Flags, Config) ->
+    [Beam] = dropin_kit:members(["a"], Env#{workers => [proplists:get_value(workers, Config)]}),
+    Source = filename:join(ring_cluster:root(), <<"test/ct/user_code/scripted_server.exs">>),
+    in(Beam, fun() ->
+        {ok, _} = application:ensure_all_started(elixir),
+        'Elixir.Code':require_file(Source)
+    end),
+    [server_kit:supervise(Beam, [{name, sup(Kind, Flavour)}, {on_demand, Module},
+                                 {members, [node_name(Host)]} | Options])
+     || {Kind, Module, Host} <- ?KINDS, {Flavour, Options} <- ?FLAVOURS],
+    Native = [sup(c_node, Flavour) || {Flavour, _} <- ?FLAVOURS],
+    server_kit:c_node("x", ["a"], [sup(erlang, lasting) | Native], Flags, Config),
+    [server_kit:await_owners(Beam, Sup, ["x"]) || Sup <- Native],
+    [{member, Beam} | Config].
+
+evict(Pid) -> gen_server:cast(Pid, '$passivate').
+
+%% Runs the function on the member for all kinds at once, each with a new id.
+each(Config, Flavour, Fun) -> each(Config, [Kind || {Kind, _, _} <- ?KINDS], Flavour, Fun).
+
+each(Config, Kinds, Flavour, Fun) ->
+    Check = fun(Kind) ->
+        put(directory, proplists:get_value(priv_dir, Config)),
+        try Fun(new_id(sup(Kind, Flavour))) of _ -> []
+        catch _:Reason:Stack -> [{Kind, Reason, lists:sublist(Stack, 3)}]
+        end
+    end,
+    ?assertEqual([], in(proplists:get_value(member, Config), fun() ->
+        lists:append(in_parallel(length(Kinds), fun(N) -> Check(lists:nth(N, Kinds)) end))
+    end)).
+
+sup(Kind, Flavour) -> list_to_atom(lists:concat([Kind, "_", Flavour])).
+
+%% Members and clients both make ids, and unique_integer/1 is unique only on one node.
+new_id(Sup) -> {Sup, rand:uniform(1 bsl 56)}.
+
+run({Sup, _} = Id, Steps) -> supervisorring:call(Sup, Id, {run, Steps}, ?MS).
+
+keyed({Sup, _} = Id, Request, Key) ->
+    supervisorring:call(Sup, Id, Request, [{idempotency_key, Key}, {timeout, ?MS}]).
+
+%% The requests of one process are queued in their order.
+send(Id, Steps) -> send(Id, Steps, ?MS).
+
+send(Id, Steps, Timeout) ->
+    Until = os:system_time(millisecond) + Timeout + 30000,
+    gen_server:send_request(pid(Id), {'$request', make_ref(), Until, Until, false, {run, Steps}}).
+
+result(Sent) ->
+    {reply, {'$served', _, Result}} = gen_server:receive_response(Sent, ?MS),
+    Result.
+
+async(Fun) -> server_kit:spawn_callers(1, fun(_) -> Fun() end).
+
+%% Keeps the server in the handler of a cast until the returned flag is set.
+occupy({Sup, _} = Id, How) ->
+    [Begun, Go] = [flag(), flag()],
+    supervisorring:cast(Sup, Id, {run, [{note, Begun}, {How, Go}]}),
+    await_notes(Begun, 1),
+    Go.
+
+pid({Sup, _} = Id) ->
+    case supervisorring_on_demand:activate(Sup, Id, ?MS) of
+        undefined -> pid(Id);
+        Pid -> Pid
+    end.
+
+kill({Sup, _} = Id) -> server_kit:kill(Sup, Id).
+
+stored({Sup, _} = Id) ->
+    {ok, Stored} = supervisorring:store({read, Sup, Id}),
+    Stored.
+
+figures(Sup) ->
+    #{supervisors := All} = erpc:call(supervisorring:find(Sup, any), supervisorring, status, []),
+    hd([Figures || #{name := Name, servers := Figures} <- All, Name =:= Sup]).
+
+flag() -> filename:join(get(directory), binary:encode_hex(rand:bytes(8))).
+
+set(Flag) -> ok = file:write_file(Flag, "").
+
+await_notes(Flag, Count) -> eventually(fun() -> filelib:file_size(Flag) end, Count).
+
+await_passivation({Sup, _} = Id) ->
+    eventually(fun() -> supervisorring:whereis(Sup, Id) end, undefined).
+
+eventually(Fun, Expected) -> eventually:eventually(Fun, Expected, ?MS).

@@ -20,7 +20,7 @@ test test-all test-releases check lint-new: \
 all: setup erl ## install what is missing, and build the application
 
 help:
-	@sed -nE 's/^([a-z -]+):.* ## /\1\t/p' $(MAKEFILE_LIST) | expand -t 18
+	@sed -nE 's/^([a-z -]+):.* ## /\1\t/p' $(MAKEFILE_LIST) | expand -t 25
 
 setup: ## install the Debian packages
 	@scripts/setup

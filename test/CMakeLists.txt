@@ -16,16 +16,16 @@ target_include_directories(sr_sim PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/sim)
 target_link_libraries(sr_sim PUBLIC sr_api)
 sr_unity(sr_sim)
 
-# Lives of whole clusters from seeds, see sim/scenario.h. Always the same seeds and one that is new; and that a seed replays.
+# Lives of whole clusters from seeds, see sim/scenario.h. system_tests.cmake adds fresh seeds.
 add_executable(ringsim sim/ringsim_main.cpp)
 target_link_libraries(ringsim PRIVATE sr_sim)
-add_test(NAME ringsim COMMAND ringsim --seed 1 --seeds 200 --fresh)
+add_test(NAME ringsim COMMAND ringsim --seed 1 --seeds 200)
 add_test(NAME ringsim_killed COMMAND ringsim --class killed --seeds 40)
-add_test(NAME ringsim_servers COMMAND ringsim --class servers --seed 1 --seeds 30 --fresh)
-add_test(NAME ringsim_deploys COMMAND ringsim --class deploys --seed 1 --seeds 30 --fresh)
-add_test(NAME ringsim_mixed COMMAND ringsim --class mixed --seed 1 --seeds 12 --steps 24 --fresh)
+add_test(NAME ringsim_servers COMMAND ringsim --class servers --seed 1 --seeds 30)
+add_test(NAME ringsim_deploys COMMAND ringsim --class deploys --seed 1 --seeds 30)
+add_test(NAME ringsim_mixed COMMAND ringsim --class mixed --seed 1 --seeds 12 --steps 24)
 add_test(NAME ringsim_membership COMMAND ringsim --membership --nodes 40 --seeds 5)
-add_test(NAME ringsim_serverring COMMAND ringsim --serverring --seeds 100 --fresh)
+add_test(NAME ringsim_serverring COMMAND ringsim --serverring --seeds 100)
 # A member that was not up yet acknowledged the deletion of a child that it had not heard of.
 add_test(NAME ringsim_deletion_while_joining COMMAND ringsim
   --seed 7701495 --nodes 3 --legacy 0 --beams 0 --steps 40 --class wild --policy keep-all)
@@ -41,9 +41,9 @@ add_test(NAME ringsim_ready_without_a_view COMMAND ringsim --class servers --see
 add_test(NAME ringsim_late_passivation COMMAND ringsim --class deploys --seed 7400843)
 # A restarted BEAM member used the ids of its earlier requests again, and lost a message.
 add_test(NAME ringsim_bank COMMAND ringsim --class bank --seed 4 --steps 16)
-add_test(NAME ringsim_bank_slice COMMAND ringsim --class bank --seed 1 --seeds 6 --fresh)
-add_test(NAME ringsim_durable COMMAND ringsim --class durable --seed 1 --seeds 30 --fresh)
-add_test(NAME ringsim_lasting COMMAND ringsim --class lasting --seed 1 --seeds 40 --fresh)
+add_test(NAME ringsim_bank_slice COMMAND ringsim --class bank --seed 1 --seeds 6)
+add_test(NAME ringsim_durable COMMAND ringsim --class durable --seed 1 --seeds 30)
+add_test(NAME ringsim_lasting COMMAND ringsim --class lasting --seed 1 --seeds 40)
 # The reads of a member begin to fail while another one checks its file.
 add_test(NAME ringsim_lasting_50380 COMMAND ringsim --class lasting --seed 50380)
 # A member with a failing disk got a vote while a voter was away, so no view could be written.

@@ -27,6 +27,16 @@ function(sr_system_test name)
   endif()
 endfunction()
 
+# ---- fresh seeds of the simulator --------------------------------------------------------------
+
+set(fresh $<TARGET_FILE:ringsim> --seeds 0 --fresh)
+sr_system_test(ringsim_fresh LONG COMMAND ${fresh})
+sr_system_test(ringsim_fresh_serverring LONG COMMAND ${fresh} --serverring)
+sr_system_test(ringsim_fresh_mixed LONG COMMAND ${fresh} --class mixed --steps 24)
+foreach(class servers deploys bank durable lasting)
+  sr_system_test(ringsim_fresh_${class} LONG COMMAND ${fresh} --class ${class})
+endforeach()
+
 # ---- Common Test -------------------------------------------------------------------------------
 
 set(main_suites actor added calls_in_moves checkpoint child connected crash_loop dist

@@ -9,7 +9,7 @@ chaos: ## inject faults into real nodes, with fresh seeds
 	@JOBS=$(JOBS) test/chaos/run.sh chaos
 
 # Calls to children on demand, with each store. `make test-all` runs three kills.
-chaos-kills:
+chaos-kills: ## kill members under calls to servers
 	@KILLS=$(or $(KILLS),100) test/ct/run.sh server_kills_SUITE
 
 # A year of deploys with each store: make deploys REPLACEMENTS=365 STATES=100000.
@@ -17,7 +17,7 @@ deploys: ## take the README's release through many deploys
 	@test/chaos/run.sh deploys
 
 # test/system_tests.cmake has the seeds.
-test-chaos test-deploys:
+test-chaos test-deploys: ## run all fixed seeds of that kind
 	@$(CTEST) -R '^$(@:test-%=%)'
 
 test-upgrade: ## upgrade from the last release under load

@@ -2,7 +2,7 @@
 # It runs on a ring of one, while the node of test/elixir is a client.
 Code.prepend_path(Path.expand("../../_build/default/lib/supervisorring/ebin", __DIR__))
 {:ok, _} = Application.ensure_all_started(:supervisorring)
-ExUnit.start()
+ExUnit.start(seed: 1)
 
 defmodule ServerTest do
   use ExUnit.Case

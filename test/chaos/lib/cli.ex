@@ -78,8 +78,12 @@ defmodule Chaos.CLI do
   end
 
   defp prepare(run, plan) do
-    directory = Path.join(option("CHAOS_OUT"), "runs/#{run}")
-    File.rm_rf!(directory)
+    # A seed may pass when it is repeated, so the evidence of its failure must stay.
+    directory =
+      Stream.iterate(1, &(&1 + 1))
+      |> Stream.map(&Path.join(option("CHAOS_OUT"), "runs/#{run}.#{&1}"))
+      |> Enum.find(&(not File.exists?(&1)))
+
     for name <- ["journal", "data", "dns"], do: File.mkdir_p!(Path.join(directory, name))
     File.write!(Path.join(directory, "plan"), :erlang.term_to_binary(plan))
     directory
@@ -101,6 +105,8 @@ defmodule Chaos.CLI do
         result
 
       {output, status} ->
+        File.write!("#{directory}/report.txt", [Report.title(plan), "\n", output])
+
         IO.puts(
           "FAILED #{Report.title(plan)}\n" <>
             "The driver exited with #{status} in #{directory}.\n#{output}"
@@ -121,7 +127,8 @@ defmodule Chaos.CLI do
     if violations == [] do
       IO.write(["ok ", title])
     else
-      File.write!("#{directory}/report.txt", [title, Report.violations(history, violations, 100)])
+      report = Report.violations(history, violations, length(violations))
+      File.write!("#{directory}/report.txt", [title, report])
 
       IO.write([
         "FAILED ",

@@ -1,4 +1,4 @@
-ExUnit.start()
+ExUnit.start(seed: 1)
 
 defmodule Chaos.Fixture do
   @moduledoc """

@@ -38,7 +38,7 @@ end_per_suite(_Config) -> ok.
 init_per_group(ring, Config) ->
     Mark = ring_cluster:mark(),
     [Beam] = dropin_kit:members(["a"]),
-    Source = list_to_binary(filename:join(ring_cluster:root(), "test/ct/user_code/twin_states.exs")),
+    Source = filename:join(ring_cluster:root(), <<"test/ct/user_code/twin_states.exs">>),
     in(Beam, fun() ->
         {ok, _} = application:ensure_all_started(elixir),
         'Elixir.Code':require_file(Source)

@@ -68,7 +68,8 @@ nothing_is_lost_when_a_c_node_gives_its_children_to_beams(_Config) ->
     Client = client(Members),
     Expected = lists:foldl(fun(_Round, Before) ->
         Loads = [{Node, in(Node, fun() ->
-            [spawn(fun() -> counting(Sup, How, #{}, []) end) || How <- [id, id, {pid, Cpp}]]
+            [spawn(fun() -> rand:seed(exsss, N), counting(Sup, How, #{}, []) end)
+             || {N, How} <- lists:enumerate([id, id, {pid, Cpp}])]
         end)} || Node <- [Client | Members]],
         timer:sleep(200),
         ?assertEqual(ok, in(One, fun() -> supervisorring:drain([{node, Cpp}]) end)),
@@ -109,7 +110,8 @@ what_there_is_none_of_is_noproc(_Config) ->
 no_call_fails_while_children_in_cpp_move(_Config) ->
     {Client, First, Args} = client_of_cpp(),
     Callers = in(Client, fun() ->
-        [spawn(fun() -> counting(?COUNTERS, id, #{}, []) end) || _ <- lists:seq(1, 8)]
+        [spawn(fun() -> rand:seed(exsss, N), counting(?COUNTERS, id, #{}, []) end)
+         || N <- lists:seq(1, 8)]
     end),
     Nodes = fun() ->
         lists:usort([node(supervisorring:whereis_name({?COUNTERS, Id})) || Id <- my_sup:ids()])

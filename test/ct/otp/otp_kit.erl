@@ -5,7 +5,6 @@
 
 -import(ring_cluster, [in/2]).
 
-%% As proper.hrl defines them, which is not where rebar3 looks for headers.
 %% The program of the suite, the only member of its ring.
 -define(NODE, 'cpp1@127.0.0.1').
 

@@ -100,6 +100,7 @@ a_passivated_child_is_only_its_state(Config) ->
 requests_that_race_with_passivation_count_once(Config) ->
     on(Config, fun() ->
         Send = fun(N) ->
+            rand:seed(exsss, N),
             [begin
                  timer:sleep(14 + rand:uniform(12)),
                  case N rem 2 of
@@ -125,7 +126,8 @@ a_new_instance_waits_for_its_first_request(Config) ->
 
 max_active_bounds_a_member(Config) ->
     on(Config, fun() ->
-        Add = fun(_) ->
+        Add = fun(Caller) ->
+            rand:seed(exsss, Caller),
             [begin
                  Id = rand:uniform(40),
                  Count = call(bounded, Id, {add, 1}),

@@ -246,7 +246,8 @@ a_deletion_outlasts_its_instance(Config) ->
              Monitor = monitor(process, Pid),
              End(Pid),
              receive {'DOWN', Monitor, _, _, _} -> ok end
-         end || {Id, End} <- [{Reused, fun scripted_kit:evict/1}, {Evicted, fun scripted_kit:evict/1},
+         end || {Id, End} <- [{Reused, fun scripted_kit:evict/1},
+                              {Evicted, fun scripted_kit:evict/1},
                               {Killed, fun(Pid) -> exit(Pid, kill) end}]],
         ?assertEqual([0, 1], [run(Killed, []), run(Reused, [{add, 1}])]),
         eventually(fun() -> [stored(Evicted), stored(Killed)] end, [[], []]),

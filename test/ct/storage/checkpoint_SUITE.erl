@@ -116,7 +116,7 @@ nothing_that_was_answered_is_lost(_Config) ->
     Client = ring_cluster:start_client("saved_client", nodes_of_ring()),
     settled(Client),
     Callers = in(Client, fun() ->
-        [spawn(fun() -> count(#{}, #{}) end) || _ <- lists:seq(1, 16)]
+        [spawn(fun() -> rand:seed(exsss, N), count(#{}, #{}) end) || N <- lists:seq(1, 16)]
     end),
     _ = lists:foldl(fun(Round, Members) ->
         timer:sleep(300),

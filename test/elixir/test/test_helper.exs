@@ -96,4 +96,4 @@ Ringnode.write_cookie(dir)
 Ringnode.start("cpp1", dir, [])
 Ringnode.start("cpp2", dir, ["--join", "#{Ringnode.node_name("cpp1")}"])
 
-ExUnit.start()
+ExUnit.start(seed: 1)

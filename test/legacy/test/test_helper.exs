@@ -8,4 +8,4 @@ IO.puts(why)
 if file = System.get_env("SKIP_REPORT"), do: File.write!(file, "test/legacy\t#{why}\n", [:append])
 
 Application.stop(:legacy)
-ExUnit.start()
+ExUnit.start(seed: 1)

@@ -539,7 +539,7 @@ ask_own_member(Function, Request) ->
     supervisorring_member:is_here() orelse exit({no_member, {?MODULE, Function, []}}),
     supervisorring_inputs:request(Function, [Request]).
 
-%% @private For a member that copies the store (cnode/api/rpc/deputy.h).
+%% @private For a member that copies the store (cnode/api/data/store_proxy.h).
 -spec keep_child(sup(), id(), child_spec()) -> ok | {error, term()}.
 keep_child(Sup, Id, Spec) -> supervisorring_member:request(keep_child, [Sup, Id, Spec]).
 

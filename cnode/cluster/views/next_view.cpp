@@ -67,6 +67,7 @@ std::optional<Error> check_quorum(Promises promises, const NodeSet& doubtful, co
   const NodeSet members = members_of(promises);
   if (!voters.has_quorum(members) && mutated(Mutation::no_quorum)) return std::nullopt;
   if (!voters.has_quorum(members)) return Error{too_few_voters(voters, members)};
+  // These members have lost their memory, and with it any write that was not synced.
   const NodeSet wiped = members_where(promises, [&](const Promise& promise) {
     return promise.complete == ViewNumber::none || promise.voters.ring != voters.ring;
   });
@@ -81,6 +82,7 @@ std::optional<Error> check_quorum(Promises promises, const NodeSet& doubtful, co
                           are_all_disks_behind(promises, rules.behind)))
     return Error{"the latest checkpoints may be only on " + listing(absent) + "; start them" +
                  kStartOrRemove};
+  // Nothing has been written yet, so nothing can be lost.
   if (rules.is_founding) return std::nullopt;
   warnings.push_back("a quorum of the voters has restarted (" + listing(wiped) +
                      "): children go on from the newest checkpoints that the members have");
@@ -123,6 +125,7 @@ Result<Voters> continued_voters(Voters voters, const Promises& promises, const V
     warnings.push_back(listing(foreign) +
                        " come from another ring: the guarantees of quorum do "
                        "not cover children that ran in both");
+  // Until then, a quorum of the new set alone may lack a write.
   if (voters.changing() && !is_change_over(voters, promises, rules)) return voters;
   voters.previous.clear();
   voters.previous_tie_breaker = Term();
@@ -141,6 +144,7 @@ Result<Voters> founded_voters(Founding founding, const Promises& promises, const
         "no voter of this cluster is up; start the voters, or run ringnode bootstrap if "
         "all are lost for good"};
   const NodeSet members = members_of(promises);
+  // Absent nodes count too, so that two sides of a partition cannot both found the ring.
   const Voters voters{rules.new_ring, {}, founding == Founding::ordered ? members : rules.nodes};
   if (voters.has_quorum(members)) return voters;
   return Error{"a quorum of " + listing(rules.nodes) +
@@ -223,6 +227,7 @@ Result<NextView> next_view(ViewNumber number, const Promises& promises, const Vi
   const View* const last = last_view(promises, before.ring);
   for (const auto& [node, promise] : promises) {
     const View::Member* const was = last ? last->find(node) : nullptr;
+    // A member that is not known to have been in the last view starts anew, which fences it.
     next.view.members.push_back({node, was ? was->since : number, promise.weights});
   }
   return next;

@@ -57,8 +57,10 @@ void Views::observe(views::Surroundings around) {
   if (around.retires != around_.retires || around.takes_part != around_.takes_part ||
       around.stands_down != around_.stands_down || (quorum_ && around.stops != around_.stops))
     outdate();
+  // A refused view may succeed with other members, so the back-off starts over.
   if (around.up != around_.up || around.nodes != around_.nodes) refusals_ = 0;
   around_ = std::move(around);
+  // Such members start children without asking, so no view can vouch for a holder.
   if (around_.older_members) {
     phase_ = Phase::none;
     view_.reset();
@@ -82,6 +84,7 @@ void Views::reconnected(const Term& node) {
   if (unsent_promise_ && unsent_promise_->node == node) unsent_promise_.reset();
   refusals_ = 0;
   tell_if_excluded(node);
+  // The old connection may have lost any message of this round, or a declaration.
   if (proposal_ && proposal_->members.contains(node)) proposal_.reset(), renewal_asked_ = true;
   if ((view_ && view_->find(node)) || node == asked_) outdate(), asked_ = Term();
 }
@@ -239,10 +242,14 @@ void Views::answer_prepare() {
   const auto is_dropped = [&](const Term& node) {
     return view() && view_->find(node) && !members.contains(node);
   };
+  // The prepare waits until this member agrees about who is alive. Otherwise the leader alone could
+  // exclude a member that still serves.
   if (!std::ranges::all_of(members, is_known) || std::ranges::any_of(alive, is_dropped)) return;
 
   const Prepare prepare = *std::exchange(prepare_, std::nullopt);
+  // Epochs derive from the view number, so it has to exceed every epoch in the store.
   const ViewNumber taken = std::max(promised_, view_of(around_.highest_epoch));
+  // The leader has repeated its prepare while the promise waits for the disk.
   if (unsent_promise_ && unsent_promise_->node == prepare.leader && prepare.number == promised_)
     return;
   if (prepare.number <= taken) return send(prepare.leader, tuple(atom("renew"), to_term(taken)));
@@ -253,6 +260,7 @@ void Views::answer_prepare() {
   const Term number = to_term(prepare.number), body = to_term(given);
   unsent_promise_ = views::Send{prepare.leader, tuple(atom("promise"), number, body)};
   confirm_stored();
+  // The leader needs every answer, but only a quorum of disks, so a slow disk delays no view.
   if (unsent_promise_ && prepare.leader != self_)
     send(prepare.leader, tuple(atom("offer"), number, body));
 }
@@ -302,6 +310,7 @@ void Views::handle_install(View view, ViewScope scope) {
   if (!own || !takes_part() || is_promise_void_ || view.number != promised_ ||
       (view_ && view_->number == promised_))
     return;
+  // `since` changes when a view has passed without this member, even one that it never heard of.
   const bool continues = view_ && view_->find(self_)->since == own->since;
   const bool same_ring = view_ && view.voters.exist() && view_->voters.ring == view.voters.ring;
   // Every write that is acknowledged from memory reaches all members of its view.
@@ -316,6 +325,8 @@ void Views::handle_install(View view, ViewScope scope) {
   refusals_ = 0;
   if (view_->voters.exist() || record_.voters.exist()) record_view();
   for (const Term& node : around_.reachable) tell_if_excluded(node);
+  // Only a quorum of the same ring can have taken its children over. Otherwise both instances are
+  // valid, and are merged.
   const bool fenced = same_ring && !continues && !mutated(Mutation::no_fencing);
   effects_.emplace_back(views::Installed{fenced, std::move(scope)});
   unsent_promise_.reset();
@@ -324,6 +335,7 @@ void Views::handle_install(View view, ViewScope scope) {
   confirm_stored();
   for (const Term& node : owed_installed_)
     if (node != self_) send(node, tuple(atom("accepted"), to_term(view_->number)));
+  // A confirmation may overtake its view, so those of later views stay.
   std::erase_if(confirmed_,
                 [this](const auto& each) { return each.second.number < view_->number; });
   update_candidates();
@@ -332,6 +344,7 @@ void Views::handle_install(View view, ViewScope scope) {
 void Views::handle_installed(const Term& node, ViewNumber number, OnDisk on_disk) {
   confirmed_[node] = {number, on_disk};
   if (phase_ != Phase::installed || confirmed_.size() < view_->members.size()) return;
+  // Every member must have stopped acting on the old view, and enough disks must remember that.
   if (confirmers(OnDisk::no).size() < view_->members.size() ||
       !are_enough_disks(confirmers(OnDisk::yes), *view_))
     return;
@@ -355,6 +368,7 @@ void Views::tell_if_excluded(const Term& node) {
 
 void Views::handle_excluded(const Term& node, ViewNumber number) {
   highest_ = std::max(highest_, number);
+  // Only a member of its own view can tell this one that the view has been replaced.
   if (!view() || !view_->find(node) || number <= view_->number) return;
   outdate();
   if (view_->voters.exist() && !mutated(Mutation::no_fencing)) phase_ = Phase::excluded;
@@ -389,6 +403,7 @@ void Views::confirm_stored() {
   if (unsent_promise_ && (stored_.reserved >= promised_ || may_skip_disk()))
     effects_.emplace_back(*std::exchange(unsent_promise_, std::nullopt));
   if (!view_) return owed_installed_.clear();
+  // A view without voters is never written.
   const bool is_stored = !view_->voters.exist() || stored_.installed == view_->number;
   for (const Term& node : std::exchange(owed_installed_, {})) {
     if (!is_stored && !may_skip_disk()) owed_installed_.insert(node);
@@ -444,6 +459,7 @@ void Views::propose() {
   const bool same_members = proposal_ ? proposal_->members == members : has_members(members);
   // The leader promises last, so its own news gets into a proposal that is under way.
   const bool own_news = outdated_ && (!proposal_ || proposal_->refused);
+  // Another leader has got a promise from this member since the proposal began.
   const bool overtaken = proposal_ && !proposal_->refused && proposal_->number <= promised_;
   if (same_members && !own_news && !overtaken && !renewal_asked_) return conclude();
   // Impatient members would use up the numbers faster than slow disks reserve them.
@@ -456,6 +472,7 @@ void Views::propose() {
   const auto is_reachable = [this](const Term& node) {
     return node == self_ || around_.reachable.contains(node);
   };
+  // A view needs the promise of each member, so it waits for the connection or the verdict.
   if (!std::ranges::all_of(members, is_reachable)) return;
   renewal_asked_ = false;
   highest_ = floor() + 1;
@@ -487,6 +504,7 @@ void Views::handle_promise(const Term& node, ViewNumber number, Promise promise,
 }
 
 void Views::conclude() {
+  // The leader's own promise is the missing one.
   if (!proposal_ || proposal_->refused ||
       proposal_->promises.size() + 1 < proposal_->members.size())
     return;
@@ -503,6 +521,7 @@ void Views::conclude() {
   if (proposal_->awaits_disks) return;
   promise(proposal_->number);
   if (!next) {
+    // The proposal stays, so that the same members are not asked again at once.
     proposal_->refused = true;
     for (const auto& [node, promise] : promises)
       if (node != self_ && promise.replica != ReplicaId::none)
@@ -529,6 +548,7 @@ ViewScope Views::scope_of(const Proposal& proposal) const {
   if (!has_members(proposal.members)) return kAllSupervisors;
   ViewScope scope = amendments_.pending();
   for (const auto& [node, promise] : proposal.promises) {
+    // A member that has missed a view has nothing to apply an amendment to.
     if (promise.installed != view_->number) return kAllSupervisors;
     if (node != self_) widen(scope, promise.scope);
   }

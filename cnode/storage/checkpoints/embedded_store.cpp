@@ -116,11 +116,13 @@ bool EmbeddedStore::may_have(const ChildKey& child) const {
 void EmbeddedStore::for_instance(ProcessContext& context, const Child& child, Role role,
                                  std::optional<Duration> patience, Answer then, Run run) {
   if (const auto why = child_holders_.store_refusal(child, role)) return then(context, *why);
+  // A holder needs one barrier for the writes of its predecessor. All later ones are its own.
   const bool is_current = role == Role::holder && holder(child).is_current;
   queue_.when_readable(
       context, child.name, Barrier{!is_current}, patience, std::move(then),
       [this, child, role, is_current, run = std::move(run)](ProcessContext& in,
                                                             const Answer& answer) {
+        // The instance may have been deposed while it waited.
         if (const auto why = child_holders_.store_refusal(child, role)) return answer(in, *why);
         if (!is_current && role == Role::holder && runs_here(child)) {
           Holding& own = holding(child, role);

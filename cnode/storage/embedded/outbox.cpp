@@ -9,6 +9,7 @@ namespace supervisorring::store {
 
 namespace {
 
+// Without this, empty messages to a member that hangs would never fill its window.
 constexpr std::size_t kMessageOverhead = 256;
 
 }  // namespace
@@ -33,8 +34,10 @@ void Outbox::add(Change change, Instant now) {
 }
 
 Round Outbox::add_barrier(Instant now) {
+  // Without voters, a write commits only when all members have it, so no read can be behind.
   if (group_.voters.empty()) return passed_;
   if (!gathered_since_) gathered_since_ = now;
+  // Only the answer to a message that is sent after the request proves anything.
   if (barriers_.empty() || barriers_.back().round <= round_) barriers_.push_back({round_ + 1});
   return round_ + 1;
 }
@@ -49,6 +52,7 @@ void Outbox::view_changed() {
 
 void Outbox::cut() {
   gathered_since_.reset();
+  // Disks normally gather writes, but here a caller waits for the sync.
   const bool hurries = lags_ || group_.sync_disks > 0 || !needing_sync_.empty();
   if (hurries) disk_.hurry();
   Changes changes{writer_, ++round_, hurries, std::exchange(gathered_, {})};
@@ -87,6 +91,7 @@ void Outbox::transmit() {
   const Round first = round_ + 1 - std::ssize(bursts_);
   for (auto& [member, peer] : peers_.all) {
     if (!peer.status) continue;
+    // A member whose messages have been dropped below notices the gap, and fetches the changes.
     peer.sent = std::max(peer.sent, first - 1);
     while (peer.sent < round_ && peer.bytes_in_flight < limits_.window_bytes) {
       const Burst& burst = bursts_[static_cast<std::size_t>(++peer.sent - first)];
@@ -117,6 +122,8 @@ void Outbox::step(const Clock& clock, Instant now) {
     }
   }
   commit(now);
+  // Writes gather while a message is under way, so a batch grows with the load, and a single write
+  // leaves at once.
   if (gathered_since_ && (is_answered() || now - *gathered_since_ >= kGatherChanges)) cut();
   transmit();
   pass_barriers(clock);
@@ -132,6 +139,7 @@ std::int64_t Outbox::of_majorities(std::int64_t own, Progress progress) const {
     std::vector<std::int64_t> numbers;
     for (const Member& voter : voters) {
       const Peer* const peer = peers_.heard(voter);
+      // A voter in another view may already serve a successor of this member.
       const bool counts =
           peer && peer->view == group_.view && std::ranges::count(group_.others, voter) > 0;
       numbers.push_back(voter == self_ ? own : counts ? progress(*peer) : 0);
@@ -152,6 +160,7 @@ Sequence Outbox::on_disks() const {
   std::ranges::transform(group_.others, std::back_inserter(members), synced_by);
   const Sequence synced = reached_by(std::max<std::size_t>(1, group_.sync_disks), members);
   if (group_.voter_disks == 0 || mutated(Mutation::best_disk)) return synced;
+  // The next view needs only a quorum of the voters, so a learner's disk may be absent from it.
   std::ranges::transform(group_.present_voters, std::back_inserter(voters), synced_by);
   return std::min(synced, reached_by(group_.voter_disks, voters));
 }
@@ -168,18 +177,23 @@ void Outbox::commit(Instant now) {
   while (!unsynced_.empty() && unsynced_.front().last <= synced) unsynced_.pop_front();
   while (!needing_sync_.empty() && needing_sync_.front() <= synced) needing_sync_.pop_front();
 
+  // Without sync, this bounds what a power cut can lose.
   const bool disks_lag = !unsynced_.empty() && now - unsynced_.front().at >= kMaxUnsyncedTime;
   Sequence safe = group_.sync_disks > 0 || disks_lag ? std::min(with_all, synced) : with_all;
+  // Writes commit in order, so one that needs a sync holds back those after it.
   if (!needing_sync_.empty()) safe = std::min(safe, needing_sync_.front() - 1);
   const Sequence own = disk_.synced().of(writer_);
   lags_ =
       !group_.voters.empty() && !unconfirmed_.empty() && now - unconfirmed_.front().at >= kLagTime;
+  // A member that hangs must not stop the writes. The disks of a majority then take the place of
+  // the memory of all.
   if (lags_) {
     const Sequence by_majority = of_majorities(
         disk_.state() == DiskState::none ? 0 : own,
         [](const Peer& peer) { return peer.status->disk == DiskState::none ? 0 : peer.synced; });
     safe = std::max(safe, std::min({by_majority, synced, last_}));
   }
+  // Unwritten changes stay in memory, so the callers are slowed to the pace of the disk.
   if (disk_.is_behind_by(limits_.backlog_of_changes)) safe = std::min(safe, own);
   committed_ = std::max(committed_, safe);
 }

@@ -95,6 +95,7 @@ Result<Page> Replica::page_for(const Fetch& fetch) {
 Result<Sequence> Replica::write(Write write, Instant now) {
   if (header().copy_state == CopyState::partial)
     return Error{"this member has only a part of the store"};
+  // Deletions are still taken, since they may be what frees a full disk.
   if (write.state && lacks_disks(now))
     return Error{"too few members can write: " + disk_writes_.failure()->error.text};
   const bool needs_sync = write.needs_sync;
@@ -215,7 +216,9 @@ bool Replica::is_on_its_way(const Dot& dot) const {
 }
 
 void Replica::handle(const Member& member, Peer& peer, Status& status, Instant now) {
+  // Nobody else can have this writer, or a write that it has not made.
   if (status.writer == writer_ || status.clock.of(writer_) > outbox_.last()) return;
+  // Each start has a new writer, and what the last one confirmed from memory may be gone.
   const bool is_first = !peer.status || peer.writer() != status.writer;
   if (is_first) peer = {.at_first = status.clock};
   if (is_first || status.asks) send_status(member, peer, Asks::no);
@@ -235,6 +238,7 @@ void Replica::handle(const Member&, Peer& peer, Changes& message, Instant now) {
   if (message.writer != peer.writer()) return;
   peer.received = message.round;
   is_hurried_ = is_hurried_ || message.hurries;
+  // The writer waits for the sync, so one acknowledgement after it replaces two.
   if (message.hurries && !message.changes.empty() && !peer.ack_by && disk_writes_.is_quick())
     peer.ack_by = now + kAwaitSync;
   for (Change& change : message.changes) {
@@ -246,6 +250,7 @@ void Replica::handle(const Member&, Peer& peer, Changes& message, Instant now) {
 }
 
 void Replica::handle(const Member&, Peer& peer, const Ack& ack, Instant) {
+  // It may answer an earlier life of this member.
   if (ack.writer != writer_ || ack.recent.of(writer_) > outbox_.last()) return;
   peer.view = ack.view;
   peer.confirmed = ack.round;

@@ -51,6 +51,7 @@ void Committer::save(ProcessContext& context, Source source, const ChildKey& chi
     return commit(context, source, child, role, part, *std::move(change), std::move(then));
   std::ranges::move(update->rows, std::back_inserter(change->edits.put));
   submit(context, source, child, role, part, *std::move(change), update->state_size,
+         // The server gets the new head, on which its next splice builds.
          [value, then = std::move(then)](ProcessContext& in, const StoreResult& result) {
            then(in, result ? StoreResult::ok(value) : result);
          });

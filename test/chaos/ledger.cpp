@@ -40,8 +40,10 @@ class Ledger : public Base {
 
   InitResult init(const Term& child) override {
     if (child.at("fault").is_atom("abort")) std::abort();
-    if (child.at("fault").is_atom("crash_loop"))
-      return process().send_after(std::chrono::milliseconds(20), atom("crash")), ok();
+    if (child.at("fault").is_atom("crash_loop")) {
+      process().send_after(std::chrono::milliseconds(20), atom("crash"));
+      return ok();
+    }
     child_ = child;
     member_ = journal::member_of(process().node_name());
     instance_ = tuple(atom(member_), journal::now());
@@ -127,7 +129,10 @@ class Ledger : public Base {
   CallReaction handle_append(const Term& value, const From& from) {
 #ifdef CHAOS_HAS_ACTORS
     // Half of the children have this trait, which means nothing else in C++.
-    if (has("exits_on_error")) return run(append_in_coroutine(value, from)), noreply();
+    if (has("exits_on_error")) {
+      run(append_in_coroutine(value, from));
+      return noreply();
+    }
 #endif
     append(value);
     if (has("checkpoint")) return reply(state()).after_checkpoint();

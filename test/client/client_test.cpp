@@ -145,9 +145,13 @@ TEST_F(ClientTest, RequestsEndWithTheirClient) {
 int main(int argc, char** argv) {
   using namespace supervisorring::client_test;
   ::testing::InitGoogleTest(&argc, argv);
-  if (argc != 4 && argc != 5)
-    return std::fputs("usage: client_tests MEMBER SUPERVISOR COOKIE_FILE [TLS]\n", stderr), 2;
-  member = argv[1], supervisor = argv[2], cookie_file = argv[3];
+  if (argc != 4 && argc != 5) {
+    std::fputs("usage: client_tests MEMBER SUPERVISOR COOKIE_FILE [TLS]\n", stderr);
+    return 2;
+  }
+  member = argv[1];
+  supervisor = argv[2];
+  cookie_file = argv[3];
   if (argc == 5) tls = argv[4];
   return RUN_ALL_TESTS();
 }

@@ -53,7 +53,8 @@ static std::vector<std::string> fuzz_seeds() {
   };
   const Dot dot{Writer{9}, 1}, own{Writer{1}, 2};
   Clock clock;
-  clock.raise(dot), clock.raise(own);
+  clock.raise(dot);
+  clock.raise(own);
   const Version version{dot, Epoch{2}, 2, Value::of("w")};
   const Record record{{"k", ""}, {version}, clock}, lost{{"l", ""}, {}, clock, Epoch::none, true};
   const Status status{dot.writer, ViewId{1}, CopyState::whole, DiskState::working, clock, clock};

@@ -302,7 +302,8 @@ TEST_F(PostgresRecords, ACommitIsSynchronousWhateverTheSettingHasBecome) {
 
 // In these two, moving the stored times stands for setting the clock the other way.
 TEST_F(PostgresRecords, AClockThatJumpsAheadEndsNoLease) {
-  renew(*one), renew(*two);
+  renew(*one);
+  renew(*two);
   const std::int64_t before = follow_clock(0) - kDay;
   one->run({{"update members set expires = expires - interval '24 h'"}});
   EXPECT_FALSE(take(*two, key, {true}).claim);

@@ -31,7 +31,8 @@ class StatesOnDisk : public ::testing::Test {
   }
   void close() {
     if (replica) replica->flush();
-    replica.reset(), file.reset();
+    replica.reset();
+    file.reset();
   }
   static store::Key key(const Term& id) { return {stored_name({atom("pool"), id}), ""}; }
   void put(const Term& id, const Term& state, store::SideRowEdits edits = {}) {

@@ -25,7 +25,10 @@ class BeamChild : public Process {
   virtual void handle(ProcessContext&, const Term& message) = 0;
 
   void finish_init(ProcessContext&);
-  void stop(ProcessContext& context, const Term& reason) { busy_ = true, context.exit(reason); }
+  void stop(ProcessContext& context, const Term& reason) {
+    busy_ = true;
+    context.exit(reason);
+  }
   // Takes the oldest message that is no system message.
   std::optional<Term> receive();
   // The process handles nothing else until the store has answered.

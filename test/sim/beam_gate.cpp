@@ -67,7 +67,9 @@ class BeamGate : public Process {
     for (auto& [id, child] : children_) {
       std::erase_if(child.held, is_over);
       std::erase_if(child.open, [&](const Call& call) {
-        return is_over(call) && (context.demonitor(call.monitor), true);
+        if (!is_over(call)) return false;
+        context.demonitor(call.monitor);
+        return true;
       });
       if (child.pause && child.open.empty()) drained(context, id, child);
     }

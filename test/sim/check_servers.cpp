@@ -27,7 +27,10 @@ class LossBudget {
     const auto cut = periods_.lower_bound(lost.answered);
     if (cut == periods_.end() || !lost.may_be_lost) return false;
     const Instant latest_end = lost.answered + store::kMaxUnsyncedTime;
-    if (lost.asked <= end_) return end_ = std::min(end_, latest_end), true;
+    if (lost.asked <= end_) {
+      end_ = std::min(end_, latest_end);
+      return true;
+    }
     end_ = latest_end;
     return cut->second-- > 0;
   }

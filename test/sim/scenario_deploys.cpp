@@ -17,10 +17,14 @@ void Scenario::deploy() {
   const std::uint64_t what = random_.below(100);
   burst_of_increments();
   pass(random_.between(milliseconds(1), milliseconds(80)));
-  if (what < 18) return scale_up(1), stop_members({names_.front()});
+  if (what < 18) {
+    scale_up(1);
+    return stop_members({names_.front()});
+  }
   if (what < 30) {
     const std::vector<std::string> blue = names_;
-    return scale_up(static_cast<std::size_t>(options_.nodes)), stop_members(blue);
+    scale_up(static_cast<std::size_t>(options_.nodes));
+    return stop_members(blue);
   }
   if (what < 42) return move_volumes({name});
   if (what < 50) return move_volumes(names_);
@@ -29,10 +33,22 @@ void Scenario::deploy() {
     replaced_.push_back(name);
     return scale_up(1);
   }
-  if (what < 70) return scale_up(1), stop_members({names_.back()});
-  if (what < 76) return scale_up(2), scale_down();
-  if (what < 82) return start_copy_of(name), scale_down();
-  if (what < 88) return meet_younger_cluster(), scale_down();
+  if (what < 70) {
+    scale_up(1);
+    return stop_members({names_.back()});
+  }
+  if (what < 76) {
+    scale_up(2);
+    return scale_down();
+  }
+  if (what < 82) {
+    start_copy_of(name);
+    return scale_down();
+  }
+  if (what < 88) {
+    meet_younger_cluster();
+    return scale_down();
+  }
   if (replaced_.empty()) return restart_member(name, Files::kept);
   names_.push_back(random_.one_of(replaced_));
   std::erase(replaced_, names_.back());
@@ -74,7 +90,10 @@ void Scenario::stop_members(const std::vector<std::string>& names) {
     for (const std::string& name : names) start(name, Files::kept);
   }
   disturbances_paused_ = were_paused;
-  for (const std::string& name : names) std::erase(names_, name), replaced_.push_back(name);
+  for (const std::string& name : names) {
+    std::erase(names_, name);
+    replaced_.push_back(name);
+  }
 }
 
 void Scenario::move_volumes(std::vector<std::string> names) {

@@ -40,7 +40,10 @@ void Scenario::live_with_disk_faults() {
   SimNetwork& network = cluster_.network();
   network.set_delay(random_.between(std::chrono::microseconds(100), milliseconds(2)));
   for (const std::string& id : bank_accounts()) ledger_->counters.try_emplace(id);
-  for (const std::string& name : names_) start(name, Files::kept), pass(milliseconds(300));
+  for (const std::string& name : names_) {
+    start(name, Files::kept);
+    pass(milliseconds(300));
+  }
   increments();
   if (options_.clock_faults) disturb_clocks();
   const int steps_per_episode = options_.lasting ? kStepsPerLastingFault : kStepsPerEpisode;
@@ -122,7 +125,10 @@ void Scenario::restore_old_disk() {
   call_for(milliseconds(500), kPlainServers);
   pass(kDisksSettle);
   if (random_.percent(50)) stop_gracefully({away}, false);
-  else note("kill " + short_name(away)), cluster_.crash(away);
+  else {
+    note("kill " + short_name(away));
+    cluster_.crash(away);
+  }
   pass(seconds(2));
   call_for(seconds(1), random_.percent(50) ? kPlainServers : bank_accounts());
   pass(kDisksSettle);

@@ -35,7 +35,10 @@ using Why = std::optional<std::string>;
 void Scenario::live_servers() {
   SimNetwork& network = cluster_.network();
   network.set_delay(random_.between(std::chrono::microseconds(100), milliseconds(3)));
-  for (const std::string& name : names_) start(name, Files::kept), pass(seconds(1));
+  for (const std::string& name : names_) {
+    start(name, Files::kept);
+    pass(seconds(1));
+  }
   await_ready();
   import_states();
   // The store has 1 to 3 MB, so a copy takes up to six seconds.
@@ -50,7 +53,10 @@ void Scenario::live_servers() {
     called_ids_ = ids;
     pass(random_.between(milliseconds(1), seconds(3)));
     // Without active servers, no handoff makes a leaver wait for its successors.
-    if (random_.percent(40)) called_ids_.clear(), pass(*options_.passivate_after + seconds(2));
+    if (random_.percent(40)) {
+      called_ids_.clear();
+      pass(*options_.passivate_after + seconds(2));
+    }
     await_ready();
     if (result_.failure) return;
     if (can_lose_c_nodes() && random_.percent(options_.mixed ? 100 : 15)) kill_c_nodes();

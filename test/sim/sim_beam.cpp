@@ -145,7 +145,9 @@ class BeamPort : public Process {
     auto attach = std::make_shared<PortAttach>();
     attach->node = context.node_name();
     attach->generation = static_cast<std::uint64_t>(++shim_->generation);
-    attach->nano_ring = relays_[0], attach->super_sup = relays_[1], attach->peer = relays_[2];
+    attach->nano_ring = relays_[0];
+    attach->super_sup = relays_[1];
+    attach->peer = relays_[2];
     attach->connected.assign(connected_.begin(), connected_.end());
     attach->kept.assign(shim_->kept.begin(), shim_->kept.end());
     attach->join = config.ring.join;
@@ -270,7 +272,9 @@ class BeamPort : public Process {
       program_->monitors.emplace(context.monitor(order[2]), order[1]);
     } else if (what == "demonitor") {
       std::erase_if(program_->monitors, [&](const auto& each) {
-        return each.second == order[1] && (context.demonitor(each.first), true);
+        if (each.second != order[1]) return false;
+        context.demonitor(each.first);
+        return true;
       });
     } else if (what == "call") {
       context.call(order[2], order[3], {timeout_of(order[4])}, called(order[1]));
@@ -326,7 +330,9 @@ class BeamPort : public Process {
 
   void discard_if(ProcessContext& context, const std::function<bool(const ChildRow&)>& unwanted) {
     std::erase_if(shim_->rows, [&](const auto& each) {
-      return unwanted(each.second) && (context.exit_signal(each.first, atom("kill")), true);
+      if (!unwanted(each.second)) return false;
+      context.exit_signal(each.first, atom("kill"));
+      return true;
     });
   }
 

@@ -23,7 +23,10 @@ struct SlowDisk : MemoryDisk {
   void write(Transaction transaction) override { under_way.push_back(std::move(transaction)); }
   void damage(const Key& key, const std::function<void(Row&)>& change) {
     Row found;
-    rows_from(key, [&](Row&& row) { return found = std::move(row), false; });
+    rows_from(key, [&](Row&& row) {
+      found = std::move(row);
+      return false;
+    });
     found.body = body(found.position);
     change(found);
     MemoryDisk::write({{found}, {}, header()});
@@ -62,14 +65,19 @@ class Replicas {
   }
   void connect(const Member& a, const Member& b) {
     if (a == b || links.contains({a, b}) || !nodes[a].replica || !nodes[b].replica) return;
-    links[{a, b}], links[{b, a}];
-    at(a).connected(b), at(b).connected(a);
+    links[{a, b}];
+    links[{b, a}];
+    at(a).connected(b);
+    at(b).connected(a);
   }
   void disconnect(const Member& a, const Member& b) {
     if (!links.contains({a, b})) return;
-    step(a), step(b);
-    links.erase({a, b}), links.erase({b, a});
-    at(a).disconnected(b), at(b).disconnected(a);
+    step(a);
+    step(b);
+    links.erase({a, b});
+    links.erase({b, a});
+    at(a).disconnected(b);
+    at(b).disconnected(a);
   }
   void connect_all() {
     for (const auto& [a, one] : nodes)

@@ -186,13 +186,17 @@ class RemoteCast final : public AtHost {
 
   // It is sent again only if the gate has refused it. A legacy member has no gate.
   void deliver(ProcessContext& context, const Term& pid) {
-    if (!context.is_connected(pid.node())) return context.connect(pid.node()), again(context);
+    if (!context.is_connected(pid.node())) {
+      context.connect(pid.node());
+      return again(context);
+    }
     context.call(gate_of(pid.node()), tuple(atom("cast"), child(), message(), atom("now")),
                  {left(context)}, [this, pid](ProcessContext& own, const CallResult& answer) {
                    const bool has_no_gate = !answer.ok && answer.value.is_atom("noproc");
-                   if (has_no_gate && !host_.is_on_demand)
-                     own.cast(pid, message()), finish(own, atom("ok"));
-                   else if (answer.ok && answer.value.is_atom("ok")) finish(own, answer.value);
+                   if (has_no_gate && !host_.is_on_demand) {
+                     own.cast(pid, message());
+                     finish(own, atom("ok"));
+                   } else if (answer.ok && answer.value.is_atom("ok")) finish(own, answer.value);
                    else if (answer.ok || has_no_gate) again(own);
                    else fail(own, answer.value);
                  });

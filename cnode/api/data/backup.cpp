@@ -201,7 +201,10 @@ void define_backup(Node& node, BackupSteps& steps) {
     if (request.is_tagged("messages", 3))
       return serve_message_request(context, {parts.dispatcher, parts.stores.store, parts.unowned},
                                    request[1], request[2], done);
-    if (request.is_atom("restart_stale")) return parts.views.renew(context), done(atom("ok"));
+    if (request.is_atom("restart_stale")) {
+      parts.views.renew(context);
+      return done(atom("ok"));
+    }
     if (request.is_tagged("remove", 2)) return done(remove_by_force(context, parts, request[1]));
     done(RpcError{atom("error"), atom("badarg")});
   };

@@ -27,7 +27,10 @@ class ViewCandidates {
   // The member is not up and has children to hand off, so it is probed even outside the view.
   void hands_off(const Term& node) { returning_.insert(node); }
   // The member has left. It is no candidate until it is connected anew.
-  void said_goodbye(const Term& node) { departed_.insert(node), nodes_.erase(node); }
+  void said_goodbye(const Term& node) {
+    departed_.insert(node);
+    nodes_.erase(node);
+  }
   void reconnected(const Term& node) { departed_.erase(node); }
 
   const NodeSet& nodes() const { return nodes_; }  // this member is always among them

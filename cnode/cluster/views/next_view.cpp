@@ -94,7 +94,8 @@ void force_out(Voters& voters, const Promises& promises, std::vector<std::string
   for (const auto& [member, promise] : promises)
     for (const Term& node : promise.forced_out) {
       if (promises.contains(node) || !voters.includes(node)) continue;
-      voters.current.erase(node), voters.previous.erase(node);
+      voters.current.erase(node);
+      voters.previous.erase(node);
       voters.tie_breaker = voters.previous_tie_breaker = Term();
       warnings.push_back(to_text(node, 100) +
                          " is no voter any more, by force: the guarantees of quorum do not "

@@ -85,8 +85,14 @@ void Views::reconnected(const Term& node) {
   refusals_ = 0;
   tell_if_excluded(node);
   // The old connection may have lost any message of this round, or a declaration.
-  if (proposal_ && proposal_->members.contains(node)) proposal_.reset(), renewal_asked_ = true;
-  if ((view_ && view_->find(node)) || node == asked_) outdate(), asked_ = Term();
+  if (proposal_ && proposal_->members.contains(node)) {
+    proposal_.reset();
+    renewal_asked_ = true;
+  }
+  if ((view_ && view_->find(node)) || node == asked_) {
+    outdate();
+    asked_ = Term();
+  }
 }
 
 void Views::renew() {

@@ -7,7 +7,10 @@
 #include "counter.h"
 
 int main(int argc, char** argv) {
-  if (argc < 2) return std::fputs("usage: node NAME@HOST MEMBER@HOST...\n", stderr), 1;
+  if (argc < 2) {
+    std::fputs("usage: node NAME@HOST MEMBER@HOST...\n", stderr);
+    return 1;
+  }
   supervisorring::CNode node({.name = argv[1],
                               .join = {argv + 1, argv + argc},
                               .partitions = "quorum",

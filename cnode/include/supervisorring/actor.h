@@ -159,7 +159,10 @@ class Actor : public ActorBase {
         "upgrade must be `State upgrade(std::int64_t version, const Term& old)`");
     static_assert(!std::is_base_of_v<Activated, Self> || std::is_convertible_v<Self*, Activated*>,
                   "activate() needs Activated as a public base");
-    [[maybe_unused]] static const bool kIsLogged = (log_skipped_hooks(), true);
+    [[maybe_unused]] static const bool kIsLogged = [&] {
+      log_skipped_hooks();
+      return true;
+    }();
   }
 
   void log_skipped_hooks() {

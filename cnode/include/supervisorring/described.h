@@ -184,7 +184,10 @@ std::vector<Term::Pair> encode_fields(const T& value) {
 template <class Field>
 bool decode_field(Field& field, std::string_view name, const Term& term, Mismatch& mismatch) {
   std::optional<Field> value = decode_as<Field>(term, mismatch);
-  if (!value) return mismatch.in_field(name), false;
+  if (!value) {
+    mismatch.in_field(name);
+    return false;
+  }
   field = *std::move(value);
   return true;
 }

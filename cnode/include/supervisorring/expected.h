@@ -46,8 +46,14 @@ class [[nodiscard]] Expected {
   explicit operator bool() const { return has_value(); }
 
   // These throw std::runtime_error with the reason if there is no value.
-  Value& value() & { return check(), std::get<0>(state_); }
-  const Value& value() const& { return check(), std::get<0>(state_); }
+  Value& value() & {
+    check();
+    return std::get<0>(state_);
+  }
+  const Value& value() const& {
+    check();
+    return std::get<0>(state_);
+  }
   Value&& value() && { return std::move(value()); }
   Value& operator*() & { return value(); }
   const Value& operator*() const& { return value(); }

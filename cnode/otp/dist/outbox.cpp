@@ -85,7 +85,10 @@ void Outbox::Message::copy(std::size_t count, Bytes& out) {
       const BytesView whole = attachments[attachment].binary.bytes();
       piece = whole.substr(at_in_attachment, count);
       at_in_attachment += piece.size();
-      if (at_in_attachment == whole.size()) ++attachment, at_in_attachment = 0;
+      if (at_in_attachment == whole.size()) {
+        ++attachment;
+        at_in_attachment = 0;
+      }
     }
     out.append(piece);
     count -= piece.size();

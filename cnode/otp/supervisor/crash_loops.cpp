@@ -18,7 +18,9 @@ CrashLoops::Loop& CrashLoops::loop_of(Place place, const Term& id, const Term& r
   const auto known = loops_.find(place);
   if (known != loops_.end() && known->second.runs && known->second.timer <= now) forget(place);
   Loop& loop = loops_.try_emplace(place, Loop{{intensity_, period_s_}}).first->second;
-  loop.id = id, loop.reason = reason, loop.runs = false;
+  loop.id = id;
+  loop.reason = reason;
+  loop.runs = false;
   set_timer(place, loop, std::nullopt);
   return loop;
 }
@@ -76,7 +78,10 @@ void CrashLoops::set_timer(Place place, Loop& loop, std::optional<Instant> at) {
 std::optional<CrashLoops::Place> CrashLoops::take_due(Instant now) {
   while (!timers_.empty() && timers_.begin()->first <= now) {
     const Place place = timers_.begin()->second;
-    if (!loops_.at(place).runs) return attempting(place), place;
+    if (!loops_.at(place).runs) {
+      attempting(place);
+      return place;
+    }
     forget(place);
   }
   return std::nullopt;

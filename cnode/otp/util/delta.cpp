@@ -100,7 +100,10 @@ class Matcher {
 
   // Returns the longest match through these positions that begins at most `back` bytes earlier.
   Match through(std::size_t from, std::size_t to, std::size_t back) const {
-    for (; back > 0 && from > 0 && before_[from - 1] == after_[to - 1]; --back) --from, --to;
+    for (; back > 0 && from > 0 && before_[from - 1] == after_[to - 1]; --back) {
+      --from;
+      --to;
+    }
     const std::size_t most = std::min(before_.size() - from, after_.size() - to);
     std::size_t size = 0;
     for (const std::size_t step : {4096U, 64U, 1U})

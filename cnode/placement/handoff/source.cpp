@@ -68,7 +68,10 @@ void Source::advance(Handoff& handoff, Instant now) {
 bool Source::admit_or_queue(Handoff& handoff, Instant now) {
   if (handoff.admitted) return true;
   const bool has_room = queued_.empty() && admitted_ < most_paused(now);
-  if (has_room || handoff.plan.purpose == Purpose::merge) return admit(handoff, now), true;
+  if (has_room || handoff.plan.purpose == Purpose::merge) {
+    admit(handoff, now);
+    return true;
+  }
   handoff.phase = Phase::queued;
   handoff.deadline.reset();
   queued_.push_back(handoff.plan.id);
@@ -390,7 +393,9 @@ void Source::fail(Handoff& handoff, std::string why, bool transient, Instant now
     handoff.failed =
         Outcome{plan.id, plan.target, plan.purpose, now - handoff.began, std::move(why), transient};
   if (restarts_here) {
-    plan.target = self_, plan.purpose = Purpose::move, plan.peer = Peer::current;
+    plan.target = self_;
+    plan.purpose = Purpose::move;
+    plan.peer = Peer::current;
     return offer_anew(handoff, now);
   }
   if (handoff.stopped && !handoff.state.is_nil() && now - handoff.began < kRestartTimeout) {

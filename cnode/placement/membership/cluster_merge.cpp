@@ -15,7 +15,8 @@ void ClusterMerge::tell(ProcessContext& context, const Term& node, const Term& b
 void ClusterMerge::tick(ProcessContext& context) {
   std::erase_if(receipts_, [&](const auto& each) {
     if (!records_.replica().disk().synced().covers(each.second.clock)) return false;
-    return tell(context, each.first, each.second.message), true;
+    tell(context, each.first, each.second.message);
+    return true;
   });
   if (phase_ == Phase::erases) return;
   const auto older = views_.older_cluster();

@@ -45,8 +45,10 @@ void ViewDriver::started(ProcessContext& context) {
     if (copy_state == store::CopyState::empty) record_.cluster = ClusterId::none;
   }
   // Nor may it vouch for a lost list. Its file keeps the voters, in case a copy is put back.
-  if (stores_->has_lost_specs() && record_.voters.exist())
-    record_.voters = {}, record_.origin = Origin::learner;
+  if (stores_->has_lost_specs() && record_.voters.exist()) {
+    record_.voters = {};
+    record_.origin = Origin::learner;
+  }
   if (record_.reserved != ViewNumber::none) stores_->note_earlier_view();
   core_ = std::make_unique<Views>(context.node_name(), uses_voters(),
                                   views::Birth{ReplicaId{random()}, directory_, has_disk_}, record_,
@@ -296,7 +298,10 @@ Result<bool> ViewDriver::on_hello(ProcessContext& context, const Term& node, con
   const Term* const incarnation = entries.find("views");
   if (const Term* const theirs = entries.find("cluster"))
     if (auto noted = claims_.on_claim(node, *theirs); !noted) return noted;
-  if (!incarnation) return incarnations_.erase(node), true;
+  if (!incarnation) {
+    incarnations_.erase(node);
+    return true;
+  }
   legacy_.on_hello(node);
   const auto [known, first] = incarnations_.try_emplace(node, *incarnation);
   if (!first && std::exchange(known->second, *incarnation) == *incarnation) return true;
@@ -318,7 +323,8 @@ std::optional<Result<bool>> ViewDriver::handle(ProcessContext& context, const Te
     if (body[1].is_atom("true") && knows_views(node)) copying_.insert(node);
     else copying_.erase(node);
     resolver_->refresh(context);
-    return refresh(context), Result<bool>(true);
+    refresh(context);
+    return Result<bool>(true);
   }
   if (body.is_tagged("cluster", 2)) {
     if (!knows_views(node)) return Result<bool>(true);

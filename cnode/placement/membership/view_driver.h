@@ -49,7 +49,9 @@ class ViewDriver final : public PeerTopic, public CurrentView {
 
   // Before the node starts: what its file holds. With `has_disk`, file_written() will be called.
   void set_record(ViewRecord record, DirectoryId directory, bool has_disk) {
-    record_ = std::move(record), directory_ = directory, has_disk_ = has_disk;
+    record_ = std::move(record);
+    directory_ = directory;
+    has_disk_ = has_disk;
   }
 
   // ---- asking --------------------------------------------------------------------------------
@@ -136,7 +138,9 @@ class ViewDriver final : public PeerTopic, public CurrentView {
   Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void gone(ProcessContext&, const Term& node) override {
-    incarnations_.erase(node), copying_.erase(node), claims_.forget(node);
+    incarnations_.erase(node);
+    copying_.erase(node);
+    claims_.forget(node);
   }
   void tick(ProcessContext&) override;
 

@@ -110,8 +110,10 @@ void ChildFaults::remove(ProcessContext& context, const ChildFault& fault,
 }
 
 void ChildFaults::erase(ProcessContext& context, const Term& name, const StoreAnswer& then) {
-  if (!stores_->children.keeps(atom(kFaultsKey), name))
-    return changed(name, std::nullopt), then(context, StoreResult::ok());
+  if (!stores_->children.keeps(atom(kFaultsKey), name)) {
+    changed(name, std::nullopt);
+    return then(context, StoreResult::ok());
+  }
   if (stores_->database) stores_->store.remove(context, {atom(kFaultsKey), name}, then);
   else stores_->children.write(context, atom(kFaultsKey), name, std::nullopt, then);
 }
@@ -226,7 +228,10 @@ void ChildFaults::tick(ProcessContext& context) {
   std::vector<ChildFault> over;
   for (auto& [child, records] : by_child_)
     for (Known& known : records)
-      if (is_over(known, now)) known.quiet_since = now, over.push_back(known.fault);
+      if (is_over(known, now)) {
+        known.quiet_since = now;
+        over.push_back(known.fault);
+      }
   for (const ChildFault& fault : over) {
     incarnations_[fault.child.supervisor].suspects.erase(fault.child.id);
     remove(context, fault, ignore_result);

@@ -326,7 +326,11 @@ void OwnerResolver::forget_strangers(ProcessContext& context) {
   std::vector<Term> gone;
   for (const auto& [node, kind] : kinds_)
     if (stranger(node)) gone.push_back(node);
-  for (const Term& node : gone) kinds_.erase(node), forget_said(node), ++facts_;
+  for (const Term& node : gone) {
+    kinds_.erase(node);
+    forget_said(node);
+    ++facts_;
+  }
   tell_of_absent(context);
 }
 

@@ -121,7 +121,10 @@ void ClientNode::read_members(const std::vector<std::string>& members) {
   if (hosts.empty()) return;
   const auto changed = [this](LogLevel level, const std::string& line,
                               const std::vector<std::string>& found) {
-    driver_.post([=, this] { note(level, line), looked_up_ = found; });
+    driver_.post([=, this] {
+      note(level, line);
+      looked_up_ = found;
+    });
   };
   names_ = std::make_unique<JoinNames>(std::move(hosts), self, changed);
 }
@@ -157,7 +160,10 @@ std::shared_ptr<ResponseState> ClientNode::send(const ClientTarget& target, Clie
                         .done = [this, response](const auto& result) { answer(response, result); }};
   {
     const std::lock_guard lock(mutex_);
-    if (is_closed_) return response->answer({false, atom("closed")}), response;
+    if (is_closed_) {
+      response->answer({false, atom("closed")});
+      return response;
+    }
     open_.insert(response);
   }
   auto spawn = [verb, request = std::move(request)](ProcessContext& context) {

@@ -46,7 +46,8 @@ void await_report(const RunningChild& running, int signal) {
   const auto byte = static_cast<unsigned char>(index);
   if (index < kMaxFaults) {
     PendingFault& fault = pending_faults[index];
-    fault.running = &running, fault.signal = signal;
+    fault.running = &running;
+    fault.signal = signal;
     fault.is_ready = true;
     if (::write(fault_pipe[1], &byte, 1) != 1) return;
   }

@@ -526,8 +526,10 @@ void EmbeddedStore::list_ids(ProcessContext& context, const Term& supervisor, co
     if (!records) return answer(in, StoreResult::permanent(records.error()));
     std::erase_if(*records, [&](const auto& each) { return !each->key.name.starts_with(prefix); });
     Term next = atom("done");
-    if (records->size() > kScannedRecords)
-      next = cursor_at(records->back()->key), records->pop_back();
+    if (records->size() > kScannedRecords) {
+      next = cursor_at(records->back()->key);
+      records->pop_back();
+    }
     std::vector<Term> ids;
     for (const store::RecordPtr& record : *records)
       if (record->key.part.empty() && has_state(*record))

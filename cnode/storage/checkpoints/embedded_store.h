@@ -73,7 +73,11 @@ class EmbeddedStore final : public Store, private ReplicaDriver::Listener {
 
   // A view has passed without this member.
   void fence(ProcessContext&);
-  void forget_callers() { records_.forget_callers(), queue_.forget_callers(), again_.clear(); }
+  void forget_callers() {
+    records_.forget_callers();
+    queue_.forget_callers();
+    again_.clear();
+  }
 
  private:
   class OfSupervisor;

@@ -17,8 +17,10 @@ void ReadQueue::note_available() {
 void ReadQueue::when_readable(ProcessContext& context, const std::string& name, Barrier barrier,
                               std::optional<Duration> patience, Answer then, Run run) {
   const bool asks = barrier == Barrier::yes && records_.may_lag();
-  if (!asks && is_available() && (waiting_of_.empty() || !waiting_of_.contains(name)))
-    return note_available(), run_repaired(context, name, {}, run, then);
+  if (!asks && is_available() && (waiting_of_.empty() || !waiting_of_.contains(name))) {
+    note_available();
+    return run_repaired(context, name, {}, run, then);
+  }
   ++waiting_of_[name];
   waiting_.push_back({name, asks ? records_.barrier(context) : 0, context.time().now, patience,
                       std::move(run), std::move(then)});
@@ -72,7 +74,10 @@ void ReadQueue::expire(ProcessContext& context) {
     Waiting first = next_waiting();
     if (ring_.minority() || (first.patience && context.time().now - first.since > *first.patience))
       refused.push_back(std::move(first.then));
-    else ++waiting_of_[first.name], waiting_.push_back(std::move(first));
+    else {
+      ++waiting_of_[first.name];
+      waiting_.push_back(std::move(first));
+    }
   }
   for (const Answer& then : refused) then(context, StoreError::no_quorum);
 }

@@ -107,7 +107,10 @@ Result<bool> ReplicaDriver::on_hello(ProcessContext& context, const Term& node,
                                      const Term& entries) {
   if (settings_.has_database) return true;
   const Term* const writer = entries.find(kRecordsTopic);
-  if (writer == nullptr) return gone(context, node), true;
+  if (writer == nullptr) {
+    gone(context, node);
+    return true;
+  }
   Connected& known = connected_[node];
   if (std::exchange(known.writer, *writer) != *writer) drop_peer(node, known);
   ring_changed(context);

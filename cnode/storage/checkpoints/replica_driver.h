@@ -78,7 +78,11 @@ class ReplicaDriver final : public PeerTopic {
   // While a backup takes its snapshot, writes go on but are not acknowledged.
   void hold_answers(ProcessContext&, bool holds);
   void pause_disk(ProcessContext&, bool is_paused);
-  void forget_callers() { waiting_.clear(), repairing_.clear(), reading_.clear(); }
+  void forget_callers() {
+    waiting_.clear();
+    repairing_.clear();
+    reading_.clear();
+  }
 
   // ---- who has the data ------------------------------------------------------------------------
   // This member lacks some of what the members that are up had when it met them.

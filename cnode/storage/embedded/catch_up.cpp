@@ -122,7 +122,11 @@ bool CatchUp::needs_snapshot() const {
 
 void CatchUp::fetch(const Member& member, Peer& peer, Instant now) {
   const Header& header = copy_.header();
-  if (!peer.has_more_pages) peer.delta = {}, peer.left = SIZE_MAX, peer.growth = 1;
+  if (!peer.has_more_pages) {
+    peer.delta = {};
+    peer.left = SIZE_MAX;
+    peer.growth = 1;
+  }
   peer.request = Peer::Request{++requests_, now};
   peers_.send(member, Fetch{requests_, header.clock, peer.delta,
                             header.snapshot ? header.snapshot->next : Key{}, needs_snapshot(),

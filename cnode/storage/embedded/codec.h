@@ -53,7 +53,10 @@ class Encoder {
       fields(*this, value);
     }
   }
-  void put(const std::string& text) { put(text.size()), bytes_ += text; }
+  void put(const std::string& text) {
+    put(text.size());
+    bytes_ += text;
+  }
   void put(const Clock& clock) { put(clock.dots()); }
   template <class T>
   void put(const std::vector<T>& items) {
@@ -92,7 +95,10 @@ class Decoder {
     rest_.remove_prefix(std::min(rest_.find_first_not_of('\0'), rest_.size()));
   }
   bool is_done() const { return !failed_ && rest_.empty(); }
-  void fail() { failed_ = true, rest_ = {}; }
+  void fail() {
+    failed_ = true;
+    rest_ = {};
+  }
 
  private:
   std::uint64_t number() {
@@ -103,7 +109,8 @@ class Decoder {
       value |= static_cast<std::uint64_t>(byte & 0x7f) << shift;
       if (byte < 0x80) return value;
     }
-    return fail(), 0;
+    fail();
+    return 0;
   }
   template <class T>
   void get(T& value) {

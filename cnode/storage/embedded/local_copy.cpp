@@ -273,7 +273,10 @@ bool LocalCopy::take(const Page& page, const Fence& of_source) {
   const AbsentFloors floors = absent_floors(page, of_source);
   table_.change_header().history.raise_horizon(page.horizon);
   if (!page.is_last && clock().empty()) table_.change_header().copy_state = CopyState::partial;
-  if (page.is_snapshot) return take_snapshot(page, floors), true;
+  if (page.is_snapshot) {
+    take_snapshot(page, floors);
+    return true;
+  }
   for (const Record& record : page.records)
     merge_into(*table_.find(record.key), record, page.clock, floors);
   if (page.is_last) adopt(page.clock);
@@ -320,7 +323,10 @@ bool LocalCopy::take(const Copy& copy) {
   const RecordPtr old = table_.find(copy.record.key);
   if (copy.record.lost) return true;
   if (old->lost && !copy.clock.covers(needed_by(*old))) return false;
-  if (old->lost) return merge_into(*old, copy.record, copy.clock), true;
+  if (old->lost) {
+    merge_into(*old, copy.record, copy.clock);
+    return true;
+  }
   Record record = inspect(*old);
   const auto by_me = [&](const Dot& dot) { return has_seen(record.key, dot); };
   const auto is_ahead = [&](const Version& own) {

@@ -33,7 +33,10 @@ class Outbox {
   // The barrier has passed when passed() reaches the result.
   Round add_barrier(Instant now);
   // The peer has just been told the clock, so it needs only what follows.
-  void begin_with(Peer& peer) const { peer.sent = round_, peer.told = last_; }
+  void begin_with(Peer& peer) const {
+    peer.sent = round_;
+    peer.told = last_;
+  }
   // A member is active in a view only when it has all earlier writes, so the barriers pass.
   void view_changed();
   // Sends what has gathered.

@@ -85,7 +85,10 @@ struct Peer {
   }
   Writer writer() const { return status ? status->writer : Writer::none; }
   bool is_whole() const { return status && status->copy_state == CopyState::whole; }
-  void has(const auto& dot_or_clock) { clock.raise(dot_or_clock), ahead.raise(dot_or_clock); }
+  void has(const auto& dot_or_clock) {
+    clock.raise(dot_or_clock);
+    ahead.raise(dot_or_clock);
+  }
 };
 
 struct Send {

@@ -18,8 +18,10 @@ void Repairs::begin(const Key& key, Instant now) {
   if (attempts_.contains(key)) return;
   Attempt attempt{now + kAwaitRepair, {}, !is_good(key)};
   for (const auto& [member, peer] : peers_.all)
-    if (attempt.was_damaged && peer.is_whole())
-      attempt.awaited.insert(member), peers_.send(member, Repair{key});
+    if (attempt.was_damaged && peer.is_whole()) {
+      attempt.awaited.insert(member);
+      peers_.send(member, Repair{key});
+    }
   attempts_.emplace(key, std::move(attempt));
 }
 

@@ -271,11 +271,13 @@ Transaction Table::take_transaction() {
 void Table::written(Position up_to) {
   std::erase_if(unwritten_, [&](const auto& each) {
     if (each.second->position > up_to) return false;
-    return backlog_ -= memory_of(*each.second), true;
+    backlog_ -= memory_of(*each.second);
+    return true;
   });
   std::erase_if(unwritten_side_rows_, [&](const auto& each) {
     if (each.second.position > up_to) return false;
-    return backlog_ -= memory_of(each.second.row), true;
+    backlog_ -= memory_of(each.second.row);
+    return true;
   });
 }
 

@@ -21,7 +21,10 @@ class Table {
   Table(Disk& disk, const Limits& limits);
 
   const Header& header() const { return header_; }
-  Header& change_header() { return is_changed_ = true, header_; }
+  Header& change_header() {
+    is_changed_ = true;
+    return header_;
+  }
   void count_tick() { ++header_.ticks_since_aging; }  // it is not worth a transaction
 
   // ---- reading ---------------------------------------------------------------------------------

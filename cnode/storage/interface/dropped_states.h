@@ -20,7 +20,10 @@ class DroppedStates {
     ++count_;
     host.state_dropped(child.supervisor, child.id, cause);
     const Instant now = context.time().now;
-    if (now - second_began_ >= std::chrono::seconds(1)) second_began_ = now, lines_ = 0;
+    if (now - second_began_ >= std::chrono::seconds(1)) {
+      second_began_ = now;
+      lines_ = 0;
+    }
     if (++lines_ <= kMaxLinesInSecond)
       context.log(LogLevel::warning, "state dropped: child " + to_text(child.id, 200) + " of " +
                                          to_text(child.supervisor, 100) + ": " + cause);

@@ -29,8 +29,10 @@ bool take_list(SharedSpecs& children, const Term& list, std::string& fault) {
   const auto given = list.elements();
   std::size_t begin = 0, end = children.size(), given_end = given.size();
   while (begin < end && begin < given_end && is_written(*children[begin], given[begin])) ++begin;
-  while (end > begin && given_end > begin && is_written(*children[end - 1], given[given_end - 1]))
-    --end, --given_end;
+  while (end > begin && given_end > begin && is_written(*children[end - 1], given[given_end - 1])) {
+    --end;
+    --given_end;
+  }
   if (begin == end && begin == given_end) return false;
   std::unordered_map<Term, SharedSpec> before;
   for (std::size_t at = begin; at < end; ++at) before.emplace(children[at]->id, children[at]);
@@ -71,7 +73,10 @@ class ObjectList : public SpecSource {
   void read(ProcessContext& context, Then then) override {
     const auto all = handler_->get_all();
     const auto same = [](const ChildSpec& spec, const SharedSpec& old) { return spec == *old; };
-    if (!std::ranges::equal(all, children_, same)) children_ = all, changed_ = true;
+    if (!std::ranges::equal(all, children_, same)) {
+      children_ = all;
+      changed_ = true;
+    }
     then(context);
   }
   SharedSpecs children() const override { return children_; }

@@ -56,7 +56,8 @@ class PostgresConnection final : public sql::Connection {
   void open() override {
     asio::post(io_, [this] {
       untried_hosts_ = url_.hosts.size();
-      addresses_.clear(), failures_.clear();
+      addresses_.clear();
+      failures_.clear();
       connect_next();
     });
   }
@@ -134,7 +135,10 @@ void PostgresConnection::connect_next() {
     for (const std::string& each : failures_) why += (why.empty() ? "" : "; ") + each;
     return handler_(sql::Lost{std::move(why)});
   }
-  if (addresses_.empty()) --untried_hosts_, resolve();
+  if (addresses_.empty()) {
+    --untried_hosts_;
+    resolve();
+  }
   if (!connect(addresses_.front())) return fail();
   socket_.assign(pq_.PQsocket(connection_));
   expect_answer(url_.connect_timeout);
@@ -163,9 +167,12 @@ bool PostgresConnection::connect(const std::string& address) {
   // The environment or a service file may name several hosts.
   if (host.name.empty()) parameters["target_session_attrs"] = "read-write";
   std::vector<const char*> keys, values;
-  for (const auto& [key, value] : parameters)
-    keys.push_back(key.c_str()), values.push_back(value.c_str());
-  keys.push_back(nullptr), values.push_back(nullptr);
+  for (const auto& [key, value] : parameters) {
+    keys.push_back(key.c_str());
+    values.push_back(value.c_str());
+  }
+  keys.push_back(nullptr);
+  values.push_back(nullptr);
   connection_ = pq_.PQconnectStartParams(keys.data(), values.data(), 0);
   const auto notice = [](void* self, const char* text) {
     if (std::string_view(text).find("synchronous replication") != std::string_view::npos)
@@ -231,7 +238,9 @@ void PostgresConnection::disconnect() {
   silence_.cancel();
   if (socket_.is_open()) socket_.release();
   pq_.PQfinish(std::exchange(connection_, nullptr));
-  prepared_.clear(), commands_.clear(), aborted_.reset();
+  prepared_.clear();
+  commands_.clear();
+  aborted_.reset();
   in_transaction_ = in_snapshot_ = is_open_ = is_pooled_ = is_unreplicated_ = false;
 }
 
@@ -309,9 +318,15 @@ bool PostgresConnection::has_decrypted_input() const {
 // Returns false if the connection is lost.
 bool PostgresConnection::take_results() {
   while (has_decrypted_input())
-    if (pq_.PQconsumeInput(connection_) != 1) return fail(), false;
+    if (pq_.PQconsumeInput(connection_) != 1) {
+      fail();
+      return false;
+    }
   while (pq_.PQisBusy(connection_) == 0 && in_transaction_) {
-    if (pq_.PQstatus(connection_) == CONNECTION_BAD) return fail(), false;
+    if (pq_.PQstatus(connection_) == CONNECTION_BAD) {
+      fail();
+      return false;
+    }
     PGresult* const result = pq_.PQgetResult(connection_);
     if (result != nullptr) take(result);
     else if (!commands_.empty()) commands_.pop_front();

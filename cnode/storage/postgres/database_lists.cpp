@@ -88,7 +88,8 @@ void DatabaseLists::write(ProcessContext& context, const Term& supervisor, const
   if (!keeps(supervisor, id) || session_.outage()) return then(context, StoreResult::ok());
   // The holder has deleted the child. The caller is not to find it on this member afterwards.
   const auto conclude = [this, name](ProcessContext& in, const postgres::Outcome& outcome) {
-    return stored(in, name, postgres::describe_result(outcome.results[0]).spec), StoreResult::ok();
+    stored(in, name, postgres::describe_result(outcome.results[0]).spec);
+    return StoreResult::ok();
   };
   session_.submit(context,
                   {{postgres::describe(postgres::row_key(name).digest)},

@@ -82,7 +82,8 @@ StoreResult page_of(PageCursor cursor, const Outcome& outcome) {
     const Result<Term> record = record_of(row, cursor.in_specs);
     if (!record) return StoreResult::permanent(record.error());
     if (!(*record)[1].is_atom(kFaultsKey)) records.push_back(*record);
-    cursor.key = row.key.name, cursor.part = row.key.part;
+    cursor.key = row.key.name;
+    cursor.part = row.key.part;
     ++cursor.done;
   }
   const bool is_done = outcome.results[0].empty() && cursor.in_specs;
@@ -320,8 +321,10 @@ void PostgresStore::remove(ProcessContext& context, const Term& name,
   erase(name);
   read_ahead_.erase(name);
   const auto conclude = [this, name](ProcessContext& in, const Outcome& outcome) {
-    if (postgres::is_removed(outcome.results))
-      return lists_.stored(in, name, {}), StoreResult::ok();
+    if (postgres::is_removed(outcome.results)) {
+      lists_.stored(in, name, {});
+      return StoreResult::ok();
+    }
     const bool is_known = outcome.attempt == postgres::Attempt::first;
     return StoreResult(is_known ? StoreError::running : StoreError::not_replicated);
   };
@@ -558,7 +561,10 @@ void PostgresStore::submit_claim(ProcessContext& context, const Term& name,
              postgres::describe_result(outcome.results[1]));
     if (!own) return StoreResult::ok();
     if (!renews) settings_.host->unkeep(kept_key("hop", name));
-    if (!outcome.row(0)) return lose(in, name, *own), StoreResult::ok();
+    if (!outcome.row(0)) {
+      lose(in, name, *own);
+      return StoreResult::ok();
+    }
     own->claim = outcome.row(0)->bigint(0);
     own->hop = outcome.row(0)->bigint(1);
     if (renews && own->phase == Phase::renewing) {
@@ -597,7 +603,10 @@ void PostgresStore::inherit(ProcessContext& context) {
 
 void PostgresStore::doubt_claims() {
   for (auto& [name, own] : holdings_)
-    if (own.phase == Phase::held) own.phase = Phase::doubted, review_later(name, {});
+    if (own.phase == Phase::held) {
+      own.phase = Phase::doubted;
+      review_later(name, {});
+    }
 }
 
 void PostgresStore::give_up(ProcessContext& context, Which which,

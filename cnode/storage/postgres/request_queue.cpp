@@ -57,8 +57,10 @@ void RequestQueue::tick(ProcessContext& context) {
   // Otherwise many locked rows at the front would keep the later suspects from their turn.
   const bool have_all_tried = !has_untried_;
   for (Queued& each : waiting_)
-    if (have_all_tried && each.standing == Standing::parked)
-      each.standing = Standing::suspect, expects_locks_ = true;
+    if (have_all_tried && each.standing == Standing::parked) {
+      each.standing = Standing::suspect;
+      expects_locks_ = true;
+    }
   for (const auto& [answer, why] : answers)
     if (answer) answer(context, why);
 }

@@ -21,7 +21,10 @@ class RequestQueue {
  public:
   void add(Request, Instant now);
   bool is_empty() const { return waiting_.empty() && sent_.empty(); }
-  void clear() { waiting_.clear(), sent_.clear(); }
+  void clear() {
+    waiting_.clear();
+    sent_.clear();
+  }
   // Answers the requests whose time is up, and lets the parked ones try again.
   void tick(ProcessContext&);
 

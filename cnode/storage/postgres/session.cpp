@@ -215,7 +215,10 @@ void Session::renewed(const Renewal& renewal, const sql::Results& results, Insta
   for (const sql::Row& row : results.at(renewal.clock))
     server_time_ = std::chrono::milliseconds(row.bigint(0));
   for (const sql::Row& row : results.at(renewal.lease))
-    if (row.bigint(0) > least_epoch(now)) least_epoch_ = row.bigint(0), least_epoch_at_ = now;
+    if (row.bigint(0) > least_epoch(now)) {
+      least_epoch_ = row.bigint(0);
+      least_epoch_at_ = now;
+    }
   live_nodes_.clear();
   for (const sql::Row& row : results.at(renewal.lease + 1)) live_nodes_.emplace_back(row.bytes(0));
 }

@@ -50,7 +50,10 @@ class ReplicatedLists : public SharedMap, public SpecStore {
   Term record_at(std::size_t i) const;
 
   void tick(ProcessContext&) override;
-  void forget_callers() override { SharedMap::forget_callers(), unheard_.clear(); }
+  void forget_callers() override {
+    SharedMap::forget_callers();
+    unheard_.clear();
+  }
 
  private:
   // A child that was deleted here before this member has heard of it.

@@ -221,7 +221,8 @@ void SharedMap::refresh_peer(ProcessContext& context, const Term& node) {
 }
 
 void SharedMap::gone(ProcessContext& context, const Term& node) {
-  lost_peers_.erase(node), intact_peers_.erase(node);
+  lost_peers_.erase(node);
+  intact_peers_.erase(node);
   map_.disconnected(node);
   refresh_ring();
   perform(context);
@@ -306,7 +307,8 @@ std::optional<Term::Pair> SharedMap::entry() const {
 
 void SharedMap::note_loss(ProcessContext& context, const Term& node, const Term& entries) {
   if (entries.find(topic_) != nullptr) {
-    lost_peers_.insert(node), intact_peers_.erase(node);
+    lost_peers_.insert(node);
+    intact_peers_.erase(node);
     return offer_copy(context, node);
   }
   lost_peers_.erase(node);

@@ -103,7 +103,10 @@ class SharedMap : public PeerTopic {
   void fence(ProcessContext&);
 
   // The node has ended. Who waits may hold the object that this one belongs to.
-  virtual void forget_callers() { waiting_.clear(), not_ready_.clear(); }
+  virtual void forget_callers() {
+    waiting_.clear();
+    not_ready_.clear();
+  }
 
   // ---- from the peer process ----------------------------------------------------------------
   // The member, which has said hello, or this one may belong to another cluster now.

@@ -97,7 +97,10 @@ class Progress {
  public:
   Progress(Connection& file, int steps, std::function<void()> call)
       : file_(file), call_(std::move(call)) {
-    const auto report = [](void* self) { return static_cast<Progress*>(self)->call_(), 0; };
+    const auto report = [](void* self) {
+      static_cast<Progress*>(self)->call_();
+      return 0;
+    };
     if (call_) sqlite3_progress_handler(file.get(), steps, report, this);
   }
   Progress(const Progress&) = delete;

@@ -130,7 +130,10 @@ bool Activator::delegate(ProcessContext& context, const Term& from, const Term& 
   if (members.empty() || !sup_.manager) return false;
   const Term node = std::ranges::count(members, last_delegate_) > 0 ? last_delegate_ : members[0];
   const auto view = sup_.manager->delegate(id, node);
-  if (!view) return context.reply(from, error_answer(atom("not_ready"))), true;
+  if (!view) {
+    context.reply(from, error_answer(atom("not_ready")));
+    return true;
+  }
   const auto answered = [=, this](ProcessContext& own, const CallResult& result) {
     const Term answer = result.ok ? result.value : error_answer(result.value);
     const bool has_failed = answer.is_tagged("failed", 2);
@@ -139,7 +142,10 @@ bool Activator::delegate(ProcessContext& context, const Term& from, const Term& 
     if (answer.is_atom("declined") && sup_.manager)
       sup_.manager->delegation_declined(id, node, *view);
     if (has_failed) cannot_load_[id].insert(node);
-    if (answer.is_tagged("ok", 2)) last_delegate_ = node, cannot_load_.erase(id);
+    if (answer.is_tagged("ok", 2)) {
+      last_delegate_ = node;
+      cannot_load_.erase(id);
+    }
     own.reply(from, has_failed ? error_answer(atom("not_ready")) : answer);
   };
   context.call(tuple(sup_.name, node),

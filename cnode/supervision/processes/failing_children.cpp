@@ -63,10 +63,16 @@ Failures failures_of(const ChildFaults& faults, const SupervisorState& sup, std:
     if (Term failure = failure_of(faults, sup, id, now); failure.is_map())
       failures.listed.push_back(std::move(failure));
   };
-  for (const Term& id : faults.quarantined(sup.name)) ++failures.quarantined, list(id);
+  for (const Term& id : faults.quarantined(sup.name)) {
+    ++failures.quarantined;
+    list(id);
+  }
   const auto add = [&](const std::vector<FailingChild>& children) {
     for (const FailingChild& child : children)
-      if (!faults.quarantine({sup.name, child.id})) ++failures.restarting, list(child.id);
+      if (!faults.quarantine({sup.name, child.id})) {
+        ++failures.restarting;
+        list(child.id);
+      }
   };
   if (sup.local) add(sup.local->failing());
   if (sup.manager) add(sup.manager->failing_starts());
@@ -122,13 +128,16 @@ bool change_without_owner(ProcessContext& context, OwnerResolver& resolver, cons
   if (restarts && !faults.has(child)) return false;
   if (request[0].is_atom("terminate_child")) {
     sup.terminated_without_owner[child.id] = views.promised();
-    return then(context, atom("ok")), true;
+    then(context, atom("ok"));
+    return true;
   }
   // As in OTP, a child that is merely away has to be terminated first.
   const bool waits_for_node = sup.manager->waits_for(child.id, *resolver.ring_of(sup)).is_atom();
   if (!restarts && !waits_for_node && !is_terminated(views, sup, child.id) &&
-      !faults.quarantine(child))
-    return then(context, error_answer(atom("restarting"))), true;
+      !faults.quarantine(child)) {
+    then(context, error_answer(atom("restarting")));
+    return true;
+  }
   sup.terminated_without_owner.erase(child.id);
   faults.release(context, child, [=, &store](ProcessContext& in, const StoreResult& result) {
     if (!result) then(in, result.to_term());

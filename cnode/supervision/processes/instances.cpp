@@ -389,12 +389,18 @@ bool Instances::started(ProcessContext& context, StartToken token, const Result<
   if (starting == starting_.end()) return false;
   const Candidate& fresh = candidates_.at(starting->second);
   const Ticket ticket = fresh.ticket;
-  if (!pid) return fail(context, ticket, "could not be started there: " + pid.error()), true;
+  if (!pid) {
+    fail(context, ticket, "could not be started there: " + pid.error());
+    return true;
+  }
   begun(token, *pid);
   starting_.erase(starting);
   const auto ready = [this, ticket, instance = handoff::Instance{*pid, *pid, fresh.native}](
                          ProcessContext& own) { report(own, ticket, {.instance = instance}); };
-  if (!fresh.native || fresh.awaits_state) return ready(context), true;
+  if (!fresh.native || fresh.awaits_state) {
+    ready(context);
+    return true;
+  }
   // Where a BEAM takes part, a C++ child has to answer migrate, and begins with its checkpoint.
   local_.restore(context, ticket.id, Role::candidate,
                  [this, ticket, ready](ProcessContext& own, Result<std::optional<Term>> state) {

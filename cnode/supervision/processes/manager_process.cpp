@@ -215,7 +215,8 @@ void ManagerProcess::follow_views(ProcessContext& context) {
   if (view && (number != followed_ || parts_.ring.ring() != last_ring_))
     sup_->repeatable_calls.fail_unless_member(context, parts_.ring, *view);
   if (number != followed_ || inferring != inferring_ || stands_down) {
-    followed_ = number, inferring_ = inferring;
+    followed_ = number;
+    inferring_ = inferring;
     if (inferring) sup_->manager->infer_ownership(now);
     else sup_->manager->await_view(now);
   }
@@ -266,8 +267,11 @@ void ManagerProcess::handle_ring(ProcessContext& context) {
 
 void ManagerProcess::take_ring(ProcessContext& context) {
   const RingView& view = parts_.ring;
-  last_ring_ = view.ring(), last_owners_ = owners(), last_format_ = view.format(),
-  last_settled_ = parts_.resolver.settled(*sup_), last_leaving_ = view.leaving();
+  last_ring_ = view.ring();
+  last_owners_ = owners();
+  last_format_ = view.format();
+  last_settled_ = parts_.resolver.settled(*sup_);
+  last_leaving_ = view.leaving();
   if (view.minority() != last_minority_)
     sup_->manager->stand_down(last_minority_ = view.minority(), context.time().now);
   forwarder_.ring_changed();

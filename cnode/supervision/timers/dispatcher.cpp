@@ -137,8 +137,10 @@ void Dispatcher::restoring(ProcessContext& context, std::span<const BackupRecord
 std::optional<Result<bool>> Dispatcher::handle(ProcessContext& context, const Term& node,
                                                const Term& body) {
   if (suspects_.handle(context, node, body)) return Result<bool>(true);
-  if (body.is_tagged("dead_letter", 2) && body[1].is_map() && body[1].find("message") != nullptr)
-    return settings_.host->dead_letter(body[1]), Result<bool>(true);
+  if (body.is_tagged("dead_letter", 2) && body[1].is_map() && body[1].find("message") != nullptr) {
+    settings_.host->dead_letter(body[1]);
+    return Result<bool>(true);
+  }
   if (!body.is_tagged("restoring", 1)) return std::nullopt;
   await_restore(context);
   return Result<bool>(true);

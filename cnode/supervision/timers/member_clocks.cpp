@@ -95,7 +95,10 @@ Result<bool> MemberClocks::take_reading(ProcessContext& context, const Term& nod
       wall > std::chrono::floor<RingTime::Micros>(Duration::max() / 2))
     return Error{"expected the reading of a clock, got " + to_text(body, 100)};
   if (!compares_with(node)) return true;
-  if (now - asked > kLongestClockReading) return read_clock_of(context, node), true;
+  if (now - asked > kLongestClockReading) {
+    read_clock_of(context, node);
+    return true;
+  }
   const Reading reading{RingTime::base_of({asked + (now - asked) / 2, wall}),
                         body[3].is_atom("true")};
   const auto earlier = std::exchange(others_.at(node).reading, reading);

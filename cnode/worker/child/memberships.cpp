@@ -111,8 +111,10 @@ bool Memberships::handle_message(ProcessContext& context, const Term& message) {
     return true;
   }
   // It has followed all that the predecessor has forwarded.
-  if (message.is_tagged("$delegate_barrier", 3))
-    return context.send(message[1], tuple(atom("$delegate"), message[2], atom("detach"))), true;
+  if (message.is_tagged("$delegate_barrier", 3)) {
+    context.send(message[1], tuple(atom("$delegate"), message[2], atom("detach")));
+    return true;
+  }
   const bool is_release = message.is_tagged("$delegate_released", 3);
   if (!is_release && !message.is_tagged("DOWN", 5)) return false;
   const auto entry = std::ranges::find_if(entries_, [&](const auto& each) {
@@ -122,9 +124,13 @@ bool Memberships::handle_message(ProcessContext& context, const Term& message) {
   if (is_release && message[2].is_pid()) {
     context.send(message[2], tuple(atom("$delegate_barrier"), message[1], context.self()));
     context.demonitor(entry->second.monitor);
-    return entries_.erase(entry), true;
+    entries_.erase(entry);
+    return true;
   }
-  if (entry->second.state == State::passing) return erase(context, entry), true;
+  if (entry->second.state == State::passing) {
+    erase(context, entry);
+    return true;
+  }
   entry->second.state = State::rejoining;
   entry->second.delegate = entry->second.monitor = Term();
   attach(context, Term(entry->first), beams_(child_.id), atom("no_beam"));

@@ -235,8 +235,10 @@ bool is_identical(const Term& a, const Term& b) {
       is_same = std::ranges::equal(x.elements(), y.elements(), visit);
       continue;
     }
-    if (!std::ranges::equal(x.pairs(), y.pairs(), {}, &Term::Pair::first, &Term::Pair::first))
-      x = sorted_map(x), y = sorted_map(y);
+    if (!std::ranges::equal(x.pairs(), y.pairs(), {}, &Term::Pair::first, &Term::Pair::first)) {
+      x = sorted_map(x);
+      y = sorted_map(y);
+    }
     is_same =
         std::ranges::equal(x.pairs(), y.pairs(), visit, &Term::Pair::second, &Term::Pair::second);
   }

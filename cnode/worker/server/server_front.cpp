@@ -65,7 +65,10 @@ bool ServerFront::handle_at_once(ProcessContext& context, const Term& message) {
     if (child_.phase_ != NativeChild::Phase::forwarding) reminded(context, message[1]);
   } else if (message.is_tagged("$gen_call", 3) && message[2].is_atom("$last_use")) {
     // The supervisor waits for a busy handler, but not for terminate().
-    if (is_terminating_) return context.reply(message[1], atom("terminating")), true;
+    if (is_terminating_) {
+      context.reply(message[1], atom("terminating"));
+      return true;
+    }
     const Term last_use = integer(in_microseconds(used_at_.time_since_epoch()));
     context.reply(message[1], idle_for(context) ? last_use : atom("busy"));
   } else if (message.is_tagged("$gen_call", 3) && message[2].is_atom("$owes_replies")) {
@@ -83,7 +86,10 @@ bool ServerFront::handle_at_once(ProcessContext& context, const Term& message) {
 }
 
 bool ServerFront::take(ProcessContext& context, const Term& message) {
-  if (!is_active_) return before_activation_.push_back(message), true;
+  if (!is_active_) {
+    before_activation_.push_back(message);
+    return true;
+  }
   if (message.is_tagged("$forget", 2)) {
     ledger_.forget(message[1]);
     send_acks(context);

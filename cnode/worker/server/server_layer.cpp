@@ -187,7 +187,10 @@ void ServerLayer::close_posts() {
 }
 
 bool ServerLayer::post(const Term& operation) {
-  if (posts_ == Posts::held) return job_.activation_posts.push_back(operation), true;
+  if (posts_ == Posts::held) {
+    job_.activation_posts.push_back(operation);
+    return true;
+  }
   report_held();
   // The first row stores the server, so what its activation has posted goes along.
   if (!held_.empty()) force_save();
@@ -336,7 +339,10 @@ void ServerLayer::report_replies() {
 }
 
 bool ServerLayer::finish(GenServer& worker) {
-  if (job_.has_no_handler) return job_ = {}, true;
+  if (job_.has_no_handler) {
+    job_ = {};
+    return true;
+  }
   if (job_.deletes) {
     stop_reason_.reset();
     if (stored_ == Stored::state) stage_held();

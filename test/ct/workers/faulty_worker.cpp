@@ -36,11 +36,17 @@ void fault(const Term& how) {
 }
 
 class Faulty : public GenServer {
-  InitResult init(const Term& how) override { return fault(how), ok(); }
+  InitResult init(const Term& how) override {
+    fault(how);
+    return ok();
+  }
 
   CallReaction handle_call(const Term& request, const From&) override {
     if (request.is_atom("crash")) return stop(atom("bad_row"));
-    if (request.is_tagged("keep", 2)) return state_ = request[1], reply(state_).after_checkpoint();
+    if (request.is_tagged("keep", 2)) {
+      state_ = request[1];
+      return reply(state_).after_checkpoint();
+    }
     if (request.is_tagged("logged", 2)) process().log(Severity::error, "last words");
     fault(request.is_tagged("logged", 2) ? request[1] : request);
     return reply(atom("ok"));

@@ -17,12 +17,18 @@ class HandoffWorker : public GenServer {
       return reply(atom("ok"));
     }
     if (request.is_tagged("job", 3)) return begin_job(from, request[1], request[2].to_int64());
-    if (request.is_tagged("tell_end", 2)) return witness_ = request[1], reply(atom("ok"));
+    if (request.is_tagged("tell_end", 2)) {
+      witness_ = request[1];
+      return reply(atom("ok"));
+    }
     if (request.is_tagged("exit", 3)) return begin_and_exit(request[1], request[2]);
     return GenServer::handle_call(request, from);
   }
 
-  Reaction handle_cast(const Term&) override { return ++count_, noreply(); }
+  Reaction handle_cast(const Term&) override {
+    ++count_;
+    return noreply();
+  }
 
   CallReaction begin_and_exit(const Term& witness, const Term& reason) {
     process().send(witness, atom("began"));

@@ -36,7 +36,10 @@ struct Opaque {
 };
 template <>
 struct supervisorring::Codec<Opaque> {
-  static Term encode(const Opaque& value) { return ++Opaque::encodings, value.term; }
+  static Term encode(const Opaque& value) {
+    ++Opaque::encodings;
+    return value.term;
+  }
   static std::optional<Opaque> decode(const Term& term, Mismatch&) { return Opaque{term}; }
 };
 

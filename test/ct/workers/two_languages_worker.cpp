@@ -10,8 +10,14 @@ class Counting : public GenServer {
     if (request.is_atom("checkpoint")) return reply(integer(count_)).after_checkpoint();
     return reply(request.is_atom("language") ? atom("cpp") : integer(count_));
   }
-  Reaction handle_cast(const Term&) override { return ++count_, noreply(); }
-  Reaction handle_info(const Term&) override { return ++count_, noreply(); }
+  Reaction handle_cast(const Term&) override {
+    ++count_;
+    return noreply();
+  }
+  Reaction handle_info(const Term&) override {
+    ++count_;
+    return noreply();
+  }
 
   std::optional<Term> save_state() override {
     return count_ == 0 ? std::nullopt : std::optional(integer(count_));

@@ -17,8 +17,11 @@ struct GssBuffer {
 
 }  // namespace
 
-#define SUPERVISORRING_NO_GSS(name) \
-  std::uint32_t name(std::uint32_t* minor) { return *minor = 0, kGssUnavailable; }
+#define SUPERVISORRING_NO_GSS(name)          \
+  std::uint32_t name(std::uint32_t* minor) { \
+    *minor = 0;                              \
+    return kGssUnavailable;                  \
+  }
 #define SUPERVISORRING_NO_LDAP(name) \
   int name() { return kLdapNotSupported; }
 

@@ -17,7 +17,10 @@ class Autopilot : public testing::Test, public ViewMembers {
     for (const char name : names) perform(name);
     settle();
   }
-  void copy(char from, char to) { at(to).file = at(from).file, add({&to, 1}); }
+  void copy(char from, char to) {
+    at(to).file = at(from).file;
+    add({&to, 1});
+  }
   void rename(char from, char to) {
     at(to).directory = at(from).directory;
     copy(from, to);
@@ -60,7 +63,10 @@ TEST_F(Autopilot, ADeadVoterIsReplacedAndFencedWhenItReturns) {
 TEST_F(Autopilot, TheVotersNeverShrinkBelowTheClusterSizeOfAnyMember) {
   found("abcdef");
   at('f').around.cluster_size = 5;
-  observe('f'), core('f').renew(), perform('f'), settle();
+  observe('f');
+  core('f').renew();
+  perform('f');
+  settle();
   form("abcd");
   expect_active("abcd");
   EXPECT_EQ(voters_at('a').size(), 5U);
@@ -79,9 +85,13 @@ TEST_F(Autopilot, AForcedRemovalWorksThroughMembersThatHaveNeverVoted) {
   found("bcd");
   add("ae");
   form("ade");
-  core('a').remove_voter(name_of('b')), perform('a'), settle();
+  core('a').remove_voter(name_of('b'));
+  perform('a');
+  settle();
   EXPECT_EQ(view_at('a'), "none");
-  core('e').remove_voter(name_of('c')), perform('e'), settle();
+  core('e').remove_voter(name_of('c'));
+  perform('e');
+  settle();
   expect_active("ade");
   EXPECT_EQ(voters_at('d'), "ade");
   EXPECT_TRUE(warned('a', "c is no voter any more, by force"));
@@ -89,7 +99,8 @@ TEST_F(Autopilot, AForcedRemovalWorksThroughMembersThatHaveNeverVoted) {
 
 TEST_F(Autopilot, DirectoriesKeepTheirVotesWhenAllAreRenamed) {
   found("abc");
-  rename('a', 'x'), rename('b', 'y');
+  rename('a', 'x');
+  rename('b', 'y');
   form("xy");
   expect_active("xy");
   EXPECT_EQ(voters_at('x'), "cxy");
@@ -116,7 +127,8 @@ TEST_F(Autopilot, ARenameDoesNotMoveTheTieBreak) {
 
 TEST_F(Autopilot, TwoCopiesOfADirectoryAreOneVote) {
   found("abc");
-  rename('a', 'x'), rename('a', 'y');
+  rename('a', 'x');
+  rename('a', 'y');
   form("axy");
   EXPECT_TRUE(refused('x', "1 of 3 voters is up"));
 }
@@ -124,7 +136,8 @@ TEST_F(Autopilot, TwoCopiesOfADirectoryAreOneVote) {
 TEST_F(Autopilot, ACopyGivesNoQuorumToTheOtherSideOfAPartition) {
   found("abc");
   copy('a', 'x');
-  form("ab"), form("cx");
+  form("ab");
+  form("cx");
   expect_active("ab");
   EXPECT_EQ(view_at('x'), "none");
   form("abcx");
@@ -135,7 +148,9 @@ TEST_F(Autopilot, ACopyGivesNoQuorumToTheOtherSideOfAPartition) {
 
 TEST_F(Autopilot, CopiesOfAllDirectoriesAreAClusterAgain) {
   found("abc");
-  copy('a', 'x'), copy('b', 'y'), copy('c', 'z');
+  copy('a', 'x');
+  copy('b', 'y');
+  copy('c', 'z');
   form("xyz");
   expect_active("xyz");
   EXPECT_EQ(voters_at('x'), "xyz");
@@ -144,7 +159,8 @@ TEST_F(Autopilot, CopiesOfAllDirectoriesAreAClusterAgain) {
 TEST_F(Autopilot, LearnersFoundNoClusterEvenAfterARestart) {
   found("a");
   add("xyz");
-  core('y').meet(core('a').claim()), perform('y');
+  core('y').meet(core('a').claim());
+  perform('y');
   boot('y');
   form("xyz");
   EXPECT_TRUE(refused('x', "no voter of this cluster is up"));
@@ -156,7 +172,9 @@ TEST_F(Autopilot, EmptyMembersWaitForAManualBootstrap) {
   form("abc");
   ticks(20);
   EXPECT_TRUE(refused('c', "run ringnode bootstrap"));
-  core('c').bootstrap(), perform('c'), settle();
+  core('c').bootstrap();
+  perform('c');
+  settle();
   expect_active("abc");
 }
 
@@ -164,7 +182,9 @@ TEST_F(Autopilot, ABootstrapDoesNotOverruleVoters) {
   found("abc");
   add("x");
   form("ax");
-  core('x').bootstrap(), perform('x'), settle();
+  core('x').bootstrap();
+  perform('x');
+  settle();
   EXPECT_EQ(view_at('x'), "none");
 }
 

@@ -10,7 +10,10 @@ class MixedRing : public ViewMembers {
     announce("abcdef", Electorate::Kind::c_node);
     announce("pqrst", Electorate::Kind::beam);
     ring = names;
-    for (const char name : names) boot(name), at(name).around.cluster_size = cluster_size;
+    for (const char name : names) {
+      boot(name);
+      at(name).around.cluster_size = cluster_size;
+    }
     form(names);
   }
 
@@ -18,7 +21,11 @@ class MixedRing : public ViewMembers {
     form(side);
     return view_at(side[0]) == side && core(side[0]).phase() == Phase::active;
   }
-  void stop(char name) { at(name).around.stops = true, observe(name), settle(); }
+  void stop(char name) {
+    at(name).around.stops = true;
+    observe(name);
+    settle();
+  }
 
   using ViewMembers::announce, ViewMembers::at, ViewMembers::core, ViewMembers::electorate,
       ViewMembers::voters_at;

@@ -27,13 +27,25 @@ class RandomViews : public ViewMembers {
     const char one = anybody(), other = anybody();
     const auto dice = random_() % 100;
     if (dice < 3) partition();
-    else if (dice < 5) disconnect(one, other), observe(one), observe(other);
-    else if (dice < 12) connect(one, other), observe(one), observe(other);
-    else if (dice < 20) gossip(one);
-    else if (dice < 21) boot(one), isolate(std::string(1, one));
-    else if (dice < 23) at(one).around.retires = !at(one).around.retires, observe(one);
-    else if (dice < 25) at(one).around.stops = !at(one).around.stops, observe(one);
-    else if (dice < 33) tick(one);
+    else if (dice < 5) {
+      disconnect(one, other);
+      observe(one);
+      observe(other);
+    } else if (dice < 12) {
+      connect(one, other);
+      observe(one);
+      observe(other);
+    } else if (dice < 20) gossip(one);
+    else if (dice < 21) {
+      boot(one);
+      isolate(std::string(1, one));
+    } else if (dice < 23) {
+      at(one).around.retires = !at(one).around.retires;
+      observe(one);
+    } else if (dice < 25) {
+      at(one).around.stops = !at(one).around.stops;
+      observe(one);
+    } else if (dice < 33) tick(one);
     else if (dice < 45) write(one);
     else if (dice < 60) catch_up(one);
     else if (dice < 68) change_supervisor(one);
@@ -48,7 +60,8 @@ class RandomViews : public ViewMembers {
   void partition() {
     std::string sides[2];
     for (const char name : ring) sides[random_() % 4 == 0] += name;
-    isolate(sides[0]), isolate(sides[1]);
+    isolate(sides[0]);
+    isolate(sides[1]);
   }
   void gossip(char name) {
     at(name).around.up = at(name).around.reachable;

@@ -67,7 +67,11 @@ class ViewMembers {
         .takes_part = true, .up = {name_of(name)}, .nodes = set_of(ring), .new_ring = last_ring};
     m.writes.clear();
   }
-  void wipe(char name) { at(name).file.clear(), at(name).installed.clear(), boot(name); }
+  void wipe(char name) {
+    at(name).file.clear();
+    at(name).installed.clear();
+    boot(name);
+  }
   void observe(char name) {
     at(name).around.electorate = electorate;
     core(name).observe(at(name).around);
@@ -85,8 +89,10 @@ class ViewMembers {
     for (const char name : names) electorate.set(name_of(name), {kind});
   }
   void disconnect(char one, char other) {
-    for (const auto& [from, to] : {Link{one, other}, Link{other, one}})
-      links.erase({from, to}), at(from).around.reachable.erase(name_of(to));
+    for (const auto& [from, to] : {Link{one, other}, Link{other, one}}) {
+      links.erase({from, to});
+      at(from).around.reachable.erase(name_of(to));
+    }
   }
   void connect(char one, char other) {
     if (one == other || !links.try_emplace({one, other}).second) return;
@@ -103,14 +109,22 @@ class ViewMembers {
       for (auto& [other, m] : members)
         if (side.find(other) == side.npos) disconnect(one, other);
         else connect(one, other);
-    for (const char one : side)
-      at(one).around.up = set_of(side), at(one).around.nodes = set_of(ring);
+    for (const char one : side) {
+      at(one).around.up = set_of(side);
+      at(one).around.nodes = set_of(ring);
+    }
     NodeSet removed;
     for (const auto& [name, m] : members)
       if (ring.find(name) == std::string::npos) removed.insert(name_of(name));
-    for (const char one : side) at(one).around.removed = removed, observe(one);
+    for (const char one : side) {
+      at(one).around.removed = removed;
+      observe(one);
+    }
   }
-  void form(std::string_view side) { isolate(side), settle(); }
+  void form(std::string_view side) {
+    isolate(side);
+    settle();
+  }
   void found(std::string_view names) {
     ring = names;
     for (const char name : names) boot(name);
@@ -194,7 +208,10 @@ class ViewMembers {
     ADD_FAILURE() << "never idle";
   }
   void tick(char name) {
-    if (core(name).needs_tick() && !stalled.contains(name)) core(name).tick(), perform(name);
+    if (core(name).needs_tick() && !stalled.contains(name)) {
+      core(name).tick();
+      perform(name);
+    }
   }
   void ticks(int count) {
     for (int i = 0; i < count; ++i) {

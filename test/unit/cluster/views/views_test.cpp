@@ -24,7 +24,8 @@ TEST_F(AgreedViews, AMinorityFoundsNoRingAndSaysWhy) {
 TEST_F(AgreedViews, OnlyTheSideWithAQuorumInstallsAView) {
   found("abc");
   const std::size_t before = at('a').installed.size();
-  form("a"), form("bc");
+  form("a");
+  form("bc");
   ticks(20);
   expect_active("bc");
   EXPECT_EQ(at('a').installed.size(), before);
@@ -45,8 +46,10 @@ TEST_F(AgreedViews, GossipAloneDoesNotMakeAMinorityAQuorum) {
 TEST_F(AgreedViews, UnderKeepAllBothSidesGoOnAndNobodyIsFenced) {
   quorum = false;
   found("abc");
-  form("a"), form("bc");
-  expect_active("a"), expect_active("bc");
+  form("a");
+  form("bc");
+  expect_active("a");
+  expect_active("bc");
   const ViewNumber highest = std::max(core('a').promised(), core('b').promised());
   form("abc");
   expect_active("abc");
@@ -80,7 +83,9 @@ TEST_F(AgreedViews, AConnectionThatWasLostBringsANewViewAndFencesNobody) {
 TEST_F(AgreedViews, AStaleLeaderGetsNoPromiseAndNoInstall) {
   found("abc");
   View stale = *core('b').view();
-  core('a').renew(), perform('a'), settle();
+  core('a').renew();
+  perform('a');
+  settle();
   const View current = *core('b').view();
   tell('a', 'b', tuple(atom("prepare"), to_term(current.number), integer(0), T("[a,b,c]")));
   ASSERT_EQ(links.at({'b', 'a'}).size(), 1u);
@@ -106,17 +111,25 @@ TEST_F(AgreedViews, NoMemberIsDroppedWhileAnotherCountsItAsAlive) {
 TEST_F(AgreedViews, AMemberThatLeavesStaysWhileItAnswersProbesAndGoesWithItsGoodbye) {
   found("abc");
   at('c').around.departing = true;
-  for (const char name : ring) at(name).around.up = set_of("ab"), observe(name);
+  for (const char name : ring) {
+    at(name).around.up = set_of("ab");
+    observe(name);
+  }
   ticks(40);
   EXPECT_EQ(view_at('a'), "abc");
-  core('c').say_goodbye(), perform('c'), settle();
+  core('c').say_goodbye();
+  perform('c');
+  settle();
   EXPECT_EQ(view_at('a') + view_at('b'), "abab");
 }
 
 TEST_F(AgreedViews, ASilentMemberIsDroppedAfterItsProbes) {
   found("abc");
   stalled = {'c'};
-  for (const char name : {'a', 'b'}) at(name).around.up = set_of("ab"), observe(name);
+  for (const char name : {'a', 'b'}) {
+    at(name).around.up = set_of("ab");
+    observe(name);
+  }
   ticks(ViewCandidates::kMaxUnansweredProbes - 1);
   EXPECT_EQ(view_at('a'), "abc");
   ticks(1);
@@ -129,7 +142,8 @@ TEST_F(AgreedViews, MembersOnSlowDisksComeToRest) {
   for (const int ticks_per_write : {0, 3, 5, 8}) {
     std::map<char, int> writes, busy_until;
     for (auto& [name, m] : members) writes[name] = m.times_stored;
-    core('a').renew(), perform('a');
+    core('a').renew();
+    perform('a');
     for (int now = 0; now < 200; ++now) {
       const auto is_free = [&](char name) {
         if (std::exchange(writes[name], at(name).times_stored) != at(name).times_stored)
@@ -170,7 +184,11 @@ TEST_F(AgreedViews, AChangeOfTheVotersDoesNotEndBeforeItsQuorumHasCaughtUp) {
   boot('a');
   at('a').catches_up = false;
   form("ab");
-  for (int i = 0; i < 3; ++i) core('b').renew(), perform('b'), settle();
+  for (int i = 0; i < 3; ++i) {
+    core('b').renew();
+    perform('b');
+    settle();
+  }
   EXPECT_EQ(letters_of(core('b').voters().previous), "b");
   at('a').catches_up = true;
   settle();
@@ -181,9 +199,13 @@ TEST_F(AgreedViews, AChangeOfTheVotersDoesNotEndBeforeItsQuorumHasCaughtUp) {
 TEST_F(AgreedViews, AMemberThatRetiresIsNoVoterAnyMoreAndTheLastOneStays) {
   found("abc");
   at('a').around.retires = true;
-  observe('a'), settle();
+  observe('a');
+  settle();
   EXPECT_EQ(voters_at('b'), "bc");
-  for (const char name : ring) at(name).around.retires = true, observe(name);
+  for (const char name : ring) {
+    at(name).around.retires = true;
+    observe(name);
+  }
   settle();
   EXPECT_EQ(voters_at('b').size(), 1u);
   expect_active("abc");
@@ -200,7 +222,11 @@ TEST_F(AgreedViews, AQuorumRemovesAVoterThatTheRingHasForgotten) {
 TEST_F(AgreedViews, TheFileIsWrittenOnceForManyViewsAndARestartSkipsWhatItReserves) {
   quorum = false;
   found("a");
-  for (int i = 0; i < 10; ++i) core('a').renew(), perform('a'), settle();
+  for (int i = 0; i < 10; ++i) {
+    core('a').renew();
+    perform('a');
+    settle();
+  }
   EXPECT_EQ(at('a').installed.size(), 11u);
   EXPECT_EQ(at('a').times_stored, 1);
   const ViewNumber reserved = at('a').stored.reserved;
@@ -213,7 +239,9 @@ TEST_F(AgreedViews, AViewIsAboveEveryEpochThatAMemberHasStored) {
   found("ab");
   at('b').around.highest_epoch = next(first_epoch(ViewNumber{500}));
   observe('b');
-  core('a').renew(), perform('a'), settle();
+  core('a').renew();
+  perform('a');
+  settle();
   expect_active("ab");
   EXPECT_GT(core('a').view()->number, ViewNumber{500});
 }
@@ -233,7 +261,8 @@ TEST_F(AgreedViews, AWipedMemberAndAStaleOneWaitForTheMemberWithTheWrites) {
 // A write may have committed on the disks of b and c while a lagged.
 TEST_F(AgreedViews, AWipedMemberAndARestartedOneWaitForTheThird) {
   found("abc");
-  boot('a'), wipe('b');
+  boot('a');
+  wipe('b');
   form("ab");
   EXPECT_EQ(view_at('b'), "none");
   EXPECT_TRUE(refused('a', "the latest checkpoints may be only on [c]"));
@@ -243,10 +272,15 @@ TEST_F(AgreedViews, AVoterRetiresOnlyWhenAQuorumOfThoseThatStayHasSynced) {
   found("abcd");
   slow_disks = {'c', 'd'};
   at('a').around.retires = true;
-  observe('a'), settle();
-  core('a').renew(), perform('a'), settle();
+  observe('a');
+  settle();
+  core('a').renew();
+  perform('a');
+  settle();
   EXPECT_TRUE(core('a').voters().changing());
-  core('c').synced(), perform('c'), settle();
+  core('c').synced();
+  perform('c');
+  settle();
   EXPECT_FALSE(core('a').voters().changing());
   EXPECT_EQ(voters_at('a'), "bcd");
 }
@@ -270,7 +304,8 @@ TEST_F(AgreedViews, ARestartedMemberGoesOnWithOneThatWasInItsLastView) {
 
 TEST_F(AgreedViews, AQuorumThatHasRestartedGoesOnWithAWarning) {
   found("abc");
-  boot('a'), boot('b');
+  boot('a');
+  boot('b');
   form("ab");
   expect_active("ab");
   EXPECT_TRUE(warned('a', "a quorum of the voters has restarted ([a,b])"));
@@ -300,11 +335,17 @@ TEST_F(AgreedViews, TwoRingsMergeIntoTheLargerOneWithAWarning) {
 TEST_F(AgreedViews, ThereAreNoneBesideOlderMembersAndNumbersGoOnAfterwards) {
   found("ab");
   const ViewNumber before = core('a').view()->number;
-  for (const char name : ring) at(name).around.older_members = true, observe(name);
+  for (const char name : ring) {
+    at(name).around.older_members = true;
+    observe(name);
+  }
   ticks(10);
   EXPECT_EQ(view_at('a') + view_at('b'), "nonenone");
   EXPECT_FALSE(at('a').stored.voters.exist());
-  for (const char name : ring) at(name).around.older_members = false, observe(name);
+  for (const char name : ring) {
+    at(name).around.older_members = false;
+    observe(name);
+  }
   settle();
   expect_active("ab");
   EXPECT_GT(core('a').view()->number, before);

@@ -11,7 +11,10 @@ class Backoff : public SupervisorFixture {
     for (const char* id : {"a", "bad", "c"}) start(id);
   }
   void crash_into_backoff(const char* id = "bad") {
-    for (int i = 0; i < 3; ++i) happened(), exits(id, "boom");
+    for (int i = 0; i < 3; ++i) {
+      happened();
+      exits(id, "boom");
+    }
   }
   // Returns how long that took.
   Duration await_timeout() {
@@ -122,7 +125,8 @@ TEST_F(Backoff, TenThousandChildrenComeBackAfterAnOutageWithoutAStampede) {
 TEST_F(Backoff, ByDefaultTheSupervisorGivesUpAndNamesTheChild) {
   make("{one_for_one, 2, 5}");
   sup->set_backs_off([](const Term& id, Instant) { return id.is_atom("known"); });
-  start("known"), start("bad");
+  start("known");
+  start("bad");
   crash_into_backoff("known");
   EXPECT_FALSE(end);
   crash_into_backoff();

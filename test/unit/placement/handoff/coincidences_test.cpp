@@ -51,8 +51,11 @@ TEST(Coincidences, AStartThatRunsLateAndFailsLeavesTheChildOfItsRepeat) {
       network.stall(kN2);
       const Answer answer = members.request(kN1, "start_child", SimCluster::spec_of(id));
       members.advance(milliseconds(10));
-      for (const std::string& name : {kN1, kN3})
-        network.refuse(name, kN2), network.refuse(kN2, name), network.close_connections(name, kN2);
+      for (const std::string& name : {kN1, kN3}) {
+        network.refuse(name, kN2);
+        network.refuse(kN2, name);
+        network.close_connections(name, kN2);
+      }
       ASSERT_TRUE(members.await(answer).is_tagged("ok", 2));
       network.resume(kN2);
       members.advance(milliseconds(cut_ms));
@@ -119,11 +122,13 @@ TEST(Coincidences, ALegacyMemberThatJoinsLeavesNoCommitUndecided) {
     members.advance(seconds(3));
     members.order(kN2, "drain", {Term::nil()}, [](ProcessContext&, const Term&) {});
     members.advance(std::chrono::microseconds(after_us));
-    network.cut_hosts("h1", "h2"), network.cut_hosts("h2", "h1");
+    network.cut_hosts("h1", "h2");
+    network.cut_hosts("h2", "h1");
     network.close_connections(kN1, kN2);
     members.add_to_ring("l1@g1", kN2);
     members.advance(milliseconds(900));
-    network.heal_hosts("h1", "h2"), network.heal_hosts("h2", "h1");
+    network.heal_hosts("h1", "h2");
+    network.heal_hosts("h2", "h1");
     members.advance(seconds(40));
     for (const std::string& id : members.ids()) {
       EXPECT_EQ(members.instances(id), 1u) << id << ", " << after_us << " us";

@@ -49,7 +49,10 @@ class HandoffPair {
     b.target.set_saved_states(&saved_at_b);
     run_at(a, 7);
   }
-  void run_at(Member& m, int state) { m.pid = new_pid(m), m.state = integer(state); }
+  void run_at(Member& m, int state) {
+    m.pid = new_pid(m);
+    m.state = integer(state);
+  }
   Plan plan(Order order = Order::start_first) {
     return {kId, atom("spec"), {a.pid, a.pid, native}, kNext, order};
   }
@@ -57,7 +60,8 @@ class HandoffPair {
 
   // Returns false if nothing is left to do, or if `until` is next.
   bool step(std::string_view until = "") {
-    collect(a), collect(b);
+    collect(a);
+    collect(b);
     if (queue_.empty() || name_of(queue_.front()) == until) return false;
     const Event event = std::move(queue_.front());
     queue_.pop_front();
@@ -72,7 +76,8 @@ class HandoffPair {
     return trace_.empty() ? "" : std::exchange(trace_, "").substr(1);
   }
   void lose_messages() {
-    collect(a), collect(b);
+    collect(a);
+    collect(b);
     std::erase_if(queue_, [](const Event& event) {
       const auto* const send = std::get_if<Send>(&event.effect);
       return send && send->node != event.at->name;
@@ -80,7 +85,8 @@ class HandoffPair {
   }
   void disconnect() {
     lose_messages();
-    a.source.interrupted(kNext, now), b.target.interrupted(kHolder);
+    a.source.interrupted(kNext, now);
+    b.target.interrupted(kHolder);
     lose_messages();
   }
   std::string outcome() {
@@ -132,9 +138,10 @@ class HandoffPair {
   void collect(Member& m) {
     for (Effect& effect : std::exchange(m.effects, {})) {
       if (const auto* kept = std::get_if<Record>(&effect)) record = kept->value;
-      else if (const auto* lost = std::get_if<Dropped>(&effect))
-        dropped.push_back(lost->cause), dropped_lineage = lost->lineage;
-      else queue_.push_back({&m, std::move(effect)});
+      else if (const auto* lost = std::get_if<Dropped>(&effect)) {
+        dropped.push_back(lost->cause);
+        dropped_lineage = lost->lineage;
+      } else queue_.push_back({&m, std::move(effect)});
     }
   }
   void deliver(Member& from, const Send& send) {
@@ -182,7 +189,10 @@ class HandoffPair {
     m.pid = Term();
     return Done{.state = native ? tuple(m.state) : Term()};
   }
-  std::optional<Done> run(Member& m, const Resume&) { return m.paused = false, std::nullopt; }
+  std::optional<Done> run(Member& m, const Resume&) {
+    m.paused = false;
+    return std::nullopt;
+  }
   std::optional<Done> run(Member& m, const Retire& retire) {
     if (m.pid == retire.instance.pid) m.pid = Term();
     return Done{};
@@ -202,7 +212,10 @@ class HandoffPair {
     if (!absorb.state.is_nil()) m.state = integer(m.state.to_int64() + absorb.state[0].to_int64());
     return Done{.callback = Callback::conflict};
   }
-  std::optional<Done> run(Member& m, const Discard&) { return m.candidate = Term(), std::nullopt; }
+  std::optional<Done> run(Member& m, const Discard&) {
+    m.candidate = Term();
+    return std::nullopt;
+  }
 
   std::deque<Event> queue_;
   std::string trace_;

@@ -86,7 +86,8 @@ TEST(HandoffFaults, ACommandThatFailsLeavesTheChildAtTheSourceWithItsState) {
       EXPECT_TRUE(pair.outcome().ends_with("broken"));
       EXPECT_TRUE(pair.dropped.empty());
       pair.failing.clear();
-      pair.begin(order), pair.run();
+      pair.begin(order);
+      pair.run();
       EXPECT_EQ(pair.where(), "b=7");
     }
 }
@@ -95,7 +96,8 @@ TEST(HandoffFaults, AnObjectionToTheCommitIsATransientFailure) {
   for (const Order order : kOrders) {
     HandoffPair pair;
     pair.objection = atom("not_owner");
-    pair.begin(order), pair.run();
+    pair.begin(order);
+    pair.run();
     EXPECT_EQ(pair.where(), "a=7");
     const Outcome outcome = pair.a.source.take_outcomes().at(0);
     EXPECT_EQ(outcome.failure, "refused: not_owner");
@@ -119,7 +121,8 @@ TEST(HandoffFaults, ASourceThatIsLostAtAnyStepLeavesNoCandidateAndNothingPaused)
     const bool committed =
         pair.b.pid.is_pid() || (pair.b.target.contains(kId) && !pair.b.target.awaits_commit(kId));
     pair.a.alive = false;
-    pair.b.target.interrupted(kHolder), pair.b.target.open_all(kHolder);
+    pair.b.target.interrupted(kHolder);
+    pair.b.target.open_all(kHolder);
     pair.run();
     EXPECT_EQ(pair.where(), committed ? "b=7" : "nowhere");
   });
@@ -130,7 +133,8 @@ TEST(HandoffFaults, AConnectionThatIsLostAtAnyStepLeavesOneInstanceWithTheState)
     pair.disconnect();
     pair.a.source.repeat_commits(kNext);
     pair.run();
-    pair.b.target.open_all(), pair.run();
+    pair.b.target.open_all();
+    pair.run();
     EXPECT_EQ(pair.where(), pair.outcome() == "ok" ? "b=7" : "a=7");
   });
 }
@@ -208,11 +212,16 @@ TEST_F(Handoffs, ACandidateThatExitsFailsTheHandoff) {
 TEST_F(Handoffs, AStoppedChildKeepsItsStateUntilItStartsAgain) {
   objection = atom("not_ready");
   failing = "a:Start";
-  begin(Order::stop_first), run();
-  for (int i = 0; i < 20; ++i) a.source.timeout(now += kRestartInterval), run();
+  begin(Order::stop_first);
+  run();
+  for (int i = 0; i < 20; ++i) {
+    a.source.timeout(now += kRestartInterval);
+    run();
+  }
   EXPECT_EQ(where(), "unfinished");
   failing.clear();
-  a.source.timeout(now += kRestartInterval), run();
+  a.source.timeout(now += kRestartInterval);
+  run();
   EXPECT_EQ(where(), "a=7");
   EXPECT_TRUE(dropped.empty());
 }
@@ -220,8 +229,10 @@ TEST_F(Handoffs, AStoppedChildKeepsItsStateUntilItStartsAgain) {
 TEST_F(Handoffs, AStoppedChildThatStartsNowhereIsReportedAsDropped) {
   objection = atom("not_ready");
   failing = "a:Start";
-  begin(Order::stop_first), run();
-  a.source.timeout(now += kRestartTimeout), run();
+  begin(Order::stop_first);
+  run();
+  a.source.timeout(now += kRestartTimeout);
+  run();
   EXPECT_EQ(where(), "nowhere");
   EXPECT_EQ(dropped, std::vector<std::string>{"it was stopped for a handoff, and did not start"});
   EXPECT_EQ(outcome(), "refused: not_ready");
@@ -230,7 +241,8 @@ TEST_F(Handoffs, AStoppedChildThatStartsNowhereIsReportedAsDropped) {
 TEST_F(Handoffs, AStaleInstanceIsNotResumed) {
   failing = "b:Adopt";
   saved.stands = Standing::stale;
-  begin(), run();
+  begin();
+  run();
   EXPECT_EQ(where(), "a=7 paused");
 }
 
@@ -286,7 +298,8 @@ TEST_F(Handoffs, ARecordThatIsNoCommitIsErased) {
 // ---- updates during the transfer -------------------------------------------------------------
 
 TEST_F(Handoffs, ADisturbedTransferIsRepeatedWithAFreshCandidate) {
-  native = false, disturbed = 1;
+  native = false;
+  disturbed = 1;
   begin();
   EXPECT_EQ(
       run("commit"),
@@ -297,8 +310,10 @@ TEST_F(Handoffs, ADisturbedTransferIsRepeatedWithAFreshCandidate) {
 }
 
 TEST_F(Handoffs, AChildThatIsAlwaysDisturbedGoesInTheEndAndThatIsReported) {
-  native = false, disturbed = 100;
-  begin(), run();
+  native = false;
+  disturbed = 100;
+  begin();
+  run();
   EXPECT_EQ(100 - disturbed, kMaxTransfers);
   EXPECT_EQ(where(), "b=7");
   EXPECT_EQ(dropped.size(), 1u);
@@ -315,10 +330,12 @@ TEST_F(Handoffs, ACandidateThatStartedBeforeTheLastCheckpointIsReplaced) {
 }
 
 TEST_F(Handoffs, ALegacyMemberKeepsItsInstanceWhenMigrateFailsAndTheLossIsReported) {
-  native = false, failing = "a:Transfer";
+  native = false;
+  failing = "a:Transfer";
   Plan to_legacy = plan();
   to_legacy.peer = Peer::legacy;
-  a.source.begin(to_legacy, now), run();
+  a.source.begin(to_legacy, now);
+  run();
   EXPECT_EQ(where(), "b=0");
   EXPECT_EQ(dropped, std::vector<std::string>{"broken"});
 }

@@ -9,7 +9,8 @@ TEST(HandoffMerges, PauseBothInstancesAndKeepTheTargets) {
     HandoffPair pair;
     pair.run_at(pair.b, 30);
     const Term stays = pair.b.pid;
-    pair.begin(order), pair.run("a:Transfer");
+    pair.begin(order);
+    pair.run("a:Transfer");
     EXPECT_TRUE(pair.a.paused && pair.b.paused);
     EXPECT_TRUE(pair.a.source.is_past_return(kId));
     EXPECT_EQ(pair.run(), "a:Transfer commit b:Absorb taken a:Retire open b:Resume");
@@ -22,7 +23,8 @@ TEST(HandoffMerges, PauseBothInstancesAndKeepTheTargets) {
 TEST(HandoffMerges, RestartAStoppedInstanceThatAnotherHasOvertaken) {
   HandoffPair pair;
   pair.native = false;
-  pair.begin(Order::stop_first), pair.run("a:Stop");
+  pair.begin(Order::stop_first);
+  pair.run("a:Stop");
   pair.run_at(pair.b, 30);
   pair.run();
   EXPECT_TRUE(pair.a.pid.is_pid() && !pair.a.paused) << pair.where();
@@ -35,7 +37,8 @@ TEST(HandoffMerges, ThatFailLeaveBothInstancesRunning) {
     HandoffPair pair;
     pair.run_at(pair.b, 30);
     pair.failing = command;
-    pair.begin(), pair.run();
+    pair.begin();
+    pair.run();
     EXPECT_EQ(pair.where(), "a=7 b=30") << command;
   }
 }
@@ -43,9 +46,11 @@ TEST(HandoffMerges, ThatFailLeaveBothInstancesRunning) {
 TEST(HandoffMerges, WithoutAConflictFunctionReportTheLoss) {
   for (const bool native : {true, false}) {
     HandoffPair pair;
-    pair.native = native, pair.has_callback = false;
+    pair.native = native;
+    pair.has_callback = false;
     pair.run_at(pair.b, 30);
-    pair.begin(), pair.run();
+    pair.begin();
+    pair.run();
     EXPECT_EQ(pair.where(), "b=30");
     EXPECT_EQ(pair.dropped.size(), 1u);
   }
@@ -54,10 +59,14 @@ TEST(HandoffMerges, WithoutAConflictFunctionReportTheLoss) {
 TEST(HandoffMerges, WithoutAConflictFunctionDiscardTheCheckpointOfTheStateThatIsLost) {
   for (const bool falls_back : {false, true}) {
     HandoffPair pair;
-    pair.native = false, pair.has_callback = false, pair.falls_back = falls_back;
-    pair.saved.named = kHolder, pair.saved_at_b.named = kNext;
+    pair.native = false;
+    pair.has_callback = false;
+    pair.falls_back = falls_back;
+    pair.saved.named = kHolder;
+    pair.saved_at_b.named = kNext;
     pair.run_at(pair.b, 30);
-    pair.begin(), pair.run();
+    pair.begin();
+    pair.run();
     EXPECT_EQ(pair.dropped_lineage, falls_back ? kNext : kHolder);
   }
 }
@@ -67,7 +76,8 @@ TEST(HandoffMerges, ReportTheLossAlsoWhenTheCommitHadToBeRepeated) {
     HandoffPair pair;
     pair.has_callback = false;
     pair.run_at(pair.b, 30);
-    pair.begin(), pair.run("taken");
+    pair.begin();
+    pair.run("taken");
     pair.disconnect();
     if (opened) pair.b.target.open_all();
     pair.a.source.repeat_commits(kNext);
@@ -89,9 +99,11 @@ TEST_F(Handoffs, AnAncestorYieldsWithoutAConflict) {
 TEST(HandoffMerges, AReplayMergesAShadowAndDiscardsIt) {
   for (const bool has_conflict : {true, false}) {
     HandoffPair pair;
-    pair.native = false, pair.has_callback = has_conflict;
+    pair.native = false;
+    pair.has_callback = has_conflict;
     Plan replay = pair.plan();
-    replay.target = kHolder, replay.purpose = Purpose::replay;
+    replay.target = kHolder;
+    replay.purpose = Purpose::replay;
     pair.a.source.begin(replay, pair.now);
     EXPECT_EQ(pair.run(), "offer a:Start started a:Pause a:Transfer abort a:Resume a:Discard");
     EXPECT_EQ(pair.a.pid, replay.instance.pid);

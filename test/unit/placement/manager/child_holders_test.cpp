@@ -13,7 +13,8 @@ class RecordedHolders : public sup_test::ChildManagerCluster {
 
   // Member a runs the children, and b is about to join.
   void run_at_a(int children, HandoffOrder order = HandoffOrder::start_first) {
-    members.clear(), messages.clear();
+    members.clear();
+    messages.clear();
     lost = nothing;
     flags.handoff = order;
     start(children, {"a"});
@@ -23,7 +24,8 @@ class RecordedHolders : public sup_test::ChildManagerCluster {
   Term a_child_of(const char* owner) {
     for (const ChildSpec& spec : specs)
       if (*at("a").manager->owner_of(spec.id) == atom(owner)) return spec.id;
-    return ADD_FAILURE() << owner << " owns no child", Term();
+    ADD_FAILURE() << owner << " owns no child";
+    return Term();
   }
   std::string route(const char* asked, const Term& id, Need need = Need::process) {
     const Route found = at(asked).manager->route(id, need, now);
@@ -54,7 +56,8 @@ TEST_F(RecordedHolders, NoChildStartsBeforeAViewIsActive) {
   sees("a", {"a"});
   wait(seconds(30));
   EXPECT_EQ(fresh_starts(), 0);
-  activate({"a"}), drive();
+  activate({"a"});
+  drive();
   EXPECT_EQ(fresh_starts(), 10);
 }
 
@@ -76,12 +79,14 @@ TEST_F(RecordedHolders, ChildrenKeepTheirStateAsMembersJoinAndLeave) {
   for (const HandoffOrder order : kBothOrders) {
     run_at_a(200, order);
     add("c");
-    ring({"a", "b"}), ring({"a", "b", "c"});
+    ring({"a", "b"});
+    ring({"a", "b", "c"});
     for (const char* n : {"a", "b", "c"}) {
       at(n).manager->await_view(now);
       sees(n, {"b", "c"}, *n == 'a');
     }
-    activate({"a", "b", "c"}), drive();
+    activate({"a", "b", "c"});
+    drive();
     EXPECT_TRUE(at("a").manager->drained());
     expect_each_once_where_it_belongs({"b", "c"});
     EXPECT_EQ(states_of_7(), 200);
@@ -145,7 +150,8 @@ TEST_F(RecordedHolders, AViewWithoutTheSourceOrTheTargetLeavesEachChildRunningOn
         ring({"a", "b"});
         lost = nothing;
         const char* const dead = survivor == "a" ? "b" : "a";
-        kill(dead), down(dead, {survivor});
+        kill(dead);
+        down(dead, {survivor});
         expect_each_once_where_it_belongs({survivor});
         if (survivor == "a" && step != &is_step<handoff::Open>) { EXPECT_EQ(states_of_7(), 20); }
         wait(seconds(1));
@@ -238,7 +244,8 @@ TEST_F(RecordedHolders, AFencedMemberAlsoReportsTheInstancesThatAreStarting) {
 
 TEST_F(RecordedHolders, AChildWhoseStartTheStoreHasRefusedIsNotGoneForGood) {
   for (const bool refused : {true, false}) {
-    members.clear(), messages.clear();
+    members.clear();
+    messages.clear();
     start(20, {"a", "b"});
     const Term id = a_child_of("b");
     Member& a = at("a");

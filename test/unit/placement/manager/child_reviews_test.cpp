@@ -28,7 +28,10 @@ class ReviewDuringHandoffs : public sup_test::ChildManagerCluster {
     for (const ChildSpec& spec : specs)
       if (*at("a").manager->owner_of(spec.id) == atom("a")) id = spec.id;
   }
-  void review() { at("a").manager->review(id, now), drive(); }
+  void review() {
+    at("a").manager->review(id, now);
+    drive();
+  }
   Term pid() { return at("a").sup->find(id).value().pid; }
 
   OvertakenInstances saved;
@@ -62,7 +65,8 @@ class StaleWhilePaused : public sup_test::ChildManagerCluster {
     first = at("a").sup->find(id).value().pid;
     saved.diverged = id;
     at("a").withheld = handoff::Transfer{};
-    at("a").manager->review(id, now), drive();
+    at("a").manager->review(id, now);
+    drive();
     ASSERT_EQ(at("a").paused.size(), 1u);
     saved.stale = id;
   }

@@ -166,7 +166,10 @@ TEST_F(BadDisks, OneThatHangsMakesOnlyItsMemberUnready) {
 
 TEST_F(BadDisks, ASlowOneIsNamed) {
   cluster.slow_disk(kC, milliseconds(600));
-  for (int i = 0; i < 3; ++i) increment(), cluster.advance(seconds(1));
+  for (int i = 0; i < 3; ++i) {
+    increment();
+    cluster.advance(seconds(1));
+  }
   EXPECT_TRUE(cluster.network().logged(kC, "the disk of n3@h3 is slow: a write of states.db"));
   const std::string metrics = metrics_text(cluster.rpc(kC, "status", {}));
   EXPECT_NE(metrics.find("\nsupervisorring_disk_slow 1\n"), std::string::npos);

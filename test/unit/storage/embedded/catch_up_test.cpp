@@ -28,8 +28,10 @@ TEST_F(CatchingUp, IsANamedStateWithProgress) {
 
 TEST_F(CatchingUp, ResumesAfterAKillAndFromAnotherSource) {
   copy_half_to("d");
-  start("d"), kill("a");
-  erase("b", "k0"), put("b", "k1", "new");
+  start("d");
+  kill("a");
+  erase("b", "k0");
+  put("b", "k1", "new");
   connect("d", "b");
   ASSERT_TRUE(run_until([&] { return at("d").has_copied_from("b"); }));
   EXPECT_EQ(contents("d"), contents("b"));
@@ -39,9 +41,11 @@ TEST_F(CatchingUp, ResumesAfterAKillAndFromAnotherSource) {
 TEST_F(CatchingUp, NeverEndsWithAPartialOrUnrelatedSource) {
   copy_half_to("d");
   disconnect("d", "a");
-  start("e"), start("f");
+  start("e");
+  start("f");
   put("f", "other", "1");
-  connect("d", "e"), connect("d", "f");
+  connect("d", "e");
+  connect("d", "f");
   advance(seconds(5));
   EXPECT_EQ(at("d").header().copy_state, CopyState::partial);
   EXPECT_TRUE(contents("e").empty());
@@ -50,7 +54,9 @@ TEST_F(CatchingUp, NeverEndsWithAPartialOrUnrelatedSource) {
 TEST_F(CatchingUp, FetchesOnlyWhatHasChangedEvenAfterAllHaveRestarted) {
   fill("a", 400);
   kill("c");
-  erase("b", "k7"), put("b", "k8", "new"), put("a", "more", "1");
+  erase("b", "k7");
+  put("b", "k8", "new");
+  put("a", "more", "1");
   advance(milliseconds(200));
   nodes["c"].records_received = 0;
   form({"a", "b", "c"});
@@ -107,7 +113,8 @@ TEST_F(CatchingUp, EndsWhileAllRecordsChangeFasterThanTheyAreRead) {
 
 TEST_F(CatchingUp, PausesBetweenPagesOnlyWhileOthersWrite) {
   fill("a", 2'000);
-  start("d"), connect_all();
+  start("d");
+  connect_all();
   const auto records_in_half_a_second = [&](bool others_write) {
     nodes["d"].records_received = 0;
     for (const Instant until = now + milliseconds(500); now < until; advance(kTurn))
@@ -139,7 +146,8 @@ TEST_F(CatchingUp, WaitsForItsDisk) {
   limits.backlog_of_pages = 10'000;
   nodes["d"].disk.hangs = true;
   fill("a", 400);
-  start("d"), connect_all();
+  start("d");
+  connect_all();
   advance(seconds(5));
   EXPECT_LT(nodes["d"].records_received, 50u);
 }

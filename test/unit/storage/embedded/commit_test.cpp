@@ -23,7 +23,8 @@ TEST_F(Commits, OnTheDisksOfAMajorityWhileAMemberHangs) {
   EXPECT_FALSE(commits("a", first, kLagTime - kTurn));
   EXPECT_TRUE(commits("a", first, 2 * kTurn));
   EXPECT_TRUE(commits("a", put("a", "k", "2"), 5 * kTurn)) << "later writes do not wait again";
-  start("a"), start("b");
+  start("a");
+  start("b");
   EXPECT_EQ(get("a", "k") + get("b", "k"), "22");
 }
 
@@ -110,7 +111,8 @@ TEST_F(Commits, AreSeenByALaggardOnceItsBarrierHasPassed) {
 
 TEST_F(Commits, ThatAHungMemberHasNotSentHoldUpNoBarrier) {
   stalled.insert({"b", "c"});
-  put("c", "k", "sent"), put("a", "j", "answered by c");
+  put("c", "k", "sent");
+  put("a", "j", "answered by c");
   advance(kTurn);
   put("c", "k", "gathered");
   advance(kTurn);
@@ -137,7 +139,8 @@ TEST_F(Commits, QueueABoundedAmountForAMemberThatHangs) {
 
 TEST_F(Commits, OfADeletionVoidALateWriteBelowItsFloor) {
   fill("a", 1);
-  disconnect("c", "a"), disconnect("c", "b");
+  disconnect("c", "a");
+  disconnect("c", "b");
   put("c", "k0", "fenced");
   ASSERT_TRUE(at("a").write({.key = {"k0", ""}, .floor = Epoch{2}}, now));
   connect_all();

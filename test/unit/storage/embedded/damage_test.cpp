@@ -32,13 +32,15 @@ TEST_P(Damage, IsRepairedOnTheDiskWithoutARead) {
   connect_all();
   advance(seconds(2));
   EXPECT_EQ(at("a").repairs().repaired(), 1u);
-  start("a"), start("b");
+  start("a");
+  start("b");
   for (const auto& [name, node] : nodes) EXPECT_EQ(get(name, "k"), value) << name;
 }
 
 TEST_P(Damage, StaysAnErrorOnALearnerUntilAGoodCopyIsUp) {
   damage_on({"a"});
-  start("d"), connect("a", "d");
+  start("d");
+  connect("a", "d");
   advance(seconds(5));
   for (const char* name : {"a", "d"}) {
     EXPECT_EQ(get(name, "k"), "damaged") << name;
@@ -67,7 +69,8 @@ TEST_P(Damage, IsNotRepairedFromAnOlderCopy) {
   advance(milliseconds(100));
   kill("c");
   damage_on({"a"});
-  start("c"), connect("a", "c");
+  start("c");
+  connect("a", "c");
   advance(seconds(5));
   EXPECT_EQ(get("a", "k"), "damaged");
   EXPECT_EQ(get("c", "k"), "damaged");

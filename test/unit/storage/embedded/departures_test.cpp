@@ -22,8 +22,10 @@ struct Departures : Replicas, ::testing::Test {
     connect_all();
     activate({"a", "b", "c"}, Epoch{1});
     fill("c", 2);
-    disconnect("c", "a"), disconnect("c", "b");
-    put("c", "k0", "fenced"), put("c", "new", "fenced");
+    disconnect("c", "a");
+    disconnect("c", "b");
+    put("c", "k0", "fenced");
+    put("c", "new", "fenced");
     activate({"a", "b"}, Epoch{10});
     save("a", "new", Epoch{11});
     for (const char* const name : {"k0", "new"})
@@ -75,7 +77,8 @@ TEST_F(Departures, BothSidesOfARingThatWasSplitByForceLoseNothing) {
   activate({"a", "b"}, Epoch{1});
   disconnect("a", "b");
   activate({"a"}, Epoch{10});
-  fill("b", 40), save("a", "own", Epoch{11});
+  fill("b", 40);
+  save("a", "own", Epoch{11});
   advance(seconds(5));
   connect_all();
   advance(seconds(1));
@@ -87,9 +90,11 @@ TEST_F(Departures, AYearOfReplacementsGrowsNoRecordHistoryOrAnswer) {
   form(members);
   for (int day = 0; day < 365; ++day) {
     const Member name = std::to_string(day);
-    start(name), connect_all();
+    start(name);
+    connect_all();
     ASSERT_TRUE(run_until([&] { return at(name).has_copied_from(members[0]); }));
-    kill(members[0]), nodes.erase(members[0]);
+    kill(members[0]);
+    nodes.erase(members[0]);
     members = {members[1], members[2], name};
     install(members, {members});
     put(name, "k", name);

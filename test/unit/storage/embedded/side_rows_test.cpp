@@ -57,7 +57,10 @@ TEST_F(SideRowsOfAState, AreRepairedIfOneIsMissing) {
   advance(milliseconds(200));
   SlowDisk& disk = nodes["b"].disk;
   SideRowId id;
-  disk.side_rows_from({}, [&](StoredSideRow&& row) { return id = row.id, false; });
+  disk.side_rows_from({}, [&](StoredSideRow&& row) {
+    id = row.id;
+    return false;
+  });
   disk.MemoryDisk::write({{}, {{id}}, disk.header()});
   EXPECT_EQ(get("b", "k"), "damaged");
   advance(milliseconds(100));

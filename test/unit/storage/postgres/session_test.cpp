@@ -94,11 +94,15 @@ class DatabaseSession : public NodePair, private sql::Connection, private Sessio
   std::string objection;
 
  private:
-  void open() override { ++opens, is_opening = true; }
+  void open() override {
+    ++opens;
+    is_opening = true;
+  }
   void rewound(ProcessContext&, MemberId) override { ++rewinds; }
   std::string why_not_create(Instant) const override { return objection; }
   void execute(sql::Transaction transaction) override {
-    ++transactions, sent = std::move(transaction);
+    ++transactions;
+    sent = std::move(transaction);
   }
   void close() override { sent.clear(); }
   void resumed(ProcessContext&) override { ++resumptions; }

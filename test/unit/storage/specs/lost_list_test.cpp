@@ -23,7 +23,10 @@ class ALostList : public ::testing::TestWithParam<PartitionPolicy> {
     cluster.advance(seconds(1));
   }
   void restart(const std::vector<std::string>& names, const std::vector<replica::Row>& rows) {
-    for (const std::string& name : names) cluster.crash(name), cluster.replace_list(name, rows);
+    for (const std::string& name : names) {
+      cluster.crash(name);
+      cluster.replace_list(name, rows);
+    }
     for (const std::string& name : names) cluster.start(name);
     cluster.advance(seconds(10));
   }

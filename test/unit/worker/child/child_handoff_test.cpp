@@ -18,25 +18,32 @@ class NativeHandoff : public NativeChild {
     };
   }
   void begin_pause(const Term& pid, Duration limit) {
-    way_in = Term(), error.clear();
+    way_in = Term();
+    error.clear();
     as_parent(kA, [&](auto& context, auto& runtime) {
       pause_native(context, runtime, pid, limit, [this](ProcessContext&, Result<Term> given) {
-        way_in = given ? *given : Term(), error = given ? "" : given.error();
+        way_in = given ? *given : Term();
+        error = given ? "" : given.error();
       });
     });
   }
-  void pause(const Term& pid, Duration limit = kLimit) { begin_pause(pid, limit), settle(); }
+  void pause(const Term& pid, Duration limit = kLimit) {
+    begin_pause(pid, limit);
+    settle();
+  }
   std::string seal(const Term& pid) {
     as_parent(kA, [&](auto& context, auto& runtime) {
       seal_native(context, runtime, pid, NativeSeal::with_state, kLimit, noting());
     });
-    return settle(), outcome;
+    settle();
+    return outcome;
   }
   std::string release(const std::string& node, const Term& pid, std::int64_t state) {
     as_parent(node, [&](auto& context, auto& runtime) {
       release_native(context, runtime, pid, integer(state), kLimit, noting());
     });
-    return settle(), outcome;
+    settle();
+    return outcome;
   }
   void resume(const Term& pid) {
     as_parent(kA, [&](auto& context, auto& runtime) { resume_native(context, runtime, pid); });
@@ -49,7 +56,10 @@ class NativeHandoff : public NativeChild {
           [this](ProcessContext&, Term reason) { ended = to_text(reason); });
     });
   }
-  void forward(const Term& pid, const Term& new_pid) { begin_forward(pid, new_pid), settle(); }
+  void forward(const Term& pid, const Term& new_pid) {
+    begin_forward(pid, new_pid);
+    settle();
+  }
   void call_later(const Term& pid, const char* request, std::string& answer) {
     net.run(kB, [&](ProcessContext& context) {
       context.call(pid, atom(request), {std::chrono::seconds(20)}, into(answer));

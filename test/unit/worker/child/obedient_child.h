@@ -22,17 +22,26 @@ class Obedient : public GenServer {
   }
   CallReaction handle_call(const Term& request, const From& from) override {
     if (request.is_atom("count")) return reply(integer(++count_));
-    if (request.is_atom("later")) return kept_ = from, noreply();
-    if (request.is_atom("answer")) return reply(*kept_, atom("late")), reply(atom("ok"));
+    if (request.is_atom("later")) {
+      kept_ = from;
+      return noreply();
+    }
+    if (request.is_atom("answer")) {
+      reply(*kept_, atom("late"));
+      return reply(atom("ok"));
+    }
     if (request.is_tagged("stop", 2)) return stop(request[1], atom("bye"));
     if (request.is_atom("throw")) throw std::runtime_error("bad call");
     if (request.is_tagged("exit", 2)) throw Exit{request[1]};
     if (request.is_tagged("monitor", 2)) return reply(reference_ = process().monitor(request[1]));
-    if (request.is_atom("demonitor")) return process().demonitor(reference_), reply(atom("ok"));
-    if (request.is_tagged("timer", 2))
-      return timer_ = process().send_after(std::chrono::milliseconds(request[1].to_int64()),
-                                           atom("tick")),
-             reply(atom("ok"));
+    if (request.is_atom("demonitor")) {
+      process().demonitor(reference_);
+      return reply(atom("ok"));
+    }
+    if (request.is_tagged("timer", 2)) {
+      timer_ = process().send_after(std::chrono::milliseconds(request[1].to_int64()), atom("tick"));
+      return reply(atom("ok"));
+    }
     if (request.is_atom("cancel")) return reply(Term::boolean(process().cancel_timer(timer_)));
     if (request.is_tagged("ask", 3)) {
       process().call(request[1], request[2], std::chrono::seconds(1),

@@ -219,7 +219,7 @@ await_activation(#server{phase = activating, handler = Handler} = Server) ->
         {'EXIT', Handler, Reason} ->
             report_load(note_crash(Reason, Server)),
             proc_lib:init_ack({error, Reason}),
-            exit(normal);
+            exit_with(normal, Server);
         {'EXIT', _, Reason} when Reason =/= normal -> abort(Reason, Server)
     after ?REPORT_MS ->
         notify(server_load, #{running_ms => running_ms(Server)}, Server),
@@ -549,7 +549,7 @@ crashed(Reason, #server{phase = Phase, idle_crashes = Before, effects = Effects}
     Noted = note_crash(Reason, Timed#server{idle_crashes = Crashes, effects = Committed}),
     Failed = fail_deferred(Reason, fail_current(Reason, Noted)),
     if
-        Phase =:= deleting -> exit(Reason);
+        Phase =:= deleting -> exit_with(Reason, Server);
         Phase =:= activating; Crashes > ?MAX_IDLE_CRASHES -> give_up(Reason, Failed);
         true -> restart(activating, supervisorring_ledger:snapshot(Failed#server.ledger), Failed)
     end.
@@ -796,7 +796,7 @@ stop(Reason, #server{handler = Handler, child = Child} = Server) ->
     end,
     Reason =:= {shutdown, passivated} andalso
         supervisorring_emitter:server(passivation, #{count => 1}, Child),
-    exit(Reason).
+    exit_with(Reason, Server).
 
 %% Ends without terminate/2. The handler's names are free before a successor can start.
 -spec abort(Reason :: term(), server()) -> no_return().
@@ -805,7 +805,13 @@ abort(Reason, #server{handler = Handler, child = Child} = Server) ->
     report_end(Server),
     Monitor = monitor(process, Handler),
     [exit(Handler, Signal) || Signal <- [Reason, kill]],
-    receive {'DOWN', Monitor, _, _, _} -> exit(Reason) end.
+    receive {'DOWN', Monitor, _, _, _} -> exit_with(Reason, Server) end.
+
+%% OTP 25 never frees an alias that is active when its process ends.
+-spec exit_with(Reason :: term(), server()) -> no_return().
+exit_with(Reason, #server{alias = Alias}) ->
+    _ = unalias(Alias),
+    exit(Reason).
 
 report_end(#server{child = Child, effects = Effects} = Server) ->
     ?LOG:lost_effects(Child, supervisorring_effects:count(Effects)),

@@ -46,7 +46,9 @@ stays_level(Kind, Rates, Config) ->
     Wanted = words("ACTIONS", ""),
     Actions = [Action || {Name, _, _} = Action <- uptime_actions:Kind(Ring),
                          Wanted =:= [] orelse lists:member(atom_to_list(Name), Wanted)],
-    repeat(Actions, fun(Cost) -> lists:seq(-max(3, repetitions(Cost) div 10), -1) end),
+    %% The store's cache is full after some 30,000 ids.
+    Part = case Kind of servers -> 3; _ -> 20 end,
+    repeat(Actions, fun(Cost) -> lists:seq(-max(3, repetitions(Cost) div Part), -1) end),
     uptime_actions:await_rest(Ring),
     _LoadsItsModules = uptime_levels:read(Ring),
     Before = uptime_levels:read(Ring),

@@ -134,7 +134,9 @@ spec(Id) -> #{id => Id, start => {gen_event, start_link, []}}.
 on(Beam, Action) ->
     fun(Numbers) ->
         Share = fun(Caller) ->
-            lists:foreach(Action, [N || N <- Numbers, abs(N) rem ?CALLERS =:= Caller - 1])
+            %% Each repetition has a process of its own, as a web request does.
+            lists:foreach(fun(N) -> server_kit:in_parallel(1, fun(_) -> Action(N) end) end,
+                          [N || N <- Numbers, abs(N) rem ?CALLERS =:= Caller - 1])
         end,
         in(Beam, fun() -> server_kit:in_parallel(?CALLERS, Share) end, infinity)
     end.

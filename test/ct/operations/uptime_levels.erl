@@ -16,7 +16,10 @@ read(#{a := A, b := B, client := Client, x := #{os_pid := CNode}} = Ring) ->
 of_beam() ->
     [garbage_collect(Pid) || Pid <- processes()],
     %% That table is a cache with a fixed number of slots.
-    Cache = erlang:system_info(wordsize) * ets:info(supervisorring_callers, memory),
+    Cache = case ets:info(supervisorring_callers, memory) of
+                undefined -> 0;
+                Words -> Words * erlang:system_info(wordsize)
+            end,
     Tables = ets:all() -- [supervisorring_callers],
     [{atoms, erlang:system_info(atom_count)}, {processes, erlang:system_info(process_count)},
      {ports, erlang:system_info(port_count)}, {tables, length(Tables)},

@@ -49,8 +49,8 @@ class SavedMessages : public ::testing::Test {
     return store("{read,counters," + id + "}")[1][1].size();
   }
   // Returns {Pending, Overdue, Dead}.
-  std::string figures() {
-    const Term servers = cluster.rpc(kMember, "status", {}).at("supervisors")[0].at("servers");
+  std::string figures(const char* member = kMember) {
+    const Term servers = cluster.rpc(member, "status", {}).at("supervisors")[0].at("servers");
     return to_text(tuple(servers.at("pending_messages"), servers.at("overdue_messages"),
                          servers.at("dead_letters")));
   }
@@ -67,6 +67,19 @@ TEST_F(SavedMessages, ATimerFiresOnTimeAndKeepsNoProcessUntilThen) {
   cluster.advance(milliseconds(120));
   EXPECT_EQ(ask("c1", "get_state"), "[{rang}]");
   EXPECT_EQ(rows_of("c1"), 0U);
+}
+
+TEST_F(SavedMessages, AllMembersHaveTheCountsEvenAfterTheOneThatCountsHasGone) {
+  for (const char* const member : {"b@h2", "c@h3"}) {
+    cluster.start(member, kMember);
+    cluster.advance(seconds(5));
+  }
+  ask("c1", "{schedule,name,{rang},20000,0}");
+  cluster.advance(seconds(5));
+  EXPECT_EQ(figures("c@h3"), "{1,0,0}");
+  cluster.crash(kMember);
+  cluster.advance(seconds(25));
+  EXPECT_EQ(figures("c@h3"), "{0,0,0}");
 }
 
 TEST_F(SavedMessages, MissedPeriodsFireOnce) {

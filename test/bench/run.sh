@@ -8,6 +8,11 @@
 # bench_quorum.erl lists the options of its rows, such as EARLIER and BENCH_ROUNDS.
 set -eu
 [ -z "${EARLIER:-}" ] || EARLIER=$(cd "$EARLIER" && pwd)
+# test/releases/build.sh optimises little, which would flatter this release.
+if grep -qs '^CMAKE_BUILD_TYPE:STRING=None' "${EARLIER:-}/_build/release/CMakeCache.txt"; then
+  echo "$EARLIER is not optimised. Run 'make erl' in a new checkout of that release." >&2
+  exit 2
+fi
 build=$(cd "$1" && pwd)
 shift
 rows="$*"

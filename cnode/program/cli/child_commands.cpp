@@ -46,6 +46,17 @@ Term call_removal(EiClient& client, const AdminOptions& options, const std::vect
   return answer;
 }
 
+// The steps of a removal pass through the BEAM, which would keep the atom of an unknown supervisor.
+// A plain deletion does not, and leaves a running child alone.
+Term remove_known(EiClient& client, const AdminOptions& options, admin::Presence presence,
+                  const std::vector<Term>& child) {
+  if (presence == admin::Presence::unlisted) {
+    Term answer = call_change(client, options, "delete_child", child);
+    if (answer.is_atom("ok") || admin::exit_reason(answer).is_atom("noproc")) return answer;
+  }
+  return call_removal(client, options, child);
+}
+
 void throw_if_refused(const Term& answer, const AdminOptions& options, const std::string& function,
                       const std::vector<Term>& child) {
   if (admin::exit_reason(answer).is_atom("noproc"))
@@ -86,7 +97,7 @@ ExitStatus change_child(const AdminOptions& options, ChildCommand command,
       const std::vector<Term> child{name, typed.id};
       const std::string function = std::string(words.name) + "_child";
       const Term result = command == ChildCommand::remove
-                              ? call_removal(client, options, child)
+                              ? remove_known(client, options, typed.presence, child)
                               : call_change(client, options, function, child);
       throw_if_refused(result, options, function, child);
       waits = result.is_tuple(2) && !result[1].is_pid();

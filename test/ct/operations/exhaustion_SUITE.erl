@@ -16,7 +16,7 @@ all() ->
      a_start_without_a_process_fails_alone, health_warns_of_atoms_and_descriptors,
      commands_run_concurrently_under_few_names, a_late_answer_does_not_reach_the_next_command,
      a_stop_counts_the_casts_that_it_drops, waiting_callers_do_not_poll,
-     acknowledgements_are_taken_during_a_flush].
+     acknowledgements_are_taken_during_a_flush, unknown_names_become_no_atoms].
 
 init_per_suite(Config) ->
     [{workers, cpp_workers:compile("test/ct/workers/scripted_worker.cpp", [])} | Config].
@@ -105,6 +105,15 @@ commands_run_concurrently_under_few_names(Config) ->
     Before = Atoms(),
     server_kit:in_parallel(10, fun(_) -> [Ready() || _ <- lists:seq(1, 12)] end),
     ?assert(Atoms() - Before < 40).
+
+unknown_names_become_no_atoms(Config) ->
+    [{1, _} = ring_cluster:command(node_name("a"), [Verb, Sup, "unheard_id"])
+     || Verb <- ["explain", "show", "terminate", "restart", "delete"],
+        Sup <- ["unheard_supervisor", "plain", "usual"]],
+    in(Config, fun() ->
+        [?assertError(badarg, list_to_existing_atom(Name))
+         || Name <- ["unheard_supervisor", "unheard_id"]]
+    end).
 
 a_late_answer_does_not_reach_the_next_command(Config) ->
     in(Config, fun() -> call({usual, 1}, [{add, 1}]), sys:suspend(rex) end),

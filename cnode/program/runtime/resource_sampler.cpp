@@ -7,6 +7,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <filesystem>
+#include <thread>
 
 namespace supervisorring {
 namespace {
@@ -45,23 +46,23 @@ ResourceUsage disk_bytes_of(const std::string& directory) {
 }  // namespace
 
 void ResourceSampler::start(std::string directory, std::vector<pid_t> processes) {
-  thread_ = std::jthread([this, directory = std::move(directory),
-                          processes = std::move(processes)](const std::stop_token& stop) {
+  std::thread([latest = latest_, stop = stop_.get_token(), directory = std::move(directory),
+               processes = std::move(processes)] {
     std::condition_variable_any pause;
     while (!stop.stop_requested()) {
       SystemResources sample{.disk_bytes = disk_bytes_of(directory)};
       for (const pid_t process : processes)
         sample.descriptors = fuller_of(sample.descriptors, descriptors_of(process));
-      std::unique_lock lock(mutex_);
-      latest_ = sample;
+      std::unique_lock lock(latest->mutex);
+      latest->sample = sample;
       pause.wait_for(lock, stop, kResourceSampleInterval, [] { return false; });
     }
-  });
+  }).detach();
 }
 
 SystemResources ResourceSampler::latest() const {
-  const std::lock_guard lock(mutex_);
-  return latest_;
+  const std::lock_guard lock(latest_->mutex);
+  return latest_->sample;
 }
 
 }  // namespace supervisorring

@@ -5,9 +5,10 @@
 
 #include <sys/types.h>
 
+#include <memory>
 #include <mutex>
+#include <stop_token>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "cluster/member/resources.h"
@@ -16,15 +17,21 @@ namespace supervisorring {
 
 class ResourceSampler {
  public:
+  // It does not wait for the thread.
+  ~ResourceSampler() { stop_.request_stop(); }
+
   // Call it once.
   void start(std::string directory, std::vector<pid_t> processes);
   // Any thread may call it.
   SystemResources latest() const;
 
  private:
-  mutable std::mutex mutex_;
-  SystemResources latest_;  // guarded by mutex_
-  std::jthread thread_;
+  struct Latest {
+    std::mutex mutex;
+    SystemResources sample;
+  };
+  const std::shared_ptr<Latest> latest_ = std::make_shared<Latest>();
+  std::stop_source stop_;
 };
 
 }  // namespace supervisorring

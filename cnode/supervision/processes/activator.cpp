@@ -179,7 +179,8 @@ void Activator::await_room(ProcessContext& context, const Term& from, const Term
   if (awaiting_room_.size() >= kMaxWaitingCalls || parts_.process_budget.donors().empty())
     return context.reply(from, tuple(atom("failed"), atom("max_active")));
   const Duration patience = room_under_max_active() == 0 ? kRoomPatience : kFullTablePatience;
-  awaiting_room_.push_back({from, id, context.time().now + patience});
+  const auto waiting = awaiting_room_.try_emplace(id, Activation{context.time().now + patience});
+  waiting.first->second.callers.push_back(from);
   make_room(context);
 }
 
@@ -188,14 +189,18 @@ void Activator::make_room(ProcessContext& context) {
   if (awaiting_room_.empty()) return;
   const std::uint64_t places = room();
   std::uint64_t left = places;
-  for (; !awaiting_room_.empty(); awaiting_room_.pop_front()) {
-    const Activation& first = awaiting_room_.front();
-    if (left > 0) {
-      --left;
-      context.send(context.self(),
-                   tuple(atom("$gen_call"), first.from, tuple(atom("activate"), first.id)));
+  for (; !awaiting_room_.empty(); awaiting_room_.erase(awaiting_room_.begin())) {
+    const auto& [id, first] = *awaiting_room_.begin();
+    const auto view = sup_.local->find(id);
+    // A later caller may have taken the place that was freed for this id.
+    const bool has_place = view && view->state != Supervisor::ChildState::down;
+    if (has_place || left > 0) {
+      if (!has_place) --left;
+      for (const Term& from : first.callers)
+        context.send(context.self(), tuple(atom("$gen_call"), from, tuple(atom("activate"), id)));
     } else if (first.until <= context.time().now) {
-      context.reply(first.from, tuple(atom("failed"), atom("max_active")));
+      for (const Term& from : first.callers)
+        context.reply(from, tuple(atom("failed"), atom("max_active")));
     } else {
       break;
     }

@@ -4,13 +4,13 @@
 // deleted itself, and is evicted before it can erase its record, sends {activate_after, Id, Ms}.
 #pragma once
 
-#include <deque>
 #include <functional>
 #include <unordered_map>
 #include <unordered_set>
 
 #include "cluster/gossip/ring_view.h"
 #include "cluster/member/settings.h"
+#include "otp/util/ordered_table.h"
 #include "placement/membership/view_driver.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/supervisors.h"
@@ -68,8 +68,8 @@ class Activator {
 
  private:
   struct Activation {
-    Term from, id;
     Instant until;
+    std::vector<Term> callers = {};
   };
 
   void start_server(ProcessContext&, const Term& id, Answer then);
@@ -89,7 +89,8 @@ class Activator {
   LocalSup& local_;
   ChildHost& host_;
   SupervisorState& sup_;
-  std::deque<Activation> awaiting_room_;
+  // All callers of one id need only one place, so they must not each evict a server.
+  OrderedTable<Term, Activation> awaiting_room_;
   bool room_timer_is_set_ = false;
   Evictions evictions_;
   PassivationTurns turns_;

@@ -211,6 +211,12 @@ the_least_recently_used_makes_room(Config) ->
         Pids = [pid(Busy), pid(Hot)],
         [0 = run(Id, []) || _ <- lists:seq(1, 6), Id <- [new_id(Sup), Hot]],
         ?assertEqual(Pids, [pid(Busy), pid(Hot)]),
+        %% Several requests for one id take one place.
+        Wanted = new_id(Sup),
+        Asked = [gen_server:send_request({Sup, node(pid(Hot))}, {activate, Wanted})
+                 || _ <- lists:seq(1, 4)],
+        [{reply, {ok, _}} = gen_server:receive_response(Request, ?MS) || Request <- Asked],
+        ?assertEqual(Pids, [pid(Busy), pid(Hot)]),
         set(Go)
     end).
 

@@ -7,6 +7,7 @@
 #include "cluster/member/peer_messages.h"
 #include "cluster/member/requests.h"
 #include "supervision/timers/dispatcher.h"
+#include "supervision/timers/peer_note.h"
 
 namespace supervisorring {
 namespace {
@@ -17,11 +18,6 @@ constexpr const char* kBackupStepsEntry = "with_backup_steps";
 constexpr Duration kBackupStepTimeout = std::chrono::seconds(3);
 constexpr Duration kDeliveryPauseLasts = std::chrono::seconds(20);
 constexpr Duration kRestoreIsStalled = std::chrono::seconds(40);
-
-void send_to_member(ProcessContext& context, const Term& node, const Term& body) {
-  const Term sender = context.whereis(kPeerName).value_or(context.self());
-  context.send_noconnect(tuple(kPeerName, node), peer_message(sender, body));
-}
 
 bool has_stale_instance(const SupervisorState& sup) {
   using State = Supervisor::ChildState;
@@ -57,7 +53,7 @@ void BackupSteps::ask_all(ProcessContext& context, Step step, std::int64_t argum
 void BackupSteps::send_step(ProcessContext& context, const Term& node, std::int64_t round,
                             Step step, std::int64_t argument) {
   const Term name = atom(kBackupStepNames.at(static_cast<std::size_t>(step)));
-  send_to_member(context, node,
+  send_peer_note(context, node,
                  tuple(atom("backup_step"), integer(round), name, integer(argument)));
 }
 
@@ -147,7 +143,7 @@ std::optional<Result<bool>> BackupSteps::handle(ProcessContext& context, const T
     return Result<bool>(Error{"expected a step of a backup, got " + to_text(body, 200)});
   take(context, static_cast<Step>(name - kBackupStepNames.begin()), body[3].to_int64(),
        [node, round = body[1]](ProcessContext& in, bool is_taken) {
-         send_to_member(in, node, tuple(atom("backup_step_taken"), round, Term::boolean(is_taken)));
+         send_peer_note(in, node, tuple(atom("backup_step_taken"), round, Term::boolean(is_taken)));
        });
   return Result<bool>(true);
 }

@@ -46,17 +46,20 @@ struct CNodeOptions {
   std::chrono::seconds tick_time{60};
   // For a worker's save_state(); one that takes longer stays, and is tried again later
   std::chrono::milliseconds migrate_timeout{10000};
-  // For handing workers over when this node leaves; what is left then ends with it
+  // For handing workers over when this node leaves; what is left then ends with it. The default
+  // leaves time for a slow migrate and a second attempt
   std::chrono::milliseconds leave_timeout{30000};
   // 1 to 16: a node of weight 2 owns twice as many children as one of weight 1
   unsigned weight = 1;
-  // So many members know an added child when start_child answers, or all that are up
+  // So many members know an added child when start_child answers, or all that are up. With two, the
+  // loss of any one loses nothing
   unsigned list_copies = 2;
   // They have it on their disks: it outlives a power cut of the whole cluster
   bool list_sync = false;
   // Names that are no members and were not used for so long are forgotten; 0: never
   std::chrono::seconds forget_names_after{30 * 24 * 3600};
-  // Of one supervisor: children that start at once; the others wait their turn
+  // Of one supervisor: children that start at once; the others wait their turn, so that a failover
+  // does not flood the worker threads
   unsigned max_concurrent_starts = 256;
   // A supervisor that has ended is started again. When it ends more than `top_restarts` times
   // within `top_period`, the node leaves and run() returns ExitStatus::top_intensity. Negative:

@@ -445,23 +445,17 @@ void LocalSup::forget(ProcessContext& context, const Term& id) {
 }
 
 void LocalSup::close_call(ProcessContext& context, const SupReply& reply) {
-  const auto caller = calls_.close(reply.call);
-  if (!caller) return;
-  if (const auto* const activator = std::get_if<asked_by::Activator>(&*caller))
-    activator->then(context, reply);
-  else answer(context, *caller, reply.value);
+  if (const auto caller = calls_.close(reply.call)) answer(context, *caller, reply);
 }
 
-void LocalSup::answer(ProcessContext& context, const SupCaller& caller, const Term& value) {
-  std::visit(Overloaded{[&](const asked_by::Process& by) { context.reply(by.from, value); },
-                        [&](const asked_by::Code& by) { by.then(context, value); },
-                        [&](const asked_by::Manager& by) {
-                          starts_done_.push_back({by.child, value});
-                        },
-                        [&](const asked_by::Activator& by) {
-                          by.then(context, {0, value});
-                        }},
-             caller);
+void LocalSup::answer(ProcessContext& context, const SupCaller& caller, const SupReply& reply) {
+  const Overloaded cases{[&](const asked_by::Process& by) { context.reply(by.from, reply.value); },
+                         [&](const asked_by::Code& by) { by.then(context, reply.value); },
+                         [&](const asked_by::Manager& by) {
+                           starts_done_.push_back({by.child, reply.value});
+                         },
+                         [&](const asked_by::Activator& by) { by.then(context, reply); }};
+  std::visit(cases, caller);
 }
 
 void LocalSup::to_manager(ProcessContext& context,
@@ -489,7 +483,7 @@ void LocalSup::accept(ProcessContext& context, Call call) {
   const Term failure = atom(call.request.is(Kind::activate) ? "failed" : "error");
   ask_members_to_decode(context, parts_.ring.up(), call.request.term(),
                         [=, this](ProcessContext& in, const std::optional<Term>& refusal) {
-                          if (refusal) answer(in, call.caller, tuple(failure, *refusal));
+                          if (refusal) answer(in, call.caller, {.value = tuple(failure, *refusal)});
                           else route(in, call, need);
                         });
 }
@@ -503,12 +497,12 @@ void LocalSup::route(ProcessContext& context, const Call& call, Need need) {
       return perform(own);
     }
     if (route.kind == Route::Kind::wait)
-      return answer(own, call.caller, error_answer(atom("child_server_timeout")));
+      return answer(own, call.caller, {.value = error_answer(atom("child_server_timeout"))});
     const bool may_retry = has_next_owner(parts_.peers, parts_.views.view(), route.node);
     sup_->router.forward(
         own, parts_.ring, parts_.views, sup_->name, route.node, call.request.routed,
         [this, caller = call.caller, may_retry](ProcessContext& last, const CallResult& result) {
-          answer(last, caller, answer_of_member(result, may_retry));
+          answer(last, caller, {.value = answer_of_member(result, may_retry)});
         });
   };
   sup_->router.route(context, call.request.routed, call.request.id, need, routed);
@@ -555,7 +549,7 @@ void LocalSup::carry_out(ProcessContext& context, Call call) {
 void LocalSup::delete_child(ProcessContext& context, const Call& call) {
   const Term id = call.request.id;
   const Answer then = [this, caller = call.caller](ProcessContext& own, const Term& result) {
-    answer(own, caller, result);
+    answer(own, caller, {.value = result});
   };
   const auto view = sup_->local->find(id);
   const bool is_refused =
@@ -709,13 +703,13 @@ void LocalSup::release_first(ProcessContext& context, const Call& call) {
   const bool is_unknown = !sup_->local->find(request.id) && !sup_->list->keeps(request.id);
   const auto released = [=, this, self = context.self()](ProcessContext& in, const Term& result) {
     in.run_in(self, [=, this](ProcessContext& own) {
-      if (!result.is_atom("ok")) return answer(own, call.caller, result);
+      if (!result.is_atom("ok")) return answer(own, call.caller, {.value = result});
       const bool is_server = sup_->is_unlisted(request.id);
       const bool deletes = request.is(Kind::delete_child);
       // The first start of such a child has killed its node before its spec was stored.
-      if (is_unknown && !is_server && deletes) return answer(own, call.caller, result);
+      if (is_unknown && !is_server && deletes) return answer(own, call.caller, {.value = result});
       if (is_unknown && is_server && !deletes)
-        return answer(own, call.caller, ok_answer(atom("undefined")));
+        return answer(own, call.caller, {.value = ok_answer(atom("undefined"))});
       dispatch(own, call);
       perform(own);
     });

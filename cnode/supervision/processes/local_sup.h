@@ -140,7 +140,7 @@ class LocalSup : public Process {
   void exit_child(ProcessContext&, const SupExitChild&);
   void forget(ProcessContext&, const Term& id);
   void close_call(ProcessContext&, const SupReply&);
-  void answer(ProcessContext&, const SupCaller&, const Term& value);
+  void answer(ProcessContext&, const SupCaller&, const SupReply&);
   void tell_starts_done(ProcessContext&);
   void tell_of_table(ProcessContext&);
   void native_started(ProcessContext&, StartToken, const Term& pid, const Term& reason);

@@ -102,7 +102,7 @@ std::variant<Term, RpcError> explain(ProcessContext& context, const ExplainParts
     return error_text(to_text(name, 200) + ": no member of " + to_text(owner.why[1], 300) +
                       " is up: its children run nowhere" +
                       (failure.is_map() ? "; this one is " + describe_failure(failure) : ""));
-  const auto explained = sup->manager->explain(id, context.time().now);
+  const auto explained = sup->manager->report().explain(id, context.time().now);
   if (!explained) return error_text(explained.error());
   const auto view = sup->local ? sup->local->find(id) : std::nullopt;
   const bool runs = view && view->pid.is_pid();
@@ -256,7 +256,7 @@ void Planner::begin(SupervisorState& sup, const std::vector<Term>& lists) {
   children_.emplace(
       Children{sup.name,
                MovesPlan(before, after, kMaxPlannedIds),
-               sup.manager ? sup.manager->known_ids(kMaxPlanned) : std::vector<Term>(),
+               sup.manager ? sup.manager->report().known_ids(kMaxPlanned) : std::vector<Term>(),
                {}});
   for (const Term& list : lists)
     std::ranges::copy_if(list.elements(), std::back_inserter(children_->running),

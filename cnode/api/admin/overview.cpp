@@ -80,7 +80,7 @@ class Overview {
       if (sup->runs() && !sup->flags.on_demand)
         for (const auto& [node, count] : owned_of(name, *sup->manager, context.time().now))
           owned[node] += count;
-      for (const auto& [node, count] : sup->manager->moving_to(kMaxWaitingCounted))
+      for (const auto& [node, count] : sup->manager->report().moving_to(kMaxWaitingCounted))
         moving[node] += count;
     }
     return Term::map({{atom("status"), status_(context)},
@@ -93,10 +93,11 @@ class Overview {
 
   const Counts& owned_of(const std::string& name, const ChildManager& manager, Instant now) {
     Owned& owned = owned_[name];
-    const auto pause = std::chrono::duration<double>(static_cast<double>(manager.known_children()) /
-                                                     static_cast<double>(kCountedASecond));
-    if (owned.ring != manager.placed_by() || now - owned.at >= pause)
-      owned = {manager.placed_by(), now, manager.owned()};
+    const auto pause =
+        std::chrono::duration<double>(static_cast<double>(manager.report().known_children()) /
+                                      static_cast<double>(kCountedASecond));
+    if (owned.ring != manager.report().placed_by() || now - owned.at >= pause)
+      owned = {manager.report().placed_by(), now, manager.report().owned()};
     return owned.counts;
   }
 
@@ -149,7 +150,7 @@ Term find_children(const Supervisors& supervisors, const std::string& text) {
   const IdReadings typed = read_id_both_ways(text);
   for (const auto& [name, sup] : supervisors) {
     if (!sup->manager) continue;
-    for (const Term& id : sup->manager->known_ids(kMaxPlanned)) {
+    for (const Term& id : sup->manager->report().known_ids(kMaxPlanned)) {
       if (!(id == typed.erlang || id == typed.elixir || has_text(id, text)) || ++total > kMaxFound)
         continue;
       const auto owner = sup->manager->owner_of(id);

@@ -60,7 +60,7 @@ class IdSearch final : public Process {
                        sources_.faults.quarantine({supervisor_, id}))))
         found_.push_back(id);
     if (!manager || !found_.empty() || read_id(text_)) return;
-    for (const Term& id : manager->known_ids(kMaxPlanned))
+    for (const Term& id : manager->report().known_ids(kMaxPlanned))
       if (found_.size() < 2 && is_printed_as(id, text_)) found_.push_back(id);
   }
 

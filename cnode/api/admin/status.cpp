@@ -25,7 +25,7 @@ const char* phase_name(SupervisorPhase phase) {
 Term pending_of(const SupervisorState& sup) {
   std::vector<Term> out;
   if (sup.manager)
-    for (const auto& [id, what] : sup.manager->pending(kMaxPendingInStatus))
+    for (const auto& [id, what] : sup.manager->report().pending(kMaxPendingInStatus))
       out.push_back(tuple(id, Term::binary(what)));
   return Term::list(std::move(out));
 }
@@ -62,33 +62,35 @@ Term servers_of(const SupervisionState& state, const SupervisorState& sup, Insta
 
 Term status_of(const SupervisionState& state, const SupervisorState& sup, Instant now) {
   const auto count = [](std::size_t n) { return Term::unsigned_integer(n); };
-  const ChildManager::Status moves = sup.manager ? sup.manager->status() : ChildManager::Status{};
+  const PlacementReport::Status moves =
+      sup.manager ? sup.manager->report().status() : PlacementReport::Status{};
   Failures failures = failures_of(state.faults, sup, kMaxPendingInStatus, now);
-  return Term::map({{atom("name"), sup.name},
-                    {atom("state"), atom(phase_name(sup.phase))},
-                    {atom("why"), Term::binary(sup.why)},
-                    {atom("children"), count(sup.local ? sup.local->size() : 0)},
-                    {atom("active"), count(sup.local ? sup.local->active() : 0)},
-                    {atom("known"), count(sup.manager ? sup.manager->known_children() : 0)},
-                    {atom("waiting_to_start"), count(moves.waiting_to_start)},
-                    {atom("starting"), count(moves.starting)},
-                    {atom("asked_for"), count(moves.asked_for)},
-                    {atom("waiting_to_move"), count(moves.waiting_to_move)},
-                    {atom("moving"), count(moves.moving)},
-                    {atom("arriving"), count(moves.arriving)},
-                    {atom("members"), to_term(sup.flags.members)},
-                    {atom("members_note"), Term::binary(sup.owners.note)},
-                    {atom("only_here"),
-                     Term::boolean(state.resolver.only_here(sup, OwnerResolver::Without::left))},
-                    {atom("progress"), Term::binary(sup.progress.now_left(now))},
-                    {atom("history"),
-                     history_of(sup.manager ? sup.manager->history() : ChildManager::History{})},
-                    {atom("servers"), servers_of(state, sup, now)},
-                    {atom("retrying"), count(sup.manager ? sup.manager->failing() : 0)},
-                    {atom("restarting"), count(failures.restarting)},
-                    {atom("quarantined"), count(failures.quarantined)},
-                    {atom("failures"), Term::list(std::move(failures.listed))},
-                    {atom("pending"), pending_of(sup)}});
+  return Term::map(
+      {{atom("name"), sup.name},
+       {atom("state"), atom(phase_name(sup.phase))},
+       {atom("why"), Term::binary(sup.why)},
+       {atom("children"), count(sup.local ? sup.local->size() : 0)},
+       {atom("active"), count(sup.local ? sup.local->active() : 0)},
+       {atom("known"), count(sup.manager ? sup.manager->report().known_children() : 0)},
+       {atom("waiting_to_start"), count(moves.waiting_to_start)},
+       {atom("starting"), count(moves.starting)},
+       {atom("asked_for"), count(moves.asked_for)},
+       {atom("waiting_to_move"), count(moves.waiting_to_move)},
+       {atom("moving"), count(moves.moving)},
+       {atom("arriving"), count(moves.arriving)},
+       {atom("members"), to_term(sup.flags.members)},
+       {atom("members_note"), Term::binary(sup.owners.note)},
+       {atom("only_here"),
+        Term::boolean(state.resolver.only_here(sup, OwnerResolver::Without::left))},
+       {atom("progress"), Term::binary(sup.progress.now_left(now))},
+       {atom("history"),
+        history_of(sup.manager ? sup.manager->history() : ChildManager::History{})},
+       {atom("servers"), servers_of(state, sup, now)},
+       {atom("retrying"), count(sup.manager ? sup.manager->report().failing() : 0)},
+       {atom("restarting"), count(failures.restarting)},
+       {atom("quarantined"), count(failures.quarantined)},
+       {atom("failures"), Term::list(std::move(failures.listed))},
+       {atom("pending"), pending_of(sup)}});
 }
 
 Term stuck_of(const SupervisionState& state, Instant now) {

@@ -110,7 +110,7 @@ bool BackupSteps::has_started() const {
   return std::ranges::all_of(parts_.supervisors, [](const auto& each) {
     const SupervisorState& sup = *each.second;
     if (!sup.runs() || !sup.manager) return true;
-    const ChildManager::Status status = sup.manager->status();
+    const PlacementReport::Status status = sup.manager->report().status();
     return sup.manager->knows_holders() &&
            status.waiting_to_start + status.starting + status.asked_for == 0;
   });

@@ -41,9 +41,7 @@ void ChildManager::attach(const Supervisor* local, Instant now) {
   out_.abandon_all("the supervisor is being restarted", now);
   in_.abandon_all(atom("supervisor_restarting"));
   out_.forget_all();
-  starting_.clear();
-  refused_starts_.clear();
-  ended_starts_.clear();
+  starts_.forget_starting();
   ending_.clear();
   passivating_.clear();
 }
@@ -138,9 +136,8 @@ void ChildManager::keep_children(bool keep, Instant now) {
 
 void ChildManager::forget_starts() {
   holders_.asks().clear();
-  awaited_.clear();
-  for (const Term& id : std::exchange(to_start_, {}))
-    if (KnownChild* const child = children_.find(id)) child->queued_to_start = false;
+  starts_.take_awaited();
+  starts_.take_queued();
 }
 
 void ChildManager::drop_all(const std::string& why, Instant now) {
@@ -162,7 +159,7 @@ void ChildManager::drop_all(const std::string& why, Instant now) {
     if (view.state != Supervisor::ChildState::down && !retires)
       drop(view.spec.id, view.state != Supervisor::ChildState::stopping);
   });
-  for (const auto& [id, since] : starting_) drop(id, true);
+  for (const Term& id : starts_.starting()) drop(id, true);
 }
 
 void ChildManager::peer_is(const Term& node, PeerKind kind, Instant now) {
@@ -196,7 +193,10 @@ void ChildManager::peer_gone(const Term& node, Instant now) {
 void ChildManager::peer_reconnected(const Term& node, Instant now) {
   out_.interrupted(node, now);
   in_.interrupted(node);
-  if (holders_.are_inferred()) out_.repeat_commits(node), in_.open_all(node);
+  if (holders_.are_inferred()) {
+    out_.repeat_commits(node);
+    in_.open_all(node);
+  }
   pump(now);
 }
 
@@ -292,7 +292,7 @@ void ChildManager::place_elsewhere(const Term& id, KnownChild& child, Instant no
   child.seen_here = false;
   child.queued_to_start = false;
   holders_.asks().erase(id);
-  awaited_.erase(id);
+  starts_.stop_awaiting(id);
   const bool over = is_over(id, child);
   if (out_.contains(id)) {
     const Term& target = out_.target(id);
@@ -326,9 +326,7 @@ void ChildManager::ask_or_start(const Term& id, const std::optional<Term>& owner
 }
 
 void ChildManager::queue_start(const Term& id) {
-  KnownChild* const child = children_.find(id);
-  if (child && !leaving_ && !starting_.contains(id) && !std::exchange(child->queued_to_start, true))
-    to_start_.push_back(id);
+  if (!leaving_) starts_.queue(id);
 }
 
 void ChildManager::queue_starts(const std::vector<Term>& ids) {
@@ -337,7 +335,7 @@ void ChildManager::queue_starts(const std::vector<Term>& ids) {
 
 void ChildManager::end_requested(const Term& id, Instant now) {
   declarations_.note_went(id, members_.self(), now);
-  if (starting_.contains(id)) ended_starts_.insert(id);
+  if (auto* const start = starts_.find(id)) start->is_unwanted = true;
   // What was about to start and is not in the table leaves no trace there: the next change of the
   // ring starts it all the same.
   KnownChild* const child = children_.find(id);
@@ -361,17 +359,13 @@ void ChildManager::pump(Instant now) {
 
 void ChildManager::pump_starts(Instant now) {
   // In a view without owners nobody declares a child, and each has its owner of the view before.
-  if (members_.nobody()) return;
-  while (local_ && settled_ && !leaving_ && knows_holders() && !to_start_.empty() &&
-         starting_.size() < max_starts_) {
-    const Term id = std::move(to_start_.front());
-    to_start_.pop_front();
+  if (members_.nobody() || !local_ || !settled_ || leaving_ || !knows_holders()) return;
+  while (const auto next = starts_.next()) {
+    const Term& id = *next;
     KnownChild* const child = children_.find(id);
-    if (!child || !std::exchange(child->queued_to_start, false) || !child->wanted ||
-        !is_ours(child) || moves(id))
-      continue;
+    if (!child->wanted || !is_ours(child) || moves(id)) continue;
     if (holders_.find(id) && !children_.is_busy(id)) {
-      awaited_.try_emplace(id);
+      starts_.await(id);
       continue;
     }
     const SharedSpec spec = child->spec ? child->spec : list_(id);
@@ -384,7 +378,7 @@ void ChildManager::pump_starts(Instant now) {
     if (is_down && went_to(id, now) == members_.self()) {
       retries_.later({id, "it was terminated just now", Failure::Tell::late}, now);
     } else if (!view || is_down) {
-      starting_.emplace(id, now);
+      starts_.begin(id, now);
       effects_.add(MgrStart{spec, view.has_value()});
     } else if (view->state != Supervisor::ChildState::running) {
       retries_.later({id, "an earlier copy of it is ending", Failure::Tell::late}, now);
@@ -393,10 +387,10 @@ void ChildManager::pump_starts(Instant now) {
 }
 
 void ChildManager::start_done(const Term& id, const Term& result, Instant now) {
-  const auto began = starting_.extract(id);
-  const bool by_child = refused_starts_.erase(id) == 0;
-  history_.starts.add(began ? now - began.mapped() : Duration());
-  if (ended_starts_.erase(id) > 0 || read_start_answer(result).kind != StartAnswer::Kind::failed) {
+  const ChildStarts::Start start = starts_.finish(id, now);
+  const bool by_child = !start.is_refused;
+  history_.starts.add(now - start.began);
+  if (start.is_unwanted || read_start_answer(result).kind != StartAnswer::Kind::failed) {
     retries_.erase(id);
   } else {
     ++history_.failed_starts;
@@ -439,10 +433,10 @@ std::optional<FailingChild> ChildManager::failing_start(const Term& id) const {
   const Retries::Retry* const retry = retries_.find(id);
   const KnownChild* const child = children_.find(id);
   if (retry == nullptr || !retry->last.start_error || !local_ || !is_ours(child) ||
-      !child->wanted || moves(id) || (children_.is_busy(id) && !starting_.contains(id)))
+      !child->wanted || moves(id) || (children_.is_busy(id) && !starts_.is_starting(id)))
     return std::nullopt;
   return FailingChild{id, *retry->last.start_error,
-                      starting_.contains(id) ? std::nullopt : std::optional(retry->at),
+                      starts_.is_starting(id) ? std::nullopt : std::optional(retry->at),
                       retry->failed_starts > local_->flags().intensity};
 }
 
@@ -524,12 +518,8 @@ void ChildManager::infer_ownership(Instant now) {
   for (const Term& node : in_.sources())
     if (node != members_.self()) in_.open_all(node);
   // Nobody has been asked for these yet.
-  std::vector<Term> ids;
-  for (const auto& [id, nothing] : awaited_) ids.push_back(id);
-  awaited_.clear();
-  for (const Term& id : std::exchange(to_start_, {}))
-    if (KnownChild* const child = children_.find(id); child && child->queued_to_start)
-      child->queued_to_start = false, ids.push_back(id);
+  std::vector<Term> ids = starts_.take_awaited();
+  std::ranges::move(starts_.take_queued(), std::back_inserter(ids));
   for (const Term& id : ids) ask_or_start(id, std::nullopt, now);
 }
 
@@ -545,8 +535,7 @@ void ChildManager::pump_directory(Instant now) {
   // An `open` of another member may have been lost. That of this one is still to come.
   for (const Term& node : in_.sources())
     if (node != members_.self()) in_.open_all(node);
-  for (const auto& [id, nothing] : awaited_) queue_start(id);
-  awaited_.clear();
+  queue_starts(starts_.take_awaited());
   retries_.all_are_due(now);
 }
 
@@ -583,14 +572,14 @@ void ChildManager::handle_holds(const Term& node, const PeerHolds& holds, Instan
 void ChildManager::handle_released(const Term& node, const PeerReleased& released, Instant now) {
   holders_.remove(node, released.id);
   if (released.deleted) deleted_elsewhere(released.id, now);
-  if (awaited_.erase(released.id) > 0) queue_start(released.id);
+  if (starts_.stop_awaiting(released.id)) queue_start(released.id);
   schedule_.released(released.id);
 }
 
 // The child's list hears of a deletion only after its holder has answered.
 void ChildManager::deleted_elsewhere(const Term& id, Instant now) {
   KnownChild* const child = children_.find(id);
-  if (!child || !child->wanted || children_.is_busy(id) || starting_.contains(id)) return;
+  if (!child || !child->wanted || children_.is_busy(id) || starts_.is_starting(id)) return;
   names_.deleted(id, now);
   child->seen_here = true;
 }
@@ -604,7 +593,7 @@ void ChildManager::handle_ask(const Term& node, const PeerAsk& ask, Instant now)
     // The asker may not know yet the member that has it, nor may that one know the asker.
     const Term to = child ? went_to(id, now) : Term();
     const bool went = to == members_.self() || (to.is_atom() && to != node && members_.is_up(to));
-    const bool here = went || children_.is_busy(id) || moves(id) || starting_.contains(id) ||
+    const bool here = went || children_.is_busy(id) || moves(id) || starts_.is_starting(id) ||
                       (child && child->queued_to_start && holders_.are_inferred());
     (here ? answer.here : answer.not_here).push_back(id);
     const Retries::Retry* const retry = retries_.find(id);
@@ -636,7 +625,7 @@ Route ChildManager::route(const Term& id, Need need, Instant now) const {
   if (stood_down_ || !local_) return here;
   if (ending_.contains(id) || passivating_.contains(id)) return wait;
   // The request finds the child between two attempts.
-  if (need == Need::entry && starting_.contains(id) && fails_by_itself(id)) return wait;
+  if (need == Need::entry && starts_.is_starting(id) && fails_by_itself(id)) return wait;
   if (const auto view = children_.view(id)) {
     if (view->state != Supervisor::ChildState::starting || saved_->is_claimed(id)) return here;
     // The store may yet say that another member holds it.
@@ -670,7 +659,7 @@ Route ChildManager::route(const Term& id, Need need, Instant now) const {
   if (retry && retry->last.cause == Failure::Cause::store &&
       (need == Need::end || need == Need::entry))
     return wait;
-  const bool is_due = starting_.contains(id) || (child && child->queued_to_start && child->wanted);
+  const bool is_due = starts_.is_starting(id) || (child && child->queued_to_start && child->wanted);
   return (is_due && !looks) || unplaced ? wait : here;
 }
 
@@ -680,7 +669,7 @@ bool ChildManager::is_gone_for_good(const Term& id) const {
   const auto* const retry = retries_.find(id);
   if (ending_.contains(id) || (retry && retry->last.cause != Failure::Cause::child)) return false;
   return !leaving_ && !members_.nobody() && is_ours(child) && child->seen_here &&
-         !child->queued_to_start && !starting_.contains(id) && !awaited_.contains(id) &&
+         !child->queued_to_start && !starts_.is_starting(id) && !starts_.is_awaited(id) &&
          !holders_.asks().contains(id) && !moves(id);
 }
 
@@ -731,9 +720,14 @@ void ChildManager::pump_handoffs(Instant now) {
       if (send && send->node == members_.self()) deliver(send->node, send->message, now);
       else std::visit([this](auto& each) { effects_.add(std::move(each)); }, effect);
     }
-    for (const handoff::Outcome& outcome : out_.take_outcomes())
-      more = true, conclude(outcome, now);
-    for (const auto& arrival : in_.take_arrivals()) more = true, conclude(arrival, now);
+    for (const handoff::Outcome& outcome : out_.take_outcomes()) {
+      more = true;
+      conclude(outcome, now);
+    }
+    for (const auto& arrival : in_.take_arrivals()) {
+      more = true;
+      conclude(arrival, now);
+    }
     if (knows_holders() && !stood_down_)
       while (const auto id = schedule_.next_review()) review_instance(*id, now);
     out_.admit_queued(now);
@@ -902,7 +896,7 @@ void ChildManager::admit(const handoff::Target::Offered& offered) {
   child.seen_here = true;
   if (holders_.are_recorded()) holders_.add(offered.source, id);
   const auto view = local_->find(id);
-  if (out_.contains(id) || starting_.contains(id) || ending_.contains(id) ||
+  if (out_.contains(id) || starts_.is_starting(id) || ending_.contains(id) ||
       passivating_.contains(id))
     return in_.refuse(offered, atom("busy"));
   if (view && view->state == Supervisor::ChildState::running && !saved_->arbitrates()) {
@@ -931,7 +925,7 @@ void ChildManager::conclude(const handoff::Target::Arrival& arrival, Instant now
   schedule_.review(id);
   if (arrival.arrived) {
     holders_.remove(arrival.source, id);
-    awaited_.erase(id);
+    starts_.stop_awaiting(id);
     retries_.erase(id);
   }
   KnownChild* const child = children_.find(id);
@@ -1083,96 +1077,9 @@ bool ChildManager::nobody_takes(Instant now) const {
   return hopeless;
 }
 
-ChildManager::Status ChildManager::status() const {
-  return {to_start_.size(),         starting_.size(), holders_.asks().size() + awaited_.size(),
-          schedule_.queued_count(), out_.size(),      in_.size()};
-}
-
-std::string ChildManager::doing(const Term& id) const {
-  for (std::string what : {out_.doing(id), in_.doing(id), holders_.asks().doing(id)})
-    if (!what.empty()) return what;
-  if (starting_.contains(id)) return "starting";
-  if (const Retries::Retry* const retry = retries_.find(id)) return retry->last.why;
-  if (const Term* const holder = holders_.find(id)) return "held by " + to_text(*holder);
-  const KnownChild* const child = children_.find(id);
-  if (child && child->queued_to_start) return "waiting to start";
-  if (schedule_.has_queued(id)) return "waiting to move";
-  const bool in_doubt = settled_ && !knows_holders() && !children_.view(id);
-  return in_doubt ? "waiting for the members to agree on a view" : "";
-}
-
-std::vector<std::pair<Term, std::string>> ChildManager::pending(std::size_t limit) const {
-  std::vector<std::pair<Term, std::string>> out;
-  const auto add = [&](const auto& ids) {
-    for (const Term& id : ids) {
-      if (out.size() == limit) return;
-      out.emplace_back(id, doing(id));
-    }
-  };
-  add(out_.ids());
-  add(retries_.ids());
-  add(in_.ids());
-  add(holders_.asks().ids());
-  add(std::views::keys(awaited_));
-  return out;
-}
-
-std::vector<std::pair<Term, std::string>> ChildManager::left_here(std::size_t limit) const {
-  std::vector<std::pair<Term, std::string>> out;
-  if (!local_) return out;
-  local_->for_each([&](const Supervisor::View& view) {
-    const Term& id = view.spec.id;
-    if (out.size() >= limit || view.state == Supervisor::ChildState::down) return;
-    const KnownChild* const child = children_.find(id);
-    if (is_ours(child) && !leaving_) return;
-    out.emplace_back(id, child && !child->has_position ? "its id cannot be placed" : doing(id));
-  });
-  return out;
-}
-
-std::vector<Term> ChildManager::stopped_for_handoff() const {
-  std::vector<Term> ids;
-  std::ranges::copy_if(out_.ids(), std::back_inserter(ids),
-                       [this](const Term& id) { return out_.has_stopped(id) && out_.holds(id); });
-  return ids;
-}
-
-Result<ChildManager::Explained> ChildManager::explain(const Term& id, Instant now) const {
-  if (members_.nobody()) return Error{"no member is up"};
-  const auto key = children_.key_of(id);
-  if (!key) return Error{key.error()};
-  const Ring::Point point = members_.ring()->point_of(*key);
-  Explained out{*key, point.digest, point.number, point.member};
-  out.leaving.assign(members_.leaving().begin(), members_.leaving().end());
-  if (leaving_ && !members_.is_up(members_.self())) out.leaving.push_back(members_.self());
-  for (const Term& node : members_.up()->members())
-    if (!members_.owners()->has(node)) out.not_in_set.push_back(node);
-  const KnownChild* const child = children_.find(id);
-  out.named = child && child->wanted;
-  out.doing = doing(id);
-  const Retries::Retry* const retry = retries_.find(id);
-  if (retry && !out_.contains(id)) out.next_try = std::max(Duration::zero(), retry->at - now);
-  return out;
-}
-
-std::unordered_map<Term, std::size_t> ChildManager::moving_to(std::size_t limit) const {
-  std::unordered_map<Term, std::size_t> counts;
-  for (const Term& id : out_.ids()) ++counts[out_.target(id)];
-  for (const Term& id : schedule_.queued_ids() | std::views::take(limit))
-    if (const KnownChild* const child = children_.find(id);
-        child && child->owner && !is_ours(child) && moves(*child))
-      ++counts[*child->owner];
-  return counts;
-}
-
-std::size_t ChildManager::failing() const {
-  return static_cast<std::size_t>(std::ranges::distance(retries_.ids()));
-}
-
-std::vector<Term> ChildManager::known_ids(std::size_t limit) const {
-  std::vector<Term> ids;
-  std::ranges::copy(children_.ids() | std::views::take(limit), std::back_inserter(ids));
-  return ids;
+PlacementReport ChildManager::report() const {
+  return PlacementReport(
+      {members_, children_, starts_, retries_, holders_, schedule_, out_, in_, settled_, leaving_});
 }
 
 }  // namespace supervisorring

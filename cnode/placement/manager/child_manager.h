@@ -8,7 +8,6 @@
 // another member holds it (placement/manager/holders.h).
 #pragma once
 
-#include <deque>
 #include <functional>
 #include <unordered_map>
 #include <unordered_set>
@@ -20,6 +19,7 @@
 #include "placement/manager/handoff_schedule.h"
 #include "placement/manager/holders.h"
 #include "placement/manager/named_children.h"
+#include "placement/manager/placement_report.h"
 #include "placement/manager/route.h"
 
 namespace supervisorring {
@@ -48,10 +48,12 @@ class ChildManager {
   void limit_reply_waits(Instant until) { out_.limit_reply_waits(until); }
   // It is not owned.
   void set_saved_states(SavedStates* saved) {
-    saved_ = saved, out_.set_saved_states(saved), in_.set_saved_states(saved);
+    saved_ = saved;
+    out_.set_saved_states(saved);
+    in_.set_saved_states(saved);
   }
   // How many children may be starting at once. REQUIRES: > 0
-  void limit_starts(std::size_t most) { max_starts_ = most; }
+  void limit_starts(std::size_t most) { starts_.set_limit(most); }
   void limit_paused(std::size_t most) { out_.limit_paused(most); }
   // How many children may move away a second; not owned, may be shared with other supervisors'.
   // None: as many as kMaxMovesInFlight allow.
@@ -109,7 +111,7 @@ class ChildManager {
   void stopped(const Term& id, Instant now);
   // The store has refused the child's instance, which is then not to blame if its start fails.
   void store_refused(const Term& id) {
-    if (starting_.contains(id)) refused_starts_.insert(id);
+    if (auto* const start = starts_.find(id)) start->is_refused = true;
   }
   void command_done(const handoff::Ticket&, const handoff::Done&, Instant now);
 
@@ -188,14 +190,7 @@ class ChildManager {
   // Leaving: no member has been there to take what still runs here, for kLastTries.
   bool nobody_takes(Instant now) const;
   bool nobody_owns() const { return members_.nobody(); }
-  std::size_t known_children() const { return children_.size(); }
-  struct Status {
-    std::size_t waiting_to_start, starting, asked_for, waiting_to_move, moving, arriving;
-    std::size_t all() const {
-      return waiting_to_start + starting + asked_for + waiting_to_move + moving + arriving;
-    }
-  };
-  Status status() const;
+  PlacementReport report() const;
   // Since the program has started.
   struct History {
     std::uint64_t failed_starts = 0;
@@ -203,34 +198,6 @@ class ChildManager {
     Durations moves;   // away from here
   };
   const History& history() const { return history_; }
-  // Children that run here and belong elsewhere, and what they wait for: at most `limit`.
-  std::vector<std::pair<Term, std::string>> left_here(std::size_t limit) const;
-  // Children that were stopped for a handoff, and run nowhere yet.
-  std::vector<Term> stopped_for_handoff() const;
-  // Children that move, wait, or failed to: {Id, What}, at most `limit`.
-  std::vector<std::pair<Term, std::string>> pending(std::size_t limit) const;
-  // Why a child is where it is. Error: its id cannot be placed, or nobody is up.
-  struct Explained {
-    Digest key;
-    Digest point;                  // the first of the ring at or after the key
-    std::uint32_t point_number;    // of its member
-    Term point_member;             // the owner
-    std::vector<Term> leaving;     // members that are up and not counted
-    std::vector<Term> not_in_set;  // up members that own none of this supervisor's children
-    bool named = false;            // by the supervisor's definition or a handler's last list
-    std::string doing;             // what it waits for, or is in; empty: nothing
-    std::optional<Duration> next_try;
-  };
-  Result<Explained> explain(const Term& id, Instant now) const;
-  // The ids of all children that are known here, in the order in which they became known, at most
-  // `limit`.
-  std::vector<Term> known_ids(std::size_t limit) const;
-  // How many children each member owns, by this ring. Goes through all of them.
-  std::unordered_map<Term, std::size_t> owned() const { return children_.owned(); }
-  const std::shared_ptr<const Ring>& placed_by() const { return children_.placed_by(); }
-  // Where the children go that move away, and how many of the first `limit` that wait for it.
-  std::unordered_map<Term, std::size_t> moving_to(std::size_t limit) const;
-  std::size_t failing() const;  // children whose start or move is tried again
 
   // ---- children whose start has failed ----------------------------------------------------------
   std::optional<FailingChild> failing_start(const Term& id) const;
@@ -238,7 +205,7 @@ class ChildManager {
   bool fails_by_itself(const Term& id) const;  // and not because of the store
   // The local supervisor has taken the child over.
   void stop_trying(const Term& id);
-  bool is_starting(const Term& id) const { return starting_.contains(id); }
+  bool is_starting(const Term& id) const { return starts_.is_starting(id); }
   SharedSpec spec_of(const Term& id) const;  // null: nobody names it
   bool has_failed_over(const Term& id) const;
 
@@ -300,17 +267,15 @@ class ChildManager {
   Route route_by_guess(const Term& id, Need, Instant now) const;
 
   void peer_lost(const Term& node, Instant now);
-  std::string doing(const Term& id) const;
 
   ChildEffects effects_;
   MembersView members_;
   KnownChildren children_{members_.self(), effects_};
   NamedChildren names_{children_};
+  ChildStarts starts_{children_};
   Retries retries_{effects_};
   Holders holders_{members_, effects_};
   std::uint64_t followed_until_ = 0;  // of the local supervisor's recent changes
-
-  OrderedTable<Term, std::monostate> awaited_;  // children that belong here and are held elsewhere
 
   handoff::Effects handoff_effects_;
   handoff::Target in_{handoff_effects_};
@@ -319,15 +284,10 @@ class ChildManager {
   const Supervisor* local_ = nullptr;
   std::function<bool(const ChildSpec&)> native_;
   std::function<SharedSpec(const Term& id)> list_;
-  std::size_t max_starts_ = default_options().max_concurrent_starts;
-  std::deque<Term> to_start_;                   // ids; those that are queued_to_start wait
-  std::unordered_map<Term, Instant> starting_;  // since when
-  std::unordered_set<Term> refused_starts_;     // of those, see store_refused()
-  std::unordered_set<Term> ended_starts_;       // of those, see end_requested()
   std::unordered_set<Term> ending_;             // see is_deposed()
   std::unordered_map<Term, Term> passivating_;  // pids, by id. Invariant: none of them moves
-  HandoffSchedule schedule_{members_, out_, max_starts_};
-  Declarations declarations_{{members_, children_, names_, out_, starting_, holders_, effects_}};
+  HandoffSchedule schedule_{members_, out_, starts_.limit()};
+  Declarations declarations_{{members_, children_, names_, out_, starts_, holders_, effects_}};
   bool settled_ = false;
   bool leaving_ = false;
   bool stood_down_ = false;

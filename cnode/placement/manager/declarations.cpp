@@ -22,7 +22,7 @@ bool Declarations::holds(const Term& id, Instant now) const {
   if (parts_.source.contains(id))
     return parts_.source.holds(id) || parts_.source.target(id) == self;
   const auto view = parts_.children.view(id);
-  if (!view) return parts_.starting.contains(id);
+  if (!view) return parts_.starts.is_starting(id);
   // A child that was terminated a moment ago counts, since it is probably deleted next.
   return view->state != Supervisor::ChildState::down || is_cordoned_ || went_to(id, now) == self;
 }
@@ -38,7 +38,7 @@ std::vector<Declarations::Held> Declarations::held_for_others(Instant now) const
   };
   parts_.children.local()->for_each([&](const Supervisor::View& view) { add(view.spec.id); });
   for (const Term& id : parts_.source.ids()) add(id);
-  for (const auto& [id, since] : parts_.starting) add(id);
+  for (const Term& id : parts_.starts.starting()) add(id);
   return held;
 }
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "placement/handoff/source.h"
+#include "placement/manager/child_starts.h"
 #include "placement/manager/holders.h"
 #include "placement/manager/named_children.h"
 
@@ -25,7 +26,7 @@ class Declarations {
     KnownChildren& children;
     const NamedChildren& names;
     const handoff::Source& source;
-    const std::unordered_map<Term, Instant>& starting;
+    const ChildStarts& starts;
     Holders& holders;
     ChildEffects& effects;
   };

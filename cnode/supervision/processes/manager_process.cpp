@@ -322,7 +322,8 @@ void ManagerProcess::perform(ProcessContext& context) {
   flush(context);
   sup_->router.set_proxy(parts_.views.proxy(*sup_));
   if (sup_->router.has_waiting()) sup_->router.retry(context);
-  if (const auto line = sup_->progress.look(sup_->manager->status().all(), context.time().now))
+  if (const auto line =
+          sup_->progress.look(sup_->manager->report().status().all(), context.time().now))
     context.log(LogLevel::notice, to_text(sup_->name, 200) + ": " + *line);
   if (sup_->up_until) tell_up(context);
   set_timer(context);
@@ -337,7 +338,7 @@ void ManagerProcess::set_timer(ProcessContext& context) {
 }
 
 void ManagerProcess::tell_up(ProcessContext& context) {
-  const ChildManager::Status status = sup_->manager->status();
+  const PlacementReport::Status status = sup_->manager->report().status();
   const bool busy = sup_->list->reading() || !sup_->manager->knows_holders() ||
                     !parts_.resolver.settled(*sup_) || status.waiting_to_start > 0 ||
                     status.starting > 0 || status.asked_for > 0;

@@ -142,7 +142,7 @@ void SuperSup::drop_left(ProcessContext& context, bool successor) const {
                                 : "this member leaves, and no other one can take it";
   for (const auto& [name, sup] : parts_.supervisors) {
     if (!sup->local || !sup->manager) continue;
-    std::vector<Term> ids = sup->manager->stopped_for_handoff();
+    std::vector<Term> ids = sup->manager->report().stopped_for_handoff();
     sup->local->for_each([&](const Supervisor::View& view) {
       if (view.state == Supervisor::ChildState::running) ids.push_back(view.spec.id);
     });
@@ -234,7 +234,7 @@ void SuperSup::report_left(ProcessContext& context) const {
   for (const auto& [name, sup] : parts_.supervisors) {
     if (!sup->manager || !sup->local || sup->manager->drained()) continue;
     left += sup->local->active();
-    for (const auto& [id, why] : sup->manager->left_here(kMaxLeftNamed - named)) {
+    for (const auto& [id, why] : sup->manager->report().left_here(kMaxLeftNamed - named)) {
       ++named;
       context.log(LogLevel::error, "not handed over: child " + to_text(id, 200) + " of " +
                                        to_text(sup->name, 100) + (why.empty() ? "" : ": " + why));

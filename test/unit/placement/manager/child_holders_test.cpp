@@ -35,7 +35,7 @@ class RecordedHolders : public sup_test::ChildManagerCluster {
   void expect_nothing_under_way() {
     for (auto& [name, m] : members) {
       if (!m.alive) continue;
-      EXPECT_EQ(m.manager->status().all(), 0u) << name;
+      EXPECT_EQ(m.manager->report().status().all(), 0u) << name;
       EXPECT_TRUE(m.paused.empty() && m.candidates.empty() && m.dropped.empty()) << name;
     }
   }

@@ -94,7 +94,7 @@ TEST_F(Cluster, AFailedStartIsTriedAgainWithBackOff) {
   add("a").fail_starts = true;
   ring({"a"});
   wait(std::chrono::seconds(2));
-  EXPECT_EQ(at("a").manager->pending(10).size(), 3u);
+  EXPECT_EQ(at("a").manager->report().pending(10).size(), 3u);
   at("a").fail_starts = false;
   wait(std::chrono::seconds(10));
   EXPECT_EQ(at("a").sup->active(), 3u);
@@ -255,14 +255,14 @@ TEST_F(Cluster, AChildThatItsOldOwnerStartsHereIsNotAskedForAnyMore) {
   start(20, {"a", "b"});
   lost = [](const Message&) { return true; };  // `a` has left, and its BEAM runs on
   sees("b", {"b"});
-  const std::size_t asked_for = at("b").manager->status().asked_for;
+  const std::size_t asked_for = at("b").manager->report().status().asked_for;
   ASSERT_GT(asked_for, 0u);
   for (const auto& spec : specs)
     if (!at("b").sup->find(spec.id))
       call(at("b"), tuple(atom("start_child"), to_wire(spec)), [](const Term&) {});
   drive();
   wait(std::chrono::milliseconds(100));
-  EXPECT_EQ(at("b").manager->status().asked_for, 0u);
+  EXPECT_EQ(at("b").manager->report().status().asked_for, 0u);
   EXPECT_EQ(at("b").reports, std::vector<std::string>());
 }
 

@@ -139,14 +139,14 @@ TEST_F(Cluster, ATargetWhoseStartsFailLeavesTheOldCopiesRunningUntilItCan) {
   add("b").fail_starts = true;
   ring({"a", "b"});
   EXPECT_EQ(at("a").sup->active(), 50u);
-  EXPECT_GT(at("a").manager->pending(100).size(), 0u);
+  EXPECT_GT(at("a").manager->report().pending(100).size(), 0u);
   wait(std::chrono::seconds(3));
   EXPECT_EQ(states_of_7(), 50);
   at("b").fail_starts = false;
   wait(std::chrono::seconds(60));
   expect_each_once_where_it_belongs({"a", "b"});
   EXPECT_EQ(states_of_7(), 50);
-  EXPECT_EQ(at("a").manager->pending(100).size(), 0u);
+  EXPECT_EQ(at("a").manager->report().pending(100).size(), 0u);
 }
 
 TEST_F(Cluster, AMigrateThatRaisesOnTheTargetLosesNothing) {

@@ -49,10 +49,10 @@ TEST_F(ReviewDuringHandoffs, AnOutrankedInstanceIsHandedOffOnItsMemberOnceThereI
   saved.outranked = id;
   at("a").withheld = handoff::Transfer{};
   review();
-  EXPECT_EQ(at("a").manager->explain(id, now)->doing, "");
+  EXPECT_EQ(at("a").manager->report().explain(id, now)->doing, "");
   kill("b");
   down("b", {"a"});
-  EXPECT_EQ(at("a").manager->explain(id, now)->doing, "being handed to a");
+  EXPECT_EQ(at("a").manager->report().explain(id, now)->doing, "being handed to a");
 }
 
 // Its own saved state is discarded while a replay has it paused.

@@ -29,9 +29,9 @@ class OwnDeclarations : public testing::Test {
   NamedChildren names{children};
   handoff::Effects handoff_effects;
   handoff::Source source{atom("a"), handoff::Number{1}, handoff_effects};
-  std::unordered_map<Term, Instant> starting;
+  ChildStarts starts{children};
   Holders holders{members, effects};
-  Declarations declarations{{members, children, names, source, starting, holders, effects}};
+  Declarations declarations{{members, children, names, source, starts, holders, effects}};
 };
 
 TEST_F(OwnDeclarations, EveryMemberGetsOneAndALongOneComesInParts) {
@@ -44,11 +44,11 @@ TEST_F(OwnDeclarations, EveryMemberGetsOneAndALongOneComesInParts) {
 }
 
 TEST_F(OwnDeclarations, AChildIsReleasedOnceAndOnlyWhenItIsGone) {
-  starting[child] = now;
+  starts.begin(child, now);
   declarations.hold_for(child, atom("b"));
   declarations.release_if_gone(child, now);
   EXPECT_EQ(sent(), "");
-  starting.clear();
+  starts.forget_starting();
   declarations.release_if_gone(child, now);
   declarations.release_if_gone(child, now);
   EXPECT_EQ(sent(), "b:released ");

@@ -259,7 +259,7 @@ TEST_F(SupCluster, AChildThatIsAskedForItsStateAgainBeforeItAnswersStaysFrozen) 
   }
   all_but_the_child_go_on(std::chrono::seconds(2));
   const auto& manager = *members.at(source)->supervision->state()->find(T("'Elixir.S'"))->manager;
-  ASSERT_EQ(manager.pending(1).at(0).second, "being paused for " + others[0]);
+  ASSERT_EQ(manager.report().pending(1).at(0).second, "being paused for " + others[0]);
   net.stall(others[0]);  // what it has sent there is not answered
   wait(default_options().migrate_timeout + std::chrono::milliseconds(500));
   std::string answer;

@@ -16,14 +16,11 @@
 #include "otp/util/overloaded.h"
 #include "supervisorring/actor_base.h"
 #include "supervisorring/external_format.h"
-#include "worker/child/open_stream.h"
 #include "worker/child/user_code.h"
 
 namespace supervisorring {
 
 namespace {
-
-constexpr std::size_t kKeptEvents = 4 * kEventsPerTurn;  // a batch keeps no more room
 
 namespace event = child_event;
 namespace action = child_action;
@@ -31,10 +28,6 @@ namespace action = child_action;
 template <class... Kinds>
 bool is_one_of(const ChildAction& what) {
   return (std::holds_alternative<Kinds>(what) || ...);
-}
-
-std::uint32_t mailbox_cost(const Term& term) {
-  return static_cast<std::uint32_t>(std::min(approximate_size(term), kMostMessageCost));
 }
 
 // Returns the refusal if no message can carry the state to another member.
@@ -61,38 +54,6 @@ std::vector<std::uint32_t> words_of(const Term& reference) {
 }
 
 }  // namespace
-
-std::size_t approximate_size(const Term& term) {
-  constexpr std::size_t kMost = 64;
-  struct {
-    const Term* next;
-    const Term* end;
-  } runs[1 + kMost];  // a part adds one at most
-  runs[0] = {&term, &term + 1};
-  std::size_t known = 1, looked_at = 0, bytes = 0;
-  const auto add = [&](const Term* terms, std::size_t count) {
-    runs[known++] = {terms, terms + count};
-    bytes += count * sizeof(Term);
-  };
-  for (std::size_t run = 0; run < known; ++run) {
-    for (const Term* part = runs[run].next; part != runs[run].end; ++part) {
-      if (looked_at++ == kMost) return bytes;
-      bytes += sizeof(Term);
-      switch (part->type()) {
-        case TermType::tuple:
-        case TermType::list: add(part->elements().data(), part->size()); break;
-        // Keys and values lie one after the other
-        case TermType::map: add(&part->pairs().data()->first, 2 * part->size()); break;
-        case TermType::bitstring:
-        case TermType::fun:
-        case TermType::record: bytes += part->bytes().size(); break;
-        case TermType::big_integer: bytes += part->magnitude().size(); break;
-        default: break;
-      }
-    }
-  }
-  return bytes;
-}
 
 thread_local ChildStrand* ChildStrand::running_ = nullptr;
 
@@ -134,118 +95,39 @@ ChildStrand::ChildStrand(std::shared_ptr<StrandHome> home, Worker worker, Identi
 
 // ---- the node's thread ----------------------------------------------------------------------
 
-void ChildStrand::wake(std::unique_lock<SmallMutex> lock) {
-  const bool idle = !scheduled_;
-  scheduled_ = true;
-  lock.unlock();
-  if (idle) home_->pool.schedule(shared_from_this());
+void ChildStrand::wake(Mailbox::Wake wanted) {
+  if (wanted == Mailbox::Wake::yes) home_->pool.schedule(shared_from_this());
 }
-
-void ChildStrand::begin() { wake(std::unique_lock(mutex_)); }
 
 bool ChildStrand::offer(Term& message, WallMs deadline) {
-  const std::uint32_t size = mailbox_cost(message);
-  std::unique_lock lock(mutex_);
-  if (mailbox_count_ >= kMaxMailboxMessages || mailbox_bytes_ + size > kMaxMailboxBytes)
-    return false;
-  enqueue(std::move(lock), {event::Message{std::move(message), deadline}, size});
-  return true;
-}
-
-void ChildStrand::push(ChildEvent event) {
-  const auto* const answer = std::get_if<event::Succeeded>(&event);
-  const std::uint32_t size = answer != nullptr ? mailbox_cost(answer->value) : 0;
-  enqueue(std::unique_lock(mutex_), {std::move(event), size});
-}
-
-void ChildStrand::enqueue(std::unique_lock<SmallMutex> lock, Queued queued) {
-  ++mailbox_count_;
-  mailbox_bytes_ += queued.size;
-  mailbox_.push_back(std::move(queued));
-  wake(std::move(lock));
+  const auto taken = mailbox_.offer(message, deadline);
+  if (taken) wake(*taken);
+  return taken.has_value();
 }
 
 void ChildStrand::push_urgent(ChildEvent event) {
   // A callback may be waiting for a consumer.
-  if (std::holds_alternative<event::Stop>(event)) cancel_streams();
-  std::unique_lock lock(mutex_);
-  urgent_.push_back(std::move(event));
-  urgent_pending_.store(true, std::memory_order_release);
-  wake(std::move(lock));
+  if (std::holds_alternative<event::Stop>(event)) streams_.cancel();
+  wake(mailbox_.push_urgent(std::move(event)));
 }
 
 void ChildStrand::kill() {
-  std::unique_lock lock(mutex_);
-  dead_.store(true, std::memory_order_release);
-  wake(std::move(lock));
-  cancel_streams();
-}
-
-void ChildStrand::unblock(std::uint8_t blocks) {
-  std::unique_lock lock(mutex_);
-  if ((blocks_.fetch_and(static_cast<std::uint8_t>(~blocks)) & blocks) != 0) wake(std::move(lock));
+  wake(mailbox_.close());
+  streams_.cancel();
 }
 
 void ChildStrand::act_now(ChildAction action) {
-  {
-    const std::lock_guard lock(mutex_);
-    if (dead_.load(std::memory_order_acquire)) return;
-    outbox_.push_back(std::move(action));
-    if (outbox_.size() > 1) return;
-  }
+  std::vector<ChildAction> actions;
+  actions.push_back(std::move(action));
+  if (mailbox_.post(actions) == Mailbox::Wake::no) return;
   const std::lock_guard lock(home_->mutex);
   if (!home_->over) home_->pool.add_ready(identity_.pid);
 }
 
-std::vector<ChildAction> ChildStrand::take_actions(std::vector<ChildAction> room) {
-  std::lock_guard lock(mutex_);
-  return std::exchange(outbox_, std::move(room));
-}
+bool ChildStrand::is_busy() { return !mailbox_.is_quiet() || open_requests() > 0; }
 
-std::vector<Term> ChildStrand::take_mailbox() {
-  std::lock_guard lock(mutex_);
-  mailbox_count_ = 0;
-  mailbox_bytes_ = 0;
-  std::vector<Term> messages;
-  for (Queued& queued : std::exchange(mailbox_, {}))
-    if (auto* const message = std::get_if<event::Message>(&queued.event))
-      messages.push_back(std::move(message->term));
-  return messages;
-}
-
-// No other thread has `work_` while no turn is scheduled.
-bool ChildStrand::is_busy() {
-  const std::lock_guard lock(mutex_);
-  return scheduled_ || mailbox_count_ > 0 || !outbox_.empty() ||
-         (work_ && !work_->continuations.empty());
-}
-
-bool ChildStrand::is_scheduled() {
-  const std::lock_guard lock(mutex_);
-  return scheduled_;
-}
-
-std::size_t ChildStrand::queue_length() {
-  const std::lock_guard lock(mutex_);
-  return mailbox_count_ - std::min<std::uint32_t>(mailbox_count_, begun_.load());
-}
-
-// No other thread has `work_` while no turn is scheduled.
 std::optional<std::vector<Term>> ChildStrand::waiting_messages() {
-  const std::lock_guard lock(mutex_);
-  if (scheduled_ && mailbox_count_ > begun_.load() + mailbox_.size()) return std::nullopt;
-  std::vector<Term> messages;
-  const auto add = [&messages](const auto& events) {
-    for (const Queued& queued : events)
-      if (const auto* const message = std::get_if<event::Message>(&queued.event))
-        messages.push_back(message->term);
-  };
-  if (!scheduled_ && work_) {
-    add(work_->postponed);
-    add(std::span(work_->batch).subspan(work_->batch_next));
-  }
-  add(mailbox_);
-  return messages;
+  return mailbox_.messages(!mailbox_.is_scheduled() && work_ ? &work_->batch : nullptr);
 }
 
 // ---- the strand -----------------------------------------------------------------------------
@@ -257,9 +139,9 @@ Strand::Next ChildStrand::run_turn() {
   } running(this);
   const RunningChild::Turn turn(*this);
   int handled = 0;
-  if (!dead_.load(std::memory_order_acquire)) {
+  if (!mailbox_.is_closed()) {
     if (state_ == State::fresh) handle_init();
-    if (urgent_pending_.load(std::memory_order_acquire)) handle_urgent();
+    if (mailbox_.has_urgent()) handle_urgent();
     handled = handle_mailbox();
     save_checkpoint();
   }
@@ -276,19 +158,20 @@ Strand::Next ChildStrand::run_turn() {
 int ChildStrand::handle_mailbox() {
   int handled = 0;
   std::chrono::steady_clock::time_point began;
-  while (state_ == State::running && handled < kEventsPerTurn &&
-         !dead_.load(std::memory_order_acquire)) {
-    if (urgent_pending_.load(std::memory_order_acquire)) {
+  while (state_ == State::running && handled < kEventsPerTurn && !mailbox_.is_closed()) {
+    if (mailbox_.has_urgent()) {
       handle_urgent();
       continue;
     }
-    if (is_blocked(congested | suspended)) break;
-    const std::optional<Queued> next = next_event();
+    if (mailbox_.is_blocked(Mailbox::congested | Mailbox::suspended)) break;
+    const auto next = next_event();
     if (!next) break;
-    if (runner_ && handled > 0) hand_over_actions();
-    work_->handled_bytes += next->size;
+    // This handler may take long, and the replies of earlier ones must not wait for it.
+    if (runner_ && handled > 0 && mailbox_.post(work_->actions) == Mailbox::Wake::yes)
+      home_->pool.add_ready(identity_.pid);
+    work_->batch.handled_bytes += next->size;
     if (handled++ == 0) began = std::chrono::steady_clock::now();
-    begun_.store(static_cast<std::uint16_t>(handled), std::memory_order_relaxed);
+    mailbox_.set_begun(handled);
     dispatch(next->event);
     if (unanswered_ != Unanswered::nothing) continue_start();
     else if (runner_ && state_ == State::running &&
@@ -302,27 +185,29 @@ int ChildStrand::handle_mailbox() {
   return handled;
 }
 
-std::optional<ChildStrand::Queued> ChildStrand::next_event() {
+std::optional<Mailbox::Queued> ChildStrand::next_event() {
+  if (!work_ && !mailbox_.has_events()) return std::nullopt;
+  Mailbox::Batch& batch = work().batch;
   const bool holds = holds_messages();
-  if (!holds && work_ && !work_->postponed.empty()) {
-    Queued first = std::move(work_->postponed.front());
-    work_->postponed.pop_front();
+  if (!holds && !batch.postponed.empty()) {
+    Mailbox::Queued first = std::move(batch.postponed.front());
+    batch.postponed.pop_front();
     return first;
   }
-  while ((work_ && work_->batch_next < work_->batch.size()) || take_batch()) {
-    Queued& next = work_->batch[work_->batch_next++];
+  while (batch.has_next() || mailbox_.refill(batch)) {
+    Mailbox::Queued& next = batch.events[batch.next++];
     if (!holds || (is_suspended() && is_answer(next.event))) return std::move(next);
-    work_->postponed.push_back(std::move(next));
+    batch.postponed.push_back(std::move(next));
   }
   return std::nullopt;
 }
 
-// REQUIRES: mutex_ is held.
-bool ChildStrand::has_event() const {
-  if (is_blocked(congested | suspended)) return false;
-  if (!mailbox_.empty()) return true;
-  return work_ && (work_->batch_next < work_->batch.size() ||
-                   (!work_->postponed.empty() && !holds_messages()));
+Mailbox::Wants ChildStrand::wanted_events() const {
+  using enum Mailbox::Wants;
+  if (state_ != State::running) return state_ == State::ended ? nothing : urgent;
+  if (!work_) return any;
+  const Mailbox::Batch& batch = work_->batch;
+  return batch.has_next() || (!batch.postponed.empty() && !holds_messages()) ? its_batch : any;
 }
 
 // A timer that a handler awaits has a continuation.
@@ -333,97 +218,22 @@ bool ChildStrand::is_answer(const ChildEvent& event) const {
          std::holds_alternative<event::Failed>(event);
 }
 
-// False: nothing waits.
-bool ChildStrand::take_batch() {
-  if (work_) {
-    work_->batch.clear();
-    if (work_->batch.capacity() > kKeptEvents) work_->batch = {};
-    work_->batch_next = 0;
-  }
-  std::lock_guard lock(mutex_);
-  if (mailbox_.empty()) return false;
-  work().batch.swap(mailbox_);
-  return true;
-}
-
 void ChildStrand::handle_urgent() {
-  std::vector<ChildEvent> urgent;
-  {
-    std::lock_guard lock(mutex_);
-    urgent.swap(urgent_);
-    urgent_pending_.store(false, std::memory_order_release);
-  }
-  for (ChildEvent& event : urgent) {
-    if (state_ == State::ended || dead_.load(std::memory_order_acquire)) return;
+  for (const ChildEvent& event : mailbox_.take_urgent()) {
+    if (state_ == State::ended || mailbox_.is_closed()) return;
     dispatch(event);
   }
 }
 
-// Before the messages that came since.
-void ChildStrand::put_back_batch() {
-  if (!work_) return;
-  std::lock_guard lock(mutex_);
-  mailbox_.insert(mailbox_.begin(),
-                  std::make_move_iterator(work_->batch.begin() +
-                                          static_cast<std::ptrdiff_t>(work_->batch_next)),
-                  std::make_move_iterator(work_->batch.end()));
-  mailbox_.insert(mailbox_.begin(), std::make_move_iterator(work_->postponed.begin()),
-                  std::make_move_iterator(work_->postponed.end()));
-  work_->postponed.clear();
-  work_->batch.clear();
-  work_->batch_next = 0;
-}
-
-// The next handler may take long, and the replies of earlier ones must not wait for it.
-void ChildStrand::hand_over_actions() {
-  auto& actions = work().actions;
-  {
-    const std::lock_guard lock(mutex_);
-    if (actions.empty() || dead_.load(std::memory_order_acquire)) return;
-    const bool is_announced = !outbox_.empty();
-    std::ranges::move(actions, std::back_inserter(outbox_));
-    actions.clear();
-    if (is_announced) return;
-  }
-  home_->pool.add_ready(identity_.pid);
-}
-
-// Hands over what the turn wants done, and says whether there is more to handle.
 Strand::Next ChildStrand::finish_turn(int handled) {
-  bool was_empty = false;
-  bool more = false;
-  bool dead = false;
-  std::vector<Queued> dropped;
-  std::unique_ptr<Work> unused;
-  {
-    std::lock_guard lock(mutex_);
-    // kill() sets it under this mutex: from here on it schedules another turn
-    dead = dead_.load(std::memory_order_acquire);
-    if (!dead) {
-      if (work_) {
-        auto& actions = work_->actions;
-        mailbox_count_ -= std::min(mailbox_count_, static_cast<std::uint32_t>(handled));
-        begun_.store(0, std::memory_order_relaxed);
-        mailbox_bytes_ -= std::min(mailbox_bytes_, std::exchange(work_->handled_bytes, 0));
-        was_empty = outbox_.empty() && !actions.empty();
-        if (outbox_.empty()) outbox_.swap(actions);
-        else
-          outbox_.insert(outbox_.end(), std::make_move_iterator(actions.begin()),
-                         std::make_move_iterator(actions.end()));
-        actions.clear();  // here: once scheduled_ is false another thread may have the next turn
-        if (handled == 0 && work_->idle()) unused = std::move(work_);
-      }
-      if (state_ == State::ended) dropped.swap(mailbox_);
-      else more = !urgent_.empty() || (state_ == State::running && has_event());
-      scheduled_ = more;
-    }
-  }
-  if (dead) {
-    clean_up();  // the last turn: scheduled_ stays true
-    return Next::idle;
-  }
-  if (was_empty) home_->pool.add_ready(identity_.pid);
-  return more ? Next::again : Next::idle;
+  Work* const done = work_.get();
+  const auto unused = handled == 0 && work_ && work_->idle() ? std::move(work_) : nullptr;
+  std::vector<ChildAction> none;
+  const std::size_t bytes = done ? std::exchange(done->batch.handled_bytes, 0) : 0;
+  const auto turn = mailbox_.end_turn(wanted_events(), bytes, done ? done->actions : none);
+  if (turn.is_closed) clean_up();
+  if (turn.for_actions == Mailbox::Wake::yes) home_->pool.add_ready(identity_.pid);
+  return turn.has_more ? Next::again : Next::idle;
 }
 
 void ChildStrand::destroy_object() {
@@ -433,19 +243,11 @@ void ChildStrand::destroy_object() {
 }
 
 void ChildStrand::clean_up() {
-  std::vector<Queued> dropped;
-  std::vector<ChildEvent> dropped_urgent;
-  std::vector<ChildAction> dropped_actions;
   destroy_object();
   runner_.reset();
   work_.reset();
   state_ = State::ended;
-  {
-    std::lock_guard lock(mutex_);
-    dropped.swap(mailbox_);
-    dropped_urgent.swap(urgent_);
-    dropped_actions.swap(outbox_);
-  }
+  mailbox_.clear();
   released_.store(true, std::memory_order_release);
   bool first;
   {
@@ -563,12 +365,8 @@ void ChildStrand::handle_stop(const event::Stop& stop) {
   handed_off_ = stop.is_handoff;
   const bool waits = trapping_ && state_ == State::running;
   if (!waits) return end(stop.reason, CallTerminate::yes);
-  std::lock_guard lock(mutex_);
-  // Neither sys:suspend/1 nor a slow peer may keep the stop from its turn.
-  blocks_ = 0;
-  ++mailbox_count_;
-  if (runner_) mailbox_.push_back({event::StopWhenSaved{stop.reason}});
-  else mailbox_.push_back({event::Stop{stop.reason}});
+  if (runner_) mailbox_.push_stop(event::StopWhenSaved{stop.reason});
+  else mailbox_.push_stop(event::Stop{stop.reason});
   trapping_ = false;  // the second time it ends
 }
 
@@ -634,7 +432,7 @@ void ChildStrand::handle_freeze(const event::Freeze& freeze) {
     if (freeze.takes_state && runner_) contents = runner_->prepare_handoff();
     else if (freeze.takes_state) state = object_->save_state();
     state_ = State::frozen;
-    put_back_batch();
+    mailbox_.put_back(work().batch);
     const Term sent = contents ? tuple(contents->version, contents->state, contents->message_rows)
                                : state.value_or(Term());
     if (auto refusal = check_size(freeze.step, sent)) act(*std::move(refusal));
@@ -726,12 +524,8 @@ void ChildStrand::show_state(const Term& from, const Term& request) {
   act(action::ShowState{from, *std::move(state), request.is_atom("get_status")});
 }
 
-// A resume or a handoff may have overtaken the message.
 void ChildStrand::handle_suspend(const Term& from) {
-  {
-    const std::lock_guard lock(mutex_);
-    if (is_blocked(suspend_asked)) block(suspended);
-  }
+  mailbox_.suspend_if_asked();
   act(action::Reply{from, atom("ok")});
 }
 
@@ -791,8 +585,8 @@ void ChildStrand::end(Term reason, CallTerminate call_terminate,
     act(action::InitDone{action::InitDone::Result::error, reason});
   unanswered_ = Unanswered::nothing;
   if (runner_) runner_->close();
-  cancel_streams();
-  if (dead_.load(std::memory_order_acquire)) return;  // a kill gives no time to terminate
+  streams_.cancel();
+  if (mailbox_.is_closed()) return;  // a kill gives no time to terminate
   if (call_terminate == CallTerminate::yes) reason = terminate_object(reason).value_or(reason);
   if (runner_) runner_->log_end(reason, is_starting);
   if (last_reply) act(std::move(*last_reply));
@@ -915,35 +709,10 @@ std::vector<std::pair<LogLevel, std::string>> ChildStrand::unlogged_lines() cons
 std::shared_ptr<OpenStream> ChildStrand::open_stream(const Term& consumer, const Term& alias,
                                                      std::int64_t window) {
   auto stream = std::make_shared<OpenStream>(weak_from_this(), alias, window);
-  {
-    const std::lock_guard lock(mutex_);
-    if (!streams_) streams_ = std::make_unique<Streams>();
-    if (!streams_->try_emplace(alias, stream).second) return nullptr;
-  }
-  if (dead_.load(std::memory_order_acquire)) stream->end(std::nullopt);
+  if (!streams_.add(alias, stream)) return nullptr;
+  if (mailbox_.is_closed()) stream->end(std::nullopt);
   act_now(action::BeginStream{alias, consumer});
   return stream;
-}
-
-std::shared_ptr<OpenStream> ChildStrand::find_stream(const Term& alias) {
-  const std::lock_guard lock(mutex_);
-  if (!streams_) return nullptr;
-  const auto found = streams_->find(alias);
-  return found == streams_->end() ? nullptr : found->second;
-}
-
-void ChildStrand::forget_stream(const Term& alias) {
-  const std::lock_guard lock(mutex_);
-  if (streams_) streams_->erase(alias);
-}
-
-void ChildStrand::cancel_streams(const std::optional<Term>& reason) {
-  std::unique_lock lock(mutex_);
-  const auto streams = std::move(streams_);
-  lock.unlock();
-  if (!streams) return;
-  for (const auto& [alias, stream] : *streams)
-    stream->end(reason ? std::optional(tuple(atom("error"), *reason)) : std::nullopt);
 }
 
 }  // namespace supervisorring

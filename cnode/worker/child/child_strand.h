@@ -1,6 +1,6 @@
 // ChildStrand: the half of a C++ child that runs its code: mailbox, gen_server object, results.
 //
-// The node's thread calls begin(), then offer() for each message, and performs what take_actions()
+// The node's thread calls begin(), then offer() for each message, and performs what the mailbox
 // gives it (native_child.h). The pool's threads call run_turn(). Urgent events (stop, freeze, ...)
 // are handled before the next message. While the child is held or frozen, messages wait. So they do
 // while a handler of an Actor is suspended (supervisorring/actor_base.h). A server on demand also
@@ -10,43 +10,31 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
-#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <set>
 #include <string>
 #include <typeinfo>
-#include <unordered_map>
 #include <vector>
 
 #include "otp/dist/limits.h"
 #include "otp/term/durations.h"
 #include "supervisorring/gen_server.h"
 #include "supervisorring/worker.h"
-#include "worker/child/child_actions.h"
+#include "worker/child/mailbox.h"
 #include "worker/child/native_process.h"
+#include "worker/child/open_stream.h"
 #include "worker/server/server_runner.h"
-#include "worker/threads/small_mutex.h"
 #include "worker/threads/strand_pool.h"
 
 namespace supervisorring {
 
-// A mailbox takes no more than this. A BEAM has no such bound, a program needs one.
-inline constexpr std::size_t kMaxMailboxMessages = 1'000'000;
-inline constexpr std::size_t kMaxMailboxBytes = 256 * 1024 * 1024;  // by approximate_size()
-// No message counts for more, so that a large one leaves room for others.
-inline constexpr std::size_t kMostMessageCost = kMaxMailboxBytes / 2;
 // A handoff sends the state in one message, with less than 1 MiB around it.
 inline constexpr std::size_t kLargestState = kLeastMaxMessage - (1u << 20);
-inline constexpr int kEventsPerTurn = 256;  // then other strands have their turn
-
-// About how many bytes a term holds. Looks at 64 of its parts only.
-std::size_t approximate_size(const Term& term);
 
 class ActorBase;
 class ChildStrand;
-class OpenStream;
 
 // A fatal signal in a callback. The thread that runs the strand stands still.
 struct StrandFault {
@@ -96,31 +84,19 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   ChildStrand(std::shared_ptr<StrandHome> home, Worker worker, Identity identity);
 
   // ---- the node's thread --------------------------------------------------------------------
-  void begin();  // makes the object
+  void begin() { wake(mailbox_.open()); }  // makes the object
   // Returns false, and leaves the message as it was, if the mailbox is full.
   bool offer(Term& message, WallMs deadline = {});
   // The child or its process has asked for these events, so the mailbox's limits do not apply.
-  void push(ChildEvent event);
+  void push(ChildEvent event) { wake(mailbox_.push(std::move(event))); }
   void push_urgent(ChildEvent event);
-  // Why the mailbox waits. sys:suspend/1 is only `asked` until the messages before it are handled.
-  enum Block : std::uint8_t { congested = 1, suspended = 2, suspend_asked = 4 };
-  void block(std::uint8_t blocks) { blocks_.fetch_or(blocks); }
-  void unblock(std::uint8_t blocks);
-  bool is_blocked(std::uint8_t blocks) const { return (blocks_.load() & blocks) != 0; }
-  std::shared_ptr<OpenStream> find_stream(const Term& alias);
-  void forget_stream(const Term& alias);
+  void unblock(std::uint8_t blocks) { wake(mailbox_.unblock(blocks)); }
   // The process has ended. No event is handled any more, and what a running callback still asks for
   // is dropped. The object goes when that has returned.
   void kill();
-  // What the child wants done since the last call. `room`: an empty vector to be filled next.
-  std::vector<ChildAction> take_actions(std::vector<ChildAction> room = {});
-  // Returns the messages that wait, the oldest first. REQUIRES: the child is frozen.
-  std::vector<Term> take_mailbox();
+  Mailbox& mailbox() { return mailbox_; }
   // A callback runs, or an event or an answer is awaited.
   bool is_busy();
-  bool is_scheduled();
-  // Counts the events whose handling has not begun.
-  std::size_t queue_length();
   // Returns nullopt if a running turn holds some of them.
   std::optional<std::vector<Term>> waiting_messages();
   const Worker& worker() const { return worker_; }
@@ -131,8 +107,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   // ---- any thread ---------------------------------------------------------------------------
   // The action does not wait for the end of a turn.
   void act_now(ChildAction action);
-  // With a reason, the consumers are told. Otherwise they see the child end.
-  void cancel_streams(const std::optional<Term>& reason = {});
+  OpenStreams& streams() { return streams_; }
   const StrandHome& home() const { return *home_; }
   const SupervisedChild& child() const { return identity_.child; }
   bool is_server() const { return identity_.is_server; }
@@ -208,17 +183,10 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
     std::optional<Term> to;
     Term message;
   };
-  struct Queued {
-    ChildEvent event;
-    std::uint32_t size = 0;  // It counts against kMaxMailboxBytes.
-  };
   // What a child needs only while it has something to do.
   struct Work {
-    std::vector<Queued> batch;  // taken from the mailbox, handled up to batch_next
-    std::size_t batch_next = 0;
-    std::list<Queued> postponed;       // taken from the batch while a handler was suspended
-    std::size_t handled_bytes = 0;     // in this turn
-    unsigned calls = 0;                // the same
+    Mailbox::Batch batch;
+    unsigned calls = 0;                // in this turn
     std::vector<ChildAction> actions;  // of this turn
     std::map<RequestId, PendingTimer> timers;
     std::map<RequestId, GenServer::Continuation> continuations;
@@ -228,7 +196,7 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
     std::optional<std::vector<child_action::Reply>> checkpoint;
 
     bool idle() const {
-      return batch_next == batch.size() && postponed.empty() && actions.empty() && timers.empty() &&
+      return !batch.has_next() && batch.postponed.empty() && timers.empty() &&
              continuations.empty() && monitors.empty();
     }
   };
@@ -238,17 +206,13 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   }
 
   // The mailbox and the turns
-  void wake(std::unique_lock<SmallMutex> lock);
-  void enqueue(std::unique_lock<SmallMutex> lock, Queued);
+  void wake(Mailbox::Wake);
   int handle_mailbox();
-  std::optional<Queued> next_event();
-  bool has_event() const;
+  std::optional<Mailbox::Queued> next_event();
+  Mailbox::Wants wanted_events() const;
   bool is_answer(const ChildEvent&) const;
   bool holds_messages() const;  // all but answers
   void handle_urgent();
-  void put_back_batch();
-  bool take_batch();
-  void hand_over_actions();
   Next finish_turn(int handled);
   void clean_up();
 
@@ -284,27 +248,16 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void end(Term reason, CallTerminate,
            std::optional<child_action::Reply> last_reply = std::nullopt);
 
-  std::atomic<bool> dead_{false};      // set by the node's thread
   std::atomic<bool> released_{false};  // set by the strand
-  std::atomic<bool> urgent_pending_{false};
-  std::atomic<std::uint8_t> blocks_{0};
-  bool trapping_ = false;          // the strand only
-  bool is_actor_ = false;          // set before InitDone
-  bool handed_off_ : 1 = false;    // the strand only
-  bool merged_ : 1 = false;        // the strand only
-  bool has_contacts_ : 1 = false;  // the strand only. It may have subscribed to something
+  bool trapping_ = false;              // the strand only
+  bool is_actor_ = false;              // set before InitDone
+  bool handed_off_ : 1 = false;        // the strand only
+  bool merged_ : 1 = false;            // the strand only
+  bool has_contacts_ : 1 = false;      // the strand only. It may have subscribed to something
   Unanswered unanswered_ : 2 = Unanswered::nothing;  // the strand only
   State state_ = State::fresh;                       // the strand only
-  bool scheduled_ = false;                           // guarded by mutex_
-  std::atomic<std::uint16_t> begun_{0};  // events of this turn, which mailbox_count_ includes
-  SmallMutex mutex_;                     // guards the next block
-  std::uint32_t mailbox_count_ = 0;      // of mailbox_ and what is left of the batch
-  std::size_t mailbox_bytes_ = 0;        // the same
-  std::vector<Queued> mailbox_;
-  std::vector<ChildEvent> urgent_;
-  std::vector<ChildAction> outbox_;
-  using Streams = std::unordered_map<Term, std::shared_ptr<OpenStream>>;  // by alias
-  std::unique_ptr<Streams> streams_;
+  Mailbox mailbox_;
+  OpenStreams streams_;
 
   const std::shared_ptr<StrandHome> home_;
   const Worker worker_;

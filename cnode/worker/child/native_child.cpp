@@ -95,9 +95,9 @@ void NativeChild::started(ProcessContext& context) {
 // up a handoff. Streams have backpressure of their own.
 void NativeChild::set_congested(bool congested) {
   if (congested && sends_unasked_ && phase_ == Phase::running)
-    strand_->block(ChildStrand::congested);
+    strand_->mailbox().block(Mailbox::congested);
   if (congested) return void(port_is_full_ = has_proxy_);
-  strand_->unblock(ChildStrand::congested);
+  strand_->unblock(Mailbox::congested);
   if (std::exchange(port_is_full_, false)) runtime_.home->pool.add_ready(strand_->pid());
 }
 
@@ -223,7 +223,7 @@ void NativeChild::handle_system(ProcessContext& context, const Term& message) {
   const Term &from = message[1], &request = message[2];
   if (request.is_tagged("terminate", 2)) return handle_sys_terminate(context, from, request[1]);
   if (!from.is_tuple(2) || !from[0].is_pid()) return;
-  const bool is_suspended = strand_->is_blocked(kSuspension);
+  const bool is_suspended = strand_->mailbox().is_blocked(kSuspension);
   if (request.is_atom("resume")) {
     strand_->unblock(kSuspension);
     return context.reply(from, atom("ok"));
@@ -231,7 +231,7 @@ void NativeChild::handle_system(ProcessContext& context, const Term& message) {
   // A release upgrade changes no C++ code, so the state stays as it is.
   if (request.is_tagged("change_code", 4) && is_suspended) return context.reply(from, atom("ok"));
   if (request.is_atom("suspend")) {
-    if (phase_ <= Phase::running) strand_->block(ChildStrand::suspend_asked);
+    if (phase_ <= Phase::running) strand_->mailbox().block(Mailbox::suspend_asked);
     else resume_proxy(context, [] {});
   } else if (!request.is_atom("get_state") && !request.is_atom("get_status")) {
     return answer_system_message(context, *this, message);
@@ -246,8 +246,8 @@ void NativeChild::handle_sys_terminate(ProcessContext& context, const Term& from
                                        const Term& reason) {
   context.reply(from, atom("ok"));
   if (phase_ != Phase::running) return strand_->push_urgent(event::Stop{reason});
-  strand_->cancel_streams();
-  if (strand_->is_blocked(kSuspension)) return strand_->push_urgent(event::Abort{reason});
+  strand_->streams().cancel();
+  if (strand_->mailbox().is_blocked(kSuspension)) return strand_->push_urgent(event::Abort{reason});
   if (server()) strand_->push(event::StopWhenSaved{reason});
   else strand_->push(event::Abort{reason});
 }
@@ -269,12 +269,12 @@ void NativeChild::perform(ProcessContext& context, const action::ShowState& show
   if (!show.as_status) return answer_state(context, show.from, show.state);
   answer_status(context, show.from,
                 {"Status for C++ worker " + strand_->class_name(), dictionary(), parent_,
-                 show.state, Suspended{strand_->is_blocked(ChildStrand::suspended)}});
+                 show.state, Suspended{strand_->mailbox().is_blocked(Mailbox::suspended)}});
 }
 
 std::size_t NativeChild::message_queue_len() const {
   const std::size_t held = rare_ && rare_->handing ? rare_->handing->waiting.size() : 0;
-  return held + (strand_ ? strand_->queue_length() : 0);
+  return held + (strand_ ? strand_->mailbox().length() : 0);
 }
 
 std::optional<Term> NativeChild::messages() const {
@@ -321,7 +321,7 @@ void NativeChild::handle_control(ProcessContext& context, const Term& from, cons
 // ---- what the strand wants done -------------------------------------------------------------
 
 void NativeChild::worker_ready(ProcessContext& context) {
-  std::vector<ChildAction> actions = strand_->take_actions(
+  std::vector<ChildAction> actions = strand_->mailbox().take_actions(
       starting_ ? std::vector<ChildAction>() : std::exchange(runtime_.actions, {}));
   if (rare_ && !rare_->unperformed.empty()) {
     std::ranges::move(actions, std::back_inserter(rare_->unperformed));
@@ -530,8 +530,8 @@ void NativeChild::handle_control_pause(ProcessContext& context, const Term& from
   const auto way_in = context.spawn(std::make_unique<WayIn>(runtime_.control, context.self()), {});
   if (!way_in) return context.fail_call(from, atom("system_limit"));
   phase_ = Phase::flushing;
-  const bool was_suspended = strand_->is_blocked(kSuspension);
-  strand_->unblock(kSuspension | ChildStrand::congested);
+  const bool was_suspended = strand_->mailbox().is_blocked(kSuspension);
+  strand_->unblock(kSuspension | Mailbox::congested);
   rare().handing = std::make_unique<Handing>();
   rare_->handing->way_in = *way_in;
   rare_->asker = from;
@@ -579,7 +579,7 @@ void NativeChild::handle_hand_message(ProcessContext& context, const Term& messa
     if (!rare().handing || rare_->handing->way_in != message[2]) return;
     // An endless stream must not keep the child on a member that leaves.
     if (phase_ == Phase::flushing || phase_ == Phase::draining)
-      strand_->cancel_streams(atom("handoff"));
+      strand_->streams().cancel(atom("handoff"));
     if (phase_ == Phase::flushing) context.fail_call(*rare_->asker, atom("timeout"));
     if (phase_ != Phase::draining) return;
     phase_ = Phase::paused;
@@ -648,7 +648,7 @@ void NativeChild::handle_control_halt(ProcessContext& context, const Term& from)
 
 void NativeChild::take_back_mailbox() {
   auto& waiting = rare_->handing->waiting;
-  std::vector<Term> mailbox = strand_->take_mailbox();
+  std::vector<Term> mailbox = strand_->mailbox().take_messages();
   for (Term& message : mailbox | std::views::reverse) waiting.push_front(std::move(message));
 }
 
@@ -773,7 +773,7 @@ void NativeChild::perform(ProcessContext& context, const action::BeginStream& st
 void NativeChild::perform(ProcessContext& context, const action::EndStream& stream) {
   const Term& alias = stream.alias;
   if (stream.last_event) context.send(alias, tuple(alias, *stream.last_event));
-  strand_->forget_stream(alias);
+  strand_->streams().forget(alias);
   const auto monitor = rare().stream_monitors.extract(alias);
   if (monitor.empty()) return;
   context.demonitor(monitor.mapped());
@@ -784,14 +784,14 @@ void NativeChild::perform(ProcessContext& context, const action::EndStream& stre
 // These bypass the mailbox, since a callback may be waiting for them.
 bool NativeChild::handle_stream_message(const Term& message) {
   if (message.is_tagged("$stream_credit", 3)) {
-    if (const auto stream = strand_->find_stream(message[1]))
+    if (const auto stream = strand_->streams().find(message[1]))
       stream->add_credit(message[2].as_int64().value_or(0));
     return true;
   }
   if (!rare_ || !message.is_tagged("DOWN", 5)) return false;
   const auto alias = rare_->streams_by_monitor.find(message[1]);
   if (alias == rare_->streams_by_monitor.end()) return false;
-  if (const auto stream = strand_->find_stream(alias->second)) stream->end(std::nullopt);
+  if (const auto stream = strand_->streams().find(alias->second)) stream->end(std::nullopt);
   return true;
 }
 

@@ -58,7 +58,7 @@ class NativeChild : public MailboxProcess {
   void handle_message(ProcessContext&, const Term& message) override;
   std::size_t message_queue_len() const override;
   std::optional<Term> messages() const override;
-  bool is_running() const override { return strand_ && strand_->is_scheduled(); }
+  bool is_running() const override { return strand_ && strand_->mailbox().is_scheduled(); }
   Term dictionary() const override;
   // What it forwards has to arrive before the news that the handoff is over.
   bool sends_alone() const override { return phase_ != Phase::forwarding; }
@@ -83,7 +83,7 @@ class NativeChild : public MailboxProcess {
     forwarding
   };
 
-  static constexpr std::uint8_t kSuspension = ChildStrand::suspended | ChildStrand::suspend_asked;
+  static constexpr std::uint8_t kSuspension = Mailbox::suspended | Mailbox::suspend_asked;
 
   void handle_control(ProcessContext&, const Term& from, const Term& request);
   bool has_open_calls(Instant now) const;

@@ -127,4 +127,31 @@ void StreamBase::Emitted::await_suspend(std::coroutine_handle<> handler) {
       ChildStrand::running().when_done([handler](const Answer&) { handler.resume(); }));
 }
 
+bool OpenStreams::add(const Term& alias, const std::shared_ptr<OpenStream>& stream) {
+  const std::lock_guard lock(mutex_);
+  if (!streams_) streams_ = std::make_unique<Streams>();
+  return streams_->try_emplace(alias, stream).second;
+}
+
+std::shared_ptr<OpenStream> OpenStreams::find(const Term& alias) {
+  const std::lock_guard lock(mutex_);
+  if (!streams_) return nullptr;
+  const auto found = streams_->find(alias);
+  return found == streams_->end() ? nullptr : found->second;
+}
+
+void OpenStreams::forget(const Term& alias) {
+  const std::lock_guard lock(mutex_);
+  if (streams_) streams_->erase(alias);
+}
+
+void OpenStreams::cancel(const std::optional<Term>& reason) {
+  std::unique_lock lock(mutex_);
+  const auto streams = std::move(streams_);
+  lock.unlock();
+  if (!streams) return;
+  for (const auto& [alias, stream] : *streams)
+    stream->end(reason ? std::optional(tuple(atom("error"), *reason)) : std::nullopt);
+}
+
 }  // namespace supervisorring

@@ -13,9 +13,11 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <unordered_map>
 #include <vector>
 
 #include "supervisorring/term.h"
+#include "worker/threads/small_mutex.h"
 
 namespace supervisorring {
 
@@ -51,6 +53,22 @@ class OpenStream {
   State state_ = State::open;
   std::int64_t credit_;
   std::vector<Wake> waiting_;
+};
+
+// The streams of one child, by alias. Any thread may use it.
+class OpenStreams {
+ public:
+  // Returns false if the alias is taken.
+  bool add(const Term& alias, const std::shared_ptr<OpenStream>&);
+  std::shared_ptr<OpenStream> find(const Term& alias);
+  void forget(const Term& alias);
+  // With a reason, the consumers are told. Otherwise they see the child end.
+  void cancel(const std::optional<Term>& reason = {});
+
+ private:
+  using Streams = std::unordered_map<Term, std::shared_ptr<OpenStream>>;
+  std::unique_ptr<Streams> streams_;  // Few children have any.
+  SmallMutex mutex_;
 };
 
 }  // namespace supervisorring

@@ -71,7 +71,7 @@ struct TestWorkerBase::Impl {
   // Until nothing is left to do.
   void run(ChildStrand& which) {
     for (home->hand_on_done(); pool.run(); home->hand_on_done())
-      for (ChildAction& action : which.take_actions()) {
+      for (ChildAction& action : which.mailbox().take_actions()) {
         if (server && server->perform(which, action)) collect_from_server();
         else perform(action);
       }
@@ -205,7 +205,7 @@ void TestWorkerBase::Impl::perform(const ChildAction& any) {
                          [&](const action::EndStream& a) {
                            if (a.last_event)
                              sent.push_back({a.alias, tuple(a.alias, *a.last_event)});
-                           strand->forget_stream(a.alias);
+                           strand->streams().forget(a.alias);
                          },
                          [&](const action::ShowState& a) {
                            sent.push_back({a.from, a.state});

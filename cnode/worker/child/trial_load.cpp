@@ -24,7 +24,7 @@ std::optional<Term> trial_load(const WorkerRegistry& registry, const SupervisedC
   strand->push_urgent(child_event::Release{stored});
   pool.run();
   std::optional<Term> reason;
-  for (const ChildAction& action : strand->take_actions())
+  for (const ChildAction& action : strand->mailbox().take_actions())
     if (const auto* const end = std::get_if<child_action::End>(&action)) reason = end->reason;
   strand->kill();
   pool.run();

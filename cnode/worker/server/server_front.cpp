@@ -100,7 +100,7 @@ bool ServerFront::take(ProcessContext& context, const Term& message) {
     used_at_ = context.time().now;
   if (message.is_tagged("$gen_cast", 2) && !message[1].is_atom("$passivate")) ++open_casts_;
   if (is_call) admit(context, message);
-  else if (!load_ && child_.strand_->queue_length() > 0) load_report(context);
+  else if (!load_ && child_.strand_->mailbox().length() > 0) load_report(context);
   return is_call;
 }
 
@@ -357,10 +357,10 @@ void ServerFront::reminded(ProcessContext& context, const Term& what) {
   if (what.is_atom("load")) {
     if (idle) running_since_.reset();
     report_load(context);
-    if (ledger_.open_calls() > 0 || running_since_ || child_.strand_->queue_length() > 0)
+    if (ledger_.open_calls() > 0 || running_since_ || child_.strand_->mailbox().length() > 0)
       load_report(context);
   } else if (what.is_atom("running")) {
-    if (child_.strand_->is_scheduled()) note_running(context);
+    if (child_.strand_->mailbox().is_scheduled()) note_running(context);
   } else if (what.is_atom("held_posts")) {
     warn_of_held_posts(context);
   } else if (what.is_atom("deletion")) {
@@ -419,7 +419,7 @@ void ServerFront::report_load(ProcessContext& context) {
                     {atom("crash"), integer(load->crashes)},
                     {atom("slowest_ms"), integer(load->slowest / std::chrono::milliseconds(1))},
                     {atom("running_ms"), integer(running / std::chrono::milliseconds(1))},
-                    {atom("queued"), Term::unsigned_integer(child_.strand_->queue_length())},
+                    {atom("queued"), Term::unsigned_integer(child_.strand_->mailbox().length())},
                     {atom("open_calls"), Term::unsigned_integer(ledger_.open_calls())}}));
 }
 

@@ -159,7 +159,7 @@ void ServerRunner::recover(const Term& reason) {
 // Nothing that it has asked for may reach the next object.
 void ServerRunner::discard_object(const Term& reason) {
   layer_->close_posts();
-  strand_.cancel_streams(reason);
+  strand_.streams().cancel(reason);
   if (const auto failure = strand_.terminate_object(reason)) log_crash(*failure, atom("terminate"));
   strand_.forget_requests();
   if (layer_->has_effects()) layer_->keep_for_effects(strand_.take_object());

@@ -28,7 +28,7 @@ std::string start(const char* state = "#{'__version__' => 2}") {
   strand->push(child_event::Message{atom("cents")});
   pool.run();
   std::string seen;
-  for (const ChildAction& action : strand->take_actions()) {
+  for (const ChildAction& action : strand->mailbox().take_actions()) {
     if (const auto* end = std::get_if<child_action::End>(&action)) seen += to_text(end->reason);
     if (const auto* log = std::get_if<child_action::Log>(&action))
       seen += log->text.substr(0, log->text.find(' ') + 1);

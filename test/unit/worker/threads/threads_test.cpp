@@ -103,7 +103,7 @@ TEST(ThreadWorkerPool, EveryCallOfEveryStrandIsAnsweredOnceAndInOrder) {
     driver.wait();
     if (HasFatalFailure()) return;
     for (const Term& pid : pool.take_ready()) {
-      for (const ChildAction& action : strands[pid.pid_id()]->take_actions()) {
+      for (const ChildAction& action : strands[pid.pid_id()]->mailbox().take_actions()) {
         const auto* const reply = std::get_if<child_action::Reply>(&action);
         if (reply == nullptr) continue;
         ++replies;
@@ -124,7 +124,7 @@ TEST(ThreadWorkerPool, AKilledStrandIsReleasedWhenItsCallbackReturnsAndOthersRun
   stuck->kill();
   EXPECT_FALSE(stuck->is_released());
   const auto other = make_strand<Tally>(2, home);
-  for (std::vector<ChildAction> done; done.empty(); done = other->take_actions())
+  for (std::vector<ChildAction> done; done.empty(); done = other->mailbox().take_actions())
     std::this_thread::yield();
   open_gate();
   while (!stuck->is_released()) std::this_thread::yield();
@@ -140,20 +140,20 @@ TEST(ThreadWorkerPool, WhileCodeDoesNotReturnOtherThreadsStandInForItsOwn) {
   ThreadWorkerPool pool(1, driver.waker());
   const auto home = std::make_shared<StrandHome>(pool, atom("a@h"), pid_number(0));
   const auto other = make_strand<Tally>(3, home);
-  while (other->take_actions().empty()) std::this_thread::yield();
+  while (other->mailbox().take_actions().empty()) std::this_thread::yield();
   const std::shared_ptr<ChildStrand> stuck[] = {make_strand<Blocked>(1, home),
                                                 make_strand<Blocked>(2, home)};
   for (const auto& each : stuck) each->push(child_event::Message{atom("wait")});
   while (waiting_at_gate < 2) std::this_thread::yield();
   for (int i = 0; i < 3; ++i) {
     other->push(child_event::Message{parse_term("{'$gen_call', {caller, tag}, hello}").value()});
-    while (other->take_actions().empty()) std::this_thread::yield();
+    while (other->mailbox().take_actions().empty()) std::this_thread::yield();
   }
   EXPECT_EQ(pool.running_threads(), 3u);
   open_gate();
   while (pool.running_threads() > 1) std::this_thread::yield();
   other->push(child_event::Message{parse_term("{'$gen_call', {caller, tag}, hello}").value()});
-  while (other->take_actions().empty()) std::this_thread::yield();
+  while (other->mailbox().take_actions().empty()) std::this_thread::yield();
   EXPECT_TRUE(pool.shut_down(10s));
 }
 
@@ -203,7 +203,7 @@ TEST(ThreadWorkerPool, WhatOtherThreadsHaveDoneComesBackToTheChild) {
     if (HasFatalFailure()) return;
     for (const Term& pid : pool.take_ready()) {
       if (pid == home->janitor) home->hand_on_done();
-      for (const ChildAction& action : strand->take_actions()) {
+      for (const ChildAction& action : strand->mailbox().take_actions()) {
         const auto* const reply = std::get_if<child_action::Reply>(&action);
         if (reply == nullptr) continue;
         answered.insert(reply->value[0][0].to_int64());

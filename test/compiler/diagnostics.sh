@@ -22,11 +22,13 @@ fail() {
 }
 
 # An installed header is a system header, in which a compiler suppresses warnings.
-sed -nE 's|^(SR_\w+)\((\w+).*// warns$|\1 \2|p' "$here/fields.txt" | sort >expected
+sed -nE 'h; s|^(SR_\w+)\((\w+).*// warns.*|\1 \2|p; g; s|^SR_\w+\((\w+).* ambiguous$|\1|p' \
+  "$here/fields.txt" | sort >expected
 for flag in -I -isystem; do
   "${compile[@]}" -Wall -Wextra -Wshadow -Wconversion -Werror "$flag" "$include" -fsyntax-only \
     -x c++ "$here/fields.txt" 2>said || fail "fields.txt does not compile with $flag"
-  sed -nE '/warning: /{s/.*(SR_\w+) does not list every field of (\w+).*/\1 \2/;p}' said | sort |
+  sed -nE '/warning: /{s/.*(SR_\w+) does not list every field of (\w+).*/\1 \2/
+    s/.*optional in (\w+) has different values.*/\1/;p}' said | sort |
     diff expected - || fail "fields.txt has other warnings with $flag"
 done
 

@@ -44,6 +44,7 @@
 #include "supervisorring/awaitables.h"
 #include "supervisorring/described.h"
 #include "supervisorring/handlers.h"
+#include "supervisorring/saved_term.h"
 #include "supervisorring/stored_form.h"
 #include "supervisorring/stream.h"
 #include "supervisorring/worker.h"
@@ -115,7 +116,7 @@ class Actor : public ActorBase {
 
   std::optional<Term> save_state() override {
     if constexpr (std::is_same_v<State, NoState>) return stored_;
-    else return stored_.restore(as_term(state));
+    else return stored_.restore(detail::saved_term(state));
   }
   void load_state(const Term& saved) override {
     if constexpr (std::is_same_v<State, NoState>) stored_ = saved;
@@ -202,9 +203,10 @@ class Actor : public ActorBase {
     }
     Mismatch mismatch;
     mismatch.exactness = Mismatch::Exactness::preferred;
+    mismatch.allows_absent_keys = true;
     std::optional<State> loaded = detail::decode_as<State>(saved, mismatch);
-    auto checked =
-        loaded ? detail::StoredForm::of(saved, as_term(*loaded)) : Error{mismatch.text()};
+    auto checked = loaded ? detail::StoredForm::of(saved, detail::saved_term(*loaded))
+                          : Error{mismatch.text()};
     if (!checked) throw Exit{tuple(atom("bad_state"), binary(checked.error()))};
     form = std::move(checked).value();
     return *std::move(loaded);

@@ -69,6 +69,10 @@ class Mismatch {
   // holds the term exactly. It tries them with `required`.
   enum class Exactness : std::uint8_t { ignored, preferred, required };
   Exactness exactness = Exactness::ignored;
+  // A state may be older than its structs, so their absent fields keep their defaults.
+  bool allows_absent_keys = false;
+  // The keys tell the alternatives of a variant in a state apart.
+  bool allows_other_keys = true;
 
  private:
   std::nullopt_t in(const std::string& step) {
@@ -85,6 +89,16 @@ template <class T>
 struct Codec;
 
 namespace detail {
+
+// saved_term.h looks inside a type whose Codec has this as its `Builtin`. It names the type, so
+// that a user's codec that derives from one of ours is still taken for the user's.
+enum class Shape : std::uint8_t { optional, variant, list, tuple, outcome, map, set, fields, time };
+template <class T, Shape>
+struct BuiltinCodec;
+
+// saved_term.h explains these.
+inline constexpr std::string_view kSomeTag = "$some", kVariantTag = "$variant",
+                                  kTicksTag = "$ticks";
 
 // Codec itself stays undefined, so that a program can test whether a type has one.
 template <class T>
@@ -291,6 +305,8 @@ struct Codec<T> {
 
 template <class T>
 struct Codec<std::optional<T>> {
+  using Builtin = detail::BuiltinCodec<std::optional<T>, detail::Shape::optional>;
+
   static Term encode(const std::optional<T>& value) {
     return value ? detail::encode_as<T>(*value) : atom("nil");
   }
@@ -299,7 +315,8 @@ struct Codec<std::optional<T>> {
     const bool is_undefined = term.is_atom("undefined");
     if (term.is_atom("nil") || (is_undefined && mismatch.exactness == Mismatch::Exactness::ignored))
       return Decoded(std::in_place);
-    std::optional<T> value = detail::decode_as<T>(term, mismatch);
+    std::optional<T> value =
+        detail::decode_as<T>(term.is_tagged(detail::kSomeTag, 2) ? term[1] : term, mismatch);
     if (!value && !is_undefined) return std::nullopt;
     return Decoded(std::in_place, std::move(value));
   }
@@ -318,6 +335,7 @@ concept FixedArray = std::same_as<T, std::array<typename T::value_type, std::tup
 
 template <class List>
 struct ListCodec {
+  using Builtin = BuiltinCodec<List, Shape::list>;
   using T = typename List::value_type;
 
   static Term encode(const List& values) {
@@ -341,6 +359,7 @@ struct ListCodec {
 
 template <class Map>
 struct MapCodec {
+  using Builtin = BuiltinCodec<Map, Shape::map>;
   using Key = typename Map::key_type;
   using Value = typename Map::mapped_type;
 
@@ -383,6 +402,7 @@ std::optional<Tuple> decode_elements([[maybe_unused]] const Term* terms,
 
 template <class Tuple>
 struct TupleCodec {
+  using Builtin = BuiltinCodec<Tuple, Shape::tuple>;
   static constexpr std::size_t kSize = std::tuple_size_v<Tuple>;
 
   static Term encode(const Tuple& values) {
@@ -408,6 +428,8 @@ template <detail::DoubleEnded T>
 struct Codec<T> : detail::ListCodec<T> {};
 template <detail::FixedArray T>
 struct Codec<T> {
+  using Builtin = detail::BuiltinCodec<T, detail::Shape::list>;
+
   static Term encode(const T& values) { return detail::ListCodec<T>::encode(values); }
   static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
     T values{};
@@ -433,20 +455,42 @@ struct Codec<std::pair<A, B>> : detail::TupleCodec<std::pair<A, B>> {};
 template <class... T>
 struct Codec<std::variant<T...>> {
   using Variant = std::variant<T...>;
+  using Builtin = detail::BuiltinCodec<Variant, detail::Shape::variant>;
 
   static Term encode(const Variant& value) {
     return std::visit([](const auto& held) { return as_term(held); }, value);
   }
   static std::optional<Variant> decode(const Term& term, Mismatch& mismatch) {
-    if (mismatch.exactness == Mismatch::Exactness::preferred) {
-      Mismatch strict;
-      strict.exactness = Mismatch::Exactness::required;
-      if (auto exact = decode(term, strict)) return exact;
+    if (term.is_tagged(detail::kVariantTag, 3) && term[1].is_int64()) {
+      const auto index = static_cast<std::size_t>(term[1].to_int64());
+      return first_match(term[2], mismatch, index, index + 1);
     }
+    if (mismatch.exactness != Mismatch::Exactness::preferred) return first_match(term, mismatch);
+    if (auto exact = exact_match(term, sizeof...(T))) return exact;
+    Mismatch attempt = mismatch;
+    attempt.allows_absent_keys = attempt.allows_other_keys = false;
+    if (auto complete = first_match(term, attempt)) return complete;
+    attempt.allows_absent_keys = mismatch.allows_absent_keys;
+    auto older = first_match(term, attempt);
+    if (!older) return mismatch.because(attempt.text());
+    if (first_match(term, attempt, older->index() + 1))
+      return mismatch.because("it lacks fields of several alternatives, so it needs an upgrade");
+    return older;
+  }
+  // Tries the alternatives before `end`.
+  static std::optional<Variant> exact_match(const Term& term, std::size_t end) {
+    Mismatch strict;
+    strict.exactness = Mismatch::Exactness::required;
+    return first_match(term, strict, 0, end);
+  }
+
+ private:
+  static std::optional<Variant> first_match(const Term& term, Mismatch& mismatch,
+                                            std::size_t begin = 0, std::size_t end = sizeof...(T)) {
     std::optional<Variant> found;
     std::string causes;
     boost::mp11::mp_for_each<boost::mp11::mp_iota_c<sizeof...(T)>>([&](auto index) {
-      if (found) return;
+      if (found || index < begin || index >= end) return;
       auto value = detail::decode_as<std::variant_alternative_t<index, Variant>>(term, mismatch);
       if (value) found.emplace(std::in_place_index<index>, *std::move(value));
       else causes += (causes.empty() ? "" : "; ") + mismatch.text();
@@ -463,6 +507,8 @@ namespace detail {
 // An Outcome is constructed from a Value, or from a Failure that holds a Reason.
 template <class Outcome, class Value, class Reason, class Failure>
 struct OkOrErrorCodec {
+  using Builtin = BuiltinCodec<Outcome, Shape::outcome>;
+  using Success = Value;
   static constexpr bool kIsOkOrError = true;
 
   static Term encode(const Outcome& outcome) {

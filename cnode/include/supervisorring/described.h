@@ -30,8 +30,9 @@
 // The enumerators are atoms of the same names.
 #define SR_ENUM(Type, ...) BOOST_DESCRIBE_ENUM(Type, __VA_ARGS__) static_assert(true)
 
-// An Elixir struct; `module` is its name in Erlang, such as "Elixir.Job". A field that is a
-// std::optional may be absent. Other keys are ignored in a request, and refuse a state.
+// An Elixir struct; `module` is its name in Erlang, such as "Elixir.Job". In a request, a field
+// that is a std::optional may be absent, and other keys are ignored. In a state, any absent field
+// keeps its default, and other keys refuse the state.
 #define SR_STRUCT(Type, module, ...) \
   SR_DESCRIBED("SR_STRUCT", Type, ::supervisorring::detail::AsStruct{module}, __VA_ARGS__)
 
@@ -76,14 +77,14 @@
 #define SR_DESCRIBED(macro, Type, form, ...)                                  \
   BOOST_DESCRIBE_STRUCT(Type, (), (__VA_ARGS__))                              \
   [[maybe_unused]] constexpr auto supervisorring_form(Type*) { return form; } \
-  SR_WARN_OF_UNLISTED_FIELDS(macro, Type)                                     \
+  SR_WARN_OF_DOUBTFUL_FIELDS(macro, Type)                                     \
   static_assert(true)
 
 // The template is instantiated at the end of the file, so SR_NOT_SAVED may follow. What warns is
 // the conversion of #Type, since g++ is silent about every token that comes from an installed
 // header. The pragma keeps it a warning under -Werror, except for clang in a macro's argument.
 // clang-format off
-#define SR_WARN_OF_UNLISTED_FIELDS(macro, Type)                                                  \
+#define SR_WARN_OF_DOUBTFUL_FIELDS(macro, Type)                                                  \
   _Pragma("GCC diagnostic push")                                                                 \
   _Pragma("GCC diagnostic warning \"-Wdeprecated-declarations\"")                                \
   template <class SrType>                                                                        \
@@ -94,6 +95,13 @@
     };                                                                                           \
     constexpr bool kSrWarns = ::supervisorring::detail::omits_field<SrType>();                   \
     []() -> ::std::conditional_t<kSrWarns, SrUnlisted, const char*> { return #Type; }();         \
+    struct SrAmbiguous {                                                                         \
+      [[deprecated("a variant or optional in " #Type " has different values with the same "      \
+                   "term, which only a C++ state keeps apart: use alternatives that "            \
+                   "SR_STRUCT names")]] SrAmbiguous(const char*) {}                              \
+    };                                                                                           \
+    constexpr bool kSrConfuses = ::supervisorring::detail::has_ambiguous_field<SrType>();        \
+    []() -> ::std::conditional_t<kSrConfuses, SrAmbiguous, const char*> { return #Type; }();     \
   }                                                                                              \
   _Pragma("GCC diagnostic pop")                                                                  \
   [[maybe_unused]] inline void supervisorring_check(Type** sr_type) {                            \
@@ -163,6 +171,46 @@ constexpr bool omits_field() {
   return has_unlisted_field<T>(Listed());
 }
 
+// Tells whether the types show that a value of each has the same term.
+template <class A, class B>
+constexpr bool share_a_term() {
+  using namespace boost::mp11;
+  using Binaries = mp_list<std::string, Binary>;
+  if constexpr (Described<A, AsMap> && Described<B, AsMap>) {
+    std::size_t common = 0;
+    mp_for_each<Fields<A>>([&](auto a) {
+      mp_for_each<Fields<B>>([&](auto b) {
+        common += std::string_view(key_of(a)) == key_of(b) &&
+                  std::is_same_v<TypeOfField<decltype(a)>, TypeOfField<decltype(b)>>;
+      });
+    });
+    return common == mp_size<Fields<A>>::value && common == mp_size<Fields<B>>::value;
+  } else if constexpr (std::is_arithmetic_v<A> && std::is_arithmetic_v<B>) {
+    return std::is_integral_v<A> == std::is_integral_v<B> &&
+           std::is_same_v<A, bool> == std::is_same_v<B, bool>;
+  } else {
+    return std::is_same_v<A, B> ||
+           (mp_contains<Binaries, A>::value && mp_contains<Binaries, B>::value);
+  }
+}
+
+// It looks into containers, but not into structs, whose own declarations warn.
+template <class T>
+inline constexpr bool kIsAmbiguous = false;
+template <template <class...> class Container, class... T>
+inline constexpr bool kIsAmbiguous<Container<T...>> = (kIsAmbiguous<T> || ...);
+template <class T>
+inline constexpr bool kIsAmbiguous<std::optional<T>> =
+    kIsOptional<T> || std::is_same_v<T, std::monostate> || kIsAmbiguous<T>;
+template <class T, class... Rest>
+inline constexpr bool kIsAmbiguous<std::variant<T, Rest...>> =
+    kIsAmbiguous<T> || (share_a_term<T, Rest>() || ...) || kIsAmbiguous<std::variant<Rest...>>;
+
+template <class T>
+constexpr bool has_ambiguous_field() {
+  return kIsAmbiguous<boost::mp11::mp_transform<TypeOfField, Fields<T>>>;
+}
+
 template <class T, class Visitor>
 void for_each_field(Visitor&& visit) {
   static_assert(boost::describe::has_describe_members<T>::value,
@@ -203,12 +251,14 @@ std::optional<T> decode_fields(const Term& map, Mismatch& mismatch) {
     if (const Term* found = map.find(std::string_view(key_of(field)))) {
       ++keys;
       if (!decode_field(member, key_of(field), *found, mismatch)) value.reset();
-    } else if (!kIsOptional<std::remove_reference_t<decltype(member)>>) {
+    } else if (!kIsOptional<std::remove_reference_t<decltype(member)>> &&
+               !mismatch.allows_absent_keys) {
       mismatch.because("the key is missing");
       value = mismatch.in_field(key_of(field));
     }
   });
-  if (value && keys != map.size() && mismatch.exactness == Mismatch::Exactness::required)
+  const bool is_strict = mismatch.exactness == Mismatch::Exactness::required;
+  if (value && keys != map.size() && (is_strict || !mismatch.allows_other_keys))
     return mismatch.because("the map has other keys");
   return value;
 }
@@ -263,11 +313,12 @@ requires boost::describe::has_describe_enumerators<T>::value struct Codec<T> {
 
 template <detail::Described<detail::AsStruct> T>
 struct Codec<T> {
+  using Builtin = detail::BuiltinCodec<T, detail::Shape::fields>;
   static constexpr std::string_view kModule = detail::kFormOf<T>.module;
 
-  static Term encode(const T& value) {
+  static Term encode(const T& value) { return assemble(detail::encode_fields(value)); }
+  static Term assemble(std::vector<Term::Pair> pairs) {
     static const Term::Pair kTag(atom(detail::kStructKey), atom(kModule));
-    std::vector<Term::Pair> pairs = detail::encode_fields(value);
     pairs.push_back(kTag);
     return Term::map(std::move(pairs));
   }
@@ -280,7 +331,10 @@ struct Codec<T> {
 
 template <detail::Described<detail::AsMap> T>
 struct Codec<T> {
-  static Term encode(const T& value) { return Term::map(detail::encode_fields(value)); }
+  using Builtin = detail::BuiltinCodec<T, detail::Shape::fields>;
+
+  static Term encode(const T& value) { return assemble(detail::encode_fields(value)); }
+  static Term assemble(std::vector<Term::Pair> pairs) { return Term::map(std::move(pairs)); }
   static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
     if (!term.is_map()) return mismatch.expected("a map", term);
     return detail::decode_fields<T>(term, mismatch);
@@ -289,10 +343,13 @@ struct Codec<T> {
 
 template <detail::Described<detail::AsKeywords> T>
 struct Codec<T> {
-  static Term encode(const T& value) {
+  using Builtin = detail::BuiltinCodec<T, detail::Shape::fields>;
+
+  static Term encode(const T& value) { return assemble(detail::encode_fields(value)); }
+  static Term assemble(std::vector<Term::Pair> pairs) {
     std::vector<Term> entries;
-    for (auto& [key, term] : detail::encode_fields(value))
-      entries.push_back(tuple(std::move(key), std::move(term)));
+    entries.reserve(pairs.size());
+    for (auto& [key, term] : pairs) entries.push_back(tuple(std::move(key), std::move(term)));
     return Term::list(std::move(entries));
   }
   // Of equal keys the first counts, as for Keyword.get/2.
@@ -309,12 +366,13 @@ struct Codec<T> {
 
 template <detail::Described<detail::AsState> T>
 struct Codec<T> {
+  using Builtin = detail::BuiltinCodec<T, detail::Shape::fields>;
   static constexpr std::int64_t kVersion = detail::kFormOf<T>.version;
   static constexpr std::string_view kModule = detail::kFormOf<T>.module;
 
-  static Term encode(const T& value) {
+  static Term encode(const T& value) { return assemble(detail::encode_fields(value)); }
+  static Term assemble(std::vector<Term::Pair> pairs) {
     static const Term kKey = atom(detail::kVersionKey);
-    std::vector<Term::Pair> pairs = detail::encode_fields(value);
     pairs.emplace_back(kKey, integer(kVersion));
     if (!kModule.empty()) pairs.emplace_back(atom(detail::kStructKey), atom(kModule));
     return Term::map(std::move(pairs));

@@ -53,12 +53,16 @@ inline bool is_struct(const Term& term, std::string_view module) {
 
 template <detail::UniqueSet T>
 struct Codec<T> {
+  using Builtin = detail::BuiltinCodec<T, detail::Shape::set>;
   using Element = typename T::value_type;
 
   static Term encode(const T& set) {
     std::vector<Term::Pair> elements;
     elements.reserve(set.size());
     for (const Element& element : set) elements.emplace_back(as_term(element), Term());
+    return assemble(std::move(elements));
+  }
+  static Term assemble(std::vector<Term::Pair> elements) {
     std::vector<Term::Pair> fields{{atom("__struct__"), atom("Elixir.MapSet")},
                                    {atom("map"), Term::map(std::move(elements))}};
 #ifndef SR_MAPSET_WITHOUT_VERSION
@@ -90,6 +94,7 @@ struct Codec<T> {
 
 template <detail::CalendarTime T>
 struct Codec<T> {
+  using Builtin = detail::BuiltinCodec<T, detail::Shape::time>;
   using Unit = typename T::duration;
   static constexpr bool kIsUtc = std::same_as<typename T::clock, std::chrono::system_clock>;
   static constexpr auto kStruct =
@@ -106,8 +111,17 @@ struct Codec<T> {
   }
   static std::optional<T> decode(const Term& term, Mismatch& mismatch) {
     using Wide = std::chrono::duration<long double>;
+    if (term.is_tagged(detail::kTicksTag, 2)) {
+      const auto ticks = detail::decode_as<typename Unit::rep>(term[1], mismatch);
+      return ticks ? std::optional(T(Unit(*ticks))) : std::nullopt;
+    }
     const auto time = detail::decode_time(kStruct, term);
     if (!time) return mismatch.expected(kIsUtc ? "a DateTime in UTC" : "a NaiveDateTime", term);
+    // Programs use these two for "never", so the rounding must not change them.
+    if constexpr (std::same_as<Unit, std::chrono::nanoseconds>) {
+      if (time->count() == Unit::max().count() / 1000) return T::max();
+      if (time->count() == Unit::min().count() / 1000 - 1) return T::min();
+    }
     if (Wide(*time) < Wide(Unit::min()) || Wide(*time) > Wide(Unit::max()))
       return mismatch.expected("a year in the range of the C++ type", term.at("year"));
     return T(std::chrono::floor<Unit>(*time));

@@ -51,6 +51,11 @@ Term declared_version(const Term& term) {
   return version != nullptr ? *version : integer(1);
 }
 
+// Whether a value needs such a tag depends on the other alternatives, which a deploy may change.
+bool has_tag(const Term& term) {
+  return term.is_tagged(kVariantTag, 3) || term.is_tagged(kSomeTag, 2);
+}
+
 // ---- loading ---------------------------------------------------------------------------------
 
 struct FieldLoss {
@@ -60,11 +65,24 @@ enum class InList : bool { no, yes };
 
 std::optional<FieldLoss> find_loss(const Term& stored, const Term& encoded, InList);
 
+// Returns the value of a key that is a struct, and has gained a field. Such keys usually keep their
+// order, so the search begins after the last match.
+const Term* find_grown_key(const Term& known, const Term& key, std::size_t& next) {
+  for (std::size_t tried = 0; tried < known.size(); ++tried) {
+    const Term::Pair& pair = known.pairs()[next++ % known.size()];
+    if (!find_loss(key, pair.first, InList::yes)) return &pair.second;
+  }
+  return nullptr;
+}
+
 std::optional<FieldLoss> find_loss_in_map(const Term& stored, const Term& encoded, InList in_list) {
-  const Term known = sorted_map(encoded);
-  for (const auto& [key, value] : stored.pairs()) {
+  const Term given = sorted_map(stored), known = sorted_map(encoded);
+  std::size_t next_key = 0;
+  for (const auto& [key, value] : given.pairs()) {
     if (is_mapset_version(stored, key)) continue;
-    const Term* const again = known.find(key);
+    const Term* again = known.find(key);
+    if (again == nullptr && given.size() == known.size())
+      again = find_grown_key(known, key, next_key);
     if (key.is_atom("__struct__") && is_untagged_state(known) && in_list == InList::no) continue;
     std::optional<FieldLoss> loss;
     if (again == nullptr)
@@ -84,6 +102,8 @@ std::optional<FieldLoss> find_loss_in_map(const Term& stored, const Term& encode
 
 std::optional<FieldLoss> find_loss(const Term& stored, const Term& encoded, InList in_list) {
   if (is_identical(stored, encoded)) return std::nullopt;
+  if (has_tag(stored)) return find_loss(stored.elements().back(), encoded, in_list);
+  if (has_tag(encoded)) return find_loss(stored, encoded.elements().back(), in_list);
   if (stored.is_map() && encoded.is_map()) return find_loss_in_map(stored, encoded, in_list);
   if (in_list == InList::no) {
     if (stored.is_integer() && compare(stored, encoded) == 0) return std::nullopt;
@@ -127,7 +147,7 @@ Term StatePart::restored_map() const {
     if (is_set && key.is_atom("version")) continue;
     const Term *const was = given.find(key), *const loaded = known.find(key);
     const bool is_version = key.is_atom("__version__");
-    const bool stays_absent = was == nullptr && loaded != nullptr && !upgrades &&
+    const bool stays_absent = was == nullptr && loaded != nullptr && !upgrades && key.is_atom() &&
                               value == *loaded && (is_version || value.is_atom("nil"));
     if (was != nullptr && loaded != nullptr && !is_version)
       pairs.emplace_back(key, StatePart{*was, *loaded, value, upgrades}.restored());
@@ -183,7 +203,8 @@ Term StatePart::restored_list() const {
 }
 
 Term StatePart::restored() const {
-  if (is_identical(stored, encoded)) return current;
+  if (is_identical(stored, encoded) || has_tag(stored) || has_tag(encoded) || has_tag(current))
+    return current;
   if (stored.is_map() && current.is_map() && !has_time_precision(stored)) return restored_map();
   if (stored.is_proper_list() && current.is_proper_list()) {
     const auto given = keywords_as_map(stored), known = keywords_as_map(encoded);

@@ -9,6 +9,7 @@
 -include("../supervisorring.hrl").
 
 -export([start/2, suspend/3, transfer/4, resume/1, retire/3, passivate/1]).
+-export([may_migrate/2]).
 -export([runner/2]).
 
 -type call() :: supervisorring_protocol:callback().
@@ -127,6 +128,18 @@ stop_if_retired(Pid) ->
     end.
 
 %% The callback
+
+%% Tells the target of a C++ child whether a function of the user may call its candidate.
+-spec may_migrate(SupervisorModule :: module() | [], ChildModules :: [module()] | dynamic) ->
+          boolean().
+may_migrate(supervisorring_plain, [Module]) -> has_migrate(Module, 2);
+may_migrate(supervisorring_plain, _Modules) -> false;
+may_migrate([], _Modules) -> false;
+may_migrate(Module, _Modules) -> has_migrate(Module, 3).
+
+has_migrate(Module, Arity) ->
+    _ = code:ensure_loaded(Module),
+    erlang:function_exported(Module, migrate, Arity).
 
 run({_Module, Function, [_Child | Pids]} = Call, Ms, #guard{key = {Sup, Id}} = Before) ->
     Event = supervisorring_emitter:span(#{supervisor => Sup, id => Id, from => node(),

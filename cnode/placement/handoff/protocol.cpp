@@ -14,7 +14,9 @@ Instance read_instance(const Term& step) {
 // The intent `shadow` never travels.
 struct StepWriter {
   Term operator()(const Offer& offer) const {
-    return tuple(atom("offer"), offer.spec, atom(kIntents[offer.intent == Intent::ask]),
+    // Release 0.5 reads a pid as `start`.
+    return tuple(atom("offer"), offer.spec,
+                 offer.holder.is_pid() ? offer.holder : atom(kIntents[offer.intent == Intent::ask]),
                  Term::boolean(offer.native));
   }
   Term operator()(const Commit& commit) const {
@@ -25,7 +27,8 @@ struct StepWriter {
   Term operator()(const Vacant&) const { return atom("vacant"); }
   Term operator()(const Started& step) const {
     const Instance& it = step.candidate;
-    return tuple(atom("started"), it.pid, it.access, Term::boolean(it.native));
+    return tuple(atom(step.is_held ? "held" : "started"), it.pid, it.access,
+                 Term::boolean(it.native));
   }
   Term operator()(const Running& step) const {
     const Instance& it = step.instance;
@@ -40,13 +43,14 @@ struct StepWriter {
 Step read_step(const Term& step) {
   if (step.is_tagged("offer", 4))
     return Offer{step[1], step[2].is_atom("ask") ? Intent::ask : Intent::start,
-                 step[3].is_atom("true")};
+                 step[3].is_atom("true"), step[2].is_pid() ? step[2] : Term()};
   if (step.is_tagged("commit", 5) && (step[2].is_nil() || step[2].is_tuple(1)))
     return Commit{step[1], step[2], step[3], step[4]};
   if (step.is_atom("open")) return Open{};
   if (step.is_atom("abort")) return Abort{};
   if (step.is_atom("vacant")) return Vacant{};
   if (step.is_tagged("started", 4)) return Started{read_instance(step)};
+  if (step.is_tagged("held", 4)) return Started{read_instance(step), true};
   if (step.is_tagged("running", 5)) return Running{read_instance(step), step[4]};
   if (step.is_tagged("refused", 2)) return Refused{step[1]};
   if (step.is_tagged("taken", 2)) return Taken{step[1].is_atom("true")};

@@ -48,6 +48,7 @@ struct Offer {
   Term spec;
   Intent intent = Intent::start;
   bool native = false;  // from a C node
+  Term holder = {};     // the C++ instance that serves meanwhile, if a setup may ask for its state
 };
 struct Commit {
   Term candidate;   // its pid, or [] in a merge
@@ -60,9 +61,11 @@ struct Open {};
 struct Abort {};
 
 // From the target.
+// It also answers the repeat of an offer whose candidate is still starting.
 struct Vacant {};
 struct Started {
   Instance candidate;
+  bool is_held = false;  // It handles nothing before the commit. Only an offer with a holder asks.
 };
 // The target has an instance already, and has paused it for a merge.
 struct Running {
@@ -166,6 +169,7 @@ struct Done {
   bool disturbed = false;              // Transfer: the instance served another caller meanwhile
   bool idle = false;                   // Pause: Passivate may succeed. Passivate: it has
   bool owes_replies = false;           // Pause: it is a server with deferred replies open
+  bool is_held = false;                // Start: as in Started
 };
 
 // ---- effects ---------------------------------------------------------------------------------

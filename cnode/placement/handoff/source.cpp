@@ -43,7 +43,8 @@ void Source::begin(Plan plan, Instant now) {
 void Source::advance(Handoff& handoff, Instant now) {
   const Plan& plan = handoff.plan;
   const Intent intent = plan.purpose == Purpose::replay ? Intent::shadow : Intent::start;
-  const bool offers = !handoff.there && plan.order == Order::start_first;
+  const bool offers =
+      !handoff.there && (plan.order == Order::start_first || plan.serves_during_setup);
   // The instance that a legacy member starts is no candidate, so it must not wait there.
   const bool needs_room = !offers || plan.peer != Peer::current;
   if (needs_room && !admit_or_queue(handoff, now)) return;
@@ -115,6 +116,7 @@ void Source::await_replies(Handoff& handoff, Instant now) {
   // A candidate's state would be out of date, and the next pause must not wait for another start.
   if (std::exchange(handoff.there, std::nullopt)) send(handoff, Abort{});
   if (plan.order == Order::start_first) plan.order = Order::pause_first;
+  plan.serves_during_setup = false;
   resume(handoff);
   handoff.paused = false;
   handoff.admitted.reset();
@@ -138,8 +140,25 @@ void Source::offer(Handoff& handoff, Intent intent, Instant now) {
   handoff.phase = intent == Intent::ask ? Phase::asking : Phase::offered;
   handoff.deadline = now + kMoveStepTimeout + migrate_timeout_;
   handoff.revision = saved_->revision(handoff.plan.id);
+  handoff.has_repeated_offer = false;
+  send_offer(handoff, intent);
+}
+
+void Source::send_offer(const Handoff& handoff, Intent intent) {
   const Plan& plan = handoff.plan;
-  send(handoff, Offer{plan.spec, intent, plan.instance.native && !plan.beside_beam});
+  send(handoff, Offer{plan.spec, intent, plan.instance.native && !plan.beside_beam,
+                      plan.serves_during_setup && !handoff.paused ? plan.instance.pid : Term()});
+}
+
+// A start may take any time, and a timeout would only repeat it. So the deadline is for a target
+// that no longer says that it is starting the candidate.
+void Source::repeat_offers(Instant now) {
+  for (auto& [id, handoff] : handoffs_)
+    if (handoff.phase == Phase::offered && handoff.plan.peer == Peer::current &&
+        handoff.plan.purpose == Purpose::move && now < handoff.deadline &&
+        now + kMoveStepTimeout / 2 >= handoff.deadline &&
+        !std::exchange(handoff.has_repeated_offer, true))
+      send_offer(handoff, Intent::start);
 }
 
 void Source::offer_anew(Handoff& handoff, Instant now) {
@@ -277,12 +296,25 @@ void Source::received(const Term& node, const Message& message, Instant now) {
   } else if (const auto* running = std::get_if<Running>(&step); running && waits) {
     handle_running(handoff, *running, now);
   } else if (const auto* started = std::get_if<Started>(&step); started && waits) {
-    handoff.there = started->candidate;
-    advance(handoff, now);
+    handle_started(handoff, *started, now);
   } else if (std::holds_alternative<Vacant>(step) && handoff.phase == Phase::asking) {
     advance(handoff, now);
+  } else if (std::holds_alternative<Vacant>(step) && handoff.phase == Phase::offered) {
+    handoff.deadline = now + kMoveStepTimeout + migrate_timeout_;
+    handoff.has_repeated_offer = false;
   }
   if (!ready_.empty()) commit_ready();
+}
+
+void Source::handle_started(Handoff& handoff, const Started& started, Instant now) {
+  if (handoff.plan.order == Order::pause_first && !handoff.paused && !started.is_held) {
+    send(handoff, Abort{});
+    handoff.number = new_number();
+    handoff.plan.serves_during_setup = false;
+  } else {
+    handoff.there = started.candidate;
+  }
+  advance(handoff, now);
 }
 
 void Source::handle_running(Handoff& handoff, const Running& running, Instant now) {
@@ -482,6 +514,7 @@ void Source::forget_all() {
 }
 
 void Source::timeout(Instant now) {
+  repeat_offers(now);
   for (auto& [id, handoff] : handoffs_)
     if (handoff.phase == Phase::awaiting_replies && !may_await_replies(handoff, now))
       end_reply_wait(handoff);

@@ -10,6 +10,9 @@
 // target runs the child already, the handoff becomes a merge. The target may be this member, which
 // replaces an instance by a fresh one.
 //
+// A C++ instance may be offered before its pause even under pause_first, so that it serves during a
+// slow setup. That candidate is kept only if it is held, since it then reads no checkpoint.
+//
 // A server on demand that turns out to be idle goes from `pausing` to `passivating`, and that is
 // all: its state is in the store, and its next request activates it at its owner. Any other goes on
 // in its order, which activates it at the target, or leaves it here if that fails.
@@ -76,6 +79,7 @@ struct Plan {
   bool beside_beam = false;  // this member is a BEAM, where even a C++ child has migrate/3
   bool may_passivate = false;
   bool on_demand = false;  // the child is a server, which has all its state in the store
+  bool serves_during_setup = false;
 };
 
 struct Outcome {
@@ -169,8 +173,9 @@ class Source {
     std::optional<Instant> admitted = {};  // since then it counts as paused
     std::optional<Instant> replies_awaited_since = {};
     bool paused = false, stopped = false;
-    bool owes_replies = false;  // as of its last pause
-    bool interrupted = false;   // while it was stopping or passivating
+    bool has_repeated_offer = false;  // and the target has not answered that
+    bool owes_replies = false;        // as of its last pause
+    bool interrupted = false;         // while it was stopping or passivating
     std::optional<Instance> there = {};
     Term lineage_there = {};  // in a merge
     Revision revision = {};   // of the saved state, when the candidate was asked for
@@ -182,6 +187,7 @@ class Source {
     std::optional<Outcome> failed = {};  // set while the child is restarted here, under stop_first
   };
 
+  void handle_started(Handoff&, const Started&, Instant now);
   void handle_running(Handoff&, const Running&, Instant now);
   void handle_refused(Handoff&, const Term& why, Instant now);
   void handle_taken(Handoff&, const Taken&);
@@ -196,6 +202,8 @@ class Source {
   void await_replies(Handoff&, Instant now);
   void end_reply_wait(Handoff&);
   void offer(Handoff&, Intent, Instant now);
+  void send_offer(const Handoff&, Intent);
+  void repeat_offers(Instant now);
   void offer_anew(Handoff&, Instant now);
   void transfer(Handoff&, Instant now);
   void await_commit(Handoff&);

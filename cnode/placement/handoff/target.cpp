@@ -13,8 +13,13 @@ Target::Handoff* Target::find(const Term& node, const Term& id, Number number) {
 
 void Target::received(const Term& node, const Message& message) {
   Handoff* const handoff = find(node, message.id, message.number);
+  const auto is_this_offer = [&](const Offered& offered) {
+    return offered.source == node && offered.number == message.number;
+  };
   if (const auto* offer = std::get_if<Offer>(&message.step)) {
-    if (handoff) return;
+    if (handoff && handoff->phase == Phase::preparing && !handoff->merges)
+      send(node, message.id, message.number, Vacant{});
+    if (handoff || std::ranges::any_of(offers_, is_this_offer)) return;
     // The source has given up its earlier attempt, and could not say so.
     if (contains(message.id) && source(message.id) == node && awaits_commit(message.id))
       abort(message.id, Term());
@@ -22,9 +27,7 @@ void Target::received(const Term& node, const Message& message) {
   } else if (std::holds_alternative<Open>(message.step)) {
     if (handoff) open(message.id, *handoff);
   } else if (!handoff) {
-    std::erase_if(offers_, [&](const Offered& offered) {
-      return offered.source == node && offered.number == message.number;
-    });
+    std::erase_if(offers_, is_this_offer);
   } else if (handoff->phase < Phase::adopting) {
     abort(message.id, Term());
   } else {
@@ -83,7 +86,7 @@ void Target::done(const Ticket& ticket, const Done& done) {
     handoff.pid = done.instance.pid;
     return send(handoff.source, ticket.id, ticket.number,
                 handoff.merges ? Step(Running{done.instance, saved_->lineage(ticket.id)})
-                               : Step(Started{done.instance}));
+                               : Step(Started{done.instance, done.is_held}));
   }
   handoff.phase = Phase::opening;
   taken_.emplace_back(ticket.number, Taken{done.callback == Callback::conflict});

@@ -787,14 +787,19 @@ void ChildManager::begin_handoff(const Term& id, const Term& target, handoff::Pu
   // Between C nodes the state travels with the commit, and not through the store.
   const bool by_state =
       !plan.beside_beam && (target == members_.self() || kind == PeerKind::runs_it);
+  // After a passivation, its next caller would have to wait for the setup.
+  const bool is_heavy = is_heavy_ && is_heavy_(view.pid);
   if (const auto trial = trial_for(id, target)) {
-    plan.may_passivate = schedule_.trials().has_passed(*trial);
+    plan.may_passivate = !is_heavy && schedule_.trials().has_passed(*trial);
     schedule_.trials().begin(id, *trial, now);
   }
   if (purpose == Purpose::replay) plan.order = Order::start_first;
   else if (local_->flags().handoff == HandoffOrder::stop_first) plan.order = Order::stop_first;
   else if (plan.may_passivate || (saved_->has(id) && !by_state && !mutated(Mutation::early_read)))
     plan.order = Order::pause_first;
+  plan.serves_during_setup = (is_heavy || (by_state && !plan.may_passivate)) &&
+                             plan.order != Order::stop_first && purpose == Purpose::move &&
+                             plan.peer == Peer::current;
   out_.begin(std::move(plan), now);
 }
 

@@ -41,6 +41,8 @@ class ChildManager {
   // ---- settings ---------------------------------------------------------------------------------
   // Tells which children are C++ objects here. By default all are.
   void set_native(std::function<bool(const ChildSpec&)> native) { native_ = std::move(native); }
+  // Tells which C++ instances took long to set up.
+  void set_heavy(std::function<bool(const Term& pid)> is_heavy) { is_heavy_ = std::move(is_heavy); }
   // Gives a child that is `in_list`; null: it is not there any more.
   void set_list(std::function<SharedSpec(const Term& id)> list) { list_ = std::move(list); }
   // How long the user's migrate may take.
@@ -283,6 +285,7 @@ class ChildManager {
   SavedStates* saved_ = &no_saved_states();
   const Supervisor* local_ = nullptr;
   std::function<bool(const ChildSpec&)> native_;
+  std::function<bool(const Term& pid)> is_heavy_;
   std::function<SharedSpec(const Term& id)> list_;
   std::unordered_set<Term> ending_;             // see is_deposed()
   std::unordered_map<Term, Term> passivating_;  // pids, by id. Invariant: none of them moves

@@ -7,6 +7,7 @@ namespace supervisorring {
 namespace {
 
 using handoff::Callback;
+using ReleaseKind = child_event::Release::Kind;
 
 const char* name_of(Callback callback) {
   return callback == Callback::conflict ? "conflict" : "migrate";
@@ -345,8 +346,13 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
     return fail(context, ticket, to_text(*quarantine, 300));
   const bool native =
       settings_.host->kind() == MemberKind::native || has_class_for(workers_, *spec);
-  const Candidate fresh{ticket, spec, sup_.local->reserve_token(), native,
-                        settings_.host->kind() == MemberKind::native && start.offer.native};
+  const Candidate fresh{ticket,
+                        spec,
+                        sup_.local->reserve_token(),
+                        native,
+                        settings_.host->kind() == MemberKind::native && start.offer.native,
+                        start.offer.holder,
+                        !start.offer.native};
   candidates_.insert_or_assign(ticket.id, fresh);
   starting_.emplace(fresh.token, ticket.id);
   store_.begin(key_of(ticket), Role::candidate, start.offer.intent == handoff::Intent::shadow);
@@ -384,6 +390,11 @@ void Instances::begun(StartToken token, const Term& pid) {
   candidate_pids_.emplace(pid, id->second);
 }
 
+void Instances::note_suspended_setup(StartToken token) {
+  if (const auto id = starting_.find(token); id != starting_.end())
+    candidates_.at(id->second).has_suspended_setup = true;
+}
+
 bool Instances::started(ProcessContext& context, StartToken token, const Result<Term>& pid) {
   const auto starting = starting_.find(token);
   if (starting == starting_.end()) return false;
@@ -395,31 +406,81 @@ bool Instances::started(ProcessContext& context, StartToken token, const Result<
   }
   begun(token, *pid);
   starting_.erase(starting);
-  const auto ready = [this, ticket, instance = handoff::Instance{*pid, *pid, fresh.native}](
-                         ProcessContext& own) { report(own, ticket, {.instance = instance}); };
-  if (!fresh.native || fresh.awaits_state) {
-    ready(context);
-    return true;
-  }
-  // Where a BEAM takes part, a C++ child has to answer migrate, and begins with its checkpoint.
-  local_.restore(context, ticket.id, Role::candidate,
-                 [this, ticket, ready](ProcessContext& own, Result<std::optional<Term>> state) {
-                   if (!state) return fail(own, ticket, state.error());
-                   release(own, ticket, *state, ready);
-                 });
+  if (fresh.native && !fresh.awaits_state && fresh.holder.is_pid())
+    hold_unless_migrated(context, fresh);
+  else prepare(context, fresh);
   return true;
 }
 
-void Instances::release(ProcessContext& context, const Ticket& ticket, std::optional<Term> state,
-                        ProcessWork then) {
-  const Candidate* const held = candidate(ticket);
-  if (!held) return;
-  release_native(
-      context, native_, held->pid, std::move(state), settings_.migrate_timeout(),
-      [this, ticket, then = std::move(then)](ProcessContext& own, const Result<Term>& released) {
-        if (released) then(own);
-        else fail(own, ticket, released.error());
-      });
+// Only the BEAM that would run migrate knows whether there is one.
+void Instances::hold_unless_migrated(ProcessContext& context, const Candidate& fresh) {
+  context.erpc(fresh.is_from_beam ? fresh.holder.node() : context.node_name(),
+               atom("supervisorring_transfer"), atom("may_migrate"),
+               {sup_.module, fresh.spec->modules}, kMoveStepTimeout,
+               [this, ticket = fresh.ticket](ProcessContext& own, const CallResult& answer) {
+                 Candidate* const still = candidate(ticket);
+                 if (still == nullptr) return;
+                 still->awaits_state = answer.ok && answer.value.is_atom("false");
+                 prepare(own, *still);
+               });
+}
+
+void Instances::prepare(ProcessContext& context, const Candidate& fresh) {
+  const handoff::Done done{.instance = {fresh.pid, fresh.pid, fresh.native},
+                           .is_held = fresh.awaits_state && fresh.holder.is_pid()};
+  const auto ready = [this, ticket = fresh.ticket, done](ProcessContext& own) {
+    report(own, ticket, done);
+  };
+  if (done.is_held && fresh.has_suspended_setup) return preview(context, fresh, ready);
+  if (!fresh.native || fresh.awaits_state) return ready(context);
+  // Where a BEAM takes part, a C++ child has to answer migrate, and begins with its checkpoint.
+  release_stored(context, fresh.ticket, ReleaseKind::tentative, ready);
+}
+
+// Lets the setup go on with the state as it is now. If that is not to be had, it awaits the commit.
+void Instances::preview(ProcessContext& context, const Candidate& fresh, const ProcessWork& then) {
+  const Ticket ticket = fresh.ticket;
+  if (fresh.spec->is_on_demand())
+    return release_stored(context, ticket, ReleaseKind::preview, then);
+  context.call(fresh.holder, atom(kPreviewRequest), {settings_.migrate_timeout()},
+               [this, ticket, then](ProcessContext& own, const CallResult& state) {
+                 if (state.ok && state.value.is_tuple(1))
+                   release(own, ticket, {state.value[0], ReleaseKind::preview}, then);
+                 else if (state.ok && state.value.is_nil())
+                   release(own, ticket, {std::nullopt, ReleaseKind::preview}, then);
+                 else then(own);
+               });
+}
+
+void Instances::release_stored(ProcessContext& context, const Ticket& ticket, ReleaseKind kind,
+                               const ProcessWork& then) {
+  local_.restore(context, ticket.id, Role::candidate,
+                 [=, this](ProcessContext& own, const Result<std::optional<Term>>& state) {
+                   if (!state) return fail(own, ticket, state.error());
+                   release(own, ticket, {*state, kind}, then);
+                 });
+}
+
+void Instances::release(ProcessContext& context, const Ticket& ticket, child_event::Release how,
+                        const ProcessWork& then) {
+  if (const Candidate* const held = candidate(ticket))
+    load_native(context, native_, held->pid, std::move(how), settings_.migrate_timeout(),
+                awaiting_release(ticket, then));
+}
+
+// Setup and activate may take any time. But an open commit keeps the members from declaring their
+// children in a new view, and so all starts would wait for this one.
+CallContinuation Instances::awaiting_release(const Ticket& ticket, const ProcessWork& then) {
+  return [this, ticket, then](ProcessContext& own, const CallResult& result) {
+    if (result.ok) return then(own);
+    const Candidate* const slow = candidate(ticket);
+    if (slow == nullptr || !result.value.is_atom("timeout"))
+      return fail(own, ticket, "the new instance ended: " + to_text(result.value, 500));
+    if (slow->place != 0 && !(sup_.manager && sup_.manager->knows_holders()))
+      return fail(own, ticket, "the members have changed during its start");
+    await_load(own, native_, slow->pid, settings_.migrate_timeout(),
+               awaiting_release(ticket, then));
+  };
 }
 
 bool Instances::exited(ProcessContext& context, const Term& pid, const Term& reason) {
@@ -453,16 +514,13 @@ void Instances::run(ProcessContext& context, const Ticket& ticket, const handoff
     else instruct(ticket, verb);
   };
   if (next->native && adopt.state.is_tuple(1))
-    return release(context, ticket, adopt.state[0], take_over);
+    return release(context, ticket, {adopt.state[0]}, take_over);
   if (adopt.state.is_tuple(1) && !sup_.saved->has_state(ticket.id))
     dropped_.report(context, *settings_.host, key_of(ticket),
                     "no migrate has run, and a BEAM process cannot load a C++ state");
-  if (!next->awaits_state) return take_over(context);
-  local_.restore(context, ticket.id, Role::candidate,
-                 [this, ticket, take_over](ProcessContext& own, Result<std::optional<Term>> state) {
-                   if (!state) return fail(own, ticket, state.error());
-                   release(own, ticket, *state, take_over);
-                 });
+  if (next->awaits_state) release_stored(context, ticket, ReleaseKind::final, take_over);
+  else if (next->native) release(context, ticket, {}, take_over);
+  else take_over(context);
 }
 
 bool Instances::run_when_adopted(const Term& id, ProcessWork work) {

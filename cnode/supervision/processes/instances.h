@@ -48,6 +48,7 @@ class Instances {
   bool exited(ProcessContext&, const Term& pid, const Term& reason);
   // The init of a C++ candidate has begun in that process.
   void begun(StartToken, const Term& pid);
+  void note_suspended_setup(StartToken);
 
   std::optional<Term> candidate_of(const Term& pid) const;
   // Returns false unless the child's candidate is being adopted. Then `work` runs once it is the
@@ -64,6 +65,9 @@ class Instances {
     StartToken token;
     bool native;
     bool awaits_state;  // a C++ one that is held until its commit
+    Term holder;        // as in the offer
+    bool is_from_beam;
+    bool has_suspended_setup = false;
     Term pid = {};
     std::uint64_t place = 0;  // in the table, from its commit on
     Term lineage = {}, claim = {};
@@ -93,7 +97,13 @@ class Instances {
   void run(ProcessContext&, const Ticket&, const handoff::Adopt&);
   void run(ProcessContext&, const Ticket&, const handoff::Discard&);
   void start_native(ProcessContext&, const Candidate&);
-  void release(ProcessContext&, const Ticket&, std::optional<Term> state, ProcessWork then);
+  void hold_unless_migrated(ProcessContext&, const Candidate&);
+  void prepare(ProcessContext&, const Candidate&);
+  void preview(ProcessContext&, const Candidate&, const ProcessWork& then);
+  void release(ProcessContext&, const Ticket&, child_event::Release, const ProcessWork& then);
+  void release_stored(ProcessContext&, const Ticket&, child_event::Release::Kind,
+                      const ProcessWork& then);
+  CallContinuation awaiting_release(const Ticket&, const ProcessWork& then);
   void adopted(ProcessContext&, const Ticket&);
   Candidate* candidate(const Ticket&);
   void forget_candidate(const Term& id);

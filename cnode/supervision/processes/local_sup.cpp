@@ -321,6 +321,7 @@ void LocalSup::start_answered(ProcessContext& context, StartToken token,
   if (starting.empty()) {
     const Result<Term> pid = started ? Result<Term>(started->pid)
                                      : Error{failed ? to_text(failed->reason, 200) : "ignore"};
+    if (started && started->awaits_state) instances_->note_suspended_setup(token);
     if (!instances_->started(context, token, pid) && started)
       stop_native(context, parts_.native, started->pid, NativeKill{}, [](auto&, const auto&) {});
     return;
@@ -382,7 +383,7 @@ void LocalSup::give_state(ProcessContext& context, StartToken token, const Term&
   };
   restore(context, id, Role::holder,
           [=, this](ProcessContext& own, const Result<std::optional<Term>>& state) {
-            if (state) load_native(own, parts_.native, pid, *state, kForever, loaded);
+            if (state) load_native(own, parts_.native, pid, {*state}, kForever, loaded);
             else fail(own, binary(state.error()));
           });
 }

@@ -41,6 +41,8 @@ void ManagerProcess::started(ProcessContext& context) {
   sup_->list->started();
   parts_.resolver.decide(context, *sup_);
   // The manager outlives this process.
+  sup_->manager->set_heavy(
+      [&native = parts_.native](const Term& pid) { return native.is_heavy(pid); });
   if (parts_.settings.host->kind() == MemberKind::beam)
     sup_->manager->set_native([&workers = parts_.workers](const ChildSpec& spec) {
       return has_class_for(workers, spec);

@@ -28,6 +28,7 @@
 #include "storage/interface/store.h"
 #include "supervision/processes/local_sup.h"
 #include "supervisorring/worker.h"
+#include "worker/child/native_process.h"
 
 namespace supervisorring {
 
@@ -51,6 +52,7 @@ class ManagerProcess : public Process {
     DroppedStates& dropped;
     const WorkerRegistry& workers;
     MoveRate& move_rate;
+    const NativeRuntime& native;
   };
   ManagerProcess(const Parts& parts, std::shared_ptr<SupervisorState> sup)
       : parts_(parts), sup_(std::move(sup)) {}

@@ -157,9 +157,9 @@ std::unique_ptr<Process> Supervision::local_sup(std::shared_ptr<SupervisorState>
 std::unique_ptr<Process> Supervision::manager(std::shared_ptr<SupervisorState> sup) {
   SupervisionState& all = *state_;
   const ManagerProcess::Parts parts{
-      all.ring,     all.settings,  all.peers,    all.views,        all.resolver,
-      all.draining, all.connected, all.faults,   all.stores.store, all.stores.children,
-      all.dropped,  all.workers,   all.move_rate};
+      all.ring,     all.settings,  all.peers,     all.views,        all.resolver,
+      all.draining, all.connected, all.faults,    all.stores.store, all.stores.children,
+      all.dropped,  all.workers,   all.move_rate, all.native};
   return std::make_unique<ManagerProcess>(parts, std::move(sup));
 }
 

@@ -96,6 +96,8 @@ struct Join {
 struct Leave {
   Term membership;
 };
+// The child keeps only the name of its spec.
+struct LeaveAll {};
 struct BeginStream {
   Term alias, consumer;
 };
@@ -114,7 +116,13 @@ struct ShowState {
 struct InitDone {
   enum class Result : std::uint8_t { ok, ignore, error };
   Result result;
-  Term reason = {};  // of an error
+  Term reason = {};           // of an error
+  bool awaits_state = false;  // Its setup is suspended.
+};
+struct SlowSetup {};
+// Answers kPreviewRequest.
+struct Previewed {
+  Term from, state;
 };
 struct Flushed {
   PauseStep step;
@@ -151,8 +159,8 @@ struct ServerReport {
 using Any =
     std::variant<Send, Cast, Call, Erpc, Reply, Defer, Monitor, Demonitor, Link, Unlink, TrapExits,
                  SendExit, StartTimer, CancelTimer, Log, KeepFile, ClaimEpoch, Checkpoint, Join,
-                 Leave, BeginStream, EndStream, ShowState, InitDone, Flushed, Frozen, StateTooLarge,
-                 StateTaken, End, ServerFrozen, ServerReport>;
+                 Leave, LeaveAll, BeginStream, EndStream, ShowState, InitDone, SlowSetup, Previewed,
+                 Flushed, Frozen, StateTooLarge, StateTaken, End, ServerFrozen, ServerReport>;
 
 }  // namespace child_action
 

@@ -66,7 +66,11 @@ struct Freeze {
 struct Unfreeze {};
 // Lets a held child begin, with this state. The answer is StateTaken.
 struct Release {
-  std::optional<Term> state;
+  // Unless it is final, the commit of a handoff brings another one. A tentative child runs until
+  // then, and one with a preview is held again after its setup.
+  enum class Kind : std::uint8_t { final, tentative, preview };
+  std::optional<Term> state = {};
+  Kind kind = Kind::final;
 };
 // Offers the state of a duplicate that ends. The answer is StateTaken.
 struct Conflict {

@@ -16,11 +16,15 @@
 #include "otp/util/overloaded.h"
 #include "supervisorring/actor_base.h"
 #include "supervisorring/external_format.h"
+#include "supervisorring/stored_form.h"
 #include "worker/child/user_code.h"
 
 namespace supervisorring {
 
 namespace {
+
+// It is a tenth of the default timeout of a call.
+constexpr Duration kSlowSetup = std::chrono::milliseconds(500);
 
 namespace event = child_event;
 namespace action = child_action;
@@ -291,7 +295,7 @@ void ChildStrand::dispatch(const ChildEvent& any) {
                          [this](const event::Crash& e) { crash(e.reason); },
                          [this](const event::Freeze& e) { handle_freeze(e); },
                          [this](const event::Unfreeze&) { handle_unfreeze(); },
-                         [this](const event::Release& e) { handle_release(e.state); },
+                         [this](const event::Release& e) { handle_release(e); },
                          [this](const event::Conflict& e) { handle_conflict(e.state); },
                          [this](const event::EffectsDue& e) { runner_->run_effects(e.count); }};
   std::visit(cases, any);
@@ -305,7 +309,14 @@ GenServer::InitResult ChildStrand::make_object() {
   class_ = &typeid(object);
   if (state_ == State::fresh) is_actor_ = dynamic_cast<const ActorBase*>(&object) != nullptr;
   if (server()) server()->open_posts();
-  return object_->init(worker_.argument);
+  const Instant began = home_->now();
+  GenServer::InitResult result = object_->init(worker_.argument);
+  note_setup_time(began);
+  return result;
+}
+
+void ChildStrand::note_setup_time(Instant began) {
+  if (home_->now() - began >= kSlowSetup) act(action::SlowSetup{});
 }
 
 std::optional<Term> ChildStrand::terminate_object(const Term& reason) {
@@ -337,6 +348,7 @@ void ChildStrand::handle_init() {
     unanswered_ = Unanswered::init;
     // A held child needs its state before setup() goes on, so its release waits instead.
     if (identity_.held || !is_suspended()) answer_start();
+    else work().setup_resumed = home_->now();
   } catch (...) { failed(reason_of_exception()); }
 }
 
@@ -347,14 +359,17 @@ void ChildStrand::activate_in_test() {
 }
 
 void ChildStrand::answer_start() {
-  if (unanswered_ == Unanswered::init) act(action::InitDone{action::InitDone::Result::ok});
+  if (unanswered_ == Unanswered::init)
+    act(action::InitDone{.result = action::InitDone::Result::ok, .awaits_state = is_suspended()});
   if (unanswered_ == Unanswered::release) act(action::StateTaken{});
+  if (is_previewing() && state_ == State::running) state_ = State::held;
   unanswered_ = Unanswered::nothing;
 }
 
 // A candidate cannot write yet, so a change by its setup() counts as one by activate().
 void ChildStrand::continue_start() {
   if (is_suspended()) return;
+  note_setup_time(work().setup_resumed);
   if (runner_ && identity_.is_candidate) guarded("save_state", [&] { runner_->finish_setup(); });
   answer_start();
   if (runner_ && !identity_.is_candidate && state_ == State::running) runner_->finish_job();
@@ -391,7 +406,10 @@ void ChildStrand::checkpoint(std::optional<action::Reply> reply) {
 
 void ChildStrand::checkpoint_now(GenServer::Continuation then) {
   // Only the holder can write, and a candidate does not become that before its start is answered.
-  if (identity_.is_candidate) answer_start();
+  if (identity_.is_candidate && unanswered_ != Unanswered::nothing) {
+    note_setup_time(work().setup_resumed);
+    answer_start();
+  }
   const RequestId request{next_number_++};
   // It may throw, and then nothing is to wait for an answer.
   take_checkpoint(request);
@@ -399,6 +417,11 @@ void ChildStrand::checkpoint_now(GenServer::Continuation then) {
 }
 
 void ChildStrand::take_checkpoint(RequestId request) {
+  // The store would write it after the commit, over what the old instance has saved meanwhile.
+  if (is_previewing()) {
+    work_->early->checkpoint = request;
+    return;
+  }
   if (server()) return runner_->save_now(request);
   auto replies = std::exchange(work().checkpoint, {}).value_or(std::vector<action::Reply>());
   std::optional<Term> state = object_->save_state();
@@ -446,19 +469,68 @@ void ChildStrand::handle_unfreeze() {
   if (state_ == State::frozen) state_ = State::running;
 }
 
-void ChildStrand::handle_release(const std::optional<Term>& state) {
+void ChildStrand::handle_release(const event::Release& release) {
   if ((state_ != State::held && state_ != State::running) || !object_) return;
+  const std::unique_ptr<EarlyStart> early = std::move(work().early);
+  const bool has_begun = early || state_ == State::running;
+  // While it is held, a crash ends the start, and does not make yet another object.
+  state_ = State::held;
   guarded("load_state", [&] {
-    // While it is held, a crash ends the start, and does not make yet another object.
-    if (runner_ && std::exchange(state_, State::held) == State::running)
-      runner_->replace_activated_object();
-    if (runner_) runner_->activate(state);
-    else if (state) object_->load_state(*state);
-    activate_in_test();
+    const auto& state = release.state;
+    if (!has_begun || (state && !(early && has_started_with(*early, *state)))) {
+      if (early) start_again();
+      return load(release);
+    }
+    if (state && server()) server()->take_rows(*state);
+    if (early && early->checkpoint) take_checkpoint(*early->checkpoint);
     state_ = State::running;
-    unanswered_ = Unanswered::release;
-    if (!is_suspended()) answer_start();
+    act(action::StateTaken{});
   });
+}
+
+void ChildStrand::load(const event::Release& release) {
+  using Kind = event::Release::Kind;
+  const bool activates = runner_ && dynamic_cast<Activated*>(object_.get()) != nullptr;
+  if (release.kind != Kind::final && (is_suspended() || activates))
+    work().early = std::make_unique<EarlyStart>(EarlyStart{{}, release.kind == Kind::preview});
+  const auto note = [&](const std::optional<Term>& given) {
+    if (!work().early) return;
+    const Term state = given ? *given : object_->save_state().value_or(atom("nil"));
+    work_->early->states.push_back(runner_ ? ServerLayer::comparable(state) : state);
+  };
+  note(release.state);
+  if (runner_) runner_->activate(release.state);
+  else if (release.state) object_->load_state(*release.state);
+  // The old instance may have upgraded the stored state without saving it.
+  if (release.state && !activates) note(std::nullopt);
+  activate_in_test();
+  state_ = State::running;
+  unanswered_ = Unanswered::release;
+  if (is_suspended()) work().setup_resumed = home_->now();
+  else answer_start();
+}
+
+bool ChildStrand::has_started_with(const EarlyStart& early, const Term& state) const {
+  // Its steps have built on the rows of the earlier record too.
+  if (server() && server()->has_stepped()) return false;
+  const Term now = runner_ ? ServerLayer::comparable(state) : state;
+  return std::ranges::any_of(early.states,
+                             [&](const Term& seen) { return detail::is_identical(seen, now); });
+}
+
+// The first object has served nobody, so all that waits is of its own making. Unless it is a
+// server's, it ends without terminate(), which might save its outdated state.
+void ChildStrand::start_again() {
+  if (runner_) runner_->discard_object(atom("shutdown"));
+  destroy_object();
+  forget_requests();
+  reset_process();
+  work().checkpoint.reset();
+  act(action::LeaveAll{});
+  mailbox_.put_back(work_->batch);
+  mailbox_.take_messages();
+  if (!std::holds_alternative<GenServer::Ok>(make_object()))
+    throw GenServer::Exit{atom("init_failed")};
 }
 
 void ChildStrand::handle_conflict(const Term& state) {
@@ -475,7 +547,8 @@ void ChildStrand::handle_conflict(const Term& state) {
 
 void ChildStrand::handle_message(const Term& message, WallMs deadline) {
   if (message.is_tagged("$gen_call", 3) && message[1].is_tuple(2))
-    return handle_call(message, deadline);
+    return message[2].is_atom(kPreviewRequest) ? show_preview(message[1])
+                                               : handle_call(message, deadline);
   if (runner_ && !runner_->begin_message(message)) return;
   if (message.is_tagged("$gen_cast", 2))
     return guarded("handle_cast", [&] { react(object_->handle_cast(message[1])); });
@@ -506,6 +579,14 @@ void ChildStrand::handle_call(const Term& message, WallMs deadline) {
     if (stop->reply) last_reply = action::Reply{from.term, std::move(*stop->reply)};
     end(std::move(stop->reason), CallTerminate::yes, std::move(last_reply));
   });
+}
+
+void ChildStrand::show_preview(const Term& from) {
+  std::optional<Term> state;
+  const auto failure = try_callback("save_state", [&] { state = object_->save_state(); });
+  if (failure || (state && check_size(PauseStep::none, *state)))
+    return act(action::Reply{from, binary("the state cannot be sent")});
+  act(action::Previewed{from, state ? tuple(*state) : Term()});
 }
 
 // As in OTP, a failure goes to the caller and leaves the child running.

@@ -53,6 +53,7 @@ struct StrandHome {
   };
   void add_done(Done);  // any thread
   void hand_on_done();  // the node's thread: to the children
+  Instant now() const { return clock ? clock().now : std::chrono::steady_clock::now(); }
 
   StrandPool& pool;
   Term node = {};     // its name. This and the next are set before the first strand begins
@@ -183,6 +184,12 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
     std::optional<Term> to;
     Term message;
   };
+  // The setup or activate() of a candidate has seen a state that its commit may replace.
+  struct EarlyStart {
+    std::vector<Term> states;  // They are different forms of that one state.
+    bool is_preview = false;
+    std::optional<RequestId> checkpoint = {};  // The setup's checkpoint waits for the commit.
+  };
   // What a child needs only while it has something to do.
   struct Work {
     Mailbox::Batch batch;
@@ -194,10 +201,12 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
     std::optional<PauseStep> freeze;                // It waits for a suspended handler.
     // A checkpoint has been asked for in this turn, and these wait for it.
     std::optional<std::vector<child_action::Reply>> checkpoint;
+    std::unique_ptr<EarlyStart> early;
+    Instant setup_resumed;  // It got its state then, or was suspended without awaiting one.
 
     bool idle() const {
       return !batch.has_next() && batch.postponed.empty() && timers.empty() &&
-             continuations.empty() && monitors.empty();
+             continuations.empty() && monitors.empty() && !early;
     }
   };
   Work& work() {
@@ -226,7 +235,13 @@ class ChildStrand : public Strand, public std::enable_shared_from_this<ChildStra
   void handle_flush(PauseStep);
   void handle_freeze(const child_event::Freeze&);
   void handle_unfreeze();
-  void handle_release(const std::optional<Term>& state);
+  void handle_release(const child_event::Release&);
+  void load(const child_event::Release&);
+  bool has_started_with(const EarlyStart&, const Term& state) const;
+  void start_again();
+  bool is_previewing() const { return work_ && work_->early && work_->early->is_preview; }
+  void note_setup_time(Instant began);
+  void show_preview(const Term& from);
   void handle_conflict(const Term& state);
   void handle_message(const Term& message, WallMs deadline);
   void handle_call(const Term& message, WallMs deadline);

@@ -84,6 +84,11 @@ void Memberships::leave(ProcessContext& context, const Term& membership) {
   if (const auto entry = entries_.find(membership); entry != entries_.end()) erase(context, entry);
 }
 
+void Memberships::leave_all_but(ProcessContext& context, const Term& kept) {
+  for (auto entry = entries_.begin(); entry != entries_.end();)
+    if (const auto current = entry++; current->first != kept) erase(context, current);
+}
+
 void Memberships::erase(ProcessContext& context, Entries::iterator entry) {
   const auto gone = entries_.extract(entry);
   for (const auto& then : gone.mapped().waiting) then(context, {false, atom("left")});

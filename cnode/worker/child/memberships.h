@@ -26,6 +26,7 @@ class Memberships {
   // A membership is {pg, Scope, Group}, {pubsub, Name, Topic} or {global, Name}.
   void join(ProcessContext&, const Term& membership, CallContinuation then);
   void leave(ProcessContext&, const Term& membership);
+  void leave_all_but(ProcessContext&, const Term& kept);
   void pass_to(ProcessContext&, const Term& successor);
   bool is_passing() const;
   // False: the message is for the child.

@@ -111,6 +111,7 @@ void NativeChild::ended(ProcessContext& context, const Term& reason) {
         context, rare_->handing ? std::ranges::count_if(rare_->handing->waiting, is_cast) : 0);
   }
   --runtime_.running;
+  runtime_.heavy.erase(context.self());
   if (strand_->is_released()) return;
   const Worker& worker = strand_->worker();
   runtime_.dying.insert_or_assign(
@@ -302,9 +303,14 @@ void NativeChild::handle_control(ProcessContext& context, const Term& from, cons
   if (what == "pause") return handle_control_pause(context, from, request[2]);
   if (what == "halt") return handle_control_halt(context, from);
   if (what == "forward") return handle_control_forward(context, from, request[2]);
+  if (what == "await_load") {
+    if (rare().asker) rare_->asker = from;
+    else context.reply(from, atom("true"));
+    return;
+  }
   if (what == "release") {
     rare().asker = from;
-    event::Release release;
+    event::Release release{.kind = static_cast<event::Release::Kind>(request[3].to_int64())};
     if (request[2].is_tuple(1))
       release.state = server() ? server()->load(request[2][0]) : request[2][0];
     return strand_->push_urgent(std::move(release));
@@ -358,6 +364,13 @@ void NativeChild::dispatch(ProcessContext& context, ChildAction& any) {
       [&](const action::SendExit& a) { context.exit_signal(a.pid, a.reason); },
       [&](const action::Log& a) { context.log(a.level, describe() + ": " + a.text); },
       [&](const action::StateTaken& a) { answer_asker(context, Term::boolean(a.is_used)); },
+      [&](const action::LeaveAll&) {
+        memberships().leave_all_but(context, strand_->worker().name);
+      },
+      [&](const action::SlowSetup&) { runtime_.heavy.insert(context.self()); },
+      [&](const action::Previewed& a) {
+        context.reply(a.from, unless_undecodable(a.state, false));
+      },
       [&](const action::ServerFrozen& a) { server()->frozen(context, a); },
       [&](const action::ServerReport& a) { server()->take_report(context, a); },
       [&](const auto& other) { perform(context, other); }};
@@ -467,7 +480,7 @@ void NativeChild::perform(ProcessContext& context, const action::InitDone& init)
   began_ = init.result == action::InitDone::Result::ok;
   // The parent learns of a failed start from the answer, and must not get an exit signal too.
   if (!began_ && !parent_.is_nil()) context.unlink(parent_);
-  if (began_) answer_start(context, NativeStarted{context.self()});
+  if (began_) answer_start(context, NativeStarted{context.self(), init.awaits_state});
   else if (init.result == action::InitDone::Result::ignore) answer_start(context, NativeIgnored{});
   else answer_start(context, NativeStartFailed{init.reason});
 }

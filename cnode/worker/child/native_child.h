@@ -9,6 +9,7 @@
 #include <list>
 #include <memory>
 #include <unordered_map>
+#include <unordered_set>
 
 #include "otp/node/process_info.h"
 #include "otp/util/ordered_table.h"
@@ -33,6 +34,7 @@ struct NativeRuntime::Impl {
   Beams beams = [](const Term&) { return std::vector<Term>(); };
   StuckCallbacks callbacks;
   std::size_t running = 0;
+  std::unordered_set<Term> heavy;              // pids
   std::vector<ChildAction> actions;            // empty, with room for those of the next child
   std::unordered_map<Term, StuckChild> dying;  // by pid; see NativeRuntime::stuck()
   std::unordered_map<Term, std::vector<Term>> waiting;  // by pid: whom when_released() answers

@@ -100,6 +100,8 @@ void NativeRuntime::set_claim_epoch(ClaimEpoch claim) { impl_->claim_epoch = std
 
 void NativeRuntime::set_beams(Beams beams) { impl_->beams = std::move(beams); }
 
+bool NativeRuntime::is_heavy(const Term& pid) const { return impl_->heavy.contains(pid); }
+
 bool NativeRuntime::stuck(const Term& pid) const { return impl_->dying.contains(pid); }
 
 std::vector<StuckChild> NativeRuntime::stuck_children() const {
@@ -170,15 +172,15 @@ void when_released(ProcessContext& context, NativeRuntime& runtime, const Term& 
 }
 
 void load_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
-                 std::optional<Term> state, Duration timeout, CallContinuation then) {
-  context.call(pid, control(runtime, "release", state ? tuple(std::move(*state)) : Term()),
+                 child_event::Release how, Duration timeout, CallContinuation then) {
+  const Term state = how.state ? tuple(*std::move(how.state)) : Term();
+  context.call(pid, control(runtime, "release", state, integer(static_cast<int>(how.kind))),
                {timeout}, std::move(then));
 }
 
-void release_native(ProcessContext& context, NativeRuntime& runtime, const Term& pid,
-                    std::optional<Term> state, Duration timeout, NativeContinuation then) {
-  load_native(context, runtime, pid, std::move(state), timeout,
-              replying(std::move(then), "the new instance ended"));
+void await_load(ProcessContext& context, NativeRuntime& runtime, const Term& pid, Duration timeout,
+                CallContinuation then) {
+  context.call(pid, control(runtime, "await_load"), {timeout}, std::move(then));
 }
 
 // The child minds the time itself.

@@ -21,6 +21,7 @@
 #include "otp/term/durations.h"
 #include "supervisorring/result.h"
 #include "supervisorring/worker.h"
+#include "worker/child/child_events.h"
 
 namespace supervisorring {
 
@@ -77,6 +78,8 @@ class NativeRuntime {
   // The child `pid` has ended but its code still runs, so its replacement has to wait.
   bool stuck(const Term& pid) const;
   std::vector<StuckChild> stuck_children() const;
+  // The setup of this instance took so long that no caller should wait for it.
+  bool is_heavy(const Term& pid) const;
   void look_at_callbacks(ProcessContext&);  // twice a second
   std::size_t running() const;              // living children
   Durations calls() const;                  // how long their handle_call() took
@@ -115,6 +118,7 @@ inline Term local_name(const Worker& worker) {
 
 struct NativeStarted {
   Term pid;
+  bool awaits_state = false;  // It is held, and its setup is suspended.
 };
 struct NativeIgnored {};
 // The reason is {already_started, Pid}, that of init's stop, {cpp_exception, What} or system_limit.
@@ -148,12 +152,17 @@ void when_released(ProcessContext&, NativeRuntime&, const Term& pid,
 
 using NativeContinuation = std::function<void(ProcessContext&, Result<Term>)>;
 
-// Calls load_state() if there is a state, and lets a child run that was started held.
-void release_native(ProcessContext&, NativeRuntime&, const Term& pid, std::optional<Term> state,
-                    Duration timeout, NativeContinuation then);
-// The same, but a failure is the child's exit reason.
-void load_native(ProcessContext&, NativeRuntime&, const Term& pid, std::optional<Term> state,
+// Calls load_state() if there is a state, and lets a child run that was started held. A failure is
+// the child's exit reason.
+void load_native(ProcessContext&, NativeRuntime&, const Term& pid, child_event::Release,
                  Duration timeout, CallContinuation then);
+// Goes on waiting after that has timed out.
+void await_load(ProcessContext&, NativeRuntime&, const Term& pid, Duration timeout,
+                CallContinuation then);
+
+// A running child that is no server answers this call from any member with {State}, with [] if it
+// has none, or with a binary that says why it cannot.
+inline constexpr std::string_view kPreviewRequest = "$supervisorring_preview";
 
 // Holds new messages, and waits for the replies that the child has deferred, at most for `timeout`.
 // `then` gets a private pid, by which migrate still reaches the child.

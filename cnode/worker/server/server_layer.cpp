@@ -27,11 +27,6 @@ Time system_time() {
   return {std::chrono::steady_clock::now(), std::chrono::ceil<std::chrono::microseconds>(wall)};
 }
 
-Instant steady_time(const ChildStrand& strand) {
-  const auto& clock = strand.home().clock;
-  return clock ? clock().now : std::chrono::steady_clock::now();
-}
-
 const Term* version_in(const Term& state) {
   return state.is_map() ? state.find(kStateVersion) : nullptr;
 }
@@ -95,7 +90,6 @@ Term ServerLayer::current_state(GenServer& worker) {
 }
 
 void ServerLayer::activate(GenServer& worker, const std::optional<Term>& record) {
-  load_messages(record.value_or(Term()));
   if (record) {
     if (!server::is_record(*record))
       throw GenServer::Exit{tuple(atom("bad_state"), atom("unknown_format"))};
@@ -106,10 +100,19 @@ void ServerLayer::activate(GenServer& worker, const std::optional<Term>& record)
     if (version_in(state) != nullptr)
       throw GenServer::Exit{tuple(atom("bad_state"), binary("__version__: the key is reserved"))};
     unclaimed_ = state;
-    stored_ = (*record)[5].find(server::kDeletedMark) != nullptr ? Stored::deletion : Stored::state;
+    take_rows(*record);
     worker.load_state(has_version ? with_version(state, version) : state);
   }
   run_activate(worker);
+}
+
+void ServerLayer::take_rows(const Term& record) {
+  load_messages(record);
+  stored_ = record[5].find(server::kDeletedMark) != nullptr ? Stored::deletion : Stored::state;
+}
+
+Term ServerLayer::comparable(const Term& term) {
+  return server::is_record(term) ? tuple(term[2], term[3]) : version_and_state(term);
 }
 
 void ServerLayer::reactivate(GenServer& worker) {
@@ -272,7 +275,7 @@ std::optional<Term> ServerLayer::begin_call(const Term& from, const Term& messag
     report_.emplace_back(server_report::Answered{from, atom("late")});
     return std::nullopt;
   }
-  job_.began = steady_time(strand_);
+  job_.began = strand_.home().now();
   job_.from = from;
   const auto [callers, request] = server::unwrap(message);
   job_.callers = callers;
@@ -283,7 +286,7 @@ std::optional<Term> ServerLayer::begin_call(const Term& from, const Term& messag
 }
 
 void ServerLayer::begin_cast() {
-  job_.began = steady_time(strand_);
+  job_.began = strand_.home().now();
   report_.emplace_back(server_report::CastBegun{});
 }
 
@@ -304,6 +307,7 @@ Term ServerLayer::inner_call(const Term& target, Duration timeout, bool blocks) 
 }
 
 void ServerLayer::step(GenServer& worker) {
+  has_stepped_ = true;
   const bool only_read = job_.reads && !job_.may_change && !job_.must_save;
   Term state = only_read ? state_ : current_state(worker);
   for (const auto& [from, reply] : job_.replies) refuse_if_too_deep(reply);
@@ -353,7 +357,7 @@ bool ServerLayer::finish(GenServer& worker) {
     step(worker);
   if (job_.began) {
     if (stop_reason_ && is_abnormal_stop(*stop_reason_)) throw GenServer::Exit{*stop_reason_};
-    const Duration took = steady_time(strand_) - *job_.began;
+    const Duration took = strand_.home().now() - *job_.began;
     handler_time_ += (took - handler_time_) / 4;
     if (took >= server::kSlowCallback) report_.emplace_back(server_report::SlowRequest{took});
     idle_crashes_ = 0;

@@ -46,7 +46,12 @@ class ServerLayer {
   void reactivate(GenServer&);
   // For a setup() that was still suspended at the activation.
   void finish_setup(GenServer&);
+  // Takes all but the state of a later record, whose state the worker has already.
+  void take_rows(const Term& record);
+  bool has_stepped() const { return has_stepped_; }
   static Term state_in(const Term& record);
+  // Returns {Version, State} for a record, or for a result of save_state().
+  static Term comparable(const Term&);
   server_report::Contents last_good() const;
 
   // ---- one message -----------------------------------------------------------------------------
@@ -160,6 +165,7 @@ class ServerLayer {
   int idle_crashes_ = 0;
   Posts posts_ = Posts::held;
   Stored stored_ = Stored::nothing;
+  bool has_stepped_ = false;
   bool activation_has_changed_ = false;  // and no step has followed
   // What the activation has posted waits for the first step at which the server has a saved state.
   std::vector<Term> held_;

@@ -21,13 +21,6 @@ void ServerRunner::activate(const std::optional<Term>& record) {
   report();
 }
 
-void ServerRunner::replace_activated_object() {
-  if (dynamic_cast<Activated*>(strand_.object()) == nullptr) return;
-  discard_object(atom("shutdown"));
-  if (!std::holds_alternative<GenServer::Ok>(strand_.make_object()))
-    throw GenServer::Exit{atom("init_failed")};
-}
-
 void ServerRunner::finish_setup() {
   layer_->finish_setup(*strand_.object());
   report();

@@ -29,8 +29,6 @@ class ServerRunner {
 
   // ---- These call the object, and throw what it throws. REQUIRES: layer() ----
   void activate(const std::optional<Term>& record);
-  // A candidate may get a second state, and no object is activated twice.
-  void replace_activated_object();
   void finish_setup();
   void serve(const GenServer::From&, const Term& request, WallMs deadline);
   void save_now(RequestId);
@@ -41,6 +39,7 @@ class ServerRunner {
   // Call it after each event, while the child runs.
   void finish_job();
   void recover(const Term& reason);
+  void discard_object(const Term& reason);
   void run_effects(std::uint64_t count);
   server_report::Contents prepare_handoff();
   // A passivation would end nothing that the object has begun.
@@ -58,7 +57,6 @@ class ServerRunner {
   void log_end(const Term& reason, bool is_starting);
 
  private:
-  void discard_object(const Term& reason);
   void replace_object(const Term& reason);
   void report();
   void report_suspension();

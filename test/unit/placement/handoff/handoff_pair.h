@@ -116,6 +116,7 @@ class HandoffPair {
   bool has_callback = true;  // migrate or conflict
   bool idle = true;          // Passivate succeeds
   bool owes_replies = false;
+  bool start_hangs = false;
   int disturbed = 0;        // so many transfers are
   std::string failing;      // this command fails, at every attempt
   bool falls_back = false;  // migrate runs in place of conflict
@@ -197,9 +198,11 @@ class HandoffPair {
     if (m.pid == retire.instance.pid) m.pid = Term();
     return Done{};
   }
-  std::optional<Done> run(Member& m, const Start&) {
+  std::optional<Done> run(Member& m, const Start& start) {
     m.candidate = new_pid(m);
-    return Done{.instance = {m.candidate, m.candidate, native != changes_language}};
+    if (start_hangs) return std::nullopt;
+    return Done{.instance = {m.candidate, m.candidate, native != changes_language},
+                .is_held = start.offer.holder.is_pid() && !changes_language};
   }
   std::optional<Done> run(Member& m, const Adopt& adopt) {
     m.pid = std::exchange(m.candidate, Term());

@@ -171,6 +171,38 @@ TEST_F(Handoffs, AnOfferTimesOutAndItsLateAnswerIsAborted) {
   EXPECT_EQ(where(), "a=7");
 }
 
+TEST_F(Handoffs, AStartHasNoTimeoutWhileItsTargetAnswers) {
+  start_hangs = true;
+  begin(Order::pause_first);
+  run();
+  const auto pass = [this](int count) {
+    for (int i = 0; i < count; ++i) {
+      a.source.timeout(now += seconds(1));
+      EXPECT_EQ(run().find("Start"), std::string::npos);
+    }
+  };
+  pass(600);
+  EXPECT_TRUE(a.source.contains(kId));
+  b.alive = false;
+  pass(30);
+  EXPECT_EQ(outcome(), "no answer in time");
+}
+
+TEST(HeavyHandoffs, OnlyAHeldCandidateMayStartBeforeThePause) {
+  for (const bool is_held : {true, false}) {
+    HandoffPair pair;
+    pair.changes_language = !is_held;
+    Plan plan = pair.plan(Order::pause_first);
+    plan.serves_during_setup = true;
+    pair.a.source.begin(plan, pair.now);
+    EXPECT_EQ(pair.run("a:Transfer"),
+              is_held ? "offer b:Start started a:Pause"
+                      : "offer b:Start started abort a:Pause b:Discard offer b:Start started");
+    pair.run();
+    EXPECT_EQ(pair.where(), "b=7");
+  }
+}
+
 TEST_F(Handoffs, NoTimeoutEndsACommit) {
   begin();
   run("taken");
@@ -251,7 +283,7 @@ TEST_F(Handoffs, AStaleInstanceIsNotResumed) {
 TEST_F(Handoffs, ARepeatedOfferStartsOneCandidateAndARepeatedCommitAdoptsItOnce) {
   begin();
   a.effects.push_back(Effect(a.effects[0]));
-  EXPECT_EQ(run("commit"), "offer offer b:Start started a:Pause a:Transfer");
+  EXPECT_EQ(run("commit"), "offer offer b:Start vacant started a:Pause a:Transfer");
   a.source.repeat_commits(kNext);
   EXPECT_EQ(run("taken"), "commit commit b:Adopt");
   lose_messages();

@@ -40,7 +40,11 @@ class NativeHandoff : public NativeChild {
   }
   std::string release(const std::string& node, const Term& pid, std::int64_t state) {
     as_parent(node, [&](auto& context, auto& runtime) {
-      release_native(context, runtime, pid, integer(state), kLimit, noting());
+      load_native(context, runtime, pid, {integer(state)}, kLimit,
+                  [then = noting()](ProcessContext& own, const CallResult& result) {
+                    then(own,
+                         result.ok ? Result<Term>(result.value) : Error{to_text(result.value)});
+                  });
     });
     settle();
     return outcome;

@@ -7,7 +7,7 @@
 -export([take_write/2, written/2, sweep/2, is_open/2, open_calls/1, is_settled/1, deletion/2]).
 -export([post/3, hold/3, serve_dispatcher/4, roll_back/1, save_erasures/2]).
 -export([inner_call/3, inner_reply/2, deferred/1, has_deferred/1, is_blank/1, holds_posts/1]).
--export([save_activation/1, writes_done/1, writes_needed/1]).
+-export([save_activation/1, writes_done/1, writes_needed/1, without_largest/2]).
 
 -type from() :: gen_server:from().
 -type time() :: supervisorring_requests:time().
@@ -464,6 +464,14 @@ take_write(Clock, #ledger{unsaved = change, writing = none, requests = Before} =
                    writing = Ledger#ledger.waiting, message_edits = #{}}};
 take_write(_Clock, #ledger{}) ->
     none.
+
+-spec without_largest(supervisorring_checkpoint:edits(), ledger()) ->
+          {supervisorring_checkpoint:edits(), ledger()} | none.
+without_largest(Edits, #ledger{requests = Before} = Ledger) ->
+    case supervisorring_requests:without_largest(Edits, Before) of
+        {Smaller, Requests} -> {Smaller, Ledger#ledger{requests = Requests}};
+        none -> none
+    end.
 
 %% Returns the external format of a record up to its state.
 head(Version) when is_integer(Version), Version >= 0, Version < 256 ->

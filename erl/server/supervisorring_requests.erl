@@ -9,7 +9,7 @@
 -module(supervisorring_requests).
 
 -export([load/3, check/4, add/4, forget/2, has/2, find/2, last_expiry/1, horizon/2, take_write/4]).
--export([add_failure/3]).
+-export([add_failure/3, without_largest/2]).
 
 -type key() :: term().
 %% Milliseconds since 1970.
@@ -140,6 +140,32 @@ take_write(Now, Room, Marks, Before) ->
             {encode(Horizon, Marks), {Erased, Rows}, Next#table{inline = #{}, erased = []}};
         false -> {Bytes, {Erased, []}, Table#table{erased = []}}
     end.
+
+%% Returns those edits with `reply_lost' in place of their largest replies, if any is large.
+-spec without_largest(supervisorring_checkpoint:edits(), table()) ->
+          {supervisorring_checkpoint:edits(), table()} | none.
+without_largest({Erased, Rows}, Before) ->
+    Halves = [byte_size(Bytes) div 2 || {<<"r", _:64>>, _, Bytes} <- Rows],
+    Most = lists:max([?MAX_INLINE_BYTES | Halves]),
+    case lists:mapfoldl(fun(Row, Acc) -> drop_reply(Row, Most, Acc) end, Before, Rows) of
+        {Rows, _} -> none;
+        {Smaller, Table} -> {{Erased, Smaller}, Table}
+    end.
+
+drop_reply({<<"r", Number:64>> = Name, Due, Large}, Most, #table{rows = Rows} = Table)
+  when byte_size(Large) > Most ->
+    {Key, {Until, _}} = binary_to_term(Large),
+    Entry = {Until, {failed, reply_lost}},
+    Bytes = term_to_binary({Key, Entry}, [{minor_version, 2}]),
+    {{Name, Due, Bytes},
+     case Rows of
+         #{Key := {_, Number, Size}} ->
+             Table#table{rows = Rows#{Key := {Entry, Number, byte_size(Bytes)}},
+                         row_bytes = Table#table.row_bytes - Size + byte_size(Bytes)};
+         #{} -> Table
+     end};
+drop_reply(Row, _Most, Table) ->
+    {Row, Table}.
 
 encode(Horizon, Inline) ->
     <<131, 104, 2, Elements/binary>> = term_to_binary({Horizon, Inline}, [{minor_version, 2}]),

@@ -106,7 +106,9 @@
                  queue = queue:new() :: queue:queue(item()),
                  ledger :: supervisorring_ledger:ledger(),
                  write = none :: none | reference(),
-                 written = {0, 0, false} :: {Began :: microseconds(), Bytes :: integer(), term()},
+                 written = {0, 0} :: {Began :: microseconds(), Bytes :: integer()},
+                 sent = none :: none | {supervisorring_checkpoint:save(),
+                                        supervisorring_checkpoint:edits(), Generation :: term()},
                  splicer = supervisorring_splicer:new() :: supervisorring_splicer:splicer(),
                  %% Deferred replies come to this alias. They are held while a callback runs.
                  alias :: reference(),
@@ -584,12 +586,15 @@ write(#server{ledger = Before} = Server) ->
     case supervisorring_ledger:take_write(fun wall_ms/0, Before) of
         none -> Server;
         {Record, Edits, Ledger} ->
-            {Save, Splicer} = supervisorring_splicer:save(Record, Edits, Server#server.splicer),
-            {Write, Generation} = begin_commit(Save, Edits, Server#server.host),
+            {Save, Splicer} = supervisorring_splicer:save(Record, Server#server.splicer),
             watch_blank(supervisorring_ledger:is_blank(Ledger), Server),
-            Server#server{ledger = Ledger, write = Write, splicer = Splicer,
-                          written = {now_us(), iolist_size(Record), Generation}}
+            send_write(Save, Edits, Server#server{ledger = Ledger, splicer = Splicer,
+                                                  written = {now_us(), iolist_size(Record)}})
     end.
+
+send_write(Save, Edits, Server) ->
+    {Write, Generation} = begin_commit(Save, Edits, Server#server.host),
+    Server#server{write = Write, sent = {Save, Edits, Generation}}.
 
 begin_commit(Record, Edits, ring) -> supervisorring_checkpoint:begin_commit(Record, Edits);
 begin_commit(Record, Edits, {test, Table, _}) ->
@@ -605,23 +610,28 @@ watch_blank(true, Server) ->
 watch_blank(false, _Server) ->
     ok.
 
-written(Answer, #server{written = {Began, Bytes, Generation}, splicer = Before} = Server) ->
+written(Answer, #server{sent = {Save, Edits, Generation}, splicer = Before} = Server) ->
     case supervisorring_splicer:written(commit_result(Answer, Generation), Before) of
-        {again, Save, Edits} ->
-            {Write, Current} = begin_commit(Save, Edits, Server#server.host),
-            Server#server{write = Write, written = {Began, Bytes, Current}};
+        {again, Whole} ->
+            send_write(Whole, Edits, Server);
+        %% Only the store knows what fits, and a reply that does not must not fail its call.
+        {{error, Refusal}, _} when is_binary(Refusal) ->
+            case supervisorring_ledger:without_largest(Edits, Server#server.ledger) of
+                {Smaller, Ledger} -> send_write(Save, Smaller, Server#server{ledger = Ledger});
+                none -> end_write({error, Refusal}, Server)
+            end;
         {Result, Splicer} ->
             end_write(Result, Server#server{splicer = Splicer})
     end.
 
-end_write(Result, #server{written = {Began, Bytes, _}, ledger = Before} = Server) ->
+end_write(Result, #server{written = {Began, Bytes}, ledger = Before} = Server) ->
     case supervisorring_ledger:written(Result, Before) of
         {ok, Ledger} ->
             Took = now_us() - Began,
             Measured = #{duration_us => Took, bytes => Bytes,
                          open_calls => supervisorring_ledger:open_calls(Ledger)},
             supervisorring_emitter:server(save, Measured, Server#server.child),
-            Server#server{ledger = Ledger, write = none,
+            Server#server{ledger = Ledger, write = none, sent = none,
                           write_us = average(Server#server.write_us, Took)};
         {not_saved, Why} = NotSaved ->
             is_binary(Why) andalso logger:error("supervisorring: server ~tP: not saved: ~ts",

@@ -5,7 +5,7 @@
 %% C++ server.
 -module(supervisorring_splicer).
 
--export([new/0, save/3, written/2]).
+-export([new/0, save/2, written/2]).
 
 -define(LEAST_BYTES, 8192).
 -define(PATIENCE, 4).
@@ -14,7 +14,6 @@
 %% The record shares its binaries with the ledger's snapshot.
 -record(splicer, {record :: erlang:iovec(),
                   head = none :: none | binary(),
-                  edits = {[], []} :: supervisorring_checkpoint:edits(), % of an open splice
                   misses = 0 :: non_neg_integer()}).
 -opaque splicer() :: #splicer{} | none.
 -export_type([splicer/0]).
@@ -23,9 +22,8 @@
 new() -> none.
 
 %% No write may be open.
--spec save(Record :: erlang:iovec(), supervisorring_checkpoint:edits(), splicer()) ->
-          {supervisorring_checkpoint:save(), splicer()}.
-save(Record, Edits, Last) ->
+-spec save(Record :: erlang:iovec(), splicer()) -> {supervisorring_checkpoint:save(), splicer()}.
+save(Record, Last) ->
     case {iolist_size(Record) >= ?LEAST_BYTES, Last} of
         {false, _} -> {iolist_to_binary(Record), none};
         {true, none} -> {iolist_to_binary(Record), #splicer{record = Record}};
@@ -36,7 +34,7 @@ save(Record, Edits, Last) ->
                 {_Delta, Bytes} when Head =:= none ->
                     {{base, iolist_to_binary(Bytes)}, #splicer{record = Record}};
                 {Delta, _Bytes} ->
-                    {{splice, Head, Delta}, #splicer{record = Record, edits = Edits}}
+                    {{splice, Head, Delta}, #splicer{record = Record}}
             end
     end.
 
@@ -55,10 +53,10 @@ compare(Record, #splicer{record = Before}) ->
 %% Takes the store's answer. After `again', the write is still open, and is to be sent in that form.
 -spec written(supervisorring_checkpoint:commit_result(), splicer()) ->
           {ok | {error, supervisorring_checkpoint:error()}, splicer()}
-          | {again, supervisorring_checkpoint:save(), supervisorring_checkpoint:edits()}.
+          | {again, supervisorring_checkpoint:save()}.
 written({ok, Head}, #splicer{record = Record}) ->
     {ok, #splicer{record = Record, head = Head}};
-written({error, needs_whole}, #splicer{record = Record, edits = Edits}) ->
-    {again, {base, iolist_to_binary(Record)}, Edits};
+written({error, needs_whole}, #splicer{record = Record}) ->
+    {again, {base, iolist_to_binary(Record)}};
 written(Result, Splicer) ->
     {Result, Splicer}.

@@ -165,6 +165,31 @@ std::pair<Bytes, Term> RequestTable::take_write(WallMs now, std::size_t room) {
           tuple(Term::list(std::exchange(erased_, {})), Term::list(std::move(put)))};
 }
 
+std::optional<Term> RequestTable::without_largest(const Term& edits) {
+  const auto size_of = [](const Term& row) {
+    return row[0].bytes().starts_with('r') ? row[2].bytes().size() : 0;
+  };
+  std::vector<Term> put(edits[1].elements().begin(), edits[1].elements().end());
+  std::size_t largest = 0;
+  for (const Term& row : put) largest = std::max(largest, size_of(row));
+  // A smaller reply may have been saved inline before. Halving keeps the attempts few.
+  const std::size_t most = std::max(kMaxInlineBytes, largest / 2);
+  bool has_dropped = false;
+  for (Term& row : put) {
+    const Term reply = size_of(row) > most ? reply_in(row) : Term();
+    const Term lost = server::failed(atom("reply_lost"));
+    if (reply.is_nil() || reply[1][1] == lost) continue;
+    has_dropped = true;
+    const Entry entry{WallMs{reply[1][0].to_int64()}, lost};
+    row = row_term(reply[0], entry, reply_row_number(row[0].bytes()));
+    if (const auto known = rows_.find(reply[0]); known != rows_.end()) {
+      row_bytes_ -= known->second.bytes - size_of(row);
+      known->second = {entry, known->second.number, size_of(row)};
+    }
+  }
+  return has_dropped ? std::optional(tuple(edits[0], Term::list(std::move(put)))) : std::nullopt;
+}
+
 Bytes RequestTable::encoded() const {
   Bytes bytes;
   encode_body(horizon(), AtomEncoding::minor_version_2, bytes);

@@ -49,6 +49,9 @@ class RequestTable {
   // Returns the encoded horizon and inline entries, and the edits (storage/interface/store.h) that
   // have to commit with them. `room` is what the state leaves of the record.
   std::pair<Bytes, Term> take_write(WallMs now, std::size_t room);
+  // Returns those edits with `reply_lost` in place of their largest replies, or nullopt if they
+  // have no large one.
+  std::optional<Term> without_largest(const Term& edits);
 
   WallMs horizon_at(WallMs now) const;
   Term horizon() const { return supervisorring::to_term(horizon_); }

@@ -291,9 +291,8 @@ Term ServerLedger::served(const Reply& reply, const Term& self, WallMs now) cons
 
 // The record is put together from its encoded elements, so the state is not encoded again.
 std::optional<ServerLedger::Write> ServerLedger::take_write(WallMs now) {
-  // One write is open at a time, which is what batches the steps. A splice that the store has
-  // refused goes again as a whole record.
-  if (writing_) return splicer_.take_repeat();
+  // One write is open at a time, which is what batches the steps.
+  if (writing_) return std::exchange(sends_again_, false) ? sent_ : std::nullopt;
   if (unsaved_ != Unsaved::change) return std::nullopt;
   // The version byte of the external format belongs only before the whole record.
   const BytesView state = snapshot_[1].bytes().substr(1);
@@ -314,14 +313,20 @@ std::optional<ServerLedger::Write> ServerLedger::take_write(WallMs now) {
   is_stored_ = true;
   effects_.writing = std::exchange(effects_.waiting, 0);
   writing_ = std::exchange(waiting_, {});
-  return splicer_.save(Term::binary_view(*record, record),
-                       with_row_edits(edits, std::exchange(message_edits_, {})));
+  return sent_ = splicer_.save(Term::binary_view(*record, record),
+                               with_row_edits(edits, std::exchange(message_edits_, {})));
 }
 
 // Callers repeat their requests at the successor, unless the store has refused this very record.
 // After a failure the write stays open, so no later reply leaves.
 std::optional<Term> ServerLedger::written(const StoreResult& result) {
-  if (!splicer_.written(result)) return std::nullopt;
+  // Only the store knows what fits, and a reply that does not must not fail its call.
+  const auto smaller =
+      result.is(StoreError::permanent) ? requests_.without_largest(sent_->edits) : std::nullopt;
+  if (smaller) sent_->edits = *smaller;
+  else sent_ = splicer_.written(result, *sent_);
+  sends_again_ = sent_.has_value();
+  if (sends_again_) return std::nullopt;
   std::vector<Reply> replies = std::exchange(*writing_, {});
   if (result) {
     effects_.due += std::exchange(effects_.writing, 0);

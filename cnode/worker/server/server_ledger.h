@@ -126,6 +126,8 @@ class ServerLedger {
   Effects effects_;
   Term snapshot_;  // Its first byte is not used.
   Splicer splicer_;
+  std::optional<Write> sent_;  // the open write
+  bool sends_again_ = false;
   std::uint64_t changes_ = 0;
   Unsaved unsaved_ = Unsaved::nothing;
   bool has_message_rows_ = false, is_stored_ = false, is_blank_ = false;

@@ -25,22 +25,15 @@ Splicer::Write Splicer::save(const Term& record, const Term& edits) {
     return {record, edits, size};
   }
   if (head.is_nil()) return {tuple(atom("base"), record), edits, size};
-  edits_ = edits;
   return {tuple(atom("splice"), head, binary(*change)), edits, size};
 }
 
-bool Splicer::written(const StoreResult& result) {
-  if (record_.is_nil()) return true;
-  repeats_ = result.is(StoreError::needs_whole);
-  if (repeats_) return false;
+std::optional<Splicer::Write> Splicer::written(const StoreResult& result, const Write& sent) {
+  if (record_.is_nil()) return std::nullopt;
+  if (result.is(StoreError::needs_whole))
+    return Write{tuple(atom("base"), record_), sent.edits, sent.size};
   if (result.to_term().is_tagged("ok", 2)) head_ = result.value();
-  edits_ = Term();
-  return true;
-}
-
-std::optional<Splicer::Write> Splicer::take_repeat() {
-  if (!std::exchange(repeats_, false)) return std::nullopt;
-  return Write{tuple(atom("base"), record_), edits_, record_.bytes().size()};
+  return std::nullopt;
 }
 
 }  // namespace supervisorring

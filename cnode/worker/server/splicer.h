@@ -25,15 +25,12 @@ class Splicer {
 
   // `record` is a binary. REQUIRES: no write is open.
   Write save(const Term& record, const Term& edits);
-  // Takes the store's answer. False: the write is still open, and take_repeat() has its new form.
-  bool written(const StoreResult&);
-  std::optional<Write> take_repeat();
+  // Takes the store's answer. Returns the whole record if the write has to be sent again as that.
+  std::optional<Write> written(const StoreResult&, const Write& sent);
 
  private:
   Term record_, head_;        // Each is [] if there is none to build on.
-  Term edits_;                // of an open splice
   std::uint32_t misses_ = 0;  // So many records in a row had no delta.
-  bool repeats_ = false;
 };
 
 }  // namespace supervisorring

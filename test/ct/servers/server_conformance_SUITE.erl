@@ -21,6 +21,7 @@ all() -> [{group, embedded}, {group, postgres}].
 groups() ->
     Cases = [a_reply_does_not_wait_for_a_later_handler, a_cycle_names_its_ids,
              an_inner_call_counts_once, replies_move_to_side_rows_and_expire,
+             a_reply_beyond_the_store_is_delivered,
              a_late_request_does_not_run, a_bad_request_fails_alone,
              a_repeat_of_a_crashed_request_does_not_run,
              a_stop_causes_no_back_off, gen_server_stop_saves_earlier_casts,
@@ -101,6 +102,19 @@ replies_move_to_side_rows_and_expire(Config) ->
         eventually(fun() -> run(Brief, [{add, 1}]), element(2, stored(Brief)) end, []),
         ?assertMatch({'$served', _, {failed, expired}}, gen_server:call(Pid, Request))
     end).
+
+%% PostgreSQL takes this reply, and the embedded store does not.
+a_reply_beyond_the_store_is_delivered(Config) ->
+    Size = 65 bsl 20,
+    Repeated = case lists:keymember(server, 1, Config) of true -> Size; false -> reply_lost end,
+    [each(Config, [Kind], lasting, fun(Id) ->
+        Ask = fun() ->
+            try byte_size(keyed(Id, {large, Size}, key)) catch exit:{Reason, _} -> Reason end
+        end,
+        ?assertEqual(Size, Ask()),
+        kill(Id),
+        ?assertEqual([Repeated, 2], [Ask(), run(Id, [{add, 1}])])
+     end) || Kind <- [erlang, beside, c_node]].
 
 %% The second request comes from a caller whose clock is behind, so it only seems late.
 a_late_request_does_not_run(Config) ->

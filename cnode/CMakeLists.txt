@@ -91,6 +91,8 @@ add_library(supervisorring::cnode ALIAS cnode)
 # What a shared object with workers links: headers alone, since the program has the library.
 add_library(worker INTERFACE)
 target_link_libraries(worker INTERFACE sr_headers)
+# A worker's static copies of these must not be replaced by the program's shared ones.
+target_link_options(worker INTERFACE LINKER:--exclude-libs,libssl.a:libcrypto.a:libsqlite3.a)
 add_library(supervisorring::worker ALIAS worker)
 
 install(TARGETS cnode worker sr_headers EXPORT supervisorring)
@@ -105,6 +107,14 @@ install(FILES ${CMAKE_CURRENT_BINARY_DIR}/supervisorringConfig.cmake ${CMAKE_CUR
 
 add_subdirectory(program/cli)
 add_subdirectory(examples)
+
+# A program that embeds a node may have other versions of these header-only libraries, and the linker
+# would mix their inline functions with ours.
+set(renamed asio beast spdlog fmt boost_asio_detail_posix_thread_function boost_asio_signal_handler)
+list(TRANSFORM renamed REPLACE ".+" "\\0=sr_\\0")
+foreach(name databases program cli)
+  target_compile_definitions(sr_${name} PRIVATE ${renamed})
+endforeach()
 
 # A node spends most time in the kernel, in SQLite and on terms. The other modules compile a third
 # faster with -O1.

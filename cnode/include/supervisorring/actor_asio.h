@@ -3,8 +3,6 @@
 // The worker handles nothing else meanwhile, so that code may use the handler's variables and the
 // worker's members. An exception there is thrown again in the handler. If the worker terminates,
 // the code is asked to stop, and the worker's destruction waits for it.
-//
-// Compile against the same version of Boost as the program that loads the worker.
 #pragma once
 
 #include <algorithm>

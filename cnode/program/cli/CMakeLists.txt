@@ -1,4 +1,4 @@
-# The program. All of the library is linked in and exported, for workers in shared objects.
+# The program.
 string(REGEX MATCH "erl_interface-([0-9.]+)" _ "${EI_INCLUDE_DIR};${EI_LIBRARY}")
 set(SR_EI_VERSION "${CMAKE_MATCH_1}")
 if(NOT SR_EI_VERSION)
@@ -23,8 +23,14 @@ target_compile_definitions(sr_main PRIVATE
 add_executable(ringnode)
 target_link_libraries(ringnode PRIVATE sr_main)
 list(JOIN SR_EXPORTED_MODULES "," whole_archives)
-set_target_properties(ringnode PROPERTIES ENABLE_EXPORTS ON
-  LINK_LIBRARY_OVERRIDE "WHOLE_ARCHIVE,${whole_archives}")
+set_target_properties(ringnode PROPERTIES LINK_LIBRARY_OVERRIDE "WHOLE_ARCHIVE,${whole_archives}")
+include(exports.cmake)
+# A shared SQLite would take the place of one that a worker has compiled in.
+find_library(SR_STATIC_SQLITE libsqlite3.a)
+if(SR_STATIC_SQLITE)
+  target_link_options(ringnode PRIVATE
+    LINKER:--whole-archive,${SR_STATIC_SQLITE},--no-whole-archive,--as-needed)
+endif()
 install(TARGETS ringnode RUNTIME COMPONENT ringnode)
 
 # For every Linux: with nothing to load, and so without shared objects of workers.

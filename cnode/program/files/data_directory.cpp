@@ -72,7 +72,9 @@ Result<DataDirectory> DataDirectory::open(const std::string& path) {
   const std::string holder = std::to_string(::getpid());
   if (::ftruncate(lock.get(), 0) != 0 || ::pwrite(lock.get(), holder.data(), holder.size(), 0) < 0)
     return system_error("cannot write in the data directory " + path);
-  return DataDirectory(path, std::move(directory), std::move(lock));
+  // A worker may change the working directory.
+  return DataDirectory(std::filesystem::absolute(path, error), std::move(directory),
+                       std::move(lock));
 }
 
 DataDirectory DataDirectory::share() const {

@@ -13,16 +13,15 @@
 #include <thread>
 
 #include "api/http/page.h"
+#include "program/net/private_socket.h"
 
 namespace supervisorring {
 namespace {
 
-namespace asio = boost::asio;
 namespace beast = boost::beast;
 namespace http = beast::http;
 using asio::awaitable;
 using asio::use_awaitable;
-using asio::ip::tcp;
 
 constexpr std::uint32_t kMaxHeader = 8 * 1024;
 constexpr std::uint64_t kMaxBody = 1024;         // nobody has to send one
@@ -73,9 +72,12 @@ struct HttpServer::Impl : std::enable_shared_from_this<Impl> {
 awaitable<void> HttpServer::Impl::accept() {
   for (;;) {
     beast::error_code failed;
-    tcp::socket socket =
-        co_await acceptor.async_accept(asio::redirect_error(use_awaitable, failed));
+    co_await acceptor.async_wait(tcp::acceptor::wait_read,
+                                 asio::redirect_error(use_awaitable, failed));
     if (failed == asio::error::operation_aborted) co_return;
+    tcp::socket socket(io);
+    if (!failed) failed = accept_privately(acceptor, socket);
+    if (failed == asio::error::would_block) continue;
     if (failed) {  // no descriptor is free, for one
       asio::steady_timer pause(io, std::chrono::milliseconds(100));
       co_await pause.async_wait(asio::redirect_error(use_awaitable, failed));
@@ -172,11 +174,7 @@ Result<std::unique_ptr<HttpServer>> HttpServer::start(const std::string& address
   beast::error_code failed;
   const auto literal = asio::ip::make_address(address, failed);
   if (failed) return fail(failed);
-  const tcp::endpoint endpoint(literal, port);
-  impl->acceptor.open(endpoint.protocol(), failed);
-  if (!failed) impl->acceptor.set_option(tcp::acceptor::reuse_address(true), failed);
-  if (!failed) impl->acceptor.bind(endpoint, failed);
-  if (!failed) impl->acceptor.listen(tcp::acceptor::max_listen_connections, failed);
+  failed = listen_privately(impl->acceptor, {literal, port});
   if (failed) return fail(failed);
   asio::co_spawn(impl->io, impl->accept(), asio::detached);
   impl->thread = std::thread([impl = impl.get()] { impl->io.run(); });

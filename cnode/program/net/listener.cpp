@@ -1,6 +1,7 @@
 #include "program/net/listener.h"
 
 #include "program/net/limits.h"
+#include "program/net/private_socket.h"
 
 namespace supervisorring {
 
@@ -15,14 +16,7 @@ Result<std::uint16_t> Listener::listen(const std::string& address, std::uint16_t
     return Error{"cannot listen on " + address + ":" + std::to_string(port) + ": " +
                  error.message()};
   };
-  const tcp::endpoint endpoint(parsed, port);
-  acceptor_.open(endpoint.protocol(), error);
-  if (error) return fail();
-  acceptor_.set_option(asio::socket_base::reuse_address(true), error);
-  if (error) return fail();
-  acceptor_.bind(endpoint, error);
-  if (error) return fail();
-  acceptor_.listen(asio::socket_base::max_listen_connections, error);
+  error = listen_privately(acceptor_, {parsed, port});
   if (error) return fail();
   const auto bound = acceptor_.local_endpoint(error);
   if (error) return fail();
@@ -38,13 +32,16 @@ void Listener::stop() {
 }
 
 void Listener::accept_next() {
-  acceptor_.async_accept([this](const error_code& error, tcp::socket socket) {
+  acceptor_.async_wait(tcp::acceptor::wait_read, [this](error_code error) {
+    if (error == asio::error::operation_aborted) return;
+    tcp::socket socket(acceptor_.get_executor());
+    if (!error) error = accept_privately(acceptor_, socket);
     handle_accept(error, std::move(socket));
   });
 }
 
 void Listener::handle_accept(const error_code& error, tcp::socket socket) {
-  if (error == asio::error::operation_aborted || !acceptor_.is_open()) return;
+  if (!acceptor_.is_open()) return;
   const bool starved = error == asio::error::no_descriptors ||
                        error == asio::error::no_buffer_space || error == asio::error::no_memory ||
                        error == boost::system::errc::too_many_files_open_in_system;

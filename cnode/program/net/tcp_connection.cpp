@@ -8,6 +8,7 @@
 
 #include "otp/node/node_list.h"
 #include "program/net/limits.h"
+#include "program/net/private_socket.h"
 
 namespace supervisorring {
 namespace {
@@ -60,7 +61,8 @@ void TcpConnection::open(const std::string& host, std::uint16_t port) {
   const auto address = asio::ip::make_address(host, error);
   if (!error)
     return connect_to(tcp::resolver::results_type::create(tcp::endpoint(address, port), host,
-                                                          std::to_string(port)));
+                                                          std::to_string(port))
+                          .begin());
   resolver_.async_resolve(
       host, std::to_string(port), tcp::resolver::numeric_service,
       [self = shared_from_this(), host](const error_code& failure,
@@ -68,19 +70,26 @@ void TcpConnection::open(const std::string& host, std::uint16_t port) {
         if (self->state_ != State::opening) return;
         if (failure)
           return self->fail("cannot resolve the host " + host + ": " + failure.message());
-        self->connect_to(found);
+        self->connect_to(found.begin());
       });
 }
 
-void TcpConnection::connect_to(const tcp::resolver::results_type& endpoints) {
-  asio::async_connect(socket_, endpoints,
-                      [self = shared_from_this()](const error_code& failure, const tcp::endpoint&) {
-                        if (self->state_ != State::opening) return;
-                        if (failure) return self->fail(failure.message());
-                        self->state_ = self->tls_ ? State::securing : State::open;
-                        if (!self->tls_) self->owner_.opened(self->id_);
-                        self->start();
-                      });
+// Tries the further addresses if this one fails. The iterator keeps them alive.
+void TcpConnection::connect_to(const tcp::resolver::results_type::iterator& address) {
+  const auto done = [self = shared_from_this(),
+                     next = std::next(address)](const error_code& failure) {
+    if (self->state_ != State::opening) return;
+    if (failure && next != tcp::resolver::results_type::iterator()) return self->connect_to(next);
+    if (failure) return self->fail(failure.message());
+    self->state_ = self->tls_ ? State::securing : State::open;
+    if (!self->tls_) self->owner_.opened(self->id_);
+    self->start();
+  };
+  error_code error;
+  socket_.close(error);
+  error = open_privately(socket_, address->endpoint().protocol());
+  if (error) asio::post(socket_.get_executor(), [done, error] { done(error); });
+  else socket_.async_connect(address->endpoint(), done);
 }
 
 std::string TcpConnection::peer() const {

@@ -63,7 +63,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   void limit_silence();
   void read_decrypted();
   void queue_encrypted(std::size_t plain);
-  void connect_to(const tcp::resolver::results_type&);
+  void connect_to(const tcp::resolver::results_type::iterator& address);
   void wait_readable();
   void handle_readable(const error_code&);
   bool read_once();  // false: nothing more for now

@@ -66,6 +66,19 @@ Result<std::shared_ptr<SSL_CTX>> make_context(const TlsSideOptions& side) {
   return made;
 }
 
+// The files are read again when they change, and a worker may change the working directory.
+void anchor_paths(TlsSideOptions& side) {
+  const auto anchor = [](std::string& file) {
+    std::error_code is_empty;
+    file = std::filesystem::absolute(file, is_empty);
+  };
+  anchor(side.cacertfile);
+  for (TlsCertificate& each : side.certificates) {
+    anchor(each.certfile);
+    anchor(each.keyfile);
+  }
+}
+
 }  // namespace
 
 std::string tls_error() {
@@ -79,6 +92,8 @@ Result<std::shared_ptr<Tls>> Tls::open(const std::string& file,
                                        std::function<void(const std::string&)> warn) {
   auto options = read_tls_options(file);
   if (!options) return Error{options.error()};
+  anchor_paths(options->server);
+  anchor_paths(options->client);
   std::shared_ptr<Tls> tls(new Tls(std::move(*options), std::move(warn)));
   if (const auto read = tls->read_certificates(); !read) return Error{file + ": " + read.error()};
   return tls;

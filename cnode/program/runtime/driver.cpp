@@ -19,6 +19,7 @@
 #include "program/net/port_stream.h"
 #include "program/net/tcp_connection.h"
 #include "program/runtime/baton.h"
+#include "program/runtime/shared_process.h"
 
 namespace supervisorring {
 namespace {
@@ -417,7 +418,8 @@ void Driver::use_port(int in, int out, Bytes came, std::function<void(const std:
 void Driver::on_file(FileDone done) { impl_->on_file = std::move(done); }
 
 void Driver::on_signal(std::function<void(int)> handle) {
-  std::signal(SIGPIPE, SIG_IGN);
+  disregard_signal(SIGPIPE);
+  reset_signals_in_forks();
   impl_->signals.add(SIGTERM);
   impl_->signals.add(SIGINT);
   impl_->wait_signal(handle);

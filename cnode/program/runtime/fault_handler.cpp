@@ -33,6 +33,7 @@ std::array<struct sigaction, NSIG> previous_actions;
 std::array<PendingFault, kMaxFaults> pending_faults;
 std::atomic<std::size_t> fault_count{0};
 std::array<int, 2> fault_pipe{-1, -1};  // carries indexes of pending_faults
+pid_t node_process = 0;  // A fault in a process that a worker has forked is not the worker's.
 
 // ---- in the signal handler -------------------------------------------------------------------
 
@@ -65,7 +66,7 @@ void handle_fault(int signal, siginfo_t* info, void* context) {
   const bool is_sent = info->si_code <= 0;
   const RunningChild* const running = RunningChild::in_callback();
   const bool is_blamed = running != nullptr && running->strand() != nullptr &&
-                         (!is_sent || info->si_pid == ::getpid());
+                         ::getpid() == node_process && (!is_sent || info->si_pid == ::getpid());
   if (is_blamed) await_report(*running, signal);
   const struct sigaction& previous = previous_actions[static_cast<std::size_t>(signal)];
   if (!is_blamed && previous.sa_handler != SIG_DFL && previous.sa_handler != SIG_IGN &&
@@ -102,6 +103,7 @@ void install_fault_handler() {
   static std::once_flag once;
   std::call_once(once, [] {
     if (::pipe2(fault_pipe.data(), O_CLOEXEC) != 0) return;
+    node_process = ::getpid();
     std::thread(await_faults).detach();
     struct sigaction action {};
     action.sa_sigaction = handle_fault;

@@ -7,7 +7,9 @@
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 
+#include <unistd.h>
 #include <array>
+#include <cstdlib>
 #include <memory>
 #include <mutex>
 
@@ -24,9 +26,16 @@ struct Log {
   LogLevel level = LogLevel::info;
 };
 
+// Only this process stops it. In one that a worker has forked, exit() would wait for its thread.
 Log& the_log() {
-  static Log log;
-  return log;
+  static const pid_t kOwner = ::getpid();
+  static Log* const kLog = [] {
+    std::atexit([] {
+      if (::getpid() == kOwner) stop_log();
+    });
+    return new Log;
+  }();
+  return *kLog;
 }
 
 }  // namespace

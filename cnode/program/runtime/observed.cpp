@@ -4,11 +4,12 @@
 
 #include <algorithm>
 #include <cctype>
-#include <fstream>
+#include <cstdlib>
 #include <thread>
 #include <unordered_map>
 
 #include "otp/node/limits.h"
+#include "program/runtime/shared_process.h"
 #include "supervisorring/version.h"
 
 namespace supervisorring {
@@ -20,9 +21,8 @@ using Observe = std::function<Term(ProcessContext&, const std::vector<Term>& arg
 
 // In the machine's memory now.
 Term resident_bytes() {
-  std::ifstream file("/proc/self/statm");
-  std::int64_t all = 0, resident = 0;
-  file >> all >> resident;
+  const std::string pages = read_proc_file("/proc/self/statm");
+  const std::int64_t resident = std::strtoll(pages.c_str() + (pages.find(' ') + 1), nullptr, 10);
   return integer(resident * ::sysconf(_SC_PAGESIZE));
 }
 

@@ -12,6 +12,7 @@
 #include "program/runtime/log.h"
 #include "program/runtime/node_program.h"
 #include "program/runtime/shared_object.h"
+#include "program/runtime/shared_process.h"
 #include "program/runtime/typed_options.h"
 #include "supervision/port/port_attach.h"
 #include "supervision/port/port_supervision.h"
@@ -30,7 +31,7 @@ void write_order(const Term& order) {
   Bytes frame;
   append_frame(frame, external_form(list({order})));
   for (std::size_t done = 0; done < frame.size();) {
-    const ssize_t count = ::write(STDOUT_FILENO, frame.data() + done, frame.size() - done);
+    const ssize_t count = ::write(port_channel().out, frame.data() + done, frame.size() - done);
     if (count < 0 && errno != EINTR) return;
     if (count > 0) done += static_cast<std::size_t>(count);
   }
@@ -57,7 +58,7 @@ Result<std::optional<FirstInput>> read_first_input() {
     const FrameStatus status = frames.next(body);
     if (status == FrameStatus::too_large) return Error{frames.error().text};
     if (status != FrameStatus::frame) {
-      const ssize_t count = ::read(STDIN_FILENO, buffer.data(), buffer.size());
+      const ssize_t count = ::read(port_channel().in, buffer.data(), buffer.size());
       if (count < 0 && errno == EINTR) continue;
       if (count <= 0) return std::optional<FirstInput>();
       const BytesView came(buffer.data(), static_cast<std::size_t>(count));
@@ -134,7 +135,7 @@ ExitStatus run_node(std::shared_ptr<const PortAttach> attach, const PortOptions&
   if (!registry.rings().empty())
     node->log(LogLevel::warning,
               "beside a BEAM no GenServerring of the workers runs: start its member there");
-  driver.use_port(STDIN_FILENO, STDOUT_FILENO, std::move(rest),
+  driver.use_port(port_channel().in, port_channel().out, std::move(rest),
                   [](const std::string&) { std::_Exit(0); });
   return static_cast<ExitStatus>(program.run(*files, kChildrenReturnToBeam));
 }
@@ -153,7 +154,9 @@ ExitStatus run_port(PortOptions options) {
   normalize_options(options);
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);  // also a program that is stopped does not outlive its BEAM
   // A terminal or a service manager sends these to both. The BEAM tells this program to leave.
-  for (const int each : {SIGPIPE, SIGINT, SIGTERM, SIGHUP}) std::signal(each, SIG_IGN);
+  for (const int each : {SIGPIPE, SIGINT, SIGTERM, SIGHUP}) disregard_signal(each);
+  reset_signals_in_forks();
+  port_channel();  // A library may print as soon as it is loaded.
   const auto level = parse_log_level(options.log_level);
   if (!level) return refuse(ExitStatus::usage, level.error());
   if (const auto wrong = check_store(options)) return refuse(ExitStatus::usage, wrong->text);

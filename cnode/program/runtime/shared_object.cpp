@@ -16,6 +16,15 @@ std::string loader_error() {
   return text == nullptr ? "unknown error" : text;
 }
 
+// ringnode has a SQLite of its own, which workers do not see. Before release 0.6 they could use the
+// system's without linking it.
+void* open_workers(const std::string& file) {
+  if (void* const handle = ::dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL)) return handle;
+  if (loader_error().find("undefined symbol: sqlite3_") != std::string::npos)
+    ::dlopen("libsqlite3.so.0", RTLD_NOW | RTLD_GLOBAL);
+  return ::dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL);
+}
+
 Result<std::string> load_workers_file(const std::string& path, WorkerRegistry& registry) {
   const auto fail = [&](const std::string& why) {
     return Error{"cannot load workers from " + path + ": " + why};
@@ -29,7 +38,7 @@ Result<std::string> load_workers_file(const std::string& path, WorkerRegistry& r
   struct stat status {};
   if (::stat(file.c_str(), &status) == 0)  // if not, the loader says why
     if (const auto who = who_else_writes(status, file)) return fail(*who);
-  void* handle = ::dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL);
+  void* handle = open_workers(file);
   if (handle == nullptr) {
     // The loader fails before the version can be read, for a symbol of ours that is gone.
     const std::string error = loader_error();

@@ -2,17 +2,17 @@
 
 #include <unistd.h>
 
-#include <fstream>
 #include <string>
+
+#include "program/runtime/shared_process.h"
 
 namespace supervisorring {
 namespace {
 
 // The state follows the thread's name, which is in parentheses.
 bool is_thread_blocked(SystemThread thread) {
-  std::ifstream file("/proc/self/task/" + std::to_string(static_cast<int>(thread)) + "/stat");
-  std::string stat;
-  std::getline(file, stat);
+  const std::string stat =
+      read_proc_file("/proc/self/task/" + std::to_string(static_cast<int>(thread)) + "/stat");
   const std::size_t name_end = stat.rfind(") ");
   return name_end != std::string::npos && stat[name_end + 2] != 'R';
 }

@@ -25,8 +25,11 @@ groups() ->
                  malformed_deltas_are_refused | Cases]},
      {postgres, Cases}].
 
+%% ringnode does not export its deltas, so the worker gets their source.
 init_per_suite(Config) ->
-    [{workers, cpp_workers:compile("test/ct/workers/document_worker.cpp", [])} | Config].
+    Sources = ring_cluster:root() ++ "/cnode",
+    Flags = ["-I", Sources, Sources ++ "/otp/util/delta.cpp"],
+    [{workers, cpp_workers:compile("test/ct/workers/document_worker.cpp", Flags)} | Config].
 
 end_per_suite(_Config) -> ok.
 

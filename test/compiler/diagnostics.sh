@@ -42,6 +42,7 @@ for program in line*.cpp; do
     "$program" 2>said; then
     fail "$program of errors.txt compiles"
   fi
-  [[ $(grep -m 1 'error: ' said) = *"$remedy"* ]] ||
+  # An error of clang can have several lines, which end at the quoted source.
+  [[ $(sed -n '/error: /,${/^ *[0-9]* |/q;p}' said) = *"$remedy"* ]] ||
     fail "the first error for $program of errors.txt lacks: $remedy"
 done

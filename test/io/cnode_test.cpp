@@ -42,6 +42,24 @@ class EmbeddedNode : public ::testing::Test {
   std::unique_ptr<CNode> node_;
 };
 
+TEST_F(EmbeddedNode, GivesItsLogToTheProgram) {
+  struct Thrower : GenServer {
+    CallReaction handle_call(const Term&, const From&) override { throw std::out_of_range("far"); }
+  };
+  node_->workers().add<Thrower>("Elixir.Greeter");
+  std::string log;
+  node_->on_log([&](GenServer::Severity severity, const std::string& text) {
+    EXPECT_EQ(severity, GenServer::Severity::error);
+    log += text;
+  });
+  std::thread running([this] { node_->run(); });
+  const Answer failed = node_->call_child(atom("greeters"), atom("ada"), Term()).get();
+  node_->leave();
+  running.join();
+  EXPECT_EQ(::testing::PrintToString(failed.value), "{cpp_exception,<<\"far\">>}");
+  EXPECT_NE(log.find("(std::out_of_range)"), std::string::npos) << log;
+}
+
 // A call before the node served never came back.
 TEST_F(EmbeddedNode, AnswersWhatWasAskedBeforeItStarted) {
   auto owner = node_->find(atom("greeters"), atom("ada"));

@@ -264,6 +264,9 @@ class Actor : public ActorBase {
   Outcome invoke(Method method, std::span<const Term> terms, const From* from) {
     using Returns = typename detail::Signature<Method>::Returns;
     using Arguments = typename detail::Signature<Method>::Arguments;
+    static_assert(detail::Signature<Method>::kTakesRvalues,
+                  "a handler cannot change its caller's argument: take it by value or by const "
+                  "reference, and return the result");
     Result<Arguments> arguments = detail::decode_arguments(terms, std::type_identity<Arguments>());
     if (!arguments) return Error{arguments.error()};
     if constexpr (detail::kIsTask<Returns>) {

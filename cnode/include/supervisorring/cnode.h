@@ -61,8 +61,11 @@ class CNode {
   void on_removed(std::function<void()>);
   // The node is registered with epmd and serves.
   void on_started(std::function<void()>);
+  // Takes the lines from `log_level` up, in place of standard error. It may run on any of the
+  // node's threads, and must neither block nor throw.
+  void on_log(std::function<void(GenServer::Severity, const std::string& text)>);
 
-  // Returns an ExitStatus; what is wrong is one line on standard error.
+  // Returns an ExitStatus; what is wrong is one line of the log.
   int run();
 
   // ---- while it runs, any thread ------------------------------------------------------------

@@ -104,6 +104,12 @@ inline constexpr std::string_view kSomeTag = "$some", kVariantTag = "$variant",
 template <class T>
 constexpr bool check_codec() {
   constexpr bool kHasCodec = requires { sizeof(Codec<T>); };
+  constexpr bool kIsView = std::is_pointer_v<T> || std::is_same_v<T, std::string_view> || requires {
+    T::extent;
+  };
+  static_assert(kHasCodec || !kIsView,
+                "a string_view, span or pointer owns no data: use std::string or std::vector, or "
+                "Binary to share the bytes of the message");
   static_assert(kHasCodec || !std::is_enum_v<T>, "this enum needs SR_ENUM, in its own namespace");
   static_assert(kHasCodec || std::is_enum_v<T>,
                 "this type has no Codec: a struct needs SR_MAP, SR_STRUCT or SR_KEYWORDS, and the "
@@ -194,6 +200,13 @@ class Pid {
  private:
   Term term_;
 };
+
+// For GoogleTest, as in term.h.
+template <class T>
+requires std::same_as<T, Atom> || std::same_as<T, Binary> || std::same_as<T, Pid>
+void PrintTo(const T& value, std::ostream* out) {  // NOLINT(readability-identifier-naming)
+  *out << to_text(value.term());
+}
 
 template <>
 struct Codec<Term> {

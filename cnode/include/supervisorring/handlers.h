@@ -11,7 +11,19 @@
 #include "supervisorring/described.h"
 
 // Follows the class, in the same namespace.
-#define SR_HANDLERS(Type, ...) BOOST_DESCRIBE_STRUCT(Type, (), (__VA_ARGS__)) static_assert(true)
+#define SR_HANDLERS(Type, ...)                       \
+  SR_CHECK_HANDLERS(Type __VA_OPT__(, ) __VA_ARGS__) \
+  BOOST_DESCRIBE_STRUCT(Type, (), (__VA_ARGS__)) static_assert(true)
+
+#define SR_CHECK_HANDLERS(...) BOOST_DESCRIBE_PP_FOR_EACH(SR_CHECK_HANDLER, __VA_ARGS__)
+// clang-format off
+#define SR_CHECK_HANDLER(Type, name)                                                             \
+  static_assert([]<class SrType>(SrType*) {                                                      \
+    return requires { BOOST_DESCRIBE_PP_POINTER(SrType, name); };                                \
+  }(static_cast<Type*>(nullptr)),                                                                \
+  "the handler " #name " must be one public member function: give each overload its own name, "  \
+  "or take a std::variant or std::optional");
+// clang-format on
 
 namespace supervisorring::detail {
 
@@ -22,6 +34,7 @@ struct Signature<R (Class::*)(P...) noexcept(Noexcept)> {
   using Returns = R;
   using Arguments = std::tuple<std::remove_cvref_t<P>...>;
   static constexpr bool kIsConst = false;
+  static constexpr bool kTakesRvalues = (std::is_convertible_v<std::remove_cvref_t<P>, P> && ...);
 };
 template <class Class, class R, bool Noexcept, class... P>
 struct Signature<R (Class::*)(P...) const noexcept(Noexcept)> : Signature<R (Class::*)(P...)> {

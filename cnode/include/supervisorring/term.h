@@ -13,10 +13,12 @@
 
 #include <array>
 #include <atomic>
+#include <concepts>
 #include <cstdint>
 #include <cstring>
 #include <functional>
 #include <initializer_list>
+#include <iosfwd>
 #include <memory>
 #include <optional>
 #include <span>
@@ -300,6 +302,12 @@ int compare_exact(const Term& a, const Term& b);
 std::string to_text(const Term& term);
 // At most `limit` bytes and "..." after them: for log lines.
 std::string to_text(const Term& term, std::size_t limit);
+
+// GoogleTest prints a term with this. It is a template, so that one of your own takes precedence.
+template <std::same_as<Term> T>
+void PrintTo(const T& term, std::ostream* out) {  // NOLINT(readability-identifier-naming)
+  *out << to_text(term);
+}
 
 // Reads one Erlang term ("{ok, [1, 2.5, \"s\", <<1,2:3>>, #{a => b}, 'Quoted', 16#FF, $a, fun
 // m:f/1]}"). A final dot is allowed. Errors say where and what was expected. Depth and length are

@@ -40,7 +40,9 @@ struct Settings {
   std::shared_ptr<Tls> tls;
 };
 
-std::variant<Settings, StartFailure> check(const CNodeOptions& options) {
+using Logger = std::function<void(LogLevel, const std::string&)>;
+
+std::variant<Settings, StartFailure> check(const CNodeOptions& options, const Logger& log) {
   const auto usage = [](const std::string& why) { return StartFailure{ExitStatus::usage, why}; };
   Settings settings;
   const auto name = parse_node_name(options.name);
@@ -87,7 +89,7 @@ std::variant<Settings, StartFailure> check(const CNodeOptions& options) {
   if (!cookie) return usage(cookie.error());
   if (!options.tls.empty()) {
     auto tls =
-        Tls::open(options.tls, [](const std::string& line) { write_log(LogLevel::warning, line); });
+        Tls::open(options.tls, [log](const std::string& line) { log(LogLevel::warning, line); });
     if (!tls) return usage("tls: " + tls.error());
     settings.tls = std::move(*tls);
     settings.node.handshake_header = kTlsHandshakeHeader;
@@ -118,12 +120,14 @@ CNode::RingChange to_text_change(const supervisorring::RingChange& change) {
 
 struct CNode::Impl {
   explicit Impl(CNodeOptions given)
-      : options(std::move(given)), driver(DriverOptions{.log = write_log}) {
+      : options(std::move(given)), driver(DriverOptions{.log = std::ref(log)}) {
     normalize_options(options);
   }
 
   int refuse(const StartFailure& refusal) const {
-    std::cerr << (options.name.empty() ? "cnode" : options.name) << ": " << refusal.why << '\n';
+    if (has_own_log) log(LogLevel::error, refusal.why);
+    else
+      std::cerr << (options.name.empty() ? "cnode" : options.name) << ": " << refusal.why << '\n';
     return to_int(refusal.status);
   }
   int run(const Settings&);
@@ -147,6 +151,8 @@ struct CNode::Impl {
   CompositionConfig composition_config;
   std::vector<SupervisorDefinition> supervisors;
   std::optional<Error> malformed;  // a supervisor that is not among them
+  Logger log = write_log;
+  bool has_own_log = false;
   Driver driver;
   OpenAnswers answers;
   NodeProgram* program = nullptr;    // while run() runs; on the node's thread only
@@ -172,11 +178,11 @@ int CNode::Impl::run(const Settings& settings) {
   const auto port = driver.listen(settings.listen.address, settings.listen.port);
   if (!port) return refuse({ExitStatus::listen_failed, port.error()});
 
-  start_log(settings.log_level);
-  write_log(LogLevel::info, settings.name.whole() + " listens on " + settings.listen.address + ":" +
-                                std::to_string(*port) + (settings.tls ? " with TLS" : "") +
-                                ", keeps its files in " + path);
-  if (!warning.empty()) write_log(LogLevel::warning, warning);
+  if (!has_own_log) start_log(settings.log_level);
+  log(LogLevel::info, settings.name.whole() + " listens on " + settings.listen.address + ":" +
+                          std::to_string(*port) + (settings.tls ? " with TLS" : "") +
+                          ", keeps its files in " + path);
+  if (!warning.empty()) log(LogLevel::warning, warning);
   NodeConfig node = settings.node;
   node.listen_port = *port;
   complete(composition_config);
@@ -197,13 +203,13 @@ int CNode::Impl::run(const Settings& settings) {
       if (leaving && now - signalled < kSameSignal) return;
       if (leaving) return driver.stop(128 + signal, "a second signal");
       signalled = now;
-      write_log(LogLevel::notice,
-                "signal " + std::to_string(signal) + ": leaving; a second one ends at once");
+      log(LogLevel::notice,
+          "signal " + std::to_string(signal) + ": leaving; a second one ends at once");
       leave(false);
     });
   const int status = running.run(*files, kChildrenReturn);
   program = nullptr;
-  stop_log();
+  if (!has_own_log) stop_log();
   return status;
 }
 
@@ -288,8 +294,17 @@ void CNode::on_removed(std::function<void()> hook) {
 }
 void CNode::on_started(std::function<void()> hook) { impl_->on_started = std::move(hook); }
 
+void CNode::on_log(std::function<void(GenServer::Severity, const std::string&)> hook) {
+  impl_->has_own_log = true;
+  // run() refuses an unknown level.
+  impl_->log = [hook = std::move(hook), least = parse_log_level(impl_->options.log_level)](
+                   LogLevel level, const std::string& text) {
+    if (!least || level >= *least) hook(static_cast<GenServer::Severity>(level), text);
+  };
+}
+
 int CNode::run() {
-  const auto settings = check(impl_->options);
+  const auto settings = check(impl_->options, impl_->log);
   const auto* refusal = std::get_if<StartFailure>(&settings);
   const int status = refusal ? impl_->refuse(*refusal) : impl_->run(std::get<Settings>(settings));
   impl_->answers.close();

@@ -450,6 +450,8 @@ void Driver::stop(int status, const std::string& why) {
   });
 }
 
+void Driver::log(LogLevel level, const std::string& text) { impl_->options.log(level, text); }
+
 Time Driver::now() {
   const auto wall = std::chrono::system_clock::now().time_since_epoch();
   return {std::chrono::steady_clock::now(),

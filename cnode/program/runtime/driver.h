@@ -55,6 +55,7 @@ class Driver {
   void wake_workers();  // Node::workers_ready soon; cheap when called often
   void stop(int status, const std::string& why);
 
+  void log(LogLevel, const std::string& text);
   static Time now();
 
  private:

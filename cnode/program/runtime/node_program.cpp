@@ -225,7 +225,7 @@ int NodeProgram::run(DataDirectory& files, std::chrono::milliseconds grace) {
   const bool returned = pool_.shut_down(grace);
   if (driver_.wait_for_children(returned ? grace : std::chrono::milliseconds(0)) && returned)
     return status;
-  write_log(LogLevel::warning, "ending although the code of a child has not returned");
+  driver_.log(LogLevel::warning, "ending although the code of a child has not returned");
   stop_log();
   std::_Exit(status);
 }

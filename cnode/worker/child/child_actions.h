@@ -141,6 +141,7 @@ struct StateTaken {
 };
 struct End {
   Term reason;
+  std::string text;  // for the log
 };
 
 // ---- only of servers on demand, for their front ----

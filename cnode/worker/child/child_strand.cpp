@@ -1,9 +1,7 @@
 #include "worker/child/child_strand.h"
 
-#include <cxxabi.h>
 #include <algorithm>
 #include <array>
-#include <cstdlib>
 #include <iterator>
 #include <memory>
 #include <mutex>
@@ -671,7 +669,7 @@ void ChildStrand::end(Term reason, CallTerminate call_terminate,
   if (call_terminate == CallTerminate::yes) reason = terminate_object(reason).value_or(reason);
   if (runner_) runner_->log_end(reason, is_starting);
   if (last_reply) act(std::move(*last_reply));
-  act(action::End{std::move(reason)});
+  act(action::End{reason, crash_text(reason)});
 }
 
 // ---- services -------------------------------------------------------------------------------
@@ -755,10 +753,7 @@ void ChildStrand::trap_exit(bool trap) {
 
 std::string ChildStrand::class_name() const {
   const std::type_info* const type = class_;
-  if (type == nullptr) return "";
-  const std::unique_ptr<char, void (*)(void*)> name(
-      abi::__cxa_demangle(type->name(), nullptr, nullptr, nullptr), std::free);
-  return name ? name.get() : type->name();
+  return type != nullptr ? type_name(*type) : "";
 }
 
 std::string ChildStrand::describe(const char* callback) const {

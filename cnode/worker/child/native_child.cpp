@@ -487,6 +487,12 @@ void NativeChild::perform(ProcessContext& context, const action::InitDone& init)
 
 void NativeChild::perform(ProcessContext& context, const action::End& end) {
   rare().end_reason = end.reason;
+  // The strand of a server on demand logs its crashes, with the request. A failed start is reported
+  // by its supervisor, which does not know the type of an exception.
+  const bool is_news = server() ? began_ && end.reason.is_tagged("bad_state", 2)
+                                : began_ || end.reason.is_tagged("cpp_exception", 2);
+  if (is_news && !is_quiet(end.reason))
+    context.log(LogLevel::error, describe() + " ended: " + end.text);
   finish_end(context);
 }
 
@@ -503,10 +509,6 @@ void NativeChild::finish_end(ProcessContext& context) {
                           (rare_->memberships && rare_->memberships->is_passing());
   if (phase_ == Phase::forwarding && is_awaited && !rare_->forward_limit_reached) return;
   const Term& reason = *rare_->end_reason;
-  // The strand of a server on demand logs its crashes, with the request.
-  if (began_ && !is_quiet(reason) && (!server() || reason.is_tagged("bad_state", 2))) {
-    context.log(LogLevel::error, describe() + " ended: " + to_text(reason, 500));
-  }
   context.exit(phase_ == Phase::forwarding ? reason_after_forwarding(context) : reason);
 }
 

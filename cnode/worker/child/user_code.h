@@ -1,8 +1,9 @@
 // Runs the code of a C++ child, whose exceptions become exit reasons.
 #pragma once
 
-#include <exception>
 #include <optional>
+#include <string>
+#include <typeinfo>
 
 #include "supervisorring/gen_server.h"
 #include "worker/threads/running_child.h"
@@ -12,15 +13,13 @@ namespace supervisorring {
 inline Term cpp_exception(const char* what) { return tuple(atom("cpp_exception"), binary(what)); }
 
 // REQUIRES: an exception is being handled.
-inline Term reason_of_exception() {
-  try {
-    throw;
-  } catch (const GenServer::Exit& exit) {
-    return exit.reason;
-  } catch (const std::exception& exception) {
-    return cpp_exception(exception.what());
-  } catch (...) { return cpp_exception("not a std::exception"); }
-}
+Term reason_of_exception();
+// Returns the text of an exit reason. Programs match on {cpp_exception, What}, so only this text
+// has the type of the exception. REQUIRES: the thread has caught no other since.
+std::string crash_text(const Term& reason);
+// Returns only that type, or "".
+std::string thrown_type(const Term& reason);
+std::string type_name(const std::type_info&);
 
 // Returns the reason if the callback throws. A fault or a hang is reported under that name.
 template <class Callback>

@@ -183,10 +183,12 @@ void ServerRunner::close() {
 }
 
 void ServerRunner::log_crash(const Term& reason, const Term& message) {
-  if (is_abnormal_stop(reason))
-    strand_.log(LogLevel::error, server_name(strand_.child()) +
-                                     " has crashed: " + to_text(reason, 500) +
-                                     ". Last message: " + to_text(message, 500));
+  if (!is_abnormal_stop(reason)) return;
+  const std::string type = thrown_type(reason);
+  strand_.log(LogLevel::error, server_name(strand_.child()) +
+                                   (type.empty() ? "" : " has thrown " + type + ", and") +
+                                   " has crashed: " + to_text(reason, 500) +
+                                   ". Last message: " + to_text(message, 500));
 }
 
 void ServerRunner::log_lost_requests() {

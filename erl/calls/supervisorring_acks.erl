@@ -15,8 +15,7 @@
 %% It owns the table, and calls flush/0 and pass_on/1 when it is asked to.
 -define(OWNER, supervisorring_places).
 
-%% Creates the table of {{Hash, Key, Holder}, Server}. It has the row {timer} while a flush is
-%% scheduled. An id may look like a pattern, so its hash leads the key.
+%% Creates the table of {{Server, Key}, Holder}. It has the row {timer} while a flush is scheduled.
 %%
 %% It must not be a bag. While one is traversed, ets:take/2 miscounts its rows, and OTP 25 aborts.
 -spec new() -> ok.
@@ -29,7 +28,7 @@ add(_Server, {later, Pid, _}, Key) when node(Pid) =:= node() ->
     pass_on([{Pid, Key}]);
 add(Server, {later, Pid, _} = Holder, Key) ->
     try
-        true = ets:insert(?MODULE, {{erlang:phash2(Server), Key, Holder}, Server}),
+        true = ets:insert(?MODULE, {{Server, Key}, Holder}),
         case ets:insert_new(?MODULE, {timer}) of
             true -> _ = erlang:send_after(?FLUSH_MS, ?OWNER, flush_acks), ok;
             false -> ok
@@ -42,19 +41,28 @@ add(Server, {later, Pid, _} = Holder, Key) ->
 %% Returns the keys for the next request to that server.
 -spec take(supervisorring:child_name()) -> [reference()].
 take(Server) ->
-    try [Key || {{_, Key, _} = Ack, Of} <- owed(erlang:phash2(Server)), Of =:= Server, claim(Ack)]
+    try take_all(Server)
     catch error:badarg -> []
+    end.
+
+%% A number sorts before all references. A match would be compiled anew for each call.
+take_all(Server) ->
+    case ets:next(?MODULE, {Server, 0}) of
+        {Server, Key} = Ack ->
+            case claim(Ack) of
+                true -> [Key | take_all(Server)];
+                false -> take_all(Server)
+            end;
+        _ -> []
     end.
 
 -spec flush() -> ok.
 flush() ->
     true = ets:delete(?MODULE, timer),
     Owed = [{{Relay, node(Pid)}, {Pid, Key}}
-            || {{_, Key, {later, Pid, Relay}} = Ack, _} <- owed('_'), claim(Ack)],
+            || {{_, Key} = Ack, {later, Pid, Relay}} <- ets:tab2list(?MODULE), claim(Ack)],
     maps:foreach(fun send/2,
                  maps:groups_from_list(fun({To, _}) -> To end, fun({_, Ack}) -> Ack end, Owed)).
-
-owed(Hash) -> ets:match_object(?MODULE, {{Hash, '_', '_'}, '_'}).
 
 claim(Ack) -> ets:take(?MODULE, Ack) =/= [].
 

@@ -1,0 +1,150 @@
+%% Workers that do what any C++ program does, and workers that start slowly.
+-module(ordinary_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2, in/3, node_name/1]).
+-import(scripted_kit, [await_notes/2, eventually/2]).
+
+%% It is longer than any timeout of a handoff.
+-define(SLOW_MS, 33000).
+
+suite() -> [{timetrap, {seconds, 240}}].
+
+all() -> [a_worker_uses_its_process_freely, slow_starts_fail_no_call,
+          slow_starts_fail_no_call_with_postgres].
+
+init_per_suite(Config) ->
+    [{workers, cpp_workers:compile("test/ct/workers/ordinary_worker.cpp", [])} | Config].
+
+end_per_suite(_Config) -> ok.
+
+init_per_testcase(_Case, Config) -> [{mark, ring_cluster:mark()} | Config].
+
+end_per_testcase(_Case, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+
+a_worker_uses_its_process_freely(Config) ->
+    Env = #{workers => [proplists:get_value(workers, Config)], data_dir => "relative",
+            http => "127.0.0.1:0"},
+    [Beam] = dropin_kit:members(["a"], Env),
+    [server_kit:supervise(Beam, [{name, Sup}, {on_demand, guest}, {members, Sup}])
+     || Sup <- [beam, native]],
+    Node = server_kit:c_node("x", ["a"], [native], ["--http", "127.0.0.1:0"], Config),
+    server_kit:await_owners(Beam, native, ["x"]),
+    Empty = filename:join(proplists:get_value(priv_dir, Config), <<"elsewhere">>),
+    ok = file:make_dir(Empty),
+    [in(Beam, fun() ->
+        Call = fun(Request) -> supervisorring:call(Sup, 1, Request, 30000) end,
+        Program = Call(print),
+        [?assertEqual(-1, Call(read_input)) || Sup =:= beam],
+        ?assertEqual(<<"the worker's">>, Call(sqlite)),
+        ?assertEqual({0, <<"0\n1\n2\n">>}, Call({shell, <<"ls /proc/$$/fd; true">>})),
+        ?assertEqual([{13, <<>>}, {15, <<>>}],
+                     [Call({shell, Kill}) || Kill <- [<<"kill -PIPE $$">>, <<"kill $$">>]]),
+        ?assertEqual([0, 15], [Call({fork_until, Signal}) || Signal <- [0, 15]]),
+        ?assertEqual(1, Call({settle_in, Empty})),
+        ?assertEqual(Program, Call(print))
+     end) || Sup <- [beam, native]],
+    %% The leave makes the BEAM's program write its files again.
+    ring_cluster:signal(Node, "TERM"),
+    ?assertEqual(0, ring_cluster:await_exit(Node, 30000)),
+    ok = in(Beam, fun() -> application:stop(supervisorring) end),
+    ?assertEqual({ok, []}, file:list_dir(Empty)).
+
+slow_starts_fail_no_call(Config) -> slow_starts(#{}, [], Config).
+
+slow_starts_fail_no_call_with_postgres(Config) ->
+    case postgres_kit:if_installed(Config) of
+        {skip, _} = Skip -> Skip;
+        _ ->
+            Url = postgres_kit:url(postgres_kit:start("database")),
+            slow_starts(#{store => Url}, ["--store", Url], Config)
+    end.
+
+%% Draining the BEAM a and the C node x moves workers between all kinds of members at once.
+slow_starts(Env, Flags, Config) ->
+    Workers = #{workers => [proplists:get_value(workers, Config)]},
+    [_, Beam] = Beams = dropin_kit:members(["a", "b"], maps:merge(Env, Workers)),
+    Routes = [{scripted_server, "a", "b"} |
+              [{Kind, From, To} || Kind <- [child, index, cache], From <- ["a", "x"],
+                                   To <- ["b", "y"]]],
+    [server_kit:supervise(Each, [{name, sup(Route)}, {members, [node_name(From), node_name(To)]}
+                                 | [{on_demand, Kind} || Kind =/= child]])
+     || {Kind, From, To} = Route <- Routes, Each <- Beams],
+    [server_kit:c_node(Name, ["a"], lists:map(fun sup/1, tl(Routes)), Flags, Config)
+     || Name <- ["x", "y"]],
+    [server_kit:await_owners(Beam, sup(Route), [From, To]) || {_, From, To} = Route <- Routes],
+    Cases = [{Route, Way} || {Kind, _, _} = Route <- Routes, Way <- ways(Kind)],
+    Dir = proplists:get_value(priv_dir, Config),
+    Started = each(Beam, Cases, fun({Route, Way}) -> {Route, Way, start(Route, Way, Dir)} end),
+    [{0, _} = ring_cluster:command(node_name(Name), ["drain"]) || Name <- ["a", "x"]],
+    each(Beam, Started, fun({Route, Way, {Id, Path}}) ->
+        await_notes(Path, 2),
+        follow(Route, Way, Id, Path)
+    end).
+
+ways(Kind) when Kind =:= child; Kind =:= index ->
+    [{How, Writes} || How <- [blocks, awaits, saves], Writes <- [0, 1]];
+ways(_Kind) ->
+    [{activates, 0}].
+
+sup({Kind, From, To}) -> list_to_atom(lists:concat([Kind, "_", From, To])).
+
+each(Beam, Cases, Fun) ->
+    Try = fun(Case) ->
+        try Fun(Case) catch _:Reason -> {failed, Case, Reason} end
+    end,
+    Results = in(Beam, fun() ->
+        server_kit:in_parallel(length(Cases), fun(N) -> Try(lists:nth(N, Cases)) end)
+    end, 150000),
+    ?assertEqual([], [Failure || {failed, _, _} = Failure <- Results]),
+    Results.
+
+start({Kind, From, _} = Route, {How, _} = Way, Dir) ->
+    Path = filename:join(Dir, binary:encode_hex(rand:bytes(8))),
+    Id = case Kind of
+             scripted_server -> {sup(Route), {activate, <<Path/binary, ".script">>}};
+             _ -> {How, Path}
+         end,
+    case supervisorring:find(sup(Route), Id) =:= node_name(From) of
+        true ->
+            Spec = #{id => Id, start => {index, start_link, [Id]}},
+            [{ok, _} = supervisorring:start_child(sup(Route), Spec) || Kind =:= child],
+            script(Path, []),
+            1 = grow(Route, Id),
+            script(Path, [{sleep, ?SLOW_MS}]),
+            scripted_kit:set(<<Path/binary, ".closed">>),
+            {Id, Path};
+        false ->
+            start(Route, Way, Dir)
+    end.
+
+script(Path, Steps) ->
+    ok = file:write_file(<<Path/binary, ".script">>, term_to_binary([{note, Path} | Steps])).
+
+grow({scripted_server, _, _} = Route, Id) -> call(Route, Id, {run, [{add, 1}]});
+grow(Route, Id) -> call(Route, Id, grow).
+
+call(Route, Id, Request) -> supervisorring:call(sup(Route), Id, Request, 90000).
+
+follow({_, _, To} = Route, {activates, _}, Id, Path) ->
+    {ok, _} = timer:apply_after(?SLOW_MS, file, delete, [<<Path/binary, ".closed">>]),
+    ?assertEqual(2, grow(Route, Id)),
+    ?assertEqual({node_name(To), 2},
+                 {node(supervisorring:whereis(sup(Route), Id)), filelib:file_size(Path)});
+follow({Kind, From, To} = Route, {How, Writes}, Id, Path) ->
+    timer:sleep(?SLOW_MS),
+    ?assertEqual(node_name(From), element(1, call(Route, Id, look))),
+    [2 = grow(Route, Id) || Writes =:= 1],
+    ok = file:delete(<<Path/binary, ".closed">>),
+    Size = 1 + Writes,
+    {BuiltFor, Starts} = case How of blocks -> {-1, 2}; _ -> {Size, 2 + Writes} end,
+    Look = fun() -> catch call(Route, Id, look) end,
+    eventually(fun() -> call(Route, Id, look) end, {node_name(To), Size, BuiltFor}),
+    ?assertEqual(Starts, filelib:file_size(Path)),
+    %% No early checkpoint has replaced the later state.
+    [begin
+         server_kit:kill(sup(Route), Id),
+         eventually(Look, {node_name(To), Size, BuiltFor})
+     end || Kind =:= index orelse How =:= saves].

@@ -54,12 +54,22 @@ init({Sup, Module, Args}) ->
                    %% It may have this member leave first, which has a time of its own.
                    #{id => child_manager, shutdown => infinity,
                      start => {supervisorring_relay, start_manager,
-                               [Sup, Module, Args, {Flags, Specs}]}}]}};
+                               [Sup, Module, Args, {with_disclosure(Flags), Specs}]}}]}};
         ignore ->
             ignore;
         Other ->
             throw({stop, {bad_return, {Module, init, Other}}})
     end.
+
+%% This tells how much of a server's messages and crashes the log and the HTTP port may show.
+with_disclosure(#{on_demand := Module} = Flags) ->
+    case supervisorring_code:is_loaded(Module) andalso
+        not erlang:function_exported(Module, format_status, 1) of
+        true -> Flags#{hides_nothing => true};
+        false -> Flags
+    end;
+with_disclosure(Flags) ->
+    Flags.
 
 %% See cnode/api/data/clear.h. A member that gets into no view is waiting for others, who have the
 %% data.

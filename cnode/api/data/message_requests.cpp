@@ -14,6 +14,7 @@
 #include "api/data/unowned_data.h"
 #include "otp/term/answer.h"
 #include "supervision/timers/dispatcher.h"
+#include "supervisorring/external_format.h"
 
 namespace supervisorring {
 namespace {
@@ -58,6 +59,17 @@ Term message_entry(const Term& id, const MessageRow& row, WallMs now) {
     add("to", row.queue[1]);
     add("message", message.bytes);
     add("crashes", integer(message.crashes));
+  }
+  return Term::map(std::move(fields));
+}
+
+Term redacted_entry(const Term& entry, Disclosure disclosure) {
+  std::vector<Term::Pair> fields(entry.pairs().begin(), entry.pairs().end());
+  for (auto& [key, value] : fields) {
+    if (key.is_atom("reason")) value = binary(redacted(value.as_text().value_or(""), disclosure));
+    if (!key.is_atom("message")) continue;
+    const Result<Term> message = decode_whole(value.bytes());
+    value = binary(message ? redacted(to_text(*message, 300), disclosure) : message.error());
   }
   return Term::map(std::move(fields));
 }
@@ -213,23 +225,28 @@ void serve_message_request(ProcessContext& context, const MessageRequestParts& p
     return list_servers_with(context, parts.store, supervisor, Backlog::dead, request[1], done);
   if (request.is_tagged("overdue", 2))
     return list_servers_with(context, parts.store, supervisor, Backlog::overdue, request[1], done);
-  if (!request.is_tagged("list", 2) && !request.is_tagged("retry", 3) &&
-      !request.is_tagged("drop", 3) && !request.is_tagged("retry_dead", 2) &&
-      !request.is_tagged("drop_dead", 2) && !request.is_tagged("drop_all", 2))
+  const bool redacts = request.is_tagged("list_redacted", 2);
+  const bool lists = redacts || request.is_tagged("list", 2);
+  if (!lists && !request.is_tagged("retry", 3) && !request.is_tagged("drop", 3) &&
+      !request.is_tagged("retry_dead", 2) && !request.is_tagged("drop_dead", 2) &&
+      !request.is_tagged("drop_all", 2))
     return done(RpcError{atom("error"), atom("badarg")});
   const Term server = tuple(supervisor, request[1]);
   if (request[0].is_atom("drop_all"))
     return edit_messages(context, parts, server, {table_change(atom("always"), {atom("purge")})},
                          done);
+  const Disclosure disclosure = access.disclosure(supervisor);
   const auto with_rows = [=](ProcessContext& own, Result<std::vector<MessageRow>> rows) {
     if (!rows) return done(message_error(rows.error()));
     std::erase_if(*rows,
                   [](const auto& row) { return kind_of_queue(row.queue) == RowKind::receipt; });
     std::ranges::sort(*rows, {}, &MessageRow::number);
-    if (!request[0].is_atom("list")) return retry_or_drop(own, parts, server, request, *rows, done);
+    if (!lists) return retry_or_drop(own, parts, server, request, *rows, done);
     std::vector<Term> entries;
-    for (const MessageRow& row : *rows)
-      entries.push_back(message_entry(server[1], row, wall_ms(own)));
+    for (const MessageRow& row : *rows) {
+      const Term entry = message_entry(server[1], row, wall_ms(own));
+      entries.push_back(redacts ? redacted_entry(entry, disclosure) : entry);
+    }
     done(ok_answer(Term::list(std::move(entries))));
   };
   access.read(context, server, with_rows);

@@ -1,6 +1,7 @@
 // What operators ask about timers and messages, by supervisorring:store({messages, Sup, Request}).
 //
 //   {list, Id}                     {ok, [Entry]}
+//   {list_redacted, Id}            the same, with each message and reason as redacted text
 //   {dead | overdue, Cursor}       {ok, [Id], NextCursor | done}, of the servers that have such
 //                                  rows. The first cursor is `start`, and an id may come again.
 //   {retry | drop, Id, Number}     ok

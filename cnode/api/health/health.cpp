@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "api/health/phrases.h"
+#include "otp/term/reason_text.h"
 
 namespace supervisorring {
 namespace {
@@ -271,10 +272,10 @@ void HealthAssessment::check_children(const StatusPart& supervisor) {
     const auto count = supervisor["restarting"].number() + supervisor["quarantined"].number();
     degraded("children_failing", phrase::count(count, "child", "children") + " cannot start",
              "child " + id + " of " + name +
-                 (next.is("none") ? " is quarantined: " + reason + ". Restart or delete it"
-                                  : " has failed: " + phrase::short_reason(reason) +
-                                        ". The next attempt is in " +
-                                        std::to_string((next.number() + 999) / 1'000) + " s"));
+                 (next.is("none")
+                      ? " is quarantined: " + reason + ". Restart or delete it"
+                      : " has failed: " + short_reason(reason) + ". The next attempt is in " +
+                            std::to_string((next.number() + 999) / 1'000) + " s"));
     suggest("restart", {name, id});
   } else if (const std::int64_t count = supervisor["retrying"].number(); count > 0) {
     degraded("children_failing",

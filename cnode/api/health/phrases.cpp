@@ -7,7 +7,7 @@
 namespace supervisorring::phrase {
 namespace {
 
-constexpr std::size_t kNamesInASentence = 5, kShortReasonBytes = 120;
+constexpr std::size_t kNamesInASentence = 5;
 
 std::string shell_word(const std::string& word) {
   const auto is_plain = [](char c) {
@@ -24,35 +24,6 @@ std::string time_text(std::int64_t ms) {
   if (ms < 1'000) return std::to_string(ms) + " ms";
   if (ms >= 120'000) return std::to_string(ms / 60'000) + " min";
   return std::to_string(ms / 1'000) + "." + std::to_string(ms % 1'000 / 100) + " s";
-}
-
-// Returns what follows `opening`, up to the closing quote or the end.
-std::string quoted_after(std::string_view text, std::string_view opening, char quote) {
-  const std::size_t found = text.find(opening);
-  if (found == std::string_view::npos) return {};
-  std::string inside;
-  for (std::size_t i = found + opening.size(); i < text.size() && text[i] != quote; ++i) {
-    const bool is_escape = text[i] == '\\' && i + 1 < text.size();
-    if (is_escape) ++i;
-    inside += is_escape && text[i] == 'n' ? ' ' : text[i];
-  }
-  return inside;
-}
-
-// Returns the Reason of {Reason, [{Module, ...} | _]}, and any other text whole.
-std::string_view without_stack(std::string_view text) {
-  int depth = 0;
-  char quote = 0;
-  for (std::size_t i = 0; i < text.size() && text[0] == '{'; ++i) {
-    const char c = text[i];
-    if (c == '\\') ++i;
-    else if (quote != 0) quote = c == quote ? '\0' : quote;
-    else if (c == '"' || c == '\'') quote = c;
-    else if (c == '{' || c == '[') ++depth;
-    else if (c == '}' || c == ']') --depth;
-    else if (depth == 1 && text.substr(i).starts_with(",[{")) return text.substr(1, i - 1);
-  }
-  return text;
 }
 
 }  // namespace
@@ -91,23 +62,6 @@ std::string load(const Term& figures) {
   if (const std::int64_t slowest = figure("slowest_ms"); slowest > running)
     text += "; the slowest callback took " + time_text(slowest);
   return text;
-}
-
-std::string short_reason(std::string_view printed) {
-  const std::string_view reason = without_stack(printed);
-  std::string text;
-  if (reason.starts_with("#{") || reason.starts_with("{#{")) {
-    text = quoted_after(reason, "'__struct__' => 'Elixir.", '\'');
-    const std::string message = quoted_after(reason, "message => <<\"", '"');
-    if (!text.empty() && !message.empty()) text += ": " + message;
-  } else if (reason.starts_with("{cpp_exception,")) {
-    text = quoted_after(reason, "\"", '"');
-  }
-  if (text.empty()) text = reason;
-  if (text.size() <= kShortReasonBytes) return text;
-  std::size_t end = kShortReasonBytes;
-  while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U) --end;
-  return text.substr(0, end) + "...";
 }
 
 }  // namespace supervisorring::phrase

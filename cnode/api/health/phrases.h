@@ -18,8 +18,5 @@ std::string names(const std::vector<std::string>&);
 std::string command(const std::vector<std::string>& arguments);
 // Describes a load of placement/stats/server_loads.h.
 std::string load(const Term&);
-// Returns a crash's reason without its stack trace, and an exception as "Name: message". `printed`
-// is the reason as Erlang text, which may be cut off anywhere.
-std::string short_reason(std::string_view printed);
 
 }  // namespace supervisorring::phrase

@@ -5,9 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "api/health/phrases.h"
 #include "api/http/json.h"
-#include "supervisorring/external_format.h"
+#include "otp/term/reason_text.h"
 
 namespace supervisorring {
 namespace {
@@ -15,7 +14,6 @@ namespace {
 constexpr std::size_t kShownDeadLetters = 20;
 
 Term shown_dead_letter(const Term& entry) {
-  const Result<Term> message = decode_whole(entry.at("message").bytes());
   const Term* const timer = entry.find("name");
   const std::string source =
       timer != nullptr ? "timer " + to_text(*timer, 300) : "from " + to_text(entry.at("from"), 300);
@@ -23,9 +21,9 @@ Term shown_dead_letter(const Term& entry) {
                     // It is text, since JSON numbers have only 53 bits.
                     {atom("number"), binary(to_text(entry.at("number")))},
                     {atom("at"), entry.at("at")},
-                    {atom("source"), binary(source)},
-                    {atom("message"), binary(message ? to_text(*message, 300) : message.error())},
-                    {atom("summary"), binary(phrase::short_reason(text_of(entry.at("reason"))))},
+                    {atom("source"), binary(redacted(source, Disclosure::all_but_structs))},
+                    {atom("message"), entry.at("message")},
+                    {atom("summary"), binary(short_reason(text_of(entry.at("reason"))))},
                     {atom("reason"), entry.at("reason")}});
 }
 
@@ -41,7 +39,7 @@ struct DeadLetterSearch {
     if (letters.size() == kShownDeadLetters || (!has_id && cursor.is_atom("done")))
       return respond({200, "application/json", json_text(Term::list(letters))});
     const Term request =
-        has_id ? tuple(atom("list"), ids[listed_ids]) : tuple(atom("dead"), cursor);
+        has_id ? tuple(atom("list_redacted"), ids[listed_ids]) : tuple(atom("dead"), cursor);
     return {{{"store", {tuple(atom("messages"), supervisor, request)}}},
             {},
             [search = *this, has_id](const std::vector<Term>& answers) mutable {

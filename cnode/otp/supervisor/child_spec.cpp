@@ -161,7 +161,7 @@ std::optional<Term> read_on_demand(const Term& flags, std::optional<OnDemand>& o
   const Term* const module = flags.is_map() ? flags.find("on_demand") : nullptr;
   if (!module) return std::nullopt;
   if (!module->is_atom()) return fault("invalid_on_demand", *module);
-  out = OnDemand{*module};
+  out = OnDemand{.module = *module, .hides_nothing = flags.find("hides_nothing") != nullptr};
   if (!read_limit(flags.find("passivate_after"), out->passivate_after))
     return fault("invalid_passivate_after", flags.at("passivate_after"));
   if (!read_limit(flags.find("max_active"), out->max_active))

@@ -125,6 +125,8 @@ struct OnDemand {
   Term module;
   std::optional<std::chrono::milliseconds> passivate_after = {};  // nullopt: never
   std::optional<std::uint64_t> max_active = {};                   // on one member
+  // The shim sets the flag `hides_nothing` if it has the module, and that has no format_status/1.
+  bool hides_nothing = false;
 
   // Its start is {supervisorring_server, start_link, [Module, Id, PassivateAfter]}.
   ChildSpec spec_for(const Term& id) const;

@@ -123,12 +123,14 @@ Term Delivery::burial(ProcessContext& context, const Term& callback, const Term&
 
 void Delivery::report_burial(ProcessContext& context, const Term& server) const {
   const Result<Term> message = decode_whole(dead_.bytes.bytes());
+  const Disclosure disclosure = access_.disclosure(server[0]);
   context.log(
       LogLevel::error,
-      server_text(server) + " has a dead letter, see ringnode messages: " + to_text(crash_, 500) +
+      server_text(server) + " has a dead letter, see ringnode messages: " +
+          redacted(dead_.reason.bytes(), disclosure) +
           (dead_.source[0].is_atom("from") ? ". It is a message from " : ". It is the timer ") +
-          to_text(dead_.source[1], 200) + ": " +
-          (message ? to_text(*message, 300) : message.error()));
+          redacted(to_text(dead_.source[1], 200), Disclosure::all_but_structs) + ": " +
+          (message ? redacted(to_text(*message, 300), disclosure) : message.error()));
   parts_.buried(context, target_pid_.node(),
                 Term::map({{atom("supervisor"), server[0]},
                            {atom("id"), server[1]},
@@ -373,9 +375,10 @@ Term Delivery::postponement(ProcessContext& context, const ServerAnswer& obstacl
     message.notes.marks = parts_.suspects.marks_of(context, row);
     if (obstacle.has_died) message.notes.marks = message.notes.marks.value_or(0);
     if (message.postponements == kLoggedPostponement)
-      context.log(LogLevel::warning, "a message of " + server_text(server_) + " waits for " +
-                                         server_text(target()) + ": " +
-                                         to_text(obstacle.value, 300));
+      context.log(LogLevel::warning,
+                  "a message of " + server_text(server_) + " waits for " + server_text(target()) +
+                      ": " +
+                      redacted(to_text(obstacle.value, 300), access_.disclosure(target()[0])));
   }
   message.notes.since = wall_ms(context);
   return row.update(shifted(*message.notes.since, *delay), message.term());

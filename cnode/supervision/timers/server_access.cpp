@@ -1,5 +1,6 @@
 #include "supervision/timers/server_access.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -55,6 +56,19 @@ Term table_change(const Term& guard, std::vector<Term> operations, const Term& j
 SupervisorState* ServerAccess::supervisor(const Term& name) const {
   SupervisorState* const sup = supervisors_.find(name);
   return sup != nullptr && sup->runs() && sup->flags.on_demand ? sup : nullptr;
+}
+
+// A member without the module does not know what it hides, unless the ring has only C nodes.
+Disclosure ServerAccess::disclosure(const Term& name) const {
+  const SupervisorState* const sup = supervisor(name);
+  const auto is_c_node = [this](const Term& node) {
+    if (node == peers_.ring.self()) return settings_.host->kind() == MemberKind::native;
+    const PeerInfo* const peer = peers_.find(node);
+    return peer != nullptr && peer->hello && !peer->is_beam();
+  };
+  const bool hides_nothing = (sup != nullptr && sup->flags.on_demand->hides_nothing) ||
+                             std::ranges::all_of(peers_.ring.nodes(), is_c_node);
+  return hides_nothing ? Disclosure::all_but_structs : Disclosure::tags_only;
 }
 
 bool ServerAccess::owns(ProcessContext& context, const Term& server) const {

@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "cluster/member/peers.h"
+#include "cluster/member/settings.h"
+#include "otp/term/reason_text.h"
 #include "placement/owners/supervisors.h"
 #include "storage/interface/store.h"
 #include "worker/server/message_rows.h"
@@ -42,12 +44,18 @@ class ServerAccess {
   using Then = std::function<void(ProcessContext&, const ServerAnswer&)>;
   using Rows = std::function<void(ProcessContext&, const Result<std::vector<MessageRow>>&)>;
 
-  ServerAccess(const Peers& peers, const Supervisors& supervisors, OwnerResolver& resolver,
-               Store& store)
-      : peers_(peers), supervisors_(supervisors), resolver_(resolver), store_(store) {}
+  ServerAccess(const MemberSettings& settings, const Peers& peers, const Supervisors& supervisors,
+               OwnerResolver& resolver, Store& store)
+      : settings_(settings),
+        peers_(peers),
+        supervisors_(supervisors),
+        resolver_(resolver),
+        store_(store) {}
 
   // Returns null unless this member runs it, with servers on demand.
   SupervisorState* supervisor(const Term& name) const;
+  // Tells how much of its servers' messages and crashes the log and the HTTP port may show.
+  Disclosure disclosure(const Term& name) const;
   bool owns(ProcessContext&, const Term& server) const;
   // The reply is the pid.
   void activate(ProcessContext&, const Term& server, const Then&);
@@ -66,6 +74,7 @@ class ServerAccess {
   void read(ProcessContext&, const Term& server, Rows, std::optional<RowKind> only = {}) const;
 
  private:
+  const MemberSettings& settings_;
   const Peers& peers_;
   const Supervisors& supervisors_;
   OwnerResolver& resolver_;

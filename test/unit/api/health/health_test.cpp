@@ -4,6 +4,7 @@
 #include "api/health/phrases.h"
 #include "api/http/page.h"
 #include "api/http/site.h"
+#include "otp/term/reason_text.h"
 #include "term_test_kit.h"
 
 namespace supervisorring {
@@ -111,7 +112,6 @@ TEST(HealthVerdict, ACommandIsQuotedForTheShell) {
 }
 
 TEST(HealthPhrases, AShortReasonHasNoStackTrace) {
-  using phrase::short_reason;
   EXPECT_EQ(short_reason("{{badmatch,[{a,1}]},[{m,f,1,[{file,..."), "{badmatch,[{a,1}]}");
   EXPECT_EQ(short_reason(R"({#{'__struct__' => 'Elixir.E',message => <<"a \",[{">>},[{m,f)"),
             "E: a \",[{");

@@ -123,7 +123,9 @@
                  write_us = 0 :: microseconds(),
                  passivate_after :: timeout(),
                  used_at :: microseconds(),
-                 load = none :: none | #{retry | refusal | crash | slowest_ms => pos_integer()}}).
+                 served = 0 :: non_neg_integer(), % requests since the last crash
+                 load = none :: none | #{retry | refusal | crash | slowest_ms => pos_integer(),
+                                         served => non_neg_integer(), reason => term()}}).
 -type server() :: #server{}.
 
 -define(HANDLER, supervisorring_handler).
@@ -501,6 +503,7 @@ proceed(continue, Server) ->
 proceed(idle, #server{phase = {request, _, Began}, handler_us = Mean} = Server) ->
     Now = now_us(),
     note_duration(Now - Began, Server#server{phase = idle, idle_crashes = 0, used_at = Now,
+                                             served = Server#server.served + 1,
                                              handler_us = average(Mean, Now - Began)});
 proceed(idle, #server{phase = {other, _, Began}} = Server) ->
     note_duration(now_us() - Began, Server#server{phase = idle});
@@ -549,7 +552,7 @@ crashed(Reason, #server{phase = Phase, idle_crashes = Before, effects = Effects}
     Committed = supervisorring_effects:stage(void, Effects),
     Timed = note_duration(1000 * running_ms(Server), Server),
     Noted = note_crash(Reason, Timed#server{idle_crashes = Crashes, effects = Committed}),
-    Failed = fail_deferred(Reason, fail_current(Reason, Noted)),
+    Failed = fail_deferred(Reason, fail_current(Reason, note_reason(Reason, Noted))),
     if
         Phase =:= deleting -> exit_with(Reason, Server);
         Phase =:= activating; Crashes > ?MAX_IDLE_CRASHES -> give_up(Reason, Failed);
@@ -571,6 +574,10 @@ note_crash(_Reason, #server{ending = failed} = Server) ->
 note_crash(Reason, #server{module = Module, child = Child, job = Job} = Server) ->
     ?LOG:crash_by_signal(Module, Child, Job, Reason, Server#server.metadata),
     count(crash, Server).
+
+note_reason(Reason, #server{load = Load, served = Served} = Server) ->
+    Server#server{served = 0, load = Load#{reason => ?LOG:brief_reason(Reason),
+                                           served => maps:get(served, Load, 0) + Served}}.
 
 restart(Phase, Start, #server{module = Module, child = Child, host = Host} = Server) ->
     Server#server{phase = Phase, job = {other, activation}, ending = none, metadata = #{},

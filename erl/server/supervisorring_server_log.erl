@@ -2,7 +2,7 @@
 %% error trackers know.
 -module(supervisorring_server_log).
 
--export([is_abnormal/1, crash/5, crash_by_signal/5, status/2]).
+-export([is_abnormal/1, brief_reason/1, crash/5, crash_by_signal/5, status/2]).
 -export([reused_key/2, stranded_calls/2, lost_effects/2, unsaved_posts/2, unsaved_timer/3,
          saved_failure/3, reloaded/2, refused_state/2]).
 
@@ -16,6 +16,18 @@
 -spec is_abnormal(Reason :: term()) -> boolean().
 is_abnormal({shutdown, _}) -> false;
 is_abnormal(Reason) -> Reason =/= normal andalso Reason =/= shutdown.
+
+%% Returns the part of a reason that the status shows. The whole may hold a large state.
+-spec brief_reason(Reason :: term()) -> term().
+brief_reason({Reason, [{_, _, _, _} | _]}) -> brief_reason(Reason);
+brief_reason(#{'__exception__' := true} = Exception) ->
+    abridged(maps:with(['__exception__', '__struct__', message], Exception));
+brief_reason(Reason) ->
+    case erlang:external_size(Reason) > ?MAX_REPORTED_BYTES of
+        true when is_tuple(Reason) -> {brief_reason(element(1, Reason)), '...'};
+        true -> '...';
+        false -> Reason
+    end.
 
 %% For the handler, which has the Logger metadata and may run format_status/1,2.
 -spec crash(module(), child(), job(), State :: term(), Reason :: term()) -> ok.

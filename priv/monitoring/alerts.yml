@@ -17,6 +17,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is degraded: {{ $labels.cause }}."
           action: ringnode status gives the details and the remedy.
+      - alert: ServersFailing
+        expr: supervisorring_servers_failing > 0
+        for: 1m
+        annotations:
+          summary: >-
+            {{ $value }} servers of {{ $labels.supervisor }} fail on {{ $labels.instance }}
+            {{- range printf "supervisorring_server_failure_info{instance=%q,supervisor=%q}"
+            $labels.instance $labels.supervisor | query }}; {{ .Labels.text }}{{ end }}.
+          action: ringnode status names them. If a deploy has caused this, roll it back.
+      - alert: MemberStaysDrained
+        expr: supervisorring_drained == 1
+        for: 30m
+        annotations:
+          summary: "{{ $labels.instance }} is still drained, so the other members carry its load."
+          action: Run ringnode undrain when its maintenance is over.
       - alert: DamagedRecords
         expr: supervisorring_damaged_records > 0
         for: 1m

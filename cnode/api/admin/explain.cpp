@@ -156,8 +156,7 @@ void explain_with_load(ProcessContext& context, const ExplainParts& parts, const
   };
   const SupervisorState& sup = *parts.supervisors.find(name);
   const Route route = sup.manager->route(id, Need::process, context.time().now);
-  if (route.kind != Route::Kind::there)
-    return add(sup.servers->loads().load_of(id, context.time().now));
+  if (route.kind != Route::Kind::there) return add(sup.servers->load_of(id, context.time().now));
   if (!parts.peers.is_ours(route.node, nullptr)) return done(answer);
   ask_about_id(context, {route.node, name, "server_load", id}, kLoadTimeout,
                [add](ProcessContext&, const Term& load) { add(load); });

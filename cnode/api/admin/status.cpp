@@ -54,6 +54,7 @@ Term servers_of(const SupervisionState& state, const SupervisorState& sup, Insta
   std::vector<Term::Pair> figures = sup.servers->figures(now);
   figures.emplace_back(atom("saves"), durations_term(sup.servers->saves()));
   std::ranges::move(sup.servers->loads().figures(now), std::back_inserter(figures));
+  std::ranges::move(sup.servers->failures().figures(now), std::back_inserter(figures));
   // A member that is cut off from the store has only old counts.
   if (state.availability.why_not(now).empty())
     std::ranges::move(state.dispatcher.figures(sup.name), std::back_inserter(figures));

@@ -41,8 +41,8 @@ inline constexpr std::size_t kMaxPendingInStatus = 100;
 // Its `servers` is false, or with on_demand #{activations, passivations, retries, refusals,
 // crashes, open_calls, saved_bytes, saves => Durations, busiest => [{IdText, Saves}], largest =>
 // [{IdText, Bytes}]}, and pending_messages, overdue_messages and dead_letters of the whole ring,
-// while they are known. It also has the figures of placement/stats/server_loads.h. `known` counts
-// no server that is active on another member.
+// while they are known. It also has the figures of server_loads.h and server_failures.h in
+// placement/stats. `known` counts no server that is active on another member.
 Term status_term(ProcessContext&, const SupervisionState&);
 
 // Returns #{processes | atoms | ports | descriptors | disk_bytes => #{used, limit}}, without those

@@ -62,6 +62,7 @@ class HealthAssessment {
     check_data();
     for (const StatusPart& supervisor : status_["supervisors"].items()) {
       check_children(supervisor);
+      check_failures(supervisor);
       check_servers(supervisor);
       check_messages(supervisor);
     }
@@ -98,6 +99,7 @@ class HealthAssessment {
   void check_members();
   void check_data();
   void check_children(const StatusPart& supervisor);
+  void check_failures(const StatusPart& supervisor);
   void check_servers(const StatusPart& supervisor);
   void check_messages(const StatusPart& supervisor);
   void check_callbacks();
@@ -281,6 +283,17 @@ void HealthAssessment::check_children(const StatusPart& supervisor) {
     degraded("children_failing",
              phrase::count(count, "child does", "children do") + " not start or move",
              "starts or handoffs of " + name + " have failed and are retried; the log says why");
+  }
+}
+
+void HealthAssessment::check_failures(const StatusPart& supervisor) {
+  const std::string name = supervisor["name"].name();
+  for (const StatusPart& failure : supervisor["servers"]["failures"].items()) {
+    degraded("servers_failing",
+             phrase::count(failure["count"].number(), "server", "servers") + " of " + name +
+                 (failure["kind"].is("crash") ? " keep crashing" : " cannot activate"),
+             "in " + name + ", " + failure["text"].text());
+    if (const auto ids = failure["ids"].texts(); !ids.empty()) suggest("explain", {name, ids[0]});
   }
 }
 

@@ -126,6 +126,7 @@ constexpr OfNode kOfServers[] = {
     {"crashes", "supervisorring_server_crashes_total", "Crashes of the callbacks of servers"},
     {"saved_bytes", "supervisorring_server_saved_bytes_total", "Bytes of the records saved"},
     {"open_calls", "supervisorring_server_open_calls", "Unanswered calls at servers with a queue"},
+    {"failing", "supervisorring_servers_failing", "Servers that cannot activate or keep crashing"},
     {"stuck", "supervisorring_servers_stuck", "Servers whose callback does not return"},
     {"backlogged", "supervisorring_servers_backlogged", "Servers that cannot keep up"},
     {"pending_messages", "supervisorring_pending_messages",
@@ -147,6 +148,23 @@ MetricFamily server_family(const OfNode& figure, std::span<const Term> superviso
     family.metric.push_back(type == MetricType::Histogram
                                 ? histogram(labels, servers->at(figure.key))
                                 : metric(labels, type, number(*servers, figure.key)));
+  }
+  return family;
+}
+
+// The labels change with each failure, so only the text of an alert should depend on them.
+MetricFamily failure_family(std::span<const Term> supervisors) {
+  MetricFamily family{"supervisorring_server_failure_info",
+                      "Some failing servers and their reason",
+                      MetricType::Gauge,
+                      {}};
+  for (const Term& sup : supervisors) {
+    const Term* const servers = sup.find("servers");
+    if (servers == nullptr || !servers->is_map() || !servers->find("failures")) continue;
+    for (const Term& failure : servers->at("failures").elements())
+      family.metric.push_back(
+          metric({{"supervisor", text_of(sup.at("name"))}, {"text", text_of(failure.at("text"))}},
+                 MetricType::Gauge, 1));
   }
   return family;
 }
@@ -244,6 +262,7 @@ std::string metrics_text(const Term& status) {
           family.metric.push_back(histogram({name_of(sup)}, *durations));
   }
   for (const OfNode& each : kOfServers) families.push_back(server_family(each, supervisors));
+  families.push_back(failure_family(supervisors));
   MetricFamily& calls = add("supervisorring_call_duration_seconds",
                             "How long C++ children took for a call", MetricType::Histogram);
   if (const Term* const durations = status.find(atom("calls")))

@@ -829,6 +829,10 @@ void ChildManager::conclude(const handoff::Outcome& outcome, Instant now) {
     retries_.later({id, "move to " + to_text(outcome.target) + ": " + *outcome.failure, tell, false,
                     outcome.transient},
                    now);
+    // A server has saved what it has acknowledged, so a stop need not wait until it can move.
+    if (const auto running = children_.running(id);
+        running && leaving_ && !outcome.transient && !is_stale)
+      passivate(id, running->pid, now);
     if (mutated(Mutation::stop_after_failure)) depose(id);
   }
   if (is_stale) {

@@ -26,6 +26,7 @@ auto top_writers(const Map& writers, Field field, std::size_t count) {
 
 void ServerStats::saved(const Term& id, std::size_t bytes, Duration took, Instant now) {
   saves_.add(took);
+  failures_.saved(now);
   saved_bytes_ += bytes;
   if (now - minute_began_ >= kStatsWindow) {
     previous_ = std::exchange(current_, {});
@@ -55,6 +56,14 @@ void ServerStats::reported(const Term& id, const Term& load, Instant now) {
                   {count("open_calls"), count("queued"), count("running_ms"), count("slowest_ms"),
                    count("refusal")},
                   now);
+}
+
+Term ServerStats::load_of(const Term& id, Instant now) const {
+  const Term load = loads_.load_of(id, now);
+  std::vector<Term::Pair> fields(load.pairs().begin(), load.pairs().end());
+  if (const std::string failure = failures_.failure_of(id, now); !failure.empty())
+    fields.emplace_back(atom("failure"), binary(failure));
+  return Term::map(std::move(fields));
 }
 
 std::vector<Term::Pair> ServerStats::figures(Instant now) const {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "otp/term/durations.h"
+#include "placement/stats/server_failures.h"
 #include "placement/stats/server_loads.h"
 #include "supervisorring/term.h"
 
@@ -25,6 +26,9 @@ class ServerStats {
 
   const Durations& saves() const { return saves_; }
   const ServerLoads& loads() const { return loads_; }
+  ServerFailures& failures() { return failures_; }
+  // Returns the load of server_loads.h. After a recent failure, it has a sentence as `failure`.
+  Term load_of(const Term& id, Instant now) const;
   // Returns the other figures, as api/admin/status.h names them.
   std::vector<Term::Pair> figures(Instant now) const;
 
@@ -40,6 +44,7 @@ class ServerStats {
   std::uint64_t retries_ = 0, refusals_ = 0, crashes_ = 0;
   Durations saves_;
   ServerLoads loads_;
+  ServerFailures failures_;
   // The ids that have saved most, and the largest, in this minute and the one before.
   Writers current_, previous_;
   Instant minute_began_{};

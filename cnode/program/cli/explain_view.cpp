@@ -90,6 +90,8 @@ std::string explain_text(const Term& explained) {
   if (const Term load = value(explained, "load"); load.is_map())
     line("load", text_of(load, "state") + ": " + phrase::load(load));
   else if (is_server) line("load", "unknown, since its holder has not reported it");
+  if (const Term failure = value(value(explained, "load"), "failure"); failure.is_binary())
+    line("failure", shown(failure));
   const char* const nothing = is_server ? "no start or handoff" : "nothing pending";
   std::string what =
       doing.is_binary() && doing.as_text().value_or("").empty() ? nothing : shown(doing);

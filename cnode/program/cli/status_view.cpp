@@ -128,6 +128,9 @@ std::string head(const Term& status) {
   if (const Term* cordon = field(status, "cordon"); cordon != nullptr && is_true(*cordon, "self"))
     text += "CORDONED: it keeps its children (" + text_of(*cordon, "children") +
             ") and gets no new ones until uncordon\n";
+  for (const Term& member : list_of(status, "drained"))
+    if (shown(member) != text_of(status, "node"))
+      text += "MEMBER DRAINED: " + shown(member) + " gets no children until undrain\n";
   if (drain != nullptr && !text_of(*drain, "note", "").empty())
     text += text_of(*drain, "note", "") + "\n";
   if (const Term* database = field(status, "database");

@@ -102,8 +102,45 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
     const bool cannot_load = answer.is_tagged("failed", 2) && answer[1].is_tagged("bad_state", 2);
     if (cannot_load && delegate(own, from, id)) return;
     if (cannot_load || answer.is_tagged("ok", 2)) cannot_load_.erase(id);
-    own.reply(from, answer);
+    answer_caller(own, from, id, answer);
   });
+}
+
+void Activator::answer_caller(ProcessContext& context, const Term& from, const Term& id,
+                              const Term& answer) {
+  context.reply(from, answer);
+  ServerFailures& failures = sup_.servers->failures();
+  if (answer.is_tagged("ok", 2)) failures.activated(id, context.time().now);
+  if (!answer.is_tagged("failed", 2)) return;
+  failures.cannot_activate(id, shown_reason(answer[1]), context.time().now);
+  warn_of_failures(context);
+}
+
+// Only a report with crashes has a `reason`. That of a failed activation has none.
+void Activator::note_crashes(ProcessContext& context, const Term& id, const Term& load) {
+  const Term* const reason = load.is_map() ? load.find("reason") : nullptr;
+  if (reason == nullptr) return;
+  const auto count = [&](const char* key) {
+    const Term* const value = load.find(key);
+    return static_cast<std::uint64_t>(value != nullptr ? value->as_int64().value_or(0) : 0);
+  };
+  sup_.servers->failures().crashed(id, {count("crash"), count("served"), shown_reason(*reason)},
+                                   context.time().now);
+  warn_of_failures(context);
+}
+
+// A C node has only the failures of C++ servers, which have no format_status/1.
+std::string Activator::shown_reason(const Term& reason) const {
+  const bool hides_nothing =
+      sup_.flags.on_demand->hides_nothing || parts_.settings.host->kind() == MemberKind::native;
+  return short_reason(redacted(
+      to_text(reason, 1'000), hides_nothing ? Disclosure::all_but_structs : Disclosure::tags_only));
+}
+
+void Activator::warn_of_failures(ProcessContext& context) {
+  if (const auto warning = sup_.servers->failures().take_warning(context.time().now))
+    context.log(LogLevel::warning,
+                "requests to " + to_text(sup_.name, 100) + " fail, since " + *warning);
 }
 
 void Activator::start_server(ProcessContext& context, const Term& id, Answer then) {
@@ -146,7 +183,7 @@ bool Activator::delegate(ProcessContext& context, const Term& from, const Term& 
       last_delegate_ = node;
       cannot_load_.erase(id);
     }
-    own.reply(from, has_failed ? error_answer(atom("not_ready")) : answer);
+    answer_caller(own, from, id, has_failed ? error_answer(atom("not_ready")) : answer);
   };
   context.call(tuple(sup_.name, node),
                tuple(atom("activate_for"), id, context.node_name(), to_term(*view)),
@@ -177,7 +214,7 @@ std::uint64_t Activator::room() const {
 
 void Activator::await_room(ProcessContext& context, const Term& from, const Term& id) {
   if (awaiting_room_.size() >= kMaxWaitingCalls || parts_.process_budget.donors().empty())
-    return context.reply(from, tuple(atom("failed"), atom("max_active")));
+    return answer_caller(context, from, id, tuple(atom("failed"), atom("max_active")));
   const Duration patience = room_under_max_active() == 0 ? kRoomPatience : kFullTablePatience;
   const auto waiting = awaiting_room_.try_emplace(id, Activation{context.time().now + patience});
   waiting.first->second.callers.push_back(from);
@@ -200,7 +237,7 @@ void Activator::make_room(ProcessContext& context) {
         context.send(context.self(), tuple(atom("$gen_call"), from, tuple(atom("activate"), id)));
     } else if (first.until <= context.time().now) {
       for (const Term& from : first.callers)
-        context.reply(from, tuple(atom("failed"), atom("max_active")));
+        answer_caller(context, from, id, tuple(atom("failed"), atom("max_active")));
     } else {
       break;
     }
@@ -311,6 +348,7 @@ bool Activator::handle_message(ProcessContext& context, const Term& message) {
     reactivate(context, sup_.name, parts_.resolver.owner_of(sup_, message[1]).node, message[1]);
   } else if (message.is_tagged("server_load", 3)) {
     sup_.servers->reported(message[1], message[2], context.time().now);
+    note_crashes(context, message[1], message[2]);
   } else {
     return false;
   }
@@ -350,6 +388,7 @@ void Activator::delete_server(ProcessContext& context, const Term& id,
       return parts_.dispatcher.access().activate_and_ask(
           own, tuple(sup_.name, id), table_change(atom("always"), {}, atom("delete")),
           [then](ProcessContext& in, const auto& answer) { then(in, deletion_answer(answer)); });
+    sup_.servers->failures().forget(id);
     delete_child(own);
   };
   deleting_.insert(id);

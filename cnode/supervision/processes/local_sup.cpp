@@ -521,7 +521,7 @@ void LocalSup::dispatch(ProcessContext& context, Call call) {
     if (request.is(Kind::edit_messages))
       return editor_->edit(context, from, request.id, request.argument()[1]);
     if (request.is(Kind::server_load))
-      return context.reply(from, sup_->servers->loads().load_of(request.id, context.time().now));
+      return context.reply(from, sup_->servers->load_of(request.id, context.time().now));
     if (request.is(Kind::add_child, Kind::add_child_here) && from.is_tuple(2))
       return add_child(context, from, request.argument());
   }

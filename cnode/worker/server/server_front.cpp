@@ -165,7 +165,10 @@ void ServerFront::apply(ProcessContext& context, const ServerEvent& event) {
         callback_returned(context);
         activated(context);
       },
-      [&](const report::Step&) { callback_returned(context); },
+      [&](const report::Step&) {
+        ++served_;
+        callback_returned(context);
+      },
       [&](const report::Answered& answer) {
         used_at_ = context.time().now;
         if (answer.result.is_atom("late")) count(context, "refusal", &Load::refusals);
@@ -178,9 +181,10 @@ void ServerFront::apply(ProcessContext& context, const ServerEvent& event) {
       [&](const report::CastDone&) { used_at_ = context.time().now; },
       [&](const report::HandlerSuspended&) { note_running(context); },
       [&](const report::SlowRequest& slow) { note_duration(context, slow.took); },
-      [&](const report::Crashed&) {
+      [&](const report::Crashed& crash) {
         callback_returned(context);
         count(context, "crash", &Load::crashes);
+        if (is_active_) load_report(context).crash_reason = crash.reason;
       },
       [&](const report::PostHeld& post) {
         has_held_posts_ = true;
@@ -412,15 +416,21 @@ void ServerFront::note_duration(ProcessContext& context, Duration took) {
 
 void ServerFront::report_load(ProcessContext& context) {
   const Duration running = running_since_ ? context.time().now - *running_since_ : Duration{};
-  if (const auto load = std::exchange(load_, std::nullopt))
-    tell(context, "server_load",
-         Term::map({{atom("retry"), integer(load->retries)},
-                    {atom("refusal"), integer(load->refusals)},
-                    {atom("crash"), integer(load->crashes)},
-                    {atom("slowest_ms"), integer(load->slowest / std::chrono::milliseconds(1))},
-                    {atom("running_ms"), integer(running / std::chrono::milliseconds(1))},
-                    {atom("queued"), Term::unsigned_integer(child_.strand_->mailbox().length())},
-                    {atom("open_calls"), Term::unsigned_integer(ledger_.open_calls())}}));
+  const auto load = std::exchange(load_, std::nullopt);
+  if (!load) return;
+  std::vector<Term::Pair> fields{
+      {atom("retry"), integer(load->retries)},
+      {atom("refusal"), integer(load->refusals)},
+      {atom("crash"), integer(load->crashes)},
+      {atom("slowest_ms"), integer(load->slowest / std::chrono::milliseconds(1))},
+      {atom("running_ms"), integer(running / std::chrono::milliseconds(1))},
+      {atom("queued"), Term::unsigned_integer(child_.strand_->mailbox().length())},
+      {atom("open_calls"), Term::unsigned_integer(ledger_.open_calls())}};
+  if (load->crash_reason) {
+    fields.emplace_back(atom("reason"), *load->crash_reason);
+    fields.emplace_back(atom("served"), integer(std::exchange(served_, 0)));
+  }
+  tell(context, "server_load", Term::map(std::move(fields)));
 }
 
 void ServerFront::tell(ProcessContext& context, const char* tag, const Term& value) {

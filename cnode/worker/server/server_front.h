@@ -42,6 +42,7 @@ class ServerFront {
   struct Load {
     std::int64_t retries = 0, refusals = 0, crashes = 0;
     Duration slowest{};
+    std::optional<Term> crash_reason = {};
   };
 
   // Returns the time for the ledger, and tells it how far that is in doubt.
@@ -83,6 +84,7 @@ class ServerFront {
   Instant turns_back_until_{};
   std::int64_t open_casts_ = 0;  // They are queued or running.
   std::optional<Load> load_;
+  std::int64_t served_ = 0;  // requests since the last report of a crash
   // It is set only for a handler that is suspended, or that StuckCallbacks has noticed.
   std::optional<Instant> running_since_;
   // No call is admitted before the saved requests have been loaded.

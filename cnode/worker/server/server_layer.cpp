@@ -375,7 +375,7 @@ bool ServerLayer::crashed(const Term& reason) {
   stop_reason_.reset();
   if (messages_) messages_->roll_back();
   report_held();
-  count_crash();
+  count_crash(reason);
   message_ = {};
   if (job.key)
     report_.emplace_back(server_report::InnerCallsMade{job.from, job.inner_calls_kept_until});

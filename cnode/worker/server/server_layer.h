@@ -119,7 +119,7 @@ class ServerLayer {
   std::size_t waiting_effects() const { return effects_.size(); }
   void drop_effects();
 
-  void count_crash() { report_.emplace_back(server_report::Crashed{}); }
+  void count_crash(const Term& reason) { report_.emplace_back(server_report::Crashed{reason}); }
   std::vector<ServerEvent> take_report() { return std::exchange(report_, {}); }
   bool is_stopping() const { return stop_reason_.has_value(); }
 

@@ -77,7 +77,9 @@ struct HandlerSuspended {};
 struct SlowRequest {
   Duration took;
 };
-struct Crashed {};
+struct Crashed {
+  Term reason;
+};
 // A timer or message of the activation waits for the first saved state.
 struct PostHeld {
   std::optional<std::chrono::milliseconds> due_in;  // of a timer

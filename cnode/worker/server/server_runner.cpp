@@ -127,7 +127,7 @@ void ServerRunner::run_effects(std::uint64_t count) {
     const RequestId first_request = strand_.next_request();
     if (const auto failure = try_callback("after_save", effect.run)) {
       log_crash(*failure, atom("after_save"));
-      layer_->count_crash();
+      layer_->count_crash(*failure);
     }
     // Their continuations would refer to an object that is destroyed with this effect.
     if (effect.replaced) strand_.forget_requests(first_request);
@@ -171,7 +171,7 @@ void ServerRunner::replace_object(const Term& reason) {
   });
   if (!failure) return;
   log_crash(*failure, atom("activation"));
-  layer_->count_crash();
+  layer_->count_crash(*failure);
   strand_.forget_requests();
   strand_.destroy_object();
   layer_->give_up(*failure);
@@ -209,7 +209,8 @@ void ServerRunner::log_end(const Term& reason, bool is_starting) {
       (layer_ && strand_.object() == nullptr))
     return;
   log_crash(reason, is_starting || !layer_ ? atom("activation") : layer_->message());
-  strand_.act(child_action::ServerReport{{server_report::Crashed{}, server_report::Ending{}}});
+  strand_.act(
+      child_action::ServerReport{{server_report::Crashed{reason}, server_report::Ending{}}});
 }
 
 }  // namespace supervisorring

@@ -131,7 +131,7 @@ prometheus_takes_metrics_and_alerts(Config) ->
                                        " 1>&2; echo $?")),
             ?assertNotEqual(nomatch, string:find(os:cmd(Promtool ++ " check rules " ++
                                                         monitoring("alerts.yml")),
-                                                 "SUCCESS: 15 rules found"))
+                                                 "SUCCESS: 17 rules found"))
     end.
 
 monitoring(File) -> filename:join([ring_cluster:root(), "priv", "monitoring", File]).

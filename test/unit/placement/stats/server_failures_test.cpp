@@ -1,0 +1,59 @@
+#include "placement/stats/server_failures.h"
+
+#include <gtest/gtest.h>
+
+namespace supervisorring {
+namespace {
+
+class ServerFailuresTest : public ::testing::Test {
+ protected:
+  std::int64_t failing() const { return Term::map(failures.figures(now)).at("failing").to_int64(); }
+  void crash(int ids, std::uint64_t count, std::uint64_t served) {
+    for (int id = 1; id <= ids; ++id) failures.crashed(integer(id), {count, served, "oops"}, now);
+  }
+
+  ServerFailures failures;
+  Instant now = Instant{} + std::chrono::hours(1);
+};
+
+TEST_F(ServerFailuresTest, AFailedActivationCountsUntilOneSucceedsOrAMinuteHasPassed) {
+  for (const int id : {1, 2}) failures.cannot_activate(integer(id), "bad_state", now);
+  EXPECT_EQ(failures.take_warning(now), "the servers 2, 1 cannot activate: bad_state");
+  EXPECT_EQ(failures.take_warning(now), std::nullopt);
+  failures.activated(integer(1), now);
+  EXPECT_EQ(failing(), 1);
+  EXPECT_EQ(failures.failure_of(integer(2), now), "it cannot activate: bad_state");
+  now += ServerFailures::kRemembered;
+  EXPECT_EQ(failing(), 0);
+  EXPECT_EQ(failures.failure_of(integer(2), now), "");
+}
+
+TEST_F(ServerFailuresTest, CrashesCountOnlyAcrossSeveralIds) {
+  crash(2, 1'000, 0);
+  EXPECT_EQ(failing(), 0);
+  crash(3, 1, 0);
+  EXPECT_EQ(failing(), 3);
+  now += ServerFailures::kRemembered;
+  EXPECT_EQ(failing(), 0);
+}
+
+TEST_F(ServerFailuresTest, RareCrashesAmongReadsDoNotCount) {
+  crash(20, 1, 1'000'000);
+  EXPECT_EQ(failing(), 0);
+  crash(20, 10, 0);
+  EXPECT_EQ(failing(), 20);
+}
+
+TEST_F(ServerFailuresTest, RareCrashesBesideTheSavesOfOthersDoNotCount) {
+  for (int i = 0; i < 1'000; ++i) failures.saved(now);
+  crash(20, 1, 0);
+  EXPECT_EQ(failing(), 0);
+}
+
+TEST_F(ServerFailuresTest, TheNumberOfIdsIsBounded) {
+  crash(5'000, 1, 0);
+  EXPECT_EQ(failing(), static_cast<std::int64_t>(ServerFailures::kMaxIds));
+}
+
+}  // namespace
+}  // namespace supervisorring

@@ -24,7 +24,7 @@ std::optional<std::string> check_logs(const SimNetwork& network, std::size_t& fr
          (line.text.starts_with("start_error: ") &&
           (has("no_quorum") || has("superseded") || has(": killed") || has("ended: noproc"))) ||
          line.text.ends_with(" ended: crashed") || line.text.ends_with(" ended: crash") ||
-         line.text.starts_with("leaving without having handed over") ||
+         line.text.starts_with("this node is leaving without having handed over") ||
          line.text.starts_with("not handed over: ")))
       continue;
     return short_name(line.node) + " logged an error: " + line.text;

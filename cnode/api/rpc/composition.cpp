@@ -231,8 +231,9 @@ void Composition::Impl::guard_said(ProcessContext& context, const Result<bool>& 
   guard_asked = false;
   const std::string before = std::exchange(cannot_run, may ? "" : may.error());
   if (cannot_run == before) return;
-  if (cannot_run.empty()) context.log(LogLevel::notice, "not degraded any more");
-  else context.log(LogLevel::warning, "degraded (--force): " + cannot_run);
+  if (cannot_run.empty()) context.log(LogLevel::notice, "this node can run every supervisor again");
+  else
+    context.log(LogLevel::warning, "this node takes part only because of --force: " + cannot_run);
 }
 
 void Composition::Impl::define_functions() {
@@ -294,8 +295,8 @@ RpcFunction Composition::Impl::answer_leave() {
       else return done(RpcError{atom("error"), atom("badarg")});
     }
     supervision.state()->leave.timeout = timeout;
-    context.log(LogLevel::notice,
-                forget ? "asked to leave and to forget the ring" : "asked to leave");
+    context.log(LogLevel::notice, forget ? "this node is asked to leave and to forget the ring"
+                                         : "this node is asked to leave");
     done(atom("ok"));
     leave(context, forget);
   };

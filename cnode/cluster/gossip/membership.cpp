@@ -64,7 +64,7 @@ void Membership::handle(Reconcile& gossip, Time time) {
   if (was_away && !is_own && !ask_back) me_.up.put(sender, time.wall);
   const bool changed =
       (!records_.is_recorded() || !me_.up.is_member(me_.self) || me_.phase == Phase::aside) &&
-      sets_changed("gossip of " + to_text(sender), time);
+      sets_changed("according to another member", time);
   // A member that comes in by this one is told to all.
   if (changed && me_.is_great())
     gossip_.announce(
@@ -73,7 +73,7 @@ void Membership::handle(Reconcile& gossip, Time time) {
   if (was_away && !is_own && ask_back) verdicts_.ask_if_away(sender, time);
   if (me_.phase == Phase::asking && counts_itself_up) found_contact(sender, time);
   if (me_.phase == Phase::entering && gossip.up.is_member(me_.self))
-    become_member("gossip of " + to_text(sender) + " counts it up", time);
+    become_member("another member counts it as up", time);
   if (me_.takes_part() && evidence_.is_ours(sender)) gossip_.tell(sender, me_.lacking_in(gossip));
 }
 
@@ -86,7 +86,7 @@ void Membership::handle(const AddNode& request, Time time) {
   }
   me_.nodes.put(request.node, time.wall);
   me_.up.put(request.node, time.wall);
-  sets_change_soon("add_node", time);
+  sets_change_soon("after a request to add a node", time);
   gossip_.announce({request.node}, time);
 }
 
@@ -103,7 +103,7 @@ void Membership::handle(const DelNode& request, Time time) {
 void Membership::remove_member(const Term& node, Time time) {
   if (me_.phase == Phase::gone || !me_.nodes.is_member(node)) return;
   me_.nodes.remove(node, time.wall);
-  sets_change_soon("del_node", time);
+  sets_change_soon("after a request to remove a node", time);
   gossip_.announce({node}, time);
 }
 
@@ -139,7 +139,7 @@ void Membership::handle_news(const Term& sender, RingSets news, Time time) {
   verdicts_.merge_up(news.up, sender, time);
   if (me_.knows(sender)) verdicts_.heard(sender, time);
   if (!records_.is_recorded() || me_.phase == Phase::aside)
-    sets_change_soon("news of " + to_text(sender), time);
+    sets_change_soon("according to " + to_text(sender), time);
   if (was_away) verdicts_.ask_if_away(sender, time);
   if (me_.takes_part() && evidence_.is_ours(sender))
     gossip_.tell(sender, me_.known_of(news).lacking_in(news));
@@ -168,7 +168,7 @@ bool Membership::may_merge(const RingSets& theirs, const std::string& what, Time
     healed.insert(names.begin(), names.end());
   if (!healed.empty())
     me_.log(Level::warning,
-            "healed: " + to_text(*healed.begin()) +
+            "the member list is repaired: " + to_text(*healed.begin()) +
                 (healed.size() == 1 ? "" : " and " + std::to_string(healed.size() - 1) + " more") +
                 " had a time that no clock shows, or a name that no node has (" + what + ")");
   return true;
@@ -224,7 +224,8 @@ bool Membership::sets_changed(const std::string& why, Time time) {
   if (put_back) {
     note_put_back(time);
     me_.up.put(me_.self, time.wall);
-    me_.log(Level::info, "another member removed this one from up, and it lives (" + why + ")");
+    me_.log(Level::info,
+            "this node was marked as down " + why + ", and tells the others that it is up");
   }
   const auto before = records_.record(why);
   put_self_back(time);
@@ -234,7 +235,7 @@ bool Membership::sets_changed(const std::string& why, Time time) {
 }
 
 void Membership::sets_change_soon(const std::string& why, Time time) {
-  constexpr std::string_view kAndMore = " and more";
+  constexpr std::string_view kAndMore = ", among other reasons";
   if (!me_.is_great() || !me_.takes_part() || me_.is_missed()) return void(sets_changed(why, time));
   if (!me_.record_at) me_.record_at = time.now + kChangesPause, soon_why_ = why;
   else if (soon_why_ != why && !soon_why_.ends_with(kAndMore)) soon_why_ += kAndMore;
@@ -263,11 +264,11 @@ void Membership::put_self_back(Time time) {
   note_put_back(time);
   if (aside) {
     me_.up.remove(me_.self, time.wall);
-    sets_changed("still standing aside", time);
+    sets_changed("since this node still stands aside", time);
     return gossip_.tell_own_removal(me_.others_up());
   }
   me_.up.put(me_.self, time.wall);
-  sets_changed("it lives", time);
+  sets_changed("since it is still running", time);
   gossip_.announce({me_.self}, time);
 }
 
@@ -287,7 +288,7 @@ void Membership::forget_departed(const std::vector<Term>& names, Time time) {
     forget(name);
     forgetting_.departed(name, time.now);
   }
-  sets_changed("departed", time);
+  sets_changed("since it has left", time);
 }
 
 void Membership::forget_old_names(Time time) {
@@ -295,9 +296,9 @@ void Membership::forget_old_names(Time time) {
   std::erase(names, me_.self);
   if (names.empty()) return;
   for (const Term& name : names) forget(name);
-  me_.log(Level::info,
-          "forgot " + std::to_string(names.size()) + " names that were not used for long");
-  sets_changed("names that were not used for long", time);
+  me_.log(Level::info, "the ring has forgotten " + std::to_string(names.size()) +
+                           " names that were not used for long");
+  sets_changed("after a long absence", time);
 }
 
 // Names that the sender has forgotten, and names that were forgotten here.
@@ -365,7 +366,7 @@ void Membership::doubt_self_when_late(Time time) {
   if (evidence_.woke(time.now))
     me_.log(late < kGossipInterval ? Level::info : Level::notice,
             "this node was held up for " + std::to_string(late / std::chrono::milliseconds(1)) +
-                " ms: nobody is judged by what it missed");
+                " ms, and marks no member as down for that time");
 }
 
 void Membership::record_changes(Time time) {
@@ -426,14 +427,14 @@ void Membership::start(Time time) {
     static_cast<RingSets&>(me_) = std::move(*config_.resume);
     config_.resume.reset();
     records_.resume();
-    return become_member("goes on for a program that died", time);
+    return become_member("it replaces a program that has died", time);
   }
   if (is_removed() && !joins()) {
-    sets_changed("ring file", time);
+    sets_changed("according to the ring file", time);
     return tell_removed("the ring file says that it was removed");
   }
   if (!config_.ring_file) me_.nodes.put(me_.self, time.wall);
-  sets_changed(config_.ring_file ? "ring file" : "start", time);
+  sets_changed(config_.ring_file ? "according to the ring file" : "since it has started", time);
   candidates_.wait_for_ever(joins() && !can_be_found_ && !knows_others());
   begin_asking(time);
 }
@@ -515,7 +516,7 @@ void Membership::set_answered(const Term& node, RingSet set, const Term& answer,
   // A member that reads of its own removal puts itself back with a later timestamp.
   if (me_.phase == Phase::member && said.is_member(node) && !said.is_member(me_.self) &&
       me_.up.merge(said.only({me_.self})))
-    sets_changed("answer of " + to_text(node), time);
+    sets_changed("according to " + to_text(node), time);
 }
 
 void Membership::set_unanswered(const Term& node, RingSet, Unanswered how, Time time) {
@@ -546,7 +547,8 @@ void Membership::candidate_answered(const Term& node, RingSet set, const Term& a
 
 void Membership::candidate_question_over(const Term& node, Time time) {
   if (!candidates_.question_over(node, time.now)) return;
-  if (candidates_.waits()) me_.log(Level::notice, "waiting for " + to_text(node) + " to answer");
+  if (candidates_.waits())
+    me_.log(Level::notice, "this node is waiting for " + to_text(node) + " to answer");
   start_if_alone(time);
 }
 
@@ -555,7 +557,7 @@ void Membership::start_if_alone(Time time) {
     return start_alone("no other member answered", time);
   const bool had_own_ring = config_.ring_file && me_.nodes.is_member(me_.self);
   if (candidates_.waits() && candidates_.all_wait() && had_own_ring)
-    become_member("all whom it could join wait for a ring", time);
+    become_member("all nodes that it could join are waiting for a ring", time);
 }
 
 // A ring file without this member is that of a node with another name, as after a change of its
@@ -578,7 +580,7 @@ void Membership::found_contact(const Term& node, Time time) {
   guard_passed_ = false;
   knock_back_off_ = kFirstBackOff;
   if (!me_.up.is_member(node)) me_.up.put(node, time.wall);  // it answered
-  sets_changed("ring of " + to_text(node), time);
+  sets_changed("according to " + to_text(node), time);
   me_.phase = Phase::guarding;
   for (const Term& member : me_.others_up()) ask_format(member);
   guard_asked_ = false;
@@ -586,7 +588,7 @@ void Membership::found_contact(const Term& node, Time time) {
 }
 
 void Membership::lost_contact(const std::string& why, Time time) {
-  me_.log(Level::notice, to_text(contact_) + " " + why + " before this member was in");
+  me_.log(Level::notice, to_text(contact_) + " " + why + " before this node had joined");
   begin_asking(time);
 }
 
@@ -651,7 +653,7 @@ void Membership::enter(Time time) {
     me_.nodes.put(me_.self, time.wall, std::max(me_.nodes.newest(), me_.up.newest()));
   else if (!me_.nodes.is_member(me_.self)) me_.nodes.put(me_.self, time.wall);
   me_.up.put(me_.self, time.wall);  // newer than whatever the others know of an earlier life
-  sets_changed("joining by " + to_text(contact_), time);
+  sets_changed("since it joins through " + to_text(contact_), time);
   knock(time);
 }
 
@@ -685,8 +687,8 @@ void Membership::become_member(const std::string& why, Time time) {
   guard_at_ = time.now + kGuardInterval;
   legacy_contact_at_ = time.now;
   if (!me_.up.is_member(me_.self)) me_.up.put(me_.self, time.wall);
-  me_.log(Level::info, "settled: " + why);
-  sets_changed("settled", time);
+  me_.log(Level::info, "this node takes part in the ring, since " + why);
+  sets_changed("since it has joined", time);
   verdicts_.connect_to(me_.others_up(), time);
   gossip_.announce({me_.self}, time);
 }
@@ -740,14 +742,14 @@ void Membership::guard_answered(const Result<bool>& may_join, Time time) {
 }
 
 void Membership::stand_aside(const std::string& why, Time time) {
-  me_.log(Level::warning, "standing aside: " + why);
+  me_.log(Level::warning, "this node is standing aside: " + why);
   me_.phase = Phase::aside;
   me_.settled = false;
   gossip_at_.reset();
   probe_at_ = time.now + kGossipInterval;
   me_.up.remove(me_.self, time.wall);
   note_put_back(time);
-  sets_changed("standing aside", time);
+  sets_changed("since it stands aside", time);
   gossip_.tell_own_removal(me_.others_up());
 }
 
@@ -762,7 +764,7 @@ void Membership::come_back(Time time) {
 void Membership::merge_aside(const RingSets& theirs, Time time) {
   me_.nodes.merge(theirs.nodes);
   me_.up.merge(theirs.up);
-  sets_changed("asked while standing aside", time);
+  sets_changed("according to the other members", time);
   if (is_removed()) tell_removed("another member removed it (del_node)");
 }
 
@@ -772,8 +774,9 @@ void Membership::begin_leave(Forget forget, Time time) {
   if (me_.phase != Phase::member) probe_at_.reset();
   me_.phase = Phase::leaving;
   for (auto* timer : {&knock_at_, &guard_at_, &removed_at_}) timer->reset();
-  me_.log(Level::info, forget == Forget::yes ? "leaving for good" : "leaving");
-  sets_changed("leaving", time);
+  me_.log(Level::info,
+          forget == Forget::yes ? "this node is leaving for good" : "this node is leaving");
+  sets_changed("since it is leaving", time);
 }
 
 void Membership::finish_leave(Time time) {
@@ -795,23 +798,23 @@ void Membership::check_removed(Time time) {
   if (me_.phase != Phase::member) return;
   if (me_.has_departed(me_.self)) {
     me_.nodes.put(me_.self, time.wall);
-    sets_changed("an earlier incarnation had left", time);
+    sets_changed("since it is back after leaving", time);
     gossip_.announce({me_.self}, time);
   }
   if (me_.nodes.is_member(me_.self)) {
-    if (removed_at_) me_.log(Level::notice, "a member of the ring again");
+    if (removed_at_) me_.log(Level::notice, "this node is a member of the ring again");
     removed_at_.reset();
     return;
   }
   if (removed_at_ || removed_told_) return;
   removed_at_ = time.now + kRemovedDelay;
   me_.log(Level::warning,
-          "another member removed this one from the ring (del_node): leaving in 5 s");
+          "another member removed this one from the ring (del_node), so it leaves in 5 s");
 }
 
 void Membership::tell_removed(const std::string& why) {
   if (std::exchange(removed_told_, true)) return;
-  me_.log(Level::warning, "removed from the ring: " + why);
+  me_.log(Level::warning, "this node was removed from the ring: " + why);
   me_.emit(Removed{});
 }
 

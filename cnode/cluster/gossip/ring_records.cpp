@@ -17,21 +17,6 @@ std::vector<Term> ascending(const LwwSet& set) {
   return members;
 }
 
-// " +a@h -b@h"; empty when both hold the same. The members in it are added to `changed`.
-std::string difference(const std::vector<Term>& before, const std::vector<Term>& after,
-                       std::vector<Term>& changed) {
-  std::string text;
-  const auto add = [&](const std::vector<Term>& of, const std::vector<Term>& but, char sign) {
-    std::vector<Term> only_here;
-    std::ranges::set_difference(of, but, std::back_inserter(only_here), precedes);
-    for (const Term& member : only_here) ((text += ' ') += sign) += std::string(member.atom_name());
-    changed.insert(changed.end(), only_here.begin(), only_here.end());
-  };
-  add(after, before, '+');
-  add(before, after, '-');
-  return text;
-}
-
 }  // namespace
 
 RingRecords::RingRecords(MemberState& me, const HashAgreement& hashing,
@@ -67,10 +52,21 @@ std::optional<std::vector<Term>> RingRecords::record(const std::string& why) {
 
 void RingRecords::note_changed(const std::string& why) {
   std::vector<Term> now_nodes = ascending(me_.nodes), now_up = ascending(me_.up), changed;
-  const std::string nodes_text = difference(me_.recorded_nodes, now_nodes, changed),
-                    up_text = difference(me_.recorded_up, now_up, changed);
-  if (!nodes_text.empty()) me_.log(Level::info, "members:" + nodes_text + " (" + why + ")");
-  if (!up_text.empty()) me_.log(Level::info, "up:" + up_text + " (" + why + ")");
+  const auto tell = [&](const std::vector<Term>& of, const std::vector<Term>& but,
+                        const char* state) {
+    std::vector<Term> members;
+    std::ranges::set_difference(of, but, std::back_inserter(members), precedes);
+    if (members.empty()) return;
+    std::string subject;
+    for (const Term& member : members)
+      (subject += subject.empty() ? "" : ", ") += member.atom_name();
+    me_.log(Level::info, subject + (members.size() == 1 ? " is " : " are ") + state + ", " + why);
+    changed.insert(changed.end(), members.begin(), members.end());
+  };
+  tell(now_nodes, me_.recorded_nodes, "in the ring");
+  tell(me_.recorded_nodes, now_nodes, "out of the ring");
+  tell(now_up, me_.recorded_up, "up");
+  tell(me_.recorded_up, now_up, "down");
   if (!changed.empty()) ++changes_, last_changed_ = std::move(changed);
   me_.recorded_nodes = std::move(now_nodes);
   me_.recorded_up = std::move(now_up);
@@ -89,8 +85,8 @@ void RingRecords::format_changed() {
   persist_format();
   const HashFormat format = hashing_.format();
   if (std::exchange(format_, format) != format) {
-    me_.log(Level::notice,
-            "placement as OTP " + std::to_string(otp_of_hash_format(format)) + " hashes");
+    me_.log(Level::notice, "children are placed with the hash format of OTP " +
+                               std::to_string(otp_of_hash_format(format)));
     if (std::exchange(nodes_in_file_, std::nullopt)) persist_nodes();
   }
   publish();
@@ -139,9 +135,9 @@ void RingRecords::tell_of_minority(std::size_t up) {
   const std::string count =
       std::to_string(up) + " of " + std::to_string(me_.recorded_nodes.size()) + " members are up";
   if (minority_)
-    me_.log(Level::warning, "in a minority: " + count +
+    me_.log(Level::warning, "this node is in a minority: " + count +
                                 "; nothing runs here until there are more (--partitions quorum)");
-  else me_.log(Level::notice, "in a minority no more: " + count);
+  else me_.log(Level::notice, "this node is no longer in a minority: " + count);
 }
 
 }  // namespace supervisorring

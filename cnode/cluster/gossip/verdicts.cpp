@@ -12,7 +12,7 @@ void Verdicts::found_down(const Term& node, const std::string& why, Time time,
   if (me_.exclusion.vouches_for(node)) return;
   contested_.forget(node);
   me_.up.remove(node, time.wall);
-  up_changed_(why, time);
+  up_changed_("since " + why, time);
   gossip_.announce({node}, time, audience);
 }
 
@@ -20,7 +20,7 @@ void Verdicts::found_down(const Term& node, const std::string& why, Time time,
 void Verdicts::found_up(const Term& node, const std::string& why, Time time) {
   me_.up.merge(contested_.extract(node));
   me_.up.put(node, time.wall);
-  up_changed_(why, time);
+  up_changed_("since " + why, time);
   gossip_.send_sets(node, time);
   gossip_.announce({node}, time);
 }
@@ -35,7 +35,7 @@ void Verdicts::disconnected(const Term& node, bool was_connected, Time time) {
     case Evidence::Next::reconnect: return me_.emit(Connect{node});
     case Evidence::Next::give_up:
       return found_down(node,
-                        was_connected ? "its connection closed again" : "cannot be connected to",
+                        was_connected ? "its connection closed again" : "it accepts no connection",
                         time, Gossip::Audience::few);
   }
 }
@@ -62,8 +62,7 @@ void Verdicts::heard(const Term& node, Time time) {
 void Verdicts::judge_silence(Time time) {
   for (const Term& node : evidence_.given_up(me_.up, time.now)) {
     silent_at_ = time.now;
-    found_down(node, "no answer to gossip, nor when it was asked again", time,
-               Gossip::Audience::all);
+    found_down(node, "it has failed to answer twice", time, Gossip::Audience::all);
   }
   const std::vector<Term> missing = evidence_.missing(me_.up, time.now);
   for (const Term& node : missing) suspect(node, time);
@@ -78,11 +77,11 @@ void Verdicts::suspect(const Term& node, Time time) {
   std::erase_if(thirds, [&](const Term& each) {
     return each == node || evidence_.is_suspected(each) || evidence_.is_asked(each);
   });
-  std::string text = "no answer of " + to_text(node) + " to gossip; it is asked again";
+  std::string text = to_text(node) + " has not answered, so this node asks it again";
   if (!thirds.empty()) {
     const Term& third = thirds[me_.random() % thirds.size()];
     ask(third);
-    text += ", and " + to_text(third) + " what it knows";
+    text += ", and asks " + to_text(third) + " about it";
   }
   me_.log(Level::info, text);
 }
@@ -101,12 +100,12 @@ bool Verdicts::answered(const Term& node, const LwwSet& up, Time time) {
   const bool stranded = !evidence_.is_ours(node) && own && (own->healed || up.members().empty());
   if (!up.is_member(node) && !stranded) return concede(node, time), false;
   for (const Term& gone : evidence_.also_removed(node, removed_by(up), me_.up))
-    found_down(gone, "no answer to gossip, and " + to_text(node) + " has removed it, too", time,
+    found_down(gone, "it does not answer, and " + to_text(node) + " has removed it, too", time,
                Gossip::Audience::all);
   const bool contested = contested_.contains(node);
   if (me_.up.is_member(node) && !contested) return false;
   me_.up.merge(without_contested(up, node, time));
-  if (contested) me_.log(Level::info, to_text(node) + " answers: it stays up");
+  if (contested) me_.log(Level::info, to_text(node) + " answers, so it stays up");
   found_up(
       node,
       to_text(node) + (contested ? " was removed by another member and answers" : " answers again"),
@@ -118,8 +117,7 @@ void Verdicts::not_answered(const Term& node, bool reachable, Time time) {
   // The node may be connected and its NanoRing be gone.
   const bool no_nano_ring = !reachable && evidence_.is_connected(node);
   if (no_nano_ring && evidence_.is_suspected(node) && me_.up.is_member(node))
-    return found_down(node, "no answer to gossip, and no NanoRing to ask", time,
-                      Gossip::Audience::all);
+    return found_down(node, "it does not answer and runs no NanoRing", time, Gossip::Audience::all);
   concede(node, time);
 }
 
@@ -166,9 +164,9 @@ LwwSet Verdicts::without_contested(LwwSet up, const Term& sender, Time time) {
 void Verdicts::ask_contested(const std::vector<Term>& nodes, const Term& sender, Time time) {
   const std::size_t more = nodes.size() - 1;
   me_.log(Level::info, to_text(sender) + " has removed " + to_text(nodes.front()) +
-                           (more == 0 ? ", which is heard here: it is asked"
+                           (more == 0 ? ", so this node checks whether it is down"
                                       : " and " + std::to_string(more) +
-                                            " more that are heard here: they are asked"));
+                                            " more, so this node checks whether they are down"));
   for (const Term& node : nodes) {
     if (!me_.is_great() || !evidence_.is_ours(node)) ask(node);
     else
@@ -182,7 +180,7 @@ void Verdicts::concede(const Term& node, Time time) {
   const LwwSet removal = contested_.extract(node);
   if (removal.names() == 0 || !me_.up.merge(removal)) return;
   silent_at_ = time.now;
-  up_changed_("another member removed it, and it does not answer", time);
+  up_changed_("since another member has removed it, and it does not answer", time);
 }
 
 // Contests are over where `news` are newer than the removal.

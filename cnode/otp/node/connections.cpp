@@ -219,16 +219,16 @@ void Connections::log_end(const Remote& remote, const std::string& why) {
       (why.starts_with(remote.name + ": ") ? why.substr(remote.name.size() + 2) : why);
   if (remote.state == Remote::State::up) {
     failed_.erase(remote.node);
-    return kernel_.log(level_of(remote.name), "lost the connection to " + about);
+    return kernel_.log(level_of(remote.name), "this node has lost the connection to " + about);
   }
   if (failed_.size() > kMostFailed) failed_.clear();
   const bool again = std::exchange(failed_[remote.node], why) == why;
   const bool refused = why == "closed by the peer";
-  kernel_.log(
-      again     ? LogLevel::debug
-      : refused ? LogLevel::warning
-                : LogLevel::info,
-      "no connection to " + about + (refused ? " (is the cookie the same on both sides?)" : ""));
+  kernel_.log(again     ? LogLevel::debug
+              : refused ? LogLevel::warning
+                        : LogLevel::info,
+              "there is no connection to " + about +
+                  (refused ? " (is the cookie the same on both sides?)" : ""));
 }
 
 void Connections::settle() {
@@ -527,7 +527,7 @@ void Connections::channel_up(Channel& channel, const Peer& peer) {
   Remote* const remote = find(channel.node);
   if (remote == nullptr || remote->channel != &channel) return close_channel(channel);
   remote->state = Remote::State::up;
-  kernel_.log(level_of(peer.name), "connected to " + peer.name);
+  kernel_.log(level_of(peer.name), "this node is connected to " + peer.name);
   if (can_be_member(peer)) {
     kernel_.signals.tell_node_monitors(tuple(atom("nodeup"), channel.node));
     if (offers(channel.node, DFLAG_PUBLISHED))

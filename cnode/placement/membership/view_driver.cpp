@@ -174,8 +174,9 @@ void ViewDriver::announce_copying(ProcessContext& context) {
   if (copying == is_copying(self)) return;
   if (copying) copying_.insert(self);
   else copying_.erase(self);
-  context.log(LogLevel::notice, copying ? "fetching the children and checkpoints of the ring"
-                                        : "has fetched the children and checkpoints of the ring");
+  context.log(LogLevel::notice,
+              copying ? "this node is fetching the children and checkpoints of the ring"
+                      : "has fetched the children and checkpoints of the ring");
   for (const auto& [node, incarnation] : incarnations_) tell_copying(context, node);
 }
 

@@ -142,7 +142,7 @@ Term Draining::drain(ProcessContext& context, std::optional<std::int64_t> moves_
   move_rate_.limit(moves_a_second, context.time().now);
   drains_.set_own(atom("true"));
   context.log(LogLevel::notice,
-              "asked to be drained" +
+              "this node is asked to be drained" +
                   (moves_a_second ? ", " + std::to_string(*moves_a_second) + " moves a second"
                                   : std::string()));
   changed(context);
@@ -157,7 +157,7 @@ Term Draining::cordon(ProcessContext& context) {
   move_rate_.limit(std::nullopt, context.time().now);
   forget_asked();
   if (!drains_.set_own(atom("cordoned"))) return atom("ok");
-  context.log(LogLevel::notice, "asked to be cordoned");
+  context.log(LogLevel::notice, "this node is asked to be cordoned");
   changed(context);
   return atom("ok");
 }
@@ -196,7 +196,7 @@ Term Draining::undrain(ProcessContext& context) {
   move_rate_.limit(std::nullopt, context.time().now);
   forget_asked();
   if (!drains_.set_own(atom("false"))) return atom("ok");
-  context.log(LogLevel::notice, "asked to own children again");
+  context.log(LogLevel::notice, "this node is asked to own children again");
   changed(context);
   return atom("ok");
 }

@@ -51,7 +51,8 @@ void Weights::refresh(ProcessContext& context, const std::vector<MemberFacts>& u
     if (any() && !each.is_ours) now.push_back(each.node);
   if (now == against_) return;
   against_ = std::move(now);
-  if (against_.empty()) context.log(LogLevel::notice, "members own children by their weights");
+  if (against_.empty())
+    context.log(LogLevel::notice, "children are placed according to the members' weights");
   else
     context.log(LogLevel::warning, "weights do not count while " + names(against_) +
                                        " is up, which does not know them");

@@ -203,8 +203,8 @@ int CNode::Impl::run(const Settings& settings) {
       if (leaving && now - signalled < kSameSignal) return;
       if (leaving) return driver.stop(128 + signal, "a second signal");
       signalled = now;
-      log(LogLevel::notice,
-          "signal " + std::to_string(signal) + ": leaving; a second one ends at once");
+      log(LogLevel::notice, "this node leaves because of signal " + std::to_string(signal) +
+                                ", and a second signal ends it at once");
       leave(false);
     });
   const int status = running.run(*files, kChildrenReturn);

@@ -143,7 +143,8 @@ void ReplicaDriver::written(ProcessContext& context, const std::optional<store::
   const auto& before = replica_->disk().failure();
   if (error && (!before || before->error.text != error->text))
     context.log(LogLevel::warning, error->text + "; trying again");
-  if (!error && before) context.log(LogLevel::warning, "the store of checkpoints is written again");
+  if (!error && before)
+    context.log(LogLevel::warning, "saved states can be written to the disk again");
   replica_->written(error, context.time().now);
   step_soon(context);
 }
@@ -173,9 +174,8 @@ void ReplicaDriver::tick(ProcessContext& context) {
   if (!late) return;
   std::vector<Term> awaited;
   for (const store::Member& member : replica_->outbox().awaited()) awaited.push_back(atom(member));
-  context.log(LogLevel::warning,
-              "what children have saved: a change was not confirmed in time by " +
-                  to_text(Term::list(std::move(awaited)), 500));
+  context.log(LogLevel::warning, "a save has timed out while it waited for these members: " +
+                                     to_text(Term::list(std::move(awaited)), 500));
   answer(context, *late, StoreError::not_replicated);
 }
 

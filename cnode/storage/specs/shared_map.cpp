@@ -266,7 +266,8 @@ void SharedMap::tick(ProcessContext& context) {
   perform(context);
   check_losses(context);
   if (!waiting_.empty() && waiting_.front().until <= now) {
-    context.log(LogLevel::warning, name_ + ": a change was not confirmed in time by " +
+    context.log(LogLevel::warning, "a change to " + name_ +
+                                       " has timed out while it waited for these members: " +
                                        to_text(Term::list(map_.awaited()), 500));
     const auto in_time =
         std::ranges::find_if(waiting_, [now](const Waiting& each) { return each.until > now; });

@@ -209,17 +209,19 @@ void SuperSup::check_leave(ProcessContext& context) {
     parts_.leave.data_left = data_left();
     if (parts_.views.leaves_for_good() && parts_.leave.data_left == DataLeft::here &&
         !parts_.views.has_quorum())
-      context.log(LogLevel::warning,
-                  "left without a quorum, so this node is still a voter and keeps its files: "
-                  "start it again if the other members wait for it");
+      context.log(
+          LogLevel::warning,
+          "this node has left without a quorum, so it is still a voter and keeps its files: "
+          "start it again if the other members wait for it");
     drop_left(context, hope);
     parts_.leave.handoff_failed = hope;
     if (left > 0 && !hope && !ring_goes_on()) {
       context.log(LogLevel::info,
                   std::to_string(left) + " children stop with this member, since the ring stops");
     } else if (left > 0) {
-      context.log(LogLevel::error, "leaving without having handed over " + std::to_string(left) +
-                                       " children" + (hope ? " in time" : ": no member took them"));
+      context.log(LogLevel::error, "this node is leaving without having handed over " +
+                                       std::to_string(left) + " children" +
+                                       (hope ? " in time" : ": no member took them"));
       report_left(context);
     }
     context.reply(leaver.from, atom("ok"));

@@ -230,7 +230,7 @@ one_that_was_stopped_for_ten_seconds(Config) ->
     timed("goes on, until each child runs once", fun() -> settled(Members) end),
     <<_:Before/binary, Since/binary>> = ring_cluster:log(Third),
     ?assertEqual([], [Line || Line <- string:lexemes(Since, "\n"),
-                              string:find(Line, "up: -") =/= nomatch]),
+                              string:find(Line, " down, ") =/= nomatch]),
     ?assertEqual([{Id, 300} || Id <- ids(Members)], [{Id, get(Members, Id)} || Id <- ids(Members)]).
 
 %% BEAMs with the program beside them

@@ -28,7 +28,7 @@ TEST(ForcedMember, IsDegradedAndSaysWhatCannotRunThere) {
       cluster.run_until([&] { return cluster.up(kFirst).size() == 2; }, std::chrono::seconds(1)));
   cluster.advance(std::chrono::seconds(3));
   EXPECT_TRUE(cluster.network().logged(kSecond,
-                                       "degraded (--force): a@h1 runs the supervisor counters with "
+                                       "because of --force: a@h1 runs the supervisor counters with "
                                        "children that have no C++ class"));
   const Term status = status_of(cluster, kSecond);
   ASSERT_TRUE(status.is_map()) << to_text(status);

@@ -14,9 +14,9 @@ TEST_F(RingEvidence, AMemberThatMissesOneAckAndAnswersThenStaysUp) {
     net.advance(milliseconds(1'500));
     net.resume(kB, i % 2 ? sim::SimNetwork::First::timers : sim::SimNetwork::First::inputs);
   }
-  EXPECT_TRUE(net.logged(kA, "no answer of b@h2") || net.logged(kC, "no answer of b@h2"))
+  EXPECT_TRUE(net.logged(kA, "b@h2 has not answered") || net.logged(kC, "b@h2 has not answered"))
       << state();
-  for (const auto& name : {kA, kB, kC}) EXPECT_FALSE(net.logged(name, "up: -")) << state();
+  for (const auto& name : {kA, kB, kC}) EXPECT_FALSE(net.logged(name, " down, ")) << state();
 }
 
 TEST_F(RingEvidence, AMemberThatStaysSilentIsGivenUpWithinSeconds) {
@@ -34,8 +34,8 @@ TEST_F(RingEvidence, AThirdMembersRemovalOfAMemberThatIsHeardIsNotBelieved) {
   start_ring({kA, kB, kC});
   net.cut(kA, kC);
   net.advance(seconds(60));
-  EXPECT_FALSE(net.logged(kB, "up: -")) << state();
-  EXPECT_TRUE(net.logged(kB, "answers: it stays up")) << state();
+  EXPECT_FALSE(net.logged(kB, " down, ")) << state();
+  EXPECT_TRUE(net.logged(kB, "answers, so it stays up")) << state();
   net.heal(kA, kC);
   EXPECT_TRUE(agree({kA, kB, kC}, seconds(40))) << state();
 }
@@ -46,10 +46,10 @@ TEST_F(RingEvidence, TheRingDoesNotSwingForAMemberThatOnlyOneCannotReach) {
   part(kA, kC);
   net.advance(seconds(120));
   const auto removals = std::count_if(net.logs().begin(), net.logs().end(), [](const auto& line) {
-    return line.node == kA && line.text.starts_with("up: -");
+    return line.node == kA && line.text.find(" down, ") != std::string::npos;
   });
   EXPECT_LE(removals, 10) << state();
-  EXPECT_FALSE(net.logged(kB, "up: -")) << state();
+  EXPECT_FALSE(net.logged(kB, " down, ")) << state();
   part(kA, kC, false);
   EXPECT_TRUE(agree({kA, kB, kC}, seconds(40))) << state();
 }
@@ -67,7 +67,7 @@ TEST_F(RingEvidence, AGracefulLeaveIsNeverCountered) {
     net.set_delay(kC, kB, milliseconds(1));
     net.advance(seconds(4));
     for (const auto& name : {kA, kB, kD}) EXPECT_EQ(up(name), "a@h1 b@h2 d@h4") << state();
-    EXPECT_FALSE(net.logged(kB, "answers: it stays up")) << state();
+    EXPECT_FALSE(net.logged(kB, "answers, so it stays up")) << state();
     start(kC);
     ASSERT_TRUE(agree({kA, kB, kC, kD}, seconds(3))) << state();
   }
@@ -83,7 +83,7 @@ TEST_F(RingEvidence, ANodeThatWasStoppedDoubtsItselfAndNotTheOthers) {
     EXPECT_TRUE(agree({kA, kB, kC}, seconds(3))) << state();
     net.advance(seconds(5));
   }
-  EXPECT_FALSE(net.logged(kA, "up: -")) << state();
+  EXPECT_FALSE(net.logged(kA, " down, ")) << state();
   EXPECT_TRUE(net.logged(kA, "this node was held up")) << state();
 }
 
@@ -96,8 +96,8 @@ TEST_F(RingEvidence, AStoppedLegacyMemberIsNeitherDroppedForOneAckNorKeptForEver
   net.advance(milliseconds(900));
   net.resume(kA);
   net.advance(seconds(5));
-  EXPECT_FALSE(net.logged(kB, "up: -")) << state();
-  EXPECT_FALSE(net.logged(kC, "up: -")) << state();
+  EXPECT_FALSE(net.logged(kB, " down, ")) << state();
+  EXPECT_FALSE(net.logged(kC, " down, ")) << state();
   net.stall(kA);
   EXPECT_TRUE(
       net.run_until([&] { return up(kB) == "b@h2 c@h3" && up(kC) == "b@h2 c@h3"; }, seconds(8)))

@@ -20,7 +20,7 @@ class RingHealing : public ring_test::RingCluster {
   }
   std::ptrdiff_t healings(const std::string& name) const {
     return std::ranges::count_if(net.logs(), [&](const auto& line) {
-      return line.node == name && line.text.starts_with("healed: ");
+      return line.node == name && line.text.starts_with("the member list is repaired: ");
     });
   }
 };

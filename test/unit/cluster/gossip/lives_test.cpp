@@ -35,7 +35,7 @@ TEST(RingLives, AMemberWithAnOldRingFileWaitsForItsJoinTarget) {
   cluster.network().set_delay("b@h2", "c@h3", std::chrono::milliseconds(50));
   cluster.start("b@h2", "c@h3");
   cluster.advance(seconds(1));
-  EXPECT_TRUE(cluster.network().logged("b@h2", "settled: c@h3 answered"));
+  EXPECT_TRUE(cluster.network().logged("b@h2", "in the ring, since c@h3 answered"));
   EXPECT_EQ(cluster.up("c@h3"), (std::vector<std::string>{"b@h2", "c@h3"}));
 }
 

@@ -100,7 +100,7 @@ TEST_F(RingMembership, AConnectionThatClosesIsRetriedAndNobodyGoesDown) {
   start_ring({kA, kB, kC});
   net.close_connections(kA, kB);
   net.advance(seconds(3));
-  for (const auto& name : {kA, kB, kC}) EXPECT_FALSE(net.logged(name, "up: -")) << state();
+  for (const auto& name : {kA, kB, kC}) EXPECT_FALSE(net.logged(name, " down, ")) << state();
 }
 
 TEST_F(RingMembership, AMemberThatCrashedComesBackByItsRingFileThoughItsClockWentBack) {
@@ -249,7 +249,7 @@ TEST_F(RingMembership, AMemberStaysWhenItHearsOfTheLeaveOfItsEarlierIncarnation)
   EXPECT_TRUE(agree({kA, kB}, seconds(5))) << state();
   part(kA, kC, false), part(kB, kC, false);
   net.advance(seconds(20));
-  EXPECT_TRUE(net.logged(kB, "an earlier incarnation had left"));
+  EXPECT_TRUE(net.logged(kB, "it is back after leaving"));
   EXPECT_TRUE(agree({kA, kB, kC}, seconds(1))) << state();
 }
 

@@ -88,7 +88,7 @@ TEST_F(Quorum, AMinorityStopsItsChildrenAndSaysWhyAndTheOthersRunAll) {
         return copies({"c@h3"}) > 0 && copies({"a@h1", "b@h2", "c@h3"}) == 12;
       },
       seconds(15)));
-  EXPECT_TRUE(cluster.network().logged("c@h3", "in a minority no more"));
+  EXPECT_TRUE(cluster.network().logged("c@h3", "no longer in a minority"));
 }
 
 TEST_F(Quorum, AMinorityStartsNothingAndRemovesNobody) {

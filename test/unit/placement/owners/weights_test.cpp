@@ -90,7 +90,7 @@ TEST_F(SupWeights, DoNotCountWhileALegacyMemberIsUp) {
   net.crash("l@h");
   ring(kTwo);
   EXPECT_TRUE(eventually([&] { return each_where_all_say(kTwo); }));
-  EXPECT_TRUE(net.logged("a@h", "members own children by their weights"));
+  EXPECT_TRUE(net.logged("a@h", "according to the members' weights"));
   EXPECT_GT(running({"b@h"}), 170u);
 }
 

@@ -67,6 +67,8 @@ class HealthAssessment {
       check_messages(supervisor);
     }
     check_callbacks();
+    if (const std::string error = status_["http_error"].text(); !error.empty())
+      degraded("no_http", node_ + " cannot open its HTTP port", error + "; it keeps trying");
     std::ranges::stable_partition(problems_, [](const HealthProblem& problem) {
       return problem.level == HealthLevel::not_serving;
     });

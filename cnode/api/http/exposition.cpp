@@ -3,6 +3,7 @@
 #include <array>
 #include <charconv>
 #include <cmath>
+#include <unordered_set>
 
 namespace supervisorring {
 namespace {
@@ -59,7 +60,10 @@ std::string exposition(const std::vector<MetricFamily>& families) {
                              : type == MetricType::Counter ? "counter"
                                                            : "gauge";
     text += "# HELP " + name + " " + help + "\n# TYPE " + name + " " + kind + "\n";
+    // Labels that are cut short can be equal, and Prometheus refuses a repeated series.
+    std::unordered_set<std::string> series;
     for (const ClientMetric& each : metrics) {
+      if (!series.insert(line(name, each, "")).second) continue;
       if (type == MetricType::Histogram) text += lines_of(name, each);
       else
         text += line(name, each,

@@ -314,6 +314,8 @@ Term Composition::Impl::status(ProcessContext& context) const {
     fields.emplace_back(atom("unowned"), data);
   if (witness && !witness->loss().empty())
     fields.emplace_back(atom("lost_writes"), binary(witness->loss()));
+  if (const std::string error = config.http_error(); !error.empty())
+    fields.emplace_back(atom("http_error"), binary(error));
   fields.emplace_back(atom("resources"),
                       resources_term(*supervision.state(), config.system_resources()));
   return with_program_status(

@@ -58,6 +58,8 @@ struct CompositionConfig {
   bool has_files = false;  // Composition::views_written() will be called
   bool is_behind = false;  // the file `behind` exists
   ReadSystemResources system_resources = [] { return SystemResources{}; };
+  // Returns why the HTTP port is not open, or "".
+  std::function<std::string()> http_error = [] { return std::string(); };
   // These name the files that were set aside as corrupt, or are "".
   std::string damaged_states, damaged_children;
   std::vector<ChildFault> crashes;  // what the file `crash` holds

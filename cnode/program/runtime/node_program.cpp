@@ -87,6 +87,7 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
   composition.store_record = std::move(kept.store_record);
   composition.has_files = true;
   composition.system_resources = [this] { return sampler_.latest(); };
+  composition.http_error = [this] { return http_error_; };
   os_processes_.push_back(::getpid());
   if (composition.port && composition.port->os_pid > 0)
     os_processes_.push_back(composition.port->os_pid);
@@ -208,6 +209,38 @@ Result<bool> NodeProgram::serve_http(const std::string& address) {
   if (!server) return Error{server.error()};
   http_ = std::move(*server);
   return true;
+}
+
+class NodeProgram::HttpRetry final : public Process {
+ public:
+  HttpRetry(NodeProgram& program, std::string address)
+      : program_(program), address_(std::move(address)) {}
+
+  void started(ProcessContext& context) override { try_later(context); }
+  void handle_message(ProcessContext& context, const Term&) override {
+    if (!program_.serve_http(address_)) return try_later(context);
+    program_.http_error_.clear();
+    context.log(LogLevel::notice, "this node now serves HTTP at " + address_);
+    context.exit(atom("normal"));
+  }
+
+ private:
+  static void try_later(ProcessContext& context) {
+    context.send_after(std::chrono::seconds(1), context.self(), atom("again"));
+  }
+
+  NodeProgram& program_;
+  const std::string address_;
+};
+
+void NodeProgram::serve_http_when_possible(const std::string& address) {
+  const Result<bool> serves = serve_http(address);
+  if (serves) return;
+  http_error_ = serves.error();
+  node_->log(LogLevel::error, http_error_ + "; trying again every second");
+  node_->at_start([this, address](ProcessContext& context) {
+    context.spawn(std::make_unique<HttpRetry>(*this, address), {.of_the_node = true});
+  });
 }
 
 int NodeProgram::run(DataDirectory& files, std::chrono::milliseconds grace) {

@@ -44,17 +44,22 @@ class NodeProgram {
   Result<bool> look_up(const std::vector<std::string>& join);
   // Before run(): answers HTTP at that address, ADDRESS:PORT. Empty: does not.
   Result<bool> serve_http(const std::string& address);
+  // The same, but after a failure it reports that and keeps trying.
+  void serve_http_when_possible(const std::string& address);
   // Blocks until the node halts; returns its status. Children's code then has `grace` to return.
   // Where it does not, the whole program ends here: that code uses what would be destroyed.
   int run(DataDirectory& files, std::chrono::milliseconds grace);
 
  private:
+  class HttpRetry;
+
   void start_files();
   DatabaseOptions connect_database(const CNodeOptions&, const KeptRing&);
   void from_database(postgres::Purpose, sql::Event);
 
   Driver& driver_;
   std::vector<std::string> warnings_;
+  std::string http_error_;
   ThreadWorkerPool pool_;
   NativeRuntime runtime_;
   std::unique_ptr<MapFile> list_;

@@ -129,8 +129,7 @@ ExitStatus run_node(std::shared_ptr<const PortAttach> attach, const PortOptions&
   if (const auto names = program.look_up(options.join); !names)
     return refuse(ExitStatus::usage, names.error());
   // The children matter more.
-  if (const auto http = program.serve_http(options.http); !http)
-    node->log(LogLevel::error, http.error());
+  program.serve_http_when_possible(options.http);
   node->order(tuple(atom("attached"), binary(kVersion), integer(::getpid())));
   if (!registry.rings().empty())
     node->log(LogLevel::warning,

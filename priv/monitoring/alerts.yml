@@ -37,7 +37,7 @@ groups:
         for: 1m
         annotations:
           summary: "{{ $labels.instance }} has damaged records without a good copy."
-          action: Its log names them. Start a member that has a copy, or restore a backup.
+          action: Its log names them. Start a member that has a copy, or restore those ids.
       - alert: DeadLetters
         expr: max without (instance, pod) (supervisorring_dead_letters) > 0
         for: 1m

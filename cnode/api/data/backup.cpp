@@ -1,6 +1,7 @@
 #include "api/data/backup.h"
 
 #include "api/data/backup_steps.h"
+#include "api/data/delivery_pause.h"
 #include "api/data/message_requests.h"
 #include "api/data/store_proxy.h"
 #include "api/data/unowned_data.h"
@@ -98,6 +99,8 @@ void take_restore_step(ProcessContext& context, BackupSteps& steps, const Term& 
   if (name.is_atom("view")) return done(ok_answer(to_term(steps.parts().views.promised())));
   if (name.is_atom("pause")) return ask(BackupStep::pause, 0, " does not answer");
   if (name.is_atom("start")) return ask(BackupStep::start, 0, " is still starting children");
+  if (name.is_atom("quiet"))
+    return ask(BackupStep::quiet, 0, " is still handling a timer or message");
   if (name.is_tagged("settle", 2) && name[1].is_int64())
     return ask(BackupStep::settle, name[1].to_int64(), " may still run children with old states");
   if (!name.is_atom("resume")) return done(RpcError{atom("error"), atom("badarg")});
@@ -153,7 +156,6 @@ void import_rest(ProcessContext& context, const BackupParts& parts,
 void import_records(ProcessContext& context, BackupSteps& steps, const Term& terms, bool overwrite,
                     const RpcDone& done) {
   const BackupParts& parts = steps.parts();
-  if (steps.is_restoring()) steps.note_restoring(context.time().now);
   if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
   std::vector<BackupRecord> records;
   for (const Term& term : terms.elements()) {
@@ -163,6 +165,34 @@ void import_records(ProcessContext& context, BackupSteps& steps, const Term& ter
   }
   PageImport page{std::move(records), Store::Overwrite{overwrite}, done, steps.is_restoring()};
   import_rest(context, parts, std::make_shared<PageImport>(std::move(page)));
+}
+
+// A member of release 0.5 would not restart every instance whose state is erased.
+void erase_states(ProcessContext& context, const BackupParts& parts, const Term& keys,
+                  const RpcDone& done) {
+  for (const auto& why :
+       {why_no_backup(parts.ring, parts.views), parts.pause.refusal_for_older_member()})
+    if (why) return done(why->to_term());
+  PageImport page{{}, Store::Overwrite::yes, done, true};
+  for (const Term& key : keys.elements()) {
+    if (!stored_key(key)) return done(not_done("expected a key, got " + to_text(key, 200)));
+    page.records.push_back(
+        {BackupRecord::Kind::no_state, {key[0], key[1]}, key.is_tuple(3) ? key[2] : Term(), {}});
+  }
+  import_rest(context, parts, std::make_shared<PageImport>(std::move(page)));
+}
+
+void change_pause(ProcessContext& context, const BackupParts& parts, const Term& change,
+                  const RpcDone& done) {
+  if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
+  if (change.is_atom("pause")) parts.pause.set(context, answer_as_term(to_operator(done)));
+  else if (change.is_atom("resume")) parts.pause.clear(context, answer_as_term(to_operator(done)));
+  else done(RpcError{atom("error"), atom("badarg")});
+}
+
+bool advances_restore(const Term& request) {
+  return request.is_tagged("import", 3) || request.is_tagged("export", 2) ||
+         request.is_tagged("erase", 2);
 }
 
 void read_state(ProcessContext& context, const BackupParts& parts, const Term& request,
@@ -180,33 +210,41 @@ Term remove_by_force(ProcessContext& context, const BackupParts& parts, const Te
   return atom("ok");
 }
 
+void serve_store_request(ProcessContext& context, BackupSteps& steps, const Term& request,
+                         const RpcDone& done) {
+  const BackupParts& parts = steps.parts();
+  if (steps.is_restoring() && advances_restore(request)) steps.note_restoring(context.time().now);
+  if (request.is_tagged("snapshot", 2))
+    return open_snapshot(context, steps, request[1].is_atom("true"), done);
+  if (request.is_tagged("restore", 2)) return take_restore_step(context, steps, request[1], done);
+  if (request.is_tagged("export", 2)) return export_records(context, parts, request[1], done);
+  if (request.is_tagged("reserve", 2)) return reserve_epochs(context, parts, request[1], done);
+  if (request.is_tagged("import", 3) && request[1].is_proper_list())
+    return import_records(context, steps, request[1], request[2].is_atom("true"), done);
+  if (request.is_tagged("erase", 2) && request[1].is_proper_list())
+    return erase_states(context, parts, request[1], done);
+  if (request.is_tagged("deliveries", 2)) return change_pause(context, parts, request[1], done);
+  if (request.is_tagged("read", 3)) return read_state(context, parts, request, done);
+  if (request.is_tagged("delete", 3))
+    return parts.unowned.remove(context, {request[1], request[2]},
+                                answer_as_term(to_operator(done)));
+  if (request.is_tagged("messages", 3))
+    return serve_message_request(context, {parts.dispatcher, parts.stores.store, parts.unowned},
+                                 request[1], request[2], done);
+  if (request.is_atom("restart_stale")) {
+    parts.views.renew(context);
+    return done(atom("ok"));
+  }
+  if (request.is_tagged("remove", 2)) return done(remove_by_force(context, parts, request[1]));
+  done(RpcError{atom("error"), atom("badarg")});
+}
+
 }  // namespace
 
 void define_backup(Node& node, BackupSteps& steps) {
   const auto store = [&steps](ProcessContext& context, const std::vector<Term>& arguments,
                               const RpcDone& done) {
-    const BackupParts& parts = steps.parts();
-    const Term& request = arguments[0];
-    if (request.is_tagged("snapshot", 2))
-      return open_snapshot(context, steps, request[1].is_atom("true"), done);
-    if (request.is_tagged("restore", 2)) return take_restore_step(context, steps, request[1], done);
-    if (request.is_tagged("export", 2)) return export_records(context, parts, request[1], done);
-    if (request.is_tagged("reserve", 2)) return reserve_epochs(context, parts, request[1], done);
-    if (request.is_tagged("import", 3) && request[1].is_proper_list())
-      return import_records(context, steps, request[1], request[2].is_atom("true"), done);
-    if (request.is_tagged("read", 3)) return read_state(context, parts, request, done);
-    if (request.is_tagged("delete", 3))
-      return parts.unowned.remove(context, {request[1], request[2]},
-                                  answer_as_term(to_operator(done)));
-    if (request.is_tagged("messages", 3))
-      return serve_message_request(context, {parts.dispatcher, parts.stores.store, parts.unowned},
-                                   request[1], request[2], done);
-    if (request.is_atom("restart_stale")) {
-      parts.views.renew(context);
-      return done(atom("ok"));
-    }
-    if (request.is_tagged("remove", 2)) return done(remove_by_force(context, parts, request[1]));
-    done(RpcError{atom("error"), atom("badarg")});
+    serve_store_request(context, steps, arguments[0], done);
   };
   node.define_function("supervisorring", "store", 1, store, Callers::operators);
 }

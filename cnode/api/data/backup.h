@@ -5,6 +5,9 @@
 //   {reserve, Epoch}               ok once all later epochs are above it, and until then `wait`
 //   {restore, pause | resume}      ok once all members have stopped or resumed their deliveries
 //   {import, [Record], Overwrite}  {ok, Skipped} once the members have acknowledged the others
+//   {erase, [Key]}                 the same. These states are removed, as if by an overwrite
+//   {deliveries, pause | resume}   ok, see api/data/delivery_pause.h
+//   {restore, quiet}               ok once that pause has taken effect on all members
 //   {read, Supervisor, Id}         as Store::read(), for `ringnode show`
 //   {delete, Supervisor, Id}       ok, for a child of a supervisor that no member runs
 //   {messages, Supervisor, _}      see api/data/message_requests.h
@@ -27,6 +30,7 @@
 namespace supervisorring {
 
 class BackupSteps;
+class DeliveryPause;
 class Dispatcher;
 class UnownedData;
 
@@ -38,6 +42,7 @@ struct BackupParts {
   const Supervisors& supervisors;
   Dispatcher& dispatcher;
   UnownedData& unowned;
+  DeliveryPause& pause;
 };
 void define_backup(Node&, BackupSteps&);
 

@@ -4,6 +4,7 @@
 #include <array>
 #include <vector>
 
+#include "api/data/delivery_pause.h"
 #include "cluster/member/peer_messages.h"
 #include "cluster/member/requests.h"
 #include "supervision/timers/dispatcher.h"
@@ -12,8 +13,8 @@
 namespace supervisorring {
 namespace {
 
-constexpr std::array kBackupStepNames{"ping",        "hold",   "release", "pause",
-                                      "stay_paused", "resume", "settle",  "start"};
+constexpr std::array kBackupStepNames{"ping",   "hold",   "release", "pause", "stay_paused",
+                                      "resume", "settle", "start",   "quiet"};
 constexpr const char* kBackupStepsEntry = "with_backup_steps";
 constexpr Duration kBackupStepTimeout = std::chrono::seconds(3);
 constexpr Duration kDeliveryPauseLasts = std::chrono::seconds(20);
@@ -87,6 +88,8 @@ void BackupSteps::take(ProcessContext& context, Step step, std::int64_t argument
       if (!parts_.stores.database) return check_settled(context);
       return parts_.stores.database->catch_up(context, check_settled);
     case Step::start: return reply(context, has_started());
+    case Step::quiet:
+      return reply(context, parts_.pause.is_set() && !parts_.dispatcher.has_deliveries());
   }
   enforce(context);
   reply(context, true);

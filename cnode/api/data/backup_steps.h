@@ -29,6 +29,7 @@ class BackupSteps final : public PeerTopic {
     resume,
     settle,  // Is a view after the argument active, and has every stale instance ended?
     start,   // Have all children been started?
+    quiet,   // Does the member know the operator's pause, and have its deliveries ended?
   };
   // Gets a member that has not taken the step, or [].
   using Done = std::function<void(ProcessContext&, const Term& missing)>;

@@ -232,14 +232,19 @@ void HealthAssessment::check_members() {
 }
 
 void HealthAssessment::check_data() {
+  if (status_["paused"].is()) {
+    degraded("paused", "Timers and messages are paused",
+             "no timer fires and no saved message is delivered until you resume them");
+    suggest("resume");
+  }
   if (const std::string loss = status_["lost_writes"].text(); !loss.empty())
     degraded("lost_writes", "Acknowledged writes may be lost", loss);
   if (const std::string damage = status_["saved"]["damage"].text(); !damage.empty()) {
     degraded("damaged", node_ + " has damaged records",
              damage +
-                 ". Unless a member with a copy returns, delete those children, or restore a "
-                 "backup, which resets every state in it");
-    suggest("restore", {"--overwrite", "BACKUP_FILE"});
+                 ". Unless a member with a copy returns, delete those children, or restore "
+                 "each from a backup");
+    suggest("restore", {"--overwrite", "BACKUP_FILE", "SUPERVISOR", "ID"});
   }
   for (const std::string& sentence : status_["unserved"].texts())
     degraded("unserved_data", node_ + " has stored data that it does not serve", sentence);
@@ -329,7 +334,8 @@ void HealthAssessment::check_messages(const StatusPart& supervisor) {
                  " failed at every attempt; fix the cause, and then retry or drop each");
     suggest("messages", {name});
   }
-  if (const std::int64_t late = supervisor["servers"]["overdue_messages"].number(); late > 0) {
+  if (const std::int64_t late = supervisor["servers"]["overdue_messages"].number();
+      late > 0 && !status_["paused"].is()) {
     const std::string count =
         phrase::count(late, "overdue timer or message", "overdue timers or messages");
     degraded("overdue", name + " has " + count,

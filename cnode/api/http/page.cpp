@@ -157,7 +157,7 @@ json problems_of(const json& overview, const Health& health) {
       const bool is_of_the_ring = cause == "dead_letters" || cause == "overdue" ||
                                   cause == "member_down" || cause == "unowned_data" ||
                                   cause == "displaced_states" || cause == "shared_schema" ||
-                                  cause == "broken_link";
+                                  cause == "broken_link" || cause == "paused";
       const auto repeats = [&](const json& seen) {
         return is_of_the_ring && seen["cause"] == cause && seen["node"] != node;
       };

@@ -9,6 +9,7 @@
 #include "api/admin/status.h"
 #include "api/data/backup_steps.h"
 #include "api/data/clear.h"
+#include "api/data/delivery_pause.h"
 #include "api/data/stored_pages.h"
 #include "api/data/unserved_data.h"
 #include "api/rpc/api.h"
@@ -63,6 +64,7 @@ struct Composition::Impl {
   std::unique_ptr<StateScan> scan;
   std::optional<UnownedData> unowned;
   UnservedData unserved;
+  std::optional<DeliveryPause> pause;
   std::optional<BackupSteps> backup_steps;
   std::unique_ptr<PortSupervision> port;  // beside a BEAM
   std::optional<DiskWatch> disk;
@@ -245,8 +247,10 @@ void Composition::Impl::define_functions() {
   define_stored_pages(node, all.stores.store, *scan, *unowned, proxy);
   define_resolve_id(node, all.faults, *unowned, all.resolver, proxy);
   define_encoded_requests(node);
+  all.topics.push_back(&pause.emplace(all.ring, all.stores.children, all.faults));
+  all.dispatcher.set_bar([this](Instant now) { return pause->bars_deliveries(now); });
   backup_steps.emplace(BackupParts{all.ring, all.settings, all.views, all.stores, all.supervisors,
-                                   all.dispatcher, *unowned});
+                                   all.dispatcher, *unowned, *pause});
   all.topics.push_back(&*backup_steps);
   backup_steps->on_restored([this](ProcessContext& context) { unserved.restored(context); });
   define_backup(node, *backup_steps);
@@ -312,6 +316,7 @@ Term Composition::Impl::status(ProcessContext& context) const {
   std::vector<Term::Pair> fields(of_member.pairs().begin(), of_member.pairs().end());
   if (const Term data = unowned->status(context.time().now); !data.is_nil())
     fields.emplace_back(atom("unowned"), data);
+  if (pause->is_set()) fields.emplace_back(atom("paused"), atom("true"));
   if (witness && !witness->loss().empty())
     fields.emplace_back(atom("lost_writes"), binary(witness->loss()));
   if (const std::string error = config.http_error(); !error.empty())

@@ -1,4 +1,5 @@
-// `ringnode backup` and `restore`: the dynamic children and the checkpoints of a running cluster.
+// `ringnode backup`, which writes the dynamic children and the checkpoints of a running cluster,
+// and `pause` and `resume`, which stop and start its timers and messages.
 #pragma once
 
 #include "program/cli/admin_client.h"
@@ -6,14 +7,12 @@
 
 namespace supervisorring {
 
-enum class Overwrite : bool { no, yes };
-
 ExitStatus backup(const AdminOptions&, const std::string& path, std::ostream& out,
                   std::ostream& errors);
-// Checks the whole file before it changes anything.
-ExitStatus restore(const AdminOptions&, const std::string& path, Overwrite, std::ostream& out,
-                   std::ostream& errors);
-// Returns when the children whose states were replaced have ended. Throws admin::Refusal.
-void restart_stale_children(const AdminOptions&, EiClient, std::ostream& out);
+ExitStatus pause_deliveries(const AdminOptions&, std::ostream& out, std::ostream& errors);
+ExitStatus resume_deliveries(const AdminOptions&, std::ostream& out, std::ostream& errors);
+
+bool is_child_record(const Term& record);
+void warn_of_backup_kind(const std::string& path, const Term& kind, std::ostream& errors);
 
 }  // namespace supervisorring

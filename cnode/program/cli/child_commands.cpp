@@ -82,6 +82,16 @@ void change_unowned(EiClient& client, AdminOptions options, ChildCommand command
 
 }  // namespace
 
+void remove_stored_child(EiClient& client, const AdminOptions& options, const Term& supervisor,
+                         const Term& id) {
+  const std::vector<Term> child{supervisor, id};
+  const Term answer = call_removal(client, options, child);
+  if (admin::exit_reason(answer).is_atom("noproc"))
+    change_unowned(client, options, ChildCommand::remove, supervisor, id);
+  else if (answer != tuple(atom("error"), atom("not_found")))
+    throw_if_refused(answer, options, "delete_child", child);
+}
+
 ExitStatus change_child(const AdminOptions& options, ChildCommand command,
                         const std::string& supervisor, const std::string& id, std::ostream& out,
                         std::ostream& errors) {

@@ -3,7 +3,7 @@
 #include <ostream>
 
 #include "program/cli/admin_client.h"
-#include "program/cli/backup_commands.h"
+#include "program/cli/store_client.h"
 
 namespace supervisorring {
 namespace {
@@ -46,7 +46,8 @@ ExitStatus displaced(const DisplacedOptions& options, std::ostream& out, std::os
     }
     if (count == 0 && children.is_tuple())
       throw admin::Refusal{ExitStatus::usage, to_text(children, 300) + " has no displaced state"};
-    if (options.swap && count > 0) restart_stale_children(options.node, std::move(client), out);
+    if (options.swap && count > 0)
+      StoreClient(options.node, out, std::move(client)).restart_stale();
     out << "displaced states " << action.second << ": " << count << '\n';
   });
 }

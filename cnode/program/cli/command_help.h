@@ -41,6 +41,8 @@ inline constexpr auto kCommandHelp = std::to_array<CommandHelp>({
     {"Change the membership", "remove", "--name app@10.0.0.5 app@10.0.0.6"},
     {"Manage the store", "backup", "--name app@10.0.0.5 - | gzip > ring.backup.gz"},
     {"Manage the store", "restore", "--name app@10.0.0.5 <(zcat ring.backup.gz)"},
+    {"Manage the store", "pause", "--name app@10.0.0.5"},
+    {"Manage the store", "resume", "--name app@10.0.0.5"},
     {"Manage the store", "displaced", "--name app@10.0.0.5"},
     {"Manage the store", "schema", "--role app | psql \"$DATABASE_URL\""},
 });

@@ -19,6 +19,7 @@
 #include "program/cli/message_commands.h"
 #include "program/cli/node_flags.h"
 #include "program/cli/place_command.h"
+#include "program/cli/restore_command.h"
 #include "program/cli/run_command.h"
 #include "program/cli/state_commands.h"
 #include "program/runtime/port_program.h"
@@ -209,7 +210,6 @@ CLI::App* add_schema(CLI::App& app, SchemaOptions& options) {
 struct BackupOptions {
   AdminOptions node;
   std::string path;
-  bool overwrite = false;
 };
 
 CLI::App* add_backup(CLI::App& app, BackupOptions& options) {
@@ -223,13 +223,24 @@ CLI::App* add_backup(CLI::App& app, BackupOptions& options) {
   return backup;
 }
 
-CLI::App* add_restore(CLI::App& app, BackupOptions& options) {
+CLI::App* add_restore(CLI::App& app, RestoreOptions& options) {
   CLI::App* restore = app.add_subcommand(
       "restore", "add the children and checkpoints of a backup to a running cluster");
   add_admin_flags(*restore, options.node);
   restore->add_flag("--overwrite", options.overwrite,
                     "also replace checkpoints that the cluster has, and restart their children");
+  restore->add_flag("--exact", options.exact,
+                    "overwrite, and remove the states and children that the backup lacks");
+  restore->add_flag("--paused", options.paused,
+                    "leave all timers and messages paused until resume");
   restore->add_option("File", options.path, "a file of ringnode backup, a pipe, or -")->required();
+  // CLI11 would take an empty name for none, and so for all.
+  restore->add_option_function<std::string>(
+      "Sup", [&options](const std::string& text) { options.supervisor = text; },
+      "restore only this supervisor");
+  restore->add_option_function<std::string>(
+      "Id", [&options](const std::string& text) { options.id = text; },
+      "restore only this id of it");
   return restore;
 }
 
@@ -334,7 +345,14 @@ int main_with(int argc, char** argv) {
   const CLI::App* schema_command = add_schema(app, schema_options);
   BackupOptions backup_options;
   const CLI::App* backup_command = add_backup(app, backup_options);
-  const CLI::App* restore_command = add_restore(app, backup_options);
+  RestoreOptions restore_options;
+  const CLI::App* restore_command = add_restore(app, restore_options);
+  AdminOptions pause_options;
+  CLI::App* pause_command =
+      app.add_subcommand("pause", "fire no timers and deliver no saved messages until resume");
+  add_admin_flags(*pause_command, pause_options);
+  CLI::App* resume_command = app.add_subcommand("resume", "end a pause of timers and messages");
+  add_admin_flags(*resume_command, pause_options);
 
   AdminOptions drain_options, undrain_options;
   DrainOptions drain_how;
@@ -398,9 +416,9 @@ int main_with(int argc, char** argv) {
   }
   if (*backup_command)
     return to_int(backup(backup_options.node, backup_options.path, std::cout, std::cerr));
-  if (*restore_command)
-    return to_int(restore(backup_options.node, backup_options.path,
-                          Overwrite{backup_options.overwrite}, std::cout, std::cerr));
+  if (*restore_command) return to_int(restore(restore_options, std::cout, std::cerr));
+  if (*pause_command) return to_int(pause_deliveries(pause_options, std::cout, std::cerr));
+  if (*resume_command) return to_int(resume_deliveries(pause_options, std::cout, std::cerr));
   if (*drain_command) return to_int(drain(drain_options, drain_how, std::cout, std::cerr));
   if (*cordon_command) return to_int(cordon(undrain_options, std::cout, std::cerr));
   for (const CLI::App* command : {undrain_command, uncordon_command})

@@ -176,7 +176,7 @@ void Backup::import(ProcessContext& context, std::span<const BackupRecord> recor
   };
   for (const BackupRecord& record : records) {
     const auto& [supervisor, id] = record.child;
-    if (record.kind == BackupRecord::Kind::state) import_state(context, record, overwrite, written);
+    if (record.kind != BackupRecord::Kind::spec) import_state(context, record, overwrite, written);
     else if (lists_.keeps(supervisor, id)) written(context, StoreResult(atom("skipped")));
     else lists_.write(context, supervisor, id, *decode_whole(*record.value.bytes), written);
   }
@@ -198,9 +198,12 @@ void Backup::import_state(ProcessContext& context, const BackupRecord& state, Ov
     if (overwrite == Overwrite::yes)
       epoch = std::max(
           epoch, next(std::max(highest_epoch(record->versions), epoch_of_writes(view->number))));
+    // A version without a value stays, since that is what makes the holder stale.
+    const auto value =
+        state.kind == BackupRecord::Kind::state ? std::optional(state.value) : std::nullopt;
     const auto dot = records_.write_for_holder(
         in, {.key = key,
-             .state = {{epoch, next_number(record->versions, epoch), state.value}},
+             .state = {{epoch, next_number(record->versions, epoch), value}},
              .floor = overwrite == Overwrite::yes ? epoch : Epoch::none,
              .edits = {.put = state.side_rows}});
     if (!dot) return answer(in, StoreResult::permanent(describe_key(key) + ": " + dot.error()));

@@ -401,7 +401,7 @@ void EmbeddedStore::write(ProcessContext& context, const Child& child, const Par
   const Basis& basis = own.basis(part);
   // Under `keep_all` a stale instance begins a branch, unless an import has replaced its state.
   const bool may_branch = how == Consistency::branching && highest_epoch(versions) > record->floor;
-  if (!may_branch && standing_of(versions, basis, how) == Standing::stale)
+  if (!may_branch && standing_in(*record, basis, how) == Standing::stale)
     return then(context, StoreError::superseded);
   if (replica().lacks_disks(context.time().now))
     return then(context, StoreError::store_unavailable);
@@ -801,7 +801,7 @@ class EmbeddedStore::OfSupervisor final : public SavedStates {
     if (how == Consistency::older || !store_.queue_.has_been_available()) return worst;
     for (const store::RecordPtr& record : states(id)) {
       const Holding& own = holder(id);
-      Standing part = standing_of(record->versions, own.basis(record->key.part), how);
+      Standing part = standing_in(*record, own.basis(record->key.part), how);
       if (part == Standing::stale && is_known(own, record->key.part)) return part;
       if (part == Standing::stale) part = Standing::latest;
       worst = std::max(worst, part);

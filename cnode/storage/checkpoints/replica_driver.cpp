@@ -21,7 +21,7 @@ constexpr int kTicksUntilFarBehind = kStoreTimeout / store::kTick;
 std::string no_good_copy(const store::Key& key) {
   return describe_key(key) +
          " is damaged, and no member that is up has a good copy. Start one that has, or use "
-         "ringnode restore --overwrite, or delete the child";
+         "ringnode restore --overwrite FILE SUPERVISOR ID, or delete the child";
 }
 
 store::Member member_of(const Term& node) { return store::Member(node.atom_name()); }

@@ -94,4 +94,15 @@ Standing standing_of(const store::Versions& versions, const Basis& basis, Consis
   return std::ranges::any_of(versions, is_own) ? Standing::diverged : Standing::stale;
 }
 
+// Under `keep_all` only an import raises the floor, and writes a version in that epoch.
+Standing standing_in(const store::Record& record, const Basis& basis, Consistency consistency) {
+  const auto is_unseen_removal = [&](const store::Version& version) {
+    return !version.value && version.epoch == record.floor && !includes(basis, version);
+  };
+  if (consistency == Consistency::branching && record.floor != Epoch::none &&
+      std::ranges::any_of(record.versions, is_unseen_removal))
+    return Standing::stale;
+  return standing_of(record.versions, basis, consistency);
+}
+
 }  // namespace supervisorring

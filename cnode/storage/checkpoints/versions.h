@@ -49,5 +49,7 @@ const store::Version* diverged_from(const store::Versions&, const Basis& basis);
 // Returns the basis of an instance that starts from to_restore().
 Basis basis_of_new(const store::Versions&, const Basis& before, Consistency);
 Standing standing_of(const store::Versions&, const Basis&, Consistency);
+// The same, but an instance is also stale if a restore has removed its state.
+Standing standing_in(const store::Record&, const Basis&, Consistency);
 
 }  // namespace supervisorring

@@ -34,7 +34,8 @@ inline store::Version whole_version(store::Version version) {
 // so no repair helps.
 inline StoreResult damaged_splices(const store::Key& key) {
   return StoreResult::permanent(
-      describe_key(key) + " is damaged. Use ringnode restore --overwrite, or delete the child");
+      describe_key(key) +
+      " is damaged. Use ringnode restore --overwrite FILE SUPERVISOR ID, or delete the child");
 }
 
 }  // namespace supervisorring

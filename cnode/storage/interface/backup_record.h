@@ -7,6 +7,7 @@
 // the checksum is derived from the one that the owner has computed.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <span>
 #include <vector>
@@ -22,7 +23,8 @@
 namespace supervisorring {
 
 struct BackupRecord {
-  enum class Kind : bool { state, spec };
+  // No file has `no_state`. Importing it removes the state and its side rows.
+  enum class Kind : std::uint8_t { state, spec, no_state };
   Kind kind = Kind::state;
   ChildKey child;
   Term part;

@@ -67,7 +67,7 @@ Result<Term> record_of(const postgres::Scanned& row, bool is_spec) {
   if (!name || !name->is_tuple(2) || postgres::row_key(*name).digest != row.key.name)
     return Error{"the name of a child is damaged in PostgreSQL (" +
                  (name ? to_text(*name, 200) : name.error()) +
-                 "). Use ringnode restore --overwrite"};
+                 "). Use ringnode restore --overwrite FILE SUPERVISOR ID"};
   const Result<Term> part = is_spec ? Term() : decode_whole(row.key.part);
   if (!part || !row.state) return Error{damage_in_database(*name, part ? *part : Term())};
   return to_term(BackupRecord{
@@ -99,7 +99,8 @@ StoreResult page_of(PageCursor cursor, const Outcome& outcome) {
 
 std::string damage_in_database(const Term& name, const Term& part) {
   return describe_key({stored_name({name[0], name[1]}), stored_part(part)}) +
-         " is damaged in PostgreSQL. Use ringnode restore --overwrite, or delete the child";
+         " is damaged in PostgreSQL. Use ringnode restore --overwrite FILE SUPERVISOR ID, or "
+         "delete the child";
 }
 
 namespace {
@@ -811,6 +812,8 @@ void PostgresStore::import(ProcessContext& context, std::span<const BackupRecord
     sql::Transaction statements =
         record.kind == BackupRecord::Kind::state
             ? postgres::import_state(key, external_form(name), record.value, mode, record.side_rows)
+        : record.kind == BackupRecord::Kind::no_state
+            ? postgres::erase_state(key, external_form(name))
             : postgres::import_spec(key.name, external_form(name), *record.value.bytes, mode);
     for (sql::Statement& each : statements) request.statements.push_back(std::move(each));
     ends.push_back(request.statements.size());

@@ -214,6 +214,11 @@ sql::Transaction import_state(const store::Key& key, std::string label, const st
   return statements;
 }
 
+sql::Transaction erase_state(const store::Key& key, std::string label) {
+  return {prepare_import(key.name, std::move(label), Overwrite::yes),
+          {kEraseState, {sql::bytea(key.name), sql::bytea(key.part)}}};
+}
+
 sql::Transaction import_spec(const std::string& name, std::string label, std::string spec,
                              Overwrite overwrite) {
   return {prepare_import(name, std::move(label), overwrite),

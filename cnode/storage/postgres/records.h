@@ -122,6 +122,7 @@ inline bool is_removed(Replies replies) { return replies[0].empty(); }
 enum class Overwrite : bool { no, yes };
 sql::Transaction import_state(const store::Key&, std::string label, const store::Value&, Overwrite,
                               std::span<const store::SideRow> = {});
+sql::Transaction erase_state(const store::Key&, std::string label);
 sql::Transaction import_spec(const std::string& name, std::string label, std::string spec,
                              Overwrite);
 inline bool is_imported(Replies replies) { return !replies.back().empty(); }

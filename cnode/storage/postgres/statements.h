@@ -253,6 +253,12 @@ inline constexpr const char* kImportState = R"(
   update children set holder = null, claim = nextval('next_claim'), hop = 0
   where key = $2 and exists (select from written) returning )" SUPERVISORRING_NOTIFY;
 
+// Deletes the state of the part $3 with its side rows, and fences the holder.
+inline constexpr const char* kEraseState = R"(
+  with erased as (delete from states where key = $2 and part = $3 returning 1)
+  update children set holder = null, claim = nextval('next_claim'), hop = 0
+  where key = $2 and exists (select from erased) returning )" SUPERVISORRING_NOTIFY;
+
 // $3 is the spec. Returns a row if the child had none.
 inline constexpr const char* kImportSpec = R"(
   update children set spec = $3 where key = $2 and spec is null returning )" SUPERVISORRING_NOTIFY;

@@ -92,6 +92,12 @@ bool Dispatcher::is_delivering(const Term& server) const {
   return open != wakeups_.end() && !open->second->busy.empty();
 }
 
+bool Dispatcher::has_deliveries() const {
+  return std::ranges::any_of(wakeups_, [](const auto& each) {
+    return each.second->phase == Wakeup::Phase::listing || !each.second->busy.empty();
+  });
+}
+
 void Dispatcher::supersede(ProcessContext& context, const Term& server) {
   if (const auto open = wakeups_.find(server); open != wakeups_.end())
     end_wakeup(context, WakeupPtr(open->second), Retry::no);
@@ -255,8 +261,8 @@ void Dispatcher::nudge(ProcessContext& context) {
 }
 
 void Dispatcher::advance(ProcessContext& context) {
-  if (!can_work()) return;
   const Instant now = context.time().now;
+  if (!can_work() || is_barred_(now)) return;
   if (now < scan_at_) wake_at(context, scan_at_ - now);
   else if (now >= restored_at_ && alarms_.size() < kMaxAlarms - kAlarmsOfScan)
     scanner_.scan(context, DueScanner::Crowded{alarms_.size() >= kAlarmsOfScan});
@@ -336,7 +342,7 @@ void Dispatcher::go_on(ProcessContext& context, const WakeupPtr& wakeup) {
   if (!wakeup->has_news && wakeup->busy.empty()) return end_wakeup(context, wakeup, Retry::no);
   if (!wakeup->has_news) return nudge(context);
   const Instant now = context.time().now;
-  if (held_.contains(wakeup->server) ||
+  if (held_.contains(wakeup->server) || is_barred_(now) ||
       (wakeup->busy.size() >= kManyBusyQueues && now < wakeup->listed_at + kWakeAgainAfter))
     return set_alarm(context, wakeup->server, wall_ms(context) + kWakeAgainAfter);
   wakeup->listed_at = now;

@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -42,6 +43,9 @@ class Dispatcher final : public PeerTopic {
   void restoring(ProcessContext&, std::span<const BackupRecord>);
   // A restore pauses all deliveries. Those under way are abandoned, since they carry old states.
   void set_paused(ProcessContext&, bool is_paused);
+  // No delivery begins while the function returns true. Those under way go on.
+  void set_bar(std::function<bool(Instant)> is_barred) { is_barred_ = std::move(is_barred); }
+  bool has_deliveries() const;
 
   // No new delivery of the server's rows begins until release(), or until that time.
   void hold(const Term& server, Instant until) { held_[server] = until; }
@@ -132,6 +136,7 @@ class Dispatcher final : public PeerTopic {
   std::optional<Term> pid_;
   bool is_nudged_ = false;
   bool is_paused_ = false;
+  std::function<bool(Instant)> is_barred_ = [](Instant) { return false; };
   std::uint64_t pauses_ = 0;
   std::optional<std::pair<Instant, Term>> timer_;
   Instant scan_at_{}, restored_at_{};

@@ -1,0 +1,242 @@
+#include "program/cli/restore_command.h"
+
+#include <algorithm>
+#include <functional>
+#include <ostream>
+#include <span>
+#include <unordered_map>
+#include <unordered_set>
+#include <vector>
+
+#include "api/admin/id_readings.h"
+#include "api/health/phrases.h"
+#include "program/cli/backup_commands.h"
+#include "program/cli/backup_file.h"
+#include "program/cli/child_commands.h"
+#include "program/cli/store_client.h"
+
+namespace supervisorring {
+namespace {
+
+constexpr std::size_t kErasedAtOnce = 500;
+
+template <class T>
+T readable(Result<T> result) {
+  if (!result) throw admin::Refusal{ExitStatus::bad_input, result.error()};
+  return std::move(result).value();
+}
+
+// Returns {child | state, Key}, where the key begins with the supervisor and the id.
+Term record_name(const Term& record) {
+  if (is_child_record(record)) return tuple(record[0], tuple(record[1], record[2]));
+  if (record.is_tuple() && record.size() >= 3 && record[1].is_tuple() && record[1].size() >= 2)
+    return tuple(record[0], record[1]);
+  throw admin::Refusal{ExitStatus::bad_input, "expected a record, got " + to_text(record, 200)};
+}
+
+Term child_of_record(const Term& name) { return tuple(name[1][0], name[1][1]); }
+
+class Restore {
+ public:
+  Restore(const RestoreOptions& options, std::ostream& out, std::ostream& errors)
+      : options_(options),
+        out_(out),
+        errors_(errors),
+        file_(readable(open_rereadable(options.path))),
+        store_(options.node, out) {}
+
+  void run();
+
+ private:
+  struct Wanted {
+    std::size_t position = 0;  // A file before version 3 can repeat a record. The last one counts.
+    std::size_t spec_hash = 0;
+  };
+  // What the cluster has and the backup lacks. That includes a child with another spec.
+  struct Surplus {
+    std::vector<Term> states;
+    std::unordered_set<Term> children;
+  };
+
+  bool overwrites() const { return options_.overwrite || options_.exact; }
+  bool covers(const Term& name) const;
+  // Returns the backup's epoch.
+  std::int64_t read_file();
+  void choose_id();
+  // Returns the number of records that the cluster has skipped.
+  std::size_t import_records(const std::function<bool(const Term& name)>& takes);
+  Surplus find_surplus();
+  // These return what the command prints.
+  std::string remove_surplus();
+  std::string count_surplus();
+  std::string change_store();
+
+  const RestoreOptions& options_;
+  std::ostream &out_, &errors_;
+  const InputFile file_;
+  StoreClient store_;
+  std::optional<Term> supervisor_;
+  std::vector<Term> ids_;                    // what the typed id can mean
+  std::unordered_map<Term, Wanted> wanted_;  // by record_name()
+  std::size_t records_in_file_ = 0;
+};
+
+bool Restore::covers(const Term& name) const {
+  return (!supervisor_ || name[1][0] == *supervisor_) &&
+         (!options_.id || std::ranges::count(ids_, name[1][1]) > 0);
+}
+
+std::int64_t Restore::read_file() {
+  if (options_.supervisor) supervisor_ = admin::supervisor_named(*options_.supervisor);
+  if (options_.id) ids_ = id_readings(*options_.id);
+  BackupReader reader = readable(BackupReader::open(file_));
+  while (const auto records = readable(reader.next()))
+    for (const Term& record : records->elements()) {
+      ++records_in_file_;
+      if (const Term name = record_name(record); covers(name))
+        wanted_[name] = {records_in_file_,
+                         is_child_record(record) ? std::hash<Term>()(record[3]) : 0};
+    }
+  if (options_.supervisor && wanted_.empty())
+    throw admin::Refusal{ExitStatus::usage, file_.name + " has no " +
+                                                (options_.id ? "id " + *options_.id : "data") +
+                                                " of " + *options_.supervisor};
+  if (options_.id) choose_id();
+  warn_of_backup_kind(file_.name, reader.kind(), errors_);
+  return reader.epoch();
+}
+
+void Restore::choose_id() {
+  std::erase_if(ids_, [this](const Term& id) {
+    return std::ranges::none_of(wanted_, [&](const auto& each) { return each.first[1][1] == id; });
+  });
+  if (ids_.size() > 1)
+    throw admin::Refusal{ExitStatus::usage,
+                         "the id is ambiguous: write " + distinct_spellings(ids_)};
+}
+
+std::size_t Restore::import_records(const std::function<bool(const Term&)>& takes) {
+  std::size_t position = 0, skipped = 0;
+  const auto send = [&](std::vector<Term> records) {
+    if (records.empty()) return;
+    const Term answer = store_.ask(
+        tuple(atom("import"), Term::list(std::move(records)), Term::boolean(overwrites())));
+    if (answer.is_tagged("ok", 2))
+      skipped += static_cast<std::size_t>(answer[1].as_int64().value_or(0));
+  };
+  BackupReader reader = readable(BackupReader::open(file_));
+  while (const auto records = readable(reader.next())) {
+    // No child is to start before every member has its state.
+    std::vector<Term> states, children;
+    for (const Term& record : records->elements()) {
+      ++position;
+      const auto wanted = wanted_.find(record_name(record));
+      if (wanted != wanted_.end() && wanted->second.position == position && takes(wanted->first))
+        (is_child_record(record) ? children : states).push_back(record);
+    }
+    send(std::move(states));
+    send(std::move(children));
+    store_.tell_progress(std::to_string(position), std::to_string(records_in_file_));
+  }
+  return skipped;
+}
+
+// Names such as '$displaced' are the store's own.
+Restore::Surplus Restore::find_surplus() {
+  Surplus surplus;
+  store_.export_pages(atom("start"), [&](const Term& records) {
+    for (const Term& record : records.elements()) {
+      const Term name = record_name(record);
+      if (!covers(name) || name[1][0].atom_name().starts_with('$')) continue;
+      const auto wanted = wanted_.find(name);
+      if (!is_child_record(record) && wanted == wanted_.end()) surplus.states.push_back(name[1]);
+      if (is_child_record(record) &&
+          (wanted == wanted_.end() || wanted->second.spec_hash != std::hash<Term>()(record[3])))
+        surplus.children.insert(name[1]);
+    }
+  });
+  return surplus;
+}
+
+// A child takes its states with it, so those that the backup has are imported again.
+std::string Restore::remove_surplus() {
+  Surplus surplus = find_surplus();
+  if (surplus.states.empty() && surplus.children.empty()) return "";
+  const std::string counts = phrase::count(std::ssize(surplus.states), "state", "states") +
+                             " and " +
+                             phrase::count(std::ssize(surplus.children), "child", "children");
+  for (const Term& child : surplus.children)
+    remove_stored_child(store_.connection(), options_.node, child[0], child[1]);
+  std::erase_if(surplus.states,
+                [&](const Term& key) { return surplus.children.contains(tuple(key[0], key[1])); });
+  for (std::span<const Term> rest = surplus.states; !rest.empty();) {
+    const auto keys = rest.first(std::min(rest.size(), kErasedAtOnce));
+    store_.ask(tuple(atom("erase"), Term::list(std::vector<Term>(keys.begin(), keys.end()))));
+    rest = rest.subspan(keys.size());
+  }
+  if (!surplus.children.empty())
+    import_records(
+        [&](const Term& name) { return surplus.children.contains(child_of_record(name)); });
+  store_.restart_stale();
+  return "\nremoved " + counts + " that the backup lacks";
+}
+
+// The count fails if one of those states is damaged, which is no failure of the restore.
+std::string Restore::count_surplus() {
+  try {
+    const Surplus surplus = find_surplus();
+    if (surplus.states.empty()) return "";
+    return "\nkept " + phrase::count(std::ssize(surplus.states), "state", "states") +
+           " that the backup lacks (--exact removes them)";
+  } catch (const admin::Refusal& refusal) {
+    store_.disconnect();
+    return "\nkept the states that the backup lacks, which cannot be counted: " + refusal.why;
+  }
+}
+
+// The surplus is listed last, since until then an instance with an old state can add to it.
+std::string Restore::change_store() {
+  const std::size_t skipped = import_records([](const Term&) { return true; });
+  store_.restart_stale();
+  std::string report = "restored " + std::to_string(wanted_.size() - skipped) + " records";
+  if (skipped > 0)
+    report += ", and skipped " + std::to_string(skipped) + " that the cluster has" +
+              (overwrites() ? "" : " (--overwrite replaces its states)");
+  if (options_.exact) report += remove_surplus();
+  else if (options_.overwrite && !options_.id) report += count_surplus();
+  return report;
+}
+
+void Restore::run() {
+  const std::int64_t epoch = read_file();
+  // A ring that cannot do all of it refuses here, before anything has changed.
+  if (options_.exact) store_.ask(tuple(atom("erase"), Term()));
+  if (options_.paused) store_.ask(tuple(atom("deliveries"), atom("pause")));
+  store_.reserve_epochs(epoch);
+
+  const bool has_steps = !store_.is_of_0_4();
+  if (has_steps) store_.complete(tuple(atom("restore"), atom("pause")));
+  std::string report;
+  try {
+    report = change_store();
+    if (options_.paused) store_.complete(tuple(atom("restore"), atom("quiet")));
+    if (has_steps) store_.complete(tuple(atom("restore"), atom("resume")));
+  } catch (admin::Refusal& refusal) {
+    refusal.why +=
+        ". The restore is incomplete, and timers and messages may be paused: run it again";
+    throw;
+  }
+  const Term started =
+      has_steps ? store_.poll(tuple(atom("restore"), atom("start")), store_.patience()) : Term();
+  if (started.is_tagged("wait", 2)) errors_ << "warning: " << started[1].bytes() << '\n';
+  out_ << report << '\n';
+  if (options_.paused) out_ << "timers and messages are paused until ringnode resume\n";
+}
+
+}  // namespace
+
+ExitStatus restore(const RestoreOptions& options, std::ostream& out, std::ostream& errors) {
+  return admin::run_command("restore", errors, [&] { Restore(options, out, errors).run(); });
+}
+
+}  // namespace supervisorring

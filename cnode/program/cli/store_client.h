@@ -1,0 +1,55 @@
+// StoreClient: the requests of api/data/backup.h, as the commands send them. Each method throws
+// admin::Refusal if the node refuses or does not answer.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <iosfwd>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "program/cli/admin_client.h"
+
+namespace supervisorring {
+
+class StoreClient {
+ public:
+  StoreClient(const AdminOptions& options, std::ostream& out, std::optional<EiClient> client = {})
+      : options_(options), out_(out), client_(std::move(client)) {}
+
+  EiClient& connection();
+  // After a timeout, this keeps the late answer from passing for that of the next request.
+  void disconnect() { client_.reset(); }
+  Term ask(const Term& request) { return ask(request, patience()); }
+  // Repeats the request while the answer is {wait, Text}, but only for so long.
+  Term poll(const Term& request, std::chrono::milliseconds within);
+  Term complete(const Term& request);
+  std::chrono::milliseconds patience() const {
+    return std::max<std::chrono::milliseconds>(std::chrono::seconds(30), options_.timeout);
+  }
+
+  bool is_of_0_4();
+  // Passes each page of the snapshot to `take`, and returns its epoch.
+  Term export_pages(Term cursor, const std::function<void(const Term& records)>& take);
+  void reserve_epochs(std::int64_t epoch);
+  // Returns when the children whose states were replaced have ended.
+  void restart_stale();
+  // Returns when no member handles a timer or message any more.
+  void pause_deliveries();
+  void tell_progress(const std::string& done, const std::string& total);
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  static constexpr std::chrono::seconds kProgressInterval{2};
+
+  Term ask(const Term& request, std::chrono::milliseconds timeout);
+
+  const AdminOptions& options_;
+  std::ostream& out_;
+  std::optional<EiClient> client_;
+  Clock::time_point next_line_ = Clock::now() + kProgressInterval;
+};
+
+}  // namespace supervisorring

@@ -1,6 +1,7 @@
 // ringnode: the command line. Flags are checked here; each command has a file of its own.
 #include <malloc.h>
 #include <nss.h>
+#include <openssl/crypto.h>
 
 #include <CLI/CLI.hpp>
 
@@ -430,6 +431,14 @@ int main_with(int argc, char** argv) {
   return to_int(leave(leave_options, leave_how, std::cout, std::cerr));
 }
 
+// The static binary would crash in a module that nsswitch.conf or openssl.cnf names.
+void avoid_modules_of_the_host() {
+  ::__nss_configure_lookup("hosts", "files dns");
+  for (const char* database : {"passwd", "group", "services", "protocols", "networks"})
+    ::__nss_configure_lookup(database, "files");
+  ::OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, nullptr);
+}
+
 // A command whose output is lost has failed.
 int after_flushing(int status) {
   if (std::cout.flush() || status != to_int(ExitStatus::ok)) return status;
@@ -441,8 +450,7 @@ int after_flushing(int status) {
 }  // namespace supervisorring
 
 int main(int argc, char** argv) {
-  // Linked statically, it cannot load what /etc/nsswitch.conf may name.
-  if (!supervisorring::can_load_shared_objects()) ::__nss_configure_lookup("hosts", "files dns");
+  if (!supervisorring::can_load_shared_objects()) supervisorring::avoid_modules_of_the_host();
   // The C library raises these limits when large blocks are freed, and then keeps that memory.
   // After a burst of large messages the program would stay twice as large. Fixed values prevent
   // that, and these are large enough to start thousands of children quickly, and to reuse the

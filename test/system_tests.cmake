@@ -104,7 +104,7 @@ function(sr_release_fixture name commit)
   set_tests_properties(build_${name} PROPERTIES FIXTURES_SETUP ${name} PROCESSORS 1 TIMEOUT 3600)
 endfunction()
 sr_release_fixture(last_release 96eb8541)
-set_property(TEST removal_SUITE APPEND PROPERTY FIXTURES_REQUIRED last_release)
+set_property(TEST removal_SUITE runbook_SUITE APPEND PROPERTY FIXTURES_REQUIRED last_release)
 # `make test-upgrade` also runs it with PostgreSQL.
 sr_chaos_test(upgrade upgrade LONG NEEDS last_release WITH STORE=embedded)
 sr_system_test(deploys LONG LOCK checkout

@@ -1,5 +1,6 @@
 # Runs the tests of examples/ticket_shop, and then its release on three nodes. Customers buy
-# through a kill and a rolling deploy that raises the price. Then the books have to balance.
+# through a kill and a rolling deploy that raises the price. Then the books have to balance. They
+# have to balance again after a bad deploy, which an alert reveals and a restore undoes.
 ExUnit.start(timeout: 1_200_000)
 
 defmodule TicketShopClusterTest do
@@ -31,6 +32,14 @@ defmodule TicketShopClusterTest do
     mix("prod", "release --path v1")
     replace("lib/ticket_shop/order.ex", "@cents_per_seat 2500", "@cents_per_seat 3_000")
     mix("prod", "release --path v2")
+
+    replace(
+      "lib/ticket_shop/order.ex",
+      "    cancel(:expiry)",
+      "    cancel(:expiry)\n    Map.fetch!(order, :vat)"
+    )
+
+    mix("prod", "release --path bad")
     [before_kill, after_kill] = Regex.scan(~r/```elixir\n\K[^`]+/, File.read!("README.md"))
 
     [first, second, third] = start("v1", [1, 2, 3])
@@ -52,7 +61,90 @@ defmodule TicketShopClusterTest do
     Enum.each(customers, &send(&1.pid, :stop))
     Task.await_many(customers, 120_000)
     check_books()
+    undo_a_bad_deploy()
     Enum.each(serving(), &stop(&1, "KILL"))
+  end
+
+  # ---- the bad deploy ---------------------------------------------------------------------------
+
+  defp undo_a_bad_deploy do
+    [node | _] = serving()
+    customers = for customer <- 5..8, do: Task.async(fn -> keep_trying(node, customer, 0) end)
+    await_orders()
+    assert {_, 0} = ringnode(node, "backup shop.backup")
+
+    {:ok, socket} = :gen_tcp.listen(0, ip: :loopback)
+    {:ok, port} = :inet.port(socket)
+    :gen_tcp.close(socket)
+    [config] = Path.wildcard("bad/releases/*/runtime.exs")
+    File.write!(config, ~s(config :supervisorring, http: "127.0.0.1:#{port}"), [:append])
+    [canary] = start("bad", [7])
+    eventually(fn -> assert metrics(port) =~ ~r/failure_info.*crashed: .*vat/ end)
+
+    if System.find_executable("promtool") || System.get_env("REQUIRE_TEST_TOOLS"),
+      do: check_alert(metrics(port))
+
+    assert stop(canary, "TERM") == 0
+
+    assert {said, 0} = ringnode(node, "restore --exact shop.backup")
+    assert said =~ ~r/removed \d+ states/
+    await_orders()
+    Enum.each(customers, &send(&1.pid, :stop))
+    Task.await_many(customers, 120_000)
+
+    eventually(
+      fn -> check_seats(for {id, _, _} <- :ets.tab2list(:orders), do: call(:order, [id])) end,
+      100
+    )
+  end
+
+  # Payments crash on the canary, and the restore makes orders vanish.
+  defp keep_trying(node, customer, round) do
+    id = "#{customer}-#{round}"
+    :rpc.call(node, TicketShop, :place, [id, "late-#{rem(round, 30)}", 1])
+    :ets.insert(:orders, {id, "visa", 1})
+
+    receive do
+      :stop -> :ok
+    after
+      200 ->
+        :rpc.call(node, TicketShop, :pay, ["#{customer}-#{round - 2}", "visa"])
+        keep_trying(node, customer, round + 1)
+    end
+  end
+
+  defp metrics(port) do
+    {:ok, _} = Application.ensure_all_started(:inets)
+    {:ok, {_, _, body}} = :httpc.request(~c"http://127.0.0.1:#{port}/metrics")
+    to_string(body)
+  end
+
+  # Prometheus evaluates the shipped rules as if it had scraped these metrics for two minutes.
+  defp check_alert(metrics) do
+    [_, count] = Regex.run(~r/servers_failing.*Orders"} (\d+)/, metrics)
+    [_, text] = Regex.run(~r/failure_info.*text="(.*)"}/, metrics)
+
+    series =
+      for [_, name, labels, value] <- Regex.scan(~r/^(\w+fail\w+){(.*)} (\d+)$/m, metrics),
+          do:
+            ~s({series: #{inspect(~s(#{name}{instance="canary",#{labels}}))}, values: #{value}+0x2})
+
+    File.write!("alerts_test.yml", """
+    rule_files: [#{@root}/priv/monitoring/alerts.yml]
+    tests:
+      - interval: 1m
+        input_series: [#{Enum.join(series, ", ")}]
+        alert_rule_test:
+          - alertname: ServersFailing
+            eval_time: 2m
+            exp_alerts:
+              - exp_labels: {instance: canary, supervisor: Elixir.TicketShop.Orders}
+                exp_annotations:
+                  summary: "#{count} servers of Elixir.TicketShop.Orders fail on canary; #{text}."
+                  action: ringnode status names them. If a deploy has caused this, roll it back.
+    """)
+
+    assert {_, 0} = System.cmd("promtool", ~w(test rules alerts_test.yml), stderr_to_stdout: true)
   end
 
   # ---- the project ------------------------------------------------------------------------------
@@ -87,7 +179,7 @@ defmodule TicketShopClusterTest do
     seed = hd(serving() ++ nodes)
     for node <- nodes, do: eventually(fn -> assert connect(node, seed) == true end)
     for node <- nodes, do: eventually(fn -> assert %{active: 3} = supervisors(node) end)
-    for node <- nodes, do: eventually(fn -> assert {_, 0} = ready(node) end)
+    for node <- nodes, do: eventually(fn -> assert {_, 0} = ringnode(node, "ready") end)
     :ets.insert(:serving, started)
     nodes
   end
@@ -95,9 +187,9 @@ defmodule TicketShopClusterTest do
   defp connect(node, seed), do: :rpc.call(node, :net_kernel, :connect_node, [seed])
   defp supervisors(node), do: :rpc.call(node, Supervisor, :count_children, [TicketShop.Supervisor])
 
-  defp ready(node) do
+  defp ringnode(node, command) do
     options = [env: [{"RELEASE_COOKIE", "#{Node.get_cookie()}"}], stderr_to_stdout: true]
-    System.cmd(Path.join(@root, "priv/ringnode"), ~w(ready --name #{node}), options)
+    System.cmd(Path.join(@root, "priv/ringnode"), ~w(#{command} --name #{node}), options)
   end
 
   # Each node has a folder of its own, logs to our output, and dies with this VM.
@@ -169,16 +261,19 @@ defmodule TicketShopClusterTest do
 
   defp check_books do
     orders = Enum.map(:ets.tab2list(:orders), &settled/1)
-
-    for {show, of_show} <- Enum.group_by(orders, & &1.show) do
-      sold = Enum.flat_map(of_show, & &1.seats)
-      assert sold == Enum.uniq(sold)
-      eventually(fn -> assert call(:available, [show]) == 50 - length(sold) end)
-    end
+    eventually(fn -> check_seats(orders) end)
 
     prices = for %{status: :paid} = order <- orders, do: div(order.cents, length(order.seats))
     assert MapSet.new(prices) == MapSet.new([2500, 3000])
     IO.inspect(Enum.frequencies_by(orders, & &1.status), label: "orders")
+  end
+
+  defp check_seats(orders) do
+    for {show, of_show} <- Enum.group_by(orders, & &1.show), show != nil do
+      sold = Enum.flat_map(of_show, & &1.seats)
+      assert sold == Enum.uniq(sold)
+      assert call(:available, [show]) == 50 - length(sold)
+    end
   end
 
   defp settled({id, card, count}) do

@@ -13,8 +13,10 @@ all() -> [{group, embedded}, {group, postgres}].
 
 groups() ->
     [{embedded, [servers_are_counted_on_all_members, stuck_servers_are_named,
-                 dead_letters_are_listed]},
-     {postgres, [a_damaged_row_counts_until_it_is_repaired, dead_letters_are_listed]}].
+                 dead_letters_are_listed, hidden_fields_stay_hidden, failing_servers_are_named,
+                 a_taken_port_is_tried_again, a_stop_does_not_wait_for_a_saved_server]},
+     {postgres, [a_damaged_row_counts_until_it_is_repaired, dead_letters_are_listed,
+                 failing_servers_are_named, a_stop_does_not_wait_for_a_saved_server]}].
 
 init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
@@ -37,7 +39,7 @@ ring(Env, Flags, Config) ->
     [Beam, CNode] = Ports = [free_port:reserve(), free_port:reserve()],
     scripted_kit:ring(Env#{http => http_kit:address(Beam)},
                                   ["--http", http_kit:address(CNode) | Flags],
-                                  [{ports, Ports} | Config]).
+                                  [{ports, Ports}, {env, Env} | Config]).
 
 servers_are_counted_on_all_members(Config) ->
     each(Config, lasting, fun({Sup, _}) -> [run(new_id(Sup), [{add, 1}]) || _ <- [1, 2, 3]] end),
@@ -90,6 +92,78 @@ dead_letters_are_listed(Config) ->
     ?assertMatch({404, _}, http_kit:get(Beam, "/dead_letters?sup=no_such")),
     ?assert(matches(ring_cluster:status(ring_cluster:node_name("x")),
                     "DEAD LETTERS: .*\n +\\$ ringnode messages --name x")).
+
+hidden_fields_stay_hidden(Config) ->
+    Member = proplists:get_value(member, Config),
+    Code = "init(_) -> {ok, 0}. handle_cast(Message, _) -> error({refused, Message}). "
+           "handle_call({Sup, Message}, _, N) -> "
+           "  {reply, supervisorring_server:tell(Sup, 2, Message, #{attempts => 1}), N}. ",
+    [begin
+         ring_cluster:in(Member, fun() -> dropin_kit:define(Sup, Code ++ More) end),
+         server_kit:supervise(Member, [{name, Sup}, {on_demand, Sup}, {members, beam}]),
+         ring_cluster:in(Member, fun() -> supervisorring:call(Sup, 1, {Sup, Message}, 30000) end),
+         [begin
+              await_page(hd(ports(Config)), Path, Shown),
+              ?assertNot(matches(element(2, http_kit:get(hd(ports(Config)), Path)), "horse"))
+          end || Path <- ["/dead_letters?sup=" ++ atom_to_list(Sup), "/state"]],
+         {0, All} = ring_cluster:command(maps:get(node, Member), ["messages", atom_to_list(Sup)]),
+         ?assert(matches(All, "horse"))
+     end || {Sup, More, Message, Shown} <-
+                [{structs, "", {hi, 17, #{'__struct__' => login, password => horse}}, "{hi,17,"},
+                 {formats, "format_status(S) -> S#{message := hidden}.", {bye, horse}, "{bye,"}]].
+
+failing_servers_are_named(Config) ->
+    each(Config, lasting, fun({Sup, _}) ->
+        Port = case Sup of c_node_lasting -> lists:last(ports(Config)); _ -> hd(ports(Config)) end,
+        Kinds = fun() -> [K || #{kind := K} <- maps:get(failures, scripted_kit:figures(Sup))] end,
+        Script = scripted_kit:flag(),
+        Broken = {Sup, {activate, Script}},
+        ok = file:write_file(Script, term_to_binary([raise])),
+        ?assertExit(_, run(Broken, [])),
+        ?assertEqual([activation], Kinds()),
+        #{load := #{failure := Failure}} = supervisorring:explain(Sup, Broken),
+        ?assert(matches(Failure, "it cannot activate: .*asked"), Failure),
+        await_page(Port, "/state", lists:concat(["requests to ", Sup, " fail, since server {"])),
+        ok = file:write_file(Script, term_to_binary([])),
+        0 = run(Broken, []),
+        ?assertEqual([], Kinds()),
+        [?assertExit(_, run(new_id(Sup), [raise])) || _ <- lists:seq(1, 12)],
+        eventually(Kinds, [crash]),
+        [await_page(Any, "/state", lists:concat([Sup, " keep crashing"])) || Any <- ports(Config)],
+        await_page(Port, "/metrics", lists:concat(["failure_info.*", Sup, ".*crashed: .*asked"])),
+        ?assertMatch({200, _}, http_kit:get(Port, "/health/ready"))
+    end).
+
+a_taken_port_is_tried_again(_Config) ->
+    Port = free_port:reserve(),
+    {ok, Socket} = gen_tcp:listen(Port, [{ip, loopback}, {reuseaddr, true}]),
+    [#{node := Node}] = dropin_kit:members(["late"], #{http => http_kit:address(Port)}),
+    ?assert(matches(ring_cluster:status(Node), "NO HTTP: .*in use")),
+    ok = gen_tcp:close(Socket),
+    eventually(fun() -> matches(ring_cluster:status(Node), "health: ok") end, true),
+    ?assertMatch({200, _}, http_kit:get(Port, "/health/live")).
+
+%% Only the canary can load what it has saved.
+a_stop_does_not_wait_for_a_saved_server(Config) ->
+    #{node := Node} = Old = proplists:get_value(member, Config),
+    Env = (proplists:get_value(env, Config))#{join => [Node], leave_timeout_ms => 600000},
+    [#{node := New} = Canary] = dropin_kit:members(["canary"], Env),
+    Code = ". init(_) -> {ok, 0}. handle_call(_, _, N) -> {reply, node(), N + 1}.",
+    [begin
+         ring_cluster:in(Member, fun() -> dropin_kit:define(order, ["version() -> ", V, Code]) end),
+         server_kit:supervise(Member, [{name, orders}, {on_demand, order}, {members, beam}])
+     end || {Member, V} <- [{Old, "1"}, {Canary, "2"}]],
+    server_kit:await_owners(Old, orders, ["a", "canary"]),
+    Call = fun(Id) ->
+        ring_cluster:in(Old, fun() -> catch supervisorring:call(orders, Id, add, 30000) end)
+    end,
+    [_ | _] = Ids = [Id || Id <- lists:seq(1, 60), Call(Id) =:= New],
+    {0, _} = ring_cluster:command(New, ["drain"]),
+    eventually(fun() -> matches(ring_cluster:status(Node), "MEMBER DRAINED: canary") end, true),
+    ?assertEqual(ok, ring_cluster:in(Canary, fun supervisorring:leave/0, 60000)),
+    [?assertMatch({'EXIT', {{bad_state, _}, _}}, Call(Id)) || Id <- Ids],
+    await_page(hd(ports(Config)), "/state",
+               lists:concat([length(Ids), " servers of orders cannot activate"])).
 
 a_damaged_row_counts_until_it_is_repaired(Config) ->
     [Port, _] = ports(Config),

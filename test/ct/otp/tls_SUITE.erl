@@ -22,7 +22,8 @@ groups() ->
                      at_an_expired_one, at_a_foreign_one, at_one_of_another_host,
                      without_tls, with_tls_at_a_node_without, at_a_beam_without_tls,
                      in_silence]},
-     {files, [], [renewed_certificates_are_used, an_option_that_only_a_beam_follows]}].
+     {files, [], [renewed_certificates_are_used, the_runbook_replaces_the_authority,
+                  an_option_that_only_a_beam_follows]}].
 
 init_per_suite(Config) -> tls_kit:init_per_suite(Config).
 
@@ -188,6 +189,31 @@ in_silence(Config) ->
 %% Files
 
 %% New connections use the new certificate, and the old one while the new one is broken.
+the_runbook_replaces_the_authority(Config) ->
+    [OfBeam, OfProgram] = Files = [options(Config, Host, ring, good) || Host <- ["host1", "host2"]],
+    New = proplists:get_value(other, Config),
+    Shell = fun(File, Line) -> "" = os:cmd("cd " ++ filename:dirname(File) ++ " && " ++ Line) end,
+    [begin
+         certificates:issue(New, New, filename:dirname(File) ++ "/new", good),
+         Shell(File, "cp ca.pem old-ca.pem"),
+         Shell(File, "for f in ca key cert; do mv new/$f.pem new-$f.pem; done")
+     end || File <- Files],
+    #{node := Node} = Beam = start_beam("dev", OfBeam),
+    _ = start_program("cpp1", OfProgram),
+    [begin
+         Shell(File, Step),
+         in(Beam, fun() -> disconnect_node(?NODE), clear_pem_cache() end),
+         connects(Beam, ?NODE),
+         {_, Said} = ring_cluster:command(Node, ["status", "--tls", OfProgram]),
+         ?assertMatch({match, _}, re:run(Said, "the node is no member"), Said)
+     end || Step <- runbook_kit:blocks("runbook.md", "Replace the certificate authority"),
+            File <- Files],
+    Old = start_beam("old", proplists:get_value(good, Config)),
+    ?assertEqual([pang, pang], in(Old, fun() -> [net_adm:ping(To) || To <- [Node, ?NODE]] end)).
+
+%% This stands for the runbook's two minutes.
+clear_pem_cache() -> gen_server:call(ssl_pem_cache_dist, {unconditionally_clear_pem_cache, self()}).
+
 renewed_certificates_are_used(Config) ->
     File = options(Config, "renewed", ring, expired),
     Dir = filename:dirname(File),

@@ -5,7 +5,8 @@ defmodule Chaos.Upgrade do
   their one checkpoint was written by the earlier release.
 
   The plan also has servers on demand, an archive, and a kill of a member of each release in the
-  mixed ring. It ends with a restart of all members from their disks.
+  mixed ring. One member is rolled back half-way, and upgraded again. The plan ends with a restart
+  of all members from their disks.
   """
   alias Chaos.{Child, Member, Round}
 
@@ -21,7 +22,13 @@ defmodule Chaos.Upgrade do
 
     {rounds, []} =
       Enum.map_reduce(steps(Enum.shuffle(@members)), @members, fn {type, hit}, old ->
-        old = if type == :upgrade, do: old -- hit, else: old
+        {type, old} =
+          case type do
+            :upgrade -> {:upgrade, old -- hit}
+            :roll_back -> {:upgrade, old ++ hit}
+            _ -> {type, old}
+          end
+
         {%{empty | events: [%{type: type, members: hit, delay_ms: 0}], outdated: old}, old}
       end)
 
@@ -72,7 +79,8 @@ defmodule Chaos.Upgrade do
     order
     |> Enum.map(&{:upgrade, [&1]})
     |> List.insert_at(4, {:kill, [List.last(order)]})
-    |> List.insert_at(2, {:kill, [hd(order)]})
+    |> List.insert_at(2, for(type <- [:kill, :roll_back, :upgrade], do: {type, [hd(order)]}))
+    |> List.flatten()
     |> Enum.concat(kill: [:b], kill: [:x], stop_all: @members)
   end
 

@@ -57,6 +57,13 @@ TEST(HttpSite, MetricsHaveTheRingAndEachSupervisor) {
     EXPECT_NE(text.find(line), std::string::npos) << line << text;
 }
 
+TEST(HttpSite, NoSeriesIsRepeated) {
+  prometheus::ClientMetric metric;
+  metric.label = {{"id", "cut short..."}};
+  EXPECT_EQ(exposition({{"m", "h", prometheus::MetricType::Gauge, {metric, metric}}}),
+            exposition({{"m", "h", prometheus::MetricType::Gauge, {metric}}}));
+}
+
 TEST(HttpSite, MetricsReadAsThePrometheusLibraryWritesThem) {
   using prometheus::ClientMetric, prometheus::MetricType;
   std::vector<prometheus::MetricFamily> families(3);

@@ -1,0 +1,230 @@
+%% The commands of guides/runbook.md, with each store. Two BEAMs and a C node share the servers, so
+%% some run in Erlang and some in C++.
+-module(runbook_SUITE).
+-include_lib("stdlib/include/assert.hrl").
+
+-compile([export_all, nowarn_export_all]).
+
+-import(ring_cluster, [in/2, node_name/1]).
+-import(scripted_kit, [eventually/2]).
+
+-define(SUP, 'Elixir.Orders').
+-define(ORDER, <<"order-17">>).
+-define(OLD, lists:seq(1, 15)).
+-define(NEW, lists:seq(16, 30)).
+
+suite() -> [{timetrap, {seconds, 120}}].
+
+all() ->
+    [under_quorum, under_keep_all, with_postgres, the_move_to_postgres_fires_no_timer_twice,
+     a_member_of_the_last_release_is_respected, a_stored_pause_opens].
+
+init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
+
+end_per_suite(_Config) -> ok.
+
+init_per_testcase(Case, Config) ->
+    put(directory, proplists:get_value(priv_dir, Config)),
+    Marked = [{mark, ring_cluster:mark()} | Config],
+    case has(atom_to_list(Case), "postgres") of
+        true -> postgres_kit:if_installed(Marked);
+        false -> Marked
+    end.
+
+end_per_testcase(_Case, Config) -> ring_cluster:stop_since(proplists:get_value(mark, Config)).
+
+under_quorum(Config) -> follow_all(#{partitions => quorum}, Config).
+
+under_keep_all(Config) -> follow_all(#{partitions => keep_all}, Config).
+
+with_postgres(Config) -> follow_all(postgres(), Config).
+
+postgres() -> #{partitions => quorum, store => postgres_kit:url(postgres_kit:start("database"))}.
+
+follow_all(Env, Config) ->
+    Members = ring(Env, Config),
+    [1 = run(Id, [{add, 1}]) || Id <- [?ORDER | ?OLD]],
+    [start_child(Id, permanent) || Id <- [same, changed, deleted, unsaved]],
+    [1 = child(Id, increment) || Id <- [same, changed, deleted]],
+    {0, _} = ringnode("backup ring.backup"),
+    roll_back(),
+    restore_one_id(),
+    go_back(),
+    migrate(),
+    copy_to_staging(fun() -> stop(Members), ring(Env, Config) end),
+    follow("Erase a customer"),
+    ?assertEqual([0, 2], counts([?ORDER, 1])).
+
+roll_back() ->
+    run(1, [{retried, 1, 1, {tell, {?SUP, 2}, [{expect, 0}, {add, 5}]}}]),
+    eventually(fun() -> has(element(2, ringnode("messages Orders")), "dead") end, true),
+    0 = run(2, [{add, -1}]),
+    ?assertMatch({'EXIT', _}, catch run(?ORDER, [raise])),
+    eventually(fun() -> has(follow("Roll back a deploy"), "it has crashed: .*asked") end, true),
+    eventually(fun() -> counts([2]) end, [5]).
+
+restore_one_id() ->
+    [run(Id, [{add, 1}]) || Id <- [?ORDER, 1]],
+    2 = child(same, increment),
+    ?assert(has(follow("Restore one id"), "restored 1 records")),
+    ?assertEqual([1, 2], counts([?ORDER, 1])),
+    [?assertMatch({1, _}, ringnode("restore --exact ring.backup " ++ Missing))
+     || Missing <- ["Order", "Orders order-18"]],
+    [run(Id, [{add, 1}, {every, tick, 200, [{add, 1}]}]) || Id <- ?NEW],
+    {0, Said} = ringnode("restore --overwrite ring.backup Orders"),
+    ?assert(has(Said, "kept 15 states that the backup lacks"), Said),
+    ?assertEqual({[1], 2}, {counts([1]), child(same, get)}).
+
+go_back() ->
+    [run(Id, [{add, 1}, {schedule, later, 60000, []}]) || Id <- ?OLD],
+    [{0, _} = ringnode("delete games " ++ Id) || Id <- ["changed", "deleted"]],
+    [start_child(Id, transient) || Id <- [changed, added]],
+    [1 = child(Id, increment) || Id <- [added, unsaved, static]],
+    ok = child(same, {save, picture, new}),
+    ?assert(has(follow("Go back to a backup"), "removed 19 states and 2 children")),
+    ?assertEqual([[1], [0]], [lists:usort(counts(Ids)) || Ids <- [?OLD, ?NEW]]),
+    ?assertEqual([1, 1, 1, 0, 0],
+                 [child(Id, get) || Id <- [same, changed, deleted, unsaved, static]]),
+    ?assertEqual(none, child(same, {restored, picture})),
+    ?assertEqual([], on_a(fun() ->
+        lists:append([supervisorring_messages:list(?SUP, id(Id)) || Id <- ?OLD ++ ?NEW])
+    end)),
+    ?assert(has(element(2, ringnode("backup after.backup")), "has 4 children and 19 states")),
+    ?assertNot(has(element(2, ringnode("restore --exact ring.backup")), "removed")),
+    ?assertEqual([1], lists:usort([run(Id, [{add, 1}]) || Id <- ?NEW])).
+
+migrate() ->
+    on_a(fun() ->
+        Define = fun(Version) ->
+            dropin_kit:define(versioned, ["version() -> ", Version, ". init(_) -> {ok, 0}. "
+                                          "upgrade(1, N) -> N. "
+                                          "handle_call(N, _, _) -> {reply, ok, N}."])
+        end,
+        Define("1"),
+        {ok, Pid} = supervisorring:start_link([{name, old}, {on_demand, versioned},
+                                               {members, [node()]}]),
+        unlink(Pid),
+        [ok = supervisorring:call(old, Id, 7, 30000) || Id <- [active, passive]],
+        [ok = supervisorring:terminate_child(old, Id) || Id <- [active, passive]],
+        Define("2"),
+        ok = supervisorring:call(old, active, 7),
+        [ok = supervisorring:call(old, Id, 7, [{consistent, true}]) || Id <- [active, passive]]
+    end),
+    {0, Export} = ringnode("export old"),
+    ?assertMatch({match, [_, _]}, re:run(Export, "\"version\": ?2", [global]), Export),
+    ?assert(has(follow("Mend or migrate states"), "order-17")).
+
+%% The backup has a due timer and a message for each server.
+copy_to_staging(Restart) ->
+    Mails = scripted_kit:flag(),
+    {0, _} = ringnode("pause"),
+    [run(Id, [{schedule, mail, 0, [{note, Mails}]}]) || Id <- [?ORDER | ?OLD]],
+    [run(Id, [{tell, id(16 - Id), [{add, 1}]}]) || Id <- ?OLD],
+    {0, _} = ringnode("backup ring.backup"),
+    {0, _} = ringnode("resume"),
+    scripted_kit:await_notes(Mails, 16),
+    [Restore, Resume] = runbook_kit:blocks("runbook.md", "Copy to staging"),
+    type(Restore),
+    timer:sleep(1500),
+    Restart(),
+    [?assert(has(ring_cluster:status(node_name(Name)), "PAUSED: ")) || Name <- ["a", "b", "x"]],
+    timer:sleep(1500),
+    ?assertEqual({16, [1]}, {filelib:file_size(Mails), lists:usort(counts(?OLD))}),
+    type(Resume),
+    eventually(fun() -> {filelib:file_size(Mails), lists:usort(counts(?OLD))} end, {31, [2]}).
+
+the_move_to_postgres_fires_no_timer_twice(Config) ->
+    Members = ring(#{partitions => quorum}, Config),
+    Mails = scripted_kit:flag(),
+    [run(Id, [{every, mail, 100, [{note, Mails}, {sleep, 50}, {add, 1}]}]) || Id <- ?OLD],
+    eventually(fun() -> lists:min(counts(?OLD)) > 0 end, true),
+    [Backup, Restore] = runbook_kit:blocks("postgresql.md", "Move an existing cluster"),
+    type(Backup),
+    Before = lists:max(counts(?OLD)),
+    stop(Members),
+    ring(postgres(), Config),
+    type(Restore),
+    eventually(fun() -> lists:min(counts(?OLD)) > Before end, true),
+    Fired = lists:sum([run(Id, [{cancel, mail}]) || Id <- ?OLD]),
+    ?assertEqual(Fired, filelib:file_size(Mails)).
+
+a_member_of_the_last_release_is_respected(_Config) ->
+    Release = ring_cluster:root() ++ "/_build/releases/96eb8541",
+    case filelib:is_file(Release ++ "/built") of
+        true -> refuses_beside(Release);
+        false -> {skip, "Release 0.5 is missing; \"test/releases/build.sh 96eb8541\" builds it."}
+    end.
+
+refuses_beside(Release) ->
+    [#{node := Node} = A] = dropin_kit:members(["a"]),
+    server_kit:supervise(A, [{name, games}]),
+    ring_cluster:run("x", Release ++ "/priv/ringnode",
+                     lists:droplast(ring_cluster:run_args("x")) ++
+                         [Release ++ "/priv/libcounter.so", "--supervisor", "games",
+                          "--join", atom_to_list(Node)]),
+    server_kit:await_owners(A, games, ["a", "x"]),
+    {0, _} = ringnode("backup ring.backup"),
+    [?assert(has(element(2, ringnode(Command)), "x@.* runs an older release"), Command)
+     || Command <- ["pause", "restore --paused ring.backup", "restore --exact ring.backup"]],
+    ?assertMatch({0, _}, ringnode("restore --overwrite ring.backup")).
+
+a_stored_pause_opens(_Config) ->
+    File = filename:join(ring_cluster:data_dir("a"), "children.db"),
+    ok = filelib:ensure_dir(File),
+    {ok, _} = file:copy(store_kit:fixture("pause-1/children.db"), File),
+    [#{node := Node}] = dropin_kit:members(["a"]),
+    ?assert(has(ring_cluster:status(Node), "PAUSED: ")).
+
+%% The BEAMs have no class, but a module of its name.
+ring(Env, Config) ->
+    Beams = [ring_cluster:start_dropin(Name, Env#{join => Join})
+             || {Name, Join} <- [{"a", []}, {"b", [node_name("a")]}]],
+    put(a, hd(Beams)),
+    Module = ["init(I) -> scripted_server:init(I). dump(S) -> scripted_server:dump(S). "
+              "handle_call(R, F, S) -> scripted_server:handle_call(R, F, S). "
+              | [[F, "(R, S) -> scripted_server:", F, "(R, S). "]
+                 || F <- ["activate", "handle_cast", "handle_info"]]],
+    [in(Beam, fun() -> dropin_kit:define(scripted_worker, Module) end) || Beam <- Beams],
+    [server_kit:supervise(Beam, Options)
+     || Options <- [[{name, ?SUP}, {on_demand, scripted_worker}],
+                    [{name, games}, {members, beam}, {children, [saving_child:spec(static)]}]],
+        Beam <- Beams],
+    Flags = [lists:concat(["--", Key, "=", Value]) || {Key, Value} <- maps:to_list(Env)],
+    CNode = server_kit:c_node("x", ["a"], ['Orders'], Flags, Config),
+    server_kit:await_owners(hd(Beams), ?SUP, ["a", "b", "x"]),
+    [CNode | Beams].
+
+stop([CNode | Beams]) ->
+    ring_cluster:kill_together(Beams),
+    ring_cluster:kill(CNode).
+
+has(Text, Pattern) -> re:run(Text, Pattern, [{capture, none}]) =:= match.
+
+on_a(Fun) -> in(get(a), Fun).
+
+id(?ORDER) -> ?ORDER;
+id(Number) -> {?SUP, Number}.
+
+run(Id, Steps) -> on_a(fun() -> supervisorring:call(?SUP, id(Id), {run, Steps}, 30000) end).
+
+counts(Ids) -> [run(Id, []) || Id <- Ids].
+
+start_child(Id, Restart) ->
+    Spec = (saving_child:spec(Id))#{restart => Restart},
+    {ok, _} = on_a(fun() -> supervisorring:start_child(games, Spec) end).
+
+child(Id, Request) -> on_a(fun() -> supervisorring:call(games, Id, Request, 30000) end).
+
+follow(Heading) -> lists:map(fun type/1, runbook_kit:blocks("runbook.md", Heading)).
+
+type(Block) ->
+    lists:map(fun("ringnode " ++ Line) ->
+        {0, Output} = ringnode(re:replace(Line, "--name \\S+", "", [{return, list}])),
+        Output
+    end, string:lexemes(Block, "\n")).
+
+ringnode(Line) ->
+    ring_cluster:command(node_name("a"), [case lists:suffix(".backup", Word) of
+                                              true -> filename:join(get(directory), Word);
+                                              false -> Word
+                                          end || Word <- string:lexemes(Line, " ")]).

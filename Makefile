@@ -51,6 +51,7 @@ static: priv ## build the static binary
 # For this release of Debian, in _build/packages: the program as a service, the library, the pages.
 package: setup priv docs ## build the Debian packages
 	@rm -rf _build/packages
+	@scripts/notices >$(BUILD)/NOTICES.txt
 	@cpack --config $(BUILD)/CPackConfig.cmake -B _build/packages >/dev/null
 	@rm -rf _build/packages/_CPack_Packages
 	@ls _build/packages/*.deb
@@ -60,9 +61,14 @@ app-package: setup static ## build the package for Mix and rebar3
 	@scripts/package $(BUILD) _build/dist
 
 # A release, in _build/dist: the packages, the program for every Linux, the changes, checksums.
-release: package static ## build all files of a release
+release: release-binaries ## build all files of a release
+	@scripts/libc-source _build/dist/glibc-source.tar
+	@cd _build/dist && sha256sum glibc-source.tar | tee -a SHA256SUMS
+
+release-binaries: package static
 	@rm -rf _build/dist && mkdir _build/dist
 	@cp _build/packages/*.deb $(BUILD)/cnode/program/cli/ringnode-*-linux-* CHANGELOG.md _build/dist
+	@cp LICENSE $(BUILD)/NOTICES.txt _build/dist
 	@scripts/package $(BUILD) _build/dist >/dev/null
 	@cd _build/dist && sha256sum * >SHA256SUMS && cat SHA256SUMS
 
@@ -156,7 +162,7 @@ test-tutorials: erl ## follow the tutorials
 	@test/dependency/run.sh elixir_tutorial erlang_tutorial cpp_tutorial
 
 # The packages in a fresh Debian: as root, or it is skipped.
-test-packages: release ## install the packages in a fresh Debian
+test-packages: release-binaries ## install the packages in a fresh Debian
 	@[ "$$(id -u)" != 0 ] || scripts/setup debootstrap
 	@test/packages/run.sh _build/dist
 

@@ -87,7 +87,7 @@ defmodule Supervisorring.MixProject do
       build_tools: ~w(mix rebar3 make cmake),
       files:
         ~w(CMakeLists.txt CMakePresets.json Makefile cnode erl mix.exs rebar.config) ++
-          ~w(scripts .ci/setup prebuilt priv/README.md priv/monitoring) ++
+          ~w(scripts .ci/setup prebuilt priv) ++
           ~w(guides docs examples CHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md)
     ]
   end

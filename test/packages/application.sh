@@ -31,6 +31,9 @@ succeeds() { user "$@" || fail "$@"; }
 fails() { ! user "$@" || fail "no error from $*"; }
 printed() { grep -qF "$1" "$dir/log" || fail "the output lacks: $1"; }
 
+# The folder of a dependency may be read-only. $2 is a file from before the build.
+is_untouched() { [ -z "$(find "$1" -newer "$2")" ] || fail "the build has written into $1"; }
+
 wants_to_compile() {
   fails "${@:2}"
   printed "compiling ringnode, because $1"
@@ -61,6 +64,10 @@ end
 END
   succeeds mix run -e "$mix_call"
   printed "counted 1"
+  is_untouched "$package" mix.exs
+  for notice in "Lesser General Public" "Apache License" PostgreSQL "Boost Software" Lohmann; do
+    grep -qi "$notice" _build/dev/lib/supervisorring/priv/NOTICES.txt || fail "no $notice"
+  done
 }
 
 rebar_needs_no_compiler() {
@@ -85,6 +92,7 @@ END
     io:format(\"counted ~b~n\", [supervisorring:call(counters, 1, increment, 60000)]),
     init:stop()."
   printed "counted 1"
+  is_untouched _checkouts/supervisorring src/counter.erl
 }
 
 each_reason_to_compile_is_named() {
@@ -94,6 +102,8 @@ each_reason_to_compile_is_named() {
   wants_to_compile "config/sys.config.src sets 'workers'" rebar3 compile
 
   cd _checkouts/supervisorring
+  fails sh -c 'uname() { echo Darwin; }; . scripts/program'
+  printed "members run only on Linux"
   wants_to_compile "SUPERVISORRING_COMPILE is set" SUPERVISORRING_COMPILE=1 sh scripts/program
   mv prebuilt/ringnode-* prebuilt/ringnode-linux-vax
   wants_to_compile "the package has no static binary for linux-$(uname -m)" sh scripts/program

@@ -19,6 +19,10 @@ install(FILES ringnode.default DESTINATION /etc/default RENAME ringnode
   COMPONENT ringnode EXCLUDE_FROM_ALL)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/_build/docs/ DESTINATION share/doc/supervisorring-doc/html
   COMPONENT supervisorring-doc EXCLUDE_FROM_ALL PATTERN modules EXCLUDE)
+foreach(package ringnode libsupervisorring-dev)
+  install(FILES ${PROJECT_BINARY_DIR}/NOTICES.txt DESTINATION share/doc/${package}
+    COMPONENT ${package} EXCLUDE_FROM_ALL)
+endforeach()
 foreach(package ${packages})
   install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/${package} RENAME copyright
     COMPONENT ${package} EXCLUDE_FROM_ALL)

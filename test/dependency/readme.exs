@@ -5,13 +5,12 @@ import ExUnit.Assertions
 
 # Only `make demo` and `make test` are left out.
 [
+  ["sh", "make demo" <> _],
+  ["elixir", server],
   ["cpp", cpp],
   ["sh", c_node],
-  ["elixir parse", first_call],
-  ["sh", "make demo" <> _],
   ["elixir mix", dependency],
   ["elixir config", config],
-  ["elixir", server],
   ["elixir", tree],
   ["sh", iex],
   ["elixir", call],
@@ -20,6 +19,7 @@ import ExUnit.Assertions
   ["sh", job]
 ] = Terminal.blocks("README.md")
 
+assert [["elixir config", ^config] | _] = Terminal.blocks("guides/deploying.md")
 [["elixir", classic] | _] = Terminal.blocks("guides/migrating.md")
 
 # elixir_tutorial.exs continues here, in the project that it has made.
@@ -49,7 +49,17 @@ Enum.any?(Supervisorring.which_children(Counters), &(node(elem(&1, 1)) != node()
 """)
 
 assert Terminal.type(dev1, increment_all) == "[2]"
-assert Terminal.type(dev1, first_call) == "2"
+assert Terminal.type(dev1, call) == "2"
+
+# Each language fires the timers that the other has set.
+for move <- ~w(drain undrain) do
+  Terminal.type(dev1, increment_all)
+  Terminal.run("ringnode pause --name dev1@127.0.0.1")
+  Terminal.type(dev1, "for id <- 1..30, do: Supervisorring.call(Counters, id, {:reset_in, 1})")
+  Terminal.run("ringnode #{move} --name cpp1@127.0.0.1 && sleep 2")
+  Terminal.run("ringnode resume --name dev1@127.0.0.1")
+  Terminal.eventually(dev1, "Enum.all?(1..30, &(Supervisorring.call(Counters, &1, :get) == 0))")
+end
 
 # Unnamed nodes
 unnamed = Terminal.open("iex -S mix")
@@ -80,3 +90,30 @@ with_tree =
 assert Terminal.run(with_tree, host.(1)) == "3\n"
 assert Terminal.type(second, "Enum.count(NanoRing.all())") == "2"
 assert File.ls!("data") == ["app1"]
+
+# The same release with the steps for TLS
+operations = Enum.map(Terminal.blocks("guides/operations.md"), &List.last/1)
+File.cd!("../../../..")
+
+[options, applications, variable] =
+  for text <- ~w(certfile extra_applications ERL_AFLAGS),
+      do: operations |> Enum.find(&(&1 =~ text)) |> String.replace("/etc/ring", File.cwd!())
+
+File.write!("tls.conf", options)
+Terminal.edit("mix.exs", ~r/extra_applications: \[.*\]/, String.trim(applications))
+
+Terminal.run("""
+new="openssl req -x509 -newkey rsa:2048 -nodes"
+$new -subj /CN=ca -keyout ca.key -out ca.pem
+$new -subj /CN=host -keyout key.pem -out cert.pem -CA ca.pem -CAkey ca.key \
+  -addext subjectAltName=IP:127.0.0.1,DNS:127.0.0.1 -addext basicConstraints=CA:FALSE
+#{String.trim(release)} --path with_tls
+""")
+
+File.cd!("with_tls")
+[third, fourth] = for n <- [3, 4], do: Terminal.open(variable <> "bin/my_app start_iex", host.(n))
+assert Terminal.type(third, ":init.get_argument(:proto_dist)") =~ "inet_tls"
+Terminal.eventually(fourth, ~s[Node.connect(:"app3@127.0.0.1")])
+Terminal.eventually(third, ~s[Supervisorring.call(Counters, "page-17", :get) == 0])
+assert Terminal.run(variable <> job, host.(3)) == "1\n"
+assert Terminal.run(variable <> String.replace(job, "eval", "rpc"), host.(3)) == "2\n"

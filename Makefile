@@ -13,6 +13,7 @@ test test-all test-releases check lint-new: \
 
 .PHONY: all setup priv install erl demo demo-stop build check test-tools lint-tools lint-new \
   newer-otp test-tutorials test-oracle app-package test-app-package test-example \
+  release-binaries \
   test test-all tidy test-cpp test-erl test-elixir test-dependency test-packages \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim \
   clean uptime help

@@ -251,11 +251,11 @@ void ViewDriver::refresh(ProcessContext& context) {
                                     !stores_->is_embedded()};
   const bool switches = legacy_.refresh(facts, context.time().now);
   if (switches && has_older_members()) {
-    context.log(LogLevel::notice, "ownership is not recorded while older members are up: " +
+    context.log(LogLevel::notice, "ownership is not recorded while legacy nodes are up: " +
                                       names({legacy_.up().begin(), legacy_.up().end()}));
     forget_kept_view();
   } else if (switches) {
-    context.log(LogLevel::notice, "no older member is up: ownership is recorded from here on");
+    context.log(LogLevel::notice, "no legacy node is up, so ownership is recorded from here on");
   }
   claims_.refresh(context);
   if (switches && uses_voters())

@@ -79,7 +79,7 @@ bool Draining::refresh(ProcessContext& context, const std::vector<MemberFacts>& 
     context.log(LogLevel::warning, note_);
     changed(context);
   }
-  if (views_.has_older_members()) end_cordon(context, "older members are up");
+  if (views_.has_older_members()) end_cordon(context, "legacy nodes are up");
   std::vector<Term> now = eligible(up).drained;
   now.swap(in_effect_);
   // Callers on the BEAM cannot tell by the ring where a cordoned member's children run.

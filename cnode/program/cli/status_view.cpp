@@ -61,7 +61,7 @@ std::string share_text(double share) {
 std::string guarantees(const Term& status) {
   const std::string kind = text_of(status, "guarantees", "");
   std::string text;
-  if (kind == "older") text = "holders are NOT RECORDED while older or legacy members are up\n";
+  if (kind == "older") text = "holders are NOT RECORDED while legacy nodes are up\n";
   if (kind == "pending") text = "NO VIEW yet: no child starts or moves\n";
   if (kind == "fenced") {
     text = "holders are recorded, in view " + text_of(status, "view");

@@ -6,6 +6,7 @@
 %%   undue        PostgreSQL's CPU time for 10,000 timers that are not due, with 3 and 12 members
 %%   supervisors  CPU time of a join for each further supervisor
 %%   waiting      CPU time of 10,000 callers that wait for deferred replies
+%%   thirty       a join and a kill among 30 members on PostgreSQL, with 3,000 active servers
 -module(bench_lives).
 
 -export([rows/0]).
@@ -18,8 +19,15 @@
 -spec rows() -> [{string(), fun((file:filename()) -> term())}].
 rows() ->
     [{"first", fun first/1}, {"receipts", fun receipts/1},
-     {"undue", fun(Dir) -> bench_postgres:with_server(Dir ++ "/undue", fun undue/2) end},
+     {"undue", with_database("undue", fun undue/2)},
+     {"thirty", with_database("thirty", fun thirty/2)},
      {"supervisors", fun supervisors/1}, {"waiting", fun waiting/1}].
+
+%% The row keeps the benchmark's directory, which has the cookie.
+with_database(Name, Row) ->
+    fun(Dir) ->
+        bench_postgres:with_server(filename:join(Dir, Name), fun(_, Server) -> Row(Dir, Server) end)
+    end.
 
 first(Dir) ->
     compare("a client's first saving call to an id", ["packets for 100"], releases(),
@@ -83,6 +91,32 @@ undue(Dir, #{url := Url} = Server) ->
                         ["3 idle members", "    more for 10,000 timers", "12 idle members",
                          "    more for 10,000 timers"],
                         releases(), bench_quorum:transpose(Columns)).
+
+%% A call that fails, or that finds a server without its state, ends the benchmark.
+thirty(Dir, #{url := Url}) ->
+    [{Name, Release} | _] = releases(),
+    [{_, Seed} = First | _] = Members = ring(Dir, Release, [{store, Url}], 29),
+    Ids = ids(3000, 100),
+    on(First, each, [Ids, update]),
+    compare("a thirtieth member on PostgreSQL, until each of its servers has answered",
+            ["join, ms", "kill, ms", "saving calls a second, 16 callers"], [{Name, Release}],
+            fun(_) ->
+                {_, Node} = New = bench_quorum:beam(Release),
+                Owned = fun() -> on(First, owned_by, [Node, Ids]) end,
+                Join = bench_quorum:ms(fun() ->
+                    bench_quorum:start(New, Dir, Release, [{join, [Seed]}, {store, Url}]),
+                    bench_quorum:await_ready(New, Dir, Release),
+                    bench_quorum:await_owners([First], 30),
+                    on(First, each, [Owned(), has_been_updated])
+                end),
+                Rate = bench_quorum:rate(First, Ids, 16),
+                [_ | _] = Lost = Owned(),
+                "" = os:cmd(["kill -KILL " | lists:join(" ", on(New, os_pids, []))]),
+                Kill = bench_quorum:ms(fun() -> on(First, each, [Lost, has_been_updated]) end),
+                on(First, each, [Ids, has_been_updated]),
+                [Join, Kill, Rate]
+            end),
+    stop(Members).
 
 supervisors(Dir) ->
     compare("a fourth member joins", ["CPU time for each of 200 supervisors, us"], releases(),

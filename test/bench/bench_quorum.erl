@@ -18,17 +18,19 @@
 
 -export([rows/0, compare/4, report/4, rounds/0, rate/3, transpose/1]).
 -export([releases/0, ring/4, beam/1, start/4, await_ready/3, on/3, nodes_of/1, ids/2, stop/1]).
+-export([await_owners/2, ms/1]).
 
 -type member() :: {Peer :: pid(), node()}.
 
 -define(LOAD, bench_quorum_load).
 -define(SMALL, 100).
+-define(CALLERS, [1, 16, 256]).
 -define(PATIENCE_MS, 3600000).
 
 -spec rows() -> [{string(), fun((file:filename()) -> term())}].
 rows() ->
-    [{"saves", fun(Dir) -> saves(Dir, [{sync, false}], ids(1000, ?SMALL), [16, 256], mnesia) end},
-     {"synced", fun(Dir) -> saves(Dir, [{sync, true}], ids(1000, ?SMALL), [16, 256], ra) end},
+    [{"saves", fun(Dir) -> saves(Dir, [{sync, false}], ids(1000, ?SMALL), ?CALLERS, mnesia) end},
+     {"synced", fun(Dir) -> saves(Dir, [{sync, true}], ids(1000, ?SMALL), ?CALLERS, ra) end},
      {"megabyte", fun(Dir) -> saves(Dir, [{sync, false}], ids(48, 1000000), [1, 16], mnesia) end},
      {"rewritten", fun rewritten/1}, {"transfers", fun transfers/1}, {"idle", fun idle/1},
      {"moves", fun moves/1}, {"bystander", fun bystander/1}, {"fill", fun fill/1}].

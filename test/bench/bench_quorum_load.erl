@@ -50,7 +50,7 @@ start_supervisor(Name) ->
     unlink(Sup).
 
 -spec owners() -> pos_integer().
-owners() -> length(lists:usort([supervisorring:find(?SUP, N) || N <- lists:seq(1, 256)])).
+owners() -> length(lists:usort([supervisorring:find(?SUP, N) || N <- lists:seq(1, 512)])).
 
 -spec owned_by(node(), [id()]) -> [id()].
 owned_by(Node, Ids) -> [Id || Id <- Ids, supervisorring:find(?SUP, Id) =:= Node].

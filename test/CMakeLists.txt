@@ -41,6 +41,7 @@ add_test(NAME ringsim_ready_without_a_view COMMAND ringsim --class servers --see
 add_test(NAME ringsim_late_passivation COMMAND ringsim --class deploys --seed 7400843)
 # A restarted BEAM member used the ids of its earlier requests again, and lost a message.
 add_test(NAME ringsim_bank COMMAND ringsim --class bank --seed 4 --steps 16)
+add_test(NAME ringsim_bank_paused COMMAND ringsim --class bank --seed 10)
 add_test(NAME ringsim_bank_slice COMMAND ringsim --class bank --seed 1 --seeds 6)
 add_test(NAME ringsim_durable COMMAND ringsim --class durable --seed 1 --seeds 30)
 add_test(NAME ringsim_lasting COMMAND ringsim --class lasting --seed 1 --seeds 40)

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <stdexcept>
 #include <string>
+#include <thread>
 
 #include "journal.h"
 #include "supervisorring/actor.h"
@@ -21,6 +22,7 @@ class Account : public Actor<Account, Entries> {
  public:
   void setup(Term id) {
     id_ = std::move(id);
+    if (to_text(id_).ends_with("_3")) std::this_thread::sleep_for(kSlowSetup);
     instance_ = tuple(atom(journal::member_of(process().node_name())), journal::now());
     journal::record("init", id_, instance_, {});
   }
@@ -74,6 +76,8 @@ class Account : public Actor<Account, Entries> {
 
  private:
   static constexpr std::chrono::milliseconds kSlow{50};
+  // With this, the old instance serves while the new one starts.
+  static constexpr std::chrono::milliseconds kSlowSetup{510};
   static constexpr int kLogBytes = 9000, kLogRepeats = 20;
 
   Term id_, instance_;

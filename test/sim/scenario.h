@@ -155,6 +155,7 @@ class Scenario {
   void spend_voucher(const std::string& by, std::int64_t number);
   void await_empty_tables(const std::vector<std::string>& ids);
   void disturb_servers();
+  void change_pause(const char* change);
   // These are in scenario_clocks.cpp.
   void disturb_clocks();
   void set_clocks(const std::vector<std::string>& names, Duration off);

@@ -23,6 +23,8 @@ namespace {
 
 constexpr int kStepsPerOperation = 8;
 constexpr int kIncrementsPerVoucher = 16;
+// In such a run, timers and messages are paused through all faults, and must count once after that.
+constexpr std::uint64_t kSeedsPerPause = 10;
 constexpr std::size_t kImportBatch = 50;
 constexpr Duration kProbePeriod = milliseconds(200);
 // When the operator has waited so long, no new disturbance begins until the wait is over.
@@ -46,6 +48,8 @@ void Scenario::live_servers() {
   std::vector<std::string> ids;
   for (int i = 0; i < kCalledServers; ++i) ids.push_back(payee_of(i));
   increments();
+  const bool pauses = options_.bank == Bank::sound && options_.seed % kSeedsPerPause == 0;
+  if (pauses) change_pause("pause");
   is_disturbed_ = random_.percent(75);
   if (is_disturbed_) disturb_servers();
   if (options_.clock_faults) disturb_clocks();
@@ -72,6 +76,11 @@ void Scenario::live_servers() {
   await("converged", [this] { return check_converged(cluster_); });
   await_ready();
   result_.converged = network.time().now - healed;
+  if (pauses) {
+    for (const auto& [name, status] : statuses())
+      if (status.find("paused") == nullptr) fail("pause", short_name(name) + " has lost the pause");
+    change_pause("resume");
+  }
   if (options_.deploys) await("names", [this] { return find_departed_names(); });
   if (options_.deploys || options_.mixed) await("voters", [this] { return find_wrong_voters(); });
   await("repair", [this]() -> Why {
@@ -105,6 +114,14 @@ void Scenario::live_servers() {
   watch();
   result_.writes = writes;
   result_.lived = network.time().now.time_since_epoch();
+}
+
+void Scenario::change_pause(const char* change) {
+  pass(seconds(2));
+  const Term answer =
+      cluster_.rpc(names_.front(), "store", {tuple(atom("deliveries"), atom(change))});
+  if (!answer.is_atom("ok")) fail("pause", to_text(answer, 200));
+  pass(seconds(1));
 }
 
 // A voucher is a server that pays the till once, and is then removed from outside.

@@ -1,7 +1,7 @@
 defmodule Chaos.Backup do
   @moduledoc """
   Takes a backup amid payments. After the run it is restored into an empty node, whose supervisors
-  are running, and the bank is audited there.
+  are running, and the bank is audited there. So it is after a second, exact restore.
   """
   alias Chaos.{Archive, Await, Bank, Cluster, Disk, Journal, Member, Network, Round}
 
@@ -14,7 +14,7 @@ defmodule Chaos.Backup do
     if Enum.any?(plan.rounds, &Round.has?(&1, [:backup])) do
       [supervisor] = Bank.supervisors(plan)
       Archive.write_backup("padding", supervisor, Enum.map(Bank.unused_ids(), &{&1, %{}}))
-      command(plan, member, "restore", "padding")
+      command(plan, member, ~w(restore padding))
     end
   end
 
@@ -22,7 +22,7 @@ defmodule Chaos.Backup do
   def take(plan, member) do
     payers = for _ <- 1..@payers, do: Node.spawn(Member.node_name(:a), __MODULE__, :pay, [plan])
     Process.sleep(200)
-    command(plan, member, "backup", @path)
+    for line <- [~w(backup #{@path}), ~w(pause), ~w(resume)], do: command(plan, member, line)
     Enum.each(payers, &Process.exit(&1, :kill))
   end
 
@@ -43,16 +43,19 @@ defmodule Chaos.Backup do
       end)
 
       Await.ready(plan, [member])
-      command(plan, member, "restore", @path)
+      command(plan, member, ~w(restore #{@path}))
+      Journal.record(:restored, accounts: Bank.read(plan, member))
+      command(plan, member, ~w(restore --exact --paused #{@path}))
+      command(plan, member, ~w(resume))
       Journal.record(:restored, accounts: Bank.read(plan, member))
     end
   catch
     :stalled -> :ok
   end
 
-  defp command(plan, member, name, path),
+  defp command(plan, member, [name | _] = arguments),
     do:
       Await.within(0, "a #{name} succeeds", fn ->
-        Cluster.command(plan.build, member, [name, path])
+        Cluster.command(plan.build, member, arguments)
       end)
 end

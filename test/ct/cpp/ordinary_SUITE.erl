@@ -13,7 +13,7 @@
 suite() -> [{timetrap, {seconds, 240}}].
 
 all() -> [a_worker_uses_its_process_freely, slow_starts_fail_no_call,
-          slow_starts_fail_no_call_with_postgres].
+          slow_starts_fail_no_call_with_postgres, thread_sanitizer_reports_only_a_real_race].
 
 init_per_suite(Config) ->
     [{workers, cpp_workers:compile("test/ct/workers/ordinary_worker.cpp", [])} | Config].
@@ -51,6 +51,25 @@ a_worker_uses_its_process_freely(Config) ->
     ?assertEqual(0, ring_cluster:await_exit(Node, 30000)),
     ok = in(Beam, fun() -> application:stop(supervisorring) end),
     ?assertEqual({ok, []}, file:list_dir(Empty)).
+
+thread_sanitizer_reports_only_a_real_race(_Config) ->
+    Workers = cpp_workers:compile("test/ct/workers/ordinary_worker.cpp", ["-fsanitize=thread"]),
+    [_, Variables] = runbook_kit:blocks("debugging-cpp.md", "Sanitizers"),
+    [#{node := Node} = Beam] = dropin_kit:members(["a"]),
+    server_kit:supervise(Beam, [{name, guests}, {on_demand, guest}, {members, native}]),
+    Program = ring_cluster:run("x", "/bin/sh",
+                               ["-c", Variables ++ " exec \"$@\"", "sh", ring_cluster:executable()]
+                               ++ ring_cluster:run_args("x")
+                               ++ ["--workers", Workers, "--supervisor", "guests",
+                                   "--join", atom_to_list(Node)]),
+    server_kit:await_owners(Beam, guests, ["x"]),
+    Call = fun(Id, Request) -> supervisorring:call(guests, Id, Request, 30000) end,
+    Count = fun(Id) -> lists:last([Call(Id, {count_in_threads, 1}) || _ <- lists:seq(1, 50)]) end,
+    ?assertEqual([50], lists:usort(in(Beam, fun() -> server_kit:in_parallel(8, Count) end))),
+    Reports = fun() -> string:find(ring_cluster:log(Program), "ThreadSanitizer") end,
+    ?assertEqual(nomatch, Reports()),
+    Race = fun() -> Call(1, {count_in_threads, 4}) end,
+    eventually(fun() -> in(Beam, Race), Reports() =/= nomatch end, true).
 
 slow_starts_fail_no_call(Config) -> slow_starts(#{}, [], Config).
 
@@ -128,11 +147,13 @@ grow(Route, Id) -> call(Route, Id, grow).
 
 call(Route, Id, Request) -> supervisorring:call(sup(Route), Id, Request, 90000).
 
-follow({_, _, To} = Route, {activates, _}, Id, Path) ->
+follow({Kind, _, To} = Route, {activates, _}, Id, Path) ->
     {ok, _} = timer:apply_after(?SLOW_MS, file, delete, [<<Path/binary, ".closed">>]),
     ?assertEqual(2, grow(Route, Id)),
-    ?assertEqual({node_name(To), 2},
-                 {node(supervisorring:whereis(sup(Route), Id)), filelib:file_size(Path)});
+    [?assertNot(filelib:is_file(<<Path/binary, ".closed">>)) || Kind =:= cache],
+    %% The old instance on a C node has forwarded that call, and may not have ended yet.
+    eventually(fun() -> node(supervisorring:whereis(sup(Route), Id)) end, node_name(To)),
+    ?assertEqual(2, filelib:file_size(Path));
 follow({Kind, From, To} = Route, {How, Writes}, Id, Path) ->
     timer:sleep(?SLOW_MS),
     ?assertEqual(node_name(From), element(1, call(Route, Id, look))),

@@ -70,6 +70,13 @@ struct Guest : Actor<Guest, Size> {
     std::cout << "a line of the worker\n" << std::flush;
     return ::getpid();
   }
+  // More than one thread is a data race.
+  int count_in_threads(std::size_t count) {
+    std::vector<std::jthread> threads(count);
+    for (std::jthread& thread : threads) thread = std::jthread([this] { ++state.size; });
+    threads.clear();
+    return state.size;
+  }
   int read_input() { return std::getchar(); }
   std::string sqlite() { return sqlite3_libversion(); }
   std::pair<int, std::string> shell(const std::string& command) {
@@ -101,7 +108,7 @@ struct Guest : Actor<Guest, Size> {
   }
 };
 // NOLINTEND(readability-convert-member-functions-to-static)
-SR_HANDLERS(Guest, print, read_input, sqlite, shell, fork_until, settle_in);
+SR_HANDLERS(Guest, print, count_in_threads, read_input, sqlite, shell, fork_until, settle_in);
 
 SUPERVISORRING_WORKERS(registry) {
   std::cout << "the workers are loaded\n" << std::flush;

@@ -247,7 +247,8 @@ restore(ring, _Module) ->
 
 %% @private
 -spec loop(server()) -> no_return().
-loop(#server{phase = idle, write = none} = Server) ->
+%% A server with open calls wakes for a report each second, so it does not hibernate.
+loop(#server{phase = idle, write = none, load = none} = Server) ->
     loop(supervisorring_hibernation:first_wait(), Server);
 %% This timeout notices a long callback, and leaves no timer behind after a short one.
 loop(#server{phase = Phase, load = none} = Server) when Phase =/= idle ->

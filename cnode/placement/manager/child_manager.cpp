@@ -897,7 +897,10 @@ void ChildManager::admit(const handoff::Target::Offered& offered) {
   if (in_.contains(id)) return in_.refuse(offered, atom("busy"));
   if (offered.source == members_.self()) return in_.accept(offered);
 
-  if (leaving_) return in_.refuse(offered, atom("not_ready"));
+  // A link that heals can deliver an offer after its sender has left the view. That member would
+  // stay on record as the holder, since it releases nothing any more.
+  const bool is_late = holders_.are_recorded() && !holders_.others().contains(offered.source);
+  if (leaving_ || is_late) return in_.refuse(offered, atom("not_ready"));
   KnownChild& child = children_.add(spec);
   if (!settled_) return in_.refuse(offered, atom("not_ready"));
   if (owner_of(child) != members_.self()) return in_.refuse(offered, atom("not_owner"));

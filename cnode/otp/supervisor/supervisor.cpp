@@ -1,4 +1,5 @@
 #include "otp/supervisor/supervisor.h"
+#include "otp/term/reason_text.h"
 
 #include <algorithm>
 #include <iterator>
@@ -474,7 +475,7 @@ void Supervisor::report_shutdown(const Child& child, const Term& reason) {
 void Supervisor::report_error(std::string_view what, const Child& child, const Term& reason) {
   std::string text(what);
   text += ": child " + to_text(child.spec->id, 200) + " of " + to_text(name_, 200) + ": " +
-          to_text(reason, 500);
+          redacted_text(reason, 500);
   effects_.push_back(SupReport{SupReport::Level::error, std::move(text)});
 }
 

@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "supervisorring/term.h"
+
 namespace supervisorring {
 
 // A struct's Inspect may hide any of its fields, and a server's format_status/1 may hide anything.
@@ -12,6 +14,9 @@ enum class Disclosure : bool { tags_only, all_but_structs };
 
 // Of a struct, only its name stays, and with `all_but_structs` the message of an exception.
 std::string redacted(std::string_view printed, Disclosure);
+inline std::string redacted_text(const Term& term, std::size_t limit) {
+  return redacted(to_text(term, limit), Disclosure::all_but_structs);
+}
 
 // Returns a crash's reason without its stack trace, and an exception as "Name: message". `printed`
 // is the reason as Erlang text, which may be cut off anywhere.

@@ -4,6 +4,7 @@
 
 #include "cluster/crdt/mutation.h"
 #include "otp/supervisor/start_answer.h"
+#include "otp/term/reason_text.h"
 
 namespace supervisorring {
 
@@ -397,7 +398,7 @@ void ChildManager::start_done(const Term& id, const Term& result, Instant now) {
     const Term& error = result.is_tagged("error", 2) ? result[1] : result;
     const Term& reason = error.is_tuple(2) && error[1].is_tagged("child", 9) ? error[0] : error;
     retries_.later({.id = id,
-                    .why = "start failed: " + to_text(reason, 300),
+                    .why = "start failed: " + redacted_text(reason, 300),
                     .tell = by_child ? Failure::Tell::now : Failure::Tell::late,
                     .cause = by_child ? Failure::Cause::child : Failure::Cause::store,
                     .start_error = reason},

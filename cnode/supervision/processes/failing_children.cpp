@@ -2,6 +2,7 @@
 
 #include <unordered_set>
 #include "otp/term/answer.h"
+#include "otp/term/reason_text.h"
 
 namespace supervisorring {
 
@@ -51,7 +52,7 @@ Term failure_of(const ChildFaults& faults, const SupervisorState& sup, const Ter
                 (sup.flags.on_crash_loop == OnCrashLoop::backoff || faults.backs_off(sup, id, now));
   if (!failing) return atom("none");
   return failure_term(id, backs_off ? "backoff" : "retrying", failing->reason,
-                      to_text(failing->reason, 300),
+                      redacted_text(failing->reason, 300),
                       std::max(Duration::zero(), failing->next_attempt.value_or(now) - now));
 }
 

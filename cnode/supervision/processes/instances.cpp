@@ -1,5 +1,6 @@
 #include "supervision/processes/instances.h"
 
+#include "otp/term/reason_text.h"
 #include "supervision/processes/local_sup.h"
 
 namespace supervisorring {
@@ -487,14 +488,14 @@ bool Instances::exited(ProcessContext& context, const Term& pid, const Term& rea
   const auto stopped = terminating_.extract(pid);
   if (!stopped.empty() && !reason.is_atom("shutdown") && !reason.is_atom("normal") &&
       !reason.is_tagged("shutdown", 2))
-    dropped_.report(
-        context, *settings_.host, stopped.mapped(),
-        "it was stopped for a handoff, and did not terminate in order: " + to_text(reason, 200));
+    dropped_.report(context, *settings_.host, stopped.mapped(),
+                    "it was stopped for a handoff, and did not terminate in order: " +
+                        redacted_text(reason, 200));
   const auto id = candidate_of(pid);
   if (!id) return false;
   const Ticket ticket = candidates_.at(*id).ticket;
   forget_candidate(*id);
-  fail(context, ticket, "the new instance ended: " + to_text(reason, 200));
+  fail(context, ticket, "the new instance ended: " + redacted_text(reason, 200));
   return true;
 }
 

@@ -7,6 +7,7 @@
 #include "cluster/member/shared_terms.h"
 #include "otp/supervisor/start_answer.h"
 #include "otp/supervisor/start_attempt.h"
+#include "otp/term/reason_text.h"
 #include "otp/util/overloaded.h"
 #include "supervision/processes/activator.h"
 #include "supervision/processes/change_request.h"
@@ -89,8 +90,8 @@ void LocalSup::handle_message(ProcessContext& context, const Term& message) {
     if (late > kLateTick) sup_->local->was_paused(late);
     sup_->local->timeout(now);
   } else if (!message.is_tagged("$gen_cast", 2)) {
-    context.log(LogLevel::warning,
-                to_text(sup_->name) + " received an unexpected message: " + to_text(message, 200));
+    context.log(LogLevel::warning, to_text(sup_->name) + " received an unexpected message: " +
+                                       redacted_text(message, 200));
   }
   perform(context);
 }

@@ -129,7 +129,7 @@ void Delivery::report_burial(ProcessContext& context, const Term& server) const 
       server_text(server) + " has a dead letter, see ringnode messages: " +
           redacted(dead_.reason.bytes(), disclosure) +
           (dead_.source[0].is_atom("from") ? ". It is a message from " : ". It is the timer ") +
-          redacted(to_text(dead_.source[1], 200), Disclosure::all_but_structs) + ": " +
+          redacted_text(dead_.source[1], 200) + ": " +
           (message ? redacted(to_text(*message, 300), disclosure) : message.error()));
   parts_.buried(context, target_pid_.node(),
                 Term::map({{atom("supervisor"), server[0]},

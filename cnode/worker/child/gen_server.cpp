@@ -4,6 +4,7 @@
 #include <stdexcept>
 
 #include "otp/term/answer.h"
+#include "otp/term/reason_text.h"
 #include "supervisorring/actor_base.h"
 #include "worker/child/child_strand.h"
 #include "worker/child/native_process.h"
@@ -44,7 +45,7 @@ GenServer::Reaction GenServer::handle_cast(const Term& request) {
 
 GenServer::Reaction GenServer::handle_info(const Term& message) {
   detail::fail_if_durable("the class has no handle_info");
-  process().log(Severity::notice, "unexpected message: " + to_text(message, 500));
+  process().log(Severity::notice, "unexpected message: " + redacted_text(message, 500));
   return noreply();
 }
 

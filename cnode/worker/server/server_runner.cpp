@@ -1,5 +1,6 @@
 #include "worker/server/server_runner.h"
 
+#include "otp/term/reason_text.h"
 #include "supervisorring/actor_base.h"
 #include "worker/child/child_strand.h"
 #include "worker/child/user_code.h"
@@ -188,7 +189,7 @@ void ServerRunner::log_crash(const Term& reason, const Term& message) {
   strand_.log(LogLevel::error, server_name(strand_.child()) +
                                    (type.empty() ? "" : " has thrown " + type + ", and") +
                                    " has crashed: " + to_text(reason, 500) +
-                                   ". Last message: " + to_text(message, 500));
+                                   ". Last message: " + redacted_text(message, 500));
 }
 
 void ServerRunner::log_lost_requests() {

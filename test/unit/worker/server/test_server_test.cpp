@@ -24,7 +24,8 @@ class Register : public GenServer {
     durable::tell(atom("audits"), integer(1), value);
     durable::after_save([this] { process().send(atom("screen"), atom("saved")); });
     if (before.is_atom("busy")) durable::postpone(std::chrono::minutes(5));
-    if (value.is_atom("bad") || (value.is_atom("tick") && before.is_atom("stuck")))
+    if (value.is_atom("bad") || value.is_map() ||
+        (value.is_atom("tick") && before.is_atom("stuck")))
       throw std::runtime_error("refused");
     return noreply();
   }
@@ -47,6 +48,14 @@ TEST(ATestServer, SurvivesABadRequestAndABrokenLink) {
   EXPECT_EQ(sent_by_register(server), "good saved ");
   EXPECT_EQ(server.logged().at(1), "server 17 of test has crashed: broken. Last message: []");
   EXPECT_FALSE(server.ended());
+}
+
+TEST(ATestServer, LogsTheTypeOfAnExceptionButNoFieldOfAStruct) {
+  TestWorker<Register> server{AsServer()};
+  server.cast(Term::map({{atom("__struct__"), atom("login")}, {atom("password"), atom("horse")}}));
+  const std::string line = server.logged().at(0);
+  EXPECT_NE(line.find("has thrown std::runtime_error"), std::string::npos) << line;
+  EXPECT_NE(line.find("#{'__struct__' => login,...}"), std::string::npos) << line;
 }
 
 TEST(ATestServer, ShowsALargeStateThatChangesLittle) {

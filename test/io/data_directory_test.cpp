@@ -1,7 +1,10 @@
 #include "program/files/data_directory.h"
 
+#include <grp.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include "program/files/trusted_file.h"
 #include "program/runtime/shared_object.h"
 #include "temporary_directory.h"
 
@@ -76,6 +79,22 @@ TEST(DataDirectory, OneThatOthersMayWriteIsRefused) {
                                    path);
   ::chmod(path.c_str(), 0775);
   EXPECT_TRUE(DataDirectory::open(path)) << "the group is this user's own";
+}
+
+// Only root can join a group, so another user tries those that it has.
+TEST(DataDirectory, ASupplementaryGroupMayWriteIt) {
+  std::vector<gid_t> own(static_cast<std::size_t>(::getgroups(0, nullptr)));
+  ASSERT_GE(::getgroups(static_cast<int>(own.size()), own.data()), 0);
+  struct stat status {};
+  status.st_mode = 0770;
+  status.st_gid = 61'234;
+  EXPECT_TRUE(who_else_writes(status, "data"));
+  const bool has_joined = ::setgroups(1, &status.st_gid) == 0;
+  for (const gid_t group : has_joined ? std::vector{status.st_gid} : own) {
+    status.st_gid = group;
+    EXPECT_EQ(who_else_writes(status, "data"), std::nullopt);
+  }
+  EXPECT_EQ(::setgroups(own.size(), own.data()) == 0, has_joined);
 }
 
 // So was a shared object, whose code the program runs.

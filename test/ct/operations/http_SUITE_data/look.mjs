@@ -98,4 +98,14 @@ for (const width of [390, 1280])
     await offline(false);
   }
 if (wrong.length) console.log(wrong.join("\n"));
-chromium.on("exit", () => rmSync(profile, { recursive: true, force: true })).kill();
+
+// Chromium's helper processes may still write into the profile just after it has exited.
+function removeProfile(attempts) {
+  try {
+    rmSync(profile, { recursive: true, force: true });
+  } catch (error) {
+    if (attempts === 1) throw error;
+    setTimeout(removeProfile, 200, attempts - 1);
+  }
+}
+chromium.on("exit", () => removeProfile(25)).kill();

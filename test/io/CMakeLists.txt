@@ -9,6 +9,8 @@ target_compile_definitions(io_tests PRIVATE
   SR_WORKERS_EMPTY="$<TARGET_FILE:workers_without_entry>"
   SR_WORKERS_LOST_SYMBOL="$<TARGET_FILE:workers_with_lost_symbol>"
   SR_WORKERS_OLD="$<TARGET_FILE:workers_of_another_abi>")
+# The tests include private headers with Asio, which the program has in a namespace of its own.
+target_compile_definitions(io_tests PRIVATE $<TARGET_PROPERTY:sr_program,COMPILE_DEFINITIONS>)
 sr_unity(io_tests)
 if(NOT SUPERVISORRING_UNITY)
   target_precompile_headers(io_tests PRIVATE <gtest/gtest.h> <functional> <memory>)

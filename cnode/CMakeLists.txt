@@ -108,8 +108,8 @@ install(FILES ${CMAKE_CURRENT_BINARY_DIR}/supervisorringConfig.cmake ${CMAKE_CUR
 add_subdirectory(program/cli)
 add_subdirectory(examples)
 
-# A program that embeds a node may have other versions of these header-only libraries, and the linker
-# would mix their inline functions with ours.
+# A program that embeds a node may have other versions of these header-only libraries, and the
+# linker would mix their inline functions with ours.
 set(renamed asio beast spdlog fmt boost_asio_detail_posix_thread_function boost_asio_signal_handler)
 list(TRANSFORM renamed REPLACE ".+" "\\0=sr_\\0")
 foreach(name databases program cli)

@@ -75,21 +75,13 @@ an_ignored_child_is_forgotten(_Config) ->
 
 a_c_node_removes_a_child(_Config) -> remove_on_c_node(ring_cluster:root()).
 
-so_does_one_of_the_last_release(_Config) ->
-    Release = ring_cluster:root() ++ "/_build/releases/96eb8541",
-    case filelib:is_file(Release ++ "/built") of
-        true -> remove_on_c_node(Release);
-        false -> {skip, "Release 0.5 is missing; \"test/releases/build.sh 96eb8541\" builds it."}
-    end.
+so_does_one_of_the_last_release(_Config) -> release_kit:with_last(fun remove_on_c_node/1).
 
 remove_on_c_node(Root) ->
     [#{node := Member} = A] = dropin_kit:members(["a"]),
     server_kit:supervise(A, [{name, games}, {members, native}]),
     X = node_name("x"),
-    ring_cluster:run("x", Root ++ "/priv/ringnode",
-                     lists:droplast(ring_cluster:run_args("x")) ++
-                         [Root ++ "/priv/libcounter.so", "--supervisor", "games",
-                          "--join", atom_to_list(Member)]),
+    release_kit:c_node(Root, "x", games, Member),
     server_kit:await_owners(A, games, ["x"]),
     Start = fun() -> {ok, _} = supervisorring:start_child(games, my_sup:counter(one)) end,
     [?assertEqual([ok, {error, not_found}],

@@ -148,20 +148,12 @@ the_move_to_postgres_fires_no_timer_twice(Config) ->
     Fired = lists:sum([run(Id, [{cancel, mail}]) || Id <- ?OLD]),
     ?assertEqual(Fired, filelib:file_size(Mails)).
 
-a_member_of_the_last_release_is_respected(_Config) ->
-    Release = ring_cluster:root() ++ "/_build/releases/96eb8541",
-    case filelib:is_file(Release ++ "/built") of
-        true -> refuses_beside(Release);
-        false -> {skip, "Release 0.5 is missing; \"test/releases/build.sh 96eb8541\" builds it."}
-    end.
+a_member_of_the_last_release_is_respected(_Config) -> release_kit:with_last(fun refuses_beside/1).
 
 refuses_beside(Release) ->
     [#{node := Node} = A] = dropin_kit:members(["a"]),
     server_kit:supervise(A, [{name, games}]),
-    ring_cluster:run("x", Release ++ "/priv/ringnode",
-                     lists:droplast(ring_cluster:run_args("x")) ++
-                         [Release ++ "/priv/libcounter.so", "--supervisor", "games",
-                          "--join", atom_to_list(Node)]),
+    release_kit:c_node(Release, "x", games, Node),
     server_kit:await_owners(A, games, ["a", "x"]),
     {0, _} = ringnode("backup ring.backup"),
     [?assert(has(element(2, ringnode(Command)), "x@.* runs an older release"), Command)

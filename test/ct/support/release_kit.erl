@@ -1,0 +1,19 @@
+%% C nodes of this checkout or of the last release.
+-module(release_kit).
+
+-export([with_last/1, c_node/4]).
+
+%% Gives the function the root of that release, or skips the case.
+with_last(Fun) ->
+    Release = ring_cluster:root() ++ "/_build/releases/96eb8541",
+    case filelib:is_file(Release ++ "/built") of
+        true -> Fun(Release);
+        false -> {skip, "Release 0.5 is missing; \"test/releases/build.sh 96eb8541\" builds it."}
+    end.
+
+%% Starts the program below that root, with its own counter in place of the default workers.
+c_node(Root, Name, Sup, Join) ->
+    ring_cluster:run(Name, Root ++ "/priv/ringnode",
+                     lists:droplast(ring_cluster:run_args(Name)) ++
+                         [Root ++ "/priv/libcounter.so", "--supervisor", atom_to_list(Sup),
+                          "--join", atom_to_list(Join)]).

@@ -2,6 +2,7 @@
 //
 //   {snapshot, MayBeStale}         {ok, Cursor, consistent | stale}
 //   {export, start | Cursor}       {ok, [Record], Cursor | {done, Epoch}, Done, Total}
+//   {export, keys}                 as `start`, but each state is {state, Key}, also a damaged one
 //   {reserve, Epoch}               ok once all later epochs are above it, and until then `wait`
 //   {restore, pause | resume}      ok once all members have stopped or resumed their deliveries
 //   {import, [Record], Overwrite}  {ok, Skipped} once the members have acknowledged the others

@@ -29,7 +29,7 @@ T readable(Result<T> result) {
 // Returns {child | state, Key}, where the key begins with the supervisor and the id.
 Term record_name(const Term& record) {
   if (is_child_record(record)) return tuple(record[0], tuple(record[1], record[2]));
-  if (record.is_tuple() && record.size() >= 3 && record[1].is_tuple() && record[1].size() >= 2)
+  if (record.is_tuple() && record.size() >= 2 && record[1].is_tuple() && record[1].size() >= 2)
     return tuple(record[0], record[1]);
   throw admin::Refusal{ExitStatus::bad_input, "expected a record, got " + to_text(record, 200)};
 }
@@ -144,7 +144,7 @@ std::size_t Restore::import_records(const std::function<bool(const Term&)>& take
 // Names such as '$displaced' are the store's own.
 Restore::Surplus Restore::find_surplus() {
   Surplus surplus;
-  store_.export_pages(atom("start"), [&](const Term& records) {
+  store_.export_pages(atom("keys"), [&](const Term& records) {
     for (const Term& record : records.elements()) {
       const Term name = record_name(record);
       if (!covers(name) || name[1][0].atom_name().starts_with('$')) continue;
@@ -181,16 +181,16 @@ std::string Restore::remove_surplus() {
   return "\nremoved " + counts + " that the backup lacks";
 }
 
-// The count fails if one of those states is damaged, which is no failure of the restore.
+// A member of release 0.5 cannot list the keys, which is no failure of the restore.
 std::string Restore::count_surplus() {
   try {
     const Surplus surplus = find_surplus();
     if (surplus.states.empty()) return "";
     return "\nkept " + phrase::count(std::ssize(surplus.states), "state", "states") +
            " that the backup lacks (--exact removes them)";
-  } catch (const admin::Refusal& refusal) {
+  } catch (const admin::Refusal&) {
     store_.disconnect();
-    return "\nkept the states that the backup lacks, which cannot be counted: " + refusal.why;
+    return "\nkept any states that the backup lacks; this member cannot count them";
   }
 }
 

@@ -24,6 +24,7 @@ struct Backup::Export {
   Consistency consistency;
   Instant used;
   std::size_t total, done = 0;
+  bool lists_keys = false;
   std::vector<Term> specs = {};
   // The page under way: what has been read, and what is ready.
   std::vector<store::Record> records = {};
@@ -72,12 +73,13 @@ StoreResult Backup::abandon(const Export& job, StoreResult why) {
 }
 
 void Backup::export_page(ProcessContext& context, const Term& cursor, Answer then) {
-  if (cursor.is_atom("start"))
+  if (cursor.is_atom("start") || cursor.is_atom("keys"))
     return open_snapshot(
         context, Store::Reads::committed,
-        [this, then = std::move(then)](ProcessContext& in, const StoreResult& opened) {
-          if (opened) export_page(in, opened.value(), then);
-          else then(in, opened);
+        [this, cursor, then = std::move(then)](ProcessContext& in, const StoreResult& opened) {
+          if (!opened) return then(in, opened);
+          exports_.at(opened.value()[1].to_int64())->lists_keys = cursor.is_atom("keys");
+          export_page(in, opened.value(), then);
         });
   if (!cursor.is_tagged("snapshot", 3) || !cursor[1].is_int64())
     return then(context, StoreResult::permanent("no cursor: " + to_text(cursor, 100)));
@@ -108,12 +110,16 @@ void Backup::export_states(ProcessContext& context, const ExportPtr& job, const 
     const store::Record& record = job->records.back();
     if (record.key.part == kEpochPart) continue;
     const store::Version* const version = to_restore(record.versions, {}, job->consistency);
-    if (record.lost || (version && version->damaged))
-      return records_.repair(context, record.key, repaired);
-    if (!version || !version->value) continue;
+    const bool is_damaged = record.lost || (version && version->damaged);
+    if (is_damaged && !job->lists_keys) return records_.repair(context, record.key, repaired);
+    if (!is_damaged && (!version || !version->value)) continue;
     const Term key = key_term(record.key);
     if (key.is_nil())
       return then(context, abandon(*job, StoreResult::permanent("a stored key cannot be read")));
+    if (job->lists_keys) {
+      job->page.push_back(tuple(atom("state"), key));
+      continue;
+    }
     BackupRecord state{BackupRecord::Kind::state,
                        {key[0], key[1]},
                        key.is_tuple(3) ? key[2] : Term(),

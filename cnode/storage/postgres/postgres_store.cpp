@@ -24,26 +24,31 @@ constexpr Duration kReadAheadIsKept = std::chrono::seconds(5);
 
 constexpr std::int64_t kPageRows = 2'000, kPageBytes = 1 << 20;
 
-// It is {states | specs, Key, Part, Done, Total, Snapshot}, and names the last row that was read.
+// It is {states | keys | specs, Key, Part, Done, Total, Snapshot}, and names the last row that was
+// read.
 struct PageCursor {
   bool in_specs = false;
   Bytes key, part;
   std::int64_t done = 0, total = 0;
   Bytes snapshot = {};  // empty: each page has its own
+  bool lists_keys = false;
 
   Term to_term() const {
-    return tuple(atom(in_specs ? "specs" : "states"), Term::binary(key), Term::binary(part),
+    const char* const of_states = lists_keys ? "keys" : "states";
+    return tuple(atom(in_specs ? "specs" : of_states), Term::binary(key), Term::binary(part),
                  integer(done), integer(total), Term::binary(snapshot));
   }
 };
 
 std::optional<PageCursor> read_page_cursor(const Term& term) {
   if (term.is_atom("start")) return PageCursor{};
+  if (term.is_atom("keys")) return PageCursor{.key = {}, .part = {}, .lists_keys = true};
   if (!term.is_tuple(6) || !term[5].is_binary() || !term[1].is_binary() || !term[2].is_binary())
     return std::nullopt;
   return PageCursor{term[0].is_atom("specs"),       Bytes(term[1].bytes()),
                     Bytes(term[2].bytes()),         term[3].as_int64().value_or(0),
-                    term[4].as_int64().value_or(0), Bytes(term[5].bytes())};
+                    term[4].as_int64().value_or(0), Bytes(term[5].bytes()),
+                    term[0].is_atom("keys")};
 }
 
 sql::Transaction read_page(const PageCursor& cursor) {
@@ -62,13 +67,16 @@ std::vector<postgres::Scanned> rows_of_page(const PageCursor& cursor, const Outc
   return specs;
 }
 
-Result<Term> record_of(const postgres::Scanned& row, bool is_spec) {
+Result<Term> record_of(const postgres::Scanned& row, const PageCursor& cursor) {
+  const bool is_spec = cursor.in_specs;
   const Result<Term> name = decode_whole(row.label);
   if (!name || !name->is_tuple(2) || postgres::row_key(*name).digest != row.key.name)
     return Error{"the name of a child is damaged in PostgreSQL (" +
                  (name ? to_text(*name, 200) : name.error()) +
                  "). Use ringnode restore --overwrite FILE SUPERVISOR ID"};
   const Result<Term> part = is_spec ? Term() : decode_whole(row.key.part);
+  if (part && cursor.lists_keys)
+    return tuple(atom("state"), part->is_nil() ? *name : tuple((*name)[0], (*name)[1], *part));
   if (!part || !row.state) return Error{damage_in_database(*name, part ? *part : Term())};
   return to_term(BackupRecord{
       BackupRecord::Kind{is_spec}, {(*name)[0], (*name)[1]}, *part, *row.state, row.side_rows});
@@ -79,7 +87,7 @@ StoreResult page_of(PageCursor cursor, const Outcome& outcome) {
     return StoreResult::permanent("the snapshot in PostgreSQL has ended: run the backup again");
   std::vector<Term> records;
   for (const postgres::Scanned& row : rows_of_page(cursor, outcome)) {
-    const Result<Term> record = record_of(row, cursor.in_specs);
+    const Result<Term> record = record_of(row, cursor);
     if (!record) return StoreResult::permanent(record.error());
     if (!(*record)[1].is_atom(kFaultsKey)) records.push_back(*record);
     cursor.key = row.key.name;

@@ -22,7 +22,8 @@ all() ->
      a_hung_bystander_holds_up_no_save, reading_an_unknown_id_stores_nothing,
      a_damaged_state_is_repaired, a_damaged_key_replaces_the_file,
      without_a_good_copy_only_that_id_fails, an_overwrite_reaches_busy_servers,
-     a_lone_member_refuses_a_damaged_log, a_damaged_list_is_repaired].
+     a_lone_member_refuses_a_damaged_log, a_damaged_list_is_repaired,
+     an_exact_restore_removes_a_damaged_state].
 
 members_are_replaced_without_a_loss(Config) ->
     [First | _] = Old = ring(?THREE, ?README),
@@ -105,6 +106,15 @@ without_a_good_copy_only_that_id_fails(Config) ->
      || Part <- [<<"child 1 of pool is damaged">>, <<"{\"id\":2,">>]],
     restore(Again, [1], 7, ["--overwrite"], Config),
     eventually(Again, fun() -> catch supervisorring:call(?SUP, 1, get) end, 7, 20000),
+    ?assertMatch(#{damaged := 0}, saved(Again)).
+
+an_exact_restore_removes_a_damaged_state(Config) ->
+    Env = (?README)#{cluster_size := 1},
+    [Lone] = ring(["a"], Env),
+    ?BALANCE = call(Lone, 1, {add, ?BALANCE}),
+    Again = restart_damaged(Lone, [], <<?BALANCE:32>>, Env),
+    restore(Again, [2], 7, ["--exact"], Config),
+    ?assertEqual([0, 7], [call(Again, Id, get) || Id <- [1, 2]]),
     ?assertMatch(#{damaged := 0}, saved(Again)).
 
 an_overwrite_reaches_busy_servers(Config) ->

@@ -41,8 +41,9 @@ a_damaged_state_fails_its_id_until_it_is_mended(Config) ->
     [77 = call(One, Id, {add, 77}) || Id <- [sound, restored, deleted]],
     File = store_kit:file(Config, "sound.backup"),
     {0, _} = command(Node, ["backup", File]),
+    77 = call(One, later, {add, 77}),
     await_release(Config),
-    [damage(Config, Id) || Id <- [restored, deleted]],
+    [damage(Config, Id) || Id <- [restored, deleted, later]],
     [assert_damaged(call(One, Id, {add, 1})) || Id <- [restored, deleted, restored]],
     ?assertEqual(77, call(One, sound, get)),
     {9, Text} = command(Node, ["backup", File ++ "2"]),
@@ -51,8 +52,12 @@ a_damaged_state_fails_its_id_until_it_is_mended(Config) ->
     assert_damaged(Exported),
     ok = in(One, fun() -> supervisorring:remove_child(tallies, deleted) end),
     ?assertEqual(0, call(One, deleted, get)),
-    {0, _} = command(Node, ["restore", "--overwrite", File]),
+    {0, _} = command(Node, ["restore", "--exact", File, "tallies", "sound"]),
+    {0, Said} = command(Node, ["restore", "--overwrite", File]),
+    ?assert(has(Said, "kept 1 state "), Said),
     eventually(fun() -> call(One, restored, get) end, 77, 15000),
+    {0, _} = command(Node, ["restore", "--exact", File]),
+    ?assertEqual(0, call(One, later, get)),
     ?assertMatch({0, _}, command(Node, ["backup", File ++ "2"])).
 
 a_c_node_refuses_a_damaged_state(Config) ->

@@ -39,6 +39,9 @@ class BackupSteps final : public PeerTopic {
 
   // Waits for the members of the view.
   void ask_all(ProcessContext&, Step, std::int64_t argument, Done);
+  // Nobody waits for the answer to round 0.
+  static void send_step(ProcessContext&, const Term& node, std::int64_t round, Step,
+                        std::int64_t argument);
 
   // This member keeps all others paused from the first call until the step `resume`.
   void note_restoring(Instant now) { restore_progress_ = now; }
@@ -60,8 +63,6 @@ class BackupSteps final : public PeerTopic {
   };
   using Reply = std::function<void(ProcessContext&, bool is_taken)>;
 
-  void send_step(ProcessContext&, const Term& node, std::int64_t round, Step,
-                 std::int64_t argument);
   void answered(ProcessContext&, std::int64_t round, const Term& node, bool is_taken);
   void take(ProcessContext&, Step, std::int64_t argument, const Reply&);
   void enforce(ProcessContext&);

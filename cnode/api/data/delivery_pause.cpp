@@ -3,7 +3,7 @@
 #include <chrono>
 #include <utility>
 
-#include "supervision/timers/peer_note.h"
+#include "api/data/backup_steps.h"
 
 namespace supervisorring {
 namespace {
@@ -14,8 +14,7 @@ constexpr Duration kPauseRecordArrives = std::chrono::seconds(5);
 
 // A member of release 0.5 that joins later pauses for this message, as it does during a restore.
 void keep_older_member_paused(ProcessContext& context, const Term& node) {
-  send_peer_note(context, node,
-                 tuple(atom("backup_step"), integer(0), atom("stay_paused"), integer(0)));
+  BackupSteps::send_step(context, node, 0, BackupSteps::Step::stay_paused, 0);
 }
 
 }  // namespace

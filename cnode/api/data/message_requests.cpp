@@ -67,9 +67,7 @@ Term redacted_entry(const Term& entry, Disclosure disclosure) {
   std::vector<Term::Pair> fields(entry.pairs().begin(), entry.pairs().end());
   for (auto& [key, value] : fields) {
     if (key.is_atom("reason")) value = binary(redacted(value.as_text().value_or(""), disclosure));
-    if (!key.is_atom("message")) continue;
-    const Result<Term> message = decode_whole(value.bytes());
-    value = binary(message ? redacted(to_text(*message, 300), disclosure) : message.error());
+    if (key.is_atom("message")) value = binary(redacted_message(value.bytes(), disclosure));
   }
   return Term::map(std::move(fields));
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "supervisorring/external_format.h"
+
 namespace supervisorring {
 namespace {
 
@@ -111,6 +113,11 @@ std::string redacted(std::string_view printed, Disclosure disclosure) {
   if (disclosure == Disclosure::all_but_structs || printed.starts_with("{cpp_exception,"))
     return without_structs(printed);
   return tag_in(without_stack(printed));
+}
+
+std::string redacted_message(BytesView encoded, Disclosure disclosure) {
+  const Result<Term> message = decode_whole(encoded);
+  return message ? redacted(to_text(*message, 300), disclosure) : message.error();
 }
 
 std::string short_reason(std::string_view printed) {

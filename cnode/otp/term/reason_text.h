@@ -17,6 +17,8 @@ std::string redacted(std::string_view printed, Disclosure);
 inline std::string redacted_text(const Term& term, std::size_t limit) {
   return redacted(to_text(term, limit), Disclosure::all_but_structs);
 }
+// `encoded` is a saved message in the external term format.
+std::string redacted_message(BytesView encoded, Disclosure);
 
 // Returns a crash's reason without its stack trace, and an exception as "Name: message". `printed`
 // is the reason as Erlang text, which may be cut off anywhere.

@@ -44,11 +44,13 @@ void ServerStats::trim() {
   current_ = std::move(kept);
 }
 
+std::uint64_t ServerStats::count_in(const Term& load, const char* key) {
+  const Term* const value = load.is_map() ? load.find(key) : nullptr;
+  return static_cast<std::uint64_t>(value != nullptr ? value->as_int64().value_or(0) : 0);
+}
+
 void ServerStats::reported(const Term& id, const Term& load, Instant now) {
-  const auto count = [&](const char* key) {
-    const Term* const value = load.is_map() ? load.find(key) : nullptr;
-    return static_cast<std::uint64_t>(value != nullptr ? value->as_int64().value_or(0) : 0);
-  };
+  const auto count = [&](const char* key) { return count_in(load, key); };
   retries_ += count("retry");
   refusals_ += count("refusal");
   crashes_ += count("crash");

@@ -23,6 +23,8 @@ class ServerStats {
   // `load` is a map with the counts `retry`, `refusal` and `crash` since the last report, and with
   // the figures of ServerLoads::Report.
   void reported(const Term& id, const Term& load, Instant now);
+  // Returns 0 for a count that such a map lacks.
+  static std::uint64_t count_in(const Term& load, const char* key);
 
   const Durations& saves() const { return saves_; }
   const ServerLoads& loads() const { return loads_; }

@@ -120,10 +120,7 @@ void Activator::answer_caller(ProcessContext& context, const Term& from, const T
 void Activator::note_crashes(ProcessContext& context, const Term& id, const Term& load) {
   const Term* const reason = load.is_map() ? load.find("reason") : nullptr;
   if (reason == nullptr) return;
-  const auto count = [&](const char* key) {
-    const Term* const value = load.find(key);
-    return static_cast<std::uint64_t>(value != nullptr ? value->as_int64().value_or(0) : 0);
-  };
+  const auto count = [&](const char* key) { return ServerStats::count_in(load, key); };
   sup_.servers->failures().crashed(id, {count("crash"), count("served"), shown_reason(*reason)},
                                    context.time().now);
   warn_of_failures(context);

@@ -122,15 +122,13 @@ Term Delivery::burial(ProcessContext& context, const Term& callback, const Term&
 }
 
 void Delivery::report_burial(ProcessContext& context, const Term& server) const {
-  const Result<Term> message = decode_whole(dead_.bytes.bytes());
   const Disclosure disclosure = access_.disclosure(server[0]);
-  context.log(
-      LogLevel::error,
-      server_text(server) + " has a dead letter, see ringnode messages: " +
-          redacted(dead_.reason.bytes(), disclosure) +
-          (dead_.source[0].is_atom("from") ? ". It is a message from " : ". It is the timer ") +
-          redacted_text(dead_.source[1], 200) + ": " +
-          (message ? redacted(to_text(*message, 300), disclosure) : message.error()));
+  context.log(LogLevel::error, server_text(server) + " has a dead letter, see ringnode messages: " +
+                                   redacted(dead_.reason.bytes(), disclosure) +
+                                   (dead_.source[0].is_atom("from") ? ". It is a message from "
+                                                                    : ". It is the timer ") +
+                                   redacted_text(dead_.source[1], 200) + ": " +
+                                   redacted_message(dead_.bytes.bytes(), disclosure));
   parts_.buried(context, target_pid_.node(),
                 Term::map({{atom("supervisor"), server[0]},
                            {atom("id"), server[1]},

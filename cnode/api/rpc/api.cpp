@@ -285,7 +285,7 @@ void define_supervisorring(Node& node, const State& state) {
     std::vector<Term> specs;
     for (const Term& handler : sup->handlers)
       specs.push_back(tuple(atom("dyn_child_handler"), handler));
-    for (const SharedSpec& spec : sup->static_children) specs.push_back(to_wire(*spec));
+    for (const SharedSpec& spec : sup->static_children.specs()) specs.push_back(to_wire(*spec));
     done(tuple(atom("ok"), sup->module, tuple(to_term(sup->flags), Term::list(std::move(specs)))));
   });
   // For a BEAM, which has started or deleted the child, and has no handler for it.

@@ -18,6 +18,7 @@
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/repeatable_calls.h"
 #include "placement/owners/router.h"
+#include "placement/owners/static_children.h"
 #include "placement/stats/server_stats.h"
 #include "storage/interface/spec_source.h"
 
@@ -36,7 +37,7 @@ struct SupervisorState {
   // While reading: what the last attempt said. When down: what ended it.
   std::string why;
   SupervisorFlags flags;
-  SharedSpecs static_children;
+  StaticChildren static_children;
   Term module;                       // whose migrate/3 carries a child's state; []: none
   std::vector<Term> handlers;        // modules on the definition's node
   std::unique_ptr<SpecSource> list;  // of dynamic children; never null
@@ -81,10 +82,7 @@ struct SupervisorState {
   bool runs() const { return phase == SupervisorPhase::running; }
   // A child on demand is in no list, unless the supervisor had it before it got that flag.
   bool is_unlisted(const Term& id) const { return flags.on_demand && !list->keeps(id); }
-  bool is_static(const Term& id) const {
-    return std::ranges::any_of(static_children,
-                               [&](const SharedSpec& child) { return child->id == id; });
-  }
+  bool is_static(const Term& id) const { return static_children.contains(id); }
 };
 
 struct Supervisors {

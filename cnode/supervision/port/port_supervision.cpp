@@ -140,7 +140,7 @@ void PortSupervision::define(ProcessContext& context, PortSupervisor given, bool
   auto sup = std::shared_ptr<SupervisorState>(new SupervisorState{std::move(definition), name});
   sup->module = given.module;
   sup->flags = good->flags;
-  sup->static_children = std::move(good->children);
+  sup->static_children = StaticChildren(std::move(good->children));
   sup->handlers = std::move(good->handlers);
   sup->list = make_spec_source(sup->definition, sup->handlers, *state->settings.host,
                                state->stores.children);

@@ -139,7 +139,7 @@ void GlobalSup::learn_format(ProcessContext& context, SupervisorInit init) {
 
 void GlobalSup::take_definition(ProcessContext& context, SupervisorInit init) {
   sup_->flags = init.flags;
-  sup_->static_children = std::move(init.children);
+  sup_->static_children = StaticChildren(std::move(init.children));
   if (sup_->handlers != init.handlers) {
     sup_->handlers = std::move(init.handlers);
     sup_->list =

@@ -127,7 +127,7 @@ std::vector<ChildSpec> JoinGuard::known_children(const Term& supervisor) const {
   const SupervisorState* sup = parts_.supervisors.find(supervisor);
   if (!sup) return {};
   std::vector<ChildSpec> children;
-  for (const SharedSpec& spec : sup->static_children) children.push_back(*spec);
+  for (const SharedSpec& spec : sup->static_children.specs()) children.push_back(*spec);
   if (sup->list)
     for (const SharedSpec& spec : sup->list->children()) children.push_back(*spec);
   return children;

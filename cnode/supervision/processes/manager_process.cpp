@@ -189,7 +189,7 @@ void ManagerProcess::handle_get_handler(ProcessContext& context, const Term& id,
 
 Term ManagerProcess::state_for_sys() const {
   std::vector<Term> specs;
-  for (const SharedSpec& spec : sup_->static_children) specs.push_back(to_tuple(*spec));
+  for (const SharedSpec& spec : sup_->static_children.specs()) specs.push_back(to_tuple(*spec));
   for (const Term& module : sup_->handlers)
     specs.push_back(tuple(atom("dyn_child_handler"), module));
   return Term::map(
@@ -297,7 +297,7 @@ void ManagerProcess::take_up_list(Instant now) {
     parts_.faults.children_known(sup_->name, now);
   const auto changes = sup_->list->changes();
   if (!changes || !sup_->manager->change_children(*changes, now)) {
-    SharedSpecs all = sup_->static_children;
+    SharedSpecs all = sup_->static_children.specs();
     const SharedSpecs dynamic = sup_->list->children();
     all.insert(all.end(), dynamic.begin(), dynamic.end());
     sup_->manager->set_children(all, now);

@@ -1,0 +1,33 @@
+// StaticChildren: the children that a supervisor's definition lists, in their order.
+//
+// Every start asks whether its child is one of them, so they are also indexed by id.
+#pragma once
+
+#include <algorithm>
+#include <utility>
+
+#include "otp/supervisor/child_spec.h"
+
+namespace supervisorring {
+
+class StaticChildren {
+ public:
+  StaticChildren() = default;
+  explicit StaticChildren(SharedSpecs specs) : specs_(std::move(specs)), by_id_(specs_) {
+    std::ranges::sort(by_id_, precedes, &ChildSpec::id);
+  }
+
+  const SharedSpecs& specs() const { return specs_; }
+
+  bool contains(const Term& id) const {
+    // The order of terms does not tell 1 from 1.0, which are different ids.
+    const auto alike = std::ranges::equal_range(by_id_, id, precedes, &ChildSpec::id);
+    return std::ranges::count(alike, id, &ChildSpec::id) > 0;
+  }
+
+ private:
+  SharedSpecs specs_;
+  SharedSpecs by_id_;  // A hash set would add a twentieth to the memory of a C++ child.
+};
+
+}  // namespace supervisorring

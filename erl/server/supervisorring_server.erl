@@ -263,7 +263,7 @@ loop(Ms, #server{handler = Handler, write = Write, closing = Closing, parent = P
         {?HANDLER, Handler, Event}
           when Closing =:= none; Event =:= skipped; Event =:= delayed;
                element(1, Event) =/= message ->
-            event(Event, Server);
+            event(Event, note_use(Server));
         {[[alias | Alias] | From], Reply} when Alias =:= Server#server.alias ->
             deferred(From, Reply, Server);
         {Write, _} = Answer when Write =/= none -> written(Answer, Server);
@@ -439,6 +439,10 @@ run(Kind, From, Job, #server{handler = Handler, used_at = UsedAt} = Server) ->
 
 %% The handler
 
+%% This precedes the reply, or the caller's next server could seem to be less recently used.
+note_use(#server{phase = {request, _, _}} = Server) -> Server#server{used_at = now_us()};
+note_use(Server) -> Server.
+
 event({step, _, Replies, deleted}, #server{phase = {_, From, _}} = Server) ->
     #server{handler = Handler, ledger = Ledger, held = Held} = Server,
     unlink(Handler),
@@ -501,9 +505,8 @@ next(Next, #server{ledger = Ledger, effects = Effects} = Server) ->
 
 proceed(continue, Server) ->
     Server;
-proceed(idle, #server{phase = {request, _, Began}, handler_us = Mean} = Server) ->
-    Now = now_us(),
-    note_duration(Now - Began, Server#server{phase = idle, idle_crashes = 0, used_at = Now,
+proceed(idle, #server{phase = {request, _, Began}, used_at = Now, handler_us = Mean} = Server) ->
+    note_duration(Now - Began, Server#server{phase = idle, idle_crashes = 0,
                                              served = Server#server.served + 1,
                                              handler_us = average(Mean, Now - Began)});
 proceed(idle, #server{phase = {other, _, Began}} = Server) ->

@@ -29,7 +29,7 @@ groups() ->
              a_busy_server_stays, the_least_recently_used_makes_room, a_server_deletes_itself,
              a_deletion_outlasts_its_instance, idleness_begins_when_a_cast_ends,
              a_change_in_activate_is_saved, modules_return_what_a_gen_server_does,
-             operators_see_servers],
+             a_use_is_dated_before_its_reply, operators_see_servers],
     [{embedded, Cases ++ [a_long_queue_refuses_at_once, telemetry_has_every_event]},
      {postgres, Cases}].
 
@@ -232,6 +232,18 @@ the_least_recently_used_makes_room(Config) ->
         [{reply, {ok, _}} = gen_server:receive_response(Request, ?MS) || Request <- Asked],
         ?assertEqual(Pids, [pid(Busy), pid(Hot)]),
         set(Go)
+    end).
+
+%% A server that was preempted after its reply seemed to be used later than the caller's next one.
+a_use_is_dated_before_its_reply(Config) ->
+    each(Config, [erlang, elixir], lasting, fun(Id) ->
+        Pid = pid(Id),
+        1 = erlang:trace(Pid, true, [send, monotonic_timestamp]),
+        [begin
+             0 = run(Id, []),
+             SentNs = receive {trace_ts, Pid, send, {_, {'$served', _, _}}, _, Ns} -> Ns end,
+             ?assert(1000 * gen_server:call(Pid, '$last_use', ?MS) =< SentNs)
+         end || _ <- lists:seq(1, 20)]
     end).
 
 idleness_begins_when_a_cast_ends(Config) ->

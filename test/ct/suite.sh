@@ -29,8 +29,9 @@ echo "$suite: $(grep -a 'TEST COMPLETE' "$logs/output" | sed 's/.*COMPLETE, //')
 [ "$status" != 0 ] || exit 0
 
 tail -n 60 "$logs/output" | grep -avE '^(Updating|$)' | cut -c 1-400
-grep -rahE -A 8 '^=result +failed' --include=suite.log "$logs" |
-  grep -avE '^=(elapsed|ended|=|case|logfile|started)' | cut -c 1-400 || true
+# In CI, this is all that remains of a failure.
+find "$logs" -name suite.log -exec awk '/^=/ { left = 0 } /^=result +failed/ { left = 40 }
+  left-- > 0 { $1 = $1; print substr($0, 1, 400) }' {} +
 find "$logs" -name suite.log -exec \
   awk '$1 == "=case" { name = $2 } /^=result +failed/ { print "FAILED: " name }' {} +
 echo "FAILED: $suite. Its logs are in _build/test/logs/$suite."

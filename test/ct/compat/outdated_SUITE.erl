@@ -61,8 +61,8 @@ kept_apart(#{partitions := Policy} = Env, Hellos) ->
      end || {Member, Old} <- Pairs],
     Children = in(First, fun() -> supervisorring:which_children(pool) end),
     ?assertEqual(?IDS, lists:sort([Id || {Id, _, _, _} <- Children])),
-    [?assertEqual({[[], []], []}, in(Old, fun() -> gen_server:call(supervisorring_peer, heard) end))
-     || Old <- Outdated],
+    Heard = fun() -> gen_server:call(supervisorring_peer, heard) end,
+    [eventually(fun() -> in(Old, Heard) end, {[[], []], [gossip]}, 30000) || Old <- Outdated],
     a_newcomer_is_refused(Env, Node).
 
 advice(Member, #{node := Node}) -> dropin_kit:lines(Member, lists:concat([Node, "'", ?ADVICE])).
@@ -126,15 +126,22 @@ peer(Own, Announced, Other) ->
             Hello = Own#{kind => beam, supervisors => [pool], format => Format},
             [say(node(From), {hello, 1, Hello}) || Tag =:= hello],
             peer(Own, Announced#{node(From) => Sups}, Other);
+        {supervisorring_peer, _, {news, _Nodes, _Up}} ->
+            peer(Own, Announced, [gossip | Other]);
         {'$gen_call', From, heard} ->
-            gen_server:reply(From, {maps:values(Announced), Other}),
+            gen_server:reply(From, {maps:values(Announced), lists:usort(Other)}),
             peer(Own, Announced, Other);
         Message ->
             peer(Own, Announced, [Message | Other])
     end.
 
 %% Asks for the data, writes some, offers a child and proposes a view. The call follows all that.
+%% Only its stale gossip is to be answered.
 meddle(Member) ->
+    Alone = 'Elixir.LWWElemSet':new([node()]),
+    Stale = #{'__struct__' => 'Elixir.NanoRing', node_set => Alone, up_set => Alone},
+    gen_server:cast({'Elixir.NanoRing', Member},
+                    {reconcile, Stale, whereis('Elixir.NanoRing'), make_ref()}),
     Spec = saving_child:spec(intruder),
     Want = {want, 1, {9, {0, 0, 0}, #{}}},
     [say(Member, Body)

@@ -137,6 +137,8 @@
 -define(TIME_TO_PAUSE_US, 250000).
 -define(MAX_IDLE_CRASHES, 3).
 -define(REPORT_MS, 1000).
+%% A server that only owes replies just keeps its last report valid, which lasts for 3 s.
+-define(IDLE_REPORT_MS, 2500).
 -define(SLOW_CALLBACK_US, 100000).
 -define(LONGEST_TIMER_MS, 4294967295).
 %% A saving call fits into this, so it takes one garbage collection after a hibernation, not three.
@@ -247,7 +249,7 @@ restore(ring, _Module) ->
 
 %% @private
 -spec loop(server()) -> no_return().
-%% A server with open calls wakes for a report each second, so it does not hibernate.
+%% A server with open calls keeps waking for its reports, so it does not hibernate.
 loop(#server{phase = idle, write = none, load = none} = Server) ->
     loop(supervisorring_hibernation:first_wait(), Server);
 %% This timeout notices a long callback, and leaves no timer behind after a short one.
@@ -702,7 +704,15 @@ reminded(load, #server{load = Load} = Server) ->
     notify(server_load, Load#{open_calls => Open, queued => queued(Server),
                               running_ms => running_ms(Server)}, Server),
     Reported = Server#server{load = none, ledger = Ledger},
-    case {Open, Server#server.phase} of {0, idle} -> Reported; _ -> report_soon(Reported) end.
+    case {Open, Server#server.phase} of
+        {0, idle} ->
+            Reported;
+        {_, idle} when Load =:= #{} ->
+            remind(load, ?IDLE_REPORT_MS),
+            Reported#server{load = #{}};
+        _ ->
+            report_soon(Reported)
+    end.
 
 %% Thousands of servers may be waiting for their turn, and each repeat crosses the port.
 ask_for_passivation(#server{passivate_after = After} = Server) ->

@@ -41,10 +41,8 @@ of_member(Beam, Name) ->
     #{saved := #{states := Records}, resources := #{processes := #{used := Processes}}} =
         ring_cluster:in(Beam, fun() -> erpc:call(Node, supervisorring, status, []) end),
     Files = filelib:wildcard(ring_cluster:data_dir(Name) ++ "/**"),
-    {Logs, Others} = lists:partition(fun(File) -> lists:suffix("-wal", File) end, Files),
-    Size = fun(Some) -> lists:sum(lists:map(fun filelib:file_size/1, Some)) end,
     [{{rows, records}, Records}, {files, length(Files)},
-     {{bytes, files}, Size(Others)}, {{bytes, write_ahead_logs}, Size(Logs)}
+     {{bytes, files}, lists:sum(lists:map(fun filelib:file_size/1, Files))}
      | [{processes, Processes} || Name =:= "x"]].
 
 of_database(Server) ->
@@ -65,8 +63,7 @@ unit({bytes, _}) -> bytes;
 unit(What) -> What.
 
 %% These do not depend on the length of the run, so a longer one finds a smaller leak. SQLite's
-%% caches take a while to fill, and it reuses its two write-ahead logs from 16 and 4 MiB on.
-noise({bytes, write_ahead_logs}) -> 22 bsl 20;
+%% caches and write-ahead logs take a while to fill.
 noise({bytes, Kind}) when Kind =:= resident; Kind =:= files -> 16 bsl 20;
 noise({bytes, _}) -> 1 bsl 20;
 %% The first status of each kind brings its words, and the first overlap of commands another name.

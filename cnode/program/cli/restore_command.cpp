@@ -29,7 +29,7 @@ T readable(Result<T> result) {
 // Returns {child | state, Key}, where the key begins with the supervisor and the id.
 Term record_name(const Term& record) {
   if (is_child_record(record)) return tuple(record[0], tuple(record[1], record[2]));
-  if (record.is_tuple() && record.size() >= 2 && record[1].is_tuple() && record[1].size() >= 2)
+  if (record.is_tuple() && record.size() >= 3 && record[1].is_tuple() && record[1].size() >= 2)
     return tuple(record[0], record[1]);
   throw admin::Refusal{ExitStatus::bad_input, "expected a record, got " + to_text(record, 200)};
 }
@@ -146,7 +146,7 @@ Restore::Surplus Restore::find_surplus() {
   Surplus surplus;
   store_.export_pages(atom("keys"), [&](const Term& records) {
     for (const Term& record : records.elements()) {
-      const Term name = record_name(record);
+      const Term name = record.is_tagged("state", 2) ? record : record_name(record);
       if (!covers(name) || name[1][0].atom_name().starts_with('$')) continue;
       const auto wanted = wanted_.find(name);
       if (!is_child_record(record) && wanted == wanted_.end()) surplus.states.push_back(name[1]);
@@ -188,9 +188,9 @@ std::string Restore::count_surplus() {
     if (surplus.states.empty()) return "";
     return "\nkept " + phrase::count(std::ssize(surplus.states), "state", "states") +
            " that the backup lacks (--exact removes them)";
-  } catch (const admin::Refusal&) {
+  } catch (const admin::Refusal& refusal) {
     store_.disconnect();
-    return "\nkept any states that the backup lacks; this member cannot count them";
+    return "\nkept the states that the backup lacks, which cannot be counted: " + refusal.why;
   }
 }
 

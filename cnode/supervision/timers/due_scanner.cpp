@@ -9,6 +9,9 @@ constexpr Duration kIndexProbeInterval = std::chrono::seconds(1);
 // The scan runs twice a second, so it may miss a turn without making a timer late.
 constexpr Duration kScanAhead = std::chrono::milliseconds(1'500);
 constexpr Duration kScanPause = std::chrono::milliseconds(400);
+// After so long without a row, the scan is replaced by probes, which come every third tick. They
+// look twice that far ahead, so they too may miss a turn.
+constexpr Duration kScanRestsAfter = std::chrono::seconds(5), kProbeAhead = std::chrono::seconds(3);
 constexpr Duration kRescanPause = std::chrono::seconds(10);
 constexpr Duration kOverdueAfter = std::chrono::seconds(5);
 
@@ -44,30 +47,48 @@ void DueScanner::read(ProcessContext& context, Cursor& cursor, WallMs until, std
              });
 }
 
-void DueScanner::probe(ProcessContext& context) {
-  read(context, probe_, kParked, 1, [this](ProcessContext& in, const auto& page, bool) {
-    probe_ = {.next_at = in.time().now + kIndexProbeInterval};
-    if (!page.empty()) found_(in, page);
+void DueScanner::probe(ProcessContext& context) { probe(context, {}, kParked); }
+
+void DueScanner::probe(ProcessContext& context, const store::DueRow& after, WallMs until) {
+  probe_.after = after;
+  read(context, probe_, until, 1, [this](ProcessContext& in, const auto& page, bool) {
+    probe_.next_at = in.time().now + kIndexProbeInterval;
+    found_ahead(in, page);
   });
+}
+
+void DueScanner::found_ahead(ProcessContext& context, const std::vector<Store::Due>& page) {
+  if (page.empty()) return;
+  rests_at_ = context.time().now + kScanRestsAfter;
+  found_(context, page);
+}
+
+void DueScanner::read_ahead(ProcessContext& context, WallMs now) {
+  // A probe leaves the cursor where it is, since rows may still arrive before the one it finds.
+  if (context.time().now >= rests_at_ && !is_in_burst_)
+    return probe(context, ahead_.after, now + kProbeAhead);
+  read(context, ahead_, now + kScanAhead, kWakingPage,
+       [this](ProcessContext& in, const auto& page, bool is_last) {
+         is_in_burst_ = !is_last;
+         if (is_last) ahead_.next_at = in.time().now + kScanPause;
+         found_ahead(in, page);
+       });
 }
 
 void DueScanner::scan(ProcessContext& context, Crowded crowded) {
   const WallMs now = wall_ms(context);
   const bool clock_went_back = wall_ms(ahead_.after.due) > now + kScanAhead;
-  if ((ahead_.rewinds || clock_went_back) && !ahead_.is_reading)
+  if ((ahead_.rewinds || clock_went_back) && !ahead_.is_reading) {
     ahead_ = {.after = {due_time(now), {}, {}}, .rewinds = false};
+    rests_at_ = context.time().now + kScanRestsAfter;
+  }
   if (behind_.rewinds && !behind_.is_reading) behind_ = {.rewinds = false};
   if (crowded == Crowded::yes && is_in_burst_) {
     if (ahead_.is_reading || wall_ms(ahead_.after.due) >= now) return;
     ahead_.after = {due_time(now), {}, {}};
     behind_.next_at = {};
   }
-  read(context, ahead_, now + kScanAhead, kWakingPage,
-       [this](ProcessContext& in, const auto& page, bool is_last) {
-         is_in_burst_ = !is_last;
-         if (is_last) ahead_.next_at = in.time().now + kScanPause;
-         if (!page.empty()) found_(in, page);
-       });
+  read_ahead(context, now);
   if (crowded == Crowded::yes) return;
   read(context, behind_, now, kWakingPage,
        [this](ProcessContext& in, const auto& page, bool is_last) {

@@ -2,7 +2,8 @@
 // depend on the number of rows.
 //
 // One cursor runs a little ahead of the clock. The index is only a hint that may lag, so a second
-// cursor reads all that is overdue again and again.
+// cursor reads all that is overdue again and again. While no row is near, the first one rests,
+// so that timers in the far future cost a member no more than an empty index does.
 #pragma once
 
 #include <chrono>
@@ -57,10 +58,14 @@ class DueScanner {
   using Page = std::function<void(ProcessContext&, const std::vector<Store::Due>&, bool is_last)>;
 
   void read(ProcessContext&, Cursor&, WallMs until, std::size_t rows, Page then);
+  void probe(ProcessContext&, const store::DueRow& after, WallMs until);
+  void read_ahead(ProcessContext&, WallMs now);
+  void found_ahead(ProcessContext&, const std::vector<Store::Due>&);
 
   Store& store_;
   const Found found_;
   Cursor probe_, ahead_, behind_;
+  Instant rests_at_{};
   bool is_in_burst_ = false;  // The last page ahead was full.
 };
 

@@ -69,6 +69,18 @@ TEST_F(SavedMessages, ATimerFiresOnTimeAndKeepsNoProcessUntilThen) {
   EXPECT_EQ(rows_of("c1"), 0U);
 }
 
+// The delays lie around the horizon of the alarms, and the pauses meet each phase of the probes.
+TEST_F(SavedMessages, ATimerFiresOnTimeAfterTheScanHasRested) {
+  ask("far", "{schedule,name,{rang},86400000,0}");
+  for (int delay = 2'900; delay < 5'000; delay += 70) {
+    const std::string id = "c" + std::to_string(delay);
+    cluster.advance(seconds(10));
+    ask(id.c_str(), "{schedule,name,{rang}," + std::to_string(delay) + ",0}");
+    cluster.advance(milliseconds(delay + 20));
+    EXPECT_EQ(ask(id.c_str(), "get_state"), "[{rang}]") << delay;
+  }
+}
+
 TEST_F(SavedMessages, AllMembersHaveTheCountsEvenAfterTheOneThatCountsHasGone) {
   for (const char* const member : {"b@h2", "c@h3"}) {
     cluster.start(member, kMember);

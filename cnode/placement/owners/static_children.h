@@ -14,18 +14,19 @@ class StaticChildren {
  public:
   StaticChildren() = default;
   explicit StaticChildren(SharedSpecs specs) : specs_(std::move(specs)), by_id_(specs_) {
-    std::ranges::sort(by_id_, precedes, &ChildSpec::id);
+    std::ranges::sort(by_id_, is_before, &ChildSpec::id);
   }
 
   const SharedSpecs& specs() const { return specs_; }
 
   bool contains(const Term& id) const {
-    // The order of terms does not tell 1 from 1.0, which are different ids.
-    const auto alike = std::ranges::equal_range(by_id_, id, precedes, &ChildSpec::id);
-    return std::ranges::count(alike, id, &ChildSpec::id) > 0;
+    return std::ranges::binary_search(by_id_, id, is_before, &ChildSpec::id);
   }
 
  private:
+  // The usual order of terms does not tell 1 from 1.0, which are different ids.
+  static bool is_before(const Term& a, const Term& b) { return compare_exact(a, b) < 0; }
+
   SharedSpecs specs_;
   SharedSpecs by_id_;  // A hash set would add a twentieth to the memory of a C++ child.
 };

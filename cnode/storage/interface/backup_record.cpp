@@ -53,8 +53,7 @@ Term to_term(const BackupRecord& record) {
   const Term bytes = Term::binary_view(*record.value.bytes, record.value.bytes);
   if (record.kind == BackupRecord::Kind::spec)
     return tuple(atom("child"), supervisor, id, bytes, checksum_term(record));
-  const Term key =
-      record.part.is_nil() ? tuple(supervisor, id) : tuple(supervisor, id, record.part);
+  const Term key = key_term(record.child, record.part);
   return tuple(atom("state"), key, bytes, side_rows_term(record.side_rows), checksum_term(record));
 }
 

@@ -35,12 +35,17 @@ std::optional<store::Key> stored_key(const Term& key) {
   return store::Key{stored_name({key[0], key[1]}), key.is_tuple(3) ? stored_part(key[2]) : ""};
 }
 
+Term key_term(const ChildKey& child, const Term& part) {
+  return part.is_nil() ? tuple(child.supervisor, child.id)
+                       : tuple(child.supervisor, child.id, part);
+}
+
 Term key_term(const store::Key& key) {
   const auto child = child_named(key.name);
   if (!child) return {};
-  if (key.part.empty()) return tuple(child->supervisor, child->id);
+  if (key.part.empty()) return key_term(*child, Term());
   const auto part = decode_body(key.part);
-  return part ? tuple(child->supervisor, child->id, part->term) : Term();
+  return part ? key_term(*child, part->term) : Term();
 }
 
 std::string describe_key(const store::Key& key) {

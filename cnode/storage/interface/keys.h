@@ -25,6 +25,7 @@ inline const std::string kEpochPart{'a', '\0'};
 
 // In backups, lineages and old files, a key is {Supervisor, Id} or {Supervisor, Id, Part}.
 std::optional<store::Key> stored_key(const Term&);
+Term key_term(const ChildKey&, const Term& part);
 Term key_term(const store::Key&);  // [] if it is none of ours
 // For the log: "the saved state of child 7 of Pool".
 std::string describe_key(const store::Key&);

@@ -75,11 +75,11 @@ Result<Term> record_of(const postgres::Scanned& row, const PageCursor& cursor) {
                  (name ? to_text(*name, 200) : name.error()) +
                  "). Use ringnode restore --overwrite FILE SUPERVISOR ID"};
   const Result<Term> part = is_spec ? Term() : decode_whole(row.key.part);
-  if (part && cursor.lists_keys)
-    return tuple(atom("state"), part->is_nil() ? *name : tuple((*name)[0], (*name)[1], *part));
+  const ChildKey child{(*name)[0], (*name)[1]};
+  if (part && cursor.lists_keys) return tuple(atom("state"), key_term(child, *part));
   if (!part || !row.state) return Error{damage_in_database(*name, part ? *part : Term())};
-  return to_term(BackupRecord{
-      BackupRecord::Kind{is_spec}, {(*name)[0], (*name)[1]}, *part, *row.state, row.side_rows});
+  return to_term(
+      BackupRecord{BackupRecord::Kind{is_spec}, child, *part, *row.state, row.side_rows});
 }
 
 StoreResult page_of(PageCursor cursor, const Outcome& outcome) {

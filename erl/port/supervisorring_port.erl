@@ -388,17 +388,33 @@ refuse(Seq, #state{why_none = Why, handler = Handler, generation = Generation}) 
         {_Tag, {supervisor, Sup}, _} ->
             _ = Handler:execute({supervisor_refused, Sup, {no_program, Why}}, Generation),
             ok;
-        {Tag, {message, To, {'$gen_call', {Caller, _} = From, Request}}, _}
+        {Tag, {message, To, {'$gen_call', {Caller, _} = From, Request}}, SentTo}
           when node(Caller) =:= node(); Why =:= left ->
             Locals = [Local || #{local := Local} <- supervisorring_supervisors:all()],
             [begin
-                 supervisorring_remote:reply(From, alone(Request, Why)),
+                 supervisorring_remote:reply(From, refusal(Request, Why, SentTo)),
                  supervisorring_pending:answered(Tag)
              end || lists:member(To, [whereis('Elixir.NanoRing') | Locals])],
             ok;
         _ ->
             ok
     end.
+
+%% Callers take `left' to mean that nothing has changed. A program that has got the request may have
+%% made the change, so the answer is that of a lost member.
+refusal(Request, Why, SentTo) ->
+    case Why =:= left andalso SentTo > 0 andalso is_change(Request) of
+        true -> {error, noconnection};
+        false -> alone(Request, Why)
+    end.
+
+is_change({routed, _Hops, Request}) ->
+    is_change(Request);
+is_change({Tag, _SpecOrId}) ->
+    lists:member(Tag, [add_child, add_child_here, start_new_child, terminate_child, restart_child,
+                       delete_child]);
+is_change(_Other) ->
+    false.
 
 %% What a supervisor answers whose children have been stopped (OTP's calls of it wait for ever), and
 %% 'Elixir.NanoRing': the members as they were last known, of whom none counts as up.

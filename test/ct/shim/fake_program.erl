@@ -175,6 +175,10 @@ call(_Sup, {exit, Status}, _From, _State) ->
     halt(Status);
 call(_Sup, never, _From, State) ->
     {[], State};
+call(_Sup, {_Change, never}, _From, State) ->
+    {[], State};
+call(Sup, {routed, _Hops, Request}, From, State) ->
+    call(Sup, Request, From, State);
 call(Sup, {end_with, Reason}, _From, State) ->
     {[{supervisor_ended, Sup, Reason}], State};
 call(Sup, which_children, From, State) ->

@@ -17,6 +17,7 @@ suite() -> [{timetrap, {seconds, 60}}].
 all() ->
     [a_line_of_the_program_is_logged, a_killed_program_is_replaced_and_children_stay,
      calls_survive_the_program, a_request_that_programs_die_of_is_given_up,
+     a_change_that_is_open_at_a_leave_may_have_been_made,
      when_the_lease_ends_children_stop_before_acks, a_shim_that_acks_after_its_lease_is_caught,
      a_child_that_ends_without_a_program_is_restarted, a_killed_owner_starts_anew,
      a_killed_relay_has_the_program_replaced, nothing_is_left_when_the_application_stops].
@@ -62,6 +63,24 @@ a_request_that_programs_die_of_is_given_up(Config) ->
         eventually(fun() -> supervisor:which_children(?SUP) end, [], 10000)
     end),
     ?assertMatch([_], lines(Config, "1 requests are given up")).
+
+%% On `left', the caller would take its own child at the next owner for that of somebody else.
+a_change_that_is_open_at_a_leave_may_have_been_made(Config) ->
+    in(Config, fun() ->
+        {ok, _} = supervisor([]),
+        Changes = [{Tag, never} || Tag <- [add_child, add_child_here, start_new_child,
+                                           terminate_child, restart_child, delete_child]],
+        Open = [gen_server:send_request(?SUP, Request)
+                || Change <- Changes, Request <- [Change, {routed, 1, Change}]],
+        Question = gen_server:send_request(?SUP, {get_childspec, never}),
+        {unknown, last} = gen_server:call(?SUP, last),
+        ok = supervisorring:leave(),
+        [?assertEqual({reply, {error, noconnection}}, gen_server:receive_response(Each, 30000))
+         || Each <- Open],
+        Refusal = {error, {no_program, left}},
+        ?assertEqual({reply, Refusal}, gen_server:receive_response(Question, 30000)),
+        ?assertEqual(Refusal, gen_server:call(?SUP, hd(Changes)))
+    end).
 
 when_the_lease_ends_children_stop_before_acks(Config) ->
     ?assertEqual(false, in(Config, fun acked_after_lease/0)),

@@ -823,8 +823,9 @@ void ChildManager::conclude(const handoff::Outcome& outcome, Instant now) {
     history_.moves.add(outcome.took);
     retries_.erase(id);
     declarations_.handed_off(id, outcome.target, now);
-    // An instance that was restarted meanwhile is not the one whose state has moved.
-    if (children_.is_busy(id)) depose(id);
+    // An instance that was restarted meanwhile is not the one whose state has moved. The entry of
+    // one that was terminated goes too, or restart_child would start a second instance from it.
+    if (children_.view(id) && ending_.insert(id).second) effects_.add(MgrStop{id});
   } else if (local_ && !stood_down_) {
     const auto tell = outcome.transient ? Failure::Tell::late : Failure::Tell::now;
     retries_.later({id, "move to " + to_text(outcome.target) + ": " + *outcome.failure, tell, false,

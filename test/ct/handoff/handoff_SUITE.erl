@@ -15,6 +15,7 @@ suite() -> [{timetrap, {seconds, 90}}].
 
 all() ->
     [start_child_during_a_drain_finds_the_child, two_members_leave_at_once,
+     a_child_that_is_terminated_in_its_handoff_leaves_no_entry,
      a_crash_of_the_new_instance_leaves_the_child_at_its_source,
      a_leaver_retries_until_the_target_recovers, a_leave_that_loses_state_says_so,
      checkpoints_are_read_after_the_last_update, calls_by_pid_are_not_lost,
@@ -30,6 +31,17 @@ start_child_during_a_drain_finds_the_child(_Config) ->
     [?assertMatch({error, {already_started, _}}, in(A, fun() -> Start(Id) end)) || Id <- ?IDS],
     await_all_on(A),
     assert_counts(A, ones()).
+
+%% Its state has been copied by then, so the handoff goes on.
+a_child_that_is_terminated_in_its_handoff_leaves_no_entry(_Config) ->
+    [A, B] = ring(["a", "b"], migrate, []),
+    fault(B, {migrated, fun(Id) -> ok = supervisor:terminate_child(?SUP, Id) end}),
+    ok = in(B, fun supervisorring:drain/0),
+    await_all_on(A),
+    [?assertEqual({error, running}, in(B, fun() -> supervisor:restart_child(?SUP, Id) end))
+     || Id <- ?IDS],
+    ?assertEqual([], in(B, fun() -> supervisor:which_children(?SUP) end)),
+    assert_counts(B, ones()).
 
 two_members_leave_at_once(_Config) ->
     [A, B, C] = ring(["a", "b", "c"], migrate, []),

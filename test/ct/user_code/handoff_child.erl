@@ -13,8 +13,9 @@
 spec(Id, Way) ->
     #{id => Id, start => {?MODULE, start_link, [Id, Way]}}.
 
-%% What goes wrong on this node: none, init_fails, take_crashes in the new instance, or
-%% {terminate, Fun}, which runs before the state is written.
+%% What goes wrong on this node: none, init_fails, take_crashes in the new instance,
+%% {terminate, Fun}, which runs before the state is written, or {migrated, Fun}, which gets the id
+%% at the end of migrate/2.
 fault(Fault) -> persistent_term:put(?MODULE, Fault).
 
 fault() -> persistent_term:get(?MODULE, none).
@@ -23,10 +24,11 @@ start_link(Id, Way) -> gen_server:start_link(?MODULE, {Id, Way}, []).
 
 migrate(Old, New) ->
     case gen_server:call(Old, state) of
-        {_Id, migrate, Count} ->
+        {Id, migrate, Count} ->
             %% Callers that hold the old pid get in meanwhile.
             timer:sleep(20),
-            ok = gen_server:call(New, {take, Count});
+            ok = gen_server:call(New, {take, Count}),
+            case fault() of {migrated, Fun} -> Fun(Id); _ -> ok end;
         _ -> ok
     end.
 

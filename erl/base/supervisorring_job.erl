@@ -59,7 +59,7 @@ free_name(Stem, Number) ->
 
 random_name() -> stem(crypto:strong_rand_bytes(6)).
 
-stem(<<Bytes:6/binary, _/binary>>) -> ?PREFIX ++ binary_to_list(binary:encode_hex(Bytes)).
+stem(Bytes) -> ?PREFIX ++ binary_to_list(binary:encode_hex(binary:part(Bytes, 0, 6))).
 
 name_domain() ->
     case os:getenv("RELEASE_DISTRIBUTION") of

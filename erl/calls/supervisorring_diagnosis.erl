@@ -15,7 +15,7 @@
 -spec annotate(Exit :: term()) -> Exit :: term().
 annotate({Reason, {supervisorring, call, [Sup, Id, Request, Given]}} = Exit) ->
     case may_be_outage(Reason) andalso cause(Sup) of
-        <<_, _/binary>> = Text ->
+        Text when byte_size(Text) > 0 ->
             Options = case is_list(Given) of true -> Given; false -> [{timeout, Given}] end,
             {Reason, {supervisorring, call, [Sup, Id, Request, Options ++ [{unavailable, Text}]]}};
         _ ->

@@ -11,7 +11,9 @@
 
 suite() -> [{timetrap, {seconds, 120}}].
 
-all() -> [a_rolling_upgrade_from_27_to_29, an_upgrade_from_25_needs_a_stop_and_keeps_all].
+all() ->
+    [otp_29_loads_the_modules_as_they_are_compiled_here, a_rolling_upgrade_from_27_to_29,
+     an_upgrade_from_25_needs_a_stop_and_keeps_all].
 
 init_per_suite(Config) ->
     case lists:all(fun(Otp) -> filelib:is_regular(ring_cluster:erl(Otp)) end, ["27", "29"]) of
@@ -20,6 +22,13 @@ init_per_suite(Config) ->
     end.
 
 end_per_suite(_Config) -> ok.
+
+%% It lacks an instruction that OTP 25 emits for patterns such as <<_, _/binary>>.
+otp_29_loads_the_modules_as_they_are_compiled_here(_Config) ->
+    [_ | _] = Files = filelib:wildcard(filename:dirname(code:which(supervisorring)) ++ "/*.beam"),
+    #{peer := Peer} = ring_cluster:start_beam({"loader", #{otp => "29"}}, []),
+    Load = fun(File) -> peer:call(Peer, code, load_abs, [filename:rootname(File)], 30000) end,
+    ?assertEqual([], [File || File <- Files, {error, _} <- [Load(File)]]).
 
 a_rolling_upgrade_from_27_to_29(_Config) ->
     [A | _] = Old = ring("27"),

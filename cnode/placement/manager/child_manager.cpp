@@ -825,7 +825,7 @@ void ChildManager::conclude(const handoff::Outcome& outcome, Instant now) {
     declarations_.handed_off(id, outcome.target, now);
     // An instance that was restarted meanwhile is not the one whose state has moved. The entry of
     // one that was terminated goes too, or restart_child would start a second instance from it.
-    if (children_.view(id) && ending_.insert(id).second) effects_.add(MgrStop{id});
+    if (children_.view(id)) remove_entry(id);
   } else if (local_ && !stood_down_) {
     const auto tell = outcome.transient ? Failure::Tell::late : Failure::Tell::now;
     retries_.later({id, "move to " + to_text(outcome.target) + ": " + *outcome.failure, tell, false,
@@ -984,7 +984,12 @@ void ChildManager::claim_lost(const Term& id, Instant now) {
 }
 
 void ChildManager::depose(const Term& id) {
-  if (children_.is_busy(id) && ending_.insert(id).second) effects_.add(MgrStop{id});
+  if (children_.is_busy(id)) remove_entry(id);
+}
+
+// Requests for the child wait until stopped().
+void ChildManager::remove_entry(const Term& id) {
+  if (ending_.insert(id).second) effects_.add(MgrStop{id});
 }
 
 // After a deposition, or because nobody named it; then it may have been named again meanwhile.

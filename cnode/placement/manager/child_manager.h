@@ -253,6 +253,7 @@ class ChildManager {
   void conclude(const handoff::Target::Arrival&, Instant now);
   void review_instance(const Term& id, Instant now);
   void depose(const Term& id);
+  void remove_entry(const Term& id);
 
   // Children on demand
   // Returns nullopt for a child that only a handoff can move. REQUIRES: it runs here.

@@ -3,7 +3,7 @@
 //
 // One cursor runs a little ahead of the clock. The index is only a hint that may lag, so a second
 // cursor reads all that is overdue again and again. While no row is near, the first one rests,
-// so that timers in the far future cost a member no more than an empty index does.
+// so that timers in the far future cost a member little more than an empty index does.
 #pragma once
 
 #include <chrono>

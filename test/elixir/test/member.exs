@@ -35,7 +35,13 @@ defmodule Member do
   end
 
   # As a machine that loses its power.
-  def stop(peer), do: if(Process.alive?(peer), do: :peer.stop(peer))
+  def stop(peer) do
+    :peer.stop(peer)
+  catch
+    # The peer of a node that a test has killed ends by itself, before or during this call.
+    :exit, :noproc -> :ok
+    :exit, {ended, {:sys, :terminate, _}} when ended in [:normal, :noproc] -> :ok
+  end
 
   def call(node, module, function, args), do: :erpc.call(node, module, function, args, 15_000)
 end

@@ -36,14 +36,8 @@ start_ring(Store, Config) ->
                           Config),
     server_kit:await_owners(A, kept_cpp, ["a", "b", "x"]),
     in(A, fun() -> [call(kept(N), [{add, 1}]) || N <- lists:seq(1, ?CALLERS)] end),
-    Store =:= embedded andalso in(A, fun fill_log/0),
     Database#{store => Store, a => A, b => B, x => X, ports => Ports, flags => Flags,
               workers => Workers, client => beam("client", #{members => Members})}.
-
-%% SQLite's write-ahead log grows to 16 MB before it is reused, which takes longer than a warm-up.
-fill_log() ->
-    [call(kept(0), [{schedule, filler, 3600000, [rand:bytes(100000)]}]) || _ <- lists:seq(1, 170)],
-    call(kept(0), [{cancel, filler}]).
 
 %% Loading a module adds atoms, so all are loaded first, as in a release.
 beam(Name, Env) ->

@@ -69,7 +69,7 @@ ring(Dir, Size, Settings) ->
 members(Dir, Size, Settings, Module) ->
     {_, First} = Founder = member(Dir, Settings),
     Members = [Founder | [member(Dir, [{join, [First]} | Settings]) || _ <- lists:seq(2, Size)]],
-    [bench:await(fun() -> erpc:call(Node, bench_added, up, []) =:= Size end)
+    [bench:await(fun() -> length(erpc:call(Node, supervisorring_ring, up, [])) =:= Size end)
      || {_, Node} <- Members],
     [ok = erpc:call(Node, Module, supervise, []) || {_, Node} <- Members],
     timer:sleep(1000),

@@ -6,6 +6,7 @@
 -compile([export_all, nowarn_export_all]).
 
 -import(dropin_kit, [members/1]).
+-import(recording_listener, [told/2]).
 -import(ring_cluster, [in/2]).
 -import(eventually, [eventually/3, eventually/4]).
 
@@ -63,7 +64,7 @@ end_per_group(_Group, Config) ->
 %% Each case of a group has an instance of its own.
 init_per_testcase(Case, Config) ->
     Sup = list_to_atom("Elixir." ++ atom_to_list(Case)),
-    [start(Member, [{name, Sup}, {listeners, ?MODULE}])
+    [start(Member, [{name, Sup}, {listeners, recording_listener}])
      || Member <- proplists:get_value(members, Config, [])],
     [{sup, Sup} | Config].
 
@@ -352,7 +353,7 @@ children_can_stay_when_a_node_joins(_Config) ->
 %% The new copy could not take its name while the old one was there, and began anew.
 children_keep_their_state_when_their_node_stops_in_order(_Config) ->
     [First, Second] = Members = members(["stop1", "stop2"]),
-    Spec = ?DS:child_spec([{name, ?SUP}, {listeners, ?MODULE}]),
+    Spec = ?DS:child_spec([{name, ?SUP}, {listeners, recording_listener}]),
     [ok = in(Member, fun() -> user_app:launch(Spec) end) || Member <- Members],
     Ids = [Id || {Id, _} <- in(First, fun() -> start_children(?SUP, 20) end)],
     in(First, fun() -> [ok = ?DS:cast(?SUP, Id, add) || Id <- Ids] end),
@@ -397,7 +398,7 @@ the_others_hear_of_an_instance_that_stops(Config) ->
 
 one_listener_hears_of_each_node(_Config) ->
     [First, Second] = Members = members(["hear1", "hear2"]),
-    [start(Member, [{name, ?SUP}, {listeners, [?MODULE]}]) || Member <- Members],
+    [start(Member, [{name, ?SUP}, {listeners, [recording_listener]}]) || Member <- Members],
     Third = ring_cluster:start_dropin("hear3", #{join => nodes_of([First])}),
     dropin_kit:await_up([First, Second, Third]),
     [Node] = nodes_of([Third]),
@@ -484,18 +485,3 @@ handle_info(add, {Count, Options}) -> {noreply, {Count + 1, Options}};
 handle_info(hello, State) -> {noreply, State}.
 
 migrate(Old, New) -> gen_server:call(New, {set, gen_server:call(Old, get)}).
-
-%% ---- the listener -------------------------------------------------------------------------------
-
-on_process_start(Sup, Id, Pid) -> note(Sup, on_process_start, {Sup, Id, Pid}).
-on_process_stop(Sup, Id, Pid) -> note(Sup, on_process_stop, {Sup, Id, Pid}).
-on_node_up(Sup, Node, Info) -> note(Sup, on_node_up, {Sup, Node, Info}).
-on_node_down(Sup, Node, Info) -> note(Sup, on_node_down, {Sup, Node, Info}).
-on_node_terminate(Sup, Node, Reason, Statuses) ->
-    note(Sup, on_node_terminate, {Sup, Node, Reason, Statuses}).
-
-%% One process calls the listeners of an instance.
-note(Sup, Callback, Event) ->
-    persistent_term:put({?MODULE, Sup, Callback}, told(Sup, Callback) ++ [Event]).
-
-told(Sup, Callback) -> persistent_term:get({?MODULE, Sup, Callback}, []).

@@ -9,7 +9,7 @@
 -import(eventually, [eventually/3, eventually/4]).
 
 -define(DS, 'Elixir.DistributedSupervisor').
--define(LISTENER, distributed_supervisor_SUITE).
+-define(LISTENER, recording_listener).
 -define(SUP, workers).
 -define(SETTLE_MS, 15000).
 

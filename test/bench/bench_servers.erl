@@ -37,7 +37,8 @@ stop(Members) -> [peer:stop(Peer) || {Peer, _} <- Members].
 
 supervise() ->
     {ok, Sup} = supervisorring_plain:start_link([{name, ?SUP}, {on_demand, ?MODULE}]),
-    unlink(Sup).
+    unlink(Sup),
+    ok.
 
 %% Calls each child once, and returns the microseconds that it took.
 each(Ids, Request, Callers) ->

@@ -55,9 +55,6 @@ start_postgres(Dir) ->
     Args = [filename:join(Dir, "database"), integer_to_list(Port)],
     Server = open_port({spawn_executable, "../postgres.sh"}, [{args, Args}, stderr_to_stdout]),
     bench:await(fun() -> os:cmd(Bin ++ "/psql -XAt -c 'select 1' " ++ Url) =:= "1\n" end),
-    "" = os:cmd(Bin ++ "/psql -Xq " ++ Url ++ " -c 'create table states with (fillfactor = 70) as "
-                "select id, 1::bigint as epoch, sha512(null) as state "
-                "from generate_series(1, 1000) id; alter table states add primary key (id)'"),
     {Server, Url, Bin}.
 
 %% Clusters, as {Members, Pids}

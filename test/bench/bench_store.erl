@@ -181,9 +181,7 @@ handle_call(update, _From, {Store, Id, <<Count:64, Rest/binary>>}) ->
     State = <<(Count + 1):64, Rest/binary>>,
     {reply, store(Store, Id, State), {Store, Id, State}};
 handle_call({resize, Bytes}, _From, {Store, Id, _}) ->
-    {reply, ok, {Store, Id, rand:bytes(Bytes)}};
-handle_call({fill, Part}, _From, Server) ->
-    {reply, supervisorring:checkpoint(Part, crypto:strong_rand_bytes(1000000)), Server}.
+    {reply, ok, {Store, Id, rand:bytes(Bytes)}}.
 
 handle_cast(_Request, Server) -> {noreply, Server}.
 

@@ -687,7 +687,8 @@ void Membership::become_member(const std::string& why, Time time) {
   guard_at_ = time.now + kGuardInterval;
   legacy_contact_at_ = time.now;
   if (!me_.up.is_member(me_.self)) me_.up.put(me_.self, time.wall);
-  me_.log(Level::info, "this node takes part in the ring, since " + why);
+  // Scripts wait for the word "settled", which is also the name in the status and the metrics.
+  me_.log(Level::info, "this node has settled in the ring, since " + why);
   sets_changed("since it has joined", time);
   verdicts_.connect_to(me_.others_up(), time);
   gossip_.announce({me_.self}, time);

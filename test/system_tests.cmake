@@ -99,11 +99,9 @@ sr_chaos_test(chaos_slow_replies chaos LONG WITH CLASS=isolation EVENTS=slow_rep
 sr_chaos_test(chaos_deadly_activation chaos LONG WITH CLASS=isolation EVENTS=poison SEED=101)
 sr_chaos_test(deploys_with_faults chaos LONG WITH SEED=1824)
 sr_chaos_test(deploys_with_more_faults chaos EXTRA WITH SEED=1825)
-function(sr_release_fixture name commit)
-  sr_system_test(build_${name} LONG COMMAND .ci/in-background 5 test/releases/build.sh ${commit})
-  set_tests_properties(build_${name} PROPERTIES FIXTURES_SETUP ${name} PROCESSORS 1 TIMEOUT 3600)
-endfunction()
-sr_release_fixture(last_release 96eb8541)
+sr_system_test(build_last_release LONG COMMAND .ci/in-background 5 test/releases/build.sh)
+set_tests_properties(build_last_release PROPERTIES
+  FIXTURES_SETUP last_release PROCESSORS 1 TIMEOUT 3600)
 set_property(TEST removal_SUITE runbook_SUITE APPEND PROPERTY FIXTURES_REQUIRED last_release)
 # `make test-upgrade` also runs it with PostgreSQL.
 sr_chaos_test(upgrade upgrade LONG NEEDS last_release WITH STORE=embedded)

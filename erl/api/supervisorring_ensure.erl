@@ -74,7 +74,7 @@ remove_at(Node, Sup, Id) ->
         {ok, Result} -> Result;
         {error, _} -> {error, child_server_timeout}
     catch
-        %% Legacy nodes and members of 0.5 lack that function.
+        %% Legacy nodes lack that function.
         error:{exception, undef, _} -> carry_out_removal(Sup, Id);
         _:_OwnerIsGone ->
             supervisorring_change:again(carry_out_removal, [Sup, Id], carry_out_removal(Sup, Id))
@@ -85,14 +85,14 @@ remove_as_client(Sup, Id) ->
         supervisorring_client:change(carry_out_removal, [Sup, Id])
     catch
         exit:{Reason, {supervisorring, carry_out_removal, Args}} ->
-            case may_be_older_member(Reason) of
+            case may_be_legacy_node(Reason) of
                 true -> carry_out_removal(Sup, Id);
                 false -> exit({Reason, {supervisorring, terminate_child, Args}})
             end
     end.
 
-may_be_older_member({no_member, Tried}) -> lists:keymember(undef, 2, Tried);
-may_be_older_member(Reason) -> Reason =:= noproc.
+may_be_legacy_node({no_member, Tried}) -> lists:keymember(undef, 2, Tried);
+may_be_legacy_node(Reason) -> Reason =:= noproc.
 
 %% Takes the steps in the calling process. cnode/api/calls/removal.h is the same on a C node.
 -spec carry_out_removal(supervisorring:sup(), supervisorring:id()) -> ok | {error, term()}.

@@ -69,7 +69,7 @@ is_mended(Reason) ->
             false
     end.
 
-%% The same on that node. A C node and a member of 0.5 cannot tell.
+%% The same on that node. A C node cannot tell.
 -spec is_mended(node(), Reason :: term(), timeout()) -> boolean().
 is_mended(Node, Reason, Timeout) ->
     undefined_function(Reason) =/= none andalso

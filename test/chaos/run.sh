@@ -8,7 +8,6 @@
 #   run.sh show DIRECTORY [CHILD]   checks a kept run again, or prints the records of one child
 set -eu
 
-last_release=96eb8541 # 0.5
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
 built=$(realpath "${BUILT:-$root}")
@@ -102,7 +101,7 @@ case ${1:-} in
     done
     ;;
   upgrade)
-    earlier=${EARLIER:-$("$root/test/releases/build.sh" "$last_release")}
+    earlier=${EARLIER:-$("$root/test/releases/build.sh")}
     [ -n "$earlier" ] || exit 0
     for STORE in ${STORE:-embedded postgres}; do
       export STORE

@@ -2,10 +2,11 @@
 # Builds an earlier release from git's history in _build/releases/COMMIT, unless that was done
 # before, and prints that directory. It prints nothing if this checkout lacks the commit.
 #
-#   build.sh COMMIT
+#   build.sh [COMMIT]    The default is the last release in commits.txt.
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
-commit=$1 target=$root/_build/releases/$1
+commit=${1:-$(sed -n '$s/.* //p' "$root/test/releases/commits.txt")}
+target=$root/_build/releases/$commit
 [ ! -f "$target/built" ] || exec echo "$target"
 if ! git -C "$root" cat-file -e "$commit^{commit}" 2>/dev/null; then
   printf 'the upgrade from %s\tThis checkout lacks that commit: run "git fetch --unshallow".\n' \

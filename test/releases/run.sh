@@ -54,8 +54,7 @@ check_cmake() {
 }
 
 check_cmake
-for each in 0.1=bc717d0 0.2=38723a3 0.3=6ea0628 0.4=8dbc4133 0.5=96eb8541; do
-  release=${each%=*} commit=${each#*=}
+while read -r -u 3 release commit; do
   if ! git -C "$root" cat-file -e "$commit^{commit}" 2>/dev/null; then
     printf 'test-releases\tThe history of this checkout lacks release %s.\n' "$release" \
       >>"${SKIP_REPORT:-/dev/stdout}"
@@ -68,4 +67,4 @@ for each in 0.1=bc717d0 0.2=38723a3 0.3=6ea0628 0.4=8dbc4133 0.5=96eb8541; do
   check_beam
   check_commands
   echo "$release: its examples compile, and its exports, commands and flags exist"
-done
+done 3<test/releases/commits.txt

@@ -10,7 +10,7 @@
 # shellcheck disable=SC2016,SC2317  # xargs calls the functions, and the backticks are Markdown.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-release=0.5 commit=96eb8541
+read -r release commit < <(tail -n 1 test/releases/commits.txt)
 export root=$PWD tree=$PWD/_build/releases/tests BUILD=${BUILD:-$PWD/_build/release}
 export SUPERVISORRING_NO_BUILD=1 LC_ALL=C.UTF-8
 
@@ -32,7 +32,7 @@ public_suites() {
     basename -a -s .erl "$tree"/erl/*/supervisorring_*.erl | grep -vE '_(server|messages)$'
     printf '%s\n' fake supervising_beam raw_peer supervisorring_peer
   } >"$tree/internals"
-  grep -LwFf "$tree/internals" "$tree"/test/ct/*_SUITE.erl | xargs basename -a -s .erl
+  grep -LwFf "$tree/internals" "$tree"/test/ct/*/*_SUITE.erl | xargs basename -a -s .erl
 }
 
 compile_suites() {
@@ -40,8 +40,7 @@ compile_suites() {
   mkdir -p "$app/test"
   cp -r "$tree/test/ct" "$app/test"
   ln -s "$root/_build/default/lib/supervisorring/ebin" "$root/priv" "$app"
-  # The public suites take some helpers from the others.
-  erlc -W0 -pa "$app/ebin" -o "$app/test/ct" "$tree"/test/ct/*.erl
+  erlc -W0 -pa "$app/ebin" -o "$app/test/ct" "$tree"/test/ct/*/*.erl
   (cd "$tree/test/legacy" && MIX_ENV=prod mix compile >/dev/null)
   elixir -e 'IO.write(:code.lib_dir(:elixir))' >"$tree/_build/test/elixir_lib"
 }
@@ -63,23 +62,13 @@ changed() {
   done
 }
 
-# Prints the lines of suites, without what depends on where their helpers are.
-lines_of() {
-  sed -E '/^-import/ { :more; /\)\.$/! { N; b more }; d }; /^ *(%|$)/d; s/^ +//
-          s/\w+_(SUITE|kit)://g; s,test/ct/\w+/,test/ct/,' "$@" | sort -u
-}
-
-has_changed() {
-  comm -23 <(lines_of "$tree/test/ct/$1.erl") <(lines_of test/ct/*/{"$1",*_kit}.erl) | grep -c .
-} >/dev/null
-
 slice() {
   echo servers
   [ -z "$(changed README.md guides)" ] || echo guides
   [ -z "$(changed test/elixir/{lib,test/{library,members,user_sup}_test.exs})" ] || echo elixir
   [ -z "$(changed examples test/example)" ] || echo shop
   while read -r suite; do
-    ! has_changed "$suite" || echo "$suite"
+    [ -z "$(changed "$(cd "$tree" && echo test/ct/*/"$suite".erl)")" ] || echo "$suite"
   done <"$tree/suites"
 }
 

@@ -168,9 +168,7 @@ void define_resolve_id(Node& node, const ChildFaults& faults, const UnownedData&
       if (!context.spawn(std::make_unique<IdSearch>(sources, arguments[0], text, answer), {}))
         done(error_answer(binary("the node has too many processes")));
     };
-    // The member that answers for one that catches up may be of release 0.5.
-    const char* const proxied = std::string_view(name) == "find_id" ? "identify" : name;
-    node.define_function("supervisorring", name, 2, proxy.or_else(proxied, search));
+    node.define_function("supervisorring", name, 2, proxy.or_else(name, search));
   };
   define("find_id", [](const Term& answer, const std::string&) { return answer; });
   define("identify", [](const Term& answer, const std::string&) {

@@ -203,28 +203,18 @@ class RemoteCast final : public AtHost {
   }
 };
 
-// The host takes the steps, since this node may end between them. For a host of 0.5 this one does.
+// The host takes the steps, since this node may end between them.
 class RemoteRemoval final : public AtHost {
  public:
   using AtHost::AtHost;
 
  private:
-  void attempt_at_host(ProcessContext& context) override {
-    if (!has_older_host_)
-      return change(context, "carry_out_removal",
-                    [this](ProcessContext& own) { finish(own, atom("ok")); });
-    change(context, "terminate_child", [this](ProcessContext& own) {
-      may_be_removed_ = true;
-      change(own, "delete_child", [this](ProcessContext& last) { finish(last, atom("ok")); });
-    });
-  }
-
   // It is not given up early, since a late deletion could hit a state that was saved afterwards.
-  void change(ProcessContext& context, const char* function, ProcessWork then) {
-    ask(context, function, {supervisor(), id()}, left(context),
-        [this, then = std::move(then)](ProcessContext& own, const CallResult& answer) {
+  void attempt_at_host(ProcessContext& context) override {
+    ask(context, "carry_out_removal", {supervisor(), id()}, left(context),
+        [this](ProcessContext& own, const CallResult& answer) {
           if (!answer.ok) return unanswered(own, answer.value);
-          if (!answer.value.is_tagged("error", 2)) return then(own);
+          if (!answer.value.is_tagged("error", 2)) return finish(own, atom("ok"));
           const Term& why = answer.value[1];
           if (why.is_atom("not_found") && may_be_removed_) finish(own, atom("ok"));
           else if (why.is_atom("not_found") || left(own) < 2 * kLongestPause) fail(own, why);
@@ -233,13 +223,11 @@ class RemoteRemoval final : public AtHost {
   }
 
   void unanswered(ProcessContext& context, const Term& why) {
-    const bool lacks_function = why.is_tagged("exception", 3) && why[1].is_atom("undef");
-    if (lacks_function && !std::exchange(has_older_host_, true)) return attempt_at_host(context);
     may_be_removed_ = may_be_removed_ || why.is_tagged("erpc", 2);
     try_other_host(context);
   }
 
-  bool has_older_host_ = false, may_be_removed_ = false;
+  bool may_be_removed_ = false;
 };
 
 // A cursor belongs to its member, so another host starts from the beginning.

@@ -167,12 +167,9 @@ void import_records(ProcessContext& context, BackupSteps& steps, const Term& ter
   import_rest(context, parts, std::make_shared<PageImport>(std::move(page)));
 }
 
-// A member of release 0.5 would not restart every instance whose state is erased.
 void erase_states(ProcessContext& context, const BackupParts& parts, const Term& keys,
                   const RpcDone& done) {
-  for (const auto& why :
-       {why_no_backup(parts.ring, parts.views), parts.pause.refusal_for_older_member()})
-    if (why) return done(why->to_term());
+  if (const auto why = why_no_backup(parts.ring, parts.views)) return done(why->to_term());
   PageImport page{{}, Store::Overwrite::yes, done, true};
   for (const Term& key : keys.elements()) {
     if (!stored_key(key)) return done(not_done("expected a key, got " + to_text(key, 200)));

@@ -15,7 +15,6 @@ namespace {
 
 constexpr std::array kBackupStepNames{"ping",   "hold",   "release", "pause", "stay_paused",
                                       "resume", "settle", "start",   "quiet"};
-constexpr const char* kBackupStepsEntry = "with_backup_steps";
 constexpr Duration kBackupStepTimeout = std::chrono::seconds(3);
 constexpr Duration kDeliveryPauseLasts = std::chrono::seconds(20);
 constexpr Duration kRestoreIsStalled = std::chrono::seconds(40);
@@ -120,11 +119,6 @@ bool BackupSteps::has_started() const {
 }
 
 // ---- inputs ----------------------------------------------------------------------------------
-
-// Members of release 0.5 look for this.
-std::optional<Term::Pair> BackupSteps::entry() const {
-  return Term::Pair{atom(kBackupStepsEntry), Term::boolean(true)};
-}
 
 Result<bool> BackupSteps::on_hello(ProcessContext& context, const Term& node,
                                    const Term& /*entries*/) {

@@ -49,7 +49,6 @@ class BackupSteps final : public PeerTopic {
   // The hook runs at the end of a restore through any member.
   void on_restored(ProcessWork hook) { on_restored_ = std::move(hook); }
 
-  std::optional<Term::Pair> entry() const override;
   Result<bool> on_hello(ProcessContext&, const Term& node, const Term& entries) override;
   std::optional<Result<bool>> handle(ProcessContext&, const Term& node, const Term& body) override;
   void gone(ProcessContext&, const Term& node) override { connected_.erase(node); }

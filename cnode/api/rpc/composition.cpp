@@ -247,7 +247,7 @@ void Composition::Impl::define_functions() {
   define_stored_pages(node, all.stores.store, *scan, *unowned, proxy);
   define_resolve_id(node, all.faults, *unowned, all.resolver, proxy);
   define_encoded_requests(node);
-  all.topics.push_back(&pause.emplace(all.ring, all.stores.children, all.faults));
+  all.topics.push_back(&pause.emplace(all.stores.children, all.faults));
   all.dispatcher.set_bar([this](Instant now) { return pause->bars_deliveries(now); });
   backup_steps.emplace(BackupParts{all.ring, all.settings, all.views, all.stores, all.supervisors,
                                    all.dispatcher, *unowned, *pause});

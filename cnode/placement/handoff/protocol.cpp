@@ -14,7 +14,6 @@ Instance read_instance(const Term& step) {
 // The intent `shadow` never travels.
 struct StepWriter {
   Term operator()(const Offer& offer) const {
-    // Release 0.5 reads a pid as `start`.
     return tuple(atom("offer"), offer.spec,
                  offer.holder.is_pid() ? offer.holder : atom(kIntents[offer.intent == Intent::ask]),
                  Term::boolean(offer.native));

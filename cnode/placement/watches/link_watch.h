@@ -38,7 +38,7 @@ class LinkWatch final : public PeerTopic {
   const ViewDriver& views_;
   const Stores& stores_;
   Links links_{peers_.ring.self()};
-  NodeSet unable_;   // These connected nodes run release 0.5, or keep all.
+  NodeSet unable_;   // These connected nodes have the policy keep_all.
   NodeSet greeted_;  // These have said hello since the last tick, and may be gone again.
   Exclusion published_;
   bool is_hidden_ = false;

@@ -116,29 +116,18 @@ namespace {
 
 TypedId ask_for_id(EiClient& client, const AdminOptions& options, const Term& supervisor,
                    const std::string& text) {
-  const auto ask = [&](const char* function) {
-    const auto answer =
-        client.rpc("supervisorring", function, {supervisor, binary(text)}, options.timeout);
-    if (!answer) throw Refusal{ExitStatus::no_answer, answer.error()};
-    if (answer->is_tagged("error", 2)) throw as_it_says((*answer)[1]);
-    return *answer;
-  };
+  const auto answer =
+      client.rpc("supervisorring", "find_id", {supervisor, binary(text)}, options.timeout);
+  if (!answer) throw Refusal{ExitStatus::no_answer, answer.error()};
+  if (answer->is_tagged("error", 2)) throw as_it_says((*answer)[1]);
+
   constexpr std::array kTags{"ok", "unowned", "unknown", "unlisted", "unavailable", "absent"};
-  Term answer = ask("find_id");
-  // Release 0.5 lacks that function.
-  if (exit_reason(answer).is_atom("undef")) answer = ask("identify");
   for (std::size_t tag = 0; tag < kTags.size(); ++tag)
-    if (answer.is_tagged(kTags.at(tag), 2)) return {answer[1], static_cast<Presence>(tag)};
-  // Release 0.4 has only resolve_id/2, which takes 007 for 7.
-  const Term older = ask("resolve_id");
-  const std::vector<Term> readings = id_readings(text);
-  if (exit_reason(older).is_atom("noproc")) return {readings.front(), Presence::unlisted};
-  if (!older.is_tagged("ok", 2))
-    throw Refusal{ExitStatus::no_answer,
-                  refused(older, "resolve_id/2").value_or(why_not_done(older))};
-  const bool is_misread =
-      (older[1].is_integer() || older[1].is_real()) && std::ranges::count(readings, older[1]) == 0;
-  return {is_misread ? binary(text) : older[1], Presence::ok};
+    if (answer->is_tagged(kTags.at(tag), 2)) return {(*answer)[1], static_cast<Presence>(tag)};
+  if (exit_reason(*answer).is_atom("noproc"))
+    return {id_readings(text).front(), Presence::unlisted};
+  throw Refusal{ExitStatus::no_answer,
+                refused(*answer, "find_id/2").value_or(why_not_done(*answer))};
 }
 
 }  // namespace

@@ -181,7 +181,7 @@ std::string Restore::remove_surplus() {
   return "\nremoved " + counts + " that the backup lacks";
 }
 
-// A member of release 0.5 cannot list the keys, which is no failure of the restore.
+// The restore is complete by now, so it does not fail if the keys cannot be listed.
 std::string Restore::count_surplus() {
   try {
     const Surplus surplus = find_surplus();

@@ -100,9 +100,9 @@ std::optional<Term::Pair> DueCensus::entry() const {
   return Term::Pair{atom(kCensusTopic), Term::boolean(true)};
 }
 
-Result<bool> DueCensus::on_hello(ProcessContext& context, const Term& node, const Term& entries) {
-  if (entries.find(kCensusTopic) != nullptr && precedes(context.node_name(), node))
-    listeners_.insert(node);
+Result<bool> DueCensus::on_hello(ProcessContext& context, const Term& node,
+                                 const Term& /*entries*/) {
+  if (precedes(context.node_name(), node)) listeners_.insert(node);
   return true;
 }
 

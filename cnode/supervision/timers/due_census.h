@@ -48,7 +48,7 @@ class DueCensus final : public PeerTopic {
   const ViewDriver& views_;
   std::array<Tally, 3> tallies_;  // by Backlog
   std::size_t turn_ = 0;
-  NodeSet listeners_;  // Members of release 0.5 count for themselves.
+  NodeSet listeners_;  // the connected members whose names sort after this one
   Term counter_;       // the member whose counts have come last
   Instant rests_until_{}, repeats_at_{};
   Term published_;

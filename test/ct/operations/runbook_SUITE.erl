@@ -17,7 +17,7 @@ suite() -> [{timetrap, {seconds, 120}}].
 
 all() ->
     [under_quorum, under_keep_all, with_postgres, the_move_to_postgres_fires_no_timer_twice,
-     a_member_of_the_last_release_is_respected, a_stored_pause_opens].
+     a_member_of_the_last_release_pauses_too, a_stored_pause_opens].
 
 init_per_suite(Config) -> scripted_kit:init_per_suite(Config).
 
@@ -148,16 +148,17 @@ the_move_to_postgres_fires_no_timer_twice(Config) ->
     Fired = lists:sum([run(Id, [{cancel, mail}]) || Id <- ?OLD]),
     ?assertEqual(Fired, filelib:file_size(Mails)).
 
-a_member_of_the_last_release_is_respected(_Config) -> release_kit:with_last(fun refuses_beside/1).
+a_member_of_the_last_release_pauses_too(_Config) -> release_kit:with_last(fun pause_beside/1).
 
-refuses_beside(Release) ->
+pause_beside(Release) ->
     [#{node := Node} = A] = dropin_kit:members(["a"]),
     server_kit:supervise(A, [{name, games}]),
     release_kit:c_node(Release, "x", games, Node),
     server_kit:await_owners(A, games, ["a", "x"]),
     {0, _} = ringnode("backup ring.backup"),
-    [?assert(has(element(2, ringnode(Command)), "x@.* runs an older release"), Command)
-     || Command <- ["pause", "restore --paused ring.backup", "restore --exact ring.backup"]],
+    [?assertMatch({0, _}, ringnode(Command), Command)
+     || Command <- ["restore --exact ring.backup", "restore --paused ring.backup", "pause"]],
+    ?assert(has(ring_cluster:status(node_name("x")), "PAUSED: ")),
     ?assertMatch({0, _}, ringnode("restore --overwrite ring.backup")).
 
 a_stored_pause_opens(_Config) ->

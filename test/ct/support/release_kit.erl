@@ -5,10 +5,12 @@
 
 %% Gives the function the root of that release, or skips the case.
 with_last(Fun) ->
-    Release = ring_cluster:root() ++ "/_build/releases/96eb8541",
+    {ok, Commits} = file:read_file(ring_cluster:root() ++ "/test/releases/commits.txt"),
+    Commit = lists:last(string:lexemes(binary_to_list(Commits), " \n")),
+    Release = ring_cluster:root() ++ "/_build/releases/" ++ Commit,
     case filelib:is_file(Release ++ "/built") of
         true -> Fun(Release);
-        false -> {skip, "Release 0.5 is missing; \"test/releases/build.sh 96eb8541\" builds it."}
+        false -> {skip, "The last release is missing; test/releases/build.sh builds it."}
     end.
 
 %% Starts the program below that root, with its own counter in place of the default workers.

@@ -74,19 +74,14 @@ defmodule Chaos.Cluster do
       ~w(--name #{Member.node_name(member)} --data-dir data/#{member} --partitions #{policy}) ++
       ["--workers", build.workers] ++
       if(plan.store == :postgres, do: ["--store", Database.store(plan, member)], else: []) ++
-      sync_flags(plan.sync, build) ++
+      sync_flags(plan.sync) ++
       Enum.flat_map(join, &["--join", "#{&1}"]) ++
       Enum.flat_map(supervisors, &["--supervisor", inspect(&1)])
   end
 
-  defp sync_flags(:default, _build), do: []
-  defp sync_flags(true, _build), do: ["--sync"]
-
-  # A release that lacks the flag does not sync by default.
-  defp sync_flags(false, build) do
-    {help, 0} = System.cmd("#{build.checkout}/priv/ringnode", ~w(run --help))
-    if help =~ "--no-sync", do: ["--no-sync"], else: []
-  end
+  defp sync_flags(:default), do: []
+  defp sync_flags(true), do: ["--sync"]
+  defp sync_flags(false), do: ["--no-sync"]
 
   defp run(plan, member, command) do
     options = [

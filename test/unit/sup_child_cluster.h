@@ -352,4 +352,15 @@ class ChildManagerCluster : public testing::Test {
   std::uint32_t last_pid = 0;
 };
 
+// Its tests run with views, and without them as beside a legacy member.
+class ClusterInBothModes : public ChildManagerCluster, public testing::WithParamInterface<bool> {
+ public:
+  static std::string mode(const testing::TestParamInfo<bool>& info) {
+    return info.param ? "Recorded" : "Inferred";
+  }
+
+ protected:
+  ClusterInBothModes() { with_views = GetParam(); }
+};
+
 }  // namespace supervisorring::sup_test

@@ -6,14 +6,16 @@ namespace supervisorring {
 namespace {
 
 using sup_test::T;
-using Cluster = sup_test::ChildManagerCluster;
+using InferredHolders = sup_test::ChildManagerCluster;
+using PlacedChildren = sup_test::ClusterInBothModes;
+INSTANTIATE_TEST_SUITE_P(Holders, PlacedChildren, testing::Bool(), PlacedChildren::mode);
 
-TEST_F(Cluster, AMemberAloneStartsAllChildren) {
+TEST_P(PlacedChildren, AMemberAloneStartsAllChildren) {
   start(12, {"a"});
   expect_each_once_where_it_belongs({"a"});
 }
 
-TEST_F(Cluster, NoChildIsStartedBeforeTheRingIsSettled) {
+TEST_P(PlacedChildren, NoChildIsStartedBeforeTheRingIsSettled) {
   with_children(12);
   add("a");
   ring({"a"}, false);
@@ -22,13 +24,14 @@ TEST_F(Cluster, NoChildIsStartedBeforeTheRingIsSettled) {
   EXPECT_EQ(at("a").sup->active(), 12u);
 }
 
-TEST_F(Cluster, ThreeMembersStartEachChildOnceOnItsOwner) {
+TEST_P(PlacedChildren, ThreeMembersStartEachChildOnceOnItsOwner) {
   start(200, {"a", "b", "c"});
   expect_each_once_where_it_belongs({"a", "b", "c"});
   EXPECT_EQ(fresh_starts(), 200);
 }
 
-TEST_F(Cluster, ChildrenOfADeadMemberAreStartedByTheirNewOwnersAtOnceAndOthersAreNotTouched) {
+TEST_P(PlacedChildren,
+       ChildrenOfADeadMemberAreStartedByTheirNewOwnersAtOnceAndOthersAreNotTouched) {
   start(1000, {"a", "b", "c"});
   set_states();
   const int lost_children = static_cast<int>(at("c").state.size());
@@ -40,7 +43,7 @@ TEST_F(Cluster, ChildrenOfADeadMemberAreStartedByTheirNewOwnersAtOnceAndOthersAr
 }
 
 // It may have been deleted there meanwhile, and may come again.
-TEST_F(Cluster, TheMembersListIsAskedForAChildWhenItStarts) {
+TEST_P(PlacedChildren, TheMembersListIsAskedForAChildWhenItStarts) {
   with_children(3);
   for (ChildSpec& spec : specs) spec.in_list = true;
   std::map<Term, SharedSpec, Precedes> list;
@@ -58,7 +61,7 @@ TEST_F(Cluster, TheMembersListIsAskedForAChildWhenItStarts) {
   EXPECT_EQ(at("a").sup->active(), 3u);
 }
 
-TEST_F(Cluster, ATerminatedChildStaysDownUntilTheRingChanges) {
+TEST_P(PlacedChildren, ATerminatedChildStaysDownUntilTheRingChanges) {
   start(5, {"a"});
   call(at("a"), T("{terminate_child, c0}"), [](const Term&) {});
   drive();
@@ -74,7 +77,7 @@ TEST_F(Cluster, ATerminatedChildStaysDownUntilTheRingChanges) {
 
 // The ring changed between terminate_child and delete_child: the child started again, and could not
 // be deleted.
-TEST_F(Cluster, AChildThatWasJustTerminatedIsNotStartedAtOnceWhenTheRingChanges) {
+TEST_P(PlacedChildren, AChildThatWasJustTerminatedIsNotStartedAtOnceWhenTheRingChanges) {
   start(10, {"a"});
   for (const ChildSpec& spec : specs) {
     at("a").manager->end_requested(spec.id, now);
@@ -89,7 +92,7 @@ TEST_F(Cluster, AChildThatWasJustTerminatedIsNotStartedAtOnceWhenTheRingChanges)
   expect_each_once_where_it_belongs({"a", "b"});
 }
 
-TEST_F(Cluster, AFailedStartIsTriedAgainWithBackOff) {
+TEST_P(PlacedChildren, AFailedStartIsTriedAgainWithBackOff) {
   with_children(3);
   add("a").fail_starts = true;
   ring({"a"});
@@ -115,7 +118,7 @@ TEST(Retries, EarlyAttemptsDoNotLengthenThePauseBeyondTheFailure) {
   EXPECT_EQ(retries.find(atom("due"))->pause, 16 * kFirstRetry);
 }
 
-TEST_F(Cluster, ChildrenThatAHandlerNoLongerNamesGoOnRunningWhileTheRingStaysAsItIs) {
+TEST_P(PlacedChildren, ChildrenThatAHandlerNoLongerNamesGoOnRunningWhileTheRingStaysAsItIs) {
   start(10, {"a"});
   at("a").manager->set_children({}, now);
   drive();
@@ -123,7 +126,7 @@ TEST_F(Cluster, ChildrenThatAHandlerNoLongerNamesGoOnRunningWhileTheRingStaysAsI
 }
 
 // As the original's sync_children does at a change of the ring.
-TEST_F(Cluster, AChildThatNoHandlerNamesIsStoppedAtTheNextRingChangeOnly) {
+TEST_P(PlacedChildren, AChildThatNoHandlerNamesIsStoppedAtTheNextRingChangeOnly) {
   start(10, {"a", "b"});
   at("a").manager->all_are_named(now);
   specs.resize(8);
@@ -142,7 +145,7 @@ TEST_F(Cluster, AChildThatNoHandlerNamesIsStoppedAtTheNextRingChangeOnly) {
   expect_each_once_where_it_belongs({"a"});
 }
 
-TEST_F(Cluster, WhatHandlersThatDidNotAnswerLeaveOutGoesOnRunning) {
+TEST_P(PlacedChildren, WhatHandlersThatDidNotAnswerLeaveOutGoesOnRunning) {
   start(10, {"a", "b"});
   for (const char* name : {"a", "b"}) at(name).manager->set_children({}, now);
   wait(std::chrono::seconds(10));
@@ -155,7 +158,7 @@ TEST_F(Cluster, WhatHandlersThatDidNotAnswerLeaveOutGoesOnRunning) {
 
 // start_child tells the handler when the child runs: a ring that changes in between must not end
 // it.
-TEST_F(Cluster, AChildThatHasJustStartedIsGivenTimeToBeNamed) {
+TEST_P(PlacedChildren, AChildThatHasJustStartedIsGivenTimeToBeNamed) {
   start(1, {"a"});
   call(at("a"), T("{start_child, {extra,{m,f,[]},permanent,5000,worker,[m]}}"), [](const Term&) {});
   drive();
@@ -175,7 +178,7 @@ TEST_F(Cluster, AChildThatHasJustStartedIsGivenTimeToBeNamed) {
 
 // Handlers are told of a deletion after it: a list that was asked for meanwhile started the child
 // again.
-TEST_F(Cluster, AChildThatWasJustDeletedIsNotStartedFromAListThatStillNamesIt) {
+TEST_P(PlacedChildren, AChildThatWasJustDeletedIsNotStartedFromAListThatStillNamesIt) {
   start(3, {"a"});
   const auto forget = [this] {
     at("a").manager->end_requested(specs[0].id, now);
@@ -212,7 +215,7 @@ TEST_F(Cluster, AChildThatWasJustDeletedIsNotStartedFromAListThatStillNamesIt) {
 }
 
 // Its end was remembered as asked for, so that it was started at the next ring change only.
-TEST_F(Cluster, AChildThatIsNamedAgainWhileItStopsIsStartedAgain) {
+TEST_P(PlacedChildren, AChildThatIsNamedAgainWhileItStopsIsStartedAgain) {
   start(2, {"a"});
   const auto all = std::exchange(specs, {specs[0]});
   at("a").manager->set_children(specs, now);
@@ -226,7 +229,7 @@ TEST_F(Cluster, AChildThatIsNamedAgainWhileItStopsIsStartedAgain) {
   EXPECT_EQ(at("a").fresh_starts, 3);
 }
 
-TEST_F(Cluster, AnIdWithoutAnOwnerIsReportedAndNotStarted) {
+TEST_P(PlacedChildren, AnIdWithoutAnOwnerIsReportedAndNotStarted) {
   with_children(1);
   std::string big = "#{";
   for (int i = 0; i < 33; ++i) big += (i ? "," : "") + std::to_string(i) + " => x";
@@ -239,7 +242,7 @@ TEST_F(Cluster, AnIdWithoutAnOwnerIsReportedAndNotStarted) {
   EXPECT_EQ(at("a").reports.size(), 1u);
 }
 
-TEST_F(Cluster, AfterTheLocalSupervisorRestartedItsChildrenAreStartedAgainWithoutAsking) {
+TEST_P(PlacedChildren, AfterTheLocalSupervisorRestartedItsChildrenAreStartedAgainWithoutAsking) {
   start(30, {"a", "b"});
   Member& a = at("a");
   const auto mine = a.sup->active();
@@ -251,7 +254,7 @@ TEST_F(Cluster, AfterTheLocalSupervisorRestartedItsChildrenAreStartedAgainWithou
   EXPECT_EQ(a.sup->active(), mine);
 }
 
-TEST_F(Cluster, AChildThatItsOldOwnerStartsHereIsNotAskedForAnyMore) {
+TEST_F(InferredHolders, AChildThatItsOldOwnerStartsHereIsNotAskedForAnyMore) {
   start(20, {"a", "b"});
   lost = [](const Message&) { return true; };  // `a` has left, and its BEAM runs on
   sees("b", {"b"});
@@ -266,7 +269,7 @@ TEST_F(Cluster, AChildThatItsOldOwnerStartsHereIsNotAskedForAnyMore) {
   EXPECT_EQ(at("b").reports, std::vector<std::string>());
 }
 
-TEST_F(Cluster, AnUnansweredQuestionDoesNotKeepAChildDownForEver) {
+TEST_F(InferredHolders, AnUnansweredQuestionDoesNotKeepAChildDownForEver) {
   with_children(10);
   add("a"), add("b");
   lost = [](const Message&) { return true; };
@@ -277,7 +280,7 @@ TEST_F(Cluster, AnUnansweredQuestionDoesNotKeepAChildDownForEver) {
 }
 
 // Its end was asked for at the next look at the list, up to ten seconds later.
-TEST_F(Cluster, WhatStartsInAMinorityEndsAtOnce) {
+TEST_P(PlacedChildren, WhatStartsInAMinorityEndsAtOnce) {
   start(1, {"a"});
   Member& a = at("a");
   a.calls[100] = [](const Term&) {};

@@ -5,9 +5,11 @@ namespace supervisorring {
 namespace {
 
 using test::T;
-using Cluster = sup_test::ChildManagerCluster;
+using InferredHolders = sup_test::ChildManagerCluster;
+using MovedChildren = sup_test::ClusterInBothModes;
+INSTANTIATE_TEST_SUITE_P(Holders, MovedChildren, testing::Bool(), MovedChildren::mode);
 
-TEST_F(Cluster, WhatMovesToAJoiningMemberKeepsItsState) {
+TEST_P(MovedChildren, WhatMovesToAJoiningMemberKeepsItsState) {
   start(300, {"a", "b"});
   set_states();
   add("c");
@@ -18,7 +20,7 @@ TEST_F(Cluster, WhatMovesToAJoiningMemberKeepsItsState) {
   for (auto& [name, m] : members) EXPECT_TRUE(m.paused.empty());
 }
 
-TEST_F(Cluster, AJoiningMemberThatHearsOfTheRingFirstWaitsForTheChildrenThatOthersRun) {
+TEST_P(MovedChildren, AJoiningMemberThatHearsOfTheRingFirstWaitsForTheChildrenThatOthersRun) {
   start(100, {"a"});
   set_states();
   Member& b = add("b");
@@ -32,7 +34,7 @@ TEST_F(Cluster, AJoiningMemberThatHearsOfTheRingFirstWaitsForTheChildrenThatOthe
   EXPECT_EQ(states_of_7(), 100);
 }
 
-TEST_F(Cluster, APinnedChildStaysWithItsMemberAndIsElsewhereWhileThatIsGone) {
+TEST_P(MovedChildren, APinnedChildStaysWithItsMemberAndIsElsewhereWhileThatIsGone) {
   with_children(30);
   for (ChildSpec& spec : specs) spec.node = atom("b");
   for (const char* name : {"a", "b", "c"}) add(name);
@@ -49,7 +51,7 @@ TEST_F(Cluster, APinnedChildStaysWithItsMemberAndIsElsewhereWhileThatIsGone) {
   EXPECT_EQ(at("b").sup->active(), 30u);
 }
 
-TEST_F(Cluster, AChildThatWaitsForItsNodeRunsThereOrNowhere) {
+TEST_P(MovedChildren, AChildThatWaitsForItsNodeRunsThereOrNowhere) {
   with_children(20);
   for (ChildSpec& spec : specs) spec.node = atom("b"), spec.node_down = NodeDown::wait;
   for (const char* name : {"a", "b", "c"}) add(name);
@@ -68,7 +70,7 @@ TEST_F(Cluster, AChildThatWaitsForItsNodeRunsThereOrNowhere) {
   EXPECT_TRUE(at("a").manager->waiting().empty());
 }
 
-TEST_F(Cluster, AMemberThatLeavesEndsTheChildrenThatWaitForIt) {
+TEST_F(InferredHolders, AMemberThatLeavesEndsTheChildrenThatWaitForIt) {
   with_children(20);
   for (std::size_t i = 0; i < 10; ++i)
     specs[i].node = atom("b"), specs[i].node_down = NodeDown::wait;
@@ -83,7 +85,7 @@ TEST_F(Cluster, AMemberThatLeavesEndsTheChildrenThatWaitForIt) {
   EXPECT_EQ(states_of_7(), 10) << "the others moved";
 }
 
-TEST_F(Cluster, AMemberThatLeavesHandsEverythingOverWithItsState) {
+TEST_F(InferredHolders, AMemberThatLeavesHandsEverythingOverWithItsState) {
   start(100, {"a", "b", "c"});
   set_states();
   for (const char* n : {"a", "b"}) at(n).manager->peer_is_leaving(atom("c"), now);
@@ -100,7 +102,7 @@ TEST_F(Cluster, AMemberThatLeavesHandsEverythingOverWithItsState) {
 
 // Children that a drained member still had were started without their state when the member died
 // that was to take them.
-TEST_F(Cluster, ADrainedMemberKeepsTheStateOfItsChildrenWhenTheirNewOwnerDies) {
+TEST_P(MovedChildren, ADrainedMemberKeepsTheStateOfItsChildrenWhenTheirNewOwnerDies) {
   start(90, {"a", "b", "c"});
   set_states();
   const auto at_c = static_cast<int>(at("c").sup->active());
@@ -117,7 +119,7 @@ TEST_F(Cluster, ADrainedMemberKeepsTheStateOfItsChildrenWhenTheirNewOwnerDies) {
   EXPECT_EQ(fresh_starts(), 90 + at_c);
 }
 
-TEST_F(Cluster, ATargetThatDoesNotRunTheSupervisorYetIsTriedAgainWhileTheOldCopyRuns) {
+TEST_P(MovedChildren, ATargetThatDoesNotRunTheSupervisorYetIsTriedAgainWhileTheOldCopyRuns) {
   start(50, {"a"});
   set_states();
   Member& b = add("b");
@@ -133,7 +135,7 @@ TEST_F(Cluster, ATargetThatDoesNotRunTheSupervisorYetIsTriedAgainWhileTheOldCopy
   EXPECT_EQ(states_of_7(), 50);
 }
 
-TEST_F(Cluster, ATargetWhoseStartsFailLeavesTheOldCopiesRunningUntilItCan) {
+TEST_P(MovedChildren, ATargetWhoseStartsFailLeavesTheOldCopiesRunningUntilItCan) {
   start(50, {"a"});
   set_states();
   add("b").fail_starts = true;
@@ -149,7 +151,7 @@ TEST_F(Cluster, ATargetWhoseStartsFailLeavesTheOldCopiesRunningUntilItCan) {
   EXPECT_EQ(at("a").manager->report().pending(100).size(), 0u);
 }
 
-TEST_F(Cluster, AMigrateThatRaisesOnTheTargetLosesNothing) {
+TEST_P(MovedChildren, AMigrateThatRaisesOnTheTargetLosesNothing) {
   start(20, {"a"});
   set_states();
   add("b").fail_migrate = true;
@@ -162,7 +164,7 @@ TEST_F(Cluster, AMigrateThatRaisesOnTheTargetLosesNothing) {
   EXPECT_EQ(states_of_7(), 20);
 }
 
-TEST_F(Cluster, AnOldCopyThatCannotBePausedGoesOn) {
+TEST_P(MovedChildren, AnOldCopyThatCannotBePausedGoesOn) {
   with_children(20);
   add("a").no_pause = true;
   ring({"a"});
@@ -177,7 +179,7 @@ TEST_F(Cluster, AnOldCopyThatCannotBePausedGoesOn) {
   EXPECT_EQ(states_of_7(), 20);
 }
 
-TEST_F(Cluster, ASourceThatDiesAtAnyStepLeavesTheChildRunningOnItsTarget) {
+TEST_P(MovedChildren, ASourceThatDiesAtAnyStepLeavesTheChildRunningOnItsTarget) {
   for (const auto step :
        {&is_step<handoff::Offer>, &is_step<handoff::Commit>, &is_step<handoff::Open>}) {
     members.clear(), messages.clear();
@@ -195,7 +197,7 @@ TEST_F(Cluster, ASourceThatDiesAtAnyStepLeavesTheChildRunningOnItsTarget) {
   }
 }
 
-TEST_F(Cluster, ATargetThatDiesAtAnyStepLeavesTheChildRunningOnItsSourceWithItsState) {
+TEST_P(MovedChildren, ATargetThatDiesAtAnyStepLeavesTheChildRunningOnItsSourceWithItsState) {
   for (const auto step : {&is_step<handoff::Started>, &is_step<handoff::Taken>}) {
     members.clear(), messages.clear();
     with_children(20);
@@ -214,7 +216,7 @@ TEST_F(Cluster, ATargetThatDiesAtAnyStepLeavesTheChildRunningOnItsSourceWithItsS
   }
 }
 
-TEST_F(Cluster, AMoveWhoseAnswerIsLostIsGivenUpAndTriedAgain) {
+TEST_P(MovedChildren, AMoveWhoseAnswerIsLostIsGivenUpAndTriedAgain) {
   start(20, {"a"});
   set_states();
   add("b");
@@ -226,7 +228,7 @@ TEST_F(Cluster, AMoveWhoseAnswerIsLostIsGivenUpAndTriedAgain) {
   EXPECT_EQ(states_of_7(), 20);
 }
 
-TEST_F(Cluster, TwoCopiesAfterAPartitionBecomeTheOwnersOne) {
+TEST_P(MovedChildren, TwoCopiesAfterAPartitionBecomeTheOwnersOne) {
   start(40, {"a", "b"});
   at("a").manager->peer_gone(atom("b"), now);
   at("b").manager->peer_gone(atom("a"), now);
@@ -238,7 +240,7 @@ TEST_F(Cluster, TwoCopiesAfterAPartitionBecomeTheOwnersOne) {
 }
 
 // The copy that was stopped took what it had learnt during the partition with it.
-TEST_F(Cluster, TheOwnersCopyIsGivenTheStateOfTheOneThatEnds) {
+TEST_F(InferredHolders, TheOwnersCopyIsGivenTheStateOfTheOneThatEnds) {
   start(40, {"a", "b"});
   std::map<std::string, std::string> owners;
   for (const ChildSpec& spec : specs)
@@ -263,7 +265,7 @@ TEST_F(Cluster, TheOwnersCopyIsGivenTheStateOfTheOneThatEnds) {
   }
 }
 
-TEST_F(Cluster, ADuplicateWhoseStateIsRefusedStaysUntilAMergeSucceeds) {
+TEST_P(MovedChildren, ADuplicateWhoseStateIsRefusedStaysUntilAMergeSucceeds) {
   with_children(20);
   for (const char* n : {"a", "b"}) add(n);
   at("a").manager->peer_gone(atom("b"), now);
@@ -285,7 +287,7 @@ TEST_F(Cluster, ADuplicateWhoseStateIsRefusedStaysUntilAMergeSucceeds) {
   expect_each_once_where_it_belongs({"a", "b"});
 }
 
-TEST_F(Cluster, ARingThatChangesHalfWayTakesTheChildToItsLastOwner) {
+TEST_P(MovedChildren, ARingThatChangesHalfWayTakesTheChildToItsLastOwner) {
   start(60, {"a"});
   set_states();
   add("b"), add("c");
@@ -298,7 +300,7 @@ TEST_F(Cluster, ARingThatChangesHalfWayTakesTheChildToItsLastOwner) {
   EXPECT_EQ(states_of_7(), 60);
 }
 
-struct BesideALegacyMember : Cluster {
+struct BesideALegacyMember : InferredHolders {
   // `a` runs so many children, and is about to see a legacy member.
   void run_at_a(int children) {
     with_children(children);
@@ -355,7 +357,7 @@ TEST_F(BesideALegacyMember, AnOfferIsWaitedForAsLongAsAStepAndThePauseThereMayTa
 }
 
 // They counted as `here` until the member had gone, and ran nowhere for so long.
-TEST_F(Cluster, ChildrenThatWaitToStartOnAMemberThatLeavesAreNotHere) {
+TEST_F(InferredHolders, ChildrenThatWaitToStartOnAMemberThatLeavesAreNotHere) {
   with_children(12);
   add("a").manager->limit_starts(1);
   sees("a", {"a"});

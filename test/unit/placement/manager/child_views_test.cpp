@@ -7,7 +7,7 @@
 namespace supervisorring {
 namespace {
 
-class ChildrenAndViews : public sup_test::ChildManagerCluster {
+class ChildrenAndViews : public sup_test::ClusterInBothModes {
  protected:
   void view(std::string_view name, const std::vector<std::string>& up, bool leaving = false) {
     sees(name, up, leaving);
@@ -19,10 +19,14 @@ class ChildrenAndViews : public sup_test::ChildManagerCluster {
     return n;
   }
 };
+INSTANTIATE_TEST_SUITE_P(Holders, ChildrenAndViews, testing::Bool(), ChildrenAndViews::mode);
+using RingsWithoutViews = ChildrenAndViews;
+INSTANTIATE_TEST_SUITE_P(Holders, RingsWithoutViews, testing::Values(false),
+                         RingsWithoutViews::mode);
 
 // A member that said that it leaves and came back before it was seen out of the ring owned nothing
 // any more in the eyes of those it had told.
-TEST_F(ChildrenAndViews, AMemberThatComesBackIsNoLongerTakenForOneThatLeaves) {
+TEST_P(RingsWithoutViews, AMemberThatComesBackIsNoLongerTakenForOneThatLeaves) {
   start(50, {"a", "b"});
   at("a").manager->peer_is_leaving(atom("b"), now);
   drive();
@@ -37,7 +41,7 @@ TEST_F(ChildrenAndViews, AMemberThatComesBackIsNoLongerTakenForOneThatLeaves) {
 
 // A child whose arriving copy was given up while it started, and whose source then died, ran
 // nowhere: its start met the copy that was just ending.
-TEST_F(ChildrenAndViews, AStartThatMeetsAnEndingCopyIsTriedAgain) {
+TEST_P(ChildrenAndViews, AStartThatMeetsAnEndingCopyIsTriedAgain) {
   start(20, {"a"});
   Member& b = add("b");
   b.slow_candidates = true;
@@ -58,7 +62,7 @@ TEST_F(ChildrenAndViews, AStartThatMeetsAnEndingCopyIsTriedAgain) {
 
 // A member that had just joined while another left took that one's children for lost, and started
 // them afresh, although a third had them.
-TEST_F(ChildrenAndViews, AfterTwoRingChangesInARowOthersAreAskedBeforeAChildIsStarted) {
+TEST_P(RingsWithoutViews, AfterTwoRingChangesInARowOthersAreAskedBeforeAChildIsStarted) {
   start(100, {"b", "c"});
   set_states();
   at("b").manager->peer_is_leaving(atom("c"), now);
@@ -80,7 +84,7 @@ TEST_F(ChildrenAndViews, AfterTwoRingChangesInARowOthersAreAskedBeforeAChildIsSt
 
 // Of two members that joined at once the second heard `not here` from the one whose child had just
 // moved to the first, and started it afresh.
-TEST_F(ChildrenAndViews, AChildThatWentAwayJustNowIsNotDeniedToAMemberThatAsksForIt) {
+TEST_P(ChildrenAndViews, AChildThatWentAwayJustNowIsNotDeniedToAMemberThatAsksForIt) {
   start(100, {"a"});
   set_states();
   add("b");
@@ -98,7 +102,7 @@ TEST_F(ChildrenAndViews, AChildThatWentAwayJustNowIsNotDeniedToAMemberThatAsksFo
 // Two members joined as a third left: its children went to the one of them that the other did not
 // know yet. When the third was gone, the other started them afresh, and the state that the first
 // had taken was dropped.
-TEST_F(ChildrenAndViews, WhatAMemberThatIsGoneNowHadMayBeWithOneThatIsNotKnownYet) {
+TEST_P(RingsWithoutViews, WhatAMemberThatIsGoneNowHadMayBeWithOneThatIsNotKnownYet) {
   start(200, {"a", "c"});
   set_states();
   add("d");
@@ -123,7 +127,7 @@ TEST_F(ChildrenAndViews, WhatAMemberThatIsGoneNowHadMayBeWithOneThatIsNotKnownYe
 // A member that had just joined left again while its `taken` was on the way: the source let its own
 // copy go on, although the new one had been called meanwhile, and the new one was stopped as a
 // second copy. The answered increments were lost (ringsim --seed 23460 --nodes 3).
-TEST_F(ChildrenAndViews, AMoveWhoseStateWasSentIsNotTakenBackWhenTheTargetLeaves) {
+TEST_P(RingsWithoutViews, AMoveWhoseStateWasSentIsNotTakenBackWhenTheTargetLeaves) {
   start(100, {"a"});
   set_states();
   add("b");
@@ -152,7 +156,7 @@ TEST_F(ChildrenAndViews, AMoveWhoseStateWasSentIsNotTakenBackWhenTheTargetLeaves
 
 // Whoever had handed a child to a member that then died said for two seconds that it was on its
 // way: it ran nowhere for so long.
-TEST_F(ChildrenAndViews, WhatADeadMemberWasHandedJustBeforeIsStartedAtOnce) {
+TEST_P(ChildrenAndViews, WhatADeadMemberWasHandedJustBeforeIsStartedAtOnce) {
   start(100, {"a"});
   add("c");
   ring({"a", "c"});

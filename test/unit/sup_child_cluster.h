@@ -316,7 +316,7 @@ class ChildManagerCluster : public testing::Test {
             view && view->state == Supervisor::ChildState::running)
           where.push_back(n);
       ASSERT_EQ(where.size(), 1u) << to_text(spec.id);
-      EXPECT_EQ(where[0], std::string(at(up[0]).manager->owner_of(spec.id)->atom_name()))
+      EXPECT_EQ(where[0], std::string(at(up[0]).manager->routes().owner_of(spec.id)->atom_name()))
           << to_text(spec.id);
     }
   }

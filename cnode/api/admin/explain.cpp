@@ -93,7 +93,7 @@ std::variant<Term, RpcError> explain(ProcessContext& context, const ExplainParts
     return error_text(to_text(name, 200) + " has not started here yet" +
                       (sup->why.empty() ? "" : ": " + sup->why));
   const Term failure = failure_of(parts.faults, *sup, id, context.time().now);
-  const Term node = sup->manager->waits_for(id, *parts.resolver.ring_of(*sup));
+  const Term node = sup->manager->children().waits_for(id, *parts.resolver.ring_of(*sup));
   if (node.is_atom())
     return error_text("child " + to_text(id, 200) + " of " + to_text(name, 200) + " waits for " +
                       to_text(node) + ", which " +
@@ -107,7 +107,7 @@ std::variant<Term, RpcError> explain(ProcessContext& context, const ExplainParts
   const auto view = sup->local ? sup->local->find(id) : std::nullopt;
   const bool runs = view && view->pid.is_pid();
   const char* by = !runs ? "none" : has_class_for(parts.workers, view->spec) ? "native" : "beam";
-  const Route route = sup->manager->route(id, Need::process, context.time().now);
+  const Route route = sup->manager->routes().route(id, Need::process, context.time().now);
   const Term holder = view ? context.node_name() : route.node;
   const bool kept = holder.is_atom() && parts.draining.is_cordoned(holder);
   Term next_try = atom("none");
@@ -155,7 +155,7 @@ void explain_with_load(ProcessContext& context, const ExplainParts& parts, const
     done(Term::map(std::move(all)));
   };
   const SupervisorState& sup = *parts.supervisors.find(name);
-  const Route route = sup.manager->route(id, Need::process, context.time().now);
+  const Route route = sup.manager->routes().route(id, Need::process, context.time().now);
   if (route.kind != Route::Kind::there) return add(sup.servers->load_of(id, context.time().now));
   if (!parts.peers.is_ours(route.node, nullptr)) return done(answer);
   ask_about_id(context, {route.node, name, "server_load", id}, kLoadTimeout,
@@ -279,9 +279,10 @@ void Planner::next_piece(ProcessContext& context) {
 void Planner::look_at(const SupervisorState& sup, const Term& id) {
   if (children_->seen.size() == kMaxPlanned || !children_->seen.insert(id).second) return;
   for (const Ring* ring : {up_.get(), &children_->plan.after()})
-    if (sup.manager && sup.manager->waits_for(id, *ring).is_atom()) return;  // it does not move
-  const auto place =
-      sup.manager ? sup.manager->key_of(id, format_) : child_digest(sup.name, id, format_);
+    if (sup.manager && sup.manager->children().waits_for(id, *ring).is_atom())
+      return;  // it does not move
+  const auto place = sup.manager ? sup.manager->children().key_of(id, format_)
+                                 : child_digest(sup.name, id, format_);
   if (place) children_->plan.add(id, *place);
 }
 

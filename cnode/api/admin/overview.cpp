@@ -153,7 +153,7 @@ Term find_children(const Supervisors& supervisors, const std::string& text) {
     for (const Term& id : sup->manager->report().known_ids(kMaxPlanned)) {
       if (!(id == typed.erlang || id == typed.elixir || has_text(id, text)) || ++total > kMaxFound)
         continue;
-      const auto owner = sup->manager->owner_of(id);
+      const auto owner = sup->manager->routes().owner_of(id);
       found.push_back(tuple(sup->name, id, owner ? *owner : atom("undefined")));
     }
   }

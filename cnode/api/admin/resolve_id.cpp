@@ -53,10 +53,10 @@ class IdSearch final : public Process {
  private:
   void find_children() {
     const SupervisorState* const sup = sources_.supervisors.find(supervisor_);
-    const ChildManager* const manager = sup && !is_unowned_ ? sup->manager.get() : nullptr;
+    ChildManager* const manager = sup && !is_unowned_ ? sup->manager.get() : nullptr;
     for (const Term& id : readings_)
       if (sources_.stores.children.keeps(supervisor_, id) ||
-          (manager && (manager->spec_of(id) || (sup->local && sup->local->find(id)) ||
+          (manager && (manager->names().spec_of(id) || (sup->local && sup->local->find(id)) ||
                        sources_.faults.quarantine({supervisor_, id}))))
         found_.push_back(id);
     if (!manager || !found_.empty() || read_id(text_)) return;

@@ -43,10 +43,13 @@ Term durations_term(const Durations& durations) {
        {atom("within"), Term::list(std::move(within))}});
 }
 
-Term history_of(const ChildManager::History& history) {
-  return Term::map({{atom("failed_starts"), Term::unsigned_integer(history.failed_starts)},
-                    {atom("starts"), durations_term(history.starts)},
-                    {atom("moves"), durations_term(history.moves)}});
+Term history_of(ChildManager* manager) {
+  const Durations none;
+  return Term::map(
+      {{atom("failed_starts"),
+        Term::unsigned_integer(manager ? manager->starts().failure_count() : 0)},
+       {atom("starts"), durations_term(manager ? manager->starts().durations() : none)},
+       {atom("moves"), durations_term(manager ? manager->handoffs().durations() : none)}});
 }
 
 Term servers_of(const SupervisionState& state, const SupervisorState& sup, Instant now) {
@@ -84,8 +87,7 @@ Term status_of(const SupervisionState& state, const SupervisorState& sup, Instan
        {atom("only_here"),
         Term::boolean(state.resolver.only_here(sup, OwnerResolver::Without::left))},
        {atom("progress"), Term::binary(sup.progress.now_left(now))},
-       {atom("history"),
-        history_of(sup.manager ? sup.manager->history() : ChildManager::History{})},
+       {atom("history"), history_of(sup.manager.get())},
        {atom("servers"), servers_of(state, sup, now)},
        {atom("retrying"), count(sup.manager ? sup.manager->report().failing() : 0)},
        {atom("restarting"), count(failures.restarting)},

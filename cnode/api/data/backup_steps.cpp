@@ -25,7 +25,7 @@ bool has_stale_instance(const SupervisorState& sup) {
   if (!sup.local || !sup.manager || !sup.saved) return found;
   sup.local->for_each([&](const Supervisor::View& child) {
     if (found || child.state == State::down || child.state == State::restarting) return;
-    found = sup.manager->is_deposed(child.spec.id) ||
+    found = sup.manager->endings().is_deposed(child.spec.id) ||
             sup.saved->standing(child.spec.id) == Standing::stale;
   });
   return found;
@@ -113,7 +113,7 @@ bool BackupSteps::has_started() const {
     const SupervisorState& sup = *each.second;
     if (!sup.runs() || !sup.manager) return true;
     const PlacementReport::Status status = sup.manager->report().status();
-    return sup.manager->knows_holders() &&
+    return sup.manager->holders().are_known() &&
            status.waiting_to_start + status.starting + status.asked_for == 0;
   });
 }

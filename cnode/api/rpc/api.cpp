@@ -159,7 +159,8 @@ void api_whereis(ProcessContext& context, const State& state, const Term& sup, c
   if (auto* none = std::get_if<RpcError>(&owner)) return then(context, *none);
   // Without a view others may name the new instance of a child that is still being handed off.
   const SupervisorState& here = *state->find(sup);
-  if (here.manager_box.is_open() && (state->views.view() || here.manager->hands_off(id)))
+  if (here.manager_box.is_open() &&
+      (state->views.view() || here.manager->handoffs().open().hands_off(id)))
     return context.call(name_of_child_manager(sup), tuple(atom(how), id), CallOptions{kListTimeout},
                         [then](ProcessContext& ctx, const CallResult& answer) {
                           then(ctx, answer.value.is_pid() ? answer.value : atom("undefined"));

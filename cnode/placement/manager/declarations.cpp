@@ -19,8 +19,8 @@ Term Declarations::went_to(const Term& id, Instant now) const {
 
 bool Declarations::holds(const Term& id, Instant now) const {
   const Term& self = parts_.members.self();
-  if (parts_.source.contains(id))
-    return parts_.source.holds(id) || parts_.source.target(id) == self;
+  if (parts_.open.out.contains(id))
+    return parts_.open.out.holds(id) || parts_.open.out.target(id) == self;
   const auto view = parts_.children.view(id);
   if (!view) return parts_.starts.is_starting(id);
   // A child that was terminated a moment ago counts, since it is probably deleted next.
@@ -37,7 +37,7 @@ std::vector<Declarations::Held> Declarations::held_for_others(Instant now) const
     if (parts_.holders.others().contains(owner) && holds(id, now)) held.push_back({id, owner});
   };
   parts_.children.local()->for_each([&](const Supervisor::View& view) { add(view.spec.id); });
-  for (const Term& id : parts_.source.ids()) add(id);
+  for (const Term& id : parts_.open.out.ids()) add(id);
   for (const Term& id : parts_.starts.starting()) add(id);
   return held;
 }
@@ -77,10 +77,32 @@ void Declarations::handed_off(const Term& id, const Term& target, Instant now) {
 void Declarations::release_if_gone(const Term& id, Instant now) {
   const auto declared = declared_to_.find(id);
   // Only the outcome of a handoff tells whether its owner needs a release.
-  if (declared == declared_to_.end() || parts_.source.contains(id) || holds(id, now)) return;
+  if (declared == declared_to_.end() || parts_.open.out.contains(id) || holds(id, now)) return;
   parts_.effects.add(MgrSend{declared->second, PeerReleased{parts_.effects.supervisor(), id,
                                                             parts_.names.is_deleted(id)}});
   declared_to_.erase(declared);
+}
+
+std::optional<ViewNumber> Declarations::delegate(const Term& id, const Term& node) {
+  const auto owner = parts_.children.owner_of(id, parts_.members);
+  if (!parts_.holders.are_recorded() || !parts_.holders.are_known() || !owner ||
+      *owner != parts_.members.self() || !parts_.holders.others().contains(node) ||
+      parts_.holders.find(id) || parts_.children.view(id) || parts_.open.contains(id))
+    return std::nullopt;
+  parts_.holders.add(node, id);
+  return parts_.holders.view();
+}
+
+void Declarations::delegation_declined(const Term& id, const Term& node, ViewNumber view) {
+  if (view == parts_.holders.view()) parts_.holders.remove(node, id);
+}
+
+bool Declarations::accept_delegation(const Term& id, const Term& owner, ViewNumber view) {
+  if (!parts_.holders.has_declared() || view != parts_.holders.view() ||
+      !parts_.holders.others().contains(owner) || parts_.status.stands_down ||
+      parts_.status.is_leaving || parts_.children.view(id) || parts_.open.contains(id))
+    return false;
+  return hold_for(id, owner);
 }
 
 }  // namespace supervisorring

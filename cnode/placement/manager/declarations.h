@@ -8,7 +8,6 @@
 #include <unordered_map>
 #include <vector>
 
-#include "placement/handoff/source.h"
 #include "placement/manager/child_starts.h"
 #include "placement/manager/holders.h"
 #include "placement/manager/named_children.h"
@@ -22,10 +21,11 @@ inline constexpr Duration kWentJustNow = std::chrono::seconds(2);
 class Declarations {
  public:
   struct Parts {
+    const LocalStatus& status;
     const MembersView& members;
     KnownChildren& children;
     const NamedChildren& names;
-    const handoff::Source& source;
+    const OpenHandoffs& open;
     const ChildStarts& starts;
     Holders& holders;
     ChildEffects& effects;
@@ -56,6 +56,14 @@ class Declarations {
   void handed_off(const Term& id, const Term& target, Instant now);
   void release_if_gone(const Term& id, Instant now);
   void end_view() { declared_to_.clear(); }
+
+  // ---- servers that another member activates ----------------------------------------------------
+  // The owner of a server that nobody holds records another member as its holder, and then asks
+  // that one to activate it. Returns the view in which that counts, or nullopt if it may not.
+  std::optional<ViewNumber> delegate(const Term& id, const Term& node);
+  void delegation_declined(const Term& id, const Term& node, ViewNumber);
+  // If it returns true, the start has to follow at once. The server is released when it has ended.
+  bool accept_delegation(const Term& id, const Term& owner, ViewNumber);
 
   std::size_t size() const { return declared_to_.size(); }
   auto ids() const { return std::views::keys(declared_to_); }

@@ -2,7 +2,7 @@
 //
 // A child waits either to move to its owner, or for a review of whether another instance has
 // overtaken it, which may end in a handoff within this member. Both go in the order of their
-// requests. ChildManager decides what becomes of a child whose turn it is.
+// requests. ChildHandoffs decides what becomes of a child whose turn it is.
 #pragma once
 
 #include <functional>

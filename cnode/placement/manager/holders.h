@@ -2,7 +2,7 @@
 //
 // In a view, holders are recorded: every member declares its children to their owners
 // (directory.h). Beside legacy members there are no views, so holders are inferred by asking
-// (who_runs_it.h). ChildManager decides what to start.
+// (who_runs_it.h). ChildStarts decides what to start.
 #pragma once
 
 #include "placement/manager/directory.h"

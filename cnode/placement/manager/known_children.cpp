@@ -17,6 +17,30 @@ Term owner_on(const Ring& ring, const KnownChild& child) {
   return ring.owner(first);
 }
 
+std::optional<Term> current_owner(const MembersView& members, const KnownChild& child) {
+  if (!child.has_position || members.nobody()) return std::nullopt;
+  return owner_on(*members.ring(), child);
+}
+
+Result<Term> KnownChildren::owner_of(const Term& id, const MembersView& members) const {
+  if (members.nobody()) return Error{"no member is up"};
+  const auto key = key_of(id);
+  if (!key) return Error{key.error()};
+  const Term node = waits_for(id, *members.ring());
+  if (node.is_atom()) return Error{"it waits for " + to_text(node)};
+  return members.ring()->owner(*key);
+}
+
+Term KnownChildren::waits_for(const Term& id, const Ring& ring) const {
+  const KnownChild* const child = find(id);
+  return child && waits(*child, ring) ? child->node() : Term();
+}
+
+bool KnownChildren::has_failed_over(const Term& id) const {
+  const KnownChild* const child = find(id);
+  return child != nullptr && child->had_other_owner;
+}
+
 std::optional<Supervisor::View> KnownChildren::running(const Term& id) const {
   auto child = view(id);
   return child && child->state == Supervisor::ChildState::running ? child : std::nullopt;

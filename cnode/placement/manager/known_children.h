@@ -48,6 +48,8 @@ inline bool waits(const KnownChild& child, const Ring& ring) {
 }
 // []: nobody, since it waits. REQUIRES: it has a position, and the ring a member.
 Term owner_on(const Ring& ring, const KnownChild& child);
+// The same by the members' ring. Returns nullopt if the child has no position, or nobody is up.
+std::optional<Term> current_owner(const MembersView&, const KnownChild&);
 
 class KnownChildren {
  public:
@@ -64,6 +66,13 @@ class KnownChildren {
   }
   std::optional<Supervisor::View> running(const Term& id) const;
   bool is_busy(const Term& id) const;  // in the supervisor's table and not down
+
+  bool is_ours(const KnownChild* child) const { return child && child->is_owned_by(self_); }
+  bool has_failed_over(const Term& id) const;
+  // Goes by the ring without the members that leave. The child need not be known.
+  Result<Term> owner_of(const Term& id, const MembersView&) const;
+  // The member that the child waits for, as it is not on that ring; []: it does not wait.
+  Term waits_for(const Term& id, const Ring&) const;
 
   KnownChild& add(const SharedSpec&);
   const Term* name(const Term& member) { return &*names_.insert(member).first; }

@@ -5,6 +5,18 @@
 
 namespace supervisorring {
 
+SharedSpec NamedChildren::spec_of(const Term& id) const {
+  const KnownChild* const child = known_.find(id);
+  if (child == nullptr || !child->wanted) return {};
+  return child->spec ? child->spec : list_(id);
+}
+
+bool NamedChildren::is_over(const Term& id, const KnownChild& child) const {
+  const auto view = list_has_all_ && !child.wanted ? known_.running(id) : std::nullopt;
+  return view && view->spec.restart != RestartType::temporary && !view->spec.is_on_demand() &&
+         !list_(id);
+}
+
 void NamedChildren::take_all(const SharedSpecs& children, Instant now) {
   while (!deleted_.empty() && now - deleted_.begin()->second >= kDeletedGrace)
     deleted_.erase(deleted_.begin());

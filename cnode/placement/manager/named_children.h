@@ -7,6 +7,7 @@
 // named: unnamed() gives those. What is not named for a moment only is spared.
 #pragma once
 
+#include <functional>
 #include <unordered_map>
 
 #include "placement/manager/known_children.h"
@@ -22,6 +23,14 @@ inline constexpr Duration kDeletedGrace = std::chrono::seconds(5);
 class NamedChildren {
  public:
   explicit NamedChildren(KnownChildren& known) : known_(known) {}
+
+  // Gives a child that is `in_list`; null: it is not there any more.
+  void set_list(std::function<SharedSpec(const Term& id)> list) { list_ = std::move(list); }
+  // That list names all dynamic children but the temporary ones.
+  void set_list_has_all(bool has_all) { list_has_all_ = has_all && list_; }
+  SharedSpec spec_of(const Term& id) const;  // null: nobody names it
+  // It runs here, and has been deleted: nobody is to get it.
+  bool is_over(const Term& id, const KnownChild&) const;
 
   // Adds the children that are concerned to `ids`. False: it takes a look at all children.
   bool take(const NamedChanges&, std::vector<Term>& ids, Instant now);
@@ -49,6 +58,8 @@ class NamedChildren {
   };
 
   KnownChildren& known_;
+  std::function<SharedSpec(const Term& id)> list_;
+  bool list_has_all_ = false;
   SharedSpecs named_;
   // named_ does not tell what is wanted: some are named twice, or were just deleted, or it has
   // changed since.

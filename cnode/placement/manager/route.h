@@ -1,4 +1,4 @@
-// Where a request for a child has to go, as ChildManager::route() says.
+// Where a request for a child has to go, as ChildRoutes::route() says.
 #pragma once
 
 #include <cstdint>

@@ -194,7 +194,7 @@ void ChildFaults::children_known(const Term& supervisor, Instant now) {
 
 void ChildFaults::gave_up(ProcessContext& context, const SupervisorState& sup, const Term& id,
                           const Term& reason) {
-  const bool comes_back = sup.list->keeps(id) || (sup.manager && sup.manager->spec_of(id));
+  const bool comes_back = sup.list->keeps(id) || (sup.manager && sup.manager->names().spec_of(id));
   if (!comes_back || sup.is_static(id)) return;
   // The global supervisor counts the ends of the local one for two periods, in whole seconds.
   const std::chrono::seconds counted(2 * std::min<std::int64_t>(sup.flags.period, 1 << 30) + 2);
@@ -216,7 +216,7 @@ bool ChildFaults::is_over(Known& known, Instant now) {
     return now >= suspect->second;
   const auto view = sup->local->find(child.id);
   const Term pid = view ? view->pid : Term();
-  const bool is_quiet = pid.is_pid() || (sup->manager && !sup->manager->spec_of(child.id));
+  const bool is_quiet = pid.is_pid() || (sup->manager && !sup->manager->names().spec_of(child.id));
   if (std::exchange(known.pid, pid) != pid || !is_quiet || !known.quiet_since)
     known.quiet_since = now;
   return now - *known.quiet_since >= kRecovered;

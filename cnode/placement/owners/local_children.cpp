@@ -32,7 +32,7 @@ std::optional<StoreError> LocalChildren::store_refusal(const ChildKey& child, Ro
   if (ring_.minority()) return StoreError::no_quorum;
   const SupervisorState* const sup = supervisors_.find(child.supervisor);
   const bool deposed =
-      role == Role::holder && sup && sup->manager && sup->manager->is_deposed(child.id);
+      role == Role::holder && sup && sup->manager && sup->manager->endings().is_deposed(child.id);
   if (deposed || role == Role::retired) return StoreError::superseded;
   return std::nullopt;
 }
@@ -43,19 +43,20 @@ Store::Answer LocalChildren::excusing(const ChildKey& child, Role role, Store::A
     const bool refused = result.is_temporary();
     const SupervisorState* const sup = supervisors_.find(child.supervisor);
     if (sup && sup->local) sup->local->set_excused(child.id, refused);
-    if (sup && sup->manager && refused) sup->manager->store_refused(child.id);
+    if (sup && sup->manager && refused) sup->manager->starts().store_refused(child.id);
     then(context, result);
   };
 }
 
 bool LocalChildren::moves(const ChildKey& child) const {
   const SupervisorState* const sup = supervisors_.find(child.supervisor);
-  return sup && sup->manager && sup->manager->moves(child.id);
+  return sup && sup->manager && sup->manager->handoffs().open().contains(child.id);
 }
 
 bool LocalChildren::is_routed_elsewhere(const ChildKey& child, Instant now) const {
   const SupervisorState* const sup = supervisors_.find(child.supervisor);
-  return sup->manager && sup->manager->route(child.id, Need::entry, now).kind == Route::Kind::there;
+  return sup->manager &&
+         sup->manager->routes().route(child.id, Need::entry, now).kind == Route::Kind::there;
 }
 
 void LocalChildren::diverged(const ChildKey& child) {

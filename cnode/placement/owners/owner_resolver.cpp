@@ -208,9 +208,10 @@ OwnerResolver::Owner OwnerResolver::owner_of(SupervisorState& sup, const Term& i
                                 ring_.ring()->empty() ? atom("all") : to_term(sup.owners.who.set))};
   const HashFormat format = ring_.format();
   const auto key =
-      sup.manager ? sup.manager->key_of(id, format) : child_digest(sup.name, id, format);
+      sup.manager ? sup.manager->children().key_of(id, format) : child_digest(sup.name, id, format);
   if (!key) return {std::nullopt, Term::binary(key.error())};
-  if (const Term node = sup.manager ? sup.manager->waits_for(id, *ring) : Term(); node.is_atom())
+  if (const Term node = sup.manager ? sup.manager->children().waits_for(id, *ring) : Term();
+      node.is_atom())
     return {std::nullopt, tuple(atom("no_member_up"), list({node}))};
   return {ring->owner(*key), Term()};
 }
@@ -227,10 +228,10 @@ bool OwnerResolver::nobody_holds(SupervisorState& sup) {
 
 bool OwnerResolver::runs_nowhere(SupervisorState& sup, const Term& id) {
   if (!sup.manager || !settled(sup)) return false;
-  if (sup.manager->waits_for(id, *ring_of(sup)).is_atom()) return true;
+  if (sup.manager->children().waits_for(id, *ring_of(sup)).is_atom()) return true;
   // No change of a static child would outlast the arrival of a member.
   return nobody_holds(sup) &&
-         ((sup.manager->spec_of(id) && !sup.is_static(id)) || faults_.has({sup.name, id}));
+         ((sup.manager->names().spec_of(id) && !sup.is_static(id)) || faults_.has({sup.name, id}));
 }
 
 OwnerResolver::Owner OwnerResolver::owner_of(SupervisorState& sup, const ChildSpec& new_child) {

@@ -29,7 +29,7 @@ Router::Routed Router::unwrap(const Term& request) {
 Route Router::route_now(const Waiting& request, Instant now) const {
   if (sup_.manager_is_starting) return {Route::Kind::wait};
   if (!sup_.manager || !sup_.manager_box.is_open()) return {Route::Kind::here};
-  Route route = sup_.manager->route(request.id, request.need, now);
+  Route route = sup_.manager->routes().route(request.id, request.need, now);
   if (route.kind == Route::Kind::wait && request.may_go_to_proxy && !proxy_.is_nil())
     route = {Route::Kind::there, proxy_};
   return route;

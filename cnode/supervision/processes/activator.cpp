@@ -75,7 +75,7 @@ Term deletion_answer(const ServerAnswer& answer) {
 
 bool Activator::is_passive(const Term& id) const {
   return sup_.is_unlisted(id) && !sup_.local->find(id) && !parts_.ring.minority() &&
-         !parts_.ring.leaving() && sup_.manager && sup_.manager->knows_holders();
+         !parts_.ring.leaving() && sup_.manager && sup_.manager->holders().are_known();
 }
 
 void Activator::activate(ProcessContext& context, const Term& from, const Term& id) {
@@ -87,13 +87,14 @@ void Activator::activate(ProcessContext& context, const Term& from, const Term& 
   if (const auto failing = sup_.local->failing(id))
     return context.reply(from, tuple(atom("failed"), tuple(atom("backoff"), failing->reason)));
   // Only the owner in a view knows that nobody else holds the child.
-  const auto owner = sup_.manager ? sup_.manager->owner_of(id) : Error{"there is no manager"};
+  const auto owner =
+      sup_.manager ? sup_.manager->routes().owner_of(id) : Error{"there is no manager"};
   // The entry of a terminated server would keep its new owner from activating it.
   if (owner && *owner != context.node_name() && view &&
       view->state == Supervisor::ChildState::down && sup_.is_unlisted(id))
     forget_passivated(context, id);
   if (!owner || *owner != context.node_name() || !parts_.views.view() ||
-      !sup_.manager->knows_holders() || deleting_.contains(id))
+      !sup_.manager->holders().are_known() || deleting_.contains(id))
     return context.reply(from, error_answer(atom("not_ready")));
   const bool is_new = !view || view->state == Supervisor::ChildState::down;
   if (is_new && room() == 0) return await_room(context, from, id);
@@ -163,7 +164,7 @@ bool Activator::delegate(ProcessContext& context, const Term& from, const Term& 
   });
   if (members.empty() || !sup_.manager) return false;
   const Term node = std::ranges::count(members, last_delegate_) > 0 ? last_delegate_ : members[0];
-  const auto view = sup_.manager->delegate(id, node);
+  const auto view = sup_.manager->declarations().delegate(id, node);
   if (!view) {
     context.reply(from, error_answer(atom("not_ready")));
     return true;
@@ -174,7 +175,7 @@ bool Activator::delegate(ProcessContext& context, const Term& from, const Term& 
     // Without an answer, only the declarations of a new view tell whether it holds the server.
     if (!result.ok) parts_.views.renew(own);
     if (answer.is_atom("declined") && sup_.manager)
-      sup_.manager->delegation_declined(id, node, *view);
+      sup_.manager->declarations().delegation_declined(id, node, *view);
     if (has_failed) cannot_load_[id].insert(node);
     if (answer.is_tagged("ok", 2)) {
       last_delegate_ = node;
@@ -193,8 +194,8 @@ void Activator::activate_for(ProcessContext& context, const Term& from, const Te
   if (!on_demand || !sup_.manager) return context.reply(from, atom("declined"));
   const bool is_full = room() == 0;
   if (is_full) free_places(context, 1);
-  if (is_full || !sup_.manager->accept_delegation(request[1], request[2],
-                                                  ViewNumber{request[3].as_int64().value_or(0)}))
+  if (is_full || !sup_.manager->declarations().accept_delegation(
+                     request[1], request[2], ViewNumber{request[3].as_int64().value_or(0)}))
     return context.reply(from, atom("declined"));
   start_server(context, request[1],
                [from](ProcessContext& own, const Term& answer) { own.reply(from, answer); });
@@ -259,7 +260,7 @@ void Activator::free_places(ProcessContext& context, std::uint64_t wanted) {
 
 // `count` includes the servers that are being passivated already.
 void Activator::evict(ProcessContext& context, std::size_t count) {
-  if (!sup_.manager || count <= sup_.manager->passivating()) return;
+  if (!sup_.manager || count <= sup_.manager->endings().passivating().size()) return;
   std::vector<Evictions::Question> questions;
   if (evictions_.needs_survey(context.time().now)) {
     sup_.local->for_each([&](const Supervisor::View& view) {
@@ -268,7 +269,7 @@ void Activator::evict(ProcessContext& context, std::size_t count) {
     });
     questions = evictions_.survey(std::move(questions));
   } else {
-    questions = evictions_.confirm(count - sup_.manager->passivating());
+    questions = evictions_.confirm(count - sup_.manager->endings().passivating().size());
   }
   for (const Evictions::Question& asked : questions)
     context.call(asked.pid, atom("$last_use"), {kIdleAnswerTimeout},
@@ -276,14 +277,14 @@ void Activator::evict(ProcessContext& context, std::size_t count) {
                    const Instant now = own.time().now;
                    if (!evictions_.answered(asked, answer.ok ? answer.value : Term(), now))
                      return make_room(own);
-                   if (sup_.manager) sup_.manager->passivate(asked.id, asked.pid, now);
+                   if (sup_.manager) sup_.manager->endings().passivate(asked.id, asked.pid);
                    sup_.manager_box.notify(own, MemberEvent::passivation_requested);
                  });
 }
 
 void Activator::begin_passivation(ProcessContext& context, const PassivationTurns::Server& server) {
-  local_.to_manager(context, [server](ChildManager& manager, Instant now) {
-    manager.passivate(server.id, server.pid, now);
+  local_.to_manager(context, [server](ChildManager& manager, Instant) {
+    manager.endings().passivate(server.id, server.pid);
   });
 }
 

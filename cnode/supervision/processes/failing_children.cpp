@@ -31,8 +31,8 @@ bool is_terminated(const ViewDriver& views, const SupervisorState& sup, const Te
 std::vector<SharedSpec> specs_of_failing_starts(const SupervisorState& sup) {
   std::vector<SharedSpec> specs;
   if (!sup.manager) return specs;
-  for (const FailingChild& child : sup.manager->failing_starts())
-    if (SharedSpec spec = sup.manager->spec_of(child.id)) specs.push_back(std::move(spec));
+  for (const FailingChild& child : sup.manager->starts().failing_starts())
+    if (SharedSpec spec = sup.manager->names().spec_of(child.id)) specs.push_back(std::move(spec));
   return specs;
 }
 
@@ -47,8 +47,8 @@ Term failure_of(const ChildFaults& faults, const SupervisorState& sup, const Ter
                         std::nullopt);
   auto failing = sup.local ? sup.local->failing(id) : std::nullopt;
   bool backs_off = failing.has_value();
-  if (!failing && sup.manager && (failing = sup.manager->failing_start(id)))
-    backs_off = failing->exceeds_intensity && sup.manager->fails_by_itself(id) &&
+  if (!failing && sup.manager && (failing = sup.manager->starts().failing_start(id)))
+    backs_off = failing->exceeds_intensity && sup.manager->starts().fails_by_itself(id) &&
                 (sup.flags.on_crash_loop == OnCrashLoop::backoff || faults.backs_off(sup, id, now));
   if (!failing) return atom("none");
   return failure_term(id, backs_off ? "backoff" : "retrying", failing->reason,
@@ -76,7 +76,7 @@ Failures failures_of(const ChildFaults& faults, const SupervisorState& sup, std:
       }
   };
   if (sup.local) add(sup.local->failing());
-  if (sup.manager) add(sup.manager->failing_starts());
+  if (sup.manager) add(sup.manager->starts().failing_starts());
   return failures;
 }
 
@@ -133,7 +133,8 @@ bool change_without_owner(ProcessContext& context, OwnerResolver& resolver, cons
     return true;
   }
   // As in OTP, a child that is merely away has to be terminated first.
-  const bool waits_for_node = sup.manager->waits_for(child.id, *resolver.ring_of(sup)).is_atom();
+  const bool waits_for_node =
+      sup.manager->children().waits_for(child.id, *resolver.ring_of(sup)).is_atom();
   if (!restarts && !waits_for_node && !is_terminated(views, sup, child.id) &&
       !faults.quarantine(child)) {
     then(context, error_answer(atom("restarting")));
@@ -151,14 +152,14 @@ bool change_without_owner(ProcessContext& context, OwnerResolver& resolver, cons
 std::vector<Term> children_without_owner(OwnerResolver& resolver, const ViewDriver& views,
                                          SupervisorState& sup, const std::vector<Term>& lists) {
   if (!sup.manager) return {};
-  if (!resolver.nobody_holds(sup)) return sup.manager->waiting();
+  if (!resolver.nobody_holds(sup)) return sup.manager->children().waiting();
   std::unordered_set<Term> listed;
   for (const Term& list : lists)
     for (const Term& child : list.elements())
       if (child.is_tuple(4)) listed.insert(child[0]);
   std::vector<Term> children;
   for (const Term& id : sup.manager->report().known_ids(SIZE_MAX))
-    if (const SharedSpec spec = sup.manager->spec_of(id); spec && !listed.contains(id))
+    if (const SharedSpec spec = sup.manager->names().spec_of(id); spec && !listed.contains(id))
       children.push_back(
           as_listed(*spec, is_terminated(views, sup, id) ? "undefined" : "restarting"));
   return children;

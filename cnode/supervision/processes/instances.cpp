@@ -477,7 +477,7 @@ CallContinuation Instances::awaiting_release(const Ticket& ticket, const Process
     const Candidate* const slow = candidate(ticket);
     if (slow == nullptr || !result.value.is_atom("timeout"))
       return fail(own, ticket, "the new instance ended: " + to_text(result.value, 500));
-    if (slow->place != 0 && !(sup_.manager && sup_.manager->knows_holders()))
+    if (slow->place != 0 && !(sup_.manager && sup_.manager->holders().are_known()))
       return fail(own, ticket, "the members have changed during its start");
     await_load(own, native_, slow->pid, settings_.migrate_timeout(),
                awaiting_release(ticket, then));
@@ -600,7 +600,7 @@ void Instances::passivated(ProcessContext& context, const Ticket& ticket, const 
     local_.forget_holding(ticket.id);
   }
   // The store keeps the claim of a child that moves, so the move ends before it sees the table.
-  sup_.manager->passivated_for_move(ticket, now);
+  sup_.manager->handoffs().done(ticket, {.idle = true}, now);
   local_.to_manager(context, [](ChildManager& manager, Instant at) { manager.table_changed(at); });
   local_.perform(context);
 }

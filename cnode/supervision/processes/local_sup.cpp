@@ -270,7 +270,8 @@ void LocalSup::start_admitted(ProcessContext& context, const SupStart& start) {
   native.server = server_options(start.spec->start);
   // One that a legacy member has started here gets its state by migrate/3. One that has run here
   // is started again by restart_child. A start_child may also overtake a failover.
-  const bool exists = parts_.views.view() && sup_->manager && sup_->manager->spec_of(child.id);
+  const bool exists =
+      parts_.views.view() && sup_->manager && sup_->manager->names().spec_of(child.id);
   const bool restores =
       (!calls_.is<asked_by::Process>(start.call) || start.replaces.is_pid() || exists) &&
       parts_.store.may_have(child);
@@ -290,7 +291,8 @@ bool LocalSup::is_first_start(const SupStart& start) const {
   if (start.call == 0 || start.replaces.is_pid()) return false;
   if (start.spec->is_on_demand()) return !sup_->saved->has_state(id);
   if (!calls_.is<asked_by::Manager>(start.call)) return true;
-  return sup_->is_static(id) && !sup_->manager->has_failed_over(id) && !sup_->saved->has_state(id);
+  return sup_->is_static(id) && !sup_->manager->children().has_failed_over(id) &&
+         !sup_->saved->has_state(id);
 }
 
 void LocalSup::start_here(ProcessContext& context, StartToken token, NativeStart native) {
@@ -442,7 +444,7 @@ void LocalSup::forget(ProcessContext& context, const Term& id) {
   if (!has_no_module && !sup_->list->keeps(id)) return;
   delete_entry(context, id);
   to_manager(context,
-             [id](ChildManager& manager, Instant now) { manager.delete_requested(id, now); });
+             [id](ChildManager& manager, Instant now) { manager.names().deleted(id, now); });
   sup_->list->remove(context, id, [](ProcessContext&, const StoreResult&) {});
 }
 
@@ -634,7 +636,7 @@ std::pair<Term, SharedSpec> LocalSup::to_keep(const Term& spec, const SharedSpec
 }
 
 bool LocalSup::is_in_minority() const {
-  return parts_.ring.minority() || (sup_->manager && sup_->manager->stands_down());
+  return parts_.ring.minority() || (sup_->manager && sup_->manager->status().stands_down);
 }
 
 std::optional<Term> LocalSup::answered_at_once(const SupRequest& request) const {
@@ -655,7 +657,7 @@ std::optional<Term> LocalSup::answered_at_once(const SupRequest& request) const 
     // A member that leaves starts nothing, so the child may only be waiting for an owner.
     if (parts_.ring.leaving())
       return error_answer(tuple(atom("no_member_up"), to_term(sup_->flags.members)));
-    const bool is_gone = sup_->manager && sup_->manager->is_gone_for_good(request.id);
+    const bool is_gone = sup_->manager && sup_->manager->routes().is_gone_for_good(request.id);
     return is_gone ? atom("ok") : error_answer(atom("restarting"));
   }
   // A minority starts nothing, and deletes nothing that the majority may run.
@@ -676,7 +678,7 @@ void LocalSup::note_end_requested(ProcessContext& context, const SupRequest& req
   // The manager reads the table, so it has to know why a child is gone before it sees that.
   sup_->manager->end_requested(request.id, context.time().now);
   if (forget && view->state == Supervisor::ChildState::down)
-    sup_->manager->delete_requested(request.id, context.time().now);
+    sup_->manager->names().deleted(request.id, context.time().now);
   sup_->manager_box.notify(context, MemberEvent::end_requested);
 }
 
@@ -724,16 +726,17 @@ void LocalSup::take_up_failing(ProcessContext& context, const SupRequest& reques
   if (!request.is(Kind::terminate_child, Kind::restart_child, Kind::delete_child) || !sup_->manager)
     return;
   const Term& id = request.id;
-  if (sup_->manager->is_starting(id)) {
+  if (sup_->manager->starts().is_starting(id)) {
     if (request.is(Kind::terminate_child)) sup_->local->keep_if_start_fails(id);
     return;
   }
-  const SharedSpec spec =
-      sup_->manager->fails_by_itself(id) ? sup_->manager->spec_of(id) : SharedSpec();
-  const auto failing = sup_->manager->failing_start(id);
+  const SharedSpec spec = sup_->manager->starts().fails_by_itself(id)
+                              ? sup_->manager->names().spec_of(id)
+                              : SharedSpec();
+  const auto failing = sup_->manager->starts().failing_start(id);
   if (!spec || !failing) return;
   sup_->local->adopt_failing(spec, failing->reason, context.time().now);
-  sup_->manager->stop_trying(id);
+  sup_->manager->starts().stop_trying(id);
 }
 
 void LocalSup::terminate_here(ProcessContext& context, const Term& id) {

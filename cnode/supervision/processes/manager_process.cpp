@@ -24,10 +24,10 @@ void ManagerProcess::started(ProcessContext& context) {
   if (first)
     sup_->manager =
         std::make_unique<ChildManager>(sup_->name, context.node_name(), context.random() >> 2);
-  sup_->manager->set_migrate_timeout(parts_.settings.migrate_timeout());
-  sup_->manager->limit_starts(parts_.settings.max_starts());
-  sup_->manager->limit_paused(parts_.settings.max_paused);
-  sup_->manager->set_move_rate(&parts_.move_rate);
+  sup_->manager->handoffs().source().set_migrate_timeout(parts_.settings.migrate_timeout());
+  sup_->manager->starts().set_limit(parts_.settings.max_starts());
+  sup_->manager->handoffs().source().limit_paused(parts_.settings.max_paused);
+  sup_->manager->handoffs().schedule().set_rate(&parts_.move_rate);
   sup_->manager->share_rings(parts_.ring.rings());
   if (first) sup_->saved = parts_.store.states_of(sup_->name);
   sup_->manager->set_saved_states(sup_->saved.get());
@@ -35,20 +35,21 @@ void ManagerProcess::started(ProcessContext& context) {
   parts_.views.renew(context, sup_->name);
   sup_->manager->await_view(context.time().now);
   // A plain pointer, because the supervisor owns its manager.
-  sup_->manager->set_list([sup = sup_.get()](const Term& id) { return sup->list->find(id); });
+  sup_->manager->names().set_list(
+      [sup = sup_.get()](const Term& id) { return sup->list->find(id); });
   sup_->manager_box.open(context.self());
   sup_->manager_is_starting = false;
   sup_->list->started();
   parts_.resolver.decide(context, *sup_);
   // The manager outlives this process.
-  sup_->manager->set_heavy(
+  sup_->manager->handoffs().set_heavy(
       [&native = parts_.native](const Term& pid) { return native.is_heavy(pid); });
   if (parts_.settings.host->kind() == MemberKind::beam)
-    sup_->manager->set_native([&workers = parts_.workers](const ChildSpec& spec) {
+    sup_->manager->handoffs().set_native([&workers = parts_.workers](const ChildSpec& spec) {
       return has_class_for(workers, spec);
     });
   for (const auto& [id, record] : parts_.settings.host->kept_for("handoff", sup_->name))
-    sup_->manager->take_over_handoff(id, record, context.time().now);
+    sup_->manager->handoffs().source().take_over(id, record, context.time().now);
   refresh_peers(context);
   sup_->manager->attach(sup_->local.get(), context.time().now);
   handle_ring(context);  // reads the list, too
@@ -80,7 +81,7 @@ void ManagerProcess::ended(ProcessContext& context, const Term&) {
 void ManagerProcess::handle_message(ProcessContext& context, const Term& message) {
   // What came with the new ring may wait in the box: no move may begin by the old ring. What came
   // with a new view has to find that view.
-  if (ring_is_new()) sup_->manager->ring_will_change(true);
+  if (ring_is_new()) sup_->manager->handoffs().schedule().set_awaits_ring(true);
   if (parts_.views.view()) handle_ring(context);
   if (sup_->manager_box.handle(context, message) || forwarder_.handle(context, message)) {
   } else if (message.is_tagged("$gen_call", 3)) {
@@ -247,7 +248,7 @@ bool ManagerProcess::ring_is_new() const {
 bool ManagerProcess::keeps_children() const {
   const Term& self = parts_.ring.self();
   const bool is_cordoned = parts_.draining.is_cordoned(self);
-  if (!is_cordoned && !sup_->manager->keeps_children()) return false;
+  if (!is_cordoned && !sup_->manager->declarations().is_cordoned()) return false;
   if (parts_.ring.leaving() || !parts_.ring.is_up(self) || parts_.draining.self_drained())
     return false;
   return is_cordoned || !owners()->has(self);
@@ -260,7 +261,7 @@ void ManagerProcess::handle_ring(ProcessContext& context) {
   const bool keeps = keeps_children();
   if (keeps) sup_->manager->keep_children(true, context.time().now);
   if (ring_is_new()) take_ring(context);
-  else sup_->manager->ring_will_change(false);
+  else sup_->manager->handoffs().schedule().set_awaits_ring(false);
   if (!keeps) sup_->manager->keep_children(false, context.time().now);
   // The starts that have waited for a view begin now, by the ring as it is without one.
   if (inferring_ && !was_inferring) sup_->manager->table_changed(context.time().now);
@@ -278,7 +279,7 @@ void ManagerProcess::take_ring(ProcessContext& context) {
     sup_->manager->stand_down(last_minority_ = view.minority(), context.time().now);
   forwarder_.ring_changed();
   // What members have announced may still wait in the box, and decides who runs the children.
-  sup_->manager->ring_will_change(true);
+  sup_->manager->handoffs().schedule().set_awaits_ring(true);
   refresh_peers(context);
   sup_->manager->ring_changed(last_ring_, last_owners_, view.format(), last_settled_, last_leaving_,
                               context.time().now);
@@ -341,7 +342,7 @@ void ManagerProcess::set_timer(ProcessContext& context) {
 
 void ManagerProcess::tell_up(ProcessContext& context) {
   const PlacementReport::Status status = sup_->manager->report().status();
-  const bool busy = sup_->list->reading() || !sup_->manager->knows_holders() ||
+  const bool busy = sup_->list->reading() || !sup_->manager->holders().are_known() ||
                     !parts_.resolver.settled(*sup_) || status.waiting_to_start > 0 ||
                     status.starting > 0 || status.asked_for > 0;
   const bool ends_soon = parts_.ring.settled() || parts_.connected.joins_connected();

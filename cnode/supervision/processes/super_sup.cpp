@@ -84,7 +84,8 @@ void SuperSup::handle_prepare_leave(ProcessContext& context, const Term& from) {
   // The other half of the time is for the handoffs themselves.
   for (const auto& [name, sup] : parts_.supervisors)
     if (sup->manager)
-      sup->manager->limit_reply_waits(context.time().now + parts_.leave.timeout / 2);
+      sup->manager->handoffs().source().limit_reply_waits(context.time().now +
+                                                          parts_.leave.timeout / 2);
   check_leave(context);
 }
 
@@ -93,7 +94,7 @@ bool SuperSup::may_be_taken(SupervisorState& sup, Instant now) const {
   if (parts_.ring.minority() || !parts_.views.has_quorum() || sup.manager->nobody_takes(now))
     return false;
   const auto eligible = parts_.resolver.eligible_ring(sup);
-  return !sup.manager->nobody_owns() ||
+  return !sup.manager->members().nobody() ||
          std::ranges::any_of(eligible->members(), [&](const Term& node) {
            const PeerInfo* const peer = parts_.peers.find(node);
            return !peer || !peer->leaving;

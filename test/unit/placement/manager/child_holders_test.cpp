@@ -23,12 +23,12 @@ class RecordedHolders : public sup_test::ChildManagerCluster {
   }
   Term a_child_of(const char* owner) {
     for (const ChildSpec& spec : specs)
-      if (*at("a").manager->owner_of(spec.id) == atom(owner)) return spec.id;
+      if (*at("a").manager->routes().owner_of(spec.id) == atom(owner)) return spec.id;
     ADD_FAILURE() << owner << " owns no child";
     return Term();
   }
   std::string route(const char* asked, const Term& id, Need need = Need::process) {
-    const Route found = at(asked).manager->route(id, need, now);
+    const Route found = at(asked).manager->routes().route(id, need, now);
     if (found.kind == Route::Kind::there) return to_text(found.node);
     return found.kind == Route::Kind::here ? "here" : "wait";
   }
@@ -169,7 +169,7 @@ TEST_F(RecordedHolders, AChildThatIsDeletedDuringItsHandoffRunsNowhere) {
   call(at("a"), tuple(atom("terminate_child"), id), [](const Term&) {});
   drive();
   wait(milliseconds(500));
-  at("a").manager->delete_requested(id, now);
+  at("a").manager->names().deleted(id, now);
   call(at("a"), tuple(atom("delete_child"), id), [](const Term&) {});
   drive();
   wait(seconds(4));
@@ -252,10 +252,10 @@ TEST_F(RecordedHolders, AChildWhoseStartTheStoreHasRefusedIsNotGoneForGood) {
     a.slow_starts = true;
     kill("b");
     down("b", {"a"});
-    if (refused) a.manager->store_refused(id);
+    if (refused) a.manager->starts().store_refused(id);
     for (const StartToken token : a.starts) a.sup->start_failed(token, atom("any_reason"), now);
     drive();
-    EXPECT_EQ(a.manager->is_gone_for_good(id), !refused);
+    EXPECT_EQ(a.manager->routes().is_gone_for_good(id), !refused);
   }
 }
 

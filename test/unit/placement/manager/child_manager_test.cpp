@@ -49,7 +49,7 @@ TEST_P(PlacedChildren, TheMembersListIsAskedForAChildWhenItStarts) {
   std::map<Term, SharedSpec, Precedes> list;
   for (const ChildSpec& spec : specs) list.emplace(spec.id, spec);
   const auto deleted = list.extract(atom("c0"));
-  add("a").manager->set_list([&](const Term& id) {
+  add("a").manager->names().set_list([&](const Term& id) {
     const auto there = list.find(id);
     return there == list.end() ? SharedSpec() : there->second;
   });
@@ -185,7 +185,7 @@ TEST_P(PlacedChildren, AChildThatWasJustDeletedIsNotStartedFromAListThatStillNam
     call(at("a"), T("{terminate_child, c0}"), [](const Term&) {});
     drive();
     call(at("a"), T("{delete_child, c0}"), [](const Term&) {});
-    at("a").manager->delete_requested(specs[0].id, now);
+    at("a").manager->names().deleted(specs[0].id, now);
     drive();
   };
   const auto sync = [this](std::vector<std::string> up) {

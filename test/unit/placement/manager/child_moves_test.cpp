@@ -61,13 +61,13 @@ TEST_P(MovedChildren, AChildThatWaitsForItsNodeRunsThereOrNowhere) {
   down("b", {"a", "c"});
   wait(std::chrono::seconds(10));
   EXPECT_EQ(at("a").sup->size() + at("c").sup->size(), 0u);
-  EXPECT_EQ(at("a").manager->waiting().size(), 20u);
-  EXPECT_EQ(at("a").manager->waiting()[0], T("{c0, undefined, worker, [m]}"));
-  EXPECT_EQ(at("a").manager->owner_of(atom("c0")).error(), "it waits for b");
+  EXPECT_EQ(at("a").manager->children().waiting().size(), 20u);
+  EXPECT_EQ(at("a").manager->children().waiting()[0], T("{c0, undefined, worker, [m]}"));
+  EXPECT_EQ(at("a").manager->routes().owner_of(atom("c0")).error(), "it waits for b");
   add("b");
   ring({"a", "b", "c"});
   EXPECT_EQ(at("b").sup->active(), 20u);
-  EXPECT_TRUE(at("a").manager->waiting().empty());
+  EXPECT_TRUE(at("a").manager->children().waiting().empty());
 }
 
 TEST_F(InferredHolders, AMemberThatLeavesEndsTheChildrenThatWaitForIt) {
@@ -244,7 +244,7 @@ TEST_F(InferredHolders, TheOwnersCopyIsGivenTheStateOfTheOneThatEnds) {
   start(40, {"a", "b"});
   std::map<std::string, std::string> owners;
   for (const ChildSpec& spec : specs)
-    owners[to_text(spec.id)] = at("a").manager->owner_of(spec.id)->atom_name();
+    owners[to_text(spec.id)] = at("a").manager->routes().owner_of(spec.id)->atom_name();
   at("a").manager->peer_gone(atom("b"), now);
   at("b").manager->peer_gone(atom("a"), now);
   ring({"a"});
@@ -323,7 +323,7 @@ TEST_F(BesideALegacyMember, ALegacyOwnerIsHandedTheSpecAndThenOursIsStopped) {
   wait(std::chrono::seconds(2));
   for (const auto& spec : specs)
     EXPECT_EQ(at("a").sup->find(spec.id).has_value(),
-              *at("a").manager->owner_of(spec.id) == atom("a"));
+              *at("a").manager->routes().owner_of(spec.id) == atom("a"));
 }
 
 TEST_F(BesideALegacyMember, MovesThatTakeLongAreBounded) {
@@ -344,7 +344,7 @@ TEST_F(BesideALegacyMember, AMemberThatLeavesGivesAwayAsManyAtOnceAsMayMove) {
 
 TEST_F(BesideALegacyMember, AnOfferIsWaitedForAsLongAsAStepAndThePauseThereMayTake) {
   run_at_a(15);
-  at("a").manager->set_migrate_timeout(std::chrono::seconds(40));
+  at("a").manager->handoffs().source().set_migrate_timeout(std::chrono::seconds(40));
   sees("a", {"a", "legacy"});
   drive();
   const std::size_t moving = handed.size();
@@ -359,7 +359,7 @@ TEST_F(BesideALegacyMember, AnOfferIsWaitedForAsLongAsAStepAndThePauseThereMayTa
 // They counted as `here` until the member had gone, and ran nowhere for so long.
 TEST_F(InferredHolders, ChildrenThatWaitToStartOnAMemberThatLeavesAreNotHere) {
   with_children(12);
-  add("a").manager->limit_starts(1);
+  add("a").manager->starts().set_limit(1);
   sees("a", {"a"});
   at("a").manager->take_effects();  // the first start takes its time
   sees("a", {"b"}, true);

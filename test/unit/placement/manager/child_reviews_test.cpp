@@ -26,7 +26,7 @@ class ReviewDuringHandoffs : public sup_test::ChildManagerCluster {
     ring({"a", "b"});
     ASSERT_EQ(at("b").candidates.size(), kMaxMovesInFlight);
     for (const ChildSpec& spec : specs)
-      if (*at("a").manager->owner_of(spec.id) == atom("a")) id = spec.id;
+      if (*at("a").manager->routes().owner_of(spec.id) == atom("a")) id = spec.id;
   }
   void review() {
     at("a").manager->review(id, now);

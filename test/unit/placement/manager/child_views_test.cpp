@@ -15,7 +15,8 @@ class ChildrenAndViews : public sup_test::ClusterInBothModes {
   }
   int owned_by(std::string_view owner, std::string_view asked) {
     int n = 0;
-    for (const ChildSpec& spec : specs) n += *at(asked).manager->owner_of(spec.id) == atom(owner);
+    for (const ChildSpec& spec : specs)
+      n += *at(asked).manager->routes().owner_of(spec.id) == atom(owner);
     return n;
   }
 };

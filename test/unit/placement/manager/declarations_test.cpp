@@ -27,11 +27,13 @@ class OwnDeclarations : public testing::Test {
   MembersView members{atom("a")};
   KnownChildren children{atom("a"), effects};
   NamedChildren names{children};
-  handoff::Effects handoff_effects;
-  handoff::Source source{atom("a"), handoff::Number{1}, handoff_effects};
-  ChildStarts starts{children};
+  LocalStatus status;
+  OpenHandoffs open{atom("a"), handoff::Number{1}};
   Holders holders{members, effects};
-  Declarations declarations{{members, children, names, source, starts, holders, effects}};
+  Retries retries{effects};
+  ChildStarts starts{
+      {status, members, children, names, open, declarations, holders, retries, effects}};
+  Declarations declarations{{status, members, children, names, open, starts, holders, effects}};
 };
 
 TEST_F(OwnDeclarations, EveryMemberGetsOneAndALongOneComesInParts) {

@@ -15,7 +15,7 @@ class ManySupervisors : public SupCluster {
   }
   bool serves(const std::string& member, const std::string& supervisor) {
     const auto& manager = members.at(member)->supervision->state()->find(atom(supervisor))->manager;
-    return manager && manager->knows_holders();
+    return manager && manager->holders().are_known();
   }
 };
 

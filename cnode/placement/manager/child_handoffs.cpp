@@ -1,0 +1,393 @@
+#include "placement/manager/child_handoffs.h"
+
+#include "cluster/crdt/mutation.h"
+
+namespace supervisorring {
+
+namespace {
+
+template <class... Steps>
+bool is_any_of(const handoff::Step& step) {
+  return (std::holds_alternative<Steps>(step) || ...);
+}
+
+bool is_server_spec(const Term& spec) {
+  const auto checked = check_child_spec(spec, std::nullopt);
+  return std::holds_alternative<ChildSpec>(checked) && std::get<ChildSpec>(checked).is_on_demand();
+}
+
+}  // namespace
+
+ChildActivity ChildHandoffs::activity(const Term& id) const {
+  if (out_.contains(id)) return ChildActivity::moving_out;
+  if (in_.contains(id)) return ChildActivity::moving_in;
+  if (parts_.endings.is_deposed(id)) return ChildActivity::ending;
+  if (parts_.endings.is_passivating(id)) return ChildActivity::passivating;
+  return parts_.starts.is_starting(id) ? ChildActivity::starting : ChildActivity::idle;
+}
+
+// A child counts as starting for a moment after it has begun to run.
+bool ChildHandoffs::may_hand_off(const Term& id) const {
+  const ChildActivity doing = activity(id);
+  return (doing == ChildActivity::idle || doing == ChildActivity::starting) &&
+         parts_.children.running(id);
+}
+
+// ---- inputs ----------------------------------------------------------------------------------
+
+void ChildHandoffs::deliver(const Term& node, const handoff::Message& message, Instant now) {
+  using namespace handoff;
+  if (is_any_of<Offer, Open, Abort>(message.step)) return in_.received(node, message);
+  if (!is_any_of<handoff::Commit>(message.step)) return out_.received(node, message, now);
+  const auto view = parts_.children.running(message.id);
+  in_.commit(node, message, objection_to_commit(node, message.id), view ? view->pid : Term());
+}
+
+void ChildHandoffs::done(const handoff::Ticket& ticket, const handoff::Done& done, Instant now) {
+  if (ticket.side == handoff::Side::source) out_.done(ticket, done, now);
+  else in_.done(ticket, done);
+}
+
+void ChildHandoffs::supervisor_ended(Instant now) {
+  out_.abandon_all("the supervisor is being restarted", now);
+  in_.abandon_all(atom("supervisor_restarting"));
+  out_.forget_all();
+}
+
+void ChildHandoffs::abandon_all(const std::string& why, Instant now) {
+  schedule_.cancel_moves();
+  out_.abandon_all(why, now);
+  in_.abandon_all(atom("not_ready"));
+}
+
+void ChildHandoffs::peer_gone(const Term& node, Instant now) {
+  out_.interrupted(node, now);
+  in_.interrupted(node);
+}
+
+void ChildHandoffs::peer_reconnected(const Term& node, Instant now) {
+  peer_gone(node, now);
+  if (parts_.holders.are_inferred()) {
+    out_.repeat_commits(node);
+    in_.open_all(node);
+  }
+}
+
+void ChildHandoffs::peer_lost(const Term& node, Instant now) {
+  out_.lost(node, now);
+  in_.interrupted(node);
+  in_.open_all(node);
+}
+
+void ChildHandoffs::view_activated(const NodeSet& runners, Instant now) {
+  for (const Term& node : out_.undecided())
+    if (runners.contains(node)) out_.repeat_commits(node);
+    else out_.lost(node, now);
+  for (const Term& id : std::vector<Term>(out_.ids().begin(), out_.ids().end()))
+    if (out_.contains(id) && !runners.contains(out_.target(id)))
+      out_.lost(Term(out_.target(id)), now);
+  for (const Term& node : in_.sources())
+    if (!runners.contains(node)) in_.interrupted(node);
+
+  schedule_.begin_view();
+  for (const Term& id : parts_.saved->take_contested()) {
+    if (parts_.saved->standing(id) == Standing::stale && !parts_.open.contains(id))
+      parts_.endings.depose(id);
+    else schedule_.review(id);
+  }
+}
+
+void ChildHandoffs::views_ended(Instant now) {
+  // These have waited for a next view, which does not come now.
+  for (const Term& node : out_.undecided())
+    if (parts_.members.is_up(node)) out_.repeat_commits(node);
+    else out_.lost(node, now);
+  open_arrivals();
+}
+
+void ChildHandoffs::open_arrivals() {
+  // An `open` of another member may have been lost. That of this one is still to come.
+  for (const Term& node : in_.sources())
+    if (node != self()) in_.open_all(node);
+}
+
+void ChildHandoffs::claim_lost(const Term& id, Instant now) {
+  if (parts_.children.is_busy(id) && !parts_.endings.is_deposed(id) &&
+      !parts_.saved->has_state(id) && !(local() && local()->flags().on_demand))
+    parts_.effects.add(handoff::Dropped{id, "another member has claimed it"});
+  if (out_.contains(id)) out_.cancel(id, "another member has claimed it", now);
+  else if (!in_.contains(id)) parts_.endings.depose(id);
+}
+
+ChildHandoffs::Progress ChildHandoffs::pump(Instant now) {
+  admit_offers();
+
+  const bool had_effects = !parts_.open.effects.empty();
+  for (handoff::Effect& effect : std::exchange(parts_.open.effects, {})) {
+    const auto* const send = std::get_if<handoff::Send>(&effect);
+    if (send && send->node == self()) deliver(send->node, send->message, now);
+    else std::visit([this](auto& each) { parts_.effects.add(std::move(each)); }, effect);
+  }
+
+  Progress progress{out_.take_outcomes(), in_.take_arrivals()};
+  progress.is_made = had_effects || !progress.outcomes.empty() || !progress.arrivals.empty();
+  // A handoff within this member is concluded by its outcome.
+  std::erase_if(progress.arrivals, [this](const handoff::Target::Arrival& arrival) {
+    return arrival.source == self() || parts_.status.stands_down;
+  });
+  for (const auto& outcome : progress.outcomes) conclude(outcome, now);
+  for (const auto& arrival : progress.arrivals) conclude(arrival);
+  return progress;
+}
+
+void ChildHandoffs::begin_due(Instant now) {
+  if (parts_.holders.are_known() && !parts_.status.stands_down)
+    while (const auto id = schedule_.next_review()) review_instance(*id, now);
+  out_.admit_queued(now);
+  begin_moves(now);
+}
+
+// ---- handoffs from this member ---------------------------------------------------------------
+
+void ChildHandoffs::begin_moves(Instant now) {
+  if (!local() || parts_.status.stands_down ||
+      !(parts_.holders.are_inferred() || parts_.holders.has_declared()))
+    return;
+
+  const auto check = [this](const Term& id) -> std::optional<HandoffSchedule::Move> {
+    const KnownChild* const child = parts_.children.find(id);
+    const bool goes = child && child->owner && !parts_.children.is_ours(child) &&
+                      child->owner->is_atom() && may_hand_off(id);
+    if (!goes) return std::nullopt;
+    return HandoffSchedule::Move{id, *child->owner, trial_for(id, *child->owner)};
+  };
+  schedule_.begin_moves(now, check, [this, now](const HandoffSchedule::Move& move) {
+    if (parts_.names.is_over(move.id, *parts_.children.find(move.id)))
+      parts_.effects.add(MgrStop{move.id});
+    else hand_off(move.id, move.target, now);
+  });
+}
+
+void ChildHandoffs::hand_off(const Term& id, const Term& target, Instant now) {
+  const PeerKind kind = parts_.members.kind_of(target);
+  if (kind == PeerKind::unknown)
+    return parts_.retries.later(
+        {id, to_text(target) + " has not said yet what it runs", Failure::Tell::late}, now);
+  if (kind == PeerKind::lacks_it)
+    return parts_.retries.later(
+        {id, to_text(target) + " does not run the supervisor", Failure::Tell::late, true}, now);
+  if (!parts_.saved->is_claimed(id))
+    return parts_.retries.later({.id = id,
+                                 .why = "the store has yet to confirm that it is held here",
+                                 .tell = Failure::Tell::late,
+                                 .cause = Failure::Cause::store},
+                                now);
+
+  if (parts_.holders.are_recorded()) parts_.declarations.hold_for(id, target);
+  if (mutated(Mutation::stop_before_start)) return parts_.effects.add(MgrStop{id});
+  begin_handoff(id, target, handoff::Purpose::move, now);
+}
+
+void ChildHandoffs::begin_handoff(const Term& id, const Term& target, handoff::Purpose purpose,
+                                  Instant now) {
+  using namespace handoff;
+  const Supervisor::View view = *parts_.children.running(id);
+  const bool native = !native_ || native_(view.spec);
+  const PeerKind kind = parts_.members.kind_of(target);
+  Plan plan{id, to_wire(view.spec), {view.pid, view.pid, native}, target};
+  plan.purpose = purpose;
+  plan.peer = kind == PeerKind::legacy ? Peer::legacy : Peer::current;
+  plan.beside_beam = native_ != nullptr;
+  plan.on_demand = view.spec.is_on_demand();
+
+  // Between C nodes the state travels with the commit, and not through the store.
+  const bool by_state = !plan.beside_beam && (target == self() || kind == PeerKind::runs_it);
+  // After a passivation, its next caller would have to wait for the setup.
+  const bool is_heavy = is_heavy_ && is_heavy_(view.pid);
+  if (const auto trial = trial_for(id, target)) {
+    plan.may_passivate = !is_heavy && schedule_.trials().has_passed(*trial);
+    schedule_.trials().begin(id, *trial, now);
+  }
+
+  if (purpose == Purpose::replay) plan.order = Order::start_first;
+  else if (local()->flags().handoff == HandoffOrder::stop_first) plan.order = Order::stop_first;
+  else if (plan.may_passivate ||
+           (parts_.saved->has(id) && !by_state && !mutated(Mutation::early_read)))
+    plan.order = Order::pause_first;
+  plan.serves_during_setup = (is_heavy || (by_state && !plan.may_passivate)) &&
+                             plan.order != Order::stop_first && purpose == Purpose::move &&
+                             plan.peer == Peer::current;
+  out_.begin(std::move(plan), now);
+}
+
+// States that have diverged are merged by a handoff.
+std::optional<ActivationTrials::Subject> ChildHandoffs::trial_for(const Term& id,
+                                                                  const Term& target) const {
+  if (!local()->flags().on_demand || !parts_.children.running(id)->spec.is_on_demand() ||
+      !parts_.holders.are_recorded() || target == self())
+    return std::nullopt;
+  const Standing standing = parts_.saved->standing(id);
+  if (standing == Standing::stale || standing == Standing::diverged ||
+      parts_.saved->has_branches(id))
+    return std::nullopt;
+  return ActivationTrials::Subject{target, parts_.saved->has_state(id)};
+}
+
+void ChildHandoffs::conclude(const handoff::Outcome& outcome, Instant now) {
+  const Term& id = outcome.id;
+  const bool is_local = outcome.target == self();
+  // The source has left such an instance paused. The end of a replay may change its standing.
+  const bool is_stale = outcome.failure && parts_.saved->standing(id) == Standing::stale;
+  schedule_.trials().conclude(outcome);
+  if (outcome.cut_replies)
+    parts_.effects.report(SupReport::Level::notice, id,
+                          " has moved with deferred replies open, so those calls run again or exit "
+                          "with reply_lost");
+
+  if (is_local) {
+    conclude_local(outcome);
+  } else if (outcome.passivated) {
+    durations_.add(outcome.took);
+    parts_.retries.erase(id);
+  } else if (!outcome.failure) {
+    durations_.add(outcome.took);
+    parts_.retries.erase(id);
+    parts_.declarations.handed_off(id, outcome.target, now);
+    // An instance that was restarted meanwhile is not the one whose state has moved. The entry of
+    // one that was terminated goes too, or restart_child would start a second instance from it.
+    if (parts_.children.view(id)) parts_.endings.remove_entry(id);
+  } else if (local() && !parts_.status.stands_down) {
+    const auto tell = outcome.transient ? Failure::Tell::late : Failure::Tell::now;
+    parts_.retries.later({id, "move to " + to_text(outcome.target) + ": " + *outcome.failure, tell,
+                          false, outcome.transient},
+                         now);
+    // A server has saved what it has acknowledged, so a stop need not wait until it can move.
+    if (const auto running = parts_.children.running(id);
+        running && parts_.status.is_leaving && !outcome.transient && !is_stale)
+      parts_.endings.passivate(id, running->pid);
+    if (mutated(Mutation::stop_after_failure)) parts_.endings.depose(id);
+  }
+
+  if (is_stale) {
+    parts_.endings.depose_paused(id);
+  } else if (!is_local || !outcome.failure || outcome.transient ||
+             outcome.purpose == handoff::Purpose::replay) {
+    schedule_.review(id);
+  }
+  parts_.declarations.release_if_gone(id, now);
+}
+
+void ChildHandoffs::conclude_local(const handoff::Outcome& outcome) {
+  const Term& id = outcome.id;
+  if (outcome.transient) return;
+  if (outcome.purpose == handoff::Purpose::replay) {
+    parts_.saved->settle(id);
+    if (outcome.failure)
+      parts_.effects.add(handoff::Dropped{id, "its checkpoints diverged: " + *outcome.failure});
+  } else if (outcome.failure && parts_.saved->standing(id) != Standing::unsaved) {
+    parts_.endings.depose(id);  // a restart from its checkpoint gets a new epoch, too
+  } else if (outcome.failure) {
+    parts_.effects.report(SupReport::Level::error, id,
+                          " keeps an epoch that is not the highest: " + *outcome.failure);
+  }
+}
+
+// ---- handoffs to this member -----------------------------------------------------------------
+
+void ChildHandoffs::admit_offers() {
+  const bool refuses_all = !local() || parts_.status.stands_down || parts_.status.is_leaving;
+  if (!parts_.holders.are_known() && !refuses_all) return;
+  for (handoff::Target::Offered& offered : in_.take_offers()) {
+    // A server starts as an activation here would, since a deploy may have renamed its module.
+    if (local() && local()->flags().on_demand && is_server_spec(offered.offer.spec))
+      offered.offer.spec = to_map(local()->flags().on_demand->spec_for(offered.id));
+    admit(offered);
+  }
+}
+
+void ChildHandoffs::admit(const handoff::Target::Offered& offered) {
+  auto checked = check_child_spec(offered.offer.spec,
+                                  local() ? local()->flags().auto_shutdown : AutoShutdown::never);
+  if (auto* reason = std::get_if<Term>(&checked))
+    return in_.refuse(offered, Term::binary(to_text(*reason, 200)));
+  const SharedSpec spec(std::move(std::get<ChildSpec>(checked)));
+  const Term& id = offered.id;
+  if (spec->id != id) return in_.refuse(offered, Term::binary("the spec has another id"));
+
+  if (!local() || local()->stopping() || parts_.status.stands_down)
+    return in_.refuse(offered, atom("not_ready"));
+  if (in_.contains(id)) return in_.refuse(offered, atom("busy"));
+  if (offered.source == self()) return in_.accept(offered);
+
+  // A link that heals can deliver an offer after its sender has left the view. That member would
+  // stay on record as the holder, since it releases nothing any more.
+  const bool is_late =
+      parts_.holders.are_recorded() && !parts_.holders.others().contains(offered.source);
+  if (parts_.status.is_leaving || is_late) return in_.refuse(offered, atom("not_ready"));
+  KnownChild& child = parts_.children.add(spec);
+  if (!parts_.status.is_settled) return in_.refuse(offered, atom("not_ready"));
+  if (current_owner(parts_.members, child) != self()) return in_.refuse(offered, atom("not_owner"));
+
+  child.owner = parts_.children.name(self());
+  child.seen_here = true;
+  if (parts_.holders.are_recorded()) parts_.holders.add(offered.source, id);
+  const auto view = local()->find(id);
+  if (activity(id) != ChildActivity::idle) return in_.refuse(offered, atom("busy"));
+
+  if (view && view->state == Supervisor::ChildState::running && !parts_.saved->arbitrates()) {
+    parts_.effects.report(SupReport::Level::notice, id,
+                          " ran twice: " + to_text(view->pid) + " here stays, the instance on " +
+                              to_text(offered.source) + " is stopped");
+    return in_.merge(offered, view->pid);
+  }
+  if (view && view->state != Supervisor::ChildState::down) return in_.refuse(offered, atom("busy"));
+
+  if (view) parts_.effects.add(MgrDelete{id});
+  if (offered.offer.intent != handoff::Intent::ask) parts_.holders.asks().erase(id);
+  in_.accept(offered);
+}
+
+Term ChildHandoffs::objection_to_commit(const Term& source, const Term& id) {
+  if (!local() || local()->stopping() || parts_.status.stands_down) return atom("not_ready");
+  if (source == self() || !in_.contains(id)) return {};
+  if (in_.merges(id)) return parts_.saved->standing(id) == Standing::stale ? atom("stale") : Term();
+  const KnownChild* const child = parts_.children.find(id);
+  return child && !parts_.status.is_leaving && current_owner(parts_.members, *child) == self()
+             ? Term()
+             : atom("not_owner");
+}
+
+void ChildHandoffs::conclude(const handoff::Target::Arrival& arrival) {
+  schedule_.review(arrival.id);
+  if (!arrival.arrived) return;
+
+  parts_.holders.remove(arrival.source, arrival.id);
+  parts_.starts.stop_awaiting(arrival.id);
+  parts_.retries.erase(arrival.id);
+}
+
+// ---- instances that others have overtaken ----------------------------------------------------
+
+void ChildHandoffs::review_instance(const Term& id, Instant now) {
+  if (!may_hand_off(id)) return;
+
+  const auto hand_off_here = [&](handoff::Purpose purpose) {
+    if (schedule_.has_room()) begin_handoff(id, self(), purpose, now);
+    else schedule_.review_when_there_is_room(id);
+  };
+  const Standing standing = parts_.saved->standing(id);
+  // A server on demand is not among the known children until the ring changes.
+  const KnownChild* const child = parts_.children.find(id);
+  const Result<Term> owner = parts_.children.owner_of(id, parts_.members);
+  const bool ours = child ? parts_.children.is_ours(child) : owner && *owner == self();
+
+  if (standing == Standing::stale) parts_.endings.depose(id);
+  else if (parts_.holders.find(id)) schedule_.review_after_release(id);
+  else if (standing == Standing::diverged && ours && !mutated(Mutation::no_merge))
+    hand_off_here(handoff::Purpose::replay);
+  else if (parts_.saved->is_outranked(id) && (ours || parts_.retries.find(id)) &&
+           parts_.saved->is_claimed(id))
+    hand_off_here(handoff::Purpose::move);
+}
+
+}  // namespace supervisorring

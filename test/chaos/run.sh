@@ -32,6 +32,13 @@ compile_modules() {
   echo "$target"
 }
 
+# Prints the directory of the compiled stand-in for the legacy libraries.
+compile_legacy() {
+  export MIX_ENV=prod MIX_BUILD_PATH="$out/legacy"
+  (cd "$root/test/legacy" && mix compile >&2) || exit
+  echo "$out/legacy/lib/legacy/ebin"
+}
+
 # Prints the path of the shared library of $1.cpp, whose sources have the digest $2. Further
 # arguments go to the compiler.
 compile_library() {
@@ -44,14 +51,14 @@ compile_library() {
   echo "$target"
 }
 
-# Prints the path of the C++ children, compiled with the headers of the checkout $1.
+# Prints the path of the C++ children of $2.cpp, compiled with the headers of the checkout $1.
 compile_workers() {
   if [ ! -x "$1/priv/ringnode" ] || [ ! -d "$1/_build/default/lib/supervisorring/ebin" ]; then
     echo "$1 is not a built checkout: run 'make erl' there." >&2
     exit 2
   fi
-  sources=$(digest "$here/ledger.cpp" "$here"/*.h "$1"/cnode/include/supervisorring/*.h)
-  compile_library ledger "$sources" -I"$1/cnode/include"
+  sources=$(digest "$here/$2.cpp" "$here"/*.h "$1"/cnode/include/supervisorring/*.h)
+  compile_library "$2" "$sources" -I"$1/cnode/include"
 }
 
 # Runs a command of Chaos.CLI.
@@ -63,8 +70,8 @@ cli() {
 }
 
 upgrade_from() {
-  workers=$(compile_workers "$built")
-  earlier_workers=$(compile_workers "$1")
+  workers=$(compile_workers "$built" ledger)
+  earlier_workers=$(compile_workers "$1" ledger)
   echo "Upgrading from $1, with STORE=$STORE."
   cli upgrade "$built" "$workers" "$1" "$earlier_workers"
 }
@@ -89,8 +96,15 @@ fi
 
 case ${1:-} in
   chaos)
+    if [ "${CLASS:-}" = supervisor ]; then
+      LEGACY_EBINS=${LEGACY_EBINS:-$(compile_legacy)}
+      export LEGACY_EBINS
+      workers=$(compile_workers "$built" cell)
+      cli supervisor "$built" "$workers"
+      exit
+    fi
     require_store chaos
-    workers=$(compile_workers "$built")
+    workers=$(compile_workers "$built" ledger)
     cli chaos "$built" "$workers"
     ;;
   deploys)

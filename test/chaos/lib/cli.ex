@@ -3,12 +3,12 @@ defmodule Chaos.CLI do
   alias Chaos.{Checker, Child, Coverage, History, Journal, Operation, Report, Schedule, Upgrade}
   alias Chaos.Deploys.{Platform, Release}
   alias Chaos.Scenarios
+  alias Chaos.Supervisor.{Judge, Plan}
 
   def main(["chaos", checkout, workers]) do
     build = %{checkout: checkout, workers: workers}
     choices = choices()
-    seeds = if option("SEED"), do: seeds(nil, 1), else: seeds(:rand.uniform(1_000_000), 10)
-    plans = Enum.map(seeds, &plan(&1, choices))
+    plans = Enum.map(seeds(), &plan(&1, choices))
     results = run_all(plans, build, build)
     coverage = results |> Enum.map(& &1.coverage) |> Enum.reduce(&Coverage.merge/2)
     path = Path.join(option("CHAOS_OUT"), "combinations.tsv")
@@ -16,6 +16,17 @@ defmodule Chaos.CLI do
     IO.write(["\n", Coverage.summary(coverage, choices.policies, choices.events)])
     IO.puts("#{map_size(coverage)} combinations ran; #{path} lists them.")
     finish(results)
+  end
+
+  def main(["supervisor", checkout, workers]) do
+    build = %{checkout: checkout, workers: workers}
+    choose("STORE", [:embedded])
+    events = choose("EVENTS", Plan.events())
+
+    seeds()
+    |> Enum.map(&Plan.draw(&1, events))
+    |> run_all(build, build, &run_supervisor/1)
+    |> finish()
   end
 
   def main(["upgrade", checkout, workers, earlier, earlier_workers]) do
@@ -70,10 +81,10 @@ defmodule Chaos.CLI do
 
   defp plan(seed, choices), do: Scenarios.plan(seed, choices)
 
-  defp run_all(plans, initial_build, build) do
+  defp run_all(plans, initial_build, build, run \\ &run/1) do
     plans
     |> Enum.map(&Map.merge(&1, %{initial_build: initial_build, build: build}))
-    |> Task.async_stream(&run/1, max_concurrency: number("JOBS", 2), timeout: :infinity)
+    |> Task.async_stream(run, max_concurrency: number("JOBS", 2), timeout: :infinity)
     |> Enum.map(fn {:ok, result} -> result end)
   end
 
@@ -114,6 +125,33 @@ defmodule Chaos.CLI do
 
         %{seed: plan.seed, headings: ["The driver failed."], coverage: %{}}
     end
+  end
+
+  defp run_supervisor(plan) do
+    directory = prepare("supervisor-#{plan.seed}", plan)
+    {output, status} = isolate(directory, Chaos.Supervisor.Driver, 600, "")
+    [%{plan: plan} | _] = records = Journal.read(directory)
+    last = List.last(records)
+    crash = if status == 0, do: [], else: [{"The driver failed.", %{at: last.at, status: status}}]
+    findings = Judge.history(records) ++ crash
+
+    upsets = Enum.count(records, &(&1.type == :upset))
+    seconds = div(last.at - plan.began, 1_000_000)
+    title = "#{Plan.title(plan)}; #{upsets} steps excused, #{seconds} s\n"
+
+    lines =
+      for {text, record} <- findings,
+          do: "#{Report.time(plan, record.at)} #{text} #{inspect(Map.drop(record, [:at, :type]))}\n"
+
+    if findings == [] do
+      IO.write(["ok ", title])
+      unless option("KEEP"), do: File.rm_rf!(directory)
+    else
+      File.write!("#{directory}/report.txt", [title, lines, output])
+      IO.puts(["FAILED ", title, Enum.take(lines, 5), output, "The logs are in #{directory}.\n"])
+    end
+
+    %{seed: plan.seed, headings: findings |> Enum.map(&elem(&1, 0)) |> Enum.uniq()}
   end
 
   defp judge(directory) do
@@ -189,6 +227,8 @@ defmodule Chaos.CLI do
         uniq: true,
         do: name
   end
+
+  defp seeds, do: if(option("SEED"), do: seeds(nil, 1), else: seeds(:rand.uniform(1_000_000), 10))
 
   defp seeds(default_first, default_count) do
     first = number("SEED", default_first)

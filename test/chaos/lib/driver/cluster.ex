@@ -15,6 +15,11 @@ defmodule Chaos.Cluster do
         else: c_node(plan, member, build, join)
 
     Machine.set(member, is_volatile: if(plan[:scenarios], do: 1, else: 0))
+    launch(plan, member, command)
+  end
+
+  @doc "Runs the command as the member, in its network namespace."
+  def launch(plan, member, command) do
     Journal.record(:boot, member: member)
     Process.register(spawn_link(fn -> run(plan, member, command) end), member)
   end

@@ -161,7 +161,7 @@ defmodule Chaos.Driver do
     end
   end
 
-  defp save_status(member) do
+  def save_status(member) do
     File.write!("#{member}.status", inspect(Cluster.status(member), pretty: true, limit: :infinity))
   end
 end

@@ -64,7 +64,7 @@ defmodule Chaos.App do
     end
   end
 
-  defp configure_logger do
+  def configure_logger do
     :logger.remove_handler(:default)
     :logger.set_primary_config(:level, :info)
     format = %{single_line: true, depth: 30, template: ["[", :level, "] ", :msg, "\n"]}

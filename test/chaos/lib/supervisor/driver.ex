@@ -1,0 +1,162 @@
+defmodule Chaos.Supervisor.Driver do
+  @moduledoc """
+  Executes one plan of the class `supervisor`. Each step changes the dynamic children, gives every
+  child a new state, changes the ring at once, and waits until the right children run.
+  """
+  alias Chaos.{Await, Cluster, Journal, Member, Network}
+  alias Chaos.Supervisor.{Judge, Nodes, Pool, Requests}
+
+  # An unlisted child is terminated at the second reading of the list, and those are 10 s apart.
+  @settle_ms 40_000
+
+  def main do
+    plan = "plan" |> File.read!() |> :erlang.binary_to_term() |> Map.put(:began, Journal.now())
+    :rand.seed(:exsss, plan.seed)
+    Journal.record(:plan, plan: plan)
+    Network.create(~w(a b c e f g x)a)
+    File.mkdir!("list")
+    Pool.set_condition(:sound)
+    Requests.start_oracle()
+
+    Enum.reduce(plan.rounds, boot(plan), &play/2)
+  catch
+    :stalled -> for m <- Member.names(), Cluster.running?(m), do: Chaos.Driver.save_status(m)
+  end
+
+  defp boot(plan) do
+    members = if plan.c_node_first, do: [:x, :a, :b, :c], else: [:a, :b, :c]
+    run = %{plan: plan, release: plan.release, ring: %{}, since: Journal.now(), exact: true}
+    run = members |> Enum.reduce(run, &start(&2, &1)) |> await()
+    settle(run)
+    if plan.c_node_first, do: run, else: step(run, [], &start(&1, :x))
+  end
+
+  defp play(%{type: type} = round, run) when type in [:stop, :kill] do
+    victim = run.ring |> Map.keys() |> Enum.at(round.victim)
+    legacy? = run.ring[victim] == :legacy
+    Pool.set_condition(round.handler)
+    run = step(run, if(type == :kill or legacy?, do: [victim], else: []), &stop(&1, victim, type))
+
+    Pool.set_condition(:sound)
+    # A legacy node starts children before it knows the ring, and hands their empty states over.
+    step(run, if(legacy?, do: Member.names(), else: []), &start(&1, victim))
+  end
+
+  defp play(%{type: :kill_port} = round, run) do
+    victims = run.ring |> Nodes.of_kind([:beam]) |> Enum.slice(rem(round.victim, 3), 1)
+    Pool.set_condition(round.handler)
+
+    step(run, if(run.plan.beside_beam, do: victims, else: []), fn run ->
+      Network.signal(victims, "KILL", ["ringnode"])
+      run
+    end)
+  end
+
+  defp play(%{release: release} = round, run) do
+    Pool.set_condition(round.handler)
+    old = Nodes.of_kind(run.ring, [:legacy, :beam])
+
+    step(run, if(Nodes.legacy?(run.ring), do: Member.names(), else: []), fn run ->
+      Enum.reduce(old, %{run | release: release}, &replace(&2, &1, round.type))
+    end)
+  end
+
+  defp replace(run, member, :restart_each),
+    do: run |> stop(member, :stop) |> start(member) |> await()
+
+  defp replace(run, member, :replace_each),
+    do: run |> start(Member.successor(member)) |> await() |> stop(member, :stop)
+
+  defp start(run, member), do: %{run | ring: Nodes.start(run.ring, run.plan, member, run.release)}
+  defp await(run), do: %{run | ring: Nodes.await(run.ring, run.plan)}
+
+  defp stop(run, member, how) do
+    Journal.record(:stopping, member: member)
+    stop = fn -> await(%{run | ring: Nodes.stop(run.ring, member, how)}) end
+
+    if Nodes.legacy?(run.ring),
+      do: stop.(),
+      else: Requests.during(Enum.random(Nodes.of_kind(run.ring, [:beam]) -- [member]), stop)
+  end
+
+  # The children on the members in `losers` may lose their states.
+  defp step(run, losers, change) do
+    run = %{run | since: Journal.now()}
+    unless Nodes.legacy?(run.ring), do: Requests.probe_dead_pids(Nodes.of_kind(run.ring, [:beam]))
+    Requests.shuffle(Map.keys(run.ring))
+
+    kept =
+      for %{id: id, pid: pid, member: member} <- instances(run.ring),
+          call(pid, {:set, run.since}) == :ok,
+          member not in losers and not String.starts_with?("#{id}", "churn"),
+          do: id
+
+    run = run |> change.() |> await()
+
+    for %{id: id} = it <- settle(run), id in kept do
+      Journal.record(:state, id: id, member: it.member, value: it.value, expected: run.since)
+    end
+
+    upset? = upset?(run)
+    if upset?, do: Journal.record(:upset, from: run.since)
+    %{run | exact: run.exact and not upset?}
+  end
+
+  # The same instances have to be right twice, so that no handoff is under way.
+  defp settle(run) do
+    Await.within(@settle_ms, "exactly the wanted children run", fn ->
+      upset? = upset?(run)
+      if upset?, do: calm(run)
+      first = instances(run.ring)
+      Process.sleep(500)
+
+      with [] <- misplaced(%{run | exact: run.exact and not upset?}, first),
+           [] <- Enum.reject(first, &at_owner?/1),
+           [] <- instances(run.ring) -- first,
+           do: {:ok, first}
+    end)
+  end
+
+  # A legacy node runs a child by the spec that it was handed.
+  defp misplaced(run, instances) do
+    statics = Map.new(run.release.statics, fn {id, {_module, argument}} -> {id, argument} end)
+    {static, dynamic} = Enum.split_with(instances, &is_map_key(statics, &1.id))
+
+    Judge.placement(static, statics, Nodes.of_kind(run.ring, [:legacy])) ++
+      Judge.placement(dynamic, Requests.wanted(), if(run.exact, do: [], else: Member.names()))
+  end
+
+  defp at_owner?(it),
+    do: Cluster.call(it.member, :supervisorring, :find, [Pool, it.id]) == node(it.pid)
+
+  # A legacy node takes a member for down whose answer is 100 ms late, and then guarantees nothing.
+  defp upset?(%{plan: %{legacy: false}}), do: false
+
+  defp upset?(run) do
+    recent = for record <- Journal.read("."), record.at > run.since, do: record
+    stopped = for %{type: :stopping, member: member} <- recent, do: member
+    Enum.any?(recent, &(&1.type == :given_up and &1.member in (Map.keys(run.ring) -- stopped)))
+  end
+
+  defp calm(run) do
+    Requests.restore_list()
+    await(run)
+
+    for {member, _kind} <- run.ring,
+        do: GenServer.cast({Pool.ChildManager, Member.node_name(member)}, :sync_children)
+  end
+
+  defp instances(ring) do
+    for {member, _kind} <- ring,
+        {id, pid, _, _} <- List.wrap(call({Pool, Member.node_name(member)}, :which_children)),
+        is_pid(pid),
+        {argument, value} <- [call(pid, :read)],
+        do: %{id: id, member: member, pid: pid, argument: argument, value: value}
+  end
+
+  defp call(server, request) do
+    GenServer.call(server, request)
+  catch
+    :exit, _reason -> nil
+  end
+end

@@ -167,8 +167,8 @@ keep(Sup, Spec, Started) when element(1, Started) =:= ok ->
         the_ring -> in_place_of_ok(request(keep_child, [Sup, Id, Spec]), Started);
         none -> {error, {cannot_match_handler, Id}};
         Handler ->
-            Add = fun() -> Handler:add(supervisorring_change:without_attempt(Spec)) end,
-            setelement(1, Started, supervisorring_detached:in_caller(Add))
+            Given = supervisorring_change:without_attempt(Spec),
+            setelement(1, Started, change_list(Sup, Id, Given, fun() -> Handler:add(Given) end))
     end;
 keep(Sup, Spec, {error, {already_started, Pid}} = Running) ->
     case supervisorring_change:is_repeat(Spec) of
@@ -187,10 +187,22 @@ forget(Sup, Id, ok) ->
     case handler(Sup, Id) of
         the_ring -> request(forget_child, [Sup, Id]);
         none -> {error, {cannot_match_handler, Id}};
-        Handler -> supervisorring_detached:in_caller(fun() -> Handler:del(Id) end)
+        Handler -> change_list(Sup, Id, deleted, fun() -> Handler:del(Id) end)
     end;
 forget(_Sup, _Id, NotDeleted) ->
     NotDeleted.
+
+%% The members are told of the change, since get_all/0 may fail when they next need the list.
+change_list(Sup, Id, SpecOrDeleted, Change) ->
+    case supervisorring_detached:in_caller(Change) of
+        {error, _} = Error ->
+            Error;
+        Answer ->
+            try supervisorring_inputs:request(list_changed, [Sup, Id, SpecOrDeleted])
+            catch exit:_NoProgram -> ok
+            end,
+            Answer
+    end.
 
 in_place_of_ok({error, _} = Error, _Started) -> Error;
 in_place_of_ok(Answer, Started) -> setelement(1, Started, Answer).

@@ -92,7 +92,8 @@ void api_delete_child(ProcessContext& context, const State& state, const Term& s
                proxy_of(*state).ask(ctx, sup, "forget_child", {sup, id}, then))
              return;
            state->find(sup)->list->remove(
-               ctx, id, [state, sup, then](ProcessContext& in, const StoreResult& result) {
+               ctx, id, [state, sup, id, then](ProcessContext& in, const StoreResult& result) {
+                 if (result) state->spec_writer.announce(in, sup, id, atom("deleted"));
                  state->spec_writer.list_changed(in, sup);
                  then(in, result.to_term());
                });
@@ -195,24 +196,33 @@ void api_place(ProcessContext& context, const State& state, const Term& sup, con
 }
 
 // The children that handlers name go into the list that the members keep.
-void api_copy_list(ProcessContext& context, SupervisionState& state, const SupervisorState& sup,
-                   ApiAnswer then) {
+void copy_children(ProcessContext& context, SupervisionState& state, const Term& sup,
+                   const SharedSpecs& children, ApiAnswer then) {
   struct Copy {
     std::size_t open, all;
     Term error = Term();
   };
-  const SharedSpecs children = sup.list->children();
   if (children.empty()) return then(context, tuple(atom("ok"), integer(0)));
   const auto copy = std::make_shared<Copy>(Copy{children.size(), children.size()});
   for (const SharedSpec& child : children)
     state.stores.children.write(
-        context, sup.name, child->id, to_wire(*child),
+        context, sup, child->id, to_wire(*child),
         [copy, then](ProcessContext& later, const StoreResult& result) {
           if (!result) copy->error = result.to_term();
           if (--copy->open > 0) return;
           const auto count = static_cast<std::int64_t>(copy->all);
           then(later, copy->error.is_tuple(2) ? copy->error : tuple(atom("ok"), integer(count)));
         });
+}
+
+// The child manager's list may be ten seconds old, so it counts only if the handlers fail.
+void api_copy_list(ProcessContext& context, SupervisionState& state, const SupervisorState& sup,
+                   ApiAnswer then) {
+  const auto fresh = sup.make_list(*state.settings.host, state.stores.children);
+  fresh->read(
+      context, [&state, fresh, last = sup.list, name = sup.name, then](ProcessContext& own) {
+        copy_children(own, state, name, (fresh->complete() ? fresh : last)->children(), then);
+      });
 }
 
 ApiAnswer to_done(RpcDone done) {
@@ -298,6 +308,11 @@ void define_supervisorring(Node& node, const State& state) {
     if (!state->find(a[0])) return done(noproc(a[0], a[1]));
     if (state->find(a[0])->is_unlisted(a[1])) return done(atom("ok"));
     state->find(a[0])->list->remove(ctx, a[1], to_store_answer(std::move(done)));
+  });
+  // For a BEAM, whose handler has stored the change.
+  define(kListChanged, 3, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
+    state->spec_writer.announce(ctx, a[0], a[1], a[2]);
+    done(atom("ok"));
   });
   define_stored("copy_list", 1, [state](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
     if (!state->find(a[0])) return done(noproc(a[0], atom("copy_list")));

@@ -16,6 +16,8 @@ inline Term name_of_child_manager(const Term& sup) {
 }
 inline const Term kSuperSupName = atom("Elixir.Supervisorring.App.Sup.SuperSup");
 inline const Term kPeerName = atom("supervisorring_peer");
+// {list_changed, Id, Spec | deleted} tells a child manager what a handler has just stored.
+inline constexpr const char* kListChanged = "list_changed";
 
 // A change that takes longer is answered {error, child_server_timeout}, as by the original.
 inline constexpr Duration kChangeTimeout = std::chrono::seconds(10);

@@ -364,6 +364,12 @@ void ChildHandoffs::conclude(const handoff::Target::Arrival& arrival) {
   parts_.holders.remove(arrival.source, arrival.id);
   parts_.starts.stop_awaiting(arrival.id);
   parts_.retries.erase(arrival.id);
+
+  KnownChild* const child = parts_.children.find(arrival.id);
+  if (child == nullptr) return;
+  child->is_placed = true;
+  // It has missed the search for unlisted children that follows a change of the ring.
+  if (!child->wanted) parts_.names.ring_changed();
 }
 
 // ---- instances that others have overtaken ----------------------------------------------------

@@ -76,6 +76,34 @@ void ChildManager::all_are_named(Instant now, bool no_other) {
   pump(now);
 }
 
+void ChildManager::await_list(Instant now) {
+  if (!status_.awaits_list_until) status_.awaits_list_until = now + kListPatience;
+}
+
+void ChildManager::renew_list_patience(Instant now) {
+  if (status_.awaits_list_until) status_.awaits_list_until = now + kListPatience;
+}
+
+void ChildManager::list_is_current(Instant now) {
+  if (!std::exchange(status_.awaits_list_until, std::nullopt)) return;
+  starts_.resume_postponed();
+  pump(now);
+}
+
+void ChildManager::unlisted(const Term& id, Instant now) {
+  const KnownChild* const child = children_.find(id);
+  const bool is_here = children_.view(id) || starts_.is_starting(id);
+  // A later start_child has overtaken this news.
+  if (!child || (is_here && !child->is_placed)) return;
+
+  names_.deleted(id, now);
+  if (!is_here) return;
+  starts_.cancel(id);
+  if (open_.out.contains(id)) handoffs_.source().cancel(id, "it was deleted", now);
+  if (!open_.contains(id)) endings_.remove_entry(id);
+  pump(now);
+}
+
 void ChildManager::ring_changed(std::shared_ptr<const Ring> up, std::shared_ptr<const Ring> owners,
                                 HashFormat format, bool settled, bool leaving, Instant now) {
   const auto lost = members_.ring_changed(std::move(up), std::move(owners), now);
@@ -178,6 +206,7 @@ void ChildManager::received(const Term& node, const PeerBody& body, Instant now)
 }
 
 void ChildManager::timeout(Instant now) {
+  if (status_.awaits_list_until && now >= *status_.awaits_list_until) list_is_current(now);
   starts_.queue_all(holders_.asks().timeout(now));
   handoffs_.source().timeout(now);
   run_retries(now);
@@ -187,7 +216,8 @@ void ChildManager::timeout(Instant now) {
 
 std::optional<Instant> ChildManager::next_timeout() const {
   const bool ends = status_.stands_down && local() && local()->active() + local()->starting() > 0;
-  const bool idle = holders_.asks().size() + open_.size() == 0 && retries_.empty();
+  const bool idle =
+      holders_.asks().size() + open_.size() == 0 && retries_.empty() && !status_.awaits_list_until;
   return idle && handoffs_.schedule().queued_count() == 0 && !ends ? std::nullopt
                                                                    : std::optional(next_sweep_);
 }

@@ -20,6 +20,8 @@ namespace supervisorring {
 inline constexpr Duration kLastTries = std::chrono::seconds(3);
 // A member that leaves tries a failed handoff again at least this often.
 inline constexpr Duration kLastRetryOfLeaver = std::chrono::seconds(1);
+// A get_all/0 that takes longer counts as hung. Requests wait meanwhile, and time out after 9 s.
+inline constexpr Duration kListPatience = std::chrono::seconds(5);
 
 class ChildManager {
  public:
@@ -64,6 +66,14 @@ class ChildManager {
   // Every handler has answered: the children given last are all there are (named_children.h).
   // `no_other`: what they do not name is ended after a moment, also while the ring stays the same.
   void all_are_named(Instant now, bool no_other = false);
+  // The user's list is being read again. No dynamic child starts until list_is_current(), or for
+  // kListPatience.
+  void await_list(Instant now);
+  // An earlier read has been answered, so the awaited one only begins now.
+  void renew_list_patience(Instant now);
+  void list_is_current(Instant now);
+  // A handler has deleted the child. A failover may have started it from the list just before.
+  void unlisted(const Term& id, Instant now);
   // The ring of all up members as it is now, and the ring of those that own the children
   // (eligible.h). `leaving`: hand everything over.
   void ring_changed(std::shared_ptr<const Ring> up, std::shared_ptr<const Ring> owners,

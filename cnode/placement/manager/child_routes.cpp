@@ -19,8 +19,13 @@ Route ChildRoutes::route(const Term& id, Need need, Instant now) const {
     return holder ? Route{Route::Kind::there, *holder} : wait;
   }
 
-  if (parts_.holders.are_inferred()) return route_by_guess(id, need, now);
-  return route_by_records(id, need);
+  const Route found =
+      parts_.holders.are_inferred() ? route_by_guess(id, need, now) : route_by_records(id, need);
+  // The list that is being read may name the child.
+  const bool needs_list =
+      need == Need::start || need == Need::end || need == Need::entry || need == Need::exec;
+  return found.kind == Route::Kind::here && needs_list && parts_.status.awaits_list_until ? wait
+                                                                                          : found;
 }
 
 Route ChildRoutes::route_in_handoff(const Term& id, Need need) const {

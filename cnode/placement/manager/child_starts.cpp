@@ -26,7 +26,13 @@ std::optional<Term> ChildStarts::pop() {
   return std::nullopt;
 }
 
+void ChildStarts::resume_postponed() {
+  queued_.insert(queued_.begin(), postponed_.begin(), postponed_.end());
+  postponed_.clear();
+}
+
 std::vector<Term> ChildStarts::take_queued() {
+  resume_postponed();
   std::vector<Term> ids;
   while (auto id = pop()) ids.push_back(*std::move(id));
   return ids;
@@ -93,6 +99,11 @@ void ChildStarts::start(const Term& id, Instant now) {
     awaited_.try_emplace(id);
     return;
   }
+  if (parts_.status.awaits_list_until && !parts_.names.static_spec(id)) {
+    child->queued_to_start = true;
+    postponed_.push_back(id);
+    return;
+  }
 
   const SharedSpec spec = parts_.names.spec_of(id);
   if (!spec) {  // deleted; if it is added again, it is new here
@@ -105,6 +116,7 @@ void ChildStarts::start(const Term& id, Instant now) {
   if (is_down && parts_.declarations.went_to(id, now) == parts_.members.self()) {
     parts_.retries.later({id, "it was terminated just now", Failure::Tell::late}, now);
   } else if (!view || is_down) {
+    child->is_placed = true;
     begin(id, now);
     parts_.effects.add(MgrStart{spec, view.has_value()});
   } else if (view->state != Supervisor::ChildState::running) {

@@ -54,7 +54,9 @@ class ChildStarts {
   void forget_waiting();
   // Begins as many starts as there is room for.
   void pump(Instant now);
-  std::size_t queued_count() const { return queued_.size(); }
+  // Queues the dynamic children again whose turn came while their list was being read.
+  void resume_postponed();
+  std::size_t queued_count() const { return queued_.size() + postponed_.size(); }
 
   // ---- awaited ----------------------------------------------------------------------------------
   bool stop_awaiting(const Term& id) { return awaited_.erase(id) > 0; }
@@ -99,7 +101,8 @@ class ChildStarts {
 
   const Parts parts_;
   std::size_t limit_ = default_options().max_concurrent_starts;
-  std::deque<Term> queued_;  // It also has those that were withdrawn.
+  std::deque<Term> queued_;      // It also has those that were withdrawn.
+  std::vector<Term> postponed_;  // They count as queued.
   OrderedTable<Term, std::monostate> awaited_;
   std::unordered_map<Term, Start> starting_;
   std::uint64_t failure_count_ = 0;

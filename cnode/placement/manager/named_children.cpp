@@ -94,9 +94,12 @@ bool NamedChildren::take_changes(const SharedSpecs& children, std::vector<Term>&
 void NamedChildren::deleted(const Term& id, Instant now) {
   deleted_.erase(id);
   deleted_.try_emplace(id, now);
-  if (KnownChild* const child = known_.find(id)) child->wanted = false;
+  if (KnownChild* const child = known_.find(id)) child->wanted = child->is_placed = false;
+  unnamed_.erase(id);
   in_doubt_ = true;
 }
+
+void NamedChildren::handler_told(const Term& id) { deleted_.erase(id); }
 
 std::vector<Term> NamedChildren::deleted_since(Instant since, std::size_t limit) const {
   std::vector<Term> ids;

@@ -11,6 +11,7 @@
 #include <unordered_map>
 
 #include "placement/manager/known_children.h"
+#include "placement/manager/static_children.h"
 #include "storage/interface/named_change.h"
 
 namespace supervisorring {
@@ -24,6 +25,12 @@ class NamedChildren {
  public:
   explicit NamedChildren(KnownChildren& known) : known_(known) {}
 
+  // They are not owned.
+  void set_statics(const StaticChildren* statics) { statics_ = statics; }
+  // Returns null unless the supervisor's definition on this member has the child.
+  SharedSpec static_spec(const Term& id) const {
+    return statics_ ? statics_->find(id) : SharedSpec();
+  }
   // Gives a child that is `in_list`; null: it is not there any more.
   void set_list(std::function<SharedSpec(const Term& id)> list) { list_ = std::move(list); }
   // That list names all dynamic children but the temporary ones.
@@ -40,6 +47,8 @@ class NamedChildren {
   void take_all(const SharedSpecs&, Instant now);
   // Its handler is told after that, so lists that name it count for nothing for a moment.
   void deleted(const Term& id, Instant now);
+  // The handler has been told of the child's start or deletion, so the next list counts again.
+  void handler_told(const Term& id);
   bool is_deleted(const Term& id) const { return deleted_.contains(id); }
   std::vector<Term> deleted_since(Instant, std::size_t limit) const;
 
@@ -59,6 +68,7 @@ class NamedChildren {
 
   KnownChildren& known_;
   std::function<SharedSpec(const Term& id)> list_;
+  const StaticChildren* statics_ = nullptr;
   bool list_has_all_ = false;
   SharedSpecs named_;
   // named_ does not tell what is wanted: some are named twice, or were just deleted, or it has

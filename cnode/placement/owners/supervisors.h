@@ -15,10 +15,10 @@
 #include "otp/supervisor/supervisor.h"
 #include "placement/manager/child_manager.h"
 #include "placement/manager/progress.h"
+#include "placement/manager/static_children.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/repeatable_calls.h"
 #include "placement/owners/router.h"
-#include "placement/owners/static_children.h"
 #include "placement/stats/server_stats.h"
 #include "storage/interface/spec_source.h"
 
@@ -40,7 +40,7 @@ struct SupervisorState {
   StaticChildren static_children;
   Term module;                       // whose migrate/3 carries a child's state; []: none
   std::vector<Term> handlers;        // modules on the definition's node
-  std::unique_ptr<SpecSource> list;  // of dynamic children; never null
+  std::shared_ptr<SpecSource> list;  // of dynamic children; never null
   bool ended_by_intensity = false;
   // Why the last local supervisor ended; its process writes this.
   SupEndCause local_end = SupEndCause::stopped;
@@ -78,6 +78,12 @@ struct SupervisorState {
   bool gone = false;
   // Beside a BEAM: start_link waits there for the first children, at most until then.
   std::optional<Instant> up_until;
+
+  std::shared_ptr<SpecSource> make_list(Host& host, SpecStore& lists) const {
+    const auto* const remote = std::get_if<RemoteDefinition>(&definition.source);
+    const auto nodes = [node = remote ? remote->node : Term()] { return std::vector{node}; };
+    return make_spec_source(definition, handlers, nodes, host, lists);
+  }
 
   bool runs() const { return phase == SupervisorPhase::running; }
   // A child on demand is in no list, unless the supervisor had it before it got that flag.

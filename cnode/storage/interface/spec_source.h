@@ -24,7 +24,11 @@ class SpecStore;
 
 inline constexpr Duration kHandlerTimeout = std::chrono::seconds(10);
 
-class SpecSource {
+// Returns the BEAM nodes that have a supervisor's handlers, the preferred one first.
+using HandlerNodes = std::function<std::vector<Term>()>;
+
+// A read keeps its source alive, since a new definition may replace that meanwhile.
+class SpecSource : public std::enable_shared_from_this<SpecSource> {
  public:
   using Then = std::function<void(ProcessContext&)>;
   using Answer = StoreAnswer;
@@ -38,6 +42,12 @@ class SpecSource {
   virtual void started() { changed_ = true; }
   // Calls `then` when the children have been read, at once or later.
   virtual void read(ProcessContext&, Then then) = 0;
+  // A user's list changes without notice. After this call it is expired until a read that begins
+  // later has ended. The members' own list never expires.
+  virtual void expire() {}
+  bool is_expired() const { return is_expired_; }
+  // Notes a change that has been made to a user's list. A null spec stands for a deletion.
+  virtual void amend(const Term& /*id*/, const SharedSpec& /*spec*/) {}
   virtual bool reading() const { return false; }
   // True: a child that runs and is not named has been deleted.
   virtual bool complete() const { return true; }
@@ -84,11 +94,13 @@ class SpecSource {
   static StoreResult no_keeper(const Term& id);
 
   bool changed_ = true;
+  bool is_expired_ = false;
 };
 
 // Reads a C++ ChildHandler (supervisor_definition.h), or the dyn_child_handler modules on a BEAM.
 // Where there is neither, the members keep the list (spec_store.h).
-std::unique_ptr<SpecSource> make_spec_source(const SupervisorDefinition&,
-                                             const std::vector<Term>& handlers, Host&, SpecStore&);
+std::shared_ptr<SpecSource> make_spec_source(const SupervisorDefinition&,
+                                             const std::vector<Term>& handlers, HandlerNodes, Host&,
+                                             SpecStore&);
 
 }  // namespace supervisorring

@@ -29,7 +29,8 @@ class ListOfSupervisor : public SpecSource {
   }
   void read(ProcessContext& context, Then then) override {
     if (std::exchange(reading_, true)) return;
-    const auto read = [this, life = life_, then = std::move(then)](ProcessContext& own) {
+    const auto read = [this, alive = shared_from_this(), life = life_,
+                       then = std::move(then)](ProcessContext& own) {
       if (life != life_) return;
       reading_ = false;
       then(own);

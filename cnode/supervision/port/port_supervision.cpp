@@ -142,8 +142,7 @@ void PortSupervision::define(ProcessContext& context, PortSupervisor given, bool
   sup->flags = good->flags;
   sup->static_children = StaticChildren(std::move(good->children));
   sup->handlers = std::move(good->handlers);
-  sup->list = make_spec_source(sup->definition, sup->handlers, *state->settings.host,
-                               state->stores.children);
+  sup->list = sup->make_list(*state->settings.host, state->stores.children);
   beam_.takeover.insert_or_assign(name, std::move(given.children));
   if (taken_over) {
     sup->owners.told_kind = Owners::Told::unknown;  // what the predecessor has told the BEAM

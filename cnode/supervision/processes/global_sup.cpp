@@ -142,8 +142,7 @@ void GlobalSup::take_definition(ProcessContext& context, SupervisorInit init) {
   sup_->static_children = StaticChildren(std::move(init.children));
   if (sup_->handlers != init.handlers) {
     sup_->handlers = std::move(init.handlers);
-    sup_->list =
-        make_spec_source(sup_->definition, sup_->handlers, *parts_.settings.host, parts_.children);
+    sup_->list = sup_->make_list(*parts_.settings.host, parts_.children);
   }
   sup_->why.clear();
   const std::int64_t period = std::min<std::int64_t>(init.flags.period, INT64_MAX / 2) * 2;

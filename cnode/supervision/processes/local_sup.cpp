@@ -677,8 +677,11 @@ void LocalSup::note_end_requested(ProcessContext& context, const SupRequest& req
     return;
   // The manager reads the table, so it has to know why a child is gone before it sees that.
   sup_->manager->end_requested(request.id, context.time().now);
-  if (forget && view->state == Supervisor::ChildState::down)
+  if (forget && view->state == Supervisor::ChildState::down) {
     sup_->manager->names().deleted(request.id, context.time().now);
+    // A legacy node does not announce its deletions.
+    sup_->list->amend(request.id, {});
+  }
   sup_->manager_box.notify(context, MemberEvent::end_requested);
 }
 

@@ -37,6 +37,7 @@ void ManagerProcess::started(ProcessContext& context) {
   // A plain pointer, because the supervisor owns its manager.
   sup_->manager->names().set_list(
       [sup = sup_.get()](const Term& id) { return sup->list->find(id); });
+  sup_->manager->names().set_statics(&sup_->static_children);
   sup_->manager_box.open(context.self());
   sup_->manager_is_starting = false;
   sup_->list->started();
@@ -51,6 +52,7 @@ void ManagerProcess::started(ProcessContext& context) {
   for (const auto& [id, record] : parts_.settings.host->kept_for("handoff", sup_->name))
     sup_->manager->handoffs().source().take_over(id, record, context.time().now);
   refresh_peers(context);
+  expire_list(context.time().now);
   sup_->manager->attach(sup_->local.get(), context.time().now);
   handle_ring(context);  // reads the list, too
   take_up_list(context.time().now);
@@ -88,8 +90,13 @@ void ManagerProcess::handle_message(ProcessContext& context, const Term& message
     handle_call(context, message[1], message[2]);
   } else if (message.is_tagged("$gen_cast", 2)) {
     handle_cast(context, message[1]);
+  } else if (message.is_tagged(kListChanged, 3)) {
+    handle_list_change(context, message[1], message[2]);
   } else if (message == kManagerTimeout) {
     timer_at_.reset();
+    // The manager is about to go by the last list, which has to include the announced changes.
+    const auto until = sup_->manager->status().awaits_list_until;
+    if (until && *until <= context.time().now) take_up_list(context.time().now);
     sup_->manager->timeout(context.time().now);
   } else if (message == kReadListAgain) {
     read_list(context);
@@ -233,8 +240,10 @@ void ManagerProcess::activate_view(ProcessContext& context) {
   activated_ = followed_;
   NodeSet runners = parts_.views.view()->runners(sup_->name);
   if (!runners.contains(context.node_name())) return;
-  // The view has brought the members' list up to date, and with it the pins.
-  if (sup_->list->spreads_itself()) read_list(context);
+  // The view has brought the members' list up to date, and with it the pins. A user's list may
+  // have been changed by a member that this view has only just excluded.
+  expire_list(context.time().now);
+  if (sup_->list->spreads_itself() || sup_->list->is_expired()) read_list(context);
   sup_->manager->view_activated(activated_, std::move(runners), context.time().now);
 }
 
@@ -278,6 +287,7 @@ void ManagerProcess::take_ring(ProcessContext& context) {
   if (view.minority() != last_minority_)
     sup_->manager->stand_down(last_minority_ = view.minority(), context.time().now);
   forwarder_.ring_changed();
+  expire_list(context.time().now);
   // What members have announced may still wait in the box, and decides who runs the children.
   sup_->manager->handoffs().schedule().set_awaits_ring(true);
   refresh_peers(context);
@@ -286,8 +296,31 @@ void ManagerProcess::take_ring(ProcessContext& context) {
   read_list(context);
 }
 
+void ManagerProcess::handle_list_change(ProcessContext& context, const Term& id, const Term& spec) {
+  if (sup_->handlers.empty() || sup_->is_static(id)) return;
+  ChildManager& manager = *sup_->manager;
+  const auto checked = check_child_spec(spec, std::nullopt);
+  const auto* const added = std::get_if<ChildSpec>(&checked);
+  sup_->list->amend(id, added ? SharedSpec(*added) : SharedSpec());
+  if (!added) manager.unlisted(id, context.time().now);
+  manager.names().handler_told(id);
+  if (!added || added->restart == RestartType::temporary) return;
+
+  // Its holder may have been lost while add/1 was running.
+  const auto owner = manager.routes().owner_of(id);
+  if (!owner || *owner != context.node_name() || manager.children().view(id)) return;
+  expire_list(context.time().now);
+  read_list(context);
+}
+
+void ManagerProcess::expire_list(Instant now) {
+  sup_->list->expire();
+  if (sup_->list->is_expired()) sup_->manager->await_list(now);
+}
+
 void ManagerProcess::read_list(ProcessContext& context) {
   sup_->list->read(context, [this](ProcessContext& later) {
+    if (sup_->list->complete()) sup_->manager->renew_list_patience(later.time().now);
     take_up_list(later.time().now);
     perform(later);
   });
@@ -303,6 +336,8 @@ void ManagerProcess::take_up_list(Instant now) {
     all.insert(all.end(), dynamic.begin(), dynamic.end());
     sup_->manager->set_children(all, now);
   }
+  if (sup_->list->is_expired()) return;
+  sup_->manager->list_is_current(now);
   if (sup_->list->complete()) sup_->manager->all_are_named(now, sup_->list->spreads_itself());
 }
 

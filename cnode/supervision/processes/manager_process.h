@@ -79,6 +79,9 @@ class ManagerProcess : public Process {
   void activate_view(ProcessContext&);
   std::shared_ptr<const Ring> owners() const;
   void refresh_peers(ProcessContext&);
+  void handle_list_change(ProcessContext&, const Term& id, const Term& spec);
+  // A call of read_list() has to follow.
+  void expire_list(Instant now);
   void read_list(ProcessContext&);
   void take_up_list(Instant now);
   void perform(ProcessContext&);

@@ -46,6 +46,7 @@ void SpecWriter::keep(ProcessContext& context, const Term& sup, const Term& spec
   const Term to_list = listed ? with_attempt(to_wire(*listed), attempt_in(spec)) : spec;
   const ViewNumber promised = views_.promised();
   const auto kept = [=, this](ProcessContext& in, const StoreResult& result) {
+    if (result) announce(in, sup, child->id, spec);
     list_changed(in, sup);
     SupervisorState& of = *supervisors_.find(sup);
     // Who calls a pinned child next is to find it: the child manager hears of the pin first.
@@ -106,6 +107,19 @@ void AddedChild::answer(ProcessContext& context) {
   sup_->list->retract(context, id, [=, from = from_](ProcessContext& in, const StoreResult&) {
     in.reply(from, result);
   });
+}
+
+// This is no cast, because a member of 0.6 would log an unknown one.
+void SpecWriter::announce(ProcessContext& context, const Term& sup, const Term& id,
+                          const Term& spec) const {
+  const SupervisorState* const known = supervisors_.find(sup);
+  if (known == nullptr || known->handlers.empty()) return;
+
+  const Term news = tuple(atom(kListChanged), id, spec);
+  context.send(name_of_child_manager(sup), news);
+  for (const Term& node : ring_.up())
+    if (const PeerInfo* peer = peers_.find(node); peer && peer->hello)
+      context.send_noconnect(tuple(name_of_child_manager(sup), node), news);
 }
 
 void SpecWriter::list_changed(ProcessContext& context, const Term& sup) const {

@@ -28,6 +28,8 @@ class SpecWriter {
             SharedSpec child = {});
   // Where members do not hear of a change by themselves, their child managers read the list again.
   void list_changed(ProcessContext&, const Term& sup) const;
+  // Tells all members what a dyn_child_handler has stored for the child: its spec, or `deleted`.
+  void announce(ProcessContext&, const Term& sup, const Term& id, const Term& spec) const;
 
  private:
   void stop_again(ProcessContext&, const Term& sup, const SharedSpec&, SpecSource::Then then);

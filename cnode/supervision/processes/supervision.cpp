@@ -123,8 +123,7 @@ Result<bool> Supervision::define(SupervisorDefinition definition) {
     return Error{"expected an atom as a supervisor's name, got " + to_text(name, 100)};
   const auto sup =
       std::shared_ptr<SupervisorState>(new SupervisorState{std::move(definition), name});
-  sup->list = make_spec_source(sup->definition, sup->handlers, *state_->settings.host,
-                               state_->stores.children);
+  sup->list = sup->make_list(*state_->settings.host, state_->stores.children);
   if (!state_->supervisors.by_name.emplace(std::string(name.atom_name()), sup).second)
     return Error{"the supervisor " + to_text(name) + " is defined twice"};
   return true;

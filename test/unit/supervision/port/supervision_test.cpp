@@ -85,6 +85,8 @@ TEST_F(PortSupervisionTest, AChildThatStartsForeverHoldsStartLinkUpForAWhileOnly
 TEST_F(PortSupervisionTest, AHandlerThatAnswersNonsenseIsSaidOnce) {
   start();
   input(supervisor(T("[{dyn_child_handler, h}]")));
+  // A second read follows at once, since this one has begun before the supervisor's first view.
+  answer_calls("erpc", 4, "get_all", T("{ok, [nonsense, 17]}"));
   for (int round = 0; round < 3; ++round) {
     answer_calls("erpc", 4, "get_all", T("{ok, [nonsense, 17]}"));
     advance(std::chrono::seconds(10));
@@ -322,6 +324,9 @@ TEST_F(PortSupervisionTest, HandlersAreAskedOnTheBeamAndTheirListIsKept) {
   clear();
   input("{called, '$1', {ok, ['$2']}}", asked[1], spec("dyn"));
   EXPECT_TRUE(ordered("{keep, {handler, s, h}, ['$1']}", spec("dyn")));
+  EXPECT_TRUE(orders("start_child").empty()) << "that list is older than the first view";
+  EXPECT_TRUE(orders("supervisor_up").empty());
+  answer_calls("erpc", 4, "get_all", T("{ok, ['$1']}", spec("dyn")));
   EXPECT_EQ(order("start_child")[3], atom("dyn"));
 }
 

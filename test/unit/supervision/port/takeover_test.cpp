@@ -293,7 +293,9 @@ TEST_F(PortTakeoverTest, WhatAHandlerNamedToThePredecessorHoldsWhenItIsAway) {
   keep(T("{handler, s, h}"), list({spec("x")}));
   supervisor_with_handler();
   begin();
-  input("{called, '$1', {error, {exception, undef, []}}}", order("erpc")[1]);
+  // The list is read at the start, and again for the first view.
+  for (int read = 0; read < 2; ++read)
+    answer_calls("erpc", 4, "get_all", T("{error, {exception, undef, []}}"));
   EXPECT_EQ(order("start_child")[3], atom("x")) << text();
 }
 

@@ -19,9 +19,12 @@ class StaticChildren {
 
   const SharedSpecs& specs() const { return specs_; }
 
-  bool contains(const Term& id) const {
-    return std::ranges::binary_search(by_id_, id, is_before, &ChildSpec::id);
+  // Returns null if there is no such child.
+  SharedSpec find(const Term& id) const {
+    const auto found = std::ranges::lower_bound(by_id_, id, is_before, &ChildSpec::id);
+    return found == by_id_.end() || (*found)->id != id ? SharedSpec() : *found;
   }
+  bool contains(const Term& id) const { return static_cast<bool>(find(id)); }
 
  private:
   // The usual order of terms does not tell 1 from 1.0, which are different ids.

@@ -1,4 +1,4 @@
-#include "placement/owners/static_children.h"
+#include "placement/manager/static_children.h"
 
 #include <gtest/gtest.h>
 

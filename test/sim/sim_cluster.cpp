@@ -312,7 +312,8 @@ void SimCluster::kill_program(const std::string& name, Duration down) {
 void SimCluster::start_legacy(const std::string& name) {
   auto& member = members_[name];
   member = std::make_unique<Member>([] {}, [] {});
-  LegacyConfig legacy{kSupervisor, specs()[1][1], std::nullopt, member->copies, &member->view};
+  const Term init = specs()[1];
+  LegacyConfig legacy{kSupervisor, init[0], init[1], std::nullopt, member->copies, &member->view};
   const auto file = net_.files(name).find(kRingFileName);
   if (file != net_.files(name).end()) {
     auto node_set = decode_whole(file->second);

@@ -323,6 +323,26 @@ class LegacyManager : public Process {
   std::deque<Term> waiting_;
 };
 
+// It only shows the arguments with which it has started the other two.
+class LegacyGlobalSup : public Process {
+ public:
+  explicit LegacyGlobalSup(LegacyPtr legacy) : legacy_(std::move(legacy)) {}
+
+  void handle_message(ProcessContext& context, const Term& message) override {
+    if (!message.is_tagged("$gen_call", 3) || !message[2].is_tagged("get_childspec", 2)) return;
+    const Term &from = message[1], &request = message[2], &id = request[1];
+    const LegacyConfig& config = legacy_->config;
+    const Term arguments = id.atom_name().ends_with("LocalSup")
+                               ? list({atom(config.supervisor), config.flags})
+                               : list({atom(config.supervisor), config.specs, atom("my_sup")});
+    const Term start = tuple(id, atom("start_link"), arguments);
+    context.reply(from, tuple(atom("ok"), Term::map({{atom("id"), id}, {atom("start"), start}})));
+  }
+
+ private:
+  LegacyPtr legacy_;
+};
+
 class Idle : public Process {
   void handle_message(ProcessContext&, const Term&) override {}
 };
@@ -357,7 +377,7 @@ void make_legacy(Node& node, LegacyConfig config) {
       context.spawn(std::move(process), SpawnOptions{atom(name)});
     };
     spawn(std::make_unique<Idle>(), "Elixir.Supervisorring.App.Sup.SuperSup");
-    spawn(std::make_unique<Idle>(), sup + ".GlobalSup");
+    spawn(std::make_unique<LegacyGlobalSup>(legacy), sup + ".GlobalSup");
     spawn(std::make_unique<LegacySup>(legacy), sup);
     spawn(std::make_unique<LegacyManager>(legacy), sup + ".ChildManager");
     spawn(std::make_unique<LegacyRing>(legacy), kNanoRingName);

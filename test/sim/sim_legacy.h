@@ -25,6 +25,7 @@ namespace supervisorring::sim {
 
 struct LegacyConfig {
   std::string supervisor;  // its name
+  Term flags = {};
   // The supervisor's children: 6-tuples of gen_servers with a local name.
   Term specs;
   std::optional<Term> ring_file;  // its node_set

@@ -381,9 +381,16 @@ void define_elixir_supervisor(Node& node, const State& state) {
     define(name, 2, [state, name](ProcessContext& ctx, std::vector<Term> a, RpcDone done) {
       const Term request = tuple(atom(name), a[1]);
       const SupervisorState* sup = state->find(a[0]);
-      if (!sup || !sup->local) return done(noproc(a[0], request));
-      ctx.call(a[0], request, CallOptions{kMoveStepTimeout},
-               [done](ProcessContext&, CallResult answer) { done(answer_to_change(answer)); });
+      const auto pass_on = [=](ProcessContext& own, const CallResult&) {
+        const SupervisorState* const now = state->find(a[0]);
+        if (!now || !(now->local || now->runs())) return done(noproc(a[0], request));
+        own.call(a[0], request, CallOptions{kMoveStepTimeout},
+                 [done](ProcessContext&, CallResult answer) { done(answer_to_change(answer)); });
+      };
+      // A legacy node terminates the child that it hands over, whatever the answer is.
+      if (sup && sup->phase == SupervisorPhase::reading)
+        ctx.call(name_of_global_sup(a[0]), atom(kAwaitDefinition), {kMoveStepTimeout}, pass_on);
+      else pass_on(ctx, {});
     });
   }
   define("which_children", 1, [state](ProcessContext&, std::vector<Term> a, RpcDone done) {

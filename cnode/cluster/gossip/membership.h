@@ -59,6 +59,8 @@ class Membership {
   // To AskFormat; nullopt: the node does not say. Where `children_run` the format stays as it is.
   void format_answered(const Term& node, std::optional<HashFormat>, bool children_run, Time);
   // To AskMayJoin. Error: no, and why.
+  // Asks at once whether this member can run what the others run.
+  void ask_guard(Time);
   void guard_answered(const Result<bool>& may_join, Time);
   // A BEAM that would join places by this format. Taken where no other member is up and no child
   // runs: nobody disagrees then.
@@ -161,7 +163,6 @@ class Membership {
   void refuse(const std::string& why, Time);
 
   // standing aside, being removed
-  void ask_guard(Time);
   void stand_aside(const std::string& why, Time);
   void come_back(Time);
   void merge_aside(const RingSets& theirs, Time);

@@ -251,6 +251,10 @@ void NanoRing::exclude(ProcessContext& from, const Exclusion& exclusion) {
   input(from, [exclusion](Membership& core, Time) { core.exclude(exclusion); });
 }
 
+void NanoRing::ask_guard(ProcessContext& from) {
+  input(from, [](Membership& core, Time now) { core.ask_guard(now); });
+}
+
 void NanoRing::found(ProcessContext& from) {
   input(from, [](Membership& core, Time now) { core.found(now); });
 }

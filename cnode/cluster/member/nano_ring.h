@@ -70,6 +70,7 @@ class NanoRing : public PeerTopic {
   void forget_departed(ProcessContext&, std::vector<Term> names);
   void majority_is(ProcessContext&, Majority);
   void exclude(ProcessContext&, const Exclusion&);
+  void ask_guard(ProcessContext&);
   void found(ProcessContext&);
   // --join dns: as Membership has it. The node has started.
   void looked_up(ProcessContext&, std::vector<Term> members);

@@ -18,6 +18,10 @@ inline const Term kSuperSupName = atom("Elixir.Supervisorring.App.Sup.SuperSup")
 inline const Term kPeerName = atom("supervisorring_peer");
 // {list_changed, Id, Spec | deleted} tells a child manager what a handler has just stored.
 inline constexpr const char* kListChanged = "list_changed";
+// {'$redefined', Ids} tells a child manager which static children a new definition concerns.
+inline constexpr const char* kRedefined = "$redefined";
+// The global supervisor of a C node answers this call when the supervisor has started, or is late.
+inline constexpr const char* kAwaitDefinition = "$await_definition";
 
 // A change that takes longer is answered {error, child_server_timeout}, as by the original.
 inline constexpr Duration kChangeTimeout = std::chrono::seconds(10);

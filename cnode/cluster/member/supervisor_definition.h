@@ -1,8 +1,7 @@
 // SupervisorDefinition: where a supervisor's flags and children come from.
 //
-// A LocalDefinition has them in C++, and may have a ChildHandler. A RemoteDefinition names
-// Module:init(Arg) on a BEAM, which is called over erpc. The dyn_child_handler modules that init
-// names are called there too.
+// A LocalDefinition has them in C++, and may have a ChildHandler. A RemoteDefinition is that of the
+// BEAM members. It may also name Module:init(Arg) on one BEAM, which gives the first definition.
 #pragma once
 
 #include <memory>
@@ -39,7 +38,7 @@ struct LocalDefinition {
 
 struct RemoteDefinition {
   Term module;
-  Term node;  // []: not known yet; a member that runs the supervisor tells its definition
+  Term node;  // []: a member that runs the supervisor tells its definition
   Term argument;
 };
 

@@ -38,6 +38,12 @@ class CrashLoops {
   CrashLoops(std::int64_t intensity, std::int64_t period_s)
       : intensity_(intensity), period_s_(period_s) {}
 
+  void set_intensity(std::int64_t intensity, std::int64_t period_s) {
+    intensity_ = intensity;
+    period_s_ = period_s;
+    for (auto& [place, loop] : loops_) loop.intensity = RestartIntensity(intensity, period_s);
+  }
+
   // Counts the failure. Returns the delay, or nullopt if the child is to be restarted at once.
   std::optional<Duration> failed(Place, const Term& id, const Term& reason, Failed, Instant now);
   // Puts the child into backoff whatever its count.
@@ -68,7 +74,7 @@ class CrashLoops {
   Duration delay(Place, Loop&, Instant now);
   void set_timer(Place, Loop&, std::optional<Instant>);
 
-  const std::int64_t intensity_, period_s_;
+  std::int64_t intensity_, period_s_;
   std::unordered_map<Place, Loop> loops_;
   std::set<std::pair<Instant, Place>> timers_;
 };

@@ -102,6 +102,12 @@ class Supervisor {
         intensity_(flags.intensity, flags.period),
         loops_(flags.intensity, flags.period) {}
 
+  // The children go on, and their restarts are counted anew.
+  void set_flags(const SupervisorFlags& flags) {
+    flags_ = flags;
+    intensity_ = RestartIntensity(flags.intensity, flags.period);
+    loops_.set_intensity(flags.intensity, flags.period);
+  }
   // Names the children that back off although the flags say to escalate.
   void set_backs_off(std::function<bool(const Term& id, Instant now)> backs_off) {
     backs_off_ = std::move(backs_off);
@@ -318,7 +324,7 @@ class Supervisor {
   void reply(CallId call, Term value) { effects_.push_back(SupReply{call, std::move(value)}); }
 
   const Term name_;
-  const SupervisorFlags flags_;
+  SupervisorFlags flags_;
   RestartIntensity intensity_;
   CrashLoops loops_;
   std::function<bool(const Term& id, Instant now)> backs_off_;

@@ -72,6 +72,8 @@ struct Running {
   Instance instance;
   Term lineage = {};  // of that instance
 };
+// The reason for refusing a static child that the target's code lacks.
+inline constexpr const char* kNotDefined = "not_defined";
 struct Refused {
   Term why;  // an atom if the target is only not ready, otherwise a text
 };

@@ -329,6 +329,11 @@ void Source::handle_running(Handoff& handoff, const Running& running, Instant no
 
 void Source::handle_refused(Handoff& handoff, const Term& why, Instant now) {
   if (handoff.phase == Phase::retiring) return;
+  if (const Plan& plan = handoff.plan; why.is_atom(kNotDefined) && !handoff.failed) {
+    handoff.failed = Outcome{plan.id, plan.target, plan.purpose, now - handoff.began,
+                             "its code does not define this static child"};
+    handoff.failed->transient = handoff.failed->is_undefined = true;
+  }
   const std::string text = why.is_binary() ? std::string(why.bytes()) : to_text(why, 200);
   fail(handoff, "refused: " + text, why.is_atom(), now);
 }
@@ -420,11 +425,12 @@ void Source::fail(Handoff& handoff, std::string why, bool transient, Instant now
   if (handoff.phase == Phase::committing) leave_commit(handoff);
   if (handoff.phase == Phase::stopping) effects_.emplace_back(Record{plan.id, std::nullopt});
   send(handoff, Abort{});
-  const bool restarts_here = handoff.stopped && plan.target != self_;
+  const bool restarts_here = handoff.stopped && (plan.target != self_ || plan.former_spec);
   if (!handoff.failed)
     handoff.failed =
         Outcome{plan.id, plan.target, plan.purpose, now - handoff.began, std::move(why), transient};
   if (restarts_here) {
+    plan.spec = std::exchange(plan.former_spec, std::nullopt).value_or(plan.spec);
     plan.target = self_;
     plan.purpose = Purpose::move;
     plan.peer = Peer::current;

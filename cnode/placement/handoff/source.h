@@ -80,6 +80,8 @@ struct Plan {
   bool may_passivate = false;
   bool on_demand = false;  // the child is a server, which has all its state in the store
   bool serves_during_setup = false;
+  // An instance that was stopped to get a new spec restarts with this one if that fails.
+  std::optional<Term> former_spec = {};
 };
 
 struct Outcome {
@@ -87,9 +89,10 @@ struct Outcome {
   Purpose purpose;
   Duration took;
   std::optional<std::string> failure;
-  bool transient = false;    // the target was only not ready, or things have changed
-  bool passivated = false;   // the target has not heard of it
-  bool cut_replies = false;  // the server has moved with deferred replies open
+  bool transient = false;     // the target was only not ready, or things have changed
+  bool passivated = false;    // the target has not heard of it
+  bool cut_replies = false;   // the server has moved with deferred replies open
+  bool is_undefined = false;  // the target's code lacks this static child
 };
 
 class Source {

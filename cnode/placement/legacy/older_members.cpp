@@ -27,7 +27,18 @@ void OlderMembers::offer(ProcessContext& context, const handoff::Send& send,
   const Term& id = send.message.id;
   const handoff::Number number = send.message.number;
   out_.insert_or_assign(id, Outgoing{number, send.node});
-  const Term spec = to_tuple(std::get<ChildSpec>(check_child_spec(offer.spec, std::nullopt)));
+
+  // A legacy member starts whatever it is sent, so a C node sends that member's own spec.
+  const auto refuse = [&](const char* why) {
+    deliver(context, id, out_.at(id), handoff::Refused{atom(why)});
+  };
+  if (beams_.current() && !beams_.has_answered(send.node)) return refuse("not_ready");
+  const auto theirs = beams_.of(send.node);
+  const SharedSpec defined = theirs ? theirs->children.find(id) : SharedSpec();
+  if (theirs && !defined && is_marked_static(offer.spec)) return refuse(handoff::kNotDefined);
+
+  const Term spec = to_tuple(
+      defined ? *defined : std::get<ChildSpec>(check_child_spec(offer.spec, std::nullopt)));
   context.erpc(send.node, atom("Elixir.Supervisor"), atom("start_child"), {supervisor_, spec},
                kMoveStepTimeout, [this, id, number](ProcessContext& own, const CallResult& answer) {
                  start_answered(own, id, number, answer);

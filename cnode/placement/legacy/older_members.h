@@ -12,15 +12,17 @@
 #include "otp/node/post_box.h"
 #include "placement/handoff/protocol.h"
 #include "placement/manager/child_manager.h"
+#include "placement/owners/beam_definitions.h"
 
 namespace supervisorring {
 
 class OlderMembers {
  public:
-  OlderMembers(const Peers& peers, Term supervisor, const std::unique_ptr<ChildManager>& manager,
-               PostBox& manager_box)
+  OlderMembers(const Peers& peers, Term supervisor, const BeamDefinitions& beams,
+               const std::unique_ptr<ChildManager>& manager, PostBox& manager_box)
       : peers_(peers),
         supervisor_(std::move(supervisor)),
+        beams_(beams),
         manager_(manager),
         manager_box_(manager_box) {}
 
@@ -43,6 +45,7 @@ class OlderMembers {
 
   const Peers& peers_;
   const Term supervisor_;
+  const BeamDefinitions& beams_;
   const std::unique_ptr<ChildManager>& manager_;
   PostBox& manager_box_;
   std::unordered_map<Term, Outgoing> out_;  // by child id

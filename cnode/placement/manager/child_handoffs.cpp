@@ -194,7 +194,8 @@ void ChildHandoffs::begin_handoff(const Term& id, const Term& target, handoff::P
   const Supervisor::View view = *parts_.children.running(id);
   const bool native = !native_ || native_(view.spec);
   const PeerKind kind = parts_.members.kind_of(target);
-  Plan plan{id, to_wire(view.spec), {view.pid, view.pid, native}, target};
+  const Term spec = parts_.names.static_spec(id) ? marked_static(view.spec) : to_wire(view.spec);
+  Plan plan{id, spec, {view.pid, view.pid, native}, target};
   plan.purpose = purpose;
   plan.peer = kind == PeerKind::legacy ? Peer::legacy : Peer::current;
   plan.beside_beam = native_ != nullptr;
@@ -244,7 +245,13 @@ void ChildHandoffs::conclude(const handoff::Outcome& outcome, Instant now) {
                           " has moved with deferred replies open, so those calls run again or exit "
                           "with reply_lost");
 
-  if (is_local) {
+  const bool has_failed_to_update =
+      is_local && outcome.failure && outcome.purpose == handoff::Purpose::move && is_redefined(id);
+  if (has_failed_to_update) {
+    parts_.retries.later({id, "it keeps its former spec: " + *outcome.failure}, now);
+  } else if (outcome.is_undefined && !parts_.members.ring()->has(self())) {
+    drop_undefined(outcome);
+  } else if (is_local) {
     conclude_local(outcome);
   } else if (outcome.passivated) {
     durations_.add(outcome.took);
@@ -270,11 +277,21 @@ void ChildHandoffs::conclude(const handoff::Outcome& outcome, Instant now) {
 
   if (is_stale) {
     parts_.endings.depose_paused(id);
-  } else if (!is_local || !outcome.failure || outcome.transient ||
+  } else if (!is_local || !outcome.failure || (outcome.transient && !has_failed_to_update) ||
              outcome.purpose == handoff::Purpose::replay) {
     schedule_.review(id);
   }
   parts_.declarations.release_if_gone(id, now);
+}
+
+// A member that leaves or is drained cannot keep the child until the deploy is over.
+void ChildHandoffs::drop_undefined(const handoff::Outcome& outcome) {
+  const Term& id = outcome.id;
+  if (!parts_.saved->has_state(id))
+    parts_.effects.add(handoff::Dropped{
+        id, "the code on " + to_text(outcome.target, 100) + " does not define it"});
+  parts_.retries.erase(id);
+  parts_.endings.depose(id);
 }
 
 void ChildHandoffs::conclude_local(const handoff::Outcome& outcome) {
@@ -298,11 +315,29 @@ void ChildHandoffs::admit_offers() {
   const bool refuses_all = !local() || parts_.status.stands_down || parts_.status.is_leaving;
   if (!parts_.holders.are_known() && !refuses_all) return;
   for (handoff::Target::Offered& offered : in_.take_offers()) {
-    // A server starts as an activation here would, since a deploy may have renamed its module.
-    if (local() && local()->flags().on_demand && is_server_spec(offered.offer.spec))
-      offered.offer.spec = to_map(local()->flags().on_demand->spec_for(offered.id));
-    admit(offered);
+    if (auto spec = spec_for(offered)) {
+      offered.offer.spec = *std::move(spec);
+      admit(offered);
+    } else {
+      const bool is_sure =
+          !refuses_all && parts_.status.is_settled && !parts_.status.awaits_list_until;
+      in_.refuse(offered, atom(is_sure ? handoff::kNotDefined : "not_ready"));
+    }
   }
+}
+
+// The code on this member defines the servers and the static children, which a deploy may have
+// changed. A dynamic child keeps its spec.
+std::optional<Term> ChildHandoffs::spec_for(const handoff::Target::Offered& offered) const {
+  const Term& given = offered.offer.spec;
+  if (local() && local()->flags().on_demand && is_server_spec(given))
+    return to_map(local()->flags().on_demand->spec_for(offered.id));
+  if (offered.source == self()) return given;
+  if (const SharedSpec own = parts_.names.static_spec(offered.id)) return to_wire(*own);
+  if (!is_marked_static(given)) return given;
+
+  const SharedSpec listed = parts_.names.spec_of(offered.id);
+  return listed ? std::optional(to_wire(*listed)) : std::nullopt;
 }
 
 void ChildHandoffs::admit(const handoff::Target::Offered& offered) {
@@ -375,6 +410,7 @@ void ChildHandoffs::conclude(const handoff::Target::Arrival& arrival) {
 // ---- instances that others have overtaken ----------------------------------------------------
 
 void ChildHandoffs::review_instance(const Term& id, Instant now) {
+  if (is_redefined(id) && parts_.saved->standing(id) != Standing::stale) follow_definition(id, now);
   if (!may_hand_off(id)) return;
 
   const auto hand_off_here = [&](handoff::Purpose purpose) {
@@ -394,6 +430,39 @@ void ChildHandoffs::review_instance(const Term& id, Instant now) {
   else if (parts_.saved->is_outranked(id) && (ours || parts_.retries.find(id)) &&
            parts_.saved->is_claimed(id))
     hand_off_here(handoff::Purpose::move);
+}
+
+// ---- instances of an earlier definition ------------------------------------------------------
+
+bool ChildHandoffs::is_redefined(const Term& id) const {
+  const KnownChild* const child = parts_.children.find(id);
+  return child != nullptr && child->is_redefined;
+}
+
+// A child that is not idle is reviewed again when its start or its handoff has ended.
+void ChildHandoffs::follow_definition(const Term& id, Instant now) {
+  if (activity(id) != ChildActivity::idle) return;
+  KnownChild& child = *parts_.children.find(id);
+  const auto view = parts_.children.view(id);
+  const SharedSpec spec = parts_.names.static_spec(id);
+  const bool runs = view && view->state == Supervisor::ChildState::running;
+  // A child that has become a dynamic one keeps its spec.
+  child.is_redefined = view && (spec ? *spec != view->spec : !child.wanted);
+  if (!child.is_redefined) return;
+
+  if (spec ? runs && !parts_.saved->is_claimed(id) : parts_.status.awaits_list_until.has_value())
+    return parts_.retries.later({id, "its definition has changed", Failure::Tell::late}, now);
+  // If it is still defined, its owner starts it again.
+  if (!spec || !runs) return parts_.endings.remove_entry(id);
+  // A move gives it the target's spec anyway.
+  if (!parts_.children.is_ours(&child) && !parts_.declarations.is_cordoned()) return;
+  if (!schedule_.has_room()) return schedule_.review_when_there_is_room(id);
+
+  // Two instances on one node could not share a registered name, a port or a file.
+  handoff::Plan plan{
+      id, to_wire(*spec), {view->pid, view->pid, true}, self(), handoff::Order::stop_first};
+  plan.former_spec = to_wire(view->spec);
+  out_.begin(std::move(plan), now);
 }
 
 }  // namespace supervisorring

@@ -93,14 +93,20 @@ class ChildHandoffs {
   // Returns nullopt for a child that only a handoff can move. REQUIRES: it runs here.
   std::optional<ActivationTrials::Subject> trial_for(const Term& id, const Term& target) const;
   void conclude(const handoff::Outcome&, Instant now);
+  void drop_undefined(const handoff::Outcome&);
   void conclude_local(const handoff::Outcome&);
 
   void admit_offers();
+  // Returns nullopt for a static child that this member does not know.
+  std::optional<Term> spec_for(const handoff::Target::Offered&) const;
   void admit(const handoff::Target::Offered&);
   Term objection_to_commit(const Term& source, const Term& id);
   void conclude(const handoff::Target::Arrival&);
 
   void review_instance(const Term& id, Instant now);
+  bool is_redefined(const Term& id) const;
+  // REQUIRES: is_redefined(), which happens only on a C node.
+  void follow_definition(const Term& id, Instant now);
 
   const Parts parts_;
   handoff::Source& out_ = parts_.open.out;

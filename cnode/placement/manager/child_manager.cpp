@@ -76,6 +76,19 @@ void ChildManager::all_are_named(Instant now, bool no_other) {
   pump(now);
 }
 
+void ChildManager::redefine(std::span<const Term> ids, Instant now) {
+  for (const Term& id : ids) {
+    auto* const item = children_.seen(id);
+    if (item == nullptr) continue;
+    item->second.is_redefined = true;
+    handoffs_.schedule().review(id);
+  }
+  // A handler that the definition has lost leaves its children unlisted.
+  names_.ring_changed();
+  retries_.all_are_due(now);
+  pump(now);
+}
+
 void ChildManager::await_list(Instant now) {
   if (!status_.awaits_list_until) status_.awaits_list_until = now + kListPatience;
 }
@@ -262,6 +275,7 @@ void ChildManager::place_here(const Term& id, KnownChild& child,
   child.in_table = view.has_value();
   if (view) {
     child.seen_here = true;
+    if (child.is_redefined && !retries_.find(id)) handoffs_.schedule().review(id);
     if (view->state == Supervisor::ChildState::down && ring_change) starts_.queue(id);
     return;
   }
@@ -325,6 +339,7 @@ void ChildManager::pump(Instant now) {
 void ChildManager::start_done(const Term& id, const Term& result, Instant now) {
   starts_.finish(id, result, now);
   KnownChild* const child = children_.find(id);
+  if (child && child->is_redefined) handoffs_.schedule().review(id);
   if (child && child->owner && !children_.is_ours(child)) place_elsewhere(id, *child, now);
   declarations_.release_if_gone(id, now);
   pump(now);
@@ -334,9 +349,10 @@ void ChildManager::run_retries(Instant now) {
   for (const Term& id : retries_.due(now)) {
     KnownChild* const child = children_.find(id);
     const bool busy = children_.is_busy(id);
+    if (child && child->is_redefined) handoffs_.schedule().review(id);
     if (children_.is_ours(child) && child->wanted) {
       if (!busy && !open_.contains(id)) starts_.queue(id);
-      else if (children_.running(id)) retries_.erase(id);
+      else if (children_.running(id) && !child->is_redefined) retries_.erase(id);
     } else if (!child || !child->owner || children_.is_ours(child) || !children_.view(id)) {
       retries_.erase(id);
     } else if (!open_.out.contains(id)) {

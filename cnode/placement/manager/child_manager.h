@@ -66,6 +66,9 @@ class ChildManager {
   // Every handler has answered: the children given last are all there are (named_children.h).
   // `no_other`: what they do not name is ended after a moment, also while the ring stays the same.
   void all_are_named(Instant now, bool no_other = false);
+  // A new definition has added, changed or removed these static children. Call set_children()
+  // first.
+  void redefine(std::span<const Term> ids, Instant now);
   // The user's list is being read again. No dynamic child starts until list_is_current(), or for
   // kListPatience.
   void await_list(Instant now);

@@ -28,7 +28,8 @@ struct KnownChild {
   bool waits_for_node : 1 = false;  // as its spec says
   bool had_other_owner : 1 = false;
   bool is_placed : 1 = false;  // Its instance here comes from a list or a handoff, not a request.
-  bool in_table = false;       // false: it is not in the local supervisor's table
+  bool is_redefined : 1 = false;  // Its instance here may be of an earlier definition.
+  bool in_table = false;          // false: it is not in the local supervisor's table
   bool queued_to_start = false;
   std::uint32_t number = 0;  // in the order in which they became known
   // By the last settled ring, a name() of KnownChildren; null before the first. []: nobody, since

@@ -25,6 +25,16 @@ class StaticChildren {
     return found == by_id_.end() || (*found)->id != id ? SharedSpec() : *found;
   }
   bool contains(const Term& id) const { return static_cast<bool>(find(id)); }
+  // Returns the children that only one of the two has, or whose specs differ.
+  std::vector<Term> differences(const StaticChildren& other) const {
+    std::vector<Term> ids;
+    for (const SharedSpec& spec : specs_)
+      if (const SharedSpec theirs = other.find(spec->id); !theirs || *theirs != *spec)
+        ids.push_back(spec->id);
+    for (const SharedSpec& spec : other.specs_)
+      if (!contains(spec->id)) ids.push_back(spec->id);
+    return ids;
+  }
 
  private:
   // The usual order of terms does not tell 1 from 1.0, which are different ids.
@@ -33,5 +43,20 @@ class StaticChildren {
   SharedSpecs specs_;
   SharedSpecs by_id_;  // A hash set would add a twentieth to the memory of a C++ child.
 };
+
+// The offer of a static child has this key in its spec, where release 0.6 ignores it.
+inline constexpr const char* kStaticKey = "$static";
+
+inline Term marked_static(const ChildSpec& spec) {
+  const Term map = to_map(spec);
+  std::vector<Term::Pair> pairs(map.pairs().begin(), map.pairs().end());
+  pairs.emplace_back(atom("start"), spec.start);  // to_map() omits a temporary child's arguments.
+  pairs.emplace_back(atom(kStaticKey), Term::boolean(true));
+  return Term::map(std::move(pairs));
+}
+
+inline bool is_marked_static(const Term& spec) {
+  return spec.is_map() && spec.find(kStaticKey) != nullptr;
+}
 
 }  // namespace supervisorring

@@ -16,6 +16,7 @@
 #include "placement/manager/child_manager.h"
 #include "placement/manager/progress.h"
 #include "placement/manager/static_children.h"
+#include "placement/owners/beam_definitions.h"
 #include "placement/owners/owner_resolver.h"
 #include "placement/owners/repeatable_calls.h"
 #include "placement/owners/router.h"
@@ -29,7 +30,7 @@ class LocalSup;
 enum class SupervisorPhase : std::uint8_t { reading, running, restarting, down };
 
 struct SupervisorState {
-  SupervisorDefinition definition;  // the global supervisor learns its node where none was named
+  SupervisorDefinition definition;
   const Term name;
 
   // Written by the global supervisor.
@@ -39,8 +40,11 @@ struct SupervisorState {
   SupervisorFlags flags;
   StaticChildren static_children;
   Term module;                       // whose migrate/3 carries a child's state; []: none
-  std::vector<Term> handlers;        // modules on the definition's node
+  std::vector<Term> handlers;        // modules on the BEAM nodes
   std::shared_ptr<SpecSource> list;  // of dynamic children; never null
+  // A read of the list may outlive the supervisor.
+  const std::shared_ptr<BeamDefinitions> beams = std::make_shared<BeamDefinitions>();
+  PostBox definition_box;  // It is open while a C node follows the BEAMs' definition.
   bool ended_by_intensity = false;
   // Why the last local supervisor ended; its process writes this.
   SupEndCause local_end = SupEndCause::stopped;
@@ -81,7 +85,9 @@ struct SupervisorState {
 
   std::shared_ptr<SpecSource> make_list(Host& host, SpecStore& lists) const {
     const auto* const remote = std::get_if<RemoteDefinition>(&definition.source);
-    const auto nodes = [node = remote ? remote->node : Term()] { return std::vector{node}; };
+    const auto nodes = [known = beams, node = remote ? remote->node : Term()] {
+      return known->handler_nodes(node);
+    };
     return make_spec_source(definition, handlers, nodes, host, lists);
   }
 

@@ -1,10 +1,8 @@
 #include "supervision/processes/global_sup.h"
 
 #include <algorithm>
-#include <set>
 
 #include "cluster/member/nano_ring.h"
-#include "cluster/member/node_names.h"
 #include "cluster/member/requests.h"
 #include "placement/owners/supervisors.h"
 
@@ -14,10 +12,10 @@ namespace {
 
 // The original's README names this MaxR. Its period is twice the local supervisor's MaxT.
 constexpr std::int64_t kGlobalIntensity = 2;
-constexpr Duration kFirstPause = std::chrono::milliseconds(200);
-constexpr Duration kLastPause = std::chrono::seconds(5);
+// A legacy node that has added this one needs some rounds of gossip to tell it so.
+constexpr Duration kDefinitionPatience = std::chrono::seconds(15);
 const Term kTakeIt = atom("$take_definition");
-const Term kReadAgain = atom("$read_definition");
+const Term kStopAwaiting = atom("$stop_awaiting");
 
 }  // namespace
 
@@ -37,117 +35,75 @@ void GlobalSup::started(ProcessContext& context) {
   parts_.faults.supervisor_started(sup_->name);
   context.cast(kSuperSupName, tuple(atom("monitor"), name_of_global_sup(sup_->name)));
   if (const auto* local = std::get_if<LocalDefinition>(&sup_->definition.source))
-    return take_definition(context, SupervisorInit{local->flags, local->children, {}});
-  read_definition(context);
-}
+    return start_with(context, {Term(), local->flags, StaticChildren(local->children), {}});
 
-// The node that was named, or another member that runs the supervisor: each try asks the next one.
-std::optional<Term> GlobalSup::next_source() {
-  std::vector<Term> nodes;
-  const Term& named = std::get<RemoteDefinition>(sup_->definition.source).node;
-  if (named.is_atom()) nodes.push_back(named);
-  for (const Term& node : parts_.ring.up())
-    if (const PeerInfo* const peer = parts_.peers.find(node);
-        peer != nullptr && peer->hello && node != named && peer->hello->runs(sup_->name))
-      nodes.push_back(node);
-  if (nodes.empty()) return std::nullopt;
-  // A BEAM also has the handlers that a definition may name.
-  if (!named.is_atom())
-    std::ranges::stable_partition(nodes, [this](const Term& node) {
-      return parts_.peers.find(node)->hello->kind.is_atom("beam");
-    });
-  return nodes[tries_++ % nodes.size()];
-}
-
-// A member of ours that runs the supervisor has its definition; any other node has the module.
-void GlobalSup::read_definition(ProcessContext& context) {
-  const auto source = next_source();
-  if (!source) return wait_for_source(context);
-  context.erpc(*source, atom("supervisorring"), atom("definition"), {sup_->name},
-               std::chrono::seconds(10),
-               [this, source = *source](ProcessContext& later, CallResult answer) {
-                 Term& named = std::get<RemoteDefinition>(sup_->definition.source).node;
-                 if (!answer.ok || !answer.value.is_tagged("ok", 3))
-                   return named.is_atom() ? call_init(later) : wait_for_source(later);
-                 if (!named.is_atom()) named = source;  // where its modules are
-                 sup_->module = answer.value[1];
-                 definition_answered(later, {true, tuple(atom("ok"), answer.value[2])});
-               });
-}
-
-// No node was named, and no member that runs the supervisor has answered. Who has misspelt its name
-// sees those that there are.
-void GlobalSup::wait_for_source(ProcessContext& context) {
-  std::set<Term, Precedes> others;
-  for (const Term& node : parts_.ring.up())
-    if (const PeerInfo* const peer = parts_.peers.find(node); peer != nullptr && peer->hello)
-      others.insert(peer->hello->supervisors.begin(), peer->hello->supervisors.end());
-  std::string why = "no member that runs it has said how it is defined";
-  if (!others.empty() && !others.contains(sup_->name)) {
-    why = "no member runs a supervisor of this name; they run " +
-          names({others.begin(), others.end()});
-    if (sup_->why != why)
-      context.log(LogLevel::warning, "supervisor " + to_text(sup_->name) + ": " + why);
-  }
-  sup_->why = std::move(why);
-  context.send_after(kFirstPause, context.self(), kReadAgain);
-}
-
-void GlobalSup::call_init(ProcessContext& context) {
-  const auto& remote = std::get<RemoteDefinition>(sup_->definition.source);
-  sup_->module = remote.module;
-  context.erpc(
-      remote.node, remote.module, atom("init"), {remote.argument}, std::chrono::seconds(10),
-      [this](ProcessContext& ctx, CallResult answer) { definition_answered(ctx, answer); });
-}
-
-void GlobalSup::definition_answered(ProcessContext& context, const CallResult& answer) {
-  const auto& remote = std::get<RemoteDefinition>(sup_->definition.source);
-  std::string why;
-  if (answer.ok) {
-    auto init = check_init(remote.module, answer.value);
-    if (auto* good = std::get_if<SupervisorInit>(&init))
-      return learn_format(context, std::move(*good));
-    why = to_text(std::get<Term>(init), 500);
-  } else {
-    why = to_text(answer.value, 300);
-  }
-  why = "the definition of " + to_text(sup_->name) +
-        " could not be read: " + to_text(remote.module) + ":init(" + to_text(remote.argument, 100) +
-        ") on " + to_text(remote.node) + ": " + why;
-  if (sup_->why != why) context.log(LogLevel::warning, why + "; trying again");
-  sup_->why = why;
-  back_off_ = back_off_ == Duration::zero() ? kFirstPause : std::min(back_off_ * 2, kLastPause);
-  context.send_after(back_off_, context.self(), kReadAgain);
+  reader_.emplace(parts_.peers, *sup_, [this](ProcessContext& own, const Term& source) {
+    if (intensity_) redefine(own, source);
+    else learn_format(own, source);
+  });
+  reader_->start(context);
 }
 
 // If no member has told the ring's hash format, the definition's node does. The ring gets the
 // format before $take_definition arrives here, so before the first child starts.
-void GlobalSup::learn_format(ProcessContext& context, SupervisorInit init) {
+void GlobalSup::learn_format(ProcessContext& context, const Term& source) {
   const Membership* const ring =
       parts_.settings.nano_ring ? parts_.settings.nano_ring->membership() : nullptr;
   if (!ring || ring->format_source() != FormatSource::none)
-    return take_definition(context, std::move(init));
-  read_ = std::move(init);
-  context.erpc(std::get<RemoteDefinition>(sup_->definition.source).node, atom("erlang"),
-               atom("term_to_binary"), {atom("a")}, kAskTimeout,
+    return start_with(context, *sup_->beams->current());
+  context.erpc(source, atom("erlang"), atom("term_to_binary"), {atom("a")}, kAskTimeout,
                [this](ProcessContext& later, CallResult answer) {
                  parts_.settings.nano_ring->hint_format(later, answer);
                  later.send(later.self(), kTakeIt);
                });
 }
 
-void GlobalSup::take_definition(ProcessContext& context, SupervisorInit init) {
-  sup_->flags = init.flags;
-  sup_->static_children = StaticChildren(std::move(init.children));
-  if (sup_->handlers != init.handlers) {
-    sup_->handlers = std::move(init.handlers);
+void GlobalSup::take_definition(const BeamDefinition& definition) {
+  sup_->module = definition.module;
+  sup_->flags = definition.flags;
+  sup_->static_children = definition.children;
+  if (std::exchange(sup_->handlers, definition.handlers) != definition.handlers) {
     sup_->list = sup_->make_list(*parts_.settings.host, parts_.children);
+    if (sup_->manager) sup_->manager->names().set_list_has_all(false);
   }
-  sup_->why.clear();
-  const std::int64_t period = std::min<std::int64_t>(init.flags.period, INT64_MAX / 2) * 2;
+  const std::int64_t period = std::min<std::int64_t>(definition.flags.period, INT64_MAX / 2) * 2;
   intensity_.emplace(kGlobalIntensity, period);
+}
+
+void GlobalSup::start_with(ProcessContext& context, const BeamDefinition& definition) {
+  take_definition(definition);
+  sup_->why.clear();
   start_both(context);
+  stop_awaiting(context);
+}
+
+void GlobalSup::redefine(ProcessContext& context, const Term& source) {
+  const BeamDefinition& definition = *sup_->beams->current();
+  std::vector<Term> changed = definition.children.differences(sup_->static_children);
+  context.log(LogLevel::notice, "supervisor " + to_text(sup_->name) +
+                                    " follows the definition of " + to_text(source) +
+                                    ", in which " + std::to_string(changed.size()) +
+                                    " static children differ");
+
+  take_definition(definition);
+  if (sup_->local) sup_->local->set_flags(sup_->flags);
+  if (manager_.is_pid())
+    context.send(manager_, tuple(atom(kRedefined), Term::list(std::move(changed))));
+  announce(context);
+  // This node may lack a class for the new children, or have all that it needs now.
+  if (parts_.settings.nano_ring) parts_.settings.nano_ring->ask_guard(context);
+}
+
+// A legacy node asks for one child after the other, so all of them share one deadline.
+void GlobalSup::await_definition(ProcessContext& context, const Term& from) {
+  if (!awaiting_) return context.reply(from, atom("ok"));
+  if (awaiting_->empty()) context.send_after(kDefinitionPatience, context.self(), kStopAwaiting);
+  awaiting_->push_back(from);
+}
+
+void GlobalSup::stop_awaiting(ProcessContext& context) {
+  if (const auto callers = std::exchange(awaiting_, std::nullopt))
+    for (const Term& from : *callers) context.reply(from, atom("ok"));
 }
 
 void GlobalSup::start_both(ProcessContext& context) {
@@ -182,10 +138,12 @@ void GlobalSup::announce(ProcessContext& context) {
 
 void GlobalSup::handle_message(ProcessContext& context, const Term& message) {
   if (message.is_tagged("EXIT", 3)) return handle_exit(context, message[1], message[2]);
-  if (message == kReadAgain) return read_definition(context);
-  if (message == kTakeIt && read_)
-    return take_definition(context, *std::exchange(read_, std::nullopt));
+  if (reader_ && reader_->handle(context, message)) return;
+  if (message == kTakeIt && !intensity_ && sup_->beams->current())
+    return start_with(context, *sup_->beams->current());
+  if (message == kStopAwaiting) return stop_awaiting(context);
   if (!message.is_tagged("$gen_call", 3)) return;
+  if (message[2].is_atom(kAwaitDefinition)) return await_definition(context, message[1]);
   const auto child = [](std::string_view id, const Term& pid) {
     return tuple(atom(id), pid.is_pid() ? pid : atom("undefined"),
                  atom(id == "LocalSup" ? "supervisor" : "worker"), atom("dynamic"));
@@ -225,6 +183,7 @@ void GlobalSup::handle_exit(ProcessContext& context, const Term& pid, const Term
 }
 
 void GlobalSup::ended(ProcessContext& context, const Term& reason) {
+  sup_->definition_box.close();
   sup_->phase = SupervisorPhase::down;
   sup_->down_since = context.time().now;
   if (sup_->why.empty()) sup_->why = "it ended: " + to_text(reason, 200);

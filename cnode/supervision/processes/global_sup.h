@@ -1,8 +1,8 @@
 // GlobalSup: the process `<Sup>.GlobalSup`. Restarts the local supervisor and the child manager,
 // both when one ends.
 //
-// spawn_global_sup() starts it. First it reads the supervisor's definition, and tries again until
-// the definition's node answers. After too many restarts it ends, and SuperSup ends the supervisor
+// spawn_global_sup() starts it. It waits for the supervisor's definition, and applies each later
+// one (definition_reader.h). After too many restarts it ends, and SuperSup ends the supervisor
 // on the other members. After an auto_shutdown it ends on this member only.
 #pragma once
 
@@ -16,6 +16,7 @@
 #include "otp/supervisor/intensity.h"
 #include "placement/owners/child_faults.h"
 #include "storage/interface/spec_store.h"
+#include "supervision/processes/definition_reader.h"
 #include "supervision/processes/process_factory.h"
 
 namespace supervisorring {
@@ -38,24 +39,23 @@ class GlobalSup : public Process {
   void ended(ProcessContext&, const Term& reason) override;
 
  private:
-  std::optional<Term> next_source();  // nullopt: none was named, and none is known yet
-  void read_definition(ProcessContext&);
-  void wait_for_source(ProcessContext&);
-  void call_init(ProcessContext&);
-  void definition_answered(ProcessContext&, const CallResult&);
-  void learn_format(ProcessContext&, SupervisorInit);
-  void take_definition(ProcessContext&, SupervisorInit);
+  void learn_format(ProcessContext&, const Term& source);
+  void take_definition(const BeamDefinition&);
+  void start_with(ProcessContext&, const BeamDefinition&);
+  void redefine(ProcessContext&, const Term& source);
+  void await_definition(ProcessContext&, const Term& from);
+  void stop_awaiting(ProcessContext&);
   void start_both(ProcessContext&);
   void handle_exit(ProcessContext&, const Term& pid, const Term& reason);
   void announce(ProcessContext&);
 
   const Parts parts_;
   std::shared_ptr<SupervisorState> sup_;
-  std::optional<RestartIntensity> intensity_;
-  std::optional<SupervisorInit> read_;  // while its node is asked for the hash format
-  Duration back_off_{};
-  std::size_t tries_ = 0;  // to read the definition
-  Term local_, manager_;   // pids; [] while not running
+  std::optional<RestartIntensity> intensity_;  // It is set with the first definition.
+  std::optional<DefinitionReader> reader_;
+  // These callers wait for the definition. Once it is absent, nobody is made to wait.
+  std::optional<std::vector<Term>> awaiting_{std::in_place};
+  Term local_, manager_;  // pids; [] while not running
   bool restarting_ = false;
 };
 

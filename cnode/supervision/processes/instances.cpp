@@ -138,19 +138,25 @@ void Instances::transferred_on_beam(ProcessContext& context, const Ticket& ticke
 
 void Instances::call_on_target(ProcessContext& context, const Ticket& ticket,
                                const handoff::Transfer& transfer, Callback callback) {
-  if (!sup_.module.is_atom()) return seal_without_callback(context, ticket, transfer);
-  const char* const function = name_of(callback);
+  // During a deploy, the target's code may have other names for the modules.
   const Term node = transfer.to.pid.node();
+  const auto theirs = sup_.beams->of(node);
+  const Term module = theirs ? theirs->module : sup_.module;
+  const SharedSpec defined = theirs ? theirs->children.find(ticket.id) : SharedSpec();
+
+  if (!module.is_atom()) return seal_without_callback(context, ticket, transfer);
+  const char* const function = name_of(callback);
   context.erpc(
-      node, sup_.module, atom(function),
-      {child_for_callback(transfer.spec), transfer.from.access, transfer.to.access},
+      node, module, atom(function),
+      {child_for_callback(defined ? to_tuple(*defined) : transfer.spec), transfer.from.access,
+       transfer.to.access},
       settings_.migrate_timeout(), [=, this](ProcessContext& own, const CallResult& answer) {
-        const bool undefined = !answer.ok && is_undefined(answer.value, sup_.module, function);
+        const bool undefined = !answer.ok && is_undefined(answer.value, module, function);
         if (undefined && callback == Callback::conflict)
           return call_on_target(own, ticket, transfer, Callback::migrate);
         if (!answer.ok && !undefined)
           return fail(own, ticket,
-                      to_text(sup_.module) + ":" + function + "/3 on " + to_text(node) + ": " +
+                      to_text(module) + ":" + function + "/3 on " + to_text(node) + ": " +
                           to_text(answer.value, 200));
         const Callback ran = undefined ? Callback::none : callback_that_ran(callback, answer.value);
         if (ran == Callback::none) seal_without_callback(own, ticket, transfer);
@@ -415,9 +421,12 @@ bool Instances::started(ProcessContext& context, StartToken token, const Result<
 
 // Only the BEAM that would run migrate knows whether there is one.
 void Instances::hold_unless_migrated(ProcessContext& context, const Candidate& fresh) {
+  const auto theirs = sup_.beams->of(fresh.holder.node());
+  const SharedSpec defined = theirs ? theirs->children.find(fresh.spec->id) : SharedSpec();
   context.erpc(fresh.is_from_beam ? fresh.holder.node() : context.node_name(),
                atom("supervisorring_transfer"), atom("may_migrate"),
-               {sup_.module, fresh.spec->modules}, kMoveStepTimeout,
+               {theirs ? theirs->module : sup_.module, (defined ? defined : fresh.spec)->modules},
+               kMoveStepTimeout,
                [this, ticket = fresh.ticket](ProcessContext& own, const CallResult& answer) {
                  Candidate* const still = candidate(ticket);
                  if (still == nullptr) return;

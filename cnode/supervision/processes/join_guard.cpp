@@ -14,6 +14,7 @@ namespace supervisorring {
 namespace {
 
 constexpr Duration kDefinitionsTimeout = std::chrono::seconds(5);
+constexpr Duration kLookForDefinition = std::chrono::milliseconds(100);
 constexpr Duration kLateHello = std::chrono::seconds(10);
 // A supervisor that one member ended everywhere has ended on all members by then.
 constexpr Duration kEndReachesAll = std::chrono::seconds(2);
@@ -145,9 +146,19 @@ bool JoinGuard::owned_here(const PeerHello& hello, const Term& supervisor) const
          std::ranges::count(set->second.nodes, parts_.ring.self()) > 0;
 }
 
-// Only before this node is up: later its supervisors are placed by all members (owner_resolver.h).
 std::string JoinGuard::refused(const Term& legacy, const Term& supervisor) const {
   const SupervisorState* const sup = parts_.supervisors.find(supervisor);
+  // A legacy member that has not answered is still starting, and hands nothing over meanwhile.
+  if (sup && sup->phase == SupervisorPhase::reading && !sup->beams->current() &&
+      sup->beams->has_answered(legacy)) {
+    const std::string name = to_text(supervisor);
+    return to_text(legacy) + " runs the supervisor " + name +
+           ", whose definition cannot be read from it: use --supervisor " + name + "=MODULE@" +
+           std::string(legacy.atom_name()) +
+           "=ARGUMENT, with the module and the argument of its start_link";
+  }
+  // Only before this node is up: later its supervisors are placed by all members
+  // (owner_resolver.h).
   if (parts_.ring.is_up(parts_.ring.self()) || !sup || sup->flags.members.is_all()) return "";
   return to_text(legacy) + " runs the supervisor " + to_text(supervisor) +
          " and places its children by all members; here it is defined with members => " +
@@ -180,6 +191,14 @@ void JoinGuard::ask_beam(ProcessContext& context, const Term& node) {
 }
 
 void JoinGuard::ask_manager(ProcessContext& context, const Term& node, const Term& manager) {
+  const std::string_view name = manager.atom_name();
+  const SupervisorState* const sup =
+      parts_.supervisors.find(atom(name.substr(0, name.size() - kManager.size())));
+  if (sup && sup->phase == SupervisorPhase::reading && context.time().now < reading_until_) {
+    awaits_definition_ = true;
+    return;
+  }
+
   ++open_;
   context.erpc(
       node, atom("sys"), atom("get_state"), {manager}, kAnswer,
@@ -259,6 +278,11 @@ void JoinGuard::leave_to_beams(ProcessContext& context) {
 
 void JoinGuard::answered(ProcessContext& context) {
   if (--open_ > 0) return;
+  if (std::exchange(awaits_definition_, false)) {
+    found_.clear();
+    context.send_after(kLookForDefinition, context.self(), atom("look"));
+    return;
+  }
   // One of ours must not be judged as a legacy member. Its hello says what it runs.
   if (std::exchange(hello_is_late_, false) && context.time().now < begun_ + kLateHello) {
     found_.clear();

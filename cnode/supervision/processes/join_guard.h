@@ -83,7 +83,8 @@ class JoinGuard : public Process {
 
   std::vector<RemoteSupervisor> found_;
   Instant until_{}, reading_until_{};
-  bool hello_is_late_ = false;  // of a BEAM that was asked as a legacy member
+  bool awaits_definition_ = false;  // of a supervisor that a legacy member runs
+  bool hello_is_late_ = false;      // of a BEAM that was asked as a legacy member
 };
 
 }  // namespace supervisorring

@@ -533,6 +533,10 @@ void LocalSup::dispatch(ProcessContext& context, Call call) {
 
 void LocalSup::carry_out(ProcessContext& context, Call call) {
   const SupRequest& request = call.request;
+  // A legacy node hands a child over by start_child, with the spec of its own release.
+  if (request.is(Kind::start_child) && !parts_.views.view() && sup_->is_static(request.id) &&
+      sup_->manager)
+    call.request.spec = sup_->manager->names().spec_of(request.id);
   take_up_failing(context, request);
   // A child that waits in backoff can be deleted without being terminated first.
   if (request.is(Kind::delete_child) && sup_->local->awaits_attempt(request.id))

@@ -92,6 +92,8 @@ void ManagerProcess::handle_message(ProcessContext& context, const Term& message
     handle_cast(context, message[1]);
   } else if (message.is_tagged(kListChanged, 3)) {
     handle_list_change(context, message[1], message[2]);
+  } else if (message.is_tagged(kRedefined, 2) && message[1].is_list()) {
+    handle_new_definition(context, message[1].elements());
   } else if (message == kManagerTimeout) {
     timer_at_.reset();
     // The manager is about to go by the last list, which has to include the announced changes.
@@ -313,6 +315,21 @@ void ManagerProcess::handle_list_change(ProcessContext& context, const Term& id,
   read_list(context);
 }
 
+void ManagerProcess::handle_new_definition(ProcessContext& context, std::span<const Term> ids) {
+  const Instant now = context.time().now;
+  expire_list(now);
+  take_all_children(now);
+  sup_->manager->redefine(ids, now);
+  read_list(context);
+}
+
+void ManagerProcess::take_all_children(Instant now) {
+  SharedSpecs all = sup_->static_children.specs();
+  const SharedSpecs dynamic = sup_->list->children();
+  all.insert(all.end(), dynamic.begin(), dynamic.end());
+  sup_->manager->set_children(all, now);
+}
+
 void ManagerProcess::expire_list(Instant now) {
   sup_->list->expire();
   if (sup_->list->is_expired()) sup_->manager->await_list(now);
@@ -330,12 +347,7 @@ void ManagerProcess::take_up_list(Instant now) {
   if (parts_.ring.settled() && parts_.children.is_complete())
     parts_.faults.children_known(sup_->name, now);
   const auto changes = sup_->list->changes();
-  if (!changes || !sup_->manager->change_children(*changes, now)) {
-    SharedSpecs all = sup_->static_children.specs();
-    const SharedSpecs dynamic = sup_->list->children();
-    all.insert(all.end(), dynamic.begin(), dynamic.end());
-    sup_->manager->set_children(all, now);
-  }
+  if (!changes || !sup_->manager->change_children(*changes, now)) take_all_children(now);
   if (sup_->list->is_expired()) return;
   sup_->manager->list_is_current(now);
   if (sup_->list->complete()) sup_->manager->all_are_named(now, sup_->list->spreads_itself());

@@ -80,6 +80,8 @@ class ManagerProcess : public Process {
   std::shared_ptr<const Ring> owners() const;
   void refresh_peers(ProcessContext&);
   void handle_list_change(ProcessContext&, const Term& id, const Term& spec);
+  void handle_new_definition(ProcessContext&, std::span<const Term> ids);
+  void take_all_children(Instant now);
   // A call of read_list() has to follow.
   void expire_list(Instant now);
   void read_list(ProcessContext&);
@@ -110,7 +112,7 @@ class ManagerProcess : public Process {
       parts_.settings.host->kind() == MemberKind::beam};
   std::optional<Instant> timer_at_;
 
-  OlderMembers older_{parts_.peers, sup_->name, sup_->manager, sup_->manager_box};
+  OlderMembers older_{parts_.peers, sup_->name, *sup_->beams, sup_->manager, sup_->manager_box};
   // This manager's declarations begin with the first view that was promised after it started.
   ViewNumber promised_before_ = ViewNumber::none;
   ViewNumber followed_ = ViewNumber::none, activated_ = ViewNumber::none;

@@ -19,6 +19,7 @@ bool is_hello_or_gossip(const Term& body) {
 }
 
 void tell_manager(ProcessContext& context, SupervisorState& sup, const Term& node, PeerKind kind) {
+  sup.definition_box.notify(context, MemberEvent::owners_changed);
   sup.manager_box.put(context, [&sup, node, kind](ProcessContext& own) {
     sup.manager->peer_is(node, kind, own.time().now);
   });
@@ -233,6 +234,8 @@ void PeerProcess::handle_ring(ProcessContext& context) {
   nudge_again_ = true;
   for (const Term& node : parts_.ring.up())
     if (node != context.node_name() && !context.is_connected(node)) context.connect(node);
+  for (const auto& [name, sup] : parts_.supervisors)
+    sup->definition_box.notify(context, MemberEvent::ring_changed);
   parts_.supervisors.notify_managers(context, MemberEvent::ring_changed);
   answer_early_asks(context);
 }

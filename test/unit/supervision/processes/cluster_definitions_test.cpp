@@ -6,7 +6,7 @@
 namespace supervisorring {
 namespace {
 
-class BeamDefinitions : public SupCluster {
+class DefinitionsOfBeams : public SupCluster {
  protected:
   void add_beam() {
     add_plain("dev@h", [this](Node& node) {
@@ -44,7 +44,7 @@ class BeamDefinitions : public SupCluster {
   std::vector<Term> list = {to_tuple(spec("c1")), to_tuple(spec("c2"))};
 };
 
-TEST_F(BeamDefinitions, AreReadOverErpcWithTheChildrenOfTheirHandlers) {
+TEST_F(DefinitionsOfBeams, AreReadOverErpcWithTheChildrenOfTheirHandlers) {
   add_beam();
   for (const auto& n : kTwo) add_reading(n);
   ring(kTwo);
@@ -55,7 +55,7 @@ TEST_F(BeamDefinitions, AreReadOverErpcWithTheChildrenOfTheirHandlers) {
   EXPECT_EQ(list.size(), 3u);
 }
 
-TEST_F(BeamDefinitions, AreReadAgainAndAgainUntilTheNodeAnswers) {
+TEST_F(DefinitionsOfBeams, AreReadAgainAndAgainUntilTheNodeAnswers) {
   add_reading("a@h");
   ring({"a@h"});
   wait(std::chrono::seconds(3));
@@ -64,7 +64,7 @@ TEST_F(BeamDefinitions, AreReadAgainAndAgainUntilTheNodeAnswers) {
   EXPECT_TRUE(eventually([&] { return running({"a@h"}) == 3; }, std::chrono::seconds(20)));
 }
 
-TEST_F(BeamDefinitions, KeepTheLastListWhileTheirNodeIsAway) {
+TEST_F(DefinitionsOfBeams, KeepTheLastListWhileTheirNodeIsAway) {
   add_beam();
   for (const auto& n : kTwo) add_reading(n);
   ring(kTwo);
@@ -76,7 +76,7 @@ TEST_F(BeamDefinitions, KeepTheLastListWhileTheirNodeIsAway) {
 }
 
 // A C++ node that started while the node of its definitions was away ran nothing.
-TEST_F(BeamDefinitions, AreReadFromAnotherMemberWhileTheirNodeIsAway) {
+TEST_F(DefinitionsOfBeams, AreReadFromAnotherMemberWhileTheirNodeIsAway) {
   add_beam();
   add_reading("a@h");
   ring({"a@h"});
@@ -88,7 +88,7 @@ TEST_F(BeamDefinitions, AreReadFromAnotherMemberWhileTheirNodeIsAway) {
 }
 
 // Each refresh logged the same line again.
-TEST_F(BeamDefinitions, HandlersThatDoNotAnswerAListAreReportedOnceAndTheirLastListHolds) {
+TEST_F(DefinitionsOfBeams, HandlersThatDoNotAnswerAListAreReportedOnceAndTheirLastListHolds) {
   add_beam();
   add_reading("a@h");
   ring({"a@h"});
@@ -122,7 +122,7 @@ TEST_F(BeamDefinitions, HandlersThatDoNotAnswerAListAreReportedOnceAndTheirLastL
   EXPECT_EQ(running({"a@h"}), 4u);
 }
 
-TEST_F(BeamDefinitions, ThatAreMalformedAreReportedWithOtpsTermAndNothingRuns) {
+TEST_F(DefinitionsOfBeams, ThatAreMalformedAreReportedWithOtpsTermAndNothingRuns) {
   init = T("{ok, {{simple_one_for_one, 3, 5}, []}}");
   add_beam();
   add_reading("a@h");

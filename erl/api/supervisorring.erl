@@ -486,7 +486,7 @@ whereis_name(Other) -> supervisorring_hints:bad_name(Other).
 %% It does not activate a server on demand.
 -spec whereis(sup(), id()) -> pid() | undefined.
 whereis(Sup, Id) ->
-    supervisorring_lookup:whereis_name({Sup, Id}).
+    supervisorring_lookup:whereis(Sup, Id).
 
 %% @private As whereis/2, but it does not wait while the child is paused.
 -spec locate(sup(), id()) -> pid() | undefined.

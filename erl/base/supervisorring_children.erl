@@ -9,7 +9,7 @@
 
 -export([new/0, add/1, started/2, failed/3, exited/2, update/2, remove/1, remove_failed/1]).
 -export([lookup/1, by_pid/1, running/1, is_here/1, some_after/2, all/0, of_supervisor/1]).
--export([adopt/3, retire/1, retired/0, instances/1]).
+-export([adopt/3, retire/1, retired/0, instances/1, dead/1]).
 
 -type key() :: {supervisorring:sup(), supervisorring:id()}.
 %% During a handoff a child has a second instance, which is not found by the child's name.
@@ -129,6 +129,12 @@ of_supervisor(Sup) ->
 -spec instances(supervisorring:sup()) -> [child()].
 instances(Sup) ->
     of_supervisor(Sup) ++ ets:match_object(?CHILDREN, #child{key = {Sup, '_', '_'}, _ = '_'}).
+
+%% Returns the supervisor's children that still have a row, although their processes have exited.
+-spec dead(supervisorring:sup()) -> [key()].
+dead(Sup) ->
+    [Key || {Pid, Key} <- ets:match_object(?PIDS, {'_', {Sup, '_'}}),
+            is_pid(Pid), node(Pid) =:= node(), not is_process_alive(Pid)].
 
 %% Returns the instances that have been handed off or passivated, and may not have ended yet.
 -spec retired() -> [pid()].

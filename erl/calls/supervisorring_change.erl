@@ -19,7 +19,7 @@ make(Function, Args) ->
 -spec again(Function :: atom(), Args :: [term()], Answer :: term()) -> term().
 again(start_child, _, {error, {already_started, Pid}}) -> {ok, Pid};
 again(restart_child, [Sup, Id], {error, running} = Running) ->
-    case supervisorring_lookup:whereis_name({Sup, Id}) of
+    case supervisorring_lookup:whereis(Sup, Id) of
         undefined -> Running;
         Pid -> {ok, Pid}
     end;

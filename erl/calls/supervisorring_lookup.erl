@@ -2,7 +2,8 @@
 %% supervisor uses its own tables and port program, and any other node acts as a client.
 -module(supervisorring_lookup).
 
--export([find/2, find/3, whereis_name/1, ask/2, ask/3, ask_store/2, ask_encoded/2, change/2]).
+-export([find/2, find/3, whereis/2, whereis_name/1]).
+-export([ask/2, ask/3, ask_store/2, ask_encoded/2, change/2]).
 
 -spec find(supervisorring:sup(), supervisorring:id()) -> node().
 find(Sup, Id) -> find(Sup, Id, infinity).
@@ -22,6 +23,16 @@ found(Node, Sup, Id, Timeout) ->
         false -> Node
     end.
 
+%% The location cache may hear of an exit later than the caller, so its pid is checked.
+-spec whereis(supervisorring:sup(), supervisorring:id()) -> pid() | undefined.
+whereis(Sup, Id) ->
+    Pid = whereis_name({Sup, Id}),
+    case is_pid(Pid) andalso supervisorring_exits:has_exited(Pid) of
+        true -> ask(whereis, [Sup, Id]);
+        false -> Pid
+    end.
+
+%% A request to a `via' name cannot afford that round trip.
 -spec whereis_name(supervisorring:child_name()) -> pid() | undefined.
 whereis_name(Name) -> supervisorring_identity:self_if_own(look_up(Name)).
 

@@ -38,6 +38,10 @@ request(Function, []) ->
 %% The same, and goes on with the program's answer. Another member does all that there is to do.
 request(Function, [Sup | _] = Args, Then) ->
     runs_here(Sup) orelse exit({noproc, {supervisorring, Function, Args}}),
+    case Args of
+        [_] -> supervisorring_exits:report_before(Sup, Function);
+        [_, Subject | _] -> supervisorring_exits:report_before(Sup, {Function, Subject})
+    end,
     try supervisorring_change:make(Function, Args) of
         Answer -> Then(Answer)
     catch

@@ -131,7 +131,10 @@ local_children(Name) ->
 %% @doc The pid of a child, or `undefined'.
 -spec whereis(name(), id()) -> pid() | undefined.
 whereis(Name, Id) ->
-    try supervisorring:whereis_name({Name, Id})
+    if_running(fun() -> supervisorring:whereis(Name, Id) end).
+
+if_running(Lookup) ->
+    try Lookup()
     catch exit:{noproc, _NoSuchInstance} -> undefined
     end.
 
@@ -178,7 +181,7 @@ cast(Name, Id, Request) ->
 %% @doc Sends a message to a child and returns it; `undefined' where there is none.
 -spec send(name(), id(), Message) -> Message | undefined when Message :: term().
 send(Name, Id, Message) ->
-    case whereis(Name, Id) of
+    case if_running(fun() -> supervisorring:whereis_name({Name, Id}) end) of
         undefined -> undefined;
         Pid -> Pid ! Message
     end.

@@ -12,7 +12,8 @@
 
 -export([request_change/2, send_request/2]).
 -export([input/1, report/1, handoff_done/3, request/2, request_message/2, request_supervisor/1]).
--export([started/3, child_started/4, child_exited/2, relay_started/0, end_native/1]).
+-export([started/3, child_started/4, child_exited/2, proxy_killed/2]).
+-export([relay_started/0, end_native/1]).
 -export([none/1, open/3, attached/1, take/2, input/2, report/2, report_resources/1, ordered/2]).
 -export([due/1, waited/1, flush/1, write_again/1, take_oversized/1, attach_again/2]).
 
@@ -21,6 +22,7 @@
 -type message() :: {input | report | result, event()} | {request, supervisorring_pending:seq()}
                  | {started, supervisorring_protocol:generation(), Token :: integer(), event()}
                  | {exited, supervisorring_children:row_key(), pid()}
+                 | {proxy_killed, pid(), Reason :: term()}
                  | {end_native, supervisorring:sup(), pid()} | relay_started.
 
 -record(inputs, {phase = none :: none | starting | attached,
@@ -121,6 +123,12 @@ child_started(Key, Generation, Token, Result) ->
 child_exited(Key, Pid) ->
     to_owner({exited, Key, Pid}).
 
+%% The owner removes the proxy's row, so the program hears of the exit before any request whose
+%% sender has found no row.
+-spec proxy_killed(pid(), Reason :: term()) -> ok.
+proxy_killed(Pid, Reason) ->
+    to_owner({proxy_killed, Pid, Reason}).
+
 %% One of the application's relays has a new pid.
 -spec relay_started() -> ok.
 relay_started() ->
@@ -197,6 +205,10 @@ take({exited, _Key, Pid}, #inputs{phase = attached} = Inputs) ->
         #child{pid = Pid, state = {exited, _}} = Child -> add_exit(Child, Inputs);
         _ -> Inputs
     end;
+take({proxy_killed, Pid, Reason}, Inputs) ->
+    _ = [supervisorring_children:remove(Key)
+         || #child{key = Key} <- [supervisorring_children:by_pid(Pid)]],
+    report({proxy_exit, Pid, Pid, Reason}, Inputs);
 take(_WaitsInATable, Inputs) ->
     Inputs.
 

@@ -188,6 +188,8 @@ loop(Pid, Parent) ->
         {?ORDER, {stop, Key, Spec}} ->
             stop_child(Key, Pid, Spec),
             linger(Parent);
+        {?ORDER, {confirm_stop, Alias}} ->
+            confirm_exit(Pid, Parent, Alias);
         {?ORDER, discard} ->
             _ = erlang:monitor(process, Pid),
             exit(Pid, kill),
@@ -196,6 +198,21 @@ loop(Pid, Parent) ->
             exit(Reason);
         _Other ->
             loop(Pid, Parent)
+    end.
+
+%% The sender has found the child dead. Its exit signal is still to come while the link exists, and
+%% never comes if the child has removed the link.
+confirm_exit(Pid, Parent, Alias) ->
+    {links, Links} = process_info(self(), links),
+    Patience = case lists:member(Pid, Links) of true -> infinity; false -> 0 end,
+    receive
+        {'EXIT', Pid, Reason} ->
+            exited(Pid, Reason),
+            Alias ! {Alias, stopped},
+            linger(Parent)
+    after Patience ->
+        Alias ! {Alias, stopped},
+        loop(Pid, Parent)
     end.
 
 linger(Parent) ->

@@ -93,6 +93,10 @@ handle({?ORDER, {start_aborted, Key, Keeper}}, Local) ->
     Local;
 handle({?ORDER, _Late}, Local) ->
     Local;
+handle({'$gen_call', _From, Request} = Call, #local{sup = Sup} = Local) ->
+    supervisorring_exits:report_before(Sup, Request),
+    supervisorring_process:forward(Call),
+    Local;
 handle(Message, Local) ->
     supervisorring_process:forward(Message),
     Local.
@@ -139,6 +143,8 @@ ended(Sup, From, Reason) ->
         [#child{key = Key, kind = keeper, state = running, pid = Pid}] ->
             supervisorring_children:exited(Key, Reason),
             supervisorring_inputs:child_exited(Key, Pid);
+        [#child{kind = proxy, state = running}] ->
+            supervisorring_inputs:proxy_killed(From, Reason);
         [#child{key = Key, kind = proxy}] ->
             supervisorring_children:remove(Key),
             supervisorring_inputs:report({proxy_exit, From, From, Reason});

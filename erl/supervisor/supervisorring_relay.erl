@@ -102,6 +102,10 @@ handle({'DOWN', Monitor, process, _, _}, #relay{leaving = {Monitor, Reason}}) ->
     exit(Reason);
 handle({?ORDER, _Late}, Relay) ->
     Relay;
+handle({'$gen_call', _From, Request} = Call, #relay{role = {manager, Sup}} = Relay) ->
+    supervisorring_exits:report_before(Sup, Request),
+    supervisorring_process:forward(Call),
+    Relay;
 handle(Message, #relay{role = Role} = Relay) ->
     acknowledge(Role, Message),
     supervisorring_process:forward(Message),

@@ -203,8 +203,11 @@ void PortLink::handle_input(const Term& input) {
   if (input.is_tagged("down", 4)) return handle_down(input[1], input[2], input[3]);
   if (input.is_tagged("exit", 4) && input[2].is_pid())
     return handle_exit(input[1], input[2], input[3]);
-  if (input.is_tagged("proxy_exit", 4) && input[2].is_pid())
-    return handle_exit(input[1], input[2], input[3]);
+  if (input.is_tagged("proxy_exit", 4) && input[2].is_pid()) {
+    handle_exit(input[1], input[2], input[3]);
+    // The exit has to reach the supervisor before a request that follows it.
+    return kernel_.step();
+  }
   if (input.is_tagged("called", 3)) return handle_called(input[1], input[2]);
   if (input.is_tagged("nodeup", 2) && input[1].is_atom()) return handle_node(input[1], true);
   if (input.is_tagged("nodedown", 3) && input[1].is_atom()) return handle_node(input[1], false);

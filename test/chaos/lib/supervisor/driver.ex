@@ -106,7 +106,8 @@ defmodule Chaos.Supervisor.Driver do
   defp settle(run) do
     Await.within(@settle_ms, "exactly the wanted children run", fn ->
       upset? = upset?(run)
-      if upset?, do: calm(run)
+      # Among themselves, legacy nodes keep the duplicates that their joins have left.
+      if upset? or Nodes.of_kind(run.ring, [:beam, :c_node]) == [], do: calm(run)
       first = instances(run.ring)
       Process.sleep(500)
 

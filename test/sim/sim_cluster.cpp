@@ -82,9 +82,10 @@ class Counter : public GenServer {
 
 constexpr const char* kSpare = "spare";
 
-std::string spec_text(const std::string& id, bool registered = true) {
+std::string spec_text(const std::string& id, bool registered = true, int shutdown_ms = 2000) {
   return "{" + id + ", {gen_server, start_link, [" + (registered ? "{local, " + id + "}, " : "") +
-         "counter, " + id + ", []]}, permanent, 2000, worker, [counter]}";
+         "counter, " + id + ", []]}, permanent, " + std::to_string(shutdown_ms) +
+         ", worker, [counter]}";
 }
 
 // The handler of all members.
@@ -139,7 +140,8 @@ std::vector<std::string> SimCluster::running() const {
 
 std::vector<std::string> SimCluster::ids() const {
   std::vector<std::string> names;
-  for (int i = 1; i <= options_.children; ++i) names.push_back("c" + std::to_string(i));
+  for (int i = 0; i < options_.children; ++i)
+    names.push_back("c" + std::to_string(release_.first_child + i));
   return names;
 }
 
@@ -151,7 +153,7 @@ Term SimCluster::specs() const {
         .value();
   std::string specs;
   for (const std::string& id : ids())
-    specs += (specs.empty() ? "" : ", ") + spec_text(id, options_.registered);
+    specs += (specs.empty() ? "" : ", ") + spec_text(id, options_.registered, release_.shutdown_ms);
   const std::string flags = options_.stop_first
                                 ? "#{strategy => " + options_.strategy +
                                       ", intensity => 10, period => 5, handoff => stop_first}"

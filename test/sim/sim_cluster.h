@@ -94,6 +94,12 @@ class SimCluster {
   void add_to_ring(const std::string& name, const std::string& by);
   // For members that are started from then on.
   void set_partitions(PartitionPolicy policy) { options_.partitions = policy; }
+  // Likewise. A release defines which static children there are, and one field of their specs.
+  struct Release {
+    int first_child = 1;
+    int shutdown_ms = 2000;
+  };
+  void set_release(Release release) { release_ = release; }
   void crash(const std::string& name);                       // as by SIGKILL
   void leave(const std::string& name, bool forget = false);  // as by SIGTERM
   bool runs(const std::string& name) const { return members_.contains(name); }
@@ -236,6 +242,7 @@ class SimCluster {
                             const std::function<void(ProcessContext&, CallContinuation)>& ask);
 
   SimClusterOptions options_;
+  Release release_;
   std::shared_ptr<std::set<std::string>> named_ = std::make_shared<std::set<std::string>>();
   const std::shared_ptr<RingStore> rings_ = std::make_shared<RingStore>();
   const std::shared_ptr<Executions> executions_ = std::make_shared<Executions>();

@@ -94,6 +94,7 @@ sr_chaos_test(chaos_large_store chaos EXTRA
 sr_chaos_test(chaos_5100012 chaos LONG WITH SEED=5100012 STATES=0)
 sr_chaos_test(chaos_durable chaos LONG WITH CLASS=durable SEED=13 SEEDS=2 JOBS=2)
 sr_chaos_test(chaos_lasting chaos LONG WITH CLASS=lasting SEED=5 SEEDS=4 JOBS=2)
+sr_chaos_test(chaos_supervisor chaos LONG WITH CLASS=supervisor SEED=1 SEEDS=6 JOBS=2)
 sr_chaos_test(chaos_isolation chaos LONG WITH CLASS=isolation SEED=1)
 sr_chaos_test(chaos_slow_replies chaos LONG WITH CLASS=isolation EVENTS=slow_replies SEED=1)
 sr_chaos_test(chaos_deadly_activation chaos LONG WITH CLASS=isolation EVENTS=poison SEED=101)

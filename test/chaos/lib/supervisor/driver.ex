@@ -38,8 +38,14 @@ defmodule Chaos.Supervisor.Driver do
     run = step(run, if(type == :kill or legacy?, do: [victim], else: []), &stop(&1, victim, type))
 
     Pool.set_condition(:sound)
+
     # A legacy node starts children before it knows the ring, and hands their empty states over.
-    step(run, if(legacy?, do: Member.names(), else: []), &start(&1, victim))
+    step(run, if(legacy?, do: Member.names(), else: []), fn run ->
+      if run.plan.handler and not run.plan.legacy,
+        do: Requests.fail_changes(Enum.random(Map.keys(run.ring)))
+
+      start(run, victim)
+    end)
   end
 
   defp play(%{type: :kill_port} = round, run) do

@@ -40,12 +40,20 @@ defmodule Chaos.Supervisor.Pool do
 
   def add(spec) do
     delay(100)
-    replace("list/#{elem(spec, 0)}", spec)
+    with :ok <- may_write(), do: replace("list/#{elem(spec, 0)}", spec)
   end
 
   def del(id) do
     delay(100)
-    with {:error, :enoent} <- File.rm("list/#{id}"), do: :ok
+    with :ok <- may_write(), {:error, :enoent} <- File.rm("list/#{id}"), do: :ok
+  end
+
+  defp may_write do
+    cond do
+      condition() != :read_only -> :ok
+      :rand.uniform(2) == 1 -> {:error, :read_only}
+      true -> raise "the database is read-only"
+    end
   end
 
   defp condition, do: "handler" |> File.read!() |> :erlang.binary_to_term()

@@ -50,6 +50,19 @@ defmodule Chaos.Supervisor.Requests do
     end
   end
 
+  @doc "Has an add/1 and a del/1 fail. The next change of the ring has to undo both requests."
+  def fail_changes(member) do
+    compare(member, :start_child, :churn_kept)
+    Pool.set_condition(:read_only)
+
+    for {function, id} <- [start_child: :churn_refused, remove_child: :churn_kept] do
+      acknowledged? = without_pid(ask(member, function, id, 0)) in [:ok, {:ok, :pid}]
+      record(member, {:acknowledged?, function}, id, acknowledged?, false)
+    end
+
+    Pool.set_condition(:sound)
+  end
+
   @doc "Gives the ring the oracle's dynamic children again, after a legacy node has upset it."
   def restore_list do
     wanted = wanted()

@@ -2,7 +2,8 @@
 %% has its orders carried out (supervisorring_orders), and replaces it when it dies.
 %%
 %% Each life of the program is a generation. A program that is silent for a second is killed. One
-%% that is busy, starved of CPU time or transferring a large frame gets most of the lease.
+%% that is busy or transferring a large frame gets most of the lease, and the time for which it
+%% waits for a processor does not count.
 %%
 %% The lease: without a program children run on for lease_ms after its last sign of life. Then they
 %% are stopped, and only then gossip is no longer acknowledged: no other member starts them earlier.
@@ -47,6 +48,7 @@
          orders :: supervisorring_orders:orders(),
          silent = 0 :: non_neg_integer(),      % ticks
          traffic = 0 :: non_neg_integer(),     % at the last silent tick
+         cpu_ms = 0 :: non_neg_integer(),      % likewise
          started_at = 0 :: integer(),
          at_work_since = 0 :: integer(),       % its start, until it has attached
          short_lives = 0 :: non_neg_integer(),
@@ -180,7 +182,9 @@ handle({not_connected, Node, Why}, State) ->
 handle(tick, State) ->
     erlang:send_after(?TICK_MS, self(), tick),
     Inputs = supervisorring_inputs:report_resources(State#state.inputs),
-    check_lease(check_life(skip_work(skip_pause(State#state{inputs = Inputs}))));
+    Ticked = skip_pause(State#state{inputs = Inputs}),
+    Elapsed = min(Ticked#state.ticked_at - State#state.ticked_at, 2 * ?TICK_MS),
+    check_lease(check_life(skip_work(Elapsed, Ticked)));
 handle(write_again, #state{inputs = Inputs} = State) ->
     State#state{inputs = supervisorring_inputs:write_again(Inputs)};
 handle(start, State) ->
@@ -304,17 +308,32 @@ kill(#state{process = Process} = State) ->
     supervisorring_program:kill(Process),
     State.
 
-skip_work(#state{phase = attached, silent = Silent, traffic = Before} = State)
-  when Silent >= 2, Silent < ?SILENT_TICKS ->
-    Traffic = supervisorring_program:traffic(State#state.os_pid),
-    IsEarly = now_ms() - State#state.sign_of_life < supervisorring_config:lease_ms() * 3 div 5,
-    case Silent > 2 andalso IsEarly andalso (Traffic - Before >= ?PIPE_BYTES orelse
-                                             supervisorring_program:is_busy(State#state.os_pid)) of
-        true -> State#state{traffic = Traffic, silent = 2};
-        false -> State#state{traffic = Traffic}
+%% The second silent tick only takes the readings with which the later ones compare theirs.
+skip_work(Elapsed, #state{phase = Phase, silent = Silent, os_pid = OsPid} = Before)
+  when Phase =:= attached, Silent >= 2, Silent < ?SILENT_TICKS;
+       Phase =:= starting, Silent >= 2, Silent < ?SILENT_TICKS_AT_START ->
+    State = Before#state{traffic = supervisorring_program:traffic(OsPid),
+                         cpu_ms = supervisorring_program:cpu_ms(OsPid)},
+    case Silent > 2 andalso supervisorring_program:activity(OsPid) of
+        runnable ->
+            Starved = max(0, Elapsed - (State#state.cpu_ms - Before#state.cpu_ms)),
+            excuse_silence(State#state{sign_of_life = State#state.sign_of_life + Starved});
+        awaits_disk ->
+            excuse_silence(State);
+        idle when State#state.traffic - Before#state.traffic >= ?PIPE_BYTES ->
+            excuse_silence(State);
+        _ ->
+            State
     end;
-skip_work(State) ->
+skip_work(_Elapsed, State) ->
     State.
+
+%% The rest of the lease is for a successor.
+excuse_silence(#state{sign_of_life = Last} = State) ->
+    case now_ms() - Last < supervisorring_config:lease_ms() * 3 div 5 of
+        true -> State#state{silent = 2};
+        false -> State
+    end.
 
 check_life(#state{phase = Phase} = State) when Phase =:= down; Phase =:= left ->
     State;

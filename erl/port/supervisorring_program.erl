@@ -5,7 +5,7 @@
 %% program cannot be started or refuses, they are spaced.
 -module(supervisorring_program).
 
--export([open/0, close/2, await_exit/2, kill/1, traffic/1, is_busy/1]).
+-export([open/0, close/2, await_exit/2, kill/1, traffic/1, cpu_ms/1, activity/1]).
 -export([nothing_unread/0, write/3, write_again/2]).
 -export([short_lives/3, short_lives/0, back_off/1, describe/1, announce/1]).
 
@@ -23,6 +23,7 @@
 -define(MAX_BACK_OFF_MS, 5000).
 -define(WRITE_AGAIN_MS, 1).
 -define(PAGE_BYTES, 4096).
+-define(CLOCK_TICK_MS, 10). % Linux reports CPU time in this unit, whatever its timer is.
 %% A program that does not read is killed after a second; this much does not come in that time.
 -define(MAX_UNREAD, 268435456).
 %% A longer frame may be beyond what the program takes, which the inputs of it alone are not.
@@ -83,9 +84,29 @@ traffic(OsPid) ->
     lists:sum(proc_numbers(OsPid, "io", "rchar: (\\d+)\nwchar: (\\d+)"))
         + ?PAGE_BYTES * lists:sum(proc_numbers(OsPid, "stat", "^.*\\)(?: \\S+){7} (\\d+)")).
 
-%% Returns whether its main thread runs, or waits for a processor or a disk.
--spec is_busy(OsPid :: non_neg_integer()) -> boolean().
-is_busy(OsPid) -> proc_fields(OsPid, "stat", "^.*\\) ([RD]) ") =/= [].
+%% Returns the CPU time that all its threads have used.
+-spec cpu_ms(OsPid :: non_neg_integer()) -> non_neg_integer().
+cpu_ms(OsPid) ->
+    ?CLOCK_TICK_MS * lists:sum(proc_numbers(OsPid, "stat", "^.*\\)(?: \\S+){11} (\\d+) (\\d+)")).
+
+%% Looks at all threads, since the event loop moves between them. A runnable one has a processor or
+%% waits for one.
+-spec activity(OsPid :: non_neg_integer()) -> runnable | awaits_disk | idle.
+activity(OsPid) ->
+    States = [State || Thread <- threads(OsPid),
+                       State <- proc_fields(OsPid, "task/" ++ Thread ++ "/stat", "^.*\\) (.) ")],
+    case {lists:member("R", States), lists:member("D", States)} of
+        {true, _} -> runnable;
+        {false, true} -> awaits_disk;
+        {false, false} -> idle
+    end.
+
+%% file:list_dir/1 would wait for the file server, which the user's code can hold up.
+threads(OsPid) ->
+    case prim_file:list_dir(filename:join(["/proc", integer_to_list(OsPid), "task"])) of
+        {ok, Threads} -> Threads;
+        {error, _} -> []
+    end.
 
 proc_numbers(OsPid, Name, Pattern) ->
     lists:map(fun list_to_integer/1, proc_fields(OsPid, Name, Pattern)).

@@ -18,12 +18,16 @@ script(Dir, Mode, Ebin) ->
 text(crashing, _Ebin) ->
     %% One that does not even read may be seen to end as epipe.
     "head -c 4 > /dev/null; exit 3\n";
-text(busy, _Ebin) ->
+%% For longer than the lease, it shares a processor with a loop that has a higher priority.
+text(starved, _Ebin) ->
     Print = fun(Orders) ->
         ["printf '", [io_lib:format("\\~3.8.0b", [Byte]) || <<Byte>> <= frame(Orders)], "'\n"]
     end,
-    ["trap 'waited=1' ALRM\n", Print([{attached, <<"fake">>, 0}, {ready}]),
-     "(sleep 1.6; kill -ALRM $$) &\nuntil [ \"$waited\" ]; do :; done\n",
+    ["trap 'waited=1' ALRM\n",
+     "taskset -pc \"$(cut -d' ' -f39 /proc/$$/stat)\" $$ >/dev/null\n",
+     Print([{attached, <<"fake">>, 0}, {ready}]),
+     "(timeout 7 sh -c 'while :; do :; done'; kill -ALRM $$) &\n",
+     "renice -n 12 -p $$ >/dev/null\nuntil [ \"$waited\" ]; do :; done\n",
      Print([{log, notice, <<"the work is done">>, #{}}]), "exec cat >/dev/null\n"];
 text(Mode, Ebin) ->
     %% Not by the script `erl': one that is killed in the middle of it leaves the script's own
@@ -57,6 +61,14 @@ run(noise, Port) ->
 run(silent, Port) ->
     {attach, _, _} = input(Port),
     orders(Port, [{attached, <<"fake">>, 0}, {ready}]),
+    receive {Port, eof} -> erlang:halt(0, [{flush, false}]) end;
+%% As in the real program, it is not the main thread that works.
+run(Mode, Port) when Mode =:= busy; Mode =:= spinning ->
+    {attach, _, _} = input(Port),
+    orders(Port, [{attached, <<"fake">>, 0}, {ready}]),
+    spawn_link(fun Spin() -> Spin() end),
+    timer:sleep(1600),
+    Mode =:= busy andalso orders(Port, [{log, notice, <<"the work is done">>, #{}}]),
     receive {Port, eof} -> erlang:halt(0, [{flush, false}]) end;
 run(slow_frame, Port) ->
     {attach, _, _} = input(Port),

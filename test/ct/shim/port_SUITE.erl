@@ -87,8 +87,17 @@ a_silent_program_is_killed_and_replaced(Config) ->
                15000).
 
 a_busy_program_gets_more_time(Config) ->
-    Beam = start(Config, fake(busy, Config), #{lease_ms => 20000}),
+    Beam = start(Config, fake(busy, Config), #{}),
     await_line(Beam, "the work is done").
+
+a_starved_program_keeps_the_lease(Config) ->
+    Beam = start(Config, fake(starved, Config), #{}),
+    eventually(fun() -> lines(Beam, "the work is done") =/= [] end, true, 20000),
+    ?assertEqual([], lines(Beam, "the lease has ended")).
+
+a_program_that_spins_for_ever_is_killed(Config) ->
+    Beam = start(Config, fake(spinning, Config), #{}),
+    eventually(fun() -> lines(Beam, "it is killed") =/= [] end, true, 50000).
 
 %% On a busy machine, a reply of 70 MB had the program killed with all its C++ children.
 a_large_frame_may_take_longer_than_a_heartbeat(Config) ->

@@ -97,28 +97,19 @@ Versions DottedMap::merged(const Versions& mine, const Versions& theirs,
   return result;
 }
 
-void DottedMap::merge(const Entries& theirs, const Standing& other) {
-  std::vector<Entry> changed;
-  const auto look = [&](const Term& key, const Versions& mine, const Versions& versions) {
-    Versions result = merged(mine, versions, other);
-    if (result != mine) changed.emplace_back(key, std::move(result));
-  };
-  for (const auto& [key, mine] : entries_.all()) look(key, mine, theirs.find(key));
-  for (const auto& [key, versions] : theirs.all())
-    if (find(key).empty()) look(key, {}, versions);
-  for (const auto& [key, versions] : changed) set(key, versions);
+void DottedMap::merge(const Entries& theirs, const Standing& other, std::span<const Term> keys) {
+  for (const Term& key : keys) {
+    const Versions mine = find(key), result = merged(mine, theirs.find(key), other);
+    if (result != mine) set(key, result);
+  }
   for (const auto& [life, known] : other.clock)
     if (!covers({life, known.number}) && !is_forgotten(known, other.rounds, rounds_))
       know({life, known.number});
 }
 
-void DottedMap::replace(const Entries& theirs, const Standing& other) {
-  std::vector<Entry> changed;
-  for (const auto& [key, mine] : entries_.all())
-    if (theirs.find(key).empty()) changed.emplace_back(key, Versions());
-  for (const auto& [key, versions] : theirs.all())
-    if (find(key) != versions) changed.emplace_back(key, versions);
-  for (const auto& [key, versions] : changed) set(key, versions);
+void DottedMap::replace(const Entries& theirs, const Standing& other, std::span<const Term> keys) {
+  for (const Term& key : keys)
+    if (const Versions versions = theirs.find(key); find(key) != versions) set(key, versions);
   for (const auto& [life, known] : lives_) life_changed_(life);
   std::erase_if(lives_, [&](const auto& life) { return !other.clock.contains(life.first); });
   for (const auto& [life, known] : other.clock) {

@@ -8,10 +8,18 @@
 #pragma once
 
 #include <functional>
+#include <optional>
+#include <span>
 
 #include "storage/spec_map/entries.h"
 
 namespace supervisorring::replica {
+
+// A row on disk; nullopt: remove it.
+struct Row {
+  Term key;
+  std::optional<Term> value;
+};
 
 class DottedMap {
  public:
@@ -43,10 +51,10 @@ class DottedMap {
 
   // ---- changing ----
   void apply(const Change&);
-  // What either side knows and the other has not seen removed.
-  void merge(const Entries& theirs, const Standing&);
+  // What either side knows and the other has not seen removed. Both functions look only at `keys`.
+  void merge(const Entries& theirs, const Standing&, std::span<const Term> keys);
   // As it is with the other.
-  void replace(const Entries& theirs, const Standing&);
+  void replace(const Entries& theirs, const Standing&, std::span<const Term> keys);
   void saved(const Dot& dot);
 
   // ---- forgetting lives ----

@@ -20,8 +20,10 @@ class Entries {
   std::size_t bytes() const { return bytes_; }  // of all
   Versions find(const Term& key) const;         // empty: no such key
   void set(const Term& key, const Versions&);   // empty: removes it
+  bool contains(const Term& key) const { return place_of(key, key.hash()) != HashIndex::kNone; }
   // REQUIRES: i < size(). In an order that means nothing: erasing moves the last one into the gap.
   Entry at(std::size_t i) const;
+  Term key_at(std::size_t i) const;
   auto all() const {
     return std::views::iota(0u, static_cast<unsigned>(size())) |
            std::views::transform([this](unsigned i) { return at(i); });
@@ -31,7 +33,6 @@ class Entries {
   // Its size, the key, and of each version the dot, as it lies in memory, and the value.
   using Packed = std::unique_ptr<const char[]>;
 
-  Term key_at(std::size_t i) const;
   std::uint32_t place_of(const Term& key, std::size_t hash) const;
   void erase(std::uint32_t at, std::size_t hash);
 

@@ -23,8 +23,7 @@ Replica::Replica(Term self, std::size_t copies, std::function<std::uint64_t()> r
       map_(
           [this](const Term& key) {
             changed_keys_.insert(key);
-            for (auto& [member, peer] : peers_)
-              if (peer.fill && !left_out(Rule::changed_again)) peer.fill->changed.insert(key);
+            note_for_fills(key);
           },
           [this](std::int64_t life) { changed_lives_.insert(life); }) {
   new_life();
@@ -72,9 +71,15 @@ void Replica::new_life() {
 
 void Replica::store_changes(Effects& effects) {
   const bool new_rounds = stored_rounds_ != map_.rounds();
-  if (changed_keys_.empty() && changed_lives_.empty() && !new_rounds) return;
+  if (added_.empty() && changed_keys_.empty() && changed_lives_.empty() && !new_rounds) return;
   Store store{++stored_, {}};
-  store.rows.reserve(changed_keys_.size() + changed_lives_.size() + 1);
+  store.rows.reserve(added_.size() + changed_keys_.size() + changed_lives_.size() + 1);
+  Changed changed{{changed_keys_.begin(), changed_keys_.end()}};
+  for (Snapshot::Added& each : std::exchange(added_, {})) {
+    if (changed_keys_.contains(each.key)) continue;
+    store.rows.push_back(std::move(each.row));
+    changed.keys.push_back(std::move(each.key));
+  }
   for (const Term& key : changed_keys_) {
     const Versions versions = map_.find(key);
     store.rows.push_back(
@@ -93,8 +98,7 @@ void Replica::store_changes(Effects& effects) {
     rounds_stored_in_ = stored_;
   }
   effects.push_back(std::move(store));
-  if (!changed_keys_.empty())
-    effects.push_back(Changed{{changed_keys_.begin(), changed_keys_.end()}});
+  if (!changed.keys.empty()) effects.push_back(std::move(changed));
   changed_keys_.clear();
   changed_lives_.clear();
 }
@@ -534,37 +538,40 @@ Result<bool> Replica::handle(const Term& member, Peer& peer, const Missed& messa
 Result<bool> Replica::handle(const Term& member, Peer& peer, const Part& part) {
   if (!filling_ || filling_->from != member || part.fill != fill_number_) return true;
   for (const auto& [key, versions] : part.entries) {
-    filling_->bytes += external_size(key) + external_size(to_term(versions));
-    filling_->entries.set(key, versions);
+    filling_->snapshot.take(key, versions, map_);
+    if (left_out(Rule::at_once) && !part.standing)
+      map_.merge(filling_->snapshot.entries(), {}, {&key, 1});
   }
   if (part.standing) return take_fill(member, peer, *part.standing);
-  if (part.entries.empty() || filling_->bytes > kMaxFillBytes) {
-    const std::size_t bytes = filling_->bytes;
+  if (part.entries.empty() || filling_->snapshot.bytes() > kMaxFillBytes) {
+    const std::size_t bytes = filling_->snapshot.bytes();
     give_up(member);
     return Error{"expected parts of a map of at most " + std::to_string(kMaxFillBytes) +
                  " bytes, got " + (part.entries.empty() ? "an empty one" : std::to_string(bytes))};
   }
-  if (left_out(Rule::at_once)) map_.merge(filling_->entries, {});
   filling_->moved = true;
   send(member, More{part.fill});
   return true;
 }
 
 Result<bool> Replica::take_fill(const Term& member, Peer& peer, const Standing& standing) {
-  for (const auto& [key, versions] : filling_->entries.all())
-    for (const Version& version : versions)
-      if (!standing.covers(version.dot) && !left_out(Rule::clock_of_end)) {
-        Error error{"expected a clock that covers each entry, got " + to_text(key, 120)};
-        give_up(member);
-        return error;
-      }
-  const Filling filling = std::move(*filling_);
+  const auto uncovered = filling_->snapshot.uncovered_key(standing);
+  if (uncovered && !left_out(Rule::clock_of_end)) {
+    give_up(member);
+    return Error{"expected a clock that covers each entry, got " + to_text(*uncovered, 120)};
+  }
+  Snapshot snapshot = std::move(filling_->snapshot);
   filling_.reset();
   if (const auto heard = hear(peer, standing); !heard) return heard;
   const bool behind = is_behind(peer);
   if (behind || !left_behind(peer)) {
-    if (behind) start_anew(filling.entries, standing);
-    else map_.merge(filling.entries, standing);
+    if (behind) {
+      start_anew(snapshot, standing);
+    } else {
+      Snapshot::Difference difference = snapshot.finish(map_);
+      map_.merge(snapshot.entries(), standing, difference.open);
+      add_all(std::move(difference.added));
+    }
     ++fills_;
     say_clock();
   }
@@ -572,23 +579,40 @@ Result<bool> Replica::take_fill(const Term& member, Peer& peer, const Standing& 
   return true;
 }
 
+void Replica::add_all(std::vector<Snapshot::Added> added) {
+  for (const Snapshot::Added& each : added) {
+    map_.load(each.key, each.versions);
+    note_for_fills(each.key);
+  }
+  for (const Snapshot::Added& unstored : added_) changed_keys_.insert(unstored.key);
+  added_ = std::move(added);
+}
+
+void Replica::note_for_fills(const Term& changed_key) {
+  if (is_filling()) filling_->snapshot.changed_here(changed_key);
+  for (auto& [member, peer] : peers_)
+    if (peer.fill && !left_out(Rule::changed_again)) peer.fill->changed.insert(changed_key);
+}
+
 // What the others cannot know is written again. That is what this life wrote, and all where they
 // never were in one cluster with this member. They may have forgotten this life as well, after
 // removing all that they knew of it.
-void Replica::start_anew(const Entries& theirs, const Standing& standing) {
+void Replica::start_anew(Snapshot& theirs, const Standing& standing) {
+  Snapshot::Difference difference = theirs.finish(map_);
   const bool related = map_.rounds().cluster == standing.rounds.cluster;
   const auto is_news = [&](const Dot& dot) {
     return !related || (!is_fenced_ && dot.life == life_ && dot.number > with_all_);
   };
   std::vector<Term::Pair> again;
-  for (const auto& [key, versions] : entries())
-    for (const Version& version : versions) {
+  for (const Term& key : difference.open)
+    for (const Version& version : map_.find(key)) {
       if (standing.covers(version.dot) || !is_news(version.dot)) continue;
       again.emplace_back(key, version.value);
     }
   new_life();
   told_ = told_on_disk_ = before_;
-  map_.replace(theirs, standing);
+  map_.replace(theirs.entries(), standing, difference.open);
+  add_all(std::move(difference.added));
   recent_.clear();
   recent_sizes_.clear();
   recent_bytes_ = 0;

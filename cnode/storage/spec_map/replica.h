@@ -24,6 +24,7 @@
 
 #include "storage/spec_map/dotted_map.h"
 #include "storage/spec_map/limits.h"
+#include "storage/spec_map/snapshot.h"
 
 namespace supervisorring {
 
@@ -31,11 +32,6 @@ namespace replica {
 
 inline constexpr std::chrono::seconds kTick{10};
 
-// A row on disk; nullopt: remove it.
-struct Row {
-  Term key;
-  std::optional<Term> value;
-};
 // Write these rows in one transaction, then call persisted(number). That may be later, and many
 // together, as long as they are written in their order; nothing else waits for it.
 struct Store {
@@ -128,7 +124,7 @@ class Replica {
   bool up_to_date() const;
   // Members are connected of which none has said what it has, or this one gets what it lacks.
   bool is_fetching() const;
-  bool is_filling() const { return filling_ && filling_->bytes > 0; }  // and that has many parts
+  bool is_filling() const { return filling_ && filling_->snapshot.bytes() > 0; }  // in parts
   // The same for these members alone, each of which has to be connected.
   bool has_all_of(const std::vector<Term>& members) const;
   // Returns the number that write() gave to the key's version, or 0 if another life wrote it.
@@ -192,7 +188,9 @@ class Replica {
   std::optional<std::vector<replica::Change>> missed_by(const replica::Standing&) const;
   Result<bool> send_part(const Term& member, Peer&);
   Result<bool> take_fill(const Term& member, Peer&, const replica::Standing&);
-  void start_anew(const replica::Entries&, const replica::Standing&);
+  void start_anew(replica::Snapshot&, const replica::Standing&);
+  void add_all(std::vector<replica::Snapshot::Added>);
+  void note_for_fills(const Term& changed_key);
 
   // forgetting lives
   Result<bool> handle(const Term&, Peer&, const replica::Ask&);
@@ -226,8 +224,7 @@ class Replica {
 
   struct Filling {
     Term from;
-    replica::Entries entries;
-    std::size_t bytes = 0;
+    replica::Snapshot snapshot;
     bool moved = true;  // since the last tick
   };
   std::optional<Filling> filling_;  // this member takes what it lacks
@@ -243,6 +240,7 @@ class Replica {
   std::int64_t promised_round_ = 0;       // agreed to
 
   // For the next take_effects().
+  std::vector<replica::Snapshot::Added> added_;
   std::unordered_set<Term> changed_keys_;
   std::unordered_set<std::int64_t> changed_lives_;
   std::vector<replica::Change> unsent_;

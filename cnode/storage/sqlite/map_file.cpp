@@ -93,6 +93,7 @@ void MapFile::start(std::function<void(std::int64_t)> written,
 
 void MapFile::write(std::int64_t number, std::vector<replica::Row> rows) {
   const std::lock_guard lock(mutex_);
+  if (waiting_.empty()) waiting_.reserve(rows.size());
   for (replica::Row& row : rows) {
     replica::Row& waiting = waiting_[row.key];
     waiting = std::move(row);

@@ -32,6 +32,11 @@ void ChildManager::set_children(const SharedSpecs& children, Instant now) {
       names_.take_changes(children, changed, now))
     return look_at(changed, now);
   names_.take_all(children, now);
+  look_at_all(now);
+}
+
+void ChildManager::look_at_all(Instant now) {
+  names_.look_at_all();
   children_.forget_if([this](const Term& id, const KnownChild& child) {
     return !child.wanted && !children_.running(id) && !open_.contains(id);
   });
@@ -40,15 +45,17 @@ void ChildManager::set_children(const SharedSpecs& children, Instant now) {
 
 bool ChildManager::change_children(const NamedChanges& changes, Instant now) {
   std::vector<Term> changed;
-  if (!status_.is_settled || !children_.changes(members_.ring(), changed) ||
-      !names_.take(changes, changed, now))
-    return false;
+  if (!status_.is_settled || !children_.are_placed_by(members_.ring())) return false;
+  // Thousands of handoffs are no reason to decode a long list again.
+  const bool are_few = children_.changes(members_.ring(), changed);
+  if (!names_.take(changes, changed, now)) return false;
   // One that was started again meanwhile is on the list.
   for (const NamedChange& change : changes)
     if (const KnownChild* const child = children_.find(change.id);
         !change.spec && children_.is_ours(child) && names_.is_over(change.id, *child))
       effects_.add(MgrStop{change.id});
-  look_at(changed, now);
+  if (are_few) look_at(changed, now);
+  else look_at_all(now);
   return true;
 }
 

@@ -147,6 +147,7 @@ class ChildManager {
 
   // Where a child belongs, and what follows from that
   void replan(Instant now, bool ring_change);
+  void look_at_all(Instant now);
   void look_at(const std::vector<Term>& changed, Instant now);
   void look_at(const Term& id, KnownChild&, Instant now, bool ring_change);
   void place(const Term& id, KnownChild&, Instant now, bool ring_change);

@@ -196,7 +196,7 @@ bool KnownChildren::changed_since(std::vector<Term>& ids) const {
 }
 
 bool KnownChildren::changes(const std::shared_ptr<const Ring>& ring, std::vector<Term>& ids) const {
-  return local_ && placed_by_ && placed_by_ == ring && changed_since(ids);
+  return are_placed_by(ring) && changed_since(ids);
 }
 
 void KnownChildren::are_placed() {

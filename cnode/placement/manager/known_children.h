@@ -109,6 +109,9 @@ class KnownChildren {
   // The ids of what has changed here since all were placed by this ring. False: not known.
   bool changes(const std::shared_ptr<const Ring>&, std::vector<Term>& ids) const;
   void are_placed();
+  bool are_placed_by(const std::shared_ptr<const Ring>& ring) const {
+    return local_ && placed_by_ && placed_by_ == ring;
+  }
   // It is known, or it is in the supervisor's table. Null: neither.
   Item* seen(const Term& id);
   // To be looked at when the ring changes.

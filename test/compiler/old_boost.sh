@@ -34,7 +34,7 @@ refuses 'requested version "1.78"' cmake -S "$root" -B project "${only_here[@]}"
 refuses 'needs Boost 1.78' c++ -std=c++20 -E -o /dev/null -I old -I "$root/cnode/include" \
   "$root/cnode/include/supervisorring/actor.h"
 
-cmake --install "$build" --prefix "$dir/installed" --component libsupervisorring-dev >/dev/null
+cmake --install "$build" --prefix "$dir/installed" >/dev/null
 cat >user/CMakeLists.txt <<'END'
 cmake_minimum_required(VERSION 3.25)
 project(user LANGUAGES CXX)

@@ -72,7 +72,8 @@ class Observation : public std::enable_shared_from_this<Observation> {
 
 std::vector<Observed> Observation::processes(ProcessContext& context) const {
   std::unordered_map<Term, Term> names;
-  for (const Term& name : ask(context, "registered").elements())
+  const Term registered = ask(context, "registered");
+  for (const Term& name : registered.elements())
     names.emplace(ask(context, "whereis", {name}), name);
   std::vector<Observed> observed;
   const Term pids = ask(context, "processes");

@@ -12,7 +12,11 @@
 all() ->
     [observer_chooses_a_program, live_dashboard_chooses_a_program].
 
-init_per_suite(Config) -> otp_kit:init_per_suite(Config).
+%% The program's allocator overwrites what is freed, so that a use after free shows.
+init_per_suite(Config) ->
+    os:putenv("GLIBC_TUNABLES", "glibc.malloc.perturb=165:glibc.malloc.tcache_count=0"),
+    otp_kit:init_per_suite(Config).
+
 end_per_suite(Config) -> otp_kit:end_per_suite(Config).
 init_per_testcase(Case, Config) -> otp_kit:init_per_testcase(Case, Config).
 

@@ -203,6 +203,10 @@ back_off(Short) -> min(?FIRST_BACK_OFF_MS bsl min(Short - ?SHORT_LIVES, 10), ?MA
 -spec describe(reason()) -> io_lib:chars() | string().
 describe({exit_status, Status}) when Status > 128 ->
     io_lib:format("was ended by signal ~b", [Status - 128]);
+%% That is ENOEXEC. A program that has run says why it halts.
+describe({exit_status, 8}) ->
+    io_lib:format("cannot be executed (status 8): it was not built for this CPU and system, ~ts",
+                  [erlang:system_info(system_architecture)]);
 describe({exit_status, Status}) ->
     io_lib:format("ended with status ~b", [Status]);
 describe({cannot_start, Program, enoent}) ->

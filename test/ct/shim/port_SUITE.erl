@@ -15,9 +15,11 @@ suite() -> [{timetrap, {seconds, 60}}].
 
 all() ->
     [a_missing_program_is_one_line_and_an_error, a_program_that_may_not_be_executed_is_named,
+     a_program_for_another_cpu_is_named,
      a_program_of_another_version_says_so_once, noise_is_not_taken_for_a_program,
      a_program_that_crashes_at_once_is_spaced, a_silent_program_is_killed_and_replaced,
-     a_busy_program_gets_more_time,
+     a_busy_program_gets_more_time, a_starved_program_keeps_the_lease,
+     a_program_that_spins_for_ever_is_killed,
      a_large_frame_may_take_longer_than_a_heartbeat,
      what_the_program_says_last_is_logged, plain_erlang_shows_the_lines,
      one_that_gives_up_is_spaced_as_the_log_says].
@@ -64,6 +66,15 @@ a_program_of_another_version_says_so_once(Config) ->
     timer:sleep(300),
     [Line] = lines(Beam, "the program refuses to start"),
     ?assertMatch({match, _}, re:run(Line, "the application 9.9.9: take both from one release$")).
+
+%% The header names the AT&T WE 32100, for which no emulator is installed.
+a_program_for_another_cpu_is_named(Config) ->
+    File = filename:join(proplists:get_value(priv_dir, Config), "foreign"),
+    {ok, <<Head:18/binary, _Machine:16, Rest/binary>>} = file:read_file("/bin/sh"),
+    ok = file:write_file(File, <<Head/binary, 1:16/little, Rest/binary>>),
+    ok = file:change_mode(File, 8#755),
+    Beam = start(Config, File, #{}),
+    eventually(fun() -> lines(Beam, "not built for this CPU") =/= [] end, true, 20000).
 
 noise_is_not_taken_for_a_program(Config) ->
     Beam = start(Config, fake(noise, Config), #{lease_ms => 1000}),

@@ -10,7 +10,9 @@ project(supervisorring VERSION ${vsn} LANGUAGES CXX C)
 if(NOT EXISTS ${PROJECT_SOURCE_DIR}/test)
   set(SUPERVISORRING_TESTS OFF)
 endif()
-option(SUPERVISORRING_TESTS "build the C++ tests" ON)
+# A project that depends on this one needs no test library.
+find_package(GTest QUIET)
+option(SUPERVISORRING_TESTS "build the C++ tests" ${GTest_FOUND})
 option(SUPERVISORRING_BENCH "build the benchmarks" OFF)
 option(SUPERVISORRING_UNITY
   "compile the sources of a module together: less time from scratch, more after a change" OFF)

@@ -1,6 +1,6 @@
 # `make help` lists the targets, and test/README.md maps the tests.
 
-JOBS  ?= $(shell nproc)
+JOBS  := $(or $(JOBS),$(shell sh scripts/jobs))
 SLOTS  = $$((7 * $(JOBS) / 2))
 BUILD ?= _build/release
 # Hex is never asked: the project has no dependency from there.
@@ -16,14 +16,14 @@ test test-all test-releases check lint-new: \
   release-binaries \
   test test-all tidy test-cpp test-erl test-elixir test-dependency test-packages \
   test-releases interop static package release docs format lint bench asan tsan fuzz soak sim \
-  clean uptime help
+  clean uptime help configure-tests
 
 all: setup erl ## install what is missing, and build the application
 
 help:
 	@sed -nE 's/^([a-z -]+):.* ## /\1\t/p' $(MAKEFILE_LIST) | expand -t 25
 
-setup: ## install the Debian packages
+setup: ## install or name the missing tools and libraries
 	@scripts/setup
 
 # The program and the demo's workers, into priv/: what the OTP application ships.
@@ -37,6 +37,11 @@ priv: $(BUILD)/build.ninja ## build the C++ program
 
 $(BUILD)/build.ninja:
 	@cmake --preset release -B $(BUILD) >/dev/null
+
+# GoogleTest may have been missing when the program was first built.
+configure-tests: $(BUILD)/build.ninja
+	@grep -q '^SUPERVISORRING_TESTS:BOOL=ON' $(BUILD)/CMakeCache.txt || \
+	  cmake -DSUPERVISORRING_TESTS=ON $(BUILD) >/dev/null
 
 # For C++ workers and programs: ringnode, the headers, the library.
 PREFIX ?= /usr/local
@@ -84,7 +89,7 @@ demo-stop: ## stop the demo
 	@test/demo/demo.sh stop
 
 # The application, the program and the C++ tests.
-build: setup erl $(BUILD)/build.ninja ## build the application and the C++ tests
+build: setup erl configure-tests ## build the application and the C++ tests
 	@cmake --build $(BUILD) -j $(JOBS)
 
 # A first answer, within three minutes after `make build`.
@@ -134,14 +139,14 @@ tidy: setup ## run clang-tidy
 	@run-clang-tidy-22 -quiet -p _build/lint -j $(JOBS) \
 	  -extra-arg=-Wno-unused-command-line-argument cnode 2>/dev/null
 
-test-cpp: $(BUILD)/build.ninja ## run the C++ tests
+test-cpp: configure-tests ## run the C++ tests
 	@cmake --build $(BUILD) -j $(JOBS)
 	@ctest --test-dir $(BUILD) -j $(SLOTS) --output-on-failure
 
 test-erl: build ## run all Common Test suites
 	@$(CTEST) -R _SUITE
 
-test-elixir: erl ## run the ExUnit tests
+test-elixir: erl configure-tests ## run the ExUnit tests
 	@$(CTEST) -R '^(elixir|elixir_servers|legacy_stand_in)$$'
 
 # Compares servers on demand with a real gen_server: make test-oracle SEED=5000 SEEDS=10000.
@@ -215,12 +220,12 @@ lint: erl tidy lint-new ## run all static checks
 	@rebar3 dialyzer
 
 # All rows, or make bench ROWS="saves idle"; test/bench/run.sh names them.
-bench: setup erl ## run the benchmarks, or ROWS of them
+bench: setup erl configure-tests ## run the benchmarks, or ROWS of them
 	@cmake --build $(BUILD) -j $(JOBS)
 	@test/bench/run.sh $(BUILD) $(ROWS)
 
 asan tsan: setup ## run the C++ tests with sanitizers
-	@cmake --preset $@ >/dev/null
+	@cmake --preset $@ -DSUPERVISORRING_TESTS=ON >/dev/null
 	@cmake --build _build/$@ -j $(JOBS)
 	@ctest --test-dir _build/$@ --output-on-failure
 
@@ -234,7 +239,7 @@ fuzz: setup ## run each fuzz harness for SECONDS
 
 # Lives of whole clusters with faults, from seeds: make sim SEEDS=10000 NODES=3-50. One that fails
 # prints how to replay it.
-sim: setup $(BUILD)/build.ninja ## simulate SEEDS clusters of each class
+sim: setup configure-tests ## simulate SEEDS clusters of each class
 	@cmake --build $(BUILD) -j $(JOBS) --target ringsim
 	@for lives in "--seed 1 $(NODES:%=--nodes %)" "--class killed $(NODES:%=--nodes %)" \
 	  "--class servers" "--class deploys" "--class mixed" "--class bank" "--class durable" \

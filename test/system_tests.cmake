@@ -114,6 +114,7 @@ sr_system_test(deploys LONG LOCK checkout
 set(make make --no-print-directory -o setup -o erl -o priv JOBS=1)
 sr_system_test(released_programs LONG COMMAND test/releases/run.sh)
 sr_system_test(released_tests LONG LOCK checkout COMMAND test/releases/tests.sh --slice)
+sr_system_test(own_tools LONG COMMAND test/packages/own_tools.sh)
 sr_system_test(packages LONG LOCK checkout COMMAND ${make} test-packages)
 sr_system_test(dependency LONG LOCK checkout COMMAND ${make} test-dependency)
 sr_system_test(app_package LONG LOCK checkout COMMAND ${make} test-app-package)

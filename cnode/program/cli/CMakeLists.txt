@@ -1,10 +1,7 @@
 # The program.
-string(REGEX MATCH "erl_interface-([0-9.]+)" _ "${EI_INCLUDE_DIR};${EI_LIBRARY}")
+file(REAL_PATH ${EI_LIBRARY} ei_file)
+string(REGEX MATCH "erl_interface-([0-9.]+)" _ "${ei_file};${_ei_of_erl}")
 set(SR_EI_VERSION "${CMAKE_MATCH_1}")
-if(NOT SR_EI_VERSION)
-  file(GLOB _ei RELATIVE /usr/lib/erlang/lib /usr/lib/erlang/lib/erl_interface-*)
-  string(REGEX REPLACE ".*erl_interface-" "" SR_EI_VERSION "${_ei}")
-endif()
 
 file(GLOB cli_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cpp)
 list(FILTER cli_sources EXCLUDE REGEX "/main\\.cpp$")

@@ -128,7 +128,7 @@ ring({_Flags, Specs} = Definition, Config) ->
     A.
 
 beam(Name, Join, Definition, Config) ->
-    Beam = ring_cluster:start_dropin(Name, #{join => lists:map(fun ring_cluster:node_name/1, Join)}),
+    Beam = ring_cluster:start_dropin(Name, #{join => [node_name(Seed) || Seed <- Join]}),
     deployed_sup:start(Beam, Definition, proplists:get_value(dir, Config)),
     eventually(fun() -> element(1, ring_cluster:command(node_name(Name), ["ready"])) end, 0, 15000),
     Beam.
@@ -145,12 +145,15 @@ ask(Beam, Function, Args) -> in(Beam, fun() -> apply(supervisorring, Function, [
 %% Expected has {Id, Argument, Count} for each child.
 await(Beam, Expected) ->
     Describe = fun({Id, Pid, _, _}) ->
-        {ok, #{start := {_, _, [_, Argument, _]}}} = supervisor:get_childspec({?SUP, node(Pid)}, Id),
+        {ok, #{start := {_, _, [_, Argument, _]}}} =
+            supervisor:get_childspec({?SUP, node(Pid)}, Id),
         {Id, Argument, gen_server:call(Pid, get)}
     end,
     All = fun() -> lists:sort(lists:map(Describe, supervisorring:which_children(?SUP))) end,
     eventually(Beam, All, Expected, 15000).
 
 await_holders(Beam, Names) ->
-    Holders = fun() -> lists:usort([node(Pid) || {_, Pid, _, _} <- ask(Beam, which_children, [])]) end,
+    Holders = fun() ->
+        lists:usort([node(Pid) || {_, Pid, _, _} <- ask(Beam, which_children, [])])
+    end,
     eventually(Holders, lists:map(fun ring_cluster:node_name/1, Names), 15000).

@@ -49,7 +49,8 @@ follow(Kind, Config) ->
     ring_cluster:stop_beam(Old),
     New = member(Kind, "dev2", 2, [Cpp], Config),
     Step = fun() ->
-        {ok, #{start := {_, _, [_, _, Argument, _]}}} = supervisor:get_childspec({?SUP, Cpp}, total),
+        {ok, #{start := {_, _, [_, _, Argument, _]}}} =
+            supervisor:get_childspec({?SUP, Cpp}, total),
         Argument
     end,
     eventually(New, Step, 2, 15000),
@@ -126,7 +127,9 @@ c_node_name(Beam) ->
     end,
     Names = [{Name, node_name(Name)} || Letter <- lists:seq($a, $z), Name <- ["cpp" ++ [Letter]]],
     [First, Second] = [node_name("dev1"), node_name("dev2")],
-    in(Beam, fun() -> hd([Name || {Name, Node} <- Names, Owns(Node, First), Owns(Node, Second)]) end).
+    in(Beam, fun() ->
+        hd([Name || {Name, Node} <- Names, Owns(Node, First), Owns(Node, Second)])
+    end).
 
 c_node(Name, Change, Config) ->
     ["ringnode", "run", "--name", _ | Flags] = string:lexemes(command("ringnode"), " "),

@@ -50,17 +50,22 @@ defmodule Chaos.Supervisor.Requests do
     end
   end
 
-  @doc "Has an add/1 and a del/1 fail. The next change of the ring has to undo both requests."
+  @doc """
+  Has an add/1 and a del/1 fail. The next change of the ring has to terminate the unlisted child.
+  The deleted one may or may not come back, so its del/1 is repeated, as the manual says.
+  """
   def fail_changes(member) do
-    compare(member, :start_child, :churn_kept)
+    compare(member, :start_child, :churn_deleted)
     Pool.set_condition(:read_only)
 
-    for {function, id} <- [start_child: :churn_refused, remove_child: :churn_kept] do
+    for {function, id} <- [start_child: :churn_refused, remove_child: :churn_deleted] do
       acknowledged? = without_pid(ask(member, function, id, 0)) in [:ok, {:ok, :pid}]
       record(member, {:acknowledged?, function}, id, acknowledged?, false)
     end
 
     Pool.set_condition(:sound)
+    Pool.del(:churn_deleted)
+    for step <- [:terminate_child, :delete_child], do: ask_oracle(step, :churn_deleted, 0)
   end
 
   @doc "Gives the ring the oracle's dynamic children again, after a legacy node has upset it."

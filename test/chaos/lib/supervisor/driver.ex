@@ -18,7 +18,8 @@ defmodule Chaos.Supervisor.Driver do
     Pool.set_condition(:sound)
     Requests.start_oracle()
 
-    Enum.reduce(plan.rounds, boot(plan), &play/2)
+    # The ring that the last round leaves has to serve requests too.
+    plan.rounds |> Enum.reduce(boot(plan), &play/2) |> step([], & &1)
   catch
     :stalled -> for m <- Member.names(), Cluster.running?(m), do: Chaos.Driver.save_status(m)
   end

@@ -61,8 +61,8 @@ sr_module(api USES sr_supervision)
 # The simulator links neither of these.
 sr_module(databases USES sr_storage $<BUILD_INTERFACE:Boost::headers> sqlite3 ${CMAKE_DL_LIBS}
   SOURCES storage/sqlite/* storage/libpq/*)
-sr_module(program USES sr_api sr_databases ssl crypto
-  SOURCES program/net/* program/files/* program/runtime/*)
+sr_module(program USES sr_api sr_databases ssl crypto APART system
+  SOURCES program/net/* program/files/* program/runtime/* program/system/*)
 # Beast takes as long to compile as the rest of the module, so the two run in parallel.
 set_source_files_properties(program/net/http_server.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 

@@ -1,5 +1,6 @@
 #include "program/cli/ei_carrier.h"
 
+#include <fcntl.h>
 #include <netdb.h>
 #include <poll.h>
 #include <sys/socket.h>
@@ -9,6 +10,7 @@
 #include <chrono>
 
 #include "program/net/tls_session.h"
+#include "program/system/system.h"
 
 namespace supervisorring {
 namespace {
@@ -138,8 +140,8 @@ int connect_carrier(EiCarrier& carrier, std::uint16_t port, std::chrono::millise
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> addresses(found, ::freeaddrinfo);
   int error = EHOSTUNREACH;
   for (const addrinfo* each = found; each != nullptr && error != 0; each = each->ai_next) {
-    carrier.socket =
-        FileDescriptor(::socket(each->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    carrier.socket = FileDescriptor(os::private_socket(each->ai_family, SOCK_STREAM));
+    if (carrier.socket) ::fcntl(carrier.socket.get(), F_SETFL, O_NONBLOCK);
     error = carrier.socket ? connect_socket(carrier.socket.get(), *each, until) : errno;
   }
   return error;

@@ -1,6 +1,4 @@
 // ringnode: the command line. Flags are checked here; each command has a file of its own.
-#include <malloc.h>
-#include <nss.h>
 #include <openssl/crypto.h>
 
 #include <CLI/CLI.hpp>
@@ -24,7 +22,7 @@
 #include "program/cli/run_command.h"
 #include "program/cli/state_commands.h"
 #include "program/runtime/port_program.h"
-#include "program/runtime/shared_object.h"
+#include "program/system/system.h"
 #include "storage/postgres/schema.h"
 #include "supervisorring/version.h"
 
@@ -433,9 +431,7 @@ int main_with(int argc, char** argv) {
 
 // The static binary would crash in a module that nsswitch.conf or openssl.cnf names.
 void avoid_modules_of_the_host() {
-  ::__nss_configure_lookup("hosts", "files dns");
-  for (const char* database : {"passwd", "group", "services", "protocols", "networks"})
-    ::__nss_configure_lookup(database, "files");
+  os::ignore_name_service_modules();
   ::OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, nullptr);
 }
 
@@ -450,14 +446,8 @@ int after_flushing(int status) {
 }  // namespace supervisorring
 
 int main(int argc, char** argv) {
-  if (!supervisorring::can_load_shared_objects()) supervisorring::avoid_modules_of_the_host();
-  // The C library raises these limits when large blocks are freed, and then keeps that memory.
-  // After a burst of large messages the program would stay twice as large. Fixed values prevent
-  // that, and these are large enough to start thousands of children quickly, and to reuse the
-  // buffers of the largest states.
-  ::mallopt(M_MMAP_THRESHOLD, 4 << 20);
-  ::mallopt(M_TRIM_THRESHOLD, 64 << 20);
-  ::mallopt(M_TOP_PAD, 1 << 20);
+  if (supervisorring::os::is_statically_linked()) supervisorring::avoid_modules_of_the_host();
+  supervisorring::os::tune_allocator();
   supervisorring::reserve_standard_streams();
   return supervisorring::after_flushing(supervisorring::main_with(argc, argv));
 }

@@ -12,6 +12,7 @@
 #include "cluster/member/supervisor_definition.h"
 #include "otp/util/file_descriptor.h"
 #include "program/files/typed_values.h"
+#include "program/system/system.h"
 
 namespace supervisorring {
 namespace {
@@ -56,7 +57,7 @@ void tell_systemd_ready() {
   if (name.starts_with('@')) to.sun_path[0] = '\0';  // the name of no file
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) +
                                            std::min(name.size(), sizeof(to.sun_path)));
-  const FileDescriptor socket(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  const FileDescriptor socket(os::private_socket(AF_UNIX, SOCK_DGRAM));
   if (::sendto(socket.get(), message.data(), message.size(), MSG_NOSIGNAL,
                reinterpret_cast<const sockaddr*>(&to), size) < 0)
     std::cerr << "ringnode run: " << system_error("NOTIFY_SOCKET " + std::string(name)).text

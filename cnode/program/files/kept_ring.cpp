@@ -9,6 +9,7 @@
 #include "otp/util/file_descriptor.h"
 #include "program/files/store_change.h"
 #include "program/runtime/driver.h"
+#include "program/system/system.h"
 #include "storage/sqlite/sqlite_log_check.h"
 #include "worker/child/ring_process.h"
 
@@ -31,17 +32,11 @@ Result<std::optional<Parsed>> read_one(const DataDirectory& directory, const std
   return std::optional<Parsed>();
 }
 
-// The lock file is never replaced, so its inode and birth time stay while it is on its file system.
+// The lock file is never replaced, so its identity is that of the directory.
 DirectoryId identity_of(const DataDirectory& directory) {
-  struct statx lock {};
-  const std::string path = directory.path() + "/lock";
-  if (::statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_BTIME, &lock) != 0)
-    return DirectoryId::unknown;
-  std::string text = std::to_string(lock.stx_ino);
-  if ((lock.stx_mask & STATX_BTIME) != 0)
-    text +=
-        " " + std::to_string(lock.stx_btime.tv_sec) + " " + std::to_string(lock.stx_btime.tv_nsec);
-  return DirectoryId{static_cast<std::int64_t>(store::checksum_of(text))};
+  const auto lock = os::file_identity(directory.path() + "/lock");
+  if (!lock) return DirectoryId::unknown;
+  return DirectoryId{static_cast<std::int64_t>(store::checksum_of(*lock))};
 }
 
 // Finds the damage that SQLite would pass over. It takes a file of at most one byte for a new one,

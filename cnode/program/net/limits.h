@@ -15,7 +15,7 @@ inline constexpr int kPipeBytes = 256 * 1024;
 inline constexpr int kReadsPerTurn = 4;
 // More handlers before their output is sent mean fewer writes, but a later first answer.
 inline constexpr int kHandlersPerBatch = 256;
-inline constexpr unsigned long kTimerSlack = 1'000;  // ns; Linux's default is 50,000
+inline constexpr std::chrono::nanoseconds kTimerSlack{1'000};  // Linux's default is 50,000
 // How long the node's thread runs quick children before it looks at the sockets again.
 inline constexpr std::chrono::microseconds kQuickTurns{200};
 // After a quick child has blocked, since others may be about to block for the same cause

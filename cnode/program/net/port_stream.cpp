@@ -1,10 +1,10 @@
 #include "program/net/port_stream.h"
 
-#include <fcntl.h>
 #include <poll.h>
 
 #include "otp/node/limits.h"
 #include "program/net/limits.h"
+#include "program/system/system.h"
 
 namespace supervisorring {
 
@@ -14,7 +14,7 @@ PortStream::PortStream(asio::io_context& io, int in, int out, std::span<char> bu
   in_.non_blocking(true);
   out_.non_blocking(true);
   // If the system refuses, the pipes keep their default size.
-  for (const int pipe : {in, out}) ::fcntl(pipe, F_SETPIPE_SZ, io_limits::kPipeBytes);
+  for (const int pipe : {in, out}) os::set_pipe_size(pipe, io_limits::kPipeBytes);
 }
 
 void PortStream::start() { wait_readable(); }

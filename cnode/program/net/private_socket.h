@@ -9,6 +9,7 @@
 #include <cerrno>
 
 #include "program/net/asio.h"
+#include "program/system/system.h"
 
 namespace supervisorring {
 
@@ -23,8 +24,7 @@ error_code adopt_descriptor(Socket& socket, tcp protocol, int descriptor) {
 
 template <class Socket>
 error_code open_privately(Socket& socket, tcp protocol) {
-  return adopt_descriptor(socket, protocol,
-                          ::socket(protocol.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
+  return adopt_descriptor(socket, protocol, os::private_socket(protocol.family(), SOCK_STREAM));
 }
 
 // Leaves the acceptor closed if it fails.
@@ -42,7 +42,7 @@ inline error_code listen_privately(tcp::acceptor& acceptor, const tcp::endpoint&
 inline error_code accept_privately(tcp::acceptor& acceptor, tcp::socket& socket) {
   tcp::endpoint peer;
   auto size = static_cast<socklen_t>(peer.capacity());
-  const int descriptor = ::accept4(acceptor.native_handle(), peer.data(), &size, SOCK_CLOEXEC);
+  const int descriptor = os::private_accept(acceptor.native_handle(), peer.data(), &size);
   return adopt_descriptor(socket, peer.protocol(), descriptor);
 }
 

@@ -1,7 +1,5 @@
 #include "program/net/tcp_connection.h"
 
-#include <netinet/tcp.h>
-
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -9,6 +7,7 @@
 #include "otp/node/node_list.h"
 #include "program/net/limits.h"
 #include "program/net/private_socket.h"
+#include "program/system/system.h"
 
 namespace supervisorring {
 namespace {
@@ -16,18 +15,6 @@ namespace {
 std::span<char> encrypted_buffer() {
   thread_local std::vector<char> buffer(io_limits::kReadBuffer);
   return buffer;
-}
-
-// erl/port/supervisorring_tcp.erl does the same on a BEAM, and has the reasons.
-void limit_backoff(int socket) {
-  constexpr int kRtoMaxOption = 44, kLongestBackoffMs = 3'000, kGiveUpMs = 900'000;
-  int backoff_ms = 0;
-  socklen_t size = sizeof backoff_ms;
-  if (::getsockopt(socket, IPPROTO_TCP, kRtoMaxOption, &backoff_ms, &size) != 0 ||
-      backoff_ms <= kLongestBackoffMs)
-    return;
-  ::setsockopt(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &kGiveUpMs, size);
-  ::setsockopt(socket, IPPROTO_TCP, kRtoMaxOption, &kLongestBackoffMs, size);
 }
 
 }  // namespace
@@ -115,7 +102,7 @@ void TcpConnection::set_options() {
   // These fail when the peer has gone; reading will tell
   socket_.set_option(tcp::no_delay(true), error);
   socket_.set_option(asio::socket_base::keep_alive(true), error);
-  limit_backoff(socket_.native_handle());
+  os::limit_backoff(socket_.native_handle());
 }
 
 // ---- the TLS handshake -------------------------------------------------------------------------

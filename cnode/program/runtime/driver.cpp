@@ -1,7 +1,5 @@
 #include "program/runtime/driver.h"
 
-#include <sys/prctl.h>
-
 #include <algorithm>
 #include <atomic>
 #include <csignal>
@@ -20,6 +18,7 @@
 #include "program/net/tcp_connection.h"
 #include "program/runtime/baton.h"
 #include "program/runtime/shared_process.h"
+#include "program/system/system.h"
 
 namespace supervisorring {
 namespace {
@@ -134,7 +133,7 @@ int Driver::Impl::run(Node& the_node, DataDirectory* the_files, ThreadWorkerPool
 
 Baton::Loop Driver::Impl::loop() {
   // Of this thread: BusyConnections pauses for less than the usual slack
-  ::prctl(PR_SET_TIMERSLACK, io_limits::kTimerSlack);
+  os::set_timer_slack(io_limits::kTimerSlack);
   if (!std::exchange(started, true)) {
     node->start(now());
     if (!port_came.empty()) node->port_received(std::exchange(port_came, {}), now());

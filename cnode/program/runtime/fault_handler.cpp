@@ -1,24 +1,33 @@
 #include "program/runtime/fault_handler.h"
 
-#include <fcntl.h>
 #include <poll.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <csignal>
-#include <cstring>
 #include <mutex>
 #include <string_view>
 #include <thread>
 
+#include "program/system/system.h"
 #include "worker/child/child_strand.h"
 #include "worker/threads/running_child.h"
 
 namespace supervisorring {
 namespace {
 
-constexpr std::array kFatalSignals{SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP};
+struct FatalSignal {
+  int number;
+  const char* name;
+};
+constexpr auto kFatalSignals = std::to_array<FatalSignal>({{SIGSEGV, "SIGSEGV"},
+                                                           {SIGBUS, "SIGBUS"},
+                                                           {SIGFPE, "SIGFPE"},
+                                                           {SIGILL, "SIGILL"},
+                                                           {SIGABRT, "SIGABRT"},
+                                                           {SIGTRAP, "SIGTRAP"}});
 constexpr int kReportMs = 2'000, kReportPollMs = 5;
 // Threads that fault at the same time are reported side by side, up to this many.
 constexpr std::size_t kMaxFaults = 64;
@@ -36,6 +45,10 @@ std::array<int, 2> fault_pipe{-1, -1};  // carries indexes of pending_faults
 pid_t node_process = 0;  // A fault in a process that a worker has forked is not the worker's.
 
 // ---- in the signal handler -------------------------------------------------------------------
+
+const char* name_of_signal(int fatal) {
+  return std::ranges::find(kFatalSignals, fatal, &FatalSignal::number)->name;
+}
 
 void write_error(std::initializer_list<std::string_view> parts) {
   for (const std::string_view part : parts)
@@ -57,13 +70,14 @@ void await_report(const RunningChild& running, int signal) {
     ::poll(nullptr, 0, kReportPollMs);
   }
   // The report needs the heap, whose lock this thread may hold.
-  write_error({"SIG", ::sigabbrev_np(signal), " in the code of the C++ child ",
+  write_error({name_of_signal(signal), " in the code of the C++ child ",
                running.strand()->worker().module.atom_name(), ", in ", running.callback(),
                ": the program ends\n"});
 }
 
 void handle_fault(int signal, siginfo_t* info, void* context) {
-  const bool is_sent = info->si_code <= 0;
+  // SI_USER is positive on macOS.
+  const bool is_sent = info->si_code == SI_USER || info->si_code <= 0;
   const RunningChild* const running = RunningChild::in_callback();
   const bool is_blamed = running != nullptr && running->strand() != nullptr &&
                          ::getpid() == node_process && (!is_sent || info->si_pid == ::getpid());
@@ -85,7 +99,7 @@ void report_fault(PendingFault& fault) {
   if (!fault.is_ready) return;
   const ChildStrand& strand = *fault.running->strand();
   if (const auto& report = strand.home().on_fault)
-    report({strand, std::string("SIG") + ::sigabbrev_np(fault.signal), fault.running->callback()});
+    report({strand, name_of_signal(fault.signal), fault.running->callback()});
   fault.is_reported = true;
 }
 
@@ -102,13 +116,13 @@ void await_faults() {
 void install_fault_handler() {
   static std::once_flag once;
   std::call_once(once, [] {
-    if (::pipe2(fault_pipe.data(), O_CLOEXEC) != 0) return;
+    if (os::private_pipe(fault_pipe) != 0) return;
     node_process = ::getpid();
     std::thread(await_faults).detach();
     struct sigaction action {};
     action.sa_sigaction = handle_fault;
     action.sa_flags = SA_SIGINFO | SA_ONSTACK;
-    for (const int signal : kFatalSignals)
+    for (const auto [signal, name] : kFatalSignals)
       ::sigaction(signal, &action, &previous_actions[static_cast<std::size_t>(signal)]);
   });
 }

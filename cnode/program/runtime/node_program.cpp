@@ -12,7 +12,7 @@
 #include "program/runtime/fault_handler.h"
 #include "program/runtime/fault_reporter.h"
 #include "program/runtime/log.h"
-#include "program/runtime/thread_probe.h"
+#include "program/system/system.h"
 #include "storage/postgres/intended_schema.h"
 
 namespace supervisorring {
@@ -59,7 +59,7 @@ NodeProgram::NodeProgram(Driver& driver, const WorkerRegistry& workers, const CN
     : driver_(driver),
       warnings_(std::move(kept.warnings)),
       pool_(
-          threads_for(options), [&driver] { driver.wake_workers(); }, system_thread_probe()),
+          threads_for(options), [&driver] { driver.wake_workers(); }, os::thread_probe()),
       runtime_(pool_),
       list_(std::move(kept.children.file)),
       list_sync_(options.list_sync || options.sync),

@@ -9,7 +9,7 @@
 #include <unordered_map>
 
 #include "otp/node/limits.h"
-#include "program/runtime/shared_process.h"
+#include "program/system/system.h"
 #include "supervisorring/version.h"
 
 namespace supervisorring {
@@ -18,13 +18,6 @@ namespace {
 constexpr const char* kDashboard = "Elixir.Phoenix.LiveDashboard.SystemInfo";
 
 using Observe = std::function<Term(ProcessContext&, const std::vector<Term>& arguments)>;
-
-// In the machine's memory now.
-Term resident_bytes() {
-  const std::string pages = read_proc_file("/proc/self/statm");
-  const std::int64_t resident = std::strtoll(pages.c_str() + (pages.find(' ') + 1), nullptr, 10);
-  return integer(resident * ::sysconf(_SC_PAGESIZE));
-}
 
 struct Observed {
   Term pid, name;  // [] for none
@@ -87,7 +80,8 @@ std::vector<Observed> Observation::processes(ProcessContext& context) const {
 // ---- observer -----------------------------------------------------------------------------------
 
 Term Observation::sys_info(ProcessContext& context) const {
-  const Term processors = integer(std::thread::hardware_concurrency()), memory = resident_bytes();
+  const Term processors = integer(std::thread::hardware_concurrency()),
+             memory = integer(os::resident_bytes());
   return list({tuple(atom("uptime"), uptime_ms(context)),
                tuple(atom("otp_release"), Term::string(std::string("ringnode ") + kVersion)),
                tuple(atom("wordsize_internal"), integer(sizeof(void*))),
@@ -140,7 +134,7 @@ void Observation::define_observer() {
 // ---- Phoenix LiveDashboard ----------------------------------------------------------------------
 
 Term Observation::usage(ProcessContext& context) const {
-  const Term memory = resident_bytes(), zero = integer(0);
+  const Term memory = integer(os::resident_bytes()), zero = integer(0);
   return Term::map({{atom("atoms"), zero},
                     {atom("ports"), zero},
                     {atom("processes"), count()},

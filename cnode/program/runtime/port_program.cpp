@@ -1,6 +1,5 @@
 #include "program/runtime/port_program.h"
 
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -14,6 +13,7 @@
 #include "program/runtime/shared_object.h"
 #include "program/runtime/shared_process.h"
 #include "program/runtime/typed_options.h"
+#include "program/system/system.h"
 #include "supervision/port/port_attach.h"
 #include "supervision/port/port_supervision.h"
 #include "supervisorring/external_format.h"
@@ -151,7 +151,7 @@ ExitStatus refuse_port(const std::string& why) {
 
 ExitStatus run_port(PortOptions options) {
   normalize_options(options);
-  ::prctl(PR_SET_PDEATHSIG, SIGKILL);  // also a program that is stopped does not outlive its BEAM
+  os::die_with_parent();  // also a program that is stopped does not outlive its BEAM
   // A terminal or a service manager sends these to both. The BEAM tells this program to leave.
   for (const int each : {SIGPIPE, SIGINT, SIGTERM, SIGHUP}) disregard_signal(each);
   reset_signals_in_forks();

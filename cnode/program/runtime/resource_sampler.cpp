@@ -1,36 +1,17 @@
 #include "program/runtime/resource_sampler.h"
 
-#include <sys/resource.h>
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #include <chrono>
 #include <condition_variable>
-#include <filesystem>
 #include <thread>
+
+#include "program/system/system.h"
 
 namespace supervisorring {
 namespace {
 
 constexpr std::chrono::seconds kResourceSampleInterval(2);
-
-ResourceUsage descriptors_of(pid_t process) {
-  const std::string folder = "/proc/" + std::to_string(process) + "/fd";
-  rlimit limit{};
-  struct stat status {};
-  if (::prlimit(process, RLIMIT_NOFILE, nullptr, &limit) != 0 ||
-      ::stat(folder.c_str(), &status) != 0)
-    return {};
-  // Since Linux 6.2 the size is the count.
-  ResourceUsage usage{static_cast<std::uint64_t>(status.st_size), limit.rlim_cur};
-  if (usage.used > 0) return usage;
-  std::error_code error;
-  for (std::filesystem::directory_iterator each(folder, error), end; each != end;
-       each.increment(error))
-    ++usage.used;
-  if (error == std::errc::too_many_files_open) usage.used = usage.limit;
-  return usage;
-}
 
 // As in df, the blocks that are reserved for root do not count.
 ResourceUsage disk_bytes_of(const std::string& directory) {
@@ -52,7 +33,7 @@ void ResourceSampler::start(std::string directory, std::vector<pid_t> processes)
     while (!stop.stop_requested()) {
       SystemResources sample{.disk_bytes = disk_bytes_of(directory)};
       for (const pid_t process : processes)
-        sample.descriptors = fuller_of(sample.descriptors, descriptors_of(process));
+        sample.descriptors = fuller_of(sample.descriptors, os::descriptors_of(process));
       std::unique_lock lock(latest->mutex);
       latest->sample = sample;
       pause.wait_for(lock, stop, kResourceSampleInterval, [] { return false; });

@@ -1,12 +1,12 @@
 #include "program/runtime/shared_object.h"
 
 #include <dlfcn.h>
-#include <sys/auxv.h>
 
 #include <exception>
 
 #include "program/files/trusted_file.h"
 #include "program/files/typed_values.h"
+#include "program/system/system.h"
 
 namespace supervisorring {
 namespace {
@@ -29,7 +29,7 @@ Result<std::string> load_workers_file(const std::string& path, WorkerRegistry& r
   const auto fail = [&](const std::string& why) {
     return Error{"cannot load workers from " + path + ": " + why};
   };
-  if (!can_load_shared_objects())
+  if (os::is_statically_linked())
     return fail(
         "the static binary of ringnode cannot load C++ workers; compile the dependency again with "
         "SUPERVISORRING_COMPILE=1, or use the ringnode of the Debian package");
@@ -40,10 +40,10 @@ Result<std::string> load_workers_file(const std::string& path, WorkerRegistry& r
     if (const auto who = who_else_writes(status, file)) return fail(*who);
   void* handle = open_workers(file);
   if (handle == nullptr) {
-    // The loader fails before the version can be read, for a symbol of ours that is gone.
+    // The loader fails before the version can be read, for a symbol of ours that is gone. Each
+    // system words that differently, but all give the mangled name.
     const std::string error = loader_error();
-    if (error.find("14supervisorring", error.find("undefined symbol: _Z")) == std::string::npos)
-      return fail(error);
+    if (error.find("14supervisorring", error.find("_Z")) == std::string::npos) return fail(error);
     return fail("it was built against ABI version (unknown), this program has " +
                 std::to_string(kWorkersAbi) + ": build it again");
   }
@@ -69,9 +69,6 @@ Result<std::string> load_workers_file(const std::string& path, WorkerRegistry& r
 }
 
 }  // namespace
-
-// Without a loader of the system, the address of that is 0.
-bool can_load_shared_objects() { return ::getauxval(AT_BASE) != 0; }
 
 Result<std::string> load_shared_object(const std::string& path, WorkerRegistry& registry) {
   for (const std::string& each : typed_paths(path))

@@ -10,8 +10,6 @@
 
 namespace supervisorring {
 
-// Not in the program that is linked statically, which runs on every Linux.
-bool can_load_shared_objects();
 // The path, or one line that says why not.
 Result<std::string> load_shared_object(const std::string& path, WorkerRegistry& registry);
 

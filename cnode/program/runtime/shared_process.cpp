@@ -19,8 +19,8 @@ thread_local sigset_t mask_before_fork;
 // A parent may signal its child before that has run at all.
 void block_for_fork() {
   sigset_t blocked;
-  ::sigemptyset(&blocked);
-  for (const int signal : kStopSignals) ::sigaddset(&blocked, signal);
+  sigemptyset(&blocked);
+  for (const int signal : kStopSignals) sigaddset(&blocked, signal);
   ::pthread_sigmask(SIG_BLOCK, &blocked, &mask_before_fork);
 }
 
@@ -59,13 +59,6 @@ void disregard_signal(int signal) {
 void reset_signals_in_forks() {
   [[maybe_unused]] static const int kOnce =
       ::pthread_atfork(block_for_fork, unblock_after_fork, reset_in_fork);
-}
-
-std::string read_proc_file(const std::string& path) {
-  const FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  std::array<char, 512> text{};
-  const ssize_t size = file ? ::read(file.get(), text.data(), text.size()) : 0;
-  return {text.data(), size > 0 ? static_cast<std::size_t>(size) : 0};
 }
 
 }  // namespace supervisorring

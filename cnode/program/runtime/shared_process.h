@@ -1,8 +1,6 @@
 // Keeps the node and its workers out of each other's way in the process that they share.
 #pragma once
 
-#include <string>
-
 namespace supervisorring {
 
 struct PortChannel {
@@ -16,8 +14,5 @@ PortChannel port_channel();
 void disregard_signal(int signal);
 // A forked process would otherwise pass its SIGTERM on to the node, through Asio's pipe.
 void reset_signals_in_forks();
-
-// Returns the start of a file in /proc. A std::ifstream would be inherited, and follow the locale.
-std::string read_proc_file(const std::string& path);
 
 }  // namespace supervisorring

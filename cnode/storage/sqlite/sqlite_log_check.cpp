@@ -113,7 +113,7 @@ std::optional<std::string> damage_in_log(const std::string& database) {
   const FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!file) return std::nullopt;
   // A killed process may have left a commit unsynced, on which SQLite is about to build.
-  ::fdatasync(file.get());
+  ::fsync(file.get());
   const LogIndex index = read_index(database + "-shm");
   std::ifstream log(path, std::ios::binary);
   std::string header(LogHeader::kSize, '\0');

@@ -27,7 +27,7 @@ void write_compact_copy(Connection& file, const std::string& path,
   auto synced_at = std::chrono::steady_clock::now();
   const Progress progress(file, kStepsPerCall, [&] {
     if (std::chrono::steady_clock::now() - synced_at < kBetweenSyncs) return;
-    is_synced = is_synced && ::fdatasync(copy.get()) == 0;
+    is_synced = is_synced && ::fsync(copy.get()) == 0;
     synced_at = std::chrono::steady_clock::now();
     if (busy) busy();
   });

@@ -16,6 +16,7 @@
 
 #include "worker/threads/strand_pool.h"
 #include "worker/threads/thread_crew.h"
+#include "worker/threads/thread_probe.h"
 
 namespace supervisorring {
 
@@ -23,13 +24,6 @@ inline constexpr std::chrono::milliseconds kPatience{100};  // then another thre
 inline constexpr unsigned kMaxStandIns = 1'024;
 // Strands handed over together. The threads begin while the node schedules more
 inline constexpr std::size_t kHandedOver = 32;
-
-enum class SystemThread : int {};
-// Asks the operating system. A thread that only waits for a processor is not blocked.
-struct ThreadProbe {
-  SystemThread (*self)() = [] { return SystemThread{}; };
-  bool (*is_blocked)(SystemThread) = [](SystemThread) { return false; };
-};
 
 class ThreadWorkerPool : public StrandPool {
  public:

@@ -1,0 +1,151 @@
+// system.h for Linux, with glibc or musl.
+#include "program/system/system.h"
+
+#ifdef SR_LINUX
+
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/auxv.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#ifdef __GLIBC__
+#include <malloc.h>
+#include <nss.h>
+#endif
+
+#include <csignal>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+
+#include "otp/util/file_descriptor.h"
+
+namespace supervisorring::os {
+namespace {
+
+// Returns the start of the file. A std::ifstream would be inherited, and follow the locale.
+std::string read_proc_file(const std::string& path) {
+  const FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  std::array<char, 512> text{};
+  const ssize_t size = file ? ::read(file.get(), text.data(), text.size()) : 0;
+  return {text.data(), size > 0 ? static_cast<std::size_t>(size) : 0};
+}
+
+// The state follows the thread's name, which is in parentheses.
+bool is_thread_blocked(SystemThread thread) {
+  const std::string stat =
+      read_proc_file("/proc/self/task/" + std::to_string(static_cast<int>(thread)) + "/stat");
+  const std::size_t name_end = stat.rfind(") ");
+  return name_end != std::string::npos && stat[name_end + 2] != 'R';
+}
+
+}  // namespace
+
+int private_socket(int family, int type) { return ::socket(family, type | SOCK_CLOEXEC, 0); }
+
+int private_accept(int listener, sockaddr* peer, socklen_t* size) {
+  return ::accept4(listener, peer, size, SOCK_CLOEXEC);
+}
+
+int private_pipe(std::array<int, 2>& ends) { return ::pipe2(ends.data(), O_CLOEXEC); }
+
+// A checksum of this text is stored, so its form must not change.
+std::optional<std::string> file_identity(const std::string& path) {
+  struct statx file {};
+  if (::statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_BTIME, &file) != 0) return std::nullopt;
+
+  std::string text = std::to_string(file.stx_ino);
+  if ((file.stx_mask & STATX_BTIME) != 0)
+    text +=
+        " " + std::to_string(file.stx_btime.tv_sec) + " " + std::to_string(file.stx_btime.tv_nsec);
+  return text;
+}
+
+// Linux gives the number of a namespace that has ended to the next one, so containers that come and
+// go on a host share a few.
+std::string network_namespace_id() {
+  std::string boot;
+  std::ifstream("/proc/sys/kernel/random/boot_id") >> boot;
+  struct stat network {};
+  if (boot.empty() || ::stat("/proc/self/ns/net", &network) != 0) return {};
+  return boot.substr(boot.rfind('-') + 1) + "_" + std::to_string(network.st_ino);
+}
+
+ResourceUsage descriptors_of(pid_t process) {
+  const std::string folder = "/proc/" + std::to_string(process) + "/fd";
+  rlimit limit{};
+  struct stat status {};
+  if (::prlimit(process, RLIMIT_NOFILE, nullptr, &limit) != 0 ||
+      ::stat(folder.c_str(), &status) != 0)
+    return {};
+
+  // Since Linux 6.2 the size is the count.
+  ResourceUsage usage{static_cast<std::uint64_t>(status.st_size), limit.rlim_cur};
+  if (usage.used > 0) return usage;
+
+  std::error_code error;
+  for (std::filesystem::directory_iterator each(folder, error), end; each != end;
+       each.increment(error))
+    ++usage.used;
+  if (error == std::errc::too_many_files_open) usage.used = usage.limit;
+  return usage;
+}
+
+std::int64_t resident_bytes() {
+  const std::string pages = read_proc_file("/proc/self/statm");
+  const std::int64_t resident = std::strtoll(pages.c_str() + (pages.find(' ') + 1), nullptr, 10);
+  return resident * ::sysconf(_SC_PAGESIZE);
+}
+
+// AT_BASE is the address of the dynamic loader.
+bool is_statically_linked() { return ::getauxval(AT_BASE) == 0; }
+
+ThreadProbe thread_probe() {
+  return {[] { return SystemThread{::gettid()}; }, is_thread_blocked};
+}
+
+void set_pipe_size(int pipe, int bytes) { ::fcntl(pipe, F_SETPIPE_SZ, bytes); }
+
+void limit_backoff(int socket) {
+  constexpr int kRtoMaxOption = 44, kLongestBackoffMs = 3'000, kGiveUpMs = 900'000;
+  int backoff_ms = 0;
+  socklen_t size = sizeof backoff_ms;
+  if (::getsockopt(socket, IPPROTO_TCP, kRtoMaxOption, &backoff_ms, &size) != 0 ||
+      backoff_ms <= kLongestBackoffMs)
+    return;
+
+  ::setsockopt(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &kGiveUpMs, size);
+  ::setsockopt(socket, IPPROTO_TCP, kRtoMaxOption, &kLongestBackoffMs, size);
+}
+
+void set_timer_slack(std::chrono::nanoseconds slack) { ::prctl(PR_SET_TIMERSLACK, slack.count()); }
+
+void die_with_parent() { ::prctl(PR_SET_PDEATHSIG, SIGKILL); }
+
+void tune_allocator() {
+#ifdef __GLIBC__
+  // The C library raises these limits when large blocks are freed, and then keeps that memory.
+  // After a burst of large messages the program would stay twice as large. Fixed values prevent
+  // that, and these are large enough to start thousands of children quickly, and to reuse the
+  // buffers of the largest states.
+  ::mallopt(M_MMAP_THRESHOLD, 4 << 20);
+  ::mallopt(M_TRIM_THRESHOLD, 64 << 20);
+  ::mallopt(M_TOP_PAD, 1 << 20);
+#endif
+}
+
+void ignore_name_service_modules() {
+#ifdef __GLIBC__
+  ::__nss_configure_lookup("hosts", "files dns");
+  for (const char* database : {"passwd", "group", "services", "protocols", "networks"})
+    ::__nss_configure_lookup(database, "files");
+#endif
+}
+
+}  // namespace supervisorring::os
+
+#endif

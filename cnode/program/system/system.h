@@ -1,0 +1,59 @@
+// What differs between operating systems.
+//
+// linux.cpp implements it for Linux, and posix.cpp for macOS. Defining SR_PORTABLE selects the
+// latter on Linux too, which is how it is tested.
+#pragma once
+
+#include <sys/socket.h>
+#include <sys/types.h>
+
+#include <array>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "cluster/member/resources.h"
+#include "worker/threads/thread_probe.h"
+
+#if defined(__linux__) && !defined(SR_PORTABLE)
+#define SR_LINUX
+#endif
+
+namespace supervisorring::os {
+
+// ---- descriptors -----------------------------------------------------------------------------
+
+// These are socket(2), accept(2) and pipe(2) with close-on-exec, so that a program which a worker
+// starts inherits nothing. Only Linux sets that flag atomically.
+int private_socket(int family, int type);
+int private_accept(int listener, sockaddr* peer, socklen_t* size);
+int private_pipe(std::array<int, 2>& ends);
+
+// ---- facts, which are empty or zero where the system does not tell ---------------------------
+
+// Returns a text that a file keeps while it is on its file system, and that a copy does not have.
+std::optional<std::string> file_identity(const std::string& path);
+// Identifies the host and network namespace that share abstract socket addresses.
+std::string network_namespace_id();
+ResourceUsage descriptors_of(pid_t process);
+std::int64_t resident_bytes();
+bool is_statically_linked();
+ThreadProbe thread_probe();
+
+// ---- requests, which do nothing where the system lacks them ----------------------------------
+
+void set_pipe_size(int pipe, int bytes);
+// Makes a TCP connection resume soon after a cut. erl/port/supervisorring_tcp.erl does the same on
+// a BEAM, and has the reasons.
+void limit_backoff(int socket);
+// Sets how late the timers of the calling thread may fire.
+void set_timer_slack(std::chrono::nanoseconds slack);
+// Has this process killed when its parent exits.
+void die_with_parent();
+// Makes malloc return the memory of a burst of large messages.
+void tune_allocator();
+// Looks hosts and users up without the modules that nsswitch.conf names.
+void ignore_name_service_modules();
+
+}  // namespace supervisorring::os
